@@ -11,17 +11,12 @@ import { SMALL } from '../crash/simulation.js';
 
 export const BACKUPS = '/backups';
 
-export interface Machine {
-  readonly db: Db;
-  readonly env: SimEnv;
-}
-
 export async function openOn(
   fs?: MemFs,
   seed = 1,
   options: OpenOptions = {},
   policy?: StepPolicy,
-): Promise<Machine> {
+): Promise<{ readonly db: Db; readonly env: SimEnv }> {
   const env = envOn(fs, seed, policy);
   return { db: await openDb(env, '/db', { ...SMALL, ...options }), env };
 }
@@ -53,13 +48,4 @@ export async function restoredRows(fs: MemFs, id?: number, directory = BACKUPS):
   await db.flush();
   await db.close();
   return rows;
-}
-
-export function flip(fs: MemFs, path: string, at: number): void {
-  const file = fs.open(path, 'update');
-  const byte = new Uint8Array(1);
-  file.read(byte, 0, 1, at);
-  byte[0] = (byte[0] as number) ^ 1;
-  file.write(byte, 0, 1, at);
-  file.close();
 }

@@ -12,7 +12,8 @@ import { IoError } from '../../src/base/errors.js';
 import { writeMode } from '../../src/engine/files/mode-file.js';
 import { randomSteps } from '../../src/sim/env/inline-executor.js';
 import { SMALL } from '../crash/simulation.js';
-import { BACKUPS, envOn, flip, openOn, restoredRows, rowsOf } from './backup-fixture.js';
+import { flip } from '../engine/db-fixture.js';
+import { BACKUPS, envOn, openOn, restoredRows, rowsOf } from './backup-fixture.js';
 
 const value = (i: number, bytes: number): string => `${i}.`.repeat(bytes).slice(0, bytes);
 
@@ -165,7 +166,7 @@ describe('a directory of backups', () => {
     const other = env.fs.open(file, 'create');
     other.write(copy, 0, copy.length, 0);
     other.close();
-    flip(env.fs, file, 100);
+    flip(env.fs, file, 100, 1);
     const { isSound, damage } = await verifyWith(env, BACKUPS);
     expect(isSound).toBe(false);
     expect(damage).toEqual([{ file, what: 'file is not what was backed up', backups: [1, 2] }]);
@@ -278,10 +279,10 @@ describe('refused with a reason', () => {
     const directory = what === 'table' ? '/db' : '/db/vlog/bucket-000';
     const name = env.fs.list(directory).find((one) => /\.(sst|vlog)$/.test(one)) ?? '';
     const file = `${directory}/${name}`;
-    flip(env.fs, file, 300);
+    flip(env.fs, file, 300, 1);
     await expect(db.backup(BACKUPS)).rejects.toMatchObject({ code: 'NOKV_CORRUPTION', file });
     expect(listWith(env, BACKUPS)).toEqual([]);
-    flip(env.fs, file, 300);
+    flip(env.fs, file, 300, 1);
     await db.backup(BACKUPS);
     expect(await restoredRows(env.fs)).toEqual(rowsOf(db));
     await db.close();

@@ -7,7 +7,8 @@ import { workdirRecords } from '../../src/backup/catalog.js';
 import { verifyWith } from '../../src/backup/verify-backups.js';
 import { LOSE_UNSYNCED } from '../../src/sim/env/mem-crash.js';
 import type { MemFs } from '../../src/sim/env/mem-fs.js';
-import { filesBelow, fingerprint } from '../crash/simulation.js';
+import { fingerprint } from '../crash/simulation.js';
+import { filesBelow } from '../engine/db-fixture.js';
 import { BACKUPS, envOn, openOn, restoredRows, rowsOf } from './backup-fixture.js';
 
 interface Crash {

@@ -3,7 +3,8 @@ import { expect, it, vi } from 'vitest';
 import { IoError } from '../../src/base/errors.js';
 import { listWith } from '../../src/backup/list-backups.js';
 import { verifyWith } from '../../src/backup/verify-backups.js';
-import { BACKUPS, flip, openOn, restoredRows, rowsOf } from './backup-fixture.js';
+import { flip } from '../engine/db-fixture.js';
+import { BACKUPS, openOn, restoredRows, rowsOf } from './backup-fixture.js';
 
 const LARGE = { memtableBytes: 1 << 20, valueLogFileBytes: 65_536 };
 
@@ -26,7 +27,7 @@ it.each([
   ['part', true],
 ])('replaces a corrupt .%s file, for earlier backups too (reader: %s)', async (kind, readOnly) => {
   const { db, env, file } = await backedUp(kind, { readOnly });
-  flip(env.fs, file, 100);
+  flip(env.fs, file, 100, 1);
   expect(await db.backup(BACKUPS)).toMatchObject({ newFiles: 1, replacedFiles: 1, linkedBytes: 0 });
   expect(await verifyWith(env, BACKUPS)).toMatchObject({ isSound: true });
   expect(await restoredRows(env.fs)).toEqual(rowsOf(db));
@@ -35,7 +36,7 @@ it.each([
 
 it('writes the table of a memtable again, and never reuses the corrupt one', async () => {
   const { db, env, file } = await backedUp('sst', { readOnly: true, inMemory: true });
-  flip(env.fs, file, 100);
+  flip(env.fs, file, 100, 1);
   // With another time of creation, the table has another checksum and name.
   env.clock.advance(1000);
   expect(await db.backup(BACKUPS)).toMatchObject({ newFiles: 1, replacedFiles: 1 });
@@ -59,7 +60,7 @@ it('replaces a file that cannot be read', async () => {
 
 it.each(['sst', 'vlog'])('names the database if a linked .%s file is corrupt', async (kind) => {
   const { db, env, file } = await backedUp(kind, { link: true });
-  flip(env.fs, file, 100);
+  flip(env.fs, file, 100, 1);
   await expect(db.backup(BACKUPS)).rejects.toMatchObject({
     code: 'NOKV_CORRUPTION',
     file: expect.stringMatching(/^\/db\//) as string,
@@ -70,6 +71,6 @@ it.each(['sst', 'vlog'])('names the database if a linked .%s file is corrupt', a
 
 it('does not read shared files with quick', async () => {
   const { db, env, file } = await backedUp('sst');
-  flip(env.fs, file, 100);
+  flip(env.fs, file, 100, 1);
   expect(await db.backup(BACKUPS, { quick: true })).toMatchObject({ newFiles: 0 });
 });

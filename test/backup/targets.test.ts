@@ -18,7 +18,8 @@ import { claimTarget, openTarget } from '../../src/backup/target/target.js';
 import { verifyStore, verifyWith } from '../../src/backup/verify-backups.js';
 import { FAMILY_DEFAULT } from '../../src/engine/key.js';
 import { SMALL } from '../crash/simulation.js';
-import { BACKUPS, envOn, flip, openOn, restoredRows, rowsOf } from './backup-fixture.js';
+import { flip } from '../engine/db-fixture.js';
+import { BACKUPS, envOn, openOn, restoredRows, rowsOf } from './backup-fixture.js';
 import { drive } from './log/log-fixture.js';
 
 const URL = 's3://bucket/shop';
@@ -83,7 +84,7 @@ describe('a workdir in an object store', () => {
       });
       expect(await backup()).toMatchObject({ id: 2, files: first.files, newFiles: 0 });
       const name = env.fs.list(`${BACKUPS}/files`).find((one) => !one.endsWith('.sst'));
-      flip(env.fs, `${BACKUPS}/files/${name}`, 50);
+      flip(env.fs, `${BACKUPS}/files/${name}`, 50, 1);
       const file = `${URL}/files/${name}`;
       expect((await verifyWith(withS3(env), URL)).damage).toMatchObject([
         { file, backups: [1, 2] },
@@ -146,7 +147,7 @@ describe('backups of clusters', () => {
     expect(listed).toMatchObject([1, 1, 1, 1, 2, 2, 3].map((database) => ({ database })));
     expect(listed[0]).toMatchObject({ files: 1, bytes: 100, cluster: { id: 'shop', rows: 1 } });
     expect(await describeWith(env, BACKUPS)).toEqual({ backups: listed });
-    flip(env.fs, `${BACKUPS}/${tables[0]}`, 5);
+    flip(env.fs, `${BACKUPS}/${tables[0]}`, 5, 1);
     await store.remove(tables[3]!);
     expect((await verifyStore(env, store)).damage).toMatchObject([
       { what: 'file is not what was backed up', backups: [1] },
@@ -171,9 +172,9 @@ describe('backups of clusters', () => {
     for (const name of [tableName('ab', 1), 'tables/notes.txt'])
       await store.put(name, Uint8Array.of(1));
     env.fs.open(`${BACKUPS}/${tableName('ab', 2)}.tmp`, 'create').close();
-    flip(env.fs, `${BACKUPS}/${recordName(1)}`, 30);
+    flip(env.fs, `${BACKUPS}/${recordName(1)}`, 30, 1);
     expect(await pruneStore(env, store, 1)).toEqual({ kept: [1], removed: [], removedBytes: 0 });
-    flip(env.fs, `${BACKUPS}/${recordName(1)}`, 30);
+    flip(env.fs, `${BACKUPS}/${recordName(1)}`, 30, 1);
     expect(await pruneStore(env, store, 1)).toEqual({ kept: [1], removed: [], removedBytes: 1 });
     expect((await store.list('tables/')).map(({ name }) => name)).toEqual([
       kept,
@@ -221,7 +222,12 @@ it('a change log is listed, verified, and pruned up to the oldest kept backup', 
   expect(log?.windows[0]?.toMs).toBeGreaterThanOrEqual(lastMs);
   expect(await verifyWith(env, BACKUPS)).toMatchObject({ isSound: true, log: { problems: [] } });
   const objects = await new DirectoryStore(env, BACKUPS).list('log/');
-  flip(env.fs, `${BACKUPS}/${objects.findLast(({ name }) => name.endsWith('.chunk'))?.name}`, 10);
+  flip(
+    env.fs,
+    `${BACKUPS}/${objects.findLast(({ name }) => name.endsWith('.chunk'))?.name}`,
+    10,
+    1,
+  );
   expect(await verifyWith(env, BACKUPS)).toMatchObject({ isSound: false, damage: [] });
   expect(await verifyWith(env, BACKUPS, { id: 4 })).toMatchObject({ isSound: true });
 });

@@ -109,9 +109,9 @@ describe('row commands', () => {
 
   it('say why they do not reach a cluster', async () => {
     const port = await freePort();
-    const nobody = await nokv(['get', 'a', '--cluster', `127.0.0.1:${port}`]);
-    expect(nobody.status).toBe(1);
-    expect(nobody.stderr).toMatch(/ECONNREFUSED \[NOKV_IO\]\n {2}hint: Check the address/);
+    const unreachable = await nokv(['get', 'a', '--cluster', `127.0.0.1:${port}`]);
+    expect(unreachable.status).toBe(1);
+    expect(unreachable.stderr).toMatch(/ECONNREFUSED \[NOKV_IO\]\n {2}hint: Check the address/);
     const stranger = await nokv(['get', 'a', '--cluster', address], { NOKV_SECRET_FILE: '' });
     expect(stranger.status).toBe(10);
     expect(stranger.stderr).toContain('the node asks for a secret [NOKV_REFUSED]');

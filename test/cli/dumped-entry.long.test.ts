@@ -7,8 +7,8 @@ import {
   type ShownEntry,
 } from '../../src/cli/reports/dumped-entry.js';
 import { checkJsonBytes } from '../../src/cli/format/json-limit.js';
+import { utf8 } from '../utf8.js';
 
-const utf8 = (text: string): Uint8Array => new TextEncoder().encode(text);
 const FORMAT: EntryFormat = { key: 'auto', value: 'auto', isTerminal: false };
 
 function entry(changes: Partial<ShownEntry>): ShownEntry {

@@ -12,8 +12,8 @@ import {
   parseText,
   type KeyFormat,
 } from '../../src/cli/format/key-format.js';
+import { utf8 } from '../utf8.js';
 
-const utf8 = (text: string): Uint8Array => new TextEncoder().encode(text);
 const BINARY = Uint8Array.of(0x00, 0x61, 0x0a, 0xff, 0x5c, 0x1b);
 
 describe('formatText', () => {

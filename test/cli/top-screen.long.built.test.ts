@@ -11,7 +11,7 @@ const ENTER = '\x1b[?1049h\x1b[?25l\x1b[?7l';
 const LEAVE = '\x1b[?7h\x1b[?25h\x1b[?1049l';
 const HOME = '\x1b[H';
 const CLEAR_LINE = '\x1b[2K';
-const PATIENCE = { timeout: 30_000 };
+const LONG_WAIT = { timeout: 30_000 };
 
 const SESSION = `ulimit -c 0; stty cols 100 rows 30; before=$(stty -g)
   sh -c 'echo "$$ $(tty)"; exec "$NODE" "$RUN_JS" top --expvar "$ADDRESS" -i "$INTERVAL"'
@@ -47,26 +47,26 @@ async function startBoth(interval: string) {
   const server = await startMetricsServer({ stats: () => ({}) });
   onTestFinished(() => server.close());
   const top = startTop(server.url, interval);
-  await expect.poll(top.screen, PATIENCE).toContain('q quits');
+  await expect.poll(top.screen, LONG_WAIT).toContain('q quits');
   return { server, top };
 }
 
 describe.runIf(hasLinux() && hasProgram('script'))('nokv top on a terminal', () => {
   it('draws samples, keeps running when the process is down, and ends with q', async () => {
     const { server, top } = await startBoth('100ms');
-    await expect.poll(top.screen, PATIENCE).toMatch(/\n\d\d:\d\d:\d\d {2}ok\n.*reads\/s/is);
+    await expect.poll(top.screen, LONG_WAIT).toMatch(/\n\d\d:\d\d:\d\d {2}ok\n.*reads\/s/is);
     top.type('x');
     await server.close();
-    await expect.poll(top.screen, PATIENCE).toContain('DOWN');
+    await expect.poll(top.screen, LONG_WAIT).toContain('DOWN');
     top.type('q');
     expect(await top.ended()).toContain('status 0');
   });
 
   it('follows a resize between two samples, and ends with Ctrl-C', async () => {
     const { top } = await startBoth('1h');
-    await expect.poll(() => top.screen().split('\n'), PATIENCE).toHaveLength(30);
+    await expect.poll(() => top.screen().split('\n'), LONG_WAIT).toHaveLength(30);
     top.stty('cols', '11', 'rows', '3');
-    await expect.poll(top.screen, PATIENCE).toBe('nokv top  q\nwaiting for\n');
+    await expect.poll(top.screen, LONG_WAIT).toBe('nokv top  q\nwaiting for\n');
     top.type('\x03');
     expect(await top.ended()).toContain('status 0');
   });

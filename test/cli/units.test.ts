@@ -1,4 +1,5 @@
 import { describe, expect, it } from 'vitest';
+import { MIB } from '../../src/base/limits.js';
 import { parseBytes } from '../../src/base/text/byte-size.js';
 import { NokvError } from '../../src/base/errors.js';
 import { formatTime } from '../../src/base/text/time-text.js';
@@ -9,8 +10,6 @@ import {
   formatPercent,
   parseDuration,
 } from '../../src/base/text/units.js';
-
-const MIB = 1024 * 1024;
 
 describe('formatBytes', () => {
   it.each([

@@ -3,6 +3,7 @@ import { join } from 'node:path';
 import { afterAll, beforeAll, expect, it, vi } from 'vitest';
 import { type ClusterClient, connect } from '../../src/client/index.js';
 import { suiteDirectory } from '../env/temp-directory.js';
+import { text } from '../utf8.js';
 import { NokvProcess } from './nokv-process.js';
 import { nodesOf, playgroundAt, writeClusterFile } from './playground.js';
 import { nokv, outputOf } from './spawn.js';
@@ -26,8 +27,6 @@ beforeAll(async () => {
 });
 
 afterAll(() => db.close());
-
-const text = (bytes: Uint8Array): string => Buffer.from(bytes).toString();
 
 it('delivers every write once and in order while leaders are killed', async () => {
   const delivered = new Map<string, string[]>();

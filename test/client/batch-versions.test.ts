@@ -3,7 +3,8 @@ import { expect, it, onTestFinished } from 'vitest';
 import { StoreTimestamps } from '../../src/raftstore/time/store-timestamps.js';
 import { patch } from '../patch.js';
 import { startCluster } from '../simulated-cluster.js';
-import { intercept, text } from './intercept.js';
+import { text } from '../utf8.js';
+import { intercept } from './intercept.js';
 
 const PREFIXES = ['a', 'b', 'c'];
 /** A write with this many conditions does not share its entry with another such write. */

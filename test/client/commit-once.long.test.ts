@@ -5,8 +5,10 @@ import type { ClusterClient, ClusterTransaction } from '../../src/client/index.j
 import { reachCluster } from '../../src/client/routing/reach-cluster.js';
 import { FAMILY_DEFAULT } from '../../src/engine/key.js';
 import type { Peer } from '../../src/raftstore/peer.js';
+import { rejectionOf } from '../outcomes.js';
 import { FOUR_REGIONS, type SimulatedCluster, startCluster } from '../simulated-cluster.js';
-import { inDoubt, intercept, isCommitOf, refusal, text } from './intercept.js';
+import { text } from '../utf8.js';
+import { inDoubt, intercept, isCommitOf, refusal } from './intercept.js';
 
 async function countUp(txn: ClusterTransaction, keys: readonly string[]): Promise<void> {
   const values = await txn.getMany(keys);
@@ -16,11 +18,8 @@ async function countUp(txn: ClusterTransaction, keys: readonly string[]): Promis
 const read = async (world: SimulatedCluster, db: ClusterClient, keys: readonly string[]) =>
   (await world.settled(db.getMany(keys))).map(text);
 
-const failureOf = (promise: Promise<unknown>): Promise<NokvError | undefined> =>
-  promise.then(
-    () => undefined,
-    (error: unknown) => error as NokvError,
-  );
+const failureOf = (promise: Promise<unknown>) =>
+  rejectionOf(promise) as Promise<NokvError | undefined>;
 
 describe('a commit whose reply is lost', () => {
   it.each([

@@ -32,10 +32,10 @@ interface Version {
 /** How the cluster treats a request. */
 export type Fate = 'answer' | 'late' | 'unknown' | 'unknown-late' | 'busy' | 'no-leader' | 'moved';
 
-interface FirstHeard {
+interface FirstAttempt {
   readonly call: string;
   openAttempts: number;
-  heardUs: number;
+  receivedUs: number;
   /** True once the original attempt, which is not marked as a retry, has arrived. */
   hasOriginal: boolean;
 }
@@ -55,7 +55,7 @@ export class FakeCluster {
   /** The deduplication table, by request id. */
   readonly #known = new Map<string, number>();
   /** Records when each request id was first seen, and the call that it carried. */
-  readonly #first = new Map<string, FirstHeard>();
+  readonly #first = new Map<string, FirstAttempt>();
   #version = 0;
   requests = 0;
 
@@ -127,16 +127,16 @@ export class FakeCluster {
   /** Checks that the client uses request ids correctly. */
   #check(name: string, { call, requestId: command }: Request, env: Env): void {
     const text = summaryOf(call);
-    const heardUs = this.rpc.world.nowUs;
+    const receivedUs = this.rpc.world.nowUs;
     const first = this.#first.get(name);
     if (first === undefined) {
       const hasOriginal = command?.isRepeated !== true;
-      this.#first.set(name, { call: text, openAttempts: 1, heardUs, hasOriginal });
+      this.#first.set(name, { call: text, openAttempts: 1, receivedUs, hasOriginal });
     } else {
       if (first.call !== text) this.mistakes.push(`${name} names two writes`);
       // Once all attempts have been answered, the client may start over.
       if (first.openAttempts === 0) {
-        first.heardUs = heardUs;
+        first.receivedUs = receivedUs;
         first.hasOriginal = false;
       }
       if (command?.isRepeated !== true) {
@@ -148,7 +148,7 @@ export class FakeCluster {
       }
       first.openAttempts++;
     }
-    const sinceMs = (heardUs - (this.#first.get(name)?.heardUs ?? 0)) / 1000;
+    const sinceMs = (receivedUs - (this.#first.get(name)?.receivedUs ?? 0)) / 1000;
     const heardMs = env.clock.monotonicMs() - sinceMs;
     if ((command?.sentMs ?? 0) > heardMs) this.mistakes.push(`${name} says it was sent later`);
   }

@@ -5,7 +5,8 @@ import { reachCluster } from '../../src/client/routing/reach-cluster.js';
 import { FAMILY_DEFAULT } from '../../src/engine/key.js';
 import type { ReadSnapshot } from '../../src/rpc/messages/kv.js';
 import { FOUR_REGIONS, type SimulatedCluster, startCluster } from '../simulated-cluster.js';
-import { intercept, keepSecondaryLock, refusal, text } from './intercept.js';
+import { text } from '../utf8.js';
+import { intercept, keepSecondaryLock, refusal } from './intercept.js';
 
 /** More than the first page of a scan. */
 const ROWS = Array.from({ length: 150 }, (_, i) => `u${String(i).padStart(3, '0')}`);

@@ -3,6 +3,7 @@ import { expect } from 'vitest';
 import { reachCluster } from '../../src/client/routing/reach-cluster.js';
 import { FAMILY_DEFAULT } from '../../src/engine/key.js';
 import type { Call } from '../../src/rpc/messages/calls.js';
+import { requestFor } from '../rpc/request-for.js';
 import type { SimulatedCluster } from '../simulated-cluster.js';
 
 /**
@@ -15,14 +16,7 @@ export async function halfCommitter(world: SimulatedCluster, storeOf: (key: stri
   const timestamp = () => world.settled(calls.timestamps.next(0, calls.nowMs() + 1000));
   const send = (key: string, call: Call) => {
     const regionId = key < 'g' ? 1 : key < 't' ? 2 : 3;
-    const request = {
-      leftMs: 1000,
-      regionId,
-      rangeVersion: 0,
-      term: 0,
-      requestId: undefined,
-      call,
-    };
+    const request = requestFor(call, { regionId });
     return world.settled(world.nodes.get(storeOf(key))!.store.handle(request, () => false));
   };
   return async (keys: string[], committed: string[]): Promise<number> => {

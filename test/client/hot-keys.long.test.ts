@@ -4,7 +4,8 @@ import { Prng } from '../../src/base/prng.js';
 import type { ClusterClient } from '../../src/client/index.js';
 import { SeedHooks } from '../../src/sim/hooks.js';
 import { SimulatedCluster, startCluster } from '../simulated-cluster.js';
-import { inDoubt, intercept, text } from './intercept.js';
+import { text } from '../utf8.js';
+import { inDoubt, intercept } from './intercept.js';
 
 const times = <T>(count: number, run: (i: number) => Promise<T>): Promise<T[]> =>
   Promise.all(Array.from({ length: count }, (_, i) => run(i)));

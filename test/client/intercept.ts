@@ -4,6 +4,7 @@ import { refused } from '../../src/raftstore/responses.js';
 import { Store } from '../../src/raftstore/store.js';
 import type { Call, Failure, RpcResponse } from '../../src/rpc/messages/calls.js';
 import { patch } from '../patch.js';
+import { text } from '../utf8.js';
 
 /** `handle` lets the store do the request. */
 type Interceptor = (call: Call, handle: () => Promise<RpcResponse>) => Promise<RpcResponse>;
@@ -33,9 +34,6 @@ export function refusal(
 /** The answer of a leader that lost its leadership after it had proposed the request. */
 export const inDoubt = (): Promise<RpcResponse> =>
   refusal('NOKV_TIMEOUT', { outcome: 'unknown', isRetryable: true });
-
-export const text = (bytes: Uint8Array | undefined): string | undefined =>
-  bytes && Buffer.from(bytes).toString();
 
 export const isCommitOf = (call: Call, key: string): boolean =>
   call.kind === 'settle' && call.step === 'commit' && text(call.key) === key;

@@ -8,7 +8,8 @@ import type { ClusterTransaction } from '../../src/client/txn/transaction.js';
 import { FAMILY_DEFAULT } from '../../src/engine/key.js';
 import { isKeepAlive } from '../../src/rpc/request-cost.js';
 import { startCluster } from '../simulated-cluster.js';
-import { intercept, text } from './intercept.js';
+import { text } from '../utf8.js';
+import { intercept } from './intercept.js';
 
 /** Starts a cluster whose store leaves the reads and writes of the keys `stuck...` unanswered until `resume` is called. */
 async function start() {

@@ -4,7 +4,8 @@ import { reachCluster } from '../../src/client/routing/reach-cluster.js';
 import { FAMILY_DEFAULT } from '../../src/engine/key.js';
 import { LOCK_TTL_MS } from '../../src/raftstore/txn/prewrite.js';
 import { startCluster } from '../simulated-cluster.js';
-import { inDoubt, intercept, isCommitOf, text } from './intercept.js';
+import { text } from '../utf8.js';
+import { inDoubt, intercept, isCommitOf } from './intercept.js';
 
 it('does not delete a row that was inserted into a cleared range after commitTs', async () => {
   const world = await startCluster({ cuts: ['n'], stores: [1] });

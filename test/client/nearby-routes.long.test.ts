@@ -1,7 +1,8 @@
 /** A client fetches only the routes that it needs. */
 import { expect, it } from 'vitest';
 import { startCluster } from '../simulated-cluster.js';
-import { intercept, text } from './intercept.js';
+import { text } from '../utf8.js';
+import { intercept } from './intercept.js';
 
 const CUTS = Array.from({ length: 59 }, (_, i) => `k${110 + i}`);
 

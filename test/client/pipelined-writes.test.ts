@@ -7,7 +7,8 @@ import { RUNNING_MAX } from '../../src/client/routing/call-queue.js';
 import type { WriteCall } from '../../src/rpc/messages/kv.js';
 import { BUSY } from '../../src/rpc/request-cost.js';
 import { startCluster } from '../simulated-cluster.js';
-import { inDoubt, intercept, refusal, text } from './intercept.js';
+import { text } from '../utf8.js';
+import { inDoubt, intercept, refusal } from './intercept.js';
 
 async function start(cuts: readonly string[] = []) {
   const world = await startCluster({ cuts, stores: [1] });

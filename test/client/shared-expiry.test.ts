@@ -1,7 +1,8 @@
 /** The rows of one write expire together, however many regions the write spans. */
 import { expect, it } from 'vitest';
 import { startCluster } from '../simulated-cluster.js';
-import { intercept, text } from './intercept.js';
+import { text } from '../utf8.js';
+import { intercept } from './intercept.js';
 
 const KEYS = ['a', 'z'];
 

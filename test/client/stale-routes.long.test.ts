@@ -4,7 +4,8 @@ import { Regions } from '../../src/raftstore/regions.js';
 import { patch } from '../patch.js';
 import { type SimulatedCluster, startCluster } from '../simulated-cluster.js';
 import { regionsCutAt } from '../simulated-world.js';
-import { intercept, refusal, text } from './intercept.js';
+import { text } from '../utf8.js';
+import { intercept, refusal } from './intercept.js';
 
 /** Returns a client that has just used the key `z`, so that it has a route for it. */
 async function informedClient(world: SimulatedCluster, timeoutMs = 10_000) {

@@ -2,7 +2,8 @@
 import { expect, it } from 'vitest';
 import { RUNNING_MAX } from '../../src/client/routing/call-queue.js';
 import { startCluster } from '../simulated-cluster.js';
-import { intercept, text } from './intercept.js';
+import { text } from '../utf8.js';
+import { intercept } from './intercept.js';
 
 it('serves one region while large writes to another are stuck', async () => {
   const world = await startCluster({ cuts: ['n'], stores: [1] });

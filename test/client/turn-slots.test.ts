@@ -6,7 +6,8 @@ import { TurnSlots } from '../../src/client/txn/turn-slots.js';
 import { CLIENT_COST_MAX } from '../../src/rpc/request-cost.js';
 import { LEASE_MS_MAX } from '../../src/rpc/messages/txn.js';
 import { FOUR_REGIONS, SimulatedCluster, startCluster } from '../simulated-cluster.js';
-import { intercept, refusal, text } from './intercept.js';
+import { text } from '../utf8.js';
+import { intercept, refusal } from './intercept.js';
 
 it.each([
   { batches: RUNNING_MAX + 100, valueBytes: 1, turnsMax: RUNNING_MAX },

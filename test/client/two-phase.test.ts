@@ -47,19 +47,19 @@ function hostOf(two: TwoRegions, beforeLock: (key: string) => Promise<void>): Tw
 describe('a commit over two regions', () => {
   it('is later than all that was read before its last lock', async () => {
     const two = await new TwoRegions(1).start();
-    let moment = 0;
+    let readTs = 0;
     const host = hostOf(two, async (key) => {
       if (key !== 'z') return;
       // Wait until the other lock exists.
       await two.group.until(() => two.isLocked('a'));
-      moment = await two.timestamp();
-      expect(await two.read('z', moment)).toBe('-');
+      readTs = await two.timestamp();
+      expect(await two.read('z', readTs)).toBe('-');
     });
     const write = { conditions: [], operations: [put('a', 'new'), put('z', 'new')] };
     const parts = [partOf(1, 'a'), partOf(2, 'z')];
     expect(await twoPhaseCommit(host, write, parts, Infinity, 0)).toBe(-1);
     await two.group.until(() => !two.isLocked('z'));
-    expect([await two.read('z', moment), await two.read('z')]).toEqual(['-', 'new']);
+    expect([await two.read('z', readTs), await two.read('z')]).toEqual(['-', 'new']);
     await two.close();
   });
 });

@@ -1,7 +1,8 @@
 /** A write whose condition fails takes an entry but no version. A stream of such writes must not hold up reads and watches. */
 import { expect, it } from 'vitest';
 import { type SimulatedCluster, startCluster } from '../simulated-cluster.js';
-import { text } from './intercept.js';
+import { text } from '../utf8.js';
+import { loseLastWrite } from './lost-write.js';
 
 /** Runs `call` while another client tries every millisecond to insert the existing key `a`, so that an entry is always in flight. */
 async function amidUnmetConditions<T>(world: SimulatedCluster, call: () => Promise<T>): Promise<T> {
@@ -30,25 +31,7 @@ it('reads from a region whose last write is old', async () => {
 });
 
 it('resumes a watch at a leader whose last write was overwritten in an earlier term', async () => {
-  const world = await startCluster({ cuts: ['n'] });
-  const admin = world.admin();
-  const db = await world.connect();
-  await world.pass(2_000);
-  await world.settled(admin.transferLeader(1, 1));
-  await world.settled(admin.transferLeader(2, 2));
-  const hasty = await world.connect({ timeoutMs: 100 });
-  const first = db.watch();
-  await world.settled(hasty.put('a', 'seen'));
-  const after = (await world.settled(first.next())).value?.token as string;
-  await first.return();
-  await world.settled(db.put('z', 'wanted'));
-  world.partition(1, [2, 3]);
-  await expect(world.settled(hasty.put('a', 'lost'))).rejects.toMatchObject({ outcome: 'unknown' });
-  await world.pass(2_000);
-  world.net.healAll();
-  await world.pass(2_000);
-  await world.settled(admin.transferLeader(1, 1));
-
+  const { world, db, after } = await loseLastWrite();
   const { value: change } = await amidUnmetConditions(world, () => db.watch({ after }).next());
   expect(change?.type === 'put' && text(change.value)).toBe('wanted');
 });

@@ -5,7 +5,8 @@ import type { ClusterClient, ConnectOptions } from '../../src/client/index.js';
 import { RUNNING_MAX } from '../../src/client/routing/call-queue.js';
 import { credentialsOf, SecuredWorld } from '../node/access/secured-world.js';
 import { SimulatedCluster } from '../simulated-cluster.js';
-import { inDoubt, intercept, isCommitOf, text } from './intercept.js';
+import { text } from '../utf8.js';
+import { inDoubt, intercept, isCommitOf } from './intercept.js';
 
 const NODES = ['10.0.0.1', '10.0.0.2', '10.0.0.3', '10.0.1.1'];
 const clientHost = (n: number): string => `10.0.2.${n}`;

@@ -3,8 +3,8 @@ import type { Change } from '../../src/base/rows/change.js';
 import { NokvError } from '../../src/base/errors.js';
 import type { Prng } from '../../src/base/prng.js';
 import type { ClusterClient, ClusterWatch } from '../../src/client/index.js';
+import { text } from '../utf8.js';
 
-const text = (bytes: Uint8Array): string => Buffer.from(bytes).toString();
 const numberOf = (value: string): number => Number(value.split('.')[0]);
 export const END = 'zz-end';
 

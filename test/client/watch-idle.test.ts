@@ -4,7 +4,7 @@ import { Prng } from '../../src/base/prng.js';
 import type { ClusterWatch } from '../../src/client/watch/cluster-watch.js';
 import { SeedHooks } from '../../src/sim/hooks.js';
 import { SimulatedCluster, timesOf } from '../simulated-cluster.js';
-import { text } from './intercept.js';
+import { text } from '../utf8.js';
 
 const HISTORY_MS = 40_000;
 

@@ -3,7 +3,7 @@ import { expect, it } from 'vitest';
 import { Prng } from '../../src/base/prng.js';
 import { SeedHooks } from '../../src/sim/hooks.js';
 import { SimulatedCluster, timesOf } from '../simulated-cluster.js';
-import { text } from './intercept.js';
+import { text } from '../utf8.js';
 
 const HISTORY_MS = 4_000;
 

@@ -4,9 +4,8 @@ import type { Change } from '../../src/base/rows/change.js';
 import { KEY_BYTES_MAX } from '../../src/base/limits.js';
 import type { ClusterWatch } from '../../src/client/index.js';
 import { type SimulatedCluster, startCluster } from '../simulated-cluster.js';
+import { text } from '../utf8.js';
 import { intercept, refusal } from './intercept.js';
-
-const text = (bytes: Uint8Array): string => Buffer.from(bytes).toString();
 
 function shown(change: Change | undefined): string {
   if (change === undefined) return 'end';
@@ -236,7 +235,7 @@ describe('a watcher', () => {
     const world = await startCluster({ seed: 8 });
     const db = await world.connect();
     const watches = Array.from({ length: 1000 }, (_, i) => db.watch({ prefix: `w${i}.` }));
-    const told = watches.map((watch) => watch.next());
+    const nextChanges = watches.map((watch) => watch.next());
     await world.pass(2_000);
     const before = world.requests();
     await world.pass(20_000);
@@ -246,7 +245,7 @@ describe('a watcher', () => {
     );
     const beganUs = world.world.nowUs;
     await world.settled(db.batch(operations));
-    const changes = await world.settled(Promise.all(told));
+    const changes = await world.settled(Promise.all(nextChanges));
     expect(new Set(changes.map(({ value }) => shown(value))).size).toBe(1000);
     expect(world.world.nowUs - beganUs).toBeLessThan(100_000);
     await world.settled(db.close());

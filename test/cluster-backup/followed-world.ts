@@ -18,9 +18,9 @@ import { familyName } from '../../src/engine/key.js';
 import { CLUSTER_VERSION_MAX } from '../../src/rpc/messages/cluster-record.js';
 import { SimulatedCluster } from '../simulated-cluster.js';
 import { ENGINE } from '../simulated-world.js';
+import { text } from '../utf8.js';
 
 const HOST = '10.0.3.1';
-const text = (bytes: Uint8Array): string => Buffer.from(bytes).toString();
 
 /** Values by key. A key outside the default family has its family as a prefix. */
 export type Rows = Map<string, string>;

@@ -18,9 +18,10 @@ import { ClusterState } from '../../src/raftstore/cluster/cluster-state.js';
 import { NodeClocks } from '../../src/raftstore/time/node-clocks.js';
 import type { BulkCall } from '../../src/rpc/messages/ingest.js';
 import { SeedHooks } from '../../src/sim/hooks.js';
-import { inDoubt, intercept, keepSecondaryLock, text } from '../client/intercept.js';
+import { inDoubt, intercept, keepSecondaryLock } from '../client/intercept.js';
 import { patch } from '../patch.js';
 import { FOUR_REGIONS, SimulatedCluster } from '../simulated-cluster.js';
+import { text } from '../utf8.js';
 import { type Row, tableOf } from './plain-tables.js';
 
 class IngestWorld extends SimulatedCluster {

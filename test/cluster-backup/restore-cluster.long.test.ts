@@ -22,6 +22,7 @@ import { ClusterState } from '../../src/raftstore/cluster/cluster-state.js';
 import { StoreTimestamps } from '../../src/raftstore/time/store-timestamps.js';
 import { ClusterSurveyor } from '../../src/diagnose/cluster-surveyor.js';
 import { all, patch } from '../patch.js';
+import { requestFor } from '../rpc/request-for.js';
 import { startCluster, timesOf } from '../simulated-cluster.js';
 import { ENGINE, regionsCutAt, type SimulatedWorld } from '../simulated-world.js';
 import {
@@ -195,14 +196,7 @@ describe('a restore into a cluster', () => {
         bytesMax: 100,
         at,
       } as const;
-      const request = {
-        leftMs: 1000,
-        regionId: 1,
-        rangeVersion: 0,
-        term: 0,
-        requestId: undefined,
-        call,
-      };
+      const request = requestFor(call);
       const { result } = await world.settled(
         world.nodes.get(3)?.store.handle(request, () => false) ?? Promise.reject(new Error()),
       );
@@ -246,14 +240,7 @@ describe('a restore into a cluster', () => {
               conditions: [],
               operations: [{ ...put('z', '1'), ttlMs: 0 }],
             } as const;
-            const request = {
-              leftMs: 5000,
-              regionId: 2,
-              rangeVersion: 0,
-              term: 0,
-              requestId: undefined,
-              call,
-            };
+            const request = requestFor(call, { leftMs: 5000, regionId: 2 });
             writing = Promise.all(
               [...world.nodes.values()].map(({ store }) => store.handle(request, () => false)),
             );

@@ -8,6 +8,7 @@ import { NokvError } from '../../src/base/errors.js';
 import { Prng } from '../../src/base/prng.js';
 import type { Db } from '../../src/engine/db.js';
 import type { MemFs } from '../../src/sim/env/mem-fs.js';
+import { filesBelow } from '../engine/db-fixture.js';
 import { type Damage, damages, type Ending, smallWorkdir, TINY, type Workdir } from './damage.js';
 import {
   checkPointReads,
@@ -16,7 +17,7 @@ import {
   readContent,
   readContentAsync,
 } from './history.js';
-import { abandon, filesBelow, openOn, WORKDIR } from './simulation.js';
+import { abandon, openOn, WORKDIR } from './simulation.js';
 
 const FULL = process.env['FULL'] === '1';
 const SEED = Number(process.env['SEED'] ?? '1');
@@ -60,8 +61,8 @@ async function judge(
     const all = history.issued;
     if (history.match(content, { low: all, operations: all }) === all) return 'right';
     // If the last segment is truncated between two records, it is indistinguishable from the result of an earlier crash.
-    const isTold = reportsLostTail(opened.db) || isCut;
-    if (ending === 'closed' || !isTold) {
+    const isReported = reportsLostTail(opened.db) || isCut;
+    if (ending === 'closed' || !isReported) {
       throw new Error(`silent: ${history.match(content, { low: all, operations: all })}`);
     }
     const found = history.match(content, { low: flushed, operations: all });

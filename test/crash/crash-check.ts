@@ -7,9 +7,9 @@
 import { parseFileName, SET_ASIDE_SUFFIX } from '../../src/engine/files/file-names.js';
 import type { OpenOptions } from '../../src/engine/options.js';
 import type { MemFs } from '../../src/sim/env/mem-fs.js';
+import { filesBelow } from '../engine/db-fixture.js';
 import { type Content, type History, type Promised, readContent } from './history.js';
 import {
-  filesBelow,
   fingerprint,
   highestFileNumber,
   namedFiles,

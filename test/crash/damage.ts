@@ -2,8 +2,9 @@
 import type { OpenOptions } from '../../src/engine/options.js';
 import { KEEP_UNSYNCED } from '../../src/sim/env/mem-crash.js';
 import { MemFs } from '../../src/sim/env/mem-fs.js';
+import { filesBelow } from '../engine/db-fixture.js';
 import { History, type Write } from './history.js';
-import { filesBelow, openOn, WORKDIR } from './simulation.js';
+import { openOn, WORKDIR } from './simulation.js';
 
 export const TINY: OpenOptions = {
   memtableBytes: 65_536,

@@ -6,8 +6,9 @@ import { RUN_MANUALLY } from '../../src/sim/env/inline-executor.js';
 import { KEEP_UNSYNCED, LOSE_UNSYNCED } from '../../src/sim/env/mem-crash.js';
 import { MemFs } from '../../src/sim/env/mem-fs.js';
 import { createSimEnv } from '../../src/sim/env/sim-env.js';
+import { filesBelow } from '../engine/db-fixture.js';
 import { readContent } from './history.js';
-import { filesBelow, openOn, SMALL, WORKDIR } from './simulation.js';
+import { openOn, SMALL, WORKDIR } from './simulation.js';
 
 describe('recovery', () => {
   it('opens when its own first edit rewrites the manifest, as after a power loss', async () => {

@@ -15,7 +15,7 @@ import type { OpenOptions } from '../../src/engine/options.js';
 import type { StepPolicy } from '../../src/sim/env/inline-executor.js';
 import type { MemFs } from '../../src/sim/env/mem-fs.js';
 import { createSimEnv, type SimEnv } from '../../src/sim/env/sim-env.js';
-import { UNCOMPRESSED } from '../engine/db-fixture.js';
+import { filesBelow, UNCOMPRESSED } from '../engine/db-fixture.js';
 
 export const WORKDIR = '/db';
 
@@ -57,15 +57,6 @@ export async function openOn(
 export function abandon({ env }: Opened): void {
   env.executor.abandon();
   env.fs.halt();
-}
-
-/** Paths of all files below a directory. */
-export function filesBelow(fs: MemFs, directory: string): string[] {
-  if (fs.stat(directory) === undefined) return [];
-  return fs.list(directory).flatMap((name) => {
-    const path = fs.join(directory, name);
-    return fs.stat(path)?.isDirectory === true ? filesBelow(fs, path) : [path];
-  });
 }
 
 /** The same for equal disks: names, sizes and checksums. */

@@ -1,4 +1,5 @@
 import { describe, expect, it } from 'vitest';
+import { MIB } from '../../src/base/limits.js';
 import { WAITS_TO_BE_ADDED } from '../../src/raftstore/region/bootstrap-agreement.js';
 import { timestampOf } from '../../src/base/time/timestamp.js';
 import type { ReportedOperator } from '../../src/rpc/messages/pd.js';
@@ -7,7 +8,6 @@ import { explainRegion } from '../../src/diagnose/explain-region.js';
 import { leaderStatus, regionStatus, statusesOf } from '../client/admin/node-statuses.js';
 
 const NOW_MS = 1_800_000_000_000;
-const MIB = 1024 * 1024;
 const KEYS = ['m', 't'] as const;
 const ALL = [1, 2, 3];
 

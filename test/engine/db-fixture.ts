@@ -2,6 +2,8 @@
 import { type Db, openDb } from '../../src/engine/db.js';
 import { startJob } from '../../src/engine/jobs.js';
 import type { OpenOptions } from '../../src/engine/options.js';
+import type { StepPolicy } from '../../src/sim/env/inline-executor.js';
+import type { MemFs } from '../../src/sim/env/mem-fs.js';
 import { createSimEnv, type SimEnv, type SimEnvOptions } from '../../src/sim/env/sim-env.js';
 
 export const WORKDIR = '/db';
@@ -60,3 +62,32 @@ export function text(bytes: Uint8Array | undefined): string | undefined {
 export function rowsOf(scan: Iterable<{ key: Uint8Array; value: Uint8Array }>): string[] {
   return Array.from(scan, ({ key, value }) => `${text(key)}=${text(value)}`);
 }
+
+/** Returns the paths of the files below a directory whose names have this ending. */
+export function filesOf({ env }: OpenedDb, ending: string, directory = WORKDIR): string[] {
+  return filesBelow(env.fs, directory).filter((path) => path.endsWith(ending));
+}
+
+/** Paths of all files below a directory. */
+export function filesBelow(fs: MemFs, directory: string): string[] {
+  if (fs.stat(directory) === undefined) return [];
+  return fs.list(directory).flatMap((name) => {
+    const path = fs.join(directory, name);
+    return fs.stat(path)?.isDirectory === true ? filesBelow(fs, path) : [path];
+  });
+}
+
+/** Flips the bits of `mask` in one byte of a file, with an ordinary write. */
+export function flip(fs: MemFs, path: string, at: number, mask = 0x10): void {
+  const file = fs.open(path, 'update');
+  const byte = new Uint8Array(1);
+  file.read(byte, 0, 1, at);
+  file.write(Uint8Array.of(byte[0]! ^ mask), 0, 1, at);
+  file.close();
+}
+
+/** Jobs on the flush lane run only when the test advances them. */
+export const FLUSH_MANUALLY: StepPolicy = {
+  pause: (lane) => (lane === 'flush' ? 'manual' : 'microtask'),
+  steps: () => Infinity,
+};

@@ -4,15 +4,10 @@ import { type Db, openDb } from '../../src/engine/db.js';
 import { TableWriter } from '../../src/engine/external/table-writer.js';
 import { walName } from '../../src/engine/files/file-names.js';
 import { startJob } from '../../src/engine/jobs.js';
-import { RUN_MANUALLY, type StepPolicy } from '../../src/sim/env/inline-executor.js';
+import { RUN_MANUALLY } from '../../src/sim/env/inline-executor.js';
 import type { MemFs } from '../../src/sim/env/mem-fs.js';
 import { createSimEnv, type SimEnv } from '../../src/sim/env/sim-env.js';
-import { openSim, rowsOf, TINY, WORKDIR } from './db-fixture.js';
-
-const NO_FLUSH: StepPolicy = {
-  pause: (lane) => (lane === 'flush' ? 'manual' : 'microtask'),
-  steps: () => Infinity,
-};
+import { FLUSH_MANUALLY, openSim, rowsOf, TINY, WORKDIR } from './db-fixture.js';
 
 async function ingest(db: Db, env: SimEnv, key: string): Promise<void> {
   const writer = new TableWriter(env, '/in', {});
@@ -71,7 +66,7 @@ describe('a tailer', () => {
       memtableCount: 8,
       autoCompaction: false,
     };
-    const { db, env } = await openSim(options, { policy: NO_FLUSH });
+    const { db, env } = await openSim(options, { policy: FLUSH_MANUALLY });
     const readerEnv = {
       ...createSimEnv(9, env.fs, { startJob, clock: env.clock }),
       host: env.host,

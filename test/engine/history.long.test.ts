@@ -14,13 +14,13 @@ import { startJob } from '../../src/engine/jobs.js';
 import { FAMILY_DEFAULT } from '../../src/engine/key.js';
 import { writeMode } from '../../src/engine/files/mode-file.js';
 import { createSimEnv, type SimEnv } from '../../src/sim/env/sim-env.js';
+import { utf8 } from '../utf8.js';
 import { text, TINY, WORKDIR } from './db-fixture.js';
 
 const OPTIONS = { ...TINY, valueThreshold: 200 };
 const KEYS = Array.from({ length: 40 }, (_, i) => `k${String(i).padStart(2, '0')}`);
 /** Versions are wall milliseconds plus this offset, because real timestamps are above all sequence numbers. */
 const EPOCH = 2 ** 45;
-const utf8 = new TextEncoder();
 
 interface Write {
   readonly version: number;
@@ -120,7 +120,7 @@ class History {
       const isBrief = kind === KIND_PUT && random.chance(1, 4);
       const expiresAt = isBrief ? version - EPOCH + 1 + random.below(3000) : NO_EXPIRY;
       model.add(name, { version, value, expiresAt });
-      const [key, bytes] = [utf8.encode(name), utf8.encode(value ?? '')];
+      const [key, bytes] = [utf8(name), utf8(value ?? '')];
       operations.push({ kind, family: FAMILY_DEFAULT, key, value: bytes, expiresAt, version });
     }
     await db.db.commit(operations, 'os');
@@ -133,7 +133,7 @@ class History {
     for (const version of [safePoint, ...between, now]) {
       const atMs = version - EPOCH;
       const found = KEYS.map((key) =>
-        text(db.reader.get(FAMILY_DEFAULT, utf8.encode(key), atMs, version)),
+        text(db.reader.get(FAMILY_DEFAULT, utf8(key), atMs, version)),
       );
       const wanted = KEYS.map((key) => this.model.read(key, version, atMs));
       expect(found, `${what}, version ${version - EPOCH}`).toEqual(wanted);
@@ -200,7 +200,7 @@ describe('a cluster database over an embedded one', () => {
       const isLarge = i % 4 === 0;
       const value = new Uint8Array(isLarge ? 2000 : 200).fill(round);
       const version = EPOCH + env.clock.nowMs();
-      const [key, family] = [utf8.encode(`key${i}`), FAMILY_DEFAULT];
+      const [key, family] = [utf8(`key${i}`), FAMILY_DEFAULT];
       await db.db.commit([{ kind: KIND_PUT, family, key, value, expiresAt, version }], 'os');
     };
     for (let round = 0; round < 6; round++) {
@@ -248,7 +248,7 @@ describe('a cluster database over an embedded one', () => {
       name: string,
     ): Promise<void> => {
       const value = new Uint8Array(kind === KIND_PUT ? 100_000 : 0);
-      const [key, family, version] = [utf8.encode(name), FAMILY_DEFAULT, EPOCH + env.clock.nowMs()];
+      const [key, family, version] = [utf8(name), FAMILY_DEFAULT, EPOCH + env.clock.nowMs()];
       await db.db.commit([{ kind, family, key, value, expiresAt: 0, version }], 'os');
       env.clock.advance(1);
     };

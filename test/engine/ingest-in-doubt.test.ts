@@ -9,15 +9,13 @@ import { LOSE_UNSYNCED } from '../../src/sim/env/mem-crash.js';
 import { MemFs } from '../../src/sim/env/mem-fs.js';
 import type { PendingSync } from '../../src/sim/env/mem-operation.js';
 import { openOn, type Opened, SMALL } from '../crash/simulation.js';
+import { text } from '../utf8.js';
 
 async function tableOf({ env }: Opened): Promise<string[]> {
   const writer = new TableWriter(env, '/in');
   for (const key of ['k1', 'k2', 'k3']) writer.put(key, 'ingested');
   return (await writer.finish()).map(({ file }) => file);
 }
-
-const text = (value: Uint8Array | undefined): string | undefined =>
-  value === undefined ? undefined : Buffer.from(value).toString();
 
 it.each([
   ['os', 'kill'],

@@ -9,6 +9,7 @@ import { CorruptionError, NokvError } from '../../src/base/errors.js';
 import { NodeExecutor } from '../../src/env/workers/node-executor.js';
 import { RecordingLog } from '../../src/sim/env/sim-env.js';
 import { workerCode } from '../../src/env/workers/worker-code.js';
+import { thrownBy } from '../outcomes.js';
 import { bundleFixture } from './fixtures/bundle.js';
 import type { TestJob } from './fixtures/job-worker.js';
 import { temporaryDirectory } from './temp-directory.js';
@@ -159,10 +160,9 @@ describe('workerCode', () => {
   it('says what to do when the build is absent', () => {
     const built = pathToFileURL(join(temporaryDirectory(), 'dist', 'env', 'worker-entry.js'));
     expect(() => workerCode(built)).toThrow(NokvError);
-    try {
-      workerCode(built);
-    } catch (error) {
-      expect(error).toMatchObject({ code: 'NOKV_NOT_FOUND', hint: 'Run "npm run build"' });
-    }
+    expect(thrownBy(() => workerCode(built))).toMatchObject({
+      code: 'NOKV_NOT_FOUND',
+      hint: 'Run "npm run build"',
+    });
   });
 });

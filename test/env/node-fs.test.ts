@@ -4,16 +4,12 @@ import { join } from 'node:path';
 import { describe, expect, it } from 'vitest';
 import { IoError } from '../../src/base/errors.js';
 import { NodeFs } from '../../src/env/node-fs.js';
+import { expectError, thrownBy } from '../outcomes.js';
 import { temporaryDirectory } from './temp-directory.js';
 
 function errnoFrom(call: () => unknown): string {
-  try {
-    call();
-  } catch (error) {
-    expect(error).toBeInstanceOf(IoError);
-    return (error as IoError).errno;
-  }
-  return 'none';
+  const error = thrownBy(call);
+  return error === undefined ? 'none' : expectError(error, IoError).errno;
 }
 
 describe('NodeFs files', () => {

@@ -1,7 +1,6 @@
 import { describe, expect, it } from 'vitest';
+import { MIB } from '../../src/base/limits.js';
 import { garbageCollection } from '../../src/env/workers/worker-garbage.js';
-
-const MIB = 1024 * 1024;
 
 /** Allocates buffers that are unreachable once it returns. The sum keeps them from being optimized away. */
 function litter(bytes: number): number {

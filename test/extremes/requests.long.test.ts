@@ -8,6 +8,7 @@ import type { Call, Request, RpcResponse } from '../../src/rpc/messages/calls.js
 import type { PrewriteCall, ResolveCall } from '../../src/rpc/messages/txn.js';
 import { ClientConnection } from '../../src/rpc/net/client-connection.js';
 import { TurnOutbox } from '../../src/rpc/net/turn-outbox.js';
+import { requestFor } from '../rpc/request-for.js';
 import { samplesAt } from '../rpc/sample-calls.js';
 import { ExtremeWorld, LAYOUTS } from './extreme-world.js';
 import { MANY, variantsOf } from './variants.js';
@@ -55,7 +56,7 @@ class RequestWorld extends ExtremeWorld {
     const command = { client: 7, number: ++this.#commands, sentMs: 2 ** 40, isRepeated: false };
     const named = kind === 'write' || kind === 'execute' ? command : undefined;
     const rangeVersion = kind === 'execute' ? 1 : 0;
-    return { leftMs: 200, regionId: 1, rangeVersion, term: 0, requestId: named, call };
+    return requestFor(call, { leftMs: 200, rangeVersion, requestId: named });
   }
 
   get leaderAddress(): string {

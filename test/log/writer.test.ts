@@ -9,6 +9,7 @@ import {
   MAGIC_WAL,
   scanRecords,
 } from '../../src/log/record-log.js';
+import { thrownBy } from '../outcomes.js';
 import { FakeFs } from './fake-fs.js';
 
 const INIT = { fileNumber: 5, identity: '0123456789abcdef', bootId: 'boot-a' };
@@ -80,12 +81,7 @@ describe('RecordLogWriter', () => {
       let writes = 0;
       fs.shorten = (length) => Math.min(length, 5);
       fs.fault = (op) => (op === 'write' && ++writes === failAt ? 'ENOSPC' : undefined);
-      let error: unknown;
-      try {
-        append(writer, 60, 2);
-      } catch (caught) {
-        error = caught;
-      }
+      const error = thrownBy(() => append(writer, 60, 2));
       if (failAt <= 16) {
         expect(error).toBeInstanceOf(IoError);
         expect((error as IoError).outcome).toBe('none');

@@ -39,7 +39,7 @@ const WORKDIR = '/db';
 /** The number of event loop turns after which a call is considered to hang. */
 const TURNS_MAX = 100_000;
 /** Timers fire once a call has been pending for this many turns. */
-const PATIENCE_TURNS = 50;
+const WAIT_TURNS_MAX = 50;
 
 /** Describes a failure and the step at which it occurred. */
 export interface Failure {
@@ -612,7 +612,7 @@ class DbRun {
     for (let turn = 1; !isSettled; turn++) {
       if (turn > TURNS_MAX) throw new Error(`${what} hangs`);
       await clock.nextTurn();
-      if (turn % PATIENCE_TURNS === 0 && !isSettled) clock.advance(1000);
+      if (turn % WAIT_TURNS_MAX === 0 && !isSettled) clock.advance(1000);
     }
     return work;
   }

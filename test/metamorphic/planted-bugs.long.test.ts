@@ -14,6 +14,7 @@ import { RecentWrites } from '../../src/engine/txn/recent-writes.js';
 import { Transaction } from '../../src/engine/txn/transaction.js';
 import { WriteSet } from '../../src/engine/txn/write-set.js';
 import { MemFs } from '../../src/sim/env/mem-fs.js';
+import { patch } from '../patch.js';
 import { checkPrograms } from './check-programs.js';
 
 const SEEDS = 40;
@@ -23,19 +24,6 @@ interface PlantedBug {
   readonly name: string;
   /** Returns what takes it back. */
   readonly plant: () => () => void;
-}
-
-/** Replaces a method. `make` gets the original. */
-function patch<T extends object, K extends keyof T>(
-  prototype: T,
-  name: K,
-  make: (original: T[K]) => T[K],
-): () => void {
-  const original = prototype[name];
-  prototype[name] = make(original);
-  return () => {
-    prototype[name] = original;
-  };
 }
 
 const PLANTED_BUGS: readonly PlantedBug[] = [

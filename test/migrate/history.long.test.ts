@@ -4,19 +4,20 @@ import { Prng } from '../../src/base/prng.js';
 import { type Db, openDb } from '../../src/engine/db.js';
 import type { SimEnv } from '../../src/sim/env/sim-env.js';
 import type { OpenedStore } from '../../src/raftstore/lifecycle/open-store.js';
-import { initWorkdir, rollBackWorkdir } from '../../src/migrate/migrate-workdir.js';
 import type { Call, RpcResponse } from '../../src/rpc/messages/calls.js';
 import type { Pd, SafePoints, StoresReport } from '../../src/rpc/messages/pd.js';
 import { timestampOf } from '../../src/base/time/timestamp.js';
 import {
+  again,
   during,
   ENGINE,
   envOn,
   FAMILIES,
   fill,
   KEYS,
-  MEMBER,
+  migrate,
   put,
+  rollBack,
   serve,
   WORKDIR,
 } from './standalone-db.js';
@@ -44,8 +45,6 @@ async function historyIn(env: SimEnv): Promise<string[]> {
   await db.close();
   return found;
 }
-
-const again = (env: SimEnv): SimEnv => envOn(7, env.fs, env.clock);
 
 /** Serves the workdir for half an hour, while every row is overwritten repeatedly and the files are compacted. */
 async function serveLong(
@@ -106,17 +105,6 @@ async function dropHistory(env: SimEnv, { store }: OpenedStore): Promise<void> {
 }
 
 describe('the history of an application', () => {
-  const migrate = (env: SimEnv): Promise<boolean> =>
-    during(
-      env,
-      initWorkdir(() => again(env), WORKDIR, MEMBER, ENGINE),
-    );
-  const rollBack = (env: SimEnv): Promise<boolean> =>
-    during(
-      env,
-      rollBackWorkdir(() => again(env), WORKDIR),
-    );
-
   it('survives two migrations and rollbacks, and is dropped once that is allowed', async () => {
     const env = envOn(1);
     const db = await openDb(env, WORKDIR, ENGINE);

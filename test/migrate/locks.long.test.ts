@@ -5,8 +5,8 @@ import { type Db, openDb } from '../../src/engine/db.js';
 import { decideLocks } from '../../src/engine/region/stored-locks.js';
 import { rollBackWorkdir } from '../../src/migrate/migrate-workdir.js';
 import { halfCommitter } from '../client/half-committer.js';
-import { text } from '../client/intercept.js';
 import { type SimulatedCluster, startCluster } from '../simulated-cluster.js';
+import { text } from '../utf8.js';
 
 const HOST = '10.0.0.1';
 const WHOLE = 'a=new b=old h=new j=old z=new';

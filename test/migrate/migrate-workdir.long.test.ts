@@ -8,8 +8,9 @@ import type { MemFs } from '../../src/sim/env/mem-fs.js';
 import type { SimEnv } from '../../src/sim/env/sim-env.js';
 import { encodeNumberRow, TIME_OFFSET_KEY } from '../../src/raftstore/region/store-rows.js';
 import { systemPut } from '../../src/raftstore/system-rows.js';
-import { initWorkdir, rollBackWorkdir } from '../../src/migrate/migrate-workdir.js';
+import { rollBackWorkdir } from '../../src/migrate/migrate-workdir.js';
 import {
+  again,
   contentIn,
   contentOf,
   during,
@@ -17,7 +18,9 @@ import {
   envOn,
   fill,
   MEMBER,
+  migrate,
   put,
+  rollBack,
   serve,
   WORKDIR,
 } from './standalone-db.js';
@@ -29,20 +32,6 @@ async function standalone(seed: number): Promise<SimEnv> {
   await db.close();
   return envOn(seed, env.fs, env.clock);
 }
-
-/** Migrates as the command line does, with a new environment for each open. */
-const migrate = (env: SimEnv, member = MEMBER): Promise<boolean> =>
-  during(
-    env,
-    initWorkdir(() => again(env), WORKDIR, member, ENGINE),
-  );
-const rollBack = (env: SimEnv): Promise<boolean> =>
-  during(
-    env,
-    rollBackWorkdir(() => again(env), WORKDIR),
-  );
-
-const again = (env: SimEnv, fs: MemFs = env.fs): SimEnv => envOn(7, fs, env.clock);
 
 describe('a migrated workdir', () => {
   it('has the same rows, is refused by open, and names the next command', async () => {

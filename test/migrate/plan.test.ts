@@ -120,12 +120,12 @@ describe('planMigration', () => {
       },
       'remove it when the directory was never migrated',
     ],
-  ])('is stopped by %s', async (_what, damage, mend) => {
+  ])('is stopped by %s', async (_what, damage, fix) => {
     const env = await filled();
     damage(env.fs);
     const { eligible, blockers, next } = plan(env);
     expect({ eligible, next }).toEqual({ eligible: false, next: '' });
-    expect(blockers).toEqual([expect.stringContaining(mend)]);
+    expect(blockers).toEqual([expect.stringContaining(fix)]);
   });
 
   it('explains a version that is ahead of the clock', async () => {

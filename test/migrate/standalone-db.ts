@@ -3,6 +3,7 @@ import type { Prng } from '../../src/base/prng.js';
 import { type Db, openDb } from '../../src/engine/db.js';
 import { startJob } from '../../src/engine/jobs.js';
 import type { FamilyName } from '../../src/engine/options.js';
+import { initWorkdir, rollBackWorkdir } from '../../src/migrate/migrate-workdir.js';
 import type { MemFs } from '../../src/sim/env/mem-fs.js';
 import { SimClock } from '../../src/sim/env/sim-clock.js';
 import { createSimEnv, type SimEnv } from '../../src/sim/env/sim-env.js';
@@ -12,6 +13,7 @@ import { openStore, type OpenedStore } from '../../src/raftstore/lifecycle/open-
 import type { StoredRow } from '../../src/transfer/rows/row-store.js';
 import { putCall } from '../raftstore/store-group.js';
 import { TINY } from '../engine/db-fixture.js';
+import { requestFor } from '../rpc/request-for.js';
 
 export const WORKDIR = '/db';
 export const MEMBER = { clusterId: 'test', storeId: 3, regionId: 1, peerId: 101 };
@@ -121,14 +123,7 @@ export async function put(
       sentMs: Number.MAX_SAFE_INTEGER,
       isRepeated: false,
     };
-    const request = {
-      leftMs: 1000,
-      regionId: 1,
-      rangeVersion: 0,
-      term: 0,
-      requestId: command,
-      call,
-    };
+    const request = requestFor(call, { requestId: command });
     const answer = await during(
       env,
       store.handle(request, () => false),
@@ -136,4 +131,18 @@ export async function put(
     if (answer.outcome === 'done') return;
     await env.clock.run(10);
   }
+}
+
+/** Returns the Env of the next process on the same machine. */
+export const again = (env: SimEnv, fs: MemFs = env.fs): SimEnv => envOn(7, fs, env.clock);
+
+/** Migrates as the command line does, with a new environment for each open. */
+export function migrate(env: SimEnv, member = MEMBER): Promise<boolean> {
+  const migrating = initWorkdir(() => again(env), WORKDIR, member, ENGINE);
+  return during(env, migrating);
+}
+
+export function rollBack(env: SimEnv): Promise<boolean> {
+  const rollingBack = rollBackWorkdir(() => again(env), WORKDIR);
+  return during(env, rollingBack);
 }

@@ -10,8 +10,8 @@ import { SafePoint } from '../../src/raftstore/txn/safe-point.js';
 import { BLANK_RECORD } from '../../src/rpc/messages/cluster-record.js';
 import { SeedHooks } from '../../src/sim/hooks.js';
 import { readKeptHistory } from '../../src/diagnose/inspect/kept-history.js';
-import { text } from '../client/intercept.js';
 import { SimulatedCluster, timesOf } from '../simulated-cluster.js';
+import { text } from '../utf8.js';
 
 const TIMES = timesOf(250);
 

@@ -8,13 +8,13 @@ import type { Call, RpcResponse } from '../../src/rpc/messages/calls.js';
 import { startNode } from '../../src/node/store/node.js';
 import { suiteDirectory } from '../env/temp-directory.js';
 import { freePort } from '../ports.js';
+import { requestFor } from '../rpc/request-for.js';
+import { utf8 } from '../utf8.js';
 import { startThreeStores } from './loopback-stores.js';
 
 const envOf = () => createNodeEnv({ log: SILENT_LOG });
 const env = envOf();
 const base = suiteDirectory();
-
-const bytes = (text: string) => new TextEncoder().encode(text);
 
 describe('startNode', () => {
   const options = {
@@ -51,14 +51,7 @@ describe('startNode', () => {
     const { nodes } = await startThreeStores();
     const ask = async (call: Call, number: number): Promise<RpcResponse> => {
       const command = { client: 1, number, sentMs: 1e15, isRepeated: false };
-      const request = {
-        leftMs: 3000,
-        regionId: 1,
-        rangeVersion: 0,
-        term: 0,
-        requestId: command,
-        call,
-      };
+      const request = requestFor(call, { leftMs: 3000, requestId: command });
       for (;;) {
         for (const { store } of nodes) {
           const answer = await store.handle(request, () => false);
@@ -67,11 +60,11 @@ describe('startNode', () => {
         await env.clock.sleep(20);
       }
     };
-    const row = { family: FAMILY_DEFAULT, key: bytes('a'), value: bytes('1') };
+    const row = { family: FAMILY_DEFAULT, key: utf8('a'), value: utf8('1') };
     const put = { type: 'put', ...row, ttlMs: 0, expiresAt: 0 } as const;
     await ask({ kind: 'write', conditions: [], operations: [put] }, 1);
-    const get = { kind: 'get', family: FAMILY_DEFAULT, keys: [bytes('a')], bytesMax: 1e6 } as const;
+    const get = { kind: 'get', family: FAMILY_DEFAULT, keys: [utf8('a')], bytesMax: 1e6 } as const;
     const { result } = await ask({ ...get, at: undefined }, 2);
-    expect(result?.kind === 'get' && result.values[0]?.value).toEqual(bytes('1'));
+    expect(result?.kind === 'get' && result.values[0]?.value).toEqual(utf8('1'));
   });
 });

@@ -42,7 +42,7 @@ const THREE = [1, 2, 3].map((storeId) => ({
   storeId,
   role: 'voter' as const,
 }));
-const pictureAt = (registry: Registry, nowMs: number): ClusterSnapshot =>
+const viewAt = (registry: Registry, nowMs: number): ClusterSnapshot =>
   snapshotOf(registry, new Set(), nowMs);
 
 it('considers no replica lost because of an old report, even after its silence was reset', () => {
@@ -51,7 +51,7 @@ it('considers no replica lost because of an old report, even after its silence w
   registry.applyReport(statusOf(2, []), 1_000);
   registry.resetSilence(29_000);
   registry.applyReport(statusOf(1, [{ ...regionOf(1, '', ''), members: THREE }]), 30_000);
-  const { regions, stores } = pictureAt(registry, 30_000);
+  const { regions, stores } = viewAt(registry, 30_000);
   expect(regions[0]?.lost).toEqual([]);
   expect(stores.find(({ storeId }) => storeId === 2)?.isReporting).toBe(false);
 });
@@ -61,7 +61,7 @@ it('does not count a reporting store as silent because its address is a wildcard
   const stores = [{ storeId: 1, address: '0.0.0.0:20170' }];
   const report = { ...statusOf(1, [{ ...regionOf(1, '', ''), members: THREE }]), stores };
   for (const nowMs of [0, 60_000]) registry.applyReport(report, nowMs);
-  expect(pictureAt(registry, 60_000).stores.map(({ silentMs }) => silentMs)).toEqual([
+  expect(viewAt(registry, 60_000).stores.map(({ silentMs }) => silentMs)).toEqual([
     0, 60_000, 60_000,
   ]);
 });
@@ -70,7 +70,7 @@ it('marks a region as stale when its leader is silent or has stopped reporting i
   const registry = new Registry([], 0);
   registry.applyReport(statusOf(1, [regionOf(1, '', '')]), 1_000);
   const isStaleAt = (nowMs: number): boolean | undefined =>
-    pictureAt(registry, nowMs).regions[0]?.isStale;
+    viewAt(registry, nowMs).regions[0]?.isStale;
   expect([isStaleAt(2_000), isStaleAt(12_000)]).toEqual([false, true]);
   registry.applyReport(statusOf(1, []), 2_000);
   expect(isStaleAt(2_000)).toBe(true);

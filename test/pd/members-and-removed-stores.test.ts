@@ -1,13 +1,10 @@
 /** What a node's flags name is only a starting point: PD's other members are learned, and removed stores are ignored. */
 import { describe, expect, it } from 'vitest';
+import { succeeds } from '../outcomes.js';
 import { SpreadingWorld } from './spreading-world.js';
 
 /** True if store 1 reaches PD's leader within a few seconds. */
-const reachesPd = (world: SpreadingWorld): Promise<boolean> =>
-  world.report().then(
-    () => true,
-    () => false,
-  );
+const reachesPd = (world: SpreadingWorld): Promise<boolean> => succeeds(world.report());
 
 async function restart(world: SpreadingWorld): Promise<void> {
   world.kill(1);

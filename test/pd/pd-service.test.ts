@@ -4,6 +4,7 @@ import { Registry } from '../../src/pd/registry.js';
 import { timestampOf } from '../../src/base/time/timestamp.js';
 import type { Call, RpcResponse } from '../../src/rpc/messages/calls.js';
 import type { NodeStatus } from '../../src/rpc/messages/status.js';
+import { requestFor } from '../rpc/request-for.js';
 import { PdWorld } from './pd-world.js';
 import { regionOf, statusOf } from './reports.js';
 
@@ -17,7 +18,7 @@ function ask(
   regionId = 0,
   term = 0,
 ): Promise<RpcResponse> {
-  const request = { leftMs: 1000, regionId, rangeVersion: 0, term, requestId: undefined, call };
+  const request = requestFor(call, { regionId, term });
   const service = pd.members.get(member)?.service;
   if (service === undefined) throw new Error(`member ${member} does not run`);
   return pd.settled(service.handle(request, () => false));
@@ -59,10 +60,7 @@ describe('PdService', () => {
     );
     const { service } = pd.members.get(1)!;
     const handle = (call: Call): Promise<RpcResponse> =>
-      service.handle(
-        { leftMs: 1000, regionId: 0, rangeVersion: 0, term: 0, requestId: undefined, call },
-        () => false,
-      );
+      service.handle(requestFor(call, { regionId: 0 }), () => false);
     const replaced = { ...statusOf(2, []), regions: { length: 1, slice: vi.fn(() => []) } };
     const statuses = [large, replaced, { ...statusOf(2, []), freeBytes: 7 }];
     const reports = Promise.all(

@@ -79,8 +79,8 @@ export class PdWorld extends SimulatedCluster {
     const name = `client-${++this.#clients}`;
     const machine = new Machine(this.world, this.net, name, `10.0.2.${this.#clients}`);
     const identity = () => ({ clusterId: 'c-1', storeId: 0, tls: undefined, secret: undefined });
-    const patience = timestampMs === undefined ? {} : { timestampMs };
-    return new PdLink(machine.start().env, { addresses, identity, ...patience });
+    const timeout = timestampMs === undefined ? {} : { timestampMs };
+    return new PdLink(machine.start().env, { addresses, identity, ...timeout });
   }
 
   /** Requests timestamps and returns the first, or undefined if the request failed. */

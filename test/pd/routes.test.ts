@@ -10,17 +10,17 @@ const shown = (routes: Routes): string[] =>
     return `${route.regionId} ${start}-${end}`;
   });
 
-const heard = (...said: readonly RegionStatus[]): Routes => {
+const routesOf = (...reports: readonly RegionStatus[]): Routes => {
   const routes = new Routes();
-  for (const status of said) routes.applyReport(status);
+  for (const status of reports) routes.applyReport(status);
   return routes;
 };
 
 describe('Routes', () => {
   it('are sorted by key, and complete once every leader has reported', () => {
     const [a, b, c] = [regionOf(3, 'm', ''), regionOf(1, '', 'd'), regionOf(2, 'd', 'm')];
-    expect(heard(a, b).isComplete).toBe(false);
-    const routes = heard(a, b, c);
+    expect(routesOf(a, b).isComplete).toBe(false);
+    const routes = routesOf(a, b, c);
     expect(shown(routes)).toEqual(['1 -d', '2 d-m', '3 m-']);
     expect(routes.isComplete).toBe(true);
     // A new PD leader has loaded the routes, but has received no reports yet.
@@ -29,7 +29,7 @@ describe('Routes', () => {
   });
 
   it('follow the leader with the highest term', () => {
-    const routes = heard({ ...regionOf(1, '', ''), term: 5, leaderStore: 2 });
+    const routes = routesOf({ ...regionOf(1, '', ''), term: 5, leaderStore: 2 });
     routes.applyReport({ ...regionOf(1, '', ''), term: 4, leaderStore: 1 });
     expect(routes.all[0]?.route.leaderStore).toBe(2);
     routes.applyReport({ ...regionOf(1, '', ''), term: 6, leaderStore: 3 });
@@ -42,8 +42,8 @@ describe('Routes', () => {
       regionOf(1, '', 'm', 2),
       regionOf(2, 'm', '', 2),
     ];
-    expect(shown(heard(whole, left, right))).toEqual(['1 -m', '2 m-']);
-    const routes = heard(whole, right);
+    expect(shown(routesOf(whole, left, right))).toEqual(['1 -m', '2 m-']);
+    const routes = routesOf(whole, right);
     expect(shown(routes)).toEqual(['2 m-']);
     // This report comes from a leader that has not applied the split yet, or was deposed.
     routes.applyReport(whole);
@@ -53,7 +53,7 @@ describe('Routes', () => {
   });
 
   it('reflect a merge', () => {
-    const routes = heard(regionOf(1, '', 'm'), regionOf(2, 'm', ''));
+    const routes = routesOf(regionOf(1, '', 'm'), regionOf(2, 'm', ''));
     routes.applyReport(regionOf(1, '', '', 2));
     expect(shown(routes)).toEqual(['1 -']);
   });

@@ -8,12 +8,13 @@ import { assertAdvances, assertDisjoint } from '../../src/raftstore/region/invar
 import type { RegionMeta } from '../../src/raftstore/region/metadata.js';
 import { SnapshotInstaller } from '../../src/raftstore/snapshot/install.js';
 import { patch } from '../patch.js';
+import { utf8 } from '../utf8.js';
 import { IDS, putCall } from './store-group.js';
-import { bytes, TwoRegions } from './two-regions.js';
+import { TwoRegions } from './two-regions.js';
 
 const range = (start?: string, end?: string): UserRange => ({
-  start: start === undefined ? undefined : bytes(start),
-  end: end === undefined ? undefined : bytes(end),
+  start: start === undefined ? undefined : utf8(start),
+  end: end === undefined ? undefined : utf8(end),
 });
 
 describe('assertAdvances', () => {
@@ -100,7 +101,7 @@ describe('a running store', () => {
   it('stops when two of its regions overlap', async () => {
     const { two, failureOf } = await started();
     const upper = two.peerOn(3, 2) as Peer;
-    two.group.stores.get(3)?.regions.startPeer({ ...upper.region, start: bytes('k') });
+    two.group.stores.get(3)?.regions.startPeer({ ...upper.region, start: utf8('k') });
     await two.group.pass(200);
     expect(IDS.map(failureOf)).toEqual(['', '', expect.stringContaining('do not overlap')]);
   });

@@ -2,6 +2,7 @@
 import type { OpenOptions } from '../../src/engine/options.js';
 import { FAMILY_DEFAULT } from '../../src/engine/key.js';
 import { startJob } from '../../src/engine/jobs.js';
+import type { ReadSnapshot } from '../../src/rpc/messages/kv.js';
 import type { MemFs } from '../../src/sim/env/mem-fs.js';
 import { SimClock } from '../../src/sim/env/sim-clock.js';
 import { createSimEnv, type RecordingLog } from '../../src/sim/env/sim-env.js';
@@ -19,6 +20,8 @@ import type { Pd } from '../../src/rpc/messages/pd.js';
 import type { PeerMessage } from '../../src/rpc/messages/peer.js';
 import type { Transport } from '../../src/rpc/services.js';
 import { UNCOMPRESSED } from '../engine/db-fixture.js';
+import { requestFor } from '../rpc/request-for.js';
+import { utf8 } from '../utf8.js';
 
 export const IDS = [1, 2, 3] as const;
 export const TICK_MS = 100;
@@ -40,7 +43,11 @@ export interface GroupOptions {
 
 export const addressOf = (storeId: number): string => `store-${storeId}:20170`;
 
-const utf8 = new TextEncoder();
+export async function startGroup(seed: number, options?: GroupOptions): Promise<StoreGroup> {
+  const group = new StoreGroup(seed, options);
+  await group.startAll();
+  return group;
+}
 
 export class StoreGroup {
   readonly clock = new SimClock();
@@ -159,7 +166,7 @@ export class StoreGroup {
   /** Advances time until `holds` returns true. */
   async until(holds: () => boolean, ticks = 200): Promise<void> {
     for (let i = 0; i < ticks && !holds(); i++) await this.pass();
-    if (!holds()) throw new Error(`not so after ${ticks} ticks`);
+    if (!holds()) throw new Error(`the condition does not hold after ${ticks} ticks`);
   }
 
   async pass(ms = TICK_MS): Promise<void> {
@@ -179,20 +186,31 @@ export class StoreGroup {
     term = 0,
     regionId = 1,
   ): Promise<RpcResponse> {
-    const request = { leftMs, regionId, rangeVersion: 0, term, requestId: command, call };
+    const request = requestFor(call, { leftMs, regionId, term, requestId: command });
     return opened.store.handle(request, () => false);
   }
 
   /** Sends a request to the leader, and advances time until the response arrives. */
   async do(call: Call, command?: RequestId, regionId = 1): Promise<RpcResponse> {
     await this.until(() => this.leader(regionId) !== undefined);
-    let answer: RpcResponse | undefined;
     const leader = this.leader(regionId) as OpenedStore;
-    void this.ask(leader, call, command, 2000, 0, regionId).then((given) => {
-      answer = given;
-    });
-    await this.until(() => answer !== undefined);
-    return answer as unknown as RpcResponse;
+    return this.settled(this.ask(leader, call, command, 2000, 0, regionId));
+  }
+
+  /** Advances time until the response arrives. */
+  async settled(asking: Promise<RpcResponse>): Promise<RpcResponse> {
+    let hasArrived = false;
+    void asking.then(() => (hasArrived = true));
+    await this.until(() => hasArrived);
+    return asking;
+  }
+
+  /** Reads these keys, and returns the snapshot at which the leader has read them. */
+  async snapshot(keys: readonly Uint8Array[] = [], bytesMax = 1): Promise<ReadSnapshot> {
+    const call = { kind: 'get', family: FAMILY_DEFAULT, keys, bytesMax, at: undefined } as const;
+    const { result } = await this.do(call);
+    if (result?.kind !== 'get') throw new Error('the read has failed');
+    return result.at;
   }
 
   put(key: string, value: string, ttlMs = 0): Promise<RpcResponse> {
@@ -200,7 +218,7 @@ export class StoreGroup {
   }
 
   async get(key: string): Promise<string | undefined> {
-    const keys = [utf8.encode(key)];
+    const keys = [utf8(key)];
     const call = {
       kind: 'get',
       family: FAMILY_DEFAULT,
@@ -226,6 +244,6 @@ export function putCall(
   ttlMs = 0,
   conditions: Extract<Call, { kind: 'write' }>['conditions'] = [],
 ): Call {
-  const row = { family: FAMILY_DEFAULT, key: utf8.encode(key), value: utf8.encode(value) };
+  const row = { family: FAMILY_DEFAULT, key: utf8(key), value: utf8(value) };
   return { kind: 'write', conditions, operations: [{ type: 'put', ...row, ttlMs, expiresAt: 0 }] };
 }

@@ -5,14 +5,12 @@ import { createSimEnv } from '../../src/sim/env/sim-env.js';
 import type { OpenedStore } from '../../src/raftstore/lifecycle/open-store.js';
 import type { Peer } from '../../src/raftstore/peer.js';
 import type { RpcResponse } from '../../src/rpc/messages/calls.js';
-import { IDS, putCall, StoreGroup, TICK_MS } from './store-group.js';
-
-const utf8 = new TextEncoder();
+import { utf8 } from '../utf8.js';
+import { IDS, putCall, startGroup, StoreGroup, TICK_MS } from './store-group.js';
 
 describe('a group of stores', () => {
   it('starts, elects a leader, writes and reads', async () => {
-    const group = new StoreGroup(1);
-    await group.startAll();
+    const group = await startGroup(1);
     expect((await group.put('a', '1')).outcome).toBe('done');
     expect(await group.get('a')).toBe('1');
     expect(await group.get('b')).toBe(undefined);
@@ -20,8 +18,7 @@ describe('a group of stores', () => {
   });
 
   it('keeps acknowledged writes through repeated power losses of all stores', async () => {
-    const group = new StoreGroup(2);
-    await group.startAll();
+    const group = await startGroup(2);
     for (let round = 1; round <= 8; round++) {
       for (let i = 0; i < 5; i++) await group.put(`k${i}`, `${round}.${i}`);
       for (const id of IDS) group.kill(id, round * 10 + id);
@@ -32,8 +29,7 @@ describe('a group of stores', () => {
   });
 
   it('keeps large entries in memory only while a follower lacks them', async () => {
-    const group = new StoreGroup(5);
-    await group.startAll();
+    const group = await startGroup(5);
     await group.put('a', '1');
     const leader = group.leader()?.store.options.storeId as number;
     const [follower, down] = IDS.filter((id) => id !== leader) as [number, number];
@@ -49,8 +45,7 @@ describe('a group of stores', () => {
   });
 
   it('keeps serving without its leader, and lets it rejoin', async () => {
-    const group = new StoreGroup(3);
-    await group.startAll();
+    const group = await startGroup(3);
     await group.put('a', '1');
     const first = group.leader()?.store.options.storeId as number;
     group.kill(first);
@@ -65,8 +60,7 @@ describe('a group of stores', () => {
   });
 
   it('applies a retried write once, also if the retry goes to another leader', async () => {
-    const group = new StoreGroup(4);
-    await group.startAll();
+    const group = await startGroup(4);
     const command = group.name();
     await group.do(putCall('a', '1'), command);
     await group.put('a', '2');
@@ -80,9 +74,8 @@ describe('a group of stores', () => {
   });
 
   it('evaluates conditions, also against writes in flight', async () => {
-    const group = new StoreGroup(5);
-    await group.startAll();
-    const absent = [{ family: FAMILY_DEFAULT, key: utf8.encode('lock'), value: undefined }];
+    const group = await startGroup(5);
+    const absent = [{ family: FAMILY_DEFAULT, key: utf8('lock'), value: undefined }];
     await group.put('x', 'x');
     const leader = group.leader();
     if (leader === undefined) throw new Error('no leader');
@@ -99,8 +92,7 @@ describe('a group of stores', () => {
   });
 
   it('expires rows after their TTL', async () => {
-    const group = new StoreGroup(6);
-    await group.startAll();
+    const group = await startGroup(6);
     await group.put('a', '1', 5000);
     expect(await group.get('a')).toBe('1');
     await group.pass(5000);
@@ -109,8 +101,7 @@ describe('a group of stores', () => {
   });
 
   it('neither bootstraps a store that has lost its disk nor lets it vote', async () => {
-    const group = new StoreGroup(7);
-    await group.startAll();
+    const group = await startGroup(7);
     await group.put('a', '1');
     group.kill(3);
     group.disks.delete(3);
@@ -169,8 +160,7 @@ describe('a group of stores', () => {
   });
 
   it('reports that there is no leader if the other stores are down', async () => {
-    const group = new StoreGroup(13);
-    await group.startAll();
+    const group = await startGroup(13);
     await group.put('a', '1');
     group.kill(1);
     group.kill(2);
@@ -212,8 +202,7 @@ describe('a group of stores', () => {
   });
 
   it('lets rows expire in due time after the clock of a leader was ahead', async () => {
-    const group = new StoreGroup(15);
-    await group.startAll();
+    const group = await startGroup(15);
     group.clock.jumpWall(3_600_000);
     await group.put('a', '1');
     group.clock.jumpWall(-3_600_000);
@@ -225,8 +214,7 @@ describe('a group of stores', () => {
   });
 
   it('hands leadership over before it stops', async () => {
-    const group = new StoreGroup(16);
-    await group.startAll();
+    const group = await startGroup(16);
     await group.put('a', '1');
     const old = group.leader() as OpenedStore;
     let isDone = false;
@@ -241,8 +229,7 @@ describe('a group of stores', () => {
   });
 
   it('redirects all clients to the other stores when it stops', async () => {
-    const group = new StoreGroup(10);
-    await group.startAll();
+    const group = await startGroup(10);
     await group.put('a', '1');
     const leader = group.leader();
     if (leader === undefined) throw new Error('no leader');
@@ -258,8 +245,7 @@ describe('a group of stores', () => {
   });
 
   it('refuses the disk of another cluster', async () => {
-    const group = new StoreGroup(8);
-    await group.startAll();
+    const group = await startGroup(8);
     group.kill(3);
     await expect(group.start(3, false, 'other')).rejects.toThrow(/belongs to cluster test/);
     await group.closeAll();

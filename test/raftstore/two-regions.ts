@@ -10,11 +10,10 @@ import type { NodeStatus } from '../../src/rpc/messages/status.js';
 import type { TransactionId } from '../../src/rpc/messages/txn.js';
 import type { OpenedStore } from '../../src/raftstore/lifecycle/open-store.js';
 import type { Peer } from '../../src/raftstore/peer.js';
+import { utf8 } from '../utf8.js';
 import { type GroupOptions, IDS, StoreGroup } from './store-group.js';
 
-const utf8 = new TextEncoder();
-export const bytes = (text: string): Uint8Array => utf8.encode(text);
-const BORDER = bytes('m');
+const BORDER = utf8('m');
 const family = FAMILY_DEFAULT;
 
 export class TestPd implements Pd {
@@ -57,7 +56,7 @@ export class TestPd implements Pd {
 }
 
 export const put = (key: string, value: string): RowOperation => {
-  return { type: 'put', family, key: bytes(key), value: bytes(value), ttlMs: 0, expiresAt: 0 };
+  return { type: 'put', family, key: utf8(key), value: utf8(value), ttlMs: 0, expiresAt: 0 };
 };
 
 export class TwoRegions {
@@ -112,8 +111,8 @@ export class TwoRegions {
 
   /** Returns the value, "-" if there is none, or an error code. `at` is a timestamp, or 0 for the latest state. */
   async read(key: string, at = 0): Promise<string> {
-    const keys = [bytes(key)];
-    const call = { kind: 'get', family, keys, bytesMax: 1e6, at: momentAt(at) } as const;
+    const keys = [utf8(key)];
+    const call = { kind: 'get', family, keys, bytesMax: 1e6, at: snapshotAt(at) } as const;
     const answer = await this.ask(key, call);
     if (answer.result?.kind !== 'get') return answer.failure?.code ?? '';
     const [found] = answer.result.values;
@@ -124,7 +123,7 @@ export class TwoRegions {
   async scan(from: string, at: number): Promise<string> {
     const end = this.regionOf(from) === 1 ? BORDER : undefined;
     const limits = { rowsMax: 100, bytesMax: 1e6, isReverse: false, isKeysOnly: true };
-    const call = { kind: 'scan', family, start: bytes(from), end, at: momentAt(at), ...limits };
+    const call = { kind: 'scan', family, start: utf8(from), end, at: snapshotAt(at), ...limits };
     const { result, failure } = await this.ask(from, call as Call);
     if (result?.kind !== 'scan') return failure?.code ?? '';
     return result.rows.map(({ key }) => new TextDecoder().decode(key)).join('');
@@ -153,13 +152,11 @@ export class TwoRegions {
   /** Creates an uninitialized peer of a new region on a store, and returns its peer id. */
   async join(storeId: number, regionId: number, from?: JoinCall['from']): Promise<number> {
     const opened = this.group.stores.get(storeId) as OpenedStore;
-    let answer: RpcResponse | undefined;
     const call = { kind: 'join', clusterId: 'test', from } as const;
-    void this.group.ask(opened, call, undefined, 2000, 0, regionId).then((given) => {
-      answer = given;
-    });
-    await this.group.until(() => answer !== undefined);
-    if (answer?.result?.kind !== 'status') throw new Error(answer?.failure?.message);
+    const answer = await this.group.settled(
+      this.group.ask(opened, call, undefined, 2000, 0, regionId),
+    );
+    if (answer.result?.kind !== 'status') throw new Error(answer.failure?.message);
     const { regions } = answer.result.status;
     return regions.find((one) => one.regionId === regionId)?.peerId ?? 0;
   }
@@ -180,7 +177,7 @@ export class TwoRegions {
   /** Validates that the row was not written between the transaction's startTs and the commit timestamp `version`. */
   async validate(id: TransactionId, key: string, version: number): Promise<string> {
     const { startTs: start } = id;
-    const unchanged = [{ family, rows: { key: bytes(key) }, since: start, expiresAt: 0 }];
+    const unchanged = [{ family, rows: { key: utf8(key) }, since: start, expiresAt: 0 }];
     return endOf(
       await this.ask(key, { kind: 'validate', unchanged, startTs: start, commitTs: version }),
     );
@@ -188,7 +185,7 @@ export class TwoRegions {
 
   /** Prewrites one key of a transaction. Returns the result, or an error code. */
   async lock(id: TransactionId, key: string, value: string): Promise<Result | string> {
-    const unchanged = [{ family, rows: { key: bytes(key) }, since: id.startTs, expiresAt: 0 }];
+    const unchanged = [{ family, rows: { key: utf8(key) }, since: id.startTs, expiresAt: 0 }];
     const operations = [put(key, value)];
     const call = { kind: 'lock', transaction: id, conditions: [], unchanged, operations } as const;
     const { result, failure } = await this.ask(key, call);
@@ -200,7 +197,7 @@ export class TwoRegions {
     const regionId = this.regionOf(key);
     const { store } = this.group.leader(regionId) ?? {};
     const peer = [...(store?.peers ?? [])].find((one) => one.regionId === regionId);
-    return peer?.locks.find(rowName(family, bytes(key))) !== undefined;
+    return peer?.locks.find(rowName(family, utf8(key))) !== undefined;
   }
 
   /** Sends a commit, rollback, status check or heartbeat to the region of `key`. */
@@ -211,7 +208,7 @@ export class TwoRegions {
     version = 0,
     isOverdue = false,
   ): Promise<string> {
-    const row = { key: bytes(key) };
+    const row = { key: utf8(key) };
     const call = {
       kind: 'settle',
       transaction,
@@ -239,7 +236,7 @@ export class TwoRegions {
   }
 
   transaction(start: number, primary: string): TransactionId {
-    return { startTs: start, primary: { family, key: bytes(primary) } };
+    return { startTs: start, primary: { family, key: utf8(primary) } };
   }
 
   async close(): Promise<void> {
@@ -248,7 +245,7 @@ export class TwoRegions {
 }
 
 /** Returns the snapshot at a timestamp. 0 means the latest state. */
-const momentAt = (version: number): ReadSnapshot | undefined =>
+const snapshotAt = (version: number): ReadSnapshot | undefined =>
   version === 0 ? undefined : { version, timeMs: wallMsOf(version), regionId: 0 };
 
 function endOf({ result, failure }: RpcResponse): string {

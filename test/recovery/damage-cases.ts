@@ -12,7 +12,8 @@ import { readWalHeader } from '../../src/engine/wal/reader.js';
 import { MemFs } from '../../src/sim/env/mem-fs.js';
 import { type Ending, smallWorkdir, TINY, type Workdir } from '../crash/damage.js';
 import { History } from '../crash/history.js';
-import { filesBelow, WORKDIR } from '../crash/simulation.js';
+import { WORKDIR } from '../crash/simulation.js';
+import { filesBelow } from '../engine/db-fixture.js';
 import type { Expected, Situation } from './verdict.js';
 
 /** Corrupts the disk, and returns the expected result of opening it. */

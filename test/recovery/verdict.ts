@@ -60,11 +60,11 @@ export async function verdictOf(situation: Situation): Promise<Verdict> {
           (report.walLostSegments > 0 ? `, ${report.walLostSegments} segments lost` : '') +
           (report.orphansRemoved > 0 ? `, ${report.orphansRemoved} orphans removed` : '');
     if (typeof found === 'string') return { text, deviation: found };
-    const isTold = report.walTornBytes + report.walLostSegments > 0;
+    const isReported = report.walTornBytes + report.walLostSegments > 0;
     const deviation =
       deviationOfOpen(situation, {
         found,
-        isTold,
+        isReported,
         isNew: report.isNew,
         orphans: report.orphansRemoved,
       }) ?? (await goOn({ ...situation, fs: untouched }, found));
@@ -78,7 +78,7 @@ export async function verdictOf(situation: Situation): Promise<Verdict> {
 
 interface Found {
   readonly found: number;
-  readonly isTold: boolean;
+  readonly isReported: boolean;
   readonly isNew: boolean;
   readonly orphans: number;
 }
@@ -97,7 +97,7 @@ function deviationOfOpen({ expected, history }: Situation, is: Found): string | 
     case 'cut': {
       if (is.found < expected.low) return `expected at least ${expected.low} operations`;
       if (is.found === history.issued) return 'expected the log to lose its end';
-      return is.isTold ? undefined : 'the report says nothing of the loss';
+      return is.isReported ? undefined : 'the report says nothing of the loss';
     }
   }
 }

@@ -2,7 +2,7 @@
 import { describe, expect, it } from 'vitest';
 import type { Connection } from '../../src/base/env.js';
 import { isOfThisMachine } from '../../src/redis/session/admission.js';
-import { GatewayFixture } from './gateway-fixture.js';
+import { connectedGateway, GatewayFixture } from './gateway-fixture.js';
 
 describe('protected mode', () => {
   it.each(['127.0.0.1:5', '127.3.2.1:65535', '[::1]:5', '[::ffff:127.0.0.1]:5', ''])(
@@ -66,8 +66,7 @@ describe('refused connections', () => {
 
 describe('maxclients', () => {
   it('never exceeds the capacity of the process', async () => {
-    const fixture = new GatewayFixture({ clientsMax: 100, clientsRoom: 2 });
-    const client = fixture.connect();
+    const { fixture, client } = connectedGateway({ clientsMax: 100, clientsRoom: 2 });
     expect(await fixture.ask(client, 'CONFIG GET maxclients')).toContain('\r\n2\r\n');
     expect(await fixture.ask(client, 'CONFIG SET maxclients 3')).toContain('try with 2');
     expect(await fixture.ask(client, 'CONFIG SET maxclients 1')).toBe('+OK\r\n');
@@ -79,8 +78,7 @@ describe('SELECT of a database that does not exist', () => {
   const ASTRAY = /^-ERR DB index is out of range: this connection has selected/;
 
   it('blocks access to the previous database until the client selects it again', async () => {
-    const fixture = new GatewayFixture();
-    const client = fixture.connect();
+    const { fixture, client } = connectedGateway();
     const text = await fixture.ask(client, 'SET a 1', 'SELECT 23', 'DEL a', 'PING');
     expect(text.split('\r\n').slice(0, 2)).toEqual(['+OK', '-ERR DB index is out of range']);
     expect(text.split('\r\n')[2]).toMatch(ASTRAY);
@@ -91,8 +89,7 @@ describe('SELECT of a database that does not exist', () => {
   });
 
   it('changes nothing if the argument is not a valid database number, as in Redis', async () => {
-    const fixture = new GatewayFixture();
-    const client = fixture.connect();
+    const { fixture, client } = connectedGateway();
     for (const index of ['x', '-1', '1000000']) {
       expect(await fixture.ask(client, `SELECT ${index}`, 'SET a 1')).toMatch(
         /^-ERR .*\r\n\+OK\r\n$/,
@@ -101,8 +98,7 @@ describe('SELECT of a database that does not exist', () => {
   });
 
   it('fails a transaction, and the commands after it', async () => {
-    const fixture = new GatewayFixture();
-    const client = fixture.connect();
+    const { fixture, client } = connectedGateway();
     const text = await fixture.ask(
       client,
       'SET a 1',

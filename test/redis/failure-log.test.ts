@@ -11,14 +11,14 @@ describe('FailureLog', () => {
       if (i === 500) failures.add('NOKV_IO', 'failed');
       clock.advance(2);
     }
-    const told = log
+    const logged = log
       .of('redis_command_failed')
       .map(({ timeMs, fields }) => [
         timeMs - (log.lines[0]?.timeMs ?? 0),
         fields['code'],
         fields['others_before'] ?? 0,
       ]);
-    expect(told).toEqual([
+    expect(logged).toEqual([
       [0, 'NOKV_NO_SPACE', 0],
       [1000, 'NOKV_NO_SPACE', 499],
       [1000, 'NOKV_IO', 0],

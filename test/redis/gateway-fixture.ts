@@ -107,3 +107,9 @@ export function request(...args: readonly (string | Uint8Array)[]): Buffer {
   }
   return Buffer.concat(parts);
 }
+
+/** Returns a new gateway and one client of it. */
+export function connectedGateway(...args: ConstructorParameters<typeof GatewayFixture>) {
+  const fixture = new GatewayFixture(...args);
+  return { fixture, client: fixture.connect() };
+}

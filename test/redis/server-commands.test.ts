@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { GatewayFixture, request } from './gateway-fixture.js';
+import { connectedGateway, GatewayFixture, request } from './gateway-fixture.js';
 
 /** The text of a bulk reply. */
 function bulkText(reply: string): string {
@@ -81,8 +81,7 @@ describe('CLIENT', () => {
   });
 
   it('of two pauses, the later end and the stricter mode apply; held commands run when the server closes', async () => {
-    const fixture = new GatewayFixture();
-    const client = fixture.connect();
+    const { fixture, client } = connectedGateway();
     const other = fixture.connect();
     await fixture.ask(other, 'CLIENT PAUSE 300 WRITE');
     await fixture.ask(other, 'CLIENT PAUSE 100');
@@ -101,8 +100,7 @@ describe('CLIENT', () => {
   });
 
   it('PAUSE refuses an invalid time or mode', async () => {
-    const fixture = new GatewayFixture();
-    const client = fixture.connect();
+    const { fixture, client } = connectedGateway();
     expect(await fixture.ask(client, 'CLIENT PAUSE x', 'CLIENT PAUSE -1')).toBe(
       '-ERR timeout is not an integer or out of range\r\n-ERR timeout is negative\r\n',
     );
@@ -120,8 +118,7 @@ describe('CLIENT', () => {
 
 describe('CONFIG', () => {
   it('GET accepts one or more patterns', async () => {
-    const fixture = new GatewayFixture();
-    const client = fixture.connect();
+    const { fixture, client } = connectedGateway();
     expect(await fixture.ask(client, 'CONFIG GET append*')).toBe(
       '*4\r\n$11\r\nappendfsync\r\n$8\r\neverysec\r\n$10\r\nappendonly\r\n$3\r\nyes\r\n',
     );
@@ -131,16 +128,14 @@ describe('CONFIG', () => {
   });
 
   it('SET appendfsync reaches the store', async () => {
-    const fixture = new GatewayFixture();
-    const client = fixture.connect();
+    const { fixture, client } = connectedGateway();
     expect(fixture.backend.durability).toBe('os');
     expect(await fixture.ask(client, 'CONFIG SET appendfsync always')).toBe('+OK\r\n');
     expect(fixture.backend.durability).toBe('disk');
   });
 
   it('SET changes all or nothing', async () => {
-    const fixture = new GatewayFixture();
-    const client = fixture.connect();
+    const { fixture, client } = connectedGateway();
     expect(await fixture.ask(client, 'CONFIG SET timeout 5 maxclients none')).toBe(
       "-ERR CONFIG SET failed (possibly related to argument 'maxclients') - argument couldn't be parsed into an integer\r\n",
     );
@@ -151,8 +146,7 @@ describe('CONFIG', () => {
   });
 
   it('a new password applies to new clients, but not to connected ones', async () => {
-    const fixture = new GatewayFixture();
-    const client = fixture.connect();
+    const { fixture, client } = connectedGateway();
     await fixture.ask(client, 'CONFIG SET requirepass secret');
     expect(await fixture.ask(client, 'GET a')).toBe('$-1\r\n');
     const stranger = fixture.connect();
@@ -162,8 +156,7 @@ describe('CONFIG', () => {
   });
 
   it('RESETSTAT resets the statistics', async () => {
-    const fixture = new GatewayFixture();
-    const client = fixture.connect();
+    const { fixture, client } = connectedGateway();
     await fixture.ask(client, 'GET a', 'NOPE', 'CONFIG RESETSTAT');
     expect(bulkText(await fixture.ask(client, 'INFO commandstats errorstats'))).not.toContain(
       'get',
@@ -173,8 +166,7 @@ describe('CONFIG', () => {
 
 describe('INFO', () => {
   it('has the sections of Redis, and reports that loading has finished', async () => {
-    const fixture = new GatewayFixture();
-    const client = fixture.connect();
+    const { fixture, client } = connectedGateway();
     await fixture.ask(client, 'SET a 1');
     const text = bulkText(await fixture.ask(client, 'INFO'));
     for (const line of [
@@ -190,8 +182,7 @@ describe('INFO', () => {
   });
 
   it('counts commands and errors', async () => {
-    const fixture = new GatewayFixture();
-    const client = fixture.connect();
+    const { fixture, client } = connectedGateway();
     await fixture.ask(client, 'SET a x', 'INCR a', 'GET', 'MULTI', 'GET a', 'EXEC');
     const text = bulkText(await fixture.ask(client, 'INFO commandstats errorstats'));
     expect(text).toMatch(/cmdstat_incr:calls=1,.*failed_calls=1/);
@@ -208,8 +199,7 @@ describe('INFO', () => {
 
 describe('expired keys', () => {
   it('are deleted in the background, and counted', async () => {
-    const fixture = new GatewayFixture();
-    const client = fixture.connect();
+    const { fixture, client } = connectedGateway();
     const soon = fixture.env.clock.nowMs() + 500;
     await fixture.backend.update([], (view) => view.set(Buffer.from('a'), Buffer.from('1'), soon));
     expect(fixture.backend.rowCount).toBe(1);
@@ -220,8 +210,7 @@ describe('expired keys', () => {
   });
 
   it('stay stored but invisible under DEBUG SET-ACTIVE-EXPIRE 0', async () => {
-    const fixture = new GatewayFixture();
-    const client = fixture.connect();
+    const { fixture, client } = connectedGateway();
     await fixture.ask(client, 'DEBUG SET-ACTIVE-EXPIRE 0');
     const soon = fixture.env.clock.nowMs() + 500;
     await fixture.backend.update([], (view) => view.set(Buffer.from('a'), Buffer.from('1'), soon));
@@ -233,8 +222,7 @@ describe('expired keys', () => {
 
 describe('SLOWLOG', () => {
   it('keeps the newest entries, and truncates arguments as Redis does', async () => {
-    const fixture = new GatewayFixture({ slowlogMicroseconds: 0 });
-    const client = fixture.connect();
+    const { fixture, client } = connectedGateway({ slowlogMicroseconds: 0 });
     await fixture.ask(client, 'CONFIG SET slowlog-max-len 2');
     client.send(request('GET', Buffer.alloc(130, 'k')));
     client.send(request('ECHO', 'x'));
@@ -247,8 +235,7 @@ describe('SLOWLOG', () => {
   });
 
   it('does not keep passwords', async () => {
-    const fixture = new GatewayFixture({ slowlogMicroseconds: 0 });
-    const client = fixture.connect();
+    const { fixture, client } = connectedGateway({ slowlogMicroseconds: 0 });
     await fixture.ask(client, 'AUTH default secret', 'HELLO 3 AUTH default secret');
     expect(await fixture.ask(client, 'SLOWLOG GET')).not.toContain('secret');
   });
@@ -256,8 +243,7 @@ describe('SLOWLOG', () => {
 
 describe('saving', () => {
   it('SAVE, BGSAVE and DEBUG RELOAD sync the store', async () => {
-    const fixture = new GatewayFixture();
-    const client = fixture.connect();
+    const { fixture, client } = connectedGateway();
     expect(await fixture.ask(client, 'SAVE', 'BGSAVE', 'DEBUG RELOAD')).toBe(
       '+OK\r\n+Background saving started\r\n+OK\r\n',
     );
@@ -265,8 +251,7 @@ describe('saving', () => {
   });
 
   it('happens every second under everysec, when something was written', async () => {
-    const fixture = new GatewayFixture();
-    const client = fixture.connect();
+    const { fixture, client } = connectedGateway();
     await fixture.env.clock.run(3000);
     expect(fixture.backend.syncs).toBe(0);
     await fixture.ask(client, 'SET a 1');
@@ -277,8 +262,7 @@ describe('saving', () => {
 
 describe('the sync once a second', () => {
   it('is repeated for a write that was in flight during the previous one', async () => {
-    const fixture = new GatewayFixture();
-    const client = fixture.connect();
+    const { fixture, client } = connectedGateway();
     fixture.commits.isHeld = true;
     await fixture.ask(client, 'SET a 1');
     await fixture.env.clock.run(1000);
@@ -304,8 +288,7 @@ describe('DEBUG SLEEP', () => {
 
 describe('COMMAND', () => {
   it('reports arity, flags and keys', async () => {
-    const fixture = new GatewayFixture();
-    const client = fixture.connect();
+    const { fixture, client } = connectedGateway();
     expect(await fixture.ask(client, 'COMMAND INFO get nothing')).toMatch(
       /^\*2\r\n\*10\r\n\$3\r\nget\r\n:2\r\n\*1\r\n\+readonly\r\n:1\r\n:1\r\n:1\r\n.*\$-1\r\n$/s,
     );
@@ -319,8 +302,7 @@ describe('COMMAND', () => {
 
 describe('LATENCY', () => {
   it('HISTOGRAM reports the commands that were called, or those that are named', async () => {
-    const fixture = new GatewayFixture();
-    const client = fixture.connect();
+    const { fixture, client } = connectedGateway();
     await fixture.ask(client, 'GET a', 'GET b', 'SET a 1');
     const get =
       '$3\r\nget\r\n*4\r\n$5\r\ncalls\r\n:2\r\n$14\r\nhistogram_usec\r\n*2\r\n:1\r\n:2\r\n';
@@ -368,8 +350,7 @@ describe('queries about features that the gateway lacks', () => {
 
 describe('MEMORY STATS', () => {
   it('reports the memory of the process, and counts the keys of all databases', async () => {
-    const fixture = new GatewayFixture();
-    const client = fixture.connect();
+    const { fixture, client } = connectedGateway();
     await fixture.ask(client, 'SET a 1', 'SELECT 3', 'SET b 1');
     expect(await fixture.ask(client, 'MEMORY STATS')).toMatch(
       /total.allocated\r\n:1\r\n.*db\.0.*db\.3.*keys.count\r\n:2\r\n/s,
@@ -385,8 +366,7 @@ describe('SHUTDOWN', () => {
   });
 
   it('responds by closing the connection after the earlier replies', async () => {
-    const fixture = new GatewayFixture();
-    const client = fixture.connect();
+    const { fixture, client } = connectedGateway();
     fixture.commits.isHeld = true;
     expect(await fixture.ask(client, 'SET a 1', 'SHUTDOWN', 'PING')).toBe('');
     fixture.commits.settle();
@@ -398,8 +378,7 @@ describe('SHUTDOWN', () => {
   it.each(['SAVE NOSAVE', 'NOSAVE SAVE', 'ABORT NOW', 'FOO'])(
     '%s is a syntax error, and stops nothing',
     async (words) => {
-      const fixture = new GatewayFixture();
-      const client = fixture.connect();
+      const { fixture, client } = connectedGateway();
       expect(await fixture.ask(client, `SHUTDOWN ${words}`)).toBe('-ERR syntax error\r\n');
       expect(fixture.shutdowns).toBe(0);
     },
@@ -410,8 +389,7 @@ describe('human-readable text in RESP3', () => {
   it.each(['INFO server', 'CLIENT LIST', 'CLIENT INFO', 'LOLWUT', 'LATENCY DOCTOR'])(
     '%s is a verbatim string, and a bulk string in RESP2',
     async (command) => {
-      const fixture = new GatewayFixture();
-      const client = fixture.connect();
+      const { fixture, client } = connectedGateway();
       const old = await fixture.ask(client, command);
       await fixture.ask(client, 'HELLO 3');
       const now = await fixture.ask(client, command);
@@ -422,8 +400,7 @@ describe('human-readable text in RESP3', () => {
   );
 
   it('CLIENT TRACKINGINFO is a map with a set', async () => {
-    const fixture = new GatewayFixture();
-    const client = fixture.connect();
+    const { fixture, client } = connectedGateway();
     await fixture.ask(client, 'HELLO 3');
     expect(await fixture.ask(client, 'CLIENT TRACKINGINFO')).toBe(
       '%3\r\n$5\r\nflags\r\n~1\r\n$3\r\noff\r\n$8\r\nredirect\r\n:-1\r\n$8\r\nprefixes\r\n*0\r\n',
@@ -433,8 +410,7 @@ describe('human-readable text in RESP3', () => {
 
 describe('a configured password', () => {
   it('does not appear in the slow log', async () => {
-    const fixture = new GatewayFixture({ slowlogMicroseconds: 0 });
-    const client = fixture.connect();
+    const { fixture, client } = connectedGateway({ slowlogMicroseconds: 0 });
     await fixture.ask(client, 'config set timeout 0 REQUIREPASS hunter2', 'AUTH hunter2');
     await fixture.ask(client, 'CONFIG SET masterauth hunter2', 'HELLO 2 AUTH default hunter2');
     const log = await fixture.ask(client, 'SLOWLOG GET');

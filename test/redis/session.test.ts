@@ -1,7 +1,7 @@
 import { describe, expect, it, vi } from 'vitest';
 import { IoError } from '../../src/base/errors.js';
 import type { MemClient } from './mem-net.js';
-import { GatewayFixture, request } from './gateway-fixture.js';
+import { connectedGateway, GatewayFixture, request } from './gateway-fixture.js';
 
 describe('HTTP', () => {
   it.each([
@@ -9,8 +9,7 @@ describe('HTTP', () => {
     ['that begins with a command', 'GET / HTTP/1.1\r\nHost: 127.0.0.1:6380'],
     ['in small letters', 'post /'],
   ])('a request %s is disconnected before the commands in its body', async (_what, head) => {
-    const fixture = new GatewayFixture();
-    const client = fixture.connect();
+    const { fixture, client } = connectedGateway();
     expect(await fixture.ask(client, head, '', 'SET a 1')).not.toContain('OK');
     expect(client.isClosed).toBe(true);
     expect(await fixture.ask(fixture.connect(), 'GET a')).toBe('$-1\r\n');
@@ -19,8 +18,7 @@ describe('HTTP', () => {
 
 describe('order of replies', () => {
   it('a reply that is ready waits for an older one that is not', async () => {
-    const fixture = new GatewayFixture();
-    const client = fixture.connect();
+    const { fixture, client } = connectedGateway();
     fixture.commits.isHeld = true;
     expect(await fixture.ask(client, 'SET a 1', 'GET a', 'PING')).toBe('');
     fixture.commits.settle();
@@ -29,8 +27,7 @@ describe('order of replies', () => {
   });
 
   it('replies keep the order of the commands, even if commits complete in another order', async () => {
-    const fixture = new GatewayFixture();
-    const client = fixture.connect();
+    const { fixture, client } = connectedGateway();
     fixture.commits.isHeld = true;
     await fixture.ask(client, 'SET a x', 'INCR n', 'INCR n');
     fixture.commits.settle(2);
@@ -43,8 +40,7 @@ describe('order of replies', () => {
   });
 
   it('all writes of a pipeline reach the store before the first is answered', async () => {
-    const fixture = new GatewayFixture();
-    const client = fixture.connect();
+    const { fixture, client } = connectedGateway();
     fixture.commits.isHeld = true;
     await fixture.ask(client, ...Array.from({ length: 16 }, (_, i) => `SET k${i} v`));
     expect(fixture.commits.count).toBe(16);
@@ -55,8 +51,7 @@ describe('order of replies', () => {
   });
 
   it('a command over all keys holds back the later commands of its client, and of no other', async () => {
-    const fixture = new GatewayFixture();
-    const client = fixture.connect();
+    const { fixture, client } = connectedGateway();
     // The closure runs later, as on a cluster, so it would see any writes that were let through meanwhile.
     const update = fixture.backend.update.bind(fixture.backend);
     let start = (): void => undefined;
@@ -72,15 +67,13 @@ describe('order of replies', () => {
   });
 
   it('the input of one turn is answered in one write', async () => {
-    const fixture = new GatewayFixture();
-    const client = fixture.connect();
+    const { fixture, client } = connectedGateway();
     await fixture.ask(client, ...Array.from({ length: 100 }, () => 'PING'));
     expect(client.writes).toBe(1);
   });
 
   it('the protocol of a reply is that of its command', async () => {
-    const fixture = new GatewayFixture();
-    const client = fixture.connect();
+    const { fixture, client } = connectedGateway();
     fixture.commits.isHeld = true;
     await fixture.ask(client, 'SET a 1', 'GET none', 'HELLO 3', 'GET none');
     fixture.commits.settle();
@@ -93,8 +86,7 @@ describe('order of replies', () => {
 
 describe('failures', () => {
   it('of a commit reach the writing client with code and hint, and reads continue', async () => {
-    const fixture = new GatewayFixture();
-    const client = fixture.connect();
+    const { fixture, client } = connectedGateway();
     fixture.commits.isHeld = true;
     await fixture.ask(client, 'SET a 1', 'GET b');
     fixture.commits.settle(0, new IoError({ op: 'write', path: '/d/1.wal', errno: 'ENOSPC' }));
@@ -104,8 +96,7 @@ describe('failures', () => {
   });
 
   it('a bug in a command causes an error only for its own client', async () => {
-    const fixture = new GatewayFixture();
-    const client = fixture.connect();
+    const { fixture, client } = connectedGateway();
     expect(await fixture.ask(client, 'CRASH a', 'PING')).toMatch(
       /^-ERR internal error.*\r\n\+PONG/,
     );
@@ -113,8 +104,7 @@ describe('failures', () => {
   });
 
   it('unknown, unsupported and misspelt commands are told apart', async () => {
-    const fixture = new GatewayFixture();
-    const client = fixture.connect();
+    const { fixture, client } = connectedGateway();
     expect(await fixture.ask(client, 'nope a b')).toBe(
       "-ERR unknown command 'nope', with args beginning with: 'a' 'b' \r\n",
     );
@@ -127,8 +117,7 @@ describe('failures', () => {
   });
 
   it('of the protocol are answered and end the connection', async () => {
-    const fixture = new GatewayFixture();
-    const client = fixture.connect();
+    const { fixture, client } = connectedGateway();
     client.send('PING\r\n*1\r\n:3\r\nPING\r\n');
     await fixture.settled();
     expect(client.takeReceived().toString()).toBe(
@@ -172,8 +161,7 @@ describe('back pressure', () => {
   });
 
   it('an unauthenticated client must read its replies before it gets more', async () => {
-    const fixture = new GatewayFixture({ password: 'secret' });
-    const client = fixture.connect();
+    const { fixture, client } = connectedGateway({ password: 'secret' });
     client.stopReading();
     for (let i = 0; i < 100; i++) client.send('GET a\r\n'.repeat(1000));
     await fixture.settled();
@@ -248,8 +236,7 @@ describe('back pressure', () => {
   });
 
   it('a pipeline of writes beyond the limit waits for the store', async () => {
-    const fixture = new GatewayFixture();
-    const client = fixture.connect();
+    const { fixture, client } = connectedGateway();
     fixture.commits.isHeld = true;
     for (let i = 0; i < 10_000; i++) client.send(request('INCR', 'n'));
     await fixture.settled();
@@ -266,8 +253,7 @@ describe('back pressure', () => {
 
 describe('the end of a connection', () => {
   it('QUIT is answered after what came before it, and what follows is not run', async () => {
-    const fixture = new GatewayFixture();
-    const client = fixture.connect();
+    const { fixture, client } = connectedGateway();
     fixture.commits.isHeld = true;
     await fixture.ask(client, 'SET a 1', 'QUIT', 'SET b 1');
     expect(client.isEnded).toBe(false);
@@ -279,8 +265,7 @@ describe('the end of a connection', () => {
   });
 
   it('a client that only stops sending gets its replies', async () => {
-    const fixture = new GatewayFixture();
-    const client = fixture.connect();
+    const { fixture, client } = connectedGateway();
     fixture.commits.isHeld = true;
     client.send('SET a 1\r\nGET a\r\n');
     client.sendEnd();
@@ -291,8 +276,7 @@ describe('the end of a connection', () => {
   });
 
   it('a disconnected client leaves no state behind', async () => {
-    const fixture = new GatewayFixture();
-    const client = fixture.connect();
+    const { fixture, client } = connectedGateway();
     fixture.commits.isHeld = true;
     await fixture.ask(client, 'SET a 1', 'GET a');
     client.reset();
@@ -311,8 +295,7 @@ describe('the end of a connection', () => {
   });
 
   it('an idle client is closed after the timeout', async () => {
-    const fixture = new GatewayFixture({ timeoutSeconds: 5 });
-    const client = fixture.connect();
+    const { fixture, client } = connectedGateway({ timeoutSeconds: 5 });
     await fixture.env.clock.run(4000);
     expect(client.isEnded).toBe(false);
     await fixture.env.clock.run(3000);
@@ -320,8 +303,7 @@ describe('the end of a connection', () => {
   });
 
   it('a client that waits for its reply is not idle', async () => {
-    const fixture = new GatewayFixture({ timeoutSeconds: 5 });
-    const client = fixture.connect();
+    const { fixture, client } = connectedGateway({ timeoutSeconds: 5 });
     fixture.commits.isHeld = true;
     await fixture.ask(client, 'SET a 1');
     await fixture.env.clock.run(10_000);
@@ -363,8 +345,7 @@ describe('the end of a connection', () => {
 
 describe('AUTH', () => {
   it('admits no client without the password', async () => {
-    const fixture = new GatewayFixture({ password: 'secret' });
-    const client = fixture.connect();
+    const { fixture, client } = connectedGateway({ password: 'secret' });
     expect(await fixture.ask(client, 'GET a')).toBe('-NOAUTH Authentication required.\r\n');
     expect(await fixture.ask(client, 'HELLO 3')).toMatch(/^-NOAUTH HELLO must be called/);
     expect(await fixture.ask(client, 'AUTH wrong')).toMatch(/^-WRONGPASS/);
@@ -375,8 +356,7 @@ describe('AUTH', () => {
   });
 
   it('may be part of HELLO', async () => {
-    const fixture = new GatewayFixture({ password: 'secret' });
-    const client = fixture.connect();
+    const { fixture, client } = connectedGateway({ password: 'secret' });
     const text = await fixture.ask(
       client,
       'HELLO 2 AUTH default secret SETNAME me',
@@ -407,8 +387,7 @@ describe('AUTH', () => {
 
 describe('CLIENT REPLY', () => {
   it('OFF silences everything until ON, SKIP one reply', async () => {
-    const fixture = new GatewayFixture();
-    const client = fixture.connect();
+    const { fixture, client } = connectedGateway();
     expect(await fixture.ask(client, 'CLIENT REPLY SKIP', 'PING', 'ECHO a')).toBe('$1\r\na\r\n');
     expect(await fixture.ask(client, 'CLIENT REPLY OFF', 'PING', 'SET a 1')).toBe('');
     expect(await fixture.ask(client, 'CLIENT REPLY ON', 'GET a')).toBe('+OK\r\n$1\r\n1\r\n');

@@ -9,7 +9,7 @@ import { ClientConnection } from '../../src/rpc/net/client-connection.js';
 import { FrameWriter } from '../../src/rpc/net/frame-writer.js';
 import { TurnOutbox } from '../../src/rpc/net/turn-outbox.js';
 import { UnsentResponses } from '../../src/rpc/net/unsent-responses.js';
-import { StoreGroup } from '../raftstore/store-group.js';
+import { startGroup } from '../raftstore/store-group.js';
 import { answerOf, ask, FakeService, PORT, requestOf, RpcWorld } from './rpc-world.js';
 
 const NODE = '10.0.0.1';
@@ -172,8 +172,7 @@ describe('a burst of connections', () => {
 
 describe('a store', () => {
   it('stops reading rows for a caller that has no room for responses', async () => {
-    const group = new StoreGroup(1);
-    await group.startAll();
+    const group = await startGroup(1);
     await group.put('k', 'v'.repeat(100 * KIB));
     const { store } = group.leader()!;
     const budget = { bytesMax: 4 * MIB, bytes: 0 };
@@ -195,8 +194,7 @@ describe('a store', () => {
   });
 
   it('answers the requests of a caller that has gone, so that they are released', async () => {
-    const group = new StoreGroup(2);
-    await group.startAll();
+    const group = await startGroup(2);
     await group.put('k', 'v');
     const { store } = group.leader()!;
     const outcomes: string[] = [];

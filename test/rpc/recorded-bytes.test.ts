@@ -16,10 +16,10 @@ import { writeRequest } from '../../src/rpc/messages/request-codec.js';
 import { writeResponse } from '../../src/rpc/messages/response-codec.js';
 import { FrameWriter } from '../../src/rpc/net/frame-writer.js';
 import * as handshake from '../../src/rpc/net/handshake.js';
+import { utf8 } from '../utf8.js';
 import { RandomMessages } from './random-messages.js';
 import { samplesAt } from './sample-calls.js';
 
-const bytesOf = (text: string): Uint8Array => new TextEncoder().encode(text);
 const lineOf = (name: string, bytes: Uint8Array | undefined): string =>
   `${name}: ${Buffer.from(bytes ?? []).toString('hex')}`;
 
@@ -36,15 +36,15 @@ const RECORD: ClusterRecord = {
   },
   bannedStores: [17, 300],
 };
-const SALTING = { salt: bytesOf('sixteen bytes ..'), iterations: ITERATIONS_MIN };
+const SALTING = { salt: utf8('sixteen bytes ..'), iterations: ITERATIONS_MIN };
 const CATALOG = {
   revision: 300,
   change: 'add user señor',
-  decoyKey: bytesOf('decoy'),
+  decoyKey: utf8('decoy'),
   roles: [
     {
       name: 'app',
-      grants: [true, false].map((isWritable) => ({ prefix: bytesOf('a/'), isWritable })),
+      grants: [true, false].map((isWritable) => ({ prefix: utf8('a/'), isWritable })),
     },
   ],
   users: [
@@ -52,13 +52,13 @@ const CATALOG = {
       name: 'ann',
       roles: ['app', 'monitor'],
       ...SALTING,
-      passwords: [{ storedKey: bytesOf('t'.repeat(32)), serverKey: bytesOf('e'.repeat(32)) }],
+      passwords: [{ storedKey: utf8('t'.repeat(32)), serverKey: utf8('e'.repeat(32)) }],
       redisRules: 'off',
     },
   ],
 };
 const ROUTE = {
-  ...{ regionId: 300, start: bytesOf('c'), end: undefined },
+  ...{ regionId: 300, start: utf8('c'), end: undefined },
   ...{ rangeVersion: 2, memberVersion: 3, term: 4, leaderStore: 5 },
   members: [
     { peerId: 6, storeId: 5, role: 'voter' },
@@ -86,7 +86,7 @@ function callLines(): string[] {
     .flat()
     .map((sample) => {
       // The format of tables has fixtures of its own.
-      const call = sample.kind === 'ingest' ? { ...sample, table: bytesOf('table') } : sample;
+      const call = sample.kind === 'ingest' ? { ...sample, table: utf8('table') } : sample;
       const writer = new FrameWriter();
       writeRequest(writer, 1, { ...envelope, call });
       return lineOf(`call ${call.kind}`, writer.take()[0]?.subarray(FRAME_HEADER_BYTES));
@@ -101,7 +101,7 @@ function handshakeLines(): string[] {
     hello: handshake.helloFrame({ ...node, wantedStoreId: 3, address: 'h:1' }, random),
     'welcome of protocol 3': handshake.welcomeFrame({ ...welcome, version: 3 }, random),
     'welcome of protocol 4': handshake.welcomeFrame({ ...welcome, version: 4 }, random),
-    proof: handshake.proofFrame(bytesOf('p'.repeat(32))),
+    proof: handshake.proofFrame(utf8('p'.repeat(32))),
     login: handshake.loginFrame({ user: 'ann', hasPassword: true }),
     challenge: handshake.challengeFrame(SALTING),
     accepted: handshake.acceptedFrame(),

@@ -10,6 +10,7 @@ import { type RpcServer, type RpcServerOptions, serveRpc } from '../../src/rpc/n
 import { TurnOutbox } from '../../src/rpc/net/turn-outbox.js';
 import { Machine } from '../../src/sim/world/machine.js';
 import { SimulatedWorld } from '../simulated-world.js';
+import { requestFor } from './request-for.js';
 
 export const PORT = 20170;
 export const SECRET = sharedSecretOf('as long as it is random');
@@ -97,7 +98,7 @@ export function requestOf(key: string, valueBytes = 3): Request {
     operations: [{ type: 'put', ...row, ttlMs: 0, expiresAt: 0 }],
   } as const;
   const command = { client: 7, number: 1, sentMs: 0, isRepeated: false };
-  return { leftMs: 1000, regionId: 1, rangeVersion: 0, term: 0, requestId: command, call };
+  return requestFor(call, { requestId: command });
 }
 
 export function ask(connection: ClientConnection, request: Request): Promise<RpcResponse> {

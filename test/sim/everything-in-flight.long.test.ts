@@ -12,15 +12,8 @@ import { startJob } from '../../src/engine/jobs.js';
 import type { OpenOptions } from '../../src/engine/options.js';
 import { MemFs } from '../../src/sim/env/mem-fs.js';
 import { createSimEnv } from '../../src/sim/env/sim-env.js';
-import {
-  abandon,
-  filesBelow,
-  fingerprint,
-  namedFiles,
-  openOn,
-  SMALL,
-  WORKDIR,
-} from '../crash/simulation.js';
+import { abandon, fingerprint, namedFiles, openOn, SMALL, WORKDIR } from '../crash/simulation.js';
+import { filesBelow } from '../engine/db-fixture.js';
 import { contentOf, differences } from './content.js';
 import { Ledger, pick } from './ledger.js';
 import { type Crash, type Ingested, MixedLife, type Plan } from './mixed-life.js';

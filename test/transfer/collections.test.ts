@@ -1,7 +1,5 @@
 /** Redis collections pass through the export of a key range and through an import whole, or not at all. */
-import { Readable } from 'node:stream';
 import { beforeAll, expect, it, vi } from 'vitest';
-import { checkRedisRows } from '../../src/transfer/check-redis-rows.js';
 import { exportedPages } from '../../src/transfer/redis-empty-key.js';
 import type { RowRange, RowStore } from '../../src/transfer/rows/row-store.js';
 import { SILENT_LOG } from '../../src/base/env.js';
@@ -15,10 +13,11 @@ import { ELEMENT_ROWS } from '../../src/redis/keyspace/row-keys.js';
 import { DamagedCollections } from '../../src/transfer/damaged-collections.js';
 import { DbRows } from '../../src/transfer/rows/db-rows.js';
 import { withCollections } from '../../src/transfer/export-collections.js';
-import { importLines, type ImportOptions } from '../../src/transfer/import.js';
+import type { ImportOptions } from '../../src/transfer/import.js';
 import { encodeRow } from '../../src/transfer/lines/row-line.js';
 import { serve, serveAgain } from '../redis/backend/embedded/backend-fixture.js';
 import { countRows, run } from '../redis/keyspace/keyspace-fixture.js';
+import { importChecked } from './import-rows.js';
 
 const MEMBERS = Array.from({ length: 30 }, (_, i) => `${i}`.padEnd(40, 'm'));
 
@@ -35,17 +34,8 @@ function importInto(
   options: Partial<ImportOptions> = {},
   store = new DbRows(db),
 ) {
-  return importLines(store, Readable.from(lines.map((line) => Buffer.from(`${line}\n`))), {
-    source: 'rows.jsonl',
-    columnFamily: 'default',
-    isRestart: false,
-    isSkippingBad: false,
-    isHoldingHeads: true,
-    nowMs: () => 0,
-    batchBytes: 1000,
-    checkBatch: (operations) => checkRedisRows(store, operations),
-    ...options,
-  });
+  const chunks = lines.map((line) => `${line}\n`);
+  return importChecked(store, chunks, { batchBytes: 1000, ...options });
 }
 
 /** The three keys of the prefix, then 60 element rows and an owner row for each set, and one due row. */

@@ -10,6 +10,7 @@ import { createSimEnv, type SimEnv } from '../../src/sim/env/sim-env.js';
 import { DbRows } from '../../src/transfer/rows/db-rows.js';
 import { importLines, type ImportOptions } from '../../src/transfer/import.js';
 import { encodeRow } from '../../src/transfer/lines/row-line.js';
+import { rejectionOf } from '../outcomes.js';
 
 const OPTIONS: ImportOptions = {
   source: 'rows.jsonl',
@@ -216,10 +217,7 @@ describe('importLines', () => {
         ...OPTIONS,
         durability: 'disk',
       });
-      const error: unknown = await run.then(
-        () => undefined,
-        (reason: unknown) => reason,
-      );
+      const error = await rejectionOf(run);
       fault.cancel();
       if (fault.hits > 0) expect(error).toMatchObject({ code: 'NOKV_IO' });
       const killed = env.fs.killClone();

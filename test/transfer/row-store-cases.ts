@@ -1,13 +1,13 @@
 /** The conformance tests for every RowStore. `open` returns an empty store and its clock. */
 import { expect, it } from 'vitest';
 import type { RowRange, RowStore, StoredRow } from '../../src/transfer/rows/row-store.js';
+import { utf8 } from '../utf8.js';
 
 interface OpenedStore {
   readonly store: RowStore;
   readonly nowMs: () => number;
 }
 
-const bytes = (text: string): Uint8Array => new TextEncoder().encode(text);
 const text = (row: StoredRow | undefined): string | undefined =>
   row && `${String(Buffer.from(row.key))}=${String(Buffer.from(row.value))}@${row.expiresAt}`;
 
@@ -24,14 +24,14 @@ export function rowStoreCases(open: () => Promise<OpenedStore>): void {
   it('reads what was put, with its expiry time', async () => {
     const { store, nowMs } = await open();
     const expiresAt = nowMs() + 60_000;
-    await store.put(bytes('a'), bytes('1'));
-    await store.put(bytes('b'), bytes('2'), { expiresAt });
-    expect(text(await store.get(bytes('a')))).toBe('a=1@0');
-    expect(text(await store.get(bytes('b')))).toBe(`b=2@${expiresAt}`);
+    await store.put(utf8('a'), utf8('1'));
+    await store.put(utf8('b'), utf8('2'), { expiresAt });
+    expect(text(await store.get(utf8('a')))).toBe('a=1@0');
+    expect(text(await store.get(utf8('b')))).toBe(`b=2@${expiresAt}`);
     expect(await scanned(store, {})).toEqual(['a=1@0', `b=2@${expiresAt}`]);
-    await store.del(bytes('a'));
-    await store.del(bytes('never there'));
-    expect(await store.get(bytes('a'))).toBeUndefined();
+    await store.del(utf8('a'));
+    await store.del(utf8('never there'));
+    expect(await store.get(utf8('a'))).toBeUndefined();
     await store.close();
   });
 
@@ -73,9 +73,9 @@ export function rowStoreCases(open: () => Promise<OpenedStore>): void {
 
   it('keeps column families apart', async () => {
     const { store } = await open();
-    await store.put(bytes('k'), bytes('lock'), { columnFamily: 'lock' });
-    expect(await store.get(bytes('k'))).toBeUndefined();
-    expect(text(await store.get(bytes('k'), { columnFamily: 'lock' }))).toBe('k=lock@0');
+    await store.put(utf8('k'), utf8('lock'), { columnFamily: 'lock' });
+    expect(await store.get(utf8('k'))).toBeUndefined();
+    expect(text(await store.get(utf8('k'), { columnFamily: 'lock' }))).toBe('k=lock@0');
     expect(await scanned(store, { columnFamily: 'lock' })).toEqual(['k=lock@0']);
     await store.close();
   });

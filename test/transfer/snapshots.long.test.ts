@@ -10,9 +10,9 @@ import { ClusterSnapshot } from '../../src/transfer/cluster-snapshot.js';
 import { DbRows } from '../../src/transfer/rows/db-rows.js';
 import { StoreSnapshot } from '../../src/transfer/store-snapshot.js';
 import { halfCommitter } from '../client/half-committer.js';
-import { text } from '../client/intercept.js';
 import { SimulatedCluster, startCluster, timesOf } from '../simulated-cluster.js';
 import { regionsCutAt } from '../simulated-world.js';
+import { text } from '../utf8.js';
 
 const TIMES = timesOf(250);
 

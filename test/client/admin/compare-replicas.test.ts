@@ -11,15 +11,13 @@ import {
 import { digestText } from '../../../src/engine/digest/row-digest.js';
 import { sumOfFamilies } from '../../../src/engine/digest/family-totals.js';
 import type { OpenedStore } from '../../../src/raftstore/lifecycle/open-store.js';
-import type { ReadSnapshot } from '../../../src/rpc/messages/kv.js';
-import { IDS, StoreGroup } from '../../raftstore/store-group.js';
+import { IDS, startGroup, type StoreGroup } from '../../raftstore/store-group.js';
+import { utf8 } from '../../utf8.js';
 
 const KEYS = Array.from({ length: 300 }, (_, i) => `k${1000 + i}`);
-const utf8 = new TextEncoder();
 
 async function started(seed: number, options = {}): Promise<StoreGroup> {
-  const group = new StoreGroup(seed, options);
-  await group.startAll();
+  const group = await startGroup(seed, options);
   await Promise.all([group.put('k', 'first'), group.until(() => group.leader() !== undefined)]);
   return group;
 }
@@ -27,18 +25,11 @@ async function started(seed: number, options = {}): Promise<StoreGroup> {
 async function fill(group: StoreGroup, value: string): Promise<void> {
   for (let i = 0; i < KEYS.length; i += 50) {
     const operations = KEYS.slice(i, i + 50).map((key) => {
-      const row = { family: FAMILY_DEFAULT, key: utf8.encode(key), value: utf8.encode(value) };
+      const row = { family: FAMILY_DEFAULT, key: utf8(key), value: utf8(value) };
       return { type: 'put' as const, ...row, ttlMs: 0, expiresAt: 0 };
     });
     await group.do({ kind: 'write', conditions: [], operations }, group.name());
   }
-}
-
-async function momentOf(group: StoreGroup): Promise<ReadSnapshot> {
-  const all = { family: FAMILY_DEFAULT, keys: [], bytesMax: 1, at: undefined };
-  const { result } = await group.do({ kind: 'get', ...all });
-  if (result?.kind !== 'get') throw new Error('no moment');
-  return result.at;
 }
 
 const appliedOf = (group: StoreGroup, id: number): number =>
@@ -50,7 +41,7 @@ async function level(group: StoreGroup): Promise<void> {
 }
 
 async function pagesOf(group: StoreGroup, ids: readonly number[]): Promise<PageReader[]> {
-  const at = await momentOf(group);
+  const at = await group.snapshot();
   await level(group);
   return ids.map((id): PageReader => {
     return async (family, { start, end }, rowsMax) => {
@@ -85,7 +76,7 @@ async function change(
   version: number,
 ): Promise<void> {
   const kind = value === undefined ? KIND_DELETE : KIND_PUT;
-  const row = { family: FAMILY_DEFAULT, key: utf8.encode(key), value: utf8.encode(value ?? '') };
+  const row = { family: FAMILY_DEFAULT, key: utf8(key), value: utf8(value ?? '') };
   await group.stores.get(id)?.db.db.commit([{ kind, ...row, expiresAt: 0, version }], 'os');
 }
 
@@ -119,7 +110,7 @@ describe('compared replicas', () => {
     async (_what, key, value, where) => {
       const group = await started(2);
       await fill(group, 'value');
-      const { version } = await momentOf(group);
+      const { version } = await group.snapshot();
       await level(group);
       await change(group, 2, key, value, version);
       for (const ids of [IDS, [2, 1, 3], [1, 2]]) {

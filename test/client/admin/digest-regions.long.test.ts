@@ -5,7 +5,7 @@ import { digestDatabase } from '../../../src/migrate/digest-database.js';
 import { type FamilyTotals, sumOfFamilies } from '../../../src/engine/digest/family-totals.js';
 import { type DigestNodes, digestRegions } from '../../../src/client/admin/digest-regions.js';
 import type { Call, RpcResponse } from '../../../src/rpc/messages/calls.js';
-import { addressOf, IDS, StoreGroup } from '../../raftstore/store-group.js';
+import { addressOf, IDS, startGroup, type StoreGroup } from '../../raftstore/store-group.js';
 
 const LONG = 'x'.repeat(30_000);
 
@@ -15,17 +15,13 @@ function nodesOf(group: StoreGroup, onDigest: () => Promise<void>): DigestNodes 
     if (call.kind === 'digest') await onDigest();
     const opened = group.stores.get(IDS.find((id) => addressOf(id) === node) ?? 0);
     if (opened === undefined) return undefined;
-    let answer: RpcResponse | undefined;
-    void group.ask(opened, call).then((given) => (answer = given));
-    await group.until(() => answer !== undefined);
-    return answer;
+    return group.settled(group.ask(opened, call));
   };
   return { reachable: IDS.map(addressOf), send };
 }
 
 async function started(seed: number): Promise<StoreGroup> {
-  const group = new StoreGroup(seed);
-  await group.startAll();
+  const group = await startGroup(seed);
   for (let i = 0; i < 80; i++) await group.put(`k${i}`, `${i}${LONG}`, i % 4 === 0 ? 300_000 : 0);
   return group;
 }

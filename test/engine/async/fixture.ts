@@ -1,7 +1,6 @@
 /** A database whose rows are all on the disk and in no cache. */
 import type { OpenOptions } from '../../../src/engine/options.js';
-import { filesBelow } from '../../crash/simulation.js';
-import { type OpenedDb, openSim, reopen, TINY, WORKDIR } from '../db-fixture.js';
+import { type OpenedDb, openSim, reopen, TINY } from '../db-fixture.js';
 
 export const COLD: OpenOptions = { ...TINY, autoCompaction: false, valueThreshold: 200 };
 export const ROWS = 120;
@@ -25,8 +24,4 @@ export async function openCold(options: OpenOptions = {}, tables = 4): Promise<O
   for (const fileNumber of tree.current.version.valueLog.keys()) tree.valueLog.fileOf(fileNumber);
   opened.env.fs.blockingReads = 0;
   return opened;
-}
-
-export function filesOf({ env }: OpenedDb, ending: string): string[] {
-  return filesBelow(env.fs, WORKDIR).filter((path) => path.endsWith(ending));
 }

@@ -5,8 +5,8 @@ import { TableWriter } from '../../../src/engine/external/table-writer.js';
 import { startJob } from '../../../src/engine/jobs.js';
 import { createSimEnv } from '../../../src/sim/env/sim-env.js';
 import { openTexts } from '../../api/fixture.js';
-import { text, WORKDIR } from '../db-fixture.js';
-import { COLD, filesOf, KEYS, keyOf, openCold, valueOf, VALUES } from './fixture.js';
+import { filesOf, text, WORKDIR } from '../db-fixture.js';
+import { COLD, KEYS, keyOf, openCold, valueOf, VALUES } from './fixture.js';
 import { HeldReads, nextTurn } from './held-reads.js';
 
 describe('getAsync and getManyAsync', () => {

@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import { ClosedError, CorruptionError } from '../../../src/base/errors.js';
-import { rowsOf, text } from '../db-fixture.js';
-import { filesOf, KEYS, keyOf, openCold, ROWS, valueOf } from './fixture.js';
+import { filesOf, rowsOf, text } from '../db-fixture.js';
+import { KEYS, keyOf, openCold, ROWS, valueOf } from './fixture.js';
 import { HeldReads, nextTurn } from './held-reads.js';
 
 const ALL = KEYS.map((key, i) => `${key}=${valueOf(i)}`);

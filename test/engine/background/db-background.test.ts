@@ -1,19 +1,13 @@
 /** A caller waits only for the background work that it needs. */
 import { describe, expect, it, onTestFinished } from 'vitest';
 import { RUN_MANUALLY, type StepPolicy } from '../../../src/sim/env/inline-executor.js';
-import { openSim, type OpenedDb, TINY, WORKDIR } from '../db-fixture.js';
+import { FLUSH_MANUALLY, type OpenedDb, openSim, TINY, WORKDIR } from '../db-fixture.js';
 
 const ROW = Buffer.alloc(1000);
 
 /** Compactions pause until the test advances them. */
 const COMPACT_MANUALLY: StepPolicy = {
   pause: (lane) => (lane === 'compaction' ? 'manual' : 'microtask'),
-  steps: () => Infinity,
-};
-
-/** Flushes pause until the test advances them. */
-const FLUSH_MANUALLY: StepPolicy = {
-  pause: (lane) => (lane === 'flush' ? 'manual' : 'microtask'),
   steps: () => Infinity,
 };
 

@@ -6,18 +6,9 @@ import type { CompactionJob, FlushJob } from '../../../src/engine/compaction/job
 import { openDb } from '../../../src/engine/db.js';
 import { tableName } from '../../../src/engine/files/file-names.js';
 import type { FaultRule } from '../../../src/sim/env/mem-faults.js';
-import { openSim, rowsOf, type OpenedDb, reopen, TINY, WORKDIR } from '../db-fixture.js';
+import { filesOf, type OpenedDb, openSim, reopen, rowsOf, TINY } from '../db-fixture.js';
 
 const ROW = Buffer.alloc(1000);
-
-/** Returns every file in the workdir with this ending. */
-function filesOf({ env }: OpenedDb, ending: string, directory = WORKDIR): string[] {
-  return env.fs.list(directory).flatMap((name) => {
-    const path = `${directory}/${name}`;
-    if (env.fs.stat(path)?.isDirectory === true) return filesOf({ env } as OpenedDb, ending, path);
-    return name.endsWith(ending) ? [path] : [];
-  });
-}
 
 const MANIFEST = /MANIFEST-\d+$/;
 

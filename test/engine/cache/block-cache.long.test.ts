@@ -1,11 +1,10 @@
 import { describe, expect, it } from 'vitest';
+import { MIB } from '../../../src/base/limits.js';
 import { Prng } from '../../../src/base/prng.js';
 import { BlockCache } from '../../../src/engine/cache/block-cache.js';
 import { BlockOwner } from '../../../src/engine/cache/block-owner.js';
 import { FAMILY_DEFAULT, KeyBuffer } from '../../../src/engine/key.js';
 import { LookupResult } from '../../../src/engine/sst/lookup-result.js';
-
-const MIB = 1 << 20;
 
 function owner(cache: BlockCache, blocks: number, levelClass = 1, isDense = false): BlockOwner {
   const result = new BlockOwner(levelClass, isDense);

@@ -3,7 +3,8 @@ import { Prng } from '../../../src/base/prng.js';
 import { BlockCache } from '../../../src/engine/cache/block-cache.js';
 import { TableCache } from '../../../src/engine/cache/table-cache.js';
 import { encodeKey, FAMILY_DEFAULT } from '../../../src/engine/key.js';
-import { build, entryOf, openBuilt, put, randomEntries } from '../sst/table-model.js';
+import { entryAt } from '../model-entry.js';
+import { build, openBuilt, put, randomEntries } from '../sst/table-model.js';
 
 const built = build(randomEntries(new Prng(1), 500, 1, 20));
 
@@ -74,7 +75,7 @@ describe('TableCache, the memory of dropped indexes', () => {
     expect(cache.stats()).toMatchObject({ indexBytes: 0, freeBytes: 0 });
     b.mayContain(1);
     for (const entry of entries) {
-      expect(entryOf(cursor)?.seq).toBe(entry.seq);
+      expect(entryAt(cursor)?.seq).toBe(entry.seq);
       cursor.next();
     }
     cursor.close();
@@ -85,7 +86,7 @@ describe('TableCache, the memory of dropped indexes', () => {
     expect(cache.stats()).toMatchObject({ indexBytes: 2 * indexBytes, freeBytes: 0 });
     again.seek(entries[777]?.key as Uint8Array, 0, entries[777]?.key.length as number);
     for (const entry of entries.slice(777)) {
-      expect(entryOf(again)?.seq).toBe(entry.seq);
+      expect(entryAt(again)?.seq).toBe(entry.seq);
       again.next();
     }
     expect(again.valid).toBe(false);

@@ -25,9 +25,8 @@ import {
 import { tablesOf, treeShape, type Tree } from '../../../src/engine/compaction/score.js';
 import type { TableMeta } from '../../../src/engine/table-meta.js';
 import { type DataCase, runDataDriven } from '../../datadriven.js';
+import { utf8 } from '../../utf8.js';
 import { tableMeta } from '../table-metas.js';
-
-const utf8 = new TextEncoder();
 
 interface Scenario {
   readonly tree: Tree;
@@ -47,8 +46,8 @@ function parseTable(text: string): { meta: TableMeta; isBusy: boolean } {
   const files = (values.get('vlog') ?? '').split(',').filter((file) => file !== '');
   const meta = tableMeta({
     fileNumber: Number(match[1]),
-    lower: utf8.encode(match[2]),
-    upper: utf8.encode(match[3]),
+    lower: utf8(match[2]!),
+    upper: utf8(match[3]!),
     bytes: number('bytes', 64) * MIB,
     rawBytes: number('bytes', 64) * MIB,
     entries: number('entries', 100),
@@ -159,8 +158,8 @@ function handle(run: DataCase): string {
       return showPick(pickCompaction(tree, options, context));
     case 'manual': {
       const range = {
-        lower: utf8.encode(run.args.get('from') ?? ''),
-        upper: utf8.encode(run.args.get('to') ?? '~'),
+        lower: utf8(run.args.get('from') ?? ''),
+        upper: utf8(run.args.get('to') ?? '~'),
       };
       return showPick(pickManual(tree, options, context, range, SEQ_MAX));
     }
@@ -173,7 +172,7 @@ function handle(run: DataCase): string {
 
 /** Counts the pieces that a manual compaction of `count` adjacent tables, of one piece each, writes and leaves. */
 function writtenByHand(count: number): { written: number; left: number } {
-  const key = (i: number): Uint8Array => utf8.encode(String(i).padStart(6, '0'));
+  const key = (i: number): Uint8Array => utf8(String(i).padStart(6, '0'));
   const nothing: DataCase = { command: '', args: new Map(), input: [] };
   const [options, context] = [optionsOf(nothing), contextOf(nothing, [])];
   const tables = Array.from({ length: count }, (_, i) =>

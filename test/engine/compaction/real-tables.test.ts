@@ -34,6 +34,7 @@ import {
   VALUE_POINTER_SIZE,
 } from '../../../src/engine/vlog/value-pointer.js';
 import { ValueLogWriter } from '../../../src/engine/vlog/writer.js';
+import { thrownBy } from '../../outcomes.js';
 import {
   entryAt,
   forSeeds,
@@ -265,12 +266,7 @@ describe('compaction job', () => {
             nth,
             errno,
           });
-          let thrown: unknown;
-          try {
-            compact(env, compactionJob(env, runs, history.lastSeq));
-          } catch (error) {
-            thrown = error;
-          }
+          const thrown = thrownBy(() => compact(env, compactionJob(env, runs, history.lastSeq)));
           if (fault.hits === 0) break;
           failed++;
           expect(hasCode(thrown, errno === 'ENOSPC' ? 'NOKV_NO_SPACE' : 'NOKV_IO')).toBe(true);
@@ -311,12 +307,7 @@ describe('compaction job', () => {
       const runs = twoRuns(env, history);
       const before = env.fileNames();
       env.fs.rot(pathOf(env, runs[0] as TableMeta), 40, 0xff);
-      let thrown: unknown;
-      try {
-        compact(env, compactionJob(env, runs, history.lastSeq));
-      } catch (error) {
-        thrown = error;
-      }
+      const thrown = thrownBy(() => compact(env, compactionJob(env, runs, history.lastSeq)));
       expect(hasCode(thrown, 'NOKV_CORRUPTION')).toBe(true);
       expect(env.fileNames()).toEqual(before);
     });
@@ -428,12 +419,7 @@ describe('compaction job that empties a value-log file', () => {
         nth,
         errno: 'EIO',
       });
-      let thrown: unknown;
-      try {
-        compact(env, job);
-      } catch (error) {
-        thrown = error;
-      }
+      const thrown = thrownBy(() => compact(env, job));
       if (fault.hits === 0) break;
       expect(hasCode(thrown, 'NOKV_IO')).toBe(true);
       expect([...env.fileNames(), ...env.fs.list('/vlog/next')]).toEqual(['00007.sst']);

@@ -10,8 +10,8 @@ import { startJob } from '../../../src/engine/jobs.js';
 import { KEEP_UNSYNCED, LOSE_UNSYNCED } from '../../../src/sim/env/mem-crash.js';
 import { MemFs } from '../../../src/sim/env/mem-fs.js';
 import { createSimEnv, type SimEnv } from '../../../src/sim/env/sim-env.js';
-import { filesBelow, namedFiles } from '../../crash/simulation.js';
-import { rowsOf, TINY, WORKDIR } from '../db-fixture.js';
+import { namedFiles } from '../../crash/simulation.js';
+import { filesBelow, rowsOf, TINY, WORKDIR } from '../db-fixture.js';
 
 const BEFORE = ['a=old', 'b=old', 'm=old', 'y=old'];
 const AFTER = ['a=new', 'm=new', 'n=new', 'y=old', 'z=new'];

@@ -2,19 +2,11 @@
 import { lstatSync, mkdirSync, readdirSync, rmSync, symlinkSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, expect, it } from 'vitest';
-import { SILENT_LOG, type Env } from '../../../src/base/env.js';
 import { openDb } from '../../../src/engine/db.js';
 import { TableWriter } from '../../../src/engine/external/table-writer.js';
-import { startJob } from '../../../src/engine/jobs.js';
-import { InlineExecutor } from '../../../src/sim/env/inline-executor.js';
-import { createNodeEnv } from '../../../src/env/node-env.js';
+import { realDisk } from '../../env/real-disk.js';
 import { temporaryDirectory } from '../../env/temp-directory.js';
 import { rowsOf } from '../db-fixture.js';
-
-function realDisk(): Env {
-  const env = createNodeEnv({ log: SILENT_LOG });
-  return { ...env, executor: new InlineExecutor(startJob, env) };
-}
 
 describe('an ingest of a symlink', () => {
   it.each([true, false])('ingests the file that it points to, with move %s', async (move) => {

@@ -12,23 +12,15 @@ import {
 } from 'node:fs';
 import { join } from 'node:path';
 import { describe, expect, it, onTestFinished } from 'vitest';
-import { SILENT_LOG, type Env } from '../../../src/base/env.js';
 import { openDb } from '../../../src/engine/db.js';
 import { TableWriter } from '../../../src/engine/external/table-writer.js';
-import { startJob } from '../../../src/engine/jobs.js';
 import { settledFile } from '../../../src/engine/files/settled-path.js';
-import { InlineExecutor } from '../../../src/sim/env/inline-executor.js';
-import { createNodeEnv } from '../../../src/env/node-env.js';
 import { NodeNet } from '../../../src/env/net/node-net.js';
 import { loadOptions } from '../../../src/api/open-workdir.js';
+import { realDisk } from '../../env/real-disk.js';
 import { temporaryDirectory } from '../../env/temp-directory.js';
 import { hasPosix } from '../../requires.js';
 import { rowsOf } from '../db-fixture.js';
-
-function realDisk(): Env {
-  const env = createNodeEnv({ log: SILENT_LOG });
-  return { ...env, executor: new InlineExecutor(startJob, env) };
-}
 
 /** Creates a directory with the subdirectories `one` and `two`. The working directory is restored after the test. */
 function twoPlaces(): { base: string; go: (name: string) => void } {

@@ -5,6 +5,7 @@ import type { Db } from '../../../src/engine/db.js';
 import { SYSTEM_FAMILY } from '../../../src/engine/requests.js';
 import { statsLines } from '../../../src/cli/reports/stats-text.js';
 import { prometheusText } from '../../../src/metrics/prometheus.js';
+import { expectError, rejectionOf } from '../../outcomes.js';
 import { openSim, reopen, text, TINY } from '../db-fixture.js';
 
 const EVERY = { ...TINY, hotKeySampling: 1, hotKeyWindowMs: 8000 };
@@ -13,14 +14,7 @@ const hot = (db: Db, kind: 'write' | 'read'): string[] =>
   db.stats().hot[`${kind}_keys`].map(({ key, count }) => `${key}=${count}`);
 
 /** The error that a write is refused with. */
-async function refusalOf(write: Promise<void>): Promise<BusyError> {
-  const error: unknown = await write.then(
-    () => undefined,
-    (thrown: unknown) => thrown,
-  );
-  expect(error).toBeInstanceOf(BusyError);
-  return error as BusyError;
-}
+const refusalOf = async (write: Promise<void>) => expectError(await rejectionOf(write), BusyError);
 
 describe('Db.stats().hot', () => {
   it('has the hot keys of reads and of writes apart, with their rates', async () => {

@@ -13,7 +13,7 @@ import { startJob } from '../../../src/engine/jobs.js';
 import { encodeKey, FAMILY_DEFAULT, FAMILY_SYSTEM, keySuccessor } from '../../../src/engine/key.js';
 import type { MemFs } from '../../../src/sim/env/mem-fs.js';
 import { createSimEnv } from '../../../src/sim/env/sim-env.js';
-import { openSim, type OpenedDb, text, TINY, WORKDIR } from '../db-fixture.js';
+import { filesBelow, flip, type OpenedDb, openSim, text, TINY, WORKDIR } from '../db-fixture.js';
 import { diskOf } from './disk-state.js';
 
 /** Creates tables, value-log segments and a non-empty log, and closes the database cleanly. */
@@ -48,21 +48,8 @@ function look<T>(fs: MemFs, ask: (inspection: Inspection) => T): T {
   }
 }
 
-function filesOf(fs: MemFs, ending: RegExp, directory = WORKDIR): string[] {
-  return fs.list(directory).flatMap((name) => {
-    const path = `${directory}/${name}`;
-    if (fs.stat(path)?.isDirectory === true) return filesOf(fs, ending, path);
-    return ending.test(path) ? [path] : [];
-  });
-}
-
-function flip(fs: MemFs, path: string, at: number): void {
-  const file = fs.open(path, 'update');
-  const byte = new Uint8Array(1);
-  file.read(byte, 0, 1, at);
-  file.write(Uint8Array.of((byte[0] as number) ^ 0x10), 0, 1, at);
-  file.close();
-}
+const filesOf = (fs: MemFs, ending: RegExp): string[] =>
+  filesBelow(fs, WORKDIR).filter((path) => ending.test(path));
 
 function damaged(findings: readonly Finding[]): string[] {
   return findings

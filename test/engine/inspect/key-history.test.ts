@@ -7,7 +7,7 @@ import { startJob } from '../../../src/engine/jobs.js';
 import { FAMILY_DEFAULT, FAMILY_WRITE } from '../../../src/engine/key.js';
 import type { MemFs } from '../../../src/sim/env/mem-fs.js';
 import { createSimEnv, type SimEnv } from '../../../src/sim/env/sim-env.js';
-import { openSim, TINY, WORKDIR } from '../db-fixture.js';
+import { flip, openSim, TINY, WORKDIR } from '../db-fixture.js';
 import { diskOf } from './disk-state.js';
 
 const ALL = Number.POSITIVE_INFINITY;
@@ -41,14 +41,6 @@ const statesOf = ({ history }: Looked): string[] =>
   (history?.versions ?? []).map(({ kind, state, seq, hidden_by: by }) => {
     return `${seq} ${kind} ${state}${by === null ? '' : ` by ${by}`}`;
   });
-
-function flip(fs: MemFs, path: string, at: number): void {
-  const file = fs.open(path, 'update');
-  const byte = new Uint8Array(1);
-  file.read(byte, 0, 1, at);
-  file.write(Uint8Array.of((byte[0] as number) ^ 0x10), 0, 1, at);
-  file.close();
-}
 
 describe('the history of a key', () => {
   it('lists every version, what shadows it, where it is stored and how it got there', async () => {

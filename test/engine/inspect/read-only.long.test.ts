@@ -262,7 +262,7 @@ describe('refresh', () => {
   });
 
   /** Removes the workdir and recreates it in another process, which writes `rows` and optionally flushes them. */
-  async function beginAnew(
+  async function recreateDatabase(
     env: SimEnv,
     rows: readonly string[],
     options: OpenOptions = {},
@@ -285,7 +285,7 @@ describe('refresh', () => {
     const reader = await openReader(env);
     await db.close();
     const files = env.fs.list(WORKDIR).join();
-    const next = await beginAnew(env, ['a'], TINY);
+    const next = await recreateDatabase(env, ['a'], TINY);
     expect(reader.refresh()).toBe(true);
     expect(rowsOf(reader.scan())).toEqual(['a=new a']);
     expect(reader.refresh()).toBe(false);
@@ -299,7 +299,7 @@ describe('refresh', () => {
     await db.put('a', 'old a');
     const reader = await openReader(env);
     await db.close();
-    const next = await beginAnew(env, ['a'], TINY);
+    const next = await recreateDatabase(env, ['a'], TINY);
     await next.put('b', 'x'.repeat(2000)); // This value goes to the value log, which adds a manifest edit.
     expect(reader.refresh()).toBe(true);
     expect(text(reader.get('a'))).toBe('new a');
@@ -316,7 +316,7 @@ describe('refresh', () => {
       if (kind === 'tables') await db.flush();
       const reader = await openReader(env);
       await db.close();
-      const next = await beginAnew(env, ['b', 'c'], options, kind === 'tables');
+      const next = await recreateDatabase(env, ['b', 'c'], options, kind === 'tables');
       for (let i = 0; i < 2; i++) {
         expect(() => reader.refresh()).toThrow(
           expect.objectContaining({ code: 'NOKV_CHANGED', retryable: false }),
@@ -342,7 +342,7 @@ describe('refresh', () => {
     await db.compact();
     expect(reader.refresh()).toBe(true);
     await db.close();
-    const next = await beginAnew(env, ['b', 'c'], TINY, true);
+    const next = await recreateDatabase(env, ['b', 'c'], TINY, true);
     expect(() => reader.refresh()).toThrow('another database');
     expect(rowsOf(scan)).toEqual(['b=old b']);
     // No old table is left that could be confused with a new one.

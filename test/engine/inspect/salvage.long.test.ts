@@ -11,6 +11,7 @@ import { FAMILY_DEFAULT } from '../../../src/engine/key.js';
 import { rangeOf } from '../../../src/engine/requests.js';
 import { TableReader } from '../../../src/engine/sst/table-reader.js';
 import { createSimEnv, type SimEnv } from '../../../src/sim/env/sim-env.js';
+import { filesBelow, flip } from '../db-fixture.js';
 
 const ROWS = 3000;
 const keyOf = (i: number): string => `k${String(i).padStart(5, '0')}`;
@@ -68,23 +69,12 @@ function salvage(disk: SimEnv['fs'], isKeepingDoubtful = false): Salvaged {
 
 function damaged(disk: SimEnv['fs'], path: string, at: number): SimEnv['fs'] {
   const clone = disk.killClone();
-  const file = clone.open(path, 'update');
-  const byte = new Uint8Array(1);
-  file.read(byte, 0, 1, at);
-  file.write(Uint8Array.of((byte[0] as number) ^ 0x55), 0, 1, at);
-  file.close();
+  flip(clone, path, at, 0x55);
   return clone;
 }
 
 function wrongRows(found: Salvaged, rows: ReadonlyMap<string, string>): string[] {
   return [...found.rows].filter(([key, value]) => rows.get(key) !== value).map(([key]) => key);
-}
-
-function filesBelow(disk: SimEnv['fs'], directory: string): string[] {
-  return disk.list(directory).flatMap((name) => {
-    const path = `${directory}/${name}`;
-    return disk.stat(path)?.isDirectory === true ? filesBelow(disk, path) : [path];
-  });
 }
 
 describe('Salvage', () => {

@@ -1,20 +1,20 @@
 import { describe, expect, it } from 'vitest';
-import { compareArrays } from '../../../src/base/bytes/bytes.js';
 import type { Prng } from '../../../src/base/prng.js';
 import { MergingCursor } from '../../../src/engine/iterators/merging.js';
 import {
   compareEntries,
   entryAt,
   forSeeds,
-  keyName,
   keyOf,
   type ModelEntry,
   randomHistory,
   show,
 } from '../model-entry.js';
 import { ArrayCursor } from './array-cursor.js';
+import { moveAtRandom } from './random-move.js';
 
 const KEYS = 12;
+const MOVES = { keys: KEYS + 1, next: 5, prev: 5, nextKey: 2 };
 
 /** Entries dealt out to sources; some are in several of them. */
 function deal(random: Prng, sources: number): { all: ModelEntry[]; parts: ModelEntry[][] } {
@@ -41,33 +41,7 @@ function walk(random: Prng, all: readonly ModelEntry[], parts: readonly ModelEnt
   const cursor = new MergingCursor(parts.map((part) => new ArrayCursor(part)));
   let at = -1;
   for (let step = 0; step < 80; step++) {
-    const key = keyOf(keyName(random.below(KEYS + 1)));
-    const isThere = at >= 0 && at < all.length;
-    const choice = isThere ? random.below(16) : random.below(4);
-    if (choice === 0) {
-      cursor.seek(key, 0, key.length);
-      at = all.findIndex((entry) => compareArrays(entry.key, key) >= 0);
-      if (at === -1) at = all.length;
-    } else if (choice === 1) {
-      cursor.seekBefore(key, 0, key.length);
-      at = all.findLastIndex((entry) => compareArrays(entry.key, key) < 0);
-    } else if (choice === 2) {
-      cursor.first();
-      at = 0;
-    } else if (choice === 3) {
-      cursor.last();
-      at = all.length - 1;
-    } else if (choice < 9) {
-      cursor.next();
-      at++;
-    } else if (choice < 14) {
-      cursor.prev();
-      at--;
-    } else {
-      cursor.nextKey();
-      const current = (all[at] as ModelEntry).key;
-      while (at < all.length && compareArrays((all[at] as ModelEntry).key, current) === 0) at++;
-    }
+    at = moveAtRandom(random, cursor, all, at, MOVES);
     const expected = all[at];
     const found = entryAt(cursor);
     expect(found && show(found)).toBe(expected && show(expected));

@@ -18,8 +18,10 @@ import {
 } from '../model-entry.js';
 import { tableMeta } from '../table-metas.js';
 import { ArrayCursor } from './array-cursor.js';
+import { moveAtRandom } from './random-move.js';
 
 const KEYS = 16;
+const MOVES = { keys: KEYS + 2, next: 4, prev: 4, nextKey: 2 };
 const ONE: ModelEntry = {
   key: keyOf(keyName(0)),
   version: 1,
@@ -71,33 +73,7 @@ describe('RunCursor', () => {
       const { all, cursor, open } = run(randomEntries(random));
       let at = -1;
       for (let step = 0; step < 60; step++) {
-        const key = keyOf(keyName(random.below(KEYS + 2)));
-        const isThere = at >= 0 && at < all.length;
-        const choice = isThere ? random.below(14) : random.below(4);
-        if (choice === 0) {
-          cursor.seek(key, 0, key.length);
-          at = all.findIndex((entry) => compareArrays(entry.key, key) >= 0);
-          if (at === -1) at = all.length;
-        } else if (choice === 1) {
-          cursor.seekBefore(key, 0, key.length);
-          at = all.findLastIndex((entry) => compareArrays(entry.key, key) < 0);
-        } else if (choice === 2) {
-          cursor.first();
-          at = 0;
-        } else if (choice === 3) {
-          cursor.last();
-          at = all.length - 1;
-        } else if (choice < 8) {
-          cursor.next();
-          at++;
-        } else if (choice < 12) {
-          cursor.prev();
-          at--;
-        } else {
-          cursor.nextKey();
-          const current = (all[at] as ModelEntry).key;
-          while (at < all.length && compareArrays((all[at] as ModelEntry).key, current) === 0) at++;
-        }
+        at = moveAtRandom(random, cursor, all, at, MOVES);
         const expected = all[at];
         const found = entryAt(cursor);
         expect(found && show(found)).toBe(expected && show(expected));

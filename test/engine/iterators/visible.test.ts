@@ -23,8 +23,10 @@ import {
   visibleEntries,
 } from '../model-entry.js';
 import { ArrayCursor } from './array-cursor.js';
+import { moveAtRandom } from './random-move.js';
 
 const KEYS = 10;
+const MOVES = { keys: KEYS + 1, next: 5, prev: 5, nextKey: 0 };
 
 interface Scene {
   readonly cursor: VisibleCursor;
@@ -95,29 +97,7 @@ describe('VisibleCursor', () => {
       const { cursor, rows } = scene(random);
       let at = -1;
       for (let step = 0; step < 50; step++) {
-        const key = keyOf(keyName(random.below(KEYS + 1)));
-        const isThere = at >= 0 && at < rows.length;
-        const choice = isThere ? random.below(14) : random.below(4);
-        if (choice === 0) {
-          cursor.seek(key, 0, key.length);
-          at = rows.findIndex((row) => compareArrays(row.key, key) >= 0);
-          if (at === -1) at = rows.length;
-        } else if (choice === 1) {
-          cursor.seekBefore(key, 0, key.length);
-          at = rows.findLastIndex((row) => compareArrays(row.key, key) < 0);
-        } else if (choice === 2) {
-          cursor.first();
-          at = 0;
-        } else if (choice === 3) {
-          cursor.last();
-          at = rows.length - 1;
-        } else if (choice < 9) {
-          cursor.next();
-          at++;
-        } else {
-          cursor.prev();
-          at--;
-        }
+        at = moveAtRandom(random, cursor, rows, at, MOVES);
         expectRow(cursor, rows[at]);
       }
     });

@@ -16,6 +16,7 @@ import {
 import { ImpossibleEditError, type Version } from '../../../src/engine/manifest/version.js';
 import type { LogHeader, LogPosition } from '../../../src/log/record-log.js';
 import { FakeFs } from '../../log/fake-fs.js';
+import { thrownBy } from '../../outcomes.js';
 import { edit, INIT, plain, PROGRAM, table, WORKDIR } from './edits.js';
 
 const MANIFEST = 'w/MANIFEST-000001';
@@ -236,12 +237,7 @@ describe('ManifestLog.rewrite', () => {
       let count = 0;
       fs.operations = [];
       fs.fault = () => (++count === failAt ? 'EIO' : undefined);
-      let error: unknown;
-      try {
-        log.rewrite({ ...INIT, fileNumber: 12 }, 7);
-      } catch (caught) {
-        error = caught;
-      }
+      const error = thrownBy(() => log.rewrite({ ...INIT, fileNumber: 12 }, 7));
       isDone = count < failAt;
       fs.fault = () => undefined;
       const what = `operation ${failAt}: ${fs.operations[failAt - 1]}`;

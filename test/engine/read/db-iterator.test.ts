@@ -1,5 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import { hasCode } from '../../../src/base/errors.js';
+import { thrownBy } from '../../outcomes.js';
 import { openSim, rowsOf, text, TINY } from '../db-fixture.js';
 
 async function openLetters() {
@@ -64,12 +65,7 @@ describe('DbIterator', () => {
     await db.close();
     for (const iterator of [closed, open]) {
       expect(iterator.valid).toBe(false);
-      let error: unknown;
-      try {
-        iterator.first();
-      } catch (caught) {
-        error = caught;
-      }
+      const error = thrownBy(() => iterator.first());
       expect(hasCode(error, 'NOKV_CLOSED')).toBe(true);
     }
   });

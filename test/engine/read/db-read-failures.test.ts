@@ -6,6 +6,7 @@ import type { DbIterator } from '../../../src/engine/read/db-iterator.js';
 import type { Row } from '../../../src/engine/read/row.js';
 import type { Scan } from '../../../src/engine/read/scan.js';
 import { TableReader } from '../../../src/engine/sst/table-reader.js';
+import { thrownBy } from '../../outcomes.js';
 import { type OpenedDb, openSim, text, TINY, WORKDIR } from '../db-fixture.js';
 
 const ROWS = 600;
@@ -22,15 +23,6 @@ function fileWith(opened: OpenedDb, needle: string): { path: string; at: number 
     if (at >= 0) return { path, at };
   }
   return expect.fail();
-}
-
-function failureOf(call: () => unknown): unknown {
-  try {
-    call();
-  } catch (error) {
-    return error;
-  }
-  return undefined;
 }
 
 let opened: OpenedDb;
@@ -144,15 +136,15 @@ describe.each<[string, (use: (scan: Scan) => void) => void]>([
   it('returns a short batch only at the end, and throws the failure on every later call', () => {
     withScan((scan) => {
       expect(keysOf(scan.take(100))).toEqual(names(0, 100));
-      const failure = failureOf(() => scan.take(1000));
+      const failure = thrownBy(() => scan.take(1000));
       expect(failure).toBeInstanceOf(CorruptionError);
       expect(scan.take(0)).toEqual([]);
       for (const call of [() => scan.take(1), () => scan.next(), () => [...scan]]) {
-        expect(failureOf(call)).toBe(failure);
+        expect(thrownBy(call)).toBe(failure);
       }
       expect(db.stats().readers.scans).toBe(0);
       scan.close();
-      expect(failureOf(() => scan.next())).toBe(failure);
+      expect(thrownBy(() => scan.next())).toBe(failure);
     });
   });
 

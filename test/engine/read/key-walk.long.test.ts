@@ -7,13 +7,13 @@ import { openSim } from '../db-fixture.js';
 /** Returns the keys of a walk. A deleted key at which the walk stopped is prefixed with `-`. */
 function walked(db: Db, after: string | undefined, goneMax: number): string[] {
   const walk = db.entryReader().walk(after === undefined ? {} : { gt: after });
-  const told: string[] = [];
+  const visited: string[] = [];
   for (let step = walk.step(goneMax); step !== AT_END; step = walk.step(goneMax)) {
-    told.push(`${step === AT_KEY ? '' : '-'}${Buffer.from(walk.key).toString()}`);
+    visited.push(`${step === AT_KEY ? '' : '-'}${Buffer.from(walk.key).toString()}`);
   }
   expect(walk.step(goneMax)).toBe(AT_END);
   walk.close();
-  return told;
+  return visited;
 }
 
 it('KeyWalk stops at its limit of deleted keys, and resumes from there', async () => {
@@ -45,12 +45,12 @@ it('KeyWalk returns the same keys as an iterator, however short its steps are', 
       if (random.chance(1, 60)) await db.flush();
     }
     const keys = Array.from(db.scan({ keysOnly: true }), ({ key }) => Buffer.from(key).toString());
-    const told = walked(db, undefined, random.below(4));
+    const visited = walked(db, undefined, random.below(4));
     expect(
-      told.filter((key) => !key.startsWith('-')),
+      visited.filter((key) => !key.startsWith('-')),
       `seed ${seed}`,
     ).toEqual(keys);
-    const order = told.map((key) => key.replace('-', ''));
+    const order = visited.map((key) => key.replace('-', ''));
     expect(order, `seed ${seed}`).toEqual([...new Set(order)].sort());
     await db.close();
   }

@@ -1,5 +1,6 @@
 /** The size of a range is known while its rows are in memtables, and hardly changes when they are flushed. */
 import { expect, it } from 'vitest';
+import { MIB } from '../../../src/base/limits.js';
 import { openClusterDb } from '../../../src/engine/region/cluster-db.js';
 import { KIND_PUT } from '../../../src/engine/entry.js';
 import { startJob } from '../../../src/engine/jobs.js';
@@ -7,10 +8,8 @@ import { FAMILY_DEFAULT } from '../../../src/engine/key.js';
 import { writeMode } from '../../../src/engine/files/mode-file.js';
 import { MemFs } from '../../../src/sim/env/mem-fs.js';
 import { createSimEnv } from '../../../src/sim/env/sim-env.js';
+import { utf8 } from '../../utf8.js';
 import { WORKDIR } from '../db-fixture.js';
-
-const MIB = 1024 * 1024;
-const utf8 = new TextEncoder();
 
 it.each(['art', 'skiplist'] as const)(
   'sizes of ranges include a memtable, %s',
@@ -23,9 +22,7 @@ it.each(['art', 'skiplist'] as const)(
     const count = 4000;
     for (let i = 0; i < count; i += 100) {
       const rows = Array.from({ length: 100 }, (_, j) => {
-        const key = utf8.encode(
-          `${(i + j) % 4 === 0 ? 'a' : 'k'}${String(i + j).padStart(5, '0')}`,
-        );
+        const key = utf8(`${(i + j) % 4 === 0 ? 'a' : 'k'}${String(i + j).padStart(5, '0')}`);
         const row = { kind: KIND_PUT, family: FAMILY_DEFAULT, key, value, expiresAt: 0 } as const;
         return { ...row, version: i + j + 1 };
       });
@@ -33,7 +30,7 @@ it.each(['art', 'skiplist'] as const)(
     }
     const sizes = (): readonly number[] => {
       const found = db.sizes();
-      const cut = utf8.encode('b');
+      const cut = utf8('b');
       return [found.bytesIn(undefined, cut), found.bytesIn(cut, undefined)].map(
         (bytes) => bytes / MIB,
       );
@@ -58,12 +55,12 @@ it('sizes of ranges include the separated values of a memtable', async () => {
   const db = await openClusterDb(env, WORKDIR, { valueThreshold: 1024 });
   const value = new Uint8Array(16 * 1024);
   for (let i = 0; i < 640; i++) {
-    const key = utf8.encode(`k${String(i).padStart(3, '0')}`);
+    const key = utf8(`k${String(i).padStart(3, '0')}`);
     const row = { kind: KIND_PUT, family: FAMILY_DEFAULT, key, value, expiresAt: 0 } as const;
     await db.db.commit([{ ...row, version: i + 1 }], 'os');
   }
   const sizes = db.sizes();
-  const middle = utf8.encode('k320');
+  const middle = utf8('k320');
   expect(sizes.bytesIn(undefined, undefined) / MIB).toBeCloseTo(9.5, 0);
   expect(sizes.bytesIn(undefined, middle) / MIB).toBeCloseTo(5, 0);
   await db.db.close();
@@ -76,7 +73,7 @@ it('leaves out a table until it can be read', async () => {
   writeMode(disk, WORKDIR, { mode: 'cluster' });
   const db = await openClusterDb(env, WORKDIR, {});
   const row = { kind: KIND_PUT, family: FAMILY_DEFAULT, expiresAt: 0, version: 1 } as const;
-  await db.db.commit([{ ...row, key: utf8.encode('a'), value: new Uint8Array(100) }], 'os');
+  await db.db.commit([{ ...row, key: utf8('a'), value: new Uint8Array(100) }], 'os');
   await db.db.flush();
   for (const { reader } of db.reader.state.tree.tables()) reader.dropIndex();
   const fault = disk.injectFault({ op: 'read', path: '.sst', errno: 'EIO', times: Infinity });

@@ -3,6 +3,7 @@ import { expect, it } from 'vitest';
 import { LOSE_UNSYNCED } from '../../../src/sim/env/mem-crash.js';
 import { MemFs } from '../../../src/sim/env/mem-fs.js';
 import { openOn, SMALL } from '../../crash/simulation.js';
+import { succeeds } from '../../outcomes.js';
 
 it('a close after a failed sync of the manifest makes everything durable, or is refused', async () => {
   const fs = new MemFs();
@@ -10,10 +11,7 @@ it('a close after a failed sync of the manifest makes everything durable, or is 
   await db.put('a', '1');
   fs.injectFault({ op: 'sync', path: 'MANIFEST', errno: 'EIO' });
   await expect(db.flush()).rejects.toThrow();
-  const hasClosed = await db.close().then(
-    () => true,
-    () => false,
-  );
+  const hasClosed = await succeeds(db.close());
   const { db: after } = await openOn(fs.crashClone(LOSE_UNSYNCED), SMALL);
   expect(hasClosed && after.get('a') === undefined).toBe(false);
   await after.close();

@@ -13,6 +13,7 @@ import { type LoadedManifest, loadManifest } from '../../../src/engine/manifest/
 import { LOSE_UNSYNCED } from '../../../src/sim/env/mem-crash.js';
 import type { MemFs } from '../../../src/sim/env/mem-fs.js';
 import { createSimEnv } from '../../../src/sim/env/sim-env.js';
+import { rejectionOf } from '../../outcomes.js';
 import { openSim, rowsOf, TINY, WORKDIR } from '../db-fixture.js';
 import { diskOf } from '../inspect/disk-state.js';
 
@@ -51,13 +52,6 @@ function cutTo(fs: MemFs, bytes: number): MemFs {
 /** Returns the environment of a later process in the same boot. */
 function later(fs: MemFs): Env {
   return createSimEnv(7, fs, { startJob });
-}
-
-async function failureOf(promise: Promise<unknown>): Promise<unknown> {
-  return promise.then(
-    () => undefined,
-    (error: unknown) => error,
-  );
 }
 
 async function rowsIn(fs: MemFs, readOnly: boolean): Promise<string[]> {
@@ -107,7 +101,7 @@ describe.each([1, 2])('a truncated manifest, %i flushes', (rounds) => {
     for (const bytes of cuts()) {
       const fs = cutTo(killed.fs, bytes);
       const before = diskOf(fs, WORKDIR).filter((line) => !line.includes('LOCK'));
-      const error = await failureOf(
+      const error = await rejectionOf(
         rowsIn(fs, false).then((rows) => {
           expect(rows, `cut to ${bytes}`).toEqual(killed.rows);
         }),
@@ -122,13 +116,13 @@ describe.each([1, 2])('a truncated manifest, %i flushes', (rounds) => {
 
   it('names the manifest and its end offset if the record of a log was lost', async () => {
     const [, snapshotEnd = 0] = killed.ends;
-    const error = await failureOf(rowsIn(cutTo(killed.fs, snapshotEnd), false));
+    const error = await rejectionOf(rowsIn(cutTo(killed.fs, snapshotEnd), false));
     expect(error).toMatchObject({ file: MANIFEST, offset: snapshotEnd });
   });
 
   it('is refused by a read-only open, too', async () => {
     for (const bytes of cuts()) {
-      const error = await failureOf(
+      const error = await rejectionOf(
         rowsIn(cutTo(killed.fs, bytes), true).then((rows) => {
           expect(rows, `cut to ${bytes}`).toEqual(killed.rows);
         }),
@@ -139,7 +133,7 @@ describe.each([1, 2])('a truncated manifest, %i flushes', (rounds) => {
 
   it('is found by a check wherever a writer refuses it', async () => {
     for (const bytes of cuts()) {
-      const error = await failureOf(rowsIn(cutTo(killed.fs, bytes), false));
+      const error = await rejectionOf(rowsIn(cutTo(killed.fs, bytes), false));
       const report = await checkWorkdir(later(cutTo(killed.fs, bytes)), WORKDIR);
       expect(report.is_sound, `cut to ${bytes}`).toBe(error === undefined);
     }

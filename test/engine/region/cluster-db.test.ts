@@ -18,6 +18,7 @@ import {
 import { writeMode } from '../../../src/engine/files/mode-file.js';
 import { createSimEnv, type SimEnv } from '../../../src/sim/env/sim-env.js';
 import { tableOf } from '../../cluster-backup/plain-tables.js';
+import { utf8 } from '../../utf8.js';
 import { text, TINY, WORKDIR } from '../db-fixture.js';
 import { carry } from './exported-tables.js';
 
@@ -27,7 +28,6 @@ const KEYS = Array.from({ length: 60 }, (_, i) => `k${String(i).padStart(2, '0')
 const FIRST_VERSION = 2 ** 40;
 /** A time at which every row with an expiry has expired. */
 const EVER = 2 ** 50;
-const utf8 = new TextEncoder();
 
 /** Creates an application's database of ordinary rows, of which some are deleted and some expire. */
 async function embedded(seed: number, random: Prng): Promise<SimEnv> {
@@ -53,8 +53,8 @@ async function writeVersions(db: ClusterDb, random: Prng, count: number): Promis
     const operations: BatchOperation[] = [];
     for (const key of new Set([random.below(KEYS.length), random.below(KEYS.length)])) {
       const kind = random.chance(1, 5) ? KIND_DELETE : KIND_PUT;
-      const value = kind === KIND_DELETE ? new Uint8Array(0) : utf8.encode(valueOf(random));
-      const bytes = utf8.encode(KEYS[key]);
+      const value = kind === KIND_DELETE ? new Uint8Array(0) : utf8(valueOf(random));
+      const bytes = utf8(KEYS[key]!);
       const version = FIRST_VERSION + i;
       operations.push({ kind, family: FAMILY_DEFAULT, key: bytes, value, expiresAt: 0, version });
     }
@@ -66,7 +66,7 @@ async function writeVersions(db: ClusterDb, random: Prng, count: number): Promis
 function readAll(db: ClusterDb, versions: readonly number[], atMs: number): string[] {
   return versions.flatMap((version) =>
     KEYS.map((key) => {
-      const value = db.reader.get(FAMILY_DEFAULT, utf8.encode(key), atMs, version);
+      const value = db.reader.get(FAMILY_DEFAULT, utf8(key), atMs, version);
       return `${key} at ${version}: ${text(value)}`;
     }),
   );
@@ -81,9 +81,9 @@ describe('rows of a replica', () => {
       writeMode(env.fs, WORKDIR, { mode: 'cluster' });
       const db = await openClusterDb(env, WORKDIR, OPTIONS);
       const rows = [...REGION_FAMILIES, FAMILY_SYSTEM].flatMap((family) =>
-        ['a', 'm', 'z'].map((key) => ({ family, key: utf8.encode(key) })),
+        ['a', 'm', 'z'].map((key) => ({ family, key: utf8(key) })),
       );
-      const [kind, bytes] = [KIND_PUT, utf8.encode(value)];
+      const [kind, bytes] = [KIND_PUT, utf8(value)];
       const row = { kind, value: bytes, expiresAt: 0, version: FIRST_VERSION } as const;
       await db.db.commit(
         rows.map((place) => ({ ...row, ...place })),
@@ -92,11 +92,11 @@ describe('rows of a replica', () => {
       return db;
     };
     const [from, to] = [await replicaWith(here, 'new'), await replicaWith(there, 'older')];
-    const [start, end] = [utf8.encode('b'), utf8.encode('n')];
+    const [start, end] = [utf8('b'), utf8('n')];
     const paths = await carry(await from.beginExport(start, end, 0), here, there);
     await to.installRows(start, end, paths, []);
     for (const family of [...REGION_FAMILIES, FAMILY_SYSTEM]) {
-      const found = ['a', 'm', 'z'].map((key) => text(to.reader.get(family, utf8.encode(key), 0)));
+      const found = ['a', 'm', 'z'].map((key) => text(to.reader.get(family, utf8(key), 0)));
       const middle = family === FAMILY_SYSTEM ? 'older' : 'new';
       expect(found, `family ${family}`).toEqual(['older', middle, 'older']);
     }
@@ -120,7 +120,7 @@ describe('rows of a replica', () => {
         version: FIRST_VERSION,
       } as const;
       await db.db.commit(
-        keys.map((key) => ({ ...row, key: utf8.encode(key), value: utf8.encode(key) })),
+        keys.map((key) => ({ ...row, key: utf8(key), value: utf8(key) })),
         'os',
       );
       await db.db.flush();
@@ -129,12 +129,12 @@ describe('rows of a replica', () => {
     const [from, to] = [await replicaWith(here, ['m']), await replicaWith(there, ['a', 'z'])];
     const tables = (): number[] =>
       to.reader.state.tree.version.levels.flat().map(({ fileNumber }) => fileNumber);
-    const [start, end, before] = [utf8.encode('b'), utf8.encode('n'), tables()];
+    const [start, end, before] = [utf8('b'), utf8('n'), tables()];
     const paths = await carry(await from.beginExport(start, end, 0), here, there);
     await to.installRows(start, end, paths, []);
     expect(tables()).toEqual(expect.arrayContaining(before));
     for (const key of ['a', 'm', 'z'])
-      expect(text(to.reader.get(FAMILY_DEFAULT, utf8.encode(key), 0))).toBe(key);
+      expect(text(to.reader.get(FAMILY_DEFAULT, utf8(key), 0))).toBe(key);
     await from.db.close();
     await to.db.close();
   });
@@ -160,7 +160,7 @@ describe('rows of a replica', () => {
     const versions = Array.from({ length: 100 }, (_, i) => FIRST_VERSION + i);
     for (const version of versions) {
       const value = new Uint8Array(150).map(() => 65 + random.below(26));
-      await from.db.commit([{ ...row, key: utf8.encode('k30'), value, version }], 'os');
+      await from.db.commit([{ ...row, key: utf8('k30'), value, version }], 'os');
     }
     const limits = { partBytes: 500, memoryBytesMax: 8000 };
     const begin = (): Promise<RegionExport> => from.beginExport(undefined, undefined, 0, limits);
@@ -193,7 +193,7 @@ describe('rows of a replica', () => {
       const safePoint = random.chance(1, 2) ? 0 : FIRST_VERSION + random.below(150);
       from.keepHistoryFrom({ version: safePoint, wallMs: 0 });
       await from.db.compact();
-      const end = random.chance(1, 2) ? undefined : utf8.encode(KEYS[40]);
+      const end = random.chance(1, 2) ? undefined : utf8(KEYS[40]!);
       const start = Math.max(safePoint, FIRST_VERSION - 1);
       const versions = [start, start + 20, FIRST_VERSION + 100, SEQ_MAX].filter((v) => v >= start);
       const wanted = new Map([0, EVER].map((atMs) => [atMs, readAll(from, versions, atMs)]));
@@ -205,7 +205,7 @@ describe('rows of a replica', () => {
       await from.db.compact();
       const paths = await exporting;
       const before = readAll(to, [SEQ_MAX], 0);
-      const row = utf8.encode('region');
+      const row = utf8('region');
       await to.installRows(undefined, end, paths, [
         { kind: KIND_PUT, family: FAMILY_SYSTEM, key: row, value: row, expiresAt: 0, version: 0 },
       ]);
@@ -221,7 +221,7 @@ describe('rows of a replica', () => {
       }
       const outside = (lines: string[]): string[] => lines.filter((line) => !inRange(line));
       expect(outside(readAll(to, [SEQ_MAX], 0))).toEqual(outside(before));
-      const other = to.reader.get(FAMILY_WRITE, utf8.encode('other'), 0);
+      const other = to.reader.get(FAMILY_WRITE, utf8('other'), 0);
       expect(text(other)).toBe('family');
       await from.db.close();
       await to.db.close();
@@ -239,6 +239,6 @@ it('keeps an ingested table if the manifest that names it could not be synced', 
   await db.db.close().catch(() => undefined);
 
   const reopened = await openClusterDb(createSimEnv(2, env.fs, { startJob }), WORKDIR, OPTIONS);
-  expect(text(reopened.reader.get(FAMILY_DEFAULT, utf8.encode('new'), 1))).toBe('row');
+  expect(text(reopened.reader.get(FAMILY_DEFAULT, utf8('new'), 1))).toBe('row');
   await reopened.db.close();
 });

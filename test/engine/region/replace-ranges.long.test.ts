@@ -10,8 +10,8 @@ import { randomSteps } from '../../../src/sim/env/inline-executor.js';
 import { KEEP_UNSYNCED, LOSE_UNSYNCED } from '../../../src/sim/env/mem-crash.js';
 import type { MemFs } from '../../../src/sim/env/mem-fs.js';
 import { createSimEnv, type SimEnv } from '../../../src/sim/env/sim-env.js';
-import { filesBelow, namedFiles } from '../../crash/simulation.js';
-import { rowsOf, text, TINY, WORKDIR } from '../db-fixture.js';
+import { namedFiles } from '../../crash/simulation.js';
+import { filesBelow, rowsOf, text, TINY, WORKDIR } from '../db-fixture.js';
 
 const OPTIONS: OpenOptions = { ...TINY, valueThreshold: 200, l0CompactionTrigger: 3 };
 const KEYS = 400;

@@ -13,12 +13,12 @@ import { decodeProperties } from '../../../src/engine/sst/properties.js';
 import { TableBuilder, type TableBuilderOptions } from '../../../src/engine/sst/table-builder.js';
 import { TableReader } from '../../../src/engine/sst/table-reader.js';
 import { decodeRangeTombstones } from '../../../src/engine/sst/tombstone-block.js';
+import { thrownBy } from '../../outcomes.js';
+import { entryAt, type ModelEntry } from '../model-entry.js';
 import {
   addAll,
   build,
   type Built,
-  entryOf,
-  type ModelEntry,
   openBuilt,
   OPTIONS,
   PATH,
@@ -60,7 +60,7 @@ function readAll(table: Small, what: string): void {
   }
   const cursor = reader.newCursor({ fillCache: false });
   const seen: (ModelEntry | undefined)[] = [];
-  for (cursor.first(); cursor.valid; cursor.next()) seen.push(entryOf(cursor));
+  for (cursor.first(); cursor.valid; cursor.next()) seen.push(entryAt(cursor));
   const isSame = JSON.stringify(seen) === JSON.stringify(table.entries);
   if (!isSame || reader.rangeTombstones().length !== 1) throw new Error(`${what}: wrong scan`);
 }
@@ -152,12 +152,7 @@ describe('TableReader.open', () => {
     content.set(built.content.subarray(stride, 2 * stride), 0);
     const cursor = openBuilt({ ...built, content }).newCursor({ readaheadBytes: 0 });
     expect(() => cursor.last()).not.toThrow();
-    let caught: unknown;
-    try {
-      cursor.prev();
-    } catch (error) {
-      caught = error;
-    }
+    const caught = thrownBy(() => cursor.prev());
     expect(caught).toBeInstanceOf(CorruptionError);
     expect((caught as CorruptionError).file).toBe(PATH);
     expect((caught as CorruptionError).offset).toBe(stride);

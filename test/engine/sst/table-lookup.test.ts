@@ -9,7 +9,8 @@ import { CODEC_LZ4, findCodec } from '../../../src/engine/sst/codec.js';
 import { LookupResult } from '../../../src/engine/sst/lookup-result.js';
 import type { TableBuilderOptions } from '../../../src/engine/sst/table-builder.js';
 import type { TableReader } from '../../../src/engine/sst/table-reader.js';
-import { build, type ModelEntry, openBuilt, put, randomEntries, randomKey } from './table-model.js';
+import type { ModelEntry } from '../model-entry.js';
+import { build, openBuilt, put, randomEntries, randomKey } from './table-model.js';
 import { TinyFile } from './tiny-fs.js';
 
 const codec = findCodec(CODEC_LZ4);

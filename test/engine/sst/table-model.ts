@@ -3,22 +3,13 @@ import { compareArrays } from '../../../src/base/bytes/bytes.js';
 import type { Prng } from '../../../src/base/prng.js';
 import { BlockCache } from '../../../src/engine/cache/block-cache.js';
 import { KIND_DELETE, KIND_PUT, KIND_VALUE_POINTER } from '../../../src/engine/entry.js';
-import type { EntryCursor } from '../../../src/engine/iterators/entry-cursor.js';
 import { encodeKey, FAMILY_DEFAULT } from '../../../src/engine/key.js';
 import { TableBuilder, type TableBuilderOptions } from '../../../src/engine/sst/table-builder.js';
 import { TableReader, type TableReaderOptions } from '../../../src/engine/sst/table-reader.js';
 import type { TableMeta } from '../../../src/engine/table-meta.js';
 import { encodeValuePointer } from '../../../src/engine/vlog/value-pointer.js';
+import { compareEntries, type ModelEntry } from '../model-entry.js';
 import { TinyFile, tinyFs } from './tiny-fs.js';
-
-export interface ModelEntry {
-  key: Uint8Array;
-  version: number;
-  seq: number;
-  kind: number;
-  expiresAt: number;
-  value: Uint8Array;
-}
 
 export const PATH = '00007.sst';
 export const OPTIONS: TableBuilderOptions = {
@@ -26,10 +17,6 @@ export const OPTIONS: TableBuilderOptions = {
   identity: '0123456789abcdef',
   createdMs: 1_700_000,
 };
-
-export function compareEntries(a: ModelEntry, b: ModelEntry): number {
-  return compareArrays(a.key, b.key) || b.version - a.version || b.seq - a.seq;
-}
 
 /** Encoded key of a short random user key out of few bytes, so that prefixes and neighbours abound. */
 export function randomKey(random: Prng): Uint8Array {
@@ -115,19 +102,6 @@ export function openBuilt(
     cache,
     options,
   );
-}
-
-/** The cursor's current entry, copied. */
-export function entryOf(cursor: EntryCursor): ModelEntry | undefined {
-  if (!cursor.valid) return undefined;
-  return {
-    key: cursor.keyBytes.slice(cursor.keyStart, cursor.keyStart + cursor.keyLength),
-    version: cursor.version,
-    seq: cursor.seq,
-    kind: cursor.kind,
-    expiresAt: cursor.expiresAt,
-    value: cursor.valueBytes.slice(cursor.valueStart, cursor.valueStart + cursor.valueLength),
-  };
 }
 
 /** Index of the first model entry with key >= target. */

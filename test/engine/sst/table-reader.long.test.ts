@@ -7,12 +7,11 @@ import { LZ4 } from '../../../src/engine/sst/codec.js';
 import { LookupResult } from '../../../src/engine/sst/lookup-result.js';
 import type { TableBuilderOptions } from '../../../src/engine/sst/table-builder.js';
 import type { TableReader } from '../../../src/engine/sst/table-reader.js';
+import { entryAt, type ModelEntry } from '../model-entry.js';
 import {
   build,
-  entryOf,
   lowerBound,
   modelGet,
-  type ModelEntry,
   openBuilt,
   put,
   randomEntries,
@@ -178,7 +177,7 @@ describe.each(SHAPES)('TableReader, $name', (shape) => {
         while (at < entries.length && compareArrays((entries[at] as ModelEntry).key, key) === 0)
           at++;
       }
-      expect(entryOf(cursor), `seed ${seed} step ${i}`).toEqual(entries[at]);
+      expect(entryAt(cursor), `seed ${seed} step ${i}`).toEqual(entries[at]);
     }
     cursor.close();
     cursor.close();
@@ -189,10 +188,10 @@ describe.each(SHAPES)('TableReader, $name', (shape) => {
     const reader = openBuilt(build(entries, shape.options), new BlockCache(shape.cacheBytes));
     const cursor = reader.newCursor();
     const forward: (ModelEntry | undefined)[] = [];
-    for (cursor.first(); cursor.valid; cursor.next()) forward.push(entryOf(cursor));
+    for (cursor.first(); cursor.valid; cursor.next()) forward.push(entryAt(cursor));
     expect(forward).toEqual(entries);
     const backward: (ModelEntry | undefined)[] = [];
-    for (cursor.last(); cursor.valid; cursor.prev()) backward.push(entryOf(cursor));
+    for (cursor.last(); cursor.valid; cursor.prev()) backward.push(entryAt(cursor));
     expect(backward.reverse()).toEqual(entries);
   });
 });
@@ -228,7 +227,7 @@ describe('TableReader.get', () => {
     cursor.seek(hot, 0, hot.length);
     expect(cursor.seq).toBe(1000);
     cursor.nextKey();
-    expect(entryOf(cursor)?.key).toEqual(after);
+    expect(entryAt(cursor)?.key).toEqual(after);
   });
 
   it('returns values of 2 MiB and keys of 65,535 bytes', () => {
@@ -248,7 +247,7 @@ describe('TableReader.get', () => {
       const cursor = reader.newCursor();
       cursor.last();
       for (let i = entries.length - 1; i >= 0; i--, cursor.prev())
-        expectSame(entryOf(cursor), entries[i] as ModelEntry);
+        expectSame(entryAt(cursor), entries[i] as ModelEntry);
       expect(reader.verify()).toEqual([]);
     }
   }, 60_000);
@@ -295,7 +294,7 @@ describe('TableReader.dropIndex', () => {
     reader.dropIndex();
     expect(reader.indexBytes).toBe(0);
     for (const entry of entries) {
-      expect(entryOf(cursor)).toEqual(entry);
+      expect(entryAt(cursor)).toEqual(entry);
       cursor.next();
     }
     const entry = entries[7] as ModelEntry;
@@ -311,7 +310,7 @@ describe('TableReader.newPass', () => {
       const reader = openBuilt(build(entries, { codec: LZ4 }));
       const pass = reader.newPass({ readaheadBytes: 8192, fillCache: false, expectedBytes });
       const found: (ModelEntry | undefined)[] = [];
-      for (pass.first(); pass.valid; pass.next()) found.push(entryOf(pass));
+      for (pass.first(); pass.valid; pass.next()) found.push(entryAt(pass));
       expect(found).toEqual(entries);
       expect(reader.indexBytes).toBe(0);
       pass.close();
@@ -356,7 +355,7 @@ describe('TableCursor', () => {
     for (const entry of entries) {
       for (let i = 0; i < 30; i++)
         getEntry(reader, (entries[(i * 211 + a.seq) % entries.length] as ModelEntry).key);
-      expect(entryOf(a)).toEqual(entry);
+      expect(entryAt(a)).toEqual(entry);
       a.next();
     }
     expect(cache.stats().evictions).toBeGreaterThan(100);

@@ -1,6 +1,7 @@
 /** Range deletes of others beside a commit: which one is found, and by how many comparisons. */
 import { beforeEach, describe, expect, it, vi } from 'vitest';
 import type { EncodedRange } from '../../../src/base/key-range.js';
+import { MIB } from '../../../src/base/limits.js';
 import { Prng } from '../../../src/base/prng.js';
 import { encodeKey, FAMILY_DEFAULT, hashEncodedKey } from '../../../src/engine/key.js';
 import { meetsSpans, mergeSpans } from '../../../src/engine/encoded-ranges.js';
@@ -27,7 +28,6 @@ beforeEach(() => {
   calls.compares = 0;
 });
 
-const MIB = 1024 * 1024;
 const encoded = (key: string): Uint8Array => encodeKey(FAMILY_DEFAULT, key);
 const nameOf = (number: number): string => `k${String(number).padStart(7, '0')}`;
 const spanOfNumbers = (from: number, to: number): EncodedRange => ({

@@ -1,4 +1,5 @@
 import { describe, expect, it } from 'vitest';
+import { MIB } from '../../../src/base/limits.js';
 import { Prng } from '../../../src/base/prng.js';
 import {
   entrySize,
@@ -12,7 +13,6 @@ import { mergeSpans } from '../../../src/engine/encoded-ranges.js';
 import { RecentWrites } from '../../../src/engine/txn/recent-writes.js';
 
 const FAMILY = 0x10;
-const MIB = 1024 * 1024;
 const encoded = (key: string): Uint8Array => encodeKey(FAMILY, key);
 const hashOf = (key: Uint8Array): number => hashEncodedKey(key, 0, key.length);
 

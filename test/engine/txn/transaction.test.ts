@@ -4,6 +4,7 @@ import type { Db } from '../../../src/engine/db.js';
 import type { Isolation, RollbackReason } from '../../../src/engine/txn/transaction.js';
 import type { SimEnv } from '../../../src/sim/env/sim-env.js';
 import { patiently } from '../../crash/patience.js';
+import { expectError, rejectionOf, thrownBy } from '../../outcomes.js';
 import { openSim, rowsOf, text, TINY } from '../db-fixture.js';
 
 let db: Db;
@@ -16,23 +17,13 @@ beforeEach(async () => {
 
 const get = (key: string): string | undefined => text(db.get(key));
 
-async function conflictOf(work: Promise<unknown>): Promise<ConflictError> {
-  const error = await work.then(
-    () => undefined,
-    (reason: unknown) => reason,
-  );
-  expect(error).toBeInstanceOf(ConflictError);
-  return error as ConflictError;
-}
+const conflictOf = async (work: Promise<unknown>) =>
+  expectError(await rejectionOf(work), ConflictError);
 
 /** Returns the code of the error that a call throws. */
 function codeOf(call: () => unknown): string | undefined {
-  try {
-    call();
-  } catch (error) {
-    return error instanceof NokvError ? error.code : String(error);
-  }
-  return undefined;
+  const error = thrownBy(call);
+  return error === undefined ? undefined : expectError(error, NokvError).code;
 }
 
 describe('a transaction', () => {

@@ -11,8 +11,8 @@ import { watch } from '../../../src/engine/watch/watch.js';
 import { KEEP_UNSYNCED, LOSE_UNSYNCED } from '../../../src/sim/env/mem-crash.js';
 import { MemFs } from '../../../src/sim/env/mem-fs.js';
 import { createSimEnv } from '../../../src/sim/env/sim-env.js';
-import { abandon, filesBelow, namedFiles, openOn, WORKDIR } from '../../crash/simulation.js';
-import { text } from '../db-fixture.js';
+import { abandon, namedFiles, openOn, WORKDIR } from '../../crash/simulation.js';
+import { filesBelow, text } from '../db-fixture.js';
 
 /** Six rows fill a memtable, and the second row starts the preparation. */
 const OPTIONS: OpenOptions = {

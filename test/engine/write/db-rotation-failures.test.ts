@@ -1,8 +1,9 @@
 /** If a log rotation fails halfway, no acknowledged write may later be mistaken for corruption. */
 import { afterEach, describe, expect, it, vi } from 'vitest';
+import { MIB } from '../../../src/base/limits.js';
+import { succeeds } from '../../outcomes.js';
 import { killAndReopen, openSim, text, TINY } from '../db-fixture.js';
 
-const MIB = 1024 * 1024;
 const isManifest = (path: string): boolean => /MANIFEST-\d+$/.test(path);
 
 afterEach(() => vi.unstubAllGlobals());
@@ -38,10 +39,7 @@ describe('a rotation of the log', () => {
       env.fs.injectFault({ op: 'truncate', ...lasting });
       const call = cause === 'flush' ? db.flush() : db.put('large', 'x'.repeat(600));
       await expect(call).rejects.toMatchObject({ name: 'IoError' });
-      const isWritten = await db.put('b', '2').then(
-        () => true,
-        () => false,
-      );
+      const isWritten = await succeeds(db.put('b', '2'));
       const again = await killAndReopen(opened, TINY);
       expect(text(again.db.get('a'))).toBe('1');
       if (isWritten) expect(text(again.db.get('b'))).toBe('2');

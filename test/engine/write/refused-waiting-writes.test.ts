@@ -3,6 +3,7 @@ import { describe, expect, it } from 'vitest';
 import type { Executor } from '../../../src/base/env.js';
 import { NokvError } from '../../../src/base/errors.js';
 import { type Db, openDb } from '../../../src/engine/db.js';
+import { rejectionOf } from '../../outcomes.js';
 import { openSim, TINY } from '../db-fixture.js';
 
 const ROW = Buffer.alloc(40_000, 'x');
@@ -19,12 +20,7 @@ function stopped(lane: string): NokvError {
 
 /** Issues more writes than fit in memory, and returns their errors. */
 async function refusals(db: Db): Promise<unknown[]> {
-  const ends = Array.from({ length: 12 }, (_, i) =>
-    db.put(`k${i}`, ROW).then(
-      () => undefined,
-      (error: unknown) => error,
-    ),
-  );
+  const ends = Array.from({ length: 12 }, (_, i) => rejectionOf(db.put(`k${i}`, ROW)));
   return (await Promise.all(ends)).filter((end) => end !== undefined);
 }
 

@@ -23,6 +23,7 @@ import { holderState, ownLockRecord, processStartTime } from '../../../src/env/l
 import { createNodeHost } from '../../../src/env/node-host.js';
 import { NodeFs } from '../../../src/env/node-fs.js';
 import { trySocketLock } from '../../../src/env/lock/socket-lock.js';
+import { expectError, thrownBy } from '../../outcomes.js';
 import { hasLinux } from '../../requires.js';
 import { bundleFixture } from '../fixtures/bundle.js';
 import { lockSite } from '../fixtures/lock-site.js';
@@ -52,15 +53,7 @@ function holderOf(directory: string): Record<string, unknown> {
   return JSON.parse(readFileSync(join(directory, 'LOCK'), 'utf8')) as Record<string, unknown>;
 }
 
-function lockError(call: () => unknown): LockedError {
-  try {
-    call();
-  } catch (error) {
-    expect(error).toBeInstanceOf(LockedError);
-    return error as LockedError;
-  }
-  throw new Error('The lock was given twice');
-}
+const lockError = (call: () => unknown): LockedError => expectError(thrownBy(call), LockedError);
 
 describe('NodeFs.lockDirectory', () => {
   it('records the holder of the lock, and removes the file at release', () => {

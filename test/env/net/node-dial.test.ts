@@ -2,65 +2,19 @@ import { once } from 'node:events';
 import { readFileSync } from 'node:fs';
 import { createServer } from 'node:net';
 import { describe, expect, it, onTestFinished } from 'vitest';
-import type {
-  ClientTls,
-  Connection,
-  ConnectionHandler,
-  ListenAddress,
-  Listener,
-  TlsMaterial,
-} from '../../../src/base/env.js';
+import type { ClientTls, ListenAddress, Listener, TlsMaterial } from '../../../src/base/env.js';
 import { NodeNet } from '../../../src/env/net/node-net.js';
 import { join } from 'node:path';
 import { temporaryDirectory } from '../temp-directory.js';
+import { RecordedEnd } from './recorded-end.js';
 
 const LOOPBACK: ListenAddress = { host: '127.0.0.1', port: 0 };
 const pem = (name: string): Buffer => readFileSync(`test/cli/fixtures/tls/${name}.pem`);
 
-/** Records the events at one end of a connection, in order. */
-class End implements ConnectionHandler {
-  readonly connection: Connection;
-  text = '';
-  readonly events: string[] = [];
-  #wake: () => void = () => undefined;
-
-  constructor(connection: Connection) {
-    this.connection = connection;
-  }
-
-  onData(bytes: Buffer): void {
-    this.text += bytes.toString('latin1');
-    this.#wake();
-  }
-
-  onDrain(): void {
-    return;
-  }
-
-  onEnd(): void {
-    this.events.push('end');
-    this.#wake();
-  }
-
-  onClose(reason: Error | undefined): void {
-    this.events.push(reason === undefined ? 'close' : 'broken');
-    this.#wake();
-  }
-
-  until(isSo: () => boolean): Promise<void> {
-    return new Promise((resolve) => {
-      this.#wake = () => {
-        if (isSo()) resolve();
-      };
-      this.#wake();
-    });
-  }
-}
-
 /** A server that answers in capitals. */
 async function serve(tls?: TlsMaterial, address = LOOPBACK): Promise<Listener> {
   const listener = await new NodeNet().listen(address, tls, (connection) => {
-    const end = new End(connection);
+    const end = new RecordedEnd(connection);
     end.onData = (bytes) =>
       void connection.write(Buffer.from(bytes.toString('latin1').toUpperCase()));
     end.onEnd = () => connection.end();
@@ -70,17 +24,21 @@ async function serve(tls?: TlsMaterial, address = LOOPBACK): Promise<Listener> {
   return listener;
 }
 
-async function dial(address: ListenAddress, tls?: ClientTls, timeoutMs = 5_000): Promise<End> {
-  const ends: End[] = [];
+async function dial(
+  address: ListenAddress,
+  tls?: ClientTls,
+  timeoutMs = 5_000,
+): Promise<RecordedEnd> {
+  const ends: RecordedEnd[] = [];
   await new NodeNet().dial(address, tls, timeoutMs, (connection) => {
-    const end = new End(connection);
+    const end = new RecordedEnd(connection);
     ends.push(end);
     return end;
   });
-  return ends[0] as End;
+  return ends[0] as RecordedEnd;
 }
 
-async function talk(end: End): Promise<void> {
+async function talk(end: RecordedEnd): Promise<void> {
   end.connection.write(Buffer.from('hello'));
   await end.until(() => end.text === 'HELLO');
   const long = 'abcdefghij'.repeat(100_000);
@@ -89,7 +47,7 @@ async function talk(end: End): Promise<void> {
   expect(end.text === `HELLO${long.toUpperCase()}`).toBe(true);
   end.connection.end();
   await end.until(() => end.events.includes('close'));
-  expect(end.events).toEqual(['end', 'close']);
+  expect(end.events.filter((event) => event !== 'drain')).toEqual(['end', 'close']);
 }
 
 describe('NodeNet.dial', () => {
@@ -112,7 +70,7 @@ describe('NodeNet.dial', () => {
     // TLS 1.3 rejects a client without a certificate only after the handshake.
     const without = await dial({ host: 'localhost', port: mutual.port }, { ca: cert });
     without.connection.write(Buffer.from('hello'));
-    await without.until(() => without.events.length > 0);
+    await without.until(() => without.events.some((event) => event !== 'drain'));
     expect(without.text).toBe('');
   });
 

@@ -3,83 +3,28 @@ import { connect, type Socket } from 'node:net';
 import { readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterEach, describe, expect, it, onTestFinished } from 'vitest';
-import type {
-  Connection,
-  ConnectionHandler,
-  ListenAddress,
-  Listener,
-  TlsMaterial,
-} from '../../../src/base/env.js';
+import type { Connection, ListenAddress, Listener, TlsMaterial } from '../../../src/base/env.js';
 import { NetInput } from '../../../src/env/net/net-input.js';
 import { NodeNet } from '../../../src/env/net/node-net.js';
 import { hasLinux } from '../../requires.js';
 import { temporaryDirectory } from '../temp-directory.js';
-
-/** The server side of one connection, which records its events in order. */
-class Peer implements ConnectionHandler {
-  readonly connection: Connection;
-  readonly received: Buffer[] = [];
-  readonly events: string[] = [];
-  reason: Error | undefined;
-  onEvent: () => void = () => undefined;
-
-  constructor(connection: Connection) {
-    this.connection = connection;
-  }
-
-  get text(): string {
-    return Buffer.concat(this.received).toString('latin1');
-  }
-
-  onData(bytes: Buffer): void {
-    this.received.push(bytes);
-    this.onEvent();
-  }
-
-  onDrain(): void {
-    this.#note('drain');
-  }
-
-  onEnd(): void {
-    this.#note('end');
-  }
-
-  onClose(reason: Error | undefined): void {
-    this.reason = reason;
-    this.#note(reason === undefined ? 'close' : 'broken');
-  }
-
-  #note(event: string): void {
-    this.events.push(event);
-    this.onEvent();
-  }
-
-  /** Resolves once `isSo` returns true. It is evaluated after each event. */
-  until(isSo: () => boolean): Promise<void> {
-    return new Promise((resolve) => {
-      this.onEvent = () => {
-        if (isSo()) resolve();
-      };
-      this.onEvent();
-    });
-  }
-}
+import { RecordedEnd } from './recorded-end.js';
 
 const listeners: Listener[] = [];
 
 async function serve(address: ListenAddress = { host: '127.0.0.1', port: 0 }): Promise<{
   listener: Listener;
-  open: () => Promise<{ client: Socket; peer: Peer }>;
+  open: () => Promise<{ client: Socket; peer: RecordedEnd }>;
 }> {
-  const peers: Peer[] = [];
-  const accept = (connection: Connection): Peer => {
-    const peer = new Peer(connection);
+  const peers: RecordedEnd[] = [];
+  const accept = (connection: Connection): RecordedEnd => {
+    const peer = new RecordedEnd(connection);
     peers.push(peer);
     return peer;
   };
   const listener = await new NodeNet().listen(address, undefined, accept);
   listeners.push(listener);
-  const open = async (): Promise<{ client: Socket; peer: Peer }> => {
+  const open = async (): Promise<{ client: Socket; peer: RecordedEnd }> => {
     const client = 'path' in address ? connect(address.path) : connect(listener.port, '127.0.0.1');
     client.on('error', () => undefined);
     await once(client, 'connect');
@@ -87,7 +32,7 @@ async function serve(address: ListenAddress = { host: '127.0.0.1', port: 0 }): P
     const hello = once(client, 'data');
     client.write('?');
     while (peers.length === 0) await new Promise((resolve) => void setImmediate(resolve));
-    const peer = peers.pop() as Peer;
+    const peer = peers.pop() as RecordedEnd;
     await peer.until(() => peer.received.length > 0);
     peer.received.length = 0;
     peer.connection.write(Buffer.from('!'));

@@ -4,6 +4,7 @@ import { expect, it } from 'vitest';
 import type { S3Options } from '../../../src/base/object-store.js';
 import { findSecrets, hideSecrets } from '../../../src/base/text/secrets.js';
 import { s3SettingsOf } from '../../../src/env/s3/s3-settings.js';
+import { thrownBy } from '../../outcomes.js';
 
 const KEYS = { AWS_ACCESS_KEY_ID: 'id', AWS_SECRET_ACCESS_KEY: 'hunter2\n' };
 const ALL = {
@@ -48,12 +49,7 @@ it.each<[string, S3Options, Record<string, string>, string]>([
   ['s3://bucket', { region: 'a/b' }, KEYS, 'the region is not valid'],
   ['s3://bucket', { sessionToken: 'hunter2\nx' }, KEYS, 'invalid character'],
 ])('refuses %s with %j', (url, options, variables, reason) => {
-  let error: unknown;
-  try {
-    s3SettingsOf(url, options, variables);
-  } catch (thrown) {
-    error = thrown;
-  }
+  const error = thrownBy(() => s3SettingsOf(url, options, variables));
   expect(error).toMatchObject({ code: 'NOKV_INVALID', message: expect.stringContaining(reason) });
   expect(inspect(error)).not.toContain('hunter2');
 });

@@ -23,6 +23,7 @@ import { serveRpc } from '../../../src/rpc/net/server.js';
 import { TurnOutbox } from '../../../src/rpc/net/turn-outbox.js';
 import { KeptLog, passwordOf } from '../../auth/catalogs.js';
 import { regionStatus } from '../../client/admin/node-statuses.js';
+import { requestFor } from '../../rpc/request-for.js';
 import { answerOf, ask, FakeService } from '../../rpc/rpc-world.js';
 import { samplesAt } from '../../rpc/sample-calls.js';
 import { loginOf, SECRET, SecuredWorld } from './secured-world.js';
@@ -66,7 +67,7 @@ const service = new FakeService();
 let served = 0;
 
 const requestOf = (call: Call): Request => {
-  return { leftMs: 1000, regionId: 1, rangeVersion: 0, term: 0, requestId: undefined, call };
+  return requestFor(call);
 };
 
 /** A second server with the node's users guards a service that does nothing, so that any call is harmless. */

@@ -18,8 +18,8 @@ import { timestampOf, wallMsOf } from '../../../src/base/time/timestamp.js';
 import type { Call } from '../../../src/rpc/messages/calls.js';
 import type { TransactionId } from '../../../src/rpc/messages/txn.js';
 import { passwordOf } from '../../auth/catalogs.js';
-import { text } from '../../client/intercept.js';
 import { temporaryDirectory } from '../../env/temp-directory.js';
+import { text } from '../../utf8.js';
 import { credentialsOf, SECRET, SecuredWorld } from './secured-world.js';
 
 const DENIED = { code: 'NOKV_DENIED', outcome: 'none' };

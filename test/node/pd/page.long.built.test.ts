@@ -17,6 +17,7 @@ import { type PdMember, startPdMember } from '../../../src/node/pd/member.js';
 import { pageFiles } from '../../../src/node/pd/page-files.js';
 import { memberAlarms } from '../../../src/node/pd/member-alarms.js';
 import { MEMBER_ALARMS_VIEW, PdSite } from '../../../src/node/pd/pd-site.js';
+import { succeeds } from '../../outcomes.js';
 import { regionOf, statusOf } from '../../pd/reports.js';
 import { freePort } from '../../ports.js';
 import { findProgram, has } from '../../requires.js';
@@ -88,12 +89,7 @@ async function openPage(): Promise<void> {
   const status = { ...statusOf(1, regions()), host: HTML, alarms };
   report = () => asking.report(status, 0);
   // Wait until the election has finished.
-  while (
-    !(await report().then(
-      () => true,
-      () => false,
-    ))
-  );
+  while (!(await succeeds(report())));
   const admin = new ClusterAdmin([], { env, sharedSecret: secret });
   member.regions.alarms.raise('duplicate-store', 'at 10.9.9.9');
   const view = async (name: string): Promise<string> => {

@@ -24,8 +24,8 @@ describe('schedule', () => {
         regionsMin: Number(args.get('many') ?? 100),
         snapshotsMax: Number(args.get('snapshots') ?? DEFAULT_SCHEDULE.snapshotsMax),
       };
-      const resting = new Set([Number(args.get('resting') ?? 0)]);
-      const plan = schedule(readDrawing(input), options, [], resting);
+      const coolingDown = new Set([Number(args.get('resting') ?? 0)]);
+      const plan = schedule(readDrawing(input), options, [], coolingDown);
       const lines = [
         ...plan.operators.map(operatorText),
         ...plan.later.map((operator) => `later: ${operatorText(operator)}`),
@@ -37,9 +37,9 @@ describe('schedule', () => {
 
   it.each([1, 2, 3, 4, 5])('balances 200 regions on 5 stores, and then stops: seed %i', (seed) => {
     const random = new Prng(seed);
-    const begun = randomPicture(random, 5, 200);
-    const { picture, steps } = settle(begun);
-    for (const shares of [sizesOf(picture), leadersOf(picture)]) {
+    const begun = randomView(random, 5, 200);
+    const { view, steps } = settle(begun);
+    for (const shares of [sizesOf(view), leadersOf(view)]) {
       expect(Math.max(...shares) / Math.min(...shares)).toBeLessThanOrEqual(1.1);
     }
     // No region is moved twice.
@@ -51,26 +51,26 @@ describe('schedule', () => {
 
   it.each([1, 2, 3])('spreads the load of busy regions: seed %i', (seed) => {
     const random = new Prng(seed);
-    const { picture: still } = settle(randomPicture(random, 3, 100));
+    const { view: still } = settle(randomView(random, 3, 100));
     const regions = still.regions.map((region) => ({
       ...region,
       load: random.chance(1, 10) ? 2_000 + random.below(2_000) : random.below(50),
     }));
-    const { picture } = settle({ ...still, regions });
-    const loads = sharesOf(picture, ({ leader, load }, id) => (leader === id ? load : 0));
+    const { view } = settle({ ...still, regions });
+    const loads = sharesOf(view, ({ leader, load }, id) => (leader === id ? load : 0));
     // The loads of the stores differ by less than one busy region.
     expect(Math.max(...loads) - Math.min(...loads)).toBeLessThan(2_500);
-    const leaders = leadersOf(picture);
+    const leaders = leadersOf(view);
     expect(Math.max(...leaders) - Math.min(...leaders)).toBeLessThanOrEqual(1);
   });
 
   it('gives a new store its share, and empties one that is drained', () => {
-    const { picture: five } = settle(randomPicture(new Prng(7), 5, 60));
-    const { picture: six } = settle({ ...five, stores: [...five.stores, storeOf(6)] });
+    const { view: five } = settle(randomView(new Prng(7), 5, 60));
+    const { view: six } = settle({ ...five, stores: [...five.stores, storeOf(6)] });
     const sizes = sizesOf(six);
     expect(Math.max(...sizes) / Math.min(...sizes)).toBeLessThanOrEqual(1.1);
     const stores = six.stores.map((store) => ({ ...store, isDrained: store.storeId === 2 }));
-    const { picture: drained } = settle({ ...six, stores });
+    const { view: drained } = settle({ ...six, stores });
     expect(drained.regions.filter(({ voters }) => voters.includes(2))).toEqual([]);
     expect(drained.regions.every(({ voters }) => new Set(voters).size === 3)).toBe(true);
   });
@@ -86,7 +86,7 @@ const storeOf = (storeId: number): ClusterSnapshot['stores'][number] => ({
 });
 
 /** Builds a cluster whose regions are all on the first three stores, with most leaders on the first. */
-function randomPicture(random: Prng, stores: number, regions: number): ClusterSnapshot {
+function randomView(random: Prng, stores: number, regions: number): ClusterSnapshot {
   return {
     stores: Array.from({ length: stores }, (_, i) => storeOf(i + 1)),
     regions: Array.from({ length: regions }, (_, i) => ({
@@ -106,16 +106,16 @@ function randomPicture(random: Prng, stores: number, regions: number): ClusterSn
 }
 
 /** Applies the planned operators until the scheduler plans no more. */
-function settle(begun: ClusterSnapshot): { picture: ClusterSnapshot; steps: readonly Operator[] } {
-  let picture = begun;
+function settle(begun: ClusterSnapshot): { view: ClusterSnapshot; steps: readonly Operator[] } {
+  let view = begun;
   const steps: Operator[] = [];
   for (let round = 0; round < 1000; round++) {
-    const { operators, later } = schedule(picture, DEFAULT_SCHEDULE);
-    if (operators.length + later.length === 0) return { picture, steps };
+    const { operators, later } = schedule(view, DEFAULT_SCHEDULE);
+    if (operators.length + later.length === 0) return { view, steps };
     steps.push(...operators);
     const byRegion = new Map(operators.map((operator) => [operator.regionId, operator]));
-    const regions = picture.regions.map((region) => after(region, byRegion.get(region.regionId)));
-    picture = { ...picture, regions };
+    const regions = view.regions.map((region) => after(region, byRegion.get(region.regionId)));
+    view = { ...view, regions };
   }
   throw new Error('the schedule does not converge');
 }
@@ -130,11 +130,11 @@ function after(region: RegionInfo, operator: Operator | undefined): RegionInfo {
   return { ...region, voters, ready: voters, leader };
 }
 
-const sharesOf = (picture: ClusterSnapshot, share: (region: RegionInfo, id: number) => number) =>
-  picture.stores.map(({ storeId }) =>
-    picture.regions.reduce((sum, region) => sum + share(region, storeId), 0),
+const sharesOf = (view: ClusterSnapshot, share: (region: RegionInfo, id: number) => number) =>
+  view.stores.map(({ storeId }) =>
+    view.regions.reduce((sum, region) => sum + share(region, storeId), 0),
   );
-const sizesOf = (picture: ClusterSnapshot): readonly number[] =>
-  sharesOf(picture, (region, id) => (region.voters.includes(id) ? weightOf(region) : 0));
-const leadersOf = (picture: ClusterSnapshot): readonly number[] =>
-  sharesOf(picture, ({ leader }, id) => Number(leader === id));
+const sizesOf = (view: ClusterSnapshot): readonly number[] =>
+  sharesOf(view, (region, id) => (region.voters.includes(id) ? weightOf(region) : 0));
+const leadersOf = (view: ClusterSnapshot): readonly number[] =>
+  sharesOf(view, ({ leader }, id) => Number(leader === id));

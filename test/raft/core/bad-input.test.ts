@@ -5,6 +5,7 @@
 import { describe, expect, it } from 'vitest';
 import { NokvError, RaftError } from '../../../src/base/errors.js';
 import { Prng } from '../../../src/base/prng.js';
+import { expectError, thrownBy } from '../../outcomes.js';
 import { describeEntries } from '../harness/describe.js';
 import {
   ConfState,
@@ -44,13 +45,8 @@ function message(type: number, from: number, fields: Partial<Message> = {}): Mes
 const entry = (term: number, index: number): Entry => new Entry(ENTRY_NORMAL, term, index, NO_DATA);
 
 function reasonOf(run: () => void): string {
-  try {
-    run();
-  } catch (error) {
-    if (error instanceof RaftError) return error.reason;
-    throw error;
-  }
-  return 'taken';
+  const error = thrownBy(run);
+  return error === undefined ? 'taken' : expectError(error, RaftError).reason;
 }
 
 /** A leader at term 3 whose log holds entries 3 and 4, of terms 2 and 3. */

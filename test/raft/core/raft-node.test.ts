@@ -18,10 +18,10 @@ import {
   Entry,
   ENTRY_NORMAL,
 } from '../../../src/raft/core/index.js';
+import { utf8 } from '../../utf8.js';
 import { MemoryStorage } from '../harness/memory-storage.js';
 import { Cluster, newNode, RANDOM } from './cluster.js';
 
-const bytes = (text: string): Uint8Array => new TextEncoder().encode(text);
 const texts = (entries: readonly Entry[]): string[] =>
   entries.filter(({ data }) => data.length > 0).map(({ data }) => new TextDecoder().decode(data));
 
@@ -31,12 +31,12 @@ describe('readIndex', () => {
     cluster.elect(1);
     const { commit } = cluster.node(1).basicStatus().hardState;
     cluster.isDropped = (m) => m.type === MSG_HEARTBEAT_RESP;
-    cluster.node(1).readIndex(bytes('r1'));
+    cluster.node(1).readIndex(utf8('r1'));
     cluster.settle();
     expect(cluster.member(1).reads).toEqual([]);
     cluster.isDropped = (m) => m.type === MSG_HEARTBEAT_RESP && m.from === 3;
     // The next heartbeat confirms both reads, in order.
-    cluster.node(1).readIndex(bytes('r2'));
+    cluster.node(1).readIndex(utf8('r2'));
     cluster.settle();
     expect(
       cluster
@@ -54,7 +54,7 @@ describe('readIndex', () => {
   it('of a follower goes through the leader', () => {
     const cluster = new Cluster(3);
     cluster.elect(1);
-    cluster.node(2).readIndex(bytes('from-2'));
+    cluster.node(2).readIndex(utf8('from-2'));
     cluster.settle();
     expect(cluster.member(1).reads).toEqual([]);
     expect(cluster.member(2).reads).toHaveLength(1);
@@ -66,7 +66,7 @@ describe('readIndex', () => {
     cluster.isDropped = (m) => m.type === MSG_APP;
     cluster.elect(1);
     expect(cluster.node(1).basicStatus().softState.raftState).toBe(STATE_LEADER);
-    cluster.node(1).readIndex(bytes('early'));
+    cluster.node(1).readIndex(utf8('early'));
     cluster.settle();
     expect(cluster.member(1).reads).toEqual([]);
     cluster.isDropped = () => false;
@@ -78,7 +78,7 @@ describe('readIndex', () => {
 
   it('without a leader is lost, without an error', () => {
     const cluster = new Cluster(3);
-    cluster.node(1).readIndex(bytes('nobody'));
+    cluster.node(1).readIndex(utf8('nobody'));
     cluster.settle();
     expect(cluster.member(1).reads).toEqual([]);
   });
@@ -86,7 +86,7 @@ describe('readIndex', () => {
   it('in a group of one is answered at once', () => {
     const cluster = new Cluster(1);
     cluster.elect(1);
-    cluster.node(1).readIndex(bytes('alone'));
+    cluster.node(1).readIndex(utf8('alone'));
     cluster.settle();
     expect(cluster.member(1).reads).toHaveLength(1);
     expect(cluster.sent).toEqual([]);
@@ -96,7 +96,7 @@ describe('readIndex', () => {
     const cluster = new Cluster(3, { checkQuorum: true, readOnly: READ_ONLY_LEASE_BASED });
     cluster.elect(1);
     const before = cluster.sent.length;
-    cluster.node(1).readIndex(bytes('lease'));
+    cluster.node(1).readIndex(utf8('lease'));
     cluster.settle();
     expect(cluster.member(1).reads).toHaveLength(1);
     expect(cluster.sent).toHaveLength(before);
@@ -106,9 +106,9 @@ describe('readIndex', () => {
     const cluster = new Cluster(3);
     cluster.elect(1);
     cluster.isDropped = (m) => m.type === MSG_HEARTBEAT;
-    cluster.node(1).readIndex(bytes('r'));
+    cluster.node(1).readIndex(utf8('r'));
     cluster.settle();
-    for (const context of [bytes('garbage'), new Uint8Array(8).fill(255), bytes('12345678')]) {
+    for (const context of [utf8('garbage'), new Uint8Array(8).fill(255), utf8('12345678')]) {
       for (const from of [2, 3]) {
         const m = new Message(MSG_HEARTBEAT_RESP, 1);
         m.from = from;
@@ -141,8 +141,8 @@ describe('propose', () => {
   it('at a follower is dropped when it must not be forwarded', () => {
     const cluster = new Cluster(3, { disableProposalForwarding: true });
     cluster.elect(1);
-    expect(() => cluster.node(2).propose(bytes('x'))).toThrow(ProposalDroppedError);
-    cluster.node(1).propose(bytes('y'));
+    expect(() => cluster.node(2).propose(utf8('x'))).toThrow(ProposalDroppedError);
+    cluster.node(1).propose(utf8('y'));
     cluster.settle();
     expect(texts(cluster.member(2).applied)).toEqual(['y']);
   });
@@ -152,7 +152,7 @@ describe('propose', () => {
     cluster.elect(1);
     const m = new Message(MSG_PROP, 1);
     m.from = 2;
-    m.entries = [new Entry(ENTRY_NORMAL, 0, 0, bytes('again'))];
+    m.entries = [new Entry(ENTRY_NORMAL, 0, 0, utf8('again'))];
     cluster.node(1).step(m);
     cluster.node(1).step(m);
     cluster.settle();
@@ -164,7 +164,7 @@ describe('propose', () => {
   it('appends a batch of proposals together, without copying them', () => {
     const cluster = new Cluster(2);
     cluster.elect(1);
-    const datas = [bytes('a'), bytes('b'), bytes('c')];
+    const datas = [utf8('a'), utf8('b'), utf8('c')];
     cluster.node(1).proposeAll(datas);
     cluster.node(1).proposeAll([]);
     cluster.settle();
@@ -195,7 +195,7 @@ describe('append messages', () => {
   it('carry one entry each when messageBytesMax is 0', () => {
     const cluster = new Cluster(2, { messageBytesMax: 0 });
     cluster.elect(1);
-    cluster.node(1).proposeAll([bytes('a'), bytes('b'), bytes('c')]);
+    cluster.node(1).proposeAll([utf8('a'), utf8('b'), utf8('c')]);
     cluster.settle();
     const counts = cluster.sent.map((m) => m.entries.length);
     expect(Math.max(...counts)).toBe(1);
@@ -218,7 +218,7 @@ describe('bootstrap', () => {
 
   it('produces one entry per peer, and lets the node campaign at once', () => {
     const { raft, storage } = fresh(1);
-    raft.bootstrap([{ id: 1, context: bytes('addr') }]);
+    raft.bootstrap([{ id: 1, context: utf8('addr') }]);
     const ready = raft.ready();
     storage.append(ready.entries);
     expect(ready.entries).toHaveLength(1);
@@ -246,7 +246,7 @@ describe('a restart', () => {
   it('continues from storage, and does not deliver applied entries again', () => {
     const cluster = new Cluster(1);
     cluster.elect(1);
-    cluster.node(1).propose(bytes('before'));
+    cluster.node(1).propose(utf8('before'));
     cluster.settle();
     const { storage, raft } = cluster.member(1);
     const { hardState, applied } = raft.basicStatus();
@@ -306,7 +306,7 @@ describe('Status', () => {
     cluster.elect(1);
     const status = cluster.node(1).status();
     const text = String(status.progress);
-    cluster.node(1).propose(bytes('later'));
+    cluster.node(1).propose(utf8('later'));
     cluster.settle();
     expect(String(status.progress)).toBe(text);
     expect(JSON.parse(JSON.stringify(status))).toMatchObject({

@@ -6,9 +6,9 @@ import type { MemFs } from '../../../src/sim/env/mem-fs.js';
 import type { LogPosition } from '../../../src/log/record-log.js';
 import { Entry, HardState } from '../../../src/raft/core/index.js';
 import { RaftLog } from '../../../src/raft/log/raft-log.js';
+import { utf8 } from '../../utf8.js';
 
 const SMALL = { segmentBytes: 2000, cacheBytes: 1500 };
-const utf8 = new TextEncoder();
 
 function openLog(fs?: MemFs, synced?: LogPosition, options = SMALL) {
   const env = createSimEnv(1, fs);
@@ -21,7 +21,7 @@ function openLog(fs?: MemFs, synced?: LogPosition, options = SMALL) {
 
 function entries(first: number, count: number, term: number, bytes = 100): Entry[] {
   return Array.from({ length: count }, (_, i) => {
-    const data = utf8.encode(`${first + i}@${term} `.padEnd(bytes, 'x'));
+    const data = utf8(`${first + i}@${term} `.padEnd(bytes, 'x'));
     return new Entry(0, term, first + i, data);
   });
 }
@@ -121,8 +121,8 @@ describe('RaftLog', () => {
 
   it('releases an old segment in which a hibernating region has many entries', async () => {
     const { env, log } = openLog(undefined, undefined, { segmentBytes: 1e6, cacheBytes: 1e6 });
-    const resting = entries(1, 40, 1, 60_000);
-    log.append(1, resting, new HardState(1, 0, 0));
+    const idle = entries(1, 40, 1, 60_000);
+    log.append(1, idle, new HardState(1, 0, 0));
     log.write();
     let segmentsMax = 0;
     for (let i = 0; i < 60; i++) {
@@ -136,7 +136,7 @@ describe('RaftLog', () => {
     }
     expect(segmentsMax).toBeLessThan(20);
     const again = openLog(env.fs.killClone(), log.position).log.region(1);
-    expect(again.entries(1, 41, Infinity).map(textOf)).toEqual(resting.map(textOf));
+    expect(again.entries(1, 41, Infinity).map(textOf)).toEqual(idle.map(textOf));
   });
 
   it('finds every entry if one segment holds both the oldest and the newest ones', async () => {

@@ -6,9 +6,8 @@ import type { Call, RpcResponse } from '../../../src/rpc/messages/calls.js';
 import type { NodeStatus } from '../../../src/rpc/messages/status.js';
 import type { RegionMeta } from '../../../src/raftstore/region/metadata.js';
 import type { OpenedStore } from '../../../src/raftstore/lifecycle/open-store.js';
-import { addressOf, IDS, putCall, StoreGroup } from '../store-group.js';
-
-const utf8 = new TextEncoder();
+import { utf8 } from '../../utf8.js';
+import { addressOf, IDS, putCall, startGroup, type StoreGroup } from '../store-group.js';
 
 const votersOf = (group: StoreGroup): number => {
   const [peer] = [...(group.leader()?.store.peers ?? [])];
@@ -48,15 +47,14 @@ const peerIdOf = async (group: StoreGroup, storeId: number): Promise<number> =>
   (await statusOf(group, storeId)).regions[0]?.peerId ?? 0;
 
 function valueAt(group: StoreGroup, storeId: number, key: string): string | undefined {
-  const value = group.stores.get(storeId)?.db.reader.get(FAMILY_DEFAULT, utf8.encode(key), 0);
+  const value = group.stores.get(storeId)?.db.reader.get(FAMILY_DEFAULT, utf8(key), 0);
   return value === undefined ? undefined : new TextDecoder().decode(value);
 }
 
 describe('the replicas of a region', () => {
   it('can include a new replica on a store that lost its disk, which votes once it has caught up', async () => {
     for (const seed of [1, 2, 3, 4]) {
-      const group = new StoreGroup(seed, { limits: { keptBytes: 2000, keptBytesMax: 4000 } });
-      await group.startAll();
+      const group = await startGroup(seed, { limits: { keptBytes: 2000, keptBytesMax: 4000 } });
       for (let i = 0; i < 50; i++) await group.put(`k${i}`, 'first'.padEnd(200, '.'));
       const leader = group.leader()?.store.options.storeId;
       const [lost, other] = IDS.filter((id) => id !== leader) as [number, number];
@@ -85,8 +83,7 @@ describe('the replicas of a region', () => {
   });
 
   it('do not count a replica that has no snapshot yet, however short the log is', async () => {
-    const group = new StoreGroup(5);
-    await group.startAll();
+    const group = await startGroup(5);
     await group.put('a', '1');
     const leader = group.leader()?.store.options.storeId;
     const lost = IDS.find((id) => id !== leader) as number;
@@ -108,8 +105,7 @@ describe('the replicas of a region', () => {
   });
 
   it('follow a leader that joined while they were down', async () => {
-    const group = new StoreGroup(12);
-    await group.startAll();
+    const group = await startGroup(12);
     await group.put('a', '1');
     const leader = group.leader()?.store.options.storeId;
     const away = IDS.find((id) => id !== leader) as number;
@@ -129,8 +125,7 @@ describe('the replicas of a region', () => {
   });
 
   it('can remove a running store, and add it again', async () => {
-    const group = new StoreGroup(11);
-    await group.startAll();
+    const group = await startGroup(11);
     await group.put('a', '1');
     const leader = group.leader()?.store.options.storeId;
     const gone = IDS.find((id) => id !== leader) as number;
@@ -149,8 +144,7 @@ describe('the replicas of a region', () => {
   });
 
   it('leave no Raft log on a removed store, where it would also retain the log of other regions', async () => {
-    const group = new StoreGroup(12);
-    await group.startAll();
+    const group = await startGroup(12);
     for (let i = 0; i < 10; i++) await group.put(`k${i}`, '1');
     const leader = group.leader()?.store.options.storeId;
     const gone = IDS.find((id) => id !== leader) as number;
@@ -170,8 +164,7 @@ describe('the replicas of a region', () => {
 
   it('add a store again under a new peer id each time, without a restart and under load', async () => {
     for (const seed of [21, 22, 23]) {
-      const group = new StoreGroup(seed);
-      await group.startAll();
+      const group = await startGroup(seed);
       await group.put('a', '1');
       const leader = group.leader()?.store.options.storeId;
       const gone = IDS.find((id) => id !== leader) as number;
@@ -201,8 +194,7 @@ describe('the replicas of a region', () => {
 
   it('add an unknown store, which remembers its cluster from then on', async () => {
     for (const seed of [31, 32, 33]) {
-      const group = new StoreGroup(seed);
-      await group.startAll();
+      const group = await startGroup(seed);
       await group.put('a', '1');
       await group.join(4);
       await group.pass(3000);
@@ -239,8 +231,7 @@ describe('the replicas of a region', () => {
 
   it('inform a replica that was removed while it was down or partitioned, and it remembers the removal', async () => {
     for (const seed of [41, 42, 43]) {
-      const group = new StoreGroup(seed);
-      await group.startAll();
+      const group = await startGroup(seed);
       await group.put('a', '1');
       const leader = group.leader()?.store.options.storeId as number;
       const gone = IDS.find((id) => id !== leader) as number;
@@ -271,8 +262,7 @@ describe('the replicas of a region', () => {
 
   it('are swapped atomically, even if a store dies meanwhile or the leader is the one replaced', async () => {
     for (const seed of [51, 52, 53, 54, 55, 56]) {
-      const group = new StoreGroup(seed);
-      await group.startAll();
+      const group = await startGroup(seed);
       await group.put('a', '1');
       await group.join(4);
       await group.pass(3000);
@@ -303,8 +293,7 @@ describe('the replicas of a region', () => {
   });
 
   it('stay if their replacement is removed again', async () => {
-    const group = new StoreGroup(61);
-    await group.startAll();
+    const group = await startGroup(61);
     await group.put('a', '1');
     await group.join(4);
     await group.pass(3000);
@@ -327,8 +316,7 @@ describe('the replicas of a region', () => {
   });
 
   it('are reported for a term only by its leader, and never by a deposed leader', async () => {
-    const group = new StoreGroup(13);
-    await group.startAll();
+    const group = await startGroup(13);
     await group.put('a', '1');
     const old = group.leader() as OpenedStore;
     const term = [...old.store.peers][0]?.term ?? 0;
@@ -346,8 +334,7 @@ describe('the replicas of a region', () => {
   });
 
   it('refuse a change that is invalid or would destroy the region', async () => {
-    const group = new StoreGroup(12);
-    await group.startAll();
+    const group = await startGroup(12);
     await group.put('a', '1');
     const leader = group.leader()?.store.options.storeId as number;
     const [one, other] = IDS.filter((id) => id !== leader) as [number, number];

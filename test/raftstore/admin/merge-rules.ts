@@ -10,9 +10,10 @@ import type { Peer } from '../../../src/raftstore/peer.js';
 import { Regions } from '../../../src/raftstore/regions.js';
 import type { PeerMessage } from '../../../src/rpc/messages/peer.js';
 import { all, patch, type Undo } from '../../patch.js';
+import { utf8 } from '../../utf8.js';
 import { IDS } from '../store-group.js';
-import { askNobody, type Rule } from '../txn/transaction-rules.js';
-import { bytes, type TwoRegions } from '../two-regions.js';
+import { skipTimestampRequest, type Rule } from '../txn/transaction-rules.js';
+import { type TwoRegions } from '../two-regions.js';
 
 /** Makes the target commit the merge without waiting for all replicas of the source. */
 export const countAllAsReady = (): Undo =>
@@ -43,7 +44,7 @@ export const giveUpAlone = (): Undo => {
 };
 
 /** Makes a replica report that it is ready if it has prepared any merge, not only the current one. */
-const takeAnyTie = (): Undo => {
+const acceptAnyPreparedMerge = (): Undo => {
   let latest: RegionDependency | undefined;
   return patch(
     Merges.prototype,
@@ -96,7 +97,7 @@ const clearFirst = (): Undo => {
 };
 
 /** Installs a snapshot even if another replica overlaps its range. */
-export const waitForNobody = (): Undo =>
+export const ignoreOverlaps = (): Undo =>
   patch(Regions.prototype, 'findOverlap', () => () => undefined);
 
 /** The id of a region that is split off. */
@@ -169,10 +170,10 @@ export const MERGE_RULES: readonly Rule[] = [
       const { group } = two;
       const id = two.peerOn(leader, 1)?.region.peerId ?? 0;
       // Only the target's leader has the commit-merge entry in its log.
-      let isTied = false;
+      let isMergePrepared = false;
       group.isLost = (note) => {
-        isTied ||= two.peerOn(leader, 2)?.region.dependsOn !== undefined;
-        return isTied && isRaftOf(note, 1);
+        isMergePrepared ||= two.peerOn(leader, 2)?.region.dependsOn !== undefined;
+        return isMergePrepared && isRaftOf(note, 1);
       };
       await two.merge();
       await group.pass(4_000);
@@ -222,7 +223,7 @@ export const MERGE_RULES: readonly Rule[] = [
       return [String(two.isOne), ...problemsOf(two)];
     },
     expected: ['true'],
-    switchOff: takeAnyTie,
+    switchOff: acceptAnyPreparedMerge,
   },
   {
     story: 'a snapshot of the target replaces the source replica that a store still has',
@@ -269,7 +270,7 @@ export const MERGE_RULES: readonly Rule[] = [
       await leaveBehind(two, late);
       const peers = [];
       for (const storeId of IDS) peers.push({ storeId, peerId: await two.join(storeId, UPPER) });
-      const call = { kind: 'split', key: bytes('p'), regionId: UPPER, peers } as const;
+      const call = { kind: 'split', key: utf8('p'), regionId: UPPER, peers } as const;
       await two.group.do(call, undefined, 1);
       let isDouble = false;
       for (let i = 0; i < 50; i++) {
@@ -283,21 +284,21 @@ export const MERGE_RULES: readonly Rule[] = [
       return [String(isDouble), await two.read('z'), ...problemsOf(two)];
     },
     expected: ['false', 'z1'],
-    switchOff: waitForNobody,
+    switchOff: ignoreOverlaps,
   },
   {
     story: 'a write at the target gets a later timestamp than the reads at the source',
     run: async (two) => {
       await begin(two);
-      const moment = await two.timestamp();
-      const before = await two.read('z', moment);
+      const readTs = await two.timestamp();
+      const before = await two.read('z', readTs);
       await two.merge();
       await two.group.until(() => two.isOne);
       two.regionOf = () => 1;
       await two.write('z', 'z2');
-      return [before, await two.read('z', moment), await two.read('z')];
+      return [before, await two.read('z', readTs), await two.read('z')];
     },
     expected: ['z1', 'z1', 'z2'],
-    switchOff: askNobody,
+    switchOff: skipTimestampRequest,
   },
 ];

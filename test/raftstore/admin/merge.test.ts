@@ -5,8 +5,9 @@ import { decodeStoreRow, regionKey, STORE_KEY } from '../../../src/raftstore/reg
 import { problemOf } from '../../../src/raftstore/status/store-status.js';
 import type { OpenedStore } from '../../../src/raftstore/lifecycle/open-store.js';
 import type { Call, RequestId, RpcResponse } from '../../../src/rpc/messages/calls.js';
+import { utf8 } from '../../utf8.js';
 import { IDS, putCall } from '../store-group.js';
-import { bytes, TwoRegions } from '../two-regions.js';
+import { TwoRegions } from '../two-regions.js';
 
 async function mergeAll(two: TwoRegions): Promise<void> {
   expect(await two.merge()).toBe('');
@@ -17,12 +18,7 @@ async function mergeAll(two: TwoRegions): Promise<void> {
 /** Sends a request without waiting for the region to have a leader. */
 async function askAny(two: TwoRegions, regionId: number, call: Call): Promise<RpcResponse> {
   const opened = two.group.leader(1) as OpenedStore;
-  let answer: RpcResponse | undefined;
-  void two.group.ask(opened, call, undefined, 2000, 0, regionId).then((given) => {
-    answer = given;
-  });
-  await two.group.until(() => answer !== undefined);
-  return answer as unknown as RpcResponse;
+  return two.group.settled(two.group.ask(opened, call, undefined, 2000, 0, regionId));
 }
 
 describe('a region that merges into its neighbour', () => {
@@ -115,13 +111,13 @@ describe('a region that merges into its neighbour', () => {
     for (const key of ['m', 'n', 'o']) await two.write(key, '1');
     const page = { kind: 'scan', family: FAMILY_DEFAULT, end: undefined, bytesMax: 1e6 } as const;
     const how = { isReverse: false, isKeysOnly: false, rowsMax: 1 };
-    const first = await two.ask('m', { ...page, ...how, start: bytes('m'), at: undefined });
+    const first = await two.ask('m', { ...page, ...how, start: utf8('m'), at: undefined });
     if (first.result?.kind !== 'scan') throw new Error('no page');
     const { at } = first.result;
     expect(at.regionId).toBe(2);
     await mergeAll(two);
     await two.write('n', '2');
-    const rest = await two.ask('m', { ...page, ...how, rowsMax: 9, start: bytes('n'), at });
+    const rest = await two.ask('m', { ...page, ...how, rowsMax: 9, start: utf8('n'), at });
     const rows = rest.result?.kind === 'scan' ? rest.result.rows : [];
     expect(rows.map(({ value }) => Buffer.from(value).toString())).toEqual(['1', '1']);
     await two.close();
@@ -147,13 +143,13 @@ describe('a region that merges into its neighbour', () => {
   });
 
   it('leaves nothing on a store that was removed earlier, whether or not the store knows of its removal', async () => {
-    for (const isTold of [true, false]) {
+    for (const isReported of [true, false]) {
       const two = await new TwoRegions(18).start();
       const { group } = two;
       const leader = await two.leaderOf(1);
       await two.lead(2, leader);
       const former = IDS.find((id) => id !== leader) ?? 1;
-      if (!isTold) group.cutOff.add(former);
+      if (!isReported) group.cutOff.add(former);
       const leave = { kind: 'members', isAdded: false, storeId: former, peerId: 0 } as const;
       const isMember = (regionId: number): boolean =>
         [...(two.peerOn(leader, regionId)?.region.stores.values() ?? [])].includes(former);
@@ -231,9 +227,9 @@ describe('a region that merges into its neighbour', () => {
         await group.start(id);
       }
       await group.pass(8_000);
-      const isTied = IDS.some((id) => two.peerOn(id, 2)?.region.dependsOn !== undefined);
+      const isMergePrepared = IDS.some((id) => two.peerOn(id, 2)?.region.dependsOn !== undefined);
       const count = IDS.filter((id) => two.peerOn(id, 2) !== undefined).length;
-      expect([isTied, count === 0 || count === 3]).toEqual([false, true]);
+      expect([isMergePrepared, count === 0 || count === 3]).toEqual([false, true]);
       if (count === 0) two.regionOf = () => 1;
       expect([await two.read('a'), await two.read('z')]).toEqual(['1', '1']);
       expect(await two.write('z', '2')).toBe('done');

@@ -7,16 +7,17 @@ import { Joiner } from '../../../src/raftstore/lifecycle/join.js';
 import { Regions } from '../../../src/raftstore/regions.js';
 import type { PeerMessage } from '../../../src/rpc/messages/peer.js';
 import { patch, type Undo } from '../../patch.js';
-import { waitForNobody } from './merge-rules.js';
+import { utf8 } from '../../utf8.js';
+import { ignoreOverlaps } from './merge-rules.js';
 import { IDS } from '../store-group.js';
 import type { Rule } from '../txn/transaction-rules.js';
-import { bytes, type TwoRegions } from '../two-regions.js';
+import { type TwoRegions } from '../two-regions.js';
 
 /** The id of a region that is split off. */
 const UPPER = 9;
 
 /** Makes a split create every replica that it names, even one that is no longer waiting. */
-const bearAll = (): Undo =>
+const createEverySplitReplica = (): Undo =>
   patch(
     Regions.prototype,
     'waitingPeer',
@@ -29,7 +30,7 @@ const bearAll = (): Undo =>
 const named = new Map<string, number>();
 
 /** Creates an uninitialized peer for any peer id that a message names. */
-const welcomeAll = (): Undo =>
+const createPeerForAnyMessage = (): Undo =>
   patch(
     Joiner.prototype,
     'createUninitializedPeer',
@@ -63,7 +64,7 @@ async function splitWithout(
   const own = two.peerOn(storeId, 1)?.region.peerId;
   two.group.isLost = (note) =>
     note.kind === 'raft' && note.envelope.regionId === 1 && note.envelope.message.to === own;
-  await two.group.do({ kind: 'split', key: bytes('d'), regionId: UPPER, peers }, undefined, 1);
+  await two.group.do({ kind: 'split', key: utf8('d'), regionId: UPPER, peers }, undefined, 1);
   two.regionOf = (key) => (key < 'd' ? 1 : key < 'm' ? UPPER : 2);
   return late;
 }
@@ -95,7 +96,7 @@ export const SPLIT_RULES: readonly Rule[] = [
       return [String(hasIt), await two.read('f')];
     },
     expected: ['false', '1'],
-    switchOff: bearAll,
+    switchOff: createEverySplitReplica,
   },
   {
     story: 'a snapshot of the new region waits until the parent replica has applied the split',
@@ -115,7 +116,7 @@ export const SPLIT_RULES: readonly Rule[] = [
       return [String(isDouble), await two.read('f')];
     },
     expected: ['false', '1'],
-    switchOff: waitForNobody,
+    switchOff: ignoreOverlaps,
   },
   {
     story: 'a late message does not bring a removed replica back',
@@ -139,7 +140,7 @@ export const SPLIT_RULES: readonly Rule[] = [
       return [String(there.some(({ regionId }) => regionId === 1))];
     },
     expected: ['false'],
-    switchOff: welcomeAll,
+    switchOff: createPeerForAnyMessage,
   },
   {
     story: 'versions from a snapshot stay as long as a client may read them',
@@ -149,14 +150,14 @@ export const SPLIT_RULES: readonly Rule[] = [
       const storeId = IDS.find((id) => id !== leader) ?? 1;
       group.cutOff.add(storeId);
       await two.write('a', '1');
-      const moment = await two.timestamp();
+      const readTs = await two.timestamp();
       await two.write('a', '2');
       await writeMuch(two, 'b');
       group.cutOff.clear();
       await group.until(() => (two.peerOn(storeId, 1)?.region.applied ?? 0) > 30);
       await two.lead(1, storeId);
       await two.compactAll();
-      return [await two.read('a', moment), await two.read('a')];
+      return [await two.read('a', readTs), await two.read('a')];
     },
     expected: ['1', '2'],
     switchOff: keepNothing,

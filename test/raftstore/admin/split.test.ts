@@ -6,22 +6,20 @@ import type { OpenedStore } from '../../../src/raftstore/lifecycle/open-store.js
 import type { Call, RpcResponse } from '../../../src/rpc/messages/calls.js';
 import type { NodeStatus } from '../../../src/rpc/messages/status.js';
 import type { Peer } from '../../../src/raftstore/peer.js';
+import { requestFor } from '../../rpc/request-for.js';
+import { utf8 } from '../../utf8.js';
 import { addressOf, IDS } from '../store-group.js';
-import { bytes, TwoRegions } from '../two-regions.js';
+import { TwoRegions } from '../two-regions.js';
 
 const NEW = 9;
 /** With these limits, a lagging replica needs a snapshot. */
 const SHORT_LOGS = { limits: { keptBytes: 2000, keptBytesMax: 4000 } };
 const STATUS: Call = { kind: 'status' };
 
-async function told(two: TwoRegions, asking: Promise<RpcResponse>): Promise<NodeStatus> {
-  let answer: RpcResponse | undefined;
-  void asking.then((given) => {
-    answer = given;
-  });
-  await two.group.until(() => answer !== undefined);
-  if (answer?.result?.kind === 'status') return answer.result.status;
-  throw new Error(answer?.failure?.message);
+async function statusIn(two: TwoRegions, asking: Promise<RpcResponse>): Promise<NodeStatus> {
+  const { result, failure } = await two.group.settled(asking);
+  if (result?.kind === 'status') return result.status;
+  throw new Error(failure?.message);
 }
 
 /** Has each store allocate the peer id of its new replica. */
@@ -30,7 +28,7 @@ async function prepare(two: TwoRegions): Promise<{ storeId: number; peerId: numb
   for (const storeId of IDS) {
     const opened = two.group.stores.get(storeId) as OpenedStore;
     const call = { kind: 'join', clusterId: 'test' } as const;
-    const { regions } = await told(two, two.group.ask(opened, call, undefined, 2000, 0, NEW));
+    const { regions } = await statusIn(two, two.group.ask(opened, call, undefined, 2000, 0, NEW));
     const peerId = regions.find(({ regionId }) => regionId === NEW)?.peerId ?? 0;
     peers.push({ storeId, peerId });
   }
@@ -38,9 +36,9 @@ async function prepare(two: TwoRegions): Promise<{ storeId: number; peerId: numb
 }
 
 async function split(two: TwoRegions, key: string): Promise<void> {
-  const call: Call = { kind: 'split', key: bytes(key), regionId: NEW, peers: await prepare(two) };
+  const call: Call = { kind: 'split', key: utf8(key), regionId: NEW, peers: await prepare(two) };
   const leader = two.group.leader(1) as OpenedStore;
-  await told(two, two.group.ask(leader, call, undefined, 2000, 0, 1));
+  await statusIn(two, two.group.ask(leader, call, undefined, 2000, 0, 1));
   two.regionOf = (one) => (one < key ? 1 : one < 'm' ? NEW : 2);
 }
 
@@ -71,9 +69,9 @@ describe('a region that splits', () => {
     const late = IDS.find((id) => two.group.leader(1)?.store.options.storeId !== id) ?? 1;
     const peers = await prepare(two);
     two.group.cutOff.add(late);
-    const call: Call = { kind: 'split', key: bytes('d'), regionId: NEW, peers };
+    const call: Call = { kind: 'split', key: utf8('d'), regionId: NEW, peers };
     const leader = two.group.leader(1) as OpenedStore;
-    await told(two, two.group.ask(leader, call, undefined, 2000, 0, 1));
+    await statusIn(two, two.group.ask(leader, call, undefined, 2000, 0, 1));
     two.regionOf = (one) => (one < 'd' ? 1 : one < 'm' ? NEW : 2);
     expect(await two.write('f', '2')).toBe('done');
     two.group.cutOff.clear();
@@ -95,13 +93,13 @@ describe('a region that splits', () => {
     await two.write('f', '1');
     const ask = (storeId: number, call: Call): Promise<NodeStatus> => {
       const opened = two.group.stores.get(storeId) as OpenedStore;
-      return told(two, two.group.ask(opened, call, undefined, 2000, 0, 1));
+      return statusIn(two, two.group.ask(opened, call, undefined, 2000, 0, 1));
     };
     const leaderId = (): number => two.group.leader(1)?.store.options.storeId ?? 0;
     const away = IDS.find((id) => id !== leaderId()) ?? 1;
     const peers = await prepare(two);
     two.group.cutOff.add(away);
-    await ask(leaderId(), { kind: 'split', key: bytes('d'), regionId: NEW, peers });
+    await ask(leaderId(), { kind: 'split', key: utf8('d'), regionId: NEW, peers });
     await two.group.join(4);
     const { regions } = await ask(4, { kind: 'join', clusterId: 'test' });
     const peerId = regions.find(({ regionId }) => regionId === 1)?.peerId ?? 0;
@@ -125,7 +123,7 @@ describe('a region that splits', () => {
     const opened = two.group.stores.get(1) as OpenedStore;
     two.group.disks.get(1)?.injectFault({ op: 'write', path: '.wal', errno: 'ENOSPC' });
     const join = (regionId: number): Promise<NodeStatus> =>
-      told(
+      statusIn(
         two,
         two.group.ask(opened, { kind: 'join', clusterId: 'test' }, undefined, 2000, 0, regionId),
       );
@@ -133,7 +131,10 @@ describe('a region that splits', () => {
     await join(12);
     two.group.kill(1);
     await two.group.start(1);
-    const status = await told(two, two.group.ask(two.group.stores.get(1) as OpenedStore, STATUS));
+    const status = await statusIn(
+      two,
+      two.group.ask(two.group.stores.get(1) as OpenedStore, STATUS),
+    );
     expect(status.regions.map(({ regionId }) => regionId)).toEqual([1, 2, 12]);
     await two.close();
   });
@@ -151,7 +152,7 @@ describe('a region that splits', () => {
     two.regionOf = () => 1;
     const version = await two.timestamp();
     expect(await two.validate(id, 'f', version)).toBe('NOKV_EPOCH');
-    const range = { family: FAMILY_DEFAULT, rows: { start: bytes('b'), end: bytes('e') } };
+    const range = { family: FAMILY_DEFAULT, rows: { start: utf8('b'), end: utf8('e') } };
     const unchanged = [{ ...range, since: id.startTs, expiresAt: 0 }];
     const check = { kind: 'validate', unchanged, startTs: id.startTs, commitTs: version } as const;
     expect((await two.ask('b', check)).failure?.code).toBe('NOKV_EPOCH');
@@ -159,17 +160,13 @@ describe('a region that splits', () => {
     const read = { family: FAMILY_DEFAULT, bytesMax: 1e6, at } as const;
     const limits = { rowsMax: 100, isReverse: false, isKeysOnly: false };
     const calls: readonly Call[] = [
-      { kind: 'get', ...read, keys: [bytes('f')] },
-      { kind: 'scan', ...read, ...limits, start: bytes('b'), end: bytes('e') },
+      { kind: 'get', ...read, keys: [utf8('f')] },
+      { kind: 'scan', ...read, ...limits, start: utf8('b'), end: utf8('e') },
     ];
     for (const opened of two.group.stores.values()) {
       for (const call of calls) {
-        let answer: RpcResponse | undefined;
-        void two.group.ask(opened, call, undefined, 2000, 0, 1).then((given) => {
-          answer = given;
-        });
-        await two.group.until(() => answer !== undefined);
-        expect(['NOKV_EPOCH', 'NOKV_NOT_LEADER']).toContain(answer?.failure?.code);
+        const answer = await two.group.settled(two.group.ask(opened, call, undefined, 2000, 0, 1));
+        expect(['NOKV_EPOCH', 'NOKV_NOT_LEADER']).toContain(answer.failure?.code);
       }
     }
     await two.close();
@@ -205,16 +202,9 @@ describe('a region that splits', () => {
     expect(isWaiting()).toBe(true);
     await group.until(() => !isWaiting());
     // The split command arrives late.
-    const call: Call = { kind: 'split', key: bytes('d'), regionId: NEW, peers };
+    const call: Call = { kind: 'split', key: utf8('d'), regionId: NEW, peers };
     const leader = group.leader(1) as OpenedStore;
-    const request = {
-      leftMs: 2000,
-      regionId: 1,
-      rangeVersion: 1,
-      term: 0,
-      requestId: undefined,
-      call,
-    };
+    const request = requestFor(call, { leftMs: 2000, rangeVersion: 1 });
     let answer: RpcResponse | undefined;
     void leader.store
       .handle(request, () => false)
@@ -240,8 +230,8 @@ describe('a region that splits', () => {
     await group.do({ ...leave, address: '' }, undefined, 1);
     await group.until(() => two.peerOn(former, 1) === undefined);
     const peers = drawn.filter(({ storeId }) => storeId !== former);
-    const call: Call = { kind: 'split', key: bytes('d'), regionId: NEW, peers };
-    await told(two, group.ask(group.leader(1) as OpenedStore, call, undefined, 2000, 0, 1));
+    const call: Call = { kind: 'split', key: utf8('d'), regionId: NEW, peers };
+    await statusIn(two, group.ask(group.leader(1) as OpenedStore, call, undefined, 2000, 0, 1));
     await two.leaderOf(NEW);
     await group.do({ kind: 'merge', into: 1 }, undefined, NEW);
     await group.until(() => two.peerOn(leader, NEW) === undefined);
@@ -260,8 +250,8 @@ describe('a region that splits', () => {
     const first = await two.leaderOf(1);
     const late = IDS.find((id) => id !== first) ?? 1;
     group.cutOff.add(late);
-    const call: Call = { kind: 'split', key: bytes('d'), regionId: NEW, peers };
-    await told(two, group.ask(group.leader(1) as OpenedStore, call));
+    const call: Call = { kind: 'split', key: utf8('d'), regionId: NEW, peers };
+    await statusIn(two, group.ask(group.leader(1) as OpenedStore, call));
     for (let i = 0; i < 30; i++) await two.write(`a${i}`, 'later'.padEnd(300, '.'));
     group.isLost = (note) => note.kind === 'raft' && note.envelope.regionId === NEW;
     group.cutOff.clear();

@@ -8,14 +8,15 @@ import type {
   ChangesResult,
 } from '../../../src/rpc/messages/changes.js';
 import { patch } from '../../patch.js';
+import { utf8 } from '../../utf8.js';
 import type { StoreGroup } from '../store-group.js';
-import { bytes, TwoRegions } from '../two-regions.js';
+import { TwoRegions } from '../two-regions.js';
 
 const text = (key: Uint8Array | undefined): string => new TextDecoder().decode(key);
 const NOWHERE: ChangePosition = { version: 0, key: undefined };
 
 function changesCall(after: ChangePosition, more: Partial<ChangesCall> = {}): ChangesCall {
-  const range = { family: FAMILY_DEFAULT, start: undefined, end: bytes('m') };
+  const range = { family: FAMILY_DEFAULT, start: undefined, end: utf8('m') };
   const limits = { sinceMs: 0, upTo: 0, waitMs: 0, bytesMax: 1e6 };
   return { kind: 'changes', ...range, after, ...limits, ...more };
 }
@@ -35,7 +36,7 @@ const shown = (found: ChangesResult | string): string =>
     ? found
     : found.rows.map((row) => `${text(row.key)}${row.value ? `=${text(row.value)}` : '-'}`).join();
 
-async function told(world: TwoRegions, after = NOWHERE): Promise<ChangesResult> {
+async function changesAfter(world: TwoRegions, after = NOWHERE): Promise<ChangesResult> {
   const found = await ask(world.group, after);
   if (typeof found === 'string') throw new Error(found);
   return found;
@@ -46,9 +47,9 @@ describe('changes of a region', () => {
     const world = await new TwoRegions(1).start();
     const { group } = world;
     await world.write('a', '1');
-    const { to } = await told(world);
+    const { to } = await changesAfter(world);
     const operations = ['d', 'b', 'c'].map((key) => {
-      const row = { family: FAMILY_DEFAULT, key: bytes(key), value: bytes('2') };
+      const row = { family: FAMILY_DEFAULT, key: utf8(key), value: utf8('2') };
       return { type: 'put', ...row, ttlMs: 0, expiresAt: 0 } as const;
     });
     await group.do({ kind: 'write', conditions: [], operations }, group.name());
@@ -70,7 +71,7 @@ describe('changes of a region', () => {
     const world = await new TwoRegions(2, { limits: { keptBytes: 1, keptBytesMax: 1 } }).start();
     const { group } = world;
     await world.write('a', '1');
-    const { to } = await told(world);
+    const { to } = await changesAfter(world);
     for (const [key, value] of [
       ['b', '1'],
       ['a', '2'],
@@ -78,7 +79,7 @@ describe('changes of a region', () => {
     ] as const) {
       await world.write(key, value);
     }
-    const del = { type: 'del', family: FAMILY_DEFAULT, key: bytes('a') } as const;
+    const del = { type: 'del', family: FAMILY_DEFAULT, key: utf8('a') } as const;
     await group.do({ kind: 'write', conditions: [], operations: [del] }, group.name());
     const all = 'b=1,a=2,b=2,a-';
     expect(shown(await ask(group, to))).toBe(all);
@@ -101,7 +102,7 @@ describe('changes of a region', () => {
     const world = await new TwoRegions(2, { limits: { keptBytes: 1, keptBytesMax: 1 } }).start();
     const { group } = world;
     await world.write('a', '1');
-    const { to } = await told(world);
+    const { to } = await changesAfter(world);
     for (let i = 0; i < 5; i++) await world.write('b', String(i));
     await group.pass(3_000);
     await world.compactAll();
@@ -137,14 +138,14 @@ describe('changes of a region', () => {
     const world = await new TwoRegions(3).start();
     const { group } = world;
     await world.write('a', '1');
-    const { to } = await told(world);
+    const { to } = await changesAfter(world);
     const transaction = world.transaction(await world.timestamp(), 'b');
     await world.lock(transaction, 'b', 'x');
     await world.write('c', '2');
     expect(shown(await ask(group, to, { waitMs: 1_000 }))).toBe('NOKV_KEY_LOCKED');
     const version = await world.timestamp();
     await world.settle(transaction, 'b', 'commit', version);
-    const found = await told(world, to);
+    const found = await changesAfter(world, to);
     expect(shown(found)).toBe('c=2,b=x');
     expect(found.rows[1]?.version).toBe(version);
     await world.close();
@@ -164,7 +165,7 @@ describe('changes of a region', () => {
     group.kill(await world.leaderOf(1));
     await group.until(() => group.leader(1) !== undefined);
     await world.write('a', '2');
-    const found = await told(world, { version: goal, key: undefined });
+    const found = await changesAfter(world, { version: goal, key: undefined });
     expect(shown(found)).toBe('a=2');
     expect(found.rows[0]?.version).toBeGreaterThan(goal);
     // No response can have returned this position.

@@ -5,7 +5,8 @@ import { type Evaluator, RESERVED } from '../../../src/raftstore/execute/evaluat
 import type { OpenedStore } from '../../../src/raftstore/lifecycle/open-store.js';
 import { StoredOutputs } from '../../../src/raftstore/write/stored-outputs.js';
 import type { Call, RequestId, RpcResponse } from '../../../src/rpc/messages/calls.js';
-import { putCall, StoreGroup } from '../store-group.js';
+import { requestFor } from '../../rpc/request-for.js';
+import { putCall, startGroup } from '../store-group.js';
 
 const family = FAMILY_DEFAULT;
 const NOTHING = new Uint8Array(0);
@@ -52,9 +53,8 @@ function textOf({ result, failure }: RpcResponse): string {
 }
 
 async function started() {
-  const group = new StoreGroup(1, { evaluators: new Map([[7, COUNTER]]) });
+  const group = await startGroup(1, { evaluators: new Map([[7, COUNTER]]) });
   onTestFinished(() => group.closeAll());
-  await group.startAll();
   await group.put('ready', '');
   /** The responses in the order of their arrival. */
   const responses: string[] = [];
@@ -64,7 +64,7 @@ async function started() {
     requestId: RequestId = group.name(),
     rangeVersion = 1,
   ) => {
-    const request = { leftMs: 60_000, regionId: 1, rangeVersion, term: 0, requestId, call };
+    const request = requestFor(call, { leftMs: 60_000, rangeVersion, requestId });
     void (group.leader() as OpenedStore).store
       .handle(request, () => false)
       .then((response) => responses.push(`${name} ${textOf(response)}`));

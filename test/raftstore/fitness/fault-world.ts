@@ -3,6 +3,8 @@ import type { ClusterClient } from '../../../src/client/index.js';
 import { type ClusterNode, DEFAULT_TIMES } from '../../../src/node/store/node.js';
 import type { Peer } from '../../../src/raftstore/peer.js';
 import type { RpcResponse } from '../../../src/rpc/messages/calls.js';
+import { succeeds } from '../../outcomes.js';
+import { requestFor } from '../../rpc/request-for.js';
 import { type ClusterOptions, SimulatedCluster } from '../../simulated-cluster.js';
 
 export const IDS = [1, 2, 3];
@@ -45,14 +47,7 @@ export class FaultWorld extends SimulatedCluster {
   /** Asks the leader of region 1 to transfer its leadership. */
   transferTo(storeId: number): Promise<RpcResponse> {
     const call = { kind: 'lead', storeId } as const;
-    const request = {
-      leftMs: 1000,
-      regionId: 1,
-      rangeVersion: 0,
-      term: 0,
-      requestId: undefined,
-      call,
-    };
+    const request = requestFor(call);
     return this.settled(this.node(this.leader()).store.handle(request, () => false));
   }
 
@@ -61,12 +56,7 @@ export class FaultWorld extends SimulatedCluster {
     const endUs = this.world.nowUs + ms * 1000;
     let [lastUs, longestUs] = [this.world.nowUs, 0];
     while (this.world.nowUs < endUs) {
-      const isDone = await this.settled(
-        call().then(
-          () => true,
-          () => false,
-        ),
-      );
+      const isDone = await this.settled(succeeds(call()));
       longestUs = Math.max(longestUs, this.world.nowUs - lastUs);
       if (isDone) lastUs = this.world.nowUs;
       await this.pass(200);

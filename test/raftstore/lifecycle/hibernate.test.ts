@@ -12,14 +12,14 @@ function peersOf(two: TwoRegions, regionId: number): Peer[] {
   );
 }
 
-const restingIn = (two: TwoRegions, regionId: number): number =>
+const hibernatingIn = (two: TwoRegions, regionId: number): number =>
   peersOf(two, regionId).filter(({ hibernateUntilMs: restUntilMs }) => restUntilMs > 0).length;
 
 async function rested(seed: number): Promise<TwoRegions> {
   const two = await new TwoRegions(seed, { hibernateTicks: REST_TICKS }).start();
   await two.write('a', '1');
   await two.write('z', '1');
-  await two.group.until(() => restingIn(two, 1) === 3 && restingIn(two, 2) === 3);
+  await two.group.until(() => hibernatingIn(two, 1) === 3 && hibernatingIn(two, 2) === 3);
   return two;
 }
 
@@ -27,20 +27,20 @@ describe('an idle region', () => {
   it('sends no messages for minutes, and keeps its leader', async () => {
     const two = await rested(1);
     const terms = peersOf(two, 1).map(({ term }) => term);
-    let said = 0;
+    let raftMessages = 0;
     two.group.isLost = (note) => {
-      if (note.kind === 'raft') said++;
+      if (note.kind === 'raft') raftMessages++;
       return false;
     };
     await two.group.pass(180_000);
-    expect(said).toBe(0);
-    expect(restingIn(two, 1)).toBe(3);
+    expect(raftMessages).toBe(0);
+    expect(hibernatingIn(two, 1)).toBe(3);
     expect(peersOf(two, 1).map(({ term }) => term)).toEqual(terms);
     expect([await two.read('a'), await two.write('a', '2'), await two.read('a')]).toEqual([
       ...['1', 'done', '2'],
     ]);
-    expect(restingIn(two, 1)).toBe(0);
-    expect(restingIn(two, 2)).toBe(3);
+    expect(hibernatingIn(two, 1)).toBe(0);
+    expect(hibernatingIn(two, 2)).toBe(3);
     await two.close();
   });
 
@@ -61,7 +61,7 @@ describe('an idle region', () => {
       // The old leader refuses writes once it learns of the new term.
       await two.group.until(() => peersOf(two, 1).filter(({ isLeader }) => isLeader).length === 1);
       expect(await two.write('a', '2')).toBe('done');
-      await two.group.until(() => restingIn(two, 1) === 3);
+      await two.group.until(() => hibernatingIn(two, 1) === 3);
       await two.close();
     },
   );
@@ -73,9 +73,9 @@ describe('an idle region', () => {
     two.group.cutOff.add(away);
     await two.write('a', '1');
     await two.group.pass(10 * REST_TICKS * TICK_MS);
-    expect(restingIn(two, 1)).toBe(0);
+    expect(hibernatingIn(two, 1)).toBe(0);
     two.group.cutOff.clear();
-    await two.group.until(() => restingIn(two, 1) === 3);
+    await two.group.until(() => hibernatingIn(two, 1) === 3);
     await two.close();
   });
 });

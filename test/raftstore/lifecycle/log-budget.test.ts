@@ -17,22 +17,22 @@ function shared(...sizes: readonly number[]): { share: LogBudget; logs: readonly
   return { share, logs };
 }
 
-const NOBODY_BEHIND = 1e6;
+const NO_FOLLOWER_BEHIND = 1e6;
 
 describe('LogShare', () => {
   it('gives one region all that a store may keep', () => {
     const { share, logs } = shared(200);
-    expect(logs.map((log) => share.truncationOf(log, NOBODY_BEHIND))).toEqual([0]);
+    expect(logs.map((log) => share.truncationOf(log, NO_FOLLOWER_BEHIND))).toEqual([0]);
     const longer = shared(201);
     expect(longer.share.isLong(logOf(201))).toBe(true);
-    expect(longer.share.truncationOf(logOf(201), NOBODY_BEHIND)).toBe(101);
+    expect(longer.share.truncationOf(logOf(201), NO_FOLLOWER_BEHIND)).toBe(101);
   });
 
   it('lets the longest of many regions give up something, and only when all have too much', () => {
     const few = shared(150, 10, 10, 10);
-    expect(few.share.truncationOf(logOf(150), NOBODY_BEHIND)).toBe(0);
+    expect(few.share.truncationOf(logOf(150), NO_FOLLOWER_BEHIND)).toBe(0);
     const many = shared(150, 60, 10, 10);
-    const through = many.logs.map((log) => many.share.truncationOf(log, NOBODY_BEHIND));
+    const through = many.logs.map((log) => many.share.truncationOf(log, NO_FOLLOWER_BEHIND));
     expect(through).toEqual([125, 35, 0, 0]);
   });
 

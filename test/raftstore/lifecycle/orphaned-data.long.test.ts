@@ -1,7 +1,8 @@
 import { expect, it } from 'vitest';
 import { FAMILY_DEFAULT } from '../../../src/engine/key.js';
+import { utf8 } from '../../utf8.js';
 import { IDS } from '../store-group.js';
-import { bytes, TwoRegions } from '../two-regions.js';
+import { TwoRegions } from '../two-regions.js';
 
 const VALUE = 'x'.repeat(1000);
 
@@ -17,7 +18,7 @@ it('the rows of a replica that was removed go, and no others', async () => {
   const removal = { isAdded: false, storeId: gone, peerId: 0, address: '' } as const;
   await group.do({ kind: 'members', ...removal }, undefined, 2);
   const has = (key: string): boolean =>
-    group.stores.get(gone)?.db.reader.get(FAMILY_DEFAULT, bytes(key), 1) !== undefined;
+    group.stores.get(gone)?.db.reader.get(FAMILY_DEFAULT, utf8(key), 1) !== undefined;
   await group.until(() => !has('z7'), 1000);
   for (let i = 0; i < 100; i++) {
     expect(has(`z${i}`)).toBe(false);

@@ -5,26 +5,13 @@ import { FAMILY_DEFAULT, FAMILY_REPLICATED_SYSTEM, FAMILY_WRITE } from '../../..
 import { NO_ROWS, type RowTotals, sumOf } from '../../../src/engine/digest/row-digest.js';
 import type { DigestCall } from '../../../src/rpc/messages/admin.js';
 import type { RpcResponse } from '../../../src/rpc/messages/calls.js';
-import type { ReadSnapshot } from '../../../src/rpc/messages/kv.js';
 import type { OpenedStore } from '../../../src/raftstore/lifecycle/open-store.js';
-import { IDS, StoreGroup } from '../store-group.js';
+import { requestFor } from '../../rpc/request-for.js';
+import { IDS, startGroup, type StoreGroup } from '../store-group.js';
 import { put, TwoRegions } from '../two-regions.js';
 
 const LONG = 'x'.repeat(30_000);
 const ANY = 1e9;
-
-async function momentOf(group: StoreGroup): Promise<ReadSnapshot> {
-  const call = {
-    kind: 'get',
-    family: FAMILY_DEFAULT,
-    keys: [],
-    bytesMax: 1,
-    at: undefined,
-  } as const;
-  const { result } = await group.do(call);
-  if (result?.kind !== 'get') throw new Error('no moment');
-  return result.at;
-}
 
 const appliedOf = (group: StoreGroup, storeId: number): number =>
   [...(group.stores.get(storeId)?.store.peers ?? [])][0]?.region.applied ?? 0;
@@ -56,10 +43,9 @@ async function digestOf(
 
 describe('digests of replicas', () => {
   it('are equal at one snapshot, across pages and despite later writes', async () => {
-    const group = new StoreGroup(1);
-    await group.startAll();
+    const group = await startGroup(1);
     for (let i = 0; i < 60; i++) await group.put(`k${i}`, `${i}${LONG}`, i % 3 === 0 ? 500_000 : 0);
-    const at = await momentOf(group);
+    const at = await group.snapshot();
     const applied = appliedOf(group, group.leader()?.store.options.storeId ?? 0);
     await group.put('k7', 'later');
     await group.put('new', 'row');
@@ -79,10 +65,9 @@ describe('digests of replicas', () => {
   });
 
   it('wait for a lagging replica, and are refused for a snapshot whose rows may have been dropped', async () => {
-    const group = new StoreGroup(2);
-    await group.startAll();
+    const group = await startGroup(2);
     await group.put('a', '1');
-    const at = await momentOf(group);
+    const at = await group.snapshot();
     expect(await page(group, 1, { at, applied: 1e6 })).toMatchObject({
       outcome: 'none',
       failure: { code: 'NOKV_BUSY', isRetryable: true },
@@ -96,7 +81,7 @@ describe('digests of replicas', () => {
     expect(await page(group, 1, { at })).toMatchObject({
       failure: { code: 'NOKV_CHANGED', isRetryable: false },
     });
-    const now = await momentOf(group);
+    const now = await group.snapshot();
     expect(await page(group, 1, { at: now })).toMatchObject({ outcome: 'done' });
     expect(await page(group, 1, { at: { ...now, timeMs: at.timeMs } })).toMatchObject({
       failure: { code: 'NOKV_CHANGED' },
@@ -147,21 +132,14 @@ describe('digests of replicas', () => {
   it('are refused for a range that the region no longer covers', async () => {
     const two = await new TwoRegions(3).start();
     await two.write('a', '1');
-    const at = await momentOf(two.group);
+    const at = await two.group.snapshot();
     expect(await two.merge()).toBe('');
     await two.group.until(() => two.isOne);
     const all = { family: FAMILY_DEFAULT, start: undefined, end: undefined, rowsMax: ANY };
     const call: DigestCall = { kind: 'digest', ...all, applied: 0, at };
     const codes = [];
     for (const rangeVersion of [0, 1]) {
-      const request = {
-        leftMs: 1000,
-        regionId: 1,
-        rangeVersion,
-        term: 0,
-        requestId: undefined,
-        call,
-      };
+      const request = requestFor(call, { rangeVersion });
       const { store } = two.group.stores.get(1) as OpenedStore;
       const { outcome, failure } = await store.handle(request, () => false);
       codes.push(failure?.code ?? outcome);

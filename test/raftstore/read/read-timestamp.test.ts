@@ -8,8 +8,7 @@ import { FAMILY_DEFAULT } from '../../../src/engine/key.js';
 import { writeMode } from '../../../src/engine/files/mode-file.js';
 import { createSimEnv } from '../../../src/sim/env/sim-env.js';
 import { RegionReader, TIME_UNKNOWN } from '../../../src/raftstore/read/region-reader.js';
-
-const utf8 = new TextEncoder();
+import { utf8 } from '../../utf8.js';
 
 it('shows no write later than the timestamp that it returns', async () => {
   const first = createSimEnv(1, undefined, { startJob });
@@ -18,12 +17,12 @@ it('shows no write later than the timestamp that it returns', async () => {
   const db = await openClusterDb(createSimEnv(2, first.fs, { startJob }), '/db', {});
   const write = (key: string, value: string, version: number): Promise<void> => {
     const kind = value === '' ? KIND_DELETE : KIND_PUT;
-    const row = { kind, family: FAMILY_DEFAULT, key: utf8.encode(key), value: utf8.encode(value) };
+    const row = { kind, family: FAMILY_DEFAULT, key: utf8(key), value: utf8(value) };
     return db.db.commit([{ ...row, expiresAt: 0, version }], 'os');
   };
   await write('a', 'old', 100);
   await write('b', 'old', 100);
-  const keys = ['a', 'b', 'c'].map((key) => utf8.encode(key));
+  const keys = ['a', 'b', 'c'].map((key) => utf8(key));
   const call = { kind: 'get', family: FAMILY_DEFAULT, keys, bytesMax: 1e6, at: undefined } as const;
   const times = { regionMs: 1000, leaderMs: 1000 };
   const read = (newest: number, isAhead: boolean): (string | undefined)[] => {

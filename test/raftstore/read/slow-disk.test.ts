@@ -5,7 +5,7 @@ import type { OpenedStore } from '../../../src/raftstore/lifecycle/open-store.js
 import type { Call, RpcResponse } from '../../../src/rpc/messages/calls.js';
 import type { MemFs } from '../../../src/sim/env/mem-fs.js';
 import { HeldReads, slowDown } from '../../engine/async/held-reads.js';
-import { StoreGroup } from '../store-group.js';
+import { startGroup } from '../store-group.js';
 
 const NAMES = ['a', 'b', 'c', 'd'];
 const VALUES = NAMES.map((name) => name.repeat(300));
@@ -21,8 +21,7 @@ function valuesOf({ result, failure }: RpcResponse): unknown {
 
 /** Starts a group whose rows are on the disks, and makes the disk of the leader or of a follower slow. */
 async function start(isLeader = true, names = NAMES) {
-  const group = new StoreGroup(1, { engine: { cacheBytes: 0, valueThreshold: 200 } });
-  await group.startAll();
+  const group = await startGroup(1, { engine: { cacheBytes: 0, valueThreshold: 200 } });
   for (const name of names) await group.put(name, name.repeat(300));
   const writtenMs = group.clock.nowMs();
   await group.pass();

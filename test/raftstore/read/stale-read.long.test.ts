@@ -2,15 +2,14 @@
 import { describe, expect, it } from 'vitest';
 import { FAMILY_DEFAULT } from '../../../src/engine/key.js';
 import type { RpcResponse } from '../../../src/rpc/messages/calls.js';
-import { StoreGroup } from '../store-group.js';
+import { startGroup, type StoreGroup } from '../store-group.js';
 import { TwoRegions } from '../two-regions.js';
 
 const family = FAMILY_DEFAULT;
 const KEY = new TextEncoder().encode('k');
 
 async function group(): Promise<StoreGroup> {
-  const stores = new StoreGroup(5, { engine: { memtableBytes: 64 * 1024 } });
-  await stores.startAll();
+  const stores = await startGroup(5, { engine: { memtableBytes: 64 * 1024 } });
   return stores;
 }
 

@@ -14,8 +14,7 @@ import {
   NONE_REFUSED,
   type RegionMeta,
 } from '../../../src/raftstore/region/metadata.js';
-
-const bytes = (text: string): Uint8Array => new TextEncoder().encode(text);
+import { utf8 } from '../../utf8.js';
 
 /** Returns the metadata of a region on stores 1 to 3, with its own peer ids. */
 function rowOf(regionId: number, start: string, end: string, more: Partial<RegionMeta> = {}) {
@@ -24,8 +23,8 @@ function rowOf(regionId: number, start: string, end: string, more: Partial<Regio
     regionId,
     state: 'live',
     peerId: ids[0] as number,
-    start: start === '' ? undefined : bytes(start),
-    end: end === '' ? undefined : bytes(end),
+    start: start === '' ? undefined : utf8(start),
+    end: end === '' ? undefined : utf8(end),
     rangeVersion: 4,
     memberVersion: 1,
     stores: new Map(ids.map((id, i) => [id, i + 1])),
@@ -51,12 +50,12 @@ function rowOf(regionId: number, start: string, end: string, more: Partial<Regio
 const take = (target: RegionMeta, source: RegionMeta, memberVersion = 1): RegionMeta =>
   applyMergeStep(target, { kind: 'commit', memberVersion, source }, 30);
 
-const tied = (row: RegionMeta): RegionMeta =>
+const prepared = (row: RegionMeta): RegionMeta =>
   applyMergeStep(row, { kind: 'prepare', regionId: 1, version: 4, memberVersion: 1 }, 21);
 
 describe('merging the metadata of two regions', () => {
   it('produces bounds that hold for both regions', () => {
-    const source = tied(
+    const source = prepared(
       rowOf(2, 'm', '', {
         maxVersion: 300,
         safePoint: 60,
@@ -79,12 +78,12 @@ describe('merging the metadata of two regions', () => {
   });
 
   it('also merges the lower region into the upper one', () => {
-    const one = take(rowOf(2, 'm', 'x'), tied(rowOf(3, 'c', 'm')));
-    expect([one.start, one.end]).toEqual([bytes('c'), bytes('x')]);
+    const one = take(rowOf(2, 'm', 'x'), prepared(rowOf(3, 'c', 'm')));
+    expect([one.start, one.end]).toEqual([utf8('c'), utf8('x')]);
   });
 
   it('is rejected if the target has changed, and can then never commit', () => {
-    const [target, source] = [rowOf(1, '', 'm'), tied(rowOf(2, 'm', ''))];
+    const [target, source] = [rowOf(1, '', 'm'), prepared(rowOf(2, 'm', ''))];
     const others = [
       take(target, source, 2),
       take(rowOf(1, '', 'c'), source),
@@ -93,9 +92,9 @@ describe('merging the metadata of two regions', () => {
     ];
     for (const row of others) expect([row.rangeVersion, row.merged]).toEqual([5, []]);
     // A region that has itself prepared a merge is released only by the outcome of that merge.
-    const both = tied(target);
+    const both = prepared(target);
     expect(take(both, source)).toBe(both);
-    expect(tied(both)).toBe(both);
+    expect(prepared(both)).toBe(both);
     expect(applyMergeStep(both, { kind: 'rollback' }, 9).dependsOn).toBeUndefined();
   });
 
@@ -121,10 +120,10 @@ describe('merging the metadata of two regions', () => {
     const target = rowOf(3, '', 'm');
     expect(mergeOutcomeIn(target, source)).toBeUndefined();
     expect(mergeOutcomeIn(applyMergeStep(target, { kind: 'rollback' }, 9), source)).toBe('free');
-    const one = take(target, tied(rowOf(2, 'm', '')));
+    const one = take(target, prepared(rowOf(2, 'm', '')));
     expect(mergeOutcomeIn(one, source)).toBe('taken');
     // A region that has absorbed the target knows the outcome of both merges.
-    const upper = take(rowOf(7, 'x', ''), tied({ ...one, end: bytes('x') }));
+    const upper = take(rowOf(7, 'x', ''), prepared({ ...one, end: utf8('x') }));
     expect(mergeOutcomeIn(upper, source)).toBe('taken');
     expect(mergeOutcomeIn(upper, { regionId: 6, into: 3, version: 4 })).toBe('free');
     expect(mergeOutcomeIn(upper, { regionId: 6, into: 9, version: 4 })).toBeUndefined();
@@ -139,7 +138,7 @@ describe('merging the metadata of two regions', () => {
   });
 
   it('round-trips metadata and entries, and keeps the encoding of metadata without merges', () => {
-    const source = tied(rowOf(2, 'm', '', { merged: [{ regionId: 5, version: 3 }] }));
+    const source = prepared(rowOf(2, 'm', '', { merged: [{ regionId: 5, version: 3 }] }));
     expect(decodeRegionMeta(encodeRegionMeta(source), 'row')).toEqual(source);
     const plain = rowOf(1, '', 'm');
     expect(decodeRegionMeta(encodeRegionMeta(plain), 'row')).toEqual(plain);

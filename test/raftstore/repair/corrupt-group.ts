@@ -6,8 +6,9 @@ import type { OpenOptions } from '../../../src/engine/options.js';
 import type { TableReader } from '../../../src/engine/sst/table-reader.js';
 import type { OpenedStore } from '../../../src/raftstore/lifecycle/open-store.js';
 import type { MemFs } from '../../../src/sim/env/mem-fs.js';
+import { utf8 } from '../../utf8.js';
 import { type GroupOptions, IDS } from '../store-group.js';
-import { bytes, put, TwoRegions } from '../two-regions.js';
+import { put, TwoRegions } from '../two-regions.js';
 
 /** Region 1 has the keys that begin with "a", and region 2 those with "x". */
 export const KEYS = ['a', 'x'].flatMap((letter) =>
@@ -107,7 +108,7 @@ export class CorruptGroup extends TwoRegions {
     const peers: { storeId: number; peerId: number }[] = [];
     for (const storeId of IDS) peers.push({ storeId, peerId: await this.join(storeId, regionId) });
     return async () => {
-      const call = { kind: 'split', key: bytes(key), regionId, peers } as const;
+      const call = { kind: 'split', key: utf8(key), regionId, peers } as const;
       expect((await this.group.do(call, undefined, parent)).failure).toBeUndefined();
     };
   }
@@ -117,7 +118,7 @@ export class CorruptGroup extends TwoRegions {
     const { reader } = this.store(storeId).db;
     try {
       return KEYS.every((key) => {
-        const value = reader.get(FAMILY_DEFAULT, bytes(key), 0);
+        const value = reader.get(FAMILY_DEFAULT, utf8(key), 0);
         return new TextDecoder().decode(value) === valueOf(key);
       });
     } catch (error) {

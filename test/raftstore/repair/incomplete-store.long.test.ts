@@ -6,8 +6,8 @@ import { checkWorkdir } from '../../../src/engine/inspect/check-workdir.js';
 import { FAMILY_DEFAULT, FAMILY_SYSTEM, locksOf } from '../../../src/engine/key.js';
 import { systemPut } from '../../../src/raftstore/system-rows.js';
 import { createSimEnv } from '../../../src/sim/env/sim-env.js';
+import { utf8 } from '../../utf8.js';
 import { IDS } from '../store-group.js';
-import { bytes } from '../two-regions.js';
 import { CorruptGroup, valueOf } from './corrupt-group.js';
 
 const LOST = /lost keys that are not repaired/;
@@ -36,7 +36,7 @@ describe('the workdir of a store with lost ranges', () => {
     await world.untilRepaired();
     await world.finish(world.store(2).db.db.sync());
     const db = await open();
-    expect(db.get('a20')).toEqual(bytes(valueOf('a20')));
+    expect(db.get('a20')).toEqual(utf8(valueOf('a20')));
     await db.close();
     expect((await world.finish(checkWorkdir(env, '/store'))).is_sound).toBe(true);
     await world.close();
@@ -57,7 +57,7 @@ describe('a leader that has lost a lock', () => {
     for (const storeId of IDS) world.group.kill(storeId);
     await world.group.startAll(false);
     await world.group.pass(2_000);
-    const range = { family: FAMILY_DEFAULT, start: undefined, end: bytes('m') };
+    const range = { family: FAMILY_DEFAULT, start: undefined, end: utf8('m') };
     const limits = { sinceMs: 0, upTo: 0, waitMs: 0, bytesMax: 1e6 };
     const after = { version: id.startTs - 1, key: undefined };
     const { failure } = await world.ask('b', { kind: 'changes', ...range, after, ...limits });
@@ -87,7 +87,7 @@ describe('a table that the disk cannot read', () => {
 describe('a corrupt header of the active value-log segment', () => {
   it('costs no system row that is large enough for the value log', async () => {
     const world = await new CorruptGroup(4, { engine: { valueThreshold: 100 } }).start();
-    const [key, value] = [bytes('cluster/large'), bytes('row'.repeat(100))];
+    const [key, value] = [utf8('cluster/large'), utf8('row'.repeat(100))];
     await world.finish(world.store(2).db.db.commit([systemPut(key, value)], 'disk'));
     const [name] = world.disk(2).list('/store/vlog/bucket-000');
     world

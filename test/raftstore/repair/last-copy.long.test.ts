@@ -1,8 +1,8 @@
 /** A store keeps a table that it cannot read until another replica has proved that it has the rows, and tries the table again meanwhile. */
 import { describe, expect, it } from 'vitest';
 import { FAMILY_DEFAULT, locksOf } from '../../../src/engine/key.js';
+import { utf8 } from '../../utf8.js';
 import { IDS } from '../store-group.js';
-import { bytes } from '../two-regions.js';
 import { CorruptGroup, valueOf } from './corrupt-group.js';
 
 describe('read errors on all stores', () => {
@@ -182,8 +182,8 @@ describe('a large value whose pieces cannot be read', () => {
     const limits = { keptBytes: 2000, keptBytesMax: 4000 };
     const world = await new CorruptGroup(7, { engine: { valueThreshold: 400 }, limits }).start();
     const { group } = world;
-    const key = bytes('big');
-    const { result } = await group.do({ kind: 'piece', key, bytes: bytes(VALUE) }, group.name());
+    const key = utf8('big');
+    const { result } = await group.do({ kind: 'piece', key, bytes: utf8(VALUE) }, group.name());
     const pieces = result?.kind === 'piece' ? [result.version] : [];
     await group.pass(500);
     const faults = failing.map((id) => strike(world, id));
@@ -244,9 +244,7 @@ describe('a large value whose pieces cannot be read', () => {
     expect(world.isComplete(2)).toBe(true);
     group.isLost = () => false;
     await world.untilRepaired(600);
-    expect(world.store(2).db.reader.get(FAMILY_DEFAULT, bytes('big'), 0)).toHaveLength(
-      VALUE.length,
-    );
+    expect(world.store(2).db.reader.get(FAMILY_DEFAULT, utf8('big'), 0)).toHaveLength(VALUE.length);
     await world.close();
   });
 
@@ -272,9 +270,7 @@ describe('a large value whose pieces cannot be read', () => {
     group.isLost = () => false;
     await group.until(() => world.peerOn(2, 3) !== undefined, 900);
     await world.untilRepaired(600);
-    expect(world.store(2).db.reader.get(FAMILY_DEFAULT, bytes('big'), 0)).toHaveLength(
-      VALUE.length,
-    );
+    expect(world.store(2).db.reader.get(FAMILY_DEFAULT, utf8('big'), 0)).toHaveLength(VALUE.length);
     await world.close();
   });
 

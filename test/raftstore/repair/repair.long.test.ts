@@ -2,8 +2,9 @@
 import { describe, expect, it } from 'vitest';
 import { CorruptionError, IoError } from '../../../src/base/errors.js';
 import { FAMILY_DEFAULT, FAMILY_SYSTEM, locksOf } from '../../../src/engine/key.js';
+import { utf8 } from '../../utf8.js';
 import { IDS } from '../store-group.js';
-import { bytes, put } from '../two-regions.js';
+import { put } from '../two-regions.js';
 import { CorruptGroup, KEYS, valueOf } from './corrupt-group.js';
 
 const isChunk = ({ kind }: { readonly kind: string }): boolean => kind === 'piece';
@@ -26,7 +27,7 @@ describe('a corrupt block on a leader', () => {
   it('refuses a write whose condition it cannot check, without an effect', async () => {
     const world = await new CorruptGroup(2).start();
     world.corruptBlock(1, 'a20');
-    const conditions = [{ family: FAMILY_DEFAULT, key: bytes('a20'), value: undefined }];
+    const conditions = [{ family: FAMILY_DEFAULT, key: utf8('a20'), value: undefined }];
     const call = { kind: 'write', conditions, operations: [put('a20', 'new')] } as const;
     const { outcome, failure } = await world.ask('a20', call);
     expect([outcome, failure?.code]).toEqual(['none', 'NOKV_NOT_LEADER']);
@@ -41,7 +42,7 @@ describe('a corrupt block on a leader', () => {
     await world.finish(world.store(1).db.db.flush());
     world.corruptBlock(1, 'b', locksOf(FAMILY_DEFAULT));
     const commitTs = await world.timestamp();
-    const commit = { kind: 'settle', transaction: id, key: bytes('b'), commitTs } as const;
+    const commit = { kind: 'settle', transaction: id, key: utf8('b'), commitTs } as const;
     const other = { ...commit, transaction: world.transaction(commitTs, 'c'), commitTs: 0 };
     const answers = Promise.all([
       world.group.ask(world.store(1), { ...commit, step: 'commit', isExpired: false }),

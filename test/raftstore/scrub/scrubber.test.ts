@@ -5,16 +5,16 @@ import type { CorruptionError } from '../../../src/base/errors.js';
 import type { OpenedStore } from '../../../src/raftstore/lifecycle/open-store.js';
 import { Scrubber } from '../../../src/raftstore/scrub/scrubber.js';
 import type { MemFs } from '../../../src/sim/env/mem-fs.js';
-import { StoreGroup } from '../store-group.js';
+import { filesBelow } from '../../engine/db-fixture.js';
+import { startGroup } from '../store-group.js';
 
 const INTERVAL_MS = 640;
 
 /** Store 1 has one table, one value-log segment with five values, and rows in its WAL. */
 async function started() {
-  const group = new StoreGroup(1, {
+  const group = await startGroup(1, {
     engine: { valueThreshold: 100, valueLogBuckets: 1, cacheBytes: 262_144 },
   });
-  await group.startAll();
   for (let i = 0; i < 5; i++) await group.put(`k${i}`, 'v'.repeat(200));
   await group.pass();
   const { db, log } = group.stores.get(1) as OpenedStore;
@@ -22,13 +22,8 @@ async function started() {
   await group.put('later', 'v');
   await group.pass();
   const disk = group.disks.get(1) as MemFs;
-  const pathsIn = (directory: string): string[] =>
-    disk.list(directory).flatMap((name) => {
-      const path = disk.join(directory, name);
-      return disk.stat(path)?.isDirectory === true ? pathsIn(path) : [path];
-    });
   const pathOf = (part: string): string =>
-    pathsIn('/store').find((path) => path.includes(part)) as string;
+    filesBelow(disk, '/store').find((path) => path.includes(part)) as string;
   const scrub = async () => {
     const found: CorruptionError[] = [];
     const env = { clock: group.clock, log: SILENT_LOG };

@@ -4,10 +4,10 @@ import { IoError } from '../../../src/base/errors.js';
 import { FAMILY_DEFAULT } from '../../../src/engine/key.js';
 import type { ClusterDb } from '../../../src/engine/region/cluster-db.js';
 import { problemOf } from '../../../src/raftstore/status/store-status.js';
-import { IDS, StoreGroup } from '../store-group.js';
+import { utf8 } from '../../utf8.js';
+import { IDS, startGroup, type StoreGroup } from '../store-group.js';
 
 const LIMITS = { limits: { keptBytes: 2000, keptBytesMax: 4000 } };
-const utf8 = new TextEncoder();
 const KEYS = Array.from({ length: 60 }, (_, i) => `k${i}`);
 
 async function fill(group: StoreGroup, round: string): Promise<void> {
@@ -19,7 +19,7 @@ async function fill(group: StoreGroup, round: string): Promise<void> {
 function rowsOf(group: StoreGroup, storeId: number): (string | undefined)[] {
   const reader = group.stores.get(storeId)?.db.reader;
   return KEYS.map((key) => {
-    const value = reader?.get(FAMILY_DEFAULT, utf8.encode(key), 0);
+    const value = reader?.get(FAMILY_DEFAULT, utf8(key), 0);
     return value === undefined ? undefined : new TextDecoder().decode(value).replace(/\.+$/, '');
   });
 }
@@ -31,8 +31,7 @@ const eventsOf = (group: StoreGroup, storeId: number): string[] =>
   (group.logs.get(storeId)?.lines ?? []).map(({ event }) => event);
 
 async function followerBehind(seed: number): Promise<{ group: StoreGroup; behind: number }> {
-  const group = new StoreGroup(seed, LIMITS);
-  await group.startAll();
+  const group = await startGroup(seed, LIMITS);
   await fill(group, 'first');
   const leader = group.leader()?.store.options.storeId;
   const behind = IDS.find((id) => id !== leader) as number;
@@ -110,8 +109,7 @@ describe('a replica that lags behind the truncated log', () => {
 
   it('keeps the entries that another leader sent during a snapshot transfer', async () => {
     // Store 1 keeps a short log, so as leader it offers a snapshot where the others would send entries.
-    const group = new StoreGroup(20, { limitsOf: new Map([[1, LIMITS.limits]]) });
-    await group.startAll();
+    const group = await startGroup(20, { limitsOf: new Map([[1, LIMITS.limits]]) });
     await fill(group, 'first');
     const leadBy = async (storeId: number): Promise<void> => {
       const isLeader = (): boolean => group.leader()?.store.options.storeId === storeId;

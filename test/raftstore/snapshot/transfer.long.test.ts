@@ -5,7 +5,14 @@ import { KIB, MIB } from '../../../src/base/limits.js';
 import { Prng } from '../../../src/base/prng.js';
 import type { Peer } from '../../../src/raftstore/peer.js';
 import type { PeerMessage } from '../../../src/rpc/messages/peer.js';
-import { addressOf, type GroupOptions, IDS, StoreGroup, TICK_MS } from '../store-group.js';
+import {
+  addressOf,
+  type GroupOptions,
+  IDS,
+  startGroup,
+  type StoreGroup,
+  TICK_MS,
+} from '../store-group.js';
 
 const NEW = 4;
 const LIMITS = { keptBytes: 2000, keptBytesMax: 4000 };
@@ -20,8 +27,7 @@ const isVoter = (group: StoreGroup): boolean =>
 
 /** Starts a region with `kib` KiB of incompressible data, and a store without replicas. */
 async function filled(kib: number, options: GroupOptions = {}): Promise<StoreGroup> {
-  const group = new StoreGroup(1, options);
-  await group.startAll();
+  const group = await startGroup(1, options);
   const random = new Prng(1);
   for (let i = 0; i < kib / 128; i++) {
     const bytes = Uint8Array.from({ length: 128 * KIB }, () => 32 + random.below(95));

@@ -2,13 +2,12 @@ import { expect, it } from 'vitest';
 import { FAMILY_DEFAULT } from '../../../src/engine/key.js';
 import { TrafficMeter } from '../../../src/raftstore/status/traffic-meter.js';
 import type { NodeStatus } from '../../../src/rpc/messages/status.js';
-import { StoreGroup } from '../store-group.js';
+import { startGroup } from '../store-group.js';
 
 const SECONDS = 1000;
 
 it('a store says how large its regions are, and what is read and written there', async () => {
-  const group = new StoreGroup(1);
-  await group.startAll();
+  const group = await startGroup(1);
   const value = 'v'.repeat(1000);
   for (let i = 0; i < 20; i++) await group.put(`k${i}`, value);
   for (let i = 0; i < 20; i++) await group.get(`k${i}`);

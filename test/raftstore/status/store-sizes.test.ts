@@ -3,11 +3,10 @@ import { createSimEnv } from '../../../src/sim/env/sim-env.js';
 import { emptyRegion } from '../../../src/raftstore/lifecycle/initial-metadata.js';
 import { StoreSizes } from '../../../src/raftstore/status/store-sizes.js';
 import { type OpenedStore } from '../../../src/raftstore/lifecycle/open-store.js';
-import { StoreGroup } from '../store-group.js';
+import { startGroup } from '../store-group.js';
 
 it("a replica that waits for its first snapshot counts none of its store's data as its size", async () => {
-  const group = new StoreGroup(1);
-  await group.startAll();
+  const group = await startGroup(1);
   for (let i = 0; i < 20; i++) await group.put(`k${i}`, 'v'.repeat(1000));
   const { db } = group.leader() as OpenedStore;
   await db.db.flush();

@@ -2,15 +2,16 @@
 import { describe, expect, it } from 'vitest';
 import { FAMILY_DEFAULT, commitRecordsOf } from '../../../src/engine/key.js';
 import type { OpenedStore } from '../../../src/raftstore/lifecycle/open-store.js';
-import { bytes, TwoRegions } from '../two-regions.js';
+import { utf8 } from '../../utf8.js';
+import { TwoRegions } from '../two-regions.js';
 
 const FOREVER = 1;
 
 /** Returns, for each store, the value of "a" at a version and whether the commit record of a transaction exists. */
 function storedAt(two: TwoRegions, version: number, start: number): string[] {
   return [...two.group.stores.values()].map(({ db: { reader } }: OpenedStore) => {
-    const value = reader.get(FAMILY_DEFAULT, bytes('a'), FOREVER, version);
-    const outcome = reader.get(commitRecordsOf(FAMILY_DEFAULT), bytes('a'), FOREVER, start);
+    const value = reader.get(FAMILY_DEFAULT, utf8('a'), FOREVER, version);
+    const outcome = reader.get(commitRecordsOf(FAMILY_DEFAULT), utf8('a'), FOREVER, start);
     return `${Buffer.from(value ?? []).toString()} ${outcome === undefined ? 'no' : 'an'} outcome`;
   });
 }
@@ -56,12 +57,12 @@ describe('history in a cluster with PD', () => {
     two.pd.points = { safePoint, released: safePoint };
     await two.group.pass(60_000);
     const later = await two.timestamp();
-    const get = { kind: 'get', family: FAMILY_DEFAULT, keys: [bytes('z')], bytesMax: 1e6 } as const;
+    const get = { kind: 'get', family: FAMILY_DEFAULT, keys: [utf8('z')], bytesMax: 1e6 } as const;
     const { result } = await two.ask('z', { ...get, at: undefined });
     if (result?.kind !== 'get') throw new Error('no answer');
     const { at } = result;
     expect((await two.ask('z', { ...get, at })).result?.kind).toBe('get');
-    const rows = { key: bytes('z') };
+    const rows = { key: utf8('z') };
     const unchanged = [{ family: FAMILY_DEFAULT, rows, since: at.version, expiresAt: 0 }];
     // The safe point advances, and the recent read stays valid.
     two.pd.points = { safePoint: later, released: later };

@@ -5,8 +5,9 @@ import { MSG_APP } from '../../../src/raft/core/index.js';
 import { wallMsOf } from '../../../src/base/time/timestamp.js';
 import { CLUSTER_VERSION_OF_PROTOCOL_4 } from '../../../src/rpc/messages/cluster-record.js';
 import type { PeerMessage } from '../../../src/rpc/messages/peer.js';
+import { utf8 } from '../../utf8.js';
 import { addressOf, IDS } from '../store-group.js';
-import { bytes, TwoRegions } from '../two-regions.js';
+import { TwoRegions } from '../two-regions.js';
 
 interface Scene {
   readonly two: TwoRegions;
@@ -71,7 +72,7 @@ describe('a hibernating region', () => {
       kind: 'digest',
       family: FAMILY_DEFAULT,
       start: undefined,
-      end: bytes('b'),
+      end: utf8('b'),
       rowsMax: 9,
       applied: 0,
       at,
@@ -191,7 +192,7 @@ describe('a leader that cannot record the floor without a follower', () => {
     const get = {
       kind: 'get',
       family: FAMILY_DEFAULT,
-      keys: [bytes('b')],
+      keys: [utf8('b')],
       bytesMax: 99,
       at,
     } as const;

@@ -3,7 +3,7 @@ import { describe, expect, it } from 'vitest';
 import { FAMILY_DEFAULT } from '../../../src/engine/key.js';
 import type { RpcResponse } from '../../../src/rpc/messages/calls.js';
 import type { ReadSnapshot } from '../../../src/rpc/messages/kv.js';
-import { StoreGroup } from '../store-group.js';
+import { startGroup, type StoreGroup } from '../store-group.js';
 
 const MINUTE_MS = 60_000;
 
@@ -24,18 +24,17 @@ async function page(group: StoreGroup, at?: ReadSnapshot): Promise<RpcResponse> 
   return asked;
 }
 
-const momentOf = ({ result }: RpcResponse): ReadSnapshot => {
+const snapshotOf = ({ result }: RpcResponse): ReadSnapshot => {
   if (result?.kind !== 'scan') throw new Error('no rows');
   return result.at;
 };
 
 describe('the safe point', () => {
   it('gives a scan ten minutes, also after a long time without writes', async () => {
-    const group = new StoreGroup(1);
-    await group.startAll();
+    const group = await startGroup(1);
     await group.put('a', '1');
     await group.pass(15 * MINUTE_MS);
-    const at = momentOf(await page(group));
+    const at = snapshotOf(await page(group));
     await group.put('a', '2');
     await group.pass(9 * MINUTE_MS);
     const { result } = await page(group, at);

@@ -25,7 +25,7 @@ export interface Rule {
 }
 
 /** Makes a region assign timestamps from its own state, without a request to PD. */
-export const askNobody = (): Undo =>
+export const skipTimestampRequest = (): Undo =>
   patch(StoreTimestamps.prototype, 'next', () => (_, above) => Promise.resolve(Math.max(1, above)));
 
 const forgetOutcomes = (): Undo =>
@@ -57,19 +57,19 @@ export const RULES: readonly Rule[] = [
       return [await two.read('a', early), await two.read('z', early)];
     },
     expected: ['-', '-'],
-    switchOff: askNobody,
+    switchOff: skipTimestampRequest,
   },
   {
     story: 'a new leader writes nothing below a timestamp that was read at the old leader',
     run: async (two) => {
-      const moment = await two.timestamp();
-      const before = await two.read('a', moment);
+      const readTs = await two.timestamp();
+      const before = await two.read('a', readTs);
       await killLeader(two);
       await two.write('a', 'new');
-      return [before, await two.read('a', moment)];
+      return [before, await two.read('a', readTs)];
     },
     expected: ['-', '-'],
-    switchOff: askNobody,
+    switchOff: skipTimestampRequest,
   },
   {
     story:
@@ -78,14 +78,14 @@ export const RULES: readonly Rule[] = [
       await two.write('a', '1');
       // The clocks of the stores lag behind that of PD.
       two.pd.last = timestampOf(two.group.clock.nowMs() + 4_000);
-      const moment = await two.timestamp();
-      const before = await two.read('a', moment);
+      const readTs = await two.timestamp();
+      const before = await two.read('a', readTs);
       two.pd.isAway = true;
       await killLeader(two);
       await two.write('a', '2');
       two.pd.isAway = false;
       await two.write('a', '3');
-      return [before, await two.read('a', moment)];
+      return [before, await two.read('a', readTs)];
     },
     expected: ['1', 'NOKV_CONFLICT'],
     switchOff: () => patch(TimestampAssigner.prototype, 'refuses', () => () => false),
@@ -112,8 +112,8 @@ export const RULES: readonly Rule[] = [
       await two.lock(id, 'a', 'new');
       await two.lock(id, 'z', 'new');
       await two.settle(id, 'a', 'commit', await two.timestamp());
-      const moment = await two.timestamp();
-      return [await two.read('a', moment), await two.scan('n', moment)];
+      const readTs = await two.timestamp();
+      return [await two.read('a', readTs), await two.scan('n', readTs)];
     },
     expected: ['new', 'NOKV_KEY_LOCKED'],
     switchOff: () => patch(ReadRules.prototype, 'blockerOfScan', () => () => undefined),
@@ -158,9 +158,9 @@ export const RULES: readonly Rule[] = [
       const id = two.transaction(await two.timestamp(), 'a');
       await two.lock(id, 'a', 'new');
       const first = await two.settle(id, 'a', 'commit', await two.timestamp());
-      const moment = await two.timestamp();
+      const readTs = await two.timestamp();
       const again = await two.settle(id, 'a', 'commit', await two.timestamp());
-      return [first, again, await two.read('a', moment)];
+      return [first, again, await two.read('a', readTs)];
     },
     expected: ['committed', 'committed', 'new'],
     switchOff: forgetOutcomes,

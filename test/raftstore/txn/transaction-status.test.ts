@@ -4,7 +4,8 @@ import { FAMILY_DEFAULT } from '../../../src/engine/key.js';
 import { timestampOf, wallMsOf } from '../../../src/base/time/timestamp.js';
 import { PeerRequests } from '../../../src/raftstore/peer-requests.js';
 import type { RpcResponse } from '../../../src/rpc/messages/calls.js';
-import { bytes, TwoRegions } from '../two-regions.js';
+import { utf8 } from '../../utf8.js';
+import { TwoRegions } from '../two-regions.js';
 
 async function passSafePoint(two: TwoRegions): Promise<void> {
   await two.group.pass(1_000);
@@ -42,7 +43,7 @@ it('does not report a rollback for a commit whose record is compacted away', asy
   await passSafePoint(two);
   // A late status check must not leave a rollback record either.
   await two.settle(transaction, 'a', 'ask', 0, true);
-  const step = { key: bytes('a'), step: 'commit', commitTs: version, isExpired: false } as const;
+  const step = { key: utf8('a'), step: 'commit', commitTs: version, isExpired: false } as const;
   const { outcome, failure } = await two.ask('a', { kind: 'settle', transaction, ...step });
   expect([outcome, failure?.code, await two.read('a')]).toEqual(['unknown', 'NOKV_TIMEOUT', 'new']);
   await two.close();
@@ -52,10 +53,10 @@ it('treats a read from below the safe point as changed, because a delete may hav
   const two = await new TwoRegions(3).start();
   await two.write('a', 'old');
   const since = await two.timestamp();
-  const operations = [{ type: 'del', family: FAMILY_DEFAULT, key: bytes('a') } as const];
+  const operations = [{ type: 'del', family: FAMILY_DEFAULT, key: utf8('a') } as const];
   await two.ask('a', { kind: 'write', conditions: [], operations });
   await passSafePoint(two);
-  const unchanged = [{ family: FAMILY_DEFAULT, rows: { key: bytes('a') }, since, expiresAt: 0 }];
+  const unchanged = [{ family: FAMILY_DEFAULT, rows: { key: utf8('a') }, since, expiresAt: 0 }];
   const [start, version] = [await two.timestamp(), await two.timestamp()];
   const { result } = await two.ask('a', {
     kind: 'validate',
@@ -69,7 +70,7 @@ it('treats a read from below the safe point as changed, because a delete may hav
 
 it('validates a read of the newest state that follows an outage of PD', async () => {
   const two = await new TwoRegions(6).start();
-  const keys = [bytes('a')];
+  const keys = [utf8('a')];
   const snapshot = async (): Promise<number> => {
     const get = {
       kind: 'get',
@@ -89,7 +90,7 @@ it('validates a read of the newest state that follows an outage of PD', async ()
   await two.group.pass(2_000);
   const results = [];
   for (const since of [await snapshot(), during]) {
-    const unchanged = [{ family: FAMILY_DEFAULT, rows: { key: bytes('a') }, since, expiresAt: 0 }];
+    const unchanged = [{ family: FAMILY_DEFAULT, rows: { key: utf8('a') }, since, expiresAt: 0 }];
     const [start, version] = [await two.timestamp(), await two.timestamp()];
     results.push(
       (await two.ask('a', { kind: 'validate', unchanged, startTs: start, commitTs: version }))
@@ -129,13 +130,13 @@ it('refuses a snapshot that misses the writes of a leader between two terms of i
   await two.lead(1, 2);
   two.pd.isAway = true;
   await two.write('a', '2');
-  const moment = two.peerOn(2, 1)!.region.maxVersion - 1;
+  const readTs = two.peerOn(2, 1)!.region.maxVersion - 1;
   // The read is confirmed before the new leader has applied the first entry of its term.
-  const at = { version: moment, timeMs: wallMsOf(moment), regionId: 0 };
+  const at = { version: readTs, timeMs: wallMsOf(readTs), regionId: 0 };
   const get = {
     kind: 'get',
     family: FAMILY_DEFAULT,
-    keys: [bytes('a')],
+    keys: [utf8('a')],
     bytesMax: 1e6,
     at,
   } as const;

@@ -3,12 +3,11 @@ import { expect, it, onTestFinished } from 'vitest';
 import { MSG_APP } from '../../../src/raft/core/index.js';
 import type { OpenedStore } from '../../../src/raftstore/lifecycle/open-store.js';
 import type { Peer } from '../../../src/raftstore/peer.js';
-import { type GroupOptions, putCall, StoreGroup } from '../store-group.js';
+import { type GroupOptions, putCall, startGroup } from '../store-group.js';
 
 async function started(options?: GroupOptions) {
-  const group = new StoreGroup(1, options);
+  const group = await startGroup(1, options);
   onTestFinished(() => group.closeAll());
-  await group.startAll();
   await group.put('a', '0');
   await group.pass();
   const leader = group.leader() as OpenedStore;

@@ -4,9 +4,9 @@ import { FAMILY_DEFAULT } from '../../../src/engine/key.js';
 import { Entry, ENTRY_NORMAL } from '../../../src/raft/core/index.js';
 import { TransactionChanges } from '../../../src/raftstore/txn/lock-table.js';
 import { type Proposal, Proposals } from '../../../src/raftstore/write/proposals.js';
+import { utf8 } from '../../utf8.js';
 
-const utf8 = new TextEncoder();
-const KEY = utf8.encode('key');
+const KEY = utf8('key');
 
 /** An entry that sets one row to its name. */
 function propose(proposals: Proposals, name: string, term = 2): Proposal {
@@ -18,10 +18,10 @@ function propose(proposals: Proposals, name: string, term = 2): Proposal {
     safePoint: 0,
     keepFrom: 0,
     commands: [],
-    operations: [{ ...operation, value: utf8.encode(name) }],
+    operations: [{ ...operation, value: utf8(name) }],
   };
   const proposal = {
-    data: utf8.encode(name),
+    data: utf8(name),
     entry,
     waiters: [],
     changes: new TransactionChanges(),

@@ -3,29 +3,23 @@ import { describe, expect, it } from 'vitest';
 import { FAMILY_DEFAULT } from '../../../src/engine/key.js';
 import type { RpcResponse } from '../../../src/rpc/messages/calls.js';
 import type { ReadSnapshot, RowOperation, Unchanged } from '../../../src/rpc/messages/kv.js';
-import { putCall, StoreGroup } from '../store-group.js';
+import { utf8 } from '../../utf8.js';
+import { putCall, startGroup, type StoreGroup } from '../store-group.js';
 
-const utf8 = new TextEncoder();
 const family = FAMILY_DEFAULT;
 const NEVER = 0;
 
 async function group(): Promise<StoreGroup> {
-  const stores = new StoreGroup(3, { engine: { memtableBytes: 64 * 1024 } });
-  await stores.startAll();
+  const stores = await startGroup(3, { engine: { memtableBytes: 64 * 1024 } });
   for (const key of ['a', 'b', 'c']) await stores.put(key, 'first');
   return stores;
 }
 
-async function momentOf(stores: StoreGroup): Promise<ReadSnapshot> {
-  const keys = [utf8.encode('a')];
-  const { result } = await stores.do({ kind: 'get', family, keys, bytesMax: 1e6, at: undefined });
-  if (result?.kind !== 'get') throw new Error('no answer');
-  return result.at;
-}
+const snapshotOf = (stores: StoreGroup) => stores.snapshot([utf8('a')], 1e6);
 
 const row = (key: string, { version: since }: ReadSnapshot, expiresAt = NEVER): Unchanged => ({
   family,
-  rows: { key: utf8.encode(key) },
+  rows: { key: utf8(key) },
   since,
   expiresAt,
 });
@@ -45,7 +39,7 @@ async function write(stores: StoreGroup, ...unchanged: Unchanged[]): Promise<num
 describe('a write that depends on earlier reads', () => {
   it('succeeds as long as those rows have not been written', async () => {
     const stores = await group();
-    const at = await momentOf(stores);
+    const at = await snapshotOf(stores);
     await stores.put('c', 'elsewhere');
     expect(await write(stores, row('a', at), row('b', at), row('not there', at))).toBe(-1);
     expect(await write(stores, row('a', at), row('c', at))).toBe(1);
@@ -56,15 +50,15 @@ describe('a write that depends on earlier reads', () => {
 
   it('detects deletes, also of absent keys, and changes that were flushed', async () => {
     const stores = await group();
-    const at = await momentOf(stores);
-    const keys = [utf8.encode('b'), utf8.encode('absent')];
+    const at = await snapshotOf(stores);
+    const keys = [utf8('b'), utf8('absent')];
     const operations = keys.map((key) => ({ type: 'del', family, key }) as const);
     await stores.do({ kind: 'write', conditions: [], operations }, stores.name());
     for (const { db } of stores.stores.values()) await db.db.flush();
     expect(await write(stores, row('absent', at))).toBe(0);
     expect(await write(stores, row('b', at))).toBe(0);
     const range = (start?: string, end?: string): Unchanged => {
-      const [from, to] = [start, end].map((key) => (key === undefined ? key : utf8.encode(key)));
+      const [from, to] = [start, end].map((key) => (key === undefined ? key : utf8(key)));
       return { ...row('a', at), rows: { start: from, end: to } };
     };
     expect(await write(stores, range('a', 'ab'), range('b', 'c'))).toBe(1);
@@ -75,7 +69,7 @@ describe('a write that depends on earlier reads', () => {
 
   it('is refused if a row that it read has expired since', async () => {
     const stores = await group();
-    const at = await momentOf(stores);
+    const at = await snapshotOf(stores);
     expect(await write(stores, row('a', at, at.timeMs + 60_000))).toBe(-1);
     await stores.pass(60_000);
     expect(await write(stores, row('b', at, at.timeMs + 60_000))).toBe(0);
@@ -84,7 +78,7 @@ describe('a write that depends on earlier reads', () => {
 
   it('is checked against writes in flight, so that only one of many concurrent writes succeeds', async () => {
     const stores = await group();
-    const at = await momentOf(stores);
+    const at = await snapshotOf(stores);
     const answers: RpcResponse[] = [];
     const leader = stores.leader();
     if (leader === undefined) throw new Error('no leader');
@@ -111,7 +105,7 @@ describe('a write that depends on earlier reads', () => {
 
 describe('a write that depends on a set of keys', () => {
   const keySet = ({ version: since, timeMs }: ReadSnapshot): Unchanged => {
-    const rows = { start: undefined, end: utf8.encode('d') };
+    const rows = { start: undefined, end: utf8('d') };
     return { family, rows, since, expiresAt: NEVER, listedAtMs: timeMs };
   };
   const [PAST, FUTURE] = [1, 2 ** 45];
@@ -119,13 +113,13 @@ describe('a write that depends on a set of keys', () => {
     return {
       type: 'put',
       family,
-      key: utf8.encode(key),
-      value: utf8.encode('new'),
+      key: utf8(key),
+      value: utf8('new'),
       ttlMs: 0,
       expiresAt,
     };
   };
-  const del = (key: string): RowOperation => ({ type: 'del', family, key: utf8.encode(key) });
+  const del = (key: string): RowOperation => ({ type: 'del', family, key: utf8(key) });
 
   describe.each(['in flight', 'applied', 'flushed'])('beside changes that are %s', (state) => {
     it.each([
@@ -136,7 +130,7 @@ describe('a write that depends on a set of keys', () => {
       ['a delete', [put('a'), del('b')], 0],
     ])('after %s', async (_name, operations, unmet) => {
       const stores = await group();
-      const at = await momentOf(stores);
+      const at = await snapshotOf(stores);
       const changing = stores.do({ kind: 'write', conditions: [], operations }, stores.name());
       if (state !== 'in flight') await changing;
       if (state === 'flushed') for (const { db } of stores.stores.values()) await db.db.flush();
@@ -147,9 +141,9 @@ describe('a write that depends on a set of keys', () => {
 
   it('fails a validation at a commitTs by which an update has expired', async () => {
     const stores = await group();
-    const at = await momentOf(stores);
+    const at = await snapshotOf(stores);
     await stores.do({ kind: 'write', conditions: [], operations: [put('a', PAST)] }, stores.name());
-    const { version } = await momentOf(stores);
+    const { version } = await snapshotOf(stores);
     const times = { startTs: version + 1, commitTs: version + 2 };
     const { result } = await stores.do({ kind: 'validate', unchanged: [keySet(at)], ...times });
     expect(result).toEqual({ kind: 'write', unmet: 0 });
@@ -164,7 +158,7 @@ describe('a write that depends on a set of keys', () => {
     ['a delete', del('a'), 'NOKV_KEY_LOCKED'],
   ])('meets the lock of %s', async (_name, operation, code) => {
     const stores = await group();
-    const at = await momentOf(stores);
+    const at = await snapshotOf(stores);
     const transaction = { startTs: at.version + 1, primary: { family, key: operation.key } };
     const prewrite = {
       kind: 'lock',

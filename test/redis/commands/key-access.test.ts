@@ -6,7 +6,7 @@ import { keySpecsOf, keysWithFlags } from '../../../src/redis/commands/key-acces
 
 const table = commandTable(DATA_COMMANDS);
 
-function told(call: string): string[] {
+function keysAndFlags(call: string): string[] {
   const args = call.split(' ').map((word) => Buffer.from(word));
   const entry = table.find(args[0] as Buffer);
   if (entry === undefined) throw new Error(`there is no ${call}`);
@@ -39,7 +39,7 @@ describe('keysWithFlags', () => {
     ['watch a b', ['a RO', 'b RO']],
     ['ping', []],
   ])('%s', (call, expected) => {
-    expect(told(call)).toEqual(expected);
+    expect(keysAndFlags(call)).toEqual(expected);
   });
 });
 

@@ -4,12 +4,12 @@ import { Prng } from '../../../src/base/prng.js';
 import { NO_BYTES, PAGE_BYTES_MAX, VALUE_BYTES_MAX } from '../../../src/redis/types/tree/page.js';
 import { Tree } from '../../../src/redis/types/tree/tree.js';
 import { type TreeEntry, TreeRows } from '../../../src/redis/types/tree/tree-rows.js';
+import { text } from '../../utf8.js';
 import { FetchingStore } from './fetching-store.js';
 
 const SEEDS = Array.from({ length: Number(process.env['RUNS'] ?? 6) }, (_, i) => i + 1);
 
 const bytes = (text: string): Buffer => Buffer.from(text);
-const text = (value?: Uint8Array): string | undefined => value && Buffer.from(value).toString();
 const line = ({ key, value }: TreeEntry): string => `${text(key) ?? ''}=${value.length}`;
 const numbered = (i: number): Buffer => bytes(String(i).padStart(16, '0'));
 

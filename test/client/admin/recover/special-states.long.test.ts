@@ -25,6 +25,7 @@ import {
   writeBackup,
 } from '../../../cluster-backup/restore-fixture.js';
 import { SimulatedCluster, timesOf } from '../../../simulated-cluster.js';
+import { text } from '../../../utf8.js';
 
 /** While this is set, a cluster starts as one of an earlier release: at version 1, and with no identity. */
 const past = vi.hoisted(() => ({ isLegacy: false }));
@@ -48,7 +49,6 @@ afterEach(() => {
 });
 
 const times = timesOf(100);
-const text = (value: Uint8Array | undefined) => value && Buffer.from(value).toString();
 
 class LosingWorld extends SimulatedCluster {
   lost: number[] = [];

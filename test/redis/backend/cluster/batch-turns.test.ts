@@ -8,8 +8,9 @@ import { timestampRefused } from '../../../../src/raftstore/txn/prewrite.js';
 import type { KeyspaceView } from '../../../../src/redis/backend.js';
 import { ClusterBackend } from '../../../../src/redis/backend/cluster/cluster-backend.js';
 import { SeedHooks } from '../../../../src/sim/hooks.js';
-import { intercept, text } from '../../../client/intercept.js';
+import { intercept } from '../../../client/intercept.js';
 import { startCluster } from '../../../simulated-cluster.js';
+import { text } from '../../../utf8.js';
 
 /** Starts a cluster that is cut at `n`, a gateway's backend, and a client that acts as its rival. */
 async function start(largeWriteRows = 1000) {

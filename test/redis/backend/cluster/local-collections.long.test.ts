@@ -1,9 +1,7 @@
 /** Collections that lie beside their keys, on simulated clusters and through the tools that move data. */
 import { join } from 'node:path';
-import { Readable } from 'node:stream';
 import { expect, it, vi } from 'vitest';
 import { digestDatabase } from '../../../../src/migrate/digest-database.js';
-import { checkRedisRows } from '../../../../src/transfer/check-redis-rows.js';
 import { exportedPages } from '../../../../src/transfer/redis-empty-key.js';
 import { restoreWith } from '../../../../src/backup/restore/restore-workdir.js';
 import type { RowRange, RowSnapshot, RowStore } from '../../../../src/transfer/rows/row-store.js';
@@ -41,7 +39,6 @@ import { ClusterSnapshot } from '../../../../src/transfer/cluster-snapshot.js';
 import { DamagedCollections } from '../../../../src/transfer/damaged-collections.js';
 import { DbRows } from '../../../../src/transfer/rows/db-rows.js';
 import { withCollections } from '../../../../src/transfer/export-collections.js';
-import { importLines } from '../../../../src/transfer/import.js';
 import { encodeRow } from '../../../../src/transfer/lines/row-line.js';
 import { StoreSnapshot } from '../../../../src/transfer/store-snapshot.js';
 import { FollowedWorld } from '../../../cluster-backup/followed-world.js';
@@ -49,6 +46,7 @@ import { temporaryDirectory } from '../../../env/temp-directory.js';
 import { patch } from '../../../patch.js';
 import { SimulatedCluster, startCluster, timesOf } from '../../../simulated-cluster.js';
 import { ENGINE } from '../../../simulated-world.js';
+import { importChecked } from '../../../transfer/import-rows.js';
 import { countRows, run } from '../../keyspace/keyspace-fixture.js';
 import { serve } from '../embedded/backend-fixture.js';
 import { openBorrowing } from '../../../../src/backup/restore/database-sink.js';
@@ -105,17 +103,8 @@ async function exportOf(source: RowSnapshot, range: RowRange = {}) {
   return lines;
 }
 
-function importInto(store: RowStore, lines: readonly string[]) {
-  return importLines(store, Readable.from([Buffer.from(lines.join('\n'))]), {
-    source: 'rows.jsonl',
-    columnFamily: 'default',
-    isRestart: true,
-    isSkippingBad: false,
-    isHoldingHeads: true,
-    nowMs: () => 0,
-    checkBatch: (operations) => checkRedisRows(store, operations),
-  });
-}
+const importInto = (store: RowStore, lines: readonly string[]) =>
+  importChecked(store, [lines.join('\n')], { isRestart: true });
 
 async function filledCluster(storeIds = [1]) {
   const world = await new FollowedWorld({ cuts: ['g', 't'], stores: storeIds, times }).start();

@@ -29,13 +29,13 @@ describe.each([
     const leaving = await there.after('SUBSCRIBE a', 'SUBSCRIBE b');
     const counts = (peers: Peers): Promise<string> =>
       peers.connect().ask('PUBSUB numsub a b c', 'PUBSUB SHARDNUMSUB a b');
-    const patience = { timeout: 20_000 };
-    await expect.poll(() => counts(here), patience).toBe('[a 3 b 1 c 0], [a 0 b 1]');
+    const longWait = { timeout: 20_000 };
+    await expect.poll(() => counts(here), longWait).toBe('[a 3 b 1 c 0], [a 0 b 1]');
     await leaving.ask('UNSUBSCRIBE a');
-    await expect.poll(() => counts(here), patience).toBe('[a 2 b 1 c 0], [a 0 b 1]');
+    await expect.poll(() => counts(here), longWait).toBe('[a 2 b 1 c 0], [a 0 b 1]');
     const gone = await cluster.serve();
     gone.relay.answerCounts(() => 10);
-    await expect.poll(() => counts(there), patience).toBe('[a 12 b 11 c 10], [a 10 b 11]');
+    await expect.poll(() => counts(there), longWait).toBe('[a 12 b 11 c 10], [a 10 b 11]');
     await gone.relay.close();
     expect(await there.connect().ask('PUBSUB NUMSUB c')).toBe('[c 0]');
   });

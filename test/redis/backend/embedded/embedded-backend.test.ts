@@ -8,7 +8,7 @@ import {
 } from '../../../../src/redis/backend.js';
 import { kept } from '../../../../src/redis/protocol/reply.js';
 import { openEmbeddedBackend } from '../../../../src/redis/backend/embedded/embedded-backend.js';
-import { reopen } from '../../../engine/db-fixture.js';
+import { reopen, text } from '../../../engine/db-fixture.js';
 import {
   bytes,
   clear,
@@ -36,9 +36,6 @@ it('a read answers at once, unless it saw a pending write and must wait for its 
   expect(get(backend, 'a')).toBe('1');
   expect(get(backend, 'b')).toBeNull();
 });
-
-const text = (value: Uint8Array | undefined): string | undefined =>
-  value === undefined ? undefined : Buffer.from(value).toString('latin1');
 
 it('updateAtOnce reports what a reply waits for, and calls its waiters in order', async () => {
   const { backend } = await serve();

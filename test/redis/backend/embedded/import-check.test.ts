@@ -1,27 +1,14 @@
-import { Readable } from 'node:stream';
 import { expect, it, vi } from 'vitest';
 import type { Db } from '../../../../src/engine/db.js';
-import { checkRedisRows } from '../../../../src/transfer/check-redis-rows.js';
 import { DbRows } from '../../../../src/transfer/rows/db-rows.js';
-import { importLines } from '../../../../src/transfer/import.js';
 import { encodeRow } from '../../../../src/transfer/lines/row-line.js';
+import { importChecked } from '../../../transfer/import-rows.js';
 import { run } from '../../keyspace/keyspace-fixture.js';
 import { ScriptFixture } from '../../scripting/script-fixture.js';
 import { serve, serveAgain } from './backend-fixture.js';
 
-function importInto(db: Db, lines: readonly string[]): Promise<unknown> {
-  const store = new DbRows(db);
-  return importLines(store, Readable.from([Buffer.from(lines.join('\n'))]), {
-    source: 'rows.jsonl',
-    columnFamily: 'default',
-    isRestart: false,
-    isSkippingBad: false,
-    isHoldingHeads: true,
-    nowMs: () => 0,
-    batchBytes: 1000,
-    checkBatch: (operations) => checkRedisRows(store, operations),
-  });
-}
+const importInto = (db: Db, lines: readonly string[]) =>
+  importChecked(new DbRows(db), [lines.join('\n')], { batchBytes: 1000 });
 
 it('an export goes into another database, and replaces the collections that it came from', async () => {
   const [first, second] = [await serve(), await serve()];

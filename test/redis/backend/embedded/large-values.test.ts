@@ -1,13 +1,12 @@
 /** Tests bit and range operations on large values, and their cost. */
 import { describe, expect, it } from 'vitest';
+import { MIB } from '../../../../src/base/limits.js';
 import { Prng } from '../../../../src/base/prng.js';
 import { ALL_KEYS } from '../../../../src/redis/backend.js';
 import { LargeValues } from '../../../../src/redis/backend/embedded/large-values.js';
 import type { EmbeddedBackend } from '../../../../src/redis/backend/embedded/embedded-backend.js';
 import { runCommand } from '../../commands/command-runner.js';
 import { bytes, serve, serveAgain } from './backend-fixture.js';
-
-const MIB = 1024 * 1024;
 
 function run(backend: EmbeddedBackend, ...words: string[]): Promise<unknown> {
   return runCommand(backend, words.map(bytes));
