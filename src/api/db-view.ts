@@ -13,18 +13,22 @@ import {
   plainOptions,
   rangeOptions,
   storedOperations,
+  storedRange,
 } from '../encoding/call-options.js';
 import { behindName, innerPrefix, nameAt } from '../encoding/collection-prefix.js';
 import { UsedFormats } from '../encoding/conflict-key.js';
 import { DecodedWatch } from '../encoding/decoded-watch.js';
 import type { EncodingOptions, RowFormat } from '../encoding/row-format.js';
 import type { Db as EngineDb } from '../engine/db.js';
-import type { RangeEstimate } from '../engine/read/range-estimate.js';
+import { estimateRange, type RangeEstimate } from '../engine/read/range-estimate.js';
 import { begun } from '../engine/read/read-view.js';
 import {
   type BatchInput,
   checkNames,
+  familyOf,
   isConditional,
+  NAMES,
+  rangeOf,
   rejectedWith,
   type WriteOptions,
 } from '../engine/requests.js';
@@ -39,7 +43,6 @@ import { acquireLock, tryAcquireLock } from '../locks/lock.js';
 import type { Election, Lock, LockOptions } from '../locks/types.js';
 import { clear, type ClearOptions } from './clear.js';
 import { count, type CountOptions } from './count.js';
-import { estimate } from './estimate.js';
 import { lockHostOf } from './lock-host.js';
 import { RowView } from './row-view.js';
 import { ByteTransaction, type Place, TransactionView } from './transaction.js';
@@ -226,4 +229,12 @@ function* decodedVersions(
   } finally {
     versions.return();
   }
+}
+
+/** Approximates the size of a range without reading rows. `format` encodes its bounds. @throws TypeError, RangeError, ClosedError */
+function estimate(db: EngineDb, format: RowFormat, given: object = {}): RangeEstimate {
+  const state = db.parts.state();
+  if (state === undefined) throw new ClosedError('estimate');
+  const range = storedRange(format, given);
+  return estimateRange(state, rangeOf(familyOf(range, NAMES.range), range));
 }

@@ -5,7 +5,7 @@
 import { describe, expect, it } from 'vitest';
 import { SEQ_MAX } from '../../src/base/limits.js';
 import { RowCache } from '../../src/engine/cache/row-cache.js';
-import { TombstoneJoiner } from '../../src/engine/compaction/tombstone-joiner.js';
+import { TombstoneJoiner } from '../../src/engine/compaction/table-outputs.js';
 import { FlatSource } from '../../src/engine/iterators/flat-source.js';
 import { VisibleCursor } from '../../src/engine/iterators/visible.js';
 import { RangeTombstones } from '../../src/engine/range-tombstones.js';

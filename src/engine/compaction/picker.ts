@@ -69,7 +69,7 @@ export interface PickContext {
   readonly valueLogsToEmpty: ReadonlySet<number>;
   /** No writes for a while: work that only saves space may be done. */
   readonly isIdle: boolean;
-  /** The seeks into L0 that a compaction would have saved scans (read/l0-seeks.ts). Default 0. */
+  /** The seeks into L0 that a compaction would have saved scans (`L0Seeks` in tree-version.ts). Default 0. */
   readonly l0Seeks?: number;
 }
 

@@ -14,16 +14,16 @@
  * Until `finish` returns, nothing outside knows the files; `abort` removes every one of them.
  */
 import { assert, INVARIANTS } from '../../base/assert.js';
-import { compareArrays, compareBytes, detach } from '../../base/bytes/bytes.js';
+import { compareArrays, compareBytes, detach, EMPTY_BYTES } from '../../base/bytes/bytes.js';
 import type { FsFile, JobEnv } from '../../base/env.js';
 import { Prng } from '../../base/prng.js';
 import { tableName } from '../files/file-names.js';
 import { discardFiles, syncAndClose } from '../files/new-files.js';
+import type { RangeTombstone } from '../range-tombstones.js';
 import type { TableMeta } from '../table-meta.js';
 import { newIdentity } from '../files/unique-identity.js';
 import type { KeptFragments, KeptTombstones } from './drop-rules.js';
 import type { TableAccess, TableSink } from './table-access.js';
-import { TombstoneJoiner } from './tombstone-joiner.js';
 
 /** Marks a fragment in which no entry has been added. */
 const NONE = Number.POSITIVE_INFINITY;
@@ -35,6 +35,9 @@ export interface TableOutputsPlan {
   readonly targetTableBytes: number;
   readonly fragments: KeptFragments;
 }
+
+/** A tombstone that may continue in the next fragment. */
+type OpenTombstone = Omit<RangeTombstone, 'upper'>;
 
 export class TableOutputs {
   readonly #env: JobEnv;
@@ -244,5 +247,70 @@ function checkDisjoint(tables: readonly TableMeta[]): void {
     const ordered =
       compareArrays((tables[i - 1] as TableMeta).upper, (tables[i] as TableMeta).lower) <= 0;
     assert(ordered, 'table outputs: tables overlap');
+  }
+}
+
+/**
+ * Writes the fragments of range tombstones to a table. A tombstone that spans neighbouring fragments is stored only once:
+ *
+ *     fragments   a--[9,5]--f--[9,5,3]--m--[5]--z      stored   [a, m)@9   [a, z)@5   [f, m)@3
+ *
+ * Otherwise n overlapping tombstones would be stored as up to n²/2 pieces, which every compaction reads and writes again.
+ *
+ * Invariant: the open tombstones all end at #end, are ordered newest first, and are not in the sink yet.
+ */
+export class TombstoneJoiner {
+  readonly #sink: TableSink;
+  #open: OpenTombstone[] = [];
+  #end = EMPTY_BYTES;
+
+  constructor(sink: TableSink) {
+    this.#sink = sink;
+  }
+
+  /**
+   * Adds the tombstones of the next fragment for which `isNeeded` is true. `versions` and `seqs` are parallel, newest first,
+   * without duplicates. Fragments must come in ascending order. The bounds are retained until `finish`.
+   */
+  add(
+    lower: Uint8Array,
+    upper: Uint8Array,
+    versions: readonly number[],
+    seqs: readonly number[],
+    isNeeded: (index: number) => boolean,
+  ): void {
+    if (this.#open.length > 0 && compareArrays(this.#end, lower) !== 0) this.finish();
+    const open: OpenTombstone[] = [];
+    let at = 0; // in #open: what is before it has ended, or is open again
+    for (let i = 0; i < seqs.length; i++) {
+      if (!isNeeded(i)) continue;
+      const version = versions[i] as number;
+      const seq = seqs[i] as number;
+      for (; at < this.#open.length; at++) {
+        const other = this.#open[at] as OpenTombstone;
+        if (other.version < version || (other.version === version && other.seq <= seq)) break;
+        this.#write(other);
+      }
+      const same = this.#open[at];
+      if (same?.version === version && same.seq === seq) {
+        open.push(same);
+        at++;
+      } else {
+        open.push({ lower, version, seq });
+      }
+    }
+    for (; at < this.#open.length; at++) this.#write(this.#open[at] as OpenTombstone);
+    this.#open = open;
+    this.#end = upper;
+  }
+
+  /** Writes those that are open. */
+  finish(): void {
+    for (const tombstone of this.#open) this.#write(tombstone);
+    this.#open = [];
+  }
+
+  #write({ lower, version, seq }: OpenTombstone): void {
+    this.#sink.addRangeTombstone(lower, this.#end, version, seq);
   }
 }

@@ -20,6 +20,7 @@ import {
   NO_EXPIRY,
 } from '../entry.js';
 import { encodeKey, familyName, hashEncodedKey, keySuccessor } from '../key.js';
+import type { VersionEdit } from '../manifest/version-edit.js';
 import type { TableReader } from '../sst/table-reader.js';
 import { readRecord, type ValueLogReader } from '../vlog/reader.js';
 import { pointerFileNumber, pointerLength, pointerStart } from '../vlog/value-pointer.js';
@@ -29,7 +30,6 @@ import type { Inspection } from './open-inspection.js';
 import { type Gap, mayBeNewer, mayHold } from './salvage.js';
 import { openSalvageSources, type SalvageSources } from './salvage-sources.js';
 import { soundEntries } from './sound-entries.js';
-import { type TableOrigin, tableOrigins } from './table-origins.js';
 import type { WalInspection } from './wal-inspection.js';
 
 /**
@@ -104,6 +104,15 @@ interface Found {
   readonly block: number | undefined;
   /** The offset of the entry in a WAL, or of its block in a table. */
   readonly at: number | undefined;
+}
+
+interface TableOrigin {
+  /** "flush", "compaction l0-runs", "ingest", "replace": the reason of the edit that named the table first. */
+  readonly how: string;
+  /** Wall milliseconds. */
+  readonly at_ms: number;
+  /** The tables that the same edit removed. */
+  readonly from_tables: readonly number[];
 }
 
 export class KeyFinder {
@@ -382,4 +391,21 @@ function recordOffsets(found: readonly Found[]): Map<Found, number> {
     }
   }
   return offsets;
+}
+
+/**
+ * Returns the origins by file number, as far as the manifest records them; a manifest rewrite discards this history. A table that only
+ * changes its level keeps its origin.
+ */
+function tableOrigins(edits: readonly VersionEdit[]): Map<number, TableOrigin> {
+  const origins = new Map<number, TableOrigin>();
+  for (const { snapshot, reason, timeMs, addTables = [], removeTables = [] } of edits) {
+    if (snapshot === true) continue;
+    const replaced = removeTables.map(({ fileNumber }) => fileNumber);
+    for (const { meta } of addTables) {
+      if (replaced.includes(meta.fileNumber)) continue;
+      origins.set(meta.fileNumber, { how: reason, at_ms: timeMs, from_tables: replaced });
+    }
+  }
+  return origins;
 }

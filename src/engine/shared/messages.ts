@@ -21,7 +21,7 @@ export interface DbHandle {
 /** The message with which a new reader requests the current state. */
 export const GREETING = 'nokv reader';
 
-/** The message with which a reader reports how many more seeks into L0 its scans have made (read/l0-seeks.ts). */
+/** The message with which a reader reports how many more seeks into L0 its scans have made (`L0Seeks`). */
 export type SeeksMessage = number;
 
 export interface SharedMemtable {

@@ -5,7 +5,7 @@
  * It stores whole keys instead of fingerprints, so it has no false positives and can answer range queries. The table is a list of
  * segments, oldest first. A segment stores its keys contiguously, one row per key, with an open-addressing hash table from key to
  * row. Rewriting a key of the last segment only updates its sequence number. A segment also lists the range deletes of its time,
- * and indexes them on the first key lookup (newest-ranges.ts). Segments grow from 256 to 16,384 rows (fewer with a small memory
+ * and indexes them on the first key lookup (`NewestRanges`). Segments grow from 256 to 16,384 rows (fewer with a small memory
  * limit). A segment is dropped as a whole once every open transaction began after its last write.
  *
  * Above `bytesMax`, the oldest segment is dropped even if a transaction may need it. `floor` then becomes its highest sequence
@@ -14,7 +14,7 @@
  * Invariant: the table contains every write whose sequence number is above `floor`, above the number at which tracking began, and
  * above the last `forget`. That holds whether the write's group is visible, is waiting for a sync, or is later undone.
  */
-import { copyBytes, equalBytes } from '../../base/bytes/bytes.js';
+import { compareArrays, copyBytes, equalBytes } from '../../base/bytes/bytes.js';
 import type { EncodedRange } from '../../base/key-range.js';
 import { KIB, MIB } from '../../base/limits.js';
 import {
@@ -26,8 +26,7 @@ import {
   entryValueStart,
   KIND_RANGE_DELETE,
 } from '../entry.js';
-import { meetsSpans, spanOf } from '../encoded-ranges.js';
-import { NewestRanges, type RangeWrite } from './newest-ranges.js';
+import { firstAt, firstBehind, meetsSpans, spanOf } from '../encoded-ranges.js';
 
 const SEGMENT_ROWS_MIN = 256;
 const SEGMENT_ROWS_MAX = 16 * KIB;
@@ -45,6 +44,16 @@ export interface RecentWrite {
   /** Encoded key, or the encoded start of a range delete; owned by the receiver. */
   readonly key: Uint8Array;
   readonly seq: number;
+}
+
+/** A write of every key in [lower, upper). */
+export interface RangeWrite extends EncodedRange {
+  readonly seq: number;
+}
+
+/** A part of a range. */
+interface Piece extends EncodedRange {
+  readonly range: RangeWrite;
 }
 
 class Segment {
@@ -307,4 +316,43 @@ function rowsMaxOf(bytesMax: number): number {
   while (rows < SEGMENT_ROWS_MAX && 16 * rows * (ROW_BYTES + KEY_BYTES_GUESS) <= bytesMax)
     rows *= 2;
   return rows;
+}
+
+/**
+ * Finds the newest of many range writes that contains a key. It keeps a sorted list of disjoint pieces, each labelled with the
+ * newest range that covers it. Ranges are added in sequence order, so a new range replaces all pieces inside it and trims those
+ * that it overlaps. There are thus fewer than twice as many pieces as ranges, and a lookup is one binary search.
+ *
+ * Ranges and bounds are not copied, so callers must not modify them.
+ */
+export class NewestRanges {
+  /** The number of ranges added. */
+  count = 0;
+  #pieces: Piece[] = [];
+
+  /** Adds a non-empty range. Its sequence number must not be lower than that of any earlier range. */
+  add(range: RangeWrite): void {
+    this.count++;
+    const { lower, upper } = range;
+    const from = firstBehind(this.#pieces, lower);
+    const to = firstAt(this.#pieces, upper);
+    const [first, last] = [this.#pieces[from], this.#pieces[to - 1]];
+    const pieces: Piece[] = [{ lower, upper, range }];
+    // `first` and `last` may be the same piece, in which case both of its ends remain.
+    if (first !== undefined && from < to && compareArrays(first.lower, lower) < 0)
+      pieces.unshift({ lower: first.lower, upper: lower, range: first.range });
+    if (last !== undefined && from < to && compareArrays(last.upper, upper) > 0)
+      pieces.push({ lower: upper, upper: last.upper, range: last.range });
+    this.#pieces.splice(from, to - from, ...pieces);
+  }
+
+  /** The newest range that holds the key, or undefined. */
+  find(key: Uint8Array): RangeWrite | undefined {
+    return (spanOf(this.#pieces, key, 0, key.length) as Piece | undefined)?.range;
+  }
+
+  clear(): void {
+    this.count = 0;
+    this.#pieces = [];
+  }
 }

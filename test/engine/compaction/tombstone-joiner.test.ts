@@ -1,8 +1,8 @@
 /** Fragments in, tombstones out: the same pairs over the same keys, and each once over keys without a gap. */
 import { describe, expect, it } from 'vitest';
-import { TombstoneJoiner } from '../../../src/engine/compaction/tombstone-joiner.js';
 import { compareArrays } from '../../../src/base/bytes/bytes.js';
 import type { TableSink } from '../../../src/engine/compaction/table-access.js';
+import { TombstoneJoiner } from '../../../src/engine/compaction/table-outputs.js';
 import type { RangeTombstone } from '../../../src/engine/range-tombstones.js';
 import { forSeeds, keyName, keyOf } from '../model-entry.js';
 

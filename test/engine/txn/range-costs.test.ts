@@ -5,8 +5,11 @@ import { MIB } from '../../../src/base/limits.js';
 import { Prng } from '../../../src/base/prng.js';
 import { encodeKey, FAMILY_DEFAULT, hashEncodedKey } from '../../../src/engine/key.js';
 import { meetsSpans, mergeSpans } from '../../../src/engine/encoded-ranges.js';
-import { NewestRanges, type RangeWrite } from '../../../src/engine/txn/newest-ranges.js';
-import { RecentWrites } from '../../../src/engine/txn/recent-writes.js';
+import {
+  NewestRanges,
+  type RangeWrite,
+  RecentWrites,
+} from '../../../src/engine/txn/recent-writes.js';
 
 const calls = vi.hoisted(() => ({ compares: 0 }));
 vi.mock(import('../../../src/base/bytes/bytes.js'), async (original) => {
