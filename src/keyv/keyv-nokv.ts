@@ -2,9 +2,12 @@
  * A storage adapter of keyv, versions 4 to 6. Rows expire by themselves. Adapters of one program with the same directory share one
  * database: keyv wants one adapter for each namespace. docs/guides/level.md
  */
+import { TextDecoder } from 'node:util';
+import { deserialize, serialize } from 'node:v8';
 import type { DatabaseOperation, DatabaseRows } from '../api/database.js';
 import { type Db, openShared } from '../api/open.js';
 import { ClosedError, typeError } from '../base/errors.js';
+import { isUtf8Text } from '../base/text/utf8.js';
 import type { ConnectOptions } from '../client/routing/reach-cluster.js';
 import type { Key } from '../engine/requests.js';
 import type { OpenOptions } from '../engine/options.js';
@@ -12,8 +15,6 @@ import { createNodeEnv } from '../env/node-env.js';
 import { isClusterRows, reachPlace } from '../level/cluster-place.js';
 import { refuseLevelDb } from '../level/location.js';
 import { clusterStore, embeddedStore, type KeyStore } from './key-store.js';
-import { givenKey, Namespace, prefixOf } from './namespace.js';
-import { fromBytes, toBytes } from './stored-value.js';
 
 /** An entry of `setMany`. */
 export interface KeyvNokvEntry {
@@ -40,6 +41,11 @@ interface Opened {
 const CLUSTER_SCHEME = 'nokv://';
 /** More than 100,000 years: programs mean "never" by it. */
 const TTL_MS_MAX = 2 ** 52;
+
+const BARE = 0xff;
+
+const V8_MARK = 0xff;
+const decoder = new TextDecoder('utf-8', { ignoreBOM: true });
 
 export class KeyvNokv {
   readonly opts: KeyvNokvOptions;
@@ -316,4 +322,59 @@ function operationOf(key: Key, value: unknown, ttl: number | undefined): Databas
     return { type: 'put', key, value: toBytes(value) };
   if (ttl <= 0) return { type: 'del', key };
   return { type: 'put', key, value: toBytes(value), ttlMs: Math.ceil(ttl) };
+}
+
+/**
+ * The stored keys of an adapter. keyv puts `NAMESPACE:` before each key, unless it is keyv 6 or has `useKeyPrefix: false`.
+ * Such a bare key is stored as `NAMESPACE:`, byte 255, key. So a namespace is always one range. UTF-8 has no byte 255.
+ */
+class Namespace {
+  readonly name: string | undefined;
+  /** The prefixes of all namespaces set so far. Several `Keyv` instances may share one adapter, and each sets its own. */
+  readonly #prefixes: Set<string>;
+
+  constructor(name?: string, formerPrefixes: Iterable<string> = []) {
+    this.name = name;
+    this.#prefixes = new Set(formerPrefixes);
+    if (prefixOf(name) !== '') this.#prefixes.add(prefixOf(name));
+  }
+
+  /** Returns the namespace that follows this one on the same adapter. */
+  renamed(name: string | undefined): Namespace {
+    return new Namespace(name, this.#prefixes);
+  }
+
+  storedKey(given: string | number): Key {
+    const key = String(given);
+    const prefix = prefixOf(this.name);
+    // The database refuses a key that has no UTF-8.
+    if (key.startsWith(prefix) || !isUtf8Text(key)) return key;
+    for (const former of this.#prefixes) if (key.startsWith(former)) return key;
+    return Buffer.concat([Buffer.from(prefix), Uint8Array.of(BARE), Buffer.from(key)]);
+  }
+}
+
+/** What the stored keys of a namespace begin with. */
+function prefixOf(name: string | undefined): string {
+  return name === undefined || name === '' ? '' : `${name}:`;
+}
+
+/** The key as keyv gave it, or undefined for a bare key of another namespace, which `get` would not find in this one. */
+function givenKey(stored: Uint8Array, name: string | undefined): string | undefined {
+  const mark = stored.indexOf(BARE);
+  if (mark !== -1 && mark !== Buffer.byteLength(prefixOf(name))) return undefined;
+  return Buffer.from(stored.subarray(mark + 1)).toString();
+}
+
+/**
+ * Encodes keyv's values. Strings are stored as UTF-8. Other values, which occur without a serializer, use V8's serialization,
+ * whose first byte never occurs in UTF-8.
+ * @throws Error for what can not be cloned, such as a function
+ */
+function toBytes(value: unknown): Uint8Array {
+  return typeof value === 'string' && isUtf8Text(value) ? Buffer.from(value) : serialize(value);
+}
+
+function fromBytes(bytes: Uint8Array): unknown {
+  return bytes[0] === V8_MARK ? (deserialize(bytes) as unknown) : decoder.decode(bytes);
 }

@@ -7,6 +7,7 @@ import type { AbstractSnapshot as AbstractSnapshotClass } from 'abstract-level';
 import { typeError } from '../base/errors.js';
 import type { Db } from '../api/open.js';
 import type { Env } from '../base/env.js';
+import { MIB } from '../base/limits.js';
 import type { PutOptions } from '../engine/requests.js';
 import type { Snapshot } from '../engine/read/snapshot.js';
 import { createNodeEnv } from '../env/node-env.js';
@@ -24,7 +25,6 @@ import {
 } from './iterators.js';
 import type { LevelOpenOptions, LevelOptions } from './options.js';
 import { destroyAt, type OpenLocation, openAt, repairAt } from './location.js';
-import { propertyOf } from './properties.js';
 import { type Range, rangeOf, Rows } from './rows.js';
 
 interface ReadOptions {
@@ -49,6 +49,8 @@ const MANIFEST = {
 };
 
 const SYNCED: PutOptions = { durability: 'disk' };
+
+const FILES_AT_LEVEL = 'leveldb.num-files-at-level';
 
 class LevelSnapshot extends AbstractSnapshot {
   readonly pinned: Snapshot;
@@ -278,4 +280,22 @@ function putOptionsOf({ sync, ttlMs, expiresAt }: WriteOptions): PutOptions | un
     ...(ttlMs === undefined ? {} : { ttlMs }),
     ...(expiresAt === undefined ? {} : { expiresAt }),
   };
+}
+
+/** Emulates LevelDB's text properties from the database's statistics. */
+function propertyOf(db: Db, name: string): string {
+  const { levels } = db.stats().lsm;
+  if (name.startsWith(FILES_AT_LEVEL)) {
+    const level = levels[Number(name.slice(FILES_AT_LEVEL.length))];
+    return level === undefined ? '' : String(level.tables);
+  }
+  if (name !== 'leveldb.stats' && name !== 'leveldb.sstables') return '';
+  const lines = levels
+    .filter(({ tables }) => tables > 0)
+    .map(({ level, tables, size_bytes }) =>
+      [level, tables, (size_bytes / MIB).toFixed(1)]
+        .map((cell) => String(cell).padStart(8))
+        .join(''),
+    );
+  return ['   Level   Files Size(MB)', ...lines, ''].join('\n');
 }

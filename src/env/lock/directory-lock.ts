@@ -12,12 +12,11 @@
  * All of them end with the process, even after kill -9. Manual cleanup is needed only if 3 to 6 cannot tell whether the holder is
  * alive. The lock is then refused with an error that says so.
  */
-import { readdirSync, realpathSync, statSync } from 'node:fs';
+import { readdirSync, realpathSync, statfsSync, statSync } from 'node:fs';
 import type { Server } from 'node:net';
 import { dirname, join } from 'node:path';
 import { LockedError, NokvError } from '../../base/errors.js';
 import type { DirectoryLock, Host, Timer } from '../../base/env.js';
-import { isSharedDisk } from './disk-reach.js';
 import { HolderWitness } from './holder-witness.js';
 import {
   isAbandoned,
@@ -49,6 +48,27 @@ const heldHere = new Set<string>();
 
 const clock = new NodeClock();
 const witness = new HolderWitness(() => clock.monotonicMs());
+
+/** Magic numbers (linux/magic.h, man 2 statfs) of file systems that belong to one kernel at a time. */
+const OWN_DISKS: ReadonlySet<number> = new Set([
+  0xef53, // ext2, ext3, ext4
+  0x58465342, // xfs
+  0x9123683e, // btrfs
+  0x2fc12fc1, // zfs
+  0xf2f52010, // f2fs
+  0xca451a4e, // bcachefs
+  0x01021994, // tmpfs
+  0x858458f6, // ramfs
+  0x794c7630, // overlayfs
+  0x61756673, // aufs
+  0x3153464a, // jfs
+  0x52654973, // reiserfs
+  0x24051905, // ubifs
+  0x3434, // nilfs2
+  0x4d44, // fat
+  0x2011bab0, // exfat
+  0x7366746e, // ntfs3
+]);
 
 export interface DirectoryLockOptions {
   /** Whether other machines may share the disk. By default this follows from the type of the file system. */
@@ -230,4 +250,19 @@ function removeStray(path: string, name: string, workdir: string, site: LockSite
   if (state === 'alive') throw new LockedError({ workdir, holder });
   if (state === 'unsure') throw new LockedError({ workdir, holder, retryMs });
   removeSocket(path);
+}
+
+/**
+ * True if other machines may share a directory's disk. Kernel locks and sockets then cannot prove that a holder is dead, because they
+ * cover only this machine. Every file system that is not known to be local counts as shared, such as network disks, FUSE and folders
+ * shared with a VM host. Outside Linux the type is unavailable, and the result is false.
+ */
+function isSharedDisk(directory: string): boolean {
+  if (process.platform !== 'linux') return false;
+  try {
+    // Some platforms extend the sign of 32 bits.
+    return !OWN_DISKS.has(statfsSync(directory).type >>> 0);
+  } catch {
+    return true;
+  }
 }

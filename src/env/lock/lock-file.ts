@@ -54,7 +54,7 @@ const ATTEMPTS_MAX = 40;
 const PAUSE_MS = 2;
 
 /**
- * True on Linux, the only system that reveals whether a disk is shared (disk-reach.ts). Elsewhere any disk may be shared, so a
+ * True on Linux, the only system that reveals whether a disk is shared (`isSharedDisk`). Elsewhere any disk may be shared, so a
  * different inode number or a refused socket does not prove that the holder is dead.
  */
 export const IS_DISK_KNOWN = process.platform === 'linux';
@@ -68,7 +68,7 @@ const NO_LINKS = new Set(['EPERM', 'ENOTSUP', 'EOPNOTSUPP', 'ENOSYS', 'EINVAL', 
 /** The directory of a lock file, and the process that requests the lock. */
 export interface LockSite {
   readonly host: Host;
-  /** Another machine may have the directory open (disk-reach.ts). */
+  /** Another machine may have the directory open (`isSharedDisk` in directory-lock.ts). */
   readonly isShared: boolean;
   /** This process's heartbeat interval in milliseconds, or 0 for no heartbeat. */
   readonly beatMs: number;
