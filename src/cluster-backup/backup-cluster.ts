@@ -10,9 +10,12 @@ import type { Env } from '../base/env.js';
 import { NokvError } from '../base/errors.js';
 import type { ObjectStore } from '../base/object-store.js';
 import { RateLimiter } from '../base/time/rate-limiter.js';
+import type { AdminCredentials } from '../client/admin/admin-session.js';
+import { ClusterAdmin } from '../client/admin/cluster-admin.js';
 import { type HistoryHold, holdHistory, isHistoryGone } from '../client/history-hold.js';
 import { resultOf } from '../client/routing/cluster-calls.js';
 import type { Credentials } from '../client/credentials.js';
+import type { Nodes } from '../client/routing/nodes.js';
 import { reachCluster, type ReachedCluster } from '../client/routing/reach-cluster.js';
 import { neededNames, readCatalog } from '../backup/catalog.js';
 import {
@@ -26,12 +29,12 @@ import {
 import { recordName, TABLES_FOLDER } from '../backup/format.js';
 import { isOwnName } from '../backup/target/own-names.js';
 import { claimTarget, locationOf, type TargetClaim } from '../backup/target/target.js';
-import { noteLastBackup } from './last-backup.js';
 import { sumOfTotals } from '../engine/digest/backup-digest.js';
 import { newIdentity } from '../engine/files/unique-identity.js';
 import {
   CLUSTER_VERSION_OF_PROTOCOL_4,
   type ClusterRecord,
+  pinnedTo,
   type RecordHolder,
 } from '../rpc/messages/cluster-record.js';
 import { RestartWitness } from './restart-witness.js';
@@ -58,6 +61,9 @@ const SNAPSHOTS_MAX = 3;
 /** One call may carry a value of 512 MiB over a slow network. */
 const TIMEOUT_MS = 60_000;
 const WITNESS_EVERY_MS = 1000;
+
+/** One node is enough, because the nodes pass the record on. This many are tried. */
+const ATTEMPTS_MAX = 3;
 
 export interface ClusterAccess {
   readonly addresses: string | readonly string[];
@@ -261,4 +267,30 @@ function noStableSnapshot(cause: unknown): NokvError {
     cause,
     hint: 'This happens if PD keeps failing, all stores restart, or the cluster is out of reach for minutes. Run "nokv doctor --cluster"',
   });
+}
+
+/**
+ * Notes the time of a completed full backup in the cluster record, from which the cluster page and the metrics take it.
+ * The backup is complete without the note, so a failure is only logged.
+ */
+async function noteLastBackup(
+  env: Env,
+  { record, addresses }: Pick<Nodes, 'record' | 'addresses'>,
+  credentials: AdminCredentials,
+  createdMs: number,
+): Promise<void> {
+  const admin = new ClusterAdmin([], { ...credentials, env, records: pinnedTo({ record }) });
+  // The revision decides, and not the time, so that one backup under a wrong clock does not hide all later ones.
+  const lastBackup = { value: createdMs, revision: record.lastBackup.revision + 1 };
+  let reason = '';
+  for (const address of addresses.slice(0, ATTEMPTS_MAX)) {
+    try {
+      await admin.call('record', address, { kind: 'record', merge: { ...record, lastBackup } });
+      return;
+    } catch (error) {
+      if (!(error instanceof NokvError)) throw error;
+      reason = error.message;
+    }
+  }
+  env.log.write('warn', 'cannot note the time of the backup in the cluster', { reason });
 }

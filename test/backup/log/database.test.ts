@@ -1,10 +1,10 @@
 import { describe, expect, it } from 'vitest';
 import { type Db, openDb } from '../../../src/api/open.js';
+import { WriteTimes } from '../../../src/backup/log/database-source.js';
 import { KIB, MIB } from '../../../src/base/limits.js';
 import { Prng } from '../../../src/base/prng.js';
 import { coveredWindows } from '../../../src/backup/log/coverage.js';
 import { planRestoreAt } from '../../../src/backup/log/restore-plan.js';
-import { WriteTimes } from '../../../src/backup/log/write-times.js';
 import { restoreWith } from '../../../src/backup/restore/restore-workdir.js';
 import { pruneWith } from '../../../src/backup/prune-backups.js';
 import { pinnedIds, RestorePin } from '../../../src/backup/restore-pin.js';

@@ -1,4 +1,5 @@
 import { describe, expect, it } from 'vitest';
+import { verifyLog } from '../../../src/backup/verify-backups.js';
 import { IoError } from '../../../src/base/errors.js';
 import { MIB } from '../../../src/base/limits.js';
 import type { StoredObject } from '../../../src/base/object-store.js';
@@ -11,7 +12,6 @@ import { type FollowerOptions, startFollower } from '../../../src/backup/log/fol
 import { chainName, FOLDER_CHUNKS, headName, padded } from '../../../src/backup/log/layout.js';
 import { backupsNeededByLog, pruneLog } from '../../../src/backup/log/prune-log.js';
 import { planRestoreAt } from '../../../src/backup/log/restore-plan.js';
-import { verifyLog } from '../../../src/backup/log/verify-log.js';
 import { backupIds } from '../../../src/backup/target/target.js';
 import { createSimEnv } from '../../../src/sim/env/sim-env.js';
 import { clusterRecord, DOWN, drive, MemoryStore, ScriptedCluster } from './log-fixture.js';
