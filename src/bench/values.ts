@@ -4,7 +4,7 @@
  *   offset  size  field    (little-endian; only in values of at least 8 bytes)
  *        0     4  record   number of the record, modulo 2^32: a read checks it
  *        4     4  stamp    counts up, so that no two values of a client are equal
- *        8     -  filling  JSON text (json-text.ts), or random bytes whose last part may repeat one byte
+ *        8     -  filling  JSON text (`JsonText`), or random bytes whose last part may repeat one byte
  *
  * Ownership: a ring belongs to one client, and a client has one write under way, so a value is
  * never changed while an engine may still read it.
@@ -12,7 +12,6 @@
 import { assert } from '../base/assert.js';
 import { MIB, VALUE_BYTES_MAX } from '../base/limits.js';
 import type { Prng } from '../base/prng.js';
-import { JsonText } from './json-text.js';
 import { invalid } from './workloads.js';
 
 export type ValueSizes =
@@ -35,6 +34,16 @@ export interface SizePoint {
 }
 
 export const VALUE_DATA = ['random', 'json'] as const;
+
+/** One record. `~` stands for a word, `#` for a decimal digit, and `%` for a hexadecimal digit. */
+export const JSON_TEMPLATE =
+  '{"package":"~-~","version":"#.##.#-#","architecture":"amd64","maintainer":"~ ~","installedSize":####,' +
+  '"depends":["~","~","~"],"description":"~ ~ ~ ~ ~ ~ ~ ~","priority":"optional","checksum":"%%%%%%%%%%%%%%%%%%%%%%%%"}\n';
+
+const VOCABULARY_WORDS = 256;
+const LETTERS = 'abcdefghijklmnopqrstuvwxyz';
+const DIGITS = '0123456789abcdef';
+
 export type ValueData = (typeof VALUE_DATA)[number];
 
 /** Values below this carry no record number. */
@@ -247,4 +256,39 @@ function randomValue(size: number, compressibility: number, prng: Prng): Buffer 
   const value = Buffer.alloc(size, 0x6e);
   prng.fill(value.subarray(0, Math.round(size * (1 - compressibility))));
   return value;
+}
+
+/**
+ * The compressible data set: JSON-like text with fixed field names, words from a small vocabulary, numbers and hashes. Like real JSON,
+ * it has many short repetitions, and LZ4 and Snappy shrink it to about half.
+ *
+ * scripts/bench/rivals/ycsb/values.go produces the same bytes from the same seed. Change both files together.
+ */
+export class JsonText {
+  readonly #prng: Prng;
+  readonly #words: readonly string[];
+
+  constructor(prng: Prng) {
+    this.#prng = prng;
+    this.#words = Array.from({ length: VOCABULARY_WORDS }, () => {
+      const length = 3 + prng.below(8);
+      return Array.from({ length }, () => LETTERS.charAt(prng.below(LETTERS.length))).join('');
+    });
+  }
+
+  /** Returns `size` bytes of new records. The last record is cut off. */
+  next(size: number): Buffer {
+    const value = Buffer.alloc(size);
+    for (let at = 0; at < size;) at += value.write(this.#record(), at, 'latin1');
+    return value;
+  }
+
+  #record(): string {
+    const prng = this.#prng;
+    return JSON_TEMPLATE.replaceAll(/[~#%]/g, (placeholder) => {
+      if (placeholder !== '~') return DIGITS.charAt(prng.below(placeholder === '#' ? 10 : 16));
+      // The nested draw makes the first words of the vocabulary the most frequent ones.
+      return this.#words[prng.below(1 + prng.below(VOCABULARY_WORDS))] as string;
+    });
+  }
 }

@@ -1,12 +1,13 @@
 import { readFileSync } from 'node:fs';
 import { describe, expect, it } from 'vitest';
 import { Prng } from '../../src/base/prng.js';
-import { JSON_TEMPLATE, JsonText } from '../../src/bench/json-text.js';
 import {
-  type ValueSizes,
   drawSize,
   isValueOf,
+  JSON_TEMPLATE,
+  JsonText,
   makeRings,
+  type ValueSizes,
   valueSizesFromFlags,
 } from '../../src/bench/values.js';
 import { LZ4 } from '../../src/engine/sst/codec.js';

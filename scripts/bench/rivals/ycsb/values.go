@@ -1,4 +1,4 @@
-// Keys and values, as in src/bench/keys.ts, values.ts and json-text.ts. All are made before the timing starts.
+// Keys and values, as in src/bench/keys.ts and values.ts. All are made before the timing starts.
 
 package main
 
