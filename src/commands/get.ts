@@ -2,8 +2,9 @@ import { string } from '@oclif/core/args';
 import { option } from '@oclif/core/flags';
 import { NokvError } from '../base/errors.js';
 import { MIB } from '../base/limits.js';
+import { formatTime } from '../base/text/time-text.js';
+import { formatDuration } from '../base/text/units.js';
 import { BaseCommand } from '../cli/command/base-command.js';
-import { formatExpiry } from '../cli/format/expiry.js';
 import { columnFamilyFlag, keyFormatFlag, targetFlags } from '../cli/flags/common-flags.js';
 import { formatFor, viewFlags } from '../cli/flags/app-flags.js';
 import { JSON_SCHEMA } from '../cli/format/envelope.js';
@@ -127,4 +128,9 @@ export default class Get extends BaseCommand<typeof Get> {
       if (!(await output.write(piece))) return;
     await output.line('');
   }
+}
+
+/** Returns text such as "expires 2026-12-18T04:19:14.000Z, in 9 m 58 s". Both arguments are milliseconds since 1970. */
+function formatExpiry(expiresAt: number, nowMs: number): string {
+  return `expires ${formatTime(expiresAt)}, in ${formatDuration(Math.max(0, expiresAt - nowMs))}`;
 }

@@ -8,7 +8,6 @@ import { readInputFile } from '../env/input-file.js';
 import { createNodeEnv } from '../env/node-env.js';
 import { memorySize } from '../env/node-host.js';
 import { newClusterId } from './cluster-id.js';
-import { evenSplitKeys } from './split-keys.js';
 import type {
   Topology,
   TopologyPd,
@@ -27,6 +26,11 @@ export const REPLICAS = 3;
 const FILE_BYTES_MAX = 64 * MIB;
 /** JSON of many empty objects takes this much heap for each of its bytes. */
 const HEAP_PER_FILE_BYTE = 32;
+
+/** Split keys are base-36 numbers, whose digits (0 to 9, a to z) sort in the same order as their bytes. */
+const LETTERS = 36;
+/** The keys get enough digits for at least this many values per region, so that rounding leaves the shares nearly equal. */
+const PLACES_MIN = 4;
 
 /** `flag` is the flag that names the file. @throws NokvError NOKV_NOT_FOUND, NOKV_INVALID; IoError */
 export function readTopology(path: string, flag = '--config'): Topology {
@@ -176,4 +180,23 @@ function textOf({ regions = [], ...rest }: Topology): string {
   const head = JSON.stringify(rest, null, 2).slice(0, -'\n}'.length);
   const lines = regions.map((region) => `    ${JSON.stringify(region)}`).join(',\n');
   return `${head},\n  "regions": [\n${lines}\n  ]\n}\n`;
+}
+
+/**
+ * Chooses the initial split keys of a cluster whose data is not known yet. Each region gets an equal share of the text keys that
+ * begin with 0 to 9 or a to z. All other keys fall into whichever region covers their position in the key order.
+ * Returns the start keys of all regions except the first, in ascending order.
+ */
+export function evenSplitKeys(regions: number): readonly Uint8Array[] {
+  let [length, places] = [1, LETTERS];
+  while (places < PLACES_MIN * regions) {
+    length++;
+    places *= LETTERS;
+  }
+  return Array.from({ length: regions - 1 }, (_, i) => {
+    const place = Math.floor(((i + 1) * places) / regions);
+    // Trailing zeros are dropped to keep the keys short.
+    const text = place.toString(LETTERS).padStart(length, '0').replace(/0+$/, '');
+    return new TextEncoder().encode(text);
+  });
 }

@@ -1,13 +1,21 @@
 /** Builds the summary of a cluster for `nokv doctor` and `nokv top`, from the node statuses and PD's report. Pure. */
 import { readableKey } from '../base/text/escaped-text.js';
-import type { ClusterSurvey, RegionSurvey, RegionTrouble, StoreSurvey } from './survey.js';
+import { LEAD_MS_MAX } from '../raftstore/time/node-clocks.js';
+import type { AlarmKind } from '../rpc/messages/alarms.js';
+import type {
+  ClockSurvey,
+  ClusterSurvey,
+  RegionSurvey,
+  RegionTrouble,
+  StalledRepair,
+  StoreSurvey,
+} from './survey.js';
 import { reserveFor } from '../engine/write/disk-room.js';
 import { WAITS_TO_BE_ADDED } from '../raftstore/region/bootstrap-agreement.js';
 import { wallMsOf } from '../base/time/timestamp.js';
-import type { ControlPlaneMember, StoresReport } from '../rpc/messages/pd.js';
+import type { ControlPlaneMember, ReportedOperator, StoresReport } from '../rpc/messages/pd.js';
 import type { NodeStatus, RegionStatus } from '../rpc/messages/status.js';
 import { REGION_BYTES } from '../raftstore/admin/split.js';
-import { clockSurvey, timeOffsetOf } from './clock-survey.js';
 import { cutOffVoters, REPLICAS_WANTED } from './explain-replicas.js';
 import { explainRegion, OLD_LOCK_MS } from './explain-region.js';
 import {
@@ -26,7 +34,18 @@ import { alarmTexts, nodeNameOf } from '../rpc/messages/alarm-text.js';
 import { pdStoreId } from '../rpc/pd-region.js';
 import { gapsOf } from './key-gaps.js';
 import type { ProbeResult } from './probe-cluster.js';
-import { corruptRegions, stalledRepairs } from './stalled-repairs.js';
+
+/** A repair copies one region, which takes seconds. */
+const STALLED_MS = 600_000;
+/** The alarms that the cluster clears by itself, by replacing a replica. */
+const REPAIRED_KINDS: readonly string[] = [
+  'corrupt-replica',
+  'lost-replica',
+  'replica-mismatch',
+] satisfies AlarmKind[];
+const REPAIRING_OPERATORS: readonly ReportedOperator['kind'][] = ['add', 'move', 'remove'];
+
+const minutes = (ms: number): string => `${Math.floor(ms / 60_000)} min`;
 
 /** PD's report, or the error that prevented it. Undefined if the cluster has no PD. */
 export type ControlPlaneAnswer = StoresReport | Error | undefined;
@@ -191,5 +210,96 @@ function regionSurveys(
       writes: traffic.writes,
       troubles,
     };
+  });
+}
+
+/** Compares the clocks of the stores with each other and with the cluster time. */
+function clockSurvey(statuses: Statuses): ClockSurvey {
+  const clocks = [...statuses.values()].flatMap((status) =>
+    status?.clock === undefined ? [] : [{ id: status.storeId, ...status.clock }],
+  );
+  const wallMs = median(clocks.map((clock) => clock.wallMs));
+  const timed = clocks.filter(({ timeMs }) => timeMs > 0);
+  const leadMs = median(timed.map(({ timeMs, offsetMs }) => timeMs - offsetMs - wallMs));
+  return {
+    leadMs: leadMs > LEAD_MS_MAX ? leadMs : 0,
+    wrongClocks: clocks
+      .map(({ id, wallMs: ownMs }) => ({ id, aheadMs: ownMs - wallMs }))
+      .filter(({ aheadMs }) => Math.abs(aheadMs) > LEAD_MS_MAX),
+  };
+}
+
+/** Returns cluster time minus wall time, as set by `nokv stores realign-time`. */
+function timeOffsetOf(statuses: Statuses): number {
+  return Math.max(0, ...[...statuses.values()].map((status) => status?.clock?.offsetMs ?? 0));
+}
+
+/** Returns the median: the lower middle value of an even count, and 0 for an empty list. */
+function median(values: readonly number[]): number {
+  return values.toSorted((a, b) => a - b)[Math.floor((values.length - 1) / 2)] ?? 0;
+}
+
+/** Finds the repairs that make no progress. */
+function stalledRepairs(
+  statuses: Statuses,
+  regions: readonly RegionSurvey[],
+  operators: readonly ReportedOperator[],
+): StalledRepair[] {
+  const isDegraded = ({ troubles }: RegionSurvey): boolean =>
+    troubles.some((trouble) => trouble !== 'old-lock' && trouble !== 'lagging');
+  const degraded = new Set(regions.filter(isDegraded).map(({ id }) => id));
+  return [
+    ...oldAlarms(statuses),
+    ...stuckOperators(operators.filter(({ regionId }) => degraded.has(regionId))),
+  ];
+}
+
+/** Returns the ids of the regions of which every voter has the alarm `corrupt-replica`. */
+function corruptRegions(statuses: Statuses): number[] {
+  const corrupt = new Set(
+    [...statuses.values()].flatMap((status) =>
+      (status?.alarms ?? [])
+        .filter(({ kind }) => kind === 'corrupt-replica')
+        .map(({ regionId }) => `${status?.storeId}/${regionId}`),
+    ),
+  );
+  if (corrupt.size === 0) return [];
+  return observedRegions(statuses).flatMap(({ regionId, best }) => {
+    const voters = best.status.members.filter(({ role }) => role !== 'learner');
+    const isCorrupt = voters.every(({ storeId }) => corrupt.has(`${storeId}/${regionId}`));
+    return voters.length > 0 && isCorrupt ? [regionId] : [];
+  });
+}
+
+function oldAlarms(statuses: Statuses): StalledRepair[] {
+  return [...statuses.values()].flatMap((status) =>
+    (status?.alarms ?? [])
+      .filter(({ kind, ageMs }) => REPAIRED_KINDS.includes(kind) && ageMs >= STALLED_MS)
+      .map(({ kind, regionId, ageMs }) => {
+        return {
+          regionId,
+          reason: `store ${status?.storeId} has had the alarm ${kind} for ${minutes(ageMs)}`,
+        };
+      }),
+  );
+}
+
+/** PD lists finished operators newest first. A region is stuck if its operator runs for too long, or if its last two have failed. */
+function stuckOperators(operators: readonly ReportedOperator[]): StalledRepair[] {
+  const byRegion = new Map<number, ReportedOperator[]>();
+  for (const operator of operators) {
+    if (!REPAIRING_OPERATORS.includes(operator.kind)) continue;
+    byRegion.set(operator.regionId, [...(byRegion.get(operator.regionId) ?? []), operator]);
+  }
+  return [...byRegion].flatMap(([regionId, own]) => {
+    const slow = own.find(({ state, tookMs }) => state === 'running' && tookMs >= STALLED_MS);
+    if (slow !== undefined)
+      return [{ regionId, reason: `PD's operator has been running for ${minutes(slow.tookMs)}` }];
+    const [last, before] = own.filter(({ state }) => state === 'done' || state === 'failed');
+    const isFailing =
+      last?.state === 'failed' && before?.state === 'failed' && last.agoMs < STALLED_MS;
+    return isFailing
+      ? [{ regionId, reason: `PD's operators fail repeatedly: ${last.problem}` }]
+      : [];
   });
 }

@@ -5,9 +5,9 @@ import { WAITS_TO_BE_ADDED } from '../raftstore/region/bootstrap-agreement.js';
 import { OVERLOAD_MAX } from '../raftstore/region/split-key.js';
 import { wallMsOf } from '../base/time/timestamp.js';
 import { alarmTexts } from '../rpc/messages/alarm-text.js';
+import type { OperatorState, ReportedOperator } from '../rpc/messages/pd.js';
 import { explainLeader, explainReplicas } from './explain-replicas.js';
 import { addressesOf, answeringStores, replicaHealthOf } from '../client/admin/replica-health.js';
-import { explainScheduling } from './explain-scheduling.js';
 import type { ExplainRequest, Finding, RegionCase } from './region-case.js';
 import { observedRegions, type Statuses } from '../client/admin/cluster-status.js';
 
@@ -22,6 +22,22 @@ export interface Explanation {
 /** A lock that is older than this is reported. A live client may take this long for a transaction. */
 export const OLD_LOCK_MS = 60_000;
 const KEY_LENGTH_MAX = 60;
+
+const WHAT: Readonly<Record<ReportedOperator['kind'], (operator: ReportedOperator) => string>> = {
+  lead: ({ to }) => (to === 0 ? 'give the region a leader' : `transfer leadership to store ${to}`),
+  move: ({ from, to }) => `move a replica from store ${from} to store ${to}`,
+  add: ({ to }) => `add a replica on store ${to}`,
+  remove: ({ from }) => `remove the replica on store ${from}`,
+  merge: ({ to }) => `merge the region into region ${to}`,
+};
+
+const WHO: Readonly<Record<OperatorState, string>> = {
+  running: 'PD is running an operator to',
+  planned: 'PD plans to',
+  refused: 'PD needs to, but cannot,',
+  failed: 'PD will retry a failed operator to',
+  done: '',
+};
 
 /** Returns undefined if no node that answers has the region. */
 export function explainRegion(
@@ -139,4 +155,17 @@ function explainHistory({ region, request }: RegionCase): readonly Finding[] {
   const text = 'The region keeps all versions that an application wrote before the migration.';
   const run = `nokv regions drop-history --region ${request.regionId} --cluster ${request.cluster}`;
   return [{ kind: 'note', text, run }];
+}
+
+/** Describes PD's running, planned, refused and failed operators for the region. */
+function explainScheduling({ request }: RegionCase): readonly Finding[] {
+  const own = request.operators.filter(({ regionId, state }) => {
+    return regionId === request.regionId && state !== 'done';
+  });
+  return own.map((operator): Finding => {
+    const { state, kind, reason, problem } = operator;
+    const why = [reason, problem].filter((text) => text !== '').join('; ');
+    const text = `${WHO[state]} ${WHAT[kind](operator)}: ${why}.`;
+    return { kind: 'note', text, run: '' };
+  });
 }

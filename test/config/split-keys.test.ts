@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import { compareArrays } from '../../src/base/bytes/bytes.js';
-import { evenSplitKeys } from '../../src/config/split-keys.js';
+import { evenSplitKeys } from '../../src/config/topology-file.js';
 
 const textsOf = (regions: number): string[] =>
   evenSplitKeys(regions).map((key) => new TextDecoder().decode(key));
