@@ -12,7 +12,7 @@ import type { StoreService } from '../rpc/services.js';
 import type { AdminCommands } from './admin/admin-commands.js';
 import { drainLeaders } from './admin/transfer-leader.js';
 import type { AddressBook } from './cluster/address-book.js';
-import { checkSelf } from './fitness/self-check.js';
+import type { WriteStall } from './fitness/write-stall.js';
 import type { Bootstrap } from './lifecycle/bootstrap.js';
 import type { Destroyer } from './lifecycle/destroy.js';
 import type { LogSyncer } from './lifecycle/log-syncer.js';
@@ -278,4 +278,29 @@ export class Store implements StoreService {
     this.#components.applier.stop();
     for (const peer of this.peers) peer.close();
   }
+}
+
+/** Measures a store at every tick, raises the alarms of its disk, and passes the results to fitness.ts. */
+function checkSelf(
+  { alarms, fitness, space, timestamps }: Regions,
+  syncer: LogSyncer,
+  stall: WriteStall,
+): void {
+  syncer.checkHung();
+  stall.tick(alarms);
+  space.tick();
+  // A quota refuses writes although the file system reports free space.
+  const isFull = space.isFull || stall.isOutOfSpace;
+  if (isFull) alarms.raise('disk-full', space.isFull ? space.description : stall.reason);
+  else alarms.clear('disk-full');
+  const vitals = {
+    // A brimful store that took over would depose the leader, and then fail to store its own vote.
+    isStalled: stall.reason !== '' || stall.cannotOpenFiles || space.isBrimful,
+    isFull,
+    spareBytes: isFull ? 0 : space.spareBytes,
+    syncs: syncer.recent,
+    pdSilentMs: timestamps?.silentMs ?? 0,
+    hasReachedPd: (timestamps?.latest ?? 0) > 0,
+  };
+  fitness.tick(vitals, alarms);
 }

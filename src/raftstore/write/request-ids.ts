@@ -6,11 +6,12 @@
  * the garbage collector nothing. Each id has a sequence number, and links to the previous id of its hash bucket. A lookup stops at the
  * first evicted sequence number, so an eviction unlinks nothing.
  */
+import { ByteReader } from '../../base/bytes/byte-reader.js';
+import { ByteWriter } from '../../base/bytes/byte-writer.js';
 import type { Env } from '../../base/env.js';
-import { MIB } from '../../base/limits.js';
+import { KIB, MIB } from '../../base/limits.js';
 import { AMPLE_MEMORY } from '../../base/memory-size.js';
 import type { RequestRecord } from '../region/entry.js';
-import { StoredOutputs } from './stored-outputs.js';
 
 /** A client resends a write only until its timeout, which is 10 s by default. */
 const LIFETIME_MS = 300_000;
@@ -24,6 +25,17 @@ const CAPACITY_MIN = 64;
 const OUTPUT_BYTES_MAX = 64 * MIB;
 /** A result at or below this value stands for the output at the offset `FIRST_OUTPUT - result`. Any other is an `unmet`. */
 const FIRST_OUTPUT = -2;
+
+const CHUNK_BYTES = 64 * KIB;
+/** The most that the length of an output takes. */
+const LENGTH_BYTES = 8;
+
+interface Chunk {
+  readonly writer: ByteWriter;
+  /** The sequence numbers of the first and the last id that have their output here. */
+  readonly first: number;
+  last: number;
+}
 
 /** The id with sequence number `seq` is at the index `seq % capacity`. Sequence numbers start at 1. */
 class Ring {
@@ -155,5 +167,52 @@ export class RequestIds {
       const [client, number] = [old.clients[at] as number, old.numbers[at] as number];
       this.#ring.set(seq, client, number, old.results[at] as number, old.times[at] as number);
     }
+  }
+}
+
+/**
+ * The outputs of the `execute` calls in the table of request ids. They are copied into large chunks, which cost the
+ * garbage collector little and pin no log entry. When the chunks exceed their budget, the oldest outputs are dropped before their ids.
+ */
+export class StoredOutputs {
+  /** The memory that the chunks take. */
+  bytes = 0;
+  readonly #bytesMax: number;
+  /** Oldest first. */
+  readonly #chunks: Chunk[] = [];
+
+  constructor(bytesMax: number) {
+    this.#bytesMax = bytesMax;
+  }
+
+  /** Stores the output of the id with a sequence number, and returns the offset for `find`. Sequence numbers must grow. */
+  add(seq: number, output: Uint8Array): number {
+    const needed = LENGTH_BYTES + output.length;
+    let chunk = this.#chunks.at(-1);
+    if (chunk === undefined || chunk.writer.length + needed > chunk.writer.bytes.length) {
+      chunk = { writer: new ByteWriter(Math.max(CHUNK_BYTES, needed)), first: seq, last: seq };
+      this.#chunks.push(chunk);
+      this.bytes += chunk.writer.bytes.length;
+    }
+    const offset = chunk.writer.length;
+    chunk.writer.sized(output);
+    chunk.last = seq;
+    while (this.bytes > this.#bytesMax) this.#dropOldest();
+    return offset;
+  }
+
+  /** Returns undefined if the output has been dropped. */
+  find(seq: number, offset: number): Uint8Array | undefined {
+    const writer = this.#chunks.findLast(({ first }) => first <= seq)?.writer;
+    return writer && new ByteReader(writer.bytes, offset, writer.length).sized();
+  }
+
+  /** Drops the chunks that hold only outputs of sequence numbers below `seq`. */
+  dropBefore(seq: number): void {
+    while ((this.#chunks[0]?.last ?? seq) < seq) this.#dropOldest();
+  }
+
+  #dropOldest(): void {
+    this.bytes -= this.#chunks.shift()?.writer.bytes.length ?? 0;
   }
 }

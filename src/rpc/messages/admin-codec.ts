@@ -1,20 +1,30 @@
 /** The wire format of admin calls and results (docs/internals/formats/rpc.md). */
 import {
+  bool,
   bytes,
   type Codec,
   int,
   list,
+  oneOf,
   optional,
   optionalBytes,
   struct,
   text,
+  union,
   variant,
   type Variants,
 } from '../../base/bytes/schema.js';
 import { type AdminCall, type AdminResult, type ChangePeerCall, NEAR_KEYS_MAX } from './admin.js';
 import { CLUSTER_RECORD } from './cluster-record.js';
-import { RANGE, SNAPSHOT } from './common-fields.js';
-import { RECOVER_RESULT, RECOVER_STEP } from './recover-codec.js';
+import { BOUNDS, RANGE, SNAPSHOT, STORE_ADDRESS, TRANSACTION } from './common-fields.js';
+import {
+  type RebuiltRegion,
+  type RecoverResult,
+  type RecoverStep,
+  REPLICA_STATES,
+  type ReplicaRange,
+  type ReplicaReport,
+} from './recover.js';
 import { STATUS_RESULT } from './status-codec.js';
 import {
   CALL_ACCESS,
@@ -62,6 +72,58 @@ const CHANGE_PEER: Codec<Omit<ChangePeerCall, 'kind'>> = {
     return how === REPLACES ? { ...call, replaces: reader.read() } : call;
   },
 };
+
+const REBUILT_REGION = struct<RebuiltRegion>({
+  regionId: int,
+  ...BOUNDS,
+  source: int,
+  learners: list(STORE_ADDRESS),
+});
+
+const RECOVER_STEP = union<RecoverStep, 'step'>('step', {
+  survey: variant(0, {}),
+  freeze: variant(1, { peerIds: list(int) }),
+  locks: variant(2, {}),
+  outcomes: variant(3, { transactions: list(TRANSACTION) }),
+  rebuild: variant(4, {
+    frozen: list(int),
+    abandoned: list(int),
+    regions: list(REBUILT_REGION),
+    decisions: list(struct({ transaction: TRANSACTION, commitTs: int })),
+    epoch: int,
+    timestamp: int,
+  }),
+  identify: variant(5, { identity: int }),
+});
+
+const REPLICA_RANGE = struct<ReplicaRange>({
+  ...BOUNDS,
+  regionId: int,
+  rangeVersion: int,
+  lastTerm: int,
+  lastIndex: int,
+  timeMs: int,
+});
+
+const REPLICA = struct<ReplicaReport>({
+  regionId: int,
+  peerId: int,
+  state: oneOf(REPLICA_STATES),
+  term: int,
+  copies: list(REPLICA_RANGE),
+  peers: list(struct({ peerId: int, storeId: int })),
+  voters: list(int),
+  outgoing: list(int),
+  related: list(int),
+  isCorrupt: bool,
+});
+
+const RECOVER_RESULT = struct<Omit<RecoverResult, 'kind'>>({
+  replicas: list(REPLICA),
+  connected: list(int),
+  transactions: list(TRANSACTION),
+  evidence: list(struct({ commitTs: int, recorded: optional(int) })),
+});
 
 export const ADMIN_CALLS: Variants<AdminCall, 'kind'> = {
   status: [

@@ -1,5 +1,5 @@
 /**
- * The calls with which `nokv recover` drives the surviving stores (docs/internals/repair.md), and their results. recover-codec.ts
+ * The calls with which `nokv recover` drives the surviving stores (docs/internals/repair.md), and their results. admin-codec.ts
  * encodes them. All steps except `survey` and `identify` need cluster version 2.
  */
 import type { UserRange } from '../../base/key-range.js';

@@ -3,7 +3,7 @@ import { describe, expect, it, onTestFinished } from 'vitest';
 import { FAMILY_DEFAULT } from '../../../src/engine/key.js';
 import { type Evaluator, RESERVED } from '../../../src/raftstore/execute/evaluator.js';
 import type { OpenedStore } from '../../../src/raftstore/lifecycle/open-store.js';
-import { StoredOutputs } from '../../../src/raftstore/write/stored-outputs.js';
+import { StoredOutputs } from '../../../src/raftstore/write/request-ids.js';
 import type { Call, RequestId, RpcResponse } from '../../../src/rpc/messages/calls.js';
 import { requestFor } from '../../rpc/request-for.js';
 import { putCall, startGroup } from '../store-group.js';

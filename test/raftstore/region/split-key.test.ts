@@ -2,7 +2,7 @@ import { describe, expect, it } from 'vitest';
 import { Prng } from '../../../src/base/prng.js';
 import { containsKey, type UserRange } from '../../../src/base/key-range.js';
 import { chooseSplitKey } from '../../../src/raftstore/region/split-key.js';
-import { KeySamples } from '../../../src/raftstore/status/key-samples.js';
+import { KeySamples } from '../../../src/raftstore/status/traffic-meter.js';
 
 const WHOLE: UserRange = { start: undefined, end: undefined };
 const bytesOf = (text: string): Buffer => Buffer.from(text, 'latin1');
