@@ -43,7 +43,7 @@ export interface InitOptions {
   readonly engine?: OpenOptions | undefined;
   /** Keeps all old versions until an operator drops them. Default: true if the application has chosen versions itself. */
   readonly keepsHistory?: boolean | undefined;
-  /** Returns the operations that move NoKV's own bookkeeping rows; see bookkeeping.ts. */
+  /** Returns the operations that move NoKV's own bookkeeping rows; see migrate-workdir.ts. */
   bookkeeping(db: ClusterDb): readonly BatchOperation[];
   /** Starts and stops the store once, which creates its Raft log and proves that it can start. */
   trialStart(member: ReplicaIds): Promise<void>;

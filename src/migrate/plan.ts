@@ -4,8 +4,22 @@ import type { Env } from '../base/env.js';
 import { CorruptionError, IoError, NokvError } from '../base/errors.js';
 import { MIB } from '../base/limits.js';
 import { shellWord } from '../base/text/shell-word.js';
+import { ALL_ENTRIES, soundEntries } from '../engine/inspect/sound-entries.js';
+import type { EntryCursor } from '../engine/iterators/entry-cursor.js';
+import { shownKey } from '../engine/shown-key.js';
+import { rawValueLogBytes, type TableMeta } from '../engine/table-meta.js';
+import { VALUE_RECORD_HEADER_BYTES } from '../engine/vlog/format.js';
+import { pointerRawLength } from '../engine/vlog/value-pointer.js';
 import { storedBytes } from '../engine/write/disk-room.js';
-import { entryVersion } from '../engine/entry.js';
+import {
+  entryKeyLength,
+  entryKeyStart,
+  entryKind,
+  entryValueLength,
+  entryValueStart,
+  entryVersion,
+  KIND_VALUE_POINTER,
+} from '../engine/entry.js';
 import { freeBytes } from '../engine/write/free-bytes.js';
 import type { Finding } from '../engine/inspect/findings.js';
 import { type Inspection, openInspection } from '../engine/inspect/open-inspection.js';
@@ -14,7 +28,6 @@ import { encodeKey, FAMILY_SYSTEM, keySuccessor } from '../engine/key.js';
 import { type Mode, PREPARING, readMode, STANDALONE } from '../engine/files/mode-file.js';
 import { timestampOf } from '../base/time/timestamp.js';
 import { WRITE_BYTES_MAX } from '../rpc/messages/kv.js';
-import { findLargeValue } from './large-values.js';
 
 export interface Plan {
   readonly workdir: string;
@@ -54,6 +67,20 @@ const OPEN_BYTES = MIB;
 const SNAPSHOT_BYTES = 256 * MIB;
 /** Without a full check, the search for large values reads about this much of the tables. */
 const SEARCH_BYTES = 128 * MIB;
+
+type StoredEntry = Pick<
+  EntryCursor,
+  'keyBytes' | 'keyStart' | 'keyLength' | 'kind' | 'valueBytes' | 'valueStart' | 'valueLength'
+>;
+
+interface LargeValue {
+  /** The key, as messages show it. */
+  readonly key: string;
+  readonly bytes: number;
+}
+
+/** The plan reports corruption from its own findings. */
+const NO_FINDINGS = { addError: (): void => undefined };
 
 /** @throws IoError when the directory cannot be read */
 export function planMigration(env: Env, workdir: string, facts: PlanFacts): Plan {
@@ -238,4 +265,65 @@ function versionAhead(version: number, nowMs: number, workdirFlag: string): stri
     `"nokv export ${workdirFlag} --out rows.jsonl", ` +
     '"nokv import rows.jsonl --workdir NEW"'
   );
+}
+
+/**
+ * Returns one stored value that is too large for a write to a cluster, which may be an overwritten one. The search reads the WAL, and
+ * then the tables with the largest average rows until it has read `tableBytesMax`. It never reads the value log.
+ */
+function findLargeValue(
+  { wals, tables }: Inspection,
+  tableBytesMax: number,
+): LargeValue | undefined {
+  for (const { bytes, view, entries } of wals) {
+    for (const at of entries) {
+      const found = largeValueOf({
+        ...{
+          keyBytes: bytes,
+          keyStart: entryKeyStart(view, at),
+          keyLength: entryKeyLength(view, at),
+        },
+        ...{
+          valueBytes: bytes,
+          valueStart: entryValueStart(view, at),
+          valueLength: entryValueLength(view, at),
+        },
+        kind: entryKind(view, at),
+      });
+      if (found !== undefined) return found;
+    }
+  }
+  const candidates = [...tables.values()]
+    .filter(
+      ({ meta }) =>
+        meta.rawBytes > WRITE_BYTES_MAX ||
+        meta.valueLog.some(({ bytes }) => bytes + (meta.valueLogSavedBytes ?? 0) > WRITE_BYTES_MAX),
+    )
+    .sort((a, b) => averageRowBytes(b.meta) - averageRowBytes(a.meta));
+  let readBytes = 0;
+  for (const table of candidates) {
+    if (readBytes >= tableBytesMax) break;
+    readBytes += table.meta.bytes;
+    for (const entry of soundEntries(table, ALL_ENTRIES, NO_FINDINGS)) {
+      const found = largeValueOf(entry);
+      if (found !== undefined) return found;
+    }
+  }
+  return undefined;
+}
+
+const averageRowBytes = (meta: TableMeta): number =>
+  (meta.rawBytes + rawValueLogBytes(meta)) / meta.entries;
+
+function largeValueOf(entry: StoredEntry): LargeValue | undefined {
+  const { keyBytes, keyStart, keyLength, kind, valueBytes, valueStart, valueLength } = entry;
+  const bytes =
+    kind === KIND_VALUE_POINTER
+      ? pointerRawLength(valueBytes, valueStart, valueLength) -
+        VALUE_RECORD_HEADER_BYTES -
+        keyLength
+      : valueLength;
+  // The limit counts the key too. An encoded key has two more bytes than the key itself, apart from escapes.
+  if (bytes + keyLength - 2 <= WRITE_BYTES_MAX) return undefined;
+  return { key: shownKey(keyBytes.subarray(keyStart, keyStart + keyLength)), bytes };
 }

@@ -43,7 +43,7 @@ import { deletion } from '../raftstore/write/write-evaluator.js';
 import { writeProgress } from './progress-file.js';
 
 export interface RollbackOptions {
-  /** Returns the operations that move NoKV's own bookkeeping rows; see bookkeeping.ts. */
+  /** Returns the operations that move NoKV's own bookkeeping rows; see migrate-workdir.ts. */
   bookkeeping(db: ClusterDb): readonly BatchOperation[];
   /** Starts the store, waits until it has applied its Raft log, calls `then`, and stops the store. */
   withLogApplied(found: Mode, then: (db: ClusterDb) => Promise<void>): Promise<void>;

@@ -7,14 +7,16 @@ import type { Env } from '../base/env.js';
 import { defaultHistoryMs, historyMsOf } from '../rpc/messages/history-window.js';
 import type {
   ReportCall,
+  ReportedStore,
   SafePoints,
   StoresCall,
   StoresReport,
+  StoreState,
   TimestampCall,
 } from '../rpc/messages/pd.js';
 import type { ReportedStatus } from '../rpc/messages/status.js';
 import { OperatorController, type StoreCaller } from './operator-controller.js';
-import { healthMetrics } from './health-metrics.js';
+import type { KnownRoute } from './routes.js';
 import { TsoAllocator } from './tso/allocator.js';
 import { OldestReads } from '../raftstore/txn/oldest-reads.js';
 import type { OwnRegion } from './own-region.js';
@@ -22,9 +24,8 @@ import type { LocalViews } from '../rpc/node-views.js';
 import { MEMBERS_VIEW } from '../rpc/pd-region.js';
 import { type PdRow, readSafePoints, SAFE_POINTS_ROW, safePointsRow } from './pd-rows.js';
 import { Registry } from './registry.js';
-import { ReportQueue } from './report-queue.js';
 import { HISTORY_STEPS, nextSafePoints } from './safe-points.js';
-import { DEFAULT_SCHEDULE, type ScheduleOptions } from './schedule/snapshot.js';
+import { DEFAULT_SCHEDULE, type ScheduleOptions, SILENT_MS } from './schedule/snapshot.js';
 import { forEachSlice, SLICE_LENGTH } from './slices.js';
 import { StoreCommands } from './store-commands.js';
 import { TrafficHistory } from './dashboard/traffic-history.js';
@@ -49,6 +50,23 @@ export interface PdOptions {
   readonly scheduling?: Scheduling | undefined;
   /** PD gives out timestamps and ids without waiting for the reports of stores. */
   readonly servesWithoutReports?: boolean | undefined;
+}
+
+interface HealthMetrics {
+  readonly stores_by_state: Readonly<Record<StoreState, number>>;
+  /** Regions for which no leader has reported recently. */
+  readonly regions_without_leader: number;
+  /** Regions whose leader cannot reach at least one peer. */
+  readonly regions_missing_member: number;
+}
+
+/** `arrivedMs` is monotonic. It is the time of the report, however long the report has waited. */
+type ApplyReport = (status: ReportedStatus, arrivedMs: number) => Promise<void>;
+
+interface Waiting {
+  status: ReportedStatus;
+  arrivedMs: number;
+  readonly applied: Promise<void>;
 }
 
 export class Leadership {
@@ -236,5 +254,68 @@ export class Leadership {
     const next = nextSafePoints(this.safePoints, { ...facts, historyMs, stepMs });
     const { safePoint, released } = this.safePoints;
     return next.safePoint === safePoint && next.released === released ? this.safePoints : next;
+  }
+}
+
+/**
+ * Computes PD's health metrics: the number of stores in each state, and the number of degraded regions.
+ * `nowMs` is monotonic.
+ */
+function healthMetrics(
+  stores: readonly ReportedStore[],
+  routes: readonly KnownRoute[],
+  nowMs: number,
+): HealthMetrics {
+  const states = { up: 0, silent: 0, dead: 0, draining: 0, drained: 0 };
+  for (const { state } of stores) states[state]++;
+  let [led, short] = [0, 0];
+  for (const { status, heardMs, isMissingMember } of routes) {
+    if (status === undefined || nowMs - heardMs > SILENT_MS) continue;
+    led++;
+    if (isMissingMember) short++;
+  }
+  return {
+    stores_by_state: states,
+    regions_without_leader: routes.length - led,
+    regions_missing_member: short,
+  };
+}
+
+/**
+ * The reports of stores that the PD leader has received and not yet applied. They are applied one after the other, and a large one in
+ * slices (slices.ts), so that timestamps do not wait for it. The decoded objects of a slice die young, which keeps garbage collections
+ * short.
+ *
+ * A store that gets no response sends a new report. That report takes the place of a waiting one, so the queue holds at most one
+ * report per store, and every store gets its turn.
+ */
+class ReportQueue {
+  readonly #apply: ApplyReport;
+  /** The reports whose turn has not come, by store id. */
+  readonly #waiting = new Map<number, Waiting>();
+  /** Resolves when the last report in the queue has had its turn. */
+  #last: Promise<void> = Promise.resolve();
+
+  constructor(apply: ApplyReport) {
+    this.#apply = apply;
+  }
+
+  /** True if no report waits for its turn. */
+  get isEmpty(): boolean {
+    return this.#waiting.size === 0;
+  }
+
+  /** Resolves when this report, or a later one of the same store, has been applied. @throws (rejects) as `apply` */
+  add(status: ReportedStatus, arrivedMs: number): Promise<void> {
+    const earlier = this.#waiting.get(status.storeId);
+    if (earlier !== undefined) return Object.assign(earlier, { status, arrivedMs }).applied;
+    const applied = this.#last.then(() => {
+      this.#waiting.delete(waiting.status.storeId);
+      return this.#apply(waiting.status, waiting.arrivedMs);
+    });
+    const waiting: Waiting = { status, arrivedMs, applied };
+    this.#waiting.set(status.storeId, waiting);
+    this.#last = applied.catch(() => undefined);
+    return applied;
   }
 }

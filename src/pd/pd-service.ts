@@ -3,8 +3,10 @@
  * leader serves timestamps, ids, store reports and views. PD holds no user data, so it redirects key-value requests to the
  * stores.
  */
-import type { Env } from '../base/env.js';
+import type { Clock, Env } from '../base/env.js';
+import { NO_PD } from '../raftstore/fitness/handicaps.js';
 import type { OpenedStore } from '../raftstore/lifecycle/open-store.js';
+import type { Regions } from '../raftstore/regions.js';
 import { found, refused, refusedFor, type Reply } from '../raftstore/responses.js';
 import type { ClusterState } from '../raftstore/cluster/cluster-state.js';
 import { answerRecordCall } from '../raftstore/cluster/record-calls.js';
@@ -16,7 +18,6 @@ import type { PeerMessage } from '../rpc/messages/peer.js';
 import type { NodeStatus, StoreAddress } from '../rpc/messages/status.js';
 import type { StoreService } from '../rpc/services.js';
 import { Leadership, type PdOptions } from './leadership.js';
-import { StoreContact } from './store-contact.js';
 import { OwnRegion } from './own-region.js';
 import { PdIdentity } from './pd-identity.js';
 import { isPdStore, PD_REGION } from '../rpc/pd-region.js';
@@ -29,6 +30,9 @@ const NO_DATA = refused('NOKV_NOT_LEADER', 'Cannot answer: the control plane has
   hint: 'Ask a store: the status of this node names them',
   isRetryable: true,
 });
+
+/** Each store sends a request at least once a second or two. */
+const SILENCE_MS_MAX = 2_500;
 
 export class PdService implements StoreService {
   readonly records: PdIdentity;
@@ -222,5 +226,45 @@ export class PdService implements StoreService {
       this.#read = { registry: new Registry(this.#region.rows(), nowMs), ms: nowMs };
     }
     return this.#read.registry;
+  }
+}
+
+/**
+ * Notices that the stores cannot reach PD's leader, although they reach other members. The leader still has its quorum then, so Raft alone
+ * would keep it. A member that is cut off counts as unfit to lead (raftstore/fitness/handover.ts).
+ */
+class StoreContact {
+  readonly #clock: Clock;
+  readonly #regions: Regions;
+  /** The monotonic time of the last request, or of the last election that this member won. */
+  #lastMs: number;
+  #term = 0;
+
+  constructor(clock: Clock, regions: Regions) {
+    this.#clock = clock;
+    this.#regions = regions;
+    this.#lastMs = clock.monotonicMs();
+    regions.fitness.isCutOff = () => this.#isCutOff();
+  }
+
+  /** Records a request for timestamps. A store sends those to the other members only when the leader does not answer. */
+  record(): void {
+    this.#lastMs = this.#clock.monotonicMs();
+  }
+
+  /** A follower normally gets no requests. Its silence means something only while the leader gets none either. */
+  #isCutOff(): boolean {
+    const { peers, fitness } = this.#regions;
+    const peer = peers.get(PD_REGION);
+    if (peer === undefined) return false;
+    if (peer.isLeader && peer.term !== this.#term) {
+      this.#term = peer.term;
+      this.record();
+    }
+    if (this.#clock.monotonicMs() - this.#lastMs <= SILENCE_MS_MAX) return false;
+    return (
+      peer.isLeader ||
+      ((fitness.handicapOf(peer.storeOf(peer.leader), PD_REGION) ?? 0) & NO_PD) !== 0
+    );
   }
 }

@@ -3,9 +3,11 @@ import type { Env } from '../../base/env.js';
 import { NokvError } from '../../base/errors.js';
 import { type AdminOptions, ClusterAdmin } from '../../client/admin/cluster-admin.js';
 import { createNodeEnv, type LogOptions } from '../../env/node-env.js';
+import type { AlarmView } from '../../pd/dashboard/view-types.js';
 import { PdLink } from '../../pd/link/pd-link.js';
 import type { ScheduleOptions } from '../../pd/schedule/snapshot.js';
 import { addressOf } from '../../rpc/address.js';
+import { alarmTexts, nodeNameOf } from '../../rpc/messages/alarm-text.js';
 import type { StoreAddress } from '../../rpc/messages/status.js';
 import { PD_REGION, pdStoreId } from '../../rpc/pd-region.js';
 import { isLoopback } from '../../rpc/net/server.js';
@@ -19,7 +21,6 @@ import type { IntegrityOptions } from '../store/integrity-checks.js';
 import { DEFAULT_TIMES } from '../store/node.js';
 import { joinPd } from './join-pd.js';
 import { pageFiles } from './page-files.js';
-import { memberAlarms } from './member-alarms.js';
 import { MEMBER_ALARMS_VIEW, type OVERVIEWS, PdSite } from './pd-site.js';
 import { type PdMember, startPdMember } from './member.js';
 
@@ -174,4 +175,26 @@ function countOf(batch: string | null): number {
     'NOKV_INVALID',
     'Cannot allocate timestamps: batch must be from 1 to 1000000',
   );
+}
+
+/**
+ * Collects the alarms of PD's members for the cluster page. Each member is asked directly, so this works while PD has no leader.
+ * `addresses` are those of all members, by member id.
+ */
+export async function memberAlarms(
+  admin: ClusterAdmin,
+  addresses: ReadonlyMap<number, string>,
+): Promise<AlarmView[]> {
+  const all = [...addresses].map(async ([member, address]): Promise<AlarmView[]> => {
+    const storeId = pdStoreId(member);
+    try {
+      return alarmTexts(storeId, (await admin.nodeStatus(address, { regionId: PD_REGION })).alarms);
+    } catch (error) {
+      if (!(error instanceof NokvError)) throw error;
+      const text = `${nodeNameOf(storeId)} does not answer: ${error.message}`;
+      const help = 'Check the network, or restart its "nokv pd" process';
+      return [{ kind: 'control-plane-member-down', severity: 'warning', text, help, ageMs: 0 }];
+    }
+  });
+  return (await Promise.all(all)).flat();
 }

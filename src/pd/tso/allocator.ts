@@ -1,19 +1,23 @@
 /**
  * The timestamps and ids of one PD leadership, and the two conditions under which it may give them out:
  *
- *   - It knows where its predecessors stopped: from the stored bounds, or else from reports that cover all keys (recovery.ts).
+ *   - It knows where its predecessors stopped: from the stored bounds, or else from reports that cover all keys.
+ *     A PD without stored bounds cannot tell a new cluster from one whose PD lost all its disks. So it gives out nothing until the
+ *     leaders of those regions have reported, and then continues above everything in the reports.
  *   - It knows the time: the clocks of the cluster confirm one, or the stored bound is only seconds away from its own clock.
  */
 import type { Env } from '../../base/env.js';
 import { NokvError } from '../../base/errors.js';
-import { wallMsOf } from '../../base/time/timestamp.js';
+import { compareStarts, FIRST_KEY } from '../../base/key-range.js';
+import { readableKey } from '../../base/text/escaped-text.js';
+import { TIME_MS_MAX, timestampOf, wallMsOf } from '../../base/time/timestamp.js';
 import type { TimeSource } from '../../raftstore/time/region-clock.js';
 import type { RegionStatus, ReportedStatus } from '../../rpc/messages/status.js';
+import type { KnownRoute } from '../routes.js';
 import { DurableBound } from './durable-bound.js';
 import { Ids } from './ids.js';
 import type { OwnRegion } from '../own-region.js';
 import { IDS_ROW, type PdRow, readNumber, TIMESTAMPS_ROW } from '../pd-rows.js';
-import { highestRead, highestWritten, missingKeys } from './recovery.js';
 import type { Registry } from '../registry.js';
 import { TimestampQueue } from './timestamp-queue.js';
 import { Timestamps, type TimestampDemand } from './timestamps.js';
@@ -167,4 +171,30 @@ export class TsoAllocator {
     this.#storeIds = shares.storeIds;
     for (const { storeId } of stores) this.#ids.markUsed(storeId);
   }
+}
+
+/** The highest timestamp that a store may have read at, as far as its report shows. */
+function highestRead({ clock }: ReportedStatus): number {
+  // Reads leave no version behind, but the time of a region is never earlier than a timestamp that it has served.
+  return timestampOf(clock === undefined ? 0 : Math.min(clock.timeMs + 1, TIME_MS_MAX));
+}
+
+/** The highest timestamp that these replicas have recorded. */
+function highestWritten(regions: readonly RegionStatus[]): number {
+  let highest = 0;
+  for (const { maxVersion, safePoint, oldestLock } of regions) {
+    highest = Math.max(highest, maxVersion, safePoint, oldestLock);
+  }
+  return highest;
+}
+
+/** Says which keys PD still waits for. Requires that the reported routes do not cover all keys. */
+function missingKeys(routes: readonly KnownRoute[]): string {
+  let end: Uint8Array | undefined = FIRST_KEY;
+  for (const { route, status } of routes) {
+    if (status === undefined || compareStarts(route.start, end) !== 0) break;
+    end = route.end ?? end;
+  }
+  const from = end.length === 0 ? 'the first key' : `key ${readableKey(end)}`;
+  return `it started with empty disks, and no leader has reported the region that begins at ${from}`;
 }
