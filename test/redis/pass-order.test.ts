@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { PassOrder } from '../../src/redis/blocking/pass-order.js';
+import { PassOrder } from '../../src/redis/blocking/serve-in-passes.js';
 import { Waiter } from '../../src/redis/blocking/waiter.js';
 import { DATA_COMMANDS } from '../../src/redis/commands/data-commands.js';
 import { Keyspace } from '../../src/redis/keyspace/keyspace.js';

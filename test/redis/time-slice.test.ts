@@ -2,7 +2,7 @@
 import { describe, expect, it, onTestFinished, vi } from 'vitest';
 import { type Clock, SILENT_LOG } from '../../src/base/env.js';
 import { createNodeEnv } from '../../src/env/node-env.js';
-import { CompiledSelector } from '../../src/redis/acl/compiled-selector.js';
+import { CompiledSelector } from '../../src/redis/acl/rights.js';
 import { READ, type Selector } from '../../src/redis/acl/rules.js';
 import { ClusterBackend } from '../../src/redis/backend/cluster/cluster-backend.js';
 import { Batch } from '../../src/redis/backend/cluster/batch.js';

@@ -69,7 +69,9 @@ export const KNOWN_BUGS: readonly KnownBug[] = [
     scenario: 'redis',
     stormMs: 0,
     breaks: ['fresh-reads'],
-    edits: [edit('redis/group/settings-row.ts', 'Object.keys(row.gateways).length === 0', 'true')],
+    edits: [
+      edit('redis/group/shared-settings.ts', 'Object.keys(row.gateways).length === 0', 'true'),
+    ],
   },
   {
     name: 'gateway: a repeated call keeps the pop of a client that has left',

@@ -2,7 +2,7 @@
  * The rule language of ACL SETUSER, except for passwords (set-user.ts). Strings hold one character per byte.
  *
  * `User.redisRules` stores the rules in a normal form, one per line. The empty text is a user that `nokv user add` has made: it is on, and
- * has only the rights of its roles (role-rules.ts).
+ * has only the rights of its roles (account.ts).
  */
 import { CATEGORIES, COMMAND_IDS, CONTAINERS } from './categories.js';
 

@@ -13,14 +13,16 @@ import { RedisError, type Reply } from '../protocol/reply.js';
 import type { Broker } from '../push/broker.js';
 import type { ScanCursors } from '../scan-cursors.js';
 import { accessClassOf, type Transport } from './access-class.js';
-import type { ClusterLink, ReplicaCounts } from './cluster-link.js';
+import type { ClusterLink, ReplicaCounts, SharedRows } from './cluster-link.js';
 import { Sentinel } from './sentinel.js';
-import { SharedCursors } from './shared-cursors.js';
 import { type LocalScripts, SharedScripts } from './shared-scripts.js';
 import { SharedSettings } from './shared-settings.js';
 import { SharedState } from './shared-state.js';
 
 const POLL_MS = 500;
+
+const ROWS = 'cursors/';
+const TTL_MS = 3_600_000;
 
 export interface GroupOptions {
   readonly link: ClusterLink;
@@ -246,5 +248,34 @@ export class GatewayGroup {
       this.#waits.add(endWait);
       void work.then(() => (this.#hasSharingFailed = false), onFailure).then(endWait);
     });
+  }
+}
+
+/**
+ * Lets any gateway of a cluster continue a SCAN. A cursor is too short to contain its key (scan-cursors.ts), so the gateway that
+ * sends a cursor to a client stores the key in a shared row. A gateway fetches that row when a client names a cursor that it lacks.
+ *
+ *   cursors/NUMBER    the row key after which the scan resumes
+ */
+class SharedCursors {
+  readonly #rows: SharedRows;
+  readonly #cursors: ScanCursors;
+
+  constructor(rows: SharedRows, cursors: ScanCursors) {
+    this.#rows = rows;
+    this.#cursors = cursors;
+  }
+
+  /** Adds a cursor to this gateway's table, if it is stored. Returns undefined if the cursor is not missing. */
+  fetch(cursor: number): Promise<void> | undefined {
+    if (!(cursor > 0) || this.#cursors.keyOf(cursor) !== undefined) return undefined;
+    return this.#rows.get([`${ROWS}${cursor}`]).then(([key]) => {
+      if (key !== undefined) this.#cursors.adopt(cursor, key);
+    });
+  }
+
+  store(cursor: number): Promise<void> | undefined {
+    const key = this.#cursors.keyOf(cursor);
+    return key && this.#rows.put(`${ROWS}${cursor}`, key, TTL_MS);
   }
 }

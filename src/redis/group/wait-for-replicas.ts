@@ -1,7 +1,7 @@
 /**
  * The wait of WAIT. A write on a cluster is acknowledged only when a majority has synced it, so most waits end at once. To report more
  * replicas than that, the gateway notes the commit index of each leader, and polls the statuses of all nodes until enough followers have
- * reached it (backend/relay/replica-counts.ts).
+ * reached it (backend/relay/gateway-link.ts).
  */
 import { backoffMs } from '../../base/time/backoff.js';
 import { Poller } from '../../base/time/poll.js';

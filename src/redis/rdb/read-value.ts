@@ -1,11 +1,10 @@
 /** Parses one value of RDB, of any type and encoding, into items (items.ts). Every parser throws RdbError. */
 import { parseInteger } from '../commands/data-arguments.js';
 import { FIELD_LAST_MS_MAX } from '../types/table/field-expiries.js';
-import { readIntset, readZiplist, readZipmap } from './containers.js';
 import { check, RdbError, TYPE, VALKEY_VERSION } from './format.js';
 import type { FieldItem, Item, Unsupported } from './items.js';
-import { type Element, Elements, readListpack } from './listpack.js';
-import { counted, type Parser, type RdbInput, repeated } from './rdb-input.js';
+import { COUNT_UNKNOWN, type Element, Elements, END, readListpack } from './listpack.js';
+import { counted, type Parser, RdbInput, repeated } from './rdb-input.js';
 import { skipModule } from './read-module.js';
 import { readStream } from './read-stream.js';
 
@@ -33,6 +32,18 @@ const hashItem = (next: () => Uint8Array): FieldItem => ({
 });
 const zsetItem: ItemOf = (next) => scored(next(), parseScore(next()));
 const expiringHashItem: ItemOf = (next) => withExpiry(hashItem(next), parseInteger(next()), 0);
+
+/** A length byte with this value means that a u32 length follows. */
+const LONG_LENGTH = 254;
+const ZIPLIST_WIDTHS: Readonly<Record<number, number>> = {
+  0xfe: 1,
+  0xc0: 2,
+  0xf0: 3,
+  0xd0: 4,
+  0xe0: 8,
+};
+const ZIPLIST_ZERO = 0xf1;
+const ZIPLIST_DAMAGED = 'a ziplist is damaged';
 
 const listZiplist = packed(readZiplist, listItem);
 const listListpack = packed(readListpack, listItem);
@@ -145,4 +156,61 @@ function readTextScore(input: RdbInput): number {
 function parseScore(bytes: Uint8Array): number {
   if (bytes.length === 0 || bytes.length > SCORE_BYTES_MAX) return NaN;
   return Number(String.fromCharCode(...bytes).replace('inf', 'Infinity'));
+}
+
+/** An intset: width u32 | count u32 | ascending integers */
+function* readIntset(bytes: Buffer): Generator<Element> {
+  const input = new RdbInput(bytes);
+  const width = input.unsigned(4);
+  const count = input.unsigned(4);
+  check(
+    [2, 4, 8].includes(width) && bytes.length === input.at + width * count,
+    'an intset is damaged',
+  );
+  while (!input.isAtEnd) yield input.signed(width);
+}
+
+/** Before Redis 7: total bytes u32 | offset of the last u32 | count u16 | for each: length of the one before, encoding, data | 0xff */
+function* readZiplist(bytes: Buffer): Generator<Element> {
+  const input = new RdbInput(bytes);
+  check(input.unsigned(4) === bytes.length && input.unsigned(4) < bytes.length, ZIPLIST_DAMAGED);
+  const declared = input.unsigned(2);
+  let count = 0;
+  let before = 0;
+  for (let first = input.u8(); first !== END; first = input.u8(), count++) {
+    const start = input.at - 1;
+    check(lengthFrom(input, first) === before, ZIPLIST_DAMAGED);
+    yield readZiplistElement(input);
+    before = input.at - start;
+  }
+  check(input.isAtEnd && (declared === count || declared === COUNT_UNKNOWN), ZIPLIST_DAMAGED);
+}
+
+function readZiplistElement(input: RdbInput): Element {
+  // Strings have the lengths of RDB.
+  if ((input.bytes[input.at] ?? 0) <= 0x80) return input.raw(input.length());
+  const encoding = input.u8();
+  const width = ZIPLIST_WIDTHS[encoding];
+  if (width !== undefined) return input.signed(width);
+  check(encoding >= ZIPLIST_ZERO && encoding !== END, ZIPLIST_DAMAGED);
+  return encoding - ZIPLIST_ZERO;
+}
+
+/** Before Redis 2.6: count u8 | for each: length, field, length, unused bytes u8, value, unused bytes | 0xff */
+function* readZipmap(bytes: Buffer): Generator<Element> {
+  const input = new RdbInput(bytes);
+  const declared = input.u8();
+  let count = 0;
+  for (let first = input.u8(); first !== END; first = input.u8(), count++) {
+    yield input.raw(lengthFrom(input, first));
+    const length = lengthFrom(input, input.u8());
+    const unused = input.u8();
+    yield input.raw(length);
+    input.raw(unused);
+  }
+  check(input.isAtEnd && (declared === count || declared === LONG_LENGTH), 'a zipmap is damaged');
+}
+
+function lengthFrom(input: RdbInput, first: number): number {
+  return first === LONG_LENGTH ? input.unsigned(4) : first;
 }

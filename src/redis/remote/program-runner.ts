@@ -8,7 +8,7 @@ import type { MemorySize } from '../../base/memory-size.js';
 import type { Guard } from '../acl/guard.js';
 import { Rights } from '../acl/rights.js';
 import type { KeyspaceView } from '../backend.js';
-import type { CommandTable } from '../command-table.js';
+import type { CommandTable, TableEntry } from '../command-table.js';
 import { commandTable } from '../commands/all-commands.js';
 import { DATA_COMMANDS } from '../commands/data-commands.js';
 import { GatewayConfig } from '../config.js';
@@ -31,13 +31,13 @@ import {
   mayRunAtLeader,
   type OutcomeValue,
   type ProgramValue,
+  type StatisticsValue,
   TRACKS_ALL,
   TRACKS_NOTHING,
 } from './formats.js';
 import { Discarded, runProgram, type Step } from './programs.js';
 import { RecordedEffects } from './recorded-effects.js';
 import { ABANDONED } from './remote-run.js';
-import { ScriptStatistics } from './script-statistics.js';
 
 /** The memory from which the limits of scripts follow. A script that needs more runs in the gateway, not beside the store. */
 const SCRIPT_MEMORY = { heapBytes: 128 * MIB, totalBytes: 128 * MIB };
@@ -69,6 +69,8 @@ const AT_LEADER: RunnerSite = {
   usedMemoryShare: DEFAULT_SETTINGS.usedMemoryShare,
   mayRun: mayRunAtLeader,
 };
+
+type Counts = [calls: number, failed: number, rejected: number];
 
 export class ProgramRunner implements ScriptServer {
   readonly backend = {};
@@ -203,4 +205,53 @@ function accessesOf(view: RecordingView | undefined): AccessesValue | null {
     [...view.writes],
     Array.from(view.reads, ([name, { seen, ttlMs }]) => [name, seen ?? null, ttlMs ?? null]),
   ];
+}
+
+/** Collects what scripts count in the command table of a leader, so that their gateway can report it in INFO. */
+class ScriptStatistics {
+  readonly #table: CommandTable;
+  readonly #counters: GatewayCounters;
+  readonly #commands = new Map<TableEntry, Counts>();
+  readonly #errors = new Map<string, number>();
+  #hasRunScript = false;
+
+  constructor(table: CommandTable, counters: GatewayCounters) {
+    this.#table = table;
+    this.#counters = counters;
+  }
+
+  onScript(): void {
+    this.#hasRunScript = true;
+  }
+
+  /** Ends a run. The counts of an abandoned run are dropped, because the gateway counts its own run of the same script. */
+  endRun(isKept: boolean): void {
+    if (!this.#hasRunScript) return;
+    this.#hasRunScript = false;
+    for (const entry of this.#table.entries) {
+      if (entry.calls + entry.rejected === 0) continue;
+      if (isKept) {
+        const [calls, failed, rejected] = this.#commands.get(entry) ?? [0, 0, 0];
+        const { calls: a, failed: b, rejected: c } = entry;
+        this.#commands.set(entry, [calls + a, failed + b, rejected + c]);
+      }
+      entry.calls = entry.failed = entry.rejected = 0;
+    }
+    for (const [code, count] of isKept ? this.#counters.errorsByCode : [])
+      this.#errors.set(code, (this.#errors.get(code) ?? 0) + count);
+    this.#counters.reset();
+  }
+
+  /** Returns the counts since the last call, or null if there are none. */
+  take(): StatisticsValue | null {
+    if (this.#commands.size + this.#errors.size === 0) return null;
+    const commands = Array.from(
+      this.#commands,
+      ([{ name }, counts]) => [Buffer.from(name), ...counts] as const,
+    );
+    const errors = [...this.#errors];
+    this.#commands.clear();
+    this.#errors.clear();
+    return [commands, errors];
+  }
 }

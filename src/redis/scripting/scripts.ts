@@ -1,15 +1,18 @@
 /** The scripts of a gateway. As in Redis they are a cache in memory: a client that is told NOSCRIPT sends the text again. */
 import type { Log } from '../../base/env.js';
+import { MIB } from '../../base/limits.js';
 import type { ScriptMetrics } from '../session/client.js';
 import type { Keyspace } from '../keyspace/keyspace.js';
 import type { LibraryLoader } from './functions/function-subcommands.js';
 import type { LibraryCode, LoadedLibrary } from './functions/library.js';
 import { parseScript, type Script } from './script.js';
-import { ScriptCache } from './script-cache.js';
 import { ScriptEngine, type ScriptTools } from './script-engine.js';
 import type { ScriptServer } from './script-run.js';
 
 export const SHA_DIGITS = 40;
+
+export const CACHED_SCRIPTS_MAX = 10_000;
+const CACHED_BYTES_MAX = 64 * MIB;
 
 export class Scripts implements ScriptMetrics, LibraryLoader {
   readonly engine: ScriptEngine;
@@ -114,5 +117,51 @@ export class Scripts implements ScriptMetrics, LibraryLoader {
 
   #use(sha: string): Script | undefined {
     return this.#evaluated.use(sha) ?? this.#loaded.use(sha);
+  }
+}
+
+/** An LRU cache of scripts by their SHA-1. */
+class ScriptCache {
+  /** The total size of the script sources. */
+  bytes = 0;
+  /** In the order of their last use. */
+  readonly #scripts = new Map<string, Script>();
+  readonly #onEvicted: (script: Script) => void;
+  #newest: Script | undefined;
+
+  constructor(onEvicted: (script: Script) => void) {
+    this.#onEvicted = onEvicted;
+  }
+
+  get size(): number {
+    return this.#scripts.size;
+  }
+
+  use(sha: string): Script | undefined {
+    const script = this.#scripts.get(sha);
+    if (script !== undefined && script !== this.#newest) this.add(script);
+    return script;
+  }
+
+  add(script: Script): void {
+    this.remove(script);
+    this.#scripts.set(script.sha, script);
+    this.#newest = script;
+    this.bytes += script.source.length;
+    while (this.size > CACHED_SCRIPTS_MAX || this.bytes > CACHED_BYTES_MAX) {
+      const oldest = this.#scripts.values().next().value as Script;
+      this.remove(oldest);
+      this.#onEvicted(oldest);
+    }
+  }
+
+  remove({ sha, source }: Script): void {
+    if (this.#scripts.delete(sha)) this.bytes -= source.length;
+  }
+
+  clear(): void {
+    this.#scripts.clear();
+    this.#newest = undefined;
+    this.bytes = 0;
   }
 }

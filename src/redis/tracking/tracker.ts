@@ -23,7 +23,7 @@ export class Tracker {
   prefixes: readonly string[] = [];
   /** CLIENT CACHING was given for the next command or transaction. */
   hasCaching = false;
-  /** The names of the rows that are tracked for this client (tracked-keys.ts). */
+  /** The names of the rows that are tracked for this client (`TrackedKeys` in tracking.ts). */
   readonly rows = new Set<string>();
   /** The keys of a blocking read that has no reply yet. True: an invalidation has overtaken the reply. */
   readonly awaited = new Map<string, boolean>();

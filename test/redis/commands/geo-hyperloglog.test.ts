@@ -3,13 +3,13 @@ import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { Prng } from '../../../src/base/prng.js';
 import { coveringRanges, distanceWithin } from '../../../src/redis/commands/geo/area.js';
 import { decodePosition, encodePosition } from '../../../src/redis/commands/geo/geohash.js';
-import { estimate } from '../../../src/redis/commands/hyperloglog/estimate.js';
 import {
   decodeUnion,
   encodeCompact,
   RANK_MAX,
   REGISTERS,
 } from '../../../src/redis/commands/hyperloglog/format.js';
+import { estimate } from '../../../src/redis/commands/hyperloglog/hyperloglog-commands.js';
 import { serve } from '../backend/embedded/backend-fixture.js';
 import { embedded } from '../push/peers.js';
 import { answerLines, runCommand } from './command-runner.js';

@@ -1,7 +1,7 @@
 /** Eviction at the gateways of a simulated cluster. */
 import { describe, expect, it, onTestFinished, vi } from 'vitest';
 import { NokvError } from '../../../src/base/errors.js';
-import { InternalRows } from '../../../src/redis/backend/relay/internal-rows.js';
+import { InternalRows } from '../../../src/redis/backend/relay/gateway-link.js';
 import { existing, keys, setAll } from '../cache/cache-fixture.js';
 import { gatewayHost, GroupWorld } from './group-world.js';
 

@@ -1,7 +1,7 @@
 /** Settings, scripts and cursors across the gateways of a simulated cluster. */
 import { describe, expect, it } from 'vitest';
 import { NokvError } from '../../../src/base/errors.js';
-import { decodeRow, type SettingsRow } from '../../../src/redis/group/settings-row.js';
+import { decodeRow, type SettingsRow } from '../../../src/redis/group/shared-settings.js';
 import { encodeJson } from '../../../src/redis/group/shared-state.js';
 import { all, patch } from '../../patch.js';
 import { GroupWorld } from './group-world.js';

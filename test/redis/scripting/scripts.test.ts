@@ -1,6 +1,6 @@
 /** Scripts through the gateway: the cache, transactions, runs that are repeated, and limits. */
 import { describe, expect, it } from 'vitest';
-import { CACHED_SCRIPTS_MAX } from '../../../src/redis/scripting/script-cache.js';
+import { CACHED_SCRIPTS_MAX } from '../../../src/redis/scripting/scripts.js';
 import { OneNodeCluster } from '../backend/cluster/cluster-fixture.js';
 import { ScriptFixture } from './script-fixture.js';
 

@@ -14,10 +14,13 @@
  * WATCH and KEYS have no closure, and run as tasks beside the batches. See docs/internals/redis.md.
  */
 import type { Env } from '../../../base/env.js';
+import { intersectRanges, isEmptyRange } from '../../../base/key-range.js';
 import { Poller } from '../../../base/time/poll.js';
 import { isTooMuchToClear } from '../../../client/range-deletes.js';
 import { clearRange } from '../../../client/ranges.js';
 import type { ReachedCluster } from '../../../client/routing/reach-cluster.js';
+import { keyAfter } from '../../../engine/key-range.js';
+import { FAMILY_DEFAULT } from '../../../engine/key.js';
 import {
   ALL_KEYS,
   type Backend,
@@ -38,7 +41,8 @@ import { SLICE_MS } from '../../time-slice.js';
 import { ApproximateCounts } from './approximate-counts.js';
 import { BatchHost } from './batch-host.js';
 import { stampOf } from './batch-write.js';
-import { storedSpanOf } from '../local-rows.js';
+import { rowOfStored, storedSpanOf } from '../local-rows.js';
+import type { ClusterReader } from './cluster-reader.js';
 import { SharedSnapshots, needsNewSnapshot } from './shared-snapshots.js';
 import { SharedThread, type ThreadLimits } from './shared-thread.js';
 import {
@@ -55,12 +59,17 @@ import { Lanes } from '../leader/lanes.js';
 import { runInWorker, type Workers } from '../worker/worker-call.js';
 import { ClusterRelay } from '../relay/cluster-relay.js';
 import type { ReadSnapshot } from '../../../rpc/messages/kv.js';
-import { listClusterRows } from './list-rows.js';
 import type { Routes } from '../../../client/routing/routes.js';
 
 /** The pause between attempts to read all keys at one snapshot, and the time after which these attempts stop. */
 const RETRY_MS = 50;
 const RETRY_MS_MAX = 10_000;
+
+/**
+ * The rows of local collections are spread over all regions, and a read wakes a region that hibernates. A page of them therefore ends
+ * after this many regions, even if it is empty.
+ */
+const PAGE_REGIONS_MAX = 8;
 
 export interface ClusterBackendOptions {
   /** Without them, large commands and long scripts run in the gateway's thread. */
@@ -271,4 +280,33 @@ export class ClusterBackend implements Backend {
     await this.#host.hints.drain();
     await this.relay.close();
   }
+}
+
+/** Lists the keys of internal rows for background tasks, without a common snapshot between pages. */
+async function listClusterRows(
+  reader: ClusterReader,
+  routes: Routes,
+  span: RowSpan,
+  rowsMax: number,
+): Promise<RowPage> {
+  const { family, start: first, end: last } = storedSpanOf(span);
+  const keys: Uint8Array[] = [];
+  const expiries: number[] = [];
+  let start: Uint8Array | undefined = first;
+  for (let left = PAGE_REGIONS_MAX; start !== undefined && left > 0; left--) {
+    const border: Uint8Array | undefined =
+      family === FAMILY_DEFAULT ? undefined : routes.find(start)?.end;
+    const { end } = intersectRanges({ start, end: last }, { start, end: border });
+    const call = { family, start, end, rowsMax: rowsMax - keys.length };
+    const { rows, isEnd } = await reader.scan(call, reader.begin());
+    for (const { key, expiresAt } of rows) {
+      keys.push(rowOfStored(family, key));
+      expiries.push(expiresAt);
+    }
+    const stop = isEnd ? undefined : rows.at(-1);
+    start = stop === undefined ? end : keyAfter(stop.key);
+    if (start !== undefined && isEmptyRange({ start, end: last })) start = undefined;
+    if (stop !== undefined || keys.length >= rowsMax) break;
+  }
+  return { keys, expiries, next: start && rowOfStored(family, start) };
 }

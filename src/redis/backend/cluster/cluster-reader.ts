@@ -13,9 +13,9 @@ import { LEAD_MS_MAX } from '../../../raftstore/time/node-clocks.js';
 import type { Result } from '../../../rpc/messages/calls.js';
 import type { FoundRow, FoundValue, ReadSnapshot, ScanCall } from '../../../rpc/messages/kv.js';
 import { EMPTY_KEY } from '../embedded/layout.js';
+import { drawBetween, FEW_KEYS } from '../key-draw.js';
 import { isLive } from '../view-rules.js';
 import { READ_BYTES_MAX } from './command-limits.js';
-import { drawKey } from './draw-key.js';
 import { type KeyRun, SnapshotReads, type Wants } from './snapshot-reads.js';
 import { familyOfRow, storedKeyOfRow } from '../local-rows.js';
 
@@ -36,6 +36,8 @@ const TIME_MS = 500;
 
 type Named = readonly [name: string, key: Uint8Array];
 type ScanResult = Extract<Result, { readonly kind: 'scan' }>;
+
+type Scan = (range: Partial<ScanCall>) => Promise<Extract<Result, { readonly kind: 'scan' }>>;
 
 /** Returns the column family of a row. The empty key is stored under a fixed name in the internal family. */
 export function familyIn(key: Uint8Array): number {
@@ -232,4 +234,20 @@ function pageOf(keys: readonly Named[], first: number): Uint8Array[] {
     bytes += key.length + 8;
   }
   return page;
+}
+
+/**
+ * Picks a random key for RANDOMKEY with a few short scans. ../key-draw.ts has the algorithm.
+ * `scan` returns pages of keys from one snapshot. `random` returns a number in [0, 1).
+ */
+async function drawKey(scan: Scan, random: () => number): Promise<Uint8Array | undefined> {
+  const { rows, isEnd } = await scan({ rowsMax: FEW_KEYS });
+  if (isEnd) return rows[Math.floor(random() * rows.length)]?.key;
+  const one = async (range: Partial<ScanCall>): Promise<Uint8Array | undefined> =>
+    (await scan({ ...range, rowsMax: 1 })).rows[0]?.key;
+  const least = rows[0]?.key as Uint8Array;
+  const draw = drawBetween(least, (await one({ isReverse: true })) ?? least, random);
+  let step = draw.next();
+  while (step.done !== true) step = draw.next(await one(step.value));
+  return step.value;
 }

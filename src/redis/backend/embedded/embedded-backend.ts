@@ -10,12 +10,18 @@
  * are wrong until the next open. See docs/internals/redis.md.
  */
 import { assert } from '../../../base/assert.js';
+import { EMPTY_BYTES } from '../../../base/bytes/bytes.js';
 import type { Clock, Env } from '../../../base/env.js';
 import { hasCode } from '../../../base/errors.js';
 import { ABORTED, REQUEST } from '../../../engine/async/async-read.js';
 import type { DiskReads } from '../../../engine/async/disk-reads.js';
 import type { Db } from '../../../engine/db.js';
+import { KIND_DELETE, KIND_RANGE_DELETE } from '../../../engine/entry.js';
+import { encodeKey } from '../../../engine/key.js';
 import type { Durability } from '../../../engine/options.js';
+import type { EntryReader } from '../../../engine/read/entry-reader.js';
+import { AT_END, AT_KEY } from '../../../engine/read/key-walk.js';
+import { nameOfFamily } from '../../../engine/requests.js';
 import {
   type ALL_KEYS,
   type Backend,
@@ -40,16 +46,16 @@ import {
 } from '../../keyspace/row-keys.js';
 import type { KeyListener, StopListening } from '../../relay.js';
 import { ScanCursors } from '../../scan-cursors.js';
+import { familyOfRow, rowOfStored, storedKeyOfRow, storedSpanOf } from '../local-rows.js';
 import { CommitQueue } from './commit-queue.js';
 import { EmbeddedSnapshot } from './embedded-snapshot.js';
 import { EmbeddedView } from './embedded-view.js';
 import { ExpiryIndex } from './expiry-index.js';
 import { FullDisk } from './full-disk.js';
-import { type Counts, keyOfIndexKey } from './layout.js';
-import { type KeySource, visitStoredKeys } from './live-keys.js';
+import { type Counts, keyOfIndexKey, rangeOfSpan } from './layout.js';
+import { type KeySource, PASSED_MAX, visitStoredKeys } from './live-keys.js';
 import { type PendingBatch, PendingWrites } from './pending.js';
 import { reportKeyWrites } from './pending-write.js';
-import { dropStoredRows, listStoredRows } from './plain-rows.js';
 import { Rehearsal } from './rehearsal.js';
 import { openCount } from './stored-count.js';
 import { WallTime } from './wall-time.js';
@@ -57,6 +63,9 @@ import { WatchedKeys } from './watched-keys.js';
 
 /** The number of expired keys that one call of `expireSome` subtracts. */
 const EXPIRE_MAX = 1000;
+
+/** Up to this many rows are deleted individually, because a range tombstone for each small collection would slow down all reads. */
+const ONE_BY_ONE_MAX = 256;
 
 /** Opens a backend on `db`, which the caller remains responsible for closing. It recounts the keys if another program has written. */
 export async function openEmbeddedBackend(env: Env, db: Db): Promise<EmbeddedBackend> {
@@ -356,4 +365,35 @@ export class EmbeddedBackend implements Backend {
     // The rollback may have removed the batch that the closure had read from, if that batch held only its own changes.
     this.waitsFor = met === undefined || batches.includes(met) ? met : batches.at(-1);
   }
+}
+
+/** Lists a span of internal rows, such as the elements of a collection. */
+function listStoredRows(reader: EntryReader, span: RowSpan, max: number): RowPage {
+  const keys: Uint8Array[] = [];
+  const expiries: number[] = [];
+  const { family, ...stored } = storedSpanOf(span);
+  const walk = reader.walk({ ...rangeOfSpan(stored), columnFamily: nameOfFamily(family) });
+  try {
+    let step = walk.step(PASSED_MAX);
+    for (; step === AT_KEY && keys.length < max; step = walk.step(PASSED_MAX)) {
+      keys.push(rowOfStored(family, walk.key));
+      expiries.push(walk.expiresAt);
+    }
+    return { keys, expiries, next: step === AT_END ? undefined : rowOfStored(family, walk.key) };
+  } finally {
+    walk.close();
+  }
+}
+
+/** Deletes a span as part of the current closure. The span must have no pending writes. */
+function dropStoredRows({ reader, pending }: KeySource, span: BoundedSpan): void {
+  const { keys, next } = listStoredRows(reader, span, ONE_BY_ONE_MAX);
+  const family = familyOfRow(span.start);
+  if (next === undefined) {
+    for (const key of keys)
+      pending.write(KIND_DELETE, family, storedKeyOfRow(key), EMPTY_BYTES, NO_EXPIRY);
+    return;
+  }
+  const upper = encodeKey(family, storedKeyOfRow(span.end));
+  pending.write(KIND_RANGE_DELETE, family, storedKeyOfRow(span.start), upper, NO_EXPIRY);
 }

@@ -15,7 +15,6 @@ import { KIND_DELETE, NO_EXPIRY } from '../../../engine/entry.js';
 import type { CommitSignal, CommitWaiter } from '../../backend.js';
 import { hasDatabase } from '../../keyspace/row-keys.js';
 import { RedisError } from '../../protocol/reply.js';
-import { keyHash, keyHashOfPart } from './key-hash.js';
 import { LARGE_BYTES_MIN } from './large-values.js';
 import { addCount, type Counts, databaseOfStored, EXPIRING, KEYS, noCounts } from './layout.js';
 import { PendingWrite } from './pending-write.js';
@@ -369,4 +368,19 @@ function isClosed(batch: PendingBatch): boolean {
   return (
     batch.isSent || batch.bytes >= BATCH_BYTES_FULL || batch.writes.all.length >= BATCH_WRITES_FULL
   );
+}
+
+/** Returns a 32-bit hash of a key, for in-memory hash tables. */
+export function keyHash(key: Uint8Array, seed: number): number {
+  return keyHashOfPart(key, 0, key.length, seed);
+}
+
+/** Returns the hash of the key in bytes[start, start + length). */
+function keyHashOfPart(bytes: Uint8Array, start: number, length: number, seed: number): number {
+  let hash = seed ^ length;
+  for (let i = start; i < start + length; i++) {
+    hash = Math.imul(hash ^ (bytes[i] as number), 0x01000193);
+  }
+  hash = Math.imul(hash ^ (hash >>> 15), 0x85ebca6b);
+  return hash ^ (hash >>> 13);
 }

@@ -5,10 +5,9 @@ import { EVENT_STRING } from '../../keyspace/events.js';
 import type { Keyspace } from '../../keyspace/keyspace.js';
 import { shown } from '../../protocol/error-text.js';
 import { OK, RedisError, type Reply, SimpleString } from '../../protocol/reply.js';
+import { ELEMENT_STEPS, spend } from '../../time-slice.js';
 import { ALL_ARGUMENTS, GROW, GROW_FAST, keyCommand, ONE_KEY, READ } from '../command-specs.js';
-import { arg, isWord, narrow } from '../data-arguments.js';
-import { type Observation, observe } from './element-hash.js';
-import { estimate } from './estimate.js';
+import { arg, INT64_MAX, isWord, narrow } from '../data-arguments.js';
 import {
   cachedCount,
   checkHeader,
@@ -16,10 +15,23 @@ import {
   denseRank,
   encodeCompact,
   encodeDense,
+  INDEX_BITS,
   isDense,
   raise,
   raiseDense,
+  RANK_MAX,
+  REGISTER_MASK,
+  REGISTERS,
 } from './format.js';
+
+const SEED = 0xadc83b19n; // on disk, frozen
+const MULTIPLIER = 0xc6a4a7935bd1e995n;
+
+interface Observation {
+  readonly index: number;
+  /** The position of the lowest set bit above the index, from 1 to RANK_MAX. */
+  readonly rank: number;
+}
 
 function read(keyspace: Keyspace, key: Buffer): StoredValue | undefined {
   const stored = keyspace.get(key);
@@ -106,3 +118,66 @@ export const HYPERLOGLOG_COMMANDS: readonly KeyCommand[] = [
   command('pfmerge', -2, GROW, ALL_ARGUMENTS, '2.8.9', 'Merges HyperLogLogs.', pfmerge),
   command('pfdebug', 3, [...GROW, 'admin'], [2, 2, 1], '2.8.9', 'Inspects a HyperLogLog.', pfdebug),
 ];
+
+/** Maps an element to a register and a rank. Hash and seed are those of Redis, so imported values can be added to. */
+function observe(element: Uint8Array): Observation {
+  const hash = murmurHash64A(element);
+  let rank = 1;
+  for (let rest = Number(hash >> BigInt(INDEX_BITS)); rest % 2 === 0 && rank < RANK_MAX; rest /= 2)
+    rank++;
+  return { index: Number(hash & BigInt(REGISTERS - 1)), rank };
+}
+
+function murmurHash64A(bytes: Uint8Array): bigint {
+  const { length } = bytes;
+  const words = new DataView(bytes.buffer, bytes.byteOffset, length);
+  const tailStart = length - (length % 8);
+  let hash = SEED ^ multiply(BigInt(length));
+  for (let at = 0; at < tailStart; at += 8) {
+    spend(ELEMENT_STEPS);
+    hash = multiply(hash ^ multiply(fold(multiply(words.getBigUint64(at, true)))));
+  }
+  let tail = 0n;
+  for (let at = length - 1; at >= tailStart; at--) tail = (tail << 8n) | BigInt(words.getUint8(at));
+  if (tailStart < length) hash = multiply(hash ^ tail);
+  return fold(multiply(fold(hash)));
+}
+
+function multiply(word: bigint): bigint {
+  return BigInt.asUintN(64, word * MULTIPLIER);
+}
+
+function fold(word: bigint): bigint {
+  return BigInt.asUintN(64, word ^ (BigInt.asUintN(64, word) >> 47n));
+}
+
+/** The number of different elements, from the registers. It is Otmar Ertl's improved estimator, as in Redis. */
+export function estimate(registers: Uint8Array): number | bigint {
+  const counts = new Uint16Array(REGISTER_MASK + 1);
+  for (let i = 0; i < REGISTERS; i++) (counts[registers[i] as number] as number)++;
+  const share = (rank: number): number => (counts[rank] as number) / REGISTERS;
+  if (share(0) === 1) return 0;
+  let mean = tau(1 - share(RANK_MAX));
+  for (let rank = RANK_MAX - 1; rank > 0; rank--) mean = (mean + share(rank)) / 2;
+  const count = Math.round(REGISTERS / (2 * Math.LN2) / (mean + sigma(share(0))));
+  return count < INT64_MAX ? narrow(BigInt(count)) : INT64_MAX;
+}
+
+/** Corrects for registers that are still zero. */
+function sigma(x: number): number {
+  return sumSeries(x, (k) => x ** (2 ** k) * 2 ** (k - 1));
+}
+
+/** Corrects for registers that are full. */
+function tau(x: number): number {
+  return sumSeries(1 - x, (k) => -((1 - x ** (2 ** -k)) ** 2) * 2 ** -k) / 3;
+}
+
+/** Adds the terms from 1 on, until they change nothing. */
+function sumSeries(first: number, term: (k: number) => number): number {
+  for (let sum = first, k = 1; ; k++) {
+    const next = sum + term(k);
+    if (next === sum) return sum;
+    sum = next;
+  }
+}

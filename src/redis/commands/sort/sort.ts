@@ -1,10 +1,11 @@
 /** SORT and SORT_RO. ALPHA compares bytes, as Redis does in the C locale. */
 import { compareArrays, EMPTY_BYTES } from '../../../base/bytes/bytes.js';
-import { MIB } from '../../../base/limits.js';
+import { KEY_BYTES_MAX, MIB } from '../../../base/limits.js';
 import { COUNT_NONE, COUNT_VALUES } from '../../backend.js';
 import type { KeyCommand } from '../../command.js';
 import { EVENT_GENERIC, EVENT_LIST } from '../../keyspace/events.js';
-import type { Keyspace } from '../../keyspace/keyspace.js';
+import { type Keyspace, WRONG_TYPE } from '../../keyspace/keyspace.js';
+import { rowKeyOf } from '../../keyspace/row-keys.js';
 import { RedisError, type Reply } from '../../protocol/reply.js';
 import { List } from '../../types/list/list.js';
 import { MemberTable } from '../../types/table/member-table.js';
@@ -13,7 +14,6 @@ import { SortedSet } from '../../types/zset/sorted-set.js';
 import { ELEMENT_STEPS, spend } from '../../time-slice.js';
 import { GROW, keyCommand, ONE_KEY, READ } from '../command-specs.js';
 import { arg, isWord, parseDouble, positionArg, SYNTAX_ERROR } from '../data-arguments.js';
-import { beforeNul, lookUpAll } from './sort-pattern.js';
 
 /** Size limits, because a sort happens entirely in memory. */
 const ELEMENTS_MAX = 5_000_000;
@@ -21,6 +21,8 @@ const LOOKED_UP_BYTES_MAX = 1024 * MIB;
 const TOO_LARGE = new RedisError(
   `ERR SORT takes and gives up to ${ELEMENTS_MAX} elements, and looks up at most 1 GiB`,
 );
+
+const ARROW = '->';
 
 export interface SortOptions {
   isDescending: boolean;
@@ -239,3 +241,72 @@ export const SORT_COMMANDS: readonly KeyCommand[] = [
     counting: COUNT_VALUES,
   },
 ];
+
+/** Redis reads patterns and scores as strings of C, which end at the first NUL. */
+function beforeNul<T extends Uint8Array>(bytes: T): T {
+  const end = bytes.indexOf(0);
+  return end < 0 ? bytes : (bytes.subarray(0, end) as T);
+}
+
+/**
+ * Yields the value of a BY or GET pattern for each element, or undefined where the key is missing or has another type. The first `*`
+ * stands for the element, and the result names a string. `->field` at the end names a field of a hash. `#` is the element itself.
+ */
+function* lookUpAll(
+  keyspace: Keyspace,
+  pattern: Buffer,
+  elements: readonly Uint8Array[],
+): Generator<Uint8Array | undefined> {
+  const text = beforeNul(pattern);
+  const star = text.indexOf('*');
+  if (star < 0) {
+    yield* text.length === 1 && text.includes('#') ? elements : elements.map(() => undefined);
+    return;
+  }
+  const arrow = text.indexOf(ARROW, star);
+  const hasField = arrow >= 0 && arrow + ARROW.length < text.length;
+  const prefix = pattern.subarray(0, star);
+  const suffix = pattern.subarray(star + 1, hasField ? arrow : undefined);
+  const keyOf = (element: Uint8Array): Buffer | undefined => {
+    if (prefix.length + element.length + suffix.length > KEY_BYTES_MAX) return undefined;
+    spend(ELEMENT_STEPS + prefix.length + element.length + suffix.length);
+    const key = Buffer.concat([prefix, element, suffix]);
+    return rowKeyOf(keyspace.db, key).length > KEY_BYTES_MAX ? undefined : key;
+  };
+  keyspace.prefetch(() => elements.map(keyOf).filter((key) => key !== undefined));
+  if (hasField) {
+    yield* fieldOfEach(keyspace, elements, keyOf, pattern.subarray(arrow + ARROW.length));
+    return;
+  }
+  for (const element of elements) {
+    const key = keyOf(element);
+    yield key && keyspace.getIfString(key);
+  }
+}
+
+function* fieldOfEach(
+  keyspace: Keyspace,
+  elements: readonly Uint8Array[],
+  keyOf: (element: Uint8Array) => Buffer | undefined,
+  field: Buffer,
+): Generator<Uint8Array | undefined> {
+  // A cluster fetches the rows of all hashes together. A database needs only one hash in memory at a time.
+  const step = keyspace.view.prefetch === undefined ? 1 : elements.length;
+  for (let start = 0; start < elements.length; start += step) {
+    const hashes = elements
+      .slice(start, start + step)
+      .map((element) => hashAt(keyspace, keyOf(element)));
+    for (const hash of hashes) hash?.rows?.prefetch(() => [field]);
+    for (const hash of hashes) hash?.rows?.prefetchValues(() => [field]);
+    for (const hash of hashes) yield hash?.get(field);
+  }
+}
+
+function hashAt(keyspace: Keyspace, key: Buffer | undefined): MemberTable | undefined {
+  try {
+    return key && MemberTable.open(keyspace, key, 'hash');
+  } catch (error) {
+    if (error === WRONG_TYPE) return undefined;
+    throw error;
+  }
+}

@@ -2,10 +2,9 @@
 import type { KeyCommand } from '../../command.js';
 import type { Keyspace } from '../../keyspace/keyspace.js';
 import { RedisError, type Reply } from '../../protocol/reply.js';
-import { copiedRange } from '../../types/zset/copied-range.js';
-import { SortedSet } from '../../types/zset/sorted-set.js';
-import { arg, isWord, positionArg, SYNTAX_ERROR } from '../data-arguments.js';
-import { rangeArg, type RangeBy, type Ranks } from './bounds.js';
+import type { ScoredMember } from '../../types/zset/score-key.js';
+import { COMPACT_BYTES_MAX, COMPACT_MEMBERS_MAX, SortedSet } from '../../types/zset/sorted-set.js';
+import { arg, isWord, parseDouble, positionArg, SYNTAX_ERROR } from '../data-arguments.js';
 import { expectStore, membersReply, saveSet, storeSet } from './results.js';
 
 type Run = KeyCommand['run'];
@@ -32,6 +31,21 @@ interface Options {
   readonly offset: number;
   readonly count: number;
 }
+
+type RangeBy = 'rank' | 'score' | 'lex';
+/** 0 <= from <= to <= size; `to` is not in the range. */
+type Ranks = readonly [from: number, to: number];
+
+/** Gives the number of members on the lower side of the bound. */
+type Bound = (set: SortedSet) => number;
+
+const EXCLUSIVE = 0x28;
+const INCLUSIVE = 0x5b;
+const PLUS = 0x2b;
+const MINUS = 0x2d;
+const SCORE_CHARACTERS_MAX = 64 * 1024;
+const BAD_SCORE = new RedisError('ERR min or max is not a float');
+const BAD_MEMBER = new RedisError('ERR min or max not valid string range item');
 
 /** Finds the members of ZRANGE or one of its older forms. */
 export function selectRange(keyspace: Keyspace, args: readonly Buffer[], form: Form) {
@@ -117,4 +131,96 @@ function limited([from, to]: Ranks, { offset, count, isReverse }: Options): Rank
   const length = Math.min(to - from - offset, count < 0 ? Infinity : count);
   const start = isReverse ? to - offset - length : from + offset;
   return [start, start + length];
+}
+
+/**
+ * Reads the bounds in the arguments `at` and `at + 1`, which are indexes, scores or members, and returns a function that turns them into
+ * ranks. A reverse range is given from the highest member down. @throws RedisError
+ */
+function rangeArg(
+  args: readonly Buffer[],
+  at: number,
+  by: RangeBy,
+  isReverse = false,
+): (set: SortedSet) => Ranks {
+  if (by === 'rank') {
+    const start = positionArg(args, at);
+    const stop = positionArg(args, at + 1);
+    return ({ size }) => {
+      const from = Math.max(0, start < 0 ? size + start : start);
+      const to = Math.min(size, (stop < 0 ? size + stop : stop) + 1);
+      if (from >= to) return [0, 0];
+      return isReverse ? [size - to, size - from] : [from, to];
+    };
+  }
+  const boundOf = by === 'score' ? scoreBound : memberBound;
+  const min = boundOf(arg(args, isReverse ? at + 1 : at), false);
+  const max = boundOf(arg(args, isReverse ? at : at + 1), true);
+  return (set) => {
+    const from = min(set);
+    return [from, Math.max(from, max(set))];
+  };
+}
+
+function scoreBound(bytes: Buffer, isMax: boolean): Bound {
+  const isExclusive = bytes[0] === EXCLUSIVE;
+  const text = isExclusive ? bytes.subarray(1) : bytes;
+  const score = parseDouble(text) ?? lenientScore(text);
+  if (Number.isNaN(score)) throw BAD_SCORE;
+  return (set) => set.countBelowScore(score, isMax !== isExclusive);
+}
+
+/**
+ * Parses a score bound. Redis is more lenient here than for scores: it accepts an empty string, leading blanks, a terminating NUL
+ * and numbers out of range.
+ */
+function lenientScore(bytes: Buffer): number {
+  if (bytes.length > SCORE_CHARACTERS_MAX) return NaN;
+  const [whole = ''] = bytes.toString('latin1').split('\0', 1);
+  if (whole === '') return 0;
+  const text = whole.replace(/^[\t-\r ]+/, '');
+  return /^[\d.e+-]+$/i.test(text)
+    ? Number(text)
+    : (parseDouble(Buffer.from(text, 'latin1')) ?? NaN);
+}
+
+function memberBound(bytes: Buffer, isMax: boolean): Bound {
+  const [mark, next = 0] = bytes;
+  if (mark === MINUS && next === 0) return () => 0;
+  if (mark === PLUS && next === 0) return (set) => set.size;
+  if (mark !== EXCLUSIVE && mark !== INCLUSIVE) throw BAD_MEMBER;
+  return (set) => set.countBelowMember(bytes.subarray(1), isMax === (mark === INCLUSIVE));
+}
+
+/**
+ * Returns the members that ZRANGESTORE stores for the ranks [from, to), in ascending order. Redis adds them one by one to a listpack
+ * until that is full, unless it knows in advance that there are too many. A listpack stores -0 as 0, so the first members lose that sign
+ * although the result is large. With `isReverse`, Redis adds the last one first.
+ */
+function copiedRange(
+  set: SortedSet,
+  [from, to]: readonly [number, number],
+  { isByRank, isReverse }: { readonly isByRank: boolean; readonly isReverse: boolean },
+): Iterable<ScoredMember> {
+  const count = to - from;
+  const entries = set.entries(from, to);
+  if (count === 0 || (isByRank && count > COMPACT_MEMBERS_MAX)) return entries;
+  const room = Math.min(count, COMPACT_MEMBERS_MAX);
+  const first = isReverse ? set.slice(to - room, to).reverse() : set.slice(from, from + room);
+  const longAt = first.findIndex(({ member }) => member.length > COMPACT_BYTES_MAX);
+  const packed = longAt < 0 ? room : longAt;
+  return withoutNegativeZero(entries, isReverse ? count - packed : 0, packed);
+}
+
+function* withoutNegativeZero(
+  entries: Iterable<ScoredMember>,
+  start: number,
+  count: number,
+): Generator<ScoredMember> {
+  let i = 0;
+  for (const entry of entries) {
+    const isPacked = i >= start && i < start + count;
+    yield isPacked && entry.score === 0 ? { member: entry.member, score: 0 } : entry;
+    i++;
+  }
 }

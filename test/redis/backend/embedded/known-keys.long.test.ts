@@ -1,7 +1,7 @@
 import { expect, it } from 'vitest';
 import { Prng } from '../../../../src/base/prng.js';
-import { keyHash } from '../../../../src/redis/backend/embedded/key-hash.js';
 import { KnownKeys } from '../../../../src/redis/backend/embedded/known-keys.js';
+import { keyHash } from '../../../../src/redis/backend/embedded/pending.js';
 
 /** A key, and its hash. */
 const key = (text: string): [Buffer, number] => {

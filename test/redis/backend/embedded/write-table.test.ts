@@ -1,7 +1,7 @@
 import { expect, it } from 'vitest';
 import { Prng } from '../../../../src/base/prng.js';
-import { keyHash } from '../../../../src/redis/backend/embedded/key-hash.js';
 import { PendingWrite } from '../../../../src/redis/backend/embedded/pending-write.js';
+import { keyHash } from '../../../../src/redis/backend/embedded/pending.js';
 import { WriteTable } from '../../../../src/redis/backend/embedded/write-table.js';
 
 const VALUE = new Uint8Array(0);
