@@ -1,7 +1,6 @@
 import { formatBytes, formatCountOf } from '../base/text/units.js';
 import { keyFormatFlag, workdirFlag } from '../cli/flags/common-flags.js';
 import { InspectingCommand } from '../cli/command/inspecting-command.js';
-import { startProgress } from '../cli/io/progress.js';
 import { checkWorkdir } from '../diagnose/inspect/workdir.js';
 
 type Report = Awaited<ReturnType<typeof checkWorkdir>>;
@@ -21,20 +20,9 @@ export default class Check extends InspectingCommand<typeof Check> {
 
   override async run(): Promise<Report> {
     const { flags, signal } = this;
-    const progress = await startProgress({
-      label: 'Checking',
-      format: formatBytes,
-      isQuiet: flags.quiet,
-    });
-    let report: Report;
-    try {
-      report = await checkWorkdir(flags.workdir, {
-        signal,
-        onProgress: (done) => progress.update(done),
-      });
-    } finally {
-      progress.stop();
-    }
+    const report = await this.withProgress({ label: 'Checking' }, (onProgress) =>
+      checkWorkdir(flags.workdir, { signal, onProgress }),
+    );
     await this.#show(report);
     const hint = 'Restore a backup, or run "nokv repair" to save the readable rows';
     await this.showFindings(report.findings, flags['key-format'], hint);

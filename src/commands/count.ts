@@ -2,7 +2,6 @@ import { BaseCommand } from '../cli/command/base-command.js';
 import { formatFor, viewFlags } from '../cli/flags/app-flags.js';
 import { targetFlags } from '../cli/flags/common-flags.js';
 import { formatCountOf } from '../base/text/units.js';
-import { startProgress } from '../cli/io/progress.js';
 import { keyRangeOf, rangeFlags } from '../cli/flags/range-flags.js';
 import { readTimeFlag } from '../cli/flags/time-flag.js';
 import { collectionNotes } from '../transfer/app-data/collection-notes.js';
@@ -24,19 +23,19 @@ export default class Count extends BaseCommand<typeof Count> {
     const view = await openAppView(flags);
     const store = await openRowsToRead(flags);
     const format = (count: number): string => formatCountOf(count, 'row');
-    const progress = await startProgress({ label: 'Counting', format, isQuiet: flags.quiet });
+
     let rows = 0;
     try {
       const range = keyRangeOf(flags, formatFor('key', flags['key-format'], view.isKeyJson));
-      for await (const page of view.scan(store, { ...range, keysOnly: true })) {
-        await this.checkInterrupt();
-        rows += page.length;
-        progress.update(rows);
-      }
-      progress.stop();
+      await this.withProgress({ label: 'Counting', format }, async (update) => {
+        for await (const page of view.scan(store, { ...range, keysOnly: true })) {
+          await this.checkInterrupt();
+          rows += page.length;
+          update(rows);
+        }
+      });
       for (const note of await collectionNotes(store, flags, range, rows > 0)) this.note(note);
     } finally {
-      progress.stop();
       await store.close();
     }
     this.log(String(rows));

@@ -11,9 +11,8 @@ import { alarmTexts } from '../rpc/messages/alarm-text.js';
 import { diagnoseWorkdir } from '../diagnose/checks/workdir-checks.js';
 import { fetchExpvar, fetchHealthProblem } from '../cli/io/expvar.js';
 import { expvarFlag, targetFlags } from '../cli/flags/common-flags.js';
-import { formatBytes, formatCountOf } from '../base/text/units.js';
+import { formatCountOf } from '../base/text/units.js';
 import { InspectingCommand } from '../cli/command/inspecting-command.js';
-import { startProgress } from '../cli/io/progress.js';
 import { mustBeWritable } from '../cli/io/report-file.js';
 import { lazyLogin } from '../config/secret-file.js';
 import { lazyClientTls } from '../config/tls-files.js';
@@ -121,23 +120,20 @@ export default class Doctor extends InspectingCommand<typeof Doctor> {
   }
 
   async #diagnoseWorkdir(workdir: string, bundle?: Bundle): Promise<Diagnosis> {
-    const { quick: isQuick, quiet: isQuiet } = this.flags;
+    const isQuick = this.flags.quick;
     const { surveyWorkdir } = await import('../diagnose/inspect/survey-workdir.js');
-    const progress = await startProgress({ label: 'Checking', format: formatBytes, isQuiet });
-    try {
+    return this.withProgress({ label: 'Checking' }, async (onProgress) => {
       // An absolute path makes the suggested commands work from any directory. surveyWorkdir rejects an empty one.
       const survey = await surveyWorkdir(workdir === '' ? '' : resolve(workdir), {
         isQuick,
         signal: this.signal,
-        onProgress: (done) => progress.update(done),
+        onProgress,
       });
       if (bundle !== undefined) {
         const { workdirParts } = await import('../diagnose/bundle-parts.js');
         bundle.parts = await workdirParts(survey, bundle.onMissing);
       }
       return diagnoseWorkdir(survey, isQuick);
-    } finally {
-      progress.stop();
-    }
+    });
   }
 }

@@ -5,7 +5,6 @@ import { formatFor, jsonEncodingsOf, viewFlags } from '../cli/flags/app-flags.js
 import { keepDoubtfulFlag, targetFlags } from '../cli/flags/common-flags.js';
 import { formatBytes, formatCountOf } from '../base/text/units.js';
 import { OutputFile } from '../cli/io/output-file.js';
-import { startProgress } from '../cli/io/progress.js';
 import { type KeyRange, keyRangeOf, rangeFlags } from '../cli/flags/range-flags.js';
 import { damagedCollectionLines, salvageError, salvageLines } from '../cli/reports/salvage-text.js';
 import { readTimeFlag } from '../cli/flags/time-flag.js';
@@ -237,15 +236,11 @@ export default class Export extends BaseCommand<typeof Export> {
   }
 
   /** Returns the number of rows written, or undefined if the reader closed the pipe. */
-  async #write(
-    pages: RowPages,
-    print: (line: string) => Promise<boolean>,
-  ): Promise<number | undefined> {
+  #write(pages: RowPages, print: (line: string) => Promise<boolean>): Promise<number | undefined> {
     const { flags, signal } = this;
     // On a terminal the rows themselves are the progress.
     const isQuiet = flags.quiet || (this.#outFile() === undefined && process.stdout.isTTY);
-    const progress = await startProgress({ label: 'Exporting', format: rowsText, isQuiet });
-    try {
+    return this.withProgress({ label: 'Exporting', format: rowsText, isQuiet }, async (update) => {
       const limiter = rateLimiterOf(flags['rate-limit']);
       let rows = 0;
       for await (const page of pages) {
@@ -253,14 +248,12 @@ export default class Export extends BaseCommand<typeof Export> {
           page.reduce((sum, { key, value }) => sum + key.length + value.length, 0),
           signal,
         );
-        progress.update(rows);
+        update(rows);
         for (const row of page) if (!(await print(encodeRow(row)))) return undefined;
         rows += page.length;
       }
       return rows;
-    } finally {
-      progress.stop();
-    }
+    });
   }
 }
 

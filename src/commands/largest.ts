@@ -3,7 +3,6 @@ import { InspectingCommand } from '../cli/command/inspecting-command.js';
 import { workdirFlag } from '../cli/flags/common-flags.js';
 import { formatBytes, formatCount, formatCountOf, formatPercent } from '../base/text/units.js';
 import { formatKey } from '../cli/format/key-format.js';
-import { startProgress } from '../cli/io/progress.js';
 import { keyRangeOf, rangeFlags } from '../cli/flags/range-flags.js';
 import { shortened } from '../cli/format/table.js';
 import { type Db, openDb } from '../engine/db.js';
@@ -48,12 +47,7 @@ export default class Largest extends InspectingCommand<typeof Largest> {
   override async run(): Promise<Found> {
     const { flags } = this;
     const db = await openDb(createNodeEnv(), flags.workdir, { readOnly: true });
-    let found: Found;
-    try {
-      found = await this.#find(db);
-    } finally {
-      await db.close();
-    }
+    const found = await this.#find(db).finally(() => db.close());
     await this.#print(found);
     return found;
   }
@@ -61,19 +55,16 @@ export default class Largest extends InspectingCommand<typeof Largest> {
   async #find(db: Db): Promise<Found> {
     const { flags } = this;
     const format = (rows: number): string => formatCountOf(rows, 'row');
-    const progress = await startProgress({ label: 'Measuring', format, isQuiet: flags.quiet });
-    try {
-      return await findLargest(db, keyRangeOf({ ...flags, limit: undefined }), {
+    return this.withProgress({ label: 'Measuring', format }, (update) =>
+      findLargest(db, keyRangeOf({ ...flags, limit: undefined }), {
         count: flags.limit,
         depth: flags.depth,
         onProgress: (rows) => {
-          progress.update(rows);
+          update(rows);
           return this.checkInterrupt();
         },
-      });
-    } finally {
-      progress.stop();
-    }
+      }),
+    );
   }
 
   async #print({ rows, bytes, prefixes, keys }: Found): Promise<void> {

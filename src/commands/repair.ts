@@ -4,7 +4,6 @@ import { NokvError } from '../base/errors.js';
 import { BaseCommand } from '../cli/command/base-command.js';
 import { keepDoubtfulFlag, keyFormatFlag, workdirFlag } from '../cli/flags/common-flags.js';
 import { formatCountOf } from '../base/text/units.js';
-import { startProgress } from '../cli/io/progress.js';
 import { salvageError, salvageLines } from '../cli/reports/salvage-text.js';
 import { type RepairReport, repairWorkdir } from '../transfer/salvage.js';
 import { hasNewLayout } from '../redis/backend/embedded/new-layouts.js';
@@ -38,22 +37,13 @@ export default class Repair extends BaseCommand<typeof Repair> {
   };
 
   override async run(): Promise<RepairReport> {
-    const { workdir, out, quiet } = this.flags;
+    const { workdir, out } = this.flags;
     const keepDoubtful = this.flags['keep-doubtful'];
     mustBeApart(workdir, out);
     const format = (rows: number): string => formatCountOf(rows, 'row');
-    const progress = await startProgress({ label: 'Repairing', format, isQuiet: quiet });
-    let report: RepairReport;
-    try {
-      report = await repairWorkdir(workdir, out, {
-        keepDoubtful,
-        hasNewLayout,
-        signal: this.signal,
-        onProgress: (rows) => progress.update(rows),
-      });
-    } finally {
-      progress.stop();
-    }
+    const report = await this.withProgress({ label: 'Repairing', format }, (onProgress) =>
+      repairWorkdir(workdir, out, { keepDoubtful, hasNewLayout, signal: this.signal, onProgress }),
+    );
     const lines = salvageLines(report, keepDoubtful, this.flags['key-format']);
     this.log([`${format(report.rows)} written to ${out}`, ...lines].join('\n'));
     const error = salvageError(report);

@@ -22,7 +22,9 @@ import { IoError, type NokvError } from '../../base/errors.js';
 import { harmless, harmlessJson } from '../../base/text/harmless-text.js';
 import { isLogged, logLine } from '../../base/text/log-line.js';
 import { reloadAll } from '../../base/reload.js';
+import { formatBytes } from '../../base/text/units.js';
 import { isTruthy, JSON_SCHEMA } from '../format/envelope.js';
+import { type ProgressOptions, startProgress } from '../io/progress.js';
 import { failureOf, usageErrorOf, type Failure } from './failure.js';
 import { InterruptSource } from './interrupt.js';
 import { type Served, serveUntilFailure } from './server-failure.js';
@@ -167,6 +169,20 @@ export abstract class BaseCommand<T extends typeof Command> extends Command {
     const { 'log-level': threshold = 'info' } = this.flags as { 'log-level'?: LogLevel };
     if ((this.flags.quiet && level === 'info') || !isLogged(level, threshold)) return;
     process.stderr.write(logLine(new Date().toISOString(), level, event, fields));
+  }
+
+  /** Shows progress while `work` runs. By default, `work` reports bytes, and --quiet hides the progress. */
+  protected async withProgress<R>(
+    options: Pick<ProgressOptions, 'label'> & Partial<ProgressOptions>,
+    work: (onProgress: (done: number) => void) => Promise<R>,
+  ): Promise<R> {
+    const isQuiet = this.flags.quiet;
+    const progress = await startProgress({ format: formatBytes, isQuiet, ...options });
+    try {
+      return await work((done) => progress.update(done));
+    } finally {
+      progress.stop();
+    }
   }
 
   /** Keeps the event loop alive until `work` settles, for work that holds no timer or socket of its own. */

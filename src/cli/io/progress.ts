@@ -13,7 +13,7 @@ export interface ProgressOptions {
   /** The activity, such as "Checking tables". */
   readonly label: string;
   /** The value of `done` at completion, if known. */
-  readonly total?: number;
+  readonly total?: number | undefined;
   /** Formats `done`, for example formatBytes or formatCount. */
   readonly format: (done: number) => string;
   /** Returns extra text, such as a rate or a second count. */

@@ -5,7 +5,6 @@ import { backupTargetFlags, targetOptionsOf } from '../../cli/flags/backup-targe
 import { targetFlags } from '../../cli/flags/common-flags.js';
 import { rateLimitFlag } from '../../cli/flags/rate-flag.js';
 import { formatBytes, formatCountOf, formatDuration } from '../../base/text/units.js';
-import { type Progress, startProgress } from '../../cli/io/progress.js';
 import { backupWorkdir } from '../../backup/backups.js';
 import { tableBytesOf } from '../../backup/cluster-backup.js';
 
@@ -17,6 +16,8 @@ interface Summary extends ReportedBackup {
   linked_bytes: number;
   elapsed_ms: number;
 }
+
+const LABEL = 'Backing up';
 
 export default class BackupCreate extends BaseCommand<typeof BackupCreate> {
   static override summary = 'Create a backup of a database or a cluster, also while it is in use.';
@@ -62,31 +63,25 @@ export default class BackupCreate extends BaseCommand<typeof BackupCreate> {
     }),
   };
 
-  override async run(): Promise<Summary> {
-    const { workdir, quiet: isQuiet } = this.flags;
-    const progress = await startProgress({ label: 'Backing up', format: formatBytes, isQuiet });
-    try {
-      return await (workdir === undefined
-        ? this.#ofCluster(progress)
-        : this.#ofWorkdir(workdir, progress));
-    } finally {
-      progress.stop();
-    }
+  override run(): Promise<Summary> {
+    const { workdir } = this.flags;
+    return workdir === undefined ? this.#ofCluster() : this.#ofWorkdir(workdir);
   }
 
-  async #ofWorkdir(workdir: string, progress: Progress): Promise<Summary> {
+  async #ofWorkdir(workdir: string): Promise<Summary> {
     const { flags, signal } = this;
     const startMs = performance.now();
-    const onProgress = (done: number): void => progress.update(done);
+
     const options = {
       ...targetOptionsOf(flags),
       signal,
-      onProgress,
       bytesPerSecond: flags['rate-limit'],
       link: !flags.copy,
       quick: flags.quick,
     };
-    const made = await backupWorkdir(workdir, flags.to, options);
+    const made = await this.withProgress({ label: LABEL }, (onProgress) =>
+      backupWorkdir(workdir, flags.to, { ...options, onProgress }),
+    );
     const summary = {
       ...reportedBackup(made),
       new_files: made.newFiles,
@@ -95,7 +90,6 @@ export default class BackupCreate extends BaseCommand<typeof BackupCreate> {
       linked_bytes: made.linkedBytes,
       elapsed_ms: Math.round(performance.now() - startMs),
     };
-    progress.stop();
     this.log(
       `backup ${made.id}: ${formatBytes(made.bytes)} in ${formatCountOf(made.files, 'file')}, ${made.newFiles} new ` +
         `(${formatBytes(made.copiedBytes)} copied, ${formatBytes(made.linkedBytes)} linked), ${formatDuration(summary.elapsed_ms)}`,
@@ -108,22 +102,24 @@ export default class BackupCreate extends BaseCommand<typeof BackupCreate> {
     return summary;
   }
 
-  async #ofCluster(progress: Progress): Promise<Summary> {
+  async #ofCluster(): Promise<Summary> {
     const { flags, signal } = this;
     const startMs = performance.now();
     // The backup of a workdir does not load the cluster's client.
     const { backupClusterAt } = await import('../../cluster-backup/cluster-backups.js');
     let lastNote = '';
-    const record = await backupClusterAt(flags, flags.to, {
-      ...targetOptionsOf(flags),
-      signal,
-      bytesPerSecond: flags['rate-limit'],
-      onProgress: (done) => progress.update(done),
-      onRetry: ({ message }) => {
-        if (message !== lastNote) this.note(`${message}; trying again`);
-        lastNote = message;
-      },
-    });
+    const record = await this.withProgress({ label: LABEL }, (onProgress) =>
+      backupClusterAt(flags, flags.to, {
+        ...targetOptionsOf(flags),
+        signal,
+        bytesPerSecond: flags['rate-limit'],
+        onProgress,
+        onRetry: ({ message }) => {
+          if (message !== lastNote) this.note(`${message}; trying again`);
+          lastNote = message;
+        },
+      }),
+    );
     const { id, createdMs, clusterId, timestamp, rows } = record;
     const [files, bytes] = [record.tables.length, tableBytesOf(record)];
     const summary = {
@@ -138,7 +134,6 @@ export default class BackupCreate extends BaseCommand<typeof BackupCreate> {
       ...{ new_files: files, replaced_files: 0, copied_bytes: bytes, linked_bytes: 0 },
       elapsed_ms: Math.round(performance.now() - startMs),
     };
-    progress.stop();
     this.log(
       `backup ${id}: ${formatCountOf(rows, 'row')} as of ${summary.created}, ${formatBytes(bytes)} in ` +
         `${formatCountOf(files, 'file')}, ${formatDuration(summary.elapsed_ms)}`,

@@ -3,7 +3,6 @@ import { backupsFlag } from '../../cli/reports/backup-text.js';
 import { BaseCommand } from '../../cli/command/base-command.js';
 import { backupTargetFlags, targetOptionsOf } from '../../cli/flags/backup-target-flags.js';
 import { formatBytes, formatCountOf } from '../../base/text/units.js';
-import { startProgress } from '../../cli/io/progress.js';
 import { pruneBackups } from '../../backup/backups.js';
 
 interface Report {
@@ -50,11 +49,10 @@ export default class BackupPrune extends BaseCommand<typeof BackupPrune> {
   override async run(): Promise<Report> {
     const { flags, signal } = this;
     const { from, keep, 'across-databases': acrossDatabases } = flags;
-    const label = 'Pruning';
-    const progress = await startProgress({ label, format: formatBytes, isQuiet: flags.quiet });
-    const onProgress = (done: number): void => progress.update(done);
-    const options = { ...targetOptionsOf(flags), acrossDatabases, signal, onProgress };
-    const result = await pruneBackups(from, keep, options).finally(() => progress.stop());
+    const options = { ...targetOptionsOf(flags), acrossDatabases, signal };
+    const result = await this.withProgress({ label: 'Pruning' }, (onProgress) =>
+      pruneBackups(from, keep, { ...options, onProgress }),
+    );
     const { kept, removed, removedBytes, damaged = [], keptForLog = [], removedChunks } = result;
     const { keptForRestore = [] } = result;
     const chunks = removedChunks ? ` and ${formatCountOf(removedChunks, 'log chunk')}` : '';

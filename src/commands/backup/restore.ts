@@ -7,7 +7,6 @@ import { clusterFlags } from '../../cli/flags/common-flags.js';
 import { rateLimitFlag } from '../../cli/flags/rate-flag.js';
 import { parseTime } from '../../cli/flags/time-flag.js';
 import { formatBytes, formatCountOf } from '../../base/text/units.js';
-import { startProgress } from '../../cli/io/progress.js';
 import { idFlag, type ReportedBackup, reportedBackup } from '../../cli/reports/backup-text.js';
 import type { RestoreOptions } from '../../backup/restore/restore-workdir.js';
 import type { RestoredBackup } from '../../backup/restore/restore-result.js';
@@ -87,22 +86,12 @@ export default class BackupRestore extends BaseCommand<typeof BackupRestore> {
       });
     }
     if (id === undefined && at === undefined) await this.#noteUnusedLog(from);
-    const label = 'Restoring';
-    const progress = await startProgress({ label, format: formatBytes, isQuiet: flags.quiet });
-    const restored = await this.#restore(from, {
-      id,
-      at,
-      signal: this.signal,
-      bytesPerSecond: flags['rate-limit'],
-      onProgress: (done) => progress.update(done),
-      ...targetOptionsOf(flags),
-    })
-      .catch((error: unknown) => {
-        throw refineHint(error, 'NOKV_CORRUPTION', CORRUPT_HINT);
-      })
-      .finally(() => {
-        progress.stop();
-      });
+    const transfer = { ...targetOptionsOf(flags), bytesPerSecond: flags['rate-limit'] };
+    const restored = await this.withProgress({ label: 'Restoring' }, (onProgress) =>
+      this.#restore(from, { ...transfer, id, at, signal: this.signal, onProgress }),
+    ).catch((error: unknown) => {
+      throw refineHint(error, 'NOKV_CORRUPTION', CORRUPT_HINT);
+    });
     const report = reportOf(restored);
     for (const line of linesOf(report, flags.to ?? `the cluster at ${flags.cluster}`)) {
       this.log(line);

@@ -10,7 +10,6 @@ import { BaseCommand } from '../../cli/command/base-command.js';
 import { backupTargetFlags, targetOptionsOf } from '../../cli/flags/backup-target-flags.js';
 import { rateLimitFlag } from '../../cli/flags/rate-flag.js';
 import { formatBytes, formatCountOf } from '../../base/text/units.js';
-import { startProgress } from '../../cli/io/progress.js';
 import { verifyBackups } from '../../backup/backups.js';
 
 interface Report {
@@ -43,15 +42,10 @@ export default class BackupVerify extends BaseCommand<typeof BackupVerify> {
 
   override async run(): Promise<Report> {
     const { flags, signal } = this;
-    const progress = await startProgress({
-      label: 'Verifying',
-      format: formatBytes,
-      isQuiet: flags.quiet,
-    });
-    const onProgress = (done: number): void => progress.update(done);
     const transfer = { ...targetOptionsOf(flags), bytesPerSecond: flags['rate-limit'] };
-    const options = { ...transfer, id: flags.id, signal, onProgress };
-    const found = await verifyBackups(flags.from, options).finally(() => progress.stop());
+    const found = await this.withProgress({ label: 'Verifying' }, (onProgress) =>
+      verifyBackups(flags.from, { ...transfer, id: flags.id, signal, onProgress }),
+    );
     const { isSound, damage, log, ...figures } = found;
     const word = isSound ? 'sound' : 'DAMAGED';
     this.log(

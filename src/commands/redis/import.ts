@@ -8,7 +8,6 @@ import { readableKey } from '../../base/text/escaped-text.js';
 import { BaseCommand } from '../../cli/command/base-command.js';
 import { amongFilesFlag, optionsFlag, targetFlags } from '../../cli/flags/common-flags.js';
 import { formatBytes, formatCount, formatCountOf, formatDuration } from '../../base/text/units.js';
-import { startProgress } from '../../cli/io/progress.js';
 import { openSource } from '../../cli/io/source.js';
 import { StoredSource } from '../../cli/io/stored-source.js';
 import { type AofFiles, isBaseName } from '../../transfer/redis-import/aof-files.js';
@@ -150,7 +149,7 @@ export default class RedisImport extends BaseCommand<typeof RedisImport> {
     if (url !== undefined) this.#target = await openTarget(flags);
     const source = await (url === undefined ? this.#openPath() : this.#download(url));
     const pass = { onlyDb: url?.db, signal };
-    const survey = await this.#withProgress('Checking', source.bytes, (onProgress) =>
+    const survey = await this.#runPhase('Checking', source.bytes, (onProgress) =>
       surveyRdb(source, {
         ...pass,
         onProgress,
@@ -166,7 +165,7 @@ export default class RedisImport extends BaseCommand<typeof RedisImport> {
       onProgress: () => undefined,
       ...this.#listeners(),
     });
-    const counts = await this.#withProgress('Importing', source.bytes, (onProgress) =>
+    const counts = await this.#runPhase('Importing', source.bytes, (onProgress) =>
       writeRdb(backend, source, checked, {
         ...pass,
         onProgress,
@@ -224,7 +223,7 @@ export default class RedisImport extends BaseCommand<typeof RedisImport> {
   /** Returns the result of the replay as an RDB file. */
   #replay(aof: AofFiles, files: readonly StoredSource[], scratch: string): Promise<StoredSource> {
     const bytes = files.reduce((sum, file) => sum + file.bytes, 0);
-    return this.#withProgress('Replaying', bytes, (onProgress) => {
+    return this.#runPhase('Replaying', bytes, (onProgress) => {
       const options = {
         ...this.#listeners(),
         scratch,
@@ -278,30 +277,29 @@ export default class RedisImport extends BaseCommand<typeof RedisImport> {
     chunks: AsyncIterable<Uint8Array>,
     bytes: number | undefined,
   ): Promise<StoredSource> {
-    return this.#withProgress('Receiving', bytes, (onProgress) =>
+    return this.#runPhase('Receiving', bytes, (onProgress) =>
       this.#keep(StoredSource.copyOf(name, chunks, onProgress)),
     );
   }
 
-  async #withProgress<T>(
+  #runPhase<T>(
     label: string,
     total: number | undefined,
     work: (onProgress: (bytes: number, keys?: number) => void) => Promise<T>,
   ): Promise<T> {
     let keysText = '';
-    const progress = await startProgress({
+    const options = {
       label,
-      ...(total === undefined ? {} : { total: Math.max(1, total) }),
-      format: formatBytes,
-      detail: (done, elapsedMs) =>
+      total: total === undefined ? undefined : Math.max(1, total),
+      detail: (done: number, elapsedMs: number) =>
         `${keysText}${formatBytes((1000 * done) / Math.max(1, elapsedMs))}/s`,
-      isQuiet: this.flags.quiet,
-    });
-    const onProgress = (bytes: number, keys?: number): void => {
-      if (keys !== undefined) keysText = `${formatCountOf(keys, 'key')}, `;
-      progress.update(bytes);
     };
-    return work(onProgress).finally(() => progress.stop());
+    return this.withProgress(options, (update) =>
+      work((bytes, keys) => {
+        if (keys !== undefined) keysText = `${formatCountOf(keys, 'key')}, `;
+        update(bytes);
+      }),
+    );
   }
 
   #onUnsupported(problem: string): void {

@@ -219,14 +219,14 @@ export default class Redis extends BaseCommand<typeof Redis> {
   override async run(): Promise<void> {
     const startMs = performance.now();
     const flags = await withClusterOfFile(this.flags);
-    const { signal } = this;
+    const interrupted = this.interrupted();
     this.reloadOnHangup();
     const { startRedisNode } = await import('../../node/redis/redis-node.js');
     const node = await startRedisNode(nodeOptions(flags, this.config.version));
     inlineMore();
     try {
       await this.#printReady(flags, node, performance.now() - startMs);
-      await untilStopped(node, signal);
+      await Promise.race([interrupted, node.shutdownRequested]);
       this.logEvent('stopping: clients get their replies, data becomes durable');
     } finally {
       await node.stop();
@@ -288,15 +288,6 @@ export default class Redis extends BaseCommand<typeof Redis> {
       '  Stop      Ctrl-C',
     ];
   }
-}
-
-/** Resolves on a signal, or when a client sends SHUTDOWN. */
-function untilStopped(node: RedisNode, signal: AbortSignal): Promise<void> {
-  const aborted = new Promise<void>((resolve) => {
-    if (signal.aborted) resolve();
-    signal.addEventListener('abort', () => resolve(), { once: true });
-  });
-  return Promise.race([aborted, node.shutdownRequested]);
 }
 
 type Flags = Redis['flags'] & { readonly clusterId?: string };

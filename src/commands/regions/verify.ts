@@ -5,7 +5,6 @@ import { formatTime } from '../../base/text/time-text.js';
 import { formatBytes, formatCount } from '../../base/text/units.js';
 import { InspectingCommand } from '../../cli/command/inspecting-command.js';
 import { formatKey } from '../../cli/format/key-format.js';
-import { type Progress, startProgress } from '../../cli/io/progress.js';
 import { digestText } from '../../engine/digest/row-digest.js';
 import { openDb } from '../../engine/db.js';
 import { createNodeEnv } from '../../index.js';
@@ -21,25 +20,17 @@ import { familyName } from '../../engine/key.js';
 interface DigestFlags extends ClusterFlags {
   readonly workdir?: string | undefined;
   readonly 'as-of': number | undefined;
-  readonly quiet: boolean;
 }
 
 /** The base of `regions verify` and `migrate verify`. Both print a digest of all live rows, and the former compares replicas. */
 export abstract class DigestCommand<T extends typeof Command> extends InspectingCommand<T> {
   /** Prints the digest of the workdir or of the cluster. Returns the result for --json. */
-  protected async digest(flags: DigestFlags): Promise<object> {
-    const { workdir, quiet: isQuiet } = flags;
-    const progress = await startProgress({ label: 'Reading', format: formatBytes, isQuiet });
-    try {
-      return workdir === undefined
-        ? await this.#digestCluster(flags, progress)
-        : await this.#digestWorkdir(workdir, flags, progress);
-    } finally {
-      progress.stop();
-    }
+  protected digest(flags: DigestFlags): Promise<object> {
+    const { workdir } = flags;
+    return workdir === undefined ? this.#digestCluster(flags) : this.#digestWorkdir(workdir, flags);
   }
 
-  async #digestWorkdir(workdir: string, flags: DigestFlags, progress: Progress): Promise<object> {
+  async #digestWorkdir(workdir: string, flags: DigestFlags): Promise<object> {
     const nowMs = Date.now();
     const asOf = flags['as-of'] ?? nowMs;
     if (asOf < nowMs) {
@@ -47,26 +38,24 @@ export abstract class DigestCommand<T extends typeof Command> extends Inspecting
     }
     const db = await openDb(createNodeEnv(), workdir, { readOnly: true });
     try {
-      const families = await digestDatabase(db, asOf, (bytes) => {
-        progress.update(bytes);
-        return this.checkInterrupt();
-      });
-      progress.stop();
+      const families = await this.withProgress({ label: 'Reading' }, (update) =>
+        digestDatabase(db, asOf, (bytes) => {
+          update(bytes);
+          return this.checkInterrupt();
+        }),
+      );
       return await this.#show(families, asOf);
     } finally {
       await db.close();
     }
   }
 
-  async #digestCluster(flags: DigestFlags, progress: Progress): Promise<object> {
+  async #digestCluster(flags: DigestFlags): Promise<object> {
     const { ClusterAdmin } = await import('../../client/admin/cluster-admin.js');
     const asOf = flags['as-of'];
-    const found = await ClusterAdmin.fromFlags(flags).digest({
-      asOf,
-      signal: this.signal,
-      onProgress: (bytes) => progress.update(bytes),
-    });
-    progress.stop();
+    const found = await this.withProgress({ label: 'Reading' }, (onProgress) =>
+      ClusterAdmin.fromFlags(flags).digest({ asOf, signal: this.signal, onProgress }),
+    );
     if (!found.isOneMoment) {
       this.note(
         'The check took longer than old versions are kept. Each range was compared at one snapshot, but there is no overall digest',

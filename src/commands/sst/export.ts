@@ -8,7 +8,6 @@ import {
 } from '../../cli/reports/built-tables.js';
 import { bytesFlag, workdirFlag } from '../../cli/flags/common-flags.js';
 import { formatBytes, formatCountOf } from '../../base/text/units.js';
-import { startProgress } from '../../cli/io/progress.js';
 import { keyRangeOf, rangeFlags } from '../../cli/flags/range-flags.js';
 import { tableLines } from '../../cli/format/table.js';
 import { type BuiltTable, open } from '../../index.js';
@@ -76,30 +75,23 @@ export default class SstExport extends BaseCommand<typeof SstExport> {
     }
   }
 
-  async #export(db: Awaited<ReturnType<typeof open>>): Promise<BuiltTable[]> {
+  #export(db: Awaited<ReturnType<typeof open>>): Promise<BuiltTable[]> {
     const { flags, signal } = this;
     const { name } = flags;
     let entries = 0;
-    const progress = await startProgress({
-      label: 'Exporting',
-      format: formatBytes,
-      detail: () => formatCountOf(entries, 'entry', 'entries'),
-      isQuiet: flags.quiet,
-    });
-    try {
-      return await db.exportTables(keyRangeOf({ ...flags, limit: undefined }), flags.out, {
+    const detail = (): string => formatCountOf(entries, 'entry', 'entries');
+    return this.withProgress({ label: 'Exporting', detail }, (update) =>
+      db.exportTables(keyRangeOf({ ...flags, limit: undefined }), flags.out, {
         allVersions: flags['all-versions'],
         tableBytes: flags['table-size'],
         ...(name === undefined ? {} : { name }),
         onProgress: (count, bytes) => {
           signal.throwIfAborted();
           entries = count;
-          progress.update(bytes);
+          update(bytes);
         },
-      });
-    } finally {
-      progress.stop();
-    }
+      }),
+    );
   }
 
   async #print({ tables, entries, bytes }: ExportSummary): Promise<void> {

@@ -140,22 +140,10 @@ export default class SstIngest extends BaseCommand<typeof SstIngest> {
     const { ingestFilesIntoCluster } = await import('../../cluster-backup/ingest-files.js');
     const { flags, signal } = this;
     const total = files.reduce((sum, file) => sum + (env.fs.stat(file)?.bytes ?? 0), 0);
-    const progress = await startProgress({
-      label: 'Ingesting',
-      total,
-      format: formatBytes,
-      isQuiet: flags.quiet,
-    });
-    try {
-      return await ingestFilesIntoCluster(env, calls, files, {
-        verify: flags.verify,
-        signal,
-        bytesPerSecond: flags['rate-limit'],
-        onProgress: (bytes) => progress.update(bytes),
-      });
-    } finally {
-      progress.stop();
-    }
+    const options = { verify: flags.verify, signal, bytesPerSecond: flags['rate-limit'] };
+    return this.withProgress({ label: 'Ingesting', total }, (onProgress) =>
+      ingestFilesIntoCluster(env, calls, files, { ...options, onProgress }),
+    );
   }
 
   async #ingest(db: Db, files: readonly string[]): Promise<IngestResult> {
