@@ -4,7 +4,7 @@ import { BaseCommand } from '../cli/command/base-command.js';
 import { optionsFlag, workdirFlag } from '../cli/flags/common-flags.js';
 import { formatBytes, formatCount, formatCountOf, formatDuration } from '../base/text/units.js';
 import { startProgress } from '../cli/io/progress.js';
-import { tableLines, type Column } from '../cli/format/table.js';
+import { type Column, right, tableLines } from '../cli/format/table.js';
 import { rewriteFiles } from '../engine/background/rewrite-files.js';
 import type { Db } from '../engine/db.js';
 import type { Stats } from '../engine/stats.js';
@@ -13,11 +13,7 @@ import { openWorkdir } from '../api/open-workdir.js';
 /** The interval between progress updates. */
 const POLL_MS = 200;
 
-const COLUMNS: readonly Column[] = [
-  { name: '' },
-  { name: 'before', align: 'right' },
-  { name: 'after', align: 'right' },
-];
+const COLUMNS: readonly Column[] = ['', right('before'), right('after')];
 
 /** The size of the LSM tree and the value log. */
 interface TreeSize {

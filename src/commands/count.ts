@@ -23,7 +23,6 @@ export default class Count extends BaseCommand<typeof Count> {
     const view = await openAppView(flags);
     const store = await openRowsToRead(flags);
     const format = (count: number): string => formatCountOf(count, 'row');
-
     let rows = 0;
     try {
       const range = keyRangeOf(flags, formatFor('key', flags['key-format'], view.isKeyJson));

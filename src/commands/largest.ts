@@ -4,7 +4,7 @@ import { workdirFlag } from '../cli/flags/common-flags.js';
 import { formatBytes, formatCount, formatCountOf, formatPercent } from '../base/text/units.js';
 import { formatKey } from '../cli/format/key-format.js';
 import { keyRangeOf, rangeFlags } from '../cli/flags/range-flags.js';
-import { shortened } from '../cli/format/table.js';
+import { right, shortened } from '../cli/format/table.js';
 import { type Db, openDb } from '../engine/db.js';
 import { createNodeEnv } from '../index.js';
 import { findLargest, type Largest as Found } from '../transfer/largest.js';
@@ -52,7 +52,7 @@ export default class Largest extends InspectingCommand<typeof Largest> {
     return found;
   }
 
-  async #find(db: Db): Promise<Found> {
+  #find(db: Db): Promise<Found> {
     const { flags } = this;
     const format = (rows: number): string => formatCountOf(rows, 'row');
     return this.withProgress({ label: 'Measuring', format }, (update) =>
@@ -75,13 +75,7 @@ export default class Largest extends InspectingCommand<typeof Largest> {
     if (rows === 0) return;
     await this.text('');
     await this.table(
-      [
-        { name: 'PREFIX' },
-        { name: 'ROWS', align: 'right' },
-        { name: 'SIZE', align: 'right' },
-        { name: 'SHARE', align: 'right' },
-        { name: 'LARGEST', align: 'right' },
-      ],
+      ['PREFIX', right('ROWS'), right('SIZE'), right('SHARE'), right('LARGEST')],
       prefixes.map((one) => [
         one.prefix === undefined ? '(none)' : shown(one.prefix, PREFIX_WIDTH),
         formatCount(one.rows),
@@ -92,7 +86,7 @@ export default class Largest extends InspectingCommand<typeof Largest> {
     );
     await this.text('');
     await this.table(
-      [{ name: 'KEY' }, { name: 'VALUE', align: 'right' }],
+      ['KEY', right('VALUE')],
       keys.map(({ key, value_bytes }) => [shown(key, KEY_WIDTH), formatBytes(value_bytes)]),
     );
   }

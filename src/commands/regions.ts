@@ -74,9 +74,7 @@ export default class Regions extends InspectingCommand<typeof Regions> {
     if (regions.length === 0 && (id ?? key) !== undefined) throw this.#notFound();
     await this.text(`store ${storeId} of cluster ${clusterId}`);
     await this.table(
-      ['REGION', 'START', 'END', 'STATE', 'PEER', 'STORES', 'APPLIED', 'LOG', 'TERM'].map(
-        (name) => ({ name }),
-      ),
+      ['REGION', 'START', 'END', 'STATE', 'PEER', 'STORES', 'APPLIED', 'LOG', 'TERM'],
       regions.map(({ row, log }) => [
         row.regionId,
         regionBound(row.start, format),
@@ -149,7 +147,7 @@ export default class Regions extends InspectingCommand<typeof Regions> {
     const isWhole = first?.start === undefined && first?.end === undefined;
     if (regions.length > 1 || !isWhole) {
       await this.table(
-        REGION_COLUMNS.map((name) => ({ name })),
+        REGION_COLUMNS,
         regions.map((region) => rowOf(region, format)),
       );
     }
@@ -169,9 +167,7 @@ export default class Regions extends InspectingCommand<typeof Regions> {
 
   async #showReplicas({ replicas }: ReportedRegion): Promise<void> {
     await this.table(
-      ['REGION', 'NODE', 'ROLE', 'TERM', 'APPLIED', 'LOG', 'BEHIND', 'PROBLEM'].map((name) => ({
-        name,
-      })),
+      ['REGION', 'NODE', 'ROLE', 'TERM', 'APPLIED', 'LOG', 'BEHIND', 'PROBLEM'],
       replicas.map((row) => [
         row.region,
         row.node,

@@ -1,6 +1,7 @@
 import { workdirFlag } from '../cli/flags/common-flags.js';
 import { formatBytes, formatDuration, formatPercent } from '../base/text/units.js';
 import { InspectingCommand } from '../cli/command/inspecting-command.js';
+import { right } from '../cli/format/table.js';
 import { keptHistoryOf } from '../diagnose/inspect/kept-history.js';
 import { readSpace } from '../diagnose/inspect/workdir.js';
 
@@ -34,12 +35,7 @@ export default class Space extends InspectingCommand<typeof Space> {
     }
     await this.text('');
     await this.table(
-      [
-        { name: 'WHAT' },
-        { name: 'SIZE', align: 'right' },
-        { name: 'SHARE', align: 'right' },
-        { name: '' },
-      ],
+      ['WHAT', right('SIZE'), right('SHARE'), ''],
       report.categories
         .filter(({ bytes }) => bytes > 0)
         .map(({ category, bytes, note }) => [
@@ -51,7 +47,7 @@ export default class Space extends InspectingCommand<typeof Space> {
     );
     await this.text('');
     await this.table(
-      [{ name: 'ACTION' }, { name: 'RETURNS', align: 'right' }, { name: '' }],
+      ['ACTION', right('RETURNS'), ''],
       report.actions.map(({ action, returns_bytes: bytes, note }) => [
         action,
         formatBytes(bytes),

@@ -1,7 +1,13 @@
 import { describe, expect, it } from 'vitest';
-import { TABLE_ROWS_MAX, tableLines, type Column, type Row } from '../../src/cli/format/table.js';
+import {
+  type Column,
+  right,
+  type Row,
+  TABLE_ROWS_MAX,
+  tableLines,
+} from '../../src/cli/format/table.js';
 
-const COLUMNS: Column[] = [{ name: 'LEVEL' }, { name: 'FILES', align: 'right' }, { name: 'NOTE' }];
+const COLUMNS: Column[] = ['LEVEL', right('FILES'), 'NOTE'];
 
 async function linesOf(rows: Iterable<Row> | AsyncIterable<Row>): Promise<string[]> {
   const lines: string[] = [];

@@ -5,11 +5,8 @@
 import { harmlessCell } from '../../base/text/harmless-text.js';
 import { fold, LINE_WIDTH } from './fold.js';
 
-export interface Column {
-  readonly name: string;
-  /** Use 'right' for numbers. The default is 'left'. */
-  readonly align?: 'left' | 'right';
-}
+/** The heading of a left-aligned column, or the result of `right`. */
+export type Column = string | { readonly right: string };
 
 export type Row = readonly (string | number)[];
 
@@ -36,6 +33,9 @@ const NO_BORDER = {
   'right-mid': '',
   middle: GAP,
 };
+
+/** Returns a right-aligned column, for numbers. */
+export const right = (heading: string): Column => ({ right: heading });
 
 /** Truncates `text` to `width` characters, ending in "..." if it was longer. */
 export function shortened(text: string, width: number): string {
@@ -71,7 +71,7 @@ async function* laidOutLines(
   const table = new Table({
     head: [...headOf(columns)],
     chars: NO_BORDER,
-    colAligns: columns.map((column) => column.align ?? 'left'),
+    colAligns: columns.map((column) => (typeof column === 'string' ? 'left' : 'right')),
     style: { head: [], border: [], 'padding-left': 0, 'padding-right': 0 },
   });
   const left = lastColumnWidth(columns, rows);
@@ -82,7 +82,7 @@ async function* laidOutLines(
 
 /** Returns the width available to the last column, or undefined if that column is numeric or too narrow to wrap. */
 function lastColumnWidth(columns: readonly Column[], rows: readonly Row[]): number | undefined {
-  if (columns.at(-1)?.align === 'right') return undefined;
+  if (typeof columns.at(-1) === 'object') return undefined;
   const others = widthsOf(columns, rows).slice(0, -1);
   const left = others.reduce((sum, width) => sum - width - GAP.length, LINE_WIDTH);
   return left >= TEXT_WIDTH_MIN ? left : undefined;
@@ -93,12 +93,12 @@ function cellText(cell: string | number, isLast: boolean, left: number | undefin
 }
 
 function headOf(columns: readonly Column[]): string[] {
-  return columns.map((column) => column.name);
+  return columns.map((column) => (typeof column === 'string' ? column : column.right));
 }
 
 function widthsOf(columns: readonly Column[], rows: readonly Row[]): number[] {
-  return columns.map((column, i) =>
-    rows.reduce((width, row) => Math.max(width, String(row[i] ?? '').length), column.name.length),
+  return headOf(columns).map((heading, i) =>
+    rows.reduce((width, row) => Math.max(width, String(row[i] ?? '').length), heading.length),
   );
 }
 
@@ -106,7 +106,7 @@ function paddedLine(columns: readonly Column[], widths: readonly number[], row: 
   const cells = columns.map((column, i) => {
     const text = String(row[i] ?? '');
     const width = widths[i] ?? 0;
-    return column.align === 'right' ? text.padStart(width) : text.padEnd(width);
+    return typeof column === 'string' ? text.padEnd(width) : text.padStart(width);
   });
   return cells.join(GAP).trimEnd();
 }

@@ -1,7 +1,7 @@
 /** The shared flags and output of the `nokv backup` commands. */
 import { integer, string } from '@oclif/core/flags';
 import { formatBytes, formatCount, formatDuration } from '../../base/text/units.js';
-import type { Column } from '../format/table.js';
+import { type Column, right } from '../format/table.js';
 
 /** `--from TARGET` for the commands that read existing backups. */
 export const backupsFlag = string({
@@ -20,12 +20,12 @@ export const idFlag = integer({
 });
 
 export const BACKUP_COLUMNS: readonly Column[] = [
-  { name: 'ID', align: 'right' },
-  { name: 'CREATED' },
-  { name: 'FILES', align: 'right' },
-  { name: 'SIZE', align: 'right' },
-  { name: 'WORKDIR' },
-  { name: 'DATABASE', align: 'right' },
+  right('ID'),
+  'CREATED',
+  right('FILES'),
+  right('SIZE'),
+  'WORKDIR',
+  right('DATABASE'),
 ];
 
 /** A backup as --json prints it. */

@@ -1,7 +1,7 @@
 /** Formats the SST files that `sst build` and `sst export` wrote, as JSON and as table rows. */
 import { formatBytes, formatCount } from '../../base/text/units.js';
 import { formatKey, type KeyFormat } from '../format/key-format.js';
-import type { Column } from '../format/table.js';
+import { type Column, right } from '../format/table.js';
 
 /** An SST file as the library describes it. */
 interface Built {
@@ -27,11 +27,11 @@ export interface ReportedBuild {
 }
 
 export const BUILT_COLUMNS: readonly Column[] = [
-  { name: 'FILE' },
-  { name: 'SIZE', align: 'right' },
-  { name: 'ENTRIES', align: 'right' },
-  { name: 'FAMILY' },
-  { name: 'KEYS' },
+  'FILE',
+  right('SIZE'),
+  right('ENTRIES'),
+  'FAMILY',
+  'KEYS',
 ];
 
 export function reportedBuild(table: Built): ReportedBuild {

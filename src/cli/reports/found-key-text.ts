@@ -2,7 +2,7 @@
 import { formatTime } from '../../base/text/time-text.js';
 import { formatBytes } from '../../base/text/units.js';
 import { formatKey, formatRange, type KeyFormat, type ShownRange } from '../format/key-format.js';
-import type { Column, Row } from '../format/table.js';
+import { type Column, right, type Row } from '../format/table.js';
 
 /** See engine/inspect/key-history.ts. */
 export interface ShownVersion {
@@ -46,12 +46,7 @@ export function familyLine(
   return `${key} in ${family}: ${ANSWERS[sees] ?? sees}`;
 }
 
-export const VERSION_COLUMNS: readonly Column[] = [
-  { name: 'SEQ', align: 'right' },
-  { name: 'WHAT' },
-  { name: 'STATE' },
-  { name: 'WHERE' },
-];
+export const VERSION_COLUMNS: readonly Column[] = [right('SEQ'), 'WHAT', 'STATE', 'WHERE'];
 
 export function versionCells(one: ShownVersion, format: KeyFormat): Row {
   const { kind, state, hidden_by: hiddenBy, seq, value_bytes: bytes } = one;

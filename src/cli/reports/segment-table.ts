@@ -1,6 +1,6 @@
 /** Formats value-log segments as table rows. */
 import { formatBytes } from '../../base/text/units.js';
-import type { Column } from '../format/table.js';
+import { type Column, right } from '../format/table.js';
 
 export interface ShownSegment {
   readonly fid: number;
@@ -13,13 +13,13 @@ export interface ShownSegment {
 }
 
 export const SEGMENT_COLUMNS: readonly Column[] = [
-  { name: 'FID', align: 'right' },
-  { name: 'SIZE', align: 'right' },
-  { name: 'LIVE', align: 'right' },
-  { name: 'GARBAGE', align: 'right' },
-  { name: 'SHARE', align: 'right' },
-  { name: 'VERDICT' },
-  { name: 'REASON' },
+  right('FID'),
+  right('SIZE'),
+  right('LIVE'),
+  right('GARBAGE'),
+  right('SHARE'),
+  'VERDICT',
+  'REASON',
 ];
 
 export function segmentRow(segment: ShownSegment): (string | number)[] {

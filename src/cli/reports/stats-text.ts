@@ -11,7 +11,7 @@ import {
   formatDuration,
   formatPercent,
 } from '../../base/text/units.js';
-import type { Column, Row } from '../format/table.js';
+import { type Column, right, type Row } from '../format/table.js';
 
 const NONE = '-';
 /** The width of a label, including the space after it. */
@@ -68,8 +68,8 @@ function levelTable(levels: readonly ShownStats[], metrics: readonly LevelMetric
   const total = metrics.map(({ field, format, hasTotal = true }) =>
     hasTotal ? format(sumOf(levels, field)) : '',
   );
-  const numbers = metrics.map(({ name }): Column => ({ name, align: 'right' }));
-  return { columns: [{ name: 'LEVEL' }, ...numbers], rows: [...rows, ['total', ...total]] };
+  const numbers = metrics.map(({ name }) => right(name));
+  return { columns: ['LEVEL', ...numbers], rows: [...rows, ['total', ...total]] };
 }
 
 function sumOf(levels: readonly ShownStats[], field: string): number | null {

@@ -1,6 +1,6 @@
 /** Formats a store for the `nokv stores` commands. */
 import { formatBytes } from '../../base/text/units.js';
-import type { Row } from '../format/table.js';
+import { right, type Row } from '../format/table.js';
 
 export interface ShownStore {
   readonly storeId: number;
@@ -14,14 +14,14 @@ export interface ShownStore {
 }
 
 export const STORE_COLUMNS = [
-  { name: 'STORE' },
-  { name: 'ADDRESS' },
-  { name: 'HOST' },
-  { name: 'STATE' },
-  { name: 'REGIONS', align: 'right' },
-  { name: 'LEADERS', align: 'right' },
-  { name: 'SIZE', align: 'right' },
-  { name: 'FREE', align: 'right' },
+  'STORE',
+  'ADDRESS',
+  'HOST',
+  'STATE',
+  right('REGIONS'),
+  right('LEADERS'),
+  right('SIZE'),
+  right('FREE'),
 ] as const;
 
 export const storeCells = (store: ShownStore): Row => [

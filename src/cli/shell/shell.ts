@@ -243,7 +243,7 @@ export class Shell {
     const { keyFormat, valueFormat, isTerminal, mode } = this.#settings;
     const keyOf = ({ key }: ShellRow): string => formatKey(key, keyFormat, isTerminal);
     if (mode === 'table') {
-      const columns = keysOnly ? [{ name: 'KEY' }] : [{ name: 'KEY' }, { name: 'VALUE' }];
+      const columns = keysOnly ? ['KEY'] : ['KEY', 'VALUE'];
       const cells = (async function* () {
         for await (const row of rows) {
           const part = row.value.subarray(0, CELL_LENGTH_MAX + 3);

@@ -2,8 +2,8 @@
 import type { ClusterSurvey, RegionSurvey, StoreSurvey } from '../../diagnose/survey.js';
 import { formatBytes, formatCountOf } from '../../base/text/units.js';
 import { bytes } from '../reports/stats-text.js';
-import { shortened } from '../format/table.js';
-import { type Metric, numberColumns, section, type View } from './view.js';
+import { right, shortened } from '../format/table.js';
+import { type Metric, section, type View } from './view.js';
 
 const REGIONS_SHOWN = 20;
 const KEY_WIDTH = 20;
@@ -105,12 +105,7 @@ function stateOf(survey: ClusterSurvey): string {
 async function details({ stores, top_regions: regions }: ClusterSample): Promise<string[]> {
   return [
     ...(await section(
-      [
-        { name: 'STORE' },
-        { name: 'ADDRESS' },
-        { name: 'STATE' },
-        ...numberColumns('LEADS', 'READS/s', 'WRITES/s', 'SIZE', 'FREE'),
-      ],
+      ['STORE', 'ADDRESS', 'STATE', ...['LEADS', 'READS/s', 'WRITES/s', 'SIZE', 'FREE'].map(right)],
       stores.map((store) => [
         store.id,
         store.address,
@@ -123,12 +118,7 @@ async function details({ stores, top_regions: regions }: ClusterSample): Promise
       ]),
     )),
     ...(await section(
-      [
-        { name: 'REGION' },
-        { name: 'FROM' },
-        ...numberColumns('LEADER', 'READS/s', 'WRITES/s', 'SIZE'),
-        { name: 'STATE' },
-      ],
+      ['REGION', 'FROM', ...['LEADER', 'READS/s', 'WRITES/s', 'SIZE'].map(right), 'STATE'],
       regions.map((region) => [
         region.id,
         shortened(region.start, KEY_WIDTH) || '-',

@@ -10,8 +10,8 @@ import {
   valueAt,
 } from '../../diagnose/stats-fields.js';
 import { bytes, count, duration, percent } from '../reports/stats-text.js';
-import { shortened } from '../format/table.js';
-import { type Metric, numberColumns, section, type View } from './view.js';
+import { right, shortened } from '../format/table.js';
+import { type Metric, section, type View } from './view.js';
 
 const KEY_WIDTH = 60;
 
@@ -58,7 +58,7 @@ async function details(sample: ProcessSample): Promise<string[]> {
       (sample.requests_per_second === null ? '' : `, ${requests}`),
     `memtables ${bytes(sample.memtable_bytes)}, value log ${bytes(sample.value_log_bytes)}, disk ${bytes(sample.free_bytes)} free`,
     ...(await section(
-      [{ name: 'LEVEL' }, ...numberColumns('FILES', 'SIZE', 'SCORE')],
+      ['LEVEL', ...['FILES', 'SIZE', 'SCORE'].map(right)],
       sample.levels.map((one) => [
         `L${count(one.level)}`,
         count(one.tables),
@@ -67,7 +67,7 @@ async function details(sample: ProcessSample): Promise<string[]> {
       ]),
     )),
     ...(await section(
-      [{ name: 'HOT' }, ...numberColumns('OPS/s'), { name: 'KEY' }],
+      ['HOT', right('OPS/s'), 'KEY'],
       sample.hot_keys.map((hot) => [hot.kind, hot.per_second, shortened(hot.key, KEY_WIDTH)]),
     )),
   ];

@@ -63,8 +63,3 @@ export async function section(columns: readonly Column[], rows: readonly Row[]):
   for await (const line of tableLines(columns, rows)) lines.push(line);
   return lines;
 }
-
-/** Returns right-aligned columns. */
-export function numberColumns(...names: string[]): Column[] {
-  return names.map((name) => ({ name, align: 'right' }));
-}

@@ -71,7 +71,6 @@ export default class BackupCreate extends BaseCommand<typeof BackupCreate> {
   async #ofWorkdir(workdir: string): Promise<Summary> {
     const { flags, signal } = this;
     const startMs = performance.now();
-
     const options = {
       ...targetOptionsOf(flags),
       signal,

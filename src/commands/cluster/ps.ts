@@ -15,7 +15,7 @@ export default class ClusterPs extends InspectingCommand<typeof ClusterPs> {
     const cluster = Playground.open(this.flags.home);
     const nodes = cluster.nodes();
     await this.table(
-      ['NAME', 'STATE', 'PID', 'ADDRESS', 'REDIS', 'METRICS'].map((name) => ({ name })),
+      ['NAME', 'STATE', 'PID', 'ADDRESS', 'REDIS', 'METRICS'],
       nodes.map(({ name, state, pid, address, redis, metrics }) => [
         name,
         state,

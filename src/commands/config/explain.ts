@@ -74,7 +74,7 @@ export default class ConfigExplain extends InspectingCommand<typeof ConfigExplai
       { name: 'control plane', value: pd || null, from: topology.pd ? 'pd' : 'default' },
     ];
     await this.table(
-      ['SETTING', 'VALUE', 'FROM'].map((name) => ({ name })),
+      ['SETTING', 'VALUE', 'FROM'],
       settings.map(({ name, value, from }) => [name, value ?? '-', from]),
     );
     return { settings };

@@ -18,7 +18,7 @@ export default class ConfigRegions extends InspectingCommand<typeof ConfigRegion
     ]);
     const topology = readTopology(this.flags.config);
     await this.table(
-      ['ID', 'START', 'END', 'STORES'].map((name) => ({ name })),
+      ['ID', 'START', 'END', 'STORES'],
       regionsOf(topology).map(({ regionId, start, end, members }) => [
         regionId,
         regionBound(start),

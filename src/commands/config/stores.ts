@@ -17,11 +17,7 @@ export default class ConfigStores extends InspectingCommand<typeof ConfigStores>
     ]);
     const topology = readTopology(this.flags.config);
     await this.table(
-      ['ID', 'ADDRESS', 'LISTENS', 'WORKDIR', 'IN CONTAINERS', 'LISTENS', 'WORKDIR'].map(
-        (name) => ({
-          name,
-        }),
-      ),
+      ['ID', 'ADDRESS', 'LISTENS', 'WORKDIR', 'IN CONTAINERS', 'LISTENS', 'WORKDIR'],
       topology.stores.map((store) => {
         const [host, docker] = (['host', 'docker'] as const).map((scope) =>
           resolveStore(topology, store, scope),

@@ -21,7 +21,7 @@ export default class PdOperators extends InspectingCommand<typeof PdOperators> {
     if (operators.length === 0) await this.text('nothing to do');
     else {
       await this.table(
-        ['STATE', 'WHAT', 'REGION', 'FROM', 'TO', 'TOOK', 'WHY'].map((name) => ({ name })),
+        ['STATE', 'WHAT', 'REGION', 'FROM', 'TO', 'TOOK', 'WHY'],
         operators.map((operator) => [
           operator.state,
           operator.kind,

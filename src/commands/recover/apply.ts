@@ -6,8 +6,8 @@ import { InspectingCommand } from '../../cli/command/inspecting-command.js';
 import { clusterFlags, durationFlag } from '../../cli/flags/common-flags.js';
 import { formatCountOf } from '../../base/text/units.js';
 
-const REGION_COLUMNS = ['START', 'END', 'REGION', 'REBUILT FROM'].map((name) => ({ name }));
-const TRANSACTION_COLUMNS = ['TRANSACTION', 'PRIMARY KEY', 'OUTCOME'].map((name) => ({ name }));
+const REGION_COLUMNS = ['START', 'END', 'REGION', 'REBUILT FROM'];
+const TRANSACTION_COLUMNS = ['TRANSACTION', 'PRIMARY KEY', 'OUTCOME'];
 
 export default class RecoverApply extends InspectingCommand<typeof RecoverApply> {
   static override summary = 'Carry out a recovery plan. This can lose acknowledged writes.';

@@ -17,7 +17,7 @@ const storeIdsFlag = custom<readonly number[]>({
   },
 });
 
-const COLUMNS = ['START', 'END', 'REGION', 'KEPT COPY', 'MAY BE LOST'].map((name) => ({ name }));
+const COLUMNS = ['START', 'END', 'REGION', 'KEPT COPY', 'MAY BE LOST'];
 
 export default class RecoverPlan extends InspectingCommand<typeof RecoverPlan> {
   static override summary = 'Plan the recovery of regions that have lost their majority.';

@@ -14,7 +14,7 @@ export default class RedisCompat extends InspectingCommand<typeof RedisCompat> {
     const count = (support: string): number =>
       commands.filter((command) => command.support === support).length;
     await this.table(
-      [{ name: 'COMMAND' }, { name: 'GROUP' }, { name: 'SUPPORT' }, { name: 'NOTE' }],
+      ['COMMAND', 'GROUP', 'SUPPORT', 'NOTE'],
       commands.map(({ name, group, support, note }) => [name, group, support, note]),
     );
     await this.text('');

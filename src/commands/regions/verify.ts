@@ -5,6 +5,7 @@ import { formatTime } from '../../base/text/time-text.js';
 import { formatBytes, formatCount } from '../../base/text/units.js';
 import { InspectingCommand } from '../../cli/command/inspecting-command.js';
 import { formatKey } from '../../cli/format/key-format.js';
+import { right } from '../../cli/format/table.js';
 import { digestText } from '../../engine/digest/row-digest.js';
 import { openDb } from '../../engine/db.js';
 import { createNodeEnv } from '../../index.js';
@@ -74,7 +75,7 @@ export abstract class DigestCommand<T extends typeof Command> extends Inspecting
     await this.text(`max version  ${total.maxVersion}`);
     await this.text('');
     await this.table(
-      [{ name: 'FAMILY' }, { name: 'ROWS', align: 'right' }, { name: 'SIZE', align: 'right' }],
+      ['FAMILY', right('ROWS'), right('SIZE')],
       [...FAMILIES.map((name) => [name, families[name]] as const), ['all', total] as const].map(
         ([name, { rows, bytes }]) => [name, formatCount(rows), formatBytes(bytes)],
       ),
@@ -96,7 +97,7 @@ export abstract class DigestCommand<T extends typeof Command> extends Inspecting
   async #showReplicas({ replicas, isOneMoment }: ClusterDigest): Promise<void> {
     await this.text('');
     await this.table(
-      ['REGION', 'NODE', 'DIGEST', 'STATE'].map((name) => ({ name })),
+      ['REGION', 'NODE', 'DIGEST', 'STATE'],
       replicas.map((one) => {
         return [one.region, one.node, digestOf(one, isOneMoment) ?? '-', this.#stateOf(one)];
       }),

@@ -31,7 +31,7 @@ export default class RoleList extends InspectingCommand<typeof RoleList> {
         ? [[name, '-', '-']]
         : grants.map(({ access, prefix }) => [name, access, prefix ?? '(all keys)']),
     );
-    await this.table([{ name: 'ROLE' }, { name: 'ACCESS' }, { name: 'PREFIX' }], rows);
+    await this.table(['ROLE', 'ACCESS', 'PREFIX'], rows);
     return { revision: catalog.revision, roles };
   }
 }

@@ -8,7 +8,7 @@ import { rateLimitFlag } from '../../cli/flags/rate-flag.js';
 import { formatBytes, formatCount, formatCountOf, formatDuration } from '../../base/text/units.js';
 import { startProgress } from '../../cli/io/progress.js';
 import { mustBeFiles } from '../../cli/io/source.js';
-import { type Column, tableLines } from '../../cli/format/table.js';
+import { type Column, right, tableLines } from '../../cli/format/table.js';
 import type { Db } from '../../engine/db.js';
 import type { BuiltTable } from '../../engine/external/built-table.js';
 import type { IngestedTable } from '../../engine/external/ingest.js';
@@ -21,12 +21,12 @@ import { openWorkdir } from '../../api/open-workdir.js';
 const POLL_MS = 200;
 
 const COLUMNS: readonly Column[] = [
-  { name: 'FILE' },
-  { name: 'AS', align: 'right' },
-  { name: 'LEVEL' },
-  { name: 'SIZE', align: 'right' },
-  { name: 'ENTRIES', align: 'right' },
-  { name: 'FAMILY' },
+  'FILE',
+  right('AS'),
+  'LEVEL',
+  right('SIZE'),
+  right('ENTRIES'),
+  'FAMILY',
 ];
 
 interface ReportedIngest {

@@ -5,6 +5,7 @@ import { formatBytes, formatCount } from '../../base/text/units.js';
 import { InspectingCommand } from '../../cli/command/inspecting-command.js';
 import { formatRange } from '../../cli/format/key-format.js';
 import { requireWorkdir } from '../../cli/flags/one-of.js';
+import { right } from '../../cli/format/table.js';
 import { readTableFile, readTables } from '../../diagnose/inspect/workdir.js';
 
 type Report = ReturnType<typeof readTables>;
@@ -37,16 +38,15 @@ export default class SstInspect extends InspectingCommand<typeof SstInspect> {
   }
 
   async #list(tables: readonly Table[]): Promise<void> {
-    const right = (name: string) => ({ name, align: 'right' as const });
     await this.table(
       [
-        { name: 'LEVEL' },
+        'LEVEL',
         right('FILE'),
         right('SIZE'),
         right('ENTRIES'),
         right('DELETES'),
         right('SEQ'),
-        { name: 'KEYS' },
+        'KEYS',
       ],
       tables.map((table) => [
         `L${table.level ?? '-'}`,

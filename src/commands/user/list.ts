@@ -1,5 +1,6 @@
 import { InspectingCommand } from '../../cli/command/inspecting-command.js';
 import { targetFlags } from '../../cli/flags/common-flags.js';
+import { right } from '../../cli/format/table.js';
 
 export default class UserList extends InspectingCommand<typeof UserList> {
   static override summary = 'List the users of a cluster or a workdir.';
@@ -22,7 +23,7 @@ export default class UserList extends InspectingCommand<typeof UserList> {
       })
       .sort((a, b) => (a.name < b.name ? -1 : 1));
     await this.table(
-      [{ name: 'USER' }, { name: 'PASSWORDS', align: 'right' }, { name: 'ROLES' }],
+      ['USER', right('PASSWORDS'), 'ROLES'],
       users.map(({ name, passwords, roles, is_off: isOff }) => [
         isOff ? `${name} (off)` : name,
         passwords,

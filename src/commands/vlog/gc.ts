@@ -2,6 +2,7 @@ import { boolean } from '@oclif/core/flags';
 import { optionsFlag, ratioFlag, workdirFlag } from '../../cli/flags/common-flags.js';
 import { formatBytes } from '../../base/text/units.js';
 import { InspectingCommand } from '../../cli/command/inspecting-command.js';
+import { right } from '../../cli/format/table.js';
 import { SEGMENT_COLUMNS, segmentRow } from '../../cli/reports/segment-table.js';
 import { collectValueLog, planCollection } from '../../diagnose/inspect/workdir.js';
 
@@ -32,7 +33,7 @@ export default class VlogGc extends InspectingCommand<typeof VlogGc> {
     const result = isDryRun
       ? planCollection(workdir, ratio)
       : await collectValueLog(workdir, ratio, options, this.signal);
-    const columns = [{ name: 'BUCKET', align: 'right' as const }, ...SEGMENT_COLUMNS];
+    const columns = [right('BUCKET'), ...SEGMENT_COLUMNS];
     await this.table(
       columns,
       result.segments.map((segment) => [segment.bucket, ...segmentRow(segment)]),

@@ -3,6 +3,7 @@ import { optionalWorkdirFlag } from '../../cli/flags/common-flags.js';
 import { formatBytes, formatCount } from '../../base/text/units.js';
 import { InspectingCommand } from '../../cli/command/inspecting-command.js';
 import { requireWorkdir } from '../../cli/flags/one-of.js';
+import { right } from '../../cli/format/table.js';
 import { checkLogFile, checkLogs } from '../../diagnose/inspect/workdir.js';
 
 type Report = ReturnType<typeof checkLogs>;
@@ -23,7 +24,6 @@ export default class WalCheck extends InspectingCommand<typeof WalCheck> {
     const { file } = this.args;
     const report =
       file === undefined ? checkLogs(requireWorkdir(this.flags.workdir)) : checkLogFile(file);
-    const right = (name: string) => ({ name, align: 'right' as const });
     await this.table(
       [
         right('SEGMENT'),
@@ -33,7 +33,7 @@ export default class WalCheck extends InspectingCommand<typeof WalCheck> {
         right('RECORDS'),
         right('ENTRIES'),
         right('MAX SEQ'),
-        { name: 'STATE' },
+        'STATE',
       ],
       report.segments.map((wal) => [
         wal.file_number,
