@@ -15,7 +15,7 @@ export default class Collections extends BaseCommand<typeof Collections> {
   ];
   static override flags = {
     ...targetFlags,
-    'as-of': readTimeFlag(),
+    'as-of': readTimeFlag,
     'column-family': columnFamilyFlag(),
   };
 

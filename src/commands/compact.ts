@@ -1,8 +1,8 @@
-import { boolean } from '@oclif/core/flags';
 import { aborted } from '../base/time/aborted.js';
 import { BaseCommand } from '../cli/command/base-command.js';
 import { optionsFlag, workdirFlag } from '../cli/flags/common-flags.js';
 import { formatBytes, formatCount, formatCountOf, formatDuration } from '../base/text/units.js';
+import { toggle } from '../cli/flags/flag-builders.js';
 import { startProgress } from '../cli/io/progress.js';
 import { type Column, right, tableLines } from '../cli/format/table.js';
 import { rewriteFiles } from '../engine/background/rewrite-files.js';
@@ -51,10 +51,9 @@ export default class Compact extends BaseCommand<typeof Compact> {
   static override flags = {
     workdir: workdirFlag,
     options: optionsFlag,
-    rewrite: boolean({
+    rewrite: toggle({
       description: 'also rewrite the tables and value-log segments that have no garbage',
       env: 'NOKV_REWRITE',
-      default: false,
     }),
   };
 

@@ -16,7 +16,7 @@ export default class Count extends BaseCommand<typeof Count> {
     '<%= config.bin %> count --workdir ./data',
     '<%= config.bin %> count --prefix user: --workdir ./data',
   ];
-  static override flags = { ...targetFlags, 'as-of': readTimeFlag(), ...rangeFlags, ...viewFlags };
+  static override flags = { ...targetFlags, 'as-of': readTimeFlag, ...rangeFlags, ...viewFlags };
 
   override async run(): Promise<{ rows: number }> {
     const { flags } = this;

@@ -1,8 +1,9 @@
 import { string } from '@oclif/core/args';
-import { boolean, string as stringFlag } from '@oclif/core/flags';
+import { string as stringFlag } from '@oclif/core/flags';
 import { NokvError } from '../base/errors.js';
 import { BaseCommand } from '../cli/command/base-command.js';
 import { encodingFlags, formatFor, redisDatabaseFlag } from '../cli/flags/app-flags.js';
+import { toggle } from '../cli/flags/flag-builders.js';
 import { confirm } from '../cli/io/confirm.js';
 import {
   columnFamilyFlag,
@@ -42,11 +43,10 @@ export default class Del extends BaseCommand<typeof Del> {
       description: 'delete all keys with this prefix (default none)',
       env: 'NOKV_DELETE_PREFIX',
     }),
-    yes: boolean({
+    yes: toggle({
       char: 'y',
       description: 'do not ask for confirmation of --prefix',
       env: 'NOKV_DELETE_YES',
-      default: false,
     }),
     durability: durabilityFlag(),
     options: optionsFlag,

@@ -1,8 +1,9 @@
 import { resolve } from 'node:path';
-import { boolean, string } from '@oclif/core/flags';
+import { string } from '@oclif/core/flags';
 import { NokvError } from '../base/errors.js';
 import { shellWord } from '../base/text/shell-word.js';
 import { Bundle } from '../cli/doctor/bundle.js';
+import { toggle } from '../cli/flags/flag-builders.js';
 import { diagnoseCluster } from '../diagnose/checks/cluster-checks.js';
 import { diagnosisLines } from '../cli/doctor/diagnosis-text.js';
 import { type Diagnosis, errorOf } from '../diagnose/checks/diagnosis.js';
@@ -34,10 +35,9 @@ export default class Doctor extends InspectingCommand<typeof Doctor> {
   static override flags = {
     ...targetFlags,
     expvar: expvarFlag,
-    quick: boolean({
+    quick: toggle({
       description: 'do not read the rows of a workdir; corruption in them goes undetected',
       env: 'NOKV_DOCTOR_QUICK',
-      default: false,
     }),
     bundle: string({
       description:
@@ -105,10 +105,8 @@ export default class Doctor extends InspectingCommand<typeof Doctor> {
   }
 
   async #diagnoseCluster(bundle?: Bundle): Promise<Diagnosis> {
-    const [{ ClusterSurveyor }, { exposedFilesOf }] = await Promise.all([
-      import('../diagnose/cluster-surveyor.js'),
-      import('../diagnose/node-summaries.js'),
-    ]);
+    const { ClusterSurveyor } = await import('../diagnose/cluster-surveyor.js');
+    const { exposedFilesOf } = await import('../diagnose/node-summaries.js');
     const surveyor = new ClusterSurveyor(this.flags);
     const survey = await surveyor.examine();
     if (bundle !== undefined) {

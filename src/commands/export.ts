@@ -1,9 +1,10 @@
-import { boolean, string } from '@oclif/core/flags';
+import { string } from '@oclif/core/flags';
 import { NokvError } from '../base/errors.js';
 import { BaseCommand } from '../cli/command/base-command.js';
 import { formatFor, jsonEncodingsOf, viewFlags } from '../cli/flags/app-flags.js';
 import { keepDoubtfulFlag, targetFlags } from '../cli/flags/common-flags.js';
 import { formatBytes, formatCountOf } from '../base/text/units.js';
+import { toggle } from '../cli/flags/flag-builders.js';
 import { OutputFile } from '../cli/io/output-file.js';
 import { type KeyRange, keyRangeOf, rangeFlags } from '../cli/flags/range-flags.js';
 import { damagedCollectionLines, salvageError, salvageLines } from '../cli/reports/salvage-text.js';
@@ -61,7 +62,7 @@ export default class Export extends BaseCommand<typeof Export> {
   ];
   static override flags = {
     ...targetFlags,
-    'as-of': readTimeFlag(),
+    'as-of': readTimeFlag,
     out: string({
       char: 'o',
       description:
@@ -70,16 +71,14 @@ export default class Export extends BaseCommand<typeof Export> {
       helpValue: 'FILE',
     }),
     ...rangeFlags,
-    'skip-elements': boolean({
+    'skip-elements': toggle({
       description:
         'do not add the elements of Redis collections to a key range, for example because their region is lost',
       env: 'NOKV_SKIP_ELEMENTS',
-      default: false,
     }),
-    'skip-damaged': boolean({
+    'skip-damaged': toggle({
       description: 'skip corrupt data, and report what was skipped',
       env: 'NOKV_SKIP_DAMAGED',
-      default: false,
     }),
     'keep-doubtful': keepDoubtfulFlag,
     'rate-limit': rateLimitFlag,

@@ -51,7 +51,7 @@ export default class Get extends BaseCommand<typeof Get> {
   static override args = { key: string({ description: 'the key', required: true }) };
   static override flags = {
     ...targetFlags,
-    'as-of': readTimeFlag(),
+    'as-of': readTimeFlag,
     'key-format': keyFormatFlag(),
     'value-format': option({
       description:

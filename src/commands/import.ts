@@ -1,5 +1,4 @@
 import { string } from '@oclif/core/args';
-import { boolean } from '@oclif/core/flags';
 import { NokvError } from '../base/errors.js';
 import { BaseCommand } from '../cli/command/base-command.js';
 import { encodingFlags, jsonEncodingsOf } from '../cli/flags/app-flags.js';
@@ -13,6 +12,7 @@ import {
   targetFlags,
 } from '../cli/flags/common-flags.js';
 import { formatBytes, formatCount, formatCountOf, formatDuration } from '../base/text/units.js';
+import { toggle } from '../cli/flags/flag-builders.js';
 import { startProgress, type Progress } from '../cli/io/progress.js';
 import { openSource, peeked, type Source } from '../cli/io/source.js';
 import { checkExport } from '../cli/io/export-checksum.js';
@@ -75,20 +75,17 @@ export default class Import extends BaseCommand<typeof Import> {
     options: optionsFlag,
     'among-files': amongFilesFlag,
     'column-family': columnFamilyFlag(),
-    restart: boolean({
+    restart: toggle({
       description: 'start at the first line instead of resuming an interrupted import',
       env: 'NOKV_RESTART',
-      default: false,
     }),
-    'ignore-checksum': boolean({
+    'ignore-checksum': toggle({
       description: 'do not compare the file with FILE.checksum, because it was edited on purpose',
       env: 'NOKV_IGNORE_CHECKSUM',
-      default: false,
     }),
-    'skip-bad': boolean({
+    'skip-bad': toggle({
       description: 'skip invalid lines; the first ten are reported and the rest are counted',
       env: 'NOKV_SKIP_BAD',
-      default: false,
     }),
     ...encodingFlags,
     ...csvFlags,

@@ -3,6 +3,7 @@ import { NokvError } from '../base/errors.js';
 import { BaseCommand } from '../cli/command/base-command.js';
 import { scopeFlag } from '../cli/flags/cluster-flags.js';
 import { durationFlag, optionalWorkdirFlag } from '../cli/flags/common-flags.js';
+import { inGroup, toggle } from '../cli/flags/flag-builders.js';
 import { accessFlags, logFlags, tickFlag, withPeers } from '../cli/flags/serve-flags.js';
 import { integrityFlags, integrityOptionsOf } from '../cli/flags/integrity-flags.js';
 import type { PdConfig } from '../node/pd/pd-config.js';
@@ -10,8 +11,6 @@ import type { ServePdOptions } from '../node/pd/serve-pd.js';
 import { nodeSecretOf } from '../config/secret-file.js';
 
 const FILE = 'TOPOLOGY FILE';
-const MANUAL = 'MANUAL TOPOLOGY';
-const SCHEDULING = 'SCHEDULING';
 
 export default class Pd extends BaseCommand<typeof Pd> {
   static override summary = 'Run a member of PD, the control plane of a cluster.';
@@ -40,45 +39,41 @@ export default class Pd extends BaseCommand<typeof Pd> {
       min: 1,
       max: 999,
     }),
-    init: boolean({
+    init: toggle({
       description: 'initialize an empty workdir as a member of a new PD',
       env: 'NOKV_INIT',
-      default: false,
     }),
-    join: boolean({
+    join: toggle({
       description:
         'initialize an empty workdir for an existing PD, whose other members send it a snapshot',
       env: 'NOKV_JOIN',
-      default: false,
       exclusive: ['init'],
     }),
-    'serve-without-reports': boolean({
+    'serve-without-reports': toggle({
       description:
         'issue timestamps and ids without waiting for reports from the stores; ids of missing regions may be reused',
       env: 'NOKV_SERVE_WITHOUT_REPORTS',
-      default: false,
     }),
     workdir: optionalWorkdirFlag,
-    addr: string({
-      description:
-        'address to listen on, which other nodes also connect to (default 127.0.0.1:20270)',
-      env: 'NOKV_LISTEN_ADDR',
-      helpValue: 'HOST:PORT',
-      helpGroup: MANUAL,
-    }),
-    peer: string({
-      description: 'id and address of another member; give it twice or not at all (default none)',
-      env: 'NOKV_PD_PEERS',
-      helpValue: 'ID=HOST:PORT',
-      helpGroup: MANUAL,
-      multiple: true,
-      delimiter: ',',
-    }),
-    'cluster-id': string({
-      description:
-        'cluster id, the same as on the stores (default: the id in the workdir, or nokv for a new one)',
-      env: 'NOKV_CLUSTER_ID',
-      helpGroup: MANUAL,
+    ...inGroup('MANUAL TOPOLOGY', {
+      addr: string({
+        description:
+          'address to listen on, which other nodes also connect to (default 127.0.0.1:20270)',
+        env: 'NOKV_LISTEN_ADDR',
+        helpValue: 'HOST:PORT',
+      }),
+      peer: string({
+        description: 'id and address of another member; give it twice or not at all (default none)',
+        env: 'NOKV_PD_PEERS',
+        helpValue: 'ID=HOST:PORT',
+        multiple: true,
+        delimiter: ',',
+      }),
+      'cluster-id': string({
+        description:
+          'cluster id, the same as on the stores (default: the id in the workdir, or nokv for a new one)',
+        env: 'NOKV_CLUSTER_ID',
+      }),
     }),
     'metrics-addr': string({
       aliases: ['http-addr'],
@@ -87,27 +82,26 @@ export default class Pd extends BaseCommand<typeof Pd> {
       env: 'NOKV_HTTP_ADDR',
       helpValue: 'HOST:PORT',
     }),
-    replicas: integer({
-      description:
-        'replicas per region; all members need the same --replicas, --dead-after and --balance',
-      env: 'NOKV_REGION_REPLICAS',
-      default: 3,
-      min: 1,
-      max: 9,
-      helpGroup: SCHEDULING,
-    }),
-    'dead-after': durationFlag({
-      description: 'replace the replicas of a store that has not reported for this long',
-      env: 'NOKV_DEAD_AFTER',
-      default: 1_800_000,
-      helpGroup: SCHEDULING,
-    }),
-    balance: boolean({
-      description: 'balance data and leaders across the stores',
-      env: 'NOKV_BALANCE',
-      default: true,
-      allowNo: true,
-      helpGroup: SCHEDULING,
+    ...inGroup('SCHEDULING', {
+      replicas: integer({
+        description:
+          'replicas per region; all members need the same --replicas, --dead-after and --balance',
+        env: 'NOKV_REGION_REPLICAS',
+        default: 3,
+        min: 1,
+        max: 9,
+      }),
+      'dead-after': durationFlag({
+        description: 'replace the replicas of a store that has not reported for this long',
+        env: 'NOKV_DEAD_AFTER',
+        default: 1_800_000,
+      }),
+      balance: boolean({
+        description: 'balance data and leaders across the stores',
+        env: 'NOKV_BALANCE',
+        default: true,
+        allowNo: true,
+      }),
     }),
     'tick-ms': tickFlag,
     ...integrityFlags,
@@ -182,10 +176,8 @@ export default class Pd extends BaseCommand<typeof Pd> {
 
 /** Connects the cluster page to the doctor's checks. */
 async function loadOverview(): Promise<ServePdOptions['overview']> {
-  const [{ overviewOf }, { diagnoseCluster }] = await Promise.all([
-    import('../diagnose/cluster-overview.js'),
-    import('../diagnose/checks/cluster-checks.js'),
-  ]);
+  const { overviewOf } = await import('../diagnose/cluster-overview.js');
+  const { diagnoseCluster } = await import('../diagnose/checks/cluster-checks.js');
   return (host) => {
     const cluster = host.members.map(({ address }) => address).join(',');
     return overviewOf(host, (survey) => diagnoseCluster(survey, { cluster }).findings);

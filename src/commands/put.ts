@@ -1,5 +1,5 @@
 import { string } from '@oclif/core/args';
-import { boolean, string as stringFlag } from '@oclif/core/flags';
+import { string as stringFlag } from '@oclif/core/flags';
 import { NokvError } from '../base/errors.js';
 import { VALUE_BYTES_MAX } from '../base/limits.js';
 import { decodeText } from '../base/text/text.js';
@@ -16,6 +16,7 @@ import {
   targetFlags,
   valueFormatFlag,
 } from '../cli/flags/common-flags.js';
+import { toggle } from '../cli/flags/flag-builders.js';
 import { parseKey, parseText, type TextFormat } from '../cli/format/key-format.js';
 import { readWhole } from '../cli/io/source.js';
 import { openRowCodec } from '../transfer/app-data/open-view.js';
@@ -40,11 +41,7 @@ export default class Put extends BaseCommand<typeof Put> {
   static readonly changesRows = { unaffectedBy: ['NOKV_REDIS_DB=0'] };
   static override flags = {
     ...targetFlags,
-    create: boolean({
-      description: 'create the database if it does not exist',
-      env: 'NOKV_CREATE',
-      default: false,
-    }),
+    create: toggle({ description: 'create the database if it does not exist', env: 'NOKV_CREATE' }),
     'among-files': amongFilesFlag,
     'value-file': stringFlag({
       description: 'read the value from this file, byte for byte; - means standard input',

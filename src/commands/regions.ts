@@ -91,13 +91,10 @@ export default class Regions extends InspectingCommand<typeof Regions> {
   }
 
   async #ofCluster(): Promise<object> {
-    const [{ ClusterAdmin }, { reportRegions }, { chooseRegions, gapsIn }, connect] =
-      await Promise.all([
-        import('../client/admin/cluster-admin.js'),
-        import('../diagnose/region-report.js'),
-        import('../diagnose/choose-regions.js'),
-        import('../client/connect-to.js'),
-      ]);
+    const { ClusterAdmin } = await import('../client/admin/cluster-admin.js');
+    const { reportRegions } = await import('../diagnose/region-report.js');
+    const { chooseRegions, gapsIn } = await import('../diagnose/choose-regions.js');
+    const connect = await import('../client/connect-to.js');
     const { region: id, problem: problems, top } = this.flags;
     const key = this.#key();
     const asked = connect.seedAddressesOf(this.flags);

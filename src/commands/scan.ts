@@ -1,8 +1,8 @@
-import { boolean } from '@oclif/core/flags';
 import { formatTime } from '../base/text/time-text.js';
 import { BaseCommand } from '../cli/command/base-command.js';
 import { formatFor, viewFlags } from '../cli/flags/app-flags.js';
 import { targetFlags, valueFormatFlag } from '../cli/flags/common-flags.js';
+import { toggle } from '../cli/flags/flag-builders.js';
 import { checkJsonBytes } from '../cli/format/json-limit.js';
 import { formatKey, type TextFormat } from '../cli/format/key-format.js';
 import { keyRangeOf, rangeFlags } from '../cli/flags/range-flags.js';
@@ -35,18 +35,10 @@ export default class Scan extends BaseCommand<typeof Scan> {
   ];
   static override flags = {
     ...targetFlags,
-    'as-of': readTimeFlag(),
+    'as-of': readTimeFlag,
     ...rangeFlags,
-    reverse: boolean({
-      description: 'scan in descending order',
-      env: 'NOKV_REVERSE',
-      default: false,
-    }),
-    'keys-only': boolean({
-      description: 'do not read or print values',
-      env: 'NOKV_KEYS_ONLY',
-      default: false,
-    }),
+    reverse: toggle({ description: 'scan in descending order', env: 'NOKV_REVERSE' }),
+    'keys-only': toggle({ description: 'do not read or print values', env: 'NOKV_KEYS_ONLY' }),
     'value-format': valueFormatFlag(),
     ...viewFlags,
   };

@@ -1,10 +1,11 @@
-import { boolean, integer, option, string } from '@oclif/core/flags';
+import { boolean, integer, string } from '@oclif/core/flags';
 import { NokvError } from '../base/errors.js';
 import { BaseCommand } from '../cli/command/base-command.js';
 import { leaveRoomForBuffers } from '../cli/command/v8-tuning.js';
 import { cacheFlags } from '../cli/flags/cache-flags.js';
 import { optionalWorkdirFlag, keyspaceEventsFlag, optionsFlag } from '../cli/flags/common-flags.js';
-import { regionSizeFlag, snapshotRateFlag } from '../cli/flags/cluster-flags.js';
+import { regionSizeFlag, scopeFlag, snapshotRateFlag } from '../cli/flags/cluster-flags.js';
+import { inGroup, toggle } from '../cli/flags/flag-builders.js';
 import { accessFlags, logFlags, tickFlag, withPeers } from '../cli/flags/serve-flags.js';
 import { announceFlag, sentinelNameFlag } from '../cli/flags/sentinel-flags.js';
 import { integrityFlags, integrityOptionsOf } from '../cli/flags/integrity-flags.js';
@@ -32,13 +33,10 @@ export default class Serve extends BaseCommand<typeof Serve> {
       helpValue: 'FILE',
       helpGroup: FILE,
     }),
-    scope: option({
+    scope: scopeFlag({
       description: 'which addresses and directories of the file to use',
-      env: 'NOKV_SCOPE',
-      options: ['host', 'docker'] as const,
-      default: 'host' as const,
       helpGroup: FILE,
-    })(),
+    }),
     store: integer({
       aliases: ['store-id'],
       description: 'id of this store, from 1',
@@ -46,39 +44,36 @@ export default class Serve extends BaseCommand<typeof Serve> {
       required: true,
       min: 1,
     }),
-    init: boolean({
+    init: toggle({
       description: 'initialize an empty workdir as a store of a new cluster',
       env: 'NOKV_INIT',
-      default: false,
     }),
-    join: boolean({
+    join: toggle({
       description:
         'initialize an empty workdir for an existing cluster, and wait for PD or `nokv regions add-peer` to add replicas',
       env: 'NOKV_JOIN',
-      default: false,
       exclusive: ['init'],
     }),
     workdir: optionalWorkdirFlag,
-    addr: string({
-      description:
-        'address to listen on, which other nodes also connect to (default 127.0.0.1:20160)',
-      env: 'NOKV_LISTEN_ADDR',
-      helpValue: 'HOST:PORT',
-      helpGroup: MANUAL,
-    }),
-    peer: string({
-      description: 'id and address of another store; repeatable (default none)',
-      env: 'NOKV_STORE_PEERS',
-      helpValue: 'ID=HOST:PORT',
-      helpGroup: MANUAL,
-      multiple: true,
-      delimiter: ',',
-    }),
-    'cluster-id': string({
-      description:
-        'id that distinguishes this cluster from others (default: the id in the workdir, or nokv for a new one)',
-      env: 'NOKV_CLUSTER_ID',
-      helpGroup: MANUAL,
+    ...inGroup(MANUAL, {
+      addr: string({
+        description:
+          'address to listen on, which other nodes also connect to (default 127.0.0.1:20160)',
+        env: 'NOKV_LISTEN_ADDR',
+        helpValue: 'HOST:PORT',
+      }),
+      peer: string({
+        description: 'id and address of another store; repeatable (default none)',
+        env: 'NOKV_STORE_PEERS',
+        helpValue: 'ID=HOST:PORT',
+        multiple: true,
+        delimiter: ',',
+      }),
+      'cluster-id': string({
+        description:
+          'id that distinguishes this cluster from others (default: the id in the workdir, or nokv for a new one)',
+        env: 'NOKV_CLUSTER_ID',
+      }),
     }),
     host: string({
       description:
@@ -98,10 +93,9 @@ export default class Serve extends BaseCommand<typeof Serve> {
       env: 'NOKV_SERVE_REDIS_ADDR',
       helpValue: 'HOST:PORT',
     }),
-    'redis-tls': boolean({
+    'redis-tls': toggle({
       description: 'serve Redis clients over TLS, with the certificate of this node',
       env: 'NOKV_SERVE_REDIS_TLS',
-      default: false,
     }),
     'redis-tls-auth-clients': boolean({
       description: 'with --redis-tls, require a client certificate signed by --tls-ca',

@@ -1,5 +1,5 @@
 import { createInterface } from 'node:readline';
-import { boolean, string } from '@oclif/core/flags';
+import { string } from '@oclif/core/flags';
 import { unlessAborted } from '../base/time/aborted.js';
 import { BaseCommand } from '../cli/command/base-command.js';
 import { failureOf } from '../cli/command/failure.js';
@@ -13,6 +13,7 @@ import {
   targetFlags,
   valueFormatFlag,
 } from '../cli/flags/common-flags.js';
+import { toggle } from '../cli/flags/flag-builders.js';
 import { completeLine } from '../cli/shell/completion.js';
 import { ShellHistory } from '../cli/shell/history.js';
 import { CommandStopped, promptForCommands } from '../cli/shell/prompt.js';
@@ -51,16 +52,8 @@ export default class Shell extends BaseCommand<typeof Shell> {
       helpValue: 'COMMAND',
       multiple: true,
     }),
-    'read-only': boolean({
-      description: 'refuse writes, and take no lock',
-      env: 'NOKV_READ_ONLY',
-      default: false,
-    }),
-    create: boolean({
-      description: 'create the database if it does not exist',
-      env: 'NOKV_CREATE',
-      default: false,
-    }),
+    'read-only': toggle({ description: 'refuse writes, and take no lock', env: 'NOKV_READ_ONLY' }),
+    create: toggle({ description: 'create the database if it does not exist', env: 'NOKV_CREATE' }),
     history: string({
       description: 'history file; an empty value disables the history (default ~/.nokv_history)',
       env: 'NOKV_HISTORY',

@@ -1,8 +1,9 @@
 import { availableParallelism } from 'node:os';
-import { boolean, custom, integer, string } from '@oclif/core/flags';
+import { custom, integer, string } from '@oclif/core/flags';
 import { NokvError } from '../base/errors.js';
 import { BaseCommand } from '../cli/command/base-command.js';
 import { formatCount } from '../base/text/units.js';
+import { toggle } from '../cli/flags/flag-builders.js';
 import { startProgress } from '../cli/io/progress.js';
 import { FAULT_KINDS, type FaultKind } from '../sim/plan.js';
 import { perMinuteOf, plainCounts, plainReport } from '../sim/report-json.js';
@@ -80,11 +81,7 @@ export default class Sim extends BaseCommand<typeof Sim> {
       defaultHelp: () => Promise.resolve('one for each core, up to 8'),
       min: 1,
     }),
-    steps: boolean({
-      description: 'print every event of the run',
-      env: 'NOKV_STEPS',
-      default: false,
-    }),
+    steps: toggle({ description: 'print every event of the run', env: 'NOKV_STEPS' }),
   };
 
   override async run(): Promise<unknown> {

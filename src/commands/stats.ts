@@ -1,5 +1,6 @@
-import { boolean, string } from '@oclif/core/flags';
+import { string } from '@oclif/core/flags';
 import { NokvError } from '../base/errors.js';
+import { toggle } from '../cli/flags/flag-builders.js';
 import { fetchExpvar } from '../cli/io/expvar.js';
 import { clusterFlags, optionalWorkdirFlag } from '../cli/flags/common-flags.js';
 import { InspectingCommand } from '../cli/command/inspecting-command.js';
@@ -31,10 +32,9 @@ export default class Stats extends InspectingCommand<typeof Stats> {
     'tls-ca': clusterFlags['tls-ca'],
     'tls-cert': clusterFlags['tls-cert'],
     'tls-key': clusterFlags['tls-key'],
-    'no-region-metrics': boolean({
+    'no-region-metrics': toggle({
       description: 'omit the metrics of regions',
       env: 'NOKV_NO_REGION_METRICS',
-      default: false,
     }),
   };
 

@@ -1,5 +1,6 @@
-import { boolean, integer, string } from '@oclif/core/flags';
+import { integer, string } from '@oclif/core/flags';
 import { formatTime } from '../base/text/time-text.js';
+import { toggle } from '../cli/flags/flag-builders.js';
 import type { LeftKey, UndoCounts, UndoOptions, UndoResult } from '../cluster-backup/undo/undo.js';
 import { hasCode, NokvError } from '../base/errors.js';
 import { InspectingCommand } from '../cli/command/inspecting-command.js';
@@ -76,30 +77,26 @@ export default class Undo extends InspectingCommand<typeof Undo> {
       min: 0,
       max: 15,
     }),
-    'dry-run': boolean({
+    'dry-run': toggle({
       description: 'count the changes, but write nothing',
       env: 'NOKV_UNDO_DRY_RUN',
-      default: false,
     }),
-    yes: boolean({
+    yes: toggle({
       char: 'y',
       description: 'do not ask for confirmation',
       env: 'NOKV_UNDO_YES',
-      default: false,
     }),
-    'skip-too-large': boolean({
+    'skip-too-large': toggle({
       description: 'leave keys alone whose old value exceeds 16 MiB, instead of refusing the undo',
       env: 'NOKV_UNDO_SKIP_TOO_LARGE',
-      default: false,
     }),
     'rate-limit': rateLimitFlag,
     'key-format': keyFormatFlag(),
     'column-family': columnFamilyFlag(),
     ...encodingFlags,
-    redis: boolean({
+    redis: toggle({
       description: 'only the keys of one Redis database, by default 0',
       env: 'NOKV_AS_REDIS',
-      default: false,
     }),
     'redis-db': redisDatabaseFlag,
     ...backupTargetFlags,

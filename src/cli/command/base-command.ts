@@ -15,7 +15,6 @@
  */
 import { isatty } from 'node:tty';
 import { Command } from '@oclif/core/command';
-import { boolean } from '@oclif/core/flags';
 import type { InferredArgs, InferredFlags } from '@oclif/core/interfaces';
 import type { Log, LogFields, LogLevel } from '../../base/env.js';
 import { IoError, type NokvError } from '../../base/errors.js';
@@ -23,6 +22,7 @@ import { harmless, harmlessJson } from '../../base/text/harmless-text.js';
 import { isLogged, logLine } from '../../base/text/log-line.js';
 import { reloadAll } from '../../base/reload.js';
 import { formatBytes } from '../../base/text/units.js';
+import { inGroup, toggle } from '../flags/flag-builders.js';
 import { isTruthy, JSON_SCHEMA } from '../format/envelope.js';
 import { type ProgressOptions, startProgress } from '../io/progress.js';
 import { failureOf, usageErrorOf, type Failure } from './failure.js';
@@ -42,26 +42,17 @@ export type ArgsOf<T extends typeof Command> = InferredArgs<T['args']>;
 export abstract class BaseCommand<T extends typeof Command> extends Command {
   static override enableJsonFlag = true;
 
-  static override baseFlags = {
-    json: boolean({
-      description: 'print the result as JSON',
-      env: 'NOKV_JSON',
-      default: false,
-      helpGroup: 'GLOBAL',
-    }),
-    quiet: boolean({
+  static override baseFlags = inGroup('GLOBAL', {
+    json: toggle({ description: 'print the result as JSON', env: 'NOKV_JSON' }),
+    quiet: toggle({
       description: 'suppress progress and notes on standard error',
       env: 'NOKV_QUIET',
-      default: false,
-      helpGroup: 'GLOBAL',
     }),
-    'no-color': boolean({
+    'no-color': toggle({
       description: 'disable colors; NO_COLOR does the same',
       env: 'NOKV_NO_COLOR',
-      default: false,
-      helpGroup: 'GLOBAL',
     }),
-  };
+  });
 
   protected flags!: FlagsOf<T>;
   protected args!: ArgsOf<T>;

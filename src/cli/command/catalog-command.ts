@@ -2,9 +2,10 @@
 import { randomBytes } from 'node:crypto';
 import { string as stringArgument } from '@oclif/core/args';
 import type { Command } from '@oclif/core/command';
-import { boolean, string } from '@oclif/core/flags';
+import { string } from '@oclif/core/flags';
 import { NokvError } from '../../base/errors.js';
 import { keyFormatFlag } from '../flags/common-flags.js';
+import { toggle } from '../flags/flag-builders.js';
 import { type KeyFormat, parseText } from '../format/key-format.js';
 import { InspectingCommand } from './inspecting-command.js';
 
@@ -15,10 +16,9 @@ export const prefixArgument = stringArgument({
 });
 
 export const prefixFlags = {
-  'all-keys': boolean({
+  'all-keys': toggle({
     description: 'all keys instead of a prefix, including the data of Redis',
     env: 'NOKV_ALL_KEYS',
-    default: false,
   }),
   'key-format': keyFormatFlag(),
 };

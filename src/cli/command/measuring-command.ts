@@ -9,64 +9,56 @@ import type { Command } from '@oclif/core/command';
 import { integer, string } from '@oclif/core/flags';
 import type { NokvError } from '../../base/errors.js';
 import { decodeText } from '../../base/text/text.js';
+import { inGroup } from '../flags/flag-builders.js';
 import { BaseCommand } from './base-command.js';
 import { formatCount } from '../../base/text/units.js';
 import { Progress, type ProgressOptions } from '../io/progress.js';
 import { mustBeWritable, writeReport } from '../io/report-file.js';
 
-const RUN = 'RUN';
-const REPORT = 'REPORT';
-
 const DEFAULT_WORKDIR = 'benchmark_data';
 
 /** The flags that choose the workdir and the number of rounds. */
-export const benchRunFlags = {
+export const benchRunFlags = inGroup('RUN', {
   workdir: string({
     char: 'w',
     description:
       'directory for the NoKV database; an existing one is replaced only if a benchmark created it',
     env: 'NOKV_BENCH_WORKDIR',
     helpValue: 'DIR',
-    helpGroup: RUN,
     default: DEFAULT_WORKDIR,
   }),
   rounds: integer({
     description: 'number of runs per engine, interleaved; the report shows medians',
     env: 'NOKV_BENCH_ROUNDS',
-    helpGroup: RUN,
     min: 1,
     max: 1000,
     default: 1,
   }),
-};
+});
 
-export const benchReportFlags = {
+export const benchReportFlags = inGroup('REPORT', {
   csv: string({
     description: 'write the results of every round to this CSV file (default none)',
     env: 'NOKV_BENCH_CSV',
     helpValue: 'FILE',
-    helpGroup: REPORT,
   }),
   html: string({
     description: 'write a report with charts to this HTML file (default none)',
     env: 'NOKV_BENCH_HTML',
     helpValue: 'FILE',
-    helpGroup: REPORT,
   }),
   compare: string({
     description: 'compare with the --json output of an earlier run (default none)',
     env: 'NOKV_BENCH_COMPARE',
     helpValue: 'FILE',
-    helpGroup: REPORT,
   }),
   'fail-over': string({
     description: 'with --compare, exit with status 4 if a result is slower by more than this',
     env: 'NOKV_BENCH_FAIL_OVER',
     helpValue: 'SHARE',
-    helpGroup: REPORT,
     default: '10%',
   }),
-};
+});
 
 export abstract class MeasuringCommand<T extends typeof Command> extends BaseCommand<T> {
   /** Returns a progress display for consecutive phases. */

@@ -1,18 +1,18 @@
 /** The flags that make a data command see the rows as an application does. */
-import { boolean, integer, option, string } from '@oclif/core/flags';
+import { integer, option, string } from '@oclif/core/flags';
 import { NokvError } from '../../base/errors.js';
 import type { TextFormat } from '../format/key-format.js';
 import type { JsonEncodings } from '../io/export-checksum.js';
+import { inGroup, toggle } from './flag-builders.js';
 
 const ENCODINGS = ['bytes', 'utf8', 'json', 'msgpack', 'ordered'] as const;
 const GROUP = 'APPLICATION DATA';
 
-export const encodingFlags = {
+export const encodingFlags = inGroup(GROUP, {
   collection: string({
     description: 'collection that holds the keys; repeat it for a nested collection (default none)',
     env: 'NOKV_COLLECTION',
     helpValue: 'NAME',
-    helpGroup: GROUP,
     multiple: true,
     multipleNonGreedy: true,
   }),
@@ -20,26 +20,23 @@ export const encodingFlags = {
     description:
       'key encoding of the application; json, msgpack and ordered keys are written as JSON (default bytes)',
     env: 'NOKV_KEY_ENCODING',
-    helpGroup: GROUP,
     options: ENCODINGS,
   })(),
   'value-encoding': option({
     description:
       'value encoding of the application; json, msgpack and ordered values are written as JSON (default bytes)',
     env: 'NOKV_VALUE_ENCODING',
-    helpGroup: GROUP,
     options: ENCODINGS,
   })(),
-};
+});
 
 /** For the commands that read. */
 export const viewFlags = {
   ...encodingFlags,
-  redis: boolean({
+  redis: toggle({
     description: 'show the keys as Redis clients see them, with their types and elements',
     env: 'NOKV_AS_REDIS',
     helpGroup: GROUP,
-    default: false,
   }),
   'redis-db': integer({
     description: 'number of the Redis database; implies --redis (default 0)',

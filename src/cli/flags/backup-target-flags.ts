@@ -1,36 +1,31 @@
 /** The flags that say how to reach an `s3://` backup target. The environment reads the standard `AWS_*` variables where they are absent. */
 import { string } from '@oclif/core/flags';
 import type { S3Options } from '../../base/object-store.js';
+import { inGroup } from './flag-builders.js';
 
-const helpGroup = 'S3';
-
-export const backupTargetFlags = {
+export const backupTargetFlags = inGroup('S3', {
   's3-endpoint': string({
     description: 'URL of an S3-compatible server (default: AWS_ENDPOINT_URL, or else Amazon S3)',
     env: 'NOKV_S3_ENDPOINT',
     helpValue: 'URL',
-    helpGroup,
   }),
   's3-region': string({
     description: 'region of the bucket (default: AWS_REGION, or else us-east-1)',
     env: 'NOKV_S3_REGION',
     helpValue: 'NAME',
-    helpGroup,
   }),
   's3-access-key-id': string({
     description: 'access key id (default: AWS_ACCESS_KEY_ID)',
     env: 'NOKV_S3_ACCESS_KEY_ID',
     helpValue: 'ID',
-    helpGroup,
   }),
   's3-secret-access-key': string({
     description:
       'secret access key; other users can see a flag, so prefer a variable (default: AWS_SECRET_ACCESS_KEY)',
     env: 'NOKV_S3_SECRET_ACCESS_KEY',
     helpValue: 'TEXT',
-    helpGroup,
   }),
-};
+});
 
 /** Returns the options for `openTarget` and for the backup functions of the API. */
 export function targetOptionsOf(flags: {
@@ -45,3 +40,12 @@ export function targetOptionsOf(flags: {
     },
   };
 }
+
+/** `--to` of the commands that write backups. */
+export const destinationFlag = string({
+  aliases: ['backups'],
+  description: 'directory or s3://bucket/prefix that holds the backups; created if missing',
+  env: 'NOKV_BACKUPS',
+  helpValue: 'TARGET',
+  required: true,
+});

@@ -1,5 +1,6 @@
 /** Flags shared by the `cert` commands. */
-import { boolean, integer, string } from '@oclif/core/flags';
+import { integer, string } from '@oclif/core/flags';
+import { toggle } from './flag-builders.js';
 
 const DAYS_MAX = 36_500;
 
@@ -17,9 +18,8 @@ export const daysFlag = (env: string, days: number) =>
 export const signingFlags = {
   dir: certDirFlag,
   days: daysFlag('NOKV_CERT_DAYS', 365),
-  overwrite: boolean({
+  overwrite: toggle({
     description: 'replace the certificate and the key if they exist',
     env: 'NOKV_CERT_OVERWRITE',
-    default: false,
   }),
 };

@@ -1,9 +1,10 @@
 /** Flags that many commands share. Every flag has a description and a NOKV_* variable; a test checks this in the manifest. */
-import { boolean, custom, integer, option, string } from '@oclif/core/flags';
+import { custom, integer, option, string } from '@oclif/core/flags';
 import { parseBytes } from '../../base/text/byte-size.js';
 import { NokvError } from '../../base/errors.js';
 import { formatBytes, formatDuration, parseDuration } from '../../base/text/units.js';
 import { KEY_FORMATS } from '../format/key-format.js';
+import { inGroup, toggle } from './flag-builders.js';
 
 /** `--workdir DIR`, required: the directory of a database. */
 export const workdirFlag = string({
@@ -29,70 +30,59 @@ export const expvarFlag = string({
   helpValue: 'URL',
 });
 
-const CLUSTER = 'CLUSTER';
-
 /** `--cluster` and the credentials that its nodes may require. */
-export const clusterFlags = {
+export const clusterFlags = inGroup('CLUSTER', {
   cluster: string({
     description: 'addresses of one or more nodes of a running cluster',
     env: 'NOKV_CLUSTER',
     helpValue: 'HOST:PORT[,...]',
-    helpGroup: CLUSTER,
   }),
   user: string({
     description: 'user to log in as, instead of using the secret (default none)',
     env: 'NOKV_USER',
     helpValue: 'NAME',
-    helpGroup: CLUSTER,
   }),
   password: string({
     description:
       'password of the user (default none); other users can see arguments, so prefer the variable or --password-file',
     env: 'NOKV_PASSWORD',
     helpValue: 'TEXT',
-    helpGroup: CLUSTER,
     noCacheDefault: true,
   }),
   'password-file': string({
     description: 'file that holds the password, instead of --password (default none)',
     env: 'NOKV_PASSWORD_FILE',
     helpValue: 'FILE',
-    helpGroup: CLUSTER,
   }),
   secret: string({
     description:
       'shared secret of the cluster (default none); other users can see arguments, so prefer the variable or --secret-file',
     env: 'NOKV_SECRET',
     helpValue: 'TEXT',
-    helpGroup: CLUSTER,
     noCacheDefault: true,
   }),
   'secret-file': string({
     description: 'file that holds the shared secret, instead of --secret (default none)',
     env: 'NOKV_SECRET_FILE',
     helpValue: 'FILE',
-    helpGroup: CLUSTER,
   }),
   'tls-ca': string({
     description:
       'connect with TLS, and verify the nodes against this CA certificate, PEM (default none)',
     env: 'NOKV_TLS_CA',
     helpValue: 'FILE',
-    helpGroup: CLUSTER,
   }),
   'tls-cert': string({
     description: 'client certificate for nodes that require one, PEM (default none)',
     env: 'NOKV_TLS_CERT',
     helpValue: 'FILE',
-    helpGroup: CLUSTER,
   }),
   'tls-key': string({
     description: 'private key of the client certificate, PEM (default none)',
     env: 'NOKV_TLS_KEY',
     helpValue: 'FILE',
-    helpGroup: CLUSTER,
   }),
-};
+});
 
 /** The flags of commands that work on either a workdir or a cluster. target.ts ensures that exactly one is set. */
 export const targetFlags = { workdir: optionalWorkdirFlag, ...clusterFlags };
@@ -137,17 +127,15 @@ export const optionsFlag = string({
 });
 
 /** `--among-files` for commands that may create a database. */
-export const amongFilesFlag = boolean({
+export const amongFilesFlag = toggle({
   description: 'allow creating a database in a directory that holds other files',
   env: 'NOKV_AMONG_FILES',
-  default: false,
 });
 
 /** `--keep-doubtful` for commands that read corrupt workdirs. */
-export const keepDoubtfulFlag = boolean({
+export const keepDoubtfulFlag = toggle({
   description: 'keep rows that a lost block may have overwritten or deleted',
   env: 'NOKV_KEEP_DOUBTFUL',
-  default: false,
 });
 
 /** `--durability`: when a write is acknowledged. It overrides the options file. */
@@ -190,12 +178,6 @@ export const confChangeFlags = {
   }),
   ...clusterFlags,
 };
-
-/** Returns the same flags, left out of the help and of Tab completion. */
-export function hiddenFlags<T extends Record<string, object>>(flags: T): T {
-  const entries = Object.entries(flags).map(([name, flag]) => [name, { ...flag, hidden: true }]);
-  return Object.fromEntries(entries) as T;
-}
 
 function defaultText(value: unknown, format: (value: number) => string): string {
   return typeof value === 'number' ? format(value) : '';

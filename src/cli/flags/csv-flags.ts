@@ -5,6 +5,7 @@ import { NokvError } from '../../base/errors.js';
 import type { CsvOptions, ObjectFields } from '../../transfer/import-format.js';
 import { textChunks } from '../../base/text/text.js';
 import type { Source } from '../io/source.js';
+import { inGroup } from './flag-builders.js';
 
 /** The number of leading bytes that tell JSON objects from CSV. */
 export const FORMAT_HEAD_BYTES = 16;
@@ -18,13 +19,12 @@ const ROW_LINE = /^\{ *"(key|value)(_base64)?" *:/m;
 type ColumnType = (typeof COLUMN_TYPES)[number];
 
 /** These flags apply to the columns of CSV, and to the fields of JSON objects. */
-const fieldFlags = {
+const fieldFlags = inGroup(GROUP, {
   'key-column': string({
     description:
       'column or JSON field that holds the keys; repeat it for a tuple, with --key-encoding ordered (default key)',
     env: 'NOKV_KEY_COLUMN',
     helpValue: 'NAME',
-    helpGroup: GROUP,
     multiple: true,
     multipleNonGreedy: true,
   }),
@@ -33,16 +33,14 @@ const fieldFlags = {
       'column or JSON field that holds the values (default: an object of all of them; in CSV with only the columns key and value, value)',
     env: 'NOKV_VALUE_COLUMN',
     helpValue: 'NAME',
-    helpGroup: GROUP,
   }),
-};
+});
 
-const csvOnlyFlags = {
+const csvOnlyFlags = inGroup(GROUP, {
   'column-type': string({
     description: `type of a column, one of ${COLUMN_TYPES.join(', ')}; repeatable (default: all are text)`,
     env: 'NOKV_COLUMN_TYPE',
     helpValue: 'NAME=TYPE',
-    helpGroup: GROUP,
     multiple: true,
     multipleNonGreedy: true,
   }),
@@ -50,29 +48,25 @@ const csvOnlyFlags = {
     description: 'names of the columns of a file without a header (default: those of the header)',
     env: 'NOKV_CSV_COLUMNS',
     helpValue: 'NAME,...',
-    helpGroup: GROUP,
   }),
   delimiter: string({
     description:
       'character between cells, or the word tab (default: that of the sep= line or the header)',
     env: 'NOKV_CSV_DELIMITER',
     helpValue: 'CHARACTER',
-    helpGroup: GROUP,
   }),
   charset: string({
     description:
       'charset of a file without a byte order mark, such as shift_jis (default: UTF-8, UTF-16 or Windows-1252)',
     env: 'NOKV_CSV_CHARSET',
     helpValue: 'NAME',
-    helpGroup: GROUP,
   }),
   decimal: option({
     description: 'decimal mark in columns of type number (default point)',
     env: 'NOKV_CSV_DECIMAL',
-    helpGroup: GROUP,
     options: ['point', 'comma'] as const,
   })(),
-};
+});
 
 export const csvFlags = {
   format: option({

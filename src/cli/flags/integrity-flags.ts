@@ -9,9 +9,9 @@ import {
   type SweepLimits,
 } from '../../raftstore/scrub/sweep-limits.js';
 import { parseDuration } from '../../base/text/units.js';
+import { inGroup } from './flag-builders.js';
 import { rateFlag } from './rate-flag.js';
 
-const helpGroup = 'BACKGROUND CHECKS';
 const INTERVAL_MS_MIN = 1_000;
 const INTERVAL_MS_MAX = 365 * DAY_MS;
 
@@ -27,28 +27,24 @@ const intervalFlag = custom<number>({
   },
 });
 
-export const integrityFlags = {
+export const integrityFlags = inGroup('BACKGROUND CHECKS', {
   'scrub-interval': intervalFlag({
     description: `verify the checksums of all files once in this time; 0 disables it (default ${DEFAULT_SCRUB.intervalMs / DAY_MS}d)`,
     env: 'NOKV_SCRUB_INTERVAL',
-    helpGroup,
   }),
   'scrub-rate': rateFlag({
     description: `most bytes per second that the scrub reads (default ${DEFAULT_SCRUB.bytesPerSecond / MIB}MiB)`,
     env: 'NOKV_SCRUB_RATE',
-    helpGroup,
   }),
   'compare-interval': intervalFlag({
     description: `compare each replica with another one once in this time; 0 disables it (default ${DEFAULT_COMPARE.intervalMs / DAY_MS}d)`,
     env: 'NOKV_COMPARE_INTERVAL',
-    helpGroup,
   }),
   'compare-rate': rateFlag({
     description: `total bytes per second that this node's comparisons may read (default ${DEFAULT_COMPARE.bytesPerSecond / MIB}MiB)`,
     env: 'NOKV_COMPARE_RATE',
-    helpGroup,
   }),
-};
+});
 
 type IntegrityFlags = { readonly [Name in keyof typeof integrityFlags]: number | undefined };
 

@@ -4,26 +4,16 @@
  */
 import { integer, string } from '@oclif/core/flags';
 import { clusterFlags, durationFlag } from './common-flags.js';
-
-const {
-  secret,
-  'secret-file': secretFile,
-  'tls-ca': ca,
-  'tls-cert': cert,
-  'tls-key': key,
-} = clusterFlags;
-
-/** Lists the flag under its own heading in the help. */
-const asCredential = <T extends object>(flag: T): T => ({ ...flag, helpGroup: 'CREDENTIAL' });
+import { inGroup, toggle } from './flag-builders.js';
 
 /** The credentials that a node may require. */
-export const credentialFlags = {
-  secret: asCredential(secret),
-  'secret-file': asCredential(secretFile),
-  'tls-ca': asCredential(ca),
-  'tls-cert': asCredential(cert),
-  'tls-key': asCredential(key),
-};
+export const credentialFlags = inGroup('CREDENTIAL', {
+  secret: clusterFlags.secret,
+  'secret-file': clusterFlags['secret-file'],
+  'tls-ca': clusterFlags['tls-ca'],
+  'tls-cert': clusterFlags['tls-cert'],
+  'tls-key': clusterFlags['tls-key'],
+});
 
 /** The flags of `migrate status` and `migrate report`. */
 export const statusFlags = {
@@ -97,3 +87,10 @@ export const replicaFlags = {
     helpValue: 'HOST:PORT',
   }),
 };
+
+/** `--recover` of the commands that begin a migration. */
+export const recoverFlag = toggle({
+  description:
+    'accept a log with a torn tail, as a crash leaves it, and truncate the tail as a normal open does',
+  env: 'NOKV_RECOVER',
+});

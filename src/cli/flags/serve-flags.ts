@@ -1,18 +1,17 @@
 /** Flags shared by `serve` and `pd`: access control, logging, the Raft tick, and the addresses of the other nodes. */
-import { boolean, integer, option, string } from '@oclif/core/flags';
+import { integer, option, string } from '@oclif/core/flags';
 import { NokvError } from '../../base/errors.js';
 import { LOG_LEVELS } from '../../base/text/log-line.js';
+import { inGroup, toggle } from './flag-builders.js';
 
-const ACCESS = 'ACCESS CONTROL';
 const LOGGING = 'LOGGING';
 
-export const accessFlags = {
+export const accessFlags = inGroup('ACCESS CONTROL', {
   secret: string({
     description:
       'shared secret that clients and nodes must know (default none); other users can see arguments, so prefer --secret-file',
     env: 'NOKV_SECRET',
     helpValue: 'TEXT',
-    helpGroup: ACCESS,
     noCacheDefault: true,
   }),
   'secret-file': string({
@@ -20,42 +19,35 @@ export const accessFlags = {
       'file that holds the shared secret, instead of --secret; SIGHUP reloads it (default none)',
     env: 'NOKV_SECRET_FILE',
     helpValue: 'FILE',
-    helpGroup: ACCESS,
   }),
   'audit-log': string({
     description:
       'file for failed logins, denials and administrative actions (default: standard error)',
     env: 'NOKV_AUDIT_LOG',
     helpValue: 'FILE',
-    helpGroup: ACCESS,
   }),
   'tls-cert': string({
     description: 'TLS certificate of this node, PEM (default none)',
     env: 'NOKV_TLS_CERT',
     helpValue: 'FILE',
-    helpGroup: ACCESS,
   }),
   'tls-key': string({
     description: 'private key of the certificate, PEM (default none)',
     env: 'NOKV_TLS_KEY',
     helpValue: 'FILE',
-    helpGroup: ACCESS,
   }),
   'tls-ca': string({
     description:
       'require clients and nodes to present a certificate signed by this CA, PEM (default none)',
     env: 'NOKV_TLS_CA',
     helpValue: 'FILE',
-    helpGroup: ACCESS,
   }),
-  'let-everybody-in': boolean({
+  'let-everybody-in': toggle({
     description:
       'listen on a non-loopback address without a secret or TLS; anyone who reaches the port can read and delete all data',
     env: 'NOKV_LET_EVERYBODY_IN',
-    helpGroup: ACCESS,
-    default: false,
   }),
-};
+});
 
 /** The flag has no default of its own, because a store and its Redis gateway have different ones. */
 export const logLevelFlag = (usual: 'info' | 'warn') =>
@@ -68,11 +60,10 @@ export const logLevelFlag = (usual: 'info' | 'warn') =>
 
 export const logFlags = {
   'log-level': logLevelFlag('info'),
-  'raft-debug-log': boolean({
+  'raft-debug-log': toggle({
     description: 'log every election, vote and log conflict of Raft, whatever --log-level is',
     env: 'NOKV_RAFT_DEBUG_LOG',
     helpGroup: LOGGING,
-    default: false,
   }),
 };
 

@@ -42,13 +42,11 @@ export const timeFlag = custom<number>({
 });
 
 /** `--as-of` for the commands that read rows from a cluster. */
-export const readTimeFlag = custom<number>({
+export const readTimeFlag = timeFlag({
   description:
     'with --cluster, read the snapshot at this time, within the history window: -5m, a date, or milliseconds since 1970 (default: ' +
     'now)',
   env: 'NOKV_READ_AS_OF',
-  helpValue: 'TIME',
-  parse: (text) => Promise.resolve(parseTime(text, Date.now())),
 });
 
 /** `--as-of` for the commands that compute a digest. Unlike the time of a read, it may be in the future. */

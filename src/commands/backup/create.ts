@@ -1,7 +1,11 @@
-import { boolean, string } from '@oclif/core/flags';
+import { toggle } from '../../cli/flags/flag-builders.js';
 import { type ReportedBackup, reportedBackup } from '../../cli/reports/backup-text.js';
 import { BaseCommand } from '../../cli/command/base-command.js';
-import { backupTargetFlags, targetOptionsOf } from '../../cli/flags/backup-target-flags.js';
+import {
+  backupTargetFlags,
+  destinationFlag,
+  targetOptionsOf,
+} from '../../cli/flags/backup-target-flags.js';
 import { targetFlags } from '../../cli/flags/common-flags.js';
 import { rateLimitFlag } from '../../cli/flags/rate-flag.js';
 import { formatBytes, formatCountOf, formatDuration } from '../../base/text/units.js';
@@ -42,24 +46,16 @@ export default class BackupCreate extends BaseCommand<typeof BackupCreate> {
   static readonly prefersWorkdir = true;
   static override flags = {
     ...targetFlags,
-    to: string({
-      aliases: ['backups'],
-      description: 'directory or s3://bucket/prefix that holds the backups; created if missing',
-      env: 'NOKV_BACKUPS',
-      helpValue: 'TARGET',
-      required: true,
-    }),
+    to: destinationFlag,
     'rate-limit': rateLimitFlag,
     ...backupTargetFlags,
-    copy: boolean({
+    copy: toggle({
       description: 'copy new files instead of hard-linking them on the same file system',
       env: 'NOKV_COPY',
-      default: false,
     }),
-    quick: boolean({
+    quick: toggle({
       description: 'do not read the files of earlier backups; corruption in them goes undetected',
       env: 'NOKV_BACKUP_QUICK',
-      default: false,
     }),
   };
 

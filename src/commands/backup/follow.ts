@@ -1,7 +1,11 @@
 import { string } from '@oclif/core/flags';
 import { NokvError } from '../../base/errors.js';
 import { BaseCommand } from '../../cli/command/base-command.js';
-import { backupTargetFlags, targetOptionsOf } from '../../cli/flags/backup-target-flags.js';
+import {
+  backupTargetFlags,
+  destinationFlag,
+  targetOptionsOf,
+} from '../../cli/flags/backup-target-flags.js';
 import { clusterFlags, durationFlag } from '../../cli/flags/common-flags.js';
 import { parseListenAddress } from '../../cli/flags/listen-address.js';
 import { rateLimitFlag } from '../../cli/flags/rate-flag.js';
@@ -28,13 +32,7 @@ export default class BackupFollow extends BaseCommand<typeof BackupFollow> {
   ];
   static override flags = {
     ...clusterFlags,
-    to: string({
-      aliases: ['backups'],
-      description: 'directory or s3://bucket/prefix that holds the backups; created if missing',
-      env: 'NOKV_BACKUPS',
-      helpValue: 'TARGET',
-      required: true,
-    }),
+    to: destinationFlag,
     'full-backup-every': durationFlag({
       description:
         'take a full backup at this interval, such as 24h (default: only when the log needs one)',

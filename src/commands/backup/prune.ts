@@ -1,4 +1,5 @@
-import { boolean, integer } from '@oclif/core/flags';
+import { integer } from '@oclif/core/flags';
+import { toggle } from '../../cli/flags/flag-builders.js';
 import { backupsFlag } from '../../cli/reports/backup-text.js';
 import { BaseCommand } from '../../cli/command/base-command.js';
 import { backupTargetFlags, targetOptionsOf } from '../../cli/flags/backup-target-flags.js';
@@ -37,11 +38,10 @@ export default class BackupPrune extends BaseCommand<typeof BackupPrune> {
       min: 1,
       required: true,
     }),
-    'across-databases': boolean({
+    'across-databases': toggle({
       description:
         'count the backups of all databases together, which may remove every backup of an abandoned one',
       env: 'NOKV_ACROSS_DATABASES',
-      default: false,
     }),
     ...backupTargetFlags,
   };

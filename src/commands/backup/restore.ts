@@ -1,9 +1,10 @@
-import { boolean, custom, string } from '@oclif/core/flags';
+import { custom, string } from '@oclif/core/flags';
 import { describeBackups, restoreBackup } from '../../backup/backups.js';
 import { NokvError, refineHint } from '../../base/errors.js';
 import { BaseCommand } from '../../cli/command/base-command.js';
 import { backupTargetFlags, targetOptionsOf } from '../../cli/flags/backup-target-flags.js';
 import { clusterFlags } from '../../cli/flags/common-flags.js';
+import { toggle } from '../../cli/flags/flag-builders.js';
 import { rateLimitFlag } from '../../cli/flags/rate-flag.js';
 import { parseTime } from '../../cli/flags/time-flag.js';
 import { formatBytes, formatCountOf } from '../../base/text/units.js';
@@ -66,11 +67,10 @@ export default class BackupRestore extends BaseCommand<typeof BackupRestore> {
       helpValue: 'DIR',
       default: '.',
     }),
-    abandon: boolean({
+    abandon: toggle({
       description:
         'with --cluster, delete the rows of an unfinished restore, and admit clients again',
       env: 'NOKV_RESTORE_ABANDON',
-      default: false,
     }),
     ...clusterFlags,
     ...backupTargetFlags,

@@ -15,12 +15,12 @@ import {
   MeasuringCommand,
   readText,
 } from '../../cli/command/measuring-command.js';
+import { inGroup } from '../../cli/flags/flag-builders.js';
 import { ClusterAdmin } from '../../client/admin/cluster-admin.js';
 import { reportRegions } from '../../diagnose/region-report.js';
 import { connectTo } from '../../client/connect-to.js';
 import { loadOptions } from '../../api/open-workdir.js';
 
-const RUN = 'RUN';
 const DATABASE = 'DATABASE';
 
 export default class BenchTransfer extends MeasuringCommand<typeof BenchTransfer> {
@@ -41,42 +41,37 @@ export default class BenchTransfer extends MeasuringCommand<typeof BenchTransfer
   static override flags = {
     ...benchRunFlags,
     ...clusterFlags,
-    overwrite: boolean({
-      description: 'replace the workdir even if a benchmark did not create it (default: refuse)',
-      env: 'NOKV_BENCH_OVERWRITE',
-      helpGroup: RUN,
-    }),
-    accounts: integer({
-      description: `number of accounts (default ${DEFAULTS.accounts})`,
-      env: 'NOKV_BENCH_ACCOUNTS',
-      helpGroup: RUN,
-    }),
-    cross: string({
-      description:
-        'percentage of transfers that span two regions; each value is one run (default 0, and also 100 with several regions)',
-      env: 'NOKV_BENCH_CROSS',
-      helpValue: 'PERCENT[,...]',
-      helpGroup: RUN,
-    }),
-    duration: durationFlag({
-      description: `duration of each run (default ${formatDuration(DEFAULTS.durationMs)})`,
-      env: 'NOKV_BENCH_DURATION',
-      helpGroup: RUN,
-    }),
-    concurrency: integer({
-      description: `number of clients, each with one transfer in flight (default ${DEFAULTS.concurrency})`,
-      env: 'NOKV_BENCH_CONCURRENCY',
-      helpGroup: RUN,
-    }),
-    seed: integer({
-      description: `random seed for accounts and amounts (default ${DEFAULTS.seed})`,
-      env: 'NOKV_BENCH_SEED',
-      helpGroup: RUN,
-    }),
-    'value-size': bytesFlag({
-      description: `size of an account's value (default ${DEFAULTS.valueSize} bytes)`,
-      env: 'NOKV_BENCH_VALUE_SIZE',
-      helpGroup: RUN,
+    ...inGroup('RUN', {
+      overwrite: boolean({
+        description: 'replace the workdir even if a benchmark did not create it (default: refuse)',
+        env: 'NOKV_BENCH_OVERWRITE',
+      }),
+      accounts: integer({
+        description: `number of accounts (default ${DEFAULTS.accounts})`,
+        env: 'NOKV_BENCH_ACCOUNTS',
+      }),
+      cross: string({
+        description:
+          'percentage of transfers that span two regions; each value is one run (default 0, and also 100 with several regions)',
+        env: 'NOKV_BENCH_CROSS',
+        helpValue: 'PERCENT[,...]',
+      }),
+      duration: durationFlag({
+        description: `duration of each run (default ${formatDuration(DEFAULTS.durationMs)})`,
+        env: 'NOKV_BENCH_DURATION',
+      }),
+      concurrency: integer({
+        description: `number of clients, each with one transfer in flight (default ${DEFAULTS.concurrency})`,
+        env: 'NOKV_BENCH_CONCURRENCY',
+      }),
+      seed: integer({
+        description: `random seed for accounts and amounts (default ${DEFAULTS.seed})`,
+        env: 'NOKV_BENCH_SEED',
+      }),
+      'value-size': bytesFlag({
+        description: `size of an account's value (default ${DEFAULTS.valueSize} bytes)`,
+        env: 'NOKV_BENCH_VALUE_SIZE',
+      }),
     }),
     durability: option({
       description:

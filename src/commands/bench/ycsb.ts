@@ -28,12 +28,9 @@ import {
   MeasuringCommand,
   readText,
 } from '../../cli/command/measuring-command.js';
+import { inGroup } from '../../cli/flags/flag-builders.js';
 import { connectTo } from '../../client/connect-to.js';
 import { loadOptions } from '../../api/open-workdir.js';
-
-const RUN = 'RUN';
-const DATA = 'DATA';
-const ENGINE = 'ENGINE';
 
 const number = (text: string): Promise<number> => {
   const value = Number(text);
@@ -64,213 +61,184 @@ export default class BenchYcsb extends MeasuringCommand<typeof BenchYcsb> {
   static override flags = {
     ...benchRunFlags,
     ...clusterFlags,
-    overwrite: boolean({
-      description:
-        'replace the workdir and WORKDIR.rivals even if a benchmark did not create them (default: refuse)',
-      env: 'NOKV_BENCH_OVERWRITE',
-      helpGroup: RUN,
+    ...inGroup('RUN', {
+      overwrite: boolean({
+        description:
+          'replace the workdir and WORKDIR.rivals even if a benchmark did not create them (default: refuse)',
+        env: 'NOKV_BENCH_OVERWRITE',
+      }),
+      workloads: string({
+        description: `workloads to run: letters from A to G, with or without commas (default ${DEFAULTS.workloads})`,
+        env: 'NOKV_BENCH_WORKLOADS',
+        helpValue: 'LETTERS',
+      }),
+      mix: string({
+        description:
+          'custom workload: weights for read, update, insert, scan and rmw (default none)',
+        env: 'NOKV_BENCH_MIX',
+        helpValue: 'WEIGHTS',
+      }),
+      distribution: option({
+        description: 'key distribution of --mix (default zipfian)',
+        env: 'NOKV_BENCH_DISTRIBUTION',
+        options: DISTRIBUTIONS,
+      })(),
+      'property-file': string({
+        description:
+          'YCSB core property file with a workload and settings; flags override it (default none)',
+        env: 'NOKV_BENCH_PROPERTY_FILE',
+        helpValue: 'FILE',
+      }),
+      records: integer({
+        description: `number of rows to load (default ${DEFAULTS.records})`,
+        env: 'NOKV_BENCH_RECORDS',
+      }),
+      operations: integer({
+        description: `number of operations per workload (default ${DEFAULTS.operations})`,
+        env: 'NOKV_BENCH_OPERATIONS',
+      }),
+      warmup: integer({
+        description: `number of unmeasured operations before each workload (default ${DEFAULTS.warmup})`,
+        env: 'NOKV_BENCH_WARMUP',
+      }),
+      concurrency: integer({
+        description: `number of clients, each with one operation in flight (default ${DEFAULTS.concurrency})`,
+        env: 'NOKV_BENCH_CONCURRENCY',
+      }),
+      readers: integer({
+        description: 'number of NoKV reader threads in addition to the writing thread (default 0)',
+        env: 'NOKV_BENCH_READERS',
+      }),
+      rate: integer({
+        description:
+          'total operations per second, with latency measured from the scheduled start; 0 means unlimited (default 0)',
+        env: 'NOKV_BENCH_RATE',
+      }),
+      fresh: boolean({
+        description:
+          'load a new database for every workload (default: load once, and run workloads with inserts last)',
+        env: 'NOKV_BENCH_FRESH',
+      }),
+      'no-settle': boolean({
+        description:
+          'start each workload while flushes and compactions still run (default: wait for them)',
+        env: 'NOKV_BENCH_NO_SETTLE',
+      }),
+      transactions: boolean({
+        description:
+          'run each read-modify-write as a transaction, retried on conflict (default: a read, then a write)',
+        env: 'NOKV_BENCH_TRANSACTIONS',
+      }),
+      seed: integer({
+        description: `random seed for keys, values and operations (default ${DEFAULTS.seed})`,
+        env: 'NOKV_BENCH_SEED',
+      }),
     }),
-    workloads: string({
-      description: `workloads to run: letters from A to G, with or without commas (default ${DEFAULTS.workloads})`,
-      env: 'NOKV_BENCH_WORKLOADS',
-      helpValue: 'LETTERS',
-      helpGroup: RUN,
+    ...inGroup('DATA', {
+      'value-size': bytesFlag({
+        description: `value size, or its mean (default ${DEFAULTS.valueSize} bytes)`,
+        env: 'NOKV_BENCH_VALUE_SIZE',
+      }),
+      'value-dist': option({
+        description: 'distribution of value sizes (default fixed)',
+        env: 'NOKV_BENCH_VALUE_DIST',
+        options: ['fixed', 'uniform', 'normal', 'percentile'] as const,
+      })(),
+      'value-min': bytesFlag({
+        description: 'minimum value size (default: --value-size)',
+        env: 'NOKV_BENCH_VALUE_MIN',
+      }),
+      'value-max': bytesFlag({
+        description: 'maximum value size (default: --value-size)',
+        env: 'NOKV_BENCH_VALUE_MAX',
+      }),
+      'value-std': bytesFlag({
+        description:
+          'standard deviation of the normal distribution (default: a quarter of --value-size)',
+        env: 'NOKV_BENCH_VALUE_STD',
+      }),
+      'value-percentiles': string({
+        description: 'sizes in bytes at percentiles, such as 50:256,90:512,99:1024 (default none)',
+        env: 'NOKV_BENCH_VALUE_PERCENTILES',
+      }),
+      'value-data': option({
+        description:
+          'content of the values: random bytes, or JSON text that compresses to about half (default random)',
+        env: 'NOKV_BENCH_VALUE_DATA',
+        options: VALUE_DATA,
+      })(),
+      'value-compressibility': string({
+        description: 'compressible fraction of each value, 0 to 1 (default 0)',
+        env: 'NOKV_BENCH_VALUE_COMPRESSIBILITY',
+      }),
+      'insert-order': option({
+        description:
+          'order of the loaded keys: hashed is random, and ordered is ascending (default hashed)',
+        env: 'NOKV_BENCH_INSERT_ORDER',
+        options: ['hashed', 'ordered'] as const,
+      })(),
+      theta: string({
+        description: 'exponent of the zipfian distribution, above 0 and below 1 (default 0.99)',
+        env: 'NOKV_BENCH_THETA',
+      }),
+      'hot-records': string({
+        description: 'for hotspot, the fraction of records that are hot, 0 to 1 (default 0.2)',
+        env: 'NOKV_BENCH_HOT_RECORDS',
+      }),
+      'hot-operations': string({
+        description: 'for hotspot, the fraction of operations on hot records, 0 to 1 (default 0.8)',
+        env: 'NOKV_BENCH_HOT_OPERATIONS',
+      }),
+      'scan-length': integer({
+        description: `maximum rows per scan; lengths are uniform from 1 (default ${DEFAULTS.scanLength})`,
+        env: 'NOKV_BENCH_SCAN_LENGTH',
+      }),
     }),
-    mix: string({
-      description: 'custom workload: weights for read, update, insert, scan and rmw (default none)',
-      env: 'NOKV_BENCH_MIX',
-      helpValue: 'WEIGHTS',
-      helpGroup: RUN,
-    }),
-    distribution: option({
-      description: 'key distribution of --mix (default zipfian)',
-      env: 'NOKV_BENCH_DISTRIBUTION',
-      options: DISTRIBUTIONS,
-      helpGroup: RUN,
-    })(),
-    'property-file': string({
-      description:
-        'YCSB core property file with a workload and settings; flags override it (default none)',
-      env: 'NOKV_BENCH_PROPERTY_FILE',
-      helpValue: 'FILE',
-      helpGroup: RUN,
-    }),
-    records: integer({
-      description: `number of rows to load (default ${DEFAULTS.records})`,
-      env: 'NOKV_BENCH_RECORDS',
-      helpGroup: RUN,
-    }),
-    operations: integer({
-      description: `number of operations per workload (default ${DEFAULTS.operations})`,
-      env: 'NOKV_BENCH_OPERATIONS',
-      helpGroup: RUN,
-    }),
-    warmup: integer({
-      description: `number of unmeasured operations before each workload (default ${DEFAULTS.warmup})`,
-      env: 'NOKV_BENCH_WARMUP',
-      helpGroup: RUN,
-    }),
-    concurrency: integer({
-      description: `number of clients, each with one operation in flight (default ${DEFAULTS.concurrency})`,
-      env: 'NOKV_BENCH_CONCURRENCY',
-      helpGroup: RUN,
-    }),
-    readers: integer({
-      description: 'number of NoKV reader threads in addition to the writing thread (default 0)',
-      env: 'NOKV_BENCH_READERS',
-      helpGroup: RUN,
-    }),
-    rate: integer({
-      description:
-        'total operations per second, with latency measured from the scheduled start; 0 means unlimited (default 0)',
-      env: 'NOKV_BENCH_RATE',
-      helpGroup: RUN,
-    }),
-    fresh: boolean({
-      description:
-        'load a new database for every workload (default: load once, and run workloads with inserts last)',
-      env: 'NOKV_BENCH_FRESH',
-      helpGroup: RUN,
-    }),
-    'no-settle': boolean({
-      description:
-        'start each workload while flushes and compactions still run (default: wait for them)',
-      env: 'NOKV_BENCH_NO_SETTLE',
-      helpGroup: RUN,
-    }),
-    transactions: boolean({
-      description:
-        'run each read-modify-write as a transaction, retried on conflict (default: a read, then a write)',
-      env: 'NOKV_BENCH_TRANSACTIONS',
-      helpGroup: RUN,
-    }),
-    seed: integer({
-      description: `random seed for keys, values and operations (default ${DEFAULTS.seed})`,
-      env: 'NOKV_BENCH_SEED',
-      helpGroup: RUN,
-    }),
-    'value-size': bytesFlag({
-      description: `value size, or its mean (default ${DEFAULTS.valueSize} bytes)`,
-      env: 'NOKV_BENCH_VALUE_SIZE',
-      helpGroup: DATA,
-    }),
-    'value-dist': option({
-      description: 'distribution of value sizes (default fixed)',
-      env: 'NOKV_BENCH_VALUE_DIST',
-      options: ['fixed', 'uniform', 'normal', 'percentile'] as const,
-      helpGroup: DATA,
-    })(),
-    'value-min': bytesFlag({
-      description: 'minimum value size (default: --value-size)',
-      env: 'NOKV_BENCH_VALUE_MIN',
-      helpGroup: DATA,
-    }),
-    'value-max': bytesFlag({
-      description: 'maximum value size (default: --value-size)',
-      env: 'NOKV_BENCH_VALUE_MAX',
-      helpGroup: DATA,
-    }),
-    'value-std': bytesFlag({
-      description:
-        'standard deviation of the normal distribution (default: a quarter of --value-size)',
-      env: 'NOKV_BENCH_VALUE_STD',
-      helpGroup: DATA,
-    }),
-    'value-percentiles': string({
-      description: 'sizes in bytes at percentiles, such as 50:256,90:512,99:1024 (default none)',
-      env: 'NOKV_BENCH_VALUE_PERCENTILES',
-      helpGroup: DATA,
-    }),
-    'value-data': option({
-      description:
-        'content of the values: random bytes, or JSON text that compresses to about half (default random)',
-      env: 'NOKV_BENCH_VALUE_DATA',
-      options: VALUE_DATA,
-      helpGroup: DATA,
-    })(),
-    'value-compressibility': string({
-      description: 'compressible fraction of each value, 0 to 1 (default 0)',
-      env: 'NOKV_BENCH_VALUE_COMPRESSIBILITY',
-      helpGroup: DATA,
-    }),
-    'insert-order': option({
-      description:
-        'order of the loaded keys: hashed is random, and ordered is ascending (default hashed)',
-      env: 'NOKV_BENCH_INSERT_ORDER',
-      options: ['hashed', 'ordered'] as const,
-      helpGroup: DATA,
-    })(),
-    theta: string({
-      description: 'exponent of the zipfian distribution, above 0 and below 1 (default 0.99)',
-      env: 'NOKV_BENCH_THETA',
-      helpGroup: DATA,
-    }),
-    'hot-records': string({
-      description: 'for hotspot, the fraction of records that are hot, 0 to 1 (default 0.2)',
-      env: 'NOKV_BENCH_HOT_RECORDS',
-      helpGroup: DATA,
-    }),
-    'hot-operations': string({
-      description: 'for hotspot, the fraction of operations on hot records, 0 to 1 (default 0.8)',
-      env: 'NOKV_BENCH_HOT_OPERATIONS',
-      helpGroup: DATA,
-    }),
-    'scan-length': integer({
-      description: `maximum rows per scan; lengths are uniform from 1 (default ${DEFAULTS.scanLength})`,
-      env: 'NOKV_BENCH_SCAN_LENGTH',
-      helpGroup: DATA,
-    }),
-    engines: string({
-      description: `engines to measure, from ${ENGINE_NAMES.join(', ')}`,
-      env: 'NOKV_BENCH_ENGINES',
-      helpValue: 'NAMES',
-      helpGroup: ENGINE,
-      default: 'nokv',
-    }),
-    durability: option({
-      description:
-        'what an acknowledged write survives: os, a process crash; disk, a power loss (default os)',
-      env: 'NOKV_BENCH_DURABILITY',
-      options: ['os', 'disk'] as const,
-      helpGroup: ENGINE,
-    })(),
-    reads: option({
-      description:
-        "whether NoKV's gets and scans return reused memory or values of their own (default: owned gets, borrowed scans)",
-      env: 'NOKV_BENCH_READS',
-      options: READ_MODES,
-      helpGroup: ENGINE,
-    })(),
-    memtable: option({
-      description: "index structure of NoKV's memtables (default art)",
-      env: 'NOKV_BENCH_MEMTABLE',
-      options: ['art', 'skiplist'] as const,
-      helpGroup: ENGINE,
-    })(),
-    'cache-mb': integer({
-      description: `block cache in MiB, where an engine has one (default ${DEFAULTS.cacheMb})`,
-      env: 'NOKV_BENCH_CACHE_MB',
-      helpGroup: ENGINE,
-      min: 0,
-      max: 4095,
-    }),
-    'memtable-mb': integer({
-      description: `write buffer in MiB, where an engine has one (default ${DEFAULTS.memtableMb})`,
-      env: 'NOKV_BENCH_MEMTABLE_MB',
-      helpGroup: ENGINE,
-      min: 1,
-      max: 1024,
-    }),
-    'value-threshold': bytesFlag({
-      description: `size from which NoKV stores values in the value log (default ${DEFAULTS.valueThreshold} bytes)`,
-      env: 'NOKV_BENCH_VALUE_THRESHOLD',
-      helpGroup: ENGINE,
-    }),
-    options: string({
-      description: 'TOML file with NoKV options; flags override it (default none)',
-      env: 'NOKV_BENCH_OPTIONS',
-      helpValue: 'FILE',
-      helpGroup: ENGINE,
+    ...inGroup('ENGINE', {
+      engines: string({
+        description: `engines to measure, from ${ENGINE_NAMES.join(', ')}`,
+        env: 'NOKV_BENCH_ENGINES',
+        helpValue: 'NAMES',
+        default: 'nokv',
+      }),
+      durability: option({
+        description:
+          'what an acknowledged write survives: os, a process crash; disk, a power loss (default os)',
+        env: 'NOKV_BENCH_DURABILITY',
+        options: ['os', 'disk'] as const,
+      })(),
+      reads: option({
+        description:
+          "whether NoKV's gets and scans return reused memory or values of their own (default: owned gets, borrowed scans)",
+        env: 'NOKV_BENCH_READS',
+        options: READ_MODES,
+      })(),
+      memtable: option({
+        description: "index structure of NoKV's memtables (default art)",
+        env: 'NOKV_BENCH_MEMTABLE',
+        options: ['art', 'skiplist'] as const,
+      })(),
+      'cache-mb': integer({
+        description: `block cache in MiB, where an engine has one (default ${DEFAULTS.cacheMb})`,
+        env: 'NOKV_BENCH_CACHE_MB',
+        min: 0,
+        max: 4095,
+      }),
+      'memtable-mb': integer({
+        description: `write buffer in MiB, where an engine has one (default ${DEFAULTS.memtableMb})`,
+        env: 'NOKV_BENCH_MEMTABLE_MB',
+        min: 1,
+        max: 1024,
+      }),
+      'value-threshold': bytesFlag({
+        description: `size from which NoKV stores values in the value log (default ${DEFAULTS.valueThreshold} bytes)`,
+        env: 'NOKV_BENCH_VALUE_THRESHOLD',
+      }),
+      options: string({
+        description: 'TOML file with NoKV options; flags override it (default none)',
+        env: 'NOKV_BENCH_OPTIONS',
+        helpValue: 'FILE',
+      }),
     }),
     ...benchReportFlags,
   };

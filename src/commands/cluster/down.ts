@@ -1,7 +1,7 @@
-import { boolean } from '@oclif/core/flags';
 import { NokvError } from '../../base/errors.js';
 import { homeFlag } from '../../cli/flags/cluster-flags.js';
 import { InspectingCommand } from '../../cli/command/inspecting-command.js';
+import { toggle } from '../../cli/flags/flag-builders.js';
 
 const GRACE_MS = 5000;
 
@@ -13,10 +13,9 @@ export default class ClusterDown extends InspectingCommand<typeof ClusterDown> {
   ];
   static override flags = {
     home: homeFlag,
-    yes: boolean({
+    yes: toggle({
       description: 'confirm that the cluster directory is to be deleted',
       env: 'NOKV_CLUSTER_DOWN_YES',
-      default: false,
     }),
   };
 

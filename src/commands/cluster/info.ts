@@ -16,10 +16,8 @@ export default class ClusterInfo extends InspectingCommand<typeof ClusterInfo> {
   static override flags = clusterFlags;
 
   override async run(): Promise<object> {
-    const [{ ClusterAdmin }, { identityText }] = await Promise.all([
-      import('../../client/admin/cluster-admin.js'),
-      import('../../rpc/messages/cluster-record.js'),
-    ]);
+    const { ClusterAdmin } = await import('../../client/admin/cluster-admin.js');
+    const { identityText } = await import('../../rpc/messages/cluster-record.js');
     const settings = await ClusterAdmin.fromFlags(this.flags).settings();
     const { name, record, nodes, pdProblem } = settings;
     const identity = record.identity === 0 ? null : identityText(record.identity);

@@ -1,7 +1,8 @@
 import { Args } from '@oclif/core';
-import { boolean, integer } from '@oclif/core/flags';
+import { integer } from '@oclif/core/flags';
 import { BaseCommand } from '../../cli/command/base-command.js';
 import { homeFlag } from '../../cli/flags/cluster-flags.js';
+import { toggle } from '../../cli/flags/flag-builders.js';
 
 export default class ClusterLogs extends BaseCommand<typeof ClusterLogs> {
   static override summary = 'Print the logs of a local cluster.';
@@ -12,11 +13,10 @@ export default class ClusterLogs extends BaseCommand<typeof ClusterLogs> {
   static override args = { node: Args.string({ description: 'name of a node (default all)' }) };
   static override flags = {
     home: homeFlag,
-    follow: boolean({
+    follow: toggle({
       char: 'f',
       description: 'keep printing new lines until interrupted',
       env: 'NOKV_FOLLOW',
-      default: false,
     }),
     last: integer({
       aliases: ['lines'],
@@ -28,10 +28,8 @@ export default class ClusterLogs extends BaseCommand<typeof ClusterLogs> {
   };
 
   override async run(): Promise<void> {
-    const [{ Playground }, { LogTail }] = await Promise.all([
-      import('../../playground/playground.js'),
-      import('../../playground/log-tail.js'),
-    ]);
+    const { Playground } = await import('../../playground/playground.js');
+    const { LogTail } = await import('../../playground/log-tail.js');
     const cluster = Playground.open(this.flags.home);
     const { node } = this.args;
     const names = node === undefined ? cluster.nodes().map(({ name }) => name) : [node];

@@ -1,4 +1,4 @@
-import { boolean, integer, option } from '@oclif/core/flags';
+import { integer, option } from '@oclif/core/flags';
 import { BaseCommand } from '../../cli/command/base-command.js';
 import { cacheFlags } from '../../cli/flags/cache-flags.js';
 import {
@@ -10,6 +10,7 @@ import {
 } from '../../cli/flags/cluster-flags.js';
 import { durationFlag } from '../../cli/flags/common-flags.js';
 import { formatDuration } from '../../base/text/units.js';
+import { toggle } from '../../cli/flags/flag-builders.js';
 import type { PlaygroundNode } from '../../playground/playground.js';
 
 interface Result {
@@ -44,11 +45,10 @@ export default class ClusterUp extends BaseCommand<typeof ClusterUp> {
       options: PD_COUNTS,
     })(),
     ...cacheFlags,
-    detach: boolean({
+    detach: toggle({
       char: 'd',
       description: 'exit when the cluster is ready, and leave it running',
       env: 'NOKV_DETACH',
-      default: false,
     }),
     wait: durationFlag({
       description: 'how long to wait for the cluster to become ready',
@@ -60,11 +60,9 @@ export default class ClusterUp extends BaseCommand<typeof ClusterUp> {
   override async run(): Promise<Result | undefined> {
     const { flags, signal } = this;
     const startMs = performance.now();
-    const [{ Playground }, { watchNodes }, { cacheOptionsOf }] = await Promise.all([
-      import('../../playground/playground.js'),
-      import('../../playground/watch-nodes.js'),
-      import('../../node/redis/cache-options.js'),
-    ]);
+    const { Playground } = await import('../../playground/playground.js');
+    const { watchNodes } = await import('../../playground/watch-nodes.js');
+    const { cacheOptionsOf } = await import('../../node/redis/cache-options.js');
     if (process.env['NOKV_SECRET'] || process.env['NOKV_SECRET_FILE']) {
       this.note('NOKV_SECRET and NOKV_SECRET_FILE are ignored: a local cluster has no secret');
     }

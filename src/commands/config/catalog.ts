@@ -1,5 +1,5 @@
-import { integer, option } from '@oclif/core/flags';
-import { configFlag } from '../../cli/flags/cluster-flags.js';
+import { integer } from '@oclif/core/flags';
+import { configFlag, scopeFlag } from '../../cli/flags/cluster-flags.js';
 import { optionalWorkdirFlag } from '../../cli/flags/common-flags.js';
 import { InspectingCommand } from '../../cli/command/inspecting-command.js';
 
@@ -32,12 +32,7 @@ export default class ConfigCatalog extends InspectingCommand<typeof ConfigCatalo
       env: 'NOKV_CATALOG_PD_MEMBER',
       min: 1,
     }),
-    scope: option({
-      description: 'which set of directories in the topology file to use',
-      env: 'NOKV_SCOPE',
-      options: ['host', 'docker'] as const,
-      default: 'host' as const,
-    })(),
+    scope: scopeFlag({ description: 'which set of directories in the topology file to use' }),
     workdir: optionalWorkdirFlag,
   };
 
@@ -47,10 +42,8 @@ export default class ConfigCatalog extends InspectingCommand<typeof ConfigCatalo
   }
 
   async #initMember(member: number): Promise<Initialized> {
-    const [{ readPdConfig }, { bootstrapPd }] = await Promise.all([
-      import('../../node/pd/pd-config.js'),
-      import('../../node/pd/bootstrap-pd.js'),
-    ]);
+    const { readPdConfig } = await import('../../node/pd/pd-config.js');
+    const { bootstrapPd } = await import('../../node/pd/bootstrap-pd.js');
     const place = readPdConfig(this.flags.config, member, this.flags.scope, this.flags.workdir);
     await bootstrapPd(member, place);
     await this.text(`${place.workdir} belongs to PD member ${member}`);
@@ -58,10 +51,8 @@ export default class ConfigCatalog extends InspectingCommand<typeof ConfigCatalo
   }
 
   async #initStore(storeId: number): Promise<Initialized> {
-    const [{ readStoreConfig }, { bootstrapStore }] = await Promise.all([
-      import('../../node/store/store-config.js'),
-      import('../../node/store/bootstrap-store.js'),
-    ]);
+    const { readStoreConfig } = await import('../../node/store/store-config.js');
+    const { bootstrapStore } = await import('../../node/store/bootstrap-store.js');
     const { config, scope } = this.flags;
     const place = readStoreConfig(config, storeId, scope, this.flags.workdir);
     await bootstrapStore(storeId, place);

@@ -29,10 +29,8 @@ export default class ConfigExplain extends InspectingCommand<typeof ConfigExplai
   };
 
   override async run(): Promise<{ settings: readonly Setting[] }> {
-    const [{ readTopology }, { regionsOf, resolvePd, resolveStore }] = await Promise.all([
-      import('../../config/topology-file.js'),
-      import('../../config/topology.js'),
-    ]);
+    const { readTopology } = await import('../../config/topology-file.js');
+    const { regionsOf, resolvePd, resolveStore } = await import('../../config/topology.js');
     const topology = readTopology(this.flags.config);
     const id = this.flags.store;
     const store = topology.stores.find((one) => one.store_id === id);

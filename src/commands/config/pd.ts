@@ -26,10 +26,8 @@ export default class ConfigPd extends InspectingCommand<typeof ConfigPd> {
   };
 
   override async run(): Promise<{ value: string }> {
-    const [{ readTopology }, { resolvePd }] = await Promise.all([
-      import('../../config/topology-file.js'),
-      import('../../config/topology.js'),
-    ]);
+    const { readTopology } = await import('../../config/topology-file.js');
+    const { resolvePd } = await import('../../config/topology.js');
     const { scope, field, config, id } = this.flags;
     const all = resolvePd(readTopology(config), scope);
     if (all.length === 0) throw new NokvError('NOKV_NOT_FOUND', `${config} has no "pd"`);

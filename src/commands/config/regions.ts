@@ -12,10 +12,8 @@ export default class ConfigRegions extends InspectingCommand<typeof ConfigRegion
   static override flags = { config: configFlag };
 
   override async run(): Promise<{ regions: readonly TopologyRegion[] }> {
-    const [{ readTopology }, { regionsOf }] = await Promise.all([
-      import('../../config/topology-file.js'),
-      import('../../config/topology.js'),
-    ]);
+    const { readTopology } = await import('../../config/topology-file.js');
+    const { regionsOf } = await import('../../config/topology.js');
     const topology = readTopology(this.flags.config);
     await this.table(
       ['ID', 'START', 'END', 'STORES'],

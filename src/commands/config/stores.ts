@@ -11,10 +11,8 @@ export default class ConfigStores extends InspectingCommand<typeof ConfigStores>
   static override flags = { config: configFlag };
 
   override async run(): Promise<{ stores: readonly TopologyStore[] }> {
-    const [{ readTopology }, { resolveStore }] = await Promise.all([
-      import('../../config/topology-file.js'),
-      import('../../config/topology.js'),
-    ]);
+    const { readTopology } = await import('../../config/topology-file.js');
+    const { resolveStore } = await import('../../config/topology.js');
     const topology = readTopology(this.flags.config);
     await this.table(
       ['ID', 'ADDRESS', 'LISTENS', 'WORKDIR', 'IN CONTAINERS', 'LISTENS', 'WORKDIR'],

@@ -11,10 +11,8 @@ export default class ConfigValidate extends InspectingCommand<typeof ConfigValid
   static override flags = { config: configFlag };
 
   override async run(): Promise<{ file: string; stores: number; regions: number; pd: number }> {
-    const [{ readTopology }, { pdMembersOf, regionsOf }] = await Promise.all([
-      import('../../config/topology-file.js'),
-      import('../../config/topology.js'),
-    ]);
+    const { readTopology } = await import('../../config/topology-file.js');
+    const { pdMembersOf, regionsOf } = await import('../../config/topology.js');
     const topology = readTopology(this.flags.config);
     const [stores, regions] = [topology.stores.length, regionsOf(topology).length];
     const pd = pdMembersOf(topology.pd).length;

@@ -1,6 +1,7 @@
 import { boolean, integer, string } from '@oclif/core/flags';
 import { BaseCommand } from '../../cli/command/base-command.js';
 import { optionsFlag, workdirFlag } from '../../cli/flags/common-flags.js';
+import { recoverFlag } from '../../cli/flags/migrate-flags.js';
 
 interface Result {
   readonly workdir: string;
@@ -44,12 +45,7 @@ export default class MigrateInit extends BaseCommand<typeof MigrateInit> {
       description: 'id that distinguishes this cluster from others (default: random)',
       env: 'NOKV_CLUSTER_ID',
     }),
-    recover: boolean({
-      description:
-        'accept a log with a torn tail, as a crash leaves it, and truncate the tail as a normal open does',
-      env: 'NOKV_RECOVER',
-      default: false,
-    }),
+    recover: recoverFlag,
     'keep-history': boolean({
       description:
         'keep every version of each row until `nokv regions drop-history` (default: on if the application wrote its own versions)',

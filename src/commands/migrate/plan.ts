@@ -1,7 +1,7 @@
-import { boolean } from '@oclif/core/flags';
 import { NokvError } from '../../base/errors.js';
 import { workdirFlag } from '../../cli/flags/common-flags.js';
 import { InspectingCommand } from '../../cli/command/inspecting-command.js';
+import { toggle } from '../../cli/flags/flag-builders.js';
 import type { Finding } from '../../engine/inspect/findings.js';
 
 export default class MigratePlan extends InspectingCommand<typeof MigratePlan> {
@@ -15,11 +15,10 @@ export default class MigratePlan extends InspectingCommand<typeof MigratePlan> {
   ];
   static override flags = {
     workdir: workdirFlag,
-    full: boolean({
+    full: toggle({
       description:
         'also verify every row and value, like `nokv check`, and search all tables for values that are too large for a write',
       env: 'NOKV_FULL',
-      default: false,
     }),
   };
 

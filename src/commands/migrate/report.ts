@@ -15,10 +15,8 @@ export default class MigrateReport extends InspectingCommand<typeof MigrateRepor
   static override flags = { workdir: workdirFlag, ...statusFlags };
 
   override async run(): Promise<MigrationReport> {
-    const [{ reportOf }, { credentialsOf }] = await Promise.all([
-      import('../../migrate/status.js'),
-      import('../../client/connect-to.js'),
-    ]);
+    const { reportOf } = await import('../../migrate/status.js');
+    const { credentialsOf } = await import('../../client/connect-to.js');
     const { workdir, cluster: address, region, wait: timeoutMs } = this.flags;
     const credentials = credentialsOf(this.flags);
     const report = await reportOf(workdir, { address, region, timeoutMs, credentials });

@@ -1,15 +1,13 @@
-import { boolean, integer, option, string } from '@oclif/core/flags';
+import { integer, option, string } from '@oclif/core/flags';
 import { NokvError } from '../../base/errors.js';
 import { shellWord } from '../../base/text/shell-word.js';
 import { BaseCommand } from '../../cli/command/base-command.js';
 import { homeFlag, PD_COUNTS } from '../../cli/flags/cluster-flags.js';
 import { durationFlag, workdirFlag } from '../../cli/flags/common-flags.js';
 import { formatDuration } from '../../base/text/units.js';
-import { credentialFlags } from '../../cli/flags/migrate-flags.js';
+import { inGroup, toggle } from '../../cli/flags/flag-builders.js';
+import { credentialFlags, recoverFlag } from '../../cli/flags/migrate-flags.js';
 import type { Migrated, RunOptions } from '../../migrate/run.js';
-
-const LOCAL = 'LOCAL CLUSTER';
-const REMOTE = 'REMOTE CLUSTER';
 
 export default class MigrateRun extends BaseCommand<typeof MigrateRun> {
   static override summary = 'Run all steps of a migration to a replicated cluster.';
@@ -26,75 +24,64 @@ export default class MigrateRun extends BaseCommand<typeof MigrateRun> {
   ];
   static override flags = {
     workdir: workdirFlag,
-    'dry-run': boolean({
+    'dry-run': toggle({
       description: 'run the checks and show the steps, but change nothing',
       env: 'NOKV_DRY_RUN',
-      default: false,
     }),
-    recover: boolean({
-      description:
-        'accept a log with a torn tail, as a crash leaves it, and truncate the tail as a normal open does',
-      env: 'NOKV_RECOVER',
-      default: false,
-    }),
+    recover: recoverFlag,
     wait: durationFlag({
       description: 'how long to wait for each new replica to catch up',
       env: 'NOKV_WAIT',
       default: 3_600_000,
     }),
     home: homeFlag,
-    replicas: integer({
-      description: 'number of stores in the local cluster, including this workdir',
-      env: 'NOKV_MIGRATE_REPLICAS',
-      default: 3,
-      min: 1,
-      max: 9,
-      helpGroup: LOCAL,
+    ...inGroup('LOCAL CLUSTER', {
+      replicas: integer({
+        description: 'number of stores in the local cluster, including this workdir',
+        env: 'NOKV_MIGRATE_REPLICAS',
+        default: 3,
+        min: 1,
+        max: 9,
+      }),
+      pd: option({
+        description:
+          'number of PD members; with PD, regions split as they grow and are balanced across stores (default none)',
+        env: 'NOKV_PD_COUNT',
+        options: PD_COUNTS,
+        exclusive: ['nodes'],
+      })(),
+      detach: toggle({
+        char: 'd',
+        description: 'exit when the cluster is ready, and leave it running',
+        env: 'NOKV_DETACH',
+        exclusive: ['nodes'],
+      }),
     }),
-    pd: option({
-      description:
-        'number of PD members; with PD, regions split as they grow and are balanced across stores (default none)',
-      env: 'NOKV_PD_COUNT',
-      options: PD_COUNTS,
-      helpGroup: LOCAL,
-      exclusive: ['nodes'],
-    })(),
-    detach: boolean({
-      char: 'd',
-      description: 'exit when the cluster is ready, and leave it running',
-      env: 'NOKV_DETACH',
-      default: false,
-      helpGroup: LOCAL,
-      exclusive: ['nodes'],
-    }),
-    nodes: string({
-      description: 'addresses of empty nodes started with `nokv serve --join` (default none)',
-      env: 'NOKV_MIGRATE_NODES',
-      helpValue: 'HOST:PORT[,...]',
-      helpGroup: REMOTE,
-    }),
-    'pd-nodes': string({
-      description:
-        'addresses of a new PD, which the nodes also name with --pd; regions then split and spread (default none)',
-      env: 'NOKV_MIGRATE_PD_NODES',
-      helpValue: 'HOST:PORT[,...]',
-      helpGroup: REMOTE,
-      dependsOn: ['nodes'],
-    }),
-    addr: string({
-      description:
-        'address on which this machine serves the workdir, which other nodes also connect to',
-      env: 'NOKV_LISTEN_ADDR',
-      helpValue: 'HOST:PORT',
-      default: '127.0.0.1:20160',
-      helpGroup: REMOTE,
-    }),
-    'let-everybody-in': boolean({
-      description:
-        'listen on a non-loopback address without a secret or TLS; anyone who reaches the port can read and delete all data',
-      env: 'NOKV_LET_EVERYBODY_IN',
-      default: false,
-      helpGroup: REMOTE,
+    ...inGroup('REMOTE CLUSTER', {
+      nodes: string({
+        description: 'addresses of empty nodes started with `nokv serve --join` (default none)',
+        env: 'NOKV_MIGRATE_NODES',
+        helpValue: 'HOST:PORT[,...]',
+      }),
+      'pd-nodes': string({
+        description:
+          'addresses of a new PD, which the nodes also name with --pd; regions then split and spread (default none)',
+        env: 'NOKV_MIGRATE_PD_NODES',
+        helpValue: 'HOST:PORT[,...]',
+        dependsOn: ['nodes'],
+      }),
+      addr: string({
+        description:
+          'address on which this machine serves the workdir, which other nodes also connect to',
+        env: 'NOKV_LISTEN_ADDR',
+        helpValue: 'HOST:PORT',
+        default: '127.0.0.1:20160',
+      }),
+      'let-everybody-in': toggle({
+        description:
+          'listen on a non-loopback address without a secret or TLS; anyone who reaches the port can read and delete all data',
+        env: 'NOKV_LET_EVERYBODY_IN',
+      }),
     }),
     ...credentialFlags,
   };

@@ -15,10 +15,8 @@ export default class MigrateStatus extends InspectingCommand<typeof MigrateStatu
   static override flags = { workdir: workdirFlag, ...statusFlags };
 
   override async run(): Promise<MigrationStatus> {
-    const [{ statusOf }, { credentialsOf }] = await Promise.all([
-      import('../../migrate/status.js'),
-      import('../../client/connect-to.js'),
-    ]);
+    const { statusOf } = await import('../../migrate/status.js');
+    const { credentialsOf } = await import('../../client/connect-to.js');
     const { workdir, cluster: address, region, wait: timeoutMs } = this.flags;
     const credentials = credentialsOf(this.flags);
     const status = await statusOf(workdir, { address, region, timeoutMs, credentials });

@@ -1,5 +1,6 @@
+import { hiddenFlags } from '../../cli/flags/flag-builders.js';
 import { DigestCommand } from '../regions/verify.js';
-import { clusterFlags, hiddenFlags, optionalWorkdirFlag } from '../../cli/flags/common-flags.js';
+import { clusterFlags, optionalWorkdirFlag } from '../../cli/flags/common-flags.js';
 import { digestTimeFlag } from '../../cli/flags/time-flag.js';
 
 export default class MigrateVerify extends DigestCommand<typeof MigrateVerify> {

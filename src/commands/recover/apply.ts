@@ -1,5 +1,5 @@
 import { string as stringArgument } from '@oclif/core/args';
-import { boolean } from '@oclif/core/flags';
+import { toggle } from '../../cli/flags/flag-builders.js';
 import type { RecoveryReport } from '../../client/admin/recover/apply.js';
 import { NokvError } from '../../base/errors.js';
 import { InspectingCommand } from '../../cli/command/inspecting-command.js';
@@ -25,16 +25,14 @@ export default class RecoverApply extends InspectingCommand<typeof RecoverApply>
     }),
   };
   static override flags = {
-    yes: boolean({
+    yes: toggle({
       char: 'y',
       description: 'accept the losses that the plan lists',
       env: 'NOKV_RECOVER_YES',
-      default: false,
     }),
-    'allow-empty-ranges': boolean({
+    'allow-empty-ranges': toggle({
       description: 'turn the ranges that no surviving store has into empty regions',
       env: 'NOKV_ALLOW_EMPTY_RANGES',
-      default: false,
     }),
     wait: durationFlag({
       description: 'how long to wait for a step to succeed (default: 2m)',

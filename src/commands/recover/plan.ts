@@ -1,6 +1,7 @@
 import { parse, resolve } from 'node:path';
-import { boolean, custom, string } from '@oclif/core/flags';
+import { custom, string } from '@oclif/core/flags';
 import { formatTime } from '../../base/text/time-text.js';
+import { toggle } from '../../cli/flags/flag-builders.js';
 import type { PlannedRange, RecoveryPlan } from '../../client/admin/recover/plan.js';
 import { InspectingCommand } from '../../cli/command/inspecting-command.js';
 import { clusterFlags } from '../../cli/flags/common-flags.js';
@@ -34,10 +35,9 @@ export default class RecoverPlan extends InspectingCommand<typeof RecoverPlan> {
       env: 'NOKV_LOST_STORES',
       required: true,
     }),
-    'allow-unknown-stores': boolean({
+    'allow-unknown-stores': toggle({
       description: 'accept lost stores that no surviving node knows of',
       env: 'NOKV_ALLOW_UNKNOWN_STORES',
-      default: false,
     }),
     out: string({
       description: 'the file to write the plan to',

@@ -2,12 +2,13 @@ import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { string as stringArgument } from '@oclif/core/args';
-import { boolean, string } from '@oclif/core/flags';
+import { string } from '@oclif/core/flags';
 import { NokvError } from '../../base/errors.js';
 import { readableKey } from '../../base/text/escaped-text.js';
 import { BaseCommand } from '../../cli/command/base-command.js';
 import { amongFilesFlag, optionsFlag, targetFlags } from '../../cli/flags/common-flags.js';
 import { formatBytes, formatCount, formatCountOf, formatDuration } from '../../base/text/units.js';
+import { inGroup, toggle } from '../../cli/flags/flag-builders.js';
 import { openSource } from '../../cli/io/source.js';
 import { StoredSource } from '../../cli/io/stored-source.js';
 import { type AofFiles, isBaseName } from '../../transfer/redis-import/aof-files.js';
@@ -27,7 +28,6 @@ import {
 import { parseRedisUrl, type RedisUrl } from '../../transfer/redis-import/redis-url.js';
 import type { RedisStore } from '../../node/redis/redis-store.js';
 
-const SOURCE = 'SOURCE';
 /** The maximum number of skipped items to report. The rest are counted. */
 const NAMED_MAX = 10;
 const KEY_BYTES_SHOWN = 100;
@@ -76,49 +76,43 @@ export default class RedisImport extends BaseCommand<typeof RedisImport> {
     ...targetFlags,
     options: optionsFlag,
     'among-files': amongFilesFlag,
-    'keep-existing': boolean({
+    'keep-existing': toggle({
       description: 'do not replace existing keys and function libraries',
       env: 'NOKV_KEEP_EXISTING',
-      default: false,
     }),
-    'skip-unsupported': boolean({
+    'skip-unsupported': toggle({
       description:
         'skip and count keys and AOF commands that NoKV cannot store, such as module types',
       env: 'NOKV_SKIP_UNSUPPORTED',
-      default: false,
     }),
-    scan: boolean({
-      description: 'read the server with SCAN and DUMP instead of requesting a snapshot',
-      env: 'NOKV_SOURCE_SCAN',
-      helpGroup: SOURCE,
-      default: false,
-    }),
-    'source-password': string({
-      description:
-        'password of the source server (default none); other users can see arguments, so prefer the variable',
-      env: 'NOKV_SOURCE_PASSWORD',
-      helpValue: 'PASSWORD',
-      helpGroup: SOURCE,
-      noCacheDefault: true,
-    }),
-    'source-tls-ca': string({
-      description:
-        'CA certificate to verify the source server, PEM (default: the CAs that Node trusts)',
-      env: 'NOKV_SOURCE_TLS_CA',
-      helpValue: 'FILE',
-      helpGroup: SOURCE,
-    }),
-    'source-tls-cert': string({
-      description: 'client certificate for the source server, PEM (default none)',
-      env: 'NOKV_SOURCE_TLS_CERT',
-      helpValue: 'FILE',
-      helpGroup: SOURCE,
-    }),
-    'source-tls-key': string({
-      description: 'private key of the client certificate, PEM (default none)',
-      env: 'NOKV_SOURCE_TLS_KEY',
-      helpValue: 'FILE',
-      helpGroup: SOURCE,
+    ...inGroup('SOURCE', {
+      scan: toggle({
+        description: 'read the server with SCAN and DUMP instead of requesting a snapshot',
+        env: 'NOKV_SOURCE_SCAN',
+      }),
+      'source-password': string({
+        description:
+          'password of the source server (default none); other users can see arguments, so prefer the variable',
+        env: 'NOKV_SOURCE_PASSWORD',
+        helpValue: 'PASSWORD',
+        noCacheDefault: true,
+      }),
+      'source-tls-ca': string({
+        description:
+          'CA certificate to verify the source server, PEM (default: the CAs that Node trusts)',
+        env: 'NOKV_SOURCE_TLS_CA',
+        helpValue: 'FILE',
+      }),
+      'source-tls-cert': string({
+        description: 'client certificate for the source server, PEM (default none)',
+        env: 'NOKV_SOURCE_TLS_CERT',
+        helpValue: 'FILE',
+      }),
+      'source-tls-key': string({
+        description: 'private key of the client certificate, PEM (default none)',
+        env: 'NOKV_SOURCE_TLS_KEY',
+        helpValue: 'FILE',
+      }),
     }),
   };
 

@@ -10,6 +10,7 @@ import {
   keyspaceEventsFlag,
   optionsFlag,
 } from '../../cli/flags/common-flags.js';
+import { inGroup, toggle } from '../../cli/flags/flag-builders.js';
 import { parseListenAddress } from '../../cli/flags/listen-address.js';
 import { rateFlag } from '../../cli/flags/rate-flag.js';
 import { announceFlag, sentinelNameFlag } from '../../cli/flags/sentinel-flags.js';
@@ -19,9 +20,7 @@ import { inlineMore } from '../../cli/command/v8-tuning.js';
 import type { RedisNode, RedisNodeOptions } from '../../node/redis/redis-node.js';
 
 const LISTENING = 'LISTENING';
-const CLIENTS = 'CLIENTS';
 const CLUSTER = 'CLUSTER';
-const BACKUP = 'BACKUP';
 
 export default class Redis extends BaseCommand<typeof Redis> {
   static override summary = 'Serve a database or a cluster to Redis clients.';
@@ -45,31 +44,30 @@ export default class Redis extends BaseCommand<typeof Redis> {
       default: './work_redis',
     }),
     'among-files': amongFilesFlag,
-    // The variable is not NOKV_CLUSTER: a gateway must not serve different data just because the shell exports that variable.
-    cluster: string({
-      description: 'serve the cluster at these node addresses instead of a workdir (default none)',
-      env: 'NOKV_REDIS_CLUSTER',
-      helpValue: 'HOST:PORT[,...]',
-      helpGroup: CLUSTER,
-    }),
-    'raft-config': string({
-      description: 'serve the cluster of this topology file instead of a workdir (default none)',
-      env: 'NOKV_REDIS_RAFT_CONFIG',
-      helpValue: 'FILE',
-      helpGroup: CLUSTER,
-    }),
-    'addr-scope': option({
-      description: 'with --raft-config, which addresses of the file to use',
-      env: 'NOKV_REDIS_ADDR_SCOPE',
-      helpGroup: CLUSTER,
-      options: ['host', 'docker'] as const,
-      default: 'host' as const,
-    })(),
-    'pd-addr': string({
-      description: 'with --raft-config, the addresses of PD members (default: those in the file)',
-      env: 'NOKV_REDIS_PD_ADDR',
-      helpValue: 'HOST:PORT[,...]',
-      helpGroup: CLUSTER,
+    ...inGroup(CLUSTER, {
+      // The variable is not NOKV_CLUSTER: a gateway must not serve different data just because the shell exports that variable.
+      cluster: string({
+        description:
+          'serve the cluster at these node addresses instead of a workdir (default none)',
+        env: 'NOKV_REDIS_CLUSTER',
+        helpValue: 'HOST:PORT[,...]',
+      }),
+      'raft-config': string({
+        description: 'serve the cluster of this topology file instead of a workdir (default none)',
+        env: 'NOKV_REDIS_RAFT_CONFIG',
+        helpValue: 'FILE',
+      }),
+      'addr-scope': option({
+        description: 'with --raft-config, which addresses of the file to use',
+        env: 'NOKV_REDIS_ADDR_SCOPE',
+        options: ['host', 'docker'] as const,
+        default: 'host' as const,
+      })(),
+      'pd-addr': string({
+        description: 'with --raft-config, the addresses of PD members (default: those in the file)',
+        env: 'NOKV_REDIS_PD_ADDR',
+        helpValue: 'HOST:PORT[,...]',
+      }),
     }),
     // These have a prefix, because they are not the credentials of Redis clients.
     'cluster-user': clusterFlags.user,
@@ -79,12 +77,11 @@ export default class Redis extends BaseCommand<typeof Redis> {
       helpValue: 'FILE',
       helpGroup: CLUSTER,
     }),
-    'default-user-only': boolean({
+    'default-user-only': toggle({
       description:
         'ignore the users of the cluster, and serve only the user "default", with all rights',
       env: 'NOKV_REDIS_DEFAULT_USER_ONLY',
       helpGroup: CLUSTER,
-      default: false,
     }),
     secret: clusterFlags.secret,
     'secret-file': clusterFlags['secret-file'],
@@ -92,44 +89,41 @@ export default class Redis extends BaseCommand<typeof Redis> {
     'cluster-tls-ca': clusterFlags['tls-ca'],
     'cluster-tls-cert': clusterFlags['tls-cert'],
     'cluster-tls-key': clusterFlags['tls-key'],
-    addr: string({
-      description: 'address to listen on; port 0 picks a free port, and "none" disables plain TCP',
-      env: 'NOKV_REDIS_ADDR',
-      helpValue: 'HOST:PORT',
-      helpGroup: LISTENING,
-      default: '127.0.0.1:6380',
-    }),
-    'unix-socket': string({
-      description: 'path of a Unix socket to listen on (default none)',
-      env: 'NOKV_REDIS_UNIX_SOCKET',
-      helpValue: 'PATH',
-      helpGroup: LISTENING,
-    }),
-    'tls-port': integer({
-      description: 'TLS port, on the host of --addr (default none)',
-      env: 'NOKV_REDIS_TLS_PORT',
-      helpGroup: LISTENING,
-      min: 0,
-      max: 65_535,
-    }),
-    'tls-cert': string({
-      description: 'TLS certificate of the gateway, PEM (default none)',
-      env: 'NOKV_REDIS_TLS_CERT',
-      helpValue: 'FILE',
-      helpGroup: LISTENING,
-    }),
-    'tls-key': string({
-      description: 'private key of the certificate, PEM (default none)',
-      env: 'NOKV_REDIS_TLS_KEY',
-      helpValue: 'FILE',
-      helpGroup: LISTENING,
-    }),
-    'tls-ca': string({
-      description:
-        'require Redis clients to present a certificate signed by this CA, PEM (default none)',
-      env: 'NOKV_REDIS_TLS_CA',
-      helpValue: 'FILE',
-      helpGroup: LISTENING,
+    ...inGroup(LISTENING, {
+      addr: string({
+        description:
+          'address to listen on; port 0 picks a free port, and "none" disables plain TCP',
+        env: 'NOKV_REDIS_ADDR',
+        helpValue: 'HOST:PORT',
+        default: '127.0.0.1:6380',
+      }),
+      'unix-socket': string({
+        description: 'path of a Unix socket to listen on (default none)',
+        env: 'NOKV_REDIS_UNIX_SOCKET',
+        helpValue: 'PATH',
+      }),
+      'tls-port': integer({
+        description: 'TLS port, on the host of --addr (default none)',
+        env: 'NOKV_REDIS_TLS_PORT',
+        min: 0,
+        max: 65_535,
+      }),
+      'tls-cert': string({
+        description: 'TLS certificate of the gateway, PEM (default none)',
+        env: 'NOKV_REDIS_TLS_CERT',
+        helpValue: 'FILE',
+      }),
+      'tls-key': string({
+        description: 'private key of the certificate, PEM (default none)',
+        env: 'NOKV_REDIS_TLS_KEY',
+        helpValue: 'FILE',
+      }),
+      'tls-ca': string({
+        description:
+          'require Redis clients to present a certificate signed by this CA, PEM (default none)',
+        env: 'NOKV_REDIS_TLS_CA',
+        helpValue: 'FILE',
+      }),
     }),
     'announce-addr': announceFlag('NOKV_REDIS_ANNOUNCE_ADDR', LISTENING),
     'metrics-addr': string({
@@ -138,42 +132,39 @@ export default class Redis extends BaseCommand<typeof Redis> {
       helpValue: 'HOST:PORT',
       helpGroup: LISTENING,
     }),
-    requirepass: string({
-      description:
-        'password for clients (default none); other users can see arguments, so prefer the variable',
-      env: 'NOKV_REDIS_PASSWORD',
-      helpValue: 'PASSWORD',
-      helpGroup: CLIENTS,
-      noCacheDefault: true,
-    }),
-    'audit-log': string({
-      description:
-        'file for failed logins, denials and administrative actions (default: standard error, once there are users)',
-      env: 'NOKV_REDIS_AUDIT_LOG',
-      helpValue: 'FILE',
-      helpGroup: CLIENTS,
-    }),
-    maxclients: integer({
-      description: 'maximum number of connected clients',
-      env: 'NOKV_REDIS_MAXCLIENTS',
-      helpGroup: CLIENTS,
-      default: 10_000,
-      min: 1,
-      max: 1_000_000,
-    }),
-    'protected-mode': boolean({
-      description: 'admit only local clients when no password is set',
-      env: 'NOKV_REDIS_PROTECTED_MODE',
-      helpGroup: CLIENTS,
-      default: true,
-      allowNo: true,
-    }),
-    timeout: integer({
-      description: 'close a connection after this many idle seconds; 0 means never',
-      env: 'NOKV_REDIS_TIMEOUT',
-      helpGroup: CLIENTS,
-      default: 0,
-      min: 0,
+    ...inGroup('CLIENTS', {
+      requirepass: string({
+        description:
+          'password for clients (default none); other users can see arguments, so prefer the variable',
+        env: 'NOKV_REDIS_PASSWORD',
+        helpValue: 'PASSWORD',
+        noCacheDefault: true,
+      }),
+      'audit-log': string({
+        description:
+          'file for failed logins, denials and administrative actions (default: standard error, once there are users)',
+        env: 'NOKV_REDIS_AUDIT_LOG',
+        helpValue: 'FILE',
+      }),
+      maxclients: integer({
+        description: 'maximum number of connected clients',
+        env: 'NOKV_REDIS_MAXCLIENTS',
+        default: 10_000,
+        min: 1,
+        max: 1_000_000,
+      }),
+      'protected-mode': boolean({
+        description: 'admit only local clients when no password is set',
+        env: 'NOKV_REDIS_PROTECTED_MODE',
+        default: true,
+        allowNo: true,
+      }),
+      timeout: integer({
+        description: 'close a connection after this many idle seconds; 0 means never',
+        env: 'NOKV_REDIS_TIMEOUT',
+        default: 0,
+        min: 0,
+      }),
     }),
     appendfsync: option({
       description:
@@ -192,24 +183,23 @@ export default class Redis extends BaseCommand<typeof Redis> {
     'notify-keyspace-events': keyspaceEventsFlag,
     ...cacheFlags,
     'sentinel-name': sentinelNameFlag,
-    'backup-to': string({
-      description:
-        'write every change of the workdir to this directory or s3://bucket/prefix, for a restore to any time (default none)',
-      env: 'NOKV_REDIS_BACKUP_TO',
-      helpValue: 'TARGET',
-      helpGroup: BACKUP,
-    }),
-    'full-backup-every': durationFlag({
-      description:
-        'with --backup-to, take a full backup at this interval, such as 24h (default: only when the log needs one)',
-      env: 'NOKV_FULL_BACKUP_EVERY',
-      helpGroup: BACKUP,
-    }),
-    'backup-rate-limit': rateFlag({
-      description:
-        'with --backup-to, write full backups at no more than this many bytes per second, such as 50MiB (default: no limit)',
-      env: 'NOKV_BACKUP_RATE_LIMIT',
-      helpGroup: BACKUP,
+    ...inGroup('BACKUP', {
+      'backup-to': string({
+        description:
+          'write every change of the workdir to this directory or s3://bucket/prefix, for a restore to any time (default none)',
+        env: 'NOKV_REDIS_BACKUP_TO',
+        helpValue: 'TARGET',
+      }),
+      'full-backup-every': durationFlag({
+        description:
+          'with --backup-to, take a full backup at this interval, such as 24h (default: only when the log needs one)',
+        env: 'NOKV_FULL_BACKUP_EVERY',
+      }),
+      'backup-rate-limit': rateFlag({
+        description:
+          'with --backup-to, write full backups at no more than this many bytes per second, such as 50MiB (default: no limit)',
+        env: 'NOKV_BACKUP_RATE_LIMIT',
+      }),
     }),
     ...backupTargetFlags,
     'log-level': logLevelFlag('warn'),

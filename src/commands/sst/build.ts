@@ -1,8 +1,9 @@
 import { mkdir, mkdtemp, rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { string as stringArg } from '@oclif/core/args';
-import { boolean, option, string } from '@oclif/core/flags';
+import { option, string } from '@oclif/core/flags';
 import { BaseCommand } from '../../cli/command/base-command.js';
+import { toggle } from '../../cli/flags/flag-builders.js';
 import {
   BUILT_COLUMNS,
   builtRow,
@@ -81,11 +82,7 @@ export default class SstBuild extends BaseCommand<typeof SstBuild> {
       options: ['none', 'lz4'] as const,
       default: 'none' as const,
     })(),
-    sort: boolean({
-      description: 'accept lines in any order',
-      env: 'NOKV_SORT',
-      default: false,
-    }),
+    sort: toggle({ description: 'accept lines in any order', env: 'NOKV_SORT' }),
     'column-family': columnFamilyFlag(),
     'key-format': keyFormatFlag(),
   };

@@ -1,5 +1,6 @@
 import { string as stringArg } from '@oclif/core/args';
-import { boolean, integer, string } from '@oclif/core/flags';
+import { integer, string } from '@oclif/core/flags';
+import { toggle } from '../../cli/flags/flag-builders.js';
 import { entryPieces, jsonBytesOf } from '../../cli/reports/dumped-entry.js';
 import { columnFamilyFlag, keyFormatFlag, valueFormatFlag } from '../../cli/flags/common-flags.js';
 import { InspectingCommand } from '../../cli/command/inspecting-command.js';
@@ -27,11 +28,7 @@ export default class SstDump extends InspectingCommand<typeof SstDump> {
       env: 'NOKV_DUMP_LIMIT',
       min: 0,
     }),
-    'keys-only': boolean({
-      description: 'do not print values',
-      env: 'NOKV_KEYS_ONLY',
-      default: false,
-    }),
+    'keys-only': toggle({ description: 'do not print values', env: 'NOKV_KEYS_ONLY' }),
     'key-format': keyFormatFlag(),
     'value-format': valueFormatFlag(),
     'column-family': columnFamilyFlag(),

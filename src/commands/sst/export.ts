@@ -1,5 +1,6 @@
-import { boolean, string } from '@oclif/core/flags';
+import { string } from '@oclif/core/flags';
 import { BaseCommand } from '../../cli/command/base-command.js';
+import { toggle } from '../../cli/flags/flag-builders.js';
 import {
   BUILT_COLUMNS,
   builtRow,
@@ -44,10 +45,9 @@ export default class SstExport extends BaseCommand<typeof SstExport> {
       description: 'file name prefix, as in NAME-000001.sst (default: the column family)',
       env: 'NOKV_NAME',
     }),
-    'all-versions': boolean({
+    'all-versions': toggle({
       description: 'include all stored versions, deletes and range deletes, not only live rows',
       env: 'NOKV_ALL_VERSIONS',
-      default: false,
     }),
     'table-size': bytesFlag({
       description: 'target size of each file',

@@ -4,6 +4,7 @@ import type { Env } from '../../base/env.js';
 import { NokvError } from '../../base/errors.js';
 import { BaseCommand } from '../../cli/command/base-command.js';
 import { amongFilesFlag, optionsFlag, targetFlags } from '../../cli/flags/common-flags.js';
+import { toggle } from '../../cli/flags/flag-builders.js';
 import { rateLimitFlag } from '../../cli/flags/rate-flag.js';
 import { formatBytes, formatCount, formatCountOf, formatDuration } from '../../base/text/units.js';
 import { startProgress } from '../../cli/io/progress.js';
@@ -78,11 +79,10 @@ export default class SstIngest extends BaseCommand<typeof SstIngest> {
     ...targetFlags,
     options: optionsFlag,
     'among-files': amongFilesFlag,
-    move: boolean({
+    move: toggle({
       description:
         'move the files instead of copying them, where the file system allows; the originals are removed at the end',
       env: 'NOKV_MOVE',
-      default: false,
     }),
     verify: boolean({
       description: 'check all checksums and the order of the entries first',

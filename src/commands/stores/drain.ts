@@ -1,7 +1,7 @@
-import { boolean } from '@oclif/core/flags';
 import { clusterFlags, durationFlag } from '../../cli/flags/common-flags.js';
 import { formatCountOf } from '../../base/text/units.js';
 import { InspectingCommand } from '../../cli/command/inspecting-command.js';
+import { toggle } from '../../cli/flags/flag-builders.js';
 import { storeJson } from '../../cli/reports/store-report.js';
 import { idArgument } from '../../cli/flags/id-argument.js';
 
@@ -22,10 +22,9 @@ export default class StoresDrain extends InspectingCommand<typeof StoresDrain> {
       description: 'how long to wait for the store to become empty (default: do not wait)',
       env: 'NOKV_WAIT',
     }),
-    undo: boolean({
+    undo: toggle({
       description: 'allow replicas on the store again',
       env: 'NOKV_UNDO',
-      default: false,
       exclusive: ['wait'],
     }),
     ...clusterFlags,

@@ -1,7 +1,7 @@
-import { boolean } from '@oclif/core/flags';
 import { optionsFlag, ratioFlag, workdirFlag } from '../../cli/flags/common-flags.js';
 import { formatBytes } from '../../base/text/units.js';
 import { InspectingCommand } from '../../cli/command/inspecting-command.js';
+import { toggle } from '../../cli/flags/flag-builders.js';
 import { right } from '../../cli/format/table.js';
 import { SEGMENT_COLUMNS, segmentRow } from '../../cli/reports/segment-table.js';
 import { collectValueLog, planCollection } from '../../diagnose/inspect/workdir.js';
@@ -21,10 +21,9 @@ export default class VlogGc extends InspectingCommand<typeof VlogGc> {
     workdir: workdirFlag,
     ratio: ratioFlag(),
     options: optionsFlag,
-    'dry-run': boolean({
+    'dry-run': toggle({
       description: 'show the plan without writing or taking the lock',
       env: 'NOKV_DRY_RUN',
-      default: false,
     }),
   };
 

@@ -1,5 +1,6 @@
 import { string } from '@oclif/core/args';
-import { boolean, integer } from '@oclif/core/flags';
+import { integer } from '@oclif/core/flags';
+import { toggle } from '../../cli/flags/flag-builders.js';
 import { entryPieces, jsonBytesOf } from '../../cli/reports/dumped-entry.js';
 import {
   keyFormatFlag,
@@ -34,11 +35,7 @@ export default class WalDump extends InspectingCommand<typeof WalDump> {
       env: 'NOKV_DUMP_LIMIT',
       min: 0,
     }),
-    'keys-only': boolean({
-      description: 'do not print values',
-      env: 'NOKV_KEYS_ONLY',
-      default: false,
-    }),
+    'keys-only': toggle({ description: 'do not print values', env: 'NOKV_KEYS_ONLY' }),
     'key-format': keyFormatFlag(),
     'value-format': valueFormatFlag(),
   };
