@@ -1,6 +1,7 @@
 /** The environment of a real process. */
+import { randomFillSync } from 'node:crypto';
 import { parseBoolean } from '../base/text/boolean-text.js';
-import type { Env, Log, LogLevel } from '../base/env.js';
+import type { Env, Log, LogLevel, Random } from '../base/env.js';
 import { NodeClock } from './node-clock.js';
 import { NodeExecutor } from './workers/node-executor.js';
 import { processFailpoints } from './node-failpoints.js';
@@ -10,9 +11,10 @@ import { createNodeHost } from './node-host.js';
 import { NodeLog } from './node-log.js';
 import { NodeMemory } from './node-memory.js';
 import { LazyNet } from './net/lazy-net.js';
-import { NodeRandom } from './node-random.js';
 import { openS3 } from './s3/open-s3.js';
 import { NodeThreads } from './workers/node-threads.js';
+
+const BLOCK_WORDS = 256;
 
 export interface NodeEnvOptions {
   /** Default: a NodeLog on standard error. */
@@ -62,4 +64,18 @@ export function createNodeEnv(options: NodeEnvOptions = {}): Env {
 
 function traceToStderr(line: string): void {
   process.stderr.write(`${line}\n`);
+}
+
+/** Randomness of the operating system, fetched in blocks: a call costs nanoseconds. */
+export class NodeRandom implements Random {
+  readonly #words = new Uint32Array(BLOCK_WORDS);
+  #next: number = BLOCK_WORDS;
+
+  u32(): number {
+    if (this.#next === BLOCK_WORDS) {
+      randomFillSync(this.#words);
+      this.#next = 0;
+    }
+    return this.#words[this.#next++] as number;
+  }
 }

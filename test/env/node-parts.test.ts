@@ -3,11 +3,10 @@ import { spawnSync } from 'node:child_process';
 import { existsSync, readdirSync } from 'node:fs';
 import { describe, expect, it, vi } from 'vitest';
 import { NodeClock } from '../../src/env/node-clock.js';
-import { createNodeEnv } from '../../src/env/node-env.js';
+import { createNodeEnv, NodeRandom } from '../../src/env/node-env.js';
 import { createNodeHost } from '../../src/env/node-host.js';
 import { NodeLog } from '../../src/env/node-log.js';
 import { NodeMemory } from '../../src/env/node-memory.js';
-import { NodeRandom } from '../../src/env/node-random.js';
 import { bundleFixture } from './fixtures/bundle.js';
 import { temporaryDirectory } from './temp-directory.js';
 

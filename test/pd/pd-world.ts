@@ -1,7 +1,7 @@
 /** Runs PD on simulated machines, with clients that request timestamps and a record of the responses. */
 import { startJob } from '../../src/engine/jobs.js';
+import { joinPd } from '../../src/node/pd/serve-pd.js';
 import { PdLink } from '../../src/pd/link/pd-link.js';
-import { joinPd } from '../../src/node/pd/join-pd.js';
 import { Machine, type MachineOptions } from '../../src/sim/world/machine.js';
 import { WORLD_START_MS } from '../../src/sim/world/world.js';
 import { SimulatedCluster } from '../simulated-cluster.js';

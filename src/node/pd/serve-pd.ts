@@ -19,7 +19,6 @@ import { tlsOf } from '../../config/tls-files.js';
 import type { PageQuery, StatsSource } from '../../metrics/metrics-server.js';
 import type { IntegrityOptions } from '../store/integrity-checks.js';
 import { DEFAULT_TIMES } from '../store/node.js';
-import { joinPd } from './join-pd.js';
 import { pageFiles } from './page-files.js';
 import { MEMBER_ALARMS_VIEW, type OVERVIEWS, PdSite } from './pd-site.js';
 import { type PdMember, startPdMember } from './member.js';
@@ -64,6 +63,12 @@ export interface ServedPd {
 
 /** How long an HTTP request for timestamps waits, which is long enough for an election. */
 const HTTP_TIMESTAMP_MS = 3_000;
+
+const CHANGE_TIMEOUT_MS = 30_000;
+const ELECTION_TIMEOUT_MS = 10_000;
+/** The leader gets this long to replace a lost member by itself. A leader of protocol version 3 never does. */
+const REPLACEMENT_MS = 10_000;
+const POLL_MS = 100;
 
 /** @throws as startPdMember and startEndpoint; NokvError NOKV_INVALID, IoError */
 export async function servePd(options: ServePdOptions): Promise<ServedPd> {
@@ -197,4 +202,47 @@ export async function memberAlarms(
     }
   });
   return (await Promise.all(all)).flat();
+}
+
+/**
+ * Adds a PD member with an empty workdir to a running PD, to replace a lost disk or to grow from one member to three. PD's state is a
+ * region, so this is an ordinary configuration change.
+ * Does nothing if the member has joined before. `addresses` maps the id of every member to its address.
+ * @throws NokvError NOKV_NOT_LEADER if the other members have no leader; as `ClusterAdmin.addPeer`
+ */
+export async function joinPd(
+  { store }: PdMember,
+  member: number,
+  addresses: ReadonlyMap<number, string>,
+  options: AdminOptions & { readonly env: Env },
+): Promise<void> {
+  if ([...store.peers].some(({ region }) => region.state === 'live')) return;
+  const others = [...addresses].filter(([id]) => id !== member).map(([, address]) => address);
+  const admin = new ClusterAdmin(others, options);
+  const leader = await admin.leader(PD_REGION, { waitMs: ELECTION_TIMEOUT_MS });
+  if (leader === undefined) {
+    throw new NokvError('NOKV_NOT_LEADER', 'Cannot join: no member of the control plane leads', {
+      hint: 'Start the others first, or use --init for a new control plane',
+      retryable: true,
+    });
+  }
+  const change = { region: PD_REGION, store: pdStoreId(member), wait: CHANGE_TIMEOUT_MS };
+  // After a lost disk, the configuration still lists the member's former peer.
+  if (leader.members.some(({ storeId }) => storeId === change.store)) {
+    if (await becomesVoter(options.env, store)) return;
+    await admin.removePeer(change);
+  }
+  await admin.addPeer({ ...change, addr: addresses.get(member) });
+}
+
+/** Waits while the leader replaces the former peer (raftstore/repair/lost-replicas.ts). Returns false if it does not. */
+async function becomesVoter({ clock }: Env, store: PdMember['store']): Promise<boolean> {
+  const beganMs = clock.monotonicMs();
+  for (;;) {
+    const [peer] = store.peers;
+    if (peer?.region.members.voters.includes(peer.region.peerId) === true) return true;
+    const limitMs = peer === undefined ? REPLACEMENT_MS : CHANGE_TIMEOUT_MS;
+    if (clock.monotonicMs() - beganMs > limitMs) return false;
+    await clock.sleep(POLL_MS);
+  }
 }

@@ -1,8 +1,10 @@
 /** Commands about the server as a whole: saving, the time, the slow log, and commands that Redis tooling and tests expect. */
+import { backoffMs } from '../../base/time/backoff.js';
+import { Poller } from '../../base/time/poll.js';
+import type { ReplicaCounts } from '../group/cluster-link.js';
 import type { Client, SessionCommand } from '../session/client.js';
 import type { CommandFlag } from '../command.js';
 import { hostAndPort } from '../group/sentinel.js';
-import { waitForReplicas } from '../group/wait-for-replicas.js';
 import { shown, SYNTAX_ERROR } from '../protocol/error-text.js';
 import {
   OK,
@@ -22,6 +24,9 @@ type Run = (client: Client, args: readonly Buffer[]) => Reply | Promise<Reply>;
 
 const SLEEP_SECONDS_MAX = 60;
 const SLOWLOG_SHOWN = 10;
+
+const PAUSE_MS_FIRST = 2;
+const PAUSE_MS_MAX = 250;
 
 function time({ server }: Client): Reply {
   const nowMs = server.clock.nowMs();
@@ -292,3 +297,46 @@ export const SERVER_COMMANDS: readonly SessionCommand[] = [
       : new RedisError('ERR MODULE is not supported by nokv: there are no modules'),
   ),
 ];
+
+/**
+ * The wait of WAIT. A write on a cluster is acknowledged only when a majority has synced it, so most waits end at once. To report more
+ * replicas than that, the gateway notes the commit index of each leader, and polls the statuses of all nodes until enough followers have
+ * reached it (backend/relay/gateway-link.ts).
+ *
+ * Returns the number of replicas that have synced the client's earlier writes, as soon as it reaches `wanted` or cannot grow, and at
+ * the latest after `timeoutMs`, where 0 means no limit. Within EXEC it does not wait. On a workdir it is 0.
+ */
+function waitForReplicas(
+  client: Client,
+  wanted: number,
+  timeoutMs: number,
+): number | Promise<number> {
+  const counts = client.server.group?.replicas;
+  if (counts === undefined) return 0;
+  const isBlocking = client.lastCommand !== 'exec';
+  const finish = (known: number): number | Promise<number> =>
+    known >= wanted || !isBlocking ? known : poll(client, counts, wanted, timeoutMs);
+  const guaranteed = counts.guaranteed();
+  return guaranteed instanceof Promise ? guaranteed.then(finish) : finish(guaranteed);
+}
+
+async function poll(
+  client: Client,
+  counts: ReplicaCounts,
+  wanted: number,
+  timeoutMs: number,
+): Promise<number> {
+  const { backend, clock } = client.server;
+  const poller = new Poller(clock, {
+    timeoutMs: timeoutMs === 0 ? Infinity : timeoutMs,
+    delayMs: (polls, leftMs) => Math.min(backoffMs(polls, PAUSE_MS_FIRST, PAUSE_MS_MAX), leftMs),
+  });
+  // The closures of one client run in order, so this one ends after the writes that the client has pipelined.
+  await backend.update([], () => undefined, client);
+  const count = counts.track();
+  for (; ; await poller.sleep()) {
+    const { replicas, replicasMax } = await count();
+    const isOver = poller.isOver || client.isEnding || client.isFinishing;
+    if (isOver || replicas >= Math.min(wanted, replicasMax)) return replicas;
+  }
+}
