@@ -1,6 +1,6 @@
 /** What one identity may do, compiled from its roles. The checks of keys run for every request, and allocate nothing. */
 import { compareArrays } from '../base/bytes/bytes.js';
-import { FIRST_KEY } from '../base/key-range.js';
+import { FIRST_KEY, prefixEnd } from '../base/key-range.js';
 import { ADMIN_ROLE, type Catalog, MONITOR_ROLE, type User } from './catalog.js';
 
 /** The keys from `start` up to but excluding `end`. An undefined end is open. */
@@ -19,7 +19,7 @@ export class KeySet {
   constructor(prefixes: readonly Uint8Array[]) {
     this.isAll = prefixes.some((prefix) => prefix.length === 0);
     for (const start of prefixes.toSorted(compareArrays)) {
-      const [last, end] = [this.#spans.at(-1), endOf(start)];
+      const [last, end] = [this.#spans.at(-1), prefixEnd(start)];
       if (last === undefined || !reaches(last.end, start)) this.#spans.push({ start, end });
       else if (!reaches(last.end, end)) last.end = end;
     }
@@ -56,15 +56,6 @@ export class KeySet {
 /** True if `end` is at or after `bound`. Undefined stands for the end of the key space in both. */
 function reaches(end: Uint8Array | undefined, bound: Uint8Array | undefined): boolean {
   return end === undefined || (bound !== undefined && compareArrays(bound, end) <= 0);
-}
-
-/** Returns the first key after all keys with this prefix, or undefined if there is none. */
-function endOf(prefix: Uint8Array): Uint8Array | undefined {
-  const last = prefix.findLastIndex((byte) => byte !== 0xff);
-  if (last < 0) return undefined;
-  const end = Uint8Array.from(prefix.subarray(0, last + 1));
-  end[last] = (end[last] as number) + 1;
-  return end;
 }
 
 /** Each flag implies the following ones, and `isAdmin` implies all keys. Every writable key is readable. */

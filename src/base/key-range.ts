@@ -3,7 +3,7 @@
  *
  * No function copies a bound. A bound in a result is the same array as in the argument, so callers may compare bounds by identity.
  */
-import { compareArrays, EMPTY_BYTES } from './bytes/bytes.js';
+import { compareArrays, detach, EMPTY_BYTES } from './bytes/bytes.js';
 
 /** The user keys from `start` up to but excluding `end`. An undefined bound is open. */
 export interface UserRange {
@@ -119,4 +119,14 @@ export class GapFinder {
 export function describeRange(range: UserRange, show: (key: Uint8Array) => string): string {
   const from = range.start === undefined ? 'the first key' : show(range.start);
   return `from ${from} to ${range.end === undefined ? 'the last key' : `before ${show(range.end)}`}`;
+}
+
+/** Returns the smallest key greater than all keys with this prefix, or undefined if there is none. */
+export function prefixEnd(prefix: Uint8Array): Uint8Array | undefined {
+  let length = prefix.length;
+  while (length > 0 && prefix[length - 1] === 0xff) length--;
+  if (length === 0) return undefined;
+  const end = detach(prefix, 0, length);
+  end[length - 1] = (end[length - 1] as number) + 1;
+  return end;
 }

@@ -1,7 +1,13 @@
 /** Converts between scan bounds and key ranges. Scan bounds mean the same in the client as in the embedded database. */
 import { rangeError, typeError } from '../base/errors.js';
 import { compareArrays, detach } from '../base/bytes/bytes.js';
-import { type EncodedRange, FIRST_KEY, successorOf, type UserRange } from '../base/key-range.js';
+import {
+  type EncodedRange,
+  FIRST_KEY,
+  prefixEnd,
+  successorOf,
+  type UserRange,
+} from '../base/key-range.js';
 import { KEY_BYTES_MAX } from '../base/limits.js';
 import { boundOf, familyOf, type Key, NAMES, type ScanOptions } from './requests.js';
 import { encodeKey } from './key.js';
@@ -15,16 +21,6 @@ export type RangeOptions = Pick<
 /** Returns the smallest valid key greater than `key`, or undefined if there is none. */
 export function keyAfter(key: Uint8Array): Uint8Array | undefined {
   return key.length === KEY_BYTES_MAX ? prefixEnd(key) : successorOf(key);
-}
-
-/** Returns the smallest key greater than all keys with this prefix, or undefined if there is none. */
-function prefixEnd(prefix: Uint8Array): Uint8Array | undefined {
-  let length = prefix.length;
-  while (length > 0 && prefix[length - 1] === 0xff) length--;
-  if (length === 0) return undefined;
-  const end = detach(prefix, 0, length);
-  end[length - 1] = (end[length - 1] as number) + 1;
-  return end;
 }
 
 /** Converts scan bounds to a range. @throws TypeError, RangeError for an invalid bound */

@@ -2,6 +2,7 @@
  * The options of `open()`, with their defaults, units and ranges. One table, OPTION_RULES, drives validation, the "did you mean"
  * suggestion for unknown names, and docs/reference/options.md. The caller's options object is never modified.
  */
+import { isJsonObject } from '../base/files/json-file.js';
 import { closestName } from '../base/text/closest-name.js';
 import { NokvError, typeError } from '../base/errors.js';
 import {
@@ -256,7 +257,7 @@ const STRATEGIES: readonly unknown[] = ['inline', 'offload', 'threshold'];
  * @throws NokvError NOKV_INVALID naming the option, its value and its range.
  */
 export function resolveOptions(given: OpenOptions): Options {
-  if (!isRecord(given)) throw typeError('The options must be an object');
+  if (!isJsonObject(given)) throw typeError('The options must be an object');
   const names = Object.keys(OPTION_RULES);
   const resolved: Record<string, unknown> = {};
   for (const name of Object.keys(given)) {
@@ -333,7 +334,8 @@ function checkRules(option: string, kind: keyof typeof RULE_FIELDS, value: unkno
   const rules: readonly unknown[] = Array.from(value);
   rules.forEach((rule, i) => {
     const name = `${option}[${i}]`;
-    if (!isRecord(rule)) throw badOption(name, rule, `a rule with some of ${fields.join(', ')}`);
+    if (!isJsonObject(rule))
+      throw badOption(name, rule, `a rule with some of ${fields.join(', ')}`);
     for (const field of Object.keys(rule)) {
       if (!fields.includes(field)) throw unknownOption(`${name}.${field}`, fields, field);
     }
@@ -406,10 +408,6 @@ function checkPart(name: string, filter: PrefixFilter, others: readonly PrefixFi
       'a prefix that does not overlap the prefix of another rule',
     );
   }
-}
-
-function isRecord(value: unknown): value is Readonly<Record<string, unknown>> {
-  return typeof value === 'object' && value !== null && !Array.isArray(value);
 }
 
 function checkTriggers(options: Options): void {

@@ -214,7 +214,7 @@ function asciiOf(bytes: Uint8Array, start: number, length: number): string {
   return text;
 }
 
-function hexOf(bytes: Uint8Array, start: number, length: number): string {
+export function hexOf(bytes: Uint8Array, start: number, length: number): string {
   let text = '';
   for (let i = start; i < start + length; i++)
     text += (bytes[i] as number).toString(16).padStart(2, '0');
@@ -333,4 +333,17 @@ export function scanRecordsFrom(
   header: LogHeader,
 ): RecordScanner {
   return new RecordScanner(bytes, start, limit, chain, tagOf(header.chain), header.checksumType);
+}
+
+/** Returns the header if it has the number in the name of its file. @throws CorruptionError */
+export function checkFileNumber(header: LogHeader, fileNumber: number, file: string): LogHeader {
+  if (header.fileNumber !== fileNumber) {
+    throw new CorruptionError('file number differs from the file name', {
+      file,
+      offset: 16,
+      expected: fileNumber,
+      actual: header.fileNumber,
+    });
+  }
+  return header;
 }

@@ -1,6 +1,7 @@
 /** Takes CPU profiles and heap snapshots of this process through Node's built-in inspector. */
 import { Session } from 'node:inspector/promises';
 import type { Clock } from '../base/env.js';
+import { sleepUntilAborted } from '../base/time/aborted.js';
 
 /**
  * Returns a CPU profile of the main thread as JSON, in the `.cpuprofile` format of Chrome's developer tools. Aborting `signal`
@@ -16,25 +17,12 @@ export async function cpuProfile(
   try {
     await session.post('Profiler.enable');
     await session.post('Profiler.start');
-    await elapsed(clock, milliseconds, signal);
+    await sleepUntilAborted(clock, milliseconds, signal);
     const { profile } = await session.post('Profiler.stop');
     return JSON.stringify(profile);
   } finally {
     session.disconnect();
   }
-}
-
-/** Resolves after the given time, or when the signal is aborted. */
-function elapsed(clock: Clock, milliseconds: number, signal: AbortSignal): Promise<void> {
-  return new Promise((resolve) => {
-    const end = (): void => {
-      timer.cancel();
-      signal.removeEventListener('abort', end);
-      resolve();
-    };
-    const timer = clock.setTimer(signal.aborted ? 0 : milliseconds, end);
-    signal.addEventListener('abort', end, { once: true });
-  });
 }
 
 /** Streams a heap snapshot (`.heapsnapshot`) in chunks. The process is blocked while it is taken. */

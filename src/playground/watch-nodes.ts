@@ -1,4 +1,5 @@
 /** Watches the processes of a playground while `nokv cluster up` stays in the foreground. */
+import { sleepUntilAborted } from '../base/time/aborted.js';
 import { createNodeEnv } from '../env/node-env.js';
 import type { Playground } from './playground.js';
 
@@ -26,18 +27,6 @@ export async function watchNodes(
         onDead(name);
       }
     }
-    await pause(signal);
+    await sleepUntilAborted(clock, POLL_MS, signal);
   }
-}
-
-function pause(signal: AbortSignal): Promise<void> {
-  return new Promise((resume) => {
-    const done = (): void => {
-      timer.cancel();
-      signal.removeEventListener('abort', done);
-      resume();
-    };
-    const timer = clock.setTimer(POLL_MS, done);
-    signal.addEventListener('abort', done);
-  });
 }

@@ -11,6 +11,7 @@ import { REDIS_EMPTY_KEY } from '../../engine/digest/empty-key.js';
 import { digestText } from '../../engine/digest/row-digest.js';
 import { KIND_DELETE, KIND_PUT, KIND_RANGE_DELETE, NO_EXPIRY } from '../../engine/entry.js';
 import { PlainTable } from '../../engine/external/plain-table.js';
+import { boundsOf } from '../../engine/key-range.js';
 import { encodeKey, FAMILY_REPLICATED_SYSTEM, FAMILY_SYSTEM } from '../../engine/key.js';
 import type { OpenOptions } from '../../engine/options.js';
 import { nameOfFamily, type ScanOptions, SYSTEM_FAMILY } from '../../engine/requests.js';
@@ -32,11 +33,10 @@ export function openBorrowing(env: Env, workdir: string, options: OpenOptions): 
 }
 
 /** Returns the scan of a backup's range in a database, which keeps the empty Redis key in its system family. */
-export function scanOf({ family, start, end }: RowRange): ScanOptions {
+export function scanOf({ family, ...range }: RowRange): ScanOptions {
   return {
     columnFamily: family === FAMILY_REPLICATED_SYSTEM ? SYSTEM_FAMILY : nameOfFamily(family),
-    ...(start === undefined ? {} : { gte: start }),
-    ...(end === undefined ? {} : { lt: end }),
+    ...boundsOf(range),
   };
 }
 

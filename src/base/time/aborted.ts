@@ -1,3 +1,6 @@
+/** Waits that an AbortSignal can end. */
+import type { Clock } from '../env.js';
+
 /** Returns a promise that rejects with the signal's reason on abort and never resolves. Use it in a race with a slow operation. */
 export function aborted(signal: AbortSignal): Promise<never> {
   return new Promise((_, reject) => {
@@ -22,5 +25,22 @@ export function unlessAborted<T>(work: Promise<T>, signal: AbortSignal): Promise
         signal.removeEventListener('abort', abort);
       })
       .then(resolve, reject);
+  });
+}
+
+/** Resolves after the given time, or when the signal is aborted. */
+export function sleepUntilAborted(
+  clock: Clock,
+  delayMs: number,
+  signal: AbortSignal,
+): Promise<void> {
+  return new Promise((resolve) => {
+    const end = (): void => {
+      timer.cancel();
+      signal.removeEventListener('abort', end);
+      resolve();
+    };
+    const timer = clock.setTimer(signal.aborted ? 0 : delayMs, end);
+    signal.addEventListener('abort', end, { once: true });
   });
 }

@@ -1,5 +1,5 @@
 /** The description of an external table that a table writer or an export returns. */
-import { FAMILY_LOCK, FAMILY_WRITE } from '../key.js';
+import { publicFamilyOf } from '../digest/family-totals.js';
 import type { FamilyName } from '../options.js';
 import { keyRangeOf } from '../inspect/findings.js';
 import type { ExternalFile } from './external-outputs.js';
@@ -23,16 +23,11 @@ export function builtTableOf({ path, meta }: ExternalFile): BuiltTable {
   return {
     file: path,
     bytes: meta.bytes,
-    columnFamily: familyNameOf(meta.lower[0]),
+    columnFamily: publicFamilyOf(meta.lower[0] as number),
     first: lower,
     last: upper,
     entries: meta.entries,
     deletes: meta.tombstones,
     rangeDeletes: meta.rangeTombstones,
   };
-}
-
-function familyNameOf(family: number | undefined): FamilyName {
-  if (family === FAMILY_LOCK) return 'lock';
-  return family === FAMILY_WRITE ? 'write' : 'default';
 }

@@ -8,6 +8,7 @@ import { ChangedError, CorruptionError, FormatError, IoError } from '../../base/
 import { manifestName, parseFileName } from '../files/file-names.js';
 import { type Crash, crashOf, judgeTail, type Tail } from '../../log/record-log-tail.js';
 import {
+  checkFileNumber,
   decodeLogHeader,
   LOG_HEADER_BYTES,
   type LogHeader,
@@ -231,15 +232,7 @@ function readWhole(fs: Fs, path: string): Uint8Array {
 
 function headerOf(bytes: Uint8Array, fileNumber: number, file: string): LogHeader {
   const header = decodeLogHeader(bytes, bytes.length, MAGIC_MANIFEST, file);
-  if (header.fileNumber !== fileNumber) {
-    throw new CorruptionError('file number differs from the file name', {
-      file,
-      offset: 16,
-      expected: fileNumber,
-      actual: header.fileNumber,
-    });
-  }
-  return header;
+  return checkFileNumber(header, fileNumber, file);
 }
 
 /** The edit of the scanner's current record. @throws CorruptionError */

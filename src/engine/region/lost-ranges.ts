@@ -15,6 +15,7 @@ import { KIND_PUT } from '../entry.js';
 import { encodeKey, FAMILY_DEFAULT, FAMILY_SYSTEM, keySuccessor, REGION_FAMILIES } from '../key.js';
 import type { Durability } from '../options.js';
 import type { EntryReader } from '../read/entry-reader.js';
+import { rangeIn } from './changes-since.js';
 import {
   decodeLostRanges,
   encodeLostRanges,
@@ -112,10 +113,7 @@ const without = (lost: LostRange, ranges: readonly EncodedRange[]): LostRange[] 
 
 /** Encodes a range of user keys in the form of a LostRange. */
 export function keyRangeOf({ start, end }: UserRange): EncodedRange {
-  return {
-    lower: start === undefined ? Uint8Array.of(FAMILY_DEFAULT) : encodeKey(FAMILY_DEFAULT, start),
-    upper: end === undefined ? Uint8Array.of(FAMILY_DEFAULT + 1) : encodeKey(FAMILY_DEFAULT, end),
-  };
+  return rangeIn(FAMILY_DEFAULT, start, end);
 }
 
 /** Returns the user keys that ranges of encoded keys cover in any family of a region, as sorted, disjoint ranges of the default family. */

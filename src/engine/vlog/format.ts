@@ -28,6 +28,7 @@ import { CHECKSUM_TYPES, isChecksumType } from '../../base/bytes/checksum.js';
 import { CHECKSUM_CRC32, crc32 } from '../../base/bytes/crc32.js';
 import { getU64, putU64, viewOf } from '../../base/bytes/codec.js';
 import { CorruptionError, FormatError } from '../../base/errors.js';
+import { hexOf } from '../../log/record-log.js';
 
 export const VALUE_LOG_MAGIC = 'NOKVVLG1'; // on disk, frozen
 /** Version 2 allows checksums other than CRC-32. Builds that write version 1 ignore the checksum type. */
@@ -115,7 +116,7 @@ export function decodeValueLogHeader(bytes: Uint8Array, file: string): ValueLogH
     checksumType,
     fileNumber: getU64(view, 16),
     bucket: view.getUint32(12, true),
-    identity: identityAt(bytes, 24),
+    identity: hexOf(bytes, 24, 8),
     createdMs: getU64(view, 32),
     allowsCompression: version === VALUE_LOG_FORMAT_COMPRESSED,
   };
@@ -128,10 +129,4 @@ export function recordSeed(identity: string, start: number): number {
 
 function putIdentity(bytes: Uint8Array, at: number, identity: string): void {
   for (let i = 0; i < 8; i++) bytes[at + i] = Number.parseInt(identity.slice(2 * i, 2 * i + 2), 16);
-}
-
-function identityAt(bytes: Uint8Array, at: number): string {
-  let text = '';
-  for (let i = 0; i < 8; i++) text += (bytes[at + i] as number).toString(16).padStart(2, '0');
-  return text;
 }

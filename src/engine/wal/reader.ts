@@ -17,13 +17,14 @@ import {
   type Tail,
 } from '../../log/record-log-tail.js';
 import {
+  checkFileNumber,
   decodeLogHeader,
   LOG_BYTES_MAX,
   LOG_HEADER_BYTES,
   type LogHeader,
   MAGIC_WAL,
-  type RecordScanner,
   RECORD_HEADER_BYTES,
+  type RecordScanner,
   scanRecords,
 } from '../../log/record-log.js';
 import { BatchScanner, RecordCounts, WAL_BATCH, WAL_TYPE_MAX } from './format.js';
@@ -77,7 +78,7 @@ export function readWalHeader(fs: Fs, path: string, fileNumber: number): LogHead
   const file = fs.open(path, 'read');
   try {
     const length = file.read(bytes, 0, LOG_HEADER_BYTES, 0);
-    return checkNumber(decodeLogHeader(bytes, length, MAGIC_WAL, path), fileNumber, path);
+    return checkFileNumber(decodeLogHeader(bytes, length, MAGIC_WAL, path), fileNumber, path);
   } finally {
     file.close();
   }
@@ -103,18 +104,6 @@ export function readWalStart(
   } finally {
     file.close();
   }
-}
-
-function checkNumber(header: LogHeader, fileNumber: number, file: string): LogHeader {
-  if (header.fileNumber !== fileNumber) {
-    throw new CorruptionError('file number differs from the file name', {
-      file,
-      offset: 16,
-      expected: fileNumber,
-      actual: header.fileNumber,
-    });
-  }
-  return header;
 }
 
 /**
@@ -151,7 +140,7 @@ export function loadWal(
   if (isTornCreation(bytes, length, MAGIC_WAL, { wasSynced, isPowerLoss })) {
     return { path, fileNumber, header: undefined, bytes, length };
   }
-  const header = checkNumber(decodeLogHeader(bytes, length, MAGIC_WAL, path), fileNumber, path);
+  const header = checkFileNumber(decodeLogHeader(bytes, length, MAGIC_WAL, path), fileNumber, path);
   return { path, fileNumber, header, bytes, length };
 }
 

@@ -18,13 +18,7 @@ import { dirname, join } from 'node:path';
 import { LockedError, NokvError } from '../../base/errors.js';
 import type { DirectoryLock, Host, Timer } from '../../base/env.js';
 import { HolderWitness } from './holder-witness.js';
-import {
-  isAbandoned,
-  type LockSite,
-  readLockRecord,
-  removeIfThere,
-  takeLockFile,
-} from './lock-file.js';
+import { isAbandoned, type LockSite, readLockRecord, takeLockFile } from './lock-file.js';
 import type { LockFile } from './lock-file.js';
 import { type LeaseClock, LockLease } from './lock-lease.js';
 import { describeHolder, heldBy, holderState, ownLockRecord } from './lock-record.js';
@@ -32,7 +26,7 @@ import { NodeClock } from '../node-clock.js';
 import { trySocketLock } from './socket-lock.js';
 import type { SocketLock } from './socket-lock.js';
 import { errnoOf, toIoError } from '../system-error.js';
-import { isSocketName, removeSocket, WorkdirSocket } from './workdir-socket.js';
+import { isSocketName, removeIfThere, WorkdirSocket } from './workdir-socket.js';
 
 /** The name under which engine/files/file-names.ts knows it. */
 const LOCK_NAME = 'LOCK';
@@ -249,7 +243,7 @@ function removeStray(path: string, name: string, workdir: string, site: LockSite
   const holder = 'a process whose LOCK file was deleted';
   if (state === 'alive') throw new LockedError({ workdir, holder });
   if (state === 'unsure') throw new LockedError({ workdir, holder, retryMs });
-  removeSocket(path);
+  removeIfThere(path);
 }
 
 /**

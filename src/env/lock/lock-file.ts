@@ -43,7 +43,7 @@ import {
 import type { LockRecord } from './lock-record.js';
 import { FILE_MODE } from '../node-file.js';
 import { errnoOf } from '../system-error.js';
-import { isSocketName, removeSocket } from './workdir-socket.js';
+import { isSocketName, removeIfThere } from './workdir-socket.js';
 
 /** A torn lock file of this age or less may be one that is just being written. */
 const TORN_AGE_MS_MAX = 10_000;
@@ -315,7 +315,7 @@ function replaceDead(
     system(path, () => renameSync(draft.path, path));
     if (isCopy === true) site.onCopy?.();
     if (record !== undefined && isSocketName(record.socket))
-      removeSocket(join(dirname(path), record.socket));
+      removeIfThere(join(dirname(path), record.socket));
     return true;
   } finally {
     guard.release();
@@ -459,14 +459,6 @@ export function isFileAt(path: string, descriptor: number): boolean {
   if (named === undefined) return false;
   const open = fstatSync(descriptor, { bigint: true });
   return named.ino === open.ino && named.dev === open.dev;
-}
-
-export function removeIfThere(path: string): void {
-  try {
-    unlinkSync(path);
-  } catch (error) {
-    if (errnoOf(error) === undefined) throw error;
-  }
 }
 
 function system<T>(path: string, call: () => T): T {

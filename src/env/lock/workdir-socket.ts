@@ -56,12 +56,12 @@ export class WorkdirSocket {
   /** Closes the socket and removes its file. Call it only once. */
   close(): void {
     this.#server.close();
-    removeSocket(this.#path);
+    removeIfThere(this.#path);
   }
 }
 
-/** Removes the socket file of a holder that is dead or closing. */
-export function removeSocket(path: string): void {
+/** Removes a file of the lock, such as the socket of a holder that is dead or closing. */
+export function removeIfThere(path: string): void {
   try {
     unlinkSync(path);
   } catch (error) {

@@ -11,7 +11,7 @@ import {
   RULES_TOO_LARGE,
   setUser,
 } from '../acl/set-user.js';
-import { shown, wrongArity } from '../protocol/error-text.js';
+import { shown, tooManyArguments, wrongArity } from '../protocol/error-text.js';
 import { OK, RedisError, type Reply, ReplyMap, ReplySet } from '../protocol/reply.js';
 import type { Client, Server, SessionCommand } from '../session/client.js';
 import {
@@ -38,12 +38,6 @@ export const userNameOf = (arg: Buffer | undefined): string =>
   arg?.toString('latin1', 0, 128) ?? '';
 
 const joined = (rules: readonly string[]): Buffer => Buffer.from(rules.join(' '), 'latin1');
-
-function tooManyArguments(args: readonly Buffer[]): RedisError {
-  return new RedisError(
-    `ERR unknown subcommand or wrong number of arguments for '${shown(args[1], 128)}'. Try ACL HELP.`,
-  );
-}
 
 const setuser: Run = (client, args) => {
   const { acl } = client.server;
@@ -104,14 +98,14 @@ const list: Run = ({ server }) =>
   });
 
 const cat: Run = (_client, args) => {
-  if (args.length > 3) return tooManyArguments(args);
+  if (args.length > 3) return tooManyArguments('ACL', args);
   if (args.length === 2) return [...CATEGORIES.keys()];
   const ids = CATEGORIES.get(word(args[2]).toLowerCase());
   return ids ?? new RedisError(`ERR Unknown category '${shown(args[2], 128)}'`);
 };
 
 const log: Run = ({ server }, args) => {
-  if (args.length > 3) return tooManyArguments(args);
+  if (args.length > 3) return tooManyArguments('ACL', args);
   if (word(args[2]) !== 'RESET') {
     return server.acl.log.newest(
       args.length === 2 ? LOG_SHOWN : integer(args[2]),
@@ -137,7 +131,7 @@ const dryrun: Run = ({ server }, args) => {
 };
 
 const genpass: Run = ({ server }, args) => {
-  if (args.length > 3) return tooManyArguments(args);
+  if (args.length > 3) return tooManyArguments('ACL', args);
   const bits = args.length === 2 ? PASSWORD_BITS : integer(args[2]);
   if (bits < 1 || bits > PASSWORD_BITS_MAX) {
     return new RedisError(

@@ -78,3 +78,10 @@ export function storeError(error: NokvError): RedisError {
 function oneLine(text: string): string {
   return text.replaceAll(/\s+/g, ' ');
 }
+
+/** Returns the error for surplus arguments of a subcommand. */
+export function tooManyArguments(command: string, args: readonly Buffer[]): RedisError {
+  return new RedisError(
+    `ERR unknown subcommand or wrong number of arguments for '${shown(args[1], SHOWN_BYTES_MAX)}'. Try ${command} HELP.`,
+  );
+}

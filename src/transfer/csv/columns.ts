@@ -7,13 +7,12 @@ import { closestName } from '../../base/text/closest-name.js';
 import { NokvError } from '../../base/errors.js';
 import type { ColumnType, CsvOptions } from '../import-format.js';
 import { compactJson, problemOfSize } from '../lines/json-text.js';
-import type { JsonParts } from '../lines/row-line.js';
+import { type JsonParts, shown } from '../lines/row-line.js';
 
 export const DEFAULT_KEY_COLUMN = 'key';
 /** The limit of Excel and LibreOffice. */
 const COLUMNS_MAX = 16_384;
 const SHOWN_NAMES = 12;
-const SHOWN_LENGTH = 40;
 const NUMBER = /^-?(0|[1-9]\d*)(\.\d+)?(e[+-]?\d+)?$/i;
 /** Matches a number such as 1.234. Its point separates thousands in the countries whose spreadsheets put semicolons between cells. */
 const MAYBE_THOUSANDS = /^-?[1-9]\d{0,2}\.\d{3}$/;
@@ -222,8 +221,4 @@ export class Columns {
   #refusal(reason: string, hint: string): NokvError {
     return new NokvError('NOKV_INVALID', `Cannot use ${this.#where}: ${reason}`, { hint });
   }
-}
-
-function shown(text = ''): string {
-  return JSON.stringify(text.length > SHOWN_LENGTH ? `${text.slice(0, SHOWN_LENGTH)}...` : text);
 }

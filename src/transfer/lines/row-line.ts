@@ -307,7 +307,7 @@ function problemOfKey(key: string | Uint8Array): string | undefined {
     : undefined;
 }
 
-export function shown(name: string): string {
+export function shown(name = ''): string {
   return JSON.stringify(name.length > SHOWN_LENGTH ? `${name.slice(0, SHOWN_LENGTH)}...` : name);
 }
 

@@ -2,7 +2,7 @@
  * Finds tab-completion candidates for a key prefix. Keys are cut after their next separator, so that millions of keys collapse
  * into a few candidates. Each candidate costs one seek, and no values are read.
  */
-import { successorOf } from '../../base/key-range.js';
+import { prefixEnd, successorOf } from '../../base/key-range.js';
 import type { ShownPages, ShownRange } from '../app-data/app-view.js';
 
 interface KeySource {
@@ -33,7 +33,7 @@ export async function keyCandidates(
     }
     const candidate = cutAfterSeparator(key, prefix.length);
     found.push(candidate);
-    const next = candidate.length === key.length ? successorOf(key) : successor(candidate);
+    const next = candidate.length === key.length ? successorOf(key) : prefixEnd(candidate);
     if (next === undefined) return found;
     from = next;
   }
@@ -56,13 +56,4 @@ async function oneKey(
 function cutAfterSeparator(key: Uint8Array, at: number): Uint8Array {
   const found = key.subarray(at).findIndex((byte) => SEPARATORS.has(byte));
   return found < 0 ? key : key.slice(0, at + found + 1);
-}
-
-/** Returns the least key that is greater than all keys with the prefix, or undefined if there is none. */
-function successor(prefix: Uint8Array): Uint8Array | undefined {
-  const last = prefix.findLastIndex((byte) => byte !== 0xff);
-  if (last < 0) return undefined;
-  const next = prefix.slice(0, last + 1);
-  next[last] = (next[last] as number) + 1;
-  return next;
 }

@@ -2,7 +2,7 @@
 import { helpReply, type Subcommands, word } from '../../commands/arguments.js';
 import { arg, isWord } from '../../commands/data-arguments.js';
 import type { Keyspace } from '../../keyspace/keyspace.js';
-import { shown } from '../../protocol/error-text.js';
+import { shown, tooManyArguments } from '../../protocol/error-text.js';
 import { matchesGlob } from '../../protocol/glob-pattern.js';
 import {
   OK,
@@ -72,7 +72,7 @@ const remove: Run = (loader, keyspace, args) => {
 };
 
 const flush: Run = (loader, keyspace, args) => {
-  if (args.length > 3) throw tooManyArguments(args);
+  if (args.length > 3) throw tooManyArguments('FUNCTION', args);
   if (args.length === 3 && !['SYNC', 'ASYNC'].includes(word(args[2]))) {
     throw new RedisError('ERR FUNCTION FLUSH only supports SYNC|ASYNC option');
   }
@@ -87,7 +87,7 @@ const dump: Run = (_loader, keyspace) => {
 };
 
 const restore: Run = (loader, keyspace, args) => {
-  if (args.length > 4) throw tooManyArguments(args);
+  if (args.length > 4) throw tooManyArguments('FUNCTION', args);
   const policy = args.length === 4 ? word(args[3]) : 'APPEND';
   if (!['APPEND', 'REPLACE', 'FLUSH'].includes(policy)) {
     throw new RedisError(
@@ -152,12 +152,6 @@ export function statsReply(running: Reply, { libraries, functions }: LibraryCoun
     ['running_script', running],
     ['engines', new ReplyMap([['LUA', counts]])],
   ]);
-}
-
-function tooManyArguments(args: readonly Buffer[]): RedisError {
-  return new RedisError(
-    `ERR unknown subcommand or wrong number of arguments for '${shown(args[1], SHOWN_BYTES_MAX)}'. Try FUNCTION HELP.`,
-  );
 }
 
 export const FUNCTION_SUBCOMMANDS: Subcommands<Run> = {
