@@ -11,7 +11,7 @@
 import { TextDecoder } from 'node:util';
 import { compareArrays } from '../base/bytes/bytes.js';
 import { crc32Of } from '../base/bytes/crc32.js';
-import { CorruptionError, FormatError, NokvError } from '../base/errors.js';
+import { CorruptionError, FormatError } from '../base/errors.js';
 import { jsonLine } from '../base/files/json-file.js';
 import { fail, type Fields, fieldsOf, ShapeError } from '../base/json-fields.js';
 import type { UserRange } from '../base/key-range.js';
@@ -19,9 +19,9 @@ import type { ObjectStore } from '../base/object-store.js';
 import { hex32 } from '../base/text/hex.js';
 import { type BackupTotals, sumOfTotals } from '../engine/digest/backup-digest.js';
 import { ROW_FAMILIES } from '../engine/key.js';
-import { checkedLines, objectOf, recordName, TABLES_FOLDER, withChecksum } from './format.js';
+import { checkedLines, objectOf, TABLES_FOLDER, withChecksum } from './format.js';
 
-export const CLUSTER_RECORD_VERSION = 2;
+const CLUSTER_RECORD_VERSION = 2;
 /** The column families of a backup, in the order of its tables. Of FAMILY_REPLICATED_SYSTEM, a backup holds only the empty Redis key. */
 export const BACKUP_FAMILIES: readonly number[] = ROW_FAMILIES;
 
@@ -171,21 +171,6 @@ function flawOf({ ranges, tables, rows, digest }: ClusterBackupRecord): string |
   }
   const sum = sumOfTotals(tables);
   return sum.rows === rows && sum.digest === digest ? undefined : 'backup lacks a table';
-}
-
-/** @throws (rejects) NokvError NOKV_NOT_FOUND; CorruptionError, FormatError; the errors of the store */
-export async function readClusterRecord(
-  store: ObjectStore,
-  id: number,
-  signal?: AbortSignal,
-): Promise<ClusterBackupRecord> {
-  const bytes = await store.get(recordName(id), signal);
-  if (bytes !== undefined) {
-    return { ...decodeClusterRecord(bytes, `${store.location}/${recordName(id)}`), id };
-  }
-  throw new NokvError('NOKV_NOT_FOUND', `Cannot read backup ${id}: ${store.location} has none`, {
-    hint: 'List the backups with "nokv backup list"',
-  });
 }
 
 /**

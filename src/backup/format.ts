@@ -27,7 +27,7 @@ import {
   type Version,
 } from '../engine/manifest/version.js';
 
-export const BACKUP_FORMAT = 1;
+const BACKUP_FORMAT = 1;
 /**
  * The version in the record of a workdir whose format is newer than FORMAT_VERSION_COMPATIBLE. Release 880dfc0 ignores `workdirFormat`,
  * and this version makes it refuse the backup. Version 2 is the record of a cluster.

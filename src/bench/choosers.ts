@@ -88,7 +88,7 @@ export class Zipfian implements Chooser {
 /** YCSB draws ranks of so many items and hashes them onto the records. */
 const SCRAMBLED_ITEMS = 10_000_000_000;
 
-export class ScrambledZipfian implements Chooser {
+class ScrambledZipfian implements Chooser {
   readonly #ranks: Zipfian;
   readonly #records: number;
   readonly #hash = new RecordHash();

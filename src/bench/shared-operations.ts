@@ -11,7 +11,7 @@ import type { InsertOrder } from './keys.js';
 import { READ, SCAN } from './workloads.js';
 
 /** Reads that a thread takes at once: few, so that all threads end together. */
-export const READS_AT_ONCE = 16;
+const READS_AT_ONCE = 16;
 
 const TAKEN = 0;
 const ACKNOWLEDGED = 1;

@@ -10,7 +10,7 @@ import type { KeyReader } from './key-reader.js';
 import type { KeyWriter } from './key-writer.js';
 
 /** Head bytes, frozen on disk. For each sign, every exponent from 0 to 63 has its own head byte. */
-export const MINUS_INFINITY = 0x10;
+const MINUS_INFINITY = 0x10;
 const NEGATIVE_HUGE = 0x11;
 const NEGATIVE_FIRST = 0x12;
 const NEGATIVE_LAST = 0x51;
@@ -21,7 +21,7 @@ const POSITIVE_FRACTION = 0x55;
 const POSITIVE_FIRST = 0x56;
 const POSITIVE_LAST = 0x95;
 const POSITIVE_HUGE = 0x96;
-export const INFINITY = 0x97;
+const INFINITY = 0x97;
 
 /** The marker that each digit byte carries besides its six bits: the number ends, or more bytes follow. Frozen on disk. */
 const END_NUMBER = 0;

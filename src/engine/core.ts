@@ -70,7 +70,7 @@ export interface Tailer {
 export type NameSync = 'blocking' | 'deferred';
 
 /** New values go to this bucket; compaction jobs write survivors to higher ones. */
-export const FRESH_BUCKET = 0;
+const FRESH_BUCKET = 0;
 
 export class Core {
   /** True if all writes may use the reserve of disk space. A store must apply committed entries, and guards the reserve itself. */

@@ -3,6 +3,11 @@
  * Each log file carries the version it was written in (record-log.ts); a newer one than
  * FORMAT_VERSION is refused with FormatError before anything else of the file is believed.
  *
+ *   2  The manifest may name tables made outside: their entry has seqBase, their footer format version 2.
+ *   3  Records of logs, blocks of tables and values may have XXH64 as their checksum.
+ *   4  Keys may be empty, and range deletes may reach to the end of a column family.
+ *   5  Value-log records may be compressed with LZ4, and their pointers then have 16 bytes.
+ *
  * A change of any format adds one step here, and a golden workdir written by the code before it.
  */
 
@@ -20,31 +25,3 @@ export const FORMAT_VERSION_WRITTEN_MIN = 3;
 
 /** The oldest version this build reads. */
 export const FORMAT_VERSION_MIN = 1;
-
-export interface FormatStep {
-  /** The version that the step leads to. */
-  readonly version: number;
-  /** What changed, one sentence. */
-  readonly change: string;
-}
-
-/** Steps after version 1, ascending and without gaps. */
-export const FORMAT_STEPS: readonly FormatStep[] = [
-  {
-    version: 2,
-    change:
-      'The manifest may name tables made outside: their entry has seqBase, their footer format version 2.',
-  },
-  {
-    version: 3,
-    change: 'Records of logs, blocks of tables and values may have XXH64 as their checksum.',
-  },
-  {
-    version: 4,
-    change: 'Keys may be empty, and range deletes may reach to the end of a column family.',
-  },
-  {
-    version: 5,
-    change: 'Value-log records may be compressed with LZ4, and their pointers then have 16 bytes.',
-  },
-];

@@ -42,7 +42,7 @@ export const RECORD_HEADER_BYTES = 20; // on disk, frozen
 export const LOG_BYTES_MAX = 0xffff_ffff;
 /** Record types range from 1 to this value. Any other type is corruption. */
 export const RECORD_TYPE_MAX = 15; // on disk, frozen
-export const BOOT_ID_BYTES_MAX = 64; // on disk, frozen
+const BOOT_ID_BYTES_MAX = 64; // on disk, frozen
 
 export const MAGIC_WAL = 'NoKV-WAL'; // on disk, frozen
 export const MAGIC_MANIFEST = 'NoKV-MAN'; // on disk, frozen

@@ -126,7 +126,7 @@ function mustBeSame(workdir: string, found: Mode, member: ReplicaIds): void {
 }
 
 /** The cluster's timestamps come from the clock, and must exceed all existing versions. @throws NokvError NOKV_INVALID */
-export function mustBePast(version: number, nowMs: number): void {
+function mustBePast(version: number, nowMs: number): void {
   if (version < timestampOf(nowMs)) return;
   throw new NokvError('NOKV_INVALID', `Cannot migrate: version ${version} is ahead of the clock`, {
     hint: 'A cluster uses timestamps as versions. Run "nokv migrate plan" for details',

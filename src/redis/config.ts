@@ -21,10 +21,10 @@ import { BULK_BYTES_MAX } from './protocol/resp-reader.js';
  * The fsync policies. `always` syncs before each reply, `everysec` syncs once a second, and `no` leaves it to the operating
  * system.
  */
-export const APPEND_FSYNC = ['always', 'everysec', 'no'] as const;
+const APPEND_FSYNC = ['always', 'everysec', 'no'] as const;
 export type AppendFsync = (typeof APPEND_FSYNC)[number];
 
-export const CLIENTS_MAX_DEFAULT = 10_000;
+const CLIENTS_MAX_DEFAULT = 10_000;
 const CLIENTS_MAX_LIMIT = 1_000_000;
 const SLOWLOG_LENGTH_LIMIT = 100_000;
 const ACL_LOG_LENGTH_LIMIT = 10_000;

@@ -17,7 +17,7 @@ export const NODE_COST_MAX = 16 * MIB;
 export const CLIENT_COST_MAX = 12 * MIB;
 
 /** The `details.queue` of a NOKV_BUSY with which a node reports overload. Other causes, such as a leader transfer, have none. */
-export const OVERLOADED_QUEUE = 'requests';
+const OVERLOADED_QUEUE = 'requests';
 
 /** The byte of the column family `lock` (engine/key.ts). */
 const FAMILY_LOCK = 0x20;

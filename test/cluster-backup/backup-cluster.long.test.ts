@@ -1,5 +1,7 @@
 /** A cluster's backup holds exactly the rows of one snapshot, whatever happens to the cluster or the target meanwhile. */
 import { describe, expect, it } from 'vitest';
+import { recordName } from '../../src/backup/format.js';
+import type { ObjectStore } from '../../src/base/object-store.js';
 import {
   backupCluster,
   type ClusterBackupOptions,
@@ -9,7 +11,11 @@ import { Prng } from '../../src/base/prng.js';
 import { AdminSession } from '../../src/client/admin/admin-session.js';
 import type { ClusterClient } from '../../src/client/cluster-client.js';
 import { reachCluster } from '../../src/client/routing/reach-cluster.js';
-import { readClusterRecord, readTable } from '../../src/backup/cluster-backup.js';
+import {
+  type ClusterBackupRecord,
+  decodeClusterRecord,
+  readTable,
+} from '../../src/backup/cluster-backup.js';
 import { openTarget } from '../../src/backup/target/target.js';
 import { openDb } from '../../src/engine/db.js';
 import { REDIS_EMPTY_KEY } from '../../src/engine/digest/empty-key.js';
@@ -249,3 +255,8 @@ describe('backupCluster', () => {
     }
   });
 });
+
+async function readClusterRecord(store: ObjectStore, id: number): Promise<ClusterBackupRecord> {
+  const name = recordName(id);
+  return { ...decodeClusterRecord((await store.get(name))!, name), id };
+}

@@ -20,7 +20,7 @@ import { hex32 } from '../../base/text/hex.js';
 import type { LoggedChange, LoggedTransaction, LogPoint, Stretch } from './change-source.js';
 import { chunkFolder, folderOf, padded } from './layout.js';
 
-export const LOG_FORMAT = 1;
+const LOG_FORMAT = 1;
 /** The `run` of a source that has none. */
 export const NO_RUN = '0';
 

@@ -25,7 +25,7 @@ interface Init {
 }
 
 /** Completes the address that the user typed: the scheme defaults to http, and the path to /debug/vars. */
-export function expvarUrl(text: string): URL {
+function expvarUrl(text: string): URL {
   const withScheme = SCHEME.test(text) ? text : `http://${text}`;
   let url: URL;
   try {

@@ -28,7 +28,7 @@ import type {
 } from './shell-store.js';
 import { type Argument, type ParsedWords, parseWords, wordsOf } from './words.js';
 
-export const SHELL_MODES = ['table', 'lines', 'json'] as const;
+const SHELL_MODES = ['table', 'lines', 'json'] as const;
 export type ShellMode = (typeof SHELL_MODES)[number];
 
 export interface ShellSink {

@@ -25,7 +25,7 @@ export default class MigrateStatus extends InspectingCommand<typeof MigrateStatu
   }
 }
 
-export function statusLines(status: MigrationStatus): string[] {
+function statusLines(status: MigrationStatus): string[] {
   const { checkpoint, runtime } = status;
   const lines: [string, string | number | null][] = [
     ['Workdir', status.workdir],

@@ -41,7 +41,7 @@ import { type SegmentReport, valueLogGarbage } from '../vlog/gc-picker.js';
 /** The garbage ratio at which an idle database collects a value-log segment. */
 const IDLE_GC_RATIO = 0.25;
 
-export const COMPACTION_LANE = 'compaction';
+const COMPACTION_LANE = 'compaction';
 
 export interface CompactionPlan extends CompactionPick {
   /** Makes the job a salvage (compaction/salvage-job.ts). It gets the ranges that the job has lost, and rejects to discard the outputs. */

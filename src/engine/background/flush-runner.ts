@@ -10,7 +10,7 @@ import type { LoggedMemtable } from '../write/logged-memtable.js';
 import type { RetentionSource } from './retention.js';
 import type { TableMeta } from '../table-meta.js';
 
-export const FLUSH_LANE = 'flush';
+const FLUSH_LANE = 'flush';
 
 export class FlushRunner {
   readonly #env: Env;
@@ -18,7 +18,6 @@ export class FlushRunner {
   readonly #retention: RetentionSource;
   /** Table bytes written. */
   bytesWritten = 0;
-  entriesDropped = 0;
   /** Monotonic milliseconds at which the last table was built. */
   builtMs = 0;
 
@@ -41,7 +40,6 @@ export class FlushRunner {
     if (!memtable.memtable.isEmpty()) {
       result = await tree.runJob(() => this.#build(memtable));
       this.bytesWritten += result.statistics.bytesWritten;
-      this.entriesDropped += result.statistics.entriesIn - result.statistics.entriesOut;
     }
     this.builtMs = this.#env.clock.monotonicMs();
     // The index of the history refers to the next segment, so the manifest must name that segment durably first.

@@ -35,7 +35,7 @@ import type { PieceWalk, RangeTombstones } from '../range-tombstones.js';
 /** Copy the entry. */
 export const KEEP = 0;
 /** Copy it as a DELETE without value and expiry: it is expired for every reader. */
-export const KEEP_AS_DELETE = 1;
+const KEEP_AS_DELETE = 1;
 /** A delete that may vanish: write it (as a DELETE) only if a later entry of the key is kept. */
 export const HOLD = 2;
 /** Like HOLD, but for an expired entry. */

@@ -12,7 +12,7 @@ import type { TableMeta } from '../table-meta.js';
 import type { Claims } from './claims.js';
 
 /** Size ratio of neighbouring levels. */
-export const LEVEL_MULTIPLIER = 8;
+const LEVEL_MULTIPLIER = 8;
 export const LAST_LEVEL = LEVEL_COUNT - 1;
 
 /** The tree as the picker sees it: levels[0] newest run first, the others sorted and disjoint. */

@@ -59,10 +59,10 @@ export interface TableDeleteOptions {
 }
 
 /** Relative numbers: a range delete lies below all rows of its table, a row above it. */
-export const RANGE_DELETE_SEQ = 1;
+const RANGE_DELETE_SEQ = 1;
 export const ROW_SEQ = 2;
 
-export const TABLE_BYTES_DEFAULT = 64 * MIB;
+const TABLE_BYTES_DEFAULT = 64 * MIB;
 export const TABLE_OPTION_NAMES: ReadonlySet<string> = new Set([
   'name',
   'tableBytes',

@@ -12,8 +12,6 @@ export class FileRemover {
   readonly #pending = new Set<Promise<void>>();
   /** The directories in which files have been deleted. */
   readonly #directories = new Set<string>();
-  removed = 0;
-  failed = 0;
 
   constructor(fs: Fs, log: Log) {
     this.#fs = fs;
@@ -58,10 +56,8 @@ export class FileRemover {
     try {
       await this.#fs.removeLater(path);
       this.#directories.add(this.#fs.join(path, '..'));
-      this.removed++;
     } catch (error) {
       if (!(error instanceof NokvError)) throw error;
-      this.failed++;
       this.#log.write('warn', 'obsolete file not removed', { path, message: error.message });
     }
   }

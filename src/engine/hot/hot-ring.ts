@@ -24,7 +24,7 @@ import type { Clock } from '../../base/env.js';
 import { FAMILY_SYSTEM, type KeyBuffer } from '../key.js';
 
 /** The window is divided into this many slots, and slides by one slot at a time. */
-export const WINDOW_SLOTS = 8;
+const WINDOW_SLOTS = 8;
 const WAYS = 8;
 /** Slots from one halving to the next. */
 const DECAY_SLOTS = WINDOW_SLOTS / 2;

@@ -25,7 +25,7 @@ export function encodeCurrent(fileNumber: number): Uint8Array {
 }
 
 /** The manifest number. @throws CorruptionError for anything that encodeCurrent does not make. */
-export function decodeCurrent(bytes: Uint8Array, file: string): number {
+function decodeCurrent(bytes: Uint8Array, file: string): number {
   let text = '';
   for (let i = 0; i < Math.min(bytes.length, 64); i++)
     text += String.fromCharCode(bytes[i] as number);

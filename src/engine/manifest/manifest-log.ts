@@ -40,7 +40,7 @@ import {
 import { decodeEdit, encodeEdit, type VersionEdit } from './version-edit.js';
 
 /** Default of `rewriteBytes`: a manifest is worth rewriting when it is longer than that and than twice its snapshot. */
-export const MANIFEST_REWRITE_BYTES = 4 * MIB;
+const MANIFEST_REWRITE_BYTES = 4 * MIB;
 
 /** The file number and header fields of a new manifest. */
 export type ManifestInit = Omit<LogHeaderInit, 'continues'>;

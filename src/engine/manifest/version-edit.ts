@@ -89,7 +89,7 @@ export interface VersionEdit {
 }
 
 /** A bucket is part of a directory name; this many are plenty. */
-export const BUCKET_MAX = 0xffff;
+const BUCKET_MAX = 0xffff;
 
 const U32_MAX = 0xffff_ffff;
 const utf8Encoder = new TextEncoder();

@@ -42,7 +42,7 @@ const CHILDREN_48 = BODY + 64;
 const CHILDREN_256 = BODY;
 
 /** Words of a node, by type. */
-export const NODE_4_WORDS = CHILDREN_4 + 4;
+const NODE_4_WORDS = CHILDREN_4 + 4;
 export const NODE_16_WORDS = CHILDREN_16 + 16;
 export const NODE_48_WORDS = CHILDREN_48 + 48;
 export const NODE_256_WORDS = CHILDREN_256 + 256;

@@ -53,7 +53,7 @@ const STEP_BYTES = 256 * KIB;
 const ENTRY_COST = 64;
 
 /** Orders changes by version, then by key. */
-export function compareChanges(a: RowChange, b: RowChange): number {
+function compareChanges(a: RowChange, b: RowChange): number {
   return a.version - b.version || compareArrays(a.key, b.key);
 }
 

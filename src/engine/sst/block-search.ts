@@ -16,7 +16,7 @@ import type { KeyBuffer } from '../key.js';
 import { RESTART_BYTES } from './format.js';
 import type { LookupResult } from './lookup-result.js';
 
-export const SEARCH_ABSENT = 0;
+const SEARCH_ABSENT = 0;
 export const SEARCH_FOUND = 1;
 /** All keys of the block are at or below the target, no visible entry among them. */
 export const SEARCH_END = 2;

@@ -14,7 +14,7 @@ import { crc32 } from '../../base/bytes/crc32.js';
 import { CorruptionError, FormatError } from '../../base/errors.js';
 import { hex32 } from '../../base/text/hex.js';
 
-export const TABLE_FORMAT_VERSION = 1; // on disk, frozen
+const TABLE_FORMAT_VERSION = 1; // on disk, frozen
 /** The format version of an external table (external-facts.ts), whose sequence numbers are relative. */
 export const EXTERNAL_FORMAT_VERSION = 2; // on disk, frozen
 /** The file number in the footer of an external table. The table gets a real number only in the workdir that ingests it. */
@@ -82,7 +82,7 @@ export function identityLow(identity: string): number {
   return Number.parseInt(identity.slice(8), 16);
 }
 
-export function identityHigh(identity: string): number {
+function identityHigh(identity: string): number {
   return Number.parseInt(identity.slice(0, 8), 16);
 }
 

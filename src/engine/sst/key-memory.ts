@@ -8,7 +8,7 @@
 import { KIB } from '../../base/limits.js';
 
 /** The capacity that a cursor starts with. */
-export const KEY_MEMORY_BYTES = 64;
+const KEY_MEMORY_BYTES = 64;
 const SLAB_BYTES = 8 * KIB;
 const WORD_BYTES = 4;
 

@@ -30,9 +30,9 @@ import { getU64, putU64, viewOf } from '../../base/bytes/codec.js';
 import { CorruptionError, FormatError } from '../../base/errors.js';
 import { hexOf } from '../../log/record-log.js';
 
-export const VALUE_LOG_MAGIC = 'NOKVVLG1'; // on disk, frozen
+const VALUE_LOG_MAGIC = 'NOKVVLG1'; // on disk, frozen
 /** Version 2 allows checksums other than CRC-32. Builds that write version 1 ignore the checksum type. */
-export const VALUE_LOG_FORMAT = 2;
+const VALUE_LOG_FORMAT = 2;
 /** Version 3 allows compressed records. Older builds ignore the codec byte, so they must refuse the whole segment. */
 export const VALUE_LOG_FORMAT_COMPRESSED = 3;
 export const VALUE_LOG_HEADER_BYTES = 64; // on disk, frozen

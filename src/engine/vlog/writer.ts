@@ -149,10 +149,6 @@ export class ValueLogWriter {
       writeU32(target, end, this.#lastRawLength);
   }
 
-  hasPending(): boolean {
-    return this.#fill > 0;
-  }
-
   /** Writes the buffer to the file. On failure nothing is lost or gained: call again, or rewind. @throws IoError */
   flush(): void {
     if (this.#failure !== undefined) throw this.#failure;

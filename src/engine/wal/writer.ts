@@ -8,7 +8,6 @@
 import { assert } from '../../base/assert.js';
 import type { Fs } from '../../base/env.js';
 import type { IoError } from '../../base/errors.js';
-import type { Tail } from '../../log/record-log-tail.js';
 import { createLogFile, RecordLogWriter } from '../../log/record-log-writer.js';
 import {
   type LogHeaderInit,
@@ -109,19 +108,4 @@ export class WalWriter {
   close(): void {
     this.#log.close();
   }
-}
-
-/**
- * Cuts what a crash tore off a segment that was replayed, and makes the rest durable; then the
- * segment can be sealed. @throws IoError
- */
-export function cutSegment(fs: Fs, path: string, fileNumber: number, tail: Tail): LogPosition {
-  const file = fs.open(path, 'update');
-  try {
-    if (tail.tornBytes > 0) file.truncate(tail.bytes);
-    file.syncBlocking();
-  } finally {
-    file.close();
-  }
-  return { fileNumber, bytes: tail.bytes, chain: tail.chain };
 }

@@ -55,7 +55,7 @@ export function rangeDeleted(
 }
 
 /** The least user key at or above an encoded bound, which need not be a key: it may be a prefix, or the successor of one. */
-export function boundKey(bound: Uint8Array): Uint8Array {
+function boundKey(bound: Uint8Array): Uint8Array {
   const key: number[] = [];
   for (let i = 1; i < bound.length; i++) {
     const byte = bound[i] as number;

@@ -146,7 +146,7 @@ let pidSpace: string | undefined;
 let startTime: string | undefined;
 
 /** Returns this process's pid namespace, or '' if the system does not report it. */
-export function ownPidSpace(): string {
+function ownPidSpace(): string {
   pidSpace ??= readPidSpace();
   return pidSpace;
 }

@@ -37,7 +37,7 @@ const HANDSHAKE_MS_MAX = 10_000;
 /** The maximum length of a socket path, without its terminating NUL. */
 const SOCKET_PATH_BYTES_MAX = process.platform === 'linux' ? 107 : 103;
 /** The idle time before TCP keepalive probes start. Redis uses keepalive too. */
-export const KEEP_ALIVE_MS = 60_000;
+const KEEP_ALIVE_MS = 60_000;
 /** The connections that the system queues until they are accepted. Linux caps this at net.core.somaxconn, by default 4096. */
 const BACKLOG = 8192;
 /** The limit on log lines about failed TLS handshakes per minute and listener. */

@@ -74,7 +74,7 @@ export async function openClusterUsers(
   throw errors[0];
 }
 
-export class ClusterUsers implements UserStore {
+class ClusterUsers implements UserStore {
   readonly isShared = true;
   catalog: Catalog = EMPTY_CATALOG;
   onChange: (() => void) | undefined;

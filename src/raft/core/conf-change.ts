@@ -96,11 +96,11 @@ export function leavesByItself(change: ConfChangeV2): boolean {
   return change.transition !== TRANSITION_JOINT_EXPLICIT;
 }
 
-export function confChangeTypeName(type: ConfChangeType): string {
+function confChangeTypeName(type: ConfChangeType): string {
   return TYPE_NAMES[type] ?? String(type);
 }
 
-export function transitionName(transition: ConfChangeTransition): string {
+function transitionName(transition: ConfChangeTransition): string {
   return TRANSITION_NAMES[transition] ?? String(transition);
 }
 

@@ -11,8 +11,6 @@ export const ENTRY_CONF_CHANGE_V2 = 2;
 export type EntryType =
   typeof ENTRY_NORMAL | typeof ENTRY_CONF_CHANGE | typeof ENTRY_CONF_CHANGE_V2;
 
-const ENTRY_TYPE_NAMES = ['EntryNormal', 'EntryConfChange', 'EntryConfChangeV2'] as const;
-
 /** Data of an entry that carries none; sizes count no field for it. */
 export const NO_DATA = new Uint8Array(0);
 /** Data of an entry whose proposal was refused and replaced: present, and empty. */
@@ -36,10 +34,6 @@ export class Entry {
 
 export type Entries = readonly Entry[];
 export const NO_ENTRIES: Entries = Object.freeze([]);
-
-export function entryTypeName(type: EntryType): string {
-  return ENTRY_TYPE_NAMES[type];
-}
 
 export function isConfChangeEntry(entry: Entry): boolean {
   return entry.type !== ENTRY_NORMAL;

@@ -67,11 +67,6 @@ function hexDigits(value: number, digits: number): string {
   return value.toString(16).padStart(digits, '0');
 }
 
-/** Numbers as the verb %v prints a slice of them. */
-export function listText(values: Iterable<number>): string {
-  return `[${Array.from(values).join(' ')}]`;
-}
-
 /** Members of a group in the text format of protocol buffers. */
 export function confStateText(state: ConfState): string {
   const fields = (name: string, ids: readonly number[]): string[] =>

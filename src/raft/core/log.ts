@@ -14,8 +14,8 @@ import type { RaftStorage } from './storage.js';
 import { Unstable } from './unstable.js';
 
 /** Special results of `term`: the index is before the first entry of the log, or after the last. */
-export const TERM_COMPACTED = -1;
-export const TERM_UNAVAILABLE = -2;
+const TERM_COMPACTED = -1;
+const TERM_UNAVAILABLE = -2;
 
 export class RaftLog {
   readonly storage: RaftStorage;

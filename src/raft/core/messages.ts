@@ -92,7 +92,7 @@ export class Message {
   }
 }
 
-export const NO_MESSAGES: readonly Message[] = Object.freeze([]);
+const NO_MESSAGES: readonly Message[] = Object.freeze([]);
 
 export function messageTypeName(type: MessageType): string {
   return MESSAGE_TYPE_NAMES[type] ?? String(type);

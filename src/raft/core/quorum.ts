@@ -13,16 +13,10 @@ export interface AckedIndexer {
   ackedIndex(voter: number): number;
 }
 
-export const VOTE_PENDING = 1;
+const VOTE_PENDING = 1;
 export const VOTE_LOST = 2;
 export const VOTE_WON = 3;
 export type VoteResult = typeof VOTE_PENDING | typeof VOTE_LOST | typeof VOTE_WON;
-
-const VOTE_NAMES = { 1: 'VotePending', 2: 'VoteLost', 3: 'VoteWon' } as const;
-
-export function voteResultName(result: VoteResult): string {
-  return VOTE_NAMES[result];
-}
 
 export function indexText(index: number): string {
   return index === INDEX_INFINITE ? '∞' : String(index);

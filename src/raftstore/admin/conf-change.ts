@@ -289,7 +289,7 @@ function changeOf(
  * the voter that it replaces is demoted in the same step. A demoted replica is removed. If the leader itself is to be replaced,
  * the result is the peer id to which it must first transfer its leadership.
  */
-export function nextChangeOf(
+function nextChangeOf(
   region: RegionMeta,
   status: Status,
   known: KnownStores,

@@ -21,7 +21,7 @@ export const BULK_BYTES_MAX = 512 * MIB;
 /** The longest line, bytes. */
 export const LINE_BYTES_MAX = 64 * KIB;
 /** The limit for bytes that are received but not yet executed. A client that exceeds it is disconnected. */
-export const QUERY_BYTES_MAX = GIB;
+const QUERY_BYTES_MAX = GIB;
 /** Limits for clients that have not authenticated yet. */
 const STRANGER_ARGUMENTS_MAX = 10;
 const STRANGER_BULK_BYTES_MAX = 16 * KIB;

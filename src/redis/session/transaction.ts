@@ -7,7 +7,7 @@ import type { TableEntry } from '../command-table.js';
 import { RedisError } from '../protocol/reply.js';
 
 /** The size limit in bytes for the arguments of all queued commands. Exceeding it makes EXEC abort. */
-export const QUEUED_BYTES_MAX = GIB;
+const QUEUED_BYTES_MAX = GIB;
 /** Limits on the keys that one client watches. The backend does not track more either (watched-keys.ts). */
 const WATCHED_MAX = 64 * 1024;
 const WATCHED_CHARACTERS_MAX = 16 * MIB;

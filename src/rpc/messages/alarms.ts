@@ -12,7 +12,7 @@ export interface AlarmRule {
   readonly severity: 'failure' | 'warning';
 }
 
-export const ALARM_RULES = {
+const ALARM_RULES = {
   'corrupt-replica': {
     meaning: 'has a corrupt replica',
     help: 'The store fetches the replica again by itself. Follow the repair with: nokv regions explain REGION',

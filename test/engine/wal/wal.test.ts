@@ -1,11 +1,13 @@
 import { describe, expect, it } from 'vitest';
+import type { Fs } from '../../../src/base/env.js';
 import { FORMAT_VERSION } from '../../../src/log/format-version.js';
 import { viewOf } from '../../../src/base/bytes/codec.js';
 import { crc32 } from '../../../src/base/bytes/crc32.js';
 import { CorruptionError, FormatError, NokvError } from '../../../src/base/errors.js';
 import { Prng } from '../../../src/base/prng.js';
 import { entryFault } from '../../../src/engine/entry.js';
-import { RECORD_HEADER_BYTES } from '../../../src/log/record-log.js';
+import type { Tail } from '../../../src/log/record-log-tail.js';
+import { type LogPosition, RECORD_HEADER_BYTES } from '../../../src/log/record-log.js';
 import { BatchScanner, RecordCounts } from '../../../src/engine/wal/format.js';
 import {
   loadWal,
@@ -13,7 +15,7 @@ import {
   replayWal,
   type WalContext,
 } from '../../../src/engine/wal/reader.js';
-import { cutSegment, WalWriter } from '../../../src/engine/wal/writer.js';
+import { WalWriter } from '../../../src/engine/wal/writer.js';
 import { FakeFs } from '../../log/fake-fs.js';
 import { appendBatch, readRows, type Row, WAL_INIT, WAL_PATH } from './wal-files.js';
 
@@ -447,3 +449,18 @@ describe('RecordCounts', () => {
     ]);
   });
 });
+
+/**
+ * Cuts what a crash tore off a segment that was replayed, and makes the rest durable; then the
+ * segment can be sealed. @throws IoError
+ */
+function cutSegment(fs: Fs, path: string, fileNumber: number, tail: Tail): LogPosition {
+  const file = fs.open(path, 'update');
+  try {
+    if (tail.tornBytes > 0) file.truncate(tail.bytes);
+    file.syncBlocking();
+  } finally {
+    file.close();
+  }
+  return { fileNumber, bytes: tail.bytes, chain: tail.chain };
+}

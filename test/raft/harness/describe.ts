@@ -8,13 +8,8 @@ import {
   CONF_UPDATE_NODE,
   type ConfChangeSingle,
 } from '../../../src/raft/core/conf-change.js';
-import {
-  ENTRY_NORMAL,
-  entryTypeName,
-  type Entries,
-  type Entry,
-} from '../../../src/raft/core/entry.js';
-import { listText, quoteBytes } from '../../../src/raft/core/go-text.js';
+import { ENTRY_NORMAL, type Entries, type Entry } from '../../../src/raft/core/entry.js';
+import { quoteBytes } from '../../../src/raft/core/go-text.js';
 import { hex, LOCAL_APPEND_THREAD, LOCAL_APPLY_THREAD, NONE } from '../../../src/raft/core/ids.js';
 import { messageTypeName, type Message } from '../../../src/raft/core/messages.js';
 import type { Ready } from '../../../src/raft/core/ready.js';
@@ -27,6 +22,8 @@ import {
   type Snapshot,
   type SoftState,
 } from '../../../src/raft/core/state.js';
+
+const ENTRY_TYPE_NAMES = ['EntryNormal', 'EntryConfChange', 'EntryConfChangeV2'] as const;
 
 /** How the data of a normal entry is shown. */
 export type EntryFormatter = (data: Uint8Array) => string;
@@ -124,7 +121,7 @@ export function describeEntries(entries: Entries, format: EntryFormatter = quote
 export function describeEntry(entry: Entry, format: EntryFormatter = quoteBytes): string {
   const data = entry.type === ENTRY_NORMAL ? format(entry.data) : describeChangeOf(entry);
   const tail = data === '' ? '' : ` ${data}`;
-  return `${entry.term}/${entry.index} ${entryTypeName(entry.type)}${tail}`;
+  return `${entry.term}/${entry.index} ${ENTRY_TYPE_NAMES[entry.type]}${tail}`;
 }
 
 function describeChangeOf(entry: Entry): string {
@@ -154,4 +151,9 @@ function letterOf(type: number): string {
     default:
       return 'unknown';
   }
+}
+
+/** Numbers as the verb %v prints a slice of them. */
+function listText(values: Iterable<number>): string {
+  return `[${Array.from(values).join(' ')}]`;
 }

@@ -12,11 +12,12 @@ import {
   indexText,
   JointConfig,
   MajorityConfig,
-  voteResultName,
   type AckedIndexer,
 } from '../../../src/raft/core/quorum.js';
 import type { ScriptCase } from '../../datadriven-file.js';
 import { mustScan, parseUint, ScriptError } from './go-parse.js';
+
+const VOTE_NAMES = { 1: 'VotePending', 2: 'VoteLost', 3: 'VoteWon' } as const;
 
 export const QUORUM_COMMANDS: readonly string[] = ['committed', 'vote'];
 
@@ -108,11 +109,11 @@ function runVote(
   answers: ReadonlyMap<number, number>,
 ): string {
   const votes = new Map([...answers].map(([id, value]) => [id, value !== 1]));
-  if (!isJoint) return `${voteResultName(incoming.voteResult(votes))}\n`;
+  if (!isJoint) return `${VOTE_NAMES[incoming.voteResult(votes)]}\n`;
   const result = new JointConfig(incoming, outgoing).voteResult(votes);
   const swapped = new JointConfig(outgoing, incoming).voteResult(votes);
-  const symmetry = swapped === result ? '' : `${voteResultName(swapped)} <-- via symmetry\n`;
-  return `${symmetry}${voteResultName(result)}\n`;
+  const symmetry = swapped === result ? '' : `${VOTE_NAMES[swapped]} <-- via symmetry\n`;
+  return `${symmetry}${VOTE_NAMES[result]}\n`;
 }
 
 function runJointCommitted(

@@ -35,7 +35,7 @@ export function randomSlot(keyspace: Keyspace, size: number): number {
 }
 
 /** `count` different slots in random order: the first steps of a Fisher-Yates shuffle. Requires count <= size. */
-export function distinctSlots(keyspace: Keyspace, size: number, count: number): number[] {
+function distinctSlots(keyspace: Keyspace, size: number, count: number): number[] {
   const swapped: Record<number, number> = {};
   const slots: number[] = [];
   for (let i = 0; i < count; i++) {
