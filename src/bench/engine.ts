@@ -8,7 +8,6 @@
  */
 import type { OpenOptions } from '../engine/options.js';
 import type { AttemptCounts } from './counted-transaction.js';
-import type { BenchKey, KeyForm } from './keys.js';
 
 /** os: acknowledged = survives a crash of the process. disk: acknowledged = synced. */
 export type BenchDurability = 'os' | 'disk';
@@ -35,11 +34,7 @@ export interface EngineOptions {
   readonly nokv: OpenOptions;
 }
 
-/** Counters of the engine itself since it was opened; null = it does not say. */
-export interface EngineStats {
-  readonly cache: CacheCounters | null;
-}
-
+/** The counters of an engine since it was opened. */
 export interface CacheCounters {
   /** Reads that looked into the cache. */
   readonly reads: number;
@@ -47,41 +42,38 @@ export interface CacheCounters {
   readonly hits: number;
 }
 
-export const NO_STATS: EngineStats = { cache: null };
-
 /** Share of the reads between two readings that the cache answered, 0 to 1; null when there were none. */
-export function hitRateBetween(before: EngineStats, after: EngineStats): number | null {
-  if (before.cache === null || after.cache === null) return null;
-  const reads = after.cache.reads - before.cache.reads;
-  return reads <= 0 ? null : Math.min(1, (after.cache.hits - before.cache.hits) / reads);
+export function hitRateBetween(before?: CacheCounters, after?: CacheCounters): number | null {
+  if (before === undefined || after === undefined) return null;
+  const reads = after.reads - before.reads;
+  return reads <= 0 ? null : Math.min(1, (after.hits - before.hits) / reads);
 }
 
 export interface BenchEngine {
   readonly name: string;
-  /** The form of keys the engine is fastest with. */
-  readonly keyForm: KeyForm;
   /** False for an engine that returns made-up values (null): reads are not checked then. */
   readonly isReal: boolean;
   /** Opens an empty database in `directory`, which is not there yet. */
   open(directory: string, options: EngineOptions): Promise<void>;
   /** Writes a key that is not there yet. */
-  insert(key: BenchKey, value: Uint8Array): PromiseLike<unknown> | undefined;
+  insert(key: string, value: Uint8Array): PromiseLike<unknown> | undefined;
   /** Overwrites a key. */
-  update(key: BenchKey, value: Uint8Array): PromiseLike<unknown> | undefined;
-  read(key: BenchKey): Uint8Array | undefined | PromiseLike<Uint8Array | undefined>;
+  update(key: string, value: Uint8Array): PromiseLike<unknown> | undefined;
+  read(key: string): Uint8Array | undefined | PromiseLike<Uint8Array | undefined>;
   /** Reads a key and overwrites it, in one transaction; resolves with what it has read. Absent where an engine has no transactions. */
   modify?(
-    key: BenchKey,
+    key: string,
     value: Uint8Array,
     counts: AttemptCounts,
   ): PromiseLike<Uint8Array | undefined>;
   /** Reads at most `count` rows from `start` on, touches each value, returns how many there were. */
-  scan(start: BenchKey, count: number): number | PromiseLike<number>;
-  /** Resolves when no write would be slowed down or stopped by work left over: the end of a load. */
-  unthrottled(): Promise<void>;
-  /** Resolves when no background work is left, as far as the engine tells: before the next workload. */
-  idle(): Promise<void>;
-  stats(): EngineStats;
+  scan(start: string, count: number): number | PromiseLike<number>;
+  /** Resolves when no write would be slowed down or stopped by work left over: the end of a load. Absent if none ever is. */
+  unthrottled?(): Promise<void>;
+  /** Resolves when no background work is left, as far as the engine tells: before the next workload. Absent if it has none. */
+  idle?(): Promise<void>;
+  /** Absent if the engine does not count cache hits. */
+  cacheCounters?(): CacheCounters;
   /** The handle to which reader threads attach. Absent if the engine does not support them. */
   readonly handle?: unknown;
   close(): Promise<void>;

@@ -49,10 +49,6 @@ export class Histogram {
     return this.#count;
   }
 
-  get sum(): number {
-    return this.#sum;
-  }
-
   /** 0 when empty. */
   get mean(): number {
     return this.#count === 0 ? 0 : this.#sum / this.#count;
@@ -87,17 +83,13 @@ export class Histogram {
     return this.#max;
   }
 
-  /** Adds the observations of `other`, which stays as it is. */
-  merge(other: Histogram): void {
-    this.mergeData(other.toData());
-  }
-
   /** Plain data, for `mergeData`. The counts are borrowed until the next change. */
   toData(): HistogramData {
     const counts = this.#counts;
     return { counts, count: this.#count, sum: this.#sum, min: this.#min, max: this.#max };
   }
 
+  /** Adds the observations of another histogram. */
   mergeData({ counts, count, sum, min, max }: HistogramData): void {
     for (let bucket = 0; bucket < BUCKET_COUNT; bucket++) {
       this.#counts[bucket] = (this.#counts[bucket] as number) + (counts[bucket] as number);
@@ -106,14 +98,6 @@ export class Histogram {
     this.#sum += sum;
     if (min < this.#min) this.#min = min;
     if (max > this.#max) this.#max = max;
-  }
-
-  reset(): void {
-    this.#counts.fill(0);
-    this.#count = 0;
-    this.#sum = 0;
-    this.#min = Infinity;
-    this.#max = 0;
   }
 
   /** Visits the buckets that are not empty in value order: counts of values in [lower, upper). */

@@ -7,9 +7,6 @@
 import { assert } from '../base/assert.js';
 
 export type InsertOrder = 'hashed' | 'ordered';
-/** What an engine takes as a key. Bytes are latin1 of the string form. */
-export type BenchKey = string | Uint8Array;
-export type KeyForm = 'string' | 'bytes';
 
 /** "user" and 19 digits. */
 export const KEY_BYTES = 23;
@@ -67,25 +64,14 @@ export class RecordHash {
   }
 }
 
-/** Key of one record. */
-export function keyOf(record: number, order: InsertOrder): string {
-  if (order === 'ordered') return 'user' + String(record).padStart(19, '0');
-  const hash = new RecordHash();
-  hash.set(record);
-  return hashedKey(hash);
-}
-
-/** Keys of the records 0 ... count-1 in the form `form`. */
-export function makeKeys(count: number, order: InsertOrder, form: KeyForm): BenchKey[] {
+/** Keys of the records 0 ... count-1. */
+export function makeKeys(count: number, order: InsertOrder): string[] {
   const bytes = writeKeys(count, order);
-  const keys = new Array<BenchKey>(count);
+  const keys = new Array<string>(count);
   for (let i = 0; i < count; i++) {
     const start = i * KEY_BYTES;
     // One flat string; a key built by concatenation would be a rope to flatten later.
-    keys[i] =
-      form === 'string'
-        ? bytes.toString('latin1', start, start + KEY_BYTES)
-        : bytes.subarray(start, start + KEY_BYTES);
+    keys[i] = bytes.toString('latin1', start, start + KEY_BYTES);
   }
   return keys;
 }
@@ -115,8 +101,4 @@ function writeDigits(target: Uint8Array, start: number, width: number, value: nu
     rest = next;
   }
   assert(rest === 0, 'bench keys: number wider than its field');
-}
-
-function hashedKey(hash: RecordHash): string {
-  return 'user' + String(hash.upper).padStart(13, '0') + String(hash.lower).padStart(6, '0');
 }

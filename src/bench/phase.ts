@@ -16,7 +16,7 @@ import { Histogram } from './histogram.js';
 import type { AttemptCounts } from './counted-transaction.js';
 import type { OperationStream } from './draw.js';
 import { type BenchEngine, touch } from './engine.js';
-import { type BenchKey, KEY_BYTES } from './keys.js';
+import { KEY_BYTES } from './keys.js';
 import { type BenchMachine, type Progress, SILENT_PROGRESS } from './machine.js';
 import {
   type ReaderThreads,
@@ -39,7 +39,7 @@ export interface PhaseInput {
   readonly machine: BenchMachine;
   readonly progress: Progress;
   /** Keys of all records, present and to be inserted. */
-  readonly keys: readonly BenchKey[];
+  readonly keys: readonly string[];
   /** Records present at the start. */
   readonly records: number;
   readonly streams: readonly OperationStream[];
@@ -132,7 +132,7 @@ export async function runPhase(input: PhaseInput): Promise<PhaseResult> {
 export async function runReads(
   engine: BenchEngine,
   machine: BenchMachine,
-  keys: readonly BenchKey[],
+  keys: readonly string[],
   { work, records, isLatest }: SharedPhase,
 ): Promise<ReadTally> {
   const { tally } = await runPhase({
@@ -220,7 +220,7 @@ class Client {
   readonly #tally: PhaseTally;
   readonly #engine: BenchEngine;
   readonly #machine: BenchMachine;
-  readonly #keys: readonly BenchKey[];
+  readonly #keys: readonly string[];
   readonly #stream: OperationStream;
   readonly #operations: SharedOperations | undefined;
   readonly #ring: ValueRing;
@@ -362,7 +362,7 @@ class Client {
     const kind = this.#stream.kinds[i] as number;
     if (kind === INSERT) return this.#beginInsert();
     const record = this.#resolve(this.#stream.records[i] as number);
-    const key = this.#keys[record] as BenchKey;
+    const key = this.#keys[record] as string;
     this.#record = record;
     switch (kind) {
       case READ:
@@ -395,7 +395,7 @@ class Client {
     this.#record = record;
     const value = this.#ring.take(record);
     this.#tally.bytesWritten += KEY_BYTES + value.length;
-    const pending = this.#engine.insert(this.#keys[record] as BenchKey, value);
+    const pending = this.#engine.insert(this.#keys[record] as string, value);
     if (pending === undefined) this.#wrote(INSERT);
     return pending;
   }
@@ -406,14 +406,14 @@ class Client {
     assert(modify !== undefined, 'phase: no transactions');
     const value = this.#ring.take(record);
     this.#tally.bytesWritten += KEY_BYTES + value.length;
-    return modify.call(this.#engine, this.#keys[record] as BenchKey, value, this.#tally);
+    return modify.call(this.#engine, this.#keys[record] as string, value, this.#tally);
   }
 
   #beginUpdate(kind: number): PromiseLike<unknown> | undefined {
     const record = this.#record;
     const value = this.#ring.take(record);
     this.#tally.bytesWritten += KEY_BYTES + value.length;
-    const pending = this.#engine.update(this.#keys[record] as BenchKey, value);
+    const pending = this.#engine.update(this.#keys[record] as string, value);
     if (pending === undefined) this.#wrote(kind);
     return pending;
   }

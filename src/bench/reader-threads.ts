@@ -5,7 +5,7 @@
 import { ModuleThread, serveCalls } from '../env/workers/module-thread.js';
 import { ProcessMeter } from '../env/process-meter.js';
 import { NokvEngine } from './engines/nokv.js';
-import { type BenchKey, makeKeys } from './keys.js';
+import { makeKeys } from './keys.js';
 import { runReads } from './phase.js';
 import type { ReaderThreads, ReadTally, SharedDatabase, SharedPhase } from './shared-operations.js';
 
@@ -49,11 +49,11 @@ export class NokvReaderThreads implements ReaderThreads {
 export function serve(): void {
   const engine = new NokvEngine('nokv');
   const machine = new ProcessMeter();
-  let keys: readonly BenchKey[] = [];
+  let keys: readonly string[] = [];
   serveCalls(async (request: Request) => {
     if ('open' in request) {
       engine.attach(request.open);
-      keys = makeKeys(request.open.keys, request.open.insertOrder, engine.keyForm);
+      keys = makeKeys(request.open.keys, request.open.insertOrder);
       return undefined;
     }
     if ('run' in request) return runReads(engine, machine, keys, request.run);

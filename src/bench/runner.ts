@@ -14,7 +14,7 @@ import { Prng } from '../base/prng.js';
 import type { ChooserOptions } from './choosers.js';
 import { type OperationStream, countInserts, drawStreams } from './draw.js';
 import { type BenchEngine, type EngineOptions, hitRateBetween } from './engine.js';
-import { type BenchKey, type InsertOrder, KEYS_MAX, makeKeys } from './keys.js';
+import { type InsertOrder, KEYS_MAX, makeKeys } from './keys.js';
 import { type BenchMachine, type Progress, writtenBetween } from './machine.js';
 import { type PhaseResult, type PhaseTally, runPhase } from './phase.js';
 import { type BenchRow, latencyFigures } from './rows.js';
@@ -98,7 +98,7 @@ class EngineRun {
   readonly #settings: RunSettings;
   readonly #place: RunPlace;
   readonly #workloads: readonly Workload[];
-  readonly #keys: readonly BenchKey[];
+  readonly #keys: readonly string[];
   readonly #rings: readonly ValueRing[];
   readonly #sizes = new Histogram();
   #rssBase = 0;
@@ -109,7 +109,7 @@ class EngineRun {
     this.#settings = settings;
     this.#place = place;
     this.#workloads = settings.fresh ? settings.workloads : orderForOneLoad(settings.workloads);
-    this.#keys = makeKeys(this.#keyCount(), settings.insertOrder, engine.keyForm);
+    this.#keys = makeKeys(this.#keyCount(), settings.insertOrder);
     this.#rings = makeRings(
       settings.clients,
       settings.values,
@@ -241,7 +241,7 @@ class EngineRun {
     const operations = readers && shareOperations(streams, records);
     const total = streams.reduce((sum, stream) => sum + stream.count, 0);
     progress.start(`${this.#engine.name} ${workload.name}${suffix}, round ${round}`, total);
-    const statsBefore = this.#engine.stats();
+    const cacheBefore = this.#engine.cacheCounters?.();
     const cpuBefore = machine.cpuMs();
     const writtenBefore = machine.bytesWritten();
     const result = await runPhase({
@@ -260,23 +260,23 @@ class EngineRun {
       signal,
     });
     const doneMs = machine.nowMs();
-    await this.#unlessStopped(this.#engine.unthrottled());
+    await this.#unlessStopped(this.#engine.unthrottled?.());
     const throttledMs = machine.nowMs() - doneMs;
-    if (this.#settings.settles !== false) await this.#unlessStopped(this.#engine.idle());
+    if (this.#settings.settles !== false) await this.#unlessStopped(this.#engine.idle?.());
     const settleMs = machine.nowMs() - doneMs;
     progress.end();
     checkResult(this.#engine.name, workload, result);
     const written = writtenBetween(writtenBefore, machine.bytesWritten());
     const durationMs = result.durationMs + (workload === LOAD ? throttledMs : 0);
     const cpuMs = machine.cpuMs() - cpuBefore;
-    const cacheHitRate = hitRateBetween(statsBefore, this.#engine.stats());
+    const cacheHitRate = hitRateBetween(cacheBefore, this.#engine.cacheCounters?.());
     const measured = { durationMs, settleMs, cpuMs, written, cacheHitRate };
     const row = this.#row(workload, result, measured);
     return { row, records: result.records };
   }
 
   /** Settling may take minutes: a signal ends the wait for it, too. */
-  async #unlessStopped(settling: Promise<void>): Promise<void> {
+  async #unlessStopped(settling: Promise<void> = Promise.resolve()): Promise<void> {
     const { signal } = this.#place;
     await (signal === undefined ? settling : unlessAborted(settling, signal));
   }

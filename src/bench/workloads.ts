@@ -103,13 +103,6 @@ export function orderForOneLoad(workloads: readonly Workload[]): Workload[] {
   return [...workloads].sort((a, b) => inserts(a) - inserts(b));
 }
 
-/** Short text such as "read 95 % insert 5 %". */
-export function describeMix(mix: Mix): string {
-  return OPERATIONS.filter((name) => mix[name] > 0)
-    .map((name) => `${name} ${Number((mix[name] * 100).toFixed(2))} %`)
-    .join(' ');
-}
-
 function isOperation(name: string): name is Operation {
   return (OPERATIONS as readonly string[]).includes(name);
 }

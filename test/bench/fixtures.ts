@@ -1,7 +1,6 @@
 /** Fixtures for the tests of the benchmark harness: a machine with a fake clock, and in-memory engines. */
 import type { AttemptCounts } from '../../src/bench/counted-transaction.js';
-import type { BenchEngine, EngineStats } from '../../src/bench/engine.js';
-import { NO_STATS } from '../../src/bench/engine.js';
+import type { BenchEngine } from '../../src/bench/engine.js';
 import { makeKeys } from '../../src/bench/keys.js';
 import type { BenchMachine, WrittenBytes } from '../../src/bench/machine.js';
 import { runReads } from '../../src/bench/phase.js';
@@ -68,7 +67,6 @@ export class FakeMachine implements BenchMachine {
 /** Keeps copies of rows in a Map, and responds either synchronously or always with a promise. */
 export class MapEngine implements BenchEngine {
   readonly name = 'map';
-  readonly keyForm = 'string';
   readonly isReal = true;
   readonly rows = new Map<string, Uint8Array>();
   readonly isAsync: boolean;
@@ -130,10 +128,6 @@ export class MapEngine implements BenchEngine {
     this.idled++;
   }
 
-  stats(): EngineStats {
-    return NO_STATS;
-  }
-
   async close(): Promise<void> {
     this.closed++;
   }
@@ -161,7 +155,7 @@ export class FakeReaders implements ReaderThreads {
 
   async run(phase: SharedPhase): Promise<readonly ReadTally[]> {
     const { keys, insertOrder } = this.database!;
-    const made = makeKeys(keys, insertOrder, 'string');
+    const made = makeKeys(keys, insertOrder);
     const tallies = await Promise.all(
       [1, 2].map(() => runReads(this.#engine, new FakeMachine(), made, phase)),
     );

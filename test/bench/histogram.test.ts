@@ -57,10 +57,8 @@ describe('Histogram', () => {
     expect(histogram.max).toBe(1);
   });
 
-  it('is all zeros when empty and after reset', () => {
+  it('is all zeros when empty', () => {
     const histogram = new Histogram();
-    histogram.record(12);
-    histogram.reset();
     expect([histogram.count, histogram.mean, histogram.min, histogram.max]).toEqual([0, 0, 0, 0]);
     expect(histogram.percentile(99)).toBe(0);
   });
@@ -73,7 +71,7 @@ describe('Histogram', () => {
       (i % 3 === 0 ? left : right).record(value);
       both.record(value);
     }
-    left.merge(right);
+    left.mergeData(right.toData());
     expect(left.count).toBe(both.count);
     for (const percent of [0, 5, 50, 99.9, 100]) {
       expect(left.percentile(percent)).toBe(both.percentile(percent));

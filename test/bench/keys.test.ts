@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { KEY_BYTES, RecordHash, keyOf, makeKeys } from '../../src/bench/keys.js';
+import { type InsertOrder, KEY_BYTES, makeKeys, RecordHash } from '../../src/bench/keys.js';
 
 /** YCSB's fnvhash64, written with BigInt. */
 function fnvHash64(record: bigint): bigint {
@@ -51,13 +51,19 @@ describe('keyOf', () => {
 });
 
 describe('makeKeys', () => {
-  it.each(['hashed', 'ordered'] as const)('%s keys are those of keyOf, in both forms', (order) => {
-    const strings = makeKeys(500, order, 'string');
-    const bytes = makeKeys(500, order, 'bytes');
+  it.each(['hashed', 'ordered'] as const)('%s keys are those of keyOf', (order) => {
+    const strings = makeKeys(500, order);
     for (let record = 0; record < 500; record++) {
       expect(strings[record]).toBe(keyOf(record, order));
-      expect(Buffer.from(bytes[record] as Uint8Array).toString()).toBe(strings[record]);
     }
     expect(new Set(strings).size).toBe(500);
   });
 });
+
+/** Returns the key of one record, which may lie beyond any table that `makeKeys` can fill. */
+function keyOf(record: number, order: InsertOrder): string {
+  if (order === 'ordered') return 'user' + String(record).padStart(19, '0');
+  const hash = new RecordHash();
+  hash.set(record);
+  return 'user' + String(hash.upper).padStart(13, '0') + String(hash.lower).padStart(6, '0');
+}

@@ -41,7 +41,7 @@ function input(engine: BenchEngine, given: Given): PhaseInput {
     engine,
     machine: given.machine ?? new FakeMachine(),
     progress: SILENT_PROGRESS,
-    keys: makeKeys(RECORDS + operations, 'hashed', 'string'),
+    keys: makeKeys(RECORDS + operations, 'hashed'),
     records: RECORDS,
     streams,
     rings: makeRings(clients, { kind: 'fixed', bytes: 16 }, 0, new Prng(1)),
@@ -54,7 +54,7 @@ function input(engine: BenchEngine, given: Given): PhaseInput {
 function loaded(isAsync: boolean): MapEngine {
   const engine = new MapEngine(isAsync);
   const [ring] = makeRings(1, { kind: 'fixed', bytes: 16 }, 0, new Prng(2));
-  makeKeys(RECORDS, 'hashed', 'string').forEach((key, record) => {
+  makeKeys(RECORDS, 'hashed').forEach((key, record) => {
     engine.rows.set(key as string, new Uint8Array(ring!.take(record)));
   });
   return engine;
@@ -98,7 +98,7 @@ describe.each([false, true])('runPhase, engine with promises: %s', (isAsync) => 
 
   it('counts missing rows and rows mixed up', async () => {
     const engine = loaded(isAsync);
-    const [first, second, third] = makeKeys(3, 'hashed', 'string') as string[];
+    const [first, second, third] = makeKeys(3, 'hashed');
     engine.rows.delete(first!);
     engine.rows.set(second!, engine.rows.get(third!)!);
     const { tally } = await runPhase(input(engine, { mix: 'read=1', distribution: 'sequential' }));

@@ -91,9 +91,8 @@ describe('runEngine', () => {
   });
 
   it('the cache hit rate covers only its own phase', async () => {
-    const engine = new MapEngine(false);
     const readings = [0, 100, 100, 300, 300, 300].map((hits, i) => ({ reads: 200 * i, hits }));
-    engine.stats = () => ({ cache: readings.shift() ?? null });
+    const engine = Object.assign(new MapEngine(false), { cacheCounters: () => readings.shift()! });
     const rows = await runEngine(engine, settings({ workloads: parseWorkloads('AB') }), place());
     expect(rows.map((row) => row.cacheHitRate)).toEqual([0.5, 1, 0]);
   });

@@ -5,7 +5,6 @@ import {
   READ,
   SCAN,
   type Workload,
-  describeMix,
   orderForOneLoad,
   parseMix,
   parseWorkloads,
@@ -41,7 +40,6 @@ describe('parseMix', () => {
   it('scales weights to shares', () => {
     const mix = parseMix('read=50, update=30,scan=20');
     expect(mix).toEqual({ read: 0.5, update: 0.3, insert: 0, scan: 0.2, rmw: 0 });
-    expect(describeMix(mix)).toBe('read 50 % update 30 % scan 20 %');
   });
 
   it.each([

@@ -2,13 +2,7 @@
  * LevelDB through classic-level 3: synchronous getSync with string keys (its fastest read), put in
  * the thread pool (there is no synchronous one), an iterator over values only read in one chunk.
  */
-import {
-  type BenchEngine,
-  type EngineOptions,
-  type EngineStats,
-  NO_STATS,
-  touch,
-} from '../engine.js';
+import { type BenchEngine, type EngineOptions, touch } from '../engine.js';
 import type { BenchMachine } from '../machine.js';
 import { loadModule } from './load-module.js';
 
@@ -41,7 +35,6 @@ const SYNCED = { sync: true };
 
 export class ClassicLevelEngine implements BenchEngine {
   readonly name = 'classic-level';
-  readonly keyForm = 'string';
   readonly isReal = true;
   readonly #machine: BenchMachine;
   readonly #moduleDirectory: string;
@@ -104,10 +97,6 @@ export class ClassicLevelEngine implements BenchEngine {
       last = stats;
       await this.#machine.sleep(POLL_MS);
     }
-  }
-
-  stats(): EngineStats {
-    return NO_STATS;
   }
 
   close(): Promise<void> {

@@ -2,11 +2,11 @@
 import type { ClusterClient } from '../../client/cluster-client.js';
 import { emptyCluster } from '../claimed-cluster.js';
 import { type AttemptCounts, runCounted } from '../counted-transaction.js';
-import { type BenchEngine, type EngineStats, NO_STATS, touch } from '../engine.js';
+import { type BenchEngine, touch } from '../engine.js';
 
+/** It has no `unthrottled`, because the nodes throttle writers themselves and do not report it. */
 export class ClusterEngine implements BenchEngine {
   readonly name = 'cluster';
-  readonly keyForm = 'string';
   readonly isReal = true;
   readonly #connect: () => Promise<ClusterClient>;
   #client!: ClusterClient;
@@ -45,19 +45,6 @@ export class ClusterEngine implements BenchEngine {
     const rows = await this.#client.scan({ gte: start, limit: count }).take(count);
     for (const { value } of rows) this.#checksum += touch(value);
     return rows.length;
-  }
-
-  /** The nodes throttle writers themselves and do not report it. */
-  unthrottled(): Promise<void> {
-    return Promise.resolve();
-  }
-
-  idle(): Promise<void> {
-    return Promise.resolve();
-  }
-
-  stats(): EngineStats {
-    return NO_STATS;
   }
 
   close(): Promise<void> {

@@ -3,13 +3,7 @@
  * transactions by the package itself. Durability os is noSync; disk waits for the package's own
  * overlapping flush. It has no cache of its own: the page cache serves it without limit.
  */
-import {
-  type BenchEngine,
-  type EngineOptions,
-  type EngineStats,
-  NO_STATS,
-  touch,
-} from '../engine.js';
+import { type BenchEngine, type EngineOptions, touch } from '../engine.js';
 import { loadModule } from './load-module.js';
 
 interface Lmdb {
@@ -24,9 +18,9 @@ interface LmdbModule {
   open(this: void, options: Record<string, unknown>): Lmdb;
 }
 
+/** It has no `unthrottled` or `idle`, because a B+ tree has no debt, and every put was acknowledged by its commit. */
 export class LmdbEngine implements BenchEngine {
   readonly name = 'lmdb';
-  readonly keyForm = 'string';
   readonly isReal = true;
   readonly #moduleDirectory: string;
   #db!: Lmdb;
@@ -76,15 +70,6 @@ export class LmdbEngine implements BenchEngine {
     }
     this.#checksum += checksum;
     return rows;
-  }
-
-  /** A B+ tree has no debt, and every put was acknowledged by its commit. */
-  async unthrottled(): Promise<void> {}
-
-  async idle(): Promise<void> {}
-
-  stats(): EngineStats {
-    return NO_STATS;
   }
 
   close(): Promise<void> {

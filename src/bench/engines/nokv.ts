@@ -6,8 +6,8 @@ import { attach, type Db, type DbHandle, open, type Reader } from '../../index.j
 import { type AttemptCounts, runCounted } from '../counted-transaction.js';
 import {
   type BenchEngine,
+  type CacheCounters,
   type EngineOptions,
-  type EngineStats,
   type ReadMode,
   touch,
 } from '../engine.js';
@@ -17,7 +17,6 @@ const BORROWED = { reuse: true };
 
 export class NokvEngine implements BenchEngine {
   readonly name: string;
-  readonly keyForm = 'string';
   readonly isReal = true;
   readonly #memtable: 'art' | 'skiplist' | undefined;
   #db!: Db;
@@ -96,11 +95,11 @@ export class NokvEngine implements BenchEngine {
     return this.#db.settle();
   }
 
-  stats(): EngineStats {
+  cacheCounters(): CacheCounters {
     const { rows, block } = this.#db.stats().cache;
     // A read that misses the row cache tries the block cache, so hits in either count.
     const hits = rows.hits + block.hitsL0 + block.hitsOther;
-    return { cache: { reads: rows.hits + rows.misses, hits } };
+    return { reads: rows.hits + rows.misses, hits };
   }
 
   async close(): Promise<void> {

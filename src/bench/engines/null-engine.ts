@@ -2,11 +2,10 @@
  * An engine that does nothing: reads return one prepared value, and writes finish at once. It measures the overhead of the
  * harness, which bounds the throughput of every other engine.
  */
-import { type BenchEngine, type EngineStats, NO_STATS } from '../engine.js';
+import type { BenchEngine } from '../engine.js';
 
 export class NullEngine implements BenchEngine {
   readonly name = 'null';
-  readonly keyForm = 'string';
   readonly isReal = false;
   readonly #value: Uint8Array;
 
@@ -35,14 +34,6 @@ export class NullEngine implements BenchEngine {
 
   scan(_start: string, count: number): number {
     return count;
-  }
-
-  async unthrottled(): Promise<void> {}
-
-  async idle(): Promise<void> {}
-
-  stats(): EngineStats {
-    return NO_STATS;
   }
 
   async close(): Promise<void> {}

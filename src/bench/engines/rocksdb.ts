@@ -3,13 +3,7 @@
  * callback; the callbacks are wrapped by hand, without the levelup layers above. Its iterator
  * fetches about 16 KB per trip by default; the limit is raised so that a scan is one trip.
  */
-import {
-  type BenchEngine,
-  type EngineOptions,
-  type EngineStats,
-  NO_STATS,
-  touch,
-} from '../engine.js';
+import { type BenchEngine, type EngineOptions, touch } from '../engine.js';
 import type { BenchMachine } from '../machine.js';
 import { loadModule } from './load-module.js';
 
@@ -42,7 +36,6 @@ const BACKGROUND = [
 
 export class RocksDbEngine implements BenchEngine {
   readonly name = 'rocksdb';
-  readonly keyForm = 'string';
   readonly isReal = true;
   readonly #machine: BenchMachine;
   readonly #moduleDirectory: string;
@@ -129,10 +122,6 @@ export class RocksDbEngine implements BenchEngine {
     while (properties.some((name) => Number(this.#db.getProperty(name)) > 0)) {
       await this.#machine.sleep(POLL_MS);
     }
-  }
-
-  stats(): EngineStats {
-    return NO_STATS;
   }
 
   close(): Promise<void> {
