@@ -51,7 +51,6 @@ const MUTUAL_IMPORTS = {
   'redis/blocking': ['remote', 'session'],
   'redis/cache': ['keyspace', 'session'],
   'redis/commands': ['group', 'push', 'rdb', 'scripting', 'session', 'types'],
-  'redis/group': ['session'],
   'redis/keyspace': ['types'],
   'redis/remote': ['session'],
   'redis/scripting': ['session'],
