@@ -1,6 +1,7 @@
 import { getEventListeners } from 'node:events';
 import { describe, expect, it } from 'vitest';
-import { aborted, unlessAborted } from '../../src/base/time/aborted.js';
+import { aborted, sleepUntilAborted, unlessAborted } from '../../src/base/time/aborted.js';
+import { SimClock } from '../../src/sim/env/sim-clock.js';
 
 describe('aborted', () => {
   it('rejects with the reason, whether it comes before or after', async () => {
@@ -26,5 +27,21 @@ describe('unlessAborted', () => {
     abort.abort(reason);
     await expect(endless).rejects.toBe(reason);
     await expect(unlessAborted(Promise.resolve('late'), abort.signal)).rejects.toBe(reason);
+  });
+});
+
+describe('sleepUntilAborted', () => {
+  it('resolves after the delay, or as soon as the signal aborts', async () => {
+    const [clock, stop] = [new SimClock(), new AbortController()];
+    const ended: number[] = [];
+    const [short, long] = [10, 1000].map((delayMs) =>
+      sleepUntilAborted(clock, delayMs, stop.signal).then(() => ended.push(delayMs)),
+    );
+    await clock.run(100);
+    await short;
+    expect(ended).toEqual([10]);
+    stop.abort();
+    await long;
+    expect(ended).toEqual([10, 1000]);
   });
 });

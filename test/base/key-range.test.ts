@@ -8,6 +8,7 @@ import {
   isEmptyRange,
   isSameRange,
   overlaps,
+  prefixEnd,
   type UserRange,
 } from '../../src/base/key-range.js';
 
@@ -58,5 +59,15 @@ describe('key ranges', () => {
       'from the first key to before 2',
       'from 4 to the last key',
     ]);
+  });
+});
+
+describe('prefixEnd', () => {
+  it('raises the last byte below 255 in a copy, and has no result if there is none', () => {
+    const prefix = Buffer.of(1, 2, 255);
+    expect(prefixEnd(prefix)).toEqual(Uint8Array.of(1, 3));
+    expect([...prefix]).toEqual([1, 2, 255]);
+    expect(prefixEnd(Uint8Array.of(255, 255))).toBeUndefined();
+    expect(prefixEnd(Uint8Array.of())).toBeUndefined();
   });
 });

@@ -55,7 +55,7 @@ function loaded(isAsync: boolean): MapEngine {
   const engine = new MapEngine(isAsync);
   const [ring] = makeRings(1, { kind: 'fixed', bytes: 16 }, 0, new Prng(2));
   makeKeys(RECORDS, 'hashed').forEach((key, record) => {
-    engine.rows.set(key as string, new Uint8Array(ring!.take(record)));
+    engine.rows.set(key, new Uint8Array(ring!.take(record)));
   });
   return engine;
 }
