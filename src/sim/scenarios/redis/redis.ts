@@ -14,7 +14,7 @@ import { GATEWAY_DRILLS } from './gateway-drills.js';
 import { JobQueue } from './job-queue.js';
 import { largeReads } from './large-reads.js';
 import { LARGE_WRITE_KNOBS, LargeWriters } from './large-writers.js';
-import { drawSitePlan, runOnSite, Site, type Workload } from './site.js';
+import { drawSitePlan, runOnSite, type Site, type Workload } from './site.js';
 import { strikeInTurn } from './strikes.js';
 import { clocksGoBack, TIME_DRILLS } from './time-drills.js';
 
