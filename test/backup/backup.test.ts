@@ -8,11 +8,12 @@ import { listWith } from '../../src/backup/list-backups.js';
 import { pruneWith } from '../../src/backup/prune-backups.js';
 import { verifyWith } from '../../src/backup/verify-backups.js';
 import { restoreWith } from '../../src/backup/restore/restore-workdir.js';
-import { IoError } from '../../src/base/errors.js';
+import { IoError, NokvError } from '../../src/base/errors.js';
 import { writeMode } from '../../src/engine/files/mode-file.js';
 import { randomSteps } from '../../src/sim/env/inline-executor.js';
 import { SMALL } from '../crash/simulation.js';
 import { flip } from '../engine/db-fixture.js';
+import { expectError, rejectionOf } from '../outcomes.js';
 import { BACKUPS, envOn, openOn, restoredRows, rowsOf } from './backup-fixture.js';
 
 const value = (i: number, bytes: number): string => `${i}.`.repeat(bytes).slice(0, bytes);
@@ -374,7 +375,10 @@ describe('refused with a reason', () => {
       code: 'NOKV_FORMAT',
     });
     replaceText(env.fs, BACKUPS, 'NOKV-BACKUPS', '');
-    const { code, hint } = await restoreWith(env, BACKUPS, '/new').catch((error) => error);
+    const { code, hint } = expectError(
+      await rejectionOf(restoreWith(env, BACKUPS, '/new')),
+      NokvError,
+    );
     expect(code).toBe('NOKV_CORRUPTION');
     replaceText(env.fs, BACKUPS, 'NOKV-BACKUPS', /\{.*\}/.exec(hint)![0]);
     expect(() => checkMarker(env.fs.readFile(`${BACKUPS}/NOKV-BACKUPS`), '')).not.toThrow();

@@ -44,7 +44,9 @@ export class NokvProcess {
       this.#hasEnded = true;
       return (status ?? signal) as number | string;
     });
-    onEnd(async () => void (await this.end('SIGKILL')));
+    onEnd(async () => {
+      await this.end('SIGKILL');
+    });
   }
 
   /** The lines on standard error. @throws if one is not JSON */

@@ -56,7 +56,7 @@ it('gives a turn to a batch while the calls that wait for another region take al
   let waiting = 0;
   intercept(async (call, handle) => {
     const [read] = call.kind === 'reserve' ? call.reads : [];
-    if (read !== undefined && 'key' in read.rows && text(read.rows.key)!.startsWith('a')) {
+    if (read !== undefined && 'key' in read.rows && text(read.rows.key).startsWith('a')) {
       waiting++;
       await resumed;
     }

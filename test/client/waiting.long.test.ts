@@ -198,7 +198,7 @@ it.each([6, 1])(
       db.transaction(async (txn) => {
         for await (const { key } of txn.scan({ prefix: 'q/', limit: 1 })) {
           txn.del(key);
-          txn.put(prefix + text(key)!.slice(2), '');
+          txn.put(prefix + text(key).slice(2), '');
           return true;
         }
         return false;
@@ -227,7 +227,7 @@ it('reserves the range of a moving key for a user who may write nothing around i
         const [job] = await txn.scan({ prefix: 'q/', limit: 1 }).take(1);
         if (job === undefined) return false;
         txn.del(job.key);
-        txn.put(`done/${text(job.key)!.slice(2)}`, '');
+        txn.put(`done/${text(job.key).slice(2)}`, '');
         return true;
       },
       { isolation: 'serializable', retries: 5 },

@@ -13,7 +13,9 @@ const regions = [
 ];
 const stores = new LoopbackStores(suiteDirectory());
 
-beforeAll(async () => void (await stores.start({ regions })));
+beforeAll(async () => {
+  await stores.start({ regions });
+});
 afterAll(() => stores.close());
 
 const admin = (): ClusterAdmin => new ClusterAdmin(stores.addresses);

@@ -1,8 +1,10 @@
 /** `nokv stores rejoin`, and the refusal of a second process under one store id. */
 import { describe, expect, it } from 'vitest';
+import { NokvError } from '../../../src/base/errors.js';
 import { replaceText } from '../../../src/base/files/replace-file.js';
 import { ClusterAdmin } from '../../../src/client/admin/cluster-admin.js';
 import { type Rejoined, rejoinStore } from '../../../src/node/store/rejoin.js';
+import { expectError, rejectionOf } from '../../outcomes.js';
 import { RepairWorld, WORKDIR } from '../../raftstore/repair-world.js';
 import { regionsCutAt } from '../../simulated-world.js';
 
@@ -63,7 +65,7 @@ describe('rejoinStore', () => {
     world.kill(3);
     const { disk } = world.machine(3);
     disk.remove(`${WORKDIR}/MODE.json`);
-    const { code, hint } = await world.restart(3).catch((error) => error);
+    const { code, hint } = expectError(await rejectionOf(world.restart(3)), NokvError);
     expect(code).toBe('NOKV_MODE');
     world.kill(3);
     replaceText(
