@@ -70,19 +70,19 @@ function switchOff(story: RegExp): Undo {
 export const PLANTED_BUGS: readonly PlantedBug[] = [
   {
     name: 'versions do not follow the timestamps of PD',
-    seed: 22,
+    seed: 23,
     faults: ['pd', 'kill'],
     plant: () => switchOff(/^a snapshot does not show a later write/),
   },
   {
     name: 'a region that has assigned versions without PD refuses no timestamps',
-    seed: 11,
+    seed: 16,
     faults: ['pd'],
     plant: () => switchOff(/^an old moment is refused/),
   },
   {
     name: 'commit records are forgotten',
-    seed: 3,
+    seed: 4,
     faults: ['pd', 'kill'],
     plant: () => switchOff(/^the mark of a rollback/),
   },
@@ -115,7 +115,7 @@ export const PLANTED_BUGS: readonly PlantedBug[] = [
   },
   {
     name: 'an entry is applied before the local log is synced',
-    seed: 32,
+    seed: 43,
     faults: ['power', 'slow'],
     plant: () =>
       all(
@@ -139,7 +139,7 @@ export const PLANTED_BUGS: readonly PlantedBug[] = [
   },
   {
     name: 'a read skips ReadIndex',
-    seed: 45,
+    seed: 47,
     faults: ['freeze'],
     plant: () => plantInCore('a read is answered without asking a quorum'),
   },
@@ -207,7 +207,7 @@ export const PLANTED_BUGS: readonly PlantedBug[] = [
   {
     name: "a waiter is answered with another entry's result",
     faults: ['cut', 'freeze'],
-    seed: 152,
+    seed: 153,
     plant: () =>
       patch(
         Proposals.prototype,
