@@ -183,8 +183,10 @@ async function confirmed(
   if (digests.every(({ difference }) => difference === undefined)) return digests;
   try {
     const again = await compareAgain();
-    const isComplete = again.every(
-      ({ problem }, i) => problem === '' || digests[i]?.problem !== '',
+    // The second pass may miss only a replica that has failed in the first one without showing a difference.
+    const isComplete = digests.every(
+      ({ problem, difference }, i) =>
+        again[i]?.problem === '' || (problem !== '' && difference === undefined),
     );
     return isComplete ? again : digests;
   } catch (error) {

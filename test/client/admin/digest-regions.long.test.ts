@@ -1,6 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import { digestText } from '../../../src/engine/digest/row-digest.js';
 import type { Db } from '../../../src/engine/db.js';
+import { FAMILY_DEFAULT } from '../../../src/engine/key.js';
 import { digestDatabase } from '../../../src/migrate/digest-database.js';
 import { type FamilyTotals, sumOfFamilies } from '../../../src/engine/digest/family-totals.js';
 import { type DigestNodes, digestRegions } from '../../../src/client/admin/digest-regions.js';
@@ -108,7 +109,7 @@ describe('digests of a cluster', () => {
     await group.closeAll();
   });
 
-  it.each(['overwritten', 'unreadable', 'leaderless'])(
+  it.each(['overwritten', 'unreadable', 'leaderless', 'on a store that has already failed'])(
     'still report a row that is %s when its difference is to be confirmed',
     async (event) => {
       const group = await started(5);
@@ -117,9 +118,13 @@ describe('digests of a cluster', () => {
       await group.until(() => [...db.db.versions('k79')].length > 0);
       await db.db.put('k79', 'changed', { version: [...db.db.versions('k79')][0]?.version ?? 0 });
       const nodes = nodesOf(group, () => Promise.resolve());
-      let snapshots = 0;
+      let [snapshots, hasFailed] = [0, false];
       const send: DigestNodes['send'] = async (node, call) => {
         if (call.kind === 'get' && ++snapshots === 2) await group.put('k79', 'later');
+        // The store fails during the first pass, after the column family of the row has been compared.
+        hasFailed ||=
+          event.endsWith('failed') && call.kind === 'digest' && call.family !== FAMILY_DEFAULT;
+        if (hasFailed && node === addressOf(follower)) return undefined;
         const isSilent =
           event === 'leaderless' || (event === 'unreadable' && node === addressOf(follower));
         return snapshots > 1 && isSilent ? undefined : nodes.send(node, call);
