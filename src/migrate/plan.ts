@@ -25,7 +25,15 @@ import type { Finding } from '../engine/inspect/findings.js';
 import { type Inspection, openInspection } from '../engine/inspect/open-inspection.js';
 import { Salvage } from '../engine/inspect/salvage.js';
 import { encodeKey, FAMILY_SYSTEM, keySuccessor } from '../engine/key.js';
-import { type Mode, PREPARING, readMode, STANDALONE } from '../engine/files/mode-file.js';
+import {
+  hasMode,
+  hasRaftLog,
+  type Mode,
+  MODE_HINT,
+  PREPARING,
+  readMode,
+  STANDALONE,
+} from '../engine/files/mode-file.js';
 import { timestampOf } from '../base/time/timestamp.js';
 import { WRITE_BYTES_MAX } from '../rpc/messages/kv.js';
 
@@ -111,6 +119,10 @@ class Planning {
       const status = `nokv migrate status ${this.#workdirFlag}`;
       this.#blockers.push(`it is in mode "${mode}": it is a replica already; see "${status}"`);
     }
+    // A migration and its rollback would both delete the log, which may hold the only copy of the last writes.
+    const { fs } = this.#env;
+    if (!hasMode(fs, this.#workdir) && hasRaftLog(fs, this.#workdir))
+      this.#blockers.push(`it is a node that has lost its mode file. ${MODE_HINT}`);
     // A replica is held by its own store, which the operator should not be told to stop.
     if (holder !== undefined && !isMember) {
       this.#blockers.push(`held by ${holder}: stop that process, and run this again`);

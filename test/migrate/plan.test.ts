@@ -120,6 +120,14 @@ describe('planMigration', () => {
       },
       'remove it when the directory was never migrated',
     ],
+    [
+      'the Raft log of a store that has lost its MODE.json',
+      (fs) => {
+        fs.makeDirectory(`${WORKDIR}/raft`);
+        fs.open(`${WORKDIR}/raft/00001.rlog`, 'create').close();
+      },
+      '{"mode":"cluster","store_id":N}',
+    ],
   ])('is stopped by %s', async (_what, damage, fix) => {
     const env = await filled();
     damage(env.fs);

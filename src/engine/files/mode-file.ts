@@ -12,6 +12,7 @@ import { CorruptionError, ModeError } from '../../base/errors.js';
 import { jsonLine, type JsonObject, readObjectFile } from '../../base/files/json-file.js';
 import { replaceText } from '../../base/files/replace-file.js';
 import { shellWord } from '../../base/text/shell-word.js';
+import { listSegments, RAFT_DIRECTORY } from '../../log/raft-log-files.js';
 import { CURRENT_NAME, MODE_NAME } from './file-names.js';
 
 export const STANDALONE = 'standalone';
@@ -43,6 +44,11 @@ export function hasMode(fs: Pick<Fs, 'join' | 'stat'>, workdir: string): boolean
 
 export function hasDatabase(fs: Pick<Fs, 'join' | 'stat'>, workdir: string): boolean {
   return fs.stat(fs.join(workdir, CURRENT_NAME)) !== undefined;
+}
+
+/** True for a workdir that a node has served, even if it has lost its mode file. */
+export function hasRaftLog(fs: Pick<Fs, 'join' | 'stat' | 'list'>, workdir: string): boolean {
+  return listSegments(fs, fs.join(workdir, RAFT_DIRECTORY)).length > 0;
 }
 
 /** Writes the mode of a workdir atomically and durably. @throws IoError */

@@ -2,8 +2,7 @@
 import type { Fs } from '../../base/env.js';
 import { type CorruptionDetails, CorruptionError, NokvError } from '../../base/errors.js';
 import { MODE_NAME } from '../../engine/files/file-names.js';
-import { hasDatabase, hasMode, MODE_HINT } from '../../engine/files/mode-file.js';
-import { listSegments, RAFT_DIRECTORY } from '../../log/raft-log-files.js';
+import { hasDatabase, hasMode, hasRaftLog, MODE_HINT } from '../../engine/files/mode-file.js';
 import { rejoinCommand } from '../lifecycle/set-aside.js';
 
 export const REJOIN_HINT =
@@ -21,16 +20,13 @@ export function withRejoinHint(
     ? 'If the other PD members run, move this workdir away and start the member with --join'
     : `To fetch the data from the other stores (docs/operations/self-healing.md), run: ${rejoinCommand(workdir, others)}`;
   if (!(error instanceof NokvError)) return error;
-  const { code, message } = error;
-  const lacksMode = code === 'NOKV_MODE' && !hasMode(fs, workdir);
-  if (lacksMode || (code === 'NOKV_NOT_FOUND' && !hasDatabase(fs, workdir))) {
-    // The Raft log shows that this is neither an embedded database nor a wrong path, which the engine's hints assume.
-    if (listSegments(fs, fs.join(workdir, RAFT_DIRECTORY)).length === 0) return error;
-    return new NokvError(code, message, {
-      details: error.details,
-      hint: lacksMode ? MODE_HINT : hint,
-    });
+  // A Raft log shows that this is neither an embedded database nor a wrong path, which the engine's errors assume.
+  if (error.code === 'NOKV_MODE' && !hasMode(fs, workdir) && hasRaftLog(fs, workdir)) {
+    const message = `Cannot open ${workdir}: it has a Raft log, but no ${MODE_NAME}`;
+    return new NokvError(error.code, message, { details: { workdir }, hint: MODE_HINT });
   }
+  if (error.code === 'NOKV_NOT_FOUND' && !hasDatabase(fs, workdir) && hasRaftLog(fs, workdir))
+    return new NokvError(error.code, error.message, { details: error.details, hint });
   // An error with a cause has been explained already, for example as a workdir that was copied while in use.
   if (!(error instanceof CorruptionError) || error.cause !== undefined) return error;
   // The command needs the store id in the mode file.
