@@ -14,15 +14,8 @@ import {
 import { shown, tooManyArguments, wrongArity } from '../protocol/error-text.js';
 import { OK, RedisError, type Reply, ReplyMap, ReplySet } from '../protocol/reply.js';
 import type { Client, Server, SessionCommand } from '../session/client.js';
-import {
-  helpReply,
-  integer,
-  subcommand,
-  subcommandFault,
-  type Subcommands,
-  word,
-} from './arguments.js';
-import { sessionCommand } from './session-command.js';
+import { helpSubcommand, integer, subcommandFault, type Subcommands, word } from './arguments.js';
+import { containerCommand } from './session-command.js';
 
 type Run = (client: Client, args: readonly Buffer[]) => Reply | Promise<Reply>;
 
@@ -158,35 +151,24 @@ const SUBCOMMANDS: Subcommands<Run> = {
   // Every change is durable before its reply.
   SAVE: [2, () => OK],
   LOAD: [2, () => NO_FILE],
-  HELP: [
-    2,
-    () =>
-      helpReply('ACL', [
-        'CAT [<category>] -- List the categories, or the commands of one.',
-        'DELUSER <username> [<username> ...] -- Delete users, and close their connections.',
-        'DRYRUN <username> <command> [<arg> ...] -- Tell whether a user may run a command.',
-        'GENPASS [<bits>] -- Generate a password, by default of 256 bits.',
-        'GETUSER <username> -- Describe a user.',
-        'LIST -- Describe all users as rules.',
-        'LOAD -- Fail, because there is no ACL file.',
-        'LOG [<count> | RESET] -- Show or clear the recent denials and failed logins.',
-        'SAVE -- Do nothing, because every change is already stored.',
-        'SETUSER <username> [<rule> ...] -- Create or change a user.',
-        'USERS -- List the names of the users.',
-        'WHOAMI -- Return the user of this connection.',
-      ]),
-  ],
+  HELP: helpSubcommand('ACL', [
+    'CAT [<category>] -- List the categories, or the commands of one.',
+    'DELUSER <username> [<username> ...] -- Delete users, and close their connections.',
+    'DRYRUN <username> <command> [<arg> ...] -- Tell whether a user may run a command.',
+    'GENPASS [<bits>] -- Generate a password, by default of 256 bits.',
+    'GETUSER <username> -- Describe a user.',
+    'LIST -- Describe all users as rules.',
+    'LOAD -- Fail, because there is no ACL file.',
+    'LOG [<count> | RESET] -- Show or clear the recent denials and failed logins.',
+    'SAVE -- Do nothing, because every change is already stored.',
+    'SETUSER <username> [<rule> ...] -- Create or change a user.',
+    'USERS -- List the names of the users.',
+    'WHOAMI -- Return the user of this connection.',
+  ]),
 };
 
-export const ACL_COMMAND: SessionCommand = {
-  ...sessionCommand(
-    'acl',
-    -2,
-    ['admin', 'noscript'],
-    'server',
-    '6.0.0',
-    'Manages users and their permissions.',
-    (client, args) => subcommand('acl', SUBCOMMANDS, args)(client, args),
-  ),
-  subcommands: SUBCOMMANDS,
-};
+export const ACL_COMMAND: SessionCommand = containerCommand(
+  'acl',
+  ['admin', 'noscript'],
+  SUBCOMMANDS,
+);

@@ -15,9 +15,12 @@ export function integer(arg: Buffer | undefined, error: RedisError = NOT_AN_INTE
   return value;
 }
 
-/** What `CLIENT HELP` and the like answer. */
-export function helpReply(command: string, lines: readonly string[]): Reply {
-  return [
+/** Defines the subcommand HELP. Each line has the form `usage -- explanation`. */
+export function helpSubcommand(
+  command: string,
+  lines: readonly string[],
+): [arity: number, run: () => Reply] {
+  const text = [
     `${command} <subcommand> [<arg> [value] [opt] ...]. Subcommands are:`,
     ...lines.flatMap((line) => {
       const [usage = '', what = ''] = line.split(' -- ');
@@ -25,7 +28,8 @@ export function helpReply(command: string, lines: readonly string[]): Reply {
     }),
     'HELP',
     '    Print this help.',
-  ].map((line) => new SimpleString(line));
+  ];
+  return [2, () => text.map((line) => new SimpleString(line))];
 }
 
 /** Subcommands by upper-case name, each with its arity (counting both names; negative means at least) and its handler. */

@@ -4,9 +4,10 @@ import type { KeyCommand } from '../command.js';
 import { EVENT_STRING } from '../keyspace/events.js';
 import type { Keyspace } from '../keyspace/keyspace.js';
 import type { StringDraft, StringValue } from '../keyspace/string-value.js';
+import { SYNTAX_ERROR } from '../protocol/error-text.js';
 import { RedisError, type Reply } from '../protocol/reply.js';
 import { ELEMENT_STEPS, spend } from '../time-slice.js';
-import { arg, integerArg, isWord, narrow, parseInteger, SYNTAX_ERROR } from './data-arguments.js';
+import { arg, integerArg, isWord, narrow, parseInteger } from './data-arguments.js';
 import { bitOffset } from './bits.js';
 import { GROW, keyCommand, ONE_KEY, READ_FAST } from './command-specs.js';
 
@@ -159,24 +160,8 @@ function bitfield(keyspace: Keyspace, args: readonly Buffer[], isReadOnly: boole
 }
 
 export const BITFIELD_COMMANDS: readonly KeyCommand[] = [
-  keyCommand(
-    'bitmap',
-    'bitfield',
-    -2,
-    GROW,
-    ONE_KEY,
-    '3.2.0',
-    'Perform arbitrary bitfield integer operations on strings',
-    (keyspace, args) => bitfield(keyspace, args, false),
-  ),
-  keyCommand(
-    'bitmap',
-    'bitfield_ro',
-    -2,
-    READ_FAST,
-    ONE_KEY,
-    '6.0.0',
-    'Perform arbitrary bitfield integer operations on strings. Read-only variant of BITFIELD',
-    (keyspace, args) => bitfield(keyspace, args, true),
+  keyCommand('bitfield', -2, GROW, ONE_KEY, (keyspace, args) => bitfield(keyspace, args, false)),
+  keyCommand('bitfield_ro', -2, READ_FAST, ONE_KEY, (keyspace, args) =>
+    bitfield(keyspace, args, true),
   ),
 ];

@@ -10,6 +10,7 @@ import {
   type StringDraft,
   type StringValue,
 } from '../keyspace/string-value.js';
+import { SYNTAX_ERROR } from '../protocol/error-text.js';
 import { RedisError, type Reply } from '../protocol/reply.js';
 import { spend } from '../time-slice.js';
 import {
@@ -20,7 +21,6 @@ import {
   parseInteger,
   positionArg,
   STRING_BYTES_MAX,
-  SYNTAX_ERROR,
 } from './data-arguments.js';
 import { GROW, keyCommand, ONE_KEY, READ, READ_FAST } from './command-specs.js';
 
@@ -249,54 +249,9 @@ function combineInto(
 }
 
 export const BIT_COMMANDS: readonly KeyCommand[] = [
-  keyCommand(
-    'bitmap',
-    'setbit',
-    4,
-    GROW,
-    ONE_KEY,
-    '2.2.0',
-    'Sets or clears the bit at offset in the string value stored at key',
-    setbit,
-  ),
-  keyCommand(
-    'bitmap',
-    'getbit',
-    3,
-    READ_FAST,
-    ONE_KEY,
-    '2.2.0',
-    'Returns the bit value at offset in the string value stored at key',
-    getbit,
-  ),
-  keyCommand(
-    'bitmap',
-    'bitcount',
-    -2,
-    READ,
-    ONE_KEY,
-    '2.6.0',
-    'Count set bits in a string',
-    bitcount,
-  ),
-  keyCommand(
-    'bitmap',
-    'bitpos',
-    -3,
-    READ,
-    ONE_KEY,
-    '2.8.7',
-    'Find first bit set or clear in a string',
-    bitpos,
-  ),
-  keyCommand(
-    'bitmap',
-    'bitop',
-    -4,
-    GROW,
-    [2, -1, 1],
-    '2.6.0',
-    'Perform bitwise operations between strings',
-    bitop,
-  ),
+  keyCommand('setbit', 4, GROW, ONE_KEY, setbit),
+  keyCommand('getbit', 3, READ_FAST, ONE_KEY, getbit),
+  keyCommand('bitcount', -2, READ, ONE_KEY, bitcount),
+  keyCommand('bitpos', -3, READ, ONE_KEY, bitpos),
+  keyCommand('bitop', -4, GROW, [2, -1, 1], bitop),
 ];

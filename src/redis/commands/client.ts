@@ -2,7 +2,7 @@
 import type { Client, SessionCommand } from '../session/client.js';
 import { shown, SYNTAX_ERROR } from '../protocol/error-text.js';
 import { OK, RedisError, type Reply, VerbatimText } from '../protocol/reply.js';
-import { helpReply, integer, type Subcommands, subcommand, word } from './arguments.js';
+import { helpSubcommand, integer, type Subcommands, subcommand, word } from './arguments.js';
 import { caching, refuseLateTracking, tracking, trackingInfo } from './client-tracking.js';
 import { sessionCommand } from './session-command.js';
 
@@ -258,46 +258,34 @@ const SUBCOMMANDS: Subcommands<Run> = {
   CACHING: [3, caching],
   TRACKING: [-3, tracking],
   TRACKINGINFO: [2, trackingInfo],
-  HELP: [
-    2,
-    () =>
-      helpReply('CLIENT', [
-        'CACHING (YES|NO) -- Track the keys of the next command in OPTIN mode, or not in OPTOUT mode.',
-        'GETNAME -- Return the name of the current connection.',
-        'GETREDIR -- Return the ID of the client that gets the invalidations.',
-        'ID -- Return the ID of the current connection.',
-        'INFO -- Return information about the current client connection.',
-        'KILL <ip:port> -- Kill connection made from <ip:port>.',
-        'KILL <option> <value> [<option> <value> [...]] -- Kill connections: ADDR, LADDR, ID, TYPE, USER, MAXAGE, SKIPME.',
-        'LIST [TYPE <type> | ID <id> ...] -- Return information about client connections.',
-        'NO-EVICT (ON|OFF) -- Accepted; clients are never evicted.',
-        'NO-TOUCH (ON|OFF) -- Accepted; reads leave no traces.',
-        'PAUSE <timeout> [WRITE|ALL] -- Hold the commands of all clients, or those that write, for <timeout> milliseconds.',
-        'REPLY (ON|OFF|SKIP) -- Control the replies sent to the current connection.',
-        'SETINFO (LIB-NAME|LIB-VER) <value> -- Say which library the client uses.',
-        'SETNAME <name> -- Assign the name <name> to the current connection.',
-        'TRACKING (ON|OFF) [REDIRECT <id>] [BCAST] [PREFIX <prefix> ...] [OPTIN|OPTOUT] [NOLOOP] -- Control client-side caching.',
-        'TRACKINGINFO -- Return the tracking options of the current connection.',
-        'UNBLOCK <clientid> [TIMEOUT|ERROR] -- End the wait of a client in a blocking command.',
-        'UNPAUSE -- End a pause before its time.',
-      ]),
-  ],
+  HELP: helpSubcommand('CLIENT', [
+    'CACHING (YES|NO) -- Track the keys of the next command in OPTIN mode, or not in OPTOUT mode.',
+    'GETNAME -- Return the name of the current connection.',
+    'GETREDIR -- Return the ID of the client that gets the invalidations.',
+    'ID -- Return the ID of the current connection.',
+    'INFO -- Return information about the current client connection.',
+    'KILL <ip:port> -- Kill connection made from <ip:port>.',
+    'KILL <option> <value> [<option> <value> [...]] -- Kill connections: ADDR, LADDR, ID, TYPE, USER, MAXAGE, SKIPME.',
+    'LIST [TYPE <type> | ID <id> ...] -- Return information about client connections.',
+    'NO-EVICT (ON|OFF) -- Accepted; clients are never evicted.',
+    'NO-TOUCH (ON|OFF) -- Accepted; reads leave no traces.',
+    'PAUSE <timeout> [WRITE|ALL] -- Hold the commands of all clients, or those that write, for <timeout> milliseconds.',
+    'REPLY (ON|OFF|SKIP) -- Control the replies sent to the current connection.',
+    'SETINFO (LIB-NAME|LIB-VER) <value> -- Say which library the client uses.',
+    'SETNAME <name> -- Assign the name <name> to the current connection.',
+    'TRACKING (ON|OFF) [REDIRECT <id>] [BCAST] [PREFIX <prefix> ...] [OPTIN|OPTOUT] [NOLOOP] -- Control client-side caching.',
+    'TRACKINGINFO -- Return the tracking options of the current connection.',
+    'UNBLOCK <clientid> [TIMEOUT|ERROR] -- End the wait of a client in a blocking command.',
+    'UNPAUSE -- End a pause before its time.',
+  ]),
 };
 
 export const CLIENT_COMMANDS: readonly SessionCommand[] = [
   {
-    ...sessionCommand(
-      'client',
-      -2,
-      ['noscript', 'loading', 'stale'],
-      'connection',
-      '2.4.0',
-      'Lists, names and ends connections.',
-      (client, args) => {
-        client.handshake.hasSentClient = true;
-        return subcommand('client', SUBCOMMANDS, args)(client, args);
-      },
-    ),
+    ...sessionCommand('client', -2, ['noscript', 'loading', 'stale'], (client, args) => {
+      client.handshake.hasSentClient = true;
+      return subcommand('client', SUBCOMMANDS, args)(client, args);
+    }),
     subcommands: SUBCOMMANDS,
     refuse: refuseLateTracking,
   },

@@ -6,7 +6,7 @@ import type { TableEntry } from '../command-table.js';
 import { SYNTAX_ERROR } from '../protocol/error-text.js';
 import { MatchBudget, withinMatchTime } from '../protocol/glob-pattern.js';
 import { RedisError, type Reply, ReplyMap, ReplySet, SimpleString } from '../protocol/reply.js';
-import { helpReply, type Subcommands, subcommand, word } from './arguments.js';
+import { helpSubcommand, type Subcommands, subcommand, word } from './arguments.js';
 import { keySpecsOf, keysWithFlags, type KeySpec } from './key-access.js';
 import { scriptableCommand } from './session-command.js';
 
@@ -147,34 +147,23 @@ const SUBCOMMANDS: Subcommands<Run> = {
   LIST: [-2, list],
   GETKEYS: [-3, getKeys],
   GETKEYSANDFLAGS: [-3, getKeysAndFlags],
-  HELP: [
-    2,
-    () =>
-      helpReply('COMMAND', [
-        '(no subcommand) -- Return details about all commands.',
-        'COUNT -- Return the total number of commands in this server.',
-        'LIST [FILTERBY (ACLCAT|PATTERN|MODULE) <value>] -- Return the names of commands.',
-        'INFO [<command-name> ...] -- Return details about commands.',
-        'DOCS [<command-name> ...] -- Return documentation of commands.',
-        'GETKEYS <full-command> -- Return the keys from a full command.',
-        'GETKEYSANDFLAGS <full-command> -- Return the keys and what the command does with them.',
-      ]),
-  ],
+  HELP: helpSubcommand('COMMAND', [
+    '(no subcommand) -- Return details about all commands.',
+    'COUNT -- Return the total number of commands in this server.',
+    'LIST [FILTERBY (ACLCAT|PATTERN|MODULE) <value>] -- Return the names of commands.',
+    'INFO [<command-name> ...] -- Return details about commands.',
+    'DOCS [<command-name> ...] -- Return documentation of commands.',
+    'GETKEYS <full-command> -- Return the keys from a full command.',
+    'GETKEYSANDFLAGS <full-command> -- Return the keys and what the command does with them.',
+  ]),
 };
 
 export const COMMAND_COMMANDS: readonly SessionCommand[] = [
   {
-    ...scriptableCommand(
-      'command',
-      -1,
-      ['loading', 'stale'],
-      'server',
-      '2.8.13',
-      'Lists the commands that there are.',
-      (client, args) =>
-        args.length === 1
-          ? client.server.table.entries.map(infoOf)
-          : subcommand('command', SUBCOMMANDS, args)(client, args),
+    ...scriptableCommand('command', -1, ['loading', 'stale'], (client, args) =>
+      args.length === 1
+        ? client.server.table.entries.map(infoOf)
+        : subcommand('command', SUBCOMMANDS, args)(client, args),
     ),
     subcommands: SUBCOMMANDS,
   },

@@ -1,6 +1,7 @@
-/** Shorthands for defining commands. */
+/** Shorthands for defining commands. The group, version and summary of a command come from command-docs.ts. */
 import { COUNT_ALL, COUNT_NONE, COUNT_VALUES, type Counting } from '../backend.js';
-import type { CommandFlag, CommandGroup, KeyCommand, KeyspaceCommand } from '../command.js';
+import type { CommandFlag, KeyCommand, KeyspaceCommand } from '../command.js';
+import { docsOf } from './command-docs.js';
 
 export const READ: readonly CommandFlag[] = ['readonly'];
 export const READ_FAST: readonly CommandFlag[] = ['readonly', 'fast'];
@@ -14,6 +15,8 @@ type Keys = readonly [first: number, last: number, step: number];
 export const ONE_KEY: Keys = [1, 1, 1];
 export const TWO_KEYS: Keys = [1, 2, 1];
 export const ALL_ARGUMENTS: Keys = [1, -1, 1];
+export const ALL_BUT_LAST: Keys = [1, -2, 1];
+export const AFTER_SUBCOMMAND: Keys = [2, 2, 1];
 export const EVERY_OTHER: Keys = [1, -1, 2];
 export const NO_KEYS: Keys = [0, 0, 0];
 
@@ -25,29 +28,23 @@ function countingOf(name: string, flags: readonly CommandFlag[]): Counting {
   return TELLING.includes(name) ? COUNT_VALUES : COUNT_NONE;
 }
 
-/** Defines a data command on named keys. The group comes first, so that a file can bind it once for all its commands. */
+/** Defines a data command on named keys. */
 export function keyCommand(
-  group: CommandGroup,
   name: string,
   arity: number,
   flags: readonly CommandFlag[],
   keys: Keys,
-  since: string,
-  summary: string,
   run: KeyCommand['run'],
 ): KeyCommand {
   const counting = countingOf(name, flags);
-  return { kind: 'keys', name, arity, flags, keys, group, summary, since, counting, run };
+  return { kind: 'keys', name, arity, flags, keys, ...docsOf(name), counting, run };
 }
 
 export function keyspaceCommand(
-  group: CommandGroup,
   name: string,
   arity: number,
   flags: readonly CommandFlag[],
-  since: string,
-  summary: string,
   run: KeyspaceCommand['run'],
 ): KeyspaceCommand {
-  return { kind: 'keyspace', name, arity, flags, keys: NO_KEYS, group, summary, since, run };
+  return { kind: 'keyspace', name, arity, flags, keys: NO_KEYS, ...docsOf(name), run };
 }

@@ -1,9 +1,10 @@
 /** CONFIG: the settings of config.ts. */
 import type { SettingChange } from '../config.js';
+import { wrongArity } from '../protocol/error-text.js';
 import type { Client, SessionCommand } from '../session/client.js';
 import { withinMatchTime } from '../protocol/glob-pattern.js';
 import { OK, RedisError, type Reply, ReplyMap } from '../protocol/reply.js';
-import { helpReply, type Subcommands, subcommand } from './arguments.js';
+import { helpSubcommand, type Subcommands, subcommand } from './arguments.js';
 import { sessionCommand } from './session-command.js';
 
 type Run = (client: Client, args: readonly Buffer[]) => Reply | Promise<Reply>;
@@ -13,9 +14,7 @@ function get({ server }: Client, args: readonly Buffer[]): Reply {
 }
 
 function set(client: Client, args: readonly Buffer[]): Reply | Promise<Reply> {
-  if (args.length % 2 === 1) {
-    return new RedisError("ERR wrong number of arguments for 'config|set' command");
-  }
+  if (args.length % 2 === 1) return wrongArity('config|set');
   const pairs: [string, string][] = [];
   for (let i = 2; i < args.length; i += 2) {
     const name = (args[i] as Buffer).toString().toLowerCase();
@@ -54,32 +53,20 @@ const SUBCOMMANDS: Subcommands<Run> = {
   UNSET: [-3, unset],
   RESETSTAT: [2, resetStatistics],
   REWRITE: [2, () => new RedisError('ERR The server is running without a config file')],
-  HELP: [
-    2,
-    () =>
-      helpReply('CONFIG', [
-        'GET <pattern> -- Return parameters matching the glob-like <pattern> and their values.',
-        'SET <directive> <value> -- Set the configuration <directive> to <value>.',
-        'UNSET <directive> [<directive> ...] -- Return to the value of the flag, or to the default.',
-        'RESETSTAT -- Reset statistics reported by the INFO command.',
-      ]),
-  ],
+  HELP: helpSubcommand('CONFIG', [
+    'GET <pattern> -- Return parameters matching the glob-like <pattern> and their values.',
+    'SET <directive> <value> -- Set the configuration <directive> to <value>.',
+    'UNSET <directive> [<directive> ...] -- Return to the value of the flag, or to the default.',
+    'RESETSTAT -- Reset statistics reported by the INFO command.',
+  ]),
 };
 
 export const CONFIG_COMMANDS: readonly SessionCommand[] = [
   {
-    ...sessionCommand(
-      'config',
-      -2,
-      ['admin', 'noscript', 'loading', 'stale'],
-      'server',
-      '2.0.0',
-      'Reads and changes settings.',
-      (client, args) => {
-        client.handshake.hasSentConfig = true;
-        return subcommand('config', SUBCOMMANDS, args)(client, args);
-      },
-    ),
+    ...sessionCommand('config', -2, ['admin', 'noscript', 'loading', 'stale'], (client, args) => {
+      client.handshake.hasSentConfig = true;
+      return subcommand('config', SUBCOMMANDS, args)(client, args);
+    }),
     subcommands: SUBCOMMANDS,
   },
 ];

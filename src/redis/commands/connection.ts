@@ -1,7 +1,13 @@
 /** HELLO, AUTH, PING and what else concerns one connection; CLIENT is in client.ts. */
 import { DEFAULT_USER } from '../acl/login.js';
 import type { Client, CommandCaller, SessionCommand } from '../session/client.js';
-import { GATEWAY_DOWN, shown, SYNTAX_ERROR, WRONGPASS } from '../protocol/error-text.js';
+import {
+  GATEWAY_DOWN,
+  shown,
+  SYNTAX_ERROR,
+  wrongArity,
+  WRONGPASS,
+} from '../protocol/error-text.js';
 import { DATABASES } from '../keyspace/row-keys.js';
 import { OK, PONG, RedisError, type Reply, ReplyMap, SimpleString } from '../protocol/reply.js';
 import { userNameOf } from './acl.js';
@@ -116,7 +122,7 @@ function refuseSelect(client: Client, args: readonly Buffer[]): RedisError | und
 }
 
 function ping(client: CommandCaller, args: readonly Buffer[]): Reply {
-  if (args.length > 2) return new RedisError("ERR wrong number of arguments for 'ping' command");
+  if (args.length > 2) return wrongArity('ping');
   if (client.isOnlyListening) return ['pong', args[1] ?? ''];
   return args[1] ?? PONG;
 }
@@ -133,71 +139,20 @@ function reset(client: Client): Reply {
   return RESET_REPLY;
 }
 
-/** The flags that most connection commands have. */
-const ANY_TIME = ['noscript', 'loading', 'stale', 'fast'] as const;
+/** The flags of the commands that a client may send at any time, even before it has logged in. */
+const ANY_TIME = ['noscript', 'loading', 'stale', 'fast', 'no_auth', 'allow_busy'] as const;
 
 export const CONNECTION_COMMANDS: readonly SessionCommand[] = [
-  sessionCommand(
-    'auth',
-    -2,
-    [...ANY_TIME, 'no_auth', 'allow_busy', 'skip_slowlog'],
-    'connection',
-    '1.0.0',
-    'Says who the client is.',
-    auth,
-  ),
-  sessionCommand(
-    'hello',
-    -1,
-    [...ANY_TIME, 'no_auth', 'allow_busy', 'skip_slowlog'],
-    'connection',
-    '6.0.0',
-    'Chooses the version of the protocol, and may say who the client is.',
-    hello,
-  ),
+  sessionCommand('auth', -2, [...ANY_TIME, 'skip_slowlog'], auth),
+  sessionCommand('hello', -1, [...ANY_TIME, 'skip_slowlog'], hello),
   {
-    ...scriptableCommand('ping', -1, ['fast'], 'connection', '1.0.0', 'Answers.', ping),
+    ...scriptableCommand('ping', -1, ['fast'], ping),
     // Load balancers and probes judge a server by PING.
     run: (client, args) =>
       client.server.group?.isDown === true ? GATEWAY_DOWN : ping(client, args),
   },
-  scriptableCommand(
-    'echo',
-    2,
-    ['loading', 'stale', 'fast'],
-    'connection',
-    '1.0.0',
-    'Answers what it is given.',
-    (_client, args) => args[1] as Buffer,
-  ),
-  {
-    ...sessionCommand(
-      'select',
-      2,
-      ['loading', 'stale', 'fast'],
-      'connection',
-      '1.0.0',
-      'Chooses the database, 0 to 15.',
-      select,
-    ),
-    refuse: refuseSelect,
-  },
-  sessionCommand(
-    'quit',
-    -1,
-    [...ANY_TIME, 'no_auth', 'allow_busy'],
-    'connection',
-    '1.0.0',
-    'Closes the connection.',
-    quit,
-  ),
-  sessionCommand(
-    'reset',
-    1,
-    [...ANY_TIME, 'no_auth', 'allow_busy'],
-    'connection',
-    '6.2.0',
-    'Makes the connection as it was at its beginning.',
-    reset,
-  ),
+  scriptableCommand('echo', 2, ['loading', 'stale', 'fast'], (_client, args) => args[1] as Buffer),
+  { ...sessionCommand('select', 2, ['loading', 'stale', 'fast'], select), refuse: refuseSelect },
+  sessionCommand('quit', -1, ANY_TIME, quit),
+  sessionCommand('reset', 1, ANY_TIME, reset),
 ];

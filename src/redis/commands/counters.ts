@@ -3,6 +3,7 @@ import { NO_EXPIRY } from '../backend.js';
 import type { KeyCommand } from '../command.js';
 import { EVENT_STRING } from '../keyspace/events.js';
 import type { Keyspace } from '../keyspace/keyspace.js';
+import { NOT_A_FLOAT, NOT_AN_INTEGER } from '../protocol/error-text.js';
 import { RedisError, type Reply } from '../protocol/reply.js';
 import {
   arg,
@@ -11,7 +12,6 @@ import {
   integerArg,
   integerBytes,
   narrow,
-  NOT_AN_INTEGER,
   parseInteger,
 } from './data-arguments.js';
 import { GROW_FAST, keyCommand, ONE_KEY } from './command-specs.js';
@@ -24,7 +24,6 @@ import {
 } from './long-double.js';
 
 const OVERFLOW = new RedisError('ERR increment or decrement would overflow');
-export const NOT_A_FLOAT = new RedisError('ERR value is not a valid float');
 
 function add(keyspace: Keyspace, key: Buffer, increment: number | bigint): Reply {
   const old = keyspace.get(key);
@@ -73,54 +72,11 @@ function incrbyfloat(keyspace: Keyspace, args: readonly Buffer[]): Reply {
 }
 
 export const COUNTER_COMMANDS: readonly KeyCommand[] = [
-  keyCommand(
-    'string',
-    'incr',
-    2,
-    GROW_FAST,
-    ONE_KEY,
-    '1.0.0',
-    'Increment the integer value of a key by one',
-    (keyspace, args) => add(keyspace, arg(args, 1), 1),
+  keyCommand('incr', 2, GROW_FAST, ONE_KEY, (keyspace, args) => add(keyspace, arg(args, 1), 1)),
+  keyCommand('decr', 2, GROW_FAST, ONE_KEY, (keyspace, args) => add(keyspace, arg(args, 1), -1)),
+  keyCommand('incrby', 3, GROW_FAST, ONE_KEY, (keyspace, args) =>
+    add(keyspace, arg(args, 1), integerArg(args, 2)),
   ),
-  keyCommand(
-    'string',
-    'decr',
-    2,
-    GROW_FAST,
-    ONE_KEY,
-    '1.0.0',
-    'Decrement the integer value of a key by one',
-    (keyspace, args) => add(keyspace, arg(args, 1), -1),
-  ),
-  keyCommand(
-    'string',
-    'incrby',
-    3,
-    GROW_FAST,
-    ONE_KEY,
-    '1.0.0',
-    'Increment the integer value of a key by the given amount',
-    (keyspace, args) => add(keyspace, arg(args, 1), integerArg(args, 2)),
-  ),
-  keyCommand(
-    'string',
-    'decrby',
-    3,
-    GROW_FAST,
-    ONE_KEY,
-    '1.0.0',
-    'Decrement the integer value of a key by the given number',
-    decrby,
-  ),
-  keyCommand(
-    'string',
-    'incrbyfloat',
-    3,
-    GROW_FAST,
-    ONE_KEY,
-    '2.6.0',
-    'Increment the float value of a key by the given amount',
-    incrbyfloat,
-  ),
+  keyCommand('decrby', 3, GROW_FAST, ONE_KEY, decrby),
+  keyCommand('incrbyfloat', 3, GROW_FAST, ONE_KEY, incrbyfloat),
 ];

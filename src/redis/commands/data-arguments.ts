@@ -3,12 +3,10 @@
  * arguments are parsed without allocation. Integers are numbers where that is exact, and bigints otherwise.
  */
 import { asBuffer } from '../../base/bytes/bytes.js';
+import { NOT_AN_INTEGER } from '../protocol/error-text.js';
 import { pooledBytes } from '../protocol/pooled-bytes.js';
 import { RedisError } from '../protocol/reply.js';
 import { parseLongDouble } from './long-double.js';
-
-export const SYNTAX_ERROR = new RedisError('ERR syntax error');
-export const NOT_AN_INTEGER = new RedisError('ERR value is not an integer or out of range');
 
 export const INT64_MAX = 9_223_372_036_854_775_807n;
 export const INT64_MIN = -9_223_372_036_854_775_808n;

@@ -5,6 +5,7 @@ import type { KeyCommand } from '../command.js';
 import { Collection } from '../keyspace/collection.js';
 import { EVENT_GENERIC } from '../keyspace/events.js';
 import type { Keyspace } from '../keyspace/keyspace.js';
+import { SYNTAX_ERROR } from '../protocol/error-text.js';
 import { check, isKnownVersion, RdbError } from '../rdb/format.js';
 import { isExpiringField, type Item, itemBytes } from '../rdb/items.js';
 import { itemsOf, openPayload, type Payload, sealPayload } from '../rdb/payload.js';
@@ -15,7 +16,7 @@ import { OK, RedisError, type Reply } from '../protocol/reply.js';
 import { NameSet } from '../types/table/member-ref.js';
 import { MemberTable, requireFieldExpiry } from '../types/table/member-table.js';
 import { GROW, keyCommand, ONE_KEY, READ } from './command-specs.js';
-import { arg, isWord, positionArg, STRING_BYTES_MAX, SYNTAX_ERROR } from './data-arguments.js';
+import { arg, isWord, positionArg, STRING_BYTES_MAX } from './data-arguments.js';
 import { goneAfter } from './expiry-time.js';
 import { wholeValueOf } from './object.js';
 
@@ -136,9 +137,6 @@ function checkItems(keyspace: Keyspace, payload: Payload): void {
 }
 
 export const DUMP_COMMANDS: readonly KeyCommand[] = [
-  {
-    ...keyCommand('generic', 'dump', 2, READ, ONE_KEY, '2.6.0', 'Serialize a value', dump),
-    counting: COUNT_VALUES,
-  },
-  keyCommand('generic', 'restore', -4, GROW, ONE_KEY, '2.6.0', 'Make a key of a DUMP', restore),
+  { ...keyCommand('dump', 2, READ, ONE_KEY, dump), counting: COUNT_VALUES },
+  keyCommand('restore', -4, GROW, ONE_KEY, restore),
 ];

@@ -85,48 +85,22 @@ function persist(keyspace: Keyspace, args: readonly Buffer[]): Reply {
   return 1;
 }
 
-const setter = (
-  name: string,
-  since: string,
-  summary: string,
-  isSeconds: boolean,
-  isRelative: boolean,
-): KeyCommand => {
+const setter = (name: string, isSeconds: boolean, isRelative: boolean): KeyCommand => {
   const run = expire(name, isSeconds, isRelative);
-  return keyCommand('generic', name, -3, WRITE_FAST, ONE_KEY, since, summary, run);
+  return keyCommand(name, -3, WRITE_FAST, ONE_KEY, run);
 };
 
-const getter = (name: string, since: string, summary: string, run: KeyCommand['run']): KeyCommand =>
-  keyCommand('generic', name, 2, READ_FAST, ONE_KEY, since, summary, run);
+const getter = (name: string, run: KeyCommand['run']): KeyCommand =>
+  keyCommand(name, 2, READ_FAST, ONE_KEY, run);
 
 export const EXPIRE_COMMANDS: readonly KeyCommand[] = [
-  setter('expire', '1.0.0', "Set a key's time to live in seconds", true, true),
-  setter('pexpire', '2.6.0', "Set a key's time to live in milliseconds", false, true),
-  setter('expireat', '1.2.0', 'Set the expiration for a key as a UNIX timestamp', true, false),
-  setter(
-    'pexpireat',
-    '2.6.0',
-    'Set the expiration for a key as a UNIX timestamp specified in milliseconds',
-    false,
-    false,
-  ),
-  getter('ttl', '1.0.0', 'Get the time to live for a key in seconds', ttl(true, false)),
-  getter('pttl', '2.6.0', 'Get the time to live for a key in milliseconds', ttl(false, false)),
-  getter('expiretime', '7.0.0', 'Get the expiration Unix timestamp for a key', ttl(true, true)),
-  getter(
-    'pexpiretime',
-    '7.0.0',
-    'Get the expiration Unix timestamp for a key in milliseconds',
-    ttl(false, true),
-  ),
-  keyCommand(
-    'generic',
-    'persist',
-    2,
-    WRITE_FAST,
-    ONE_KEY,
-    '2.2.0',
-    'Remove the expiration from a key',
-    persist,
-  ),
+  setter('expire', true, true),
+  setter('pexpire', false, true),
+  setter('expireat', true, false),
+  setter('pexpireat', false, false),
+  getter('ttl', ttl(true, false)),
+  getter('pttl', ttl(false, false)),
+  getter('expiretime', ttl(true, true)),
+  getter('pexpiretime', ttl(false, true)),
+  keyCommand('persist', 2, WRITE_FAST, ONE_KEY, persist),
 ];

@@ -4,7 +4,7 @@
  */
 import { NO_EXPIRY } from '../backend.js';
 import { RedisError } from '../protocol/reply.js';
-import { arg, INT64_MAX, INT64_MIN, NOT_AN_INTEGER, parseInteger } from './data-arguments.js';
+import { clamp, INT64_MAX, INT64_MIN, integerArg, narrow } from './data-arguments.js';
 
 /** Times up to this many units need no bigint: seconds in milliseconds stay exact. */
 const EXACT_MAX = 4_000_000_000_000;
@@ -34,17 +34,14 @@ export function timeArg(
   baseMs: number,
   command: string,
 ): number {
-  const value = parseInteger(arg(args, i));
-  if (value === undefined) throw NOT_AN_INTEGER;
+  const value = integerArg(args, i);
   if (typeof value === 'number' && Math.abs(value) <= EXACT_MAX) {
     return (isSeconds ? value * 1000 : value) + baseMs;
   }
   const inMs = BigInt(value) * (isSeconds ? 1000n : 1n);
   const atMs = inMs + BigInt(baseMs);
   if (inMs > INT64_MAX || inMs < INT64_MIN || atMs > INT64_MAX) throw invalidExpireTime(command);
-  if (atMs > BigInt(Number.MAX_SAFE_INTEGER)) return Number.MAX_SAFE_INTEGER;
-  if (atMs < BigInt(Number.MIN_SAFE_INTEGER)) return Number.MIN_SAFE_INTEGER;
-  return Number(atMs);
+  return clamp(narrow(atMs));
 }
 
 /** Like `timeArg`, for commands that require a positive time. @throws RedisError also when it is not positive */
@@ -55,8 +52,6 @@ export function futureArg(
   baseMs: number,
   command: string,
 ): number {
-  const value = parseInteger(arg(args, i));
-  if (value === undefined) throw NOT_AN_INTEGER;
-  if (value <= 0) throw invalidExpireTime(command);
+  if (integerArg(args, i) <= 0) throw invalidExpireTime(command);
   return timeArg(args, i, isSeconds, baseMs, command);
 }

@@ -254,15 +254,7 @@ function sectionText(name: string, fields: Fields, before: string): string {
 
 export const INFO_COMMANDS: readonly SessionCommand[] = [
   {
-    ...sessionCommand(
-      'info',
-      -1,
-      ['loading', 'stale'],
-      'server',
-      '1.0.0',
-      'Figures of the server, in sections.',
-      info,
-    ),
+    ...sessionCommand('info', -1, ['loading', 'stale'], info),
     runInScript: (asker, args) => new VerbatimText(sectionsOf(asker, args)[0]),
   },
 ];

@@ -48,6 +48,14 @@ const MOVES_ELEMENT = [
   ['RW access delete', 1, 1],
   ['RW insert', 2, 2],
 ] as const;
+const STORES_RANGE = [
+  ['OW update', 1, 1],
+  ['RO access', 2, 2],
+] as const;
+const STORES_COMBINATION = [
+  ['OW update', 1, 1],
+  ['RO access', 2, -1],
+] as const;
 
 /** Commands whose keys are not all treated alike: flags, first and last argument of each kind. */
 const SEVERAL: Readonly<Record<string, readonly (readonly [string, number, number])[]>> = {
@@ -67,34 +75,16 @@ const SEVERAL: Readonly<Record<string, readonly (readonly [string, number, numbe
     ['RO access', 1, 1],
     ['OW update', 2, 2],
   ],
-  zrangestore: [
-    ['OW update', 1, 1],
-    ['RO access', 2, 2],
-  ],
-  geosearchstore: [
-    ['OW update', 1, 1],
-    ['RO access', 2, 2],
-  ],
+  zrangestore: STORES_RANGE,
+  geosearchstore: STORES_RANGE,
   pfmerge: [
     ['RW access insert', 1, 1],
     ['RO access', 2, -1],
   ],
-  smove: [
-    ['RW access delete', 1, 1],
-    ['RW insert', 2, 2],
-  ],
-  sinterstore: [
-    ['OW update', 1, 1],
-    ['RO access', 2, -1],
-  ],
-  sunionstore: [
-    ['OW update', 1, 1],
-    ['RO access', 2, -1],
-  ],
-  sdiffstore: [
-    ['OW update', 1, 1],
-    ['RO access', 2, -1],
-  ],
+  smove: MOVES_ELEMENT,
+  sinterstore: STORES_COMBINATION,
+  sunionstore: STORES_COMBINATION,
+  sdiffstore: STORES_COMBINATION,
   bitop: [
     ['OW update', 2, 2],
     ['RO access', 3, -1],

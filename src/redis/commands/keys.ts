@@ -5,9 +5,10 @@ import { ChunkedString } from '../keyspace/chunked-string.js';
 import { EVENT_GENERIC } from '../keyspace/events.js';
 import type { KeyFacts, Keyspace } from '../keyspace/keyspace.js';
 import type { StringValue } from '../keyspace/string-value.js';
+import { NO_SUCH_KEY, SYNTAX_ERROR } from '../protocol/error-text.js';
 import { OK, RedisError, type Reply, SimpleString } from '../protocol/reply.js';
 import { kindOf } from '../types/kinds.js';
-import { arg, isWord, SYNTAX_ERROR } from './data-arguments.js';
+import { arg, isWord } from './data-arguments.js';
 import {
   ALL_ARGUMENTS,
   GROW,
@@ -20,7 +21,6 @@ import {
 } from './command-specs.js';
 import { databaseArg } from './database-argument.js';
 
-const NO_SUCH_KEY = new RedisError('ERR no such key');
 const SAME_OBJECTS = new RedisError('ERR source and destination objects are the same');
 
 function del(keyspace: Keyspace, args: readonly Buffer[]): Reply {
@@ -124,67 +124,15 @@ function copierOf(
 }
 
 export const KEY_COMMANDS: readonly KeyCommand[] = [
-  keyCommand('generic', 'del', -2, WRITE, ALL_ARGUMENTS, '1.0.0', 'Delete a key', del),
-  keyCommand(
-    'generic',
-    'unlink',
-    -2,
-    WRITE_FAST,
-    ALL_ARGUMENTS,
-    '4.0.0',
-    'Delete a key; here as DEL',
-    del,
+  keyCommand('del', -2, WRITE, ALL_ARGUMENTS, del),
+  keyCommand('unlink', -2, WRITE_FAST, ALL_ARGUMENTS, del),
+  keyCommand('exists', -2, READ_FAST, ALL_ARGUMENTS, exists),
+  keyCommand('touch', -2, READ_FAST, ALL_ARGUMENTS, exists),
+  keyCommand('type', 2, READ_FAST, ONE_KEY, type),
+  keyCommand('rename', 3, WRITE, TWO_KEYS, rename),
+  keyCommand('renamenx', 3, WRITE_FAST, TWO_KEYS, (keyspace, args) =>
+    renameKey(keyspace, args, false) ? 1 : 0,
   ),
-  keyCommand(
-    'generic',
-    'exists',
-    -2,
-    READ_FAST,
-    ALL_ARGUMENTS,
-    '1.0.0',
-    'Determine if a key exists',
-    exists,
-  ),
-  keyCommand(
-    'generic',
-    'touch',
-    -2,
-    READ_FAST,
-    ALL_ARGUMENTS,
-    '3.2.1',
-    'Returns the number of existing keys specified',
-    exists,
-  ),
-  keyCommand(
-    'generic',
-    'type',
-    2,
-    READ_FAST,
-    ONE_KEY,
-    '1.0.0',
-    'Determine the type stored at key',
-    type,
-  ),
-  keyCommand('generic', 'rename', 3, WRITE, TWO_KEYS, '1.0.0', 'Rename a key', rename),
-  keyCommand(
-    'generic',
-    'renamenx',
-    3,
-    WRITE_FAST,
-    TWO_KEYS,
-    '1.0.0',
-    'Rename a key, only if the new key does not exist',
-    (keyspace, args) => (renameKey(keyspace, args, false) ? 1 : 0),
-  ),
-  keyCommand(
-    'generic',
-    'move',
-    3,
-    WRITE_FAST,
-    ONE_KEY,
-    '1.0.0',
-    'Move a key to another database',
-    move,
-  ),
-  keyCommand('generic', 'copy', -3, GROW, TWO_KEYS, '6.2.0', 'Copy a key', copy),
+  keyCommand('move', 3, WRITE_FAST, ONE_KEY, move),
+  keyCommand('copy', -3, GROW, TWO_KEYS, copy),
 ];

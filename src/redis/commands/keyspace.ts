@@ -2,11 +2,12 @@
 import { MIB } from '../../base/limits.js';
 import { ALL_KEYS, type Backend, PassedKeys, type StoredValue } from '../backend.js';
 import type { DataCommand } from '../command.js';
+import { SYNTAX_ERROR } from '../protocol/error-text.js';
 import { MatchBudget, matchesGlob, SLOW_PATTERN } from '../protocol/glob-pattern.js';
 import type { Keyspace } from '../keyspace/keyspace.js';
 import { DATABASES, databaseOf, keyOfRow } from '../keyspace/row-keys.js';
 import { OK, RedisError, type Reply } from '../protocol/reply.js';
-import { arg, isWord, SYNTAX_ERROR } from './data-arguments.js';
+import { arg, isWord } from './data-arguments.js';
 import {
   keyCommand,
   keyspaceCommand,
@@ -175,66 +176,17 @@ function detachAll(keyspace: Keyspace): Map<Uint8Array, StoredValue> {
 }
 
 export const KEYSPACE_COMMANDS: readonly DataCommand[] = [
+  { ...keyspaceCommand('keys', 2, READ, keys), runSlowly: keysSlowly },
+  keyspaceCommand('scan', -2, READ, scan),
   {
-    ...keyspaceCommand(
-      'generic',
-      'keys',
-      2,
-      READ,
-      '1.0.0',
-      'Find all keys matching the given pattern',
-      keys,
-    ),
-    runSlowly: keysSlowly,
-  },
-  keyspaceCommand(
-    'generic',
-    'scan',
-    -2,
-    READ,
-    '2.8.0',
-    'Incrementally iterate the keys space',
-    scan,
-  ),
-  {
-    ...keyspaceCommand(
-      'generic',
-      'randomkey',
-      1,
-      READ,
-      '1.0.0',
-      'Return a random key from the keyspace',
-      ({ view, db }) => keyReply(view.randomKey(db, () => view.random())),
+    ...keyspaceCommand('randomkey', 1, READ, ({ view, db }) =>
+      keyReply(view.randomKey(db, () => view.random())),
     ),
     runSlowly: randomSlowly,
   },
-  keyspaceCommand(
-    'server',
-    'dbsize',
-    1,
-    READ_FAST,
-    '1.0.0',
-    'Return the number of keys in the selected database',
-    ({ view, db }) => view.size(db),
-  ),
-  keyspaceCommand(
-    'server',
-    'flushdb',
-    -1,
-    WRITE,
-    '1.0.0',
-    'Remove all keys from the current database',
-    flushdb,
-  ),
-  keyspaceCommand(
-    'server',
-    'flushall',
-    -1,
-    WRITE,
-    '1.0.0',
-    'Remove all keys from all databases',
-    flushall,
-  ),
+  keyspaceCommand('dbsize', 1, READ_FAST, ({ view, db }) => view.size(db)),
+  keyspaceCommand('flushdb', -1, WRITE, flushdb),
+  keyspaceCommand('flushall', -1, WRITE, flushall),
   // SWAPDB reads and then writes. If it were a keyspace command, later commands could overtake it on a cluster.
-  keyCommand('server', 'swapdb', 3, WRITE_FAST, NO_KEYS, '4.0.0', 'Swap two databases', swapdb),
+  keyCommand('swapdb', 3, WRITE_FAST, NO_KEYS, swapdb),
 ];

@@ -2,9 +2,10 @@
 import { EMPTY_BYTES } from '../../base/bytes/bytes.js';
 import type { KeyCommand } from '../command.js';
 import type { Keyspace } from '../keyspace/keyspace.js';
+import { SYNTAX_ERROR } from '../protocol/error-text.js';
 import { RedisError, type Reply, ReplyMap } from '../protocol/reply.js';
 import { spend } from '../time-slice.js';
-import { arg, isWord, positionArg, STRING_BYTES_MAX, SYNTAX_ERROR } from './data-arguments.js';
+import { arg, isWord, positionArg, STRING_BYTES_MAX } from './data-arguments.js';
 import { keyCommand, READ, TWO_KEYS } from './command-specs.js';
 
 interface Options {
@@ -130,6 +131,4 @@ function lcs(keyspace: Keyspace, args: readonly Buffer[]): Reply {
   ]);
 }
 
-export const LCS_COMMANDS: readonly KeyCommand[] = [
-  keyCommand('string', 'lcs', -3, READ, TWO_KEYS, '7.0.0', 'Find longest common substring', lcs),
-];
+export const LCS_COMMANDS: readonly KeyCommand[] = [keyCommand('lcs', -3, READ, TWO_KEYS, lcs)];

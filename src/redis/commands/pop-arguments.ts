@@ -1,9 +1,8 @@
-/** The arguments that pops of lists and of sorted sets share. */
+/** The arguments that pops of lists, sets and sorted sets share. */
+import { BAD_NUMKEYS, NOT_POSITIVE, SYNTAX_ERROR } from '../protocol/error-text.js';
 import { RedisError } from '../protocol/reply.js';
-import { arg, countArg, isWord, SYNTAX_ERROR } from './data-arguments.js';
+import { arg, countArg, isWord } from './data-arguments.js';
 
-const NEGATIVE_COUNT = new RedisError('ERR value is out of range, must be positive');
-const BAD_NUMKEYS = new RedisError('ERR numkeys should be greater than 0');
 const BAD_COUNT = new RedisError('ERR count should be greater than 0');
 
 export interface MultiPop<Side> {
@@ -14,7 +13,7 @@ export interface MultiPop<Side> {
 
 /** The count in `key count`. @throws RedisError */
 export function popCountArg(args: readonly Buffer[]): number {
-  return countArg(args, 2, 0, NEGATIVE_COUNT);
+  return countArg(args, 2, 0, NOT_POSITIVE);
 }
 
 /** Reads `numkeys key... side [COUNT count]` from `at` on. @throws RedisError */

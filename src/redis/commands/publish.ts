@@ -10,27 +10,9 @@ function publish(isShard: boolean): KeyCommand['run'] {
 }
 
 export const PUBLISH_COMMANDS: readonly DataCommand[] = [
-  keyCommand(
-    'pubsub',
-    'publish',
-    3,
-    FLAGS,
-    NO_KEYS,
-    '2.0.0',
-    'Sends a message to a channel.',
-    publish(false),
-  ),
+  keyCommand('publish', 3, FLAGS, NO_KEYS, publish(false)),
   {
-    ...keyCommand(
-      'pubsub',
-      'spublish',
-      3,
-      FLAGS,
-      ONE_KEY,
-      '7.0.0',
-      'Sends a message to a shard channel.',
-      publish(true),
-    ),
+    ...keyCommand('spublish', 3, FLAGS, ONE_KEY, publish(true)),
     // Clients route by the channel, but it is no key.
     findKeys: () => [],
   },

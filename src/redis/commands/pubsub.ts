@@ -1,10 +1,10 @@
 /** The SUBSCRIBE family, PUBSUB and MONITOR. PUBLISH is a data command, see publish.ts. */
 import type { CommandCaller, Client, SessionCommand } from '../session/client.js';
-import { shown } from '../protocol/error-text.js';
+import { shown, tooManyArguments } from '../protocol/error-text.js';
 import { MatchBudget, withinMatchTime } from '../protocol/glob-pattern.js';
 import type { TopicKind } from '../push/channels.js';
-import { OK, Pushes, RedisError, type Reply } from '../protocol/reply.js';
-import { helpReply, type Subcommands, subcommand } from './arguments.js';
+import { OK, Pushes, type Reply } from '../protocol/reply.js';
+import { helpSubcommand, type Subcommands, subcommand } from './arguments.js';
 import { ALL_ARGUMENTS, NO_KEYS } from './command-specs.js';
 import { scriptableCommand, sessionCommand } from './session-command.js';
 
@@ -47,22 +47,18 @@ function unsubscribe(command: string, kind: TopicKind): Run {
 }
 
 /** The two commands of one kind of subscription. */
-function pairOf(prefix: string, kind: TopicKind, since: string, what: string): SessionCommand[] {
+function pairOf(prefix: string, kind: TopicKind): SessionCommand[] {
   const flags = ['pubsub', 'noscript', 'loading', 'stale'] as const;
   const [on, off] = [`${prefix}subscribe`, `${prefix}unsubscribe`];
   return [
-    sessionCommand(on, -2, flags, 'pubsub', since, `Listens to ${what}.`, subscribe(on, kind)),
-    sessionCommand(off, -1, flags, 'pubsub', since, `Leaves ${what}.`, unsubscribe(off, kind)),
+    sessionCommand(on, -2, flags, subscribe(on, kind)),
+    sessionCommand(off, -1, flags, unsubscribe(off, kind)),
   ].map((command) => ({ ...command, keys: kind === 'shard' ? ALL_ARGUMENTS : NO_KEYS }));
 }
 
 function listChannels(kind: TopicKind): Question {
   return ({ server }, args) => {
-    if (args.length > 3) {
-      return new RedisError(
-        `ERR unknown subcommand or wrong number of arguments for '${shown(args[1], 128)}'. Try PUBSUB HELP.`,
-      );
-    }
+    if (args.length > 3) return tooManyArguments('PUBSUB', args);
     const pattern = args[2];
     const names = Array.from(server.broker.channels.topics(kind).values(), ({ name }) => name);
     const budget = new MatchBudget();
@@ -83,17 +79,13 @@ const SUBCOMMANDS: Subcommands<Question> = {
   NUMSUB: [-2, countSubscribers(false)],
   SHARDCHANNELS: [-2, listChannels('shard')],
   SHARDNUMSUB: [-2, countSubscribers(true)],
-  HELP: [
-    2,
-    () =>
-      helpReply('PUBSUB', [
-        'CHANNELS [<pattern>] -- List the channels that have subscribers.',
-        'NUMPAT -- Count the patterns that have subscribers.',
-        'NUMSUB [<channel> ...] -- Count the subscribers of each channel, without patterns.',
-        'SHARDCHANNELS [<pattern>] -- List the shard channels that have subscribers.',
-        'SHARDNUMSUB [<shardchannel> ...] -- Count the subscribers of each shard channel.',
-      ]),
-  ],
+  HELP: helpSubcommand('PUBSUB', [
+    'CHANNELS [<pattern>] -- List the channels that have subscribers.',
+    'NUMPAT -- Count the patterns that have subscribers.',
+    'NUMSUB [<channel> ...] -- Count the subscribers of each channel, without patterns.',
+    'SHARDCHANNELS [<pattern>] -- List the shard channels that have subscribers.',
+    'SHARDNUMSUB [<shardchannel> ...] -- Count the subscribers of each shard channel.',
+  ]),
 };
 
 const askHere: Question = (asker, args) => subcommand('pubsub', SUBCOMMANDS, args)(asker, args);
@@ -121,29 +113,9 @@ function monitor(client: Client): Reply {
 }
 
 export const PUBSUB_COMMANDS: readonly SessionCommand[] = [
-  ...pairOf('', 'channel', '2.0.0', 'channels'),
-  ...pairOf('p', 'pattern', '2.0.0', 'channels that match patterns'),
-  ...pairOf('s', 'shard', '7.0.0', 'shard channels'),
-  {
-    ...scriptableCommand(
-      'pubsub',
-      -2,
-      [],
-      'pubsub',
-      '2.8.0',
-      'Lists channels and counts subscribers.',
-      askHere,
-    ),
-    subcommands: SUBCOMMANDS,
-    run: askEverywhere,
-  },
-  sessionCommand(
-    'monitor',
-    1,
-    ['admin', 'noscript', 'loading', 'stale'],
-    'server',
-    '1.0.0',
-    'Shows the commands of all clients as they run.',
-    monitor,
-  ),
+  ...pairOf('', 'channel'),
+  ...pairOf('p', 'pattern'),
+  ...pairOf('s', 'shard'),
+  { ...scriptableCommand('pubsub', -2, [], askHere), subcommands: SUBCOMMANDS, run: askEverywhere },
+  sessionCommand('monitor', 1, ['admin', 'noscript', 'loading', 'stale'], monitor),
 ];

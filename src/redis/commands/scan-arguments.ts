@@ -1,6 +1,7 @@
 /** The arguments of SCAN, HSCAN, SSCAN and ZSCAN. */
+import { SYNTAX_ERROR } from '../protocol/error-text.js';
 import { RedisError } from '../protocol/reply.js';
-import { arg, isWord, parseInteger, positionArg, SYNTAX_ERROR } from './data-arguments.js';
+import { arg, isWord, parseInteger, positionArg } from './data-arguments.js';
 
 const STAR = 0x2a;
 const COUNT_DEFAULT = 10;

@@ -15,8 +15,8 @@ import {
   SimpleString,
 } from '../protocol/reply.js';
 import type { Client, CommandCaller, SessionCommand } from '../session/client.js';
-import { helpReply, type Subcommands, subcommand } from './arguments.js';
-import { sessionCommand } from './session-command.js';
+import { helpSubcommand, type Subcommands } from './arguments.js';
+import { containerCommand } from './session-command.js';
 
 type Run = (client: Client, args: readonly Buffer[]) => Reply | Promise<Reply>;
 type Fields = readonly (readonly [name: string, value: string | number])[];
@@ -178,33 +178,18 @@ const SUBCOMMANDS: Subcommands<Run> = {
   CKQUORUM: [3, named(true, checkQuorum)],
   FAILOVER: [3, named(true, failover)],
   MYID: [2, ({ server }) => server.runId],
-  HELP: [
-    2,
-    () =>
-      helpReply('SENTINEL', [
-        'CKQUORUM <master-name> -- Count the gateways that are up.',
-        'FAILOVER <master-name> -- Make this gateway the master, or another one if it is the master.',
-        'GET-MASTER-ADDR-BY-NAME <master-name> -- Return the host and port of the master.',
-        'MASTER <master-name> -- Show the state of the master.',
-        'MASTERS -- Show the state of the master, as a list.',
-        'MYID -- Return the run id of this gateway.',
-        'REPLICAS <master-name> -- List the gateways other than the master.',
-        'SENTINELS <master-name> -- List the gateways other than this one.',
-      ]),
-  ],
+  HELP: helpSubcommand('SENTINEL', [
+    'CKQUORUM <master-name> -- Count the gateways that are up.',
+    'FAILOVER <master-name> -- Make this gateway the master, or another one if it is the master.',
+    'GET-MASTER-ADDR-BY-NAME <master-name> -- Return the host and port of the master.',
+    'MASTER <master-name> -- Show the state of the master.',
+    'MASTERS -- Show the state of the master, as a list.',
+    'MYID -- Return the run id of this gateway.',
+    'REPLICAS <master-name> -- List the gateways other than the master.',
+    'SENTINELS <master-name> -- List the gateways other than this one.',
+  ]),
 };
 
 export const SENTINEL_COMMANDS: readonly SessionCommand[] = [
-  {
-    ...sessionCommand(
-      'sentinel',
-      -2,
-      ['admin', 'noscript', 'loading', 'stale'],
-      'server',
-      '2.8.4',
-      'Names the gateway that Sentinel clients should use.',
-      (client, args) => subcommand('sentinel', SUBCOMMANDS, args)(client, args),
-    ),
-    subcommands: SUBCOMMANDS,
-  },
+  containerCommand('sentinel', ['admin', 'noscript', 'loading', 'stale'], SUBCOMMANDS),
 ];

@@ -15,10 +15,10 @@ import {
   VerbatimText,
 } from '../protocol/reply.js';
 import { timeReply } from '../protocol/time-replies.js';
-import { helpReply, integer, type Subcommands, subcommand, word } from './arguments.js';
+import { helpSubcommand, integer, type Subcommands, subcommand, word } from './arguments.js';
 import { REDIS_VERSION } from './connection.js';
 import { reportedMaster } from './sentinel.js';
-import { scriptableCommand, sessionCommand } from './session-command.js';
+import { containerCommand, scriptableCommand, sessionCommand } from './session-command.js';
 
 type Run = (client: Client, args: readonly Buffer[]) => Reply | Promise<Reply>;
 
@@ -102,15 +102,11 @@ const DEBUG: Subcommands<Run> = {
   RELOAD: [-2, save],
   LOADAOF: [2, save],
   JMAP: [2, () => new RedisError('ERR DEBUG JMAP is not supported by nokv: see /debug/pprof/heap')],
-  HELP: [
-    2,
-    () =>
-      helpReply('DEBUG', [
-        'RELOAD -- Make everything durable.',
-        'SET-ACTIVE-EXPIRE <0|1> -- Remove expired keys in the background or not.',
-        'SLEEP <seconds> -- Answer later; other clients are served meanwhile.',
-      ]),
-  ],
+  HELP: helpSubcommand('DEBUG', [
+    'RELOAD -- Make everything durable.',
+    'SET-ACTIVE-EXPIRE <0|1> -- Remove expired keys in the background or not.',
+    'SLEEP <seconds> -- Answer later; other clients are served meanwhile.',
+  ]),
 };
 
 const SLOWLOG: Subcommands<Run> = {
@@ -132,15 +128,11 @@ const SLOWLOG: Subcommands<Run> = {
       return OK;
     },
   ],
-  HELP: [
-    2,
-    () =>
-      helpReply('SLOWLOG', [
-        'GET [<count>] -- Return top <count> entries from the slowlog (default: 10, -1 mean all).',
-        'LEN -- Return the length of the slowlog.',
-        'RESET -- Reset the slowlog.',
-      ]),
-  ],
+  HELP: helpSubcommand('SLOWLOG', [
+    'GET [<count>] -- Return top <count> entries from the slowlog (default: 10, -1 mean all).',
+    'LEN -- Return the length of the slowlog.',
+    'RESET -- Reset the slowlog.',
+  ]),
 };
 
 /** Returns the latency histograms of the named commands, or of all commands, omitting those that were never called. */
@@ -180,118 +172,48 @@ const LATENCY: Subcommands<Run> = {
     2,
     () => new VerbatimText('Nothing is measured here: see SLOWLOG GET and INFO commandstats.'),
   ],
-  HELP: [
-    2,
-    () =>
-      helpReply('LATENCY', [
-        'HISTOGRAM [<command> ...] -- Return how long calls of commands took, cumulated by powers of two.',
-        'LATEST -- Return nothing: no events are recorded; see SLOWLOG.',
-      ]),
-  ],
+  HELP: helpSubcommand('LATENCY', [
+    'HISTOGRAM [<command> ...] -- Return how long calls of commands took, cumulated by powers of two.',
+    'LATEST -- Return nothing: no events are recorded; see SLOWLOG.',
+  ]),
 };
 
 const ADMIN: readonly CommandFlag[] = ['admin', 'noscript'];
-
-function server(
-  name: string,
-  arity: number,
-  flags: readonly CommandFlag[],
-  since: string,
-  summary: string,
-  run: Run,
-): SessionCommand {
-  return sessionCommand(name, arity, flags, 'server', since, summary, run);
-}
 
 export const SERVER_COMMANDS: readonly SessionCommand[] = [
   scriptableCommand(
     'lolwut',
     -1,
     ['readonly', 'fast'],
-    'server',
-    '5.0.0',
-    'The version.',
     ({ server: { facts } }) =>
       new VerbatimText(`NoKV ver. ${facts.nokvVersion}\nRedis ver. ${REDIS_VERSION}\n`),
   ),
-  server('time', 1, ['loading', 'stale', 'fast'], '2.6.0', 'The time of the server.', time),
-  server('save', 1, [...ADMIN, 'no_multi'], '1.0.0', 'Makes everything durable.', save),
-  server(
-    'bgsave',
-    -1,
-    ADMIN,
-    '1.0.0',
-    'Makes everything durable.',
-    backgroundSave('Background saving started'),
-  ),
-  server(
+  sessionCommand('time', 1, ['loading', 'stale', 'fast'], time),
+  sessionCommand('save', 1, [...ADMIN, 'no_multi'], save),
+  sessionCommand('bgsave', -1, ADMIN, backgroundSave('Background saving started')),
+  sessionCommand(
     'bgrewriteaof',
     1,
     ADMIN,
-    '1.0.0',
-    'Makes everything durable; compaction goes on by itself.',
     backgroundSave('Background append only file rewriting started'),
   ),
-  scriptableCommand(
-    'lastsave',
-    1,
-    ['loading', 'stale', 'fast'],
-    'server',
-    '1.0.0',
-    'When everything was durable last, in seconds.',
-    (client) => Math.floor(client.server.lastSaveMs / 1000),
+  scriptableCommand('lastsave', 1, ['loading', 'stale', 'fast'], (client) =>
+    Math.floor(client.server.lastSaveMs / 1000),
   ),
-  server(
+  sessionCommand(
     'shutdown',
     -1,
     [...ADMIN, 'loading', 'stale', 'no_multi', 'allow_busy'],
-    '1.0.0',
-    'Answers everybody, makes everything durable and ends.',
     shutdown,
   ),
-  sessionCommand(
-    'wait',
-    3,
-    [],
-    'generic',
-    '3.0.0',
-    'Waits until replicas have the earlier writes.',
-    wait,
-  ),
-  server(
-    'role',
-    1,
-    ['noscript', 'loading', 'stale', 'fast'],
-    '2.8.12',
-    'The role under which Sentinel clients know this gateway.',
-    role,
-  ),
-  server('debug', -2, [...ADMIN, 'loading', 'stale'], '1.0.0', 'For tests.', (client, args) =>
+  sessionCommand('wait', 3, [], wait),
+  sessionCommand('role', 1, ['noscript', 'loading', 'stale', 'fast'], role),
+  sessionCommand('debug', -2, [...ADMIN, 'loading', 'stale'], (client, args) =>
     subcommand('debug', DEBUG, args)(client, args),
   ),
-  {
-    ...server(
-      'slowlog',
-      -2,
-      [...ADMIN, 'loading', 'stale'],
-      '2.2.12',
-      'Commands that took long.',
-      (client, args) => subcommand('slowlog', SLOWLOG, args)(client, args),
-    ),
-    subcommands: SLOWLOG,
-  },
-  {
-    ...server(
-      'latency',
-      -2,
-      [...ADMIN, 'loading', 'stale'],
-      '2.8.13',
-      'How long calls of commands took; no events are recorded.',
-      (client, args) => subcommand('latency', LATENCY, args)(client, args),
-    ),
-    subcommands: LATENCY,
-  },
-  server('module', -2, ADMIN, '4.0.0', 'LIST only: there are no modules.', (_client, args) =>
+  containerCommand('slowlog', [...ADMIN, 'loading', 'stale'], SLOWLOG),
+  containerCommand('latency', [...ADMIN, 'loading', 'stale'], LATENCY),
+  sessionCommand('module', -2, ADMIN, (_client, args) =>
     word(args[1]) === 'LIST' && args.length === 2
       ? []
       : new RedisError('ERR MODULE is not supported by nokv: there are no modules'),

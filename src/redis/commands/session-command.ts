@@ -1,18 +1,17 @@
 /** Helpers that define session commands. */
 import type { SessionCommand } from '../session/client.js';
-import type { CommandFlag, CommandGroup } from '../command.js';
+import type { CommandFlag } from '../command.js';
+import { subcommand, type Subcommands } from './arguments.js';
+import { docsOf } from './command-docs.js';
 
 /** A command without keys. */
 export function sessionCommand(
   name: string,
   arity: number,
   flags: readonly CommandFlag[],
-  group: CommandGroup,
-  since: string,
-  summary: string,
   run: SessionCommand['run'],
 ): SessionCommand {
-  return { kind: 'session', name, arity, flags, keys: [0, 0, 0], group, since, summary, run };
+  return { kind: 'session', name, arity, flags, keys: [0, 0, 0], ...docsOf(name), run };
 }
 
 /** Like `sessionCommand`, for a command that scripts may also call. */
@@ -20,10 +19,18 @@ export function scriptableCommand(
   name: string,
   arity: number,
   flags: readonly CommandFlag[],
-  group: CommandGroup,
-  since: string,
-  summary: string,
   run: NonNullable<SessionCommand['runInScript']>,
 ): SessionCommand {
-  return { ...sessionCommand(name, arity, flags, group, since, summary, run), runInScript: run };
+  return { ...sessionCommand(name, arity, flags, run), runInScript: run };
+}
+
+/** A command that only runs one of its subcommands. */
+export function containerCommand(
+  name: string,
+  flags: readonly CommandFlag[],
+  subcommands: Subcommands<SessionCommand['run']>,
+): SessionCommand {
+  const run: SessionCommand['run'] = (client, args) =>
+    subcommand(name, subcommands, args)(client, args);
+  return { ...sessionCommand(name, -2, flags, run), subcommands };
 }

@@ -3,8 +3,9 @@ import { COUNT_NONE, COUNT_VALUES, NO_EXPIRY } from '../backend.js';
 import type { KeyCommand } from '../command.js';
 import { EVENT_GENERIC, EVENT_STRING } from '../keyspace/events.js';
 import type { Keyspace } from '../keyspace/keyspace.js';
+import { SYNTAX_ERROR } from '../protocol/error-text.js';
 import { OK, type Reply } from '../protocol/reply.js';
-import { arg, isWord, SYNTAX_ERROR } from './data-arguments.js';
+import { arg, isWord } from './data-arguments.js';
 import { GROW, GROW_FAST, keyCommand, ONE_KEY, WRITE_FAST } from './command-specs.js';
 import { futureArg, goneAfter, lastMsOf } from './expiry-time.js';
 
@@ -153,55 +154,10 @@ function getex(keyspace: Keyspace, args: readonly Buffer[]): Reply {
 }
 
 export const SET_COMMANDS: readonly KeyCommand[] = [
-  keyCommand('string', 'set', -3, GROW, ONE_KEY, '1.0.0', 'Set the string value of a key', set),
-  keyCommand(
-    'string',
-    'setnx',
-    3,
-    GROW_FAST,
-    ONE_KEY,
-    '1.0.0',
-    'Set the value of a key, only if the key does not exist',
-    setnx,
-  ),
-  keyCommand(
-    'string',
-    'setex',
-    4,
-    GROW,
-    ONE_KEY,
-    '2.0.0',
-    'Set the value and expiration of a key',
-    setWithTime('setex', true),
-  ),
-  keyCommand(
-    'string',
-    'psetex',
-    4,
-    GROW,
-    ONE_KEY,
-    '2.6.0',
-    'Set the value and expiration in milliseconds of a key',
-    setWithTime('psetex', false),
-  ),
-  keyCommand(
-    'string',
-    'getset',
-    3,
-    GROW_FAST,
-    ONE_KEY,
-    '1.0.0',
-    'Set the string value of a key and return its old value',
-    getset,
-  ),
-  keyCommand(
-    'string',
-    'getex',
-    -2,
-    WRITE_FAST,
-    ONE_KEY,
-    '6.2.0',
-    'Get the value of a key and optionally set its expiration',
-    getex,
-  ),
+  keyCommand('set', -3, GROW, ONE_KEY, set),
+  keyCommand('setnx', 3, GROW_FAST, ONE_KEY, setnx),
+  keyCommand('setex', 4, GROW, ONE_KEY, setWithTime('setex', true)),
+  keyCommand('psetex', 4, GROW, ONE_KEY, setWithTime('psetex', false)),
+  keyCommand('getset', 3, GROW_FAST, ONE_KEY, getset),
+  keyCommand('getex', -2, WRITE_FAST, ONE_KEY, getex),
 ];

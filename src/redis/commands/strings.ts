@@ -7,7 +7,7 @@ import type { Keyspace } from '../keyspace/keyspace.js';
 import type { StringValue } from '../keyspace/string-value.js';
 import { wrongArity } from '../protocol/error-text.js';
 import { OK, RedisError, type Reply } from '../protocol/reply.js';
-import { arg, checkStringLength, clamp, integerArg, positionArg } from './data-arguments.js';
+import { arg, checkStringLength, positionArg } from './data-arguments.js';
 import {
   ALL_ARGUMENTS,
   EVERY_OTHER,
@@ -111,7 +111,7 @@ function getrange(keyspace: Keyspace, args: readonly Buffer[]): Reply {
 
 function setrange(keyspace: Keyspace, args: readonly Buffer[]): Reply {
   const key = arg(args, 1);
-  const offset = clamp(integerArg(args, 2));
+  const offset = positionArg(args, 2);
   const part = arg(args, 3);
   if (offset < 0) throw new RedisError('ERR offset is out of range');
   const old = keyspace.openString(key);
@@ -122,86 +122,14 @@ function setrange(keyspace: Keyspace, args: readonly Buffer[]): Reply {
 }
 
 export const STRING_COMMANDS: readonly KeyCommand[] = [
-  keyCommand('string', 'get', 2, READ_FAST, ONE_KEY, '1.0.0', 'Get the value of a key', get),
-  keyCommand(
-    'string',
-    'mget',
-    -2,
-    READ_FAST,
-    ALL_ARGUMENTS,
-    '1.0.0',
-    'Get the values of all the given keys',
-    mget,
-  ),
-  keyCommand(
-    'string',
-    'mset',
-    -3,
-    GROW,
-    EVERY_OTHER,
-    '1.0.1',
-    'Set multiple keys to multiple values',
-    mset,
-  ),
-  keyCommand(
-    'string',
-    'msetnx',
-    -3,
-    GROW,
-    EVERY_OTHER,
-    '1.0.1',
-    'Set multiple keys to multiple values, only if none of the keys exist',
-    msetnx,
-  ),
-  keyCommand(
-    'string',
-    'getdel',
-    2,
-    WRITE_FAST,
-    ONE_KEY,
-    '6.2.0',
-    'Get the value of a key and delete the key',
-    getdel,
-  ),
-  keyCommand('string', 'append', 3, GROW_FAST, ONE_KEY, '2.0.0', 'Append a value to a key', append),
-  keyCommand(
-    'string',
-    'strlen',
-    2,
-    READ_FAST,
-    ONE_KEY,
-    '2.2.0',
-    'Get the length of the value stored in a key',
-    strlen,
-  ),
-  keyCommand(
-    'string',
-    'getrange',
-    4,
-    READ,
-    ONE_KEY,
-    '2.4.0',
-    'Get a substring of the string stored at a key',
-    getrange,
-  ),
-  keyCommand(
-    'string',
-    'substr',
-    4,
-    READ,
-    ONE_KEY,
-    '1.0.0',
-    'Get a substring of the string stored at a key',
-    getrange,
-  ),
-  keyCommand(
-    'string',
-    'setrange',
-    4,
-    GROW,
-    ONE_KEY,
-    '2.2.0',
-    'Overwrite part of a string at key starting at the specified offset',
-    setrange,
-  ),
+  keyCommand('get', 2, READ_FAST, ONE_KEY, get),
+  keyCommand('mget', -2, READ_FAST, ALL_ARGUMENTS, mget),
+  keyCommand('mset', -3, GROW, EVERY_OTHER, mset),
+  keyCommand('msetnx', -3, GROW, EVERY_OTHER, msetnx),
+  keyCommand('getdel', 2, WRITE_FAST, ONE_KEY, getdel),
+  keyCommand('append', 3, GROW_FAST, ONE_KEY, append),
+  keyCommand('strlen', 2, READ_FAST, ONE_KEY, strlen),
+  keyCommand('getrange', 4, READ, ONE_KEY, getrange),
+  keyCommand('substr', 4, READ, ONE_KEY, getrange),
+  keyCommand('setrange', 4, GROW, ONE_KEY, setrange),
 ];

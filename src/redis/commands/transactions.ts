@@ -22,6 +22,11 @@ function discard({ transaction }: Client): Reply {
   return OK;
 }
 
+function unwatch({ transaction }: Client): Reply {
+  transaction.unwatch();
+  return OK;
+}
+
 function watch(client: Client, args: readonly Buffer[]): Reply | Promise<Reply> {
   const { transaction, server } = client;
   if (transaction.isOpen) return new RedisError('ERR WATCH inside MULTI is not allowed');
@@ -37,26 +42,12 @@ function watch(client: Client, args: readonly Buffer[]): Reply | Promise<Reply> 
   return Promise.all(stamps.map((stamp) => Promise.resolve(stamp))).then(keep);
 }
 
+const FLAGS = ['noscript', 'loading', 'stale', 'fast', 'allow_busy'] as const;
+
 export const TRANSACTION_COMMANDS: readonly SessionCommand[] = [
-  sessionCommand(
-    'multi',
-    1,
-    ['noscript', 'loading', 'stale', 'fast', 'allow_busy'],
-    'transactions',
-    '1.2.0',
-    'Begins a transaction: commands are queued from here on.',
-    multi,
-  ),
+  sessionCommand('multi', 1, FLAGS, multi),
   {
-    ...sessionCommand(
-      'exec',
-      1,
-      ['noscript', 'loading', 'stale', 'skip_slowlog'],
-      'transactions',
-      '1.2.0',
-      'Runs the queued commands, all at one moment and in one commit.',
-      exec,
-    ),
+    ...sessionCommand('exec', 1, ['noscript', 'loading', 'stale', 'skip_slowlog'], exec),
     // Later commands may run while the transaction waits for the disk, unless it contains a session command such as SELECT or
     // SUBSCRIBE. Those take effect only when EXEC is answered, as SCRIPT does on other gateways.
     isPassable: ({ transaction }) =>
@@ -64,37 +55,7 @@ export const TRANSACTION_COMMANDS: readonly SessionCommand[] = [
         ({ entry }) => entry.command.kind === 'session' || entry.name === 'script',
       ),
   },
-  sessionCommand(
-    'discard',
-    1,
-    ['noscript', 'loading', 'stale', 'fast', 'allow_busy'],
-    'transactions',
-    '2.0.0',
-    'Drops the queued commands.',
-    discard,
-  ),
-  {
-    ...sessionCommand(
-      'watch',
-      -2,
-      ['noscript', 'loading', 'stale', 'fast', 'allow_busy'],
-      'transactions',
-      '2.2.0',
-      'Makes EXEC do nothing when one of the keys has changed by then.',
-      watch,
-    ),
-    keys: [1, -1, 1],
-  },
-  sessionCommand(
-    'unwatch',
-    1,
-    ['noscript', 'loading', 'stale', 'fast', 'allow_busy'],
-    'transactions',
-    '2.2.0',
-    'Forgets the watched keys.',
-    ({ transaction }) => {
-      transaction.unwatch();
-      return OK;
-    },
-  ),
+  sessionCommand('discard', 1, FLAGS, discard),
+  { ...sessionCommand('watch', -2, FLAGS, watch), keys: [1, -1, 1] },
+  sessionCommand('unwatch', 1, FLAGS, unwatch),
 ];

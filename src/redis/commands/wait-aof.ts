@@ -1,5 +1,6 @@
 /** WAITAOF, which makes the earlier writes of a client survive a power loss, whatever `appendfsync` says. */
 import { ALL_KEYS } from '../backend.js';
+import { NOT_POSITIVE } from '../protocol/error-text.js';
 import { RedisError, type Reply } from '../protocol/reply.js';
 import type { Client, SessionCommand } from '../session/client.js';
 import { arg, countArg, positionArg } from './data-arguments.js';
@@ -8,13 +9,12 @@ import { timeoutArg } from './timeout-argument.js';
 
 const WAIT = Buffer.from('wait');
 const BAD_LOCAL = new RedisError('ERR value is out of range, value must between 0 and 1');
-const BAD_REPLICAS = new RedisError('ERR value is out of range, must be positive');
 /** The reply inside a transaction or a script, whose writes are not committed yet. */
 const NOTHING_SYNCED: Reply = [0, 0];
 
 function checkArguments(args: readonly Buffer[], nowMs: number): void {
   if (![0, 1].includes(positionArg(args, 1))) throw BAD_LOCAL;
-  countArg(args, 2, 0, BAD_REPLICAS);
+  countArg(args, 2, 0, NOT_POSITIVE);
   timeoutArg(args, 3, 'milliseconds', nowMs);
 }
 
@@ -37,15 +37,7 @@ function waitAof(client: Client, args: readonly Buffer[]): Reply | Promise<Reply
 }
 
 export const WAIT_AOF_COMMAND: SessionCommand = {
-  ...sessionCommand(
-    'waitaof',
-    4,
-    [],
-    'generic',
-    '7.2.0',
-    'Waits until the earlier writes are synced.',
-    waitAof,
-  ),
+  ...sessionCommand('waitaof', 4, [], waitAof),
   runInScript: ({ server }, args) => {
     checkArguments(args, server.clock.nowMs());
     return NOTHING_SYNCED;

@@ -16,6 +16,11 @@ export const GATEWAY_DOWN = new RedisError(
 );
 export const SYNTAX_ERROR = new RedisError('ERR syntax error');
 export const NOT_AN_INTEGER = new RedisError('ERR value is not an integer or out of range');
+export const NOT_A_FLOAT = new RedisError('ERR value is not a valid float');
+export const NO_SUCH_KEY = new RedisError('ERR no such key');
+export const NOT_POSITIVE = new RedisError('ERR value is out of range, must be positive');
+export const BAD_NUMKEYS = new RedisError('ERR numkeys should be greater than 0');
+export const NEGATIVE_LIMIT = new RedisError("ERR LIMIT can't be negative");
 
 /** The total number of argument bytes that an error message quotes. */
 const SHOWN_BYTES_MAX = 128;

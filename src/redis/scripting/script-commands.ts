@@ -1,6 +1,6 @@
 /** EVAL in its four forms, and SCRIPT. SCRIPT is a data command, too, so that it keeps its place among the others in MULTI. */
 import type { CommandFlag, DataCommand, KeyCommand } from '../command.js';
-import { helpReply, subcommand, type Subcommands, word } from '../commands/arguments.js';
+import { helpSubcommand, subcommand, type Subcommands, word } from '../commands/arguments.js';
 import { keyCommand, NO_KEYS } from '../commands/command-specs.js';
 import { arg, positionArg } from '../commands/data-arguments.js';
 import { numKeysAt } from '../key-positions.js';
@@ -9,15 +9,15 @@ import { OK, RedisError, type Reply } from '../protocol/reply.js';
 import { Invocation } from './invocation.js';
 import { type Scripts, SHA_DIGITS } from './scripts.js';
 
-type Run = (scripts: Scripts, keyspace: Keyspace, args: readonly Buffer[]) => Reply;
+export type Run = (scripts: Scripts, keyspace: Keyspace, args: readonly Buffer[]) => Reply;
 
 const NO_SCRIPT = new RedisError('NOSCRIPT No matching script. Please use EVAL.');
-export const NO_INTERPRETER = new RedisError('ERR this gateway was started without Lua');
+const NO_INTERPRETER = new RedisError('ERR this gateway was started without Lua');
 export const WRITING_SCRIPT = new RedisError(
   'ERR Can not execute a script with write flag using *_ro command.',
 );
 export const FIRST_KEY = 3;
-export const EVAL_FLAGS: readonly CommandFlag[] = [
+const EVAL_FLAGS: readonly CommandFlag[] = [
   'noscript',
   'stale',
   'skip_monitor',
@@ -83,16 +83,12 @@ const SCRIPT: Subcommands<Run> = {
   // While there is a script to kill, busy-reply.ts answers.
   KILL: [2, () => new RedisError('NOTBUSY No scripts in execution right now.')],
   DEBUG: [3, (_scripts, _keyspace, args) => debug(word(args[2]))],
-  HELP: [
-    2,
-    () =>
-      helpReply('SCRIPT', [
-        'EXISTS <sha1> [<sha1> ...] -- Tell which of the scripts are in the cache.',
-        'FLUSH [ASYNC|SYNC] -- Empty the cache.',
-        'KILL -- End the script that is running, and undo its writes.',
-        'LOAD <script> -- Put a script into the cache without running it.',
-      ]),
-  ],
+  HELP: helpSubcommand('SCRIPT', [
+    'EXISTS <sha1> [<sha1> ...] -- Tell which of the scripts are in the cache.',
+    'FLUSH [ASYNC|SYNC] -- Empty the cache.',
+    'KILL -- End the script that is running, and undo its writes.',
+    'LOAD <script> -- Put a script into the cache without running it.',
+  ]),
 };
 
 const script: Run = (scripts, keyspace, args) =>
@@ -100,36 +96,26 @@ const script: Run = (scripts, keyspace, args) =>
 
 /** Without `scripts` the commands are listed, and refuse to run. */
 export function scriptCommands(scripts: Scripts | undefined): DataCommand[] {
-  const bound =
-    (run: Run): KeyCommand['run'] =>
-    (keyspace, args) =>
-      scripts === undefined ? NO_INTERPRETER : run(scripts, keyspace, args);
-  const evalCommand = (name: string, since: string, summary: string): KeyCommand => {
-    const isReadOnly = name.endsWith('_ro');
-    const flags = [isReadOnly ? 'readonly' : 'may_replicate', ...EVAL_FLAGS] as const;
-    const run = bound(evaluate(name.startsWith('evalsha'), isReadOnly));
-    return {
-      ...keyCommand('scripting', name, -3, flags, NO_KEYS, since, summary, run),
-      findKeys: numKeysAt(2),
-    };
-  };
   return [
-    evalCommand('eval', '2.6.0', 'Runs a Lua script.'),
-    evalCommand('evalsha', '2.6.0', 'Runs a Lua script of the cache.'),
-    evalCommand('eval_ro', '7.0.0', 'Runs a Lua script that only reads.'),
-    evalCommand('evalsha_ro', '7.0.0', 'Runs a Lua script of the cache that only reads.'),
+    invokingCommand(scripts, 'eval', evaluate(false, false)),
+    invokingCommand(scripts, 'evalsha', evaluate(true, false)),
+    invokingCommand(scripts, 'eval_ro', evaluate(false, true)),
+    invokingCommand(scripts, 'evalsha_ro', evaluate(true, true)),
     {
-      ...keyCommand(
-        'scripting',
-        'script',
-        -2,
-        ['noscript'],
-        NO_KEYS,
-        '2.6.0',
-        'The cache of scripts.',
-        bound(script),
-      ),
+      ...keyCommand('script', -2, ['noscript'], NO_KEYS, bound(scripts, script)),
       subcommands: SCRIPT,
     },
   ];
+}
+
+/** Binds a command to the scripts of a gateway. Without them, the command returns an error. */
+export function bound(scripts: Scripts | undefined, run: Run): KeyCommand['run'] {
+  return (keyspace, args) =>
+    scripts === undefined ? NO_INTERPRETER : run(scripts, keyspace, args);
+}
+
+/** Defines a form of EVAL or FCALL. */
+export function invokingCommand(scripts: Scripts | undefined, name: string, run: Run): KeyCommand {
+  const flags = [name.endsWith('_ro') ? 'readonly' : 'may_replicate', ...EVAL_FLAGS] as const;
+  return { ...keyCommand(name, -3, flags, NO_KEYS, bound(scripts, run)), findKeys: numKeysAt(2) };
 }

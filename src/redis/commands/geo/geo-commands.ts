@@ -1,13 +1,14 @@
 /** The geospatial commands. Their keys are sorted sets (geohash.ts). */
 import type { KeyCommand } from '../../command.js';
 import type { Keyspace } from '../../keyspace/keyspace.js';
+import { SYNTAX_ERROR } from '../../protocol/error-text.js';
 import { NIL_ARRAY, type Reply } from '../../protocol/reply.js';
 import { ELEMENT_STEPS, spend } from '../../time-slice.js';
 import type { ScoredMember } from '../../types/zset/score-key.js';
 import { compareScored, SortedSet } from '../../types/zset/sorted-set.js';
 import { word } from '../arguments.js';
 import { GROW, keyCommand, ONE_KEY, READ, TWO_KEYS } from '../command-specs.js';
-import { arg, integerBytes, SYNTAX_ERROR } from '../data-arguments.js';
+import { arg, integerBytes } from '../data-arguments.js';
 import { zadd } from '../zset/add.js';
 import { storeSet } from '../zset/results.js';
 import { coveringRanges, distanceBetween, distanceWithin } from './area.js';
@@ -73,23 +74,17 @@ function radiusKeys(args: readonly Buffer[]): Buffer[] {
   return keys;
 }
 
-const command = keyCommand.bind(undefined, 'geo');
-
 /** The form that may store, and the read-only one. */
 function radiusCommands(
   name: string,
   arity: number,
   center: 'coordinates' | 'member',
 ): KeyCommand[] {
-  const summary = `Finds the members around a ${center === 'member' ? 'member' : 'position'}.`;
   const read = search({ center, mayStore: false });
   const store = search({ center, mayStore: true });
   return [
-    {
-      ...command(name, arity, [...GROW, 'movablekeys'], ONE_KEY, '3.2.0', summary, store),
-      findKeys: radiusKeys,
-    },
-    command(`${name}_ro`, arity, READ, ONE_KEY, '3.2.10', summary, read),
+    { ...keyCommand(name, arity, [...GROW, 'movablekeys'], ONE_KEY, store), findKeys: radiusKeys },
+    keyCommand(`${name}_ro`, arity, READ, ONE_KEY, read),
   ];
 }
 
@@ -97,20 +92,12 @@ const geosearch = search({ center: 'option', mayStore: false });
 const geosearchstore = search({ center: 'option', mayStore: true });
 
 export const GEO_COMMANDS: readonly KeyCommand[] = [
-  command('geoadd', -5, GROW, ONE_KEY, '3.2.0', 'Adds members with their positions.', geoadd),
-  command('geopos', -2, READ, ONE_KEY, '3.2.0', 'Returns the positions of members.', geopos),
-  command('geohash', -2, READ, ONE_KEY, '3.2.0', 'Returns the geohashes of members.', geohash),
-  command('geodist', -4, READ, ONE_KEY, '3.2.0', 'Returns the distance of two members.', geodist),
-  command('geosearch', -7, READ, ONE_KEY, '6.2.0', 'Finds the members in an area.', geosearch),
-  command(
-    'geosearchstore',
-    -8,
-    GROW,
-    TWO_KEYS,
-    '6.2.0',
-    'Stores the members in an area.',
-    geosearchstore,
-  ),
+  keyCommand('geoadd', -5, GROW, ONE_KEY, geoadd),
+  keyCommand('geopos', -2, READ, ONE_KEY, geopos),
+  keyCommand('geohash', -2, READ, ONE_KEY, geohash),
+  keyCommand('geodist', -4, READ, ONE_KEY, geodist),
+  keyCommand('geosearch', -7, READ, ONE_KEY, geosearch),
+  keyCommand('geosearchstore', -8, GROW, TWO_KEYS, geosearchstore),
   ...radiusCommands('georadius', -6, 'coordinates'),
   ...radiusCommands('georadiusbymember', -5, 'member'),
 ];

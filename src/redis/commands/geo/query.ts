@@ -1,8 +1,9 @@
 /** The arguments of GEOSEARCH, GEORADIUS and their relatives. Errors come in the same order as in Redis. */
+import { SYNTAX_ERROR } from '../../protocol/error-text.js';
 import { RedisError } from '../../protocol/reply.js';
 import type { SortedSet } from '../../types/zset/sorted-set.js';
 import { word } from '../arguments.js';
-import { arg, positionArg, SYNTAX_ERROR } from '../data-arguments.js';
+import { arg, positionArg } from '../data-arguments.js';
 import type { Shape } from './area.js';
 import { coordinatesArg, floatArg, unitArg } from './geo-values.js';
 import { decodePosition, type Position } from './geohash.js';

@@ -91,33 +91,24 @@ function hpersist(keyspace: Keyspace, args: readonly Buffer[]): Reply {
   return replies;
 }
 
-function setter(name: string, summary: string, unitMs: number, isRelative: boolean): KeyCommand {
+function setter(name: string, unitMs: number, isRelative: boolean): KeyCommand {
   const run = expire(name, unitMs, isRelative);
-  return keyCommand('hash', name, -6, GROW_FAST, ONE_KEY, '7.4.0', summary, run);
+  return keyCommand(name, -6, GROW_FAST, ONE_KEY, run);
 }
 
-function getter(name: string, summary: string, unitMs: number, isRelative: boolean): KeyCommand {
+function getter(name: string, unitMs: number, isRelative: boolean): KeyCommand {
   const run = ttl(unitMs, isRelative);
-  return keyCommand('hash', name, -5, READ_FAST, ONE_KEY, '7.4.0', summary, run);
+  return keyCommand(name, -5, READ_FAST, ONE_KEY, run);
 }
 
 export const FIELD_EXPIRY_COMMANDS: readonly KeyCommand[] = [
-  setter('hexpire', 'Set the time to live of fields in seconds', 1000, true),
-  setter('hpexpire', 'Set the time to live of fields in milliseconds', 1, true),
-  setter('hexpireat', 'Set the expiry of fields as a Unix time in seconds', 1000, false),
-  setter('hpexpireat', 'Set the expiry of fields as a Unix time in milliseconds', 1, false),
-  getter('httl', 'Get the time to live of fields in seconds', 1000, true),
-  getter('hpttl', 'Get the time to live of fields in milliseconds', 1, true),
-  getter('hexpiretime', 'Get the expiry of fields as a Unix time in seconds', 1000, false),
-  getter('hpexpiretime', 'Get the expiry of fields as a Unix time in milliseconds', 1, false),
-  keyCommand(
-    'hash',
-    'hpersist',
-    -5,
-    WRITE_FAST,
-    ONE_KEY,
-    '7.4.0',
-    'Remove the expiry of fields',
-    hpersist,
-  ),
+  setter('hexpire', 1000, true),
+  setter('hpexpire', 1, true),
+  setter('hexpireat', 1000, false),
+  setter('hpexpireat', 1, false),
+  getter('httl', 1000, true),
+  getter('hpttl', 1, true),
+  getter('hexpiretime', 1000, false),
+  getter('hpexpiretime', 1, false),
+  keyCommand('hpersist', -5, WRITE_FAST, ONE_KEY, hpersist),
 ];

@@ -2,11 +2,11 @@
 import { NO_EXPIRY } from '../../backend.js';
 import type { KeyCommand } from '../../command.js';
 import type { Keyspace } from '../../keyspace/keyspace.js';
-import { wrongArity } from '../../protocol/error-text.js';
+import { NOT_A_FLOAT, wrongArity } from '../../protocol/error-text.js';
 import { OK, RedisError, type Reply, ReplyMap } from '../../protocol/reply.js';
 import type { MemberTable } from '../../types/table/member-table.js';
 import { GROW_FAST, keyCommand, ONE_KEY, READ, READ_FAST, WRITE_FAST } from '../command-specs.js';
-import { floatSumOf, NOT_A_FLOAT, sumOf } from '../counters.js';
+import { floatSumOf, sumOf } from '../counters.js';
 import { arg, integerArg, integerBytes, parseInteger } from '../data-arguments.js';
 import { parseLongDouble, ZERO } from '../long-double.js';
 import { randomCountArg, randomMembers, randomNames } from '../table/random-members.js';
@@ -94,91 +94,44 @@ function hrandfield(keyspace: Keyspace, args: readonly Buffer[]): Reply {
 }
 
 export const HASH_COMMANDS: readonly KeyCommand[] = [
-  keyCommand('hash', 'hset', -4, GROW_FAST, ONE_KEY, '2.0.0', 'Set fields of a hash', hset),
-  keyCommand('hash', 'hmset', -4, GROW_FAST, ONE_KEY, '2.0.0', 'Set fields of a hash', hmset),
-  keyCommand('hash', 'hsetnx', 4, GROW_FAST, ONE_KEY, '2.0.0', 'Set a field if it is new', hsetnx),
-  keyCommand(
-    'hash',
-    'hincrby',
-    4,
-    GROW_FAST,
-    ONE_KEY,
-    '2.0.0',
-    'Add an integer to a field',
-    hincrby,
-  ),
-  keyCommand(
-    'hash',
-    'hincrbyfloat',
-    4,
-    GROW_FAST,
-    ONE_KEY,
-    '2.6.0',
-    'Add a float to a field',
-    hincrbyfloat,
-  ),
-  keyCommand('hash', 'hdel', -3, WRITE_FAST, ONE_KEY, '2.0.0', 'Delete fields', (keyspace, args) =>
+  keyCommand('hset', -4, GROW_FAST, ONE_KEY, hset),
+  keyCommand('hmset', -4, GROW_FAST, ONE_KEY, hmset),
+  keyCommand('hsetnx', 4, GROW_FAST, ONE_KEY, hsetnx),
+  keyCommand('hincrby', 4, GROW_FAST, ONE_KEY, hincrby),
+  keyCommand('hincrbyfloat', 4, GROW_FAST, ONE_KEY, hincrbyfloat),
+  keyCommand('hdel', -3, WRITE_FAST, ONE_KEY, (keyspace, args) =>
     deleteMembers(keyspace, args, hashToChange(keyspace, arg(args, 1))),
   ),
   keyCommand(
-    'hash',
     'hget',
     3,
     READ_FAST,
     ONE_KEY,
-    '2.0.0',
-    'Get the value of a field',
     (keyspace, args) => hashOf(keyspace, args).get(arg(args, 2)) ?? null,
   ),
-  keyCommand('hash', 'hmget', -3, READ_FAST, ONE_KEY, '2.0.0', 'Get the values of fields', hmget),
-  keyCommand(
-    'hash',
-    'hexists',
-    3,
-    READ_FAST,
-    ONE_KEY,
-    '2.0.0',
-    'Tell whether a field exists',
-    (keyspace, args) => Number(hashOf(keyspace, args).has(arg(args, 2))),
+  keyCommand('hmget', -3, READ_FAST, ONE_KEY, hmget),
+  keyCommand('hexists', 3, READ_FAST, ONE_KEY, (keyspace, args) =>
+    Number(hashOf(keyspace, args).has(arg(args, 2))),
   ),
   keyCommand(
-    'hash',
     'hstrlen',
     3,
     READ_FAST,
     ONE_KEY,
-    '3.2.0',
-    'Get the length of the value of a field',
     (keyspace, args) => hashOf(keyspace, args).valueLength(arg(args, 2)) ?? 0,
   ),
+  keyCommand('hlen', 2, READ_FAST, ONE_KEY, (keyspace, args) => hashOf(keyspace, args).size),
+  keyCommand('hkeys', 2, READ, ONE_KEY, (keyspace, args) => allNames(hashOf(keyspace, args))),
+  keyCommand('hvals', 2, READ, ONE_KEY, (keyspace, args) => allValues(hashOf(keyspace, args))),
   keyCommand(
-    'hash',
-    'hlen',
-    2,
-    READ_FAST,
-    ONE_KEY,
-    '2.0.0',
-    'Count the fields of a hash',
-    (keyspace, args) => hashOf(keyspace, args).size,
-  ),
-  keyCommand('hash', 'hkeys', 2, READ, ONE_KEY, '2.0.0', 'Get all fields', (keyspace, args) =>
-    allNames(hashOf(keyspace, args)),
-  ),
-  keyCommand('hash', 'hvals', 2, READ, ONE_KEY, '2.0.0', 'Get all values', (keyspace, args) =>
-    allValues(hashOf(keyspace, args)),
-  ),
-  keyCommand(
-    'hash',
     'hgetall',
     2,
     READ,
     ONE_KEY,
-    '2.0.0',
-    'Get all fields and values',
     (keyspace, args) => new ReplyMap(allEntries(hashOf(keyspace, args))),
   ),
-  keyCommand('hash', 'hrandfield', -2, READ, ONE_KEY, '6.2.0', 'Get random fields', hrandfield),
-  keyCommand('hash', 'hscan', -3, READ, ONE_KEY, '2.8.0', 'Iterate over a hash', (keyspace, args) =>
+  keyCommand('hrandfield', -2, READ, ONE_KEY, hrandfield),
+  keyCommand('hscan', -3, READ, ONE_KEY, (keyspace, args) =>
     scanTable(keyspace, args, () => hashOf(keyspace, args)),
   ),
   ...FIELD_EXPIRY_COMMANDS,

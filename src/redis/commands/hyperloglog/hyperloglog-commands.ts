@@ -110,13 +110,11 @@ function pfdebug(keyspace: Keyspace, args: readonly Buffer[]): Reply {
   return isWord(action, 'getreg') ? [...registers] : Number(!wasDense);
 }
 
-const command = keyCommand.bind(undefined, 'hyperloglog');
-
 export const HYPERLOGLOG_COMMANDS: readonly KeyCommand[] = [
-  command('pfadd', -2, GROW_FAST, ONE_KEY, '2.8.9', 'Adds elements to a HyperLogLog.', pfadd),
-  command('pfcount', -2, READ, ALL_ARGUMENTS, '2.8.9', 'Estimates the size of a union.', pfcount),
-  command('pfmerge', -2, GROW, ALL_ARGUMENTS, '2.8.9', 'Merges HyperLogLogs.', pfmerge),
-  command('pfdebug', 3, [...GROW, 'admin'], [2, 2, 1], '2.8.9', 'Inspects a HyperLogLog.', pfdebug),
+  keyCommand('pfadd', -2, GROW_FAST, ONE_KEY, pfadd),
+  keyCommand('pfcount', -2, READ, ALL_ARGUMENTS, pfcount),
+  keyCommand('pfmerge', -2, GROW, ALL_ARGUMENTS, pfmerge),
+  keyCommand('pfdebug', 3, [...GROW, 'admin'], [2, 2, 1], pfdebug),
 ];
 
 /** Maps an element to a register and a rank. Hash and seed are those of Redis, so imported values can be added to. */

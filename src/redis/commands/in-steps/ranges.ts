@@ -9,6 +9,7 @@ import { arg, positionArg } from '../data-arguments.js';
 import { valuesOfFields } from '../hash/hash-commands.js';
 import { rangeIn } from '../list/elements.js';
 import { openList } from '../list/list-key.js';
+import { membershipsOf } from '../set/member-commands.js';
 import { selectEntries } from '../stream/entries.js';
 import { entryReply } from '../stream/replies.js';
 import { stringsOf } from '../strings.js';
@@ -89,10 +90,7 @@ export const hmget: StepwiseRead = async (steps, args) => {
 
 export const smismember: StepwiseRead = async (steps, args) => {
   const set = await steps.run(() => MemberTable.open(steps.keyspace, arg(args, 1), 'set'));
-  await streamLookups(steps, args, 2, (members) => {
-    set.rows?.prefetch(() => members);
-    return members.map((member) => Number(set.has(member)));
-  });
+  await streamLookups(steps, args, 2, (members) => membershipsOf(set, members));
 };
 
 export const zmscore: StepwiseRead = async (steps, args) => {

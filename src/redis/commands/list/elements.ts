@@ -1,18 +1,11 @@
 /** Commands that find the elements of a list by position or by value. */
 import type { Keyspace } from '../../keyspace/keyspace.js';
+import { NO_SUCH_KEY, SYNTAX_ERROR } from '../../protocol/error-text.js';
 import { OK, RedisError, type Reply } from '../../protocol/reply.js';
 import type { List } from '../../types/list/list.js';
-import {
-  arg,
-  countArg,
-  isWord,
-  negatableArg,
-  positionArg,
-  SYNTAX_ERROR,
-} from '../data-arguments.js';
+import { arg, countArg, isWord, negatableArg, positionArg } from '../data-arguments.js';
 import { openList, saveList } from './list-key.js';
 
-const NO_SUCH_KEY = new RedisError('ERR no such key');
 const OUT_OF_RANGE = new RedisError('ERR index out of range');
 const NEGATIVE_COUNT = new RedisError("ERR COUNT can't be negative");
 const NEGATIVE_MAXLEN = new RedisError("ERR MAXLEN can't be negative");

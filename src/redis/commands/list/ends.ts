@@ -2,11 +2,11 @@
 import type { KeyCommand } from '../../command.js';
 import { EVENT_LIST } from '../../keyspace/events.js';
 import type { Keyspace } from '../../keyspace/keyspace.js';
-import { wrongArity } from '../../protocol/error-text.js';
+import { SYNTAX_ERROR, wrongArity } from '../../protocol/error-text.js';
 import { NIL_ARRAY, type Reply } from '../../protocol/reply.js';
 import { List, type Side } from '../../types/list/list.js';
 import { quickPop, quickPush } from '../../types/list/quick-ends.js';
-import { arg, isWord, SYNTAX_ERROR } from '../data-arguments.js';
+import { arg, isWord } from '../data-arguments.js';
 import { type MultiPop, multiPopOf, popCountArg } from '../pop-arguments.js';
 import { timeoutArg } from '../timeout-argument.js';
 import { openList, saveList } from './list-key.js';

@@ -4,19 +4,17 @@ import type { KeyCommand } from '../../command.js';
 import { numKeysAt } from '../../key-positions.js';
 import { EVENT_GENERIC } from '../../keyspace/events.js';
 import type { Keyspace } from '../../keyspace/keyspace.js';
+import { BAD_NUMKEYS, NEGATIVE_LIMIT, SYNTAX_ERROR } from '../../protocol/error-text.js';
 import { RedisError, type Reply, ReplySet } from '../../protocol/reply.js';
 import { inIntsetOrder, MemberTable } from '../../types/table/member-table.js';
 import { difference, intersection, LEAST_SIZES, union } from '../../types/table/set-algebra.js';
 import { ALL_ARGUMENTS, GROW, keyCommand, NO_KEYS, READ } from '../command-specs.js';
-import { arg, clamp, integerArg, isWord, SYNTAX_ERROR } from '../data-arguments.js';
+import { arg, countArg, isWord } from '../data-arguments.js';
 import { collectNames } from '../table/reply-size.js';
 import { saveTable } from '../table/table-changes.js';
 
 const OPERATIONS = { intersection, union, difference };
 type Operation = keyof typeof OPERATIONS;
-
-const NO_KEY_COUNT = new RedisError('ERR numkeys should be greater than 0');
-const BAD_LIMIT = new RedisError("ERR LIMIT can't be negative");
 
 export function setsOf(keyspace: Keyspace, keys: readonly Buffer[]): MemberTable[] {
   return keys.map((key) => MemberTable.open(keyspace, key, 'set'));
@@ -50,16 +48,14 @@ function readAhead(members: Iterable<Uint8Array>, target: MemberTable): Uint8Arr
 
 /** Parses the arguments of SINTERCARD. A limit of 0 means none. */
 export function intersectionCountOf(args: readonly Buffer[]): { keys: Buffer[]; limit: number } {
-  const end = 2 + clamp(integerArg(args, 1, NO_KEY_COUNT));
-  if (end <= 2) throw NO_KEY_COUNT;
+  const end = 2 + countArg(args, 1, 1, BAD_NUMKEYS);
   if (end > args.length) {
     throw new RedisError("ERR Number of keys can't be greater than number of args");
   }
   let limit = 0;
   for (let i = end; i < args.length; i += 2) {
     if (!isWord(arg(args, i), 'limit') || i + 1 === args.length) throw SYNTAX_ERROR;
-    limit = clamp(integerArg(args, i + 1, BAD_LIMIT));
-    if (limit < 0) throw BAD_LIMIT;
+    limit = countArg(args, i + 1, 0, NEGATIVE_LIMIT);
   }
   return { keys: args.slice(2, end), limit };
 }
@@ -82,20 +78,8 @@ function bothForms(name: string, operation: Operation): KeyCommand[] {
     );
   const put: KeyCommand['run'] = (keyspace, args) => store(keyspace, args, operation, stored);
   return [
-    keyCommand('set', name, -2, READ, ALL_ARGUMENTS, '1.0.0', `Get the ${operation} of sets`, get),
-    {
-      ...keyCommand(
-        'set',
-        stored,
-        -3,
-        GROW,
-        ALL_ARGUMENTS,
-        '1.0.0',
-        `Store the ${operation} of sets`,
-        put,
-      ),
-      counting: COUNT_VALUES,
-    },
+    keyCommand(name, -2, READ, ALL_ARGUMENTS, get),
+    { ...keyCommand(stored, -3, GROW, ALL_ARGUMENTS, put), counting: COUNT_VALUES },
   ];
 }
 
@@ -104,16 +88,7 @@ export const SET_ALGEBRA_COMMANDS: readonly KeyCommand[] = [
   ...bothForms('sunion', 'union'),
   ...bothForms('sdiff', 'difference'),
   {
-    ...keyCommand(
-      'set',
-      'sintercard',
-      -3,
-      [...READ, 'movablekeys'],
-      NO_KEYS,
-      '7.0.0',
-      'Count the intersection of sets',
-      sintercard,
-    ),
+    ...keyCommand('sintercard', -3, [...READ, 'movablekeys'], NO_KEYS, sintercard),
     findKeys: numKeysAt(1),
   },
 ];

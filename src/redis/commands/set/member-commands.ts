@@ -1,7 +1,8 @@
 /** The commands on the members of a set. */
 import type { KeyCommand } from '../../command.js';
 import type { Keyspace } from '../../keyspace/keyspace.js';
-import { RedisError, type Reply, ReplySet } from '../../protocol/reply.js';
+import { SYNTAX_ERROR } from '../../protocol/error-text.js';
+import { type Reply, ReplySet } from '../../protocol/reply.js';
 import { MemberTable } from '../../types/table/member-table.js';
 import {
   GROW_FAST,
@@ -12,13 +13,12 @@ import {
   TWO_KEYS,
   WRITE_FAST,
 } from '../command-specs.js';
-import { arg, clamp, integerArg, SYNTAX_ERROR } from '../data-arguments.js';
+import { arg } from '../data-arguments.js';
+import { popCountArg } from '../pop-arguments.js';
 import { randomCountArg, randomMembers, randomNames, randomSlot } from '../table/random-members.js';
 import { allNames } from '../table/reply-size.js';
 import { deleteMembers, saveTable } from '../table/table-changes.js';
 import { scanTable } from '../table/table-scan.js';
-
-const NOT_POSITIVE = new RedisError('ERR value is out of range, must be positive');
 
 function setOf(keyspace: Keyspace, args: readonly Buffer[]): MemberTable {
   return MemberTable.open(keyspace, arg(args, 1), 'set');
@@ -46,8 +46,10 @@ function smove(keyspace: Keyspace, args: readonly Buffer[]): Reply {
 }
 
 function smismember(keyspace: Keyspace, args: readonly Buffer[]): Reply {
-  const set = setOf(keyspace, args);
-  const members = args.slice(2);
+  return membershipsOf(setOf(keyspace, args), args.slice(2));
+}
+
+export function membershipsOf(set: MemberTable, members: readonly Buffer[]): Reply[] {
   set.rows?.prefetch(() => members);
   return members.map((member) => Number(set.has(member)));
 }
@@ -64,8 +66,7 @@ function spop(keyspace: Keyspace, args: readonly Buffer[]): Reply {
 }
 
 function popSeveral(keyspace: Keyspace, args: readonly Buffer[]): Uint8Array[] {
-  const count = clamp(integerArg(args, 2, NOT_POSITIVE));
-  if (count < 0) throw NOT_POSITIVE;
+  const count = popCountArg(args);
   const set = setOf(keyspace, args);
   if (set.size === 0 || count === 0) return [];
   let members: Uint8Array[];
@@ -88,63 +89,26 @@ function srandmember(keyspace: Keyspace, args: readonly Buffer[]): Reply {
 }
 
 export const SET_MEMBER_COMMANDS: readonly KeyCommand[] = [
-  keyCommand('set', 'sadd', -3, GROW_FAST, ONE_KEY, '1.0.0', 'Add members to a set', sadd),
-  keyCommand('set', 'srem', -3, WRITE_FAST, ONE_KEY, '1.0.0', 'Remove members', (keyspace, args) =>
+  keyCommand('sadd', -3, GROW_FAST, ONE_KEY, sadd),
+  keyCommand('srem', -3, WRITE_FAST, ONE_KEY, (keyspace, args) =>
     deleteMembers(keyspace, args, setOf(keyspace, args)),
   ),
-  keyCommand(
-    'set',
-    'smove',
-    4,
-    WRITE_FAST,
-    TWO_KEYS,
-    '1.0.0',
-    'Move a member to another set',
-    smove,
+  keyCommand('smove', 4, WRITE_FAST, TWO_KEYS, smove),
+  keyCommand('spop', -2, WRITE_FAST, ONE_KEY, spop),
+  keyCommand('sismember', 3, READ_FAST, ONE_KEY, (keyspace, args) =>
+    Number(setOf(keyspace, args).has(arg(args, 2))),
   ),
+  keyCommand('smismember', -3, READ_FAST, ONE_KEY, smismember),
+  keyCommand('scard', 2, READ_FAST, ONE_KEY, (keyspace, args) => setOf(keyspace, args).size),
   keyCommand(
-    'set',
-    'spop',
-    -2,
-    WRITE_FAST,
-    ONE_KEY,
-    '1.0.0',
-    'Remove and get random members',
-    spop,
-  ),
-  keyCommand(
-    'set',
-    'sismember',
-    3,
-    READ_FAST,
-    ONE_KEY,
-    '1.0.0',
-    'Look up a member',
-    (keyspace, args) => Number(setOf(keyspace, args).has(arg(args, 2))),
-  ),
-  keyCommand('set', 'smismember', -3, READ_FAST, ONE_KEY, '6.2.0', 'Look up members', smismember),
-  keyCommand(
-    'set',
-    'scard',
-    2,
-    READ_FAST,
-    ONE_KEY,
-    '1.0.0',
-    'Count the members of a set',
-    (keyspace, args) => setOf(keyspace, args).size,
-  ),
-  keyCommand(
-    'set',
     'smembers',
     2,
     READ,
     ONE_KEY,
-    '1.0.0',
-    'Get all members',
     (keyspace, args) => new ReplySet(allNames(setOf(keyspace, args))),
   ),
-  keyCommand('set', 'srandmember', -2, READ, ONE_KEY, '1.0.0', 'Get random members', srandmember),
-  keyCommand('set', 'sscan', -3, READ, ONE_KEY, '2.8.0', 'Iterate over a set', (keyspace, args) =>
+  keyCommand('srandmember', -2, READ, ONE_KEY, srandmember),
+  keyCommand('sscan', -3, READ, ONE_KEY, (keyspace, args) =>
     scanTable(keyspace, args, () => setOf(keyspace, args)),
   ),
 ];

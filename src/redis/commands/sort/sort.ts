@@ -6,6 +6,7 @@ import type { KeyCommand } from '../../command.js';
 import { EVENT_GENERIC, EVENT_LIST } from '../../keyspace/events.js';
 import { type Keyspace, WRONG_TYPE } from '../../keyspace/keyspace.js';
 import { rowKeyOf } from '../../keyspace/row-keys.js';
+import { SYNTAX_ERROR } from '../../protocol/error-text.js';
 import { RedisError, type Reply } from '../../protocol/reply.js';
 import { List } from '../../types/list/list.js';
 import { MemberTable } from '../../types/table/member-table.js';
@@ -13,7 +14,7 @@ import { namesIn } from '../../types/table/table-slots.js';
 import { SortedSet } from '../../types/zset/sorted-set.js';
 import { ELEMENT_STEPS, spend } from '../../time-slice.js';
 import { GROW, keyCommand, ONE_KEY, READ } from '../command-specs.js';
-import { arg, isWord, parseDouble, positionArg, SYNTAX_ERROR } from '../data-arguments.js';
+import { arg, isWord, parseDouble, positionArg } from '../data-arguments.js';
 
 /** Size limits, because a sort happens entirely in memory. */
 const ELEMENTS_MAX = 5_000_000;
@@ -214,29 +215,15 @@ function sort(keyspace: Keyspace, args: readonly Buffer[], mayStore: boolean): R
 
 export const SORT_COMMANDS: readonly KeyCommand[] = [
   {
-    ...keyCommand(
-      'generic',
-      'sort',
-      -2,
-      [...GROW, 'movablekeys'],
-      ONE_KEY,
-      '1.0.0',
-      'Sort a list, a set or a sorted set',
-      (keyspace, args) => sort(keyspace, args, true),
+    ...keyCommand('sort', -2, [...GROW, 'movablekeys'], ONE_KEY, (keyspace, args) =>
+      sort(keyspace, args, true),
     ),
     counting: COUNT_VALUES,
     findKeys,
   },
   {
-    ...keyCommand(
-      'generic',
-      'sort_ro',
-      -2,
-      [...READ, 'movablekeys'],
-      ONE_KEY,
-      '7.0.0',
-      'As SORT, without STORE',
-      (keyspace, args) => sort(keyspace, args, false),
+    ...keyCommand('sort_ro', -2, [...READ, 'movablekeys'], ONE_KEY, (keyspace, args) =>
+      sort(keyspace, args, false),
     ),
     counting: COUNT_VALUES,
   },

@@ -1,22 +1,16 @@
 /** Commands on the entries of a stream: XADD, XTRIM, XDEL, XLEN, XRANGE, XREVRANGE and XSETID. */
+import type { KeyCommand } from '../../command.js';
 import { EVENT_STREAM } from '../../keyspace/events.js';
 import type { Keyspace } from '../../keyspace/keyspace.js';
 import { DEFAULT_SETTINGS } from '../../keyspace/settings.js';
-import { wrongArity } from '../../protocol/error-text.js';
+import { NO_SUCH_KEY, SYNTAX_ERROR, wrongArity } from '../../protocol/error-text.js';
 import { NIL_ARRAY, OK, RedisError, type Reply } from '../../protocol/reply.js';
 import { fieldsBytes } from '../../types/stream/entry-fields.js';
 import { ID_MAX, idText, PART_MAX, streamId, type StreamId } from '../../types/stream/stream-id.js';
 import { Stream } from '../../types/stream/stream.js';
-import {
-  arg,
-  integerArg,
-  isWord,
-  positionArg,
-  STRING_BYTES_MAX,
-  SYNTAX_ERROR,
-} from '../data-arguments.js';
+import { arg, integerArg, isWord, positionArg, STRING_BYTES_MAX } from '../data-arguments.js';
 import { firstIdOf, idOf, lastIdOf } from './id-arguments.js';
-import { entryReply, NO_SUCH_KEY } from './replies.js';
+import { entryReply } from './replies.js';
 import { openStream, saveStream } from './stream-key.js';
 
 const ZERO_ID = new RedisError('ERR The ID specified in XADD must be greater than 0-0');
@@ -141,19 +135,14 @@ export function selectEntries(
   };
 }
 
-function range(keyspace: Keyspace, args: readonly Buffer[], isReverse: boolean): Reply {
-  const selected = selectEntries(keyspace, args, isReverse);
-  if (selected === undefined || selected === NIL_ARRAY) return selected ?? [];
-  const entries = selected.stream.slice(...selected.ranks);
-  return (isReverse ? entries.reverse() : entries).map(entryReply);
-}
-
-export function xrange(keyspace: Keyspace, args: readonly Buffer[]): Reply {
-  return range(keyspace, args, false);
-}
-
-export function xrevrange(keyspace: Keyspace, args: readonly Buffer[]): Reply {
-  return range(keyspace, args, true);
+/** XRANGE and XREVRANGE. */
+export function xrange(isReverse: boolean): KeyCommand['run'] {
+  return (keyspace, args) => {
+    const selected = selectEntries(keyspace, args, isReverse);
+    if (selected === undefined || selected === NIL_ARRAY) return selected ?? [];
+    const entries = selected.stream.slice(...selected.ranks);
+    return (isReverse ? entries.reverse() : entries).map(entryReply);
+  };
 }
 
 export function xsetid(keyspace: Keyspace, args: readonly Buffer[]): Reply {

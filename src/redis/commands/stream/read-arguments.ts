@@ -1,8 +1,9 @@
 /** The arguments of XREAD and XREADGROUP. */
 import type { Keyspace } from '../../keyspace/keyspace.js';
+import { SYNTAX_ERROR } from '../../protocol/error-text.js';
 import { RedisError } from '../../protocol/reply.js';
 import { word } from '../arguments.js';
-import { arg, isWord, positionArg, SYNTAX_ERROR } from '../data-arguments.js';
+import { arg, isWord, positionArg } from '../data-arguments.js';
 import { timeoutArg } from '../timeout-argument.js';
 
 /** How many arguments each option takes, with its name. */

@@ -4,7 +4,6 @@ import { idText } from '../../types/stream/stream-id.js';
 import type { StreamEntry } from '../../types/stream/stream.js';
 import { arg, narrow } from '../data-arguments.js';
 
-export const NO_SUCH_KEY = new RedisError('ERR no such key');
 const NAME_BYTES_SHOWN = 4096;
 
 export function entryReply({ id, fields }: StreamEntry): Reply {

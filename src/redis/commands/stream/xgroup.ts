@@ -3,7 +3,7 @@ import type { KeyCommand } from '../../command.js';
 import type { Keyspace } from '../../keyspace/keyspace.js';
 import { OK, RedisError, type Reply } from '../../protocol/reply.js';
 import { Stream } from '../../types/stream/stream.js';
-import { helpReply, subcommand, type Subcommands } from '../arguments.js';
+import { helpSubcommand, subcommand, type Subcommands } from '../arguments.js';
 import { arg, integerArg, isWord } from '../data-arguments.js';
 import { boundOf, idOf } from './id-arguments.js';
 import { badSubcommand } from './replies.js';
@@ -93,21 +93,19 @@ function deleteConsumer(keyspace: Keyspace, args: readonly Buffer[]): Reply {
   return pendingCount;
 }
 
-const HELP = [
-  'CREATE <key> <group> <id|$> [MKSTREAM] [ENTRIESREAD <count>] -- Create a group. MKSTREAM creates a missing stream.',
-  'CREATECONSUMER <key> <group> <consumer> -- Create a consumer.',
-  'DELCONSUMER <key> <group> <consumer> -- Delete a consumer and its pending entries.',
-  'DESTROY <key> <group> -- Delete a group.',
-  'SETID <key> <group> <id|$> [ENTRIESREAD <count>] -- Set the last id that was delivered to the group.',
-];
-
 export const XGROUP: Subcommands<KeyCommand['run']> = {
   CREATE: [-5, create],
   SETID: [-5, setId],
   DESTROY: [4, destroy],
   CREATECONSUMER: [5, createConsumer],
   DELCONSUMER: [5, deleteConsumer],
-  HELP: [2, () => helpReply('XGROUP', HELP)],
+  HELP: helpSubcommand('XGROUP', [
+    'CREATE <key> <group> <id|$> [MKSTREAM] [ENTRIESREAD <count>] -- Create a group. MKSTREAM creates a missing stream.',
+    'CREATECONSUMER <key> <group> <consumer> -- Create a consumer.',
+    'DELCONSUMER <key> <group> <consumer> -- Delete a consumer and its pending entries.',
+    'DESTROY <key> <group> -- Delete a group.',
+    'SETID <key> <group> <id|$> [ENTRIESREAD <count>] -- Set the last id that was delivered to the group.',
+  ]),
 };
 
 export function xgroup(keyspace: Keyspace, args: readonly Buffer[]): Reply {

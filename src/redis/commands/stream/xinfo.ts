@@ -1,16 +1,17 @@
 /** XINFO: describes a stream, its groups and their consumers. */
 import type { KeyCommand } from '../../command.js';
 import type { Keyspace } from '../../keyspace/keyspace.js';
+import { NO_SUCH_KEY } from '../../protocol/error-text.js';
 import { type Reply, ReplyMap } from '../../protocol/reply.js';
 import { type Consumer, NEVER_ACTIVE } from '../../types/stream/consumers.js';
 import type { Group } from '../../types/stream/group.js';
 import { lagOf } from '../../types/stream/progress.js';
 import { ID_MAX, idText } from '../../types/stream/stream-id.js';
 import type { Stream } from '../../types/stream/stream.js';
-import { helpReply, subcommand, type Subcommands, word } from '../arguments.js';
+import { helpSubcommand, subcommand, type Subcommands, word } from '../arguments.js';
 import { arg, positionArg } from '../data-arguments.js';
 import { idleMs, pendingReply } from './pending.js';
-import { badSubcommand, counterReply, entryReply, NO_SUCH_KEY } from './replies.js';
+import { badSubcommand, counterReply, entryReply } from './replies.js';
 import { groupOfSubcommand, lastSeenAt, openStream } from './stream-key.js';
 
 const FULL_COUNT_DEFAULT = 10;
@@ -127,17 +128,15 @@ function fullConsumers(group: Group, count: number, seenAt: SeenAt): Reply {
   );
 }
 
-const HELP = [
-  'CONSUMERS <key> <group> -- Describe the consumers of a group.',
-  'GROUPS <key> -- Describe the groups of a stream.',
-  'STREAM <key> [FULL [COUNT <count>]] -- Describe a stream.',
-];
-
 export const XINFO: Subcommands<KeyCommand['run']> = {
   STREAM: [-3, describeStream],
   GROUPS: [3, describeGroups],
   CONSUMERS: [4, describeConsumers],
-  HELP: [2, () => helpReply('XINFO', HELP)],
+  HELP: helpSubcommand('XINFO', [
+    'CONSUMERS <key> <group> -- Describe the consumers of a group.',
+    'GROUPS <key> -- Describe the groups of a stream.',
+    'STREAM <key> [FULL [COUNT <count>]] -- Describe a stream.',
+  ]),
 };
 
 export function xinfo(keyspace: Keyspace, args: readonly Buffer[]): Reply {

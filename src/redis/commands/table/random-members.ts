@@ -1,5 +1,6 @@
 /** Random members for HRANDFIELD, SRANDMEMBER, SPOP and ZRANDMEMBER. Every member has the same chance. */
 import type { Keyspace } from '../../keyspace/keyspace.js';
+import { SYNTAX_ERROR } from '../../protocol/error-text.js';
 import { RedisError, type Reply } from '../../protocol/reply.js';
 import type { MemberTable } from '../../types/table/member-table.js';
 import {
@@ -9,7 +10,6 @@ import {
   isWord,
   negatableArg,
   STRING_BYTES_MAX,
-  SYNTAX_ERROR,
 } from '../data-arguments.js';
 import { allNames, checkReplySize, REPLY_MEMBERS_MAX } from './reply-size.js';
 

@@ -1,9 +1,10 @@
 /** ZADD and ZINCRBY. */
 import type { KeyCommand } from '../../command.js';
+import { NOT_A_FLOAT, SYNTAX_ERROR } from '../../protocol/error-text.js';
 import { RedisError } from '../../protocol/reply.js';
 import type { ScoredMember } from '../../types/zset/score-key.js';
 import { SortedSet } from '../../types/zset/sorted-set.js';
-import { arg, isWord, parseDouble, SYNTAX_ERROR } from '../data-arguments.js';
+import { arg, isWord, parseDouble } from '../data-arguments.js';
 import { saveSet, scoreReply } from './results.js';
 
 /** The bit of each option is given by its index in this list. */
@@ -16,7 +17,6 @@ const CH = 16;
 const INCR = 32;
 const FIRST_LETTER = 0x41;
 
-const NOT_A_FLOAT = new RedisError('ERR value is not a valid float');
 const NAN_SCORE = new RedisError('ERR resulting score is not a number (NaN)');
 
 export const zadd = addWith(0);

@@ -1,6 +1,7 @@
 /** ZUNION, ZINTER and ZDIFF, with their forms that store or count. */
 import type { KeyCommand } from '../../command.js';
 import type { Keyspace } from '../../keyspace/keyspace.js';
+import { NEGATIVE_LIMIT, SYNTAX_ERROR } from '../../protocol/error-text.js';
 import { RedisError, type Reply } from '../../protocol/reply.js';
 import { MemberTable } from '../../types/table/member-table.js';
 import { LEAST_SIZES, type LeastSize } from '../../types/table/set-algebra.js';
@@ -17,14 +18,7 @@ import {
   union,
 } from '../../types/zset/algebra.js';
 import { SortedSet } from '../../types/zset/sorted-set.js';
-import {
-  arg,
-  countArg,
-  isWord,
-  parseDouble,
-  positionArg,
-  SYNTAX_ERROR,
-} from '../data-arguments.js';
+import { arg, countArg, isWord, parseDouble, positionArg } from '../data-arguments.js';
 import { expectStore, membersReply, storeSet } from './results.js';
 
 export type Name = 'zunion' | 'zinter' | 'zdiff';
@@ -37,7 +31,6 @@ const OPERATIONS: Readonly<Record<Name, readonly [Operation, readonly Option[], 
 };
 
 const BAD_WEIGHT = new RedisError('ERR weight value is not a float');
-const BAD_LIMIT = new RedisError("ERR LIMIT can't be negative");
 
 export interface Request {
   operands: readonly Operand[];
@@ -99,7 +92,7 @@ export function requestOf(
     if (option === 'weights' && left >= keyCount) {
       for (const operand of operands) operand.weight = weightOf(arg(args, ++i));
     } else if (option === 'aggregate' && left > 0) request.aggregate = aggregateOf(arg(args, ++i));
-    else if (option === 'limit' && left > 0) request.limit = countArg(args, ++i, 0, BAD_LIMIT);
+    else if (option === 'limit' && left > 0) request.limit = countArg(args, ++i, 0, NEGATIVE_LIMIT);
     else if (option === 'withscores') request.withScores = true;
     else throw SYNTAX_ERROR;
   }

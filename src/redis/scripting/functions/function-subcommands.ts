@@ -1,5 +1,5 @@
 /** The subcommands of FUNCTION. They are data commands, so they take part in transactions, and the importer can replay them. */
-import { helpReply, type Subcommands, word } from '../../commands/arguments.js';
+import { helpSubcommand, type Subcommands, word } from '../../commands/arguments.js';
 import { arg, isWord } from '../../commands/data-arguments.js';
 import type { Keyspace } from '../../keyspace/keyspace.js';
 import { shown, tooManyArguments } from '../../protocol/error-text.js';
@@ -164,18 +164,14 @@ export const FUNCTION_SUBCOMMANDS: Subcommands<Run> = {
   // While a function is paused, busy-reply.ts answers these two.
   STATS: [2, (_loader, keyspace) => statsReply(null, readCounts(keyspace))],
   KILL: [2, () => new RedisError('NOTBUSY No scripts in execution right now.')],
-  HELP: [
-    2,
-    () =>
-      helpReply('FUNCTION', [
-        'LOAD [REPLACE] <code> -- Store a library. Its first line is "#!lua name=<library>".',
-        'DELETE <library> -- Delete a library and its functions.',
-        'LIST [LIBRARYNAME <pattern>] [WITHCODE] -- Describe the libraries and their functions.',
-        'STATS -- Return the running function, and the numbers of libraries and functions.',
-        'KILL -- End the function that is running, and undo its writes.',
-        'FLUSH [ASYNC|SYNC] -- Delete all libraries.',
-        'DUMP -- Serialize all libraries.',
-        'RESTORE <payload> [FLUSH|APPEND|REPLACE] -- Load the libraries of a DUMP. The default is APPEND.',
-      ]),
-  ],
+  HELP: helpSubcommand('FUNCTION', [
+    'LOAD [REPLACE] <code> -- Store a library. Its first line is "#!lua name=<library>".',
+    'DELETE <library> -- Delete a library and its functions.',
+    'LIST [LIBRARYNAME <pattern>] [WITHCODE] -- Describe the libraries and their functions.',
+    'STATS -- Return the running function, and the numbers of libraries and functions.',
+    'KILL -- End the function that is running, and undo its writes.',
+    'FLUSH [ASYNC|SYNC] -- Delete all libraries.',
+    'DUMP -- Serialize all libraries.',
+    'RESTORE <payload> [FLUSH|APPEND|REPLACE] -- Load the libraries of a DUMP. The default is APPEND.',
+  ]),
 };
