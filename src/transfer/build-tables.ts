@@ -61,32 +61,15 @@ function takeLine(
   const row = parseLine(reader);
   if (typeof row !== 'object') return true;
   const { line } = reader;
-  if ('problem' in row) {
-    throw new NokvError(
-      'NOKV_INVALID',
-      `Cannot build tables: line ${line} of ${source}: ${row.problem}`,
-      {
-        hint: 'Correct the line',
-        details: { source, line },
-      },
-    );
-  }
+  if ('problem' in row) throw badLine(source, line, `: ${row.problem}`, 'Correct the line');
   if (row.isRedis === true) {
-    throw new NokvError(
-      'NOKV_INVALID',
-      `Cannot build tables: line ${line} of ${source} is the empty key of Redis`,
-      { hint: 'Take the line out, and write it with "nokv import"', details: { source, line } },
-    );
+    const hint = 'Take the line out, and write it with "nokv import"';
+    throw badLine(source, line, ' is the empty key of Redis', hint);
   }
   const { key, value, expiresAt } = row;
   // The row belongs to another column family, so it is out of order here.
-  if (columnFamily === 'default' && isLocalRow(key)) {
-    throw new NokvError(
-      'NOKV_INVALID',
-      `Cannot build tables: line ${line} of ${source} belongs to a Redis collection of a cluster`,
-      { hint: 'Give --sort', details: { source, line } },
-    );
-  }
+  if (columnFamily === 'default' && isLocalRow(key))
+    throw badLine(source, line, ' belongs to a Redis collection of a cluster', 'Give --sort');
   if (expiresAt > 0 && expiresAt <= nowMs()) return false;
   try {
     writer.put(key, value, expiresAt === 0 ? { columnFamily } : { columnFamily, expiresAt });
@@ -99,4 +82,10 @@ function takeLine(
       cause: error,
     });
   }
+}
+
+/** `rest` ends the message after the name of the source. */
+function badLine(source: string, line: number, rest: string, hint: string): NokvError {
+  const message = `Cannot build tables: line ${line} of ${source}${rest}`;
+  return new NokvError('NOKV_INVALID', message, { hint, details: { source, line } });
 }

@@ -5,6 +5,8 @@
 import type {
   Connection,
   ConnectionHandler,
+  Env,
+  Fs,
   ListenAddress,
   Listener,
   Log,
@@ -170,7 +172,7 @@ function checkSentinelOptions({ sentinelName: name, announcedAddress }: RedisNod
 }
 
 async function openStoreOf(
-  env: ReturnType<typeof createNodeEnv>,
+  env: Env,
   options: RedisNodeOptions,
   tls: TlsMaterial | undefined,
 ): Promise<RedisStore> {
@@ -218,7 +220,7 @@ export function redisCompatibility(): Compatibility[] {
 
 export class RedisNode {
   readonly #options: RedisNodeOptions;
-  readonly #env: ReturnType<typeof createNodeEnv>;
+  readonly #env: Env;
   readonly #store: RedisStore;
   readonly #listeners: Listener[] = [];
   #plain: Listener | undefined = undefined;
@@ -232,7 +234,7 @@ export class RedisNode {
   readonly shutdownRequested: Promise<void>;
 
   /** Use `startRedisNode`. */
-  constructor(options: RedisNodeOptions, env: ReturnType<typeof createNodeEnv>, store: RedisStore) {
+  constructor(options: RedisNodeOptions, env: Env, store: RedisStore) {
     this.#options = options;
     this.#env = env;
     this.#store = store;
@@ -434,13 +436,11 @@ export class RedisNode {
   }
 }
 
-type Files = ReturnType<typeof createNodeEnv>['fs'];
-
-function materialOf(env: ReturnType<typeof createNodeEnv>, tls: TlsFiles | SharedTls): TlsMaterial {
+function materialOf(env: Env, tls: TlsFiles | SharedTls): TlsMaterial {
   return 'material' in tls ? tls.material : loadTls(env, tls, () => readTls(env.fs, tls));
 }
 
-function readTls(fs: Files, { certFile, keyFile, caFile }: TlsFiles): TlsMaterial {
+function readTls(fs: Fs, { certFile, keyFile, caFile }: TlsFiles): TlsMaterial {
   return {
     cert: readPem(fs, certFile),
     key: readPem(fs, keyFile),
@@ -448,7 +448,7 @@ function readTls(fs: Files, { certFile, keyFile, caFile }: TlsFiles): TlsMateria
   };
 }
 
-function readPem(fs: Files, path: string): Uint8Array {
+function readPem(fs: Fs, path: string): Uint8Array {
   if (fs.stat(path) === undefined) {
     throw new NokvError('NOKV_NOT_FOUND', `Cannot listen with TLS: there is no ${path}`, {
       details: { path },

@@ -1,10 +1,10 @@
 /** Opens the storage behind `nokv redis`, an embedded database or a cluster, together with its gateway backend. */
+import type { Env } from '../../base/env.js';
 import { NokvError } from '../../base/errors.js';
 import { type ConnectOptions, reachCluster } from '../../client/routing/reach-cluster.js';
 import type { FollowBackupOptions } from '../../backup/log/follow-database.js';
 import { type Db, openDb } from '../../engine/db.js';
 import type { OpenOptions } from '../../engine/options.js';
-import type { createNodeEnv } from '../../env/node-env.js';
 import type { Backend } from '../../redis/backend.js';
 import type { GatewayConfig } from '../../redis/config.js';
 import { totalKeysOf } from '../../redis/keyspace/key-counts.js';
@@ -41,8 +41,6 @@ export interface RedisStore {
 /** How long `close` waits for commands that are still running in the cluster. */
 const CLOSE_MS = 3000;
 
-type NodeEnv = ReturnType<typeof createNodeEnv>;
-
 /** Loads the options file. @throws NokvError NOKV_INVALID for an option that the gateway cannot work with */
 export async function optionsOf(file: string | undefined): Promise<OpenOptions> {
   const given: OpenOptions = file === undefined ? {} : await loadOptions(file);
@@ -60,7 +58,7 @@ export interface BackupSettings extends FollowBackupOptions {
 
 /** @throws what `open` and `followBackup` throw */
 export async function openDatabaseStore(
-  env: NodeEnv,
+  env: Env,
   workdir: string,
   options: OpenOptions,
   backup?: BackupSettings,
@@ -106,7 +104,7 @@ export interface ClusterPlace extends ClusterFlags {
 }
 
 /** @throws as `connect` and `openClusterUsers` */
-export async function openClusterStore(env: NodeEnv, place: ClusterPlace): Promise<RedisStore> {
+export async function openClusterStore(env: Env, place: ClusterPlace): Promise<RedisStore> {
   const options = { ...credentialsOf(place), clusterId: place.clusterId ?? '' };
   const { WorkerThreads } = await import('./worker-threads.js');
   const { openClusterUsers } = await import('./cluster-users.js');

@@ -6,9 +6,9 @@ import { Collection } from '../keyspace/collection.js';
 import { EVENT_GENERIC } from '../keyspace/events.js';
 import type { Keyspace } from '../keyspace/keyspace.js';
 import { SYNTAX_ERROR } from '../protocol/error-text.js';
-import { check, isKnownVersion, RdbError } from '../rdb/format.js';
+import { check, RdbError } from '../rdb/format.js';
 import { isExpiringField, type Item, itemBytes } from '../rdb/items.js';
-import { itemsOf, openPayload, type Payload, sealPayload } from '../rdb/payload.js';
+import { itemsOf, type Payload, requirePayload, sealPayload } from '../rdb/payload.js';
 import { RdbOutput } from '../rdb/rdb-output.js';
 import { storeItems } from '../rdb/store-items.js';
 import { writeValue } from '../rdb/write-value.js';
@@ -107,10 +107,7 @@ function restore(keyspace: Keyspace, args: readonly Buffer[]): Reply {
 
 /** Validates the whole payload before anything is written. @throws RedisError */
 function checkedPayload(keyspace: Keyspace, bytes: Buffer): Payload {
-  const payload = openPayload(bytes);
-  if (payload === undefined || !isKnownVersion(payload.version)) {
-    throw new RedisError('ERR DUMP payload version or checksum are wrong');
-  }
+  const payload = requirePayload(bytes);
   try {
     checkItems(keyspace, payload);
   } catch (error) {

@@ -52,9 +52,8 @@ export function isAllowed(bits: number, at: number, nowAt: number): boolean {
   return (bits & LT) === 0 || !isSet || at < nowAt;
 }
 
-const expire =
-  (command: string, isSeconds: boolean, isRelative: boolean) =>
-  (keyspace: Keyspace, args: readonly Buffer[]): Reply => {
+function setter(command: string, isSeconds: boolean, isRelative: boolean): KeyCommand {
+  return keyCommand(command, -3, WRITE_FAST, ONE_KEY, (keyspace, args): Reply => {
     const conditions = conditionsOf(args);
     const lastMs = timeArg(args, 2, isSeconds, isRelative ? keyspace.nowMs : 0, command);
     const key = arg(args, 1);
@@ -64,18 +63,19 @@ const expire =
     else keyspace.expire(key, goneAfter(lastMs));
     keyspace.notify(EVENT_GENERIC, lastMs <= keyspace.nowMs ? 'del' : 'expire', key);
     return 1;
-  };
+  });
+}
 
-const ttl =
-  (isSeconds: boolean, isAbsolute: boolean) =>
-  (keyspace: Keyspace, args: readonly Buffer[]): Reply => {
+function getter(command: string, isSeconds: boolean, isAbsolute: boolean): KeyCommand {
+  return keyCommand(command, 2, READ_FAST, ONE_KEY, (keyspace, args): Reply => {
     const value = keyspace.facts(arg(args, 1));
     if (value === undefined) return -2;
     if (value.expiresAt === NO_EXPIRY) return -1;
     const lastMs = lastMsOf(value.expiresAt);
     const ms = isAbsolute ? lastMs : lastMs - keyspace.nowMs;
     return isSeconds ? Math.floor((ms + 500) / 1000) : ms;
-  };
+  });
+}
 
 function persist(keyspace: Keyspace, args: readonly Buffer[]): Reply {
   const value = keyspace.facts(arg(args, 1));
@@ -85,22 +85,14 @@ function persist(keyspace: Keyspace, args: readonly Buffer[]): Reply {
   return 1;
 }
 
-const setter = (name: string, isSeconds: boolean, isRelative: boolean): KeyCommand => {
-  const run = expire(name, isSeconds, isRelative);
-  return keyCommand(name, -3, WRITE_FAST, ONE_KEY, run);
-};
-
-const getter = (name: string, run: KeyCommand['run']): KeyCommand =>
-  keyCommand(name, 2, READ_FAST, ONE_KEY, run);
-
 export const EXPIRE_COMMANDS: readonly KeyCommand[] = [
   setter('expire', true, true),
   setter('pexpire', false, true),
   setter('expireat', true, false),
   setter('pexpireat', false, false),
-  getter('ttl', ttl(true, false)),
-  getter('pttl', ttl(false, false)),
-  getter('expiretime', ttl(true, true)),
-  getter('pexpiretime', ttl(false, true)),
+  getter('ttl', true, false),
+  getter('pttl', false, false),
+  getter('expiretime', true, true),
+  getter('pexpiretime', false, true),
   keyCommand('persist', 2, WRITE_FAST, ONE_KEY, persist),
 ];

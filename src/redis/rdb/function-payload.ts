@@ -5,8 +5,8 @@
  */
 import { MIB } from '../../base/limits.js';
 import { RedisError } from '../protocol/reply.js';
-import { isKnownVersion, OPCODE, RdbError } from './format.js';
-import { openPayload, sealPayload } from './payload.js';
+import { OPCODE, RdbError } from './format.js';
+import { requirePayload, sealPayload } from './payload.js';
 import { RdbInput } from './rdb-input.js';
 import { RdbOutput } from './rdb-output.js';
 
@@ -32,10 +32,7 @@ export function dumpLibraries(texts: readonly Uint8Array[]): Buffer {
 
 /** Returns the code of each library. @throws RedisError */
 export function librariesInDump(bytes: Buffer): Buffer[] {
-  const payload = openPayload(bytes);
-  if (payload === undefined || !isKnownVersion(payload.version)) {
-    throw new RedisError('ERR DUMP payload version or checksum are wrong');
-  }
+  const payload = requirePayload(bytes);
   try {
     return readLibraries(new RdbInput(payload.body));
   } catch (error) {

@@ -3,8 +3,9 @@
  *
  *   type u8 | value | RDB version u16 | checksum of all before it
  */
+import { RedisError } from '../protocol/reply.js';
 import { Crc64, CRC64_BYTES } from './crc64.js';
-import { check, FIELD_EXPIRY_VERSION, TYPE, VERSION_WRITTEN } from './format.js';
+import { check, FIELD_EXPIRY_VERSION, isKnownVersion, TYPE, VERSION_WRITTEN } from './format.js';
 import type { Item, Unsupported } from './items.js';
 import { CUT_SHORT, MORE, RdbInput } from './rdb-input.js';
 import type { RdbOutput } from './rdb-output.js';
@@ -39,6 +40,13 @@ export function openPayload(bytes: Buffer): Payload | undefined {
   const checksum = new Crc64().update(bytes, checksumAt).digest();
   if (!checksum.equals(bytes.subarray(checksumAt))) return undefined;
   return { body: bytes.subarray(0, versionAt), version: bytes.readUInt16LE(versionAt) };
+}
+
+/** Like `openPayload`, for RESTORE and FUNCTION RESTORE. @throws RedisError if the checksum is wrong or the version is unknown */
+export function requirePayload(bytes: Buffer): Payload {
+  const payload = openPayload(bytes);
+  if (payload !== undefined && isKnownVersion(payload.version)) return payload;
+  throw new RedisError('ERR DUMP payload version or checksum are wrong');
 }
 
 /** @throws RdbError */

@@ -5,7 +5,7 @@
 import type { Denial } from '../acl/denial.js';
 import { ALL_KEYS, type Backend, CHANGED } from '../backend.js';
 import type { ClosureRunner } from '../closure-runner.js';
-import type { Client, Command, Entry } from './client.js';
+import type { Client, Command, Entry, SessionCommand } from './client.js';
 import { selectedDatabase } from '../commands/database-argument.js';
 import { keysOf } from '../key-positions.js';
 import type { Keyspace } from '../keyspace/keyspace.js';
@@ -55,9 +55,8 @@ export function runTransaction(
     if (denial !== undefined)
       return discarded(new RedisError(`${RIGHTS_CHANGED} ${denial.explanation}`));
   }
-  const run = new Run(client, host, queued);
   const finish = (replies: Reply[] | typeof CHANGED): Reply | Promise<Reply> =>
-    replies === CHANGED ? discarded(NIL_ARRAY) : run.rest(replies);
+    replies === CHANGED ? discarded(NIL_ARRAY) : completeReplies(client, host, queued, replies);
   const { backend } = host;
   const keys = keysOfAll(queued, client.db);
   const runAll = (keyspace: Keyspace): Reply[] => {
@@ -101,49 +100,40 @@ function keysOfAll(
   return keys;
 }
 
-class Run {
-  readonly #client: Client;
-  readonly #host: TransactionHost;
-  readonly #queued: readonly QueuedCommand<Command>[];
+/** Runs the session commands, and inserts their replies among `replies`, which are those of the data commands. */
+function completeReplies(
+  client: Client,
+  host: TransactionHost,
+  queued: readonly QueuedCommand<Command>[],
+  replies: readonly Reply[],
+): Reply | Promise<Reply> {
+  const { group } = client.server;
+  const all = queued.map(({ entry, args }, i): Reply | Promise<Reply> => {
+    const { command } = entry;
+    const reply =
+      command.kind === 'session' ? runSession(client, host, command, args) : (replies[i] as Reply);
+    if (reply instanceof Promise) return reply;
+    host.onQueuedExecuted(entry, reply);
+    return group === undefined ? reply : group.share(entry.name, args, reply);
+  });
+  const hasPromise = all.some((one) => one instanceof Promise);
+  return hasPromise ? Promise.all(all.map((one) => Promise.resolve(one))) : (all as Reply[]);
+}
 
-  constructor(client: Client, host: TransactionHost, queued: readonly QueuedCommand<Command>[]) {
-    this.#client = client;
-    this.#host = host;
-    this.#queued = queued;
-  }
-
-  rest(replies: Reply[]): Reply | Promise<Reply> {
-    const { group } = this.#client.server;
-    let hasPromise = false;
-    const all = this.#queued.map(({ entry, args }, i): Reply | Promise<Reply> => {
-      const reply =
-        entry.command.kind === 'session'
-          ? this.#session(entry.command, args)
-          : (replies[i] as Reply);
-      if (!(reply instanceof Promise)) this.#host.onQueuedExecuted(entry, reply);
-      const shared =
-        reply instanceof Promise || group === undefined
-          ? reply
-          : group.share(entry.name, args, reply);
-      if (shared instanceof Promise) hasPromise = true;
-      return shared;
-    });
-    return hasPromise ? Promise.all(all.map((one) => Promise.resolve(one))) : (all as Reply[]);
-  }
-
-  #session(
-    command: Extract<Command, { readonly kind: 'session' }>,
-    args: readonly Buffer[],
-  ): Reply | Promise<Reply> {
-    try {
-      // A subscription that began after a revocation would outlast it.
-      const refusal = REFUSALS[command.name] ?? denialOf(this.#client, command, args);
-      if (refusal !== undefined) return refusal;
-      const reply = command.run(this.#client, args);
-      if (!(reply instanceof Promise)) return reply;
-      return reply.catch((error: unknown) => this.#host.errorReply(error));
-    } catch (error) {
-      return this.#host.errorReply(error);
-    }
+function runSession(
+  client: Client,
+  host: TransactionHost,
+  command: SessionCommand,
+  args: readonly Buffer[],
+): Reply | Promise<Reply> {
+  try {
+    // A subscription that began after a revocation would outlast it.
+    const refusal = REFUSALS[command.name] ?? denialOf(client, command, args);
+    if (refusal !== undefined) return refusal;
+    const reply = command.run(client, args);
+    if (!(reply instanceof Promise)) return reply;
+    return reply.catch((error: unknown) => host.errorReply(error));
+  } catch (error) {
+    return host.errorReply(error);
   }
 }

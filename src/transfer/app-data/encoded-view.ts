@@ -1,4 +1,5 @@
 /** The view of a collection with a key encoding and a value encoding. It uses the library's RowFormat, so both store the same bytes. */
+import { fieldBytes } from '../lines/row-line.js';
 import type { StoredRow } from '../rows/row-store.js';
 import { NokvError } from '../../base/errors.js';
 import { readableKey } from '../../base/text/escaped-text.js';
@@ -77,7 +78,7 @@ export class EncodedView implements RowCodec {
       () => `Cannot use the value of key ${this.#named(key)} as ${encoding}`,
     );
     if (encoding === 'json') return Buffer.from(given as string);
-    return bytesOf(orInvalid(() => this.#format.valueOf(given, this.#parseKey(key))));
+    return fieldBytes(orInvalid(() => this.#format.valueOf(given, this.#parseKey(key))));
   }
 
   storedRange<R extends ShownRange>(range: R): R {
@@ -150,12 +151,8 @@ function shown(stored: Uint8Array, decoded: unknown, encoding: EncodingName): Ui
   );
 }
 
-function bytesOf(encoded: Uint8Array | string): Uint8Array {
-  return typeof encoded === 'string' ? Buffer.from(encoded) : encoded;
-}
-
 function checkedKey(encoded: Uint8Array | string): Uint8Array {
-  const key = bytesOf(encoded);
+  const key = fieldBytes(encoded);
   if (key.length <= KEY_BYTES_MAX) return key;
   throw new NokvError(
     'NOKV_INVALID',

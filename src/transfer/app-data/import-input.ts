@@ -5,6 +5,7 @@ import type { CsvOptions, ObjectFields } from '../import-format.js';
 import { objectParser } from '../lines/object-line.js';
 import type { ImportOptions } from '../import.js';
 import { type ParsedLine, parseLine } from '../lines/parse-line.js';
+import { fieldBytes } from '../lines/row-line.js';
 import type { EncodingFlags, RowCodec } from './app-view.js';
 
 export interface InputSource {
@@ -69,13 +70,11 @@ function storedRow(row: ParsedLine, codec: RowCodec): ParsedLine {
   if (codec.isPlain || typeof row !== 'object' || 'problem' in row) return row;
   if (row.isRedis === true)
     return { problem: 'it is a Redis key, which has no collection or encoding' };
-  const bytesOf = (field: string | Uint8Array): Uint8Array =>
-    typeof field === 'string' ? Buffer.from(field) : field;
   try {
-    const key = bytesOf(row.key);
+    const key = fieldBytes(row.key);
     return {
       key: codec.storedKey(key),
-      value: codec.storedValue(bytesOf(row.value), key),
+      value: codec.storedValue(fieldBytes(row.value), key),
       expiresAt: row.expiresAt,
     };
   } catch (error) {

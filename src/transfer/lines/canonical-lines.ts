@@ -1,7 +1,7 @@
 /** Rewrites a file of rows as an export would have written it, so that its checksum does not depend on how the file was saved. */
 import { LineReader } from './line-reader.js';
 import { parseLine } from './parse-line.js';
-import { encodeRow, type JsonParts } from './row-line.js';
+import { encodeRow, fieldBytes, type JsonParts } from './row-line.js';
 
 /** Passes the line of each valid row to `onLine`, without its line end. */
 export async function canonicalLines(
@@ -10,13 +10,11 @@ export async function canonicalLines(
   parts: JsonParts = {},
 ): Promise<void> {
   const reader = new LineReader(0, 0, 0);
-  const bytesOf = (field: string | Uint8Array): Uint8Array =>
-    typeof field === 'string' ? Buffer.from(field) : field;
   const takeLine = (): void => {
     const row = parseLine(reader, parts);
     // The import itself reports a line that is no row.
     if (typeof row !== 'object' || 'problem' in row) return;
-    onLine(encodeRow({ ...row, ...parts, key: bytesOf(row.key), value: bytesOf(row.value) }));
+    onLine(encodeRow({ ...row, ...parts, key: fieldBytes(row.key), value: fieldBytes(row.value) }));
   };
   for await (const chunk of chunks) {
     reader.push(chunk);

@@ -21,8 +21,8 @@ export function objectParser(
   }
   const wanted = valueField === undefined ? keyFields : [...keyFields, valueField];
   return (line) => {
-    const problem = problemOfObject(line);
-    if (problem !== undefined) return { problem };
+    const parsed = parseObject(line);
+    if (typeof parsed === 'string') return { problem: parsed };
     const members = membersOf(line);
     const texts: string[] = [];
     for (const name of wanted) {
@@ -43,11 +43,6 @@ export function objectParser(
       isKeyJson,
     );
   };
-}
-
-function problemOfObject(line: string): string | undefined {
-  const parsed = parseObject(line);
-  return typeof parsed === 'string' ? parsed : undefined;
 }
 
 function problemOfKeyField(json: string, isKeyJson: boolean): string | undefined {

@@ -40,6 +40,11 @@ export interface ParsedRow {
   readonly isRedis?: true;
 }
 
+/** Returns the bytes of the key or the value of a ParsedRow. */
+export function fieldBytes(field: string | Uint8Array): Uint8Array {
+  return typeof field === 'string' ? Buffer.from(field) : field;
+}
+
 /** A row to encode. If `expiresAt` is absent or 0, the row does not expire. */
 export interface PrintedRow extends Row, JsonParts {
   /** The type of a Redis key. Import refuses a line that has one. */

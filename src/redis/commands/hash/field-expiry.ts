@@ -35,9 +35,8 @@ function fieldsArg(args: readonly Buffer[], at: number, badCount = BAD_COUNT): B
   return args.slice(at + 2);
 }
 
-const expire =
-  (command: string, unitMs: number, isRelative: boolean) =>
-  (keyspace: Keyspace, args: readonly Buffer[]): Reply => {
+function setter(command: string, unitMs: number, isRelative: boolean): KeyCommand {
+  return keyCommand(command, -6, GROW_FAST, ONE_KEY, (keyspace, args): Reply => {
     const key = arg(args, 1);
     const hash = hashToChange(keyspace, key);
     const time = positionArg(args, 2);
@@ -60,11 +59,11 @@ const expire =
     if (replies.some((reply) => reply >= CHANGED))
       saveTable(keyspace, key, hash, isPast ? 'hdel' : 'hexpire');
     return replies;
-  };
+  });
+}
 
-const ttl =
-  (unitMs: number, isRelative: boolean) =>
-  (keyspace: Keyspace, args: readonly Buffer[]): Reply => {
+function getter(command: string, unitMs: number, isRelative: boolean): KeyCommand {
+  return keyCommand(command, -5, READ_FAST, ONE_KEY, (keyspace, args): Reply => {
     const hash = hashToRead(keyspace, arg(args, 1));
     const fields = fieldsArg(args, 2);
     hash.rows?.prefetch(() => fields);
@@ -75,7 +74,8 @@ const ttl =
       if (lastMs === NO_EXPIRY) return NO_TTL;
       return Math.ceil((lastMs - (isRelative ? keyspace.nowMs : 0)) / unitMs);
     });
-  };
+  });
+}
 
 function hpersist(keyspace: Keyspace, args: readonly Buffer[]): Reply {
   const hash = hashToChange(keyspace, arg(args, 1));
@@ -89,16 +89,6 @@ function hpersist(keyspace: Keyspace, args: readonly Buffer[]): Reply {
   });
   if (replies.includes(CHANGED)) saveTable(keyspace, arg(args, 1), hash, 'hpersist');
   return replies;
-}
-
-function setter(name: string, unitMs: number, isRelative: boolean): KeyCommand {
-  const run = expire(name, unitMs, isRelative);
-  return keyCommand(name, -6, GROW_FAST, ONE_KEY, run);
-}
-
-function getter(name: string, unitMs: number, isRelative: boolean): KeyCommand {
-  const run = ttl(unitMs, isRelative);
-  return keyCommand(name, -5, READ_FAST, ONE_KEY, run);
 }
 
 export const FIELD_EXPIRY_COMMANDS: readonly KeyCommand[] = [
