@@ -5,26 +5,18 @@ import { CorruptionError, IoError, NokvError } from '../base/errors.js';
 import { MIB } from '../base/limits.js';
 import { shellWord } from '../base/text/shell-word.js';
 import { ALL_ENTRIES, soundEntries } from '../engine/inspect/sound-entries.js';
-import type { EntryCursor } from '../engine/iterators/entry-cursor.js';
+import type { RawEntry } from '../engine/inspect/stored-entry.js';
+import { entryOfWal } from '../engine/inspect/wal-inspection.js';
 import { shownKey } from '../engine/shown-key.js';
 import { rawValueLogBytes, type TableMeta } from '../engine/table-meta.js';
 import { VALUE_RECORD_HEADER_BYTES } from '../engine/vlog/format.js';
 import { pointerRawLength } from '../engine/vlog/value-pointer.js';
 import { storedBytes } from '../engine/write/disk-room.js';
-import {
-  entryKeyLength,
-  entryKeyStart,
-  entryKind,
-  entryValueLength,
-  entryValueStart,
-  entryVersion,
-  KIND_VALUE_POINTER,
-} from '../engine/entry.js';
+import { entryVersion, KIND_VALUE_POINTER } from '../engine/entry.js';
 import { freeBytes } from '../engine/write/free-bytes.js';
 import type { Finding } from '../engine/inspect/findings.js';
 import { type Inspection, openInspection } from '../engine/inspect/open-inspection.js';
-import { Salvage } from '../engine/inspect/salvage.js';
-import { encodeKey, FAMILY_SYSTEM, keySuccessor } from '../engine/key.js';
+import { readSystemRow } from '../engine/inspect/salvage.js';
 import {
   hasMode,
   hasRaftLog,
@@ -75,11 +67,6 @@ const OPEN_BYTES = MIB;
 const SNAPSHOT_BYTES = 256 * MIB;
 /** Without a full check, the search for large values reads about this much of the tables. */
 const SEARCH_BYTES = 128 * MIB;
-
-type StoredEntry = Pick<
-  EntryCursor,
-  'keyBytes' | 'keyStart' | 'keyLength' | 'kind' | 'valueBytes' | 'valueStart' | 'valueLength'
->;
 
 interface LargeValue {
   /** The key, as messages show it. */
@@ -235,15 +222,8 @@ class Planning {
   #checkUsers(inspection: Inspection): void {
     // The files of a running writer change.
     if (this.#facts.holder !== undefined) return;
-    const salvage = new Salvage(inspection, true);
-    try {
-      const lower = encodeKey(FAMILY_SYSTEM, CATALOG_KEY);
-      const [row] = [...salvage.read({ lower, upper: keySuccessor(lower) })];
-      if (row !== undefined && decodeCatalog(row.value).users.length > 0)
-        this.#warnings.push(HAS_USERS);
-    } finally {
-      salvage.close();
-    }
+    const row = readSystemRow(inspection, CATALOG_KEY);
+    if (row !== undefined && decodeCatalog(row).users.length > 0) this.#warnings.push(HAS_USERS);
   }
 
   #checkFreeSpace({ wals, version }: Inspection): void {
@@ -287,21 +267,9 @@ function findLargeValue(
   { wals, tables }: Inspection,
   tableBytesMax: number,
 ): LargeValue | undefined {
-  for (const { bytes, view, entries } of wals) {
-    for (const at of entries) {
-      const found = largeValueOf({
-        ...{
-          keyBytes: bytes,
-          keyStart: entryKeyStart(view, at),
-          keyLength: entryKeyLength(view, at),
-        },
-        ...{
-          valueBytes: bytes,
-          valueStart: entryValueStart(view, at),
-          valueLength: entryValueLength(view, at),
-        },
-        kind: entryKind(view, at),
-      });
+  for (const wal of wals) {
+    for (const at of wal.entries) {
+      const found = largeValueOf(entryOfWal(wal, at));
       if (found !== undefined) return found;
     }
   }
@@ -327,7 +295,7 @@ function findLargeValue(
 const averageRowBytes = (meta: TableMeta): number =>
   (meta.rawBytes + rawValueLogBytes(meta)) / meta.entries;
 
-function largeValueOf(entry: StoredEntry): LargeValue | undefined {
+function largeValueOf(entry: RawEntry): LargeValue | undefined {
   const { keyBytes, keyStart, keyLength, kind, valueBytes, valueStart, valueLength } = entry;
   const bytes =
     kind === KIND_VALUE_POINTER

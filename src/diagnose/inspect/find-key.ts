@@ -1,6 +1,6 @@
 /** Collects everything that a workdir stores about one key, for `nokv find`. It only reads, and works while a process is writing. */
 import { NokvError } from '../../base/errors.js';
-import { isInUse, mustHoldFiles } from '../../engine/inspect/check-workdir.js';
+import { mustHoldFiles, unusedFiles } from '../../engine/inspect/check-workdir.js';
 import type { Finding } from '../../engine/inspect/findings.js';
 import {
   KeyFinder,
@@ -10,10 +10,12 @@ import {
 import { listLostRanges } from '../../engine/inspect/lost-range-findings.js';
 import { type Inspection, openInspection } from '../../engine/inspect/open-inspection.js';
 import { isManifestCut } from '../../engine/inspect/salvage-sources.js';
+import { isDataFile } from '../../engine/inspect/workdir-files.js';
 import { FAMILY_DEFAULT, FAMILY_LOCK, FAMILY_WRITE } from '../../engine/key.js';
 import { MEMBER_MODES, readMode } from '../../engine/files/mode-file.js';
 import type { FamilyName } from '../../engine/options.js';
 import { TIMESTAMP_MIN, wallMsOf } from '../../base/time/timestamp.js';
+import { familyOf } from '../../engine/requests.js';
 import type { keyInCluster, KeyInCluster } from './key-in-cluster.js';
 import { createNodeEnv } from '../../env/node-env.js';
 
@@ -34,11 +36,7 @@ export interface FoundVersion extends StoredVersion {
   readonly written_at_ms: number | null;
 }
 
-const FAMILIES: Readonly<Record<FamilyName, number>> = {
-  default: FAMILY_DEFAULT,
-  lock: FAMILY_LOCK,
-  write: FAMILY_WRITE,
-};
+const FAMILIES = [FAMILY_DEFAULT, FAMILY_LOCK, FAMILY_WRITE];
 
 /**
  * Searches one column family, or all if `family` is undefined.
@@ -56,7 +54,7 @@ export async function findKey(
     mustHoldFiles(inspection, 'look into');
     const finder = new KeyFinder(inspection);
     try {
-      const families = family === undefined ? Object.values(FAMILIES) : [FAMILIES[family]];
+      const families = family === undefined ? FAMILIES : [familyOf({ columnFamily: family })];
       const found = families.flatMap((one) => finder.find(one, key, versionsMax) ?? []);
       listLostRanges(inspection);
       const notSearched = strays(inspection);
@@ -106,10 +104,7 @@ async function inspectCluster(
  */
 function strays(inspection: Inspection): string[] {
   if (isManifestCut(inspection)) return [];
-  const { files, version, manifest } = inspection;
-  const tables = new Set(version.levels.flat().map(({ fileNumber }) => fileNumber));
-  return files
-    .filter(({ kind }) => kind === 'table' || kind === 'wal' || kind === 'valueLog')
-    .filter((file) => !isInUse(file, version, tables, manifest.fileNumber))
+  return unusedFiles(inspection)
+    .filter(isDataFile)
     .map(({ name }) => `${name}: nothing refers to it`);
 }

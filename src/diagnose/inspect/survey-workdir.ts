@@ -3,6 +3,7 @@
  * only reads.
  */
 import type { Fs } from '../../base/env.js';
+import { sumOfBytes } from '../../engine/table-meta.js';
 import type { WorkdirSurvey } from '../survey.js';
 import { isCutOffRestore } from '../../engine/recovery/cut-off-restore.js';
 import { reserveFor, storedBytes } from '../../engine/write/disk-room.js';
@@ -65,9 +66,9 @@ export async function surveyWorkdir(
       problems,
       freeBytes: free === Infinity ? null : free,
       reserveBytes: reserveFor(storedBytes(inspection.version)),
-      totalBytes: sumBytes(inspection.files),
+      totalBytes: sumOfBytes(inspection.files),
       walBytes: inspection.wals.reduce((sum, wal) => sum + wal.validBytes, 0),
-      orphanBytes: sumBytes(inspection.files.filter(({ name }) => orphans.has(name))),
+      orphanBytes: sumOfBytes(inspection.files.filter(({ name }) => orphans.has(name))),
       ...(check?.is_sound === true
         ? reclaimable(inspection)
         : { compactBytes: 0, collectBytes: 0 }),
@@ -105,8 +106,4 @@ function sparePath(fs: Fs, workdir: string): string {
   let path = `${workdir}-repaired`;
   for (let i = 2; fs.lstat(path) !== undefined; i++) path = `${workdir}-repaired-${i}`;
   return path;
-}
-
-function sumBytes(files: Inspection['files']): number {
-  return files.reduce((sum, { bytes }) => sum + bytes, 0);
 }

@@ -32,11 +32,12 @@ import {
   tablesReport,
 } from '../../engine/inspect/table-report.js';
 import {
-  reportedSegment,
+  collectableBytes,
   type ReportedSegment,
+  reportedSegment,
   segmentReports,
-  type ValueLogReport,
   valueLogReport,
+  type ValueLogReport,
 } from '../../engine/inspect/value-log-report.js';
 import {
   checkWalFile,
@@ -47,10 +48,12 @@ import {
   type WalDump,
 } from '../../engine/inspect/wal-report.js';
 import { workdirStats } from '../../engine/inspect/workdir-stats.js';
-import { encodeKey, FAMILY_DEFAULT, FAMILY_LOCK, FAMILY_WRITE } from '../../engine/key.js';
+import { encodeKey } from '../../engine/key.js';
 import { type FamilyName, resolveOptions } from '../../engine/options.js';
 import type { History } from '../../engine/read/snapshot.js';
+import { familyOf } from '../../engine/requests.js';
 import type { WorkdirStats } from '../../engine/stats.js';
+import { sumOfBytes } from '../../engine/table-meta.js';
 import type { SegmentReport } from '../../engine/vlog/gc-picker.js';
 import { createNodeEnv } from '../../env/node-env.js';
 
@@ -127,7 +130,7 @@ export interface DumpBounds {
 /** Returns the entries of a table file. The caller must close the dump. @throws NokvError NOKV_NOT_FOUND, CorruptionError */
 export function dumpTable(path: string, bounds: DumpBounds): TableDump {
   const { from, to, family, isKeyOnly } = bounds;
-  const byte = FAMILY_BYTES[family];
+  const byte = familyOf({ columnFamily: family });
   const range = {
     lower: from === undefined ? undefined : encodeKey(byte, from),
     upper: to === undefined ? undefined : encodeKey(byte, to),
@@ -179,8 +182,8 @@ export async function collectValueLog(
       ratio,
       is_dry_run: false,
       segments: before.map((segment) => collected(segment, left.has(segment.fileNumber))),
-      bytes_before: sumBytes(before),
-      bytes_after: sumBytes(after),
+      bytes_before: sumOfBytes(before),
+      bytes_after: sumOfBytes(after),
       findings: [],
     };
   } finally {
@@ -193,17 +196,13 @@ export function planCollection(workdir: string, ratio: number): Collection {
   // The tables are inspected too, because a missing table would make the real collection fail.
   return inspect(workdir, {}, (inspection) => {
     const segments = segmentReports(inspection, ratio);
-    const bytes = sumBytes(segments);
-    const returned = segments.reduce((sum, { verdict, bytes: size, garbageBytes }) => {
-      if (verdict === 'remove') return sum + size;
-      return verdict === 'collect' ? sum + garbageBytes : sum;
-    }, 0);
+    const bytes = sumOfBytes(segments);
     return {
       ratio,
       is_dry_run: true,
       segments: segments.map((segment) => collected(segment, isKept(segment))),
       bytes_before: bytes,
-      bytes_after: bytes - returned,
+      bytes_after: bytes - collectableBytes(segments),
       findings: inspection.findings.all,
     };
   });
@@ -229,16 +228,6 @@ function collected(segment: SegmentReport, kept: boolean): Collection['segments'
 function isKept({ verdict }: SegmentReport): boolean {
   return verdict !== 'collect' && verdict !== 'remove';
 }
-
-function sumBytes(segments: readonly SegmentReport[]): number {
-  return segments.reduce((sum, segment) => sum + segment.bytes, 0);
-}
-
-const FAMILY_BYTES: Readonly<Record<FamilyName, number>> = {
-  default: FAMILY_DEFAULT,
-  lock: FAMILY_LOCK,
-  write: FAMILY_WRITE,
-};
 
 /** Verifies the checksums of all files, including the Raft log. @throws NokvError NOKV_NOT_FOUND */
 export async function checkWorkdir(

@@ -33,7 +33,7 @@ import { type Inspection, openInspection } from './open-inspection.js';
 import { ALL_ENTRIES, soundEntries } from './sound-entries.js';
 import { ValueLogCheck } from './value-log-check.js';
 import type { WalInspection } from './wal-inspection.js';
-import type { WorkdirFile } from './workdir-files.js';
+import { isDataFile, type WorkdirFile } from './workdir-files.js';
 
 export interface CheckReport {
   readonly workdir: string;
@@ -80,10 +80,9 @@ class WorkdirCheck {
   readonly #options: CheckOptions;
   readonly #bytesTotal: number;
   readonly #valueLog: ValueLogCheck;
-  #bytesDone = 0;
   #entries = 0;
   /** Bytes read of files that are checked; the rest of the directory is only named. */
-  #fileBytes = 0;
+  #bytesDone = 0;
   #files = 0;
 
   constructor(inspection: Inspection, options: CheckOptions) {
@@ -121,7 +120,7 @@ class WorkdirCheck {
       is_sound: !findings.isCorrupt,
       checked: {
         files: this.#files,
-        bytes: this.#fileBytes,
+        bytes: this.#bytesDone,
         manifest_edits: manifest.edits.length,
         tables: tables.size,
         table_entries: this.#entries,
@@ -143,7 +142,6 @@ class WorkdirCheck {
 
   #done(bytes: number): void {
     this.#files++;
-    this.#fileBytes += bytes;
     this.#bytesDone += bytes;
     this.#options.onProgress?.(this.#bytesDone, this.#bytesTotal);
   }
@@ -163,21 +161,15 @@ class WorkdirCheck {
   /** Checks the manifest against the length that each WAL header recorded for it, including WALs that the manifest does not name. */
   #checkContinuity(): void {
     const { env, fs, workdir, wals, findings } = this.#inspection;
+    const load = (): LoadedManifest | undefined => loadManifest(fs, workdir, env.host.bootId);
     let loaded: LoadedManifest | undefined;
-    if (!findings.isCorrupt) {
-      findings.attempt(() => {
-        loaded = loadManifest(fs, workdir, env.host.bootId);
-      });
-    }
-    for (const { header } of wals) {
-      if (header === undefined || loaded === undefined) continue;
-      const manifest = loaded;
-      findings.attempt(() => checkManifestContinues(manifest, header));
-    }
+    if (!findings.isCorrupt) findings.attempt(() => (loaded = load()));
     if (loaded === undefined) return;
     const manifest = loaded;
-    const reread = (): LoadedManifest | undefined => loadManifest(fs, workdir, env.host.bootId);
-    findings.attempt(() => checkLeftOverLogs({ ...env, fs }, workdir, manifest, reread));
+    for (const { header } of wals) {
+      if (header !== undefined) findings.attempt(() => checkManifestContinues(manifest, header));
+    }
+    findings.attempt(() => checkLeftOverLogs({ ...env, fs }, workdir, manifest, load));
   }
 
   /**
@@ -255,12 +247,7 @@ class WorkdirCheck {
 
 /** @throws NokvError NOKV_NOT_FOUND: without CURRENT and data files there is no database, nor was one */
 export function mustHoldFiles({ workdir, files }: Inspection, call: string): void {
-  const isOurs = (file: WorkdirFile): boolean =>
-    file.kind === 'current' ||
-    file.kind === 'table' ||
-    file.kind === 'wal' ||
-    file.kind === 'valueLog';
-  if (files.some(isOurs)) return;
+  if (files.some((file) => file.kind === 'current' || isDataFile(file))) return;
   throw new NokvError('NOKV_NOT_FOUND', `Cannot ${call} ${workdir}: there is no database`, {
     hint: 'Check the path of the workdir',
     details: { workdir },
@@ -293,10 +280,8 @@ const SET_ASIDE =
 
 /** Adds findings for orphaned files and for foreign files. */
 export function listStrays(inspection: Inspection): void {
-  const { findings, version, manifest, files } = inspection;
-  const tables = new Set(version.levels.flat().map((meta) => meta.fileNumber));
-  for (const file of files) {
-    if (isInUse(file, version, tables, manifest.fileNumber)) continue;
+  const { findings, version } = inspection;
+  for (const file of unusedFiles(inspection)) {
     // A file of a live writer that the manifest does not name yet.
     const isNew = file.fileNumber >= version.nextFileNumber;
     const what = isNew
@@ -315,7 +300,13 @@ function isPreparedLog({ bytes, fileNumber }: WorkdirFile, version: Version): bo
   return bytes === LOG_HEADER_BYTES && followsActiveLog(version, fileNumber);
 }
 
-export function isInUse(
+/** Returns the files that the database does not need, including the foreign ones. */
+export function unusedFiles({ files, version, manifest }: Inspection): WorkdirFile[] {
+  const tables = new Set(version.levels.flat().map((meta) => meta.fileNumber));
+  return files.filter((file) => !isInUse(file, version, tables, manifest.fileNumber));
+}
+
+function isInUse(
   file: WorkdirFile,
   version: Version,
   tables: ReadonlySet<number>,

@@ -6,14 +6,11 @@
 import { compareArrays, compareBytes, equalBytes } from '../../base/bytes/bytes.js';
 import { RECORD_HEADER_BYTES, scanRecords } from '../../log/record-log.js';
 import {
-  entryExpiresAt,
   entryKeyLength,
   entryKeyStart,
   entryKind,
-  entrySeq,
   entryValueLength,
   entryValueStart,
-  entryVersion,
   KIND_DELETE,
   KIND_RANGE_DELETE,
   KIND_VALUE_POINTER,
@@ -22,7 +19,7 @@ import {
 import { encodeKey, familyName, hashEncodedKey, keySuccessor } from '../key.js';
 import type { VersionEdit } from '../manifest/version-edit.js';
 import type { TableReader } from '../sst/table-reader.js';
-import { readRecord, type ValueLogReader } from '../vlog/reader.js';
+import { readRecord } from '../vlog/reader.js';
 import { pointerFileNumber, pointerLength, pointerStart } from '../vlog/value-pointer.js';
 import { type KeyRange, keyRangeOf } from './findings.js';
 import { recoveredEnds } from './lost-values.js';
@@ -30,7 +27,7 @@ import type { Inspection } from './open-inspection.js';
 import { type Gap, mayBeNewer, mayHold } from './salvage.js';
 import { openSalvageSources, type SalvageSources } from './salvage-sources.js';
 import { soundEntries } from './sound-entries.js';
-import type { WalInspection } from './wal-inspection.js';
+import { entryOfWal, type WalInspection } from './wal-inspection.js';
 
 /**
  * The effect of an entry on a reader.
@@ -98,12 +95,12 @@ interface Found {
   /** An owned copy of the value, of the value pointer, or of the end of a range delete. */
   readonly value: Uint8Array;
   readonly lower: Uint8Array;
-  readonly wal: WalInspection | undefined;
-  readonly table: TableReader | undefined;
+  readonly wal?: WalInspection;
+  readonly table?: TableReader;
   readonly level: number;
-  readonly block: number | undefined;
+  readonly block?: number;
   /** The offset of the entry in a WAL, or of its block in a table. */
-  readonly at: number | undefined;
+  readonly at?: number;
 }
 
 interface TableOrigin {
@@ -133,7 +130,6 @@ export class KeyFinder {
 
   close(): void {
     this.#sources.close();
-    this.#sources.valueLog.close();
   }
 
   /** undefined: nothing is stored of the key in this family. What cannot be read is among the findings of the inspection. */
@@ -198,7 +194,7 @@ export class KeyFinder {
         for (const entry of soundEntries(table, range, findings, onDamage)) {
           const { kind, seq, version, expiresAt, valueBytes, valueStart, valueLength } = entry;
           const value = valueBytes.slice(valueStart, valueStart + valueLength);
-          const place = { table, wal: undefined, level, block: entry.block, at: entry.blockOffset };
+          const place = { table, level, block: entry.block, at: entry.blockOffset };
           found.push({ kind, seq, version, expiresAt, value, lower: ekey, ...place });
         }
       },
@@ -215,10 +211,9 @@ export class KeyFinder {
       () => {
         for (const one of table.rangeTombstones()) {
           if (!isWithin(ekey, one.lower, one.upper)) continue;
-          const place = { table, wal: undefined, level, block: undefined, at: undefined };
           const entry = { kind: KIND_RANGE_DELETE, seq: one.seq, version: one.version };
           const range = { lower: one.lower, value: one.upper };
-          found.push({ ...entry, ...range, expiresAt: NO_EXPIRY, ...place });
+          found.push({ ...entry, ...range, expiresAt: NO_EXPIRY, table, level });
         }
       },
       keyRangeOf(lower, upper),
@@ -314,7 +309,7 @@ export class KeyFinder {
     findings.attempt(() => {
       // If the segment could not be opened, this read throws the error that explains why.
       if (segment === undefined) {
-        valueBytes = this.#valueLog.read(pointer, 0).length;
+        valueBytes = this.#sources.valueLog.read(pointer, 0).length;
         isSound = true;
         return;
       }
@@ -324,10 +319,6 @@ export class KeyFinder {
       if (!isSound) findings.add('damage', file, offset, ANOTHER_ENTRY, keys);
     }, keys);
     return { place: { file, offset, bytes, is_sound: isSound }, valueBytes };
-  }
-
-  get #valueLog(): ValueLogReader {
-    return this.#sources.valueLog;
   }
 }
 
@@ -339,25 +330,14 @@ function isWithin(ekey: Uint8Array, lower: Uint8Array, upper: Uint8Array): boole
 
 /** Entries of the key, and range deletes that cover it. */
 function entriesOfLog(wal: WalInspection, ekey: Uint8Array): Found[] {
-  const { view, bytes } = wal;
   return wal.entries
     .filter((at) => isAbout(wal, at, ekey))
     .map((at) => {
-      const keyStart = entryKeyStart(view, at);
-      const valueStart = entryValueStart(view, at);
-      return {
-        kind: entryKind(view, at),
-        seq: entrySeq(view, at),
-        version: entryVersion(view, at),
-        expiresAt: entryExpiresAt(view, at),
-        value: bytes.subarray(valueStart, valueStart + entryValueLength(view, at)),
-        lower: bytes.subarray(keyStart, keyStart + entryKeyLength(view, at)),
-        wal,
-        table: undefined,
-        level: -1,
-        block: undefined,
-        at,
-      };
+      const entry = entryOfWal(wal, at);
+      const { kind, seq, version, expiresAt, keyStart, valueStart } = entry;
+      const value = wal.bytes.subarray(valueStart, valueStart + entry.valueLength);
+      const lower = wal.bytes.subarray(keyStart, keyStart + entry.keyLength);
+      return { kind, seq, version, expiresAt, value, lower, wal, level: -1, at };
     });
 }
 

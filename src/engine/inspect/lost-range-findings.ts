@@ -1,7 +1,6 @@
 /** Reports the lost ranges of a cluster store. Its files are sound after a salvage, so no checksum shows that rows are missing. */
 import { hullOf } from '../encoded-ranges.js';
 import { MEMBER_MODES, readMode } from '../files/mode-file.js';
-import { encodeKey, FAMILY_SYSTEM, keySuccessor } from '../key.js';
 import {
   decodeLostRanges,
   lossOf,
@@ -10,7 +9,7 @@ import {
 } from '../region/lost-ranges-row.js';
 import { keyRangeOf } from './findings.js';
 import type { Inspection } from './open-inspection.js';
-import { Salvage } from './salvage.js';
+import { readSystemRow } from './salvage.js';
 
 /** Adds one finding for each corruption that has lost keys. Its key range spans all of those keys. */
 export function listLostRanges(inspection: Inspection): void {
@@ -32,12 +31,6 @@ export function listLostRanges(inspection: Inspection): void {
 function storedLostRanges(inspection: Inspection): LostRange[] {
   const { fs, workdir } = inspection;
   if (!MEMBER_MODES.includes(readMode(fs, workdir).mode)) return [];
-  const salvage = new Salvage(inspection, true);
-  try {
-    const lower = encodeKey(FAMILY_SYSTEM, LOST_RANGES_KEY);
-    const [row] = [...salvage.read({ lower, upper: keySuccessor(lower) })];
-    return row === undefined ? [] : decodeLostRanges(row.value, workdir);
-  } finally {
-    salvage.close();
-  }
+  const row = readSystemRow(inspection, LOST_RANGES_KEY);
+  return row === undefined ? [] : decodeLostRanges(row, workdir);
 }

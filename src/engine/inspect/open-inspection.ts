@@ -54,7 +54,7 @@ const ATTEMPTS_MAX = 20;
 /** Each block is read only once, so a cache would be pure overhead. */
 const NO_CACHE_BYTES = 0;
 
-export class Inspection {
+export interface Inspection {
   readonly env: Env;
   readonly workdir: string;
   readonly fs: ReadOnlyFs;
@@ -70,39 +70,8 @@ export class Inspection {
   readonly segments: Map<number, SegmentInspection>;
   readonly files: readonly WorkdirFile[];
 
-  /** Made by openInspection. */
-  constructor(parts: {
-    env: Env;
-    workdir: string;
-    fs: ReadOnlyFs;
-    findings: FindingList;
-    manifest: ManifestInspection;
-    version: Version;
-    tables: Map<number, TableReader>;
-    wals: WalInspection[];
-    segments: Map<number, SegmentInspection>;
-    files: readonly WorkdirFile[];
-  }) {
-    this.env = parts.env;
-    this.workdir = parts.workdir;
-    this.fs = parts.fs;
-    this.findings = parts.findings;
-    this.manifest = parts.manifest;
-    this.version = parts.version;
-    this.tables = parts.tables;
-    this.wals = parts.wals;
-    this.segments = parts.segments;
-    this.files = parts.files;
-  }
-
   /** Closes every file. Idempotent. */
-  close(): void {
-    for (const table of this.tables.values()) table.close();
-    for (const segment of this.segments.values()) segment.file?.file.close();
-    this.tables.clear();
-    this.segments.clear();
-    this.fs.unpin();
-  }
+  close(): void;
 }
 
 /**
@@ -147,10 +116,10 @@ function tryOpen(env: Env, workdir: string, scope: InspectionScope): Inspection 
   try {
     if (opening.open()) return opening.finish();
   } catch (error) {
-    opening.abandon();
+    opening.close();
     throw error;
   }
-  opening.abandon();
+  opening.close();
   return undefined;
 }
 
@@ -204,8 +173,7 @@ class Opening {
 
   finish(): Inspection {
     this.#fs.unpin();
-    const files = listWorkdir(this.#fs, this.#workdir);
-    return new Inspection({
+    return {
       env: this.#env,
       workdir: this.#workdir,
       fs: this.#fs,
@@ -215,13 +183,16 @@ class Opening {
       tables: this.#tables,
       wals: this.#wals,
       segments: this.#segments,
-      files,
-    });
+      files: listWorkdir(this.#fs, this.#workdir),
+      close: () => this.close(),
+    };
   }
 
-  abandon(): void {
+  close(): void {
     for (const table of this.#tables.values()) table.close();
     for (const segment of this.#segments.values()) segment.file?.file.close();
+    this.#tables.clear();
+    this.#segments.clear();
     this.#fs.unpin();
   }
 

@@ -122,11 +122,7 @@ class WorkdirTailer implements Tailer {
   }
 
   open(): Core {
-    const { env, options, workdir } = {
-      env: this.#env,
-      options: this.#options,
-      workdir: this.#workdir,
-    };
+    const [env, options, workdir] = [this.#env, this.#options, this.#workdir];
     return this.#load((loaded) => {
       const manifest = new FixedManifest(loaded.manifest, loaded.version);
       const blockCache = new BlockCache(options.cacheBytes, env.memory);

@@ -31,6 +31,7 @@ export function openSalvageSources(inspection: Inspection): SalvageSources {
   const known = version.levels.flatMap((metas, level) => metas.map((meta) => ({ meta, level })));
   const isCut = isManifestCut(inspection);
   const found = isCut ? tablesBeside(inspection) : [];
+  const valueLog = new ValueLogReader((fileNumber) => openSegment(inspection, fileNumber));
   return {
     tables: [
       ...known.flatMap(({ meta, level }) => {
@@ -42,9 +43,10 @@ export function openSalvageSources(inspection: Inspection): SalvageSources {
     wals: isCut ? [...wals, ...walsBeside(inspection)] : wals,
     // If the manifest is truncated, a missing table was probably replaced by one of the lost edits.
     lost: isCut ? [] : known.filter(({ meta }) => !tables.has(meta.fileNumber)),
-    valueLog: new ValueLogReader((fileNumber) => openSegment(inspection, fileNumber)),
+    valueLog,
     close: () => {
       for (const table of found) table.close();
+      valueLog.close();
     },
   };
 }
@@ -79,12 +81,7 @@ function tablesBeside({ fs, files, version, findings }: Inspection): TableReader
 }
 
 function walsBeside({ env, fs, files, version, findings }: Inspection): WalInspection[] {
-  const facts = {
-    bootId: env.host.bootId,
-    version: undefined,
-    wal: undefined,
-    successor: undefined,
-  };
+  const facts = { bootId: env.host.bootId };
   return files
     .filter(({ kind, fileNumber }) => kind === 'wal' && !version.wals.has(fileNumber))
     .map(({ path, fileNumber }) => inspectWal(fs, path, fileNumber, facts, findings));

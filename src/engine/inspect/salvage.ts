@@ -13,7 +13,7 @@ import { SEQ_MAX } from '../../base/limits.js';
 import { KIND_DELETE, KIND_VALUE_POINTER, NO_EXPIRY } from '../entry.js';
 import type { EntryCursor } from '../iterators/entry-cursor.js';
 import { MergingCursor } from '../iterators/merging.js';
-import { hashEncodedKey, userKeyOf } from '../key.js';
+import { encodeKey, FAMILY_SYSTEM, hashEncodedKey, keySuccessor, userKeyOf } from '../key.js';
 import { RangeTombstones } from '../range-tombstones.js';
 import type { TableReader } from '../sst/table-reader.js';
 import type { TableMeta } from '../table-meta.js';
@@ -109,7 +109,6 @@ export class Salvage {
 
   close(): void {
     this.#sources.close();
-    this.#sources.valueLog.close();
   }
 
   #findTableGaps(): void {
@@ -193,6 +192,17 @@ export class Salvage {
       }
       return undefined;
     }
+  }
+}
+
+/** Returns the value of one row of the system family, even a doubtful one, or undefined if the row is absent or unreadable. */
+export function readSystemRow(inspection: Inspection, key: Uint8Array): Uint8Array | undefined {
+  const salvage = new Salvage(inspection, true);
+  try {
+    const lower = encodeKey(FAMILY_SYSTEM, key);
+    return [...salvage.read({ lower, upper: keySuccessor(lower) })][0]?.value;
+  } finally {
+    salvage.close();
   }
 }
 

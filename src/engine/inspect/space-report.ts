@@ -10,30 +10,14 @@
  */
 import type { History } from '../read/snapshot.js';
 import { VALUE_LOG_HEADER_BYTES } from '../vlog/format.js';
-import { isInUse } from './check-workdir.js';
+import { unusedFiles } from './check-workdir.js';
 import { type JudgedEntries, judgeEntries } from './entry-judge.js';
 import type { Finding } from './findings.js';
 import type { Inspection } from './open-inspection.js';
-import { segmentReports } from './value-log-report.js';
+import { collectableBytes, segmentReports } from './value-log-report.js';
 import type { WorkdirFile } from './workdir-files.js';
 
-export type SpaceCategory =
-  | 'live_data'
-  | 'live_values'
-  | 'old_versions'
-  | 'tombstones'
-  | 'value_log_garbage'
-  | 'value_log_overhead'
-  | 'table_overhead'
-  | 'wal'
-  | 'manifest'
-  | 'orphans'
-  | 'raft_log'
-  | 'region_copies'
-  | 'change_history'
-  | 'foreign'
-  | 'unreadable'
-  | 'other';
+export type SpaceCategory = keyof typeof CATEGORIES;
 
 export interface SpaceReport {
   readonly workdir: string;
@@ -60,20 +44,16 @@ export interface SpaceReport {
 export function spaceReport(inspection: Inspection, ratio: number, kept?: History): SpaceReport {
   const judged = judgeEntries(inspection, kept);
   const sums = new Sums();
-  const tables = new Set(inspection.version.levels.flat().map((meta) => meta.fileNumber));
-  for (const file of inspection.files) countFile(inspection, judged, tables, file, sums);
+  const unused = new Set(unusedFiles(inspection));
+  for (const file of inspection.files) countFile(inspection, judged, file, unused.has(file), sums);
   divideData(judged, sums);
   return {
     workdir: inspection.workdir,
     total_bytes: inspection.files.reduce((sum, file) => sum + file.bytes, 0),
     free_bytes: inspection.fs.freeBytes(inspection.workdir) ?? null,
-    categories: CATEGORIES.filter(
-      ([category]) => !OF_SOME.has(category) || sums.of(category) > 0,
-    ).map(([category, note]) => ({
-      category,
-      bytes: sums.of(category),
-      note,
-    })),
+    categories: (Object.keys(CATEGORIES) as SpaceCategory[])
+      .map((category) => ({ category, bytes: sums.of(category), note: CATEGORIES[category] }))
+      .filter(({ category, bytes }) => !OF_SOME.has(category) || bytes > 0),
     actions: actionsOf(inspection, judged, sums, ratio),
     ...(kept === undefined ? {} : { history_bytes: sums.history }),
     findings: inspection.findings.all,
@@ -87,30 +67,27 @@ const OF_SOME: ReadonlySet<SpaceCategory> = new Set([
   'change_history',
 ]);
 
-const CATEGORIES: readonly (readonly [SpaceCategory, string])[] = [
-  ['live_data', 'keys and inline values of tables'],
-  ['live_values', 'value-log records that something points to'],
-  [
-    'old_versions',
+/** The note of each category, in the order of the report. */
+const CATEGORIES = {
+  live_data: 'keys and inline values of tables',
+  live_values: 'value-log records that something points to',
+  old_versions:
     'overwritten, deleted or expired: compaction drops them unless a snapshot needs them',
-  ],
-  ['tombstones', 'deletes: compaction drops them at the last level'],
-  ['value_log_garbage', 'records that nothing live points to'],
-  ['value_log_overhead', 'headers of segments'],
-  ['table_overhead', 'indexes, filters, footers'],
-  ['wal', 'logs of what is not in tables yet'],
-  ['raft_log', 'raft log of a node, kept for others that are behind'],
-  [
-    'region_copies',
+  tombstones: 'deletes: compaction drops them at the last level',
+  value_log_garbage: 'records that nothing live points to',
+  value_log_overhead: 'headers of segments',
+  table_overhead: 'indexes, filters, footers',
+  wal: 'logs of what is not in tables yet',
+  raft_log: 'raft log of a node, kept for others that are behind',
+  region_copies:
     'copies of regions, under way or left over: the next start of the node removes them',
-  ],
-  ['change_history', 'logs kept for watchers: changeHistoryMs, changeHistoryBytes'],
-  ['manifest', 'manifest and CURRENT'],
-  ['orphans', 'files that nothing refers to: the next open removes them'],
-  ['foreign', 'files that are not of this database: never touched'],
-  ['unreadable', 'files, or parts of files, that are damaged'],
-  ['other', 'LOCK, MODE.json, MIGRATION_PROGRESS.json'],
-];
+  change_history: 'logs kept for watchers: changeHistoryMs, changeHistoryBytes',
+  manifest: 'manifest and CURRENT',
+  orphans: 'files that nothing refers to: the next open removes them',
+  foreign: 'files that are not of this database: never touched',
+  unreadable: 'files, or parts of files, that are damaged',
+  other: 'LOCK, MODE.json, MIGRATION_PROGRESS.json',
+};
 
 class Sums {
   readonly #bytes = new Map<SpaceCategory, number>();
@@ -130,14 +107,13 @@ class Sums {
 function countFile(
   inspection: Inspection,
   judged: JudgedEntries,
-  tables: ReadonlySet<number>,
   file: WorkdirFile,
+  isUnused: boolean,
   sums: Sums,
 ): void {
-  const { version, manifest } = inspection;
   if (file.kind === 'foreign') return sums.add('foreign', file.bytes);
   if (file.kind === 'copy') return sums.add('region_copies', file.bytes);
-  if (!isInUse(file, version, tables, manifest.fileNumber)) return sums.add('orphans', file.bytes);
+  if (isUnused) return sums.add('orphans', file.bytes);
   switch (file.kind) {
     case 'table':
       return countTable(inspection, judged, file, sums);
@@ -221,10 +197,6 @@ function actionsOf(
   ratio: number,
 ): SpaceReport['actions'] {
   const segments = segmentReports(inspection, ratio);
-  const known = segments.reduce((sum, { verdict, bytes, garbageBytes }) => {
-    if (verdict === 'remove') return sum + bytes;
-    return verdict === 'collect' ? sum + garbageBytes : sum;
-  }, 0);
   const afterCompaction = segments.reduce((sum, { fileNumber, bytes, verdict }) => {
     if (verdict === 'watched') return sum;
     const live = liveValueBytes(inspection, judged, fileNumber);
@@ -240,7 +212,7 @@ function actionsOf(
     },
     {
       action: 'vlog gc',
-      returns_bytes: known,
+      returns_bytes: collectableBytes(segments),
       note: `segments of which tables no longer refer to ${Math.round(ratio * 100)} %`,
     },
     {

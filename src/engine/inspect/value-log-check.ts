@@ -156,15 +156,7 @@ export class ValueLogCheck {
   #walkRecord(walked: WalkedSegment, file: ValueLogFile, start: number): number {
     const end = walked.segment.bytes;
     const header = this.#read(file, start, Math.min(VALUE_RECORD_HEADER_BYTES, end - start));
-    const headerView = viewOf(header);
-    if (header.length < VALUE_RECORD_HEADER_BYTES) {
-      walked.bad.push({ offset: start, what: 'value record is incomplete' });
-      return 0;
-    }
-    const length =
-      VALUE_RECORD_HEADER_BYTES +
-      (headerView.getUint32(8, true) & 0xff_ffff) +
-      headerView.getUint32(4, true);
+    const length = header.length < VALUE_RECORD_HEADER_BYTES ? Infinity : recordLengthOf(header);
     if (start + length > end) {
       walked.bad.push({ offset: start, what: 'value record is incomplete' });
       return 0;
@@ -194,9 +186,7 @@ export class ValueLogCheck {
 
   #isRecordAt(file: ValueLogFile, start: number, end: number): boolean {
     if (start + VALUE_RECORD_HEADER_BYTES > end) return false;
-    const view = viewOf(this.#read(file, start, VALUE_RECORD_HEADER_BYTES));
-    const keyLength = view.getUint32(8, true) & 0xff_ffff;
-    const length = VALUE_RECORD_HEADER_BYTES + keyLength + view.getUint32(4, true);
+    const length = recordLengthOf(this.#read(file, start, VALUE_RECORD_HEADER_BYTES));
     if (start + length > end) return false;
     return faultOf(file, this.#read(file, start, length), start, length) === undefined;
   }
@@ -256,6 +246,14 @@ export class ValueLogCheck {
     const from = start - this.#windowStart;
     return this.#window.subarray(from, Math.min(from + length, this.#windowLength));
   }
+}
+
+/** Returns the length of a record according to its header. */
+function recordLengthOf(header: Uint8Array): number {
+  const view = viewOf(header);
+  return (
+    VALUE_RECORD_HEADER_BYTES + (view.getUint32(8, true) & 0xff_ffff) + view.getUint32(4, true)
+  );
 }
 
 /** Verifies a record, and that its value can be decompressed. @throws CorruptionError */

@@ -3,6 +3,7 @@
  * collection would do about it and why.
  */
 import { IoError } from '../../base/errors.js';
+import { groupBy } from '../../base/group-by.js';
 import { CHANGES_DIRECTORY } from '../files/file-names.js';
 import { type SegmentReport, valueLogGarbage } from '../vlog/gc-picker.js';
 import { decodeIndex, INDEX_NAME } from '../watch/index-file.js';
@@ -36,17 +37,14 @@ export interface ReportedSegment {
 
 /** `inspection` has logs and value log open. */
 export function valueLogReport(inspection: Inspection, ratio: number): ValueLogReport {
-  const buckets = new Map<number, ReportedSegment[]>();
-  for (const report of segmentReports(inspection, ratio)) {
-    const list = buckets.get(report.bucket) ?? [];
-    buckets.set(report.bucket, [...list, reportedSegment(report)]);
-  }
+  const buckets = groupBy(segmentReports(inspection, ratio), ({ bucket }) => bucket);
   return {
     workdir: inspection.workdir,
     ratio,
     buckets: [...buckets]
       .sort(([a], [b]) => a - b)
-      .map(([bucket, segments]) => {
+      .map(([bucket, reports]) => {
+        const segments = reports.map(reportedSegment);
         const last = segments.at(-1);
         return {
           bucket,
@@ -100,6 +98,14 @@ export function segmentReports(inspection: Inspection, ratio: number): SegmentRe
       ? { ...report, verdict: 'active', reason: 'it is being written, or its writer died' }
       : report,
   );
+}
+
+/** Returns the bytes that a collection would free. */
+export function collectableBytes(segments: readonly SegmentReport[]): number {
+  return segments.reduce((sum, { verdict, bytes, garbageBytes }) => {
+    if (verdict === 'remove') return sum + bytes;
+    return verdict === 'collect' ? sum + garbageBytes : sum;
+  }, 0);
 }
 
 /** The lowest segment that the logs kept for watchers may point into; Infinity: none. */

@@ -3,8 +3,19 @@
  * a finding for whatever is wrong. The strict reader of recovery is wal-recovery.ts; both judge the end of
  * a segment by the same rule (record-log-tail.ts).
  */
+import { viewOf } from '../../base/bytes/codec.js';
 import type { Fs } from '../../base/env.js';
-import { entryKind, entrySeq, entryValueStart, KIND_VALUE_POINTER } from '../entry.js';
+import {
+  entryExpiresAt,
+  entryKeyLength,
+  entryKeyStart,
+  entryKind,
+  entrySeq,
+  entryValueLength,
+  entryValueStart,
+  entryVersion,
+  KIND_VALUE_POINTER,
+} from '../entry.js';
 import type { AddWal } from '../manifest/version-edit.js';
 import type { Version } from '../manifest/version.js';
 import { type Crash, crashOf, judgeTail, searchBehind } from '../../log/record-log-tail.js';
@@ -19,6 +30,7 @@ import { BatchScanner, RecordCounts, WAL_BATCH, WAL_TYPE_MAX } from '../wal/form
 import { type LoadedWal, loadWal } from '../wal/reader.js';
 import { pointerFileNumber, pointerLength } from '../vlog/value-pointer.js';
 import type { FindingList } from './findings.js';
+import type { RawEntry } from './stored-entry.js';
 
 /** A segment, its bytes included: offsets are those of the file. */
 export interface WalInspection {
@@ -55,10 +67,10 @@ export interface WalRecord {
 
 export interface WalFacts {
   readonly bootId: string;
-  /** undefined for a segment looked at by itself. */
-  readonly version: Version | undefined;
-  readonly wal: AddWal | undefined;
-  readonly successor: AddWal | undefined;
+  /** This field and the next two are absent for a segment that is inspected without a manifest. */
+  readonly version?: Version;
+  readonly wal?: AddWal | undefined;
+  readonly successor?: AddWal | undefined;
 }
 
 /** Reads a segment. Corruption goes to `findings`. @throws IoError when the file can not be read */
@@ -78,74 +90,51 @@ export function inspectWal(
     loaded = loadWal(fs, path, fileNumber, wasSynced, allocate, isPowerLoss);
   });
   const isSealed = facts.version?.sealedWals.has(fileNumber) ?? false;
-  const found = new Contents(loaded?.bytes ?? kept);
-  const header = loaded?.header;
-  if (loaded !== undefined && header === undefined) {
-    findings.add('tail', path, 0, 'segment was not finished being created');
-  }
-  if (loaded !== undefined && header !== undefined) {
-    const scanner = scanRecords(loaded.bytes, lengthOf(loaded, isSealed, facts), header);
-    for (const record of readRecords(scanner, path, findings)) found.add(record);
-    listEnd(scanner, path, header, facts, findings);
-    found.validBytes = scanner.end;
-    if (scanner.scanEnd === 'bad') found.noteSynced(searchBehind(scanner).syncedThrough);
-  }
-  return {
+  const { header, bytes = kept, length = kept.length } = loaded ?? {};
+  const wal = {
     fileNumber,
     path,
     header,
-    bytes: found.bytes,
-    length: loaded?.length ?? kept.length,
-    validBytes: found.validBytes,
-    counts: found.counts,
-    entries: found.entries,
-    view: found.view,
-    maxSeq: found.maxSeq,
-    syncedThrough: found.syncedThrough,
-    valueLogs: found.valueLogs,
+    bytes,
+    length,
+    validBytes: 0,
+    counts: new RecordCounts(),
+    entries: new Array<number>(),
+    view: viewOf(bytes),
+    maxSeq: 0,
+    syncedThrough: 0,
+    valueLogs: new Map<number, number>(),
     isSealed,
   };
+  if (loaded === undefined) return wal;
+  if (header === undefined) {
+    findings.add('tail', path, 0, 'segment was not finished being created');
+    return wal;
+  }
+  const scanner = scanRecords(bytes, lengthOf(loaded, isSealed, facts), header);
+  for (const record of readRecords(scanner, path, findings)) {
+    wal.counts.add(record.type, record.bytes);
+    wal.syncedThrough = Math.max(wal.syncedThrough, record.syncedThrough);
+    for (const at of record.entries) {
+      wal.entries.push(at);
+      wal.maxSeq = Math.max(wal.maxSeq, entrySeq(wal.view, at));
+      if (entryKind(wal.view, at) !== KIND_VALUE_POINTER) continue;
+      const pointerAt = entryValueStart(wal.view, at);
+      const file = pointerFileNumber(bytes, pointerAt);
+      wal.valueLogs.set(file, (wal.valueLogs.get(file) ?? 0) + pointerLength(bytes, pointerAt));
+    }
+  }
+  listEnd(scanner, path, header, facts, findings);
+  wal.validBytes = scanner.end;
+  if (scanner.scanEnd === 'bad')
+    wal.syncedThrough = Math.max(wal.syncedThrough, searchBehind(scanner).syncedThrough);
+  return wal;
 }
 
 /** Returns the length to scan. Bytes after the end that was recorded when the next segment began belong to a rolled-back write. */
 function lengthOf({ length }: LoadedWal, isSealed: boolean, facts: WalFacts): number {
   if (isSealed || facts.wal === undefined) return length;
   return Math.min(length, writtenEnd(facts.wal, facts.successor)?.bytes ?? length);
-}
-
-class Contents {
-  readonly bytes: Uint8Array;
-  readonly view: DataView;
-  readonly counts = new RecordCounts();
-  readonly entries: number[] = [];
-  readonly valueLogs = new Map<number, number>();
-  maxSeq = 0;
-  syncedThrough = 0;
-  validBytes = 0;
-
-  constructor(bytes: Uint8Array) {
-    this.bytes = bytes;
-    this.view = new DataView(bytes.buffer, bytes.byteOffset, bytes.byteLength);
-  }
-
-  add(record: WalRecord): void {
-    const { view } = this;
-    this.counts.add(record.type, record.bytes);
-    this.noteSynced(record.syncedThrough);
-    for (const at of record.entries) {
-      this.entries.push(at);
-      this.maxSeq = Math.max(this.maxSeq, entrySeq(view, at));
-      if (entryKind(view, at) !== KIND_VALUE_POINTER) continue;
-      const pointerAt = entryValueStart(view, at);
-      const valueLog = pointerFileNumber(this.bytes, pointerAt);
-      const bytes = (this.valueLogs.get(valueLog) ?? 0) + pointerLength(this.bytes, pointerAt);
-      this.valueLogs.set(valueLog, bytes);
-    }
-  }
-
-  noteSynced(syncedThrough: number): void {
-    this.syncedThrough = Math.max(this.syncedThrough, syncedThrough);
-  }
 }
 
 /** The records of a segment in order. What is wrong inside one is listed, and its sound entries are kept. */
@@ -187,4 +176,20 @@ function listEnd(
   const rest = behind === 0 ? '' : `, ${behind} records behind it`;
   const what = scanner.scanEnd === 'bad' ? 'torn record' : 'incomplete last record';
   findings.add('tail', path, scanner.end, `${what}: ${torn} bytes${rest}`);
+}
+
+/** Returns the fields of the entry at the offset `at`. Its key and value stay in the bytes of the segment. */
+export function entryOfWal({ view, bytes }: WalInspection, at: number): RawEntry {
+  return {
+    kind: entryKind(view, at),
+    seq: entrySeq(view, at),
+    version: entryVersion(view, at),
+    expiresAt: entryExpiresAt(view, at),
+    keyBytes: bytes,
+    keyStart: entryKeyStart(view, at),
+    keyLength: entryKeyLength(view, at),
+    valueBytes: bytes,
+    valueStart: entryValueStart(view, at),
+    valueLength: entryValueLength(view, at),
+  };
 }

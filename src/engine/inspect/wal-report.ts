@@ -1,16 +1,6 @@
 /** Log segments as plain data: a line per segment for `wal check`, a record at a time for `wal dump`. */
 import type { Env, Fs } from '../../base/env.js';
 import { NokvError } from '../../base/errors.js';
-import {
-  entryExpiresAt,
-  entryKeyLength,
-  entryKeyStart,
-  entryKind,
-  entrySeq,
-  entryValueLength,
-  entryValueStart,
-  entryVersion,
-} from '../entry.js';
 import { parseFileName } from '../files/file-names.js';
 import { scanRecords } from '../../log/record-log.js';
 import { walTypeName } from '../wal/format.js';
@@ -18,7 +8,7 @@ import { type Finding, FindingList } from './findings.js';
 import type { Inspection } from './open-inspection.js';
 import { ReadOnlyFs } from './read-only-fs.js';
 import { type DumpedEntry, dumpEntry } from './stored-entry.js';
-import { inspectWal, readRecords, type WalInspection } from './wal-inspection.js';
+import { entryOfWal, inspectWal, readRecords, type WalInspection } from './wal-inspection.js';
 
 export interface ReportedWal {
   readonly file_number: number;
@@ -81,12 +71,7 @@ function openWalFile(env: Env, path: string): { wal: WalInspection; findings: Fi
     });
   }
   const findings = new FindingList(fs, directory);
-  const facts = {
-    bootId: env.host.bootId,
-    version: undefined,
-    wal: undefined,
-    successor: undefined,
-  };
+  const facts = { bootId: env.host.bootId };
   return { wal: inspectWal(fs, path, parsed.fileNumber, facts, findings), findings };
 }
 
@@ -154,24 +139,8 @@ function* recordsOf(
         bytes: record.bytes,
         type: walTypeName(record.type),
         synced_through: record.syncedThrough,
-        entries: record.entries.map((at) => entryAt(wal, at, isKeyOnly)),
+        entries: record.entries.map((at) => dumpEntry(entryOfWal(wal, at), isKeyOnly)),
       };
     }
   }
-}
-
-function entryAt({ view, bytes }: WalInspection, at: number, isKeyOnly: boolean): DumpedEntry {
-  const raw = {
-    kind: entryKind(view, at),
-    seq: entrySeq(view, at),
-    version: entryVersion(view, at),
-    expiresAt: entryExpiresAt(view, at),
-    keyBytes: bytes,
-    keyStart: entryKeyStart(view, at),
-    keyLength: entryKeyLength(view, at),
-    valueBytes: bytes,
-    valueStart: entryValueStart(view, at),
-    valueLength: entryValueLength(view, at),
-  };
-  return dumpEntry(raw, isKeyOnly);
 }

@@ -33,6 +33,9 @@ export interface WorkdirFile {
   readonly bytes: number;
 }
 
+export const isDataFile = ({ kind }: WorkdirFile): boolean =>
+  kind === 'table' || kind === 'wal' || kind === 'valueLog';
+
 /**
  * Lists all files by name, skipping any that vanish meanwhile. An inaccessible foreign directory counts as one file.
  * @throws IoError
@@ -57,9 +60,7 @@ export function workdirIsFile(workdir: string): NokvError {
 export function lostCurrent(fs: Fs, workdir: string): CorruptionError | undefined {
   const cutOff = cutOffRestore(fs, workdir);
   if (cutOff !== undefined) return cutOff;
-  const left = listWorkdir(fs, workdir).find(
-    ({ kind }) => kind === 'table' || kind === 'wal' || kind === 'valueLog',
-  );
+  const left = listWorkdir(fs, workdir).find(isDataFile);
   if (left === undefined) return undefined;
   return new CorruptionError('CURRENT is missing beside data files', {
     file: fs.join(workdir, CURRENT_NAME),
