@@ -17,7 +17,7 @@ import {
   type CopyFs,
   runBackupFile,
 } from '../engine/copy/file-copy.js';
-import { type StoredFile, type StoredKind, storedName } from './format.js';
+import { type StoredFile, storedName } from './format.js';
 import type { PinnedState } from '../engine/copy/pinned-state.js';
 import { checkValuesBehind } from '../engine/copy/value-check.js';
 
@@ -26,6 +26,8 @@ export interface Source extends Pick<StoredFile, 'kind' | 'fileNumber' | 'identi
   readonly path: string;
   readonly table?: TableMeta;
 }
+
+type FileId = Pick<StoredFile, 'kind' | 'fileNumber' | 'identity'>;
 
 interface TakerOptions {
   readonly mayLink: boolean;
@@ -115,7 +117,7 @@ export class FileTaker {
     await this.#shareOrStore(known, source, 0);
   }
 
-  #knownAs(file: Parameters<typeof keyOf>[0]): readonly StoredFile[] {
+  #knownAs(file: FileId): readonly StoredFile[] {
     return this.#known.get(keyOf(file)) ?? [];
   }
 
@@ -270,15 +272,7 @@ export class FileTaker {
 }
 
 /** Returns the key that identifies a file. Its number is unique within a database, and its random identity across databases. */
-function keyOf({
-  kind,
-  fileNumber,
-  identity,
-}: {
-  kind: StoredKind;
-  fileNumber: number;
-  identity: string;
-}): string {
+function keyOf({ kind, fileNumber, identity }: FileId): string {
   return `${fileNumber}-${identity}.${kind}`;
 }
 

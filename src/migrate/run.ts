@@ -7,7 +7,7 @@ import type { TlsMaterial } from '../base/env.js';
 import { NokvError } from '../base/errors.js';
 import { Poller } from '../base/time/poll.js';
 import { ClusterAdmin } from '../client/admin/cluster-admin.js';
-import { MEMBER_MODES, readMode } from '../engine/files/mode-file.js';
+import { MEMBER_MODES, type Mode, readMode } from '../engine/files/mode-file.js';
 import { settledPath } from '../engine/files/settled-path.js';
 import { createNodeEnv } from '../env/node-env.js';
 import { sharedSecretOf } from '../env/shared-secret.js';
@@ -56,8 +56,6 @@ export interface MissingCopy {
 }
 
 const { clock } = createNodeEnv();
-
-const lacksSecret = (options: RunOptions): boolean => credentialsOf(options).secret === undefined;
 
 /** A running store reports to PD every second, but first has to connect to a PD that may just have started. */
 const REPORT_WAIT_MS = 10_000;
@@ -109,6 +107,17 @@ class Steps {
   }
 }
 
+/** Returns the path and the mode of the workdir. @throws as `mustBeEligible`, unless the workdir is a replica already */
+function checkWorkdir(options: RunOptions): { workdir: string; found: Mode; isMember: boolean } {
+  const { fs } = createNodeEnv();
+  const workdir = settledPath(fs, options.workdir);
+  const found = readMode(fs, workdir);
+  const isMember = MEMBER_MODES.includes(found.mode);
+  const { recovers } = options;
+  if (!isMember) mustBeEligible(workdir, recovers, credentialsOf(options).secret === undefined);
+  return { workdir, found, isMember };
+}
+
 /** Runs all read-only checks, and returns the steps that a real run would take. @throws as `runHere` and `runOnto` */
 export async function dryRun(
   options: RunOptions,
@@ -117,12 +126,10 @@ export async function dryRun(
   nodes: number,
   home: string,
 ): Promise<readonly string[]> {
-  const workdir = settledPath(createNodeEnv().fs, options.workdir);
-  const { mode, clusterId, storeId = 1 } = readMode(createNodeEnv().fs, workdir);
-  const isDone = MEMBER_MODES.includes(mode);
-  if (!isDone) mustBeEligible(workdir, options.recovers, lacksSecret(options));
+  const { workdir, found, isMember } = checkWorkdir(options);
+  const { clusterId, storeId = 1 } = found;
   if (addresses.length === 0)
-    Playground.toContinue(home, { workdir, clusterId, storeId, isMember: isDone });
+    Playground.toContinue(home, { workdir, clusterId, storeId, isMember });
   const own = { storeId, peerId: 0, address: addr };
   const { targets } = await findCluster(options, own, addresses, clusterId);
   const others =
@@ -133,7 +140,7 @@ export async function dryRun(
       : Array.from({ length: nodes - 1 }, (_, i) => `store ${storeId + 1 + i} on this machine`);
   const first = `make ${workdir} the first replica, store ${storeId}`;
   return [
-    isDone ? `${first} (done)` : first,
+    isMember ? `${first} (done)` : first,
     addresses.length > 0 ? `serve it at ${addr}` : 'serve it on this machine',
     ...others.map((other) => `copy it to ${other}`),
     ...(options.pdNodes === undefined ? [] : ['let PD split the data and spread it']),
@@ -151,12 +158,8 @@ export async function runHere(
   nodes: number,
   pd = 0,
 ): Promise<{ migrated: Migrated; cluster: Playground }> {
-  const env = createNodeEnv();
-  const workdir = settledPath(env.fs, options.workdir);
+  const { workdir, found, isMember } = checkWorkdir(options);
   const steps = new Steps(options);
-  const found = readMode(env.fs, workdir);
-  const isMember = MEMBER_MODES.includes(found.mode);
-  if (!isMember) mustBeEligible(workdir, options.recovers, lacksSecret(options));
   const adopted = { workdir, isMember, clusterId: found.clusterId, storeId: found.storeId ?? 1 };
   const cluster = await Playground.adopt(home, adopted, nodes, pd);
   const { cluster_id: clusterId } = cluster.topology;
@@ -196,16 +199,12 @@ export async function runOnto(
   addresses: readonly string[],
   allowEverybody: boolean,
 ): Promise<{ migrated: Migrated; node: ServedNode }> {
-  const env = createNodeEnv();
-  const workdir = settledPath(env.fs, options.workdir);
+  const { workdir, found } = checkWorkdir(options);
   const steps = new Steps(options);
-  const found = readMode(env.fs, workdir);
-  if (!MEMBER_MODES.includes(found.mode))
-    mustBeEligible(workdir, options.recovers, lacksSecret(options));
   const storeId = found.storeId ?? 1;
   const own = { storeId, peerId: 0, address: addr };
   const cluster = await findCluster(options, own, addresses, found.clusterId);
-  const { targets, clusterId = newClusterId(env.random) } = cluster;
+  const { targets, clusterId = newClusterId(createNodeEnv().random) } = cluster;
   await mustBeAbleToServe(options, addr, allowEverybody);
   await steps.run('make it the first replica', () => begin(options, clusterId, storeId));
   const node = await steps.run('serve it', () =>

@@ -68,13 +68,7 @@ export interface MigrationStatus {
   readonly runtime_error: string | null;
 }
 
-export type ReportStage =
-  | 'standalone-ready'
-  | 'standalone-blocked'
-  | 'seed-preparing'
-  | 'seed-ready'
-  | 'cluster-active'
-  | 'unknown';
+export type ReportStage = keyof typeof SUMMARIES;
 
 export interface MigrationReport {
   readonly workdir: string;
@@ -205,7 +199,7 @@ function nextSteps(workdir: string, { mode, storeId }: Mode, runtime: Runtime | 
   }
 }
 
-const SUMMARIES: Readonly<Record<ReportStage, string>> = {
+const SUMMARIES = {
   'standalone-ready': 'a database of its own, ready to become a replica',
   'standalone-blocked': 'a database of its own; something stands in the way of a migration',
   'seed-preparing': 'a migration was begun and is not finished: run it again, or roll it back',

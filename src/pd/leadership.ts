@@ -197,6 +197,10 @@ export class Leadership {
     const nowMs = this.#env.clock.monotonicMs();
     this.registry.ban(this.#region.record.bannedStores);
     await this.#storeCommands.run(call, nowMs);
+    return this.#storesReport(nowMs);
+  }
+
+  #storesReport(nowMs: number): StoresReport {
     return {
       stores: this.#storeCommands.report(nowMs),
       operators: this.#controller?.report(nowMs) ?? [],
@@ -209,15 +213,8 @@ export class Leadership {
     const { clock } = this.#env;
     const nowMs = clock.monotonicMs();
     if (name === CLUSTER_VIEW) {
-      const stores = this.#storeCommands.report(nowMs);
-      const operators = this.#controller?.report(nowMs) ?? [];
-      const head = clusterView(
-        this.#region.clusterId,
-        this.registry,
-        { stores, operators },
-        nowMs,
-        [],
-      );
+      const report = this.#storesReport(nowMs);
+      const head = clusterView(this.#region.clusterId, this.registry, report, nowMs, []);
       return clusterViewJson(clock, head, this.registry.routes, nowMs);
     }
     return JSON.stringify(trafficView(this.#traffic, name));

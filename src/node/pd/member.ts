@@ -1,12 +1,5 @@
 /** Assembles a PD member: a store whose single region replicates PD's state, the PD service on top of it, and the RPC server. */
-import type {
-  ClientTls,
-  Env,
-  ListenAddress,
-  Log,
-  SharedSecret,
-  TlsMaterial,
-} from '../../base/env.js';
+import type { Env } from '../../base/env.js';
 import { MIB } from '../../base/limits.js';
 import { type AdminOptions, ClusterAdmin } from '../../client/admin/cluster-admin.js';
 import type { OpenOptions } from '../../engine/options.js';
@@ -17,48 +10,33 @@ import { PdService } from '../../pd/pd-service.js';
 import { DEFAULT_SCHEDULE, type ScheduleOptions } from '../../pd/schedule/snapshot.js';
 import { SLOT_BYTES } from '../../raft/log/region-log.js';
 import { openStore, type OpenStoreOptions } from '../../raftstore/lifecycle/open-store.js';
-import type { RaftTimes } from '../../raftstore/peer.js';
 import { pinnedTo } from '../../rpc/messages/cluster-record.js';
 import type { StoreAddress } from '../../rpc/messages/status.js';
-import type { LocalViews } from '../../rpc/node-views.js';
 import { PeerTransport } from '../../rpc/net/peer-transport.js';
 import { checkReach, serveRpc } from '../../rpc/net/server.js';
 import { silentTransport } from '../../rpc/net/silent-transport.js';
 import { AccessGuard, checkUsersEnforced } from '../access/access-guard.js';
+import { type CheckedStore, withIntegrityChecks } from '../store/integrity-checks.js';
 import {
-  type CheckedStore,
-  type IntegrityOptions,
-  withIntegrityChecks,
-} from '../store/integrity-checks.js';
-import { type ClusterNode, closerOf, DEFAULT_TIMES, pendingRecords } from '../store/node.js';
+  closerOf,
+  type ClusterNode,
+  type CommonNodeOptions,
+  DEFAULT_TIMES,
+  pendingRecords,
+} from '../store/node.js';
 import { startReplicaRepair } from '../store/replica-repair.js';
 
-export interface PdMemberOptions extends IntegrityOptions {
-  readonly workdir: string;
-  /** The id of the cluster that this PD serves. */
-  readonly clusterId: string;
+export interface PdMemberOptions extends CommonNodeOptions {
   /** The member id, starting at 1. */
   readonly member: number;
-  readonly listen: ListenAddress;
   /** The addresses of all members, including this one, by member id. */
   readonly addresses: ReadonlyMap<number, string>;
-  /** Allows bootstrapping an empty workdir. This must be explicit, because an empty workdir may also be a lost disk. */
-  readonly isFirstStart: boolean;
   /** Starts with an empty workdir, and waits to be added to a running PD. */
   readonly isJoining?: boolean | undefined;
-  readonly tls?: TlsMaterial | undefined;
-  readonly peerTls?: ClientTls | undefined;
-  readonly secret?: SharedSecret | undefined;
-  /** Receives the audit log of a member that has a secret. Default: the member's log. */
-  readonly auditLog?: Log | undefined;
-  readonly allowEverybody?: boolean | undefined;
-  readonly times?: RaftTimes | undefined;
-  readonly engine?: OpenOptions | undefined;
   /** PD allocates timestamps and ids without waiting for the first reports of the stores. */
   readonly servesWithoutReports?: boolean | undefined;
   /** Options of the scheduler. If absent, PD moves no regions. */
   readonly schedule?: Partial<ScheduleOptions> | undefined;
-  readonly localViews?: LocalViews | undefined;
 }
 
 /** PD's state is a few megabytes and changes a few times a second, so small buffers suffice. */

@@ -16,7 +16,7 @@ import { type AccessFiles, openNodeAccess } from '../access/node-access.js';
 import { healthOf, readinessOf, startEndpoint, warningsOf } from '../store/node-endpoint.js';
 import { type MonitorOptions, NodeMonitor } from '../store/node-monitor.js';
 import { tlsOf } from '../../config/tls-files.js';
-import type { PageQuery, StatsSource } from '../../metrics/metrics-server.js';
+import type { MetricsServer, PageQuery, StatsSource } from '../../metrics/metrics-server.js';
 import type { IntegrityOptions } from '../store/integrity-checks.js';
 import { DEFAULT_TIMES } from '../store/node.js';
 import { pageFiles } from './page-files.js';
@@ -24,7 +24,6 @@ import { MEMBER_ALARMS_VIEW, type OVERVIEWS, PdSite } from './pd-site.js';
 import { type PdMember, startPdMember } from './member.js';
 
 export interface ServePdOptions extends AccessFiles, MonitorOptions, LogOptions, IntegrityOptions {
-  readonly workdir: string;
   readonly clusterId: string;
   readonly member: number;
   readonly listen: string;
@@ -101,6 +100,14 @@ export async function servePd(options: ServePdOptions): Promise<ServedPd> {
           timestampMs: HTTP_TIMESTAMP_MS,
         });
   const asAdmin = { env, sharedSecret: secret, tls: tls.peerTls };
+  let http: MetricsServer | undefined;
+  const stop = async (): Promise<void> => {
+    closeAccess();
+    await http?.close();
+    link?.close();
+    monitor.close();
+    await member.close();
+  };
   try {
     if (options.isJoining) await joinPd(member, options.member, addresses, asAdmin);
     // With TLS the endpoint requires a certificate of the cluster, so the member's own key needs no further guard.
@@ -111,24 +118,11 @@ export async function servePd(options: ServePdOptions): Promise<ServedPd> {
       credentials,
       gate: gateOf(member, secret, 'pd'),
     };
-    const http = await startEndpoint(source, options.http, options.allowEverybody, tls.tls);
-    return {
-      address: member.server.address,
-      httpUrl: http?.url,
-      failed: member.store.failed,
-      stop: async () => {
-        closeAccess();
-        await http?.close();
-        link?.close();
-        monitor.close();
-        await member.close();
-      },
-    };
+    http = await startEndpoint(source, options.http, options.allowEverybody, tls.tls);
+    const { server, store } = member;
+    return { address: server.address, httpUrl: http?.url, failed: store.failed, stop };
   } catch (error) {
-    closeAccess();
-    link?.close();
-    monitor.close();
-    await member.close();
+    await stop();
     throw error;
   }
 }

@@ -1,5 +1,5 @@
 /** Starts the two background checks of a store or PD member: the scrub of its files, and the comparison of its replicas. */
-import type { ClientTls, Env, SharedSecret } from '../../base/env.js';
+import type { Env } from '../../base/env.js';
 import {
   DEFAULT_COMPARE,
   DEFAULT_SCRUB,
@@ -10,6 +10,7 @@ import type { OpenedStore } from '../../raftstore/lifecycle/open-store.js';
 import { Scrubber } from '../../raftstore/scrub/scrubber.js';
 import { pinnedTo } from '../../rpc/messages/cluster-record.js';
 import { ReplicaComparer } from './replica-comparer.js';
+import type { NodeCredentials } from './store-calls.js';
 
 export interface IntegrityOptions {
   readonly scrub?: SweepLimits | undefined;
@@ -25,10 +26,7 @@ export interface CheckedStore extends OpenedStore {
 export function withIntegrityChecks(
   env: Env,
   opened: OpenedStore,
-  options: IntegrityOptions & {
-    readonly secret?: SharedSecret | undefined;
-    readonly peerTls?: ClientTls | undefined;
-  },
+  options: IntegrityOptions & NodeCredentials,
 ): CheckedStore {
   const { store, db, log, cluster } = opened;
   const scrubber = new Scrubber(

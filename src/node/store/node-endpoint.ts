@@ -1,8 +1,9 @@
 /** The HTTP endpoint of a store or a PD member, and its health checks. */
 import type { TlsMaterial } from '../../base/env.js';
 import { NokvError } from '../../base/errors.js';
+import { groupBy } from '../../base/group-by.js';
 import { FROZEN_PROBLEM, problemOf } from '../../raftstore/status/store-status.js';
-import { type AlarmText, alarmTexts } from '../../rpc/messages/alarm-text.js';
+import { alarmTexts } from '../../rpc/messages/alarm-text.js';
 import type { AlarmRule } from '../../rpc/messages/alarms.js';
 import { addressOf } from '../../rpc/address.js';
 import { isLoopback } from '../../rpc/net/server.js';
@@ -72,11 +73,7 @@ function alarmLines({ store, regions }: ClusterNode, wanted: AlarmRule['severity
   const alarms = alarmTexts(store.options.storeId, regions.alarms.list).filter(
     ({ severity }) => severity === wanted,
   );
-  return [...new Set(alarms.map(({ kind }) => kind))].map((kind) => {
-    const [first, ...others] = alarms.filter((alarm) => alarm.kind === kind) as [
-      AlarmText,
-      ...AlarmText[],
-    ];
+  return [...groupBy(alarms, ({ kind }) => kind)].map(([kind, [first, ...others]]) => {
     const more = others.length === 0 ? '' : ` (and ${others.length} more)`;
     return `${kind}: ${first.text}${more}. ${first.help}`;
   });

@@ -47,22 +47,13 @@ import type { LocalViews } from '../../rpc/node-views.js';
 import { PeerTransport } from '../../rpc/net/peer-transport.js';
 import { checkReach, type RpcServer, serveRpc } from '../../rpc/net/server.js';
 
-export interface NodeOptions extends IntegrityOptions {
+/** The options that a store and a PD member have in common. */
+export interface CommonNodeOptions extends IntegrityOptions {
   readonly workdir: string;
   readonly clusterId: string;
-  readonly storeId: number;
   readonly listen: ListenAddress;
-  /** The name of the machine. PD keeps the replicas of a region on different machines. */
-  readonly host?: string | undefined;
-  /** All stores of the cluster, this one included. */
-  readonly stores: readonly StoreAddress[];
-  /** The stores that hold the first region. Default: all stores. */
-  readonly members?: readonly number[] | undefined;
   /** Allows bootstrapping an empty workdir. This must be explicit, because an empty workdir may also be a lost disk. */
   readonly isFirstStart: boolean;
-  /** Starts with an empty workdir, and waits to be added to a region of a running cluster. */
-  readonly isJoining?: boolean | undefined;
-  readonly regions?: readonly InitialRegion[] | undefined;
   /** TLS of the RPC server. */
   readonly tls?: TlsMaterial | undefined;
   /** TLS of the connections to other nodes. */
@@ -71,10 +62,24 @@ export interface NodeOptions extends IntegrityOptions {
   /** Receives the audit log of a node that has a secret. Default: the node's log. */
   readonly auditLog?: Log | undefined;
   readonly allowEverybody?: boolean | undefined;
-  /** The number of client connections for which there are file descriptors. Default: unlimited. */
-  readonly clientsRoom?: number | undefined;
   readonly times?: RaftTimes | undefined;
   readonly engine?: OpenOptions | undefined;
+  readonly localViews?: LocalViews | undefined;
+}
+
+export interface NodeOptions extends CommonNodeOptions {
+  readonly storeId: number;
+  /** The name of the machine. PD keeps the replicas of a region on different machines. */
+  readonly host?: string | undefined;
+  /** All stores of the cluster, this one included. */
+  readonly stores: readonly StoreAddress[];
+  /** The stores that hold the first region. Default: all stores. */
+  readonly members?: readonly number[] | undefined;
+  /** Starts with an empty workdir, and waits to be added to a region of a running cluster. */
+  readonly isJoining?: boolean | undefined;
+  readonly regions?: readonly InitialRegion[] | undefined;
+  /** The number of client connections for which there are file descriptors. Default: unlimited. */
+  readonly clientsRoom?: number | undefined;
   readonly raftLog?: RaftLogOptions | undefined;
   readonly limits?: LogLimits | undefined;
   /** The bytes of Raft snapshots that the store sends per second at most. Default 100 MiB. */
@@ -87,7 +92,6 @@ export interface NodeOptions extends IntegrityOptions {
   readonly regionRows?: number | undefined;
   /** The code behind `execute` calls. Default: `evaluatorsOf`. */
   readonly evaluators?: Evaluators | undefined;
-  readonly localViews?: LocalViews | undefined;
 }
 
 /** Leaders send a heartbeat every 0.2 s, and a lost leader is replaced after 0.6 to 1.2 s. */

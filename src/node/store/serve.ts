@@ -22,7 +22,6 @@ import { type MonitorOptions, NodeMonitor } from './node-monitor.js';
 import { type NodeTls, tlsOf } from '../../config/tls-files.js';
 
 export interface ServeOptions extends AccessFiles, MonitorOptions, LogOptions, IntegrityOptions {
-  readonly workdir: string;
   readonly clusterId: string;
   readonly storeId: number;
   readonly listen: string;
@@ -100,6 +99,13 @@ export async function serve(options: ServeOptions): Promise<ServedNode> {
   const credentials = (): HeldCredentials => {
     return { password: redis?.password ?? '', hasClusterKey: false, hasServerKey: false };
   };
+  const stop = async (): Promise<void> => {
+    access.close();
+    await redis?.stop();
+    await metrics?.close();
+    monitor.close();
+    await node.close();
+  };
   try {
     const source = {
       stats: () => monitor.stats(),
@@ -119,19 +125,10 @@ export async function serve(options: ServeOptions): Promise<ServedNode> {
         return node.store.failure;
       },
       failed: node.store.failed,
-      stop: async () => {
-        access.close();
-        await redis?.stop();
-        await metrics?.close();
-        monitor.close();
-        await node.close();
-      },
+      stop,
     };
   } catch (error) {
-    access.close();
-    await metrics?.close();
-    monitor.close();
-    await node.close();
+    await stop();
     throw error;
   }
 }

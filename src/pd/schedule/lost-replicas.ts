@@ -5,7 +5,7 @@
 import { MIB } from '../../base/limits.js';
 import { placeFor, takeFrom } from './place.js';
 import { SILENT_MS } from './snapshot.js';
-import type { Plan, PlannedRegion, PlannedStore } from './plan.js';
+import type { Plan, PlannedRegion } from './plan.js';
 
 /**
  * An operator who changes members by hand has this long for the next step. It must exceed SILENT_MS, so that every report which still
@@ -34,7 +34,8 @@ function repair(plan: Plan, region: PlannedRegion): void {
     .map((id) => plan.stores.get(id))
     .find((one) => one && plan.isDead(one));
   if (dead !== undefined) {
-    replaceDead(plan, region, dead);
+    const reason = `store ${dead.storeId} is silent for ${durationText(dead.silentMs)}`;
+    takeFrom(plan, region, dead.storeId, reason);
     return;
   }
   if (region.settledMs < SETTLED_MS) return;
@@ -59,11 +60,6 @@ function replaceLost(plan: Plan, region: PlannedRegion, from: number): void {
   const place = placeFor(plan, region, from);
   if (place === undefined) plan.propose(region, { kind: 'remove', from, to: 0, reason });
   else plan.propose(region, { kind: 'move', from, to: place.storeId, reason });
-}
-
-function replaceDead(plan: Plan, region: PlannedRegion, { storeId, silentMs }: PlannedStore): void {
-  const reason = `store ${storeId} is silent for ${durationText(silentMs)}`;
-  takeFrom(plan, region, storeId, reason);
 }
 
 /** Handles a region that cannot take an ordinary operator: reports a lost quorum, or removes a learner that is stuck. */

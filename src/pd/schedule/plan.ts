@@ -7,8 +7,9 @@ import { needsSnapshot, type Operator, type Refusal } from './operator.js';
 import {
   type ClusterSnapshot,
   type RegionInfo,
-  type StoreInfo,
   type ScheduleOptions,
+  type StoreInfo,
+  type StoreTotals,
   weightOf,
 } from './snapshot.js';
 
@@ -26,13 +27,8 @@ export const TRANSFERS_MAX = 4;
 /** The limit for each list of a plan. Further operators are left to a later round. */
 const LISTED_MAX = 100;
 
-export interface PlannedStore extends StoreInfo {
-  /** The size, replica count and leader count that the store will have after the planned operators. */
-  bytes: number;
-  replicas: number;
-  leaders: number;
-  /** The load of the regions that the store will lead, in rows per second. */
-  load: number;
+/** The totals are those that the store will have after the planned operators. */
+export interface PlannedStore extends StoreInfo, StoreTotals {
   /** The snapshots and leader transfers that are running or planned on this store. */
   snapshots: number;
   snapshotBytes: number;
