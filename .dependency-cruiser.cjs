@@ -1,5 +1,6 @@
 /**
- * The import rules of `src`. A type import counts as an import. test/tidy.test.ts lists the subfolders that may import each other.
+ * The import rules of `src`. A type import counts as an import, unless a rule says otherwise.
+ * test/tidy.test.ts lists the subfolders that may import each other.
  */
 
 /** The top-level folders, lowest first. A folder may import only from folders that come before it. */
@@ -46,13 +47,13 @@ const rule = (name, comment, from, to) => ({ name, comment, severity: 'error', f
 const anyOf = (paths) => `^src/(${paths.join('|')})`;
 const pathOf = (layer) => (layer.endsWith('.ts') ? `${layer.replace('.', '\\.')}$` : `${layer}/`);
 
-/** Files below `path` import only from each other and from `allowed`. */
-const only = (path, allowed, comment) =>
+/** Files below `path` import only from each other and from `allowed`. `filter` narrows the imports that count. */
+const only = (path, allowed, comment, filter = {}) =>
   rule(
     `imports-of-${path.replace(/\W+/g, '-').replace(/-$/, '')}`,
     comment,
     { path: anyOf([path]) },
-    { path: '^src/', pathNot: anyOf([path, ...allowed]) },
+    { path: '^src/', pathNot: anyOf([path, ...allowed]), ...filter },
   );
 
 const layerRules = [
@@ -129,11 +130,12 @@ const isolationRules = [
     'cli/',
     [
       'base/',
-      'diagnose/(survey|stats-fields|checks/diagnosis)\\.ts$',
-      'transfer/import-format\\.ts$',
+      'metrics/stats-fields\\.ts$',
+      'diagnose/checks/diagnosis\\.ts$',
       'raftstore/scrub/sweep-limits\\.ts$',
     ],
-    'The presentation layer renders plain data, and knows the plain options of commands.',
+    'The presentation layer renders plain data, and every command loads it. It may import any type, because a type loads no code.',
+    { dependencyTypesNot: ['type-only'] },
   ),
   rule(
     'raft-core-sees-no-env',

@@ -19,12 +19,8 @@ import { ShellHistory } from '../cli/shell/history.js';
 import { CommandStopped, promptForCommands } from '../cli/shell/prompt.js';
 import { runScript } from '../cli/shell/script.js';
 import { Shell as Interpreter, type ShellMode } from '../cli/shell/shell.js';
-import type { ShellStore } from '../cli/shell/shell-store.js';
-import type { AppView } from '../transfer/app-data/app-view.js';
-import { openShellStore } from '../transfer/rows/shell-store.js';
+import { openShellStore, type ShellRowStore } from '../transfer/rows/shell-store.js';
 import { encodeListedRow } from '../transfer/lines/row-line.js';
-
-type Store = ShellStore & { readonly view: AppView };
 
 /** The row limit of an interactive scan without --limit. */
 const SCAN_ROWS = 100;
@@ -88,7 +84,7 @@ export default class Shell extends BaseCommand<typeof Shell> {
     }
   }
 
-  async #runScript(store: Store): Promise<void> {
+  async #runScript(store: ShellRowStore): Promise<void> {
     const { exec } = this.flags;
     const shell = this.#interpreter(store, false);
     const { signal } = this;
@@ -100,7 +96,7 @@ export default class Shell extends BaseCommand<typeof Shell> {
     if (this.jsonEnabled()) await this.jsonLine({ end: true });
   }
 
-  async #prompt(store: Store): Promise<void> {
+  async #prompt(store: ShellRowStore): Promise<void> {
     const shell = this.#interpreter(store, true);
     const format = this.flags['key-format'];
     this.note(`${store.place}: .help lists the commands, Ctrl-D ends the shell`);
@@ -135,7 +131,7 @@ export default class Shell extends BaseCommand<typeof Shell> {
     }
   }
 
-  #interpreter(store: Store, isInteractive: boolean): Interpreter {
+  #interpreter(store: ShellRowStore, isInteractive: boolean): Interpreter {
     const isTerminal = process.stdout.isTTY;
     const mode: ShellMode = isInteractive && isTerminal ? 'table' : 'lines';
     const sink = {

@@ -8,7 +8,7 @@ import { levelTables, statsLines } from '../cli/reports/stats-text.js';
 import { lazyLogin } from '../config/secret-file.js';
 import { lazyClientTls } from '../config/tls-files.js';
 import { readStats } from '../diagnose/inspect/workdir.js';
-import type { ShownStats } from '../diagnose/stats-fields.js';
+import type { ShownStats } from '../metrics/stats-fields.js';
 
 export default class Stats extends InspectingCommand<typeof Stats> {
   static override summary = 'Print the levels, logs, caches and activity of a database.';

@@ -4,6 +4,7 @@
  */
 import type { Clock } from '../base/env.js';
 import { NokvError } from '../base/errors.js';
+import { percentileMs } from '../metrics/stats-fields.js';
 import type { ClusterSurvey } from './survey.js';
 import { ClusterAdmin } from '../client/admin/cluster-admin.js';
 import type { OverviewHost } from '../node/pd/serve-pd.js';
@@ -124,19 +125,9 @@ export function latencyOf(
   now: NodeSummary['latency'],
   before: NodeSummary['latency'],
 ): LatencyView | undefined {
-  const buckets = kinds
-    .flatMap((kind) =>
-      Object.entries(now[kind]?.buckets ?? {}).map(([bound, count]) => {
-        return { boundMs: Number(bound), count: count - (before[kind]?.buckets[bound] ?? 0) };
-      }),
-    )
-    .sort((a, b) => a.boundMs - b.boundMs);
-  const total = buckets.reduce((sum, { count }) => sum + count, 0);
-  const percentile = (share: number): number => {
-    let left = Math.ceil(share * total);
-    return buckets.find(({ count }) => (left -= count) <= 0)?.boundMs ?? 0;
-  };
-  return total > 0 ? { p50Ms: percentile(0.5), p99Ms: percentile(0.99) } : undefined;
+  const [later, earlier] = [kinds.map((kind) => now[kind]), kinds.map((kind) => before[kind])];
+  const [p50Ms, p99Ms] = [percentileMs(0.5, later, earlier), percentileMs(0.99, later, earlier)];
+  return p50Ms === null || p99Ms === null ? undefined : { p50Ms, p99Ms };
 }
 
 async function findingsOf(host: OverviewHost, diagnose: Diagnose): Promise<readonly FindingView[]> {

@@ -1,7 +1,8 @@
 /** Builds the summary of a cluster for `nokv doctor` and `nokv top`, from the node statuses and PD's report. Pure. */
+import { groupBy } from '../base/group-by.js';
 import { readableKey } from '../base/text/escaped-text.js';
 import { LEAD_MS_MAX } from '../raftstore/time/node-clocks.js';
-import type { AlarmKind } from '../rpc/messages/alarms.js';
+import type { Alarm, AlarmKind } from '../rpc/messages/alarms.js';
 import type {
   ClockSurvey,
   ClusterSurvey,
@@ -26,6 +27,7 @@ import {
 } from '../client/admin/replica-health.js';
 import { leads } from './readiness.js';
 import {
+  answeredNodes,
   type ObservedRegion,
   observedRegions,
   type Statuses,
@@ -256,13 +258,8 @@ function stalledRepairs(
 
 /** Returns the ids of the regions of which every voter has the alarm `corrupt-replica`. */
 function corruptRegions(statuses: Statuses): number[] {
-  const corrupt = new Set(
-    [...statuses.values()].flatMap((status) =>
-      (status?.alarms ?? [])
-        .filter(({ kind }) => kind === 'corrupt-replica')
-        .map(({ regionId }) => `${status?.storeId}/${regionId}`),
-    ),
-  );
+  const alarms = alarmsOf(statuses).filter(({ kind }) => kind === 'corrupt-replica');
+  const corrupt = new Set(alarms.map(({ storeId, regionId }) => `${storeId}/${regionId}`));
   if (corrupt.size === 0) return [];
   return observedRegions(statuses).flatMap(({ regionId, best }) => {
     const voters = best.status.members.filter(({ role }) => role !== 'learner');
@@ -272,25 +269,24 @@ function corruptRegions(statuses: Statuses): number[] {
 }
 
 function oldAlarms(statuses: Statuses): StalledRepair[] {
-  return [...statuses.values()].flatMap((status) =>
-    (status?.alarms ?? [])
-      .filter(({ kind, ageMs }) => REPAIRED_KINDS.includes(kind) && ageMs >= STALLED_MS)
-      .map(({ kind, regionId, ageMs }) => {
-        return {
-          regionId,
-          reason: `store ${status?.storeId} has had the alarm ${kind} for ${minutes(ageMs)}`,
-        };
-      }),
+  return alarmsOf(statuses)
+    .filter(({ kind, ageMs }) => REPAIRED_KINDS.includes(kind) && ageMs >= STALLED_MS)
+    .map(({ storeId, kind, regionId, ageMs }) => ({
+      regionId,
+      reason: `store ${storeId} has had the alarm ${kind} for ${minutes(ageMs)}`,
+    }));
+}
+
+function alarmsOf(statuses: Statuses): (Alarm & { readonly storeId: number })[] {
+  return answeredNodes(statuses).flatMap(({ status: { storeId, alarms = [] } }) =>
+    alarms.map((alarm) => ({ ...alarm, storeId })),
   );
 }
 
 /** PD lists finished operators newest first. A region is stuck if its operator runs for too long, or if its last two have failed. */
 function stuckOperators(operators: readonly ReportedOperator[]): StalledRepair[] {
-  const byRegion = new Map<number, ReportedOperator[]>();
-  for (const operator of operators) {
-    if (!REPAIRING_OPERATORS.includes(operator.kind)) continue;
-    byRegion.set(operator.regionId, [...(byRegion.get(operator.regionId) ?? []), operator]);
-  }
+  const repairing = operators.filter(({ kind }) => REPAIRING_OPERATORS.includes(kind));
+  const byRegion = groupBy(repairing, ({ regionId }) => regionId);
   return [...byRegion].flatMap(([regionId, own]) => {
     const slow = own.find(({ state, tookMs }) => state === 'running' && tookMs >= STALLED_MS);
     if (slow !== undefined)

@@ -5,13 +5,13 @@
 import type { Env } from '../base/env.js';
 import { hasCode, NokvError } from '../base/errors.js';
 import { Poller } from '../base/time/poll.js';
+import { PublishedAddresses } from '../client/admin/admin-session.js';
 import type { ClusterSurvey } from './survey.js';
 import { createNodeEnv } from '../env/node-env.js';
 import { type ClusterFlags, credentialsOf, seedAddressesOf } from '../client/connect-to.js';
 import { type AdminOptions, ClusterAdmin } from '../client/admin/cluster-admin.js';
-import { PublishedAddresses } from '../client/admin/published-addresses.js';
 import { LIST_STORES } from '../client/admin/stores.js';
-import type { Statuses } from '../client/admin/cluster-status.js';
+import { answeredNodes, type Statuses } from '../client/admin/cluster-status.js';
 import type { ClusterRecord } from '../rpc/messages/cluster-record.js';
 import type { ControlPlaneMember, ReportedStore } from '../rpc/messages/pd.js';
 import { laterRestore, NO_RESTORE, restoreText } from '../rpc/messages/restore-state.js';
@@ -113,7 +113,7 @@ export class ClusterSurveyor {
   async #collect(): Promise<Collected> {
     const { admin } = this;
     const found = await admin.statuses();
-    const answering = [...found.keys()].filter((address) => found.get(address) !== undefined);
+    const answering = answeredNodes(found).map(({ address }) => address);
     const dialled = answering.map((one) => this.#options.published?.of(one)?.address ?? one);
     this.#addresses = [...new Set([...dialled, ...this.#addresses])];
     const [answer, members] = await Promise.all([this.#pdReport(), this.#pdMembers(admin)]);
@@ -180,8 +180,7 @@ async function withReportedStores(
 
 /** Returns the records of the stores that answer. A store of an older release has no record. */
 async function recordsOf(admin: ClusterAdmin, statuses: Statuses): Promise<ClusterRecord[]> {
-  const addresses = [...statuses.keys()].filter((address) => statuses.get(address) !== undefined);
-  const answers = addresses.map((address) =>
+  const answers = answeredNodes(statuses).map(({ address }) =>
     admin.call('record', address, { kind: 'record', merge: undefined }).catch(() => undefined),
   );
   return (await Promise.all(answers)).flatMap((answer) => answer?.record ?? []);

@@ -8,8 +8,14 @@ import { alarmTexts } from '../rpc/messages/alarm-text.js';
 import type { OperatorState, ReportedOperator } from '../rpc/messages/pd.js';
 import { explainLeader, explainReplicas } from './explain-replicas.js';
 import { addressesOf, answeringStores, replicaHealthOf } from '../client/admin/replica-health.js';
-import type { ExplainRequest, Finding, RegionCase } from './region-case.js';
-import { observedRegions, type Statuses } from '../client/admin/cluster-status.js';
+import {
+  type ExplainRequest,
+  type Finding,
+  note,
+  type RegionCase,
+  trouble,
+} from './region-case.js';
+import { answeredNodes, observedRegions, type Statuses } from '../client/admin/cluster-status.js';
 
 export interface Explanation {
   readonly region: number;
@@ -48,9 +54,7 @@ export function explainRegion(
   if (region === undefined) return undefined;
   const addresses = addressesOf(statuses);
   const answering = answeringStores(statuses);
-  const hosts = new Map(
-    [...statuses.values()].flatMap((status) => (status ? [[status.storeId, status.host]] : [])),
-  );
+  const hosts = new Map(answeredNodes(statuses).map(({ status }) => [status.storeId, status.host]));
   const members = replicaHealthOf(region, addresses, answering);
   const found: RegionCase = { request, region, members, addresses, answering, hosts };
   if (members.length === 0) return { ...explainUninitialized(found), region: request.regionId };
@@ -75,11 +79,7 @@ function explainAlarms(statuses: Statuses, { region }: RegionCase): readonly Fin
     const alarms = statuses
       .get(node)
       ?.alarms?.filter(({ regionId }) => regionId === 0 || regionId === region.regionId);
-    return alarmTexts(storeId, alarms).map(({ kind, text }): Finding => ({
-      kind: 'trouble',
-      text: `Alarm ${kind}: ${text}.`,
-      run: '',
-    }));
+    return alarmTexts(storeId, alarms).map(({ kind, text }) => trouble(`Alarm ${kind}: ${text}.`));
   });
 }
 
@@ -91,7 +91,7 @@ function explainUninitialized({ region }: RegionCase): Omit<Explanation, 'region
     ? 'The region has no keys: it was allocated for a split that did not happen, or its peers have not been added yet.'
     : `The region is not initialized: ${region.best.status.problem}. All of its stores must be running for the first start.`;
   const summary = `waits on store ${stores}`;
-  return { summary, findings: [{ kind: isLate ? 'note' : 'trouble', text, run: '' }] };
+  return { summary, findings: [isLate ? note(text) : trouble(text)] };
 }
 
 function summaryOf({ region }: RegionCase): string {
@@ -125,7 +125,7 @@ function explainMerge({ region, members }: RegionCase): readonly Finding[] {
   const text =
     `The region is merging into region ${mergesInto}, and accepts no writes until the merge ends. ` +
     'A merge is normally brief. It is rolled back if a replica of either region does not answer.';
-  return [{ kind: isWhole ? 'note' : 'trouble', text, run: '' }];
+  return [isWhole ? note(text) : trouble(text)];
 }
 
 function explainLocks({ region, request }: RegionCase): readonly Finding[] {
@@ -136,7 +136,7 @@ function explainLocks({ region, request }: RegionCase): readonly Finding[] {
     `A transaction that began ${minutes} min ago still has locks here. ` +
     'They block requests for these rows and the removal of old versions. ' +
     'A running client keeps its locks. If the client has died, a store resolves them within 30 seconds, provided that PD is reachable.';
-  return [{ kind: 'note', text, run: '' }];
+  return [note(text)];
 }
 
 function explainSize({ region, members, request }: RegionCase): readonly Finding[] {
@@ -147,14 +147,14 @@ function explainSize({ region, members, request }: RegionCase): readonly Finding
     ? `If the cluster has PD, the region splits automatically within seconds. One key group may grow ${OVERLOAD_MAX} times as large.`
     : 'The region cannot split until all of its replicas answer.';
   const text = `The region is larger than ${sizeOf(request.regionBytes)}, the split threshold unless --region-size sets another. ${why}`;
-  return [{ kind: 'note', text, run: '' }];
+  return [note(text)];
 }
 
 function explainHistory({ region, request }: RegionCase): readonly Finding[] {
   if (!region.best.status.keepsHistory) return [];
   const text = 'The region keeps all versions that an application wrote before the migration.';
   const run = `nokv regions drop-history --region ${request.regionId} --cluster ${request.cluster}`;
-  return [{ kind: 'note', text, run }];
+  return [note(text, run)];
 }
 
 /** Describes PD's running, planned, refused and failed operators for the region. */
@@ -165,7 +165,6 @@ function explainScheduling({ request }: RegionCase): readonly Finding[] {
   return own.map((operator): Finding => {
     const { state, kind, reason, problem } = operator;
     const why = [reason, problem].filter((text) => text !== '').join('; ');
-    const text = `${WHO[state]} ${WHAT[kind](operator)}: ${why}.`;
-    return { kind: 'note', text, run: '' };
+    return note(`${WHO[state]} ${WHAT[kind](operator)}: ${why}.`);
   });
 }

@@ -2,12 +2,9 @@
 import type { ReplicaHealth } from '../client/admin/replica-health.js';
 import type { RegionStatus } from '../rpc/messages/status.js';
 import { leads } from './readiness.js';
-import type { Finding, RegionCase } from './region-case.js';
+import { type Finding, note, type RegionCase, trouble } from './region-case.js';
 
 export const REPLICAS_WANTED = 3;
-
-const trouble = (text: string, run = ''): Finding => ({ kind: 'trouble', text, run });
-const note = (text: string, run = ''): Finding => ({ kind: 'note', text, run });
 
 const storeText = ({ storeId, address }: ReplicaHealth): string =>
   `store ${storeId}${address === '' ? '' : ` at ${address}`}`;

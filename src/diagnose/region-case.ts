@@ -1,4 +1,4 @@
-/** The input and output types that the explain-*.ts files share. */
+/** The input and the findings that the explain-*.ts files share. */
 import type { ReportedOperator } from '../rpc/messages/pd.js';
 import type { ReplicaHealth } from '../client/admin/replica-health.js';
 import type { ObservedRegion } from '../client/admin/cluster-status.js';
@@ -35,3 +35,6 @@ export interface Finding {
   /** A command that fixes it. Empty if it resolves by itself, or needs more than a command. */
   readonly run: string;
 }
+
+export const trouble = (text: string, run = ''): Finding => ({ kind: 'trouble', text, run });
+export const note = (text: string, run = ''): Finding => ({ kind: 'note', text, run });

@@ -1,13 +1,7 @@
 /** The input of `nokv doctor` and `nokv top`, as plain data. Collecting these facts is separate from evaluating them. */
+import type { Finding } from '../engine/inspect/findings.js';
+import type { AlarmText } from '../rpc/messages/alarm-text.js';
 import type { ControlPlaneMember } from '../rpc/messages/pd.js';
-
-/** A problem found in a file. The kinds are those of engine/inspect/findings.ts. */
-export interface FileProblem {
-  readonly kind: string;
-  readonly file: string;
-  readonly offset: number;
-  readonly what: string;
-}
 
 export interface DiskSurvey {
   /** Null if the operating system does not report free space. */
@@ -31,7 +25,7 @@ export interface WorkdirSurvey extends DiskSurvey {
   readonly role: 'standalone' | 'migrating' | 'node';
   /** True if the permissions let all users of the machine read the files. */
   readonly isReadableByAll: boolean;
-  readonly problems: readonly FileProblem[];
+  readonly problems: readonly Finding[];
   readonly totalBytes: number;
   readonly walBytes: number;
   readonly orphanBytes: number;
@@ -94,7 +88,7 @@ export interface ClusterSurvey {
   readonly blockedMoves: readonly string[];
   readonly clocks: ClockSurvey;
   /** The alarms of the stores and PD members that answer. */
-  readonly alarms: readonly AlarmSurvey[];
+  readonly alarms: readonly AlarmText[];
   readonly stalledRepairs: readonly StalledRepair[];
   /** The ids of the regions of which every voter is corrupt, so that none can repair the others. */
   readonly corruptRegions: readonly number[];
@@ -108,19 +102,6 @@ export interface ClusterSurvey {
   readonly unchecked: readonly string[];
   /** Returns the output of `nokv regions explain`. Each call examines all regions. */
   explain(regionId: number): readonly string[];
-}
-
-/** An alarm of a node, as rpc/messages/alarm-text.ts words it. */
-export interface AlarmSurvey {
-  /** The node that raised the alarm, such as "store 3". */
-  readonly node: string;
-  readonly kind: string;
-  readonly severity: 'failure' | 'warning';
-  readonly meaning: string;
-  readonly text: string;
-  readonly help: string;
-  readonly commands: readonly string[];
-  readonly ageMs: number;
 }
 
 export interface StalledRepair {

@@ -196,7 +196,7 @@ function httpsServer(
     // An unknown caller must not keep a descriptor of the node.
     response.setHeader('connection', 'close');
     if (isProbe) answer(request, response);
-    else send(response, 403, 'text/plain', CERTIFICATE_NEEDED);
+    else send(response, 403, CERTIFICATE_NEEDED);
   });
   followReplacements(server, tls, SILENT_LOG);
   return server;
@@ -247,11 +247,11 @@ function refuseDebug(
   const isLocal = /^(::1$|(::ffff:)?127\.)/.test(socket.localAddress ?? '::1');
   // With TLS the client has already checked the name against the certificate.
   if (!guard.hasTls && (isProfile || isLocal) && !isOwnHost(headers.host, guard.listenHost)) {
-    send(response, 403, 'text/plain', 'Unknown Host header: use localhost or an IP address\n');
+    send(response, 403, 'Unknown Host header: use localhost or an IP address\n');
     return true;
   }
   if (!isProfile || access === 'open') return false;
-  if (access === 'closed') send(response, 403, 'text/plain', PROFILES_CLOSED);
+  if (access === 'closed') send(response, 403, PROFILES_CLOSED);
   else {
     response.writeHead(401, { 'content-type': 'text/plain', ...BASIC_CHALLENGE });
     response.end(PASSWORD_NEEDED);
@@ -283,12 +283,12 @@ class Endpoint {
   async answer(request: IncomingMessage, response: ServerResponse): Promise<void> {
     try {
       if (request.method !== 'GET' && request.method !== 'HEAD') {
-        send(response, 405, 'text/plain', 'only GET\n');
+        send(response, 405, 'only GET\n');
         return;
       }
       const url = targetOf(request.url ?? '/');
       if (url === undefined) {
-        send(response, 404, 'text/plain', NOT_HERE);
+        send(response, 404, NOT_HERE);
         return;
       }
       const caller = gateRequestOf(url, request);
@@ -301,8 +301,8 @@ class Endpoint {
       if (response.headersSent) response.destroy();
       else if (error instanceof NokvError) {
         const status = error.code === 'NOKV_INVALID' ? 400 : 503;
-        send(response, status, 'text/plain', `${error.message}\n`);
-      } else send(response, 500, 'text/plain', `${String(error)}\n`);
+        send(response, status, `${error.message}\n`);
+      } else send(response, 500, `${String(error)}\n`);
     }
   }
 
@@ -317,43 +317,33 @@ class Endpoint {
     const page = this.#source.pages?.get(path);
     if (page !== undefined) {
       const found = await page(url.searchParams);
-      return send(response, 200, 'application/json', `${JSON.stringify(found)}\n`);
+      return send(response, 200, `${JSON.stringify(found)}\n`, 'application/json');
     }
     if (PROBES.includes(path) && this.#source.readiness !== undefined) {
       // A restart helps only a process that no longer responds, so /livez checks nothing else.
       const problem = path === '/readyz' ? this.#source.readiness() : '';
-      return send(response, problem === '' ? 200 : 503, 'text/plain', `${problem || 'ok'}\n`);
+      return send(response, problem === '' ? 200 : 503, `${problem || 'ok'}\n`);
     }
     switch (path) {
       case '/debug/vars':
-        return send(
-          response,
-          200,
-          'application/json',
-          `${JSON.stringify(this.#vars(await this.#statsFor(caller)), null, 2)}\n`,
-        );
+        return send(response, 200, await this.#vars(caller), 'application/json');
       case '/metrics':
-        return send(response, 200, PROMETHEUS_TYPE, this.#metrics(url.searchParams));
+        return send(response, 200, this.#metrics(url.searchParams), PROMETHEUS_TYPE);
       case '/debug/pprof/profile':
         return this.#exclusive(response, () => this.#profile(url, response));
       case '/debug/pprof/heap':
         return this.#exclusive(response, () => sendHeap(response));
       case '/health': {
         const problem = this.#source.health?.();
-        if (problem === undefined) return send(response, 404, 'text/plain', NOT_HERE);
+        if (problem === undefined) return send(response, 404, NOT_HERE);
         const status = problem === '' ? 200 : 503;
         const warnings = (this.#source.warnings?.() ?? []).map((line) => `warning: ${line}\n`);
-        return send(
-          response,
-          status,
-          'text/plain',
-          `${problem === '' ? 'ok' : problem}\n${warnings.join('')}`,
-        );
+        return send(response, status, `${problem || 'ok'}\n${warnings.join('')}`);
       }
       case '/':
-        return send(response, 200, 'text/plain', this.#index());
+        return send(response, 200, this.#index());
       default:
-        return send(response, 404, 'text/plain', `not here; try:\n${this.#index()}`);
+        return send(response, 404, `not here; try:\n${this.#index()}`);
     }
   }
 
@@ -379,9 +369,10 @@ class Endpoint {
     return mayRead ? stats : hidden;
   }
 
-  #vars(stats: object): Record<string, unknown> {
+  async #vars(caller: GateRequest): Promise<string> {
+    const stats = await this.#statsFor(caller);
     const { rss, heapTotal, heapUsed, external, arrayBuffers } = memoryFigures();
-    return {
+    const vars = {
       cmdline: commandLine(),
       memstats: {
         Alloc: heapUsed,
@@ -394,12 +385,13 @@ class Endpoint {
       'NoKV.Stats': stats,
       'NoKV.Version': PACKAGE_VERSION,
     };
+    return `${JSON.stringify(vars, null, 2)}\n`;
   }
 
   /** Allows one profile at a time, because concurrent profiles would measure each other. */
   async #exclusive(response: ServerResponse, work: () => Promise<void>): Promise<void> {
     if (this.#isProfiling) {
-      send(response, 409, 'text/plain', 'another profile is being taken\n');
+      send(response, 409, 'another profile is being taken\n');
       return;
     }
     this.#isProfiling = true;
@@ -414,7 +406,7 @@ class Endpoint {
     const text = url.searchParams.get('seconds');
     const seconds = text === null ? PROFILE_SECONDS_DEFAULT : Number(text);
     if (!(seconds > 0 && seconds <= PROFILE_SECONDS_MAX)) {
-      send(response, 400, 'text/plain', `seconds is from 0 to ${PROFILE_SECONDS_MAX}\n`);
+      send(response, 400, `seconds is from 0 to ${PROFILE_SECONDS_MAX}\n`);
       return;
     }
     // The profile stops when its client disconnects, so that the next client need not wait for it.
@@ -462,7 +454,7 @@ function download(response: ServerResponse, name: string): void {
   });
 }
 
-function send(response: ServerResponse, status: number, type: string, body: string): void {
+function send(response: ServerResponse, status: number, body: string, type = 'text/plain'): void {
   response.writeHead(status, { 'content-type': type, 'cache-control': 'no-store' });
   response.end(body);
 }

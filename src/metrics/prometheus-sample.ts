@@ -3,6 +3,7 @@
  * it to base units and attaches labels. A missing or unknown value produces no sample.
  */
 import { DURATION_BOUNDS_MS, type DurationMetrics } from '../base/time/duration-histogram.js';
+import { listAt, valueAt } from './stats-fields.js';
 
 export type Labels = Readonly<Record<string, string>>;
 
@@ -25,13 +26,14 @@ export interface Metric {
 /** The factor that converts milliseconds to seconds. */
 export const SECONDS = 0.001;
 
+const sample = (value: number, labels: Labels = {}): Sample => ({ suffix: '', labels, value });
+
 /** One sample with the value at `path`, multiplied by `unit`. A boolean becomes 0 or 1. */
 export function at(path: string, unit = 1, labels: Labels = {}): Source {
-  const names = path.split('.');
   return (stats) => {
-    const value = valueAt(stats, names);
+    const value = valueAt(stats, path);
     if (typeof value !== 'number' && typeof value !== 'boolean') return [];
-    return [{ suffix: '', labels, value: inUnit(Number(value), unit) }];
+    return [sample(inUnit(Number(value), unit), labels)];
   };
 }
 
@@ -40,7 +42,7 @@ export function orNone(source: Source, other: Source): Source {
   return (stats) => {
     const samples = source(stats);
     if (samples.length > 0 || other(stats).length === 0) return samples;
-    return [{ suffix: '', labels: {}, value: 0 }];
+    return [sample(0)];
   };
 }
 
@@ -52,45 +54,29 @@ export function by(label: string, paths: Readonly<Record<string, string>>): Sour
 
 /** One sample for each field of the object at `path`, with the field's name as the value of `label`. */
 export function fields(label: string, path: string): Source {
-  const names = path.split('.');
   return (stats) =>
-    entriesOf(valueAt(stats, names)).flatMap(([name, value]) =>
-      typeof value === 'number' ? [{ suffix: '', labels: { [label]: name }, value }] : [],
+    entriesOf(valueAt(stats, path)).flatMap(([name, value]) =>
+      typeof value === 'number' ? [sample(value, { [label]: name })] : [],
     );
 }
 
 /** One sample for each known state: 1 if the string at `path` equals that state, and 0 otherwise. */
 export function states(label: string, path: string, known: readonly string[]): Source {
-  const names = path.split('.');
   return (stats) => {
-    const text = valueAt(stats, names);
+    const text = valueAt(stats, path);
     if (typeof text !== 'string') return [];
-    return known.map((one) => ({
-      suffix: '',
-      labels: { [label]: one },
-      value: Number(one === text),
-    }));
+    return known.map((one) => sample(Number(one === text), { [label]: one }));
   };
 }
 
 /** One sample for each item of the list at `path`. The item's `field` gives the value, and its field `label` gives the label. */
 export function each(path: string, label: string, field: string, unit = 1): Source {
-  const names = path.split('.');
-  return (stats) => {
-    const items = valueAt(stats, names);
-    if (!Array.isArray(items)) return [];
-    return items.flatMap((item: Record<string, unknown>) => {
+  return (stats) =>
+    listAt(stats, path).flatMap((item) => {
       const value = item[field];
       if (typeof value !== 'number') return [];
-      return [
-        {
-          suffix: '',
-          labels: { [label]: String(item[label]) },
-          value: unit === 1 ? value : inUnit(value, unit),
-        },
-      ];
+      return [sample(unit === 1 ? value : inUnit(value, unit), { [label]: String(item[label]) })];
     });
-  };
 }
 
 /** One sample with the maximum of `field` over the list at `path`. */
@@ -99,7 +85,7 @@ export function largest(path: string, field: string): Source {
   return (stats) => {
     const values = source(stats).map(({ value }) => value);
     if (values.length === 0) return [];
-    return [{ suffix: '', labels: {}, value: values.reduce((a, b) => Math.max(a, b)) }];
+    return [sample(values.reduce((a, b) => Math.max(a, b)))];
   };
 }
 
@@ -117,15 +103,13 @@ const LONG: Bounds = { all: DURATION_BOUNDS_MS, fromMs: 4, toMs: 300_000 };
 
 /** A histogram in seconds, from the duration histogram at `path`. */
 export function durations(path: string, isLong = false): Source {
-  const names = path.split('.');
-  return (stats) => histogram(valueAt(stats, names), {}, isLong ? LONG : SHORT);
+  return (stats) => histogram(valueAt(stats, path), {}, isLong ? LONG : SHORT);
 }
 
 /** One histogram for each field of the object at `path`, with the field's name as the value of `label`. */
 export function durationsBy(label: string, path: string, bounds: Bounds = SHORT): Source {
-  const names = path.split('.');
   return (stats) =>
-    entriesOf(valueAt(stats, names)).flatMap(([name, figures]) =>
+    entriesOf(valueAt(stats, path)).flatMap(([name, figures]) =>
       histogram(figures, { [label]: name }, bounds),
     );
 }
@@ -157,13 +141,4 @@ function inUnit(value: number, unit: number): number {
 
 function entriesOf(value: unknown): [string, unknown][] {
   return typeof value === 'object' && value !== null ? Object.entries(value) : [];
-}
-
-function valueAt(from: object, names: readonly string[]): unknown {
-  let value: unknown = from;
-  for (const name of names) {
-    if (typeof value !== 'object' || value === null) return undefined;
-    value = (value as Record<string, unknown>)[name];
-  }
-  return value;
 }

@@ -1,29 +1,25 @@
 import { describe, expect, it } from 'vitest';
 import { MIB } from '../../src/base/limits.js';
-import {
-  type EntryFormat,
-  entryPieces,
-  jsonBytesOf,
-  type ShownEntry,
-} from '../../src/cli/reports/dumped-entry.js';
+import { type EntryFormat, entryPieces, jsonBytesOf } from '../../src/cli/reports/dumped-entry.js';
 import { checkJsonBytes } from '../../src/cli/format/json-limit.js';
+import type { DumpedEntry } from '../../src/engine/inspect/stored-entry.js';
 import { utf8 } from '../utf8.js';
 
 const FORMAT: EntryFormat = { key: 'auto', value: 'auto', isTerminal: false };
 
-function entry(changes: Partial<ShownEntry>): ShownEntry {
-  const some = { family: 'default', key: utf8('k'), kind: 'put', seq: 7, version: 7 };
+function entry(changes: Partial<DumpedEntry>): DumpedEntry {
+  const some = { family: 'default', key: utf8('k'), kind: 'put', seq: 7, version: 7 } as const;
   return { ...some, expires_at_ms: null, ...changes };
 }
 
 describe('entryPieces', () => {
-  const line = (changes: Partial<ShownEntry>): string =>
+  const line = (changes: Partial<DumpedEntry>): string =>
     [...entryPieces(entry(changes), FORMAT)].join('');
 
-  it.each<[Partial<ShownEntry>, string]>([
+  it.each<[Partial<DumpedEntry>, string]>([
     [{ value: utf8('v') }, 'put default k @7 = v'],
     [{ kind: 'delete', version: 5 }, 'delete default k @7 v5'],
-    [{ kind: 'deleteRange', end: utf8('m') }, 'deleteRange default k .. m @7'],
+    [{ kind: 'range-delete', end: utf8('m') }, 'range-delete default k .. m @7'],
     [{ value_bytes: 3 }, 'put default k @7 (3 bytes)'],
     [{ pointer: { fid: 1, offset: 2, bytes: 3 } }, 'put default k @7 -> value log 1 at 2, 3 bytes'],
     [{ expires_at_ms: 0 }, 'put default k @7 expires 1970-01-01T00:00:00.000Z'],

@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import { NokvError } from '../../src/base/errors.js';
-import { p99Ms } from '../../src/diagnose/stats-fields.js';
+import { p99Ms } from '../../src/metrics/stats-fields.js';
 import { clusterView } from '../../src/cli/top/cluster-view.js';
 import { processView } from '../../src/cli/top/process-view.js';
 import { readings } from '../../src/cli/top/readings.js';

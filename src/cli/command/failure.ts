@@ -50,14 +50,7 @@ function classify(error: unknown): Failure {
   const known = nokvErrorOf(error);
   if (known !== undefined) return failureOfNokvError(known, error);
   if (error instanceof Interrupted) {
-    return {
-      code: 'NOKV_INTERRUPTED',
-      message: 'Interrupted',
-      hint: 'Run the command again',
-      details: {},
-      exit: error.exit,
-      isBug: false,
-    };
+    return plainFailure('NOKV_INTERRUPTED', 'Interrupted', 'Run the command again', error.exit);
   }
   if (error instanceof Error) {
     return commandFailure(error) ?? systemFailure(error) ?? defect(error.message);
@@ -115,28 +108,16 @@ function nokvErrorOf(error: unknown): NokvError | undefined {
 function failureOfNokvError(error: NokvError, outermost: unknown): Failure {
   // Corruption anywhere in the chain determines the status, so that a script never mistakes it for a transient failure.
   const isCorruption = hasCode(outermost, 'NOKV_CORRUPTION');
-  return {
-    code: error.code,
-    message: error.message,
-    hint: error.hint,
-    details: error.details,
-    exit: isCorruption ? EXIT_CORRUPTION : exitStatusOf(error.code),
-    isBug: false,
-  };
+  const { code, message, hint, details } = error;
+  const exit = isCorruption ? EXIT_CORRUPTION : exitStatusOf(code);
+  return { code, message, hint, details, exit, isBug: false };
 }
 
 /** Handles the error that oclif's `this.error()` throws, which carries its own exit status. */
 function commandFailure(error: Error): Failure | undefined {
   if (!('oclif' in error)) return undefined;
   const { exit } = error.oclif as { exit?: number };
-  return {
-    code: 'NOKV_INVALID',
-    message: error.message,
-    hint: 'See --help',
-    details: {},
-    exit: exit ?? EXIT_FAILED,
-    isBug: false,
-  };
+  return plainFailure('NOKV_INVALID', error.message, 'See --help', exit ?? EXIT_FAILED);
 }
 
 function systemFailure(error: Error): Failure | undefined {
@@ -164,12 +145,11 @@ const CODE_OF_ERRNO: Readonly<Record<string, NokvErrorCode>> = {
 };
 
 function defect(message: string): Failure {
-  return {
-    code: 'NOKV_INTERNAL',
-    message,
-    hint: 'This is a bug in nokv. Run the command again with DEBUG=nokv, and report the output',
-    details: {},
-    exit: EXIT_FAILED,
-    isBug: true,
-  };
+  const hint =
+    'This is a bug in nokv. Run the command again with DEBUG=nokv, and report the output';
+  return plainFailure('NOKV_INTERNAL', message, hint, EXIT_FAILED);
+}
+
+function plainFailure(code: FailureCode, message: string, hint: string, exit: number): Failure {
+  return { code, message, hint, details: {}, exit, isBug: code === 'NOKV_INTERNAL' };
 }

@@ -5,15 +5,16 @@
  */
 import type { Command } from '@oclif/core/command';
 import { NokvError } from '../../base/errors.js';
+import type { Finding } from '../../engine/inspect/findings.js';
 import { BaseCommand } from './base-command.js';
-import { findingLines, type ShownFinding } from '../reports/findings-text.js';
+import { findingLines } from '../reports/findings-text.js';
 import type { KeyFormat } from '../format/key-format.js';
 import { type Column, type Row, tableLines } from '../format/table.js';
 
 export abstract class InspectingCommand<T extends typeof Command> extends BaseCommand<T> {
   /** Prints the findings and sets the exit status. Call it after the rest of the report. `hint` replaces the usual hint for corruption. */
   protected async showFindings(
-    findings: readonly ShownFinding[],
+    findings: readonly Finding[],
     keyFormat: KeyFormat = 'auto',
     hint?: string,
   ): Promise<void> {
@@ -43,7 +44,7 @@ export abstract class InspectingCommand<T extends typeof Command> extends BaseCo
 }
 
 /** Returns the error for files of a newer format, if there are any. */
-function newerFormatError(findings: readonly ShownFinding[]): NokvError | undefined {
+function newerFormatError(findings: readonly Finding[]): NokvError | undefined {
   const newer = findings.filter(({ kind }) => kind === 'format');
   const [first] = newer;
   if (first === undefined) return undefined;
@@ -55,7 +56,7 @@ function newerFormatError(findings: readonly ShownFinding[]): NokvError | undefi
 
 /** Returns the error for the first corrupt or missing file, if there is one. */
 function corruptionError(
-  findings: readonly ShownFinding[],
+  findings: readonly Finding[],
   hint: string | undefined,
 ): NokvError | undefined {
   const bad = findings.filter(({ kind }) => kind === 'damage' || kind === 'missing');

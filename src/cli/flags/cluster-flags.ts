@@ -1,11 +1,12 @@
 /** Flags shared by the commands that create or configure a cluster. */
 import { custom, integer, option, string } from '@oclif/core/flags';
-import { parseBytes } from '../../base/text/byte-size.js';
 import { NokvError } from '../../base/errors.js';
 import { readableKey } from '../../base/text/escaped-text.js';
 import { MIB, REGION_BYTES_MIN } from '../../base/limits.js';
+import type { NewTopology } from '../../config/topology-file.js';
 import { keyFormatFlag } from './common-flags.js';
 import { type KeyFormat, parseBound } from '../format/key-format.js';
+import { sizeParser } from './rate-flag.js';
 
 /** The directory of a local cluster when --home is not given. */
 export const DEFAULT_HOME = './nokv-cluster';
@@ -37,14 +38,10 @@ export const regionSizeFlag = custom<number>({
   description: 'size above which a region is split; requires PD (default 96MiB)',
   env: 'NOKV_REGION_SIZE',
   helpValue: 'SIZE',
-  parse: (text) => {
-    const bytes = parseBytes(text);
-    if (bytes >= REGION_BYTES_MIN) return Promise.resolve(bytes);
-    throw new NokvError(
-      'NOKV_INVALID',
-      `A region size of ${text} is too small: the minimum is 1MiB`,
-    );
-  },
+  parse: sizeParser(
+    REGION_BYTES_MIN,
+    (text) => `A region size of ${text} is too small: the minimum is 1MiB`,
+  ),
 })();
 
 export const snapshotRateFlag = custom<number>({
@@ -52,15 +49,8 @@ export const snapshotRateFlag = custom<number>({
     'bytes of Raft snapshots that the store sends per second at most, to rebuild and move replicas (default 100MiB)',
   env: 'NOKV_SNAPSHOT_RATE',
   helpValue: 'SIZE',
-  parse: (text) => {
-    const bytes = parseBytes(text);
-    // PD gives an operator one second per MiB.
-    if (bytes >= MIB) return Promise.resolve(bytes);
-    throw new NokvError(
-      'NOKV_INVALID',
-      `A snapshot rate of ${text} is too low: the minimum is 1MiB`,
-    );
-  },
+  // PD gives an operator one second per MiB.
+  parse: sizeParser(MIB, (text) => `A snapshot rate of ${text} is too low: the minimum is 1MiB`),
 })();
 
 /** The flags that define the initial regions of a new cluster. */
@@ -85,20 +75,13 @@ export const initialRegionFlags = {
 
 export const PD_COUNTS = ['1', '3'] as const;
 
-/** The initial regions of a new cluster, in the form that `newTopology` takes. */
-interface InitialRegions {
-  readonly regions: number | undefined;
-  readonly splitKeys: readonly Uint8Array[] | undefined;
-  readonly regionBytes: number | undefined;
-}
-
 /** Parses the flags for the initial regions. @throws NokvError NOKV_INVALID for a malformed or duplicate split key */
 export function initialRegionsOf(flags: {
   readonly regions: number | undefined;
   readonly split: readonly string[] | undefined;
   readonly 'region-size': number | undefined;
   readonly 'key-format': KeyFormat;
-}): InitialRegions {
+}): Pick<NewTopology, 'regions' | 'splitKeys' | 'regionBytes'> {
   const splitKeys = flags.split?.map((text) => parseBound(text, flags['key-format']));
   const names = splitKeys?.map(readableKey) ?? [];
   const twice = names.find((name, i) => names.indexOf(name) < i);

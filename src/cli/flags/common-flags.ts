@@ -6,22 +6,18 @@ import { formatBytes, formatDuration, parseDuration } from '../../base/text/unit
 import { KEY_FORMATS } from '../format/key-format.js';
 import { inGroup, toggle } from './flag-builders.js';
 
-/** `--workdir DIR`, required: the directory of a database. */
-export const workdirFlag = string({
+const WORKDIR = {
   char: 'w',
   description: 'database directory',
   env: 'NOKV_WORKDIR',
   helpValue: 'DIR',
-  required: true,
-});
+} as const;
+
+/** `--workdir DIR`, required: the directory of a database. */
+export const workdirFlag = string({ ...WORKDIR, required: true });
 
 /** `--workdir DIR` for commands that also accept a file or an address. */
-export const optionalWorkdirFlag = string({
-  char: 'w',
-  description: 'database directory',
-  env: 'NOKV_WORKDIR',
-  helpValue: 'DIR',
-});
+export const optionalWorkdirFlag = string(WORKDIR);
 
 /** `--expvar` for commands that also accept a cluster. */
 export const expvarFlag = string({

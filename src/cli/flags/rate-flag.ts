@@ -1,18 +1,21 @@
-/** Flags that take a rate in bytes per second. */
+/** Flags that take a rate in bytes per second, and the parser of sizes that have a minimum. */
 import { custom } from '@oclif/core/flags';
 import { parseBytes } from '../../base/text/byte-size.js';
 import { NokvError } from '../../base/errors.js';
 import { KIB } from '../../base/limits.js';
 
-const RATE_MIN = 64 * KIB;
+/** Returns the parser of a size that must be at least `bytesMin`. `refusalOf` words the error for a smaller one. */
+export function sizeParser(bytesMin: number, refusalOf: (text: string) => string) {
+  return (text: string): Promise<number> => {
+    const bytes = parseBytes(text);
+    if (bytes >= bytesMin) return Promise.resolve(bytes);
+    throw new NokvError('NOKV_INVALID', refusalOf(text));
+  };
+}
 
 export const rateFlag = custom<number>({
   helpValue: 'SIZE',
-  parse: (text) => {
-    const bytes = parseBytes(text);
-    if (bytes >= RATE_MIN) return Promise.resolve(bytes);
-    throw new NokvError('NOKV_INVALID', `A rate of ${text} is too low: the minimum is 64KiB`);
-  },
+  parse: sizeParser(64 * KIB, (text) => `A rate of ${text} is too low: the minimum is 64KiB`),
 });
 
 /** `--rate-limit` of the commands that transfer much data. */

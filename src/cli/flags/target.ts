@@ -4,9 +4,10 @@
  */
 import { NokvError } from '../../base/errors.js';
 
-/** The part of oclif's parse result that this module uses. */
-interface Parsed {
+/** The part of oclif's parse result that this module and variables.ts use. */
+export interface Parsed {
   readonly flags: Record<string, unknown>;
+  /** The tokens of the command line. Values from variables have no token. */
   readonly raw: readonly { readonly type: string; readonly flag?: string }[];
   readonly metadata: {
     readonly flags: Readonly<Record<string, { readonly setFromDefault?: boolean } | undefined>>;

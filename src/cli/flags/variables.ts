@@ -5,6 +5,7 @@
 import type { FlagInput } from '@oclif/core/interfaces';
 import { parseBoolean } from '../../base/text/boolean-text.js';
 import { NokvError } from '../../base/errors.js';
+import type { Parsed } from './target.js';
 
 /**
  * Each key is a name that several unrelated flags share. It applies to a flag only if that flag's own variable, one of the listed
@@ -50,13 +51,6 @@ const SELECTING: ReadonlySet<string> = new Set([
 ]);
 
 type Flag = FlagInput[string];
-
-/** The part of oclif's parse result that this module uses. */
-interface Parsed {
-  readonly flags: Record<string, unknown>;
-  /** The tokens of the command line. Values from variables have no token. */
-  readonly raw: readonly { readonly type: string; readonly flag?: string }[];
-}
 
 /** Returns the flag definitions to pass to oclif's parser, each bound to the variable that is in effect. */
 export function bindVariables(flags: FlagInput): FlagInput {

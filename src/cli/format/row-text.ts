@@ -1,22 +1,15 @@
 /** Formats the value of a row for a listing. */
+import type { ShownRow } from '../../transfer/app-data/app-view.js';
 import { formatPieces, type TextFormat } from './key-format.js';
 
-export interface TypedValue {
-  readonly value: Uint8Array;
-  /** The type of a Redis key. */
-  readonly type?: string;
-  /** True if the value is JSON text. */
-  readonly isValueJson?: boolean;
-}
-
 /** A listing of Redis keys mixes strings, which have the chosen format, with collections, which are JSON. */
-export function valueFormatOf(row: TypedValue, chosen: TextFormat): TextFormat {
+export function valueFormatOf(row: ShownRow, chosen: TextFormat): TextFormat {
   return row.isValueJson === true ? 'json' : chosen;
 }
 
 /** Yields the value, after a column with the type if the row is a Redis key. */
 export function* valuePieces(
-  row: TypedValue,
+  row: ShownRow,
   format: TextFormat,
   isTerminal: boolean,
 ): Generator<string, void, void> {

@@ -57,7 +57,7 @@ export async function openSource(call: string, file: string, signal: AbortSignal
       handle.createReadStream({ highWaterMark: CHUNK_BYTES, autoClose: false }),
     ),
     bytes: found.isFile() ? found.size : undefined,
-    ...(found.isFile() ? { reread: () => chunksOf(handle, signal) } : {}),
+    ...(found.isFile() ? { reread: () => chunksOf(handle, 0, CHUNK_BYTES, signal) } : {}),
     close: () => handle.close(),
   };
 }
@@ -86,15 +86,16 @@ export async function peeked(
   return [head, { ...source, chunks, close }];
 }
 
-async function* chunksOf(handle: FileHandle, signal: AbortSignal): AsyncGenerator<Uint8Array> {
-  for (let at = 0; ;) {
-    signal.throwIfAborted();
-    const { buffer, bytesRead } = await handle.read(
-      Buffer.allocUnsafe(CHUNK_BYTES),
-      0,
-      CHUNK_BYTES,
-      at,
-    );
+/** Reads a file from the offset `start` on, in chunks of at most `size` bytes. */
+export async function* chunksOf(
+  handle: FileHandle,
+  start: number,
+  size: number,
+  signal?: AbortSignal,
+): AsyncGenerator<Uint8Array> {
+  for (let at = start; ;) {
+    signal?.throwIfAborted();
+    const { buffer, bytesRead } = await handle.read(Buffer.allocUnsafe(size), 0, size, at);
     if (bytesRead === 0) return;
     at += bytesRead;
     yield buffer.subarray(0, bytesRead);

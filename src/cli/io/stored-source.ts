@@ -4,6 +4,7 @@ import { type FileHandle, open, unlink } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { IoError } from '../../base/errors.js';
+import { chunksOf } from './source.js';
 
 const CHUNK_BYTES = 256 * 1024;
 
@@ -52,18 +53,8 @@ export class StoredSource {
   }
 
   /** Reads the data from the offset `start` on. */
-  async *chunks(start = 0): AsyncGenerator<Uint8Array> {
-    for (let at = start; ;) {
-      const { buffer, bytesRead } = await this.#handle.read(
-        Buffer.allocUnsafe(CHUNK_BYTES),
-        0,
-        CHUNK_BYTES,
-        at,
-      );
-      if (bytesRead === 0) return;
-      at += bytesRead;
-      yield buffer.subarray(0, bytesRead);
-    }
+  chunks(start = 0): AsyncGenerator<Uint8Array> {
+    return chunksOf(this.#handle, start, CHUNK_BYTES);
   }
 
   close(): Promise<void> {

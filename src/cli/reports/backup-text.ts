@@ -1,5 +1,7 @@
 /** The shared flags and output of the `nokv backup` commands. */
 import { integer, string } from '@oclif/core/flags';
+import type { BackupInfo } from '../../backup/list-backups.js';
+import type { LogCoverage } from '../../backup/log/coverage.js';
 import { formatBytes, formatCount, formatDuration } from '../../base/text/units.js';
 import { type Column, right } from '../format/table.js';
 
@@ -43,16 +45,7 @@ export interface ListedBackupReport extends ReportedBackup {
   database: number | null;
 }
 
-interface Info {
-  readonly id: number;
-  readonly createdMs: number;
-  readonly workdir: string;
-  readonly files: number;
-  readonly bytes: number;
-  readonly cluster?: ReportedBackup['cluster'];
-}
-
-export function reportedBackup(info: Info): ReportedBackup {
+export function reportedBackup(info: BackupInfo): ReportedBackup {
   const { id, createdMs, workdir, files, bytes, cluster } = info;
   const created = new Date(createdMs).toISOString();
   return { id, created, workdir, files, bytes, ...(cluster === undefined ? {} : { cluster }) };
@@ -78,18 +71,7 @@ export interface ReportedLog {
   problems: string[];
 }
 
-interface Coverage {
-  readonly windows: readonly {
-    readonly fromMs: number;
-    readonly toMs: number;
-    readonly source: { readonly name: string };
-  }[];
-  readonly lagMs: number | undefined;
-  readonly endReason: string | undefined;
-  readonly problems: readonly Error[];
-}
-
-export function reportedLog({ windows, lagMs, endReason, problems }: Coverage): ReportedLog {
+export function reportedLog({ windows, lagMs, endReason, problems }: LogCoverage): ReportedLog {
   return {
     windows: windows.map(({ fromMs, toMs, source }) => ({
       from: new Date(fromMs).toISOString(),

@@ -1,19 +1,8 @@
 /** Formats the SST files that `sst build` and `sst export` wrote, as JSON and as table rows. */
 import { formatBytes, formatCount } from '../../base/text/units.js';
+import type { BuiltTable } from '../../engine/external/built-table.js';
 import { formatKey, type KeyFormat } from '../format/key-format.js';
 import { type Column, right } from '../format/table.js';
-
-/** An SST file as the library describes it. */
-interface Built {
-  readonly file: string;
-  readonly bytes: number;
-  readonly columnFamily: string;
-  readonly first: Uint8Array;
-  readonly last: Uint8Array;
-  readonly entries: number;
-  readonly deletes: number;
-  readonly rangeDeletes: number;
-}
 
 export interface ReportedBuild {
   file: string;
@@ -34,7 +23,7 @@ export const BUILT_COLUMNS: readonly Column[] = [
   'KEYS',
 ];
 
-export function reportedBuild(table: Built): ReportedBuild {
+export function reportedBuild(table: BuiltTable): ReportedBuild {
   const { file, bytes, columnFamily, first, last, entries, deletes, rangeDeletes } = table;
   return {
     file,

@@ -1,20 +1,7 @@
 /** One stored entry as a line: "put default key @seq = value". */
 import { formatTime } from '../../base/text/time-text.js';
+import type { DumpedEntry } from '../../engine/inspect/stored-entry.js';
 import { formatKey, formatPieces, type KeyFormat, OPEN_END } from '../format/key-format.js';
-
-/** See engine/inspect/stored-entry.ts. */
-export interface ShownEntry {
-  readonly family: string;
-  readonly key: Uint8Array;
-  readonly kind: string;
-  readonly seq: number;
-  readonly version: number;
-  readonly expires_at_ms: number | null;
-  readonly value?: Uint8Array;
-  readonly value_bytes?: number;
-  readonly pointer?: { readonly fid: number; readonly offset: number; readonly bytes: number };
-  readonly end?: Uint8Array | null;
-}
 
 export interface EntryFormat {
   readonly key: KeyFormat;
@@ -27,7 +14,7 @@ const JSON_FIELDS_BYTES = 64;
 
 /** Yields the line in pieces, because a large value may exceed the maximum length of a string. */
 export function* entryPieces(
-  entry: ShownEntry,
+  entry: DumpedEntry,
   format: EntryFormat,
 ): Generator<string, void, void> {
   const { key: keyFormat, value: valueFormat, isTerminal } = format;
@@ -49,6 +36,6 @@ export function* entryPieces(
 }
 
 /** Returns the size of an entry for checkJsonBytes. */
-export function jsonBytesOf({ key, value, end }: ShownEntry): number {
+export function jsonBytesOf({ key, value, end }: DumpedEntry): number {
   return JSON_FIELDS_BYTES + key.length + (value?.length ?? 0) + (end?.length ?? 0);
 }

@@ -1,18 +1,10 @@
 /** Formats the findings of a workdir inspection as text. */
-import { formatKey, formatRange, type KeyFormat, type ShownRange } from '../format/key-format.js';
-
-/** See engine/inspect/findings.ts. */
-export interface ShownFinding {
-  readonly kind: string;
-  readonly file: string;
-  readonly offset: number;
-  readonly what: string;
-  readonly key_range?: ShownRange;
-}
+import type { Finding } from '../../engine/inspect/findings.js';
+import { formatKey, formatRange, type KeyFormat } from '../format/key-format.js';
 
 /** Returns one line per finding, such as "damage  00012.sst at 4096: block checksum mismatch, keys a .. k". */
 export function findingLines(
-  findings: readonly ShownFinding[],
+  findings: readonly Finding[],
   keyFormat: KeyFormat,
   isTerminal: boolean,
 ): string[] {

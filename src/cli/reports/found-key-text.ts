@@ -1,61 +1,35 @@
 /** Formats the result of `nokv find` as text. */
 import { formatTime } from '../../base/text/time-text.js';
 import { formatBytes } from '../../base/text/units.js';
-import { formatKey, formatRange, type KeyFormat, type ShownRange } from '../format/key-format.js';
+import type { FoundVersion } from '../../diagnose/inspect/find-key.js';
+import type { KeyInCluster } from '../../diagnose/inspect/key-in-cluster.js';
+import type { KeyHistory } from '../../engine/inspect/key-history.js';
+import { formatKey, formatRange, type KeyFormat } from '../format/key-format.js';
 import { type Column, right, type Row } from '../format/table.js';
 
-/** See engine/inspect/key-history.ts. */
-export interface ShownVersion {
-  readonly state: string;
-  readonly hidden_by: number | null;
-  readonly kind: string;
-  readonly seq: number;
-  readonly version: number;
-  readonly written_at_ms: number | null;
-  readonly expires_at_ms: number | null;
-  readonly value_bytes: number | null;
-  readonly key_range: ShownRange | null;
-  readonly file: string;
-  readonly offset: number | null;
-  readonly is_in_memory: boolean;
-  readonly level: number | null;
-  readonly block: number | null;
-  readonly origin: {
-    readonly how: string;
-    readonly at_ms: number;
-    readonly from_tables: readonly number[];
-  } | null;
-  readonly value_log: {
-    readonly file: string;
-    readonly offset: number;
-    readonly bytes: number;
-    readonly is_sound: boolean;
-  } | null;
-}
-
-const ANSWERS: Readonly<Record<string, string>> = {
+const ANSWERS: Readonly<Record<KeyHistory['reader_sees'], string>> = {
   value: 'a reader sees the visible one',
   nothing: 'a reader sees nothing',
   unknown: 'what a reader sees is in doubt: something cannot be read',
 };
 
 export function familyLine(
-  { family, reader_sees: sees }: { readonly family: string; readonly reader_sees: string },
+  { family, reader_sees: sees }: Omit<KeyHistory, 'versions'>,
   key: string,
 ): string {
-  return `${key} in ${family}: ${ANSWERS[sees] ?? sees}`;
+  return `${key} in ${family}: ${ANSWERS[sees]}`;
 }
 
 export const VERSION_COLUMNS: readonly Column[] = [right('SEQ'), 'WHAT', 'STATE', 'WHERE'];
 
-export function versionCells(one: ShownVersion, format: KeyFormat): Row {
+export function versionCells(one: FoundVersion, format: KeyFormat): Row {
   const { kind, state, hidden_by: hiddenBy, seq, value_bytes: bytes } = one;
   const what = bytes === null ? kind : `${kind} ${formatBytes(bytes)}`;
   const why = hiddenBy === null ? state : `${state} by ${hiddenBy}`;
   return [seq, what, why, placeText(one, format)];
 }
 
-function placeText(one: ShownVersion, format: KeyFormat): string {
+function placeText(one: FoundVersion, format: KeyFormat): string {
   const { file, offset, level, block, origin, value_log: value } = one;
   const parts: string[] = [];
   if (level === null) {
@@ -84,36 +58,14 @@ function originText({
   how,
   at_ms: at,
   from_tables: from,
-}: NonNullable<ShownVersion['origin']>): string {
+}: NonNullable<FoundVersion['origin']>): string {
   const named = from.slice(0, TABLES_NAMED_MAX).map((one) => String(one).padStart(5, '0'));
   const more = from.length > TABLES_NAMED_MAX ? ` and ${from.length - TABLES_NAMED_MAX} more` : '';
   const source = from.length === 0 ? '' : ` from ${named.join(', ')}${more}`;
   return `${how} ${formatTime(at)}${source}`;
 }
 
-/** The state of a key on a cluster node: its region, its locks, and the Raft log entries that modify it. */
-export interface ShownInCluster {
-  readonly store_id: number;
-  readonly region: { readonly id: number; readonly applied_index: number } | null;
-  readonly locks: readonly {
-    readonly family: string;
-    readonly start: number;
-    readonly kind: string;
-    readonly primary_key: Uint8Array;
-    readonly overdue_at_ms: number;
-    readonly outcome: string;
-  }[];
-  readonly raft_log: readonly {
-    readonly family: string;
-    readonly kind: string;
-    readonly index: number;
-    readonly file: string;
-    readonly offset: number;
-    readonly is_applied: boolean;
-  }[];
-}
-
-export function clusterLines(cluster: ShownInCluster, format: KeyFormat): string[] {
+export function clusterLines(cluster: KeyInCluster, format: KeyFormat): string[] {
   const { region, locks, raft_log: changes, store_id: store } = cluster;
   const where =
     region === null

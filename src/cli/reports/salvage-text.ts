@@ -1,14 +1,9 @@
 /** Reports what could not be read from a corrupt workdir. */
 import { NokvError } from '../../base/errors.js';
 import { formatCountOf } from '../../base/text/units.js';
-import { findingLines, type ShownFinding } from './findings-text.js';
+import type { SalvageReport } from '../../transfer/salvage.js';
+import { findingLines } from './findings-text.js';
 import { formatKey, type KeyFormat } from '../format/key-format.js';
-
-interface ShownSalvage {
-  readonly doubtful_rows: number;
-  readonly lost_values: number;
-  readonly findings: readonly ShownFinding[];
-}
 
 /** Matches the files that only list other files, and hold no rows. */
 const MANIFEST_FILE = /^(CURRENT|MANIFEST-\d+)$/;
@@ -18,7 +13,7 @@ export function salvageError({
   doubtful_rows,
   lost_values,
   findings,
-}: ShownSalvage): NokvError | undefined {
+}: SalvageReport): NokvError | undefined {
   const bad = findings.filter(({ kind }) => ['damage', 'missing', 'format'].includes(kind));
   if (bad.length === 0 && lost_values === 0) return undefined;
   const details = { findings: bad.length, lost_values };
@@ -46,7 +41,7 @@ const NAMED_MAX = 20;
 
 /** Describes the losses. The list is empty if everything was readable. */
 export function salvageLines(
-  { doubtful_rows, lost_values, findings }: ShownSalvage,
+  { doubtful_rows, lost_values, findings }: SalvageReport,
   isKeepingDoubtful: boolean,
   keyFormat: KeyFormat,
 ): string[] {

@@ -1,16 +1,7 @@
 /** Formats value-log segments as table rows. */
 import { formatBytes } from '../../base/text/units.js';
+import type { ReportedSegment } from '../../engine/inspect/value-log-report.js';
 import { type Column, right } from '../format/table.js';
-
-export interface ShownSegment {
-  readonly fid: number;
-  readonly bytes: number;
-  readonly live_bytes: number;
-  readonly garbage_bytes: number;
-  readonly garbage_ratio: number;
-  readonly verdict: string;
-  readonly reason: string;
-}
 
 export const SEGMENT_COLUMNS: readonly Column[] = [
   right('FID'),
@@ -22,7 +13,7 @@ export const SEGMENT_COLUMNS: readonly Column[] = [
   'REASON',
 ];
 
-export function segmentRow(segment: ShownSegment): (string | number)[] {
+export function segmentRow(segment: ReportedSegment): (string | number)[] {
   return [
     segment.fid,
     formatBytes(segment.bytes),

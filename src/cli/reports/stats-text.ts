@@ -2,7 +2,7 @@
  * Formats the stats object as text: the LSM levels, then the value log, write-ahead log, writes and background work. A metric
  * that only a running process has prints as `-`. The object may come from another release, so any field may be missing.
  */
-import { listAt, numberAt, type ShownStats, valueAt } from '../../diagnose/stats-fields.js';
+import { listAt, numberAt, type ShownStats, valueAt } from '../../metrics/stats-fields.js';
 import { fold, LINE_WIDTH } from '../format/fold.js';
 import {
   formatBytes,
@@ -16,6 +16,17 @@ import { type Column, right, type Row } from '../format/table.js';
 const NONE = '-';
 /** The width of a label, including the space after it. */
 const LABEL_WIDTH = 12;
+
+/** Extends a formatter to the metrics that the process lacks. */
+function orNone(format: (value: number) => string): (value: number | null) => string {
+  return (value) => (value === null ? NONE : format(value));
+}
+
+export const count = orNone(formatCount);
+export const bytes = orNone(formatBytes);
+export const duration = orNone(formatDuration);
+export const percent = orNone((value) => formatPercent(value, 1));
+const ratio = orNone((value) => value.toFixed(2));
 
 interface LevelMetric {
   readonly name: string;
@@ -223,26 +234,6 @@ function errorLines(stats: ShownStats): string[] {
   return lines;
 }
 
-export function count(value: number | null): string {
-  return value === null ? NONE : formatCount(value);
-}
-
 function countOf(value: number | null, one: string): string {
   return value === null ? `${NONE} ${one}s` : formatCountOf(value, one);
-}
-
-export function bytes(value: number | null): string {
-  return value === null ? NONE : formatBytes(value);
-}
-
-function ratio(value: number | null): string {
-  return value === null ? NONE : value.toFixed(2);
-}
-
-export function duration(value: number | null): string {
-  return value === null ? NONE : formatDuration(value);
-}
-
-export function percent(value: number | null): string {
-  return value === null ? NONE : formatPercent(value, 1);
 }

@@ -1,20 +1,9 @@
 /** Describes what the export of one store's workdir lacks. */
 import { describeRange, type UserRange } from '../../base/key-range.js';
 import { formatTime } from '../../base/text/time-text.js';
+import type { StoreGaps } from '../../transfer/store-snapshot.js';
 import { formatKey, type KeyFormat } from '../format/key-format.js';
 import { formatCount } from '../../base/text/units.js';
-
-/** What `StoreSnapshot.gapsIn` returns. */
-interface StoreGaps {
-  readonly missingRanges: readonly UserRange[];
-  readonly incompleteRegions: readonly (UserRange & { readonly regionId: number })[];
-  readonly undecided: readonly {
-    readonly startTs: number;
-    readonly startMs: number;
-    readonly keys: readonly Uint8Array[];
-  }[];
-  readonly missingCollections: readonly Uint8Array[];
-}
 
 /** The text names this many keys of a transaction. --json has all of them. */
 const KEYS_NAMED_MAX = 10;

@@ -1,17 +1,7 @@
 /** Formats a store for the `nokv stores` commands. */
 import { formatBytes } from '../../base/text/units.js';
+import type { ReportedStore } from '../../rpc/messages/pd.js';
 import { right, type Row } from '../format/table.js';
-
-export interface ShownStore {
-  readonly storeId: number;
-  readonly address: string;
-  readonly host: string;
-  readonly state: string;
-  readonly replicas: number;
-  readonly leaders: number;
-  readonly bytes: number;
-  readonly freeBytes: number;
-}
 
 export const STORE_COLUMNS = [
   'STORE',
@@ -24,7 +14,7 @@ export const STORE_COLUMNS = [
   right('FREE'),
 ] as const;
 
-export const storeCells = (store: ShownStore): Row => [
+export const storeCells = (store: ReportedStore): Row => [
   store.storeId,
   store.address,
   store.host || '-',
@@ -35,7 +25,7 @@ export const storeCells = (store: ShownStore): Row => [
   store.freeBytes === 0 ? '-' : formatBytes(store.freeBytes),
 ];
 
-export const storeJson = (store: ShownStore): object => ({
+export const storeJson = (store: ReportedStore): object => ({
   id: store.storeId,
   address: store.address,
   host: store.host,

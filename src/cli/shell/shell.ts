@@ -1,5 +1,5 @@
 /**
- * The interpreter of `nokv shell`. It runs one line at a time against a ShellStore and prints to a sink, so it depends neither on
+ * The interpreter of `nokv shell`. It runs one line at a time against a ShellRowStore and prints to a sink, so it depends neither on
  * a terminal nor on the source of the lines.
  */
 import { closestName } from '../../base/text/closest-name.js';
@@ -7,6 +7,8 @@ import { unescapeText } from '../../base/text/escaped-text.js';
 import { NokvError } from '../../base/errors.js';
 import { formatTime } from '../../base/text/time-text.js';
 import { formatCountOf, formatDuration, parseDuration } from '../../base/text/units.js';
+import type { ShownRange, ShownRow } from '../../transfer/app-data/app-view.js';
+import type { ShellRowStore, ShellRowTransaction } from '../../transfer/rows/shell-store.js';
 import { checkJsonBytes } from '../format/json-limit.js';
 import {
   formatKey,
@@ -19,13 +21,6 @@ import { jsonRowPieces } from '../format/row-json.js';
 import { valueFormatOf, valuePieces } from '../format/row-text.js';
 import { shortened, tableLines } from '../format/table.js';
 import { helpLines, SHELL_COMMANDS, shellCommand } from './help.js';
-import type {
-  ShellRange,
-  ShellRow,
-  ShellRows,
-  ShellStore,
-  ShellTransaction,
-} from './shell-store.js';
 import { type Argument, type ParsedWords, parseWords, wordsOf } from './words.js';
 
 const SHELL_MODES = ['table', 'lines', 'json'] as const;
@@ -48,7 +43,7 @@ export interface ShellSettings {
   readonly scanLimit: number;
   readonly isTimed: boolean;
   /** Returns the JSON of a row whose key and value are decoded. Without it, JSON has them as base64. */
-  readonly decodedJson?: ((row: ShellRow, isKeyOnly: boolean) => string) | undefined;
+  readonly decodedJson?: ((row: ShownRow, isKeyOnly: boolean) => string) | undefined;
 }
 
 /** The maximum number of characters of a value in a table cell. */
@@ -58,12 +53,12 @@ const TYPE_LENGTH = 6;
 const JSON_HINT = 'Choose another .mode';
 
 export class Shell {
-  readonly #store: ShellStore;
+  readonly #store: ShellRowStore;
   readonly #sink: ShellSink;
   #settings: ShellSettings;
-  #transaction: ShellTransaction | undefined = undefined;
+  #transaction: ShellRowTransaction | undefined = undefined;
 
-  constructor(store: ShellStore, sink: ShellSink, settings: ShellSettings) {
+  constructor(store: ShellRowStore, sink: ShellSink, settings: ShellSettings) {
     this.#store = store;
     this.#sink = sink;
     this.#settings = settings;
@@ -140,7 +135,7 @@ export class Shell {
     }
   }
 
-  get #rows(): ShellRows {
+  get #rows(): ShellRowStore | ShellRowTransaction {
     return this.#transaction ?? this.#store;
   }
 
@@ -239,9 +234,9 @@ export class Shell {
   }
 
   /** Resolves to false once the reader has closed the pipe. */
-  async #print(rows: AsyncIterable<ShellRow>, keysOnly: boolean): Promise<boolean> {
+  async #print(rows: AsyncIterable<ShownRow>, keysOnly: boolean): Promise<boolean> {
     const { keyFormat, valueFormat, isTerminal, mode } = this.#settings;
-    const keyOf = ({ key }: ShellRow): string => formatKey(key, keyFormat, isTerminal);
+    const keyOf = ({ key }: ShownRow): string => formatKey(key, keyFormat, isTerminal);
     if (mode === 'table') {
       const columns = keysOnly ? ['KEY'] : ['KEY', 'VALUE'];
       const cells = (async function* () {
@@ -291,7 +286,7 @@ export class Shell {
     return true;
   }
 
-  #range({ words: [prefix], options }: ParsedWords): ShellRange {
+  #range({ words: [prefix], options }: ParsedWords): ShownRange {
     const [from, to] = [options.get('from'), options.get('to')];
     return {
       ...(prefix === undefined || prefix.text === '' ? {} : { prefix: this.#key(prefix) }),
@@ -305,7 +300,7 @@ export class Shell {
     return keyOfWord(textOf(word, keyFormat), keyFormat);
   }
 
-  *#jsonOf(row: ShellRow, isKeyOnly: boolean): Generator<string, void, void> {
+  *#jsonOf(row: ShownRow, isKeyOnly: boolean): Generator<string, void, void> {
     if (!isKeyOnly) checkJsonBytes(row.value.length, JSON_HINT);
     const { decodedJson } = this.#settings;
     yield* decodedJson === undefined

@@ -73,30 +73,21 @@ function byUrgency(a: RegionSurvey, b: RegionSurvey): number {
 
 function stateOf(survey: ClusterSurvey): string {
   const { stores, regions, controlPlane, controlPlaneMembers, gaps } = survey;
-  const some = ({ length }: readonly unknown[], one: string, what: string): string[] =>
-    length === 0 ? [] : [`${formatCountOf(length, one)} ${what}`];
+  const some = <T>(
+    all: readonly T[],
+    one: string,
+    what: string,
+    isSo: (item: T) => boolean,
+  ): string[] => {
+    const { length } = all.filter(isSo);
+    return length === 0 ? [] : [`${formatCountOf(length, one)} ${what}`];
+  };
   const problems = [
-    ...some(
-      stores.filter(({ state }) => state === 'down'),
-      'store',
-      'down',
-    ),
-    ...some(
-      regions.filter(({ leader }) => leader === null),
-      'region',
-      'without a leader',
-    ),
-    ...some(
-      regions.filter(({ troubles }) => troubles.includes('down-peer')),
-      'region',
-      'degraded',
-    ),
-    ...some(gaps, 'key range', 'unserved'),
-    ...some(
-      controlPlaneMembers.filter(({ isUp }) => !isUp),
-      'control plane member',
-      'down',
-    ),
+    ...some(stores, 'store', 'down', ({ state }) => state === 'down'),
+    ...some(regions, 'region', 'without a leader', ({ leader }) => leader === null),
+    ...some(regions, 'region', 'degraded', ({ troubles }) => troubles.includes('down-peer')),
+    ...some(gaps, 'key range', 'unserved', () => true),
+    ...some(controlPlaneMembers, 'control plane member', 'down', ({ isUp }) => !isUp),
     ...(controlPlane === 'down' ? ['control plane down'] : []),
   ];
   return problems.join(', ') || 'ok';

@@ -8,7 +8,7 @@ import {
   syncHistograms,
   textAt,
   valueAt,
-} from '../../diagnose/stats-fields.js';
+} from '../../metrics/stats-fields.js';
 import { bytes, count, duration, percent } from '../reports/stats-text.js';
 import { right, shortened } from '../format/table.js';
 import { type Metric, section, type View } from './view.js';

@@ -6,7 +6,7 @@
 import type { Env, SharedSecret } from '../../base/env.js';
 import { hasCode, NokvError } from '../../base/errors.js';
 import { Poller } from '../../base/time/poll.js';
-import { addressOf } from '../../rpc/address.js';
+import { addressOf, isWildcard } from '../../rpc/address.js';
 import {
   VERSION_OF_CLOCKS,
   VERSION_OF_CLUSTER_RECORD,
@@ -24,7 +24,6 @@ import { isPdStore, PD_REGION } from '../../rpc/pd-region.js';
 import { type Credentials, proofsOf } from '../credentials.js';
 import { ConnectionPool, type Endpoint, type ExpectedNode } from '../routing/connection-pool.js';
 import { ClusterStatus, type ObservedReplica } from './cluster-status.js';
-import { PublishedAddresses } from './published-addresses.js';
 
 const REQUEST_TIMEOUT_MS = 3000;
 const STATUS = { kind: 'status' } as const;
@@ -315,4 +314,32 @@ function errorOf(failure: Failure | undefined): NokvError {
   }
   const { code, message, hint, isRetryable: retryable } = failure;
   return new NokvError(code, message, { retryable, ...(hint === '' ? {} : { hint }) });
+}
+
+/**
+ * The addresses at which a client reaches nodes from outside their network, such as the published ports of containers or the ends of
+ * tunnels. Statuses name each node by its advertised address, which such a client cannot dial. Administrative operations keep using
+ * those names, and only the connection goes to the published address, so a published address never ends up in the cluster.
+ */
+export class PublishedAddresses {
+  /** True once a node has answered at another address than the one that it advertises. */
+  isBehindMapping = false;
+  readonly #byAdvertised = new Map<string, StoreAddress>();
+
+  /** Records that the node with this status has answered at an address that the user gave. */
+  learn(given: string, { storeId, stores }: NodeStatus): void {
+    const advertised = stores.find((store) => store.storeId === storeId)?.address;
+    if (advertised === undefined || advertised === given || isWildcard(advertised)) return;
+    this.isBehindMapping = true;
+    this.#byAdvertised.set(advertised, { storeId, address: given });
+  }
+
+  of(advertised: string): StoreAddress | undefined {
+    return this.#byAdvertised.get(advertised);
+  }
+
+  /** Drops a published address that has failed, so that requests go to the advertised one again. */
+  forget(advertised: string): void {
+    this.#byAdvertised.delete(advertised);
+  }
 }

@@ -23,6 +23,7 @@ import { type ClusterFlags, credentialsOf, seedAddressesOf } from '../connect-to
 import {
   type AdminCredentials,
   AdminSession,
+  PublishedAddresses,
   type RequestOptions,
   type ResultOf,
 } from './admin-session.js';
@@ -34,16 +35,21 @@ import {
   setIsolation,
   type VersionChange,
 } from './cluster-settings.js';
-import { PublishedAddresses } from './published-addresses.js';
 import type { Statuses } from './cluster-status.js';
 import { changePeers, type PeerChange, type PeerChangeResult } from './conf-change.js';
 import { type ClusterDigest, digestCluster, type DigestOptions } from './digest-regions.js';
 import { dropHistory, type Realignment, realignTime } from './maintenance.js';
 import { mergeRegions, type MergeResult } from './merge.js';
 import { probeRegions, type ProbeTarget } from './probe.js';
-import { withoutRemovedStores } from './removed-stores.js';
 import { type SplitResult, splitRegion } from './split.js';
-import { callPd, type DrainWait, LIST_STORES, pdMembers, waitUntilDrained } from './stores.js';
+import {
+  callPd,
+  type DrainWait,
+  LIST_STORES,
+  pdMembers,
+  waitUntilDrained,
+  withoutRemovedStores,
+} from './stores.js';
 import { type LeaderWait, transferLeader, waitForLeader } from './transfer-leader.js';
 import { type CatalogChange, type CatalogEdit, changeCatalog, readCatalog } from './users.js';
 

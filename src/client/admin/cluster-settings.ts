@@ -15,8 +15,7 @@ import { HISTORY_MS_MAX, HISTORY_MS_MIN } from '../../rpc/messages/history-windo
 import type { RestoreState } from '../../rpc/messages/restore-state.js';
 import type { NodeStatus, StoreAddress } from '../../rpc/messages/status.js';
 import type { AdminSession } from './admin-session.js';
-import { withoutRemovedStores } from './removed-stores.js';
-import { callPd, LIST_STORES, pdMembers } from './stores.js';
+import { callPd, LIST_STORES, pdMembers, withoutRemovedStores } from './stores.js';
 
 /** How long a change waits for the nodes of a cluster that was just upgraded to agree on its identity. */
 const IDENTITY_TIMEOUT_MS = 10_000;

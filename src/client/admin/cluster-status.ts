@@ -1,11 +1,17 @@
 /** Combines the statuses of a cluster's nodes into a view of its regions and their leaders. Pure. */
 import { NokvError } from '../../base/errors.js';
+import { groupBy } from '../../base/group-by.js';
 import { compareStarts } from '../../base/key-range.js';
 import type { NodeStatus, RegionStatus } from '../../rpc/messages/status.js';
 import { Routes } from '../routing/routes.js';
 
 /** Node statuses by address. The value is undefined for a node that does not answer. */
 export type Statuses = ReadonlyMap<string, NodeStatus | undefined>;
+
+export interface AnsweredNode {
+  readonly address: string;
+  readonly status: NodeStatus;
+}
 
 /** One replica, as its own store reports it. */
 export interface ObservedReplica {
@@ -35,7 +41,7 @@ export class ClusterStatus {
   }
 
   /** Returns the address and status of a store, or undefined if it does not answer. */
-  store(storeId: number): { readonly address: string; readonly status: NodeStatus } | undefined {
+  store(storeId: number): AnsweredNode | undefined {
     for (const [address, status] of this.nodes) {
       if (status?.storeId === storeId) return { address, status };
     }
@@ -75,17 +81,17 @@ export class ClusterStatus {
   }
 }
 
+/** Returns the nodes that have answered. */
+export function answeredNodes(statuses: Statuses): AnsweredNode[] {
+  return [...statuses].flatMap(([address, status]) => (status ? [{ address, status }] : []));
+}
+
 /** Groups the reported replicas by region, in key order. */
 export function observedRegions(statuses: Statuses): readonly ObservedRegion[] {
-  const byRegion = new Map<number, ObservedReplica[]>();
-  for (const [node, nodeStatus] of statuses) {
-    for (const status of nodeStatus?.regions ?? []) {
-      const replica = { node, storeId: nodeStatus?.storeId ?? 0, status };
-      const others = byRegion.get(status.regionId);
-      if (others === undefined) byRegion.set(status.regionId, [replica]);
-      else others.push(replica);
-    }
-  }
+  const all = answeredNodes(statuses).flatMap(({ address: node, status: { storeId, regions } }) =>
+    regions.map((status) => ({ node, storeId, status })),
+  );
+  const byRegion = groupBy(all, ({ status }) => status.regionId);
   const regions = [...byRegion].map(([regionId, replicas]): ObservedRegion => {
     const best = replicas.reduce((a, b) => (isMoreRecent(b.status, a.status) ? b : a));
     return { regionId, best, replicas };

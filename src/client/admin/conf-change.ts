@@ -7,7 +7,7 @@ import { NokvError } from '../../base/errors.js';
 import type { ChangePeerCall } from '../../rpc/messages/admin.js';
 import type { Member, RegionStatus } from '../../rpc/messages/status.js';
 import type { AdminSession } from './admin-session.js';
-import type { ClusterStatus } from './cluster-status.js';
+import { answeredNodes, type ClusterStatus } from './cluster-status.js';
 import { callPd, LIST_STORES } from './stores.js';
 
 const POLL_MS = 500;
@@ -125,9 +125,7 @@ async function addressFromPd(
   cluster: ClusterStatus,
   storeId: number,
 ): Promise<string> {
-  const relays = [...cluster.nodes].flatMap(([address, status]) =>
-    status === undefined ? [] : [address],
-  );
+  const relays = answeredNodes(cluster.nodes).map(({ address }) => address);
   try {
     const { stores } = await callPd(session, relays, LIST_STORES, 0);
     const store = stores.find((one) => one.storeId === storeId);

@@ -10,15 +10,16 @@ import type { Clock } from '../../base/env.js';
 import { hasCode, NokvError } from '../../base/errors.js';
 import { Poller } from '../../base/time/poll.js';
 import { addFamilies, type FamilyTotals, EMPTY_TOTALS } from '../../engine/digest/family-totals.js';
-import { COLLECTION_FAMILIES, FAMILY_DEFAULT } from '../../engine/key.js';
+import { COLLECTION_FAMILIES } from '../../engine/key.js';
 import { timestampOf } from '../../base/time/timestamp.js';
 import type { Call, RpcResponse } from '../../rpc/messages/calls.js';
 import type { ReadSnapshot } from '../../rpc/messages/kv.js';
 import type { NodeStatus, RegionStatus } from '../../rpc/messages/status.js';
 import type { AdminSession, RequestOptions } from './admin-session.js';
-import { ClusterStatus } from './cluster-status.js';
+import { answeredNodes, ClusterStatus } from './cluster-status.js';
 import { type PageReader, compareReplicas, type ReplicaDigest } from './compare-replicas.js';
 import { NO_ROWS } from '../../engine/digest/row-digest.js';
+import { EMPTY_GET } from './probe.js';
 
 export interface DigestOptions {
   /** The wall time in milliseconds at which expiry is evaluated. Default: now. */
@@ -70,14 +71,6 @@ const WAIT_MS = 30_000;
 const POLL_MS = 100;
 /** A snapshot is renewed at this age. That leaves time for one more page before the stores discard its versions. */
 const SNAPSHOT_AGE_MS_MAX = 420_000;
-/** A read of no keys. The leader answers it with its current snapshot. */
-const EMPTY_READ: Call = {
-  kind: 'get',
-  family: FAMILY_DEFAULT,
-  keys: [],
-  bytesMax: 0,
-  at: undefined,
-};
 const NO_ANSWER = { code: 'NOKV_UNHEALTHY', message: 'does not answer', hint: '' } as const;
 
 /** @throws as `digestRegions`; the reason of `signal` */
@@ -93,7 +86,7 @@ export async function digestCluster(
     });
   for (let attempt = 1; ; attempt++) {
     const { nodes } = await unlessAborted(session.clusterStatus(), signal);
-    const reachable = [...nodes.keys()].filter((node) => nodes.get(node) !== undefined);
+    const reachable = answeredNodes(nodes).map(({ address }) => address);
     const replicas = [...nodes.values()].flatMap((status) => status?.regions ?? []);
     // An uninitialized peer may belong to a split that never happens.
     const ids = new Set(
@@ -248,7 +241,7 @@ class RegionReader {
 
   async #snapshotFrom(node: string, regionId: number): Promise<RegionSnapshot | undefined> {
     const takenMs = this.#clock.monotonicMs();
-    const response = await this.#nodes.send(node, EMPTY_READ, { regionId });
+    const response = await this.#nodes.send(node, EMPTY_GET, { regionId });
     if (response?.result?.kind !== 'get') return undefined;
     // The status is fetched after the read, so its applied index covers every write in the snapshot.
     const leader = await this.#nodeStatus(node);

@@ -2,6 +2,7 @@
 import { NokvError } from '../../base/errors.js';
 import type { NodeStatus } from '../../rpc/messages/status.js';
 import type { AdminSession } from './admin-session.js';
+import { answeredNodes } from './cluster-status.js';
 
 const DROP_TIMEOUT_MS = 5000;
 const DROP_POLL_MS = 100;
@@ -19,9 +20,7 @@ export interface Realignment {
  * @throws NokvError NOKV_REFUSED if no store with replicas answers; the refusal of a store
  */
 export async function realignTime(session: AdminSession): Promise<Realignment> {
-  const stores = [...(await session.clusterStatus()).nodes].flatMap(([address, status]) =>
-    status === undefined ? [] : [{ address, status }],
-  );
+  const stores = answeredNodes((await session.clusterStatus()).nodes);
   // A store without replicas does not take part in keeping the time.
   const withReplicas = stores.filter(({ status }) => status.regions.some(({ term }) => term > 0));
   if (withReplicas.length === 0) {

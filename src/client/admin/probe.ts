@@ -6,6 +6,7 @@
  * which the leader commits and applies as a Raft entry without rows. Every release understands both.
  */
 import { NokvError } from '../../base/errors.js';
+import { groupBy } from '../../base/group-by.js';
 import { FAMILY_DEFAULT } from '../../engine/key.js';
 import type { Call } from '../../rpc/messages/calls.js';
 import type { AdminSession } from './admin-session.js';
@@ -15,7 +16,9 @@ import type { ObservedReplica } from './cluster-status.js';
 const PROBES_PER_STORE = 16;
 /** After this many probes in a row without an answer, the other regions of that store fail without being probed. */
 const TIMEOUTS_MAX = 2 * PROBES_PER_STORE;
-const EMPTY_GET: Call = {
+
+/** A read of no keys. The leader answers it with its current snapshot. */
+export const EMPTY_GET: Call = {
   kind: 'get',
   family: FAMILY_DEFAULT,
   keys: [],
@@ -35,12 +38,7 @@ export async function probeRegions(
   session: AdminSession,
   targets: readonly ProbeTarget[],
 ): Promise<ReadonlyMap<number, string>> {
-  const byNode = new Map<string, ProbeTarget[]>();
-  for (const target of targets) {
-    const own = byNode.get(target.leader.node) ?? [];
-    byNode.set(target.leader.node, own);
-    own.push(target);
-  }
+  const byNode = groupBy(targets, ({ leader }) => leader.node);
   const failures = new Map<number, string>();
   await Promise.all([...byNode.values()].map((own) => probeStore(session, own, failures)));
   return failures;

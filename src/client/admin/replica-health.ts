@@ -1,6 +1,11 @@
 /** Classifies the health of each replica of a region, from the statuses of the nodes that answer. Pure. */
 import type { Member, RegionStatus } from '../../rpc/messages/status.js';
-import type { ObservedRegion, ObservedReplica, Statuses } from './cluster-status.js';
+import {
+  answeredNodes,
+  type ObservedRegion,
+  type ObservedReplica,
+  type Statuses,
+} from './cluster-status.js';
 
 /** How many entries a replica may lag under write load before it counts as behind. */
 export const LAG_MAX = 100;
@@ -30,14 +35,10 @@ export interface ReplicaHealth {
 
 /** Returns the address of each store by its id. An address at which the store has answered wins over an advertised one. */
 export function addressesOf(statuses: Statuses): ReadonlyMap<number, string> {
-  const advertised = [...statuses.values()].flatMap((status) => status?.stores ?? []);
-  const answered = [...statuses].flatMap(([address, status]) =>
-    status === undefined ? [] : [[status.storeId, address] as const],
-  );
-  return new Map([
-    ...advertised.map(({ storeId, address }) => [storeId, address] as const),
-    ...answered,
-  ]);
+  const nodes = answeredNodes(statuses);
+  const advertised = nodes.flatMap(({ status }) => status.stores);
+  const answered = nodes.map(({ address, status }) => ({ storeId: status.storeId, address }));
+  return new Map([...advertised, ...answered].map(({ storeId, address }) => [storeId, address]));
 }
 
 export function replicaHealthOf(
@@ -79,7 +80,7 @@ function conditionOf({ role, problem, applied }: RegionStatus, furthest: number)
 
 /** Store ids of the nodes that answer. */
 export const answeringStores = (statuses: Statuses): ReadonlySet<number> =>
-  new Set([...statuses.values()].flatMap((status) => (status ? [status.storeId] : [])));
+  new Set(answeredNodes(statuses).map(({ status }) => status.storeId));
 
 export const REGION_PROBLEMS = ['no-leader', 'down-peer', 'lagging'] as const;
 export type RegionProblem = (typeof REGION_PROBLEMS)[number];

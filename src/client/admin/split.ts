@@ -5,7 +5,7 @@
 import { hasCode, NokvError } from '../../base/errors.js';
 import { compareStarts } from '../../base/key-range.js';
 import { type AdminSession, isStaleRoute } from './admin-session.js';
-import type { ClusterStatus } from './cluster-status.js';
+import type { AnsweredNode, ClusterStatus } from './cluster-status.js';
 
 export interface SplitResult {
   /** The old region, which keeps the keys below the split key. */
@@ -77,10 +77,7 @@ async function submitSplit(session: AdminSession, key: Uint8Array): Promise<Spli
   return { region, newRegion: regionId };
 }
 
-function requireStore(
-  cluster: ClusterStatus,
-  storeId: number,
-): NonNullable<ReturnType<ClusterStatus['store']>> {
+function requireStore(cluster: ClusterStatus, storeId: number): AnsweredNode {
   const store = cluster.store(storeId);
   if (store !== undefined) return store;
   throw new NokvError('NOKV_IO', `Cannot split: store ${storeId} does not answer`, {

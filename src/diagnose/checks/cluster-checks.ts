@@ -6,7 +6,7 @@ import { shellWord } from '../../base/text/shell-word.js';
 import type { ClusterSurvey, RegionTrouble } from '../survey.js';
 import { formatCountOf, formatDuration } from '../../base/text/units.js';
 import { alarmFindings } from './alarm-checks.js';
-import { type Diagnosis, diagnosisOf, type Finding } from './diagnosis.js';
+import { type Candidate, type Diagnosis, diagnosisOf, type Finding } from './diagnosis.js';
 import { checkDisk } from './disk-check.js';
 import { checkExposure } from './exposure-check.js';
 
@@ -112,9 +112,8 @@ export function diagnoseCluster(survey: ClusterSurvey, flags: ClusterFlags): Dia
   );
   return diagnosisOf({ kind: 'cluster', target, overview }, [
     ...alarmFindings(survey.alarms, cluster),
-    ...[...possibleFindings(survey, cluster), ...probeFindings(survey, cluster)].filter(
-      ({ evidence }) => evidence.length > 0,
-    ),
+    ...possibleFindings(survey, cluster),
+    ...probeFindings(survey, cluster),
     ...stores
       .filter(({ id }) => !fullNodes.has(`store ${id}`))
       .map((store) =>
@@ -125,8 +124,7 @@ export function diagnoseCluster(survey: ClusterSurvey, flags: ClusterFlags): Dia
   ]);
 }
 
-/** Returns candidate findings. The caller drops those without evidence. */
-function possibleFindings(survey: ClusterSurvey, cluster: string): Finding[] {
+function possibleFindings(survey: ClusterSurvey, cluster: string): Candidate[] {
   const storesIn = (...states: string[]): string[] =>
     survey.stores
       .filter(({ state }) => states.includes(state))
@@ -140,7 +138,6 @@ function possibleFindings(survey: ClusterSurvey, cluster: string): Finding[] {
       advice:
         'If a member has an alarm, follow the advice for that alarm. ' +
         `Otherwise restart a majority of the "nokv pd" processes. ${LOCAL_START}`,
-      commands: [],
     },
     {
       id: 'control-plane-member-down',
@@ -150,7 +147,6 @@ function possibleFindings(survey: ClusterSurvey, cluster: string): Finding[] {
         .filter(({ isUp }) => !isUp)
         .map(({ id, address }) => `member ${id} at ${address}`),
       advice: `Check the network, or restart their "nokv pd" processes. ${LOCAL_START}`,
-      commands: [],
     },
     {
       id: 'keys-unserved',
@@ -158,7 +154,6 @@ function possibleFindings(survey: ClusterSurvey, cluster: string): Finding[] {
       summary: 'No reachable store serves these keys.',
       evidence: survey.gaps,
       advice: `Restart the stores that are down, with their existing disks. ${RECOVER_ADVICE}`,
-      commands: [],
     },
     {
       id: 'store-down',
@@ -194,7 +189,7 @@ function possibleFindings(survey: ClusterSurvey, cluster: string): Finding[] {
 function probeFindings(
   { corruptRegions, failedProbes, restore, stalledRepairs, unchecked }: ClusterSurvey,
   cluster: string,
-): Finding[] {
+): Candidate[] {
   const explain = (regionId = 0): string =>
     `nokv regions ${regionId === 0 ? '' : `explain ${regionId} `}--cluster ${cluster}`;
   return [
@@ -217,7 +212,6 @@ function probeFindings(
       advice:
         'If "nokv backup restore" no longer runs, run it again with the same flags. To give up, and delete the rows that it has ' +
         'restored, run it with --abandon.',
-      commands: [],
     },
     {
       id: 'probe-failed',
@@ -244,12 +238,11 @@ function probeFindings(
       summary: 'Some checks were not possible.',
       evidence: unchecked,
       advice: 'The page /health of a node shows its own state.',
-      commands: [],
     },
   ];
 }
 
-function clockFindings({ clocks }: ClusterSurvey, cluster: string): Finding[] {
+function clockFindings({ clocks }: ClusterSurvey, cluster: string): Candidate[] {
   const { leadMs, wrongClocks } = clocks;
   return [
     {
@@ -269,7 +262,6 @@ function clockFindings({ clocks }: ClusterSurvey, cluster: string): Finding[] {
           `store ${id} is ${formatDuration(Math.abs(aheadMs))} ${aheadMs > 0 ? 'ahead' : 'behind'}`,
       ),
       advice: 'Synchronize their clocks. The cluster ignores them only while they are a minority.',
-      commands: [],
     },
   ];
 }

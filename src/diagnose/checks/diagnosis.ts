@@ -26,16 +26,20 @@ export interface Diagnosis {
   readonly findings: readonly Finding[];
 }
 
+/** The result of one check. It becomes a finding only if it has evidence. */
+export type Candidate = Omit<Finding, 'commands'> & Partial<Pick<Finding, 'commands'>>;
+
 const EVIDENCE_LINES_MAX = 10;
 
-/** `results` has one entry per check, which is undefined if the check found nothing. */
+/** `results` has one entry per check, which is undefined or has no evidence if the check found nothing. */
 export function diagnosisOf(
   subject: Pick<Diagnosis, 'kind' | 'target' | 'overview'>,
-  results: readonly (Finding | undefined)[],
+  results: readonly (Candidate | undefined)[],
 ): Diagnosis {
   const findings = results
     .filter((finding) => finding !== undefined)
-    .map((finding) => ({ ...finding, evidence: firstLines(finding.evidence) }))
+    .filter(({ evidence }) => evidence.length > 0)
+    .map((one) => ({ ...one, evidence: firstLines(one.evidence), commands: one.commands ?? [] }))
     .sort((a, b) => SEVERITIES.indexOf(a.severity) - SEVERITIES.indexOf(b.severity));
   return {
     ...subject,

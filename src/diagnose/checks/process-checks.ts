@@ -1,30 +1,24 @@
 /** Derives the doctor's findings from the stats of a process, without I/O. The thresholds match monitoring/nokv-rules.yml. */
 import { shellWord } from '../../base/text/shell-word.js';
-import type { AlarmSurvey } from '../survey.js';
 import { formatCountOf, formatDuration } from '../../base/text/units.js';
 import {
+  listAt,
   numberAt,
   p99Ms,
   type ShownStats,
   syncHistograms,
   textAt,
   valueAt,
-} from '../stats-fields.js';
+} from '../../metrics/stats-fields.js';
+import type { AlarmText } from '../../rpc/messages/alarm-text.js';
+import type { Alarm } from '../../rpc/messages/alarms.js';
 import { alarmFindings } from './alarm-checks.js';
 import { type Diagnosis, diagnosisOf, type Finding } from './diagnosis.js';
 import { checkDisk } from './disk-check.js';
 import { checkExposure } from './exposure-check.js';
 
-/** An alarm as the statistics list it. */
-interface ListedAlarm {
-  readonly kind: string;
-  readonly regionId: number;
-  readonly detail: string;
-  readonly ageMs: number;
-}
-
 /** Adds the meaning and the help to the alarms of a node. */
-type DescribeAlarms = (storeId: number, alarms: readonly ListedAlarm[]) => readonly AlarmSurvey[];
+type DescribeAlarms = (storeId: number, alarms: readonly Alarm[]) => readonly AlarmText[];
 
 export interface ProcessFacts {
   readonly address: string;
@@ -248,9 +242,8 @@ export function diagnoseProcess(facts: ProcessFacts, describeAlarms: DescribeAla
   ]);
 }
 
-function alarmsIn(stats: ShownStats): ListedAlarm[] {
-  const listed = valueAt(stats, 'raft.alarms');
-  return (Array.isArray(listed) ? (listed as ShownStats[]) : []).map((one) => ({
+function alarmsIn(stats: ShownStats): Alarm[] {
+  return listAt(stats, 'raft.alarms').map((one) => ({
     kind: textAt(one, 'kind'),
     regionId: numberAt(one, 'region') ?? 0,
     detail: textAt(one, 'detail'),

@@ -6,7 +6,7 @@ import { MIB } from '../../base/limits.js';
 import { shellWord } from '../../base/text/shell-word.js';
 import type { WorkdirSurvey } from '../survey.js';
 import { formatBytes, formatPercent } from '../../base/text/units.js';
-import { type Diagnosis, diagnosisOf, type Finding } from './diagnosis.js';
+import { type Candidate, type Diagnosis, diagnosisOf, type Finding } from './diagnosis.js';
 import { checkDisk } from './disk-check.js';
 import { checkExposure } from './exposure-check.js';
 
@@ -19,18 +19,14 @@ export function diagnoseWorkdir(survey: WorkdirSurvey, isQuick = false): Diagnos
   const depth = isQuick || state === 'restoring' ? 'rows not checked' : 'all files checked';
   const who = state === 'running' ? `; open in ${holder}` : '';
   const overview = `${state}, ${role}, ${formatBytes(totalBytes)}, ${depth}${who}`;
-  const fatal = [corruption(survey), newerFormat(survey), unfinishedRestore(survey)];
+  const fatal = fatalFindings(survey);
   // With a corrupt manifest, every table looks orphaned and an open would not recover, so the lesser checks would mislead.
-  const isReadable = fatal.every((finding) => finding === undefined);
+  const isReadable = fatal.every(({ evidence }) => evidence.length === 0);
   return diagnosisOf({ kind: 'workdir', target: path, overview }, [
     ...fatal,
     checkDisk(survey, 'The disk', command('space', survey)),
-    unfinishedMigration(survey),
-    liveCopy(survey),
-    unknownHolder(survey),
-    ...(isReadable ? [crash, reclaimableSpace, orphans, foreignFiles, exposure] : []).map((check) =>
-      check(survey),
-    ),
+    ...stateFindings(survey),
+    ...(isReadable ? lesserFindings(survey) : []),
   ]);
 }
 
@@ -46,9 +42,8 @@ function problemLines({ problems }: WorkdirSurvey, ...kinds: string[]): string[]
 
 const mayBeOpen = ({ state }: WorkdirSurvey): boolean => state === 'running' || state === 'locked';
 
-function corruption(survey: WorkdirSurvey): Finding | undefined {
+function corruption(survey: WorkdirSurvey): Finding {
   const evidence = problemLines(survey, 'damage', 'missing');
-  if (evidence.length === 0) return undefined;
   const found = {
     id: 'damage',
     severity: 'error',
@@ -76,70 +71,81 @@ function corruption(survey: WorkdirSurvey): Finding | undefined {
   };
 }
 
-function newerFormat(survey: WorkdirSurvey): Finding | undefined {
-  const evidence = problemLines(survey, 'format');
-  if (evidence.length === 0) return undefined;
-  return {
-    id: 'newer-format',
-    severity: 'error',
-    summary: 'A newer version of nokv wrote these files.',
-    evidence,
-    advice: 'Upgrade nokv. Do not repair the directory with this version.',
-    commands: [],
-  };
+/** The problems that keep the files from being read. */
+function fatalFindings(survey: WorkdirSurvey): Candidate[] {
+  return [
+    corruption(survey),
+    {
+      id: 'newer-format',
+      severity: 'error',
+      summary: 'A newer version of nokv wrote these files.',
+      evidence: problemLines(survey, 'format'),
+      advice: 'Upgrade nokv. Do not repair the directory with this version.',
+    },
+    {
+      id: 'restore-unfinished',
+      severity: 'error',
+      summary: 'The restore of a backup has not finished.',
+      evidence: survey.state === 'restoring' ? ['RESTORING exists, but CURRENT does not'] : [],
+      advice: 'If "nokv backup restore" no longer runs, run it again with the same flags.',
+    },
+  ];
 }
 
-function unfinishedRestore({ state }: WorkdirSurvey): Finding | undefined {
-  if (state !== 'restoring') return undefined;
-  return {
-    id: 'restore-unfinished',
-    severity: 'error',
-    summary: 'The restore of a backup has not finished.',
-    evidence: ['RESTORING exists, but CURRENT does not'],
-    advice: 'If "nokv backup restore" no longer runs, run it again with the same flags.',
-    commands: [],
-  };
+function stateFindings(survey: WorkdirSurvey): Candidate[] {
+  const { state, role, holder } = survey;
+  return [
+    {
+      id: 'migration-unfinished',
+      severity: 'error',
+      summary: 'A migration has not finished, so the database cannot be opened.',
+      evidence: role === 'migrating' ? ['MODE.json has the mode "preparing"'] : [],
+      advice: 'Finish the migration, or roll it back. Its status names the next step.',
+      commands: [command('migrate status', survey)],
+    },
+    {
+      id: 'live-copy',
+      severity: 'warning',
+      summary: 'This is a copy of a database that was not closed.',
+      evidence: state === 'copied' ? [`LOCK is a copy of the lock of ${holder}`] : [],
+      advice:
+        'If that process was writing, the copy may miss rows. Copy a running database with "nokv backup create".',
+    },
+    {
+      id: 'holder-unknown',
+      severity: 'note',
+      summary: 'The lock is from another machine, container or boot.',
+      evidence: state === 'locked' ? [`LOCK names ${holder}`] : [],
+      advice:
+        'Do not delete LOCK. The next open finds out whether that process still runs, or says what to do.',
+    },
+  ];
 }
 
-function unfinishedMigration(survey: WorkdirSurvey): Finding | undefined {
-  if (survey.role !== 'migrating') return undefined;
-  return {
-    id: 'migration-unfinished',
-    severity: 'error',
-    summary: 'A migration has not finished, so the database cannot be opened.',
-    evidence: ['MODE.json has the mode "preparing"'],
-    advice: 'Finish the migration, or roll it back. Its status names the next step.',
-    commands: [command('migrate status', survey)],
-  };
+function lesserFindings(survey: WorkdirSurvey): (Candidate | undefined)[] {
+  return [
+    crash(survey),
+    reclaimableSpace(survey),
+    {
+      id: 'orphan-files',
+      severity: 'note',
+      summary: `Orphaned files take ${formatBytes(survey.orphanBytes)}.`,
+      // A running writer always has files that are not in the manifest yet.
+      evidence: mayBeOpen(survey) ? [] : problemLines(survey, 'orphan'),
+      advice: 'Nothing. The next open for writing removes them or sets them aside.',
+    },
+    {
+      id: 'foreign-files',
+      severity: 'note',
+      summary: 'The directory also holds other files.',
+      evidence: problemLines(survey, 'foreign'),
+      advice: 'Keep them elsewhere. nokv never touches them, and backups do not include them.',
+    },
+    checkExposure(survey.role === 'node' && survey.isReadableByAll ? [survey.path] : []),
+  ];
 }
 
-function liveCopy({ state, holder }: WorkdirSurvey): Finding | undefined {
-  if (state !== 'copied') return undefined;
-  return {
-    id: 'live-copy',
-    severity: 'warning',
-    summary: 'This is a copy of a database that was not closed.',
-    evidence: [`LOCK is a copy of the lock of ${holder}`],
-    advice:
-      'If that process was writing, the copy may miss rows. Copy a running database with "nokv backup create".',
-    commands: [],
-  };
-}
-
-function unknownHolder({ state, holder }: WorkdirSurvey): Finding | undefined {
-  if (state !== 'locked') return undefined;
-  return {
-    id: 'holder-unknown',
-    severity: 'note',
-    summary: 'The lock is from another machine, container or boot.',
-    evidence: [`LOCK names ${holder}`],
-    advice:
-      'Do not delete LOCK. The next open finds out whether that process still runs, or says what to do.',
-    commands: [],
-  };
-}
-
-function crash(survey: WorkdirSurvey): Finding | undefined {
+function crash(survey: WorkdirSurvey): Candidate | undefined {
   const { state, holder, walBytes } = survey;
   if (state !== 'crashed') return undefined;
   return {
@@ -153,7 +159,6 @@ function crash(survey: WorkdirSurvey): Finding | undefined {
     ],
     advice:
       'Start your program again. It recovers automatically: there is nothing to repair or delete.',
-    commands: [],
   };
 }
 
@@ -175,35 +180,4 @@ function reclaimableSpace(survey: WorkdirSurvey): Finding | undefined {
     advice: `The database frees it over time. To free it now, ${isOpen ? 'call db.compact() in the process' : 'compact it'}.`,
     commands: (isOpen ? ['space'] : ['compact', 'vlog gc']).map((name) => command(name, survey)),
   };
-}
-
-function orphans(survey: WorkdirSurvey): Finding | undefined {
-  const evidence = problemLines(survey, 'orphan');
-  // A running writer always has files that are not in the manifest yet.
-  if (evidence.length === 0 || mayBeOpen(survey)) return undefined;
-  return {
-    id: 'orphan-files',
-    severity: 'note',
-    summary: `Orphaned files take ${formatBytes(survey.orphanBytes)}.`,
-    evidence,
-    advice: 'Nothing. The next open for writing removes them or sets them aside.',
-    commands: [],
-  };
-}
-
-function foreignFiles(survey: WorkdirSurvey): Finding | undefined {
-  const evidence = problemLines(survey, 'foreign');
-  if (evidence.length === 0) return undefined;
-  return {
-    id: 'foreign-files',
-    severity: 'note',
-    summary: 'The directory also holds other files.',
-    evidence,
-    advice: 'Keep them elsewhere. nokv never touches them, and backups do not include them.',
-    commands: [],
-  };
-}
-
-function exposure({ path, role, isReadableByAll }: WorkdirSurvey): Finding | undefined {
-  return checkExposure(role === 'node' && isReadableByAll ? [path] : []);
 }

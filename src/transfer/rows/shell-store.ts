@@ -162,7 +162,7 @@ async function listed(
   return paths.map((path) => ({ path, text: formatPath(path) }));
 }
 
-class ShellRowStore {
+export class ShellRowStore {
   readonly place: string;
   readonly refusal: Refusal | undefined;
   readonly view: AppView;
@@ -234,7 +234,7 @@ class ShellRowStore {
   }
 }
 
-class ShellRowTransaction {
+export class ShellRowTransaction {
   readonly #transaction: TransactionRows;
   readonly #reads: RowSource;
   readonly #scope: Scope;

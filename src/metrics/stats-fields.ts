@@ -33,25 +33,24 @@ export function syncHistograms(stats: ShownStats): unknown[] {
   return [valueAt(stats, 'write.sync_latency'), valueAt(stats, 'raft.sync_latency')];
 }
 
-/**
- * Returns the 99th percentile of the samples added since `before`, as its bucket's upper bound in milliseconds, or null without
- * samples.
- */
-export function p99Ms(
+export const p99Ms = (
   histograms: readonly unknown[],
   before: readonly unknown[] = [],
+): number | null => percentileMs(0.99, histograms, before);
+
+/** Returns a percentile of the samples added since `before`, as its bucket's upper bound in milliseconds, or null without samples. */
+export function percentileMs(
+  share: number,
+  histograms: readonly unknown[],
+  before: readonly unknown[],
 ): number | null {
   const earlier = mergedBuckets(before);
   const buckets = [...mergedBuckets(histograms)]
     .map(([boundMs, count]) => ({ boundMs, count: count - (earlier.get(boundMs) ?? 0) }))
     .filter(({ count }) => count > 0)
     .sort((a, b) => a.boundMs - b.boundMs);
-  let left = Math.ceil(0.99 * buckets.reduce((sum, { count }) => sum + count, 0));
-  for (const { boundMs, count } of buckets) {
-    left -= count;
-    if (left <= 0) return boundMs;
-  }
-  return null;
+  let left = Math.ceil(share * buckets.reduce((sum, { count }) => sum + count, 0));
+  return buckets.find(({ count }) => (left -= count) <= 0)?.boundMs ?? null;
 }
 
 function mergedBuckets(histograms: readonly unknown[]): Map<number, number> {
