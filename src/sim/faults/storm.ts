@@ -68,7 +68,7 @@ export class Storm {
   }
 
   /**
-   * May api a "coup": right after an election, the leader is partitioned from the other stores, which lose power and restart at
+   * May stage a "coup": right after an election, the leader is partitioned from the other stores, which lose power and restart at
    * once. A voter that has not synced its vote can then elect a second leader in the same term.
    */
   #maybeCoup(leader: Store): void {
