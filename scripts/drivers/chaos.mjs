@@ -12,6 +12,7 @@
  *   --no-log-syncs  plants a bug: the nodes stop syncing their logs, so the run must fail after a power loss
  *
  * The power loss needs Linux, root and mkfs.ext4, because it keeps each workdir in a loop-mounted image. Elsewhere it is left out.
+ * A failed run unmounts the images. To inspect a workdir, run `mount -o loop WORKDIR.image WORKDIR`.
  */
 import { ROOT } from '../lib/nokv.mjs';
 import {

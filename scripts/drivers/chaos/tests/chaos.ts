@@ -45,6 +45,10 @@ export function test(run: Run, settings: Settings): Promise<void> {
       chosen.length > 0,
       () => `void: no fault is named "${only}"; the faults are: ${Object.keys(kinds).join('; ')}`,
     );
+    check(
+      !settings.noLogSyncs || chosen.some(([name]) => name === 'power loss'),
+      () => 'void: only the fault "power loss" can reveal the bug of --no-log-syncs',
+    );
     await injectFaults(bed, load, Object.fromEntries(chosen), { seconds });
     run.note('checking the final state');
     await finish();

@@ -56,10 +56,15 @@ export async function test(run: Run, settings: Settings): Promise<void> {
         const traffic = await setUp(bed, NODE_FAULTS[fault], role === 'leader' ? 1 : 2);
         await measure(bed, traffic, NODE_FAULTS[fault], settings, row);
       }).then(
-        () => (row.result = 'ok'),
-        (error: unknown) => problems.push(`${name}: ${String(error)}`),
+        () => {
+          row.result = 'ok';
+          run.progress(`${name}: ok`);
+        },
+        (error: unknown) => {
+          problems.push(`${name}: ${String(error)}`);
+          run.progress(problems.at(-1)!);
+        },
       );
-      run.progress(`${name}: ${row.result}`);
     }
   }
   check(problems.length === 0, () => problems.join('\n'));

@@ -30,7 +30,13 @@ export function test(run: Run, { seconds }: { seconds: number }): Promise<void> 
     const { cluster } = bed;
     const anyStore = () => run.random.pick(cluster.stores);
     const faults = {
-      'store killed': () => bed.restart(anyStore(), 'SIGKILL', 2000),
+      'store killed': async () => {
+        await bed.restart(anyStore(), 'SIGKILL', 2000);
+        if (run.random.chance(1, 2)) return true;
+        // The fault loop waits for a full recovery, so only this second kill can meet a store that is starting or catching up.
+        await run.pause(run.random.below(1500));
+        return bed.restart(anyStore(), 'SIGKILL', 0);
+      },
       'store frozen': () => bed.inflict('freeze', anyStore(), 500, 3500),
       'store partitioned': () => bed.inflict('cut-from-peers', anyStore(), 500, 4500),
       'all killed': async () => {

@@ -22,14 +22,20 @@ export function test(run: Run, goal: { timestamps: number; failovers: number }):
     // A client that knows only one member keeps trusting it, even after that member was deposed. Only the leader's client gets answers.
     for (const address of addresses) startClient(load, judge, 'any of three', [address], 2000);
     let kills = 0;
+    const kill = (leader: Node): Promise<true> => {
+      kills++;
+      return bed.restart(leader, 'SIGKILL', 300);
+    };
     const killAfter = (disturb: (leader: Node) => Promise<unknown>) => async () => {
       await disturb(await leaderOf(bed));
-      kills++;
-      return bed.restart(await leaderOf(bed), 'SIGKILL', 300);
+      return kill(await leaderOf(bed));
     };
     const partition = NODE_FAULTS['cut-from-peers'];
     const faults = {
-      'leader killed': killAfter(() => run.pause(run.random.below(3000))),
+      // The fault loop waits for a full recovery. Only two kills in a row can strike a new leader while its predecessor is starting.
+      'leader killed': killAfter((leader) =>
+        run.random.chance(1, 2) ? kill(leader) : run.pause(run.random.below(3000)),
+      ),
       'leader partitioned, then killed': killAfter((leader) =>
         bed.inflict('cut-from-peers', leader, 1500, 2500),
       ),
