@@ -3,8 +3,9 @@ import { assert } from '../../base/assert.js';
 import type { CommandGroup, CommandSpec } from '../command.js';
 
 type Docs = Pick<CommandSpec, 'group' | 'since' | 'summary'>;
+type Row = [since: string, summary: string];
 
-const ROWS: Record<CommandGroup, Record<string, [since: string, summary: string]>> = {
+const ROWS: Record<CommandGroup, Record<string, Row>> = {
   bitmap: {
     bitcount: ['2.6.0', 'Count set bits in a string'],
     bitfield: ['3.2.0', 'Perform arbitrary bitfield integer operations on strings'],
@@ -281,14 +282,9 @@ const ROWS: Record<CommandGroup, Record<string, [since: string, summary: string]
   },
 };
 
-const DOCS = new Map<string, Docs>();
-for (const group of Object.keys(ROWS) as CommandGroup[]) {
-  for (const [name, [since, summary]] of Object.entries(ROWS[group]))
-    DOCS.set(name, { group, since, summary });
-}
-
 export function docsOf(name: string): Docs {
-  const docs = DOCS.get(name);
-  assert(docs !== undefined, `the command ${name} has no row in command-docs.ts`);
-  return docs;
+  const group = (Object.keys(ROWS) as CommandGroup[]).find((one) => Object.hasOwn(ROWS[one], name));
+  assert(group !== undefined, `the command ${name} has no row in command-docs.ts`);
+  const [since, summary] = ROWS[group][name] as Row;
+  return { group, since, summary };
 }

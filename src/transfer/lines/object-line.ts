@@ -35,7 +35,7 @@ export function objectParser(
     for (const [i, json] of texts.entries()) {
       const reason = problemOfKeyField(json, isKeyJson);
       if (reason !== undefined)
-        return { problem: `its key field ${shown(keyFields[i] as string)} ${reason}` };
+        return { problem: `its key field ${shown(keyFields[i])} ${reason}` };
     }
     const key = texts.length === 1 ? texts.join('') : `[${texts.join(',')}]`;
     return checkedRow(
