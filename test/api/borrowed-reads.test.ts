@@ -85,7 +85,7 @@ describe.each(PLACES)('out of %s', (_, isFlushed, options) => {
   });
 
   it('a scan with reuse keeps decoded values that refer to their bytes', async () => {
-    const db = await openDb(newEnv(), '/db');
+    await using db = await openDb(newEnv(), '/db');
     const values = Array.from({ length: 300 }, (_, i) => Buffer.alloc(500, i));
     await db.batch(values.map((value, i) => ({ type: 'put', key: `${1000 + i}`, value })));
     const valueEncoding = {
@@ -94,7 +94,6 @@ describe.each(PLACES)('out of %s', (_, isFlushed, options) => {
         Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length),
     };
     expect([...db.scan({ valueEncoding, reuse: true })].map(({ value }) => value)).toEqual(values);
-    await db.close();
   });
 
   it('scans decode in place, and continue after a row that cannot be decoded', async () => {

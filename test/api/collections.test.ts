@@ -15,7 +15,7 @@ const rowsOf = (collection: Collection<string, string>): string[] =>
 
 describe('collections', () => {
   it('have separate rows, whatever characters their names contain', async () => {
-    const db = await openBytes();
+    await using db = await openBytes();
     const names = ['a', 'ab', 'a/b', 'a\0', '\0', '!', 'ü', '😀', 'a\u00ff', ' ', 'x'.repeat(1024)];
     const all = names.flatMap((name) => {
       const one = db.collection(name, TEXTS);
@@ -29,13 +29,12 @@ describe('collections', () => {
     expect(db.collections()).toEqual([...names].sort());
     expect(db.collection('a').collections()).toEqual(names.slice(0, 6).sort());
     expect(db.collection('none').collections()).toEqual([]);
-    await db.close();
   });
 
   it.each([1, 2])(
     'have prefixes that no key of another collection begins with (seed %i)',
     async (seed) => {
-      const db = await openBytes();
+      await using db = await openBytes();
       const random = new Prng(seed);
       const name = (): string => ['a', 'b', 'ab', 'ÿ'][random.below(4)] as string;
       const places = Array.from({ length: 200 }, () => {
@@ -50,12 +49,11 @@ describe('collections', () => {
       for (const a of places) {
         for (const b of places) expect(a.prefix.startsWith(b.prefix)).toBe(a.path === b.path);
       }
-      await db.close();
     },
   );
 
   it('inherit the encodings of their parent, or have their own', async () => {
-    const db = await openTexts<User>();
+    await using db = await openTexts<User>();
     await db.collection('users').put('ada', ADA);
     expect(db.collection('users').get('ada')).toEqual(ADA);
     const ages = db.collection('ages', { keyEncoding: 'ordered' });
@@ -69,11 +67,10 @@ describe('collections', () => {
       ['ada', 10],
     ]);
     expect([...db.scan()]).toEqual([]);
-    await db.close();
   });
 
   it('appear in a plain scan with their full keys', async () => {
-    const db = await openBytes();
+    await using db = await openBytes();
     const log = db.collection('log', TEXTS);
     await db.batch([
       { type: 'put', key: 'z', value: '1' },
@@ -82,11 +79,10 @@ describe('collections', () => {
     const keys = Array.from(db.scan(), ({ key }) => Buffer.from(key).toString('hex'));
     expect(keys).toEqual(['7a', 'ffff6c6f67ff6131']);
     expect(Array.from(db.scan({ keyEncoding: 'utf8' }), ({ key }) => key)).toEqual(['z']);
-    await db.close();
   });
 
   it('keep their nested collections when a range is deleted, and keep scans within their bounds', async () => {
-    const db = await openBytes();
+    await using db = await openBytes();
     const [a, b] = [db.collection('a', TEXTS), db.collection('b', TEXTS)];
     await Promise.all(
       ['1', '2', '3'].map((key) => Promise.all([a.put(key, key), b.put(key, key)])),
@@ -106,7 +102,6 @@ describe('collections', () => {
     iterator.close();
     await a.deleteRange('', '9');
     expect([rowsOf(a), rowsOf(a.collection('inner')), rowsOf(b).length]).toEqual([[], ['1=1'], 3]);
-    await db.close();
   });
 
   it.each([
@@ -115,25 +110,23 @@ describe('collections', () => {
     ['\ud800', TypeError],
     [7, TypeError],
   ])('refuse the name of case %#', async (name, kind) => {
-    const db = await openBytes();
+    await using db = await openBytes();
     expect(() => db.collection(name as string)).toThrow(kind);
-    await db.close();
   });
 
   it('refuse unknown options', async () => {
-    const db = await openBytes();
+    await using db = await openBytes();
     const options = { valueEncodign: 'json' } as object;
     expect(() => db.collection('a', options)).toThrow('did you mean "valueEncoding"');
     const encoding = { valueEncoding: 'jsn' } as unknown as { valueEncoding: 'json' };
     expect(() => db.collection('a', encoding)).toThrow('did you mean "json"');
     expect(() => db.get('a', encoding)).toThrow('did you mean "json"');
-    await db.close();
   });
 });
 
 describe('batches and transactions over collections', () => {
   it('are atomic', async () => {
-    const db = await openBytes();
+    await using db = await openBytes();
     const users = db.collection('users', { keyEncoding: 'ordered', valueEncoding: 'json' });
     const names = db.collection('names', { keyEncoding: 'utf8', valueEncoding: 'ordered' });
     const add = (id: number): Promise<void> =>
@@ -154,11 +147,10 @@ describe('batches and transactions over collections', () => {
     });
     expect([users.get(1), names.has('Ada')]).toEqual([{ name: 'Ada Lovelace' }, false]);
     expect(db.get('last', { valueEncoding: 'utf8' })).toBe('1!');
-    await db.close();
   });
 
   it('can also begin in a collection, and access others from there', async () => {
-    const db = await openTexts<number>();
+    await using db = await openTexts<number>();
     const counts = db.collection('counts');
     await counts.update((txn) => {
       txn.put('a', 1);
@@ -173,7 +165,6 @@ describe('batches and transactions over collections', () => {
     txn.rollbackTo(before);
     await txn.commit();
     expect([counts.get('a'), txn.isOpen, txn.commitSeq > 0]).toEqual([5, false, true]);
-    await db.close();
   });
 
   it('refuse collections of other databases, and objects that are not collections', async () => {
@@ -188,7 +179,7 @@ describe('batches and transactions over collections', () => {
   });
 
   it('see a snapshot in every collection', async () => {
-    const db = await openTexts<number>();
+    await using db = await openTexts<number>();
     const counts = db.collection('counts');
     await Promise.all([db.put('a', 1), counts.put('a', 1)]);
     const snapshot = counts.snapshot();
@@ -199,6 +190,5 @@ describe('batches and transactions over collections', () => {
     expect(Array.from(counts.scan({ snapshot }), ({ value }) => value)).toEqual([1]);
     expect(Array.from(counts.versions('a'), ({ value }) => value)).toEqual([2, 1]);
     snapshot.close();
-    await db.close();
   });
 });

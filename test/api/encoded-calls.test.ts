@@ -12,7 +12,7 @@ const UPPER = {
 
 describe('a database of bytes', () => {
   it('accepts encodings per call', async () => {
-    const db = await openBytes();
+    await using db = await openBytes();
     await db.put(['a', 2], { n: 2 }, JSON_ROWS);
     await db.put(['a', 10], { n: 10 }, { ...JSON_ROWS, ifAbsent: true });
     await db.batch([{ type: 'put', key: ['a', 1], value: { n: 1 } }], JSON_ROWS);
@@ -36,11 +36,10 @@ describe('a database of bytes', () => {
     await db.deleteRange(['a'], ['a', 3], { keyEncoding: 'ordered' });
     await db.del(['a', 10], { ...JSON_ROWS, ifValue: { n: 10 } });
     expect([...db.scan()].length).toBe(1);
-    await db.close();
   });
 
   it('accepts encodings per call in a transaction', async () => {
-    const db = await openBytes();
+    await using db = await openBytes();
     await db.transaction((txn) => {
       txn.put([1], { n: 1 }, JSON_ROWS);
       txn.put([2], { n: 2 }, JSON_ROWS);
@@ -53,39 +52,35 @@ describe('a database of bytes', () => {
       txn.deleteRange([1], [3], { keyEncoding: 'ordered' });
     });
     expect([...db.scan()]).toEqual([]);
-    await db.close();
   });
 
   it('treats an undefined encoding as none, and still refuses unknown options', async () => {
-    const db = await openBytes();
+    await using db = await openBytes();
     await db.put('a', 'b', { valueEncoding: undefined });
     expect(db.get('a', { keyEncoding: undefined })).toEqual(new Uint8Array([98]));
     expect(() => db.get('a', { valueEncoding: 'utf8', snapshto: 1 } as object)).toThrow('snapshot');
-    await db.close();
   });
 });
 
 describe('custom encodings', () => {
   it('apply to keys and values', async () => {
-    const db = await openDb(newEnv(), '/db', { keyEncoding: UPPER, valueEncoding: UPPER });
+    await using db = await openDb(newEnv(), '/db', { keyEncoding: UPPER, valueEncoding: UPPER });
     await db.put('Ab', 'Cd');
     expect([...db.scan({ prefix: 'a' })]).toEqual([{ key: 'ab', value: 'cd' }]);
-    await db.close();
   });
 
   it('must not produce the reserved keys of collections', async () => {
     const keyEncoding = { encode: (key: number) => Uint8Array.of(255, key), decode: () => 0 };
-    const db = await openDb(newEnv(), '/db', { keyEncoding });
+    await using db = await openDb(newEnv(), '/db', { keyEncoding });
     await db.put(254, 'a');
     await expect(db.put(255, 'a')).rejects.toThrow('belong to collections');
     await db.collection('a').put(255, 'a');
-    await db.close();
   });
 });
 
 describe('errors', () => {
   it('name the key that cannot be encoded, or whose value cannot', async () => {
-    const db = await openTexts();
+    await using db = await openTexts();
     const circle: unknown[] = [];
     circle.push(circle);
     await expect(db.put('ada', 5n)).rejects.toThrow(/^Cannot use the value of key 'ada' as json: /);
@@ -99,11 +94,10 @@ describe('errors', () => {
     );
     const byJson = db.collection('json', { keyEncoding: 'json' });
     expect(() => byJson.scan({ prefix: 'a' })).toThrow('such keys have no common prefixes');
-    await db.close();
   });
 
   it('name the row that cannot be decoded, instead of returning a wrong value', async () => {
-    const db = await openBytes();
+    await using db = await openBytes();
     await db.put('ada', 'no json');
     await db.put(Uint8Array.of(0xc0), '1');
     const failure = (call: () => unknown): unknown => {
@@ -122,6 +116,5 @@ describe('errors', () => {
     );
     // A scan that ends with an error releases its resources.
     expect(db.stats().readers.scans).toBe(0);
-    await db.close();
   });
 });

@@ -2,10 +2,10 @@
 import { type Db, openDb } from '../../src/api/open.js';
 import type { Encoding } from '../../src/encoding/encoding.js';
 import type { RowFormat } from '../../src/encoding/row-format.js';
-import { startJob } from '../../src/engine/jobs.js';
-import { createSimEnv, type SimEnv } from '../../src/sim/env/sim-env.js';
+import type { SimEnv } from '../../src/sim/env/sim-env.js';
+import { createDbEnv } from '../engine/db-fixture.js';
 
-export const newEnv = (): SimEnv => createSimEnv(1, undefined, { startJob });
+export const newEnv = (): SimEnv => createDbEnv();
 
 export const openBytes = (): Promise<Db> => openDb(newEnv(), '/db');
 

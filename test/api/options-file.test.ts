@@ -2,6 +2,7 @@ import { describe, expect, it } from 'vitest';
 import { NokvError } from '../../src/base/errors.js';
 import { MemFs } from '../../src/sim/env/mem-fs.js';
 import { parseOptions, readOptions } from '../../src/api/options-file.js';
+import { createFile } from '../files.js';
 
 /** The error of a text, or what it gave. */
 function failureOf(text: string): NokvError {
@@ -189,21 +190,16 @@ describe('parseOptions', () => {
 
 describe('readOptions', () => {
   const fs = new MemFs();
-  const write = (path: string, content: Uint8Array): void => {
-    const file = fs.open(path, 'create');
-    file.write(content, 0, content.length, 0);
-    file.close();
-  };
 
   it('reads a file', () => {
-    write('/nokv.toml', Buffer.from('durability = "disk"\n'));
+    createFile(fs, '/nokv.toml', Buffer.from('durability = "disk"\n'));
     expect(readOptions(fs, '/nokv.toml')).toEqual({ durability: 'disk' });
   });
 
   it('reads a file as Windows and old editors save it', () => {
     const text = '\uFEFF# disk\r\ndurability = "disk"\r\n[cache]\r\nbytes = 0\r\n';
-    write('/windows.toml', Buffer.from(text, 'utf16le'));
-    write('/old.toml', Buffer.from(text.slice(1).replaceAll('\r\n', '\r')));
+    createFile(fs, '/windows.toml', Buffer.from(text, 'utf16le'));
+    createFile(fs, '/old.toml', Buffer.from(text.slice(1).replaceAll('\r\n', '\r')));
     for (const path of ['/windows.toml', '/old.toml'])
       expect(readOptions(fs, path)).toEqual({ durability: 'disk', cacheBytes: 0 });
   });
@@ -217,8 +213,8 @@ describe('readOptions', () => {
       }
     };
     fs.makeDirectory('/folder');
-    write('/large', new Uint8Array(1_048_577));
-    write('/bytes', Buffer.from('a = "\xe9"', 'latin1'));
+    createFile(fs, '/large', new Uint8Array(1_048_577));
+    createFile(fs, '/bytes', Buffer.from('a = "\xe9"', 'latin1'));
     expect(codeOf('/none')).toBe('NOKV_NOT_FOUND Cannot read options: there is no /none');
     expect(codeOf('/folder')).toMatch(/^NOKV_INVALID .*\/folder: it is a directory$/);
     expect(codeOf('/large')).toMatch(/^NOKV_INVALID .*\/large: it has more than 1 MiB$/);

@@ -3,15 +3,12 @@ import { describe, expect, it } from 'vitest';
 import { type Db, openDb } from '../../src/api/open.js';
 import { ClosedError, ConflictError, ReadOnlyError } from '../../src/base/errors.js';
 import { Prng } from '../../src/base/prng.js';
-import { startJob } from '../../src/engine/jobs.js';
 import type { OpenOptions } from '../../src/engine/options.js';
-import { createSimEnv } from '../../src/sim/env/sim-env.js';
 import { openBytes, openTexts } from './fixture.js';
-import { rowsOf, text, TINY, WORKDIR } from '../engine/db-fixture.js';
+import { createDbEnv, rowsOf, text, TINY, WORKDIR } from '../engine/db-fixture.js';
 import { bytesOf, drawKey, drawRange, keysIn } from '../engine/range-world.js';
 
-const openSim = (options: OpenOptions = {}): Promise<Db> =>
-  openDb(createSimEnv(1, undefined, { startJob }), WORKDIR, options);
+const openSim = (options: OpenOptions = {}): Promise<Db> => openDb(createDbEnv(), WORKDIR, options);
 
 /** Randomly flushes or compacts, so that the rows spread between memory and the levels. */
 async function moveSome(db: Db, random: Prng): Promise<void> {
@@ -36,7 +33,7 @@ async function writeSome(db: Db, rows: Map<string, string>, random: Prng): Promi
 describe.each(['art', 'skiplist'] as const)('a range of keys (%s)', (memtable) => {
   it('is scanned, counted and cleared as in a sorted map', async () => {
     const random = new Prng(5);
-    const db = await openSim({ ...TINY, memtable });
+    await using db = await openSim({ ...TINY, memtable });
     const rows = new Map<string, string>();
     for (let i = 0; i < 300; i++) {
       await writeSome(db, rows, random);
@@ -57,12 +54,11 @@ describe.each(['art', 'skiplist'] as const)('a range of keys (%s)', (memtable) =
       else for (const key of keys) rows.delete(key);
       expect(rowsOf(db.scan())).toEqual(keysIn(rows, {}).map((key) => `${key}=${rows.get(key)}`));
     }
-    await db.close();
   });
 
   it('is walked by a scan that seeks, in both directions', async () => {
     const random = new Prng(6);
-    const db = await openSim({ ...TINY, memtable });
+    await using db = await openSim({ ...TINY, memtable });
     const rows = new Map<string, string>();
     for (let i = 0; i < 400; i++) {
       await writeSome(db, rows, random);
@@ -103,12 +99,11 @@ describe.each(['art', 'skiplist'] as const)('a range of keys (%s)', (memtable) =
       scan.close();
       transaction.rollback();
     }
-    await db.close();
   });
 });
 
 it('a scan can seek inside for await, and its limit keeps counting', async () => {
-  const db = await openSim();
+  await using db = await openSim();
   for (let i = 10; i < 60; i++) await db.put(`k${i}`, '');
   const found: (string | undefined)[] = [];
   const scan = db.scan({ lt: 'k50', limit: 6 });
@@ -121,7 +116,6 @@ it('a scan can seek inside for await, and its limit keeps counting', async () =>
   expect(found).toEqual(['k10', 'k11', 'k33', 'k34', 'k10', 'k49']);
   scan.seek('k10');
   expect(scan.next()).toBeUndefined();
-  await db.close();
 });
 
 /** Rows a1 to a3 and b1 to b3, and one with the empty key. */
@@ -136,7 +130,7 @@ const keysOf = (db: Db, columnFamily: 'default' | 'lock' = 'default'): (string |
 
 describe('clear', () => {
   it('deletes a range, of its column family only', async () => {
-    const db = await openSmall();
+    await using db = await openSmall();
     await db.put('a1', 'v', { columnFamily: 'lock' });
     await db.clear({ prefix: 'a' });
     expect(keysOf(db)).toEqual(['', 'b1', 'b2', 'b3']);
@@ -147,11 +141,10 @@ describe('clear', () => {
     expect(keysOf(db, 'lock')).toEqual(['a1']);
     await db.clear({ columnFamily: 'lock' });
     expect(keysOf(db, 'lock')).toEqual([]);
-    await db.close();
   });
 
   it('reaches to the last possible key, in memory, in tables and after a restart', async () => {
-    const env = createSimEnv(1, undefined, { startJob });
+    const env = createDbEnv();
     const db = await openDb(env, WORKDIR);
     const last = new Uint8Array(65_535).fill(0xff);
     for (const key of [Uint8Array.of(0xff), Uint8Array.of(0xff, 0xff, 1), last])
@@ -165,20 +158,18 @@ describe('clear', () => {
     await db.flush();
     expect(keysOf(db)).toEqual(['first', '\xff']);
     await db.close();
-    const again = await openDb(createSimEnv(2, env.fs, { startJob }), WORKDIR);
+    await using again = await openDb(createDbEnv(2, env.fs), WORKDIR);
     expect(keysOf(again)).toEqual(['first', '\xff']);
     await again.compact();
     expect(keysOf(again)).toEqual(['first', '\xff']);
-    await again.close();
   });
 
   it('covers managed versions up to the given one', async () => {
-    const db = await openSim();
+    await using db = await openSim();
     await db.put('a', 'old', { version: 1000 });
     await db.put('b', 'new', { version: 3000 });
     await db.clear({}, { version: 2000 });
     expect(keysOf(db)).toEqual(['b']);
-    await db.close();
   });
 
   const BAD: readonly (readonly [string, unknown, unknown, string])[] = [
@@ -197,14 +188,13 @@ describe('clear', () => {
     ['an unknown option', {}, { sync: true }, 'unknown name "sync"'],
   ];
   it.each(BAD)('deletes nothing after %s', async (_what, range, options, message) => {
-    const db = await openSmall();
+    await using db = await openSmall();
     await expect(db.clear(range as object, options as object)).rejects.toThrow(message);
     expect(keysOf(db)).toHaveLength(7);
-    await db.close();
   });
 
   it('can be part of a transaction, which sees it at once', async () => {
-    const db = await openSmall();
+    await using db = await openSmall();
     const transaction = db.begin();
     transaction.clear({ prefix: 'a' });
     transaction.put('a2', 'new');
@@ -226,16 +216,15 @@ describe('clear', () => {
     await transaction.commit();
     expect(keysOf(db)).toEqual(['', 'a2', 'b1', 'b2']);
     await expect(other.commit()).rejects.toThrow(ConflictError);
-    await db.close();
   });
 
   it('is refused by a closed or read-only database', async () => {
-    const env = createSimEnv(1, undefined, { startJob });
+    const env = createDbEnv();
     const db = await openDb(env, WORKDIR);
     await db.put('a', 'v');
     await db.close();
     await expect(db.clear()).rejects.toThrow(ClosedError);
-    const reader = await openDb(createSimEnv(2, env.fs, { startJob }), WORKDIR, { readOnly: true });
+    const reader = await openDb(createDbEnv(2, env.fs), WORKDIR, { readOnly: true });
     await expect(reader.clear()).rejects.toThrow(ReadOnlyError);
     expect(await reader.count()).toBe(1);
     expect(reader.estimate()).toEqual({ rows: 1, bytes: 2 });
@@ -245,7 +234,7 @@ describe('clear', () => {
 
 describe('keys with an encoding', () => {
   it('have ranges of decoded keys, which exclude collections', async () => {
-    const db = await openTexts<number>();
+    await using db = await openTexts<number>();
     const numbers = db.collection<number, string>('numbers', {
       keyEncoding: 'ordered',
       valueEncoding: 'utf8',
@@ -274,23 +263,21 @@ describe('keys with an encoding', () => {
     expect([await db.count(), await numbers.count()]).toEqual([0, 1]);
     await numbers.clear();
     expect(db.collections()).toEqual([]);
-    await db.close();
   });
 
   it('may use the encoding of a single call', async () => {
-    const db = await openBytes();
+    await using db = await openBytes();
     await db.put(7, '', { keyEncoding: 'ordered' });
     await db.put(9, '', { keyEncoding: 'ordered' });
     expect(await db.count({ gt: 7, keyEncoding: 'ordered' })).toBe(1);
     await db.clear({ lte: 7, keyEncoding: 'ordered' });
     expect(await db.count()).toBe(1);
-    await db.close();
   });
 });
 
 describe('count', () => {
   it('counts as of the call or a snapshot, and does not block writers', async () => {
-    const db = await openSim();
+    await using db = await openSim();
     await db.batch(
       Array.from({ length: 5000 }, (_, i) => ({ type: 'put', key: `${i}`, value: '' })),
     );
@@ -301,7 +288,6 @@ describe('count', () => {
     expect(await db.count()).toBe(5000 - 1111);
     expect(await db.count({ snapshot, prefix: '1' })).toBe(1111);
     snapshot.close();
-    await db.close();
   });
 
   it('rejects with the reason of its signal, or when the database closes', async () => {
@@ -323,10 +309,9 @@ describe('count', () => {
   });
 
   it('refuses unknown names', async () => {
-    const db = await openSim();
+    await using db = await openSim();
     await expect(db.count({ prefx: 'a' } as object)).rejects.toThrow('did you mean "prefix"');
     await expect(db.count({}, { signl: 1 } as object)).rejects.toThrow('did you mean "signal"');
-    await db.close();
   });
 });
 

@@ -34,7 +34,7 @@ it('switches memtables on a file system without syncDirectoryLater', async () =>
 
 it('writes and exports tables with the compression option of a database', async () => {
   const env = newEnv();
-  const db = await openDb(env, '/db');
+  await using db = await openDb(env, '/db');
   const options = { compression: db.options.compression };
   const writer = new TableWriter(env, '/built', options);
   writer.put('key', new Uint8Array(3000));
@@ -43,5 +43,4 @@ it('writes and exports tables with the compression option of a database', async 
   expect(built.map(sizeOf)[0]).toBeLessThan(3000);
   await db.ingest(built.map(({ file }) => file));
   expect((await db.exportTables({}, '/exported', options)).map(sizeOf)[0]).toBeLessThan(3000);
-  await db.close();
 });

@@ -14,7 +14,7 @@ const ALAN: User = { name: 'Alan' };
 
 describe('a database with encodings', () => {
   it('writes and reads typed keys and values', async () => {
-    const db = await openTexts<User>();
+    await using db = await openTexts<User>();
     await db.put('ada', ADA);
     await db.put('alan', ALAN, { ttlMs: 60_000 });
     expect(db.get('ada')).toEqual(ADA);
@@ -29,7 +29,6 @@ describe('a database with encodings', () => {
     expect(db.scan().take(5)).toEqual([{ key: 'ada', value: ADA }]);
     await db.deleteRange('a', 'b');
     expect(db.scan().next()).toBeUndefined();
-    await db.close();
   });
 
   it('has every call that a database of bytes has', () => {
@@ -44,7 +43,7 @@ describe('a database with encodings', () => {
 
   it('accepts an encoding that reuses one buffer for all values', async () => {
     const buffer = Buffer.alloc(1);
-    const db = await openTexts<number>({
+    await using db = await openTexts<number>({
       encode: (n: number) => buffer.fill(n),
       decode: (bytes) => bytes[0],
     });
@@ -53,16 +52,14 @@ describe('a database with encodings', () => {
       { type: 'put', key: 'b', value: 2 },
     ]);
     expect(db.getMany(['a', 'b'])).toEqual([1, 2]);
-    await db.close();
   });
 
   // This test is here because a file that imports msgpackr itself gets its native decoder.
   it('keeps a byte order mark in msgpack, at every length', async () => {
-    const db = await openTexts('msgpack');
+    await using db = await openTexts('msgpack');
     const value = { '\uFEFFid': Array.from({ length: 300 }, (_, n) => `\uFEFF${'x'.repeat(n)}`) };
     await db.put('a', value);
     expect(db.get('a')).toEqual(value);
-    await db.close();
   });
 
   it('exports a range of typed keys', async () => {
@@ -79,7 +76,7 @@ describe('a database with encodings', () => {
   });
 
   it('compares values with their encoding in conditions', async () => {
-    const db = await openTexts<User>();
+    await using db = await openTexts<User>();
     await db.put('ada', ADA, { ifAbsent: true });
     await expect(db.put('ada', ALAN, { ifValue: ALAN })).rejects.toThrow(
       'a key does not have the expected value',
@@ -87,6 +84,5 @@ describe('a database with encodings', () => {
     await db.put('ada', ALAN, { ifValue: ADA });
     await db.batch([{ type: 'del', key: 'ada', ifValue: ALAN }]);
     expect(db.has('ada')).toBe(false);
-    await db.close();
   });
 });

@@ -6,7 +6,7 @@ import { openBytes, openTexts } from './fixture.js';
 const TUPLES = { keyEncoding: 'ordered', valueEncoding: 'json' } as const;
 
 it('gives a database and a collection their own changes, decoded, and resumes', async () => {
-  const db = await openTexts<number>();
+  await using db = await openTexts<number>();
   const visits = db.collection<[string, number], string>('visits', TUPLES);
   const [own, adas] = [db.watch(), visits.watch({ prefix: ['ada'] })];
   await visits.put(['adam', 1], 'other');
@@ -22,11 +22,10 @@ it('gives a database and a collection their own changes, decoded, and resumes', 
   const waiting = resumed.next();
   await resumed.return();
   expect((await waiting).done).toBe(true);
-  await db.close();
 });
 
 it('reports which keys a range delete includes', async () => {
-  const db = await openBytes();
+  await using db = await openBytes();
   const visits = db.collection<[string, number], string>('visits', TUPLES);
   const keys: [string, number][] = [
     ['ada', 1],
@@ -43,20 +42,18 @@ it('reports which keys a range delete includes', async () => {
     assert(change?.type === 'deleteRange');
     expect(keys.filter((key) => change.includes(key))).toEqual(expected);
   }
-  await db.close();
 });
 
 it('gives the bounds of a range delete without the name of the collection', async () => {
-  const db = await openBytes();
+  await using db = await openBytes();
   const files = db.collection('files');
   const watch = files.watch();
   await files.clear({ gte: Uint8Array.of(7) });
   expect((await watch.next()).value).toMatchObject({ start: Uint8Array.of(7), end: undefined });
-  await db.close();
 });
 
 it('ends at a change that cannot be decoded, with a token before it', async () => {
-  const db = await openBytes();
+  await using db = await openBytes();
   const watch = db.watch({ valueEncoding: 'json' });
   await db.put('a', '1');
   await db.put('b', 'no JSON');
@@ -71,5 +68,4 @@ it('ends at a change that cannot be decoded, with a token before it', async () =
   expect(third).toMatchObject({ value: { done: true } });
   const texts = db.watch({ after: watch.token as string, valueEncoding: 'utf8' });
   expect((await texts.next()).value).toMatchObject({ value: 'no JSON' });
-  await db.close();
 });

@@ -10,7 +10,7 @@ import { RotatingSecret, sharedSecretOf } from '../../src/env/shared-secret.js';
 import { ClientConnection } from '../../src/rpc/net/client-connection.js';
 import { TurnOutbox } from '../../src/rpc/net/turn-outbox.js';
 import type { AccessControl } from '../../src/rpc/services.js';
-import { answerOf, ask, FakeService, requestOf, RpcWorld } from '../rpc/rpc-world.js';
+import { ANONYMOUS, answerOf, ask, FakeService, requestOf, RpcWorld } from '../rpc/rpc-world.js';
 import { KeptLog, passwordOf, withAccount } from './catalogs.js';
 
 const NODE = '10.0.0.1';
@@ -92,14 +92,7 @@ describe('the handshake', () => {
 
   it('checks few guesses of one host, however many connections it opens, and does not delay other hosts', async () => {
     const guess = new Login('app', () => 'guess');
-    const identity = {
-      clusterId: '',
-      storeId: 0,
-      wantedStoreId: 0,
-      tls: undefined,
-      secret: undefined,
-      login: guess,
-    };
+    const identity = { ...ANONYMOUS, login: guess };
     const open = () =>
       ClientConnection.open(
         client,

@@ -2,12 +2,12 @@
 import { type Db, openDb } from '../../src/api/open.js';
 import { restoreWith } from '../../src/backup/restore/restore-workdir.js';
 import { checkWorkdir } from '../../src/engine/inspect/check-workdir.js';
-import { startJob } from '../../src/engine/jobs.js';
 import type { OpenOptions } from '../../src/engine/options.js';
 import type { StepPolicy } from '../../src/sim/env/inline-executor.js';
 import type { MemFs } from '../../src/sim/env/mem-fs.js';
-import { createSimEnv, type SimEnv } from '../../src/sim/env/sim-env.js';
+import type { SimEnv } from '../../src/sim/env/sim-env.js';
 import { SMALL } from '../crash/simulation.js';
+import { createDbEnv } from '../engine/db-fixture.js';
 
 export const BACKUPS = '/backups';
 
@@ -22,7 +22,7 @@ export async function openOn(
 }
 
 export function envOn(fs?: MemFs, seed = 1, policy?: StepPolicy): SimEnv {
-  return createSimEnv(seed, fs, { startJob, ...(policy === undefined ? {} : { policy }) });
+  return createDbEnv(seed, fs, policy === undefined ? {} : { policy });
 }
 
 /** Returns all rows as strings that distinguish any two states. */

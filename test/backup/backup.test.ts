@@ -13,14 +13,18 @@ import { writeMode } from '../../src/engine/files/mode-file.js';
 import { randomSteps } from '../../src/sim/env/inline-executor.js';
 import { SMALL } from '../crash/simulation.js';
 import { flip } from '../engine/db-fixture.js';
+import { closingAfterTest } from '../engine/open-for-test.js';
+import { createFile } from '../files.js';
 import { expectError, rejectionOf } from '../outcomes.js';
 import { BACKUPS, envOn, openOn, restoredRows, rowsOf } from './backup-fixture.js';
 
 const value = (i: number, bytes: number): string => `${i}.`.repeat(bytes).slice(0, bytes);
 
+const openForTest = closingAfterTest(openOn);
+
 describe('a backup', () => {
   it('has every write that was acknowledged before it, and none after', async () => {
-    const { db, env } = await openOn();
+    const { db, env } = await openForTest();
     for (let i = 0; i < 200; i++) await db.put(`k${i % 60}`, value(i, i % 5 === 0 ? 900 : 40));
     await db.deleteRange('k3', 'k4');
     const rows = rowsOf(db);
@@ -31,7 +35,6 @@ describe('a backup', () => {
     expect([first.id, second.id]).toEqual([1, 2]);
     expect(await restoredRows(env.fs, 1)).toEqual(rows);
     expect(await restoredRows(env.fs)).toEqual(later);
-    await db.close();
   });
 
   it('of an empty database restores an empty database', async () => {
@@ -42,7 +45,7 @@ describe('a backup', () => {
   });
 
   it('copies no file that an earlier backup already has', async () => {
-    const { db } = await openOn();
+    const { db } = await openForTest();
     for (let i = 0; i < 100; i++) await db.put(`k${i}`, value(i, i % 5 === 0 ? 900 : 40));
     const first = await db.backup(BACKUPS);
     expect(first.newFiles).toBe(first.files);
@@ -53,7 +56,6 @@ describe('a backup', () => {
       copiedBytes: 0,
       linkedBytes: 0,
     });
-    await db.close();
   });
 
   it('is not affected by later writes to the database or to a restored one', async () => {
@@ -123,7 +125,7 @@ describe('a backup', () => {
 
 describe('beside a writing process', () => {
   it('a reader backs up the current state, and copies only what is new', async () => {
-    const { db, env } = await openOn(undefined, 1, {
+    const { db, env } = await openForTest(undefined, 1, {
       memtableBytes: 1 << 20,
       valueLogFileBytes: 1 << 20,
     });
@@ -149,13 +151,12 @@ describe('beside a writing process', () => {
     await late;
     expect(await restoredRows(env.fs, undefined, '/elsewhere')).toEqual(rows);
     await reader.close();
-    await db.close();
   });
 });
 
 describe('a directory of backups', () => {
   it('names a corrupt file, and recovers once that file is removed', async () => {
-    const { db, env } = await openOn();
+    const { db, env } = await openForTest();
     for (let i = 0; i < 50; i++) await db.put(`k${i}`, value(i, 400));
     await db.backup(BACKUPS);
     await db.backup(BACKUPS, { link: false });
@@ -164,9 +165,7 @@ describe('a directory of backups', () => {
     const copy = env.fs.readFile(file);
     // The file is a hard link, so corrupting it in place would corrupt the database too.
     env.fs.remove(file);
-    const other = env.fs.open(file, 'create');
-    other.write(copy, 0, copy.length, 0);
-    other.close();
+    createFile(env.fs, file, copy);
     flip(env.fs, file, 100, 1);
     const { isSound, damage } = await verifyWith(env, BACKUPS);
     expect(isSound).toBe(false);
@@ -182,11 +181,10 @@ describe('a directory of backups', () => {
       isSound: true,
       backups: [1, 2, 3],
     });
-    await db.close();
   });
 
   it('keeps the newest, and the files that they need', async () => {
-    const { db, env } = await openOn();
+    const { db, env } = await openForTest();
     const states: string[][] = [];
     for (let id = 1; id <= 4; id++) {
       for (let i = 0; i < 60; i++) await db.put(`k${i}`, value(id * i, 500));
@@ -201,11 +199,10 @@ describe('a directory of backups', () => {
     expect(await restoredRows(env.fs, 3)).toEqual(states[2]);
     expect(await restoredRows(env.fs, 4)).toEqual(states[3]);
     expect((await db.backup(BACKUPS)).id).toBe(5);
-    await db.close();
   });
 
   it('loses nothing on a full disk, and leaves no unusable files', async () => {
-    const { db, env } = await openOn();
+    const { db, env } = await openForTest();
     for (let i = 0; i < 80; i++) await db.put(`k${i}`, value(i, 900));
     const rows = rowsOf(db);
     await db.backup(BACKUPS, { link: false });
@@ -224,14 +221,13 @@ describe('a directory of backups', () => {
     expect(await restoredRows(env.fs)).toEqual(rows);
     await db.backup(BACKUPS);
     expect(await restoredRows(env.fs)).toEqual(rowsOf(db));
-    await db.close();
   });
 
   it.each([
     ['before the rename of its record removes its files', false],
     ['after the rename of its record keeps its files', true],
   ])('a disk that fills up %s', async (_, isRenamed) => {
-    const { db, env } = await openOn();
+    const { db, env } = await openForTest();
     await db.put('k', 'v');
     const record = `${BACKUPS}/000001.backup`;
     let hasDraft = false;
@@ -244,11 +240,10 @@ describe('a directory of backups', () => {
     env.fs.onOperation = undefined;
     if (isRenamed) expect(await restoredRows(env.fs)).toEqual(rowsOf(db));
     else expect(env.fs.list(`${BACKUPS}/files`)).toEqual([]);
-    await db.close();
   });
 
   it('reuses the files that an aborted backup has copied', async () => {
-    const { db, env } = await openOn();
+    const { db, env } = await openForTest();
     for (let i = 0; i < 200; i++) await db.put(`k${i}`, value(i, 900));
     const controller = new AbortController();
     const reason = new Error('enough');
@@ -266,13 +261,12 @@ describe('a directory of backups', () => {
     const { files, newFiles } = await db.backup(BACKUPS, { link: false });
     expect(newFiles).toBe(files - 2);
     expect(await restoredRows(env.fs)).toEqual(rowsOf(db));
-    await db.close();
   });
 });
 
 describe('refused with a reason', () => {
   it.each(['table', 'value'])('a database with a corrupt %s, which is named', async (what) => {
-    const { db, env } = await openOn();
+    const { db, env } = await openForTest();
     for (let i = 0; i < 200; i++) await db.put(`k${i}`, value(i, 900));
     await db.put('last', value(1, 900));
     await db.flush();
@@ -286,7 +280,6 @@ describe('refused with a reason', () => {
     flip(env.fs, file, 300, 1);
     await db.backup(BACKUPS);
     expect(await restoredRows(env.fs)).toEqual(rowsOf(db));
-    await db.close();
   });
 
   it('a target that is not a backup directory, or is inside the database', async () => {
@@ -309,7 +302,7 @@ describe('refused with a reason', () => {
   });
 
   it('the newest of several databases, but not of one that was restored elsewhere', async () => {
-    const { db, env } = await openOn();
+    const { db, env } = await openForTest();
     for (let i = 0; i < 100; i++) await db.put(`k${i}`, value(i, 900));
     await db.backup(BACKUPS);
     await restoreWith(env, BACKUPS, '/moved');
@@ -324,22 +317,20 @@ describe('refused with a reason', () => {
     await other.close();
     await expect(restoreWith(env, BACKUPS, '/new')).rejects.toThrow('several databases');
     expect(await restoredRows(env.fs, 1)).toEqual(rowsOf(db));
-    await db.close();
   });
 
   it('an open of the directory of backups, which would look like an empty database', async () => {
-    const { db, env } = await openOn();
+    const { db, env } = await openForTest();
     await db.backup(BACKUPS);
     const before = env.fs.list(BACKUPS);
     for (const readOnly of [false, true]) {
       await expect(openDb(env, BACKUPS, { readOnly })).rejects.toThrow('it holds backups');
     }
     expect(env.fs.list(BACKUPS)).toEqual(before);
-    await db.close();
   });
 
   it('a concurrent second backup, and a restore into a directory that is not empty', async () => {
-    const { db, env } = await openOn();
+    const { db, env } = await openForTest();
     await db.put('k', 'v');
     await db.backup(BACKUPS);
     const held = await BackupDirectory.claim(env, BACKUPS);
@@ -351,7 +342,6 @@ describe('refused with a reason', () => {
     await expect(restoreWith(env, BACKUPS, '/x', { id: 9 })).rejects.toMatchObject({
       code: 'NOKV_NOT_FOUND',
     });
-    await db.close();
   });
 
   it('a replica of a cluster, and a record of a later version', async () => {

@@ -7,8 +7,7 @@ import { listWith } from '../../src/backup/list-backups.js';
 import { pruneWith } from '../../src/backup/prune-backups.js';
 import { restoreWith } from '../../src/backup/restore/restore-workdir.js';
 import { snapshotEdit } from '../../src/engine/manifest/version.js';
-import { startJob } from '../../src/engine/jobs.js';
-import { createSimEnv } from '../../src/sim/env/sim-env.js';
+import { createDbEnv } from '../engine/db-fixture.js';
 import { BACKUPS, envOn, restoredRows } from './backup-fixture.js';
 
 class Host {
@@ -20,12 +19,11 @@ class Host {
     const { fs, clock } = this.env;
     for (const count of writes) {
       clock.advance(1000);
-      const env = createSimEnv(++this.#seed, fs, { startJob, clock });
-      const db = await openDb(env, workdir, { manifestRewriteBytes: 4096 });
+      const env = createDbEnv(++this.#seed, fs, { clock });
+      await using db = await openDb(env, workdir, { manifestRewriteBytes: 4096 });
       for (let i = 0; i < count; i++) await db.put('row', workdir);
       await db.compact();
       await db.backup(BACKUPS);
-      await db.close();
     }
   }
 

@@ -5,12 +5,18 @@ import { startCluster } from '../simulated-cluster.js';
 import { text } from '../utf8.js';
 import { intercept } from './intercept.js';
 
-it('serves one region while large writes to another are stuck', async () => {
+/** Starts one store with two regions, and a client that knows the routes to both. */
+async function twoRegions() {
   const world = await startCluster({ cuts: ['n'], stores: [1] });
   const db = await world.connect();
   await world.settled(db.put('z', 'before'));
   await world.settled(db.getMany(['a', 'z']));
   const { clock } = world.clientEnv();
+  return { world, db, clock };
+}
+
+it('serves one region while large writes to another are stuck', async () => {
+  const { world, db, clock } = await twoRegions();
   let [arrived, released] = [0, 0];
   intercept(async (call, handle) => {
     if (call.kind === 'write' && ++arrived === 1) {
@@ -27,11 +33,7 @@ it('serves one region while large writes to another are stuck', async () => {
 });
 
 it('serves one region while the calls to another exceed the limit on running calls', async () => {
-  const world = await startCluster({ cuts: ['n'], stores: [1] });
-  const db = await world.connect();
-  await world.settled(db.put('z', 'before'));
-  await world.settled(db.getMany(['a', 'z']));
-  const { clock } = world.clientEnv();
+  const { world, db, clock } = await twoRegions();
   let isStuck = true;
   const end = clock.sleep(4000).then(() => (isStuck = false));
   intercept(async (call, handle) => {
@@ -45,11 +47,7 @@ it('serves one region while the calls to another exceed the limit on running cal
 });
 
 it('serves one region while the stuck calls to another begin with an estimate', async () => {
-  const world = await startCluster({ cuts: ['n'], stores: [1] });
-  const db = await world.connect();
-  await world.settled(db.put('z', 'before'));
-  await world.settled(db.getMany(['a', 'z']));
-  const { clock } = world.clientEnv();
+  const { world, db, clock } = await twoRegions();
   let [isStuck, hasArrived] = [true, false];
   const end = clock.sleep(4000).then(() => (isStuck = false));
   intercept(async (call, handle) => {

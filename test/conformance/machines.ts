@@ -6,7 +6,7 @@ import { startJob } from '../../src/engine/jobs.js';
 import type { OpenOptions } from '../../src/engine/options.js';
 import { InlineExecutor } from '../../src/sim/env/inline-executor.js';
 import { createNodeEnv } from '../../src/env/node-env.js';
-import { createSimEnv } from '../../src/sim/env/sim-env.js';
+import { createDbEnv } from '../engine/db-fixture.js';
 import { temporaryDirectory } from '../env/temp-directory.js';
 
 /** One workdir on one machine. */
@@ -24,11 +24,10 @@ export const MACHINES: readonly (readonly [string, () => Machine])[] = [
 ];
 
 function simulatedMachine(): Machine {
-  const first = createSimEnv(1, undefined, { startJob });
+  const first = createDbEnv();
   const { clock, fs } = first;
   return {
-    open: (options, directory = '/db') =>
-      openDb(createSimEnv(1, fs, { startJob, clock }), directory, options),
+    open: (options, directory = '/db') => openDb(createDbEnv(1, fs, { clock }), directory, options),
     advance: (ms) => clock.advance(ms),
     nowMs: () => clock.nowMs(),
   };

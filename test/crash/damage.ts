@@ -3,6 +3,7 @@ import type { OpenOptions } from '../../src/engine/options.js';
 import { KEEP_UNSYNCED } from '../../src/sim/env/mem-crash.js';
 import { MemFs } from '../../src/sim/env/mem-fs.js';
 import { filesBelow } from '../engine/db-fixture.js';
+import { overwrite, truncate } from '../files.js';
 import { History, type Write } from './history.js';
 import { openOn, WORKDIR } from './simulation.js';
 
@@ -89,7 +90,7 @@ export function* damages(fs: MemFs): Generator<Damage, void, void> {
         path,
         what: `${path} of ${content.length} bytes cut to ${length}`,
         isLogCut: path.endsWith('.wal'),
-        apply: (disk) => resize(disk, path, length),
+        apply: (disk) => truncate(disk, path, length),
       };
     }
     for (let start = 0; start < content.length; start += 512) {
@@ -108,14 +109,6 @@ export function* damages(fs: MemFs): Generator<Damage, void, void> {
   }
 }
 
-function resize(disk: MemFs, path: string, length: number): void {
-  const file = disk.open(path, 'update');
-  file.truncate(length);
-  file.close();
-}
-
 function write(disk: MemFs, path: string, at: number, count: number, byte: number): void {
-  const file = disk.open(path, 'update');
-  file.write(Buffer.alloc(count, byte), 0, count, at);
-  file.close();
+  overwrite(disk, path, at, Buffer.alloc(count, byte));
 }

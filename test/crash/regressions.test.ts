@@ -1,24 +1,23 @@
 /** One minimal case for each bug that the crash tests found. */
 import { describe, expect, it } from 'vitest';
 import { openDb } from '../../src/engine/db.js';
-import { startJob } from '../../src/engine/jobs.js';
 import { RUN_MANUALLY } from '../../src/sim/env/inline-executor.js';
 import { KEEP_UNSYNCED, LOSE_UNSYNCED } from '../../src/sim/env/mem-crash.js';
 import { MemFs } from '../../src/sim/env/mem-fs.js';
-import { createSimEnv } from '../../src/sim/env/sim-env.js';
-import { filesBelow } from '../engine/db-fixture.js';
+import { createDbEnv, filesBelow } from '../engine/db-fixture.js';
+import { truncate } from '../files.js';
 import { readContent } from './history.js';
 import { openOn, SMALL, WORKDIR } from './simulation.js';
 
 describe('recovery', () => {
   it('opens when its own first edit rewrites the manifest, as after a power loss', async () => {
-    const env = createSimEnv(1, undefined, { startJob });
+    const env = createDbEnv();
     const db = await openDb(env, '/db', {});
     await db.put('a', '1');
     await db.sync();
     const after = env.fs.crashClone(KEEP_UNSYNCED);
     await db.close();
-    const reopened = await openDb(createSimEnv(2, after, { startJob }), '/db', {});
+    const reopened = await openDb(createDbEnv(2, after), '/db', {});
     expect(Buffer.from(reopened.get('a') ?? '').toString()).toBe('1');
     await reopened.close();
     expect(after.list('/db').filter((name) => name.startsWith('MANIFEST-'))).toHaveLength(1);
@@ -27,7 +26,7 @@ describe('recovery', () => {
 
 describe('close', () => {
   it('is recognized as clean by the next open, also if its edit triggers a manifest rewrite', async () => {
-    const env = createSimEnv(1, undefined, { startJob });
+    const env = createDbEnv();
     for (let round = 0; round < 40; round++) {
       const { db } = await openOn(env.fs, { manifestRewriteBytes: 4096 });
       expect(db.recovery.wasCleanClose || db.recovery.isNew, `round ${round}`).toBe(true);
@@ -174,9 +173,7 @@ describe('a manifest that has lost its end', () => {
     await second.flush();
     if (ending === 'closed') await second.close();
     const disk = fs.killClone();
-    const file = disk.open(path, 'update');
-    file.truncate(before);
-    file.close();
+    truncate(disk, path, before);
     await expect(openOn(disk, {})).rejects.toThrow('MANIFEST-000001');
     expect(disk.list(WORKDIR).filter((name) => name.endsWith('.sst'))).toHaveLength(1);
   });

@@ -9,13 +9,12 @@ import {
   tableName,
   walName,
 } from '../../src/engine/files/file-names.js';
-import { startJob } from '../../src/engine/jobs.js';
 import { loadManifest } from '../../src/engine/manifest/manifest-reader.js';
 import type { OpenOptions } from '../../src/engine/options.js';
 import type { StepPolicy } from '../../src/sim/env/inline-executor.js';
 import type { MemFs } from '../../src/sim/env/mem-fs.js';
-import { createSimEnv, type SimEnv } from '../../src/sim/env/sim-env.js';
-import { filesBelow, UNCOMPRESSED } from '../engine/db-fixture.js';
+import type { SimEnv } from '../../src/sim/env/sim-env.js';
+import { createDbEnv, filesBelow, UNCOMPRESSED } from '../engine/db-fixture.js';
 
 export const WORKDIR = '/db';
 
@@ -49,7 +48,7 @@ export async function openOn(
   seed = 1,
   policy?: StepPolicy,
 ): Promise<Opened> {
-  const env = createSimEnv(seed, fs, policy === undefined ? { startJob } : { startJob, policy });
+  const env = createDbEnv(seed, fs, policy === undefined ? {} : { policy });
   return { db: await openDb(env, WORKDIR, options), env };
 }
 

@@ -5,12 +5,11 @@ import { restoreWith } from '../../src/backup/restore/restore-workdir.js';
 import { Prng } from '../../src/base/prng.js';
 import { CLUSTER, writeMode } from '../../src/engine/files/mode-file.js';
 import { checkWorkdir } from '../../src/engine/inspect/check-workdir.js';
-import { startJob } from '../../src/engine/jobs.js';
 import type { OpenOptions } from '../../src/engine/options.js';
 import { openClusterDb } from '../../src/engine/region/cluster-db.js';
 import { valueLogBytes } from '../../src/engine/table-meta.js';
-import { createSimEnv, type SimEnv } from '../../src/sim/env/sim-env.js';
-import { rowsOf, text, WORKDIR } from './db-fixture.js';
+import type { SimEnv } from '../../src/sim/env/sim-env.js';
+import { createDbEnv, rowsOf, text, WORKDIR } from './db-fixture.js';
 
 const KEYS = Array.from({ length: 60 }, (_, i) => `key-${String(i).padStart(2, '0')}`);
 /** Every other value goes to the value log. */
@@ -18,7 +17,6 @@ const valueOf = (i: number): string => `value ${i} `.repeat(i % 2 === 0 ? 100 : 
 const ROWS = KEYS.map((key, i) => `${key}=${valueOf(i)}`);
 const VALUE_BYTES = KEYS.reduce((sum, _, i) => sum + valueOf(i).length, 0);
 
-const envOn = (fs?: SimEnv['fs'], seed = 1): SimEnv => createSimEnv(seed, fs, { startJob });
 const fill = (db: Pick<Db, 'batch'>): Promise<void> =>
   db.batch(KEYS.map((key, i) => ({ type: 'put', key, value: valueOf(i) })));
 const tablesOf = (db: Db) => [...db.parts.tree.current.tables()];
@@ -26,7 +24,7 @@ const storedValueBytes = (db: Db): number =>
   tablesOf(db).reduce((sum, { meta }) => sum + valueLogBytes(meta), 0);
 
 async function filled(options: OpenOptions = {}): Promise<{ db: Db; env: SimEnv }> {
-  const env = envOn();
+  const env = createDbEnv();
   const db = await openDb(env, WORKDIR, options);
   await fill(db);
   return { db, env };
@@ -49,7 +47,7 @@ describe('a new database', () => {
   it('reports the same rows and sizes from the memtable, the WAL, the tables and a backup', async () => {
     const { db, env } = await filled();
     expectRows(db);
-    const killed = await openDb(envOn(env.fs.killClone(), 2), WORKDIR);
+    const killed = await openDb(createDbEnv(2, env.fs.killClone()), WORKDIR);
     expectRows(killed);
     await killed.close();
     await db.flush();
@@ -61,13 +59,12 @@ describe('a new database', () => {
     await db.close();
     await restoreWith(env, '/backups', '/restored');
     expect((await checkWorkdir(env, '/restored')).findings).toEqual([]);
-    const restored = await openDb(envOn(env.fs, 3), '/restored');
+    await using restored = await openDb(createDbEnv(3, env.fs), '/restored');
     expectRows(restored);
-    await restored.close();
   });
 
   it('gives the values to watchers and to exported tables', async () => {
-    const db = await openDb(envOn(), WORKDIR);
+    await using db = await openDb(createDbEnv(), WORKDIR);
     const watch = db.watch();
     await fill(db);
     await db.flush();
@@ -81,7 +78,6 @@ describe('a new database', () => {
     await db.clear();
     await db.ingest(tables.map(({ file }) => file));
     expect(rowsOf(db.scan())).toEqual(ROWS);
-    await db.close();
   });
 
   it.each([
@@ -94,7 +90,7 @@ describe('a new database', () => {
       const { db: first, env } = await filled({ compression: before });
       await fill(first);
       await first.close();
-      const db = await openDb(envOn(env.fs, 2), WORKDIR, { compression: after });
+      const db = await openDb(createDbEnv(2, env.fs), WORKDIR, { compression: after });
       await db.compact();
       await db.collectValueLog({ ratio: 0.1 });
       expect(
@@ -114,7 +110,7 @@ describe('a new database', () => {
     await fill(first);
     await first.flush();
     await first.close();
-    const db = await openDb(envOn(env.fs, 2), WORKDIR, { ...options, compression: 'none' });
+    const db = await openDb(createDbEnv(2, env.fs), WORKDIR, { ...options, compression: 'none' });
     await db.compact();
     const sizes = tablesOf(db).map(({ meta }) => meta.bytes);
     expect(Math.max(...sizes)).toBeLessThan(3 * options.tableBytes);
@@ -124,7 +120,7 @@ describe('a new database', () => {
 
   it('builds large blocks of rows that compress, and the usual table of rows that do not', async () => {
     const blocksOf = async (compression: 'auto' | 'none', isNoise: boolean) => {
-      const db = await openDb(envOn(), WORKDIR, { compression });
+      const db = await openDb(createDbEnv(), WORKDIR, { compression });
       const random = new Prng(1);
       for (const key of KEYS) {
         const value = new Uint8Array(1000);
@@ -145,10 +141,10 @@ describe('a new database', () => {
 });
 
 it('a store measures its regions before compression', async () => {
-  const env = envOn();
+  const env = createDbEnv();
   await (await openDb(env, WORKDIR)).close();
   writeMode(env.fs, WORKDIR, { mode: CLUSTER });
-  const store = await openClusterDb(envOn(env.fs, 2), WORKDIR, {});
+  const store = await openClusterDb(createDbEnv(2, env.fs), WORKDIR, {});
   await fill(store.db);
   await store.db.flush();
   expect(store.sizes().bytesIn(undefined, undefined) / VALUE_BYTES).toBeCloseTo(1, 1);

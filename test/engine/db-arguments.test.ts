@@ -1,10 +1,9 @@
 /** Wrong arguments of calls: refused with an error that names what is wrong, and nothing is written. */
 import { describe, expect, it } from 'vitest';
 import { type Db, openDb } from '../../src/engine/db.js';
-import { startJob } from '../../src/engine/jobs.js';
 import type { OpenOptions } from '../../src/engine/options.js';
-import { createSimEnv } from '../../src/sim/env/sim-env.js';
-import { openSim, reopen, rowsOf, TINY, WORKDIR } from './db-fixture.js';
+import { createDbEnv, openSim, reopen, rowsOf, TINY, WORKDIR } from './db-fixture.js';
+import { openForTest } from './open-for-test.js';
 
 /** A call as plain JavaScript makes it, without types to keep it from going wrong. */
 type Untyped = Record<string, (...args: unknown[]) => unknown>;
@@ -73,11 +72,10 @@ describe('Db', () => {
     ['batch', [[{ type: 'put', key: 'k', val: 'v' }]], 'unknown name "val"; did you mean "value"?'],
     ['batch', [[{ type: 'del', key: 'k' }], { durability: 1 }], 'durability must be os or disk'],
   ])('%s(%j) is refused, and writes nothing', async (call, args, message) => {
-    const { db } = await openSim(TINY);
+    const { db } = await openForTest(TINY);
     await db.put('k', 'kept');
     await expect(async () => untyped(db)[call]?.(...args)).rejects.toThrow(message);
     expect(rowsOf(db.scan())).toEqual(['k=kept']);
-    await db.close();
   });
 
   it.each([
@@ -114,9 +112,8 @@ describe('Db', () => {
     ['iterator', [{ reverse: true }], 'unknown name "reverse"'],
     ['iterator', [{ keysOnly: true }], 'unknown name "keysOnly"'],
   ])('%s(%j) is refused', async (call, args, message) => {
-    const { db } = await openSim(TINY);
+    const { db } = await openForTest(TINY);
     expect(() => untyped(db)[call]?.(...args)).toThrow(message);
-    await db.close();
   });
 });
 
@@ -135,11 +132,10 @@ describe('Transaction', () => {
     ['del', ['k', null], 'options: they must be an object'],
     ['deleteRange', ['a', 'z', null], 'options: they must be an object'],
   ])('%s(%j) is refused', async (call, args, message) => {
-    const { db } = await openSim(TINY);
+    const { db } = await openForTest(TINY);
     const transaction = db.begin();
     expect(() => (transaction as unknown as Untyped)[call]?.(...args)).toThrow(message);
     transaction.rollback();
-    await db.close();
   });
 });
 
@@ -188,7 +184,7 @@ describe('openDb', () => {
     ],
     [null, 'The options must be an object'],
   ])('refuses the options %j', async (options, message) => {
-    const env = createSimEnv(1, undefined, { startJob });
+    const env = createDbEnv();
     await expect(openDb(env, WORKDIR, options as object)).rejects.toThrow(message);
   });
 
@@ -247,7 +243,7 @@ describe('openDb', () => {
           return 'a';
         },
       };
-      const env = { ...createSimEnv(2, fs, { startJob, clock }), trace };
+      const env = { ...createDbEnv(2, fs, { clock }), trace };
       const opening = openDb(env, WORKDIR, { readOnly, valuePolicies: [policy] });
       await expect(opening).rejects.toThrow('too late');
       expect(fs.openFiles).toBe(0);

@@ -28,30 +28,37 @@ export interface OpenedDb {
   readonly env: SimEnv;
 }
 
-export async function openSim(
-  options: OpenOptions = {},
-  envOptions: SimEnvOptions = {},
-): Promise<OpenedDb> {
-  const env = createSimEnv(1, undefined, { startJob, ...envOptions });
-  return { db: await openDb(env, WORKDIR, { ...UNCOMPRESSED, ...options }), env };
+/**
+ * Returns a simulated process that can run the engine's background jobs. Without `fs`, its disk is empty. Closing a database closes its
+ * executor, so each open needs a new environment on the same disk.
+ */
+export function createDbEnv(seed = 1, fs?: MemFs, options: SimEnvOptions = {}): SimEnv {
+  return createSimEnv(seed, fs, { startJob, ...options });
 }
 
-/** The same disk, by a new process; the old one must be closed. */
-export async function reopen(before: OpenedDb, options: OpenOptions = {}): Promise<OpenedDb> {
-  const env = createSimEnv(2, before.env.fs, { startJob, clock: before.env.clock });
-  return { db: await openDb(env, WORKDIR, { ...UNCOMPRESSED, ...options }), env };
+/** `await using` closes the database at the end of the block. */
+type DisposableDb = OpenedDb & AsyncDisposable;
+
+async function openIn(env: SimEnv, options: OpenOptions = {}): Promise<DisposableDb> {
+  const db = await openDb(env, WORKDIR, { ...UNCOMPRESSED, ...options });
+  return { db, env, [Symbol.asyncDispose]: () => db.close() };
 }
 
-/** The process dies without a word; the disk stays. */
-export async function killAndReopen(
-  before: OpenedDb,
-  options: OpenOptions = {},
-): Promise<OpenedDb> {
-  const disk = before.env.fs.killClone();
-  before.env.fs.halt();
-  before.env.executor.abandon();
-  const env = createSimEnv(3, disk, { startJob, clock: before.env.clock });
-  return { db: await openDb(env, WORKDIR, { ...UNCOMPRESSED, ...options }), env };
+export function openSim(options?: OpenOptions, envOptions?: SimEnvOptions): Promise<DisposableDb> {
+  return openIn(createDbEnv(1, undefined, envOptions), options);
+}
+
+/** Opens the same disk in a new process. The old database must be closed. */
+export function reopen({ env }: OpenedDb, options?: OpenOptions): Promise<DisposableDb> {
+  return openIn(createDbEnv(2, env.fs, { clock: env.clock }), options);
+}
+
+/** Kills the process without closing the database, and opens its disk in a new process. */
+export function killAndReopen({ env }: OpenedDb, options?: OpenOptions): Promise<DisposableDb> {
+  const disk = env.fs.killClone();
+  env.fs.halt();
+  env.executor.abandon();
+  return openIn(createDbEnv(3, disk, { clock: env.clock }), options);
 }
 
 export function text(bytes: Uint8Array | undefined): string | undefined {

@@ -1,5 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import { killAndReopen, openSim, rowsOf } from './db-fixture.js';
+import { openForTest } from './open-for-test.js';
 
 const keyOf = (i: number): string => `q${String(i).padStart(6, '0')}`;
 
@@ -17,16 +18,14 @@ describe('range deletes', () => {
     await db.compact();
     expect(rowsOf(db.scan())).toEqual([`${keyOf(2000)}=v`]);
     await db.deleteRange(keyOf(0), keyOf(3000));
-    const again = await killAndReopen(opened);
+    await using again = await killAndReopen(opened);
     expect(rowsOf(again.db.scan())).toEqual([]);
-    await again.db.close();
   });
 
   it('that do not overlap stay in memory as long as anything', async () => {
-    const { db } = await openSim();
+    const { db } = await openForTest();
     for (let i = 0; i < 3000; i++) await db.deleteRange(keyOf(2 * i), keyOf(2 * i + 1));
     expect(db.stats().flush.completed).toBe(0);
-    await db.close();
   });
 
   it('of a batch, each within the next one, are taken, flushed, recovered and compacted', async () => {
@@ -42,17 +41,16 @@ describe('range deletes', () => {
       })),
     );
     expect(rowsOf(db.scan())).toEqual(['x=v']);
-    const again = await killAndReopen(opened);
+    await using again = await killAndReopen(opened);
     expect(rowsOf(again.db.scan())).toEqual(['x=v']);
     await again.db.flush();
     expect(rowsOf(again.db.scan())).toEqual(['x=v']);
     await again.db.compact();
     expect(rowsOf(again.db.scan())).toEqual(['x=v']);
-    await again.db.close();
   });
 
   it('with versions, each within the next one, stay and are read right', async () => {
-    const { db } = await openSim();
+    const { db } = await openForTest();
     await db.put(keyOf(5), 'v', { version: 1 });
     for (let i = 0; i < 1500; i++) await db.deleteRange(keyOf(0), keyOf(i + 1), { version: i + 2 });
     await db.compact();
@@ -60,6 +58,5 @@ describe('range deletes', () => {
     expect(db.get(keyOf(5), { version: 6 })).toEqual(Uint8Array.from(Buffer.from('v')));
     expect(db.get(keyOf(5), { version: 7 })).toBeUndefined();
     expect([...db.versions(keyOf(1498))].map(({ version }) => version)).toEqual([1501, 1500]);
-    await db.close();
   });
 });

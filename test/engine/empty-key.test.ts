@@ -3,10 +3,8 @@ import { describe, expect, it } from 'vitest';
 import { openDb } from '../../src/engine/db.js';
 import { TableWriter } from '../../src/engine/external/table-writer.js';
 import { checkWorkdir } from '../../src/engine/inspect/check-workdir.js';
-import { startJob } from '../../src/engine/jobs.js';
 import { attachWith } from '../../src/engine/shared/reader.js';
-import { createSimEnv } from '../../src/sim/env/sim-env.js';
-import { killAndReopen, openSim, rowsOf, text, WORKDIR } from './db-fixture.js';
+import { createDbEnv, killAndReopen, openSim, rowsOf, text, WORKDIR } from './db-fixture.js';
 import { ThreadHub, WRITER } from './shared/thread-hub.js';
 
 describe('the empty key', () => {
@@ -49,15 +47,14 @@ describe('the empty key', () => {
     expect(transaction.get('')).toBeUndefined();
     await db.put('', 'L'.repeat(99));
     await expect(transaction.commit()).rejects.toThrow();
-    const again = await killAndReopen(opened, { valueThreshold: 64 });
+    await using again = await killAndReopen(opened, { valueThreshold: 64 });
     expect(again.db.get('')).toHaveLength(99);
-    await again.db.close();
   });
 
   it('is read by other threads', async () => {
-    const env = createSimEnv(1, undefined, { startJob });
+    const env = createDbEnv();
     const hub = new ThreadHub();
-    const db = await openDb({ ...env, threads: hub.thread(WRITER) }, WORKDIR);
+    await using db = await openDb({ ...env, threads: hub.thread(WRITER) }, WORKDIR);
     await db.put('', 'before');
     const reader = attachWith({ ...env, threads: hub.thread(2) }, db.handle);
     expect(text(reader.get(''))).toBe('before');
@@ -65,7 +62,6 @@ describe('the empty key', () => {
     expect(text(reader.get(''))).toBe('after');
     expect(rowsOf(reader.scan({ lte: '' }))).toEqual(['=after']);
     reader.close();
-    await db.close();
   });
 
   it('survives an export and an ingest, and passes a workdir check', async () => {

@@ -3,11 +3,10 @@ import { describe, expect, it } from 'vitest';
 import { type Db, openDb } from '../../src/engine/db.js';
 import { TableWriter } from '../../src/engine/external/table-writer.js';
 import { walName } from '../../src/engine/files/file-names.js';
-import { startJob } from '../../src/engine/jobs.js';
 import { RUN_MANUALLY } from '../../src/sim/env/inline-executor.js';
 import type { MemFs } from '../../src/sim/env/mem-fs.js';
-import { createSimEnv, type SimEnv } from '../../src/sim/env/sim-env.js';
-import { FLUSH_MANUALLY, openSim, rowsOf, TINY, WORKDIR } from './db-fixture.js';
+import type { SimEnv } from '../../src/sim/env/sim-env.js';
+import { createDbEnv, FLUSH_MANUALLY, openSim, rowsOf, TINY, WORKDIR } from './db-fixture.js';
 
 async function ingest(db: Db, env: SimEnv, key: string): Promise<void> {
   const writer = new TableWriter(env, '/in', {});
@@ -47,7 +46,7 @@ describe('a tailer', () => {
     const { db, env } = await openSim(TINY);
     await db.put('a', '1');
     const disk = movingDisk(env.fs.clone());
-    const simEnv = createSimEnv(9, disk.fs, { startJob, clock: env.clock });
+    const simEnv = createDbEnv(9, disk.fs, { clock: env.clock });
     const readerEnv = { ...simEnv, host: env.host, fs: disk.fs };
     const reader = await openDb(readerEnv, WORKDIR, { ...TINY, readOnly: true });
     await db.put('b', '2');
@@ -68,7 +67,7 @@ describe('a tailer', () => {
     };
     const { db, env } = await openSim(options, { policy: FLUSH_MANUALLY });
     const readerEnv = {
-      ...createSimEnv(9, env.fs, { startJob, clock: env.clock }),
+      ...createDbEnv(9, env.fs, { clock: env.clock }),
       host: env.host,
     };
     const narrow = { ...options, memtableCount: 2, readOnly: true };
@@ -99,7 +98,7 @@ describe('a tailer', () => {
       choose: ({ kind, path, count, sector }) =>
         kind === 'sector' && path.endsWith(first) && (sector as number) > 10 ? 0 : count - 1,
     });
-    const reader = await openDb(createSimEnv(2, crashed, { startJob }), WORKDIR, {
+    const reader = await openDb(createDbEnv(2, crashed), WORKDIR, {
       readOnly: true,
     });
     expect(keysOf(reader)).toEqual(['a=']);

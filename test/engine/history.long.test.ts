@@ -10,12 +10,11 @@ import { type ClusterDb, openClusterDb } from '../../src/engine/region/cluster-d
 import { openDb } from '../../src/engine/db.js';
 import { KIND_DELETE, KIND_PUT, NO_EXPIRY } from '../../src/engine/entry.js';
 import { listWorkdir } from '../../src/engine/inspect/workdir-files.js';
-import { startJob } from '../../src/engine/jobs.js';
 import { FAMILY_DEFAULT } from '../../src/engine/key.js';
 import { writeMode } from '../../src/engine/files/mode-file.js';
-import { createSimEnv, type SimEnv } from '../../src/sim/env/sim-env.js';
+import type { SimEnv } from '../../src/sim/env/sim-env.js';
 import { utf8 } from '../utf8.js';
-import { text, TINY, WORKDIR } from './db-fixture.js';
+import { createDbEnv, text, TINY, WORKDIR } from './db-fixture.js';
 
 const OPTIONS = { ...TINY, valueThreshold: 200 };
 const KEYS = Array.from({ length: 40 }, (_, i) => `k${String(i).padStart(2, '0')}`);
@@ -56,7 +55,7 @@ class History {
 
   constructor(seed: number) {
     this.random = new Prng(seed);
-    this.env = createSimEnv(seed, undefined, { startJob });
+    this.env = createDbEnv(seed);
     this.safePoint = this.version;
   }
 
@@ -100,7 +99,7 @@ class History {
 
   async open(): Promise<ClusterDb> {
     await this.db?.db.close();
-    const env = createSimEnv(this.random.u32(), this.env.fs, { startJob, clock: this.env.clock });
+    const env = createDbEnv(this.random.u32(), this.env.fs, { clock: this.env.clock });
     this.db = await openClusterDb(env, WORKDIR, OPTIONS);
     this.moveTo(this.safePoint);
     return this.db;
@@ -191,7 +190,7 @@ describe('a cluster database over an embedded one', () => {
   });
 
   it('reclaims space automatically when the safe point has passed, and then stays idle', async () => {
-    const env = createSimEnv(1, undefined, { startJob });
+    const env = createDbEnv();
     env.fs.makeDirectory(WORKDIR);
     writeMode(env.fs, WORKDIR, { mode: 'cluster' });
     const options = { ...TINY, valueThreshold: 1024 };
@@ -228,7 +227,7 @@ describe('a cluster database over an embedded one', () => {
     const before = bytes();
     // The reopened database still knows which versions will become garbage.
     await db.db.close();
-    const later = createSimEnv(2, env.fs, { startJob, clock: env.clock });
+    const later = createDbEnv(2, env.fs, { clock: env.clock });
     db = await openClusterDb(later, WORKDIR, options);
     const runs = await moveOn();
     const live = 100 * 2000 + 260 * 200;
@@ -239,7 +238,7 @@ describe('a cluster database over an embedded one', () => {
   });
 
   it('reclaims the space of deleted large values, although little else is written', async () => {
-    const env = createSimEnv(1, undefined, { startJob });
+    const env = createDbEnv();
     env.fs.makeDirectory(WORKDIR);
     writeMode(env.fs, WORKDIR, { mode: 'cluster' });
     const db = await openClusterDb(env, WORKDIR, { valueThreshold: 1024 });

@@ -12,7 +12,7 @@ const { Keyv } = await loadPackage<{ Keyv: new (store: KeyvNokv, options?: objec
 );
 
 it('keeps namespaces apart without key prefixes', async () => {
-  const db = await openBytes();
+  await using db = await openBytes();
   const cacheOf = (namespace: string): Cache =>
     new Keyv(new KeyvNokv(db), { namespace, useKeyPrefix: false });
   const [users, others] = [cacheOf('users'), cacheOf('users2')];
@@ -24,11 +24,10 @@ it('keeps namespaces apart without key prefixes', async () => {
   expect(Object.fromEntries(rows)).toEqual({ k: 1, 'users:k': 2 });
   await users.clear();
   expect([await users.get('k'), await others.get('k')]).toEqual([undefined, 3]);
-  await db.close();
 });
 
 it('keeps the rows of both namespaces when a second Keyv takes an adapter that is in use', async () => {
-  const db = await openBytes();
+  await using db = await openBytes();
   const store = new KeyvNokv(db);
   const first = new Keyv(store, { namespace: 'a', throwOnErrors: true });
   await first.set('k', 1);
@@ -36,14 +35,13 @@ it('keeps the rows of both namespaces when a second Keyv takes an adapter that i
   await second.set('k', 2);
   await expect(first.clear()).rejects.toThrow('its own new KeyvNokv');
   expect([await first.get('k'), await second.get('k')]).toEqual([1, 2]);
-  await db.close();
 });
 
 describe.each(['keyv4', 'keyv', 'keyv6'])('with the package %s', async (name) => {
   const { default: AnyKeyv } = await loadPackage<{ default: new (options: object) => Cache }>(name);
 
   it('refuses a second namespace on one adapter, and keeps serving the first', async () => {
-    const db = await openBytes();
+    await using db = await openBytes();
     const store = new KeyvNokv(db);
     const pages = new AnyKeyv({ store, namespace: 'pages' });
     const samePages = new AnyKeyv({ store, namespace: 'pages' });
@@ -54,11 +52,10 @@ describe.each(['keyv4', 'keyv', 'keyv6'])('with the package %s', async (name) =>
     expect(await samePages.get('k')).toBe(1);
     await pages.clear();
     expect([await pages.get('k'), await users.get('k')]).toEqual([undefined, 2]);
-    await db.close();
   });
 
   it('does not mistake listeners that forward errors for further Keyv instances', async () => {
-    const db = await openBytes();
+    await using db = await openBytes();
     const [store, application] = [new KeyvNokv(db), new EventEmitter()];
     store.on('error', (error) => application.emit('error', error));
     const cache = new AnyKeyv({ store, namespace: 'before' });
@@ -69,7 +66,6 @@ describe.each(['keyv4', 'keyv', 'keyv6'])('with the package %s', async (name) =>
     expect(store.namespace).toBe('after');
     await cache.set('k', 1);
     expect(await cache.get('k')).toBe(1);
-    await db.close();
   });
 });
 
@@ -77,52 +73,47 @@ describe('with keyv 6', async () => {
   const { Keyv: Keyv6 } = await loadPackage<{ Keyv: typeof Keyv }>('keyv6');
 
   it('reports the result of deleteMany for each key', async () => {
-    const db = await openBytes();
+    await using db = await openBytes();
     const cache = new Keyv6(new KeyvNokv(db), { namespace: 'n' });
     await cache.setMany(['a', 'b', 'c'].map((key) => ({ key, value: 1 })));
     expect(await cache.deleteMany(['a', 'x', 'b', 'a'])).toEqual([true, false, true, false]);
     expect(await cache.hasMany(['a', 'c'])).toEqual([false, true]);
     expect([await cache.delete('c'), await cache.delete('c')]).toEqual([true, false]);
-    await db.close();
   });
 
   it('stores a TTL as a duration', async () => {
     const env = newEnv();
-    const db = await openDb(env, '/db');
+    await using db = await openDb(env, '/db');
     await new Keyv6(new KeyvNokv(db)).set('k', 1, 60_000);
     expect(db.has('k')).toBe(true);
     env.clock.advance(60_001);
     expect(db.has('k')).toBe(false);
-    await db.close();
   });
 
   it('iterates only over keys that it can get', async () => {
-    const db = await openBytes();
+    await using db = await openBytes();
     const plain = new Keyv6(new KeyvNokv(db));
     await plain.set('own', 1);
     await new Keyv6(new KeyvNokv(db), { namespace: 'n' }).set('other', 2);
     const rows: [string, unknown][] = [];
     for await (const row of plain.iterator()) rows.push(row);
     expect(rows).toEqual([['own', 1]]);
-    await db.close();
   });
 });
 
 it('deletes a key whose write is still in flight', async () => {
-  const db = await openBytes();
+  await using db = await openBytes();
   const store = new KeyvNokv(db);
   await Promise.all([store.set('k', 'stale'), store.delete('k')]);
   expect(await store.get('k')).toBeUndefined();
-  await db.close();
 });
 
 it.each([Number.MAX_SAFE_INTEGER, Number.MAX_VALUE, Infinity])(
   'accepts a ttl of %d',
   async (ttl) => {
-    const db = await openBytes();
+    await using db = await openBytes();
     const store = new KeyvNokv(db);
     await store.set('k', 'v', ttl);
     expect(await store.get('k')).toBe('v');
-    await db.close();
   },
 );

@@ -18,6 +18,10 @@ function create(fs: FakeFs): RecordLogWriter {
   return new RecordLogWriter(createLogFile(fs, 'd/log', MAGIC_WAL, INIT));
 }
 
+function newLog(fs = new FakeFs()) {
+  return { fs, writer: create(fs) };
+}
+
 /** Appends a payload of `length` bytes of the value `fill`, from somewhere inside a larger buffer. */
 function append(writer: RecordLogWriter, length: number, fill: number, type = 1): void {
   const buffer = new Uint8Array(new SharedArrayBuffer(64 + length));
@@ -48,8 +52,7 @@ function recordsOf(fs: FakeFs): number[][] {
 
 describe('RecordLogWriter', () => {
   it('appends records that a scan returns, including empty payloads, and reports how far it was synced', async () => {
-    const fs = new FakeFs();
-    const writer = create(fs);
+    const { fs, writer } = newLog();
     append(writer, 10, 0xaa);
     append(writer, 0, 0, 15);
     await writer.sync();
@@ -74,8 +77,7 @@ describe('RecordLogWriter', () => {
 
   it('cuts a failed write back, keeps its state and accepts a later append', () => {
     for (let failAt = 1; failAt <= 20; failAt++) {
-      const fs = new FakeFs();
-      const writer = create(fs);
+      const { fs, writer } = newLog();
       append(writer, 10, 1);
       const before = [writer.bytes, writer.chain];
       let writes = 0;
@@ -95,8 +97,7 @@ describe('RecordLogWriter', () => {
   });
 
   it('does not spin on a disk that writes nothing', () => {
-    const fs = new FakeFs();
-    const writer = create(fs);
+    const { fs, writer } = newLog();
     fs.shorten = () => 0;
     expect(() => append(writer, 10, 1)).toThrow(IoError);
     fs.shorten = (length) => length;
@@ -105,8 +106,7 @@ describe('RecordLogWriter', () => {
   });
 
   it('latches with outcome unknown when a failed write can not be cut back', async () => {
-    const fs = new FakeFs();
-    const writer = create(fs);
+    const { fs, writer } = newLog();
     fs.fault = (op) => (op === 'write' || op === 'truncate' ? 'EIO' : undefined);
     expect(() => append(writer, 10, 1)).toThrow(
       expect.objectContaining({ code: 'NOKV_IO', outcome: 'unknown' }),
@@ -120,8 +120,7 @@ describe('RecordLogWriter', () => {
 
   it('latches permanently after a failed sync of either form', async () => {
     for (const isBlocking of [true, false]) {
-      const fs = new FakeFs();
-      const writer = create(fs);
+      const { fs, writer } = newLog();
       append(writer, 10, 1);
       fs.fault = (op) => (op === 'sync' ? 'EIO' : undefined);
       if (isBlocking) expect(() => writer.syncBlocking()).toThrow(IoError);
@@ -136,8 +135,7 @@ describe('RecordLogWriter', () => {
   });
 
   it('does not believe a sync that succeeds after another one in flight failed', async () => {
-    const fs = new FakeFs();
-    const writer = create(fs);
+    const { fs, writer } = newLog();
     append(writer, 10, 1);
     fs.holdsSyncs = true;
     let syncs = 0;
@@ -152,8 +150,7 @@ describe('RecordLogWriter', () => {
   });
 
   it('is not synced after a write that was cut back, until the cut is', async () => {
-    const fs = new FakeFs();
-    const writer = create(fs);
+    const { fs, writer } = newLog();
     append(writer, 10, 1);
     await writer.sync();
     let syncs = 0;
@@ -172,8 +169,7 @@ describe('RecordLogWriter', () => {
   });
 
   it('counts only the data before a mark as synced', async () => {
-    const fs = new FakeFs();
-    const writer = create(fs);
+    const { writer } = newLog();
     append(writer, 10, 1);
     const mark = { fileNumber: 5, bytes: writer.bytes, chain: writer.chain };
     append(writer, 10, 2);
@@ -185,8 +181,7 @@ describe('RecordLogWriter', () => {
   });
 
   it('counts as synced only what was appended before the sync began', async () => {
-    const fs = new FakeFs();
-    const writer = create(fs);
+    const { fs, writer } = newLog();
     append(writer, 10, 1);
     const at = { fileNumber: 5, bytes: writer.bytes, chain: writer.chain };
     fs.holdsSyncs = true;
@@ -200,8 +195,7 @@ describe('RecordLogWriter', () => {
   });
 
   it('closes the file only after the syncs in flight, and refuses everything later', async () => {
-    const fs = new FakeFs();
-    const writer = create(fs);
+    const { fs, writer } = newLog();
     append(writer, 10, 1);
     fs.holdsSyncs = true;
     const sync = writer.sync();
@@ -228,8 +222,7 @@ describe('RecordLogWriter', () => {
   it('holds exactly the accepted records after any program of appends, faults and syncs', () => {
     for (const seed of [1, 2, 3, 4, 5, 6, 7, 8, 9, 10]) {
       const random = new Prng(seed);
-      const fs = new FakeFs();
-      const writer = create(fs);
+      const { fs, writer } = newLog();
       const expected: number[][] = [];
       fs.shorten = (length) => (random.chance(1, 4) ? random.below(length) : length);
       fs.fault = (op) => (op === 'write' && random.chance(1, 6) ? 'EIO' : undefined);

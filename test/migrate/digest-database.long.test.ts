@@ -5,15 +5,14 @@ import { type Db, openDb } from '../../src/engine/db.js';
 import { EMPTY_KEY_PLACES } from '../../src/engine/digest/empty-key.js';
 import { digestText, type RowTotals } from '../../src/engine/digest/row-digest.js';
 import { KIND_PUT } from '../../src/engine/entry.js';
-import { startJob } from '../../src/engine/jobs.js';
 import { FAMILY_SYSTEM } from '../../src/engine/key.js';
 import { writeMode } from '../../src/engine/files/mode-file.js';
 import { SYSTEM_FAMILY } from '../../src/engine/requests.js';
-import { createSimEnv, type SimEnv } from '../../src/sim/env/sim-env.js';
+import type { SimEnv } from '../../src/sim/env/sim-env.js';
 import { digestDatabase } from '../../src/migrate/digest-database.js';
 import { sumOfFamilies } from '../../src/engine/digest/family-totals.js';
 import { EMPTY_KEY } from '../../src/redis/backend/embedded/layout.js';
-import { killAndReopen, openSim, reopen, WORKDIR } from '../engine/db-fixture.js';
+import { createDbEnv, killAndReopen, openSim, reopen, WORKDIR } from '../engine/db-fixture.js';
 import { naiveDigest, OPTIONS, writeAnything } from './digest-fixture.js';
 import { carry } from '../engine/region/exported-tables.js';
 
@@ -133,12 +132,12 @@ describe('a Raft snapshot', () => {
 
 /** Creates an application's workdir, and converts it to a cluster node. */
 async function clusterDir(seed: number, random: Prng): Promise<SimEnv> {
-  const env = createSimEnv(seed, undefined, { startJob });
+  const env = createDbEnv(seed);
   const db = await openDb(env, WORKDIR, OPTIONS);
   await writeAnything(db, random, 300, false);
   await db.close();
   writeMode(env.fs, WORKDIR, { mode: 'cluster' });
-  return createSimEnv(seed, env.fs, { startJob });
+  return createDbEnv(seed, env.fs);
 }
 
 async function copyRows(here: SimEnv, from: ClusterDb, there: SimEnv, to: ClusterDb) {

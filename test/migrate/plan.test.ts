@@ -4,12 +4,13 @@ import { crc32 } from '../../src/base/bytes/crc32.js';
 import { IoError } from '../../src/base/errors.js';
 import { MIB } from '../../src/base/limits.js';
 import { openDb } from '../../src/engine/db.js';
-import { startJob } from '../../src/engine/jobs.js';
 import { writeMode } from '../../src/engine/files/mode-file.js';
 import type { MemFs } from '../../src/sim/env/mem-fs.js';
-import { createSimEnv, type SimEnv } from '../../src/sim/env/sim-env.js';
+import type { SimEnv } from '../../src/sim/env/sim-env.js';
 import { FORMAT_VERSION } from '../../src/log/format-version.js';
 import { type Plan, type PlanFacts, planMigration } from '../../src/migrate/plan.js';
+import { createDbEnv } from '../engine/db-fixture.js';
+import { createFile } from '../files.js';
 
 const WORKDIR = '/it is data';
 const PLACE = "--workdir '/it is data'";
@@ -22,13 +23,13 @@ const FACTS: PlanFacts = {
 };
 
 async function filled(version?: number): Promise<SimEnv> {
-  const env = createSimEnv(1, undefined, { startJob });
+  const env = createDbEnv();
   const db = await openDb(env, WORKDIR, { valueThreshold: 100 });
   await db.put('a', 'v'.repeat(500));
   await db.flush();
   await db.put('b', 'in the log', version === undefined ? {} : { version });
   await db.close();
-  return createSimEnv(2, env.fs, { startJob });
+  return createDbEnv(2, env.fs);
 }
 
 function pathOf(fs: MemFs, extension: string, directory = WORKDIR): string {
@@ -40,9 +41,7 @@ function pathOf(fs: MemFs, extension: string, directory = WORKDIR): string {
 function change(fs: MemFs, path: string, edit: (bytes: Uint8Array) => Uint8Array): void {
   const bytes = edit(fs.readFile(path).slice());
   fs.remove(path);
-  const file = fs.open(path, 'create');
-  file.write(bytes, 0, bytes.length, 0);
-  file.close();
+  createFile(fs, path, bytes);
 }
 
 /** Changes a header to the next format version. */
@@ -114,9 +113,7 @@ describe('planMigration', () => {
       'a MODE.json in UTF-16',
       (fs) => {
         change(fs, pathOf(fs, 'CURRENT'), (same) => same);
-        const file = fs.open(`${WORKDIR}/MODE.json`, 'create');
-        file.write(Buffer.from('{"mode":"standalone"}', 'utf16le'), 0, 42, 0);
-        file.close();
+        createFile(fs, `${WORKDIR}/MODE.json`, Buffer.from('{"mode":"standalone"}', 'utf16le'));
       },
       'remove it when the directory was never migrated',
     ],
@@ -150,13 +147,13 @@ describe('planMigration', () => {
   ])(
     'warns of a value that is too large for a write, in %s',
     async (_, valueThreshold, isFlushed) => {
-      const env = createSimEnv(1, undefined, { startJob });
+      const env = createDbEnv();
       const db = await openDb(env, WORKDIR, { valueThreshold });
       await db.put('a', 'v'.repeat(500));
       await db.put('large', new Uint8Array(16 * MIB));
       if (isFlushed) await db.flush();
       await db.close();
-      expect(plan(createSimEnv(2, env.fs, { startJob }))).toMatchObject({
+      expect(plan(createDbEnv(2, env.fs))).toMatchObject({
         eligible: true,
         warnings: [
           expect.stringContaining('limit of 16 MiB, such as 16.0 MiB under the key large'),

@@ -1,18 +1,17 @@
 /** Builds an application's workdir with every kind of row on a simulated disk, and the node that serves it later. */
 import type { Prng } from '../../src/base/prng.js';
 import { type Db, openDb } from '../../src/engine/db.js';
-import { startJob } from '../../src/engine/jobs.js';
 import type { FamilyName } from '../../src/engine/options.js';
 import { initWorkdir, rollBackWorkdir } from '../../src/migrate/migrate-workdir.js';
 import type { MemFs } from '../../src/sim/env/mem-fs.js';
 import { SimClock } from '../../src/sim/env/sim-clock.js';
-import { createSimEnv, type SimEnv } from '../../src/sim/env/sim-env.js';
+import type { SimEnv } from '../../src/sim/env/sim-env.js';
 import type { Pd } from '../../src/rpc/messages/pd.js';
 import { silentTransport } from '../../src/rpc/net/silent-transport.js';
 import { openStore, type OpenedStore } from '../../src/raftstore/lifecycle/open-store.js';
 import type { StoredRow } from '../../src/transfer/rows/row-store.js';
 import { putCall } from '../raftstore/store-group.js';
-import { TINY } from '../engine/db-fixture.js';
+import { createDbEnv, TINY } from '../engine/db-fixture.js';
 import { requestFor } from '../rpc/request-for.js';
 
 export const WORKDIR = '/db';
@@ -22,7 +21,7 @@ export const FAMILIES: readonly FamilyName[] = ['default', 'lock', 'write'];
 export const KEYS = Array.from({ length: 50 }, (_, i) => `k${String(i).padStart(2, '0')}`);
 
 export function envOn(seed: number, fs?: MemFs, clock = new SimClock()): SimEnv {
-  return createSimEnv(seed, fs, { startJob, clock });
+  return createDbEnv(seed, fs, { clock });
 }
 
 export const valueOf = (random: Prng): string =>

@@ -236,6 +236,10 @@ export class StoreGroup {
     for (const opened of this.stores.values()) await opened.close();
     this.stores.clear();
   }
+
+  [Symbol.asyncDispose](): Promise<void> {
+    return this.closeAll();
+  }
 }
 
 export function putCall(

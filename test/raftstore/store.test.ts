@@ -10,26 +10,24 @@ import { IDS, putCall, startGroup, StoreGroup, TICK_MS } from './store-group.js'
 
 describe('a group of stores', () => {
   it('starts, elects a leader, writes and reads', async () => {
-    const group = await startGroup(1);
+    await using group = await startGroup(1);
     expect((await group.put('a', '1')).outcome).toBe('done');
     expect(await group.get('a')).toBe('1');
     expect(await group.get('b')).toBe(undefined);
-    await group.closeAll();
   });
 
   it('keeps acknowledged writes through repeated power losses of all stores', async () => {
-    const group = await startGroup(2);
+    await using group = await startGroup(2);
     for (let round = 1; round <= 8; round++) {
       for (let i = 0; i < 5; i++) await group.put(`k${i}`, `${round}.${i}`);
       for (const id of IDS) group.kill(id, round * 10 + id);
       await group.startAll(false);
       for (let i = 0; i < 5; i++) expect(await group.get(`k${i}`)).toBe(`${round}.${i}`);
     }
-    await group.closeAll();
   });
 
   it('keeps large entries in memory only while a follower lacks them', async () => {
-    const group = await startGroup(5);
+    await using group = await startGroup(5);
     await group.put('a', '1');
     const leader = group.leader()?.store.options.storeId as number;
     const [follower, down] = IDS.filter((id) => id !== leader) as [number, number];
@@ -41,11 +39,10 @@ describe('a group of stores', () => {
     expect(peerOn(leader).log.cachedBytes).toBeGreaterThan(300_000);
     await group.start(down);
     await group.until(() => peerOn(leader).log.cachedBytes < 1000);
-    await group.closeAll();
   });
 
   it('keeps serving without its leader, and lets it rejoin', async () => {
-    const group = await startGroup(3);
+    await using group = await startGroup(3);
     await group.put('a', '1');
     const first = group.leader()?.store.options.storeId as number;
     group.kill(first);
@@ -56,11 +53,10 @@ describe('a group of stores', () => {
     const applied = () =>
       [...group.stores.values()].map(({ store }) => [...store.peers][0]?.region.applied);
     await group.until(() => new Set(applied()).size === 1);
-    await group.closeAll();
   });
 
   it('applies a retried write once, also if the retry goes to another leader', async () => {
-    const group = await startGroup(4);
+    await using group = await startGroup(4);
     const command = group.name();
     await group.do(putCall('a', '1'), command);
     await group.put('a', '2');
@@ -70,11 +66,10 @@ describe('a group of stores', () => {
     group.kill(group.leader()?.store.options.storeId as number);
     expect((await group.do(putCall('a', '1'), repeated)).outcome).toBe('done');
     expect(await group.get('a')).toBe('2');
-    await group.closeAll();
   });
 
   it('evaluates conditions, also against writes in flight', async () => {
-    const group = await startGroup(5);
+    await using group = await startGroup(5);
     const absent = [{ family: FAMILY_DEFAULT, key: utf8('lock'), value: undefined }];
     await group.put('x', 'x');
     const leader = group.leader();
@@ -88,20 +83,18 @@ describe('a group of stores', () => {
     );
     expect(unmet).toEqual([-1, 0, 0]);
     expect(await group.get('lock')).toBe('1');
-    await group.closeAll();
   });
 
   it('expires rows after their TTL', async () => {
-    const group = await startGroup(6);
+    await using group = await startGroup(6);
     await group.put('a', '1', 5000);
     expect(await group.get('a')).toBe('1');
     await group.pass(5000);
     expect(await group.get('a')).toBe(undefined);
-    await group.closeAll();
   });
 
   it('neither bootstraps a store that has lost its disk nor lets it vote', async () => {
-    const group = await startGroup(7);
+    await using group = await startGroup(7);
     await group.put('a', '1');
     group.kill(3);
     group.disks.delete(3);
@@ -123,18 +116,16 @@ describe('a group of stores', () => {
       'ignoring an unknown peer: its store has lost its disk, or two stores have the same id';
     expect(group.logs.get(1)?.of(named)).toHaveLength(1);
     expect(await group.get('a')).toBe('1');
-    await group.closeAll();
   });
 
   it('resumes a first start that was killed at its first file', async () => {
-    const group = new StoreGroup(11);
+    await using group = new StoreGroup(11);
     const { fs } = createSimEnv(1);
     fs.makeDirectory('/store');
     fs.open('/store/MODE.json.tmp', 'create').close();
     group.disks.set(1, fs);
     await group.startAll();
     expect((await group.put('a', '1')).outcome).toBe('done');
-    await group.closeAll();
   });
 
   it('refuses to bootstrap in a directory with foreign files', async () => {
@@ -149,25 +140,23 @@ describe('a group of stores', () => {
   });
 
   it('names the stores that a bootstrap is waiting for', async () => {
-    const group = new StoreGroup(9);
+    await using group = new StoreGroup(9);
     await group.start(1, true);
     await group.start(2, true);
     await group.pass(2000);
     const answer = await group.ask(group.stores.get(1) as never, putCall('a', '1'), group.name());
     expect(answer.failure?.message).toBe('Cannot answer: the bootstrap is waiting for store 3');
     expect(answer.failure?.isRetryable).toBe(true);
-    await group.closeAll();
   });
 
   it('reports that there is no leader if the other stores are down', async () => {
-    const group = await startGroup(13);
+    await using group = await startGroup(13);
     await group.put('a', '1');
     group.kill(1);
     group.kill(2);
     await group.pass(5000);
     const answer = await group.ask(group.stores.get(3) as never, putCall('a', '2'), group.name());
     expect(answer.failure?.message).toBe('Cannot answer: the region has no leader');
-    await group.closeAll();
   });
 
   it('keeps serving without a leader whose disk hangs', async () => {
@@ -202,7 +191,7 @@ describe('a group of stores', () => {
   });
 
   it('lets rows expire in due time after the clock of a leader was ahead', async () => {
-    const group = await startGroup(15);
+    await using group = await startGroup(15);
     group.clock.jumpWall(3_600_000);
     await group.put('a', '1');
     group.clock.jumpWall(-3_600_000);
@@ -210,11 +199,10 @@ describe('a group of stores', () => {
     expect(await group.get('b')).toBe('1');
     await group.pass(2500);
     expect(await group.get('b')).toBeUndefined();
-    await group.closeAll();
   });
 
   it('hands leadership over before it stops', async () => {
-    const group = await startGroup(16);
+    await using group = await startGroup(16);
     await group.put('a', '1');
     const old = group.leader() as OpenedStore;
     let isDone = false;
@@ -225,11 +213,10 @@ describe('a group of stores', () => {
     expect(isDone).toBe(true);
     expect(group.leader()).not.toBe(old);
     expect((await group.put('a', '2')).outcome).toBe('done');
-    await group.closeAll();
   });
 
   it('redirects all clients to the other stores when it stops', async () => {
-    const group = await startGroup(10);
+    await using group = await startGroup(10);
     await group.put('a', '1');
     const leader = group.leader();
     if (leader === undefined) throw new Error('no leader');
@@ -241,13 +228,11 @@ describe('a group of stores', () => {
     const late = await group.ask(leader, putCall('a', '3'), group.name());
     expect(late).toMatchObject({ outcome: 'none', failure: { isRetryable: true } });
     expect(await inFlight).toMatchObject({ outcome: 'unknown', failure: { isRetryable: true } });
-    await group.closeAll();
   });
 
   it('refuses the disk of another cluster', async () => {
-    const group = await startGroup(8);
+    await using group = await startGroup(8);
     group.kill(3);
     await expect(group.start(3, false, 'other')).rejects.toThrow(/belongs to cluster test/);
-    await group.closeAll();
   });
 });

@@ -242,6 +242,10 @@ export class TwoRegions {
   async close(): Promise<void> {
     await this.group.closeAll();
   }
+
+  [Symbol.asyncDispose](): Promise<void> {
+    return this.close();
+  }
 }
 
 /** Returns the snapshot at a timestamp. 0 means the latest state. */

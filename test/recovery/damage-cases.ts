@@ -14,6 +14,7 @@ import { type Ending, smallWorkdir, TINY, type Workdir } from '../crash/damage.j
 import { History } from '../crash/history.js';
 import { WORKDIR } from '../crash/simulation.js';
 import { filesBelow } from '../engine/db-fixture.js';
+import { truncate } from '../files.js';
 import type { Expected, Situation } from './verdict.js';
 
 /** Corrupts the disk, and returns the expected result of opening it. */
@@ -31,11 +32,10 @@ const CORRUPTION = 'NOKV_CORRUPTION';
 
 const WHOLE: Harm = () => ({ opens: 'whole' });
 
-/** The offset of a header in its file, and the offset of the checksum within the header. */
-interface HeaderPlace {
-  readonly at: number;
-  readonly crcAt: number;
-}
+type Role = 'wal' | 'manifest' | 'table' | 'segment';
+
+/** The offset of the checksum within the header of each kind of file. A table has a footer instead. */
+const CRC_AT: Record<Role, number> = { wal: 124, manifest: 124, table: 68, segment: 60 };
 
 /** Finds the files on a disk by their role. */
 class Disk {
@@ -70,9 +70,7 @@ class Disk {
   }
 
   cut(name: string, length: number): void {
-    const file = this.fs.open(`${WORKDIR}/${name}`, 'update');
-    file.truncate(length);
-    file.close();
+    truncate(this.fs, `${WORKDIR}/${name}`, length);
   }
 
   zero(name: string, start: number, end: number): void {
@@ -97,26 +95,22 @@ class Disk {
   }
 
   /** Sets the format version in a header, and recomputes its checksum. */
-  upgrade(name: string, version: number, header: HeaderPlace): void {
-    this.#resign(name, header, (view) => {
-      view.setUint16(header.at + 8, version, true);
-    });
+  upgrade(role: Role, version: number): void {
+    this.#resign(role, (view, at) => view.setUint16(at + 8, version, true));
   }
 
   /** Sets the checksum type in a header, and recomputes its checksum. */
-  retype(name: string, checksumType: number, header: HeaderPlace): void {
-    this.#resign(name, header, (view) => {
-      view.setUint8(header.at + 10, checksumType);
-    });
+  retype(role: Role, checksumType: number): void {
+    this.#resign(role, (view, at) => view.setUint8(at + 10, checksumType));
   }
 
-  #resign(name: string, header: HeaderPlace, change: (view: DataView) => void): void {
-    const bytes = Uint8Array.from(this.bytes(name));
-    const { at, crcAt } = header;
+  #resign(role: Role, change: (view: DataView, headerAt: number) => void): void {
+    const bytes = Uint8Array.from(this.bytes(this[role]));
+    const at = role === 'table' ? bytes.length - FOOTER_BYTES : 0;
     const view = viewOf(bytes);
-    change(view);
-    view.setUint32(at + crcAt, crc32(bytes, at, crcAt), true);
-    this.write(name, bytes);
+    change(view, at);
+    view.setUint32(at + CRC_AT[role], crc32(bytes, at, CRC_AT[role]), true);
+    this.write(this[role], bytes);
   }
 
   #last(pattern: RegExp): string {
@@ -133,6 +127,43 @@ const damaged = (file: string, offsetMax: number): Expected => ({
   offsetMax,
 });
 
+function corruptAt(role: Role, offset: number): Harm {
+  return (disk) => {
+    disk.rot(disk[role], offset);
+    return damaged(disk[role], offset);
+  };
+}
+
+function missing(role: Role): Harm {
+  return (disk) => {
+    const name = disk[role];
+    disk.remove(name);
+    return damaged(name, 0);
+  };
+}
+
+function shorterBy(role: Role, count: number): Harm {
+  return (disk) => {
+    const { length } = disk.bytes(disk[role]);
+    disk.cut(disk[role], length - count);
+    return damaged(disk[role], length);
+  };
+}
+
+function newerVersion(role: Role, version: number): Harm {
+  return (disk) => {
+    disk.upgrade(role, version);
+    return { refused: 'NOKV_FORMAT', file: disk[role] };
+  };
+}
+
+function newerChecksum(role: Role): Harm {
+  return (disk) => {
+    disk.retype(role, 3);
+    return { refused: 'NOKV_FORMAT', file: disk[role] };
+  };
+}
+
 const CASES: readonly DamageCase[] = [
   { name: 'nothing wrong', endings: EVERY, harm: WHOLE },
 
@@ -145,22 +176,11 @@ const CASES: readonly DamageCase[] = [
       return { opens: 'cut', low: flushed };
     },
   },
-  {
-    name: 'log: torn tail',
-    endings: ['closed'],
-    harm: (disk) => {
-      const { length } = disk.bytes(disk.wal);
-      disk.cut(disk.wal, length - 3);
-      return damaged(disk.wal, length);
-    },
-  },
+  { name: 'log: torn tail', endings: ['closed'], harm: shorterBy('wal', 3) },
   {
     name: 'log: corrupt in the middle',
     endings: ['closed', 'killed'],
-    harm: (disk) => {
-      disk.rot(disk.wal, 160);
-      return damaged(disk.wal, 160);
-    },
+    harm: corruptAt('wal', 160),
   },
   {
     name: 'log: corrupt in the middle, never synced',
@@ -197,30 +217,12 @@ const CASES: readonly DamageCase[] = [
       return damaged(disk.wal, length);
     },
   },
-  {
-    name: 'log: corrupt header',
-    endings: EVERY,
-    harm: (disk) => {
-      disk.rot(disk.wal, 20);
-      return damaged(disk.wal, 20);
-    },
-  },
-  {
-    name: 'log: missing',
-    endings: EVERY,
-    harm: (disk) => {
-      const { wal } = disk;
-      disk.remove(wal);
-      return damaged(wal, 0);
-    },
-  },
+  { name: 'log: corrupt header', endings: EVERY, harm: corruptAt('wal', 20) },
+  { name: 'log: missing', endings: EVERY, harm: missing('wal') },
   {
     name: 'log: newer format version',
     endings: EVERY,
-    harm: (disk) => {
-      disk.upgrade(disk.wal, FORMAT_VERSION + 1, { at: 0, crcAt: 124 });
-      return { refused: 'NOKV_FORMAT', file: disk.wal };
-    },
+    harm: newerVersion('wal', FORMAT_VERSION + 1),
   },
 
   // The manifest and CURRENT.
@@ -255,14 +257,7 @@ const CASES: readonly DamageCase[] = [
       return { opens: 'whole' };
     },
   },
-  {
-    name: 'manifest: corrupt in the middle',
-    endings: EVERY,
-    harm: (disk) => {
-      disk.rot(disk.manifest, 200);
-      return damaged(disk.manifest, 200);
-    },
-  },
+  { name: 'manifest: corrupt in the middle', endings: EVERY, harm: corruptAt('manifest', 200) },
   {
     name: 'manifest: zeros behind the end',
     endings: EVERY,
@@ -272,22 +267,11 @@ const CASES: readonly DamageCase[] = [
       return { opens: 'whole' };
     },
   },
-  {
-    name: 'manifest: missing',
-    endings: EVERY,
-    harm: (disk) => {
-      const { manifest } = disk;
-      disk.remove(manifest);
-      return damaged(manifest, 0);
-    },
-  },
+  { name: 'manifest: missing', endings: EVERY, harm: missing('manifest') },
   {
     name: 'manifest: newer format version',
     endings: EVERY,
-    harm: (disk) => {
-      disk.upgrade(disk.manifest, FORMAT_VERSION + 1, { at: 0, crcAt: 124 });
-      return { refused: 'NOKV_FORMAT', file: disk.manifest };
-    },
+    harm: newerVersion('manifest', FORMAT_VERSION + 1),
   },
   {
     name: 'CURRENT: missing',
@@ -315,79 +299,27 @@ const CASES: readonly DamageCase[] = [
   },
 
   // Tables.
-  {
-    name: 'table: missing',
-    endings: EVERY,
-    harm: (disk) => {
-      const { table } = disk;
-      disk.remove(table);
-      return damaged(table, 0);
-    },
-  },
-  {
-    name: 'table: truncated',
-    endings: EVERY,
-    harm: (disk) => {
-      const { length } = disk.bytes(disk.table);
-      disk.cut(disk.table, length - 10);
-      return damaged(disk.table, length);
-    },
-  },
-  {
-    name: 'table: corrupt block',
-    endings: EVERY,
-    harm: (disk) => {
-      disk.rot(disk.table, 10);
-      return damaged(disk.table, 10);
-    },
-  },
+  { name: 'table: missing', endings: EVERY, harm: missing('table') },
+  { name: 'table: truncated', endings: EVERY, harm: shorterBy('table', 10) },
+  { name: 'table: corrupt block', endings: EVERY, harm: corruptAt('table', 10) },
   {
     name: 'table: newer format version',
     endings: EVERY,
-    harm: (disk) => {
-      const at = disk.bytes(disk.table).length - FOOTER_BYTES;
-      disk.upgrade(disk.table, EXTERNAL_FORMAT_VERSION + 1, { at, crcAt: 68 });
-      return { refused: 'NOKV_FORMAT', file: disk.table };
-    },
+    harm: newerVersion('table', EXTERNAL_FORMAT_VERSION + 1),
   },
-  {
-    name: 'table: checksum of a newer build',
-    endings: EVERY,
-    harm: (disk) => {
-      const at = disk.bytes(disk.table).length - FOOTER_BYTES;
-      disk.retype(disk.table, 3, { at, crcAt: 68 });
-      return { refused: 'NOKV_FORMAT', file: disk.table };
-    },
-  },
+  { name: 'table: checksum of a newer build', endings: EVERY, harm: newerChecksum('table') },
   {
     name: 'table: made outside, by its footer',
     endings: EVERY,
     harm: (disk) => {
-      const at = disk.bytes(disk.table).length - FOOTER_BYTES;
-      disk.upgrade(disk.table, EXTERNAL_FORMAT_VERSION, { at, crcAt: 68 });
+      disk.upgrade('table', EXTERNAL_FORMAT_VERSION);
       return { refused: 'NOKV_CORRUPTION', file: disk.table };
     },
   },
 
   // The value log.
-  {
-    name: 'value log: missing segment',
-    endings: EVERY,
-    harm: (disk) => {
-      const { segment } = disk;
-      disk.remove(segment);
-      return damaged(segment, 0);
-    },
-  },
-  {
-    name: 'value log: short segment',
-    endings: ['closed'],
-    harm: (disk) => {
-      const { length } = disk.bytes(disk.segment);
-      disk.cut(disk.segment, length - 3);
-      return damaged(disk.segment, length);
-    },
-  },
+  { name: 'value log: missing segment', endings: EVERY, harm: missing('segment') },
+  { name: 'value log: short segment', endings: ['closed'], harm: shorterBy('segment', 3) },
   {
     name: 'value log: short segment, its end never synced',
     endings: CRASHED,
@@ -406,30 +338,13 @@ const CASES: readonly DamageCase[] = [
       return damaged(disk.segment, length);
     },
   },
-  {
-    name: 'value log: corrupt value',
-    endings: EVERY,
-    harm: (disk) => {
-      disk.rot(disk.segment, 100);
-      return damaged(disk.segment, 100);
-    },
-  },
+  { name: 'value log: corrupt value', endings: EVERY, harm: corruptAt('segment', 100) },
   {
     name: 'value log: newer format version',
     endings: EVERY,
-    harm: (disk) => {
-      disk.upgrade(disk.segment, VALUE_LOG_FORMAT_COMPRESSED + 1, { at: 0, crcAt: 60 });
-      return { refused: 'NOKV_FORMAT', file: disk.segment };
-    },
+    harm: newerVersion('segment', VALUE_LOG_FORMAT_COMPRESSED + 1),
   },
-  {
-    name: 'value log: checksum of a newer build',
-    endings: EVERY,
-    harm: (disk) => {
-      disk.retype(disk.segment, 3, { at: 0, crcAt: 60 });
-      return { refused: 'NOKV_FORMAT', file: disk.segment };
-    },
-  },
+  { name: 'value log: checksum of a newer build', endings: EVERY, harm: newerChecksum('segment') },
 
   // Other files in the workdir.
   {

@@ -113,3 +113,10 @@ export function connectedGateway(...args: ConstructorParameters<typeof GatewayFi
   const fixture = new GatewayFixture(...args);
   return { fixture, client: fixture.connect() };
 }
+
+/** Like `connectedGateway`, but no commit completes until the test releases it. */
+export function gatewayWithHeldCommits(): ReturnType<typeof connectedGateway> {
+  const connected = connectedGateway();
+  connected.fixture.commits.isHeld = true;
+  return connected;
+}

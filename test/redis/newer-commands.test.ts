@@ -1,10 +1,8 @@
 /** The commands and changed replies of Redis 7.2 and 7.4 that need a connection or a clock. */
 import { expect, it } from 'vitest';
 import { openDb } from '../../src/engine/db.js';
-import { startJob } from '../../src/engine/jobs.js';
 import { LOSE_UNSYNCED } from '../../src/sim/env/mem-crash.js';
-import { createSimEnv } from '../../src/sim/env/sim-env.js';
-import { text, WORKDIR } from '../engine/db-fixture.js';
+import { createDbEnv, text, WORKDIR } from '../engine/db-fixture.js';
 import { embedded } from './push/peers.js';
 
 it.each([
@@ -69,6 +67,6 @@ it('kills the clients that have reached MAXAGE', async () => {
 it('keeps a pipelined write through a power loss once WAITAOF has answered', async () => {
   const { client, env } = await embedded();
   expect(await client.ask('SET precious 1', 'WAITAOF 1 0 0')).toBe('OK, [1 0]');
-  const after = createSimEnv(2, env.fs.crashClone(LOSE_UNSYNCED), { startJob });
+  const after = createDbEnv(2, env.fs.crashClone(LOSE_UNSYNCED));
   expect(text((await openDb(after, WORKDIR, {})).get('precious'))).toBe('1');
 });

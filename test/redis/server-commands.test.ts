@@ -1,5 +1,10 @@
 import { describe, expect, it } from 'vitest';
-import { connectedGateway, GatewayFixture, request } from './gateway-fixture.js';
+import {
+  connectedGateway,
+  GatewayFixture,
+  gatewayWithHeldCommits,
+  request,
+} from './gateway-fixture.js';
 
 /** The text of a bulk reply. */
 function bulkText(reply: string): string {
@@ -262,8 +267,7 @@ describe('saving', () => {
 
 describe('the sync once a second', () => {
   it('is repeated for a write that was in flight during the previous one', async () => {
-    const { fixture, client } = connectedGateway();
-    fixture.commits.isHeld = true;
+    const { fixture, client } = gatewayWithHeldCommits();
     await fixture.ask(client, 'SET a 1');
     await fixture.env.clock.run(1000);
     expect(fixture.backend.syncs).toBe(1);
@@ -366,8 +370,7 @@ describe('SHUTDOWN', () => {
   });
 
   it('responds by closing the connection after the earlier replies', async () => {
-    const { fixture, client } = connectedGateway();
-    fixture.commits.isHeld = true;
+    const { fixture, client } = gatewayWithHeldCommits();
     expect(await fixture.ask(client, 'SET a 1', 'SHUTDOWN', 'PING')).toBe('');
     fixture.commits.settle();
     await fixture.settled();

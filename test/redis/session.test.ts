@@ -1,7 +1,12 @@
 import { describe, expect, it, vi } from 'vitest';
 import { IoError } from '../../src/base/errors.js';
 import type { MemClient } from './mem-net.js';
-import { connectedGateway, GatewayFixture, request } from './gateway-fixture.js';
+import {
+  connectedGateway,
+  GatewayFixture,
+  gatewayWithHeldCommits,
+  request,
+} from './gateway-fixture.js';
 
 describe('HTTP', () => {
   it.each([
@@ -18,8 +23,7 @@ describe('HTTP', () => {
 
 describe('order of replies', () => {
   it('a reply that is ready waits for an older one that is not', async () => {
-    const { fixture, client } = connectedGateway();
-    fixture.commits.isHeld = true;
+    const { fixture, client } = gatewayWithHeldCommits();
     expect(await fixture.ask(client, 'SET a 1', 'GET a', 'PING')).toBe('');
     fixture.commits.settle();
     await fixture.settled();
@@ -27,8 +31,7 @@ describe('order of replies', () => {
   });
 
   it('replies keep the order of the commands, even if commits complete in another order', async () => {
-    const { fixture, client } = connectedGateway();
-    fixture.commits.isHeld = true;
+    const { fixture, client } = gatewayWithHeldCommits();
     await fixture.ask(client, 'SET a x', 'INCR n', 'INCR n');
     fixture.commits.settle(2);
     fixture.commits.settle(1);
@@ -40,8 +43,7 @@ describe('order of replies', () => {
   });
 
   it('all writes of a pipeline reach the store before the first is answered', async () => {
-    const { fixture, client } = connectedGateway();
-    fixture.commits.isHeld = true;
+    const { fixture, client } = gatewayWithHeldCommits();
     await fixture.ask(client, ...Array.from({ length: 16 }, (_, i) => `SET k${i} v`));
     expect(fixture.commits.count).toBe(16);
     fixture.commits.settleAll();
@@ -73,8 +75,7 @@ describe('order of replies', () => {
   });
 
   it('the protocol of a reply is that of its command', async () => {
-    const { fixture, client } = connectedGateway();
-    fixture.commits.isHeld = true;
+    const { fixture, client } = gatewayWithHeldCommits();
     await fixture.ask(client, 'SET a 1', 'GET none', 'HELLO 3', 'GET none');
     fixture.commits.settle();
     await fixture.settled();
@@ -86,8 +87,7 @@ describe('order of replies', () => {
 
 describe('failures', () => {
   it('of a commit reach the writing client with code and hint, and reads continue', async () => {
-    const { fixture, client } = connectedGateway();
-    fixture.commits.isHeld = true;
+    const { fixture, client } = gatewayWithHeldCommits();
     await fixture.ask(client, 'SET a 1', 'GET b');
     fixture.commits.settle(0, new IoError({ op: 'write', path: '/d/1.wal', errno: 'ENOSPC' }));
     await fixture.settled();
@@ -236,8 +236,7 @@ describe('back pressure', () => {
   });
 
   it('a pipeline of writes beyond the limit waits for the store', async () => {
-    const { fixture, client } = connectedGateway();
-    fixture.commits.isHeld = true;
+    const { fixture, client } = gatewayWithHeldCommits();
     for (let i = 0; i < 10_000; i++) client.send(request('INCR', 'n'));
     await fixture.settled();
     expect(fixture.commits.count).toBe(4096);
@@ -253,8 +252,7 @@ describe('back pressure', () => {
 
 describe('the end of a connection', () => {
   it('QUIT is answered after what came before it, and what follows is not run', async () => {
-    const { fixture, client } = connectedGateway();
-    fixture.commits.isHeld = true;
+    const { fixture, client } = gatewayWithHeldCommits();
     await fixture.ask(client, 'SET a 1', 'QUIT', 'SET b 1');
     expect(client.isEnded).toBe(false);
     fixture.commits.settle();
@@ -265,8 +263,7 @@ describe('the end of a connection', () => {
   });
 
   it('a client that only stops sending gets its replies', async () => {
-    const { fixture, client } = connectedGateway();
-    fixture.commits.isHeld = true;
+    const { fixture, client } = gatewayWithHeldCommits();
     client.send('SET a 1\r\nGET a\r\n');
     client.sendEnd();
     fixture.commits.settle();
@@ -276,8 +273,7 @@ describe('the end of a connection', () => {
   });
 
   it('a disconnected client leaves no state behind', async () => {
-    const { fixture, client } = connectedGateway();
-    fixture.commits.isHeld = true;
+    const { fixture, client } = gatewayWithHeldCommits();
     await fixture.ask(client, 'SET a 1', 'GET a');
     client.reset();
     fixture.commits.settle();

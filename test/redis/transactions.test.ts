@@ -1,10 +1,9 @@
 import { describe, expect, it } from 'vitest';
-import { connectedGateway, GatewayFixture } from './gateway-fixture.js';
+import { connectedGateway, GatewayFixture, gatewayWithHeldCommits } from './gateway-fixture.js';
 
 describe('MULTI and EXEC', () => {
   it('run what was queued in one commit', async () => {
-    const { fixture, client } = connectedGateway();
-    fixture.commits.isHeld = true;
+    const { fixture, client } = gatewayWithHeldCommits();
     expect(await fixture.ask(client, 'MULTI', 'SET a 1', 'INCR a', 'GET a')).toBe(
       '+OK\r\n+QUEUED\r\n+QUEUED\r\n+QUEUED\r\n',
     );
@@ -17,8 +16,7 @@ describe('MULTI and EXEC', () => {
   });
 
   it('commands after EXEC do not wait for its commit', async () => {
-    const { fixture, client } = connectedGateway();
-    fixture.commits.isHeld = true;
+    const { fixture, client } = gatewayWithHeldCommits();
     await fixture.ask(client, 'MULTI', 'SET a 1', 'EXEC', 'SET b 2', 'SET c 3');
     expect(fixture.commits.count).toBe(3);
   });

@@ -10,7 +10,7 @@ import { FrameWriter } from '../../src/rpc/net/frame-writer.js';
 import { TurnOutbox } from '../../src/rpc/net/turn-outbox.js';
 import { UnsentResponses } from '../../src/rpc/net/unsent-responses.js';
 import { startGroup } from '../raftstore/store-group.js';
-import { answerOf, ask, FakeService, PORT, requestOf, RpcWorld } from './rpc-world.js';
+import { ANONYMOUS, answerOf, ask, FakeService, PORT, requestOf, RpcWorld } from './rpc-world.js';
 
 const NODE = '10.0.0.1';
 const HOST = { bootId: '', pid: 1, name: 'test' };
@@ -156,15 +156,8 @@ describe('a burst of connections', () => {
     const server = await rpc.serve(rpc.env(NODE), NODE, new FakeService());
     const env = rpc.env('10.0.0.9');
     const outbox = new TurnOutbox(env.clock);
-    const identity = {
-      clusterId: '',
-      storeId: 0,
-      wantedStoreId: 0,
-      tls: undefined,
-      secret: undefined,
-    };
     const open = () =>
-      ClientConnection.open(env, outbox, { host: NODE, port: PORT }, identity, () => undefined);
+      ClientConnection.open(env, outbox, { host: NODE, port: PORT }, ANONYMOUS, () => undefined);
     await rpc.settled(Promise.all(Array.from({ length: 2000 }, open)));
     expect(server.connections.clients).toBe(2000);
   });
@@ -172,7 +165,7 @@ describe('a burst of connections', () => {
 
 describe('a store', () => {
   it('stops reading rows for a caller that has no room for responses', async () => {
-    const group = await startGroup(1);
+    await using group = await startGroup(1);
     await group.put('k', 'v'.repeat(100 * KIB));
     const { store } = group.leader()!;
     const budget = { bytesMax: 4 * MIB, bytes: 0 };
@@ -190,11 +183,10 @@ describe('a store', () => {
     ]);
     room.close();
     expect(budget.bytes).toBe(0);
-    await group.closeAll();
   });
 
   it('answers the requests of a caller that has gone, so that they are released', async () => {
-    const group = await startGroup(2);
+    await using group = await startGroup(2);
     await group.put('k', 'v');
     const { store } = group.leader()!;
     const outcomes: string[] = [];
@@ -203,6 +195,5 @@ describe('a store', () => {
     await group.pass();
     expect(outcomes).toEqual(['none', 'none']);
     expect(await group.get('k')).toBe('v');
-    await group.closeAll();
   });
 });

@@ -13,6 +13,14 @@ import { SimulatedWorld } from '../simulated-world.js';
 import { requestFor } from './request-for.js';
 
 export const PORT = 20170;
+/** The identity of a client without credentials, which accepts any cluster and any store. */
+export const ANONYMOUS = {
+  clusterId: '',
+  storeId: 0,
+  wantedStoreId: 0,
+  tls: undefined,
+  secret: undefined,
+};
 export const SECRET = sharedSecretOf('as long as it is random');
 
 export class RpcWorld extends SimulatedWorld {
@@ -42,14 +50,7 @@ export class RpcWorld extends SimulatedWorld {
     identity: Partial<CallerIdentity> = {},
     onGone: (connection: ClientConnection, reason: Error) => void = () => undefined,
   ): Promise<ClientConnection> {
-    const all = {
-      clusterId: '',
-      storeId: 0,
-      wantedStoreId: 0,
-      tls: undefined,
-      secret: undefined,
-      ...identity,
-    };
+    const all = { ...ANONYMOUS, ...identity };
     const address: ListenAddress = { host, port: PORT };
     return this.settled(
       ClientConnection.open(env, new TurnOutbox(env.clock), address, all, onGone),

@@ -1,20 +1,19 @@
 /** DbRows. */
 import { describe, expect, it } from 'vitest';
 import { openDb } from '../../src/engine/db.js';
-import { startJob } from '../../src/engine/jobs.js';
-import { createSimEnv } from '../../src/sim/env/sim-env.js';
 import { DbRows } from '../../src/transfer/rows/db-rows.js';
 import type { RowStore, StoredRow } from '../../src/transfer/rows/row-store.js';
+import { createDbEnv } from '../engine/db-fixture.js';
 import { rowStoreCases } from './row-store-cases.js';
 
 describe('DbRows', () => {
   rowStoreCases(async () => {
-    const env = createSimEnv(1, undefined, { startJob });
+    const env = createDbEnv();
     return { store: new DbRows(await openDb(env, '/db')), nowMs: () => env.clock.nowMs() };
   });
 
   it('gives the rows before one that cannot be read', async () => {
-    const env = createSimEnv(1, undefined, { startJob });
+    const env = createDbEnv();
     const db = await openDb(env, '/db', { valueThreshold: 100, compression: 'none' });
     await db.put('a', 'sound');
     await db.put('b', 'x'.repeat(5000));

@@ -1,13 +1,12 @@
 /** deletePrefix. */
 import { expect, it } from 'vitest';
 import { openDb } from '../../src/engine/db.js';
-import { startJob } from '../../src/engine/jobs.js';
-import { createSimEnv } from '../../src/sim/env/sim-env.js';
 import { DbRows } from '../../src/transfer/rows/db-rows.js';
 import { deletePrefix } from '../../src/transfer/delete-prefix.js';
+import { createDbEnv } from '../engine/db-fixture.js';
 
 it('deletes what begins with the prefix and nothing else, also at the end of all keys', async () => {
-  const db = await openDb(createSimEnv(1, undefined, { startJob }), '/db');
+  await using db = await openDb(createDbEnv(), '/db');
   const keys = ['61', '61ff', '61ffff', '61ffff00', '62', 'fe', 'ff', 'ff00', 'ffff', 'ffff01'];
   for (const prefix of ['61', '61ff', 'ff', 'ffff', '00']) {
     for (const key of keys) await db.put(Buffer.from(key, 'hex'), '');
@@ -15,5 +14,4 @@ it('deletes what begins with the prefix and nothing else, also at the end of all
     const left = [...db.scan()].map(({ key }) => Buffer.from(key).toString('hex'));
     expect(left, prefix).toEqual(keys.filter((key) => !key.startsWith(prefix)));
   }
-  await db.close();
 });

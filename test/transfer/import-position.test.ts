@@ -2,14 +2,13 @@
 import { describe, expect, it } from 'vitest';
 import { openDb } from '../../src/engine/db.js';
 import { SYSTEM_FAMILY } from '../../src/engine/requests.js';
-import { startJob } from '../../src/engine/jobs.js';
-import { createSimEnv } from '../../src/sim/env/sim-env.js';
 import { DbRows } from '../../src/transfer/rows/db-rows.js';
 import {
   ImportPositionStore,
   type ImportPosition,
   START,
 } from '../../src/transfer/import-position.js';
+import { createDbEnv } from '../engine/db-fixture.js';
 
 const at = (ordinal: number): ImportPosition => ({
   ordinal,
@@ -23,7 +22,7 @@ const at = (ordinal: number): ImportPosition => ({
 
 /** Returns where an import resumes if these batches were written after the start, in this order. */
 async function loadedAfter(ordinals: readonly number[]): Promise<ImportPosition | undefined> {
-  const db = await openDb(createSimEnv(1, undefined, { startJob }), '/db');
+  const db = await openDb(createDbEnv(), '/db');
   const store = new ImportPositionStore(new DbRows(db).notes, 'rows', 'default');
   await db.batch(store.reset(START));
   for (const ordinal of ordinals) await db.batch([store.put(at(ordinal))]);
@@ -59,18 +58,17 @@ describe('ImportPositionStore', () => {
     ['all slots are filled', [5, 6, 7, 8], 8],
     ['all slots are filled, with a gap', [5, 6, 8, 11], 6],
   ])('resumes an import that an older version began when %s', async (_what, ordinals, expected) => {
-    const db = await openDb(createSimEnv(1, undefined, { startJob }), '/db');
+    await using db = await openDb(createDbEnv(), '/db');
     const store = new ImportPositionStore(new DbRows(db).notes, 'rows', 'default');
     for (const ordinal of ordinals) {
       await db.batch([store.put(ordinal === 0 ? START : at(ordinal))]);
     }
     const position = expected === undefined ? undefined : at(expected);
     expect(await store.load()).toEqual(expected === 0 ? START : position);
-    await db.close();
   });
 
   it('keeps sources and column families apart, and forgets one of them', async () => {
-    const db = await openDb(createSimEnv(1, undefined, { startJob }), '/db');
+    await using db = await openDb(createDbEnv(), '/db');
     const { notes } = new DbRows(db);
     const stores = [
       new ImportPositionStore(notes, 'rows', 'default'),
@@ -84,11 +82,10 @@ describe('ImportPositionStore', () => {
       undefined,
       at(3),
     ]);
-    await db.close();
   });
 
   it('begins again when the positions are of several runs', async () => {
-    const db = await openDb(createSimEnv(1, undefined, { startJob }), '/db');
+    await using db = await openDb(createDbEnv(), '/db');
     const { notes } = new DbRows(db);
     const [one, other] = [1, 2].map(
       (run) => new ImportPositionStore({ ...notes, run }, 'rows', 'default'),
@@ -98,7 +95,6 @@ describe('ImportPositionStore', () => {
     expect(await other.load()).toEqual(at(4));
     await db.batch([other.put(at(1))]);
     expect(await one.load()).toEqual(START);
-    await db.close();
   });
 
   it.each([
@@ -106,10 +102,9 @@ describe('ImportPositionStore', () => {
     ['a missing field', '{"format":1,"ordinal":1}'],
     ['a field of another kind', '{"format":1,"ordinal":-1}'],
   ])('refuses a position of %s', async (_what, value) => {
-    const db = await openDb(createSimEnv(1, undefined, { startJob }), '/db');
+    await using db = await openDb(createDbEnv(), '/db');
     await db.put('import/default/0/rows', value, { columnFamily: SYSTEM_FAMILY });
     const store = new ImportPositionStore(new DbRows(db).notes, 'rows', 'default');
     await expect(store.load()).rejects.toMatchObject({ code: 'NOKV_FORMAT' });
-    await db.close();
   });
 });

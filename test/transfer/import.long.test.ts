@@ -4,12 +4,12 @@ import { NokvError } from '../../src/base/errors.js';
 import { Prng } from '../../src/base/prng.js';
 import { openDb, type Db } from '../../src/engine/db.js';
 import { SYSTEM_FAMILY } from '../../src/engine/requests.js';
-import { startJob } from '../../src/engine/jobs.js';
 import { LOSE_UNSYNCED } from '../../src/sim/env/mem-crash.js';
-import { createSimEnv, type SimEnv } from '../../src/sim/env/sim-env.js';
+import type { SimEnv } from '../../src/sim/env/sim-env.js';
 import { DbRows } from '../../src/transfer/rows/db-rows.js';
 import { importLines, type ImportOptions } from '../../src/transfer/import.js';
 import { encodeRow } from '../../src/transfer/lines/row-line.js';
+import { createDbEnv } from '../engine/db-fixture.js';
 import { rejectionOf } from '../outcomes.js';
 
 const OPTIONS: ImportOptions = {
@@ -21,9 +21,6 @@ const OPTIONS: ImportOptions = {
   nowMs: () => 0,
   batchBytes: 256,
 };
-
-const simulate = (seed: number, from?: SimEnv['fs']): SimEnv =>
-  createSimEnv(seed, from, { startJob });
 
 /** Returns rows with ascending keys. Every fifth key is written twice, and the later value wins. */
 function sampleLines(count: number): string[] {
@@ -62,7 +59,7 @@ const positionsIn = (db: Db): number => new Set(slotsIn(db)).size;
 
 describe('importLines', () => {
   it('writes every row, in batches, and leaves no position behind', async () => {
-    const db = await openDb(simulate(1), '/db');
+    await using db = await openDb(createDbEnv(1), '/db');
     const lines = sampleLines(100);
     const { from, to, batches } = await importLines(
       new DbRows(db),
@@ -74,20 +71,18 @@ describe('importLines', () => {
     expect(batches).toBeGreaterThan(10);
     expect(contentOf(db)).toEqual(contentAfter(lines));
     expect(positionsIn(db)).toBe(0);
-    await db.close();
   });
 
   it('accepts a last line without a line end, empty lines, carriage returns and a byte order mark', async () => {
-    const db = await openDb(simulate(1), '/db');
+    await using db = await openDb(createDbEnv(1), '/db');
     const text = '\uFEFF{"key":"a","value":"1"}\r\n\n{"key":"b","value":"2"}';
     const { to } = await importLines(new DbRows(db), chunksOf(text, 5), OPTIONS);
     expect(to).toMatchObject({ rows: 2, line: 3 });
     expect(contentOf(db)).toEqual(['{"key":"a","value":"1"}', '{"key":"b","value":"2"}']);
-    await db.close();
   });
 
   it('names the line of a row that the store refuses, or skips it', async () => {
-    const db = await openDb(simulate(1), '/db');
+    await using db = await openDb(createDbEnv(1), '/db');
     const store = Object.assign(new DbRows(db), { batchBytesMax: 100 });
     const lines = ['a', 'b', 'c'].map((key) =>
       encodeRow({ key: Buffer.from(key), value: Buffer.from('.'.repeat(key === 'b' ? 200 : 10)) }),
@@ -99,12 +94,11 @@ describe('importLines', () => {
     const { to } = await importLines(store, chunksOf(textOf(lines)), again);
     expect(to).toMatchObject({ rows: 2, bad: 1 });
     expect(contentOf(db)).toEqual([lines[0], lines[2]]);
-    await db.close();
   });
 
   it('preserves expiry times, and counts the rows that have expired', async () => {
-    const env = simulate(1);
-    const db = await openDb(env, '/db');
+    const env = createDbEnv(1);
+    await using db = await openDb(env, '/db');
     const nowMs = env.clock.nowMs();
     const lineOf = (key: string, expires_at: number): string =>
       JSON.stringify({ key, value: 'v', expires_at });
@@ -114,11 +108,10 @@ describe('importLines', () => {
     expect(to).toMatchObject({ rows: 1, expired: 2, line: 3 });
     expect((await new DbRows(db).get(Buffer.from('a')))?.expiresAt).toBe(nowMs + 1000);
     expect(contentOf(db)).toEqual(['{"key":"a","value":"v"}']);
-    await db.close();
   });
 
   it('starts over in a store that cannot keep resume positions, and writes none there', async () => {
-    const db = await openDb(simulate(1), '/db');
+    await using db = await openDb(createDbEnv(1), '/db');
     const store = { batch: new DbRows(db).batch.bind(new DbRows(db)) };
     const lines = sampleLines(30);
     const cut = importLines(store, chunksOf(textOf([...lines, 'no row'])), OPTIONS);
@@ -127,13 +120,12 @@ describe('importLines', () => {
     const { from } = await importLines(store, chunksOf(textOf(lines)), OPTIONS);
     expect(from.offset).toBe(0);
     expect(contentOf(db)).toEqual(contentAfter(lines));
-    await db.close();
   });
 
   it('resumes exactly after the stored rows, following a kill at any write', async () => {
     const lines = sampleLines(40);
     const text = textOf(lines);
-    const env = simulate(1);
+    const env = createDbEnv(1);
     const killed: SimEnv['fs'][] = [];
     const db = await openDb(env, '/db');
     env.fs.onOperation = (operation, when) => {
@@ -145,7 +137,7 @@ describe('importLines', () => {
     expect(killed.length).toBeGreaterThan(10);
     let continued = 0;
     for (const [i, disk] of killed.entries()) {
-      const again = await openDb(simulate(99, disk), '/db');
+      await using again = await openDb(createDbEnv(99, disk), '/db');
       const before = contentOf(again);
       const { from, to } = await importLines(new DbRows(again), chunksOf(text), OPTIONS);
       if (from.offset > 0) {
@@ -154,14 +146,13 @@ describe('importLines', () => {
       }
       expect(contentOf(again), `killed at write ${i}`).toEqual(contentAfter(lines));
       expect(to).toMatchObject({ rows: lines.length, line: lines.length, offset: text.length });
-      await again.close();
     }
     // The exceptions are a kill at the first write, which records the start, and at the last, which completes the import.
     expect(continued).toBeGreaterThan(killed.length - 4);
   });
 
   it('begins with one position in the database, whatever was stored before', async () => {
-    const db = await openDb(simulate(1), '/db');
+    await using db = await openDb(createDbEnv(1), '/db');
     const bad = textOf([...sampleLines(60), 'no row']);
     const positions: number[] = [];
     const onStart = async (): Promise<void> => {
@@ -177,13 +168,12 @@ describe('importLines', () => {
     await cut({});
     await cut({ isRestart: true });
     expect(positions).toEqual([1, 1, 1]);
-    await db.close();
   });
 
   it('loses no row when the power fails, in either durability', async () => {
     const lines = sampleLines(60);
     for (const durability of ['os', 'disk'] as const) {
-      const env = simulate(7);
+      const env = createDbEnv(7);
       const db = await openDb(env, '/db');
       let lost: SimEnv['fs'] | undefined;
       const input = async function* (): AsyncGenerator<Uint8Array, void, void> {
@@ -195,18 +185,17 @@ describe('importLines', () => {
       };
       await importLines(new DbRows(db), input(), { ...OPTIONS, durability });
       await db.close();
-      const again = await openDb(simulate(8, lost), '/db');
+      await using again = await openDb(createDbEnv(8, lost), '/db');
       const { from } = await importLines(new DbRows(again), chunksOf(textOf(lines)), OPTIONS);
       if (durability === 'disk') expect(from.rows).toBeGreaterThan(0);
       expect(contentOf(again)).toEqual(contentAfter(lines));
-      await again.close();
     }
   });
 
   it('skips no row if a batch fails and later ones succeed', async () => {
     const lines = sampleLines(60);
     for (let nth = 1; nth <= 12; nth++) {
-      const env = simulate(nth);
+      const env = createDbEnv(nth);
       // The memtable is so small that batches stall, and are in flight together.
       const db = await openDb(env, '/db', { memtableBytes: 64 * 1024 });
       // The header of a segment is written ahead of time, and its failure would fail no batch.
@@ -222,10 +211,9 @@ describe('importLines', () => {
       if (fault.hits > 0) expect(error).toMatchObject({ code: 'NOKV_IO' });
       const killed = env.fs.killClone();
       await db.close();
-      const again = await openDb(simulate(99, killed), '/db');
+      await using again = await openDb(createDbEnv(99, killed), '/db');
       await importLines(new DbRows(again), chunksOf(textOf(lines)), OPTIONS);
       expect(contentOf(again), `write ${nth} failed`).toEqual(contentAfter(lines));
-      await again.close();
     }
   });
 
@@ -236,7 +224,7 @@ describe('importLines', () => {
     const input = (): AsyncIterable<Uint8Array> => chunksOf(textOf(lines), 1024 * 1024);
     const options = { ...OPTIONS, batchBytes: 40 * 1024 };
     for (let nth = 1; nth <= 12; nth++) {
-      const env = simulate(nth);
+      const env = createDbEnv(nth);
       const limits = { memtableBytes: 64 * 1024, memtableCount: 2, valueThreshold: 1024 * 1024 };
       const db = await openDb(env, '/db', limits);
       // The first memtable is sealed and being flushed, so the batches stall together.
@@ -251,16 +239,15 @@ describe('importLines', () => {
       );
       fault?.cancel();
       await db.close();
-      const again = await openDb(simulate(99, env.fs), '/db');
+      await using again = await openDb(createDbEnv(99, env.fs), '/db');
       await importLines(new DbRows(again), input(), options);
       const content = [...again.scan({ prefix: 'key:' })].map(encodeRow);
       expect(content, `write ${nth} failed`).toEqual(lines);
-      await again.close();
     }
   });
 
   it('refuses to resume a source that changed before the resume position, until told to begin again', async () => {
-    const db = await openDb(simulate(1), '/db');
+    await using db = await openDb(createDbEnv(1), '/db');
     const lines = sampleLines(30);
     const broken = textOf([...lines, 'no row']);
     await expect(importLines(new DbRows(db), chunksOf(broken), OPTIONS)).rejects.toMatchObject({
@@ -286,11 +273,10 @@ describe('importLines', () => {
     });
     expect(again.from.offset).toBe(0);
     expect(positionsIn(db)).toBe(0);
-    await db.close();
   });
 
   it('stops at a bad line after writing every row before it, and resumes at the corrected line', async () => {
-    const db = await openDb(simulate(1), '/db');
+    await using db = await openDb(createDbEnv(1), '/db');
     const lines = sampleLines(30);
     const bad = [...lines.slice(0, 20), '{"key":5}', ...lines.slice(20)];
     await expect(importLines(new DbRows(db), chunksOf(textOf(bad)), OPTIONS)).rejects.toMatchObject(
@@ -304,11 +290,10 @@ describe('importLines', () => {
     const { from } = await importLines(new DbRows(db), chunksOf(textOf(lines)), OPTIONS);
     expect(from).toMatchObject({ rows: 20, line: 20 });
     expect(contentOf(db)).toEqual(contentAfter(lines));
-    await db.close();
   });
 
   it('counts bad lines and continues if told to', async () => {
-    const db = await openDb(simulate(1), '/db');
+    await using db = await openDb(createDbEnv(1), '/db');
     const named: [number, string][] = [];
     const latin1 = Buffer.concat([
       Buffer.from('{"key":"a","value":"1"}\nnonsense\n{"key":"b","value":"'),
@@ -329,11 +314,10 @@ describe('importLines', () => {
       [3, 'it is not valid UTF-8; give bytes as key_base64 and value_base64'],
     ]);
     expect(contentOf(db)).toEqual(['{"key":"a","value":"1"}', '{"key":"c","value":"\uFFFD"}']);
-    await db.close();
   });
 
   it('stops on request, with all rows read so far in the database', async () => {
-    const db = await openDb(simulate(1), '/db');
+    await using db = await openDb(createDbEnv(1), '/db');
     const lines = sampleLines(60);
     const abort = new AbortController();
     const run = importLines(new DbRows(db), chunksOf(textOf(lines)), {
@@ -347,11 +331,10 @@ describe('importLines', () => {
     const { from } = await importLines(new DbRows(db), chunksOf(textOf(lines)), OPTIONS);
     expect(from.line).toBeGreaterThan(20);
     expect(contentOf(db)).toEqual(contentAfter(lines));
-    await db.close();
   });
 
   it('hides resume positions from every column family that users can read', async () => {
-    const db = await openDb(simulate(1), '/db');
+    await using db = await openDb(createDbEnv(1), '/db');
     const bad = textOf([...sampleLines(10), 'no row']);
     await expect(importLines(new DbRows(db), chunksOf(bad), OPTIONS)).rejects.toThrow();
     expect(positionsIn(db)).toBeGreaterThan(0);
@@ -362,7 +345,6 @@ describe('importLines', () => {
         .map(({ key }) => String(key));
       expect(keys.filter((key) => key.startsWith('import'))).toEqual([]);
     }
-    await db.close();
   });
 });
 
@@ -370,7 +352,7 @@ describe('encodeRow', () => {
   it('gives of a scan what was imported, sorted by key, byte for byte', async () => {
     for (const seed of [1, 2]) {
       const random = new Prng(seed);
-      const db = await openDb(simulate(seed), '/db');
+      await using db = await openDb(createDbEnv(seed), '/db');
       const byKey = new Map<string, string>();
       for (let i = 0; i < 500; i++) {
         const key = String.fromCodePoint(1 + (random.u32() % 0x3000), random.u32() % 300);
@@ -388,7 +370,6 @@ describe('encodeRow', () => {
       expect(to.rows).toBe(byKey.size);
       const keys = [...byKey.keys()].sort((a, b) => Buffer.compare(Buffer.from(a), Buffer.from(b)));
       expect(contentOf(db), `seed ${seed}`).toEqual(keys.map((key) => byKey.get(key)));
-      await db.close();
     }
   });
 });

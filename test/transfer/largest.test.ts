@@ -1,9 +1,8 @@
 /** findLargest. */
 import { describe, expect, it } from 'vitest';
 import { type Db, openDb } from '../../src/engine/db.js';
-import { startJob } from '../../src/engine/jobs.js';
-import { createSimEnv } from '../../src/sim/env/sim-env.js';
 import { findLargest, type Largest } from '../../src/transfer/largest.js';
+import { createDbEnv } from '../engine/db-fixture.js';
 
 const textOf = (key: Uint8Array | undefined): string | undefined => key && String(Buffer.from(key));
 
@@ -12,14 +11,14 @@ async function found(db: Db, count: number, depth: number): Promise<Largest> {
 }
 
 async function opened(rows: Readonly<Record<string, number>>): Promise<Db> {
-  const db = await openDb(createSimEnv(1, undefined, { startJob }), '/db', { valueThreshold: 500 });
+  const db = await openDb(createDbEnv(), '/db', { valueThreshold: 500 });
   for (const [key, bytes] of Object.entries(rows)) await db.put(key, 'v'.repeat(bytes));
   return db;
 }
 
 describe('findLargest', () => {
   it('adds up prefixes, and names the largest keys, values in the value log too', async () => {
-    const db = await opened({
+    await using db = await opened({
       'user:1:name': 10,
       'user:1:photo': 4000,
       'user:2:name': 20,
@@ -47,12 +46,10 @@ describe('findLargest', () => {
     const deeper = await found(db, 2, 2);
     expect(deeper.prefixes.map((one) => textOf(one.prefix))).toEqual(['user:1:', undefined]);
     expect(deeper.keys.map(({ key }) => textOf(key))).toEqual(['user:1:photo', 'log/a']);
-    await db.close();
   });
 
   it('finds nothing in nothing', async () => {
-    const db = await opened({});
+    await using db = await opened({});
     expect(await found(db, 5, 1)).toEqual({ rows: 0, bytes: 0, prefixes: [], keys: [] });
-    await db.close();
   });
 });

@@ -6,12 +6,11 @@
 import { ConflictError } from '../../src/base/errors.js';
 import { Prng } from '../../src/base/prng.js';
 import { type Db, openDb } from '../../src/engine/db.js';
-import { startJob } from '../../src/engine/jobs.js';
 import type { OpenOptions } from '../../src/engine/options.js';
 import type { Isolation, Transaction } from '../../src/engine/txn/transaction.js';
 import { randomSteps } from '../../src/sim/env/inline-executor.js';
-import { createSimEnv, type SimEnv } from '../../src/sim/env/sim-env.js';
-import { text, TINY, WORKDIR } from '../engine/db-fixture.js';
+import type { SimEnv } from '../../src/sim/env/sim-env.js';
+import { createDbEnv, text, TINY, WORKDIR } from '../engine/db-fixture.js';
 import type { Found, Op, Txn } from '../../src/sim/check/transactions.js';
 
 const KEYS = ['a', 'b', 'c', 'd', 'e', 'f', 'g', 'h'];
@@ -57,7 +56,7 @@ class Run {
   constructor(seed: number, isolation: Isolation) {
     this.#random = new Prng(seed);
     this.#isolation = isolation;
-    this.#env = createSimEnv(seed, undefined, { startJob, policy: randomSteps(seed) });
+    this.#env = createDbEnv(seed, undefined, { policy: randomSteps(seed) });
     this.#txns = [];
     this.#moment = 0;
     this.#conflicts = 0;

@@ -11,15 +11,15 @@ import { pinnedIds, RestorePin } from '../../../src/backup/restore-pin.js';
 import { openTarget } from '../../../src/backup/target/target.js';
 import { REDIS_EMPTY_KEY } from '../../../src/engine/digest/empty-key.js';
 import { TableWriter } from '../../../src/engine/external/table-writer.js';
-import { startJob } from '../../../src/engine/jobs.js';
 import { FAMILY_DEFAULT, FAMILY_LOCK, FAMILY_REPLICATED_SYSTEM } from '../../../src/engine/key.js';
 import type { OpenOptions } from '../../../src/engine/options.js';
 import { SYSTEM_FAMILY } from '../../../src/engine/requests.js';
 import { prometheusText } from '../../../src/metrics/prometheus.js';
 import type { MemFs } from '../../../src/sim/env/mem-fs.js';
 import { SimClock } from '../../../src/sim/env/sim-clock.js';
-import { createSimEnv, type SimEnv } from '../../../src/sim/env/sim-env.js';
-import { TINY } from '../../engine/db-fixture.js';
+import type { SimEnv } from '../../../src/sim/env/sim-env.js';
+import { createDbEnv, TINY } from '../../engine/db-fixture.js';
+import { createFile } from '../../files.js';
 import { drive } from './log-fixture.js';
 
 const TARGET = '/backups';
@@ -31,7 +31,7 @@ let processes = 0;
 
 /** A new process. Its clock starts at `nowMs`, so the timers of a killed process never fire. */
 function envOn(fs?: MemFs, nowMs?: number): SimEnv {
-  return createSimEnv(++processes, fs, { startJob, clock: new SimClock(nowMs) });
+  return createDbEnv(++processes, fs, { clock: new SimClock(nowMs) });
 }
 
 async function following(env = envOn(), options: OpenOptions = {}, workdir = '/db') {
@@ -46,9 +46,7 @@ function copyFiles(fs: MemFs, from: string, to: string): void {
     const [bytes, copy] = [fs.peek(path), to + path.slice(from.length)];
     if (bytes === undefined) continue;
     fs.makeDirectory(fs.join(copy, '..'));
-    const file = fs.open(copy, 'create');
-    file.write(bytes, 0, bytes.length, 0);
-    file.close();
+    createFile(fs, copy, bytes);
   }
 }
 

@@ -82,7 +82,7 @@ async function change(
 
 describe('compared replicas', () => {
   it('are equal after one has installed a snapshot', async () => {
-    const group = await started(1, { limits: { keptBytes: 2000, keptBytesMax: 4000 } });
+    await using group = await started(1, { limits: { keptBytes: 2000, keptBytesMax: 4000 } });
     const leader = group.leader()?.store.options.storeId;
     const behind = IDS.find((id) => id !== leader) as number;
     await fill(group, 'first');
@@ -97,7 +97,6 @@ describe('compared replicas', () => {
     expect(found.map(({ difference }) => difference)).toEqual([undefined, undefined, undefined]);
     expect(new Set(digestsOf(found)).size).toBe(1);
     expect(found[0]?.families.default.rows).toBe(301);
-    await group.closeAll();
   });
 
   it.each([
@@ -108,7 +107,7 @@ describe('compared replicas', () => {
   ])(
     'show %s, with its location and the replicas that have it',
     async (_what, key, value, where) => {
-      const group = await started(2);
+      await using group = await started(2);
       await fill(group, 'value');
       const { version } = await group.snapshot();
       await level(group);
@@ -123,12 +122,11 @@ describe('compared replicas', () => {
           ids.length - 1,
         );
       }
-      await group.closeAll();
     },
   );
 
   it('are still compared if one fails midway, even the first', async () => {
-    const group = await started(3);
+    await using group = await started(3);
     await fill(group, 'x'.repeat(30_000));
     const whole = await compare(group);
     const pages = await pagesOf(group, IDS);
@@ -142,7 +140,6 @@ describe('compared replicas', () => {
     // This error ends the comparison for all replicas.
     pages[0] = () => Promise.reject(failure('NOKV_CHANGED'));
     await expect(compareReplicas(pages, () => Promise.resolve())).rejects.toThrow('lost');
-    await group.closeAll();
   });
 });
 

@@ -35,7 +35,7 @@ const compare = (group: StoreGroup, asOf?: number, onDigest = () => Promise.reso
 
 describe('digests of a cluster', () => {
   it('equal those of the underlying databases, at a snapshot before later writes', async () => {
-    const group = await started(1);
+    await using group = await started(1);
     const asOf = group.clock.nowMs() + 1e6;
     const expected = await Promise.all(
       [...group.stores.values()].map(async ({ db }) =>
@@ -53,11 +53,10 @@ describe('digests of a cluster', () => {
     );
     expect(found.families?.default.rows).toBe(60);
     expect(writes).toBeGreaterThan(3);
-    await group.closeAll();
   });
 
   it('continue at a later snapshot if old versions are gone, and still find differences', async () => {
-    const group = await started(2);
+    await using group = await started(2);
     const leader = group.leader()?.store.options.storeId ?? 0;
     const follower = IDS.find((id) => id !== leader) as number;
     const { db } = group.stores.get(follower) as { db: { db: Db } };
@@ -80,11 +79,10 @@ describe('digests of a cluster', () => {
       ...Object.fromEntries(IDS.map((id) => [id, undefined])),
       [follower]: 'k79',
     });
-    await group.closeAll();
   });
 
   it('report no difference for a write that is newer than the snapshot, but older than its time', async () => {
-    const group = await started(4);
+    await using group = await started(4);
     const nodes = nodesOf(group, () => Promise.resolve());
     let digests = 0;
     const send: DigestNodes['send'] = async (node, call) => {
@@ -106,13 +104,12 @@ describe('digests of a cluster', () => {
     expect(isOneMoment).toBe(true);
     expect(replicas.map(({ difference }) => difference)).toEqual(IDS.map(() => undefined));
     expect(replicas.map(({ families }) => families.default.rows)).toEqual([81, 81, 81]);
-    await group.closeAll();
   });
 
   it.each(['overwritten', 'unreadable', 'leaderless', 'on a store that has already failed'])(
     'still report a row that is %s when its difference is to be confirmed',
     async (event) => {
-      const group = await started(5);
+      await using group = await started(5);
       const follower = IDS.find((id) => id !== group.leader()?.store.options.storeId) as number;
       const { db } = group.stores.get(follower) as { db: { db: Db } };
       await group.until(() => [...db.db.versions('k79')].length > 0);
@@ -138,17 +135,15 @@ describe('digests of a cluster', () => {
       const { replicas } = await digestRegions(clock, { ...nodes, send }, [1], {});
       const differing = replicas.filter(({ difference }) => difference !== undefined);
       expect(differing.map(({ storeId }) => storeId)).toEqual([follower]);
-      await group.closeAll();
     },
   );
 
   it('are refused for a time that is too long ago', async () => {
-    const group = await started(3);
+    await using group = await started(3);
     const asOf = group.clock.nowMs();
     await group.pass(1000);
     await group.put('k', 'later');
     await group.pass(700_000);
     await expect(compare(group, asOf)).rejects.toMatchObject({ code: 'NOKV_CHANGED' });
-    await group.closeAll();
   });
 });

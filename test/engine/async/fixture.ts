@@ -1,4 +1,5 @@
 /** A database whose rows are all on the disk and in no cache. */
+import { onTestFinished } from 'vitest';
 import type { OpenOptions } from '../../../src/engine/options.js';
 import { type OpenedDb, openSim, reopen, TINY } from '../db-fixture.js';
 
@@ -20,6 +21,7 @@ export async function openCold(options: OpenOptions = {}, tables = 4): Promise<O
   }
   await first.db.close();
   const opened = await reopen(first, { ...COLD, ...options });
+  onTestFinished(() => opened.db.close());
   const { tree } = opened.db.parts;
   for (const fileNumber of tree.current.version.valueLog.keys()) tree.valueLog.fileOf(fileNumber);
   opened.env.fs.blockingReads = 0;

@@ -2,10 +2,8 @@ import { describe, expect, it } from 'vitest';
 import { ClosedError, CorruptionError } from '../../../src/base/errors.js';
 import { openDb } from '../../../src/engine/db.js';
 import { TableWriter } from '../../../src/engine/external/table-writer.js';
-import { startJob } from '../../../src/engine/jobs.js';
-import { createSimEnv } from '../../../src/sim/env/sim-env.js';
 import { openTexts } from '../../api/fixture.js';
-import { filesOf, text, WORKDIR } from '../db-fixture.js';
+import { createDbEnv, filesOf, text, WORKDIR } from '../db-fixture.js';
 import { COLD, KEYS, keyOf, openCold, valueOf, VALUES } from './fixture.js';
 import { HeldReads, nextTurn } from './held-reads.js';
 
@@ -19,7 +17,6 @@ describe('getAsync and getManyAsync', () => {
       const values = await db.getManyAsync(['absent', ...KEYS, keyOf(0)]);
       expect(values.map(text)).toEqual([undefined, ...VALUES, valueOf(0)]);
       expect(env.fs.blockingReads).toBe(0);
-      await db.close();
     },
   );
 
@@ -64,7 +61,6 @@ describe('getAsync and getManyAsync', () => {
       await held.release();
       expect(text(await value)).toBe(valueOf(3));
       expect(text(db.get(keyOf(3)))).toBe(how === 'put' ? 'new' : undefined);
-      await db.close();
     },
   );
 
@@ -85,7 +81,6 @@ describe('getAsync and getManyAsync', () => {
     await held.release();
     expect(text(await value)).toBe(valueOf(3));
     expect(text(db.get(keyOf(3)))).toBe('new');
-    await db.close();
   });
 
   it('evaluate expiry at the time of the call', async () => {
@@ -96,7 +91,6 @@ describe('getAsync and getManyAsync', () => {
     env.clock.advance(20);
     expect(text(await value)).toBe('v');
     expect(await db.getAsync('brief')).toBeUndefined();
-    await db.close();
   });
 
   it('finish before close does', async () => {
@@ -137,13 +131,12 @@ describe('getAsync and getManyAsync', () => {
     for (; held.count > 0; await held.step()) most = Math.max(most, held.count);
     expect(most).toBe(8);
     expect((await values).map(text)).toEqual(VALUES);
-    await db.close();
   });
 
   it('stay within the budget of file descriptors', async () => {
     const first = await openCold({}, 30);
     await first.db.close();
-    const sim = createSimEnv(3, first.env.fs, { startJob });
+    const sim = createDbEnv(3, first.env.fs);
     // This limit allows 8 open tables and segments.
     const env = { ...sim, host: { ...sim.host, openFilesMax: 64, poolThreads: 32 } };
     const db = await openDb(env, WORKDIR, COLD);
@@ -160,7 +153,7 @@ describe('getAsync and getManyAsync', () => {
 
   it('read a database that is open read-only, across a refresh', async () => {
     const { db, env } = await openCold();
-    const other = { ...createSimEnv(3, env.fs, { startJob }), host: env.host };
+    const other = { ...createDbEnv(3, env.fs), host: env.host };
     const reader = await openDb(other, WORKDIR, { ...COLD, readOnly: true });
     const held = new HeldReads(env.fs);
     const values = reader.getManyAsync(KEYS);
@@ -186,11 +179,10 @@ describe('getAsync and getManyAsync', () => {
     await db.put(keyOf(9), 'new');
     expect(text(await transaction.getAsync(keyOf(9)))).toBe(valueOf(9));
     await expect(transaction.commit()).rejects.toMatchObject({ code: 'NOKV_CONFLICT' });
-    await db.close();
   });
 
   it('take the encodings of a database, a collection or a call', async () => {
-    const db = await openTexts<number>();
+    await using db = await openTexts<number>();
     const pets = db.collection('pets');
     await Promise.all([db.put('a', 0), pets.put('a', 2)]);
     await db.flush();
@@ -200,6 +192,5 @@ describe('getAsync and getManyAsync', () => {
       '2',
     ]);
     expect(await db.view((transaction) => transaction.in(pets).getAsync('a'))).toBe(2);
-    await db.close();
   });
 });

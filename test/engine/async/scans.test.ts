@@ -31,7 +31,6 @@ describe('an asynchronous scan', () => {
       expect(env.fs.blockingReads).toBe(0);
       expect(found).toEqual(ranges.map((range) => rowsOf(db.scan(range))));
       expect(found[0]).toEqual(ALL);
-      await db.close();
     },
   );
 
@@ -41,7 +40,6 @@ describe('an asynchronous scan', () => {
     const rows = collect(db.scan({ reverse: true }));
     expect(await held.finish()).toBeLessThan(ROWS / 8);
     expect(await rows).toEqual([...ALL].reverse());
-    await db.close();
   });
 
   it('keeps its snapshot across a compaction, and follows a seek that is made while it waits', async () => {
@@ -54,7 +52,6 @@ describe('an asynchronous scan', () => {
     scan.seek(keyOf(100));
     await held.release();
     expect(await rows).toEqual(ALL.slice(100));
-    await db.close();
   });
 
   it('hands out each row once to two loops', async () => {
@@ -62,7 +59,6 @@ describe('an asynchronous scan', () => {
     const [scan, rows] = [db.scan(), [] as string[]];
     await Promise.all([collect(scan, rows), collect(scan, rows)]);
     expect(rows.sort()).toEqual(ALL);
-    await db.close();
   });
 
   it('returns the rows before a corrupt value, and then throws', async () => {

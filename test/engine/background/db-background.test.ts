@@ -197,7 +197,10 @@ describe('a failed compaction', () => {
 
 describe('a failed flush', () => {
   it('delays no compaction, and is retried after its backoff', async () => {
-    const opened = await openSim({ ...TINY, l0CompactionTrigger: 2 }, { policy: COMPACT_MANUALLY });
+    await using opened = await openSim(
+      { ...TINY, l0CompactionTrigger: 2 },
+      { policy: COMPACT_MANUALLY },
+    );
     const { db, env } = opened;
     for (let i = 0; i < 6; i++) {
       await db.put('a', ROW);
@@ -214,7 +217,6 @@ describe('a failed flush', () => {
     await env.clock.run(1);
     expect(db.stats().flush.pending).toBe(0);
     while (env.executor.advance('compaction', Infinity)) await turns(opened, 2);
-    await db.close();
   });
 });
 
@@ -240,7 +242,7 @@ describe.each(['settle', 'untilUnthrottled'] as const)('Db.%s', (call) => {
   );
 
   it('resolves while others fill memtables', async () => {
-    const opened = await openSim({ ...TINY, l0CompactionTrigger: 2 });
+    await using opened = await openSim({ ...TINY, l0CompactionTrigger: 2 });
     const { db } = opened;
     const writers = writeOn(opened, 8, (i) => db.put(`k${i % 1000}`, ROW), 16);
     await turns(opened, 20);
@@ -250,11 +252,10 @@ describe.each(['settle', 'untilUnthrottled'] as const)('Db.%s', (call) => {
     expect(outcome.state).toBe('done');
     expect(db.stats().flush.completed).toBeGreaterThan(flushesBefore);
     await writers.stop();
-    await db.close();
   });
 
   it('waits for stalled writes', async () => {
-    const opened = await openSim({ ...TINY, memtableCount: 2 }, { policy: FLUSH_MANUALLY });
+    await using opened = await openSim({ ...TINY, memtableCount: 2 }, { policy: FLUSH_MANUALLY });
     const { db } = opened;
     const waiting = await fillMemory(opened);
     const outcome = watch(db[call]());
@@ -263,13 +264,15 @@ describe.each(['settle', 'untilUnthrottled'] as const)('Db.%s', (call) => {
     await work(opened, 'flush');
     await turns(opened, 5);
     expect([waiting.state, outcome.state]).toEqual(['done', 'done']);
-    await db.close();
   });
 });
 
 describe('Db.settle', () => {
   it('waits for writes in flight, and for background work that is due', async () => {
-    const opened = await openSim({ ...TINY, l0CompactionTrigger: 2 }, { policy: COMPACT_MANUALLY });
+    await using opened = await openSim(
+      { ...TINY, l0CompactionTrigger: 2 },
+      { policy: COMPACT_MANUALLY },
+    );
     const { db } = opened;
     for (let i = 0; i < 3; i++) {
       await db.put('key', ROW);
@@ -283,7 +286,6 @@ describe('Db.settle', () => {
     await turns(opened, 5);
     expect(outcome.state).toBe('done');
     expect(db.stats().compaction.runs).toBeGreaterThan(0);
-    await db.close();
   });
 });
 
@@ -309,7 +311,7 @@ describe('Db.untilUnthrottled', () => {
 
 describe('Db.flush', () => {
   it('waits for the memtables that existed at the call, not for those sealed later', async () => {
-    const opened = await openSim({ ...TINY, memtableCount: 3 }, { policy: FLUSH_MANUALLY });
+    await using opened = await openSim({ ...TINY, memtableCount: 3 }, { policy: FLUSH_MANUALLY });
     const { db, env } = opened;
     await db.put('before', ROW);
     const outcome = watch(db.flush());
@@ -320,7 +322,6 @@ describe('Db.flush', () => {
     expect(db.stats().flush.completed).toBe(1);
     expect(outcome.state).toBe('done');
     await work(opened, 'flush');
-    await db.close();
   });
 
   it('resolves while others keep all memtables full', async () => {

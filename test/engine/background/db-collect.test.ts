@@ -48,7 +48,7 @@ describe('Db.collectValueLog', () => {
     await db.settle();
     expect(logged()).toBeLessThan(100_000);
     await db.put('later', value(8));
-    const after = await reopen({ db, env: (await db.close(), env) });
+    await using after = await reopen({ db, env: (await db.close(), env) });
     for (const [key, i] of [
       ['key0', 0],
       ['meanwhile', 7],
@@ -56,6 +56,5 @@ describe('Db.collectValueLog', () => {
     ] as const) {
       expect(Buffer.from(after.db.get(key) ?? '').equals(value(i))).toBe(true);
     }
-    await after.db.close();
   });
 });

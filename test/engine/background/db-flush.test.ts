@@ -1,12 +1,13 @@
 import { describe, expect, it } from 'vitest';
-import { openSim, TINY } from '../db-fixture.js';
+import { TINY } from '../db-fixture.js';
+import { openForTest } from '../open-for-test.js';
 
 const CROWDED = { ...TINY, l0CompactionTrigger: 1, l0SlowdownTrigger: 2, l0StopTrigger: 3 };
 
 describe('Db.flush', () => {
   it('works while L0 is full', async () => {
     // Compactions pause until the test advances their lane.
-    const { db, env } = await openSim(CROWDED, {
+    const { db, env } = await openForTest(CROWDED, {
       policy: {
         pause: (lane) => (lane === 'compaction' ? 'manual' : 'microtask'),
         steps: () => Infinity,
@@ -18,18 +19,16 @@ describe('Db.flush', () => {
     }
     expect(db.stats().lsm.levels[0]?.tables).toBeGreaterThanOrEqual(3);
     while (env.executor.advance('compaction', Infinity)) await env.clock.nextTurn();
-    await db.close();
   });
 
   it('and writes keep working without automatic compaction, however full L0 is', async () => {
-    const { db } = await openSim({ ...CROWDED, autoCompaction: false });
+    const { db } = await openForTest({ ...CROWDED, autoCompaction: false });
     const value = Buffer.alloc(1000);
     for (let i = 0; i < 300; i++) await db.put(`key${i}`, value);
     await db.flush();
     expect(db.stats().lsm.levels[0]?.tables).toBeGreaterThan(3);
     await db.compact();
     expect(db.stats().lsm.levels[0]?.tables).toBe(0);
-    await db.close();
   });
 });
 
@@ -41,7 +40,7 @@ describe('Db.compact', () => {
         lane === 'compaction' ? ('manual' as const) : ('microtask' as const),
       steps: () => Infinity,
     };
-    const { db, env } = await openSim({ ...TINY, l0StopTrigger: 100 }, { policy });
+    const { db, env } = await openForTest({ ...TINY, l0StopTrigger: 100 }, { policy });
     const value = Buffer.alloc(1000);
     for (let i = 0; i < 100; i++) await db.put(`key${i}`, value);
     let isDone = false;
@@ -56,7 +55,6 @@ describe('Db.compact', () => {
     await compacted;
     expect(db.stats().lsm.levels[0]?.tables).toBeGreaterThan(0);
     while (env.executor.advance('compaction', Infinity)) await env.clock.nextTurn();
-    await db.close();
   });
 });
 
@@ -64,7 +62,11 @@ describe('Db.put', () => {
   it.each(['leveled', 'tiered', 'hybrid'] as const)(
     'is never stopped permanently by L0, policy %s',
     async (compactionPolicy) => {
-      const { db, env } = await openSim({ ...CROWDED, l0CompactionTrigger: 2, compactionPolicy });
+      const { db, env } = await openForTest({
+        ...CROWDED,
+        l0CompactionTrigger: 2,
+        compactionPolicy,
+      });
       const value = Buffer.alloc(1000);
       // A base level that outweighs L0 by far.
       for (let i = 0; i < 1000; i++) await db.put(`key${i}`, value);
@@ -75,7 +77,6 @@ describe('Db.put', () => {
         for (let turn = 0; turn < 1000 && !isDone; turn++) await env.clock.run(100);
         expect(isDone).toBe(true);
       }
-      await db.close();
     },
   );
 });

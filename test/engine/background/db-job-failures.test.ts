@@ -6,6 +6,7 @@ import type { CompactionJob, FlushJob } from '../../../src/engine/compaction/job
 import { openDb } from '../../../src/engine/db.js';
 import { tableName } from '../../../src/engine/files/file-names.js';
 import type { FaultRule } from '../../../src/sim/env/mem-faults.js';
+import { overwrite } from '../../files.js';
 import { filesOf, type OpenedDb, openSim, reopen, rowsOf, TINY } from '../db-fixture.js';
 
 const ROW = Buffer.alloc(1000);
@@ -60,9 +61,8 @@ describe('a flush', () => {
     await expect(db.flush()).rejects.toMatchObject({ code: 'NOKV_READ_ONLY' });
     const rows = rowsOf(db.scan()).length;
     await db.close().catch(() => undefined);
-    const again = await reopen(opened, TINY);
+    await using again = await reopen(opened, TINY);
     expect(rowsOf(again.db.scan())).toHaveLength(rows);
-    await again.db.close();
   });
 
   it('is not built when the value log can not be synced', async () => {
@@ -107,7 +107,7 @@ describe('a compaction', () => {
 
 describe('a job whose thread dies', () => {
   it('leaves none of its output behind, however often it is retried', async () => {
-    const opened = await openSim({ ...TINY, autoCompaction: false, valueThreshold: 500 });
+    await using opened = await openSim({ ...TINY, autoCompaction: false, valueThreshold: 500 });
     const { env } = opened;
     let isDying = false;
     let deaths = 0;
@@ -123,7 +123,10 @@ describe('a job whose thread dies', () => {
       },
       close: () => env.executor.close(),
     };
-    const db = await openDb({ ...env, executor }, '/other', { ...TINY, autoCompaction: false });
+    await using db = await openDb({ ...env, executor }, '/other', {
+      ...TINY,
+      autoCompaction: false,
+    });
     for (let i = 0; i < 3; i++) {
       await db.put('k', `${i}`);
       await db.flush();
@@ -145,8 +148,6 @@ describe('a job whose thread dies', () => {
     isDying = false;
     await db.compact();
     expect(rowsOf(db.scan())).toEqual(['k=2', 'last=1']);
-    await db.close();
-    await opened.db.close();
   });
 });
 
@@ -184,9 +185,7 @@ describe('Db.untilUnthrottled', () => {
     const opened = await withTables();
     await opened.db.close();
     const [table = ''] = filesOf(opened, '.sst');
-    const file = opened.env.fs.open(table, 'update');
-    file.write(Uint8Array.of(0xff, 0xff), 0, 2, 20);
-    file.close();
+    overwrite(opened.env.fs, table, 20, Uint8Array.of(0xff, 0xff));
     const { db, env } = await reopen(opened, {
       ...TINY,
       l0CompactionTrigger: 1,

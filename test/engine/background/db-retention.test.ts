@@ -1,12 +1,13 @@
 import { describe, expect, it } from 'vitest';
-import { openSim, text, TINY } from '../db-fixture.js';
+import { text, TINY } from '../db-fixture.js';
+import { openForTest } from '../open-for-test.js';
 
 const LAZY = { ...TINY, autoCompaction: false };
 const KEYS = Array.from({ length: 50 }, (_, i) => `key${i}`);
 
 describe('flush and compaction', () => {
   it('leave one entry of an ordinary key that was overwritten', async () => {
-    const { db } = await openSim(LAZY);
+    const { db } = await openForTest(LAZY);
     for (let round = 0; round < 20; round++) {
       for (const key of KEYS) await db.put(key, `value${round}`);
       if (round % 5 === 4) await db.flush();
@@ -14,11 +15,10 @@ describe('flush and compaction', () => {
     await db.compact();
     expect(db.stats().entries).toBe(KEYS.length);
     for (const key of KEYS) expect(text(db.get(key))).toBe('value19');
-    await db.close();
   });
 
   it('leave nothing of keys that were deleted, one by one or as a range', async () => {
-    const { db } = await openSim(LAZY);
+    const { db } = await openForTest(LAZY);
     for (const key of KEYS) await db.put(key, 'value');
     await db.flush();
     for (const key of KEYS.slice(0, 25)) await db.del(key);
@@ -27,22 +27,20 @@ describe('flush and compaction', () => {
     await db.compact();
     expect(db.stats().entries).toBe(0);
     expect(db.stats().lsm.levels.every((level) => level.tables === 0)).toBe(true);
-    await db.close();
   });
 
   it('leave nothing of what has expired', async () => {
-    const { db, env } = await openSim(LAZY);
+    const { db, env } = await openForTest(LAZY);
     for (const key of KEYS) await db.put(key, 'old');
     await db.flush();
     for (const key of KEYS) await db.put(key, 'value', { ttlMs: 1000 });
     env.clock.advance(1000);
     await db.compact();
     expect(db.stats().entries).toBe(0);
-    await db.close();
   });
 
   it('keep what an open snapshot sees, and not longer', async () => {
-    const { db } = await openSim(LAZY);
+    const { db } = await openForTest(LAZY);
     for (const key of KEYS) await db.put(key, 'old');
     const snapshot = db.snapshot();
     for (const value of ['between', 'new']) for (const key of KEYS) await db.put(key, value);
@@ -52,11 +50,10 @@ describe('flush and compaction', () => {
     snapshot.close();
     await db.compact();
     expect(db.stats().entries).toBe(KEYS.length);
-    await db.close();
   });
 
   it('keep the newest ordinary entry beneath managed versions', async () => {
-    const { db, env } = await openSim({ ...LAZY, valueThreshold: 64 });
+    const { db, env } = await openForTest({ ...LAZY, valueThreshold: 64 });
     const large = 'large'.repeat(100);
     for (const value of ['first', 'last']) for (const key of KEYS) await db.put(key, value);
     await db.put('large', large);
@@ -80,11 +77,10 @@ describe('flush and compaction', () => {
       env.clock.advance(1000);
       await db.compact();
     }
-    await db.close();
   });
 
   it('keep every managed version and its deletes', async () => {
-    const { db } = await openSim(LAZY);
+    const { db } = await openForTest(LAZY);
     for (let version = 10; version <= 50; version += 10) {
       for (const key of KEYS) {
         if (version === 30) await db.del(key, { version });
@@ -105,17 +101,15 @@ describe('flush and compaction', () => {
         'v50',
       ]);
     }
-    await db.close();
   });
 
   it('keep the newest of two writes of one managed version', async () => {
-    const { db } = await openSim(LAZY);
+    const { db } = await openForTest(LAZY);
     await db.put('key', 'first', { version: 10 });
     await db.flush();
     await db.put('key', 'second', { version: 10 });
     await db.compact();
     expect(text(db.get('key', { version: 10 }))).toBe('second');
     expect(db.stats().entries).toBe(1);
-    await db.close();
   });
 });

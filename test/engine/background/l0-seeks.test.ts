@@ -1,10 +1,8 @@
-import { describe, expect, it } from 'vitest';
+import { describe, expect, it, onTestFinished } from 'vitest';
 import { type Db, openDb } from '../../../src/engine/db.js';
-import { startJob } from '../../../src/engine/jobs.js';
 import type { OpenOptions } from '../../../src/engine/options.js';
 import { attachWith } from '../../../src/engine/shared/reader.js';
-import { createSimEnv } from '../../../src/sim/env/sim-env.js';
-import { rowsOf, TINY, WORKDIR } from '../db-fixture.js';
+import { createDbEnv, rowsOf, TINY, WORKDIR } from '../db-fixture.js';
 import { ThreadHub, WRITER } from '../shared/thread-hub.js';
 
 const RUNS = 5;
@@ -19,10 +17,11 @@ async function addRuns(db: Db): Promise<void> {
 }
 
 async function openRuns(options: OpenOptions = {}) {
-  const env = createSimEnv(1, undefined, { startJob });
+  const env = createDbEnv();
   const hub = new ThreadHub();
   const threads = hub.thread(WRITER);
   const db = await openDb({ ...env, threads }, WORKDIR, { ...TINY, ...options });
+  onTestFinished(() => db.close());
   await addRuns(db);
   /** Scans, and returns the number of runs that remain after any compaction that this has started. No simulated time passes. */
   const runsAfter = async (scans: number, rows: Pick<Db, 'scan'> = db, reverse = false) => {
@@ -47,7 +46,6 @@ describe('scans', () => {
       // The next compaction has to be paid for again.
       await addRuns(db);
       expect(await runsAfter(10)).toBe(RUNS);
-      await db.close();
     },
   );
 
@@ -57,13 +55,11 @@ describe('scans', () => {
     expect(await runsAfter(2 * SCANS_TO_PAY, reader)).toBe(0);
     expect(rowsOf(reader.scan())).toEqual(rowsOf(db.scan()));
     reader.close();
-    await db.close();
   });
 
   it('start no compaction without autoCompaction', async () => {
-    const { db, runsAfter } = await openRuns({ autoCompaction: false });
+    const { runsAfter } = await openRuns({ autoCompaction: false });
     expect(await runsAfter(SCANS_TO_PAY)).toBe(RUNS);
-    await db.close();
   });
 
   it('do not pay for runs that they skip, or for the only run of their range', async () => {
@@ -72,6 +68,5 @@ describe('scans', () => {
     await db.flush();
     expect(rowsOf(db.scan({ gte: 'zz' }))).toEqual(['zz=1']);
     expect(db.parts.tree.current.l0Seeks.total).toBe(0);
-    await db.close();
   });
 });

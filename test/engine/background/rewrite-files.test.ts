@@ -2,15 +2,11 @@
 import { describe, expect, it } from 'vitest';
 import { rewriteFiles } from '../../../src/engine/background/rewrite-files.js';
 import { type Db, openDb } from '../../../src/engine/db.js';
-import { startJob } from '../../../src/engine/jobs.js';
-import { createSimEnv, type SimEnv } from '../../../src/sim/env/sim-env.js';
-import { text, WORKDIR } from '../db-fixture.js';
+import type { SimEnv } from '../../../src/sim/env/sim-env.js';
+import { createDbEnv, text, WORKDIR } from '../db-fixture.js';
 import { diskOf } from '../golden/golden-disk.js';
 
 const OPTIONS = { tableBytes: 16_384, valueLogFileBytes: 65_536, valueLogGc: false } as const;
-
-/** Closing a database closes its executor, so each open needs a new environment on the same disk. */
-const restarted = ({ fs }: SimEnv, seed: number): SimEnv => createSimEnv(seed, fs, { startJob });
 
 /** Opens a fully compacted workdir of format 4 with several tables and segments. */
 async function openFilled(upgradeFormat: boolean): Promise<{ db: Db; env: SimEnv }> {
@@ -22,7 +18,7 @@ async function openFilled(upgradeFormat: boolean): Promise<{ db: Db; env: SimEnv
   }
   await old.compact();
   await old.close();
-  return { db: await openDb(restarted(env, 2), WORKDIR, { ...OPTIONS, upgradeFormat }), env };
+  return { db: await openDb(createDbEnv(2, env.fs), WORKDIR, { ...OPTIONS, upgradeFormat }), env };
 }
 
 const rowsOf = (db: Db): unknown[] =>
@@ -50,9 +46,8 @@ describe('rewriteFiles', () => {
     expect(after.tableBytes).toBeLessThan(before.tableBytes / 4);
     expect(after.valueLogBytes).toBeLessThan(before.valueLogBytes / 4);
     await db.close();
-    const again = await openDb(restarted(env, 3), WORKDIR, OPTIONS);
+    await using again = await openDb(createDbEnv(3, env.fs), WORKDIR, OPTIONS);
     expect(rowsOf(again)).toEqual(rows);
-    await again.close();
   });
 
   it('keeps format 4, and ends although the values fill several new segments', async () => {

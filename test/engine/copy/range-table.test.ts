@@ -7,11 +7,9 @@ import { openDb } from '../../../src/engine/db.js';
 import { BackupDigest, sumOfTotals } from '../../../src/engine/digest/backup-digest.js';
 import { KIND_DELETE, KIND_PUT } from '../../../src/engine/entry.js';
 import { writeMode } from '../../../src/engine/files/mode-file.js';
-import { startJob } from '../../../src/engine/jobs.js';
 import { encodeKey, FAMILY_DEFAULT } from '../../../src/engine/key.js';
 import { type ClusterDb, openClusterDb } from '../../../src/engine/region/cluster-db.js';
-import { createSimEnv } from '../../../src/sim/env/sim-env.js';
-import { TINY, WORKDIR } from '../db-fixture.js';
+import { createDbEnv, TINY, WORKDIR } from '../db-fixture.js';
 
 const OPTIONS = { ...TINY, valueThreshold: 200 };
 const FIRST_VERSION = 2 ** 40;
@@ -35,13 +33,13 @@ it('reads a snapshot from tables, memtables and the value log, under range delet
   const random = new Prng(1);
   const valueOf = (): Uint8Array =>
     new Uint8Array(random.chance(1, 4) ? 600 : 9).fill(random.u32());
-  const env = createSimEnv(1, undefined, { startJob });
+  const env = createDbEnv();
   const embedded = await openDb(env, WORKDIR, OPTIONS);
   for (let i = 0; i < 200; i++) await embedded.put(keyOf(i), valueOf());
   await embedded.deleteRange(keyOf(20), keyOf(60));
   await embedded.close();
   writeMode(env.fs, WORKDIR, { mode: 'cluster' });
-  const db = await openClusterDb(createSimEnv(1, env.fs, { startJob }), WORKDIR, OPTIONS);
+  const db = await openClusterDb(createDbEnv(1, env.fs), WORKDIR, OPTIONS);
   for (let i = 1; i <= 400; i++) {
     const kind = random.chance(1, 5) ? KIND_DELETE : KIND_PUT;
     const value = kind === KIND_PUT ? valueOf() : new Uint8Array(0);
@@ -69,7 +67,7 @@ it('reads a snapshot from tables, memtables and the value log, under range delet
 });
 
 it('makes progress in bounded steps through deletes and large memtables', async () => {
-  const env = createSimEnv(2, undefined, { startJob });
+  const env = createDbEnv(2);
   env.fs.makeDirectory(WORKDIR);
   writeMode(env.fs, WORKDIR, { mode: 'cluster' });
   const db = await openClusterDb(env, WORKDIR, { memtableBytes: 16 << 20 });

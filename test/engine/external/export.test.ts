@@ -4,6 +4,7 @@ import { Prng } from '../../../src/base/prng.js';
 import type { Db } from '../../../src/engine/db.js';
 import { COLLECTION_FAMILIES, FAMILY_ELEMENTS } from '../../../src/engine/key.js';
 import { nameOfFamily } from '../../../src/engine/requests.js';
+import { createFile } from '../../files.js';
 import { openSim, rowsOf, text, TINY } from '../db-fixture.js';
 
 /** Lists all stored entries in order. It omits the sequence numbers of ordinary writes, because an ingest reassigns them. */
@@ -22,9 +23,7 @@ async function copyInto(db: Db, allVersions: boolean, tableBytes = 4096): Promis
     for (const { file } of tables) {
       const bytes = diskOf(db).readFile(file);
       env.fs.makeDirectory('/in');
-      const target = env.fs.open(file.replace('/out', '/in'), 'create');
-      target.write(bytes, 0, bytes.length, 0);
-      target.close();
+      createFile(env.fs, file.replace('/out', '/in'), bytes);
     }
     await copy.ingest(tables.map(({ file }) => file.replace('/out', '/in')));
   }
@@ -61,7 +60,7 @@ describe('Db.exportTables', () => {
   );
 
   it('exports every entry with allVersions: versions, deletes, expiry, families and value-log values', async () => {
-    const db = await openKnown();
+    await using db = await openKnown();
     const snapshots = [];
     for (let round = 0; round < 5; round++) {
       for (let i = 0; i < 30; i++) {
@@ -76,17 +75,15 @@ describe('Db.exportTables', () => {
     }
     await db.del('m', { version: 5, columnFamily: 'write' });
     await db.put('l', 'locked', { columnFamily: 'lock' });
-    const copy = await copyInto(db, true);
+    await using copy = await copyInto(db, true);
     expect(stored(copy)).toEqual(stored(db));
     expect(rowsOf(copy.scan())).toEqual(rowsOf(db.scan()));
-    await copy.close();
-    await db.close();
   });
 
   it('keeps the order of range deletes among the versions', async () => {
     const random = new Prng(7);
     for (let seed = 0; seed < 10; seed++) {
-      const db = await openKnown();
+      await using db = await openKnown();
       const snapshots = [];
       for (let i = 0; i < 60; i++) {
         const key = `k${10 + random.below(40)}`;
@@ -95,18 +92,16 @@ describe('Db.exportTables', () => {
         if (random.chance(1, 5)) snapshots.push(db.snapshot());
         if (random.chance(1, 10)) await db.flush();
       }
-      const copy = await copyInto(db, true);
+      await using copy = await copyInto(db, true);
       expect(rowsOf(copy.scan()), `seed ${seed}`).toEqual(rowsOf(db.scan()));
       expect(stored(copy), `seed ${seed}`).toEqual(stored(db));
       await copy.compact();
       expect(rowsOf(copy.scan()), `seed ${seed}, compacted`).toEqual(rowsOf(db.scan()));
-      await copy.close();
-      await db.close();
     }
   });
 
   it('exports what a scan of a snapshot and range returns, and splits tables at the size limit', async () => {
-    const db = await openKnown();
+    await using db = await openKnown();
     for (let i = 100; i < 400; i++) await db.put(`k${i}`, `${i}`.repeat(20));
     await db.deleteRange('k150', 'k160');
     const snapshot = db.snapshot();
@@ -121,7 +116,6 @@ describe('Db.exportTables', () => {
     await db.ingest(tables.map(({ file }) => file));
     expect(rowsOf(db.scan())).toEqual(expected);
     snapshot.close();
-    await db.close();
   });
 
   it('writes nothing for an empty range, and removes what it wrote when it fails', async () => {
@@ -151,7 +145,7 @@ describe('Db.exportTables', () => {
   });
 
   it('refuses a key with ordinary and managed writes, and a range delete of the other kind over a row', async () => {
-    const db = await openKnown();
+    await using db = await openKnown();
     await db.put('both', 'ordinary');
     await db.put('both', 'managed', { version: 1000 });
     await expect(db.exportTables({}, '/out', { allVersions: true })).rejects.toMatchObject({
@@ -164,6 +158,5 @@ describe('Db.exportTables', () => {
     await expect(
       db.exportTables({ prefix: 'c' }, '/more', { allVersions: true }),
     ).rejects.toMatchObject({ code: 'NOKV_INVALID', details: { key: 'cc' } });
-    await db.close();
   });
 });

@@ -6,12 +6,11 @@ import { describe, expect, it } from 'vitest';
 import { IoError } from '../../../src/base/errors.js';
 import { type Db, openDb } from '../../../src/engine/db.js';
 import { TableWriter } from '../../../src/engine/external/table-writer.js';
-import { startJob } from '../../../src/engine/jobs.js';
 import { KEEP_UNSYNCED, LOSE_UNSYNCED } from '../../../src/sim/env/mem-crash.js';
 import { MemFs } from '../../../src/sim/env/mem-fs.js';
-import { createSimEnv, type SimEnv } from '../../../src/sim/env/sim-env.js';
+import type { SimEnv } from '../../../src/sim/env/sim-env.js';
 import { namedFiles } from '../../crash/simulation.js';
-import { filesBelow, rowsOf, TINY, WORKDIR } from '../db-fixture.js';
+import { createDbEnv, filesBelow, rowsOf, TINY, WORKDIR } from '../db-fixture.js';
 
 const BEFORE = ['a=old', 'b=old', 'm=old', 'y=old'];
 const AFTER = ['a=new', 'm=new', 'n=new', 'y=old', 'z=new'];
@@ -24,7 +23,7 @@ interface Machine {
 }
 
 async function openOn(fs: MemFs, seed = 1): Promise<{ db: Db; env: SimEnv }> {
-  const env = createSimEnv(seed, fs, { startJob });
+  const env = createDbEnv(seed, fs);
   return { db: await openDb(env, WORKDIR, OPTIONS), env };
 }
 

@@ -33,8 +33,7 @@ describe('an ingest of a symlink', () => {
     await db.close();
 
     rmSync(join(base, 'store'), { recursive: true });
-    const again = await openDb(realDisk(), workdir);
+    await using again = await openDb(realDisk(), workdir);
     expect(rowsOf(again.scan())).toEqual(['a=1']);
-    await again.close();
   });
 });

@@ -8,7 +8,9 @@ import type { Env } from '../../../src/base/env.js';
 import { openDb } from '../../../src/engine/db.js';
 import { SYSTEM_FAMILY } from '../../../src/engine/requests.js';
 import { RUN_MANUALLY } from '../../../src/sim/env/inline-executor.js';
+import { createFile } from '../../files.js';
 import { openSim, reopen, rowsOf, text, TINY, WORKDIR, killAndReopen } from '../db-fixture.js';
+import { openForTest } from '../open-for-test.js';
 
 /** Builds `key=value` rows; a key without a value is a delete, `a..b` a range delete. */
 export async function build(
@@ -45,15 +47,14 @@ describe('Db.ingest', () => {
     expect(text(db.get('b'))).toBe('2');
     await db.put('b', 'newer');
     expect(text(db.get('b'))).toBe('newer');
-    const again = await killAndReopen(opened, TINY);
+    await using again = await killAndReopen(opened, TINY);
     expect(all(again.db)).toEqual(['a=1', 'b=newer', 'c=3', 'd=stays']);
     await again.db.compact();
     expect(all(again.db)).toEqual(['a=1', 'b=newer', 'c=3', 'd=stays']);
-    await again.db.close();
   });
 
   it('is invisible to earlier snapshots and scans, also after compactions', async () => {
-    const { db, env } = await openSim(TINY);
+    const { db, env } = await openForTest(TINY);
     await db.batch([
       { type: 'put', key: 'a', value: 'old' },
       { type: 'put', key: 'b', value: 'old' },
@@ -69,32 +70,29 @@ describe('Db.ingest', () => {
     snapshot.close();
     await db.compact();
     expect(all(db)).toEqual(['a=new', 'c=new']);
-    await db.close();
   });
 
   it('invalidates cached rows', async () => {
-    const { db, env } = await openSim(TINY);
+    const { db, env } = await openForTest(TINY);
     await db.put('a', 'old');
     expect(text(db.get('a'))).toBe('old');
     expect(text(db.get('a'))).toBe('old');
     await db.ingest(files(await build(env, '/in', ['a=new'])));
     expect(text(db.get('a'))).toBe('new');
-    await db.close();
   });
 
   it('applies the range deletes of a table only to older rows', async () => {
-    const { db, env } = await openSim(TINY);
+    const { db, env } = await openForTest(TINY);
     for (const key of ['a', 'b', 'c', 'd', 'e']) await db.put(key, 'old');
     await db.ingest(files(await build(env, '/in', ['b..e', 'c=new'])));
     expect(all(db)).toEqual(['a=old', 'c=new', 'e=old']);
     await db.put('d', 'newer');
     await db.compact();
     expect(all(db)).toEqual(['a=old', 'c=new', 'd=newer', 'e=old']);
-    await db.close();
   });
 
   it('chooses the deepest level that has no overlap in it or above it', async () => {
-    const { db, env } = await openSim({ ...TINY, autoCompaction: false });
+    const { db, env } = await openForTest({ ...TINY, autoCompaction: false });
     const level = async (name: string, rows: string[]): Promise<number | undefined> =>
       (await db.ingest(files(await build(env, '/in', rows, { name })))).tables[0]?.level;
     expect(await level('one', ['a=1', 'm=1'])).toBe(6);
@@ -106,11 +104,10 @@ describe('Db.ingest', () => {
     expect(all(db)).toEqual(['a=3', 'b=2', 'c=2', 'm=1', 'w=5', 'x=memory', 'y=5', 'z=3', 'zz=4']);
     await db.compact();
     expect(all(db)).toEqual(['a=3', 'b=2', 'c=2', 'm=1', 'w=5', 'x=memory', 'y=5', 'z=3', 'zz=4']);
-    await db.close();
   });
 
   it('keeps explicit versions, and assigns sequence numbers independently of them', async () => {
-    const { db, env } = await openSim(TINY);
+    const { db, env } = await openForTest(TINY);
     const writer = new TableWriter(env, '/in');
     for (let version = 40; version >= 1; version--) writer.put('k', `v${version}`, { version });
     const tables = await writer.finish();
@@ -124,19 +121,16 @@ describe('Db.ingest', () => {
     );
     await db.compact();
     expect(text(db.get('k', { version: 3 }))).toBe('v3');
-    await db.close();
   });
 
   it('refuses missing, empty, foreign, corrupt, newer, overlapping or duplicate tables, and changes nothing', async () => {
-    const { db, env } = await openSim(TINY);
+    const { db, env } = await openForTest(TINY);
     await db.put('a', '1');
     await db.flush();
     const [one] = files(await build(env, '/in', ['a=1', 'c=1'], { name: 'one' }));
     const [two] = files(await build(env, '/in', ['b=1', 'd=1'], { name: 'two' }));
     const write = (path: string, bytes: Uint8Array): string => {
-      const file = env.fs.open(path, 'create');
-      file.write(bytes, 0, bytes.length, 0);
-      file.close();
+      createFile(env.fs, path, bytes);
       return path;
     };
     const sound = env.fs.readFile(one as string);
@@ -174,20 +168,18 @@ describe('Db.ingest', () => {
     expect(env.fs.list(WORKDIR)).toEqual(before);
     expect(db.stats().lsm).toEqual(seq.lsm);
     expect(env.fs.readFile(one as string)).toEqual(sound);
-    await db.close();
   });
 
   it('takes over the file and removes its old name if move is set', async () => {
-    const { db, env } = await openSim(TINY);
+    const { db, env } = await openForTest(TINY);
     const paths = files(await build(env, '/in', ['a=1']));
     expect((await db.ingest(paths, { move: true })).leftBehind).toEqual([]);
     expect(env.fs.list('/in')).toEqual([]);
     expect(all(db)).toEqual(['a=1']);
-    await db.close();
   });
 
   it('refuses a table of its own workdir, by any path, and leaves it where it is', async () => {
-    const { db, env } = await openSim(TINY);
+    const { db, env } = await openForTest(TINY);
     const { tables } = await db.ingest(files(await build(env, '/in', ['a=1'])));
     const name = `${String(tables[0]?.fileNumber).padStart(5, '0')}.sst`;
     for (const path of [`${WORKDIR}/${name}`, `/in/..${WORKDIR}/${name}`]) {
@@ -200,11 +192,10 @@ describe('Db.ingest', () => {
     expect(all(db)).toEqual(['a=1']);
     // The original file can still be ingested.
     await db.ingest(['/in/table-000001.sst'], { move: true });
-    await db.close();
   });
 
   it('keeps writes in flight in their order', async () => {
-    const { db, env } = await openSim(TINY);
+    const { db, env } = await openForTest(TINY);
     const paths = files(await build(env, '/in', ['k=ingested']));
     const before = db.put('k', 'before');
     const ingest = db.ingest(paths);
@@ -219,11 +210,10 @@ describe('Db.ingest', () => {
     }
     await Promise.all([last, ...writes]);
     expect(text(db.get('k'))).toBe('after-199');
-    await db.close();
   });
 
   it('delays writes while its manifest edit is being synced, and those writes win', async () => {
-    const { db, env } = await openSim(TINY);
+    const { db, env } = await openForTest(TINY);
     await db.put('k', 'before');
     const paths = files(await build(env, '/in', ['k=ingested', 'l=ingested']));
     let during: Promise<void> | undefined;
@@ -243,11 +233,10 @@ describe('Db.ingest', () => {
     expect(seen).toEqual(['before', undefined, 'false']);
     await during;
     expect(all(db)).toEqual(['k=during', 'l=ingested']);
-    await db.close();
   });
 
   it('lets writes continue after a flush that it needs has failed, and can be retried', async () => {
-    const { db, env } = await openSim(TINY);
+    const { db, env } = await openForTest(TINY);
     await db.put('a', 'before');
     await db.put('z', 'before');
     const paths = files(await build(env, '/in', ['k=ingested']));
@@ -266,11 +255,10 @@ describe('Db.ingest', () => {
     await db.settle();
     await db.ingest(paths);
     expect(text(db.get('k'))).toBe('ingested');
-    await db.close();
   });
 
   it('conflicts with transactions that wrote or read in a range of its tables', async () => {
-    const { db, env } = await openSim(TINY);
+    const { db, env } = await openForTest(TINY);
     await db.put('a', '1');
     const transaction = db.begin();
     expect(text(transaction.get('b'))).toBeUndefined();
@@ -284,13 +272,12 @@ describe('Db.ingest', () => {
     expect(text(later.get('a'))).toBe('2');
     later.put('a', '3');
     await later.commit();
-    await db.close();
   });
 
   it('is seen by a tailer after its next refresh', async () => {
-    const { db, env } = await openSim(TINY);
+    const { db, env } = await openForTest(TINY);
     await db.put('a', '1');
-    const follower = await openDb(env, WORKDIR, { readOnly: true });
+    await using follower = await openDb(env, WORKDIR, { readOnly: true });
     expect(all(follower)).toEqual(['a=1']);
     const snapshot = follower.snapshot();
     await db.ingest(files(await build(env, '/in', ['a=2', 'b=2'])));
@@ -300,8 +287,6 @@ describe('Db.ingest', () => {
     await expect(follower.ingest(['/in/table-000001.sst'])).rejects.toMatchObject({
       code: 'NOKV_READ_ONLY',
     });
-    await follower.close();
-    await db.close();
   });
 
   it('is refused when the database closes meanwhile, and leaves no file', async () => {
@@ -341,7 +326,7 @@ describe('Db.ingest', () => {
   });
 
   it('ignores a late abort, and does not start if the signal is already aborted', async () => {
-    const { db, env } = await openSim(TINY);
+    const { db, env } = await openForTest(TINY);
     const paths = files(await build(env, '/in', ['a=1']));
     const abort = new AbortController();
     await db.ingest(paths, { signal: abort.signal });
@@ -349,6 +334,5 @@ describe('Db.ingest', () => {
     expect(all(db)).toEqual(['a=1']);
     await expect(db.ingest(paths, { signal: abort.signal })).rejects.toThrow(/aborted/);
     await expect(db.ingest(paths, { signal: {} as AbortSignal })).rejects.toThrow(TypeError);
-    await db.close();
   });
 });

@@ -8,16 +8,14 @@ import { IoError } from '../../../src/base/errors.js';
 import { openDb } from '../../../src/engine/db.js';
 import { checkWorkdir } from '../../../src/engine/inspect/check-workdir.js';
 import { listWorkdir } from '../../../src/engine/inspect/workdir-files.js';
-import { startJob } from '../../../src/engine/jobs.js';
 import { NodeFs } from '../../../src/env/node-fs.js';
-import { createSimEnv } from '../../../src/sim/env/sim-env.js';
 import { temporaryDirectory } from '../../env/temp-directory.js';
 import { hasPosix } from '../../requires.js';
-import { openSim, reopen, text, WORKDIR } from '../db-fixture.js';
+import { createDbEnv, openSim, reopen, text, WORKDIR } from '../db-fixture.js';
 
 /** Returns an environment whose disk supports links and pipes. No job runs in it. */
 function diskEnv(fs = new NodeFs()): Env {
-  return { ...createSimEnv(1, undefined, { startJob }), fs };
+  return { ...createDbEnv(), fs };
 }
 
 async function makeWorkdir(): Promise<string> {

@@ -2,6 +2,7 @@ import { describe, expect, it } from 'vitest';
 import { NokvError } from '../../../src/base/errors.js';
 import { FrugalFs } from '../../../src/engine/files/frugal-fs.js';
 import { createSimEnv } from '../../../src/sim/env/sim-env.js';
+import { createFile } from '../../files.js';
 import {
   killAndReopen,
   openSim,
@@ -89,9 +90,7 @@ describe('FrugalFs', () => {
     const { fs } = createSimEnv(1);
     const frugal = new FrugalFs(fs, { openFilesMax: 100 });
     const lent = Array.from({ length: 40 }, (_, i) => {
-      const file = fs.open(`/${i}`, 'create');
-      file.write(Uint8Array.of(i), 0, 1, 0);
-      file.close();
+      createFile(fs, `/${i}`, Uint8Array.of(i));
       return frugal.lend(`/${i}`);
     });
     const target = new Uint8Array(1);
@@ -125,9 +124,7 @@ describe('FrugalFs', () => {
 
   it('throws EMFILE if it has no descriptor to release, and refuses reads of a closed file', () => {
     const { fs } = createSimEnv(1);
-    const file = fs.open('/a', 'create');
-    file.write(Uint8Array.of(7), 0, 1, 0);
-    file.close();
+    createFile(fs, '/a', Uint8Array.of(7));
     const frugal = new FrugalFs(fs);
     const lent = frugal.lend('/a');
     expect(lent.size()).toBe(1);

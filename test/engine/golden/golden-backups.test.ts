@@ -10,7 +10,7 @@ it('backups of format version 1 are restored, and a new one can be added', async
   const env = diskOf('backups-1');
   expect((await verifyWith(env, '/backups')).damage).toEqual([]);
   await restoreWith(env, '/backups', '/first', { id: 1 });
-  const first = await openDb(env, '/first');
+  await using first = await openDb(env, '/first');
   expect([...first.scan({ prefix: 'key-' })]).toHaveLength(10);
   expect(text(first.get('key-00'))).toBe('first 0');
   expect(text(first.get('large'))).toBe('L'.repeat(100));
@@ -19,16 +19,14 @@ it('backups of format version 1 are restored, and a new one can be added', async
   await first.put('key-03', 'back');
   const { id } = await first.backup('/backups');
   expect(id).toBe(3);
-  await first.close();
 });
 
 it('the second of them has a segment in pieces', async () => {
   const env = diskOf('backups-1');
   expect(env.fs.list('/backups/files').filter((name) => name.endsWith('.part'))).not.toEqual([]);
   await restoreWith(env, '/backups', '/second', { id: 2 });
-  const second = await openDb(env, '/second');
+  await using second = await openDb(env, '/second');
   expect(text(second.get('key-00'))).toBe('second');
   expect(second.get('key-01')).toBeUndefined();
   expect(text(second.get('large too'))).toBe('M'.repeat(100));
-  await second.close();
 });

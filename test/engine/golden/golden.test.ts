@@ -4,9 +4,8 @@ import { openDb } from '../../../src/engine/db.js';
 import { TableWriter } from '../../../src/engine/external/table-writer.js';
 import { FORMAT_VERSION_WRITTEN_MIN } from '../../../src/log/format-version.js';
 import { FOOTER_BYTES } from '../../../src/engine/sst/format.js';
-import { startJob } from '../../../src/engine/jobs.js';
-import { createSimEnv, type SimEnv } from '../../../src/sim/env/sim-env.js';
-import { rowsOf, text, WORKDIR } from '../db-fixture.js';
+import type { SimEnv } from '../../../src/sim/env/sim-env.js';
+import { createDbEnv, rowsOf, text, WORKDIR } from '../db-fixture.js';
 import { diskOf } from './golden-disk.js';
 
 describe('a workdir of format version 1', () => {
@@ -30,9 +29,8 @@ describe('a workdir of format version 1', () => {
     const rows = rowsOf(db.scan());
     expect(rows).toContain('key-01=ingested');
     await db.close();
-    const again = await openDb(createSimEnv(2, env.fs, { startJob }), WORKDIR);
+    await using again = await openDb(createDbEnv(2, env.fs), WORKDIR);
     expect(rowsOf(again.scan())).toEqual(rows);
-    await again.close();
   });
 });
 
@@ -57,10 +55,9 @@ describe('a workdir of format version 2', () => {
     await db.compact();
     expect(rowsOf(db.scan())).toEqual(rows);
     await db.close();
-    const again = await openDb(createSimEnv(2, env.fs, { startJob }), WORKDIR);
+    await using again = await openDb(createDbEnv(2, env.fs), WORKDIR);
     expect(rowsOf(again.scan())).toEqual(rows);
     expect(checksumTypesOf(env).sst).toEqual([2]);
-    await again.close();
   });
 });
 
@@ -81,7 +78,7 @@ describe('a workdir of format version 3', () => {
     expect(versions()).toEqual([4]);
     await db.compact();
     await db.close();
-    const again = await openDb(createSimEnv(2, env.fs, { startJob }), WORKDIR);
+    const again = await openDb(createDbEnv(2, env.fs), WORKDIR);
     expect(rowsOf(again.scan())).toEqual(['=first', ...rows]);
     await again.close();
   });

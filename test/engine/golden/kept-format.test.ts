@@ -6,14 +6,13 @@ import { openClusterDb } from '../../../src/engine/region/cluster-db.js';
 import { openDb as openEngine } from '../../../src/engine/db.js';
 import { TableWriter } from '../../../src/engine/external/table-writer.js';
 import { FOOTER_BYTES } from '../../../src/engine/sst/format.js';
-import { startJob } from '../../../src/engine/jobs.js';
 import { CLUSTER, writeMode } from '../../../src/engine/files/mode-file.js';
-import { createSimEnv, type SimEnv } from '../../../src/sim/env/sim-env.js';
+import type { SimEnv } from '../../../src/sim/env/sim-env.js';
 import { encodeHead } from '../../../src/redis/keyspace/head.js';
 import { rowKeyOf } from '../../../src/redis/keyspace/row-keys.js';
 import { openEmbeddedBackend } from '../../../src/redis/backend/embedded/embedded-backend.js';
 import { drive } from '../../backup/log/log-fixture.js';
-import { text, WORKDIR } from '../db-fixture.js';
+import { createDbEnv, text, WORKDIR } from '../db-fixture.js';
 import { diskOf } from './golden-disk.js';
 
 /** The highest format version in the header of any manifest or log: what an older build has to know. */
@@ -89,12 +88,11 @@ describe('a workdir of format 3', () => {
     const env = diskOf('version-3');
     await (await openDb(env, WORKDIR, { upgradeFormat: true, readOnly: true })).close();
     expect(formatOf(env)).toBe(3);
-    const upgrading = createSimEnv(3, env.fs, { startJob });
+    const upgrading = createDbEnv(3, env.fs);
     await (await openDb(upgrading, WORKDIR, { upgradeFormat: true })).close();
-    const again = await openDb(createSimEnv(2, env.fs, { startJob }), WORKDIR);
+    await using again = await openDb(createDbEnv(2, env.fs), WORKDIR);
     expect(again.parts.tree.formatVersion).toBe(5);
     expect(text(again.get('key-00'))).toBe('overwritten');
-    await again.close();
   });
 
   it('is raised when a cluster node opens it', async () => {
@@ -112,17 +110,16 @@ describe('a workdir of format 3', () => {
     ['a key of database 1', rowKeyOf(1, key), key, 4],
   ])('has the right format after the Redis gateway wrote %s', async (_name, row, value, format) => {
     const env = diskOf('version-3');
-    const db = await openEngine(env, WORKDIR);
+    await using db = await openEngine(env, WORKDIR);
     const backend = await openEmbeddedBackend(env, db);
     await backend.update([row], (view) => view.set(row, value, 0));
     expect(formatOf(env)).toBe(format);
     await backend.close();
-    await db.close();
   });
 
   it('refuses the write when the format cannot be raised, and takes it later', async () => {
     const env = diskOf('version-3');
-    const db = await openDb(env, WORKDIR);
+    await using db = await openDb(env, WORKDIR);
     await db.settle();
     env.fs.setCapacity(1 << 30);
     env.fs.setCapacity((1 << 30) - (env.fs.freeBytes('/') as number));
@@ -131,7 +128,6 @@ describe('a workdir of format 3', () => {
     env.fs.setCapacity(undefined);
     await db.put('', 'v');
     expect(formatOf(env)).toBe(4);
-    await db.close();
   });
 });
 
@@ -166,7 +162,7 @@ describe('a workdir of format 4', () => {
     const env = diskOf('version-4');
     const times: number[] = [];
     let seed = 1;
-    const newEnv = (): SimEnv => createSimEnv(++seed, env.fs, { startJob, clock: env.clock });
+    const newEnv = (): SimEnv => createDbEnv(++seed, env.fs, { clock: env.clock });
     for (const upgradeFormat of [false, true]) {
       const db = await openDb(newEnv(), WORKDIR, { upgradeFormat });
       const follower = await drive(env.clock, db.followBackup('/backups'));

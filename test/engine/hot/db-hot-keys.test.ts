@@ -7,6 +7,7 @@ import { statsLines } from '../../../src/cli/reports/stats-text.js';
 import { prometheusText } from '../../../src/metrics/prometheus.js';
 import { expectError, rejectionOf } from '../../outcomes.js';
 import { openSim, reopen, text, TINY } from '../db-fixture.js';
+import { openForTest } from '../open-for-test.js';
 
 const EVERY = { ...TINY, hotKeySampling: 1, hotKeyWindowMs: 8000 };
 
@@ -18,7 +19,7 @@ const refusalOf = async (write: Promise<void>) => expectError(await rejectionOf(
 
 describe('Db.stats().hot', () => {
   it('has the hot keys of reads and of writes apart, with their rates', async () => {
-    const { db, env } = await openSim(EVERY);
+    const { db, env } = await openForTest(EVERY);
     for (let i = 0; i < 5; i++) await db.put('written', String(i));
     await db.batch([
       { type: 'put', key: 'written', value: '' },
@@ -41,11 +42,10 @@ describe('Db.stats().hot', () => {
     const { write_ring: ring } = db.stats().hot;
     expect(ring).toMatchObject({ touches: 8, nodes: 2, window_slots: 8, clamps: 0 });
     expect(ring?.last_decay_unix).toBeGreaterThan(0);
-    await db.close();
   });
 
   it('finds the hot keys of a skewed load with the sampling that is the default', async () => {
-    const { db } = await openSim({ memtableBytes: 4 * 1024 * 1024 });
+    const { db } = await openForTest({ memtableBytes: 4 * 1024 * 1024 });
     for (let i = 0; i < 20_000; i++) {
       const write = db.put(i % 4 === 0 ? 'hot' : `cold${i}`, '');
       db.get(i % 5 === 0 ? 'popular' : `cold${i}`);
@@ -61,7 +61,6 @@ describe('Db.stats().hot', () => {
     }
     // Nothing is known of the cold ones.
     expect([writes.length, reads.length]).toEqual([1, 1]);
-    await db.close();
   });
 
   it('is empty when hot keys are off, and has reads only in a database that is read-only', async () => {
@@ -75,22 +74,20 @@ describe('Db.stats().hot', () => {
       read_ring: null,
     });
     await off.db.close();
-    const readOnly = await reopen(off, { readOnly: true, hotKeySampling: 1 });
+    await using readOnly = await reopen(off, { readOnly: true, hotKeySampling: 1 });
     readOnly.db.get('k');
     expect(hot(readOnly.db, 'read')).toEqual(['k=1']);
     expect(readOnly.db.stats().hot.write_ring).toBeNull();
-    await readOnly.db.close();
   });
 
   it('does not show bookkeeping of the engine', async () => {
-    const { db } = await openSim(EVERY);
+    const { db } = await openForTest(EVERY);
     await db.put('position', '1', { columnFamily: SYSTEM_FAMILY });
     expect(hot(db, 'write')).toEqual([]);
-    await db.close();
   });
 
   it('is shown by the stats command, and counted for Prometheus', async () => {
-    const { db } = await openSim({ ...EVERY, hotKeyWriteLimit: 2 });
+    const { db } = await openForTest({ ...EVERY, hotKeyWriteLimit: 2 });
     await db.put('k\n"', '1', { columnFamily: 'write' });
     await db.put('k\n"', '2', { columnFamily: 'write' });
     await refusalOf(db.put('k\n"', '3', { columnFamily: 'write' }));
@@ -113,7 +110,6 @@ describe('Db.stats().hot', () => {
     expect(text).toContain(
       '# TYPE nokv_write_hot_key_limited counter\nnokv_write_hot_key_limited 1\n',
     );
-    await db.close();
   });
 });
 
@@ -121,7 +117,7 @@ describe('hotKeyWriteLimit', () => {
   const LIMITED = { ...TINY, hotKeySampling: 0, hotKeyWriteLimit: 3, hotKeyWindowMs: 8000 };
 
   it('refuses the write over it, writes nothing, and lets it pass when the window has moved on', async () => {
-    const { db, env } = await openSim(LIMITED);
+    const { db, env } = await openForTest(LIMITED);
     env.clock.advance(1000 - (env.clock.monotonicMs() % 1000));
     for (const value of ['1', '2', '3']) await db.put('k', value);
     const error = await refusalOf(db.put('k', '4'));
@@ -138,11 +134,10 @@ describe('hotKeyWriteLimit', () => {
     env.clock.advance(1);
     await db.put('k', '4');
     expect(text(db.get('k'))).toBe('4');
-    await db.close();
   });
 
   it('refuses a batch and a transaction as a whole', async () => {
-    const { db } = await openSim(LIMITED);
+    const { db } = await openForTest(LIMITED);
     for (const value of ['1', '2', '3']) await db.put('k', value);
     const batch = db.batch([
       { type: 'put', key: 'a', value: '1' },
@@ -159,27 +154,24 @@ describe('hotKeyWriteLimit', () => {
     // A range delete is of no key, and passes.
     await db.deleteRange('a', 'z');
     expect(db.get('k')).toBeUndefined();
-    await db.close();
   });
 
   it('holds for writes that waited for room, too', async () => {
-    const { db } = await openSim({ ...LIMITED, hotKeyWriteLimit: 40, memtableCount: 2 });
+    const { db } = await openForTest({ ...LIMITED, hotKeyWriteLimit: 40, memtableCount: 2 });
     const results = await Promise.allSettled(
       Array.from({ length: 400 }, (_, i) => db.put('k', `${'v'.repeat(1500)}${i}`)),
     );
     expect(results.filter(({ status }) => status === 'fulfilled')).toHaveLength(40);
     expect(db.stats().write.hot_key_limited).toBe(360);
     expect(text(db.get('k'))?.slice(1500)).toBe('39');
-    await db.close();
   });
 
   it('never refuses a key below it, whatever else is written', async () => {
-    const { db } = await openSim({ ...LIMITED, hotKeyNodes: 64 });
+    const { db } = await openForTest({ ...LIMITED, hotKeyNodes: 64 });
     for (let i = 0; i < 20_000; i++) {
       const write = db.put(`k${i % 7000}`, '');
       if (i % 64 === 63) await write;
     }
     expect(db.stats().write.hot_key_limited).toBe(0);
-    await db.close();
   });
 });

@@ -9,11 +9,21 @@ import { dumpTableFile } from '../../../src/engine/inspect/table-report.js';
 import { valueLogReport } from '../../../src/engine/inspect/value-log-report.js';
 import { checkWalFile, dumpWals } from '../../../src/engine/inspect/wal-report.js';
 import { workdirStats } from '../../../src/engine/inspect/workdir-stats.js';
-import { startJob } from '../../../src/engine/jobs.js';
 import { encodeKey, FAMILY_DEFAULT, FAMILY_SYSTEM, keySuccessor } from '../../../src/engine/key.js';
 import type { MemFs } from '../../../src/sim/env/mem-fs.js';
 import { createSimEnv } from '../../../src/sim/env/sim-env.js';
-import { filesBelow, flip, type OpenedDb, openSim, text, TINY, WORKDIR } from '../db-fixture.js';
+import { createFile } from '../../files.js';
+import {
+  createDbEnv,
+  filesBelow,
+  flip,
+  type OpenedDb,
+  openSim,
+  text,
+  TINY,
+  WORKDIR,
+} from '../db-fixture.js';
+import { openForTest } from '../open-for-test.js';
 import { diskOf } from './disk-state.js';
 
 /** Creates tables, value-log segments and a non-empty log, and closes the database cleanly. */
@@ -36,7 +46,7 @@ async function workdirWithAll(): Promise<OpenedDb> {
 
 /** Returns the environment of a later, read-only process in the same boot. */
 function looker(fs: MemFs): Env {
-  return createSimEnv(5, fs, { startJob });
+  return createDbEnv(5, fs);
 }
 
 function look<T>(fs: MemFs, ask: (inspection: Inspection) => T): T {
@@ -137,7 +147,7 @@ describe('checkWorkdir', () => {
   });
 
   it('treats the truncated log of a killed process as a torn tail, and lists orphans and foreign files', async () => {
-    const { db, env } = await openSim(TINY);
+    const { db, env } = await openForTest(TINY);
     for (let i = 0; i < 20; i++) await db.put(`key${i}`, 'x'.repeat(50));
     const fs = env.fs.killClone();
     const [log = ''] = filesOf(fs, /\.wal$/);
@@ -152,7 +162,6 @@ describe('checkWorkdir', () => {
       'orphan 00099.sst',
       'foreign notes.txt',
     ]);
-    await db.close();
   });
 
   it('checks the mode file, whose corruption would block every open', async () => {
@@ -260,7 +269,7 @@ describe('keyRangeOf', () => {
 
 describe('workdirStats', () => {
   it('has the shape of the stats of a running database, and the same values where files determine them', async () => {
-    const { db, env } = await openSim({ ...TINY, valueThreshold: 400 });
+    const { db, env } = await openForTest({ ...TINY, valueThreshold: 400 });
     for (let i = 0; i < 300; i++) await db.put(`key${i}`, 'x'.repeat(i % 5 === 0 ? 500 : 100));
     await db.settle();
     const live = db.stats();
@@ -274,7 +283,6 @@ describe('workdirStats', () => {
     );
     expect(read.wal.bytes).toBe(live.wal.bytes);
     expect(read.write.stall_count).toBeNull();
-    await db.close();
   });
 });
 
@@ -282,9 +290,7 @@ describe('spaceReport', () => {
   it('adds up to the byte, also with foreign, orphaned and corrupt files', async () => {
     const { env } = await workdirWithAll();
     const strange = env.fs.killClone();
-    const file = strange.open(`${WORKDIR}/notes.txt`, 'create');
-    file.write(new Uint8Array(123), 0, 123, 0);
-    file.close();
+    createFile(strange, `${WORKDIR}/notes.txt`, new Uint8Array(123));
     strange.open(`${WORKDIR}/00999.sst`, 'create').close();
     flip(strange, filesOf(strange, /\.sst$/)[0] ?? '', 300);
     for (const fs of [env.fs, strange]) {
@@ -333,9 +339,7 @@ describe('Raft snapshot files', () => {
     const names = ['incoming/77-0.sst', 'incoming/system-000001.sst', 'outgoing/rows-000001.sst'];
     for (const name of [...names, 'incoming/notes.txt', 'outgoing/77-0.sst']) {
       env.fs.makeDirectory(`${WORKDIR}/${name.split('/')[0]}`);
-      const file = env.fs.open(`${WORKDIR}/${name}`, 'create');
-      file.write(new Uint8Array(10), 0, 10, 0);
-      file.close();
+      createFile(env.fs, `${WORKDIR}/${name}`, new Uint8Array(10));
     }
     const { is_sound: isSound, findings } = await check(env.fs);
     expect(isSound).toBe(true);

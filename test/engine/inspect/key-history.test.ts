@@ -3,11 +3,11 @@ import type { Env } from '../../../src/base/env.js';
 import { Prng } from '../../../src/base/prng.js';
 import { KeyFinder, type KeyHistory } from '../../../src/engine/inspect/key-history.js';
 import { openInspection } from '../../../src/engine/inspect/open-inspection.js';
-import { startJob } from '../../../src/engine/jobs.js';
 import { FAMILY_DEFAULT, FAMILY_WRITE } from '../../../src/engine/key.js';
 import type { MemFs } from '../../../src/sim/env/mem-fs.js';
-import { createSimEnv, type SimEnv } from '../../../src/sim/env/sim-env.js';
-import { flip, openSim, TINY, WORKDIR } from '../db-fixture.js';
+import type { SimEnv } from '../../../src/sim/env/sim-env.js';
+import { createDbEnv, flip, openSim, TINY, WORKDIR } from '../db-fixture.js';
+import { openForTest } from '../open-for-test.js';
 import { diskOf } from './disk-state.js';
 
 const ALL = Number.POSITIVE_INFINITY;
@@ -24,7 +24,7 @@ function look(
   versionsMax = ALL,
   family = FAMILY_DEFAULT,
 ): Looked {
-  const env: Env = createSimEnv(5, fs, { startJob, clock });
+  const env: Env = createDbEnv(5, fs, { clock });
   const inspection = openInspection(env, WORKDIR, { withoutCurrent: true });
   const finder = new KeyFinder(inspection);
   try {
@@ -44,7 +44,7 @@ const statesOf = ({ history }: Looked): string[] =>
 
 describe('the history of a key', () => {
   it('lists every version, what shadows it, where it is stored and how it got there', async () => {
-    const { db, env } = await openSim({ ...TINY, valueThreshold: 400, autoCompaction: false });
+    const { db, env } = await openForTest({ ...TINY, valueThreshold: 400, autoCompaction: false });
     await db.put('k', 'one');
     await db.flush();
     await db.put('k', 'x'.repeat(500));
@@ -83,11 +83,10 @@ describe('the history of a key', () => {
     expect(look(env, 'nothing').history?.versions).toMatchObject([{ kind: 'range-delete' }]);
     expect(look(env, 'zz').history).toBeUndefined();
     expect(look(env, 'k', ALL, FAMILY_WRITE).history).toBeUndefined();
-    await db.close();
   });
 
   it('agrees with what a reader gets, after random writes', async () => {
-    const { db, env } = await openSim({ ...TINY, valueThreshold: 100, l0CompactionTrigger: 2 });
+    const { db, env } = await openForTest({ ...TINY, valueThreshold: 100, l0CompactionTrigger: 2 });
     const random = new Prng(7);
     const keyOf = (): string => `k${random.u32() % 12}`;
     let compared = 0;
@@ -118,7 +117,6 @@ describe('the history of a key', () => {
       }
     }
     expect(compared).toBe(180);
-    await db.close();
   });
 });
 

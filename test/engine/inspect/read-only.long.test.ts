@@ -2,18 +2,19 @@ import { describe, expect, it } from 'vitest';
 import type { Env, FsFile, OpenMode } from '../../../src/base/env.js';
 import { Prng } from '../../../src/base/prng.js';
 import { type Db, openDb } from '../../../src/engine/db.js';
-import { startJob } from '../../../src/engine/jobs.js';
 import type { OpenOptions } from '../../../src/engine/options.js';
 import { RUN_MANUALLY } from '../../../src/sim/env/inline-executor.js';
 import { createSimEnv, type SimEnv } from '../../../src/sim/env/sim-env.js';
-import { openSim, rowsOf, text, TINY, WORKDIR } from '../db-fixture.js';
+import { overwrite, replaceFile, truncate } from '../../files.js';
+import { createDbEnv, openSim, rowsOf, text, TINY, WORKDIR } from '../db-fixture.js';
+import { openForTest } from '../open-for-test.js';
 import { diskOf } from './disk-state.js';
 
 const SEEDS = [1, 2, 3, 4];
 
 /** Returns the environment of another process on the same disk. */
 function readerEnv(env: SimEnv): SimEnv {
-  return { ...createSimEnv(9, env.fs, { startJob, clock: env.clock }), host: env.host };
+  return { ...createDbEnv(9, env.fs, { clock: env.clock }), host: env.host };
 }
 
 /** Like readerEnv, but counts the bytes that are read from the files that match `files`. */
@@ -60,7 +61,7 @@ function removeFiles({ fs }: SimEnv, directory = WORKDIR): void {
 
 describe('a read-only open', () => {
   it('reads what a live writer has acknowledged, without locking or changing anything', async () => {
-    const { db, env } = await openSim(TINY);
+    const { db, env } = await openForTest(TINY);
     await db.batch([
       { type: 'put', key: 'a', value: '1' },
       { type: 'put', key: 'b', value: 'x'.repeat(5000) },
@@ -72,11 +73,10 @@ describe('a read-only open', () => {
     await expect(reader.put('a', '2')).rejects.toMatchObject({ code: 'NOKV_READ_ONLY' });
     await reader.close();
     expect(diskOf(env.fs, WORKDIR)).toEqual(before);
-    await db.close();
   });
 
   it('does not create a workdir that is missing', async () => {
-    const env = createSimEnv(1, undefined, { startJob });
+    const env = createDbEnv();
     await expect(openReader(env)).rejects.toMatchObject({ code: 'NOKV_NOT_FOUND' });
     expect(env.fs.stat(WORKDIR)).toBeUndefined();
   });
@@ -96,9 +96,7 @@ describe('a read-only open', () => {
     });
     const withDamage = env.fs.killClone();
     const log = withDamage.list(WORKDIR).find((name) => name.endsWith('.wal')) ?? '';
-    const file = withDamage.open(`${WORKDIR}/${log}`, 'update');
-    file.write(Uint8Array.of(0xff), 0, 1, 150);
-    file.close();
+    overwrite(withDamage, `${WORKDIR}/${log}`, 150, Uint8Array.of(0xff));
     await expect(openReader(createSimEnv(2, withDamage))).rejects.toMatchObject({
       code: 'NOKV_CORRUPTION',
       details: { file: `${WORKDIR}/${log}` },
@@ -108,24 +106,22 @@ describe('a read-only open', () => {
 
 describe('refresh', () => {
   it('reports whether anything has changed', async () => {
-    const { db, env } = await openSim(TINY);
+    const { db, env } = await openForTest(TINY);
     await db.put('a', '1');
-    const reader = await openReader(env);
+    await using reader = await openReader(env);
     expect(reader.refresh()).toBe(false);
     await db.put('a', '2');
     expect(text(reader.get('a'))).toBe('1');
     expect(reader.refresh()).toBe(true);
     expect(text(reader.get('a'))).toBe('2');
     expect(() => db.refresh()).toThrow('open for writing');
-    await reader.close();
-    await db.close();
   });
 
   it('reads only what was appended to a log', async () => {
-    const { db, env } = await openSim({ ...TINY, memtableBytes: 1024 * 1024 });
+    const { db, env } = await openForTest({ ...TINY, memtableBytes: 1024 * 1024 });
     for (let i = 0; i < 500; i++) await db.put(`old${i}`, 'x'.repeat(1000));
     const counted = countingReads(env);
-    const reader = await openDb(counted.env, WORKDIR, { readOnly: true });
+    await using reader = await openDb(counted.env, WORKDIR, { readOnly: true });
     for (let i = 0; i < 20; i++) {
       await db.put(`new${i}`, 'y'.repeat(1000));
       if (i === 10) await db.del('old7');
@@ -137,15 +133,16 @@ describe('refresh', () => {
       expect(reader.get(`new${i + 1}`)).toBeUndefined();
     }
     expect(rowsOf(reader.scan())).toEqual(rowsOf(db.scan()));
-    await reader.close();
-    await db.close();
   });
 
   it('continues in a log that outgrows its arena', async () => {
-    const { db, env } = await openSim({ ...TINY, memtableBytes: 1024 * 1024 });
+    const { db, env } = await openForTest({ ...TINY, memtableBytes: 1024 * 1024 });
     const counted = countingReads(env);
     await db.put('first', '1');
-    const reader = await openDb(counted.env, WORKDIR, { readOnly: true, memtableBytes: 65_536 });
+    await using reader = await openDb(counted.env, WORKDIR, {
+      readOnly: true,
+      memtableBytes: 65_536,
+    });
     for (let i = 0; i < 300; i++) {
       await db.put(`k${i}`, 'z'.repeat(1000));
       expect(reader.refresh()).toBe(true);
@@ -153,18 +150,16 @@ describe('refresh', () => {
     }
     // Rereading the log at every refresh would read it about a hundred times. The arena grows by half, so few rereads are needed.
     expect(counted.readBytes).toBeLessThan(8 * 300 * 1000);
-    await reader.close();
-    await db.close();
   });
 
   it('reads only what was appended to the manifest', async () => {
-    const { db, env } = await openSim(TINY);
+    const { db, env } = await openForTest(TINY);
     for (let i = 0; i < 30; i++) {
       await db.put(`old${i}`, 'x'.repeat(1000));
       await db.flush();
     }
     const counted = countingReads(env, /MANIFEST/);
-    const reader = await openDb(counted.env, WORKDIR, { readOnly: true });
+    await using reader = await openDb(counted.env, WORKDIR, { readOnly: true });
     for (let i = 0; i < 20; i++) {
       await db.put(`new${i}`, 'y');
       await db.flush();
@@ -175,17 +170,13 @@ describe('refresh', () => {
       expect(text(reader.get(`new${i}`))).toBe('y');
     }
     expect(rowsOf(reader.scan())).toEqual(rowsOf(db.scan()));
-    await reader.close();
-    await db.close();
   });
 
   it('allocates no memtable for writes', async () => {
-    const { db, env } = await openSim(TINY);
+    const { db, env } = await openForTest(TINY);
     await db.put('a', '1');
-    const reader = await openDb(readerEnv(env), WORKDIR, { ...TINY, readOnly: true });
+    await using reader = await openDb(readerEnv(env), WORKDIR, { ...TINY, readOnly: true });
     expect(reader.stats().memtable.arena_bytes).toBe(db.stats().memtable.arena_bytes);
-    await reader.close();
-    await db.close();
   });
 
   it('needs only one extra memtable when all logs have been replaced', async () => {
@@ -230,17 +221,14 @@ describe('refresh', () => {
     const path = `${WORKDIR}/${log}`;
     const bytes = env.fs.stat(path)?.bytes ?? 0;
     await db.put('cut', '1');
-    const reader = await openReader(env);
+    await using reader = await openReader(env);
     await db.put('cut', '2');
     expect(reader.refresh()).toBe(true);
     expect(text(reader.get('cut'))).toBe('2');
-    const file = env.fs.open(path, 'update');
-    file.truncate(bytes);
-    file.close();
+    truncate(env.fs, path, bytes);
     expect(reader.refresh()).toBe(true);
     expect(reader.get('cut')).toBeUndefined();
     expect(text(reader.get('kept'))).toBe('1');
-    await reader.close();
   });
 
   it('switches to a recreated database whose files have the same names and lengths', async () => {
@@ -249,10 +237,7 @@ describe('refresh', () => {
     const reader = await openReader(env);
     await db.close();
     removeFiles(env);
-    const next = await openDb(
-      { ...createSimEnv(2, env.fs, { startJob }), host: env.host },
-      WORKDIR,
-    );
+    const next = await openDb({ ...createDbEnv(2, env.fs), host: env.host }, WORKDIR);
     await next.put('a', '2');
     await next.put('b', '3');
     expect(reader.refresh()).toBe(true);
@@ -269,11 +254,7 @@ describe('refresh', () => {
     isFlushed = false,
   ): Promise<Db> {
     removeFiles(env);
-    const db = await openDb(
-      createSimEnv(2, env.fs, { startJob, clock: env.clock }),
-      WORKDIR,
-      options,
-    );
+    const db = await openDb(createDbEnv(2, env.fs, { clock: env.clock }), WORKDIR, options);
     for (const row of rows) await db.put(row, `new ${row}`);
     if (isFlushed) await db.flush();
     return db;
@@ -356,7 +337,7 @@ describe('refresh', () => {
     const { db, env } = await openSim(TINY);
     await db.put('kept', '1');
     await db.put('cut', '1');
-    const reader = await openReader(env);
+    await using reader = await openReader(env);
     const other = await openSim(TINY, { policy: RUN_MANUALLY });
     await other.db.put('kept', '1');
     await other.db.put('cut', '2');
@@ -364,10 +345,7 @@ describe('refresh', () => {
     for (const name of other.env.fs.list(WORKDIR)) {
       const bytes = other.env.fs.readFile(`${WORKDIR}/${name}`);
       const path = `${WORKDIR}/${name}`;
-      if (env.fs.stat(path) !== undefined) env.fs.remove(path);
-      const file = env.fs.open(path, 'create');
-      file.write(bytes, 0, bytes.length, 0);
-      file.close();
+      replaceFile(env.fs, path, bytes);
     }
     const snapshot = reader.snapshot();
     const transaction = reader.begin({ readOnly: true });
@@ -381,11 +359,10 @@ describe('refresh', () => {
     expect(rowsOf(reader.scan({ snapshot }))).toEqual(['cut=1', 'kept=1']);
     transaction.rollback();
     snapshot.close();
-    await reader.close();
   });
 
   it('does not affect snapshots and open scans', async () => {
-    const { db, env } = await openSim({ ...TINY, valueThreshold: 500 });
+    const { db, env } = await openForTest({ ...TINY, valueThreshold: 500 });
     const put = (round: number): Promise<void[]> =>
       Promise.all(
         Array.from({ length: 200 }, (_, i) =>
@@ -394,7 +371,7 @@ describe('refresh', () => {
       );
     await put(1);
     await db.flush();
-    const reader = await openReader(env);
+    await using reader = await openReader(env);
     const snapshot = reader.snapshot();
     const expected = rowsOf(reader.scan());
     const scan = reader.scan();
@@ -410,14 +387,16 @@ describe('refresh', () => {
     expect(text(reader.get('k0', { snapshot }))).toBe('1'.repeat(900));
     expect(rowsOf([...first, ...scan])).toEqual(expected);
     snapshot.close();
-    await reader.close();
-    await db.close();
   });
 
   it.each(SEEDS)('follows flushes, compactions and collections, seed %i', async (seed) => {
     const prng = new Prng(seed);
-    const { db, env } = await openSim({ ...TINY, valueThreshold: 300, manifestRewriteBytes: 4096 });
-    const reader = await openReader(env);
+    const { db, env } = await openForTest({
+      ...TINY,
+      valueThreshold: 300,
+      manifestRewriteBytes: 4096,
+    });
+    await using reader = await openReader(env);
     const model = new Map<string, string>();
     for (let step = 0; step < 150; step++) {
       for (let i = 0; i < 20; i++) {
@@ -437,7 +416,5 @@ describe('refresh', () => {
       const expected = [...model].sort(([a], [b]) => (a < b ? -1 : 1)).map(([k, v]) => `${k}=${v}`);
       expect(rowsOf(reader.scan()), `seed ${seed} step ${step}`).toEqual(expected);
     }
-    await reader.close();
-    await db.close();
   });
 });

@@ -6,12 +6,11 @@ import { openDb } from '../../../src/engine/db.js';
 import { withBadSectors } from '../../../src/engine/inspect/bad-sectors.js';
 import { openInspection } from '../../../src/engine/inspect/open-inspection.js';
 import { Salvage } from '../../../src/engine/inspect/salvage.js';
-import { startJob } from '../../../src/engine/jobs.js';
 import { FAMILY_DEFAULT } from '../../../src/engine/key.js';
 import { rangeOf } from '../../../src/engine/requests.js';
 import { TableReader } from '../../../src/engine/sst/table-reader.js';
-import { createSimEnv, type SimEnv } from '../../../src/sim/env/sim-env.js';
-import { filesBelow, flip } from '../db-fixture.js';
+import type { SimEnv } from '../../../src/sim/env/sim-env.js';
+import { createDbEnv, filesBelow, flip } from '../db-fixture.js';
 
 const ROWS = 3000;
 const keyOf = (i: number): string => `k${String(i).padStart(5, '0')}`;
@@ -25,7 +24,7 @@ interface Salvaged {
 
 /** Two levels: the upper one has newer values, deletes, and a range delete for some of the rows below. */
 async function build(): Promise<{ disk: SimEnv['fs']; rows: Map<string, string> }> {
-  const env = createSimEnv(7, undefined, { startJob });
+  const env = createDbEnv(7);
   const db = await openDb(env, '/db', {
     valueThreshold: 300,
     valueLogBuckets: 1,
@@ -49,7 +48,7 @@ async function build(): Promise<{ disk: SimEnv['fs']; rows: Map<string, string> 
 }
 
 function salvage(disk: SimEnv['fs'], isKeepingDoubtful = false): Salvaged {
-  const env = createSimEnv(8, disk, { startJob });
+  const env = createDbEnv(8, disk);
   const inspection = openInspection({ ...env, fs: withBadSectors(env.fs) }, '/db', {
     withoutCurrent: true,
   });

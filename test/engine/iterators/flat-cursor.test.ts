@@ -4,7 +4,9 @@ import { Prng } from '../../../src/base/prng.js';
 import type { Db } from '../../../src/engine/db.js';
 import type { OpenOptions } from '../../../src/engine/options.js';
 import { PAYLOAD_SLOTS, READ_SLOTS } from '../../../src/engine/sst/scan-window.js';
-import { type OpenedDb, openSim, rowsOf, text } from '../db-fixture.js';
+import { truncate } from '../../files.js';
+import { type OpenedDb, rowsOf, text } from '../db-fixture.js';
+import { openForTest } from '../open-for-test.js';
 import {
   checkCorruptDatabase,
   checkSoundDatabase,
@@ -18,7 +20,7 @@ const freeSlots = (): number[] => [READ_SLOTS.free.length, PAYLOAD_SLOTS.free.le
 
 /** Opens a database of one table, with the keys from k1000 on. */
 async function openTable(options: OpenOptions): Promise<OpenedDb> {
-  const opened = await openSim({ blockBytes: 4096, autoCompaction: false, ...options });
+  const opened = await openForTest({ blockBytes: 4096, autoCompaction: false, ...options });
   for (let i = 0; i < ROWS; i++) void opened.db.put(`k${1000 + i}`, valueAt(i));
   await opened.db.put('last', '');
   await opened.db.flush();
@@ -76,18 +78,14 @@ describe.each(['none', 'lz4'] as const)('a forward scan with compression %s', (c
       const values = scans.map((scan) => text(scan.next()?.value));
       expect(values).toEqual(scans.map((_, i) => valueAt(i + step)));
     }
-    await db.close();
   });
 
   it('reports a table that was cut, and returns no stale bytes of its window', async () => {
     const { db, env } = await openTable({ compression, cacheBytes: 0 });
     expect(rowsOf(db.scan())).toHaveLength(ROWS + 1);
     const [table] = db.parts.tree.current.tables();
-    const file = env.fs.open(table?.reader.path as string, 'update');
-    file.truncate(10);
-    file.close();
+    truncate(env.fs, table?.reader.path as string, 10);
     expect(() => db.scan().next()).toThrow(CorruptionError);
-    await db.close();
   });
 });
 
@@ -99,17 +97,15 @@ describe('the reads of a forward scan', () => {
     expect(readsOf(db, () => rowsOf(db.scan({ gte: 'k1031', limit: 29 })))).toEqual([1, 10]);
     expect(readsOf(db, () => rowsOf(db.scan({ gte: 'k1031', lt: 'k1034' })))).toEqual([1, 2]);
     expect(readsOf(db, () => rowsOf(db.scan()))).toEqual([6, 101]);
-    await db.close();
   });
 
   it('skip the blocks that hold only older versions of a key', async () => {
-    const { db } = await openSim({ compression: 'none', cacheBytes: 0, autoCompaction: false });
+    const { db } = await openForTest({ compression: 'none', cacheBytes: 0, autoCompaction: false });
     for (let version = 1001; version <= 1300; version++) void db.put('a', valueAt(0), { version });
     await db.put('b', '1');
     await db.flush();
     const [, blocks] = readsOf(db, () => expect(rowsOf(db.scan({ limit: 2 }))).toHaveLength(2));
     expect(blocks).toBeLessThan(8);
-    await db.close();
   });
 
   it('leave uncompressed blocks out of the cache, unless single blocks are read again', async () => {
@@ -118,13 +114,11 @@ describe('the reads of a forward scan', () => {
     expect(db.stats().cache.block.inserts).toBe(0);
     const reads = [1, 2, 3].map(() => readsOf(db, () => rowsOf(db.scan({ limit: 1 })))[0]);
     expect(reads).toEqual([1, 1, 0]);
-    await db.close();
   });
 
   it('put compressed blocks into the cache', async () => {
     const { db } = await openTable({ compression: 'lz4' });
     const rows = rowsOf(db.scan({ limit: 40 }));
     expect(readsOf(db, () => expect(rowsOf(db.scan({ limit: 40 }))).toEqual(rows))).toEqual([0, 0]);
-    await db.close();
   });
 });

@@ -1,10 +1,11 @@
 import { describe, expect, it } from 'vitest';
 import { hasCode } from '../../../src/base/errors.js';
 import { thrownBy } from '../../outcomes.js';
-import { openSim, rowsOf, text, TINY } from '../db-fixture.js';
+import { rowsOf, text, TINY } from '../db-fixture.js';
+import { openForTest } from '../open-for-test.js';
 
 async function openLetters() {
-  const opened = await openSim(TINY);
+  const opened = await openForTest(TINY);
   for (const key of ['b', 'd', 'f', 'h']) await opened.db.put(key, key.toUpperCase());
   return opened;
 }
@@ -24,7 +25,6 @@ describe('DbIterator', () => {
     expect(iterator.last() && text(iterator.key)).toBe('h');
     expect(iterator.first() && text(iterator.key)).toBe('b');
     iterator.close();
-    await db.close();
   });
 
   it('clamps a seek into its bounds, and stays invalid past the far one', async () => {
@@ -39,7 +39,6 @@ describe('DbIterator', () => {
     expect(iterator.seekForPrev('c')).toBe(false);
     expect(iterator.seek('e') && text(iterator.key)).toBe('f');
     iterator.close();
-    await db.close();
   });
 
   it('keeps its snapshot through writes, a flush and a compaction', async () => {
@@ -52,7 +51,6 @@ describe('DbIterator', () => {
     expect(iterator.next() && text(iterator.value)).toBe('F');
     iterator.close();
     expect(rowsOf(db.scan())).toEqual(['b=B', 'd=D', 'e=new', 'h=H']);
-    await db.close();
   });
 
   it('refuses to move once it or the database is closed', async () => {
@@ -73,7 +71,7 @@ describe('DbIterator', () => {
 
 describe('Db.storedEntries', () => {
   it('lists every version and delete of every family, newest first per key', async () => {
-    const { db } = await openSim({ ...TINY, valueThreshold: 100 });
+    const { db } = await openForTest({ ...TINY, valueThreshold: 100 });
     await db.put('k', 'one');
     await db.flush();
     await db.put('k', 'x'.repeat(200));
@@ -93,13 +91,12 @@ describe('Db.storedEntries', () => {
       [0x10, 'k', 1, 'put', 3, false],
       [0x20, 'k', 4, 'put', 6, false],
     ]);
-    await db.close();
   });
 });
 
 describe('valuePolicies', () => {
   it('place values by family and prefix, the first rule that matches, then the threshold', async () => {
-    const { db } = await openSim({
+    const { db } = await openForTest({
       ...TINY,
       valueThreshold: 1000,
       valuePolicies: [
@@ -126,6 +123,5 @@ describe('valuePolicies', () => {
       ['other2', true],
       ['big/2', false],
     ]);
-    await db.close();
   });
 });

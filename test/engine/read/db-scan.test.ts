@@ -1,12 +1,13 @@
 import { describe, expect, it } from 'vitest';
 import { ClosedError, CorruptionError } from '../../../src/base/errors.js';
-import { type OpenedDb, openSim, rowsOf, text, TINY, WORKDIR } from '../db-fixture.js';
+import { type OpenedDb, rowsOf, text, TINY, WORKDIR } from '../db-fixture.js';
+import { openForTest } from '../open-for-test.js';
 
 const SEPARATED = { ...TINY, valueThreshold: 0, autoCompaction: false };
 
 /** A database of one table with 40 rows, a few to a block. */
 async function openTable(): Promise<OpenedDb> {
-  const opened = await openSim({ ...TINY, autoCompaction: false, cacheBytes: 0 });
+  const opened = await openForTest({ ...TINY, autoCompaction: false, cacheBytes: 0 });
   for (let i = 10; i < 50; i++) await opened.db.put(`key${i}`, `value ${i} `.padEnd(90, '.'));
   await opened.db.flush();
   return opened;
@@ -29,7 +30,6 @@ describe('Db.scan reads blocks ahead', () => {
     expect(keys.length).toBeLessThanOrEqual(20);
     expect(keys).toEqual(Array.from(keys, (_, i) => `key${i + 10}`));
     scan.close();
-    await db.close();
   });
 
   it('and returns nothing once the database is closed', async () => {
@@ -46,7 +46,6 @@ describe('Db.scan reads blocks ahead', () => {
     for (const { key } of scan) if (text(key) === 'key12') break;
     expect(scan.next()).toBeUndefined();
     expect(db.stats().readers.scans).toBe(0);
-    await db.close();
   });
 
   it('and returns rows that later writes do not change', async () => {
@@ -60,13 +59,12 @@ describe('Db.scan reads blocks ahead', () => {
       Array.from({ length: 40 }, (_, i) => `value ${i + 10} `.padEnd(90, '.')),
     );
     expect(scan.next()).toBeUndefined();
-    await db.close();
   });
 });
 
 describe('Db.scan held open', () => {
   it('reads values that were in a memtable after flush and collection', async () => {
-    const { db } = await openSim(SEPARATED);
+    const { db } = await openForTest(SEPARATED);
     await db.put('a', '1');
     await db.put('b', '1');
     const scan = db.scan();
@@ -77,11 +75,10 @@ describe('Db.scan held open', () => {
     await db.compact();
     await db.collectValueLog({ ratio: 0.01 });
     expect(rowsOf(scan)).toEqual(['a=1', 'b=1']);
-    await db.close();
   });
 
   it('reads values for the first time after their value-log segment was collected', async () => {
-    const { db } = await openSim(SEPARATED);
+    const { db } = await openForTest(SEPARATED);
     for (let i = 0; i < 4; i++) await db.put(`key${i}`, Buffer.alloc(30_000, `${i}`));
     await db.flush();
     const scan = db.scan({ reverse: true });
@@ -95,6 +92,5 @@ describe('Db.scan held open', () => {
       'key1=1',
       'key0=0',
     ]);
-    await db.close();
   });
 });

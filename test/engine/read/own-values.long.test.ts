@@ -1,7 +1,7 @@
 /** Every read API returns buffers that the caller owns: each has its own memory, of exactly its length. */
-import { describe, expect, it, onTestFinished } from 'vitest';
+import { describe, expect, it } from 'vitest';
 import type { Db } from '../../../src/engine/db.js';
-import { openSim } from '../db-fixture.js';
+import { openForTest } from '../open-for-test.js';
 
 /** These lengths cover values on V8's heap, small values, values with their own block, and values in the value log. */
 const LENGTHS = [0, 8, 64, 72, 400, 1536, 5000, 70_000];
@@ -39,8 +39,7 @@ const WAYS: Readonly<Record<string, (db: Db, key: string) => unknown[]>> = {
 };
 
 async function openFilled(isFlushed: boolean): Promise<Db> {
-  const { db } = await openSim({ cacheBytes: 1024 * 1024 });
-  onTestFinished(() => db.close());
+  const { db } = await openForTest({ cacheBytes: 1024 * 1024 });
   await Promise.all(LENGTHS.map((length) => db.put(longKey(length), valueOf(length))));
   if (isFlushed) await db.flush();
   return db;

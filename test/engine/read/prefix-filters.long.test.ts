@@ -14,6 +14,7 @@ import { rangeOf } from '../../../src/engine/requests.js';
 import type { ScanOptions } from '../../../src/engine/requests.js';
 import { NO_HASH, ScanSpan } from '../../../src/engine/read/scan-span.js';
 import { openSim, reopen, rowsOf, TINY } from '../db-fixture.js';
+import { openForTest } from '../open-for-test.js';
 
 /** The part of a key as text, or undefined. */
 function partOf(filters: readonly PrefixFilter[], key: string, family = FAMILY_DEFAULT) {
@@ -186,17 +187,16 @@ describe('Db.scan with prefixFilters', () => {
     await plain.db.put('u2:3', '3');
     await plain.db.flush();
     await plain.db.close();
-    const again = await reopen(plain, { ...FILTERS, autoCompaction: false });
+    await using again = await reopen(plain, { ...FILTERS, autoCompaction: false });
     expect(rowsOf(again.db.scan({ prefix: 'u2:' }))).toEqual(['u2:1=1', 'u2:2=2', 'u2:3=3']);
     expect(again.db.stats().lsm.range_filter).toMatchObject({ filter_pruned: 3, fallbacks: 1 });
     await again.db.compact();
     expect(rowsOf(again.db.scan({ prefix: 'u5:' }))).toEqual([]);
     expect(again.db.stats().lsm.range_filter).toMatchObject({ filter_pruned: 4, fallbacks: 1 });
-    await again.db.close();
   });
 
   it('does not open tables outside the range, and consults the filter for a single key', async () => {
-    const { db } = await openSim({ ...TINY, autoCompaction: false });
+    const { db } = await openForTest({ ...TINY, autoCompaction: false });
     for (const letter of 'abcd') {
       await db.put(`${letter}1`, '');
       await db.put(`${letter}9`, '');
@@ -212,11 +212,10 @@ describe('Db.scan with prefixFilters', () => {
       filter_pruned: 1,
     });
     expect([...db.versions('b5')]).toEqual([]);
-    await db.close();
   });
 
   it('opens tables of L0 that do not overlap one after the other, in both directions', async () => {
-    const { db } = await openSim({ ...TINY, autoCompaction: false, cacheBytes: 0 });
+    const { db } = await openForTest({ ...TINY, autoCompaction: false, cacheBytes: 0 });
     for (let i = 0; i < 40; i++) await db.put(`k${10 + i}`, 'old');
     await db.compact();
     // The tables are not written in key order.
@@ -247,11 +246,10 @@ describe('Db.scan with prefixFilters', () => {
       'k16=0',
     ]);
     expect(rowsOf(db.scan())).toHaveLength(expected.length);
-    await db.close();
   });
 
   it('reads one block for a key or for a few rows, and neighbours for more', async () => {
-    const { db } = await openSim({ ...TINY, cacheBytes: 0 });
+    const { db } = await openForTest({ ...TINY, cacheBytes: 0 });
     for (let i = 100; i < 200; i++) await db.put(`k${i}`, '.'.repeat(200));
     await db.flush();
     const readsOf = (read: () => unknown): unknown => {
@@ -269,11 +267,10 @@ describe('Db.scan with prefixFilters', () => {
       reads: 1,
       isAhead: true,
     });
-    await db.close();
   });
 
   it('still applies a range tombstone of a table that is skipped', async () => {
-    const { db } = await openSim({ ...FILTERS, autoCompaction: false });
+    const { db } = await openForTest({ ...FILTERS, autoCompaction: false });
     await db.put('u1:a', '1');
     await db.put('u1:b', '2');
     await db.flush();
@@ -285,7 +282,6 @@ describe('Db.scan with prefixFilters', () => {
     await db.flush();
     expect(rowsOf(db.scan({ prefix: 'u1:' }))).toEqual(['u1:b=2']);
     expect(db.stats().lsm.range_filter.filter_pruned).toBe(1);
-    await db.close();
   });
 });
 

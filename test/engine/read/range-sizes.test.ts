@@ -3,18 +3,16 @@ import { expect, it } from 'vitest';
 import { MIB } from '../../../src/base/limits.js';
 import { openClusterDb } from '../../../src/engine/region/cluster-db.js';
 import { KIND_PUT } from '../../../src/engine/entry.js';
-import { startJob } from '../../../src/engine/jobs.js';
 import { FAMILY_DEFAULT } from '../../../src/engine/key.js';
 import { writeMode } from '../../../src/engine/files/mode-file.js';
 import { MemFs } from '../../../src/sim/env/mem-fs.js';
-import { createSimEnv } from '../../../src/sim/env/sim-env.js';
 import { utf8 } from '../../utf8.js';
-import { WORKDIR } from '../db-fixture.js';
+import { createDbEnv, WORKDIR } from '../db-fixture.js';
 
 it.each(['art', 'skiplist'] as const)(
   'sizes of ranges include a memtable, %s',
   async (memtable) => {
-    const env = createSimEnv(1, undefined, { startJob });
+    const env = createDbEnv();
     env.fs.makeDirectory(WORKDIR);
     writeMode(env.fs, WORKDIR, { mode: 'cluster' });
     const db = await openClusterDb(env, WORKDIR, { memtable, memtableBytes: 16 * MIB });
@@ -49,7 +47,7 @@ it.each(['art', 'skiplist'] as const)(
 );
 
 it('sizes of ranges include the separated values of a memtable', async () => {
-  const env = createSimEnv(1, undefined, { startJob });
+  const env = createDbEnv();
   env.fs.makeDirectory(WORKDIR);
   writeMode(env.fs, WORKDIR, { mode: 'cluster' });
   const db = await openClusterDb(env, WORKDIR, { valueThreshold: 1024 });
@@ -68,7 +66,7 @@ it('sizes of ranges include the separated values of a memtable', async () => {
 
 it('leaves out a table until it can be read', async () => {
   const disk = new MemFs();
-  const env = createSimEnv(1, disk, { startJob });
+  const env = createDbEnv(1, disk);
   disk.makeDirectory(WORKDIR);
   writeMode(disk, WORKDIR, { mode: 'cluster' });
   const db = await openClusterDb(env, WORKDIR, {});

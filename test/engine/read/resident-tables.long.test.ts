@@ -8,6 +8,7 @@ import { Prng } from '../../../src/base/prng.js';
 import { type Db, openDb } from '../../../src/engine/db.js';
 import type { BatchInput, GetOptions } from '../../../src/engine/requests.js';
 import { openSim, text, WORKDIR } from '../db-fixture.js';
+import { openForTest } from '../open-for-test.js';
 
 const KEYS = 400;
 const VERSIONS = 1000;
@@ -90,7 +91,7 @@ describe('resident tables', () => {
   it('stay within cacheBytes, and follow the reads when not all of them fit', async () => {
     const [cacheBytes, tables, rows] = [2 * MIB, 8, 3000];
     const options = { cacheBytes, memtableBytes: 2 * MIB, compression: 'lz4' } as const;
-    const { db } = await openSim({
+    const { db } = await openForTest({
       ...options,
       autoCompaction: false,
       l0SlowdownTrigger: 20,
@@ -124,14 +125,13 @@ describe('resident tables', () => {
     const grown = bufferBytes() - before;
     expect(grown).toBeGreaterThan(cacheBytes / 2);
     expect(grown).toBeLessThanOrEqual(cacheBytes + index.indexBytes + scratchBytes);
-    await db.close();
   });
 });
 
 it('a table does not keep a block alive that is too large for the cache', async () => {
   const valueBytes = 4.5 * MIB;
   const options = { cacheBytes: 0, memtableBytes: 5 * MIB, valueThreshold: 5 * MIB };
-  const { db } = await openSim({ ...options, autoCompaction: false });
+  const { db } = await openForTest({ ...options, autoCompaction: false });
   const keys = ['a', 'b', 'c', 'd', 'e'];
   for (const key of keys) {
     await db.put(key, new Uint8Array(valueBytes));
@@ -141,5 +141,4 @@ it('a table does not keep a block alive that is too large for the cache', async 
   for (const key of keys) expect(db.has(key)).toBe(true);
   // The point reader refers to the entries of its last two lookups.
   expect(bufferBytes() - before).toBeLessThan(3 * valueBytes);
-  await db.close();
 });

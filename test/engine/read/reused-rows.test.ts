@@ -23,54 +23,48 @@ describe('rows with reused memory', () => {
   it.each([{}, { reverse: true }, { limit: 77 }, { prefix: 'key3' }, { keysOnly: true }])(
     'stay valid until the next one is read (%j)',
     async (options) => {
-      const db = await openRows();
+      await using db = await openRows();
       expect(rowsOf(db.scan({ ...options, reuse: true }))).toEqual(rowsOf(db.scan(options)));
-      await db.close();
     },
   );
 
   it('stay valid for a whole batch of take', async () => {
-    const db = await openRows();
+    await using db = await openRows();
     const [scan, plain] = [db.scan({ reuse: true }), db.scan()];
     for (const count of [1, 3, 250, 7, 500]) {
       expect(rowsOf(scan.take(count))).toEqual(rowsOf(plain.take(count)));
     }
-    await db.close();
   });
 
   it('also work with async iteration', async () => {
-    const db = await openRows();
+    await using db = await openRows();
     const rows: (string | undefined)[] = [];
     for await (const { value } of db.scan({ reuse: true })) rows.push(text(value));
     expect(rows).toEqual(Array.from(db.scan(), ({ value }) => text(value)));
-    await db.close();
   });
 
   it('are not overwritten by another scan, even after their own has reached its limit', async () => {
-    const db = await openRows();
+    await using db = await openRows();
     const last = db.scan({ limit: 5, reuse: true }).take(5);
     const outer = db.scan({ gte: 'key110', reuse: true });
     const row = outer.next();
     expect(rowsOf(db.scan({ gte: 'key400', reuse: true }))).toHaveLength(100);
     expect(text(row?.value)).toBe('110'.padEnd(770, '.'));
     expect(rowsOf(last)).toEqual(rowsOf(db.scan({ limit: 5 })));
-    await db.close();
   });
 
   it('can be collected from a short scan', async () => {
-    const db = await openRows();
+    await using db = await openRows();
     for (const options of [{ limit: 100 }, { prefix: 'key3', reverse: true }, { limit: 120 }]) {
       expect([...db.scan({ ...options, reuse: true })]).toEqual([...db.scan(options)]);
     }
-    await db.close();
   });
 
   it('keep their keys and their short values in a scan of any length', async () => {
-    const db = await openRows();
+    await using db = await openRows();
     const kept = (reuse: boolean): unknown[] =>
       [...db.scan({ reuse })].map((row) => (row.value.length <= 64 ? row : row.key));
     expect(kept(true)).toEqual(kept(false));
-    await db.close();
   });
 
   it.each(['key110', 'key300'])('outlive a scan that is left early (%s)', async (gte) => {
@@ -85,7 +79,7 @@ describe('rows with reused memory', () => {
   });
 
   it.each([{}, { limit: 10 }])('do no harm after the end of their scan (%j)', async (options) => {
-    const db = await openRows();
+    await using db = await openRows();
     let last: Uint8Array = new Uint8Array(0);
     for (const { value } of db.scan({ ...options, prefix: 'key11', reuse: true })) last = value;
     const expected = rowsOf(db.scan({ reverse: true }));
@@ -96,11 +90,10 @@ describe('rows with reused memory', () => {
     const first = other.take(1);
     new Uint8Array(last.buffer).fill(7);
     expect(rowsOf([...first, ...other])).toEqual(expected);
-    await db.close();
   });
 
   it('can be overwritten by the caller without harm to the database', async () => {
-    const db = await openRows();
+    await using db = await openRows();
     await db.put('key300', 'in the memtable'.repeat(9));
     const expected = rowsOf(db.scan());
     const scan = db.scan({ reuse: true });
@@ -113,7 +106,6 @@ describe('rows with reused memory', () => {
     scan.seek('');
     expect(rowsOf(scan)).toEqual(expected);
     expect(rowsOf(db.scan())).toEqual(expected);
-    await db.close();
   });
 
   it('are correct if the rows between them are deleted and block buffers are reused', async () => {

@@ -1,11 +1,10 @@
 import { describe, expect, it } from 'vitest';
 import { openDb } from '../../../src/engine/db.js';
-import { startJob } from '../../../src/engine/jobs.js';
 import { type LoadedManifest, loadManifest } from '../../../src/engine/manifest/manifest-reader.js';
 import { LOSE_UNSYNCED } from '../../../src/sim/env/mem-crash.js';
-import { createSimEnv } from '../../../src/sim/env/sim-env.js';
 import type { MemOperationName } from '../../../src/sim/env/mem-operation.js';
 import {
+  createDbEnv,
   killAndReopen,
   type OpenedDb,
   openSim,
@@ -15,6 +14,7 @@ import {
   TINY,
   WORKDIR,
 } from '../db-fixture.js';
+import { openForTest } from '../open-for-test.js';
 
 const ALL_CALLS: readonly MemOperationName[] = [
   'open',
@@ -34,31 +34,27 @@ const ALL_CALLS: readonly MemOperationName[] = [
 
 describe('openDb after a power loss', () => {
   it('opens although the manifest is rewritten on the way', async () => {
-    const { db, env } = await openSim(TINY);
+    const { db, env } = await openForTest(TINY);
     await db.put('a', '1', { durability: 'disk' });
-    const after = createSimEnv(2, env.fs.crashClone(LOSE_UNSYNCED), { startJob });
-    const reopened = await openDb(after, WORKDIR, TINY);
+    const after = createDbEnv(2, env.fs.crashClone(LOSE_UNSYNCED));
+    await using reopened = await openDb(after, WORKDIR, TINY);
     expect(text(reopened.get('a'))).toBe('1');
     const manifests = after.fs.list(WORKDIR).filter((name) => name.startsWith('MANIFEST'));
     expect(manifests).not.toContain('MANIFEST-000001');
     expect(manifests).toHaveLength(1);
-    await reopened.close();
-    await db.close();
   });
 
   it.each([0, 100_000])('finds what was synced, value threshold %i', async (valueThreshold) => {
-    const { db, env } = await openSim({ ...TINY, valueThreshold });
+    const { db, env } = await openForTest({ ...TINY, valueThreshold });
     const written: Promise<void>[] = [];
     for (let i = 0; i < 300; i++) written.push(db.put(`key${i}`, Buffer.alloc(1000, `v${i} `)));
     await Promise.all(written);
     await db.sync();
-    const after = createSimEnv(2, env.fs.crashClone(LOSE_UNSYNCED), { startJob });
-    const reopened = await openDb(after, WORKDIR, TINY);
+    const after = createDbEnv(2, env.fs.crashClone(LOSE_UNSYNCED));
+    await using reopened = await openDb(after, WORKDIR, TINY);
     for (let i = 0; i < 300; i++) {
       expect(text(reopened.get(`key${i}`))).toBe(Buffer.alloc(1000, `v${i} `).toString());
     }
-    await reopened.close();
-    await db.close();
   });
 
   it.each([0, 100_000])(
@@ -68,13 +64,11 @@ describe('openDb after a power loss', () => {
       const written: Promise<void>[] = [];
       for (let i = 0; i < 100; i++) written.push(first.db.put(`key${i}`, `v${i}`));
       await Promise.all(written);
-      const second = await killAndReopen(first, TINY);
+      await using second = await killAndReopen(first, TINY);
       await second.db.sync();
-      const after = createSimEnv(4, second.env.fs.crashClone(LOSE_UNSYNCED), { startJob });
-      const db = await openDb(after, WORKDIR, TINY);
+      const after = createDbEnv(4, second.env.fs.crashClone(LOSE_UNSYNCED));
+      await using db = await openDb(after, WORKDIR, TINY);
       for (let i = 0; i < 100; i++) expect(text(db.get(`key${i}`))).toBe(`v${i}`);
-      await db.close();
-      await second.db.close();
     },
   );
 });
@@ -107,7 +101,7 @@ describe('openDb that fails', () => {
     const before = await closedDb();
     let failed = 0;
     for (let nth = 1; ; nth++) {
-      const env = createSimEnv(2, before.env.fs.killClone(), { startJob });
+      const env = createDbEnv(2, before.env.fs.killClone());
       const fault = env.fs.injectFault({ op: ALL_CALLS, nth, errno: 'EIO' });
       const opened = await openDb(env, WORKDIR).catch(() => undefined);
       fault.cancel();
@@ -116,9 +110,8 @@ describe('openDb that fails', () => {
       expect(env.fs.openFiles, `call ${nth}`).toBe(0);
       if (fault.hits === 0) break;
       if (opened === undefined) failed++;
-      const again = await openDb(createSimEnv(3, env.fs, { startJob }), WORKDIR);
+      await using again = await openDb(createDbEnv(3, env.fs), WORKDIR);
       expect(rowsOf(again.scan({ keysOnly: true }))).toEqual(['a=', 'b=', 'c=']);
-      await again.close();
     }
     expect(failed).toBeGreaterThan(20);
   });

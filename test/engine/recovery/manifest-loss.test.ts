@@ -7,15 +7,15 @@ import type { Env } from '../../../src/base/env.js';
 import { CorruptionError } from '../../../src/base/errors.js';
 import { openDb } from '../../../src/engine/db.js';
 import { checkWorkdir } from '../../../src/engine/inspect/check-workdir.js';
-import { startJob } from '../../../src/engine/jobs.js';
 import { checkLeftOverLogs } from '../../../src/engine/recovery/left-over-logs.js';
 import { type LoadedManifest, loadManifest } from '../../../src/engine/manifest/manifest-reader.js';
 import { LOSE_UNSYNCED } from '../../../src/sim/env/mem-crash.js';
 import type { MemFs } from '../../../src/sim/env/mem-fs.js';
-import { createSimEnv } from '../../../src/sim/env/sim-env.js';
+import { truncate } from '../../files.js';
 import { rejectionOf } from '../../outcomes.js';
-import { openSim, rowsOf, TINY, WORKDIR } from '../db-fixture.js';
+import { createDbEnv, openSim, rowsOf, TINY, WORKDIR } from '../db-fixture.js';
 import { diskOf } from '../inspect/disk-state.js';
+import { openForTest } from '../open-for-test.js';
 
 const MANIFEST = `${WORKDIR}/MANIFEST-000001`;
 
@@ -43,15 +43,13 @@ async function killedWorkdir(rounds: number): Promise<Killed> {
 
 function cutTo(fs: MemFs, bytes: number): MemFs {
   const cut = fs.clone();
-  const file = cut.open(MANIFEST, 'update');
-  file.truncate(bytes);
-  file.close();
+  truncate(cut, MANIFEST, bytes);
   return cut;
 }
 
 /** Returns the environment of a later process in the same boot. */
 function later(fs: MemFs): Env {
-  return createSimEnv(7, fs, { startJob });
+  return createDbEnv(7, fs);
 }
 
 async function rowsIn(fs: MemFs, readOnly: boolean): Promise<string[]> {
@@ -154,7 +152,7 @@ describe('a log that a live writer adds meanwhile', () => {
   it.each([4096, 1_000_000])(
     'is not mistaken for a loss, with a manifest rewrite above %i bytes',
     async (limit) => {
-      const { db, env } = await openSim({ ...TINY, manifestRewriteBytes: limit });
+      const { db, env } = await openForTest({ ...TINY, manifestRewriteBytes: limit });
       await db.put('a', '1');
       await db.flush();
       const before = env.fs.clone();
@@ -166,18 +164,16 @@ describe('a log that a live writer adds meanwhile', () => {
         // This imitates a reader that is delayed between reading the manifest and listing the logs.
         const report = await checkWorkdir(movingOn(before.clone(), after.clone()), WORKDIR);
         expect(report.findings.filter(({ kind }) => kind === 'damage')).toEqual([]);
-        const reader = await openDb(movingOn(before.clone(), after.clone()), WORKDIR, {
+        await using reader = await openDb(movingOn(before.clone(), after.clone()), WORKDIR, {
           readOnly: true,
         });
         expect(rowsOf(reader.scan())[0]).toMatch(/^a=[123]$/);
-        await reader.close();
       }
-      await db.close();
     },
   );
 
   it('does not match the old manifest, but matches the current one', async () => {
-    const { db, env } = await openSim(TINY);
+    const { db, env } = await openForTest(TINY);
     const load = (): LoadedManifest => {
       const loaded = loadManifest(env.fs, WORKDIR, env.host.bootId);
       if (loaded === undefined) throw new Error('no manifest');
@@ -194,6 +190,5 @@ describe('a log that a live writer adds meanwhile', () => {
       checkLeftOverLogs(env, WORKDIR, before, () => before);
     }).toThrow(CorruptionError);
     checkLeftOverLogs(env, WORKDIR, before, load);
-    await db.close();
   });
 });

@@ -3,10 +3,9 @@ import { expect, it } from 'vitest';
 import { openDb } from '../../../src/engine/db.js';
 import { TableWriter } from '../../../src/engine/external/table-writer.js';
 import { checkWorkdir } from '../../../src/engine/inspect/check-workdir.js';
-import { startJob } from '../../../src/engine/jobs.js';
 import type { MemFs } from '../../../src/sim/env/mem-fs.js';
-import { createSimEnv } from '../../../src/sim/env/sim-env.js';
-import { openSim, TINY, WORKDIR } from '../db-fixture.js';
+import { replaceFile } from '../../files.js';
+import { createDbEnv, openSim, TINY, WORKDIR } from '../db-fixture.js';
 
 const MANIFEST = `${WORKDIR}/MANIFEST-000001`;
 const OPTIONS = { ...TINY, valueThreshold: 400, autoCompaction: false };
@@ -14,16 +13,9 @@ const OPTIONS = { ...TINY, valueThreshold: 400, autoCompaction: false };
 const named = (fs: MemFs, end: string): string[] =>
   fs.paths().filter((path) => path.startsWith(WORKDIR) && path.endsWith(end));
 
-function put(fs: MemFs, path: string, bytes: Uint8Array): void {
-  if (fs.stat(path) !== undefined) fs.remove(path);
-  const file = fs.open(path, 'create');
-  file.write(bytes, 0, bytes.length, 0);
-  file.close();
-}
-
 /** Opens and closes the database, and returns the files that it reports as set aside. */
 async function recover(fs: MemFs): Promise<unknown[]> {
-  const env = createSimEnv(2, fs, { startJob });
+  const env = createDbEnv(2, fs);
   await (await openDb(env, WORKDIR, OPTIONS)).close();
   const reported = env.log.lines
     .filter(({ event }) => event.startsWith('set aside'))
@@ -45,11 +37,11 @@ it('sets aside an ingested table whose edit the manifest has lost', async () => 
   await db.close();
   const [table = ''] = named(fs, '.sst');
   const content = fs.readFile(table);
-  put(fs, MANIFEST, before);
+  replaceFile(fs, MANIFEST, before);
   expect(await recover(fs)).toEqual([`${table}.set-aside`]);
   expect(await recover(fs)).toEqual([]);
   expect(fs.readFile(`${table}.set-aside`)).toEqual(content);
-  const { findings } = await checkWorkdir(createSimEnv(3, fs, { startJob }), WORKDIR);
+  const { findings } = await checkWorkdir(createDbEnv(3, fs), WORKDIR);
   expect(findings.map(({ what }) => what)).toEqual([expect.stringContaining('set aside')]);
 });
 
@@ -59,7 +51,7 @@ it('sets aside the files that appear after a clean close, and overwrites none of
   await db.close();
   const paths = [`${WORKDIR}/00900.sst`, `${WORKDIR}/vlog/bucket-000/00901.vlog`];
   for (const suffix of ['.set-aside', '.2.set-aside']) {
-    for (const path of paths) put(env.fs, path, Uint8Array.of(1, 2, 3));
+    for (const path of paths) replaceFile(env.fs, path, Uint8Array.of(1, 2, 3));
     expect(await recover(env.fs)).toEqual(paths.map((path) => path + suffix));
   }
 });
@@ -79,9 +71,9 @@ it('deletes the outputs of an interrupted compaction, and the inputs of a finish
     named(after, '.sst').filter((path) => before.stat(path) === undefined),
   ];
   expect(outputs).toHaveLength(1);
-  for (const path of inputs) put(after, path, before.readFile(path));
-  for (const path of outputs) put(before, path, after.readFile(path));
-  put(before, `${WORKDIR}/00900.sst`, before.readFile(inputs[0] ?? '').subarray(0, 20));
+  for (const path of inputs) replaceFile(after, path, before.readFile(path));
+  for (const path of outputs) replaceFile(before, path, after.readFile(path));
+  replaceFile(before, `${WORKDIR}/00900.sst`, before.readFile(inputs[0] ?? '').subarray(0, 20));
   expect([await recover(before), await recover(after)]).toEqual([[], []]);
   expect([named(before, '.sst'), named(after, '.sst')]).toEqual([inputs, outputs]);
 });

@@ -1,13 +1,11 @@
 /** Tests the order in which values, logs and directories are synced, and what a power loss between the syncs may leave. */
 import { describe, expect, it } from 'vitest';
 import { openDb } from '../../../src/engine/db.js';
-import { startJob } from '../../../src/engine/jobs.js';
 import type { OpenOptions } from '../../../src/engine/options.js';
 import { RUN_MANUALLY } from '../../../src/sim/env/inline-executor.js';
 import { LOSE_UNSYNCED } from '../../../src/sim/env/mem-crash.js';
 import type { MemFs } from '../../../src/sim/env/mem-fs.js';
-import { createSimEnv } from '../../../src/sim/env/sim-env.js';
-import { type OpenedDb, openSim, text, TINY, WORKDIR } from '../db-fixture.js';
+import { createDbEnv, type OpenedDb, openSim, text, TINY, WORKDIR } from '../db-fixture.js';
 
 const SEPARATED: OpenOptions = { valueThreshold: 100 };
 
@@ -17,7 +15,7 @@ function value(fill: string, bytes = 600): Buffer {
 
 async function openOn(fs: MemFs, options: OpenOptions = {}, workdir = WORKDIR): Promise<OpenedDb> {
   fs.syncMode = 'microtask';
-  const env = createSimEnv(2, fs, { startJob });
+  const env = createDbEnv(2, fs);
   return { db: await openDb(env, workdir, options), env };
 }
 
@@ -161,7 +159,7 @@ describe('while a power loss is recovered', () => {
 
 describe('the directory entry of the workdir is as durable as its writes', () => {
   it('including those of the parent directories that were created for it', async () => {
-    const env = createSimEnv(1, undefined, { startJob });
+    const env = createDbEnv();
     const db = await openDb(env, '/new/sub/db', {});
     await db.put('a', '1', { durability: 'disk' });
     const again = await openOn(env.fs.crashClone(LOSE_UNSYNCED), {}, '/new/sub/db');
@@ -171,7 +169,7 @@ describe('the directory entry of the workdir is as durable as its writes', () =>
   it.each([WORKDIR, '/new/sub/db'])(
     'if an open was killed just after creating it: %s',
     async (workdir) => {
-      const env = createSimEnv(1, undefined, { startJob });
+      const env = createDbEnv();
       env.fs.makeDirectory(workdir);
       const { db, env: second } = await openOn(env.fs.killClone(), {}, workdir);
       await db.put('a', '1', { durability: 'disk' });

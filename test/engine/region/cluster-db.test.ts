@@ -8,7 +8,6 @@ import { type ClusterDb, openClusterDb } from '../../../src/engine/region/cluste
 import type { RegionExport } from '../../../src/engine/region/region-export.js';
 import { openDb } from '../../../src/engine/db.js';
 import { KIND_DELETE, KIND_PUT } from '../../../src/engine/entry.js';
-import { startJob } from '../../../src/engine/jobs.js';
 import {
   FAMILY_DEFAULT,
   FAMILY_SYSTEM,
@@ -16,10 +15,10 @@ import {
   REGION_FAMILIES,
 } from '../../../src/engine/key.js';
 import { writeMode } from '../../../src/engine/files/mode-file.js';
-import { createSimEnv, type SimEnv } from '../../../src/sim/env/sim-env.js';
+import type { SimEnv } from '../../../src/sim/env/sim-env.js';
 import { tableOf } from '../../cluster-backup/plain-tables.js';
 import { utf8 } from '../../utf8.js';
-import { text, TINY, WORKDIR } from '../db-fixture.js';
+import { createDbEnv, text, TINY, WORKDIR } from '../db-fixture.js';
 import { carry } from './exported-tables.js';
 
 const OPTIONS = { ...TINY, valueThreshold: 200 };
@@ -31,7 +30,7 @@ const EVER = 2 ** 50;
 
 /** Creates an application's database of ordinary rows, of which some are deleted and some expire. */
 async function embedded(seed: number, random: Prng): Promise<SimEnv> {
-  const env = createSimEnv(seed, undefined, { startJob });
+  const env = createDbEnv(seed);
   const db = await openDb(env, WORKDIR, OPTIONS);
   for (let i = 0; i < 200; i++) {
     const key = KEYS[random.below(KEYS.length)] as string;
@@ -43,7 +42,7 @@ async function embedded(seed: number, random: Prng): Promise<SimEnv> {
   await db.put('other', 'family', { columnFamily: 'write' });
   await db.close();
   writeMode(env.fs, WORKDIR, { mode: 'cluster' });
-  return createSimEnv(seed, env.fs, { startJob });
+  return createDbEnv(seed, env.fs);
 }
 
 const valueOf = (random: Prng): string => String(random.u32()).repeat(random.chance(1, 4) ? 40 : 1);
@@ -74,8 +73,7 @@ function readAll(db: ClusterDb, versions: readonly number[], atMs: number): stri
 
 describe('rows of a replica', () => {
   it('include every family of a region, with locks and commit records', async () => {
-    const simEnv = (seed: number): SimEnv => createSimEnv(seed, undefined, { startJob });
-    const [here, there] = [simEnv(1), simEnv(2)];
+    const [here, there] = [createDbEnv(1), createDbEnv(2)];
     const replicaWith = async (env: SimEnv, value: string): Promise<ClusterDb> => {
       env.fs.makeDirectory(WORKDIR);
       writeMode(env.fs, WORKDIR, { mode: 'cluster' });
@@ -105,10 +103,7 @@ describe('rows of a replica', () => {
   });
 
   it('are installed in a vacant range without rewriting the tables that span it', async () => {
-    const [here, there] = [1, 2].map((seed) => createSimEnv(seed, undefined, { startJob })) as [
-      SimEnv,
-      SimEnv,
-    ];
+    const [here, there] = [createDbEnv(1), createDbEnv(2)];
     const replicaWith = async (env: SimEnv, keys: readonly string[]): Promise<ClusterDb> => {
       env.fs.makeDirectory(WORKDIR);
       writeMode(env.fs, WORKDIR, { mode: 'cluster' });
@@ -238,7 +233,7 @@ it('keeps an ingested table if the manifest that names it could not be synced', 
   await expect(db.ingestTable(tableOf([['new', 'row']]), stamp)).rejects.toThrow('Cannot sync');
   await db.db.close().catch(() => undefined);
 
-  const reopened = await openClusterDb(createSimEnv(2, env.fs, { startJob }), WORKDIR, OPTIONS);
+  const reopened = await openClusterDb(createDbEnv(2, env.fs), WORKDIR, OPTIONS);
   expect(text(reopened.reader.get(FAMILY_DEFAULT, utf8('new'), 1))).toBe('row');
   await reopened.db.close();
 });

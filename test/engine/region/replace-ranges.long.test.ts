@@ -3,15 +3,14 @@ import { describe, expect, it } from 'vitest';
 import { Prng } from '../../../src/base/prng.js';
 import { type Db, openDb } from '../../../src/engine/db.js';
 import { TableWriter } from '../../../src/engine/external/table-writer.js';
-import { startJob } from '../../../src/engine/jobs.js';
 import { encodeKey, FAMILY_DEFAULT } from '../../../src/engine/key.js';
 import type { OpenOptions } from '../../../src/engine/options.js';
 import { randomSteps } from '../../../src/sim/env/inline-executor.js';
 import { KEEP_UNSYNCED, LOSE_UNSYNCED } from '../../../src/sim/env/mem-crash.js';
 import type { MemFs } from '../../../src/sim/env/mem-fs.js';
-import { createSimEnv, type SimEnv } from '../../../src/sim/env/sim-env.js';
+import type { SimEnv } from '../../../src/sim/env/sim-env.js';
 import { namedFiles } from '../../crash/simulation.js';
-import { filesBelow, rowsOf, text, TINY, WORKDIR } from '../db-fixture.js';
+import { createDbEnv, filesBelow, rowsOf, text, TINY, WORKDIR } from '../db-fixture.js';
 
 const OPTIONS: OpenOptions = { ...TINY, valueThreshold: 200, l0CompactionTrigger: 3 };
 const KEYS = 400;
@@ -43,7 +42,7 @@ class Program {
   constructor(seed: number) {
     this.#seed = seed;
     this.#random = new Prng(seed);
-    this.#env = createSimEnv(seed, undefined, { startJob, policy: randomSteps(seed) });
+    this.#env = createDbEnv(seed, undefined, { policy: randomSteps(seed) });
   }
 
   async run(): Promise<void> {
@@ -119,7 +118,7 @@ class Program {
     this.#env.fs.halt();
     this.#env.executor.abandon();
     const seed = this.#random.u32();
-    this.#env = createSimEnv(seed, disk, { startJob, policy: randomSteps(seed) });
+    this.#env = createDbEnv(seed, disk, { policy: randomSteps(seed) });
     this.#db = await openDb(this.#env, WORKDIR, OPTIONS);
   }
 
@@ -137,7 +136,7 @@ describe('a replaced range', () => {
   it('is atomic under a crash before every operation', async () => {
     const before = ['a=old', 'k1=old', 'k2=old', 'k3=old', 'z=old'];
     const after = ['a=old', 'k2=new', 'k4=new', 'z=old'];
-    const env = createSimEnv(1, undefined, { startJob });
+    const env = createDbEnv();
     const db = await openDb(env, WORKDIR, { ...OPTIONS, durability: 'disk' });
     for (const key of ['a', 'k1', 'k2', 'z']) await db.put(key, 'old');
     await db.compact();
@@ -166,7 +165,7 @@ describe('a replaced range', () => {
     await db.close();
     const ends = new Set<number>();
     for (const { fs, what } of copies) {
-      const reopened = await openDb(createSimEnv(7, fs, { startJob }), WORKDIR, OPTIONS);
+      const reopened = await openDb(createDbEnv(7, fs), WORKDIR, OPTIONS);
       const found = rowsOf(reopened.scan());
       expect([before, after], what).toContainEqual(found);
       ends.add(found.length);
@@ -179,8 +178,8 @@ describe('a replaced range', () => {
   });
 
   it('may be replaced beside its neighbour in the same table', async () => {
-    const env = createSimEnv(1, undefined, { startJob });
-    const db = await openDb(env, WORKDIR, OPTIONS);
+    const env = createDbEnv();
+    await using db = await openDb(env, WORKDIR, OPTIONS);
     for (const key of ['a', 'k1', 'l1', 'm1', 'z']) await db.put(key, 'old');
     await db.compact();
     const paths = await tablesOf(env, 'new', [['l2', 'new']]);
@@ -190,12 +189,11 @@ describe('a replaced range', () => {
       replace(db, 'm', 'n', []),
     ]);
     expect(rowsOf(db.scan())).toEqual(['a=old', 'l2=new', 'z=old']);
-    await db.close();
   });
 
   it('fails and changes nothing if the range is written concurrently', async () => {
-    const env = createSimEnv(1, undefined, { startJob });
-    const db = await openDb(env, WORKDIR, OPTIONS);
+    const env = createDbEnv();
+    await using db = await openDb(env, WORKDIR, OPTIONS);
     await db.put('k1', 'old');
     const replaced = replace(db, 'k', 'l', []);
     const writes = (async () => {
@@ -204,13 +202,12 @@ describe('a replaced range', () => {
     await expect(replaced).rejects.toMatchObject({ code: 'NOKV_BUSY' });
     await writes;
     expect(rowsOf(db.scan())).toEqual(['k1=old', 'k2=1999']);
-    await db.close();
   });
 
   it('keeps compactions away from the replaced tables until the edit is durable', async () => {
-    const env = createSimEnv(1, undefined, { startJob });
+    const env = createDbEnv();
     const { fs } = env;
-    const db = await openDb(env, WORKDIR, { ...OPTIONS, l0CompactionTrigger: 20 });
+    await using db = await openDb(env, WORKDIR, { ...OPTIONS, l0CompactionTrigger: 20 });
     for (let i = 0; i < 200; i++) await db.put(keyAt(i), String(i));
     await db.flush();
     fs.syncMode = 'manual';
@@ -237,6 +234,5 @@ describe('a replaced range', () => {
     fs.completeSyncs();
     await Promise.all([replaced, compacted]);
     expect(rowsOf(db.scan())).toHaveLength(150);
-    await db.close();
   });
 });

@@ -1,15 +1,14 @@
 import { runInNewContext } from 'node:vm';
-import { describe, expect, it } from 'vitest';
+import { describe, expect, it, onTestFinished } from 'vitest';
 import { BusyError, ClosedError, IoError, ReadOnlyError } from '../../../src/base/errors.js';
 import { Prng } from '../../../src/base/prng.js';
 import { type Db, openDb } from '../../../src/engine/db.js';
 import { TableWriter } from '../../../src/engine/external/table-writer.js';
-import { startJob } from '../../../src/engine/jobs.js';
 import type { OpenOptions } from '../../../src/engine/options.js';
 import { attachWith, type Reader } from '../../../src/engine/shared/reader.js';
 import { CLOSED, READERS_MAX, SNAPSHOTS_MAX, VERSION } from '../../../src/engine/shared/words.js';
-import { createSimEnv, type SimEnv } from '../../../src/sim/env/sim-env.js';
-import { rowsOf, text, TINY, WORKDIR } from '../db-fixture.js';
+import type { SimEnv } from '../../../src/sim/env/sim-env.js';
+import { createDbEnv, rowsOf, text, TINY, WORKDIR } from '../db-fixture.js';
 import { ThreadHub, WRITER } from './thread-hub.js';
 
 interface Opened {
@@ -19,10 +18,11 @@ interface Opened {
 }
 
 async function openShared(options: OpenOptions = TINY, openFilesMax?: number): Promise<Opened> {
-  const sim = createSimEnv(1, undefined, { startJob });
+  const sim = createDbEnv();
   const env = { ...sim, host: { ...sim.host, openFilesMax } };
   const hub = new ThreadHub();
   const db = await openDb({ ...env, threads: hub.thread(WRITER) }, WORKDIR, options);
+  onTestFinished(() => db.close());
   return { db, env, hub };
 }
 
@@ -83,7 +83,6 @@ describe('a reader in another thread', () => {
     }
     expect(db.stats().flush.completed).toBeGreaterThan(10);
     reader.close();
-    await db.close();
   });
 
   it('has snapshots, which compaction leaves alone until they are closed', async () => {
@@ -126,7 +125,6 @@ describe('a reader in another thread', () => {
     await db.settle();
     expect(tables(env)).toBeLessThan(held);
     expect(rowsOf(reader.scan())).toEqual(rowsOf(db.scan()));
-    await db.close();
   });
 
   it('retains nothing after its thread has died', async () => {
@@ -141,7 +139,6 @@ describe('a reader in another thread', () => {
     hub.dead.add(2);
     env.clock.advance(1000);
     expect(db.stats().readers.snapshots).toBe(0);
-    await db.close();
   });
 
   it('sees what was ingested, also of keys that it has read before', async () => {
@@ -155,7 +152,6 @@ describe('a reader in another thread', () => {
     const paths = (await writer.finish()).map(({ file }) => file);
     await db.ingest(paths);
     expect(text(reader.get('key20'))).toBe('ingested');
-    await db.close();
   });
 
   it('throws ClosedError if its files are gone because the database was closed', async () => {
@@ -268,7 +264,6 @@ describe('a reader in another thread', () => {
       }
     }
     expect([...seen]).toEqual([10, 0]);
-    await db.close();
   });
 
   it('accepts a handle whose buffer comes from another realm, as under Jest', async () => {
@@ -281,7 +276,6 @@ describe('a reader in another thread', () => {
     const reader = attachWith({ ...env, threads: hub.thread(2) }, { ...db.handle, control });
     expect(text(reader.get('key'))).toBe('value');
     reader.close();
-    await db.close();
   });
 
   it('is not available for a read-only database', async () => {

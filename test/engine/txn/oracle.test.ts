@@ -5,10 +5,11 @@ import type { Db } from '../../../src/engine/db.js';
 import type { OpenOptions } from '../../../src/engine/options.js';
 import type { RollbackReason } from '../../../src/engine/txn/transaction.js';
 import { openSim, text, TINY } from '../db-fixture.js';
+import { openForTest } from '../open-for-test.js';
 
 describe('a commit', () => {
   it('that waits for room is validated when it has got it', async () => {
-    const { db } = await openSim({ ...TINY, memtableCount: 2, valueThreshold: 100_000 });
+    const { db } = await openForTest({ ...TINY, memtableCount: 2, valueThreshold: 100_000 });
     const [loser, winner] = [db.begin(), db.begin()];
     loser.put('k', 'loser');
     winner.put('other', 'winner');
@@ -23,11 +24,10 @@ describe('a commit', () => {
     ]);
     expect([text(db.get('k')), text(db.get('other'))]).toEqual(['first', 'winner']);
     expect(db.stats()).toMatchObject({ txns_active: 0, txns_conflicts: 1 });
-    await db.close();
   });
 
   it('that fails on a full disk leaves nothing, and the next one may succeed', async () => {
-    const { db, env } = await openSim(TINY);
+    const { db, env } = await openForTest(TINY);
     const txn = db.begin();
     txn.put('k', 'lost');
     const reasons: RollbackReason[] = [];
@@ -41,7 +41,6 @@ describe('a commit', () => {
     await db.update((again) => again.put('k', 'there'));
     expect(text(db.get('k'))).toBe('there');
     expect(db.stats().readers.snapshots).toBe(0);
-    await db.close();
   });
 
   it('whose sync fails has an unknown outcome, and later ones are refused', async () => {
@@ -94,7 +93,7 @@ describe('a commit without writes', () => {
 
 describe('the noting of writes', () => {
   it('ends with the last transaction that may write, and needs none that only reads', async () => {
-    const { db } = await openSim(TINY);
+    const { db } = await openForTest(TINY);
     const view = db.begin({ readOnly: true });
     const unchecked = db.begin({ detectConflicts: false });
     await db.put('a', '1');
@@ -111,6 +110,5 @@ describe('the noting of writes', () => {
     expect(db.stats().txn.history_entries).toBe(0);
     view.rollback();
     unchecked.rollback();
-    await db.close();
   });
 });

@@ -4,7 +4,6 @@ import type { Env, FsFile } from '../../../src/base/env.js';
 import { createBackup } from '../../../src/backup/create-backup.js';
 import { type Db, openDb } from '../../../src/engine/db.js';
 import { checkWorkdir } from '../../../src/engine/inspect/check-workdir.js';
-import { startJob } from '../../../src/engine/jobs.js';
 import { loadManifest } from '../../../src/engine/manifest/manifest-reader.js';
 import type { OpenOptions } from '../../../src/engine/options.js';
 import { watch } from '../../../src/engine/watch/watch.js';
@@ -12,7 +11,8 @@ import { KEEP_UNSYNCED, LOSE_UNSYNCED } from '../../../src/sim/env/mem-crash.js'
 import { MemFs } from '../../../src/sim/env/mem-fs.js';
 import { createSimEnv } from '../../../src/sim/env/sim-env.js';
 import { abandon, namedFiles, openOn, WORKDIR } from '../../crash/simulation.js';
-import { filesBelow, text } from '../db-fixture.js';
+import { truncate } from '../../files.js';
+import { createDbEnv, filesBelow, text } from '../db-fixture.js';
 
 /** Six rows fill a memtable, and the second row starts the preparation. */
 const OPTIONS: OpenOptions = {
@@ -72,7 +72,7 @@ async function openRecording(fs: MemFs, options: OpenOptions = {}) {
       return typeof member === 'function' ? (member.bind(fs) as unknown) : member;
     },
   });
-  const env = { ...createSimEnv(1, fs, { startJob }), fs: recording };
+  const env = { ...createDbEnv(1, fs), fs: recording };
   const db = await openDb(env, WORKDIR, { ...OPTIONS, ...options });
   blocking.length = 0;
   return { db, env, blocking };
@@ -261,9 +261,7 @@ describe('a prepared segment', () => {
     expect(db.parts.mustWrite('test').active.logNumber).toBeLessThan(nextFileNumber);
     const cut = fs.killClone();
     for (const path of unnamedLogs(cut)) cut.remove(path);
-    const manifest = cut.open(MANIFEST, 'update');
-    manifest.truncate(bytes);
-    manifest.close();
+    truncate(cut, MANIFEST, bytes);
     await expect(openOn(cut, OPTIONS)).rejects.toThrow('manifest has lost the edit');
   });
 });

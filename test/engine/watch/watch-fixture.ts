@@ -1,11 +1,10 @@
 /** Databases of the public class on a simulated machine, and watchers of them. */
 import { type Db, openDb } from '../../../src/api/open.js';
 import type { Change, Watch } from '../../../src/base/rows/change.js';
-import { startJob } from '../../../src/engine/jobs.js';
 import type { OpenOptions } from '../../../src/engine/options.js';
 import type { MemFs } from '../../../src/sim/env/mem-fs.js';
-import { createSimEnv, type SimEnv, type SimEnvOptions } from '../../../src/sim/env/sim-env.js';
-import { text, TINY, WORKDIR } from '../db-fixture.js';
+import type { SimEnv, SimEnvOptions } from '../../../src/sim/env/sim-env.js';
+import { createDbEnv, text, TINY, WORKDIR } from '../db-fixture.js';
 
 export interface Watched {
   readonly db: Db;
@@ -17,7 +16,7 @@ export async function openWatched(
   disk?: MemFs,
   envOptions: SimEnvOptions = {},
 ): Promise<Watched> {
-  const env = createSimEnv(1, disk, { startJob, ...envOptions });
+  const env = createDbEnv(1, disk, envOptions);
   return { db: await openDb(env, WORKDIR, options), env };
 }
 

@@ -2,6 +2,7 @@ import { describe, expect, it } from 'vitest';
 import type { Change, Watch } from '../../../src/base/rows/change.js';
 import { TableWriter } from '../../../src/engine/external/table-writer.js';
 import { TINY } from '../db-fixture.js';
+import { closingAfterTest } from '../open-for-test.js';
 import { openWatched, reopened, shown, take } from './watch-fixture.js';
 
 const CODE = { gone: { code: 'NOKV_HISTORY_GONE' }, invalid: { code: 'NOKV_INVALID' } };
@@ -11,6 +12,8 @@ async function nextOf(watch: Watch): Promise<Change> {
   const { value } = await watch.next();
   return value as Change;
 }
+
+const openForTest = closingAfterTest(openWatched);
 
 describe('watch', () => {
   it('delivers the writes after the call, in order', async () => {
@@ -61,7 +64,7 @@ describe('watch', () => {
   });
 
   it('reports the end of each batch, expiry times and versions', async () => {
-    const { db } = await openWatched();
+    const { db } = await openForTest();
     const watch = db.watch({ prefix: 'k' });
     const keys = ['k1', 'k2', 'other'];
     await db.batch(keys.map((key) => ({ type: 'put', key, value: key })));
@@ -70,11 +73,10 @@ describe('watch', () => {
     expect(await take(db.watch({ prefix: 'k', after: first.token }), 1)).toEqual(['k2=k2']);
     await db.put('k3', 'v', { expiresAt: 9_999_999_999_999, version: 7 });
     expect(await nextOf(watch)).toMatchObject({ expiresAt: 9_999_999_999_999, version: 7 });
-    await db.close();
   });
 
   it('delivers a write only once it is durable', async () => {
-    const { db, env } = await openWatched();
+    const { db, env } = await openForTest();
     env.fs.syncMode = 'manual';
     const written = db.put('a', '1', { durability: 'disk' });
     await env.clock.nextTurn();
@@ -84,7 +86,6 @@ describe('watch', () => {
     await written;
     expect(rows).toEqual([]);
     expect(await take(watch, 1)).toEqual(['a=1']);
-    await db.close();
   });
 
   it('delivers an ingest between the writes before and after it', async () => {
@@ -111,30 +112,28 @@ describe('watch', () => {
 
 describe('a watcher that is not read', () => {
   it('blocks no writer, buffers nothing, and misses nothing', async () => {
-    const { db } = await openWatched({ ...TINY, changeHistoryMs: 0 });
+    const { db } = await openForTest({ ...TINY, changeHistoryMs: 0 });
     const watch = db.watch();
     for (let i = 0; i < 5000; i++) void db.put(`k${i}`, Buffer.alloc(100, 'x'));
     await db.put('end', '');
     await db.flush();
     expect(await take(watch, 5001)).toHaveLength(5001);
-    await db.close();
   });
 
   it('gets an error if its history would exceed the size limit', async () => {
-    const { db } = await openWatched({ ...TINY, changeHistoryBytes: 100_000 });
+    const { db } = await openForTest({ ...TINY, changeHistoryBytes: 100_000 });
     const watch = db.watch();
     for (let i = 0; i < 400; i++) await db.put(`k${i}`, Buffer.alloc(1000, 'x'));
     for (let i = 0; i < 1024; i++) void db.put('small', '');
     await db.flush();
     await expect(take(watch, 1400)).rejects.toMatchObject(CODE.gone);
     expect(await take(watch, 1)).toEqual(['end']);
-    await db.close();
   });
 });
 
 describe('a token', () => {
   it('stays valid for changeHistoryMs after the last watcher, and then no history is kept', async () => {
-    const { db, env } = await openWatched();
+    const { db, env } = await openForTest();
     const watch = db.watch();
     await db.put('a', '1');
     const { token } = await nextOf(watch);
@@ -151,7 +150,6 @@ describe('a token', () => {
     await db.flush();
     expect(env.fs.list('/db/changes')).toEqual(['retention.json']);
     await expect(nextOf(db.watch({ after: token }))).rejects.toMatchObject(CODE.gone);
-    await db.close();
   });
 
   it('is refused after a session that kept no history', async () => {
@@ -206,21 +204,19 @@ describe('the end of a loop', () => {
   });
 
   it('refuses bad options', async () => {
-    const { db } = await openWatched();
+    const { db } = await openForTest();
     expect(() => db.watch({ prefx: 'a' } as never)).toThrow('did you mean "prefix"');
     expect(() => db.watch({ signal: {} as never })).toThrow(TypeError);
     expect(() => db.watch({ columnFamily: 'none' as never })).toThrow(RangeError);
-    await db.close();
   });
 });
 
 it('a thousand watchers each get their own changes, with one lookup per write', async () => {
-  const { db } = await openWatched();
+  const { db } = await openForTest();
   const watches = Array.from({ length: 1000 }, (_, i) => db.watch({ prefix: `k${i}:` }));
   for (let i = 999; i >= 0; i--) void db.put(`k${i}:a`, `${i}`);
   await db.deleteRange('k1', 'k2');
   const taken = await Promise.all(watches.map((watch) => take(watch, 1)));
   expect(taken).toEqual(watches.map((_, i) => [`k${i}:a=${i}`]));
   expect(await take(watches[10] as Watch, 1)).toEqual(['clear k1..k2']);
-  await db.close();
 });

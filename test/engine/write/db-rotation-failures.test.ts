@@ -23,9 +23,8 @@ describe('a rotation of the log', () => {
     await expect(db.put('large', new Uint8Array(5 * MIB))).rejects.toThrow('allocation failed');
     vi.unstubAllGlobals();
     await db.put('b', '2');
-    const again = await killAndReopen(opened, TINY);
+    await using again = await killAndReopen(opened, TINY);
     expect([text(again.db.get('a')), text(again.db.get('b'))]).toEqual(['1', '2']);
-    await again.db.close();
   });
 
   it.each(['flush', 'first large value'])(
@@ -40,10 +39,9 @@ describe('a rotation of the log', () => {
       const call = cause === 'flush' ? db.flush() : db.put('large', 'x'.repeat(600));
       await expect(call).rejects.toMatchObject({ name: 'IoError' });
       const isWritten = await succeeds(db.put('b', '2'));
-      const again = await killAndReopen(opened, TINY);
+      await using again = await killAndReopen(opened, TINY);
       expect(text(again.db.get('a'))).toBe('1');
       if (isWritten) expect(text(again.db.get('b'))).toBe('2');
-      await again.db.close();
     },
   );
 });

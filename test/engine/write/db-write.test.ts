@@ -1,14 +1,13 @@
 import { describe, expect, it } from 'vitest';
 import { openDb } from '../../../src/engine/db.js';
-import { startJob } from '../../../src/engine/jobs.js';
 import { RUN_MANUALLY } from '../../../src/sim/env/inline-executor.js';
 import { LOSE_UNSYNCED } from '../../../src/sim/env/mem-crash.js';
-import { createSimEnv } from '../../../src/sim/env/sim-env.js';
-import { openSim, text, TINY, WORKDIR } from '../db-fixture.js';
+import { createDbEnv, openSim, text, TINY, WORKDIR } from '../db-fixture.js';
+import { openForTest } from '../open-for-test.js';
 
 describe('Db.put', () => {
   it('keeps a copy of key and value while it waits for room', async () => {
-    const { db } = await openSim({ ...TINY, memtableCount: 2 });
+    const { db } = await openForTest({ ...TINY, memtableCount: 2 });
     const written: Promise<void>[] = [];
     for (let i = 0; i < 400; i++) {
       const key = Buffer.from(`key${i}`);
@@ -22,7 +21,6 @@ describe('Db.put', () => {
       expect(text(db.get(`key${i}`))).toBe(Buffer.alloc(1000, `v${i} `).toString());
     }
     expect(db.stats().write.stall_count).toBeGreaterThan(0);
-    await db.close();
   });
 });
 
@@ -41,7 +39,7 @@ describe('Db.sync', () => {
     env.fs.completeSyncs();
     await Promise.all([synced, ...written]);
     await db.put('last', '1', { durability: 'disk' });
-    const after = createSimEnv(2, env.fs.crashClone(LOSE_UNSYNCED), { startJob });
+    const after = createDbEnv(2, env.fs.crashClone(LOSE_UNSYNCED));
     const reopened = await openDb(after, WORKDIR, TINY);
     expect([...reopened.scan()].map(({ key }) => text(key))).toEqual([
       'first',
@@ -57,7 +55,7 @@ describe('Db.sync', () => {
 
 describe('a batch', () => {
   it('is refused when its values together are too large, wherever they would go', async () => {
-    const { db, env } = await openSim();
+    const { db, env } = await openForTest();
     const value = new Uint8Array(400 * 1024 * 1024);
     const batch = Array.from({ length: 3 }, (_, i) => ({
       type: 'put' as const,
@@ -66,7 +64,6 @@ describe('a batch', () => {
     }));
     await expect(db.batch(batch)).rejects.toThrow(RangeError);
     expect(env.fs.list(WORKDIR)).not.toContain('vlog');
-    await db.close();
   });
 });
 
@@ -79,7 +76,7 @@ describe('an empty batch', () => {
         { type: 'put', key: 'separated', value: 'x'.repeat(100) },
       ]);
       await db.batch([], { durability });
-      const after = createSimEnv(2, env.fs.crashClone(LOSE_UNSYNCED), { startJob });
+      const after = createDbEnv(2, env.fs.crashClone(LOSE_UNSYNCED));
       const reopened = await openDb(after, WORKDIR, TINY);
       const kept = durability === 'disk' ? ['separated', 'small'] : [];
       expect([...reopened.scan()].map(({ key }) => text(key))).toEqual(kept);
@@ -91,7 +88,7 @@ describe('an empty batch', () => {
 
 describe('slowdown', () => {
   it('holds the acknowledgement back by a sleep, which keeps the process alive', async () => {
-    const { db, env } = await openSim(
+    const { db, env } = await openForTest(
       {
         ...TINY,
         l0CompactionTrigger: 1,
@@ -122,6 +119,5 @@ describe('slowdown', () => {
     await slow;
     expect(db.stats().write.delayed_ms).toBeGreaterThan(0);
     while (env.executor.advance('compaction', Infinity)) await env.clock.nextTurn();
-    await db.close();
   });
 });

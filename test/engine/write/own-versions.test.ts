@@ -1,9 +1,8 @@
 /** hasOwnVersions distinguishes versions that an application chose, however low, from sequence numbers. */
 import { describe, expect, it } from 'vitest';
 import { openDb } from '../../../src/engine/db.js';
-import { startJob } from '../../../src/engine/jobs.js';
 import { hasOwnVersions } from '../../../src/engine/write/own-versions.js';
-import { createSimEnv } from '../../../src/sim/env/sim-env.js';
+import { createDbEnv } from '../db-fixture.js';
 
 const CLUSTER = 2 ** 48;
 
@@ -13,7 +12,7 @@ describe('hasOwnVersions', () => {
     ['one below the number of writes', 7, true],
     ['one of a cluster', CLUSTER + 1, false],
   ])('finds %s, in memory and in tables', async (_what, version, expected) => {
-    const db = await openDb(createSimEnv(1, undefined, { startJob }), '/db');
+    await using db = await openDb(createDbEnv(), '/db');
     for (let i = 0; i < 100; i++) await db.put(`a${i}`, 'v');
     await db.put('b', 'v', version === undefined ? {} : { version });
     expect(hasOwnVersions(db.entryReader().state, CLUSTER)).toBe(expected);
@@ -24,6 +23,5 @@ describe('hasOwnVersions', () => {
     await db.put('c', 'v', version === undefined ? {} : { version });
     await db.flush();
     expect(hasOwnVersions(db.entryReader().state, CLUSTER, 10)).toBe(expected);
-    await db.close();
   });
 });

@@ -182,17 +182,18 @@ describe('a user with prefixes', () => {
     expect(text(await world.settled(reader.get('y/1')))).toBe('new');
   });
 
-  it('cannot decide the transaction of another user by naming its startTs', async () => {
+  /** Returns a transaction of the user `other`, and one that the user `app` forges with the same startTs. */
+  async function withForgery() {
     const world = await started();
-    const [owner, app] = [
-      new Steps(world, await world.reachAs('other')),
-      new Steps(world, await world.reachAs('app')),
-    ];
+    const owner = new Steps(world, await world.reachAs('other'));
+    const app = new Steps(world, await world.reachAs('app'));
     const startTs = await owner.timestamp();
-    const [real, forged] = [
-      { startTs, primary: rowOf('b/1') },
-      { startTs, primary: rowOf('a/1') },
-    ];
+    const real = { startTs, primary: rowOf('b/1') };
+    return { world, owner, app, real, forged: { startTs, primary: rowOf('a/1') } };
+  }
+
+  it('cannot decide the transaction of another user by naming its startTs', async () => {
+    const { world, owner, app, real, forged } = await withForgery();
     for (const key of ['b/1', 'y/1']) await owner.lock(real, key, 'new');
     await app.settle(forged, 'y/1', 0);
     const commitTs = await owner.timestamp();
@@ -214,16 +215,7 @@ describe('a user with prefixes', () => {
   });
 
   it('cannot make a recovery or an export commit that transaction either', async () => {
-    const world = await started();
-    const [owner, app] = [
-      new Steps(world, await world.reachAs('other')),
-      new Steps(world, await world.reachAs('app')),
-    ];
-    const startTs = await owner.timestamp();
-    const [real, forged] = [
-      { startTs, primary: rowOf('b/1') },
-      { startTs, primary: rowOf('a/1') },
-    ];
+    const { world, owner, app, real, forged } = await withForgery();
     await owner.lock(real, 'b/1', 'one half');
     await app.lock(forged, 'a/1', 'v');
     expect(await app.settle(forged, 'a/1', await app.timestamp())).toBe('committed');
@@ -232,7 +224,10 @@ describe('a user with prefixes', () => {
     const all = [{ start: undefined, end: undefined }];
     const evidence = await world.settled(findEvidence({ db, clock }, all, [real, forged]));
     expect(evidence.map(({ commitTs }) => commitTs > 0)).toEqual([false, true]);
-    expect(decideLocks(db.db)).toMatchObject({ writes: [], undecided: [{ startTs }] });
+    expect(decideLocks(db.db)).toMatchObject({
+      writes: [],
+      undecided: [{ startTs: real.startTs }],
+    });
   });
 
   it.each([1_000_000, 256])(

@@ -54,7 +54,9 @@ function valueAt(group: StoreGroup, storeId: number, key: string): string | unde
 describe('the replicas of a region', () => {
   it('can include a new replica on a store that lost its disk, which votes once it has caught up', async () => {
     for (const seed of [1, 2, 3, 4]) {
-      const group = await startGroup(seed, { limits: { keptBytes: 2000, keptBytesMax: 4000 } });
+      await using group = await startGroup(seed, {
+        limits: { keptBytes: 2000, keptBytesMax: 4000 },
+      });
       for (let i = 0; i < 50; i++) await group.put(`k${i}`, 'first'.padEnd(200, '.'));
       const leader = group.leader()?.store.options.storeId;
       const [lost, other] = IDS.filter((id) => id !== leader) as [number, number];
@@ -78,12 +80,11 @@ describe('the replicas of a region', () => {
       await group.startAll(false);
       expect(await group.get('last')).toBe('word');
       expect(votersOf(group)).toBe(3);
-      await group.closeAll();
     }
   });
 
   it('do not count a replica that has no snapshot yet, however short the log is', async () => {
-    const group = await startGroup(5);
+    await using group = await startGroup(5);
     await group.put('a', '1');
     const leader = group.leader()?.store.options.storeId;
     const lost = IDS.find((id) => id !== leader) as number;
@@ -101,11 +102,10 @@ describe('the replicas of a region', () => {
     group.isLost = () => false;
     await group.until(() => votersOf(group) === 3);
     expect(valueAt(group, lost, 'a')).toBe('1');
-    await group.closeAll();
   });
 
   it('follow a leader that joined while they were down', async () => {
-    const group = await startGroup(12);
+    await using group = await startGroup(12);
     await group.put('a', '1');
     const leader = group.leader()?.store.options.storeId;
     const away = IDS.find((id) => id !== leader) as number;
@@ -121,11 +121,10 @@ describe('the replicas of a region', () => {
     group.cutOff.clear();
     await group.until(() => valueAt(group, away, 'a') === '2');
     expect(group.leader()?.store.options.storeId).toBe(4);
-    await group.closeAll();
   });
 
   it('can remove a running store, and add it again', async () => {
-    const group = await startGroup(11);
+    await using group = await startGroup(11);
     await group.put('a', '1');
     const leader = group.leader()?.store.options.storeId;
     const gone = IDS.find((id) => id !== leader) as number;
@@ -140,11 +139,10 @@ describe('the replicas of a region', () => {
     await change(group, { isAdded: true, storeId: gone, peerId });
     await group.until(() => votersOf(group) === 3);
     await group.until(() => valueAt(group, gone, 'a') === '2');
-    await group.closeAll();
   });
 
   it('leave no Raft log on a removed store, where it would also retain the log of other regions', async () => {
-    const group = await startGroup(12);
+    await using group = await startGroup(12);
     for (let i = 0; i < 10; i++) await group.put(`k${i}`, '1');
     const leader = group.leader()?.store.options.storeId;
     const gone = IDS.find((id) => id !== leader) as number;
@@ -159,12 +157,11 @@ describe('the replicas of a region', () => {
     const peerId = await peerIdOf(group, gone);
     await change(group, { isAdded: true, storeId: gone, peerId });
     await group.until(() => valueAt(group, gone, 'k9') === '1');
-    await group.closeAll();
   });
 
   it('add a store again under a new peer id each time, without a restart and under load', async () => {
     for (const seed of [21, 22, 23]) {
-      const group = await startGroup(seed);
+      await using group = await startGroup(seed);
       await group.put('a', '1');
       const leader = group.leader()?.store.options.storeId;
       const gone = IDS.find((id) => id !== leader) as number;
@@ -188,13 +185,12 @@ describe('the replicas of a region', () => {
       await group.put('a', '2');
       await group.until(() => valueAt(group, gone, 'a') === '2');
       expect(await peerIdOf(group, gone)).toBe([...ids].at(-1));
-      await group.closeAll();
     }
   });
 
   it('add an unknown store, which remembers its cluster from then on', async () => {
     for (const seed of [31, 32, 33]) {
-      const group = await startGroup(seed);
+      await using group = await startGroup(seed);
       await group.put('a', '1');
       await group.join(4);
       await group.pass(3000);
@@ -225,13 +221,12 @@ describe('the replicas of a region', () => {
       await group.join(4);
       await group.put('a', '2');
       await group.until(() => valueAt(group, 4, 'a') === '2');
-      await group.closeAll();
     }
   });
 
   it('inform a replica that was removed while it was down or partitioned, and it remembers the removal', async () => {
     for (const seed of [41, 42, 43]) {
-      const group = await startGroup(seed);
+      await using group = await startGroup(seed);
       await group.put('a', '1');
       const leader = group.leader()?.store.options.storeId as number;
       const gone = IDS.find((id) => id !== leader) as number;
@@ -256,13 +251,12 @@ describe('the replicas of a region', () => {
       group.cutOff.delete(gone);
       await change(group, { isAdded: true, storeId: gone, peerId });
       await group.until(() => votersOf(group) === 3);
-      await group.closeAll();
     }
   });
 
   it('are swapped atomically, even if a store dies meanwhile or the leader is the one replaced', async () => {
     for (const seed of [51, 52, 53, 54, 55, 56]) {
-      const group = await startGroup(seed);
+      await using group = await startGroup(seed);
       await group.put('a', '1');
       await group.join(4);
       await group.pass(3000);
@@ -288,12 +282,11 @@ describe('the replicas of a region', () => {
       expect(members).toEqual([...IDS, 4].filter((id) => id !== leaves));
       expect(rowOf()?.leaving.size).toBe(0);
       await group.until(() => valueAt(group, 4, 'a') === '1');
-      await group.closeAll();
     }
   });
 
   it('stay if their replacement is removed again', async () => {
-    const group = await startGroup(61);
+    await using group = await startGroup(61);
     await group.put('a', '1');
     await group.join(4);
     await group.pass(3000);
@@ -312,11 +305,10 @@ describe('the replicas of a region', () => {
     group.isLost = () => false;
     await group.pass(5000);
     expect(votersOf(group)).toBe(3);
-    await group.closeAll();
   });
 
   it('are reported for a term only by its leader, and never by a deposed leader', async () => {
-    const group = await startGroup(13);
+    await using group = await startGroup(13);
     await group.put('a', '1');
     const old = group.leader() as OpenedStore;
     const term = [...old.store.peers][0]?.term ?? 0;
@@ -330,11 +322,10 @@ describe('the replicas of a region', () => {
     expect((await ask(old, 0)).outcome).toBe('done');
     await group.pass(3000);
     expect(await unsure).toMatchObject({ outcome: 'none' });
-    await group.closeAll();
   });
 
   it('refuse a change that is invalid or would destroy the region', async () => {
-    const group = await startGroup(12);
+    await using group = await startGroup(12);
     await group.put('a', '1');
     const leader = group.leader()?.store.options.storeId as number;
     const [one, other] = IDS.filter((id) => id !== leader) as [number, number];
@@ -353,6 +344,5 @@ describe('the replicas of a region', () => {
     group.kill(one);
     await group.pass(3000);
     expect(await messageOf({ isAdded: false, storeId: other, peerId: 0 })).toMatch(/too few/);
-    await group.closeAll();
   });
 });

@@ -23,7 +23,7 @@ async function askAny(two: TwoRegions, regionId: number, call: Call): Promise<Rp
 
 describe('a region that merges into its neighbour', () => {
   it('transfers all rows, including their older versions', async () => {
-    const two = await new TwoRegions(11).start();
+    await using two = await new TwoRegions(11).start();
     for (const key of ['a', 'm', 'z']) await two.write(key, `${key}1`);
     const before = await two.timestamp();
     await two.write('z', 'z2');
@@ -37,11 +37,10 @@ describe('a region that merges into its neighbour', () => {
     // A client with a stale route gets an epoch error.
     const { failure } = await askAny(two, 2, putCall('z', 'x'));
     expect(failure?.code).toBe('NOKV_EPOCH');
-    await two.close();
   });
 
   it('leaves no state on the stores, also after a power loss', async () => {
-    const two = await new TwoRegions(12).start();
+    await using two = await new TwoRegions(12).start();
     await two.write('z', 'z1');
     await mergeAll(two);
     for (const id of IDS) two.group.kill(id, id);
@@ -56,11 +55,10 @@ describe('a region that merges into its neighbour', () => {
     for (const id of IDS) two.group.kill(id);
     await two.group.startAll(false);
     expect([await two.read('z'), two.isOne]).toEqual(['z1', true]);
-    await two.close();
   });
 
   it('deduplicates the retried writes of both regions', async () => {
-    const two = await new TwoRegions(13).start();
+    await using two = await new TwoRegions(13).start();
     const { group } = two;
     await two.write('a', '1');
     const name: RequestId = { ...group.name(), sentMs: group.clock.monotonicMs() };
@@ -79,11 +77,10 @@ describe('a region that merges into its neighbour', () => {
     await group.startAll(false);
     expect((await group.do(putCall('z', 'first'), again, 1)).outcome).toBe('unknown');
     expect(await two.read('z')).toBe('second');
-    await two.close();
   });
 
   it('transfers the locks and commit records of transactions', async () => {
-    const two = await new TwoRegions(14).start();
+    await using two = await new TwoRegions(14).start();
     const [first, second] = [
       two.transaction(await two.timestamp(), 'a'),
       two.transaction(await two.timestamp(), 'z'),
@@ -103,11 +100,10 @@ describe('a region that merges into its neighbour', () => {
     expect([await two.read('a'), await two.read('x')]).toEqual(['new', 'new']);
     expect(await two.settle(second, 'z', 'commit', version)).toBe('rolled-back');
     expect([await two.read('z'), await two.read('b')]).toEqual(['-', '-']);
-    await two.close();
   });
 
   it('continues a scan at its original snapshot', async () => {
-    const two = await new TwoRegions(15).start();
+    await using two = await new TwoRegions(15).start();
     for (const key of ['m', 'n', 'o']) await two.write(key, '1');
     const page = { kind: 'scan', family: FAMILY_DEFAULT, end: undefined, bytesMax: 1e6 } as const;
     const how = { isReverse: false, isKeysOnly: false, rowsMax: 1 };
@@ -120,11 +116,10 @@ describe('a region that merges into its neighbour', () => {
     const rest = await two.ask('m', { ...page, ...how, rowsMax: 9, start: utf8('n'), at });
     const rows = rest.result?.kind === 'scan' ? rest.result.rows : [];
     expect(rows.map(({ value }) => Buffer.from(value).toString())).toEqual(['1', '1']);
-    await two.close();
   });
 
   it('rolls back if a store does not prepare the merge in time', async () => {
-    const two = await new TwoRegions(16).start();
+    await using two = await new TwoRegions(16).start();
     await two.write('z', '1');
     const leader = await two.leaderOf(2);
     const late = IDS.find((id) => id !== leader) ?? 1;
@@ -139,7 +134,6 @@ describe('a region that merges into its neighbour', () => {
     two.group.isLost = () => false;
     await mergeAll(two);
     expect(await two.read('z')).toBe('2');
-    await two.close();
   });
 
   it('leaves nothing on a store that was removed earlier, whether or not the store knows of its removal', async () => {
@@ -170,7 +164,7 @@ describe('a region that merges into its neighbour', () => {
   });
 
   it('rolls back soon if a store dies meanwhile, and reports what it waits for if it cannot', async () => {
-    const two = await new TwoRegions(19).start();
+    await using two = await new TwoRegions(19).start();
     const { group } = two;
     const leader = await two.leaderOf(1);
     await two.lead(2, leader);
@@ -197,11 +191,10 @@ describe('a region that merges into its neighbour', () => {
     group.cutOff.clear();
     await group.until(() => two.peerOn(leader, 2)?.region.dependsOn === undefined);
     expect(problem()).toBe('');
-    await two.close();
   });
 
   it('is refused while a store is down, or if the target is not adjacent', async () => {
-    const two = await new TwoRegions(17).start();
+    await using two = await new TwoRegions(17).start();
     const leader = await two.leaderOf(2);
     const away = IDS.find((id) => id !== leader) ?? 1;
     two.group.cutOff.add(away);
@@ -209,13 +202,12 @@ describe('a region that merges into its neighbour', () => {
     const other = await two.group.do({ kind: 'merge', into: 7 }, undefined, 2);
     expect(other.failure?.message).toBe('Cannot merge: region 7 is not on the same stores');
     expect(await two.write('z', '2')).toBe('done');
-    await two.close();
   });
 
   it.each([1, 2, 3, 4, 5, 6, 7, 8])(
     'reaches the same outcome on all stores, whichever store dies meanwhile, seed %i',
     async (seed) => {
-      const two = await new TwoRegions(100 + seed).start();
+      await using two = await new TwoRegions(100 + seed).start();
       const { group } = two;
       for (const key of ['a', 'z']) await two.write(key, '1');
       await two.merge();
@@ -234,7 +226,6 @@ describe('a region that merges into its neighbour', () => {
       expect([await two.read('a'), await two.read('z')]).toEqual(['1', '1']);
       expect(await two.write('z', '2')).toBe('done');
       expect([...group.stores.values()].map(({ store }) => store.failure)).toEqual(['', '', '']);
-      await two.close();
     },
   );
 });

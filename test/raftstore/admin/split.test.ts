@@ -44,7 +44,7 @@ async function split(two: TwoRegions, key: string): Promise<void> {
 
 describe('a region that splits', () => {
   it('hands its upper half and all rows in it to the new region, and keeps serving', async () => {
-    const two = await new TwoRegions(1).start();
+    await using two = await new TwoRegions(1).start();
     for (const key of ['a', 'd', 'f', 'z']) await two.write(key, `${key}1`);
     const before = await two.timestamp();
     await split(two, 'd');
@@ -59,11 +59,10 @@ describe('a region that splits', () => {
     expect(await two.read('d', before)).toBe('d1');
     two.regionOf = () => 1;
     expect(await two.write('f', 'x')).toBe('NOKV_EPOCH');
-    await two.close();
   });
 
   it('is split on every store after power losses, also where the entry arrived late', async () => {
-    const two = await new TwoRegions(2).start();
+    await using two = await new TwoRegions(2).start();
     await two.write('a', '1');
     await two.write('f', '1');
     const late = IDS.find((id) => two.group.leader(1)?.store.options.storeId !== id) ?? 1;
@@ -85,11 +84,10 @@ describe('a region that splits', () => {
     await two.group.startAll(false);
     expect([await two.read('a'), await two.read('f')]).toEqual(['1', '2']);
     expect(await two.write('f', '3')).toBe('done');
-    await two.close();
   });
 
   it('is split on a store that needs snapshots of both halves from leaders that it does not know', async () => {
-    const two = await new TwoRegions(4).start();
+    await using two = await new TwoRegions(4).start();
     await two.write('f', '1');
     const ask = (storeId: number, call: Call): Promise<NodeStatus> => {
       const opened = two.group.stores.get(storeId) as OpenedStore;
@@ -115,11 +113,10 @@ describe('a region that splits', () => {
         ({ regionId, region: row }) => regionId === NEW && row.state === 'live',
       ),
     );
-    await two.close();
   });
 
   it('may be refused by a store whose disk is full, which then restarts with its existing regions', async () => {
-    const two = await new TwoRegions(5).start();
+    await using two = await new TwoRegions(5).start();
     const opened = two.group.stores.get(1) as OpenedStore;
     two.group.disks.get(1)?.injectFault({ op: 'write', path: '.wal', errno: 'ENOSPC' });
     const join = (regionId: number): Promise<NodeStatus> =>
@@ -136,11 +133,10 @@ describe('a region that splits', () => {
       two.group.ask(two.group.stores.get(1) as OpenedStore, STATUS),
     );
     expect(status.regions.map(({ regionId }) => regionId)).toEqual([1, 2, 12]);
-    await two.close();
   });
 
   it('rejects every kind of request for rows that have moved to the new region', async () => {
-    const two = await new TwoRegions(4).start();
+    await using two = await new TwoRegions(4).start();
     await two.write('f', 'f1');
     const id = two.transaction(await two.timestamp(), 'a');
     await split(two, 'd');
@@ -169,11 +165,10 @@ describe('a region that splits', () => {
         expect(['NOKV_EPOCH', 'NOKV_NOT_LEADER']).toContain(answer.failure?.code);
       }
     }
-    await two.close();
   });
 
   it('keeps each lock and commit record in the region of its key', async () => {
-    const two = await new TwoRegions(3).start();
+    await using two = await new TwoRegions(3).start();
     const id = two.transaction(await two.timestamp(), 'a');
     await two.lock(id, 'a', 'new');
     await two.lock(id, 'f', 'new');
@@ -184,11 +179,10 @@ describe('a region that splits', () => {
     expect(await two.read('a')).toBe('new');
     expect(await two.settle(id, 'f', 'commit', version)).toBe('committed');
     expect(await two.read('f')).toBe('new');
-    await two.close();
   });
 
   it('leaves no uninitialized peer if the client that requested the split has died', async () => {
-    const two = await new TwoRegions(6).start();
+    await using two = await new TwoRegions(6).start();
     const { group } = two;
     await group.until(() => IDS.every((id) => two.peerOn(id, 1) !== undefined));
     const from = { regionId: 1, rangeVersion: 1 };
@@ -214,11 +208,10 @@ describe('a region that splits', () => {
     await group.until(() => answer !== undefined);
     expect(answer?.failure?.code).toBe('NOKV_EPOCH');
     expect(await two.write('f', '1')).toBe('done');
-    await two.close();
   });
 
   it('leaves nothing on a store that was removed from the first region, once the halves have merged again', async () => {
-    const two = await new TwoRegions(8).start();
+    await using two = await new TwoRegions(8).start();
     const { group } = two;
     await group.until(() => IDS.every((id) => two.peerOn(id, 1) !== undefined));
     const from = { regionId: 1, rangeVersion: 1 };
@@ -237,11 +230,10 @@ describe('a region that splits', () => {
     await group.until(() => two.peerOn(leader, NEW) === undefined);
     const reader = group.stores.get(former)?.db.reader;
     await group.until(() => reader?.get(FAMILY_SYSTEM, regionKey(NEW), 1) === undefined, 400);
-    await two.close();
   });
 
   it('keeps the new replica on a store that first receives a snapshot of the first region', async () => {
-    const two = await new TwoRegions(7, SHORT_LOGS).start();
+    await using two = await new TwoRegions(7, SHORT_LOGS).start();
     const { group } = two;
     await group.until(() => IDS.every((id) => two.peerOn(id, 1) !== undefined));
     const from = { regionId: 1, rangeVersion: 1 };
@@ -259,6 +251,5 @@ describe('a region that splits', () => {
     await group.pass(5_000);
     group.isLost = () => false;
     await group.until(() => two.peerOn(late, NEW) !== undefined);
-    await two.close();
   });
 });

@@ -44,7 +44,7 @@ async function changesAfter(world: TwoRegions, after = NOWHERE): Promise<Changes
 
 describe('changes of a region', () => {
   it('are returned in pages, which may end in the middle of a version', async () => {
-    const world = await new TwoRegions(1).start();
+    await using world = await new TwoRegions(1).start();
     const { group } = world;
     await world.write('a', '1');
     const { to } = await changesAfter(world);
@@ -64,11 +64,12 @@ describe('changes of a region', () => {
     expect(pages).toEqual(['b=2 b', 'c=2 c', 'd=2 ', 'b=3 ']);
     // With no byte budget, the response contains no rows.
     expect(await ask(group, to, { bytesMax: 0 })).toMatchObject({ rows: [], to });
-    await world.close();
   });
 
   it('are read from the stored rows after log truncation, until their history is dropped', async () => {
-    const world = await new TwoRegions(2, { limits: { keptBytes: 1, keptBytesMax: 1 } }).start();
+    await using world = await new TwoRegions(2, {
+      limits: { keptBytes: 1, keptBytesMax: 1 },
+    }).start();
     const { group } = world;
     await world.write('a', '1');
     const { to } = await changesAfter(world);
@@ -95,11 +96,12 @@ describe('changes of a region', () => {
     await group.pass(5_000);
     await world.compactAll();
     expect(shown(await ask(group, to))).toBe('NOKV_HISTORY_GONE');
-    await world.close();
   });
 
   it('are not read from a replica that was removed while the scan was queued', async () => {
-    const world = await new TwoRegions(2, { limits: { keptBytes: 1, keptBytesMax: 1 } }).start();
+    await using world = await new TwoRegions(2, {
+      limits: { keptBytes: 1, keptBytesMax: 1 },
+    }).start();
     const { group } = world;
     await world.write('a', '1');
     const { to } = await changesAfter(world);
@@ -131,11 +133,10 @@ describe('changes of a region', () => {
     await group.pass(500);
     const { result, failure } = await asked;
     expect(result ?? failure?.code).toBe('NOKV_NOT_LEADER');
-    await world.close();
   });
 
   it('wait for a transaction that is committing, and report a long wait', async () => {
-    const world = await new TwoRegions(3).start();
+    await using world = await new TwoRegions(3).start();
     const { group } = world;
     await world.write('a', '1');
     const { to } = await changesAfter(world);
@@ -148,11 +149,10 @@ describe('changes of a region', () => {
     const found = await changesAfter(world, to);
     expect(shown(found)).toBe('c=2,b=x');
     expect(found.rows[1]?.version).toBe(version);
-    await world.close();
   });
 
   it('are resolved up to a timestamp from another region, across leader changes and clock skew', async () => {
-    const world = await new TwoRegions(4).start();
+    await using world = await new TwoRegions(4).start();
     const { group, pd } = world;
     await world.write('a', '1');
     await world.write('z', '1');
@@ -175,6 +175,5 @@ describe('changes of a region', () => {
     pd.isAway = false;
     await group.pass(2_000);
     expect([await ask(group, late), await ask(group, late)]).toEqual(['NOKV_BUSY', 'NOKV_INVALID']);
-    await world.close();
   });
 });

@@ -25,7 +25,7 @@ async function rested(seed: number): Promise<TwoRegions> {
 
 describe('an idle region', () => {
   it('sends no messages for minutes, and keeps its leader', async () => {
-    const two = await rested(1);
+    await using two = await rested(1);
     const terms = peersOf(two, 1).map(({ term }) => term);
     let raftMessages = 0;
     two.group.isLost = (note) => {
@@ -41,13 +41,12 @@ describe('an idle region', () => {
     ]);
     expect(hibernatingIn(two, 1)).toBe(0);
     expect(hibernatingIn(two, 2)).toBe(3);
-    await two.close();
   });
 
   it.each(['dies', 'is cut off'])(
     'elects a new leader if the store of its leader %s',
     async (how) => {
-      const two = await rested(2);
+      await using two = await rested(2);
       const leader = two.group.leader(1)?.store.options.storeId ?? 0;
       if (how === 'dies') two.group.kill(leader);
       else two.group.cutOff.add(leader);
@@ -62,12 +61,11 @@ describe('an idle region', () => {
       await two.group.until(() => peersOf(two, 1).filter(({ isLeader }) => isLeader).length === 1);
       expect(await two.write('a', '2')).toBe('done');
       await two.group.until(() => hibernatingIn(two, 1) === 3);
-      await two.close();
     },
   );
 
   it('does not hibernate while a follower lags, and wakes a replica that returns', async () => {
-    const two = await new TwoRegions(3, { hibernateTicks: REST_TICKS }).start();
+    await using two = await new TwoRegions(3, { hibernateTicks: REST_TICKS }).start();
     await two.write('a', '0');
     const away = IDS.find((id) => two.group.leader(1)?.store.options.storeId !== id) ?? 1;
     two.group.cutOff.add(away);
@@ -76,6 +74,5 @@ describe('an idle region', () => {
     expect(hibernatingIn(two, 1)).toBe(0);
     two.group.cutOff.clear();
     await two.group.until(() => hibernatingIn(two, 1) === 3);
-    await two.close();
   });
 });

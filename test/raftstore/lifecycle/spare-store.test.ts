@@ -3,7 +3,7 @@ import { StoreGroup } from '../store-group.js';
 
 it('a store that has none of the initial regions waits to be added, also after a restart', async () => {
   const region = { regionId: 1, start: undefined, end: undefined, members: [1, 2] };
-  const group = new StoreGroup(1, { regions: [region] });
+  await using group = new StoreGroup(1, { regions: [region] });
   await group.start(3, true);
   // The store receives the peers' bootstrap messages before they have agreed.
   for (const storeId of region.members) {
@@ -17,5 +17,4 @@ it('a store that has none of the initial regions waits to be added, also after a
     await group.start(3);
     await group.pass(1000);
   }
-  await group.closeAll();
 });

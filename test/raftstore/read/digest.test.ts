@@ -43,7 +43,7 @@ async function digestOf(
 
 describe('digests of replicas', () => {
   it('are equal at one snapshot, across pages and despite later writes', async () => {
-    const group = await startGroup(1);
+    await using group = await startGroup(1);
     for (let i = 0; i < 60; i++) await group.put(`k${i}`, `${i}${LONG}`, i % 3 === 0 ? 500_000 : 0);
     const at = await group.snapshot();
     const applied = appliedOf(group, group.leader()?.store.options.storeId ?? 0);
@@ -61,11 +61,10 @@ describe('digests of replicas', () => {
       expect(await digestOf(group, id, { at: later, applied })).toMatchObject({ rows: 40 });
       expect(await digestOf(group, id, { at, family: FAMILY_WRITE })).toMatchObject({ rows: 0 });
     }
-    await group.closeAll();
   });
 
   it('wait for a lagging replica, and are refused for a snapshot whose rows may have been dropped', async () => {
-    const group = await startGroup(2);
+    await using group = await startGroup(2);
     await group.put('a', '1');
     const at = await group.snapshot();
     expect(await page(group, 1, { at, applied: 1e6 })).toMatchObject({
@@ -86,11 +85,10 @@ describe('digests of replicas', () => {
     expect(await page(group, 1, { at: { ...now, timeMs: at.timeMs } })).toMatchObject({
       failure: { code: 'NOKV_CHANGED' },
     });
-    await group.closeAll();
   });
 
   it('wait for the locks of transactions that may commit before the snapshot', async () => {
-    const two = await new TwoRegions(4).start();
+    await using two = await new TwoRegions(4).start();
     const { group } = two;
     const id = two.transaction(await two.timestamp(), 'a');
     await two.lock(id, 'a', 'new');
@@ -103,11 +101,10 @@ describe('digests of replicas', () => {
     expect(await two.settle(id, 'a', 'commit', version)).toBe('committed');
     const { result } = await page(group, storeId, { at });
     expect(result).toMatchObject({ kind: 'digest', totals: { rows: 1, maxVersion: version } });
-    await two.close();
   });
 
   it('count the empty Redis key in the region that stores it, once no older release can be asked', async () => {
-    const two = await new TwoRegions(5).start();
+    await using two = await new TwoRegions(5).start();
     const { group } = two;
     const operations = [
       { ...put('', 'value'), family: FAMILY_REPLICATED_SYSTEM, key: REDIS_EMPTY_KEY },
@@ -126,11 +123,10 @@ describe('digests of replicas', () => {
     ]);
     opened.cluster.allows = (version) => version <= 1;
     expect([await rowsOf(1), await rowsOf(2)]).toEqual([1, 0]);
-    await two.close();
   });
 
   it('are refused for a range that the region no longer covers', async () => {
-    const two = await new TwoRegions(3).start();
+    await using two = await new TwoRegions(3).start();
     await two.write('a', '1');
     const at = await two.group.snapshot();
     expect(await two.merge()).toBe('');
@@ -145,6 +141,5 @@ describe('digests of replicas', () => {
       codes.push(failure?.code ?? outcome);
     }
     expect(codes).toEqual(['done', 'NOKV_EPOCH']);
-    await two.close();
   });
 });

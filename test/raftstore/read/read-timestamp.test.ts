@@ -3,18 +3,17 @@ import { expect, it } from 'vitest';
 import { openClusterDb } from '../../../src/engine/region/cluster-db.js';
 import { openDb } from '../../../src/engine/db.js';
 import { KIND_DELETE, KIND_PUT } from '../../../src/engine/entry.js';
-import { startJob } from '../../../src/engine/jobs.js';
 import { FAMILY_DEFAULT } from '../../../src/engine/key.js';
 import { writeMode } from '../../../src/engine/files/mode-file.js';
-import { createSimEnv } from '../../../src/sim/env/sim-env.js';
 import { RegionReader, TIME_UNKNOWN } from '../../../src/raftstore/read/region-reader.js';
+import { createDbEnv } from '../../engine/db-fixture.js';
 import { utf8 } from '../../utf8.js';
 
 it('shows no write later than the timestamp that it returns', async () => {
-  const first = createSimEnv(1, undefined, { startJob });
+  const first = createDbEnv();
   await (await openDb(first, '/db')).close();
   writeMode(first.fs, '/db', { mode: 'cluster' });
-  const db = await openClusterDb(createSimEnv(2, first.fs, { startJob }), '/db', {});
+  const db = await openClusterDb(createDbEnv(2, first.fs), '/db', {});
   const write = (key: string, value: string, version: number): Promise<void> => {
     const kind = value === '' ? KIND_DELETE : KIND_PUT;
     const row = { kind, family: FAMILY_DEFAULT, key: utf8(key), value: utf8(value) };

@@ -31,7 +31,7 @@ async function valueAt(stores: StoreGroup, timeMs: number): Promise<string | und
 
 describe('a read as of a time in the past', () => {
   it('returns the same old value every time, despite later writes', async () => {
-    const stores = await group();
+    await using stores = await group();
     const times: number[] = [];
     for (let i = 0; i < 20; i++) {
       await stores.put('k', `v${i}`, i === 7 ? 300 : 0);
@@ -44,22 +44,20 @@ describe('a read as of a time in the past', () => {
     expect(await valueAt(stores, (times[0] as number) - 10_000)).toBeUndefined();
     // The row existed earlier, but has expired by this time.
     expect(await valueAt(stores, (times[7] as number) + 400)).toBeUndefined();
-    await stores.closeAll();
   });
 
   it('waits until no write can commit at that time any more', async () => {
-    const stores = await group();
+    await using stores = await group();
     await stores.put('k', 'first');
     const now = stores.clock.nowMs();
     const before = await valueAt(stores, now);
     await stores.put('k', 'second');
     expect(await valueAt(stores, now)).toBe(before);
     expect(before).toBe('first');
-    await stores.closeAll();
   });
 
   it('is refused for a future time, and for a time whose history was dropped', async () => {
-    const stores = await group();
+    await using stores = await group();
     await stores.put('k', 'old');
     const old = stores.clock.nowMs();
     expect(await valueAt(stores, old + 60_000)).toBe('NOKV_INVALID');
@@ -69,11 +67,10 @@ describe('a read as of a time in the past', () => {
     }
     expect(await valueAt(stores, old)).toBe('NOKV_CHANGED');
     expect(await valueAt(stores, stores.clock.nowMs() - 240_000)).toMatch(/^v1[0-3]$/);
-    await stores.closeAll();
   });
 
   it('is refused across regions for a time at which they assigned their own timestamps', async () => {
-    const two = await new TwoRegions(6).start();
+    await using two = await new TwoRegions(6).start();
     await two.write('a', '1');
     two.pd.isAway = true;
     await two.group.pass(1000);
@@ -99,6 +96,5 @@ describe('a read as of a time in the past', () => {
     expect(await two.merge()).toBe('');
     await two.group.until(() => two.isOne);
     expect([await at(0), await at(1)]).toEqual(['NOKV_CHANGED', 'NOKV_CHANGED']);
-    await two.close();
   });
 });

@@ -14,7 +14,7 @@ const LOST = /lost keys that are not repaired/;
 
 describe('the workdir of a store with lost ranges', () => {
   it('is refused by readers and reported by the check, until it is repaired', async () => {
-    const world = await new CorruptGroup(1).start();
+    await using world = await new CorruptGroup(1).start();
     const env = createSimEnv(1, world.disk(2), { clock: world.group.clock });
     const open = () => openDb(env, '/store', { readOnly: true });
     const early = await open();
@@ -39,13 +39,12 @@ describe('the workdir of a store with lost ranges', () => {
     expect(db.get('a20')).toEqual(utf8(valueOf('a20')));
     await db.close();
     expect((await world.finish(checkWorkdir(env, '/store'))).is_sound).toBe(true);
-    await world.close();
   });
 });
 
 describe('a leader that has lost a lock', () => {
   it('gives a watcher no resolved version', async () => {
-    const world = await new CorruptGroup(2).start();
+    await using world = await new CorruptGroup(2).start();
     const id = world.transaction(await world.timestamp(), 'b');
     await world.lock(id, 'b', 'locked'.repeat(3000));
     await world.write('c', 'later');
@@ -62,7 +61,6 @@ describe('a leader that has lost a lock', () => {
     const after = { version: id.startTs - 1, key: undefined };
     const { failure } = await world.ask('b', { kind: 'changes', ...range, after, ...limits });
     expect(failure?.code).toBe('NOKV_CORRUPTION');
-    await world.close();
   });
 });
 
@@ -72,7 +70,7 @@ describe('a table that the disk cannot read', () => {
     ['is repaired if the error stays', { op: 'read', errno: 'EIO', times: Infinity }, 2],
     ['is repaired if the file is missing', { op: 'open', errno: 'ENOENT', times: Infinity }, 2],
   ] as const)('%s', async (_, fault, snapshots) => {
-    const world = await new CorruptGroup(3).start();
+    await using world = await new CorruptGroup(3).start();
     const { path } = world.table(2);
     world.disk(2).injectFault({ ...fault, path });
     const error = new CorruptionError('the disk cannot read it', { file: path, offset: 0 });
@@ -80,13 +78,12 @@ describe('a table that the disk cannot read', () => {
     await world.group.until(() => world.count(2, 'corrupt file salvaged') === 1, 1_000);
     await world.untilRepaired();
     expect(world.count(2, 'snapshot installed')).toBe(snapshots);
-    await world.close();
   });
 });
 
 describe('a corrupt header of the active value-log segment', () => {
   it('costs no system row that is large enough for the value log', async () => {
-    const world = await new CorruptGroup(4, { engine: { valueThreshold: 100 } }).start();
+    await using world = await new CorruptGroup(4, { engine: { valueThreshold: 100 } }).start();
     const [key, value] = [utf8('cluster/large'), utf8('row'.repeat(100))];
     await world.finish(world.store(2).db.db.commit([systemPut(key, value)], 'disk'));
     const [name] = world.disk(2).list('/store/vlog/bucket-000');
@@ -95,6 +92,5 @@ describe('a corrupt header of the active value-log segment', () => {
       .store.repair.onCorruption(world.corrupt(2, `/store/vlog/bucket-000/${name}`, 10));
     await world.untilRepaired();
     expect(world.store(2).db.reader.get(FAMILY_SYSTEM, key, 1)).toEqual(value);
-    await world.close();
   });
 });

@@ -1,5 +1,5 @@
 /** A store keeps a table that it cannot read until another replica has proved that it has the rows, and tries the table again meanwhile. */
-import { describe, expect, it } from 'vitest';
+import { describe, expect, it, onTestFinished } from 'vitest';
 import { FAMILY_DEFAULT, locksOf } from '../../../src/engine/key.js';
 import { utf8 } from '../../utf8.js';
 import { IDS } from '../store-group.js';
@@ -11,7 +11,7 @@ describe('read errors on all stores', () => {
     ['tables, with a restart', '.sst', 100_000, true],
     ['value-log segments', '.vlog', 100, false],
   ])('cost no row of %s', async (_, path, valueThreshold, isRestarted) => {
-    const world = await new CorruptGroup(1, { engine: { valueThreshold } }).start();
+    await using world = await new CorruptGroup(1, { engine: { valueThreshold } }).start();
     const { group } = world;
     const faults = IDS.map((id) =>
       world.disk(id).injectFault({ op: 'read', path, errno: 'EIO', times: Infinity }),
@@ -26,11 +26,10 @@ describe('read errors on all stores', () => {
     }
     expect(await world.readAtLeader('a20')).toBe(valueOf('a20'));
     await world.untilRepaired(1_000);
-    await world.close();
   });
 
   it('that hide the locks from starting replicas end without another restart', async () => {
-    const world = await new CorruptGroup(2).start();
+    await using world = await new CorruptGroup(2).start();
     const { group } = world;
     await world.lock(world.transaction(await world.timestamp(), 'b'), 'b', 'locked'.repeat(3000));
     await group.pass(500);
@@ -47,13 +46,12 @@ describe('read errors on all stores', () => {
       valueOf('a01'),
       'NOKV_KEY_LOCKED',
     ]);
-    await world.close();
   });
 });
 
 describe('a block with rows of two regions', () => {
   it('stays while only one of them has a proof', async () => {
-    const world = await new CorruptGroup(3).start();
+    await using world = await new CorruptGroup(3).start();
     world.group.isLost = (message) => message.kind === 'repair' && message.note.regionId === 2;
     const error = world.corruptBlock(2, 'x00');
     world.store(2).store.repair.onCorruption(error);
@@ -62,11 +60,10 @@ describe('a block with rows of two regions', () => {
     world.corrupt(2, error.file, error.offset);
     await world.untilRepaired();
     expect(world.count(2, 'snapshot installed')).toBe(0);
-    await world.close();
   });
 
   it('is not dropped on the proof of an earlier leader', async () => {
-    const world = await new CorruptGroup(4).start();
+    await using world = await new CorruptGroup(4).start();
     const { group } = world;
     group.isLost = (message) => message.kind === 'repair' && message.note.regionId === 1;
     const error = world.corruptBlock(2, 'x00');
@@ -79,24 +76,22 @@ describe('a block with rows of two regions', () => {
     expect([world.table(2).path, world.store(2).db.lost.isEmpty]).toEqual([error.file, true]);
     group.isLost = () => false;
     await world.untilRepaired();
-    await world.close();
   });
 });
 
 describe('a table whose footer is corrupt', () => {
   it('is replaced although one of the regions that it spans has no rows', async () => {
-    const world = await new CorruptGroup(5).start();
+    await using world = await new CorruptGroup(5).start();
     const split = await world.prepareSplit(2, 'y', 3);
     await split();
     await world.group.until(() => world.peerOn(2, 3) !== undefined);
     world.store(2).store.repair.onCorruption(world.corruptPart(2, 'footer'));
     await world.untilRepaired(600);
-    await world.close();
   });
 
   it('is replaced although its regions have split while the store was away', async () => {
     const limits = { keptBytes: 2000, keptBytesMax: 4000 };
-    const world = await new CorruptGroup(6, { limits }).start();
+    await using world = await new CorruptGroup(6, { limits }).start();
     const { group } = world;
     const splits = [await world.prepareSplit(1, 'a20', 3), await world.prepareSplit(2, 'x20', 4)];
     group.cutOff.add(2);
@@ -108,12 +103,11 @@ describe('a table whose footer is corrupt', () => {
     group.cutOff.clear();
     await group.until(() => [1, 2, 3, 4].every((id) => world.peerOn(2, id) !== undefined), 600);
     await world.untilRepaired(600);
-    await world.close();
   });
 
   it('is replaced although the store has missed two merges', async () => {
     const limits = { keptBytes: 2000, keptBytesMax: 4000 };
-    const world = await new CorruptGroup(8, { limits }).start();
+    await using world = await new CorruptGroup(8, { limits }).start();
     const { group } = world;
     const splits = [await world.prepareSplit(1, 'a20', 3), await world.prepareSplit(2, 'x20', 4)];
     for (const split of splits) await split();
@@ -136,7 +130,6 @@ describe('a table whose footer is corrupt', () => {
     group.cutOff.clear();
     await world.untilRepaired(600);
     expect([3, 4].map((id) => world.peerOn(2, id))).toEqual([undefined, undefined]);
-    await world.close();
   });
 
   it('is replaced however far L0 has grown while a proof was missing', async () => {
@@ -147,7 +140,7 @@ describe('a table whose footer is corrupt', () => {
       memtableBytes: 64 * 1024,
       ...triggers,
     };
-    const world = await new CorruptGroup(9, { engine }).start();
+    await using world = await new CorruptGroup(9, { engine }).start();
     const { group } = world;
     const { db, store } = world.store(2);
     group.isLost = (message) => message.kind === 'repair' && message.note.regionId === 2;
@@ -160,7 +153,6 @@ describe('a table whose footer is corrupt', () => {
     group.isLost = () => false;
     await world.untilRepaired(600);
     await group.until(() => db.reader.state.tree.runs.length < 3);
-    await world.close();
   });
 });
 
@@ -181,6 +173,7 @@ describe('a large value whose pieces cannot be read', () => {
   async function assembleOn(failing: readonly number[], strike = failReads) {
     const limits = { keptBytes: 2000, keptBytesMax: 4000 };
     const world = await new CorruptGroup(7, { engine: { valueThreshold: 400 }, limits }).start();
+    onTestFinished(() => world.close());
     const { group } = world;
     const key = utf8('big');
     const { result } = await group.do({ kind: 'piece', key, bytes: utf8(VALUE) }, group.name());
@@ -204,7 +197,6 @@ describe('a large value whose pieces cannot be read', () => {
     for (const fault of faults) fault.cancel();
     await world.untilRepaired();
     expect(await world.readAtLeader('big')).toBe(VALUE);
-    await world.close();
   });
 
   it('leaves no stall behind if a lack of descriptors precedes the read errors', async () => {
@@ -215,7 +207,6 @@ describe('a large value whose pieces cannot be read', () => {
     for (const fault of faults) fault.cancel();
     await world.untilRepaired();
     expect(await world.write('a', 'later')).toBe('done');
-    await world.close();
   });
 
   it('comes with a snapshot although the region has split after its entry', async () => {
@@ -228,7 +219,6 @@ describe('a large value whose pieces cannot be read', () => {
     await world.untilRepaired(600);
     await world.lead(1, 2);
     expect([await world.leaderOf(1), await world.read('big')]).toEqual([2, VALUE]);
-    await world.close();
   });
 
   it('does not cost the replica the other half of a split', async () => {
@@ -245,7 +235,6 @@ describe('a large value whose pieces cannot be read', () => {
     group.isLost = () => false;
     await world.untilRepaired(600);
     expect(world.store(2).db.reader.get(FAMILY_DEFAULT, utf8('big'), 0)).toHaveLength(VALUE.length);
-    await world.close();
   });
 
   it.each([
@@ -271,7 +260,6 @@ describe('a large value whose pieces cannot be read', () => {
     await group.until(() => world.peerOn(2, 3) !== undefined, 900);
     await world.untilRepaired(600);
     expect(world.store(2).db.reader.get(FAMILY_DEFAULT, utf8('big'), 0)).toHaveLength(VALUE.length);
-    await world.close();
   });
 
   it('is served by another replica at once, and comes with the snapshot of that replica', async () => {
@@ -283,6 +271,5 @@ describe('a large value whose pieces cannot be read', () => {
     await world.untilRepaired();
     await world.lead(1, 1);
     expect(await world.read('big')).toBe(VALUE);
-    await world.close();
   });
 });

@@ -26,7 +26,7 @@ async function release({ pd, group }: CorruptGroup): Promise<void> {
 }
 
 it('holds back the safe point, so that a healthy replica still finds the commit record of its lock', async () => {
-  const world = await new CorruptGroup(1).start();
+  await using world = await new CorruptGroup(1).start();
   const { group, pd } = world;
   const id = world.transaction(await world.timestamp(), 'x');
   await world.lock(id, 'x', 'new');
@@ -54,11 +54,10 @@ it('holds back the safe point, so that a healthy replica still finds the commit 
   expect(await world.read('b')).toBe(LARGE);
   await release(world);
   expect(pd.points.released).toBe(pd.points.safePoint);
-  await world.close();
 });
 
 it('serves the only copy of a region after one bad read', async () => {
-  const world = await new CorruptGroup(2).start();
+  await using world = await new CorruptGroup(2).start();
   const { group } = world;
   for (const storeId of [3, 2]) {
     await group.do({ kind: 'members', isAdded: false, storeId, peerId: 0, address: '' });
@@ -88,11 +87,10 @@ it('serves the only copy of a region after one bad read', async () => {
     valueOf('a01'),
     'NOKV_KEY_LOCKED',
   ]);
-  await world.close();
 });
 
 it('reads no locks of other regions for an uninitialized peer, which a failed read would make vanish', async () => {
-  const world = await new CorruptGroup(1).start();
+  await using world = await new CorruptGroup(1).start();
   await world.lock(world.transaction(await world.timestamp(), 'b'), 'b', LARGE);
   const { db, regions } = world.store(1);
   await world.finish(db.db.flush());
@@ -101,5 +99,4 @@ it('reads no locks of other regions for an uninitialized peer, which a failed re
     .injectFault({ op: 'read', path: '.sst', errno: 'EMFILE', times: Infinity });
   expect(regions.startPeer(emptyRegion(77, 7, new Map())).locks.isEmpty).toBe(true);
   fault.cancel();
-  await world.close();
 });

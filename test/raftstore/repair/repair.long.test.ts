@@ -11,7 +11,7 @@ const isChunk = ({ kind }: { readonly kind: string }): boolean => kind === 'piec
 
 describe('a corrupt block on a leader', () => {
   it('sends the reader to a healthy replica, and is repaired', async () => {
-    const world = await new CorruptGroup(1).start();
+    await using world = await new CorruptGroup(1).start();
     world.corruptBlock(1, 'a20');
     expect(await world.read('a20')).toBe('NOKV_NOT_LEADER');
     expect(world.corruptRegions(1)).toEqual([1]);
@@ -21,22 +21,20 @@ describe('a corrupt block on a leader', () => {
     await world.untilRepaired();
     expect(world.count(1, 'snapshot installed')).toBe(1);
     expect(world.disk(1).stat('/store/corrupt')).toBeUndefined();
-    await world.close();
   });
 
   it('refuses a write whose condition it cannot check, without an effect', async () => {
-    const world = await new CorruptGroup(2).start();
+    await using world = await new CorruptGroup(2).start();
     world.corruptBlock(1, 'a20');
     const conditions = [{ family: FAMILY_DEFAULT, key: utf8('a20'), value: undefined }];
     const call = { kind: 'write', conditions, operations: [put('a20', 'new')] } as const;
     const { outcome, failure } = await world.ask('a20', call);
     expect([outcome, failure?.code]).toEqual(['none', 'NOKV_NOT_LEADER']);
     await world.untilRepaired();
-    await world.close();
   });
 
   it('leaves no half of a commit in the entry of other writes', async () => {
-    const world = await new CorruptGroup(3).start();
+    await using world = await new CorruptGroup(3).start();
     const id = world.transaction(await world.timestamp(), 'b');
     await world.lock(id, 'b', 'locked'.repeat(3000));
     await world.finish(world.store(1).db.db.flush());
@@ -51,33 +49,30 @@ describe('a corrupt block on a leader', () => {
     expect((await world.finish(answers))[0].outcome).toBe('none');
     await world.untilRepaired();
     expect(await world.settle(id, 'b', 'ask')).toBe('open');
-    await world.close();
   });
 });
 
 describe('a bad sector', () => {
   it('sends the reader of a leader to a healthy replica, without waiting for the scrub', async () => {
-    const world = await new CorruptGroup(1).start();
+    await using world = await new CorruptGroup(1).start();
     const { path } = world.table(1);
     world.disk(1).injectFault({ op: 'read', path, errno: 'EIO', times: Infinity });
     expect(await world.readAtLeader('a20')).toBe(valueOf('a20'));
     await world.group.until(() => world.count(1, 'corrupt file salvaged') === 1, 1_000);
     await world.untilRepaired();
-    await world.close();
   });
 
   it('is quarantined when the export of a snapshot reads it', async () => {
-    const world = await new CorruptGroup(1).start();
+    await using world = await new CorruptGroup(1).start();
     const { path } = world.table(1);
     world.disk(1).injectFault({ op: 'read', path, errno: 'EIO', times: Infinity });
     world.store(2).store.repair.onCorruption(world.corruptBlock(2, 'a20'));
     await world.group.until(() => world.count(1, 'corrupt file salvaged') === 1, 1_000);
     await world.untilRepaired();
-    await world.close();
   });
 
   it('is quarantined when a compaction reads it', async () => {
-    const world = await new CorruptGroup(1, { engine: { autoCompaction: true } }).start();
+    await using world = await new CorruptGroup(1, { engine: { autoCompaction: true } }).start();
     const { path } = world.table(2);
     world.disk(2).injectFault({ op: 'read', path, errno: 'EIO', times: Infinity });
     for (let i = 0; i < 8; i++) {
@@ -87,13 +82,12 @@ describe('a bad sector', () => {
     }
     await world.group.until(() => world.count(2, 'corrupt file salvaged') === 1, 1_000);
     await world.untilRepaired();
-    await world.close();
   });
 });
 
 describe('a repair', () => {
   it('stops the store if the repaired replica cannot start, so that a restart revives it', async () => {
-    const world = await new CorruptGroup(1).start();
+    await using world = await new CorruptGroup(1).start();
     const { regions, store } = world.store(2);
     regions.startPeer = () => {
       throw new IoError({ op: 'open', path: '/store/00009.sst', errno: 'EMFILE' });
@@ -103,11 +97,10 @@ describe('a repair', () => {
     world.group.kill(2, 1);
     await world.group.start(2);
     await world.untilRepaired();
-    await world.close();
   });
 
   it('leaves no table behind if the power fails before the edit of its installation', async () => {
-    const world = await new CorruptGroup(1).start();
+    await using world = await new CorruptGroup(1).start();
     const { group } = world;
     const { db, store } = world.store(2);
     const { tree } = db.db.parts;
@@ -121,11 +114,10 @@ describe('a repair', () => {
     await group.start(2);
     await world.untilRepaired();
     expect(world.disk(2).paths()).not.toContainEqual(expect.stringContaining('.set-aside'));
-    await world.close();
   });
 
   it('covers both regions of a shared block, through a power cut between them', async () => {
-    const world = await new CorruptGroup(4).start();
+    await using world = await new CorruptGroup(4).start();
     const { group } = world;
     await world.loseSharedBlock(2);
     expect(world.disk(2).list('/store/corrupt')).toHaveLength(1);
@@ -138,12 +130,11 @@ describe('a repair', () => {
     group.isLost = () => false;
     await world.untilRepaired();
     expect(world.disk(2).list('/store/corrupt')).toEqual([]);
-    await world.close();
   });
 
   it('keeps the writes that the replica acknowledged during the transfer', async () => {
     const limits = { keptBytes: 2000, keptBytesMax: 4000 };
-    const world = await new CorruptGroup(5, { limits }).start();
+    await using world = await new CorruptGroup(5, { limits }).start();
     const { group } = world;
     group.isLost = isChunk;
     world.store(2).store.repair.replace(1, 'its digest differs');
@@ -159,12 +150,11 @@ describe('a repair', () => {
     group.kill(1);
     group.cutOff.clear();
     expect(await world.readAtLeader('b29')).toBe('.'.repeat(300));
-    await world.close();
   });
 
   it('keeps the log that it applies again, although a truncation began before the installation', async () => {
     const limits = { keptBytes: 2000, keptBytesMax: 4000 };
-    const world = await new CorruptGroup(5, { limits }).start();
+    await using world = await new CorruptGroup(5, { limits }).start();
     const { group } = world;
     const { db, store } = world.store(2);
     const offers: (() => void)[] = [];
@@ -203,17 +193,15 @@ describe('a repair', () => {
     [db.db.sync, db.db.commit] = [sync, commit];
     for (const resume of [...syncs, ...commits]) resume();
     await world.untilRepaired();
-    await world.close();
   });
 
   it('heals three stores at once, with a leader and a follower of one region among them', async () => {
-    const world = await new CorruptGroup(6).start();
+    await using world = await new CorruptGroup(6).start();
     for (const [i, key] of ['a10', 'a20', 'x20'].entries()) {
       world.store(i + 1).store.repair.onCorruption(world.corruptBlock(i + 1, key));
     }
     await world.untilRepaired();
     expect([await world.leaderOf(1), await world.leaderOf(2)]).toEqual([3, 1]);
-    await world.close();
   });
 
   it.each([
@@ -223,19 +211,18 @@ describe('a repair', () => {
   ] as const)(
     'of a corrupt %s takes %i snapshots, and keeps the system rows',
     async (part, count) => {
-      const world = await new CorruptGroup(7).start();
+      await using world = await new CorruptGroup(7).start();
       world.store(1).store.repair.onCorruption(world.corruptPart(1, part));
       await world.untilRepaired();
       expect(world.count(1, 'snapshot installed')).toBe(count);
       world.group.kill(1, 1);
       await world.group.start(1);
       await world.untilRepaired();
-      await world.close();
     },
   );
 
   it('removes a corrupt value-log segment', async () => {
-    const world = await new CorruptGroup(8, { engine: { valueThreshold: 100 } }).start();
+    await using world = await new CorruptGroup(8, { engine: { valueThreshold: 100 } }).start();
     const [name] = world.disk(1).list('/store/vlog/bucket-000');
     const path = `/store/vlog/bucket-000/${name}`;
     const offset = Buffer.from(world.disk(1).readFile(path)).indexOf(valueOf('x20'));
@@ -244,12 +231,11 @@ describe('a repair', () => {
     await world.untilRepaired();
     expect(world.count(1, 'snapshot installed')).toBe(1);
     expect(world.disk(1).stat(path)).toBeUndefined();
-    await world.close();
   });
 
   it('starts when a compaction detects the corruption, and compaction continues', async () => {
     const engine = { autoCompaction: true, l0CompactionTrigger: 3 };
-    const world = await new CorruptGroup(9, { engine }).start();
+    await using world = await new CorruptGroup(9, { engine }).start();
     world.corruptBlock(2, 'a20');
     for (let i = 0; i < 6; i++) {
       await world.write('b', `${i}`);
@@ -258,22 +244,20 @@ describe('a repair', () => {
     await world.untilRepaired();
     expect(world.count(2, 'corrupt file salvaged')).toBe(1);
     await world.group.until(() => world.store(2).db.reader.state.tree.runs.length < 3);
-    await world.close();
   });
 
   it('starts when the export of a snapshot detects the corruption', async () => {
-    const world = await new CorruptGroup(10).start();
+    await using world = await new CorruptGroup(10).start();
     world.corruptBlock(1, 'a20');
     world.store(2).store.repair.replace(1, 'its digest differs');
     await world.untilRepaired();
     expect(await world.leaderOf(1)).toBe(3);
-    await world.close();
   });
 });
 
 describe('a corrupt replica', () => {
   it('gets no leadership, and does not count as healthy', async () => {
-    const world = await new CorruptGroup(11).start();
+    await using world = await new CorruptGroup(11).start();
     const { group } = world;
     group.isLost = isChunk;
     world.store(2).store.repair.replace(1, 'its digest differs');
@@ -292,11 +276,10 @@ describe('a corrupt replica', () => {
       address: '',
     });
     expect(removal.failure?.message).toContain('too few of the others have caught up');
-    await world.close();
   });
 
   it('lets the reader retry while its only healthy successor is away', async () => {
-    const world = await new CorruptGroup(12).start();
+    await using world = await new CorruptGroup(12).start();
     for (const id of [1, 2]) world.corruptBlock(id, 'a20');
     world.store(2).store.repair.replace(1, 'it is corrupt too');
     world.group.isLost = ({ kind }) => kind === 'repair';
@@ -306,11 +289,10 @@ describe('a corrupt replica', () => {
     world.group.isLost = () => false;
     await world.group.start(3);
     await world.untilRepaired();
-    await world.close();
   });
 
   it('keeps serving its other keys if no replica is healthy, and keeps the corrupt file', async () => {
-    const world = await new CorruptGroup(12).start();
+    await using world = await new CorruptGroup(12).start();
     const files = IDS.map((id) => world.corruptBlock(id, 'a20').file);
     expect(await world.readAtLeader('a20')).toBe('NOKV_CORRUPTION');
     await world.group.pass(3_000);
@@ -321,11 +303,10 @@ describe('a corrupt replica', () => {
     expect(await world.scan('a', 0)).toBe('NOKV_CORRUPTION');
     expect([await world.write('a01', 'new'), await world.read('a01')]).toEqual(['done', 'new']);
     expect(IDS.map((id) => world.table(id).path)).toEqual(files);
-    await world.close();
   });
 
   it('drops no row if every replica has lost other keys, and serves each from a leader that has it', async () => {
-    const world = await new CorruptGroup(13).start();
+    await using world = await new CorruptGroup(13).start();
     const lostKeys = ['a02', 'a20', 'a33'];
     for (const id of IDS)
       world.store(id).store.repair.onCorruption(world.corruptBlock(id, lostKeys[id - 1] as string));
@@ -341,13 +322,12 @@ describe('a corrupt replica', () => {
       for (const key of KEYS) if ((await world.read(key)) === valueOf(key)) readable.add(key);
     }
     expect(readable.size).toBe(KEYS.length);
-    await world.close();
   });
 });
 
 describe('a corrupt table stays as it is', () => {
   it('until the cluster version is raised', async () => {
-    const world = await new CorruptGroup(16).start();
+    await using world = await new CorruptGroup(16).start();
     const { cluster, regions } = world.store(1);
     let version = 1;
     cluster.allows = (needed) => needed <= version;
@@ -358,11 +338,10 @@ describe('a corrupt table stays as it is', () => {
     expect([world.table(1).path, world.store(1).db.lost.isEmpty]).toEqual([file, true]);
     version = 2;
     await world.untilRepaired();
-    await world.close();
   });
 
   it('if it belongs to the only replica', async () => {
-    const world = await new CorruptGroup(17).start();
+    await using world = await new CorruptGroup(17).start();
     const voters = (): number | undefined => world.peerOn(1, 1)?.region.stores.size;
     for (const storeId of [3, 2]) {
       await world.group.do({ kind: 'members', isAdded: false, storeId, peerId: 0, address: '' });
@@ -373,13 +352,12 @@ describe('a corrupt table stays as it is', () => {
     await world.group.pass(1_000);
     expect(world.store(1).regions.alarms.list[0]?.detail).toContain('region 1 has no other voter');
     expect([world.table(1).path, await world.read('a01')]).toEqual([file, valueOf('a01')]);
-    await world.close();
   });
 });
 
 describe('corruption that a store finds while it opens', () => {
   it('is repaired if it is in a filter or in the locks', async () => {
-    const world = await new CorruptGroup(13).start();
+    await using world = await new CorruptGroup(13).start();
     await world.lock(world.transaction(await world.timestamp(), 'b'), 'b', 'locked'.repeat(3000));
     await world.group.pass(500);
     await world.finish(world.store(3).db.db.flush());
@@ -391,23 +369,21 @@ describe('corruption that a store finds while it opens', () => {
     }
     await world.untilRepaired();
     expect(world.peerOn(3, 1)?.locks.isEmpty).toBe(false);
-    await world.close();
   });
 
   it('names the way out if it is in the system rows', async () => {
-    const world = await new CorruptGroup(14).start();
+    await using world = await new CorruptGroup(14).start();
     world.corruptBlock(2, 'cluster/store', FAMILY_SYSTEM);
     world.group.kill(2);
     await expect(world.finish(world.group.start(2))).rejects.toMatchObject({
       code: 'NOKV_CORRUPTION',
       hint: expect.stringContaining('nokv stores rejoin') as string,
     });
-    await world.close();
   });
 });
 
 it('stops a store whose Raft log is corrupt, and ignores a file that has been replaced', async () => {
-  const world = await new CorruptGroup(15).start();
+  await using world = await new CorruptGroup(15).start();
   const { store, regions } = world.store(2);
   const errorIn = (file: string) => new CorruptionError('bad record', { file, offset: 0 });
   store.repair.onCorruption(errorIn('/store/99999.sst'));
@@ -415,5 +391,4 @@ it('stops a store whose Raft log is corrupt, and ignores a file that has been re
   store.repair.onCorruption(errorIn('/store/raft/00001.rlog'));
   expect(store.failure).toContain('nokv stores rejoin');
   expect(regions.alarms.has('corrupt-store')).toBe(true);
-  await world.close();
 });

@@ -1,5 +1,5 @@
 /** A replica that needs truncated log entries receives a Raft snapshot, while the others keep serving. */
-import { describe, expect, it } from 'vitest';
+import { describe, expect, it, onTestFinished } from 'vitest';
 import { IoError } from '../../../src/base/errors.js';
 import { FAMILY_DEFAULT } from '../../../src/engine/key.js';
 import type { ClusterDb } from '../../../src/engine/region/cluster-db.js';
@@ -32,6 +32,7 @@ const eventsOf = (group: StoreGroup, storeId: number): string[] =>
 
 async function followerBehind(seed: number): Promise<{ group: StoreGroup; behind: number }> {
   const group = await startGroup(seed, LIMITS);
+  onTestFinished(() => group.closeAll());
   await fill(group, 'first');
   const leader = group.leader()?.store.options.storeId;
   const behind = IDS.find((id) => id !== leader) as number;
@@ -56,7 +57,6 @@ describe('a replica that lags behind the truncated log', () => {
     await group.startAll(false);
     await group.put('k2', 'reopened');
     await group.until(() => rowsOf(group, behind)[2] === 'reopened');
-    await group.closeAll();
   });
 
   it('gets another snapshot if the export fails before the offer is sent', async () => {
@@ -69,7 +69,6 @@ describe('a replica that lags behind the truncated log', () => {
     group.cutOff.clear();
     await group.until(() => eventsOf(group, behind).includes('snapshot installed'));
     expect(Object.hasOwn(db, 'beginExport')).toBe(false);
-    await group.closeAll();
   });
 
   it('reports why its snapshot fails, and installs it once its disk has space again', async () => {
@@ -91,7 +90,6 @@ describe('a replica that lags behind the truncated log', () => {
     full?.cancel();
     await group.until(() => rowsOf(group, behind)[0] === 'later');
     expect(problem()).toBe('');
-    await group.closeAll();
   });
 
   it('gets a snapshot although the disks of the others are full', async () => {
@@ -104,12 +102,11 @@ describe('a replica that lags behind the truncated log', () => {
     await group.until(() => rowsOf(group, behind)[0] === 'later');
     expect(eventsOf(group, behind)).toContain('snapshot installed');
     expect(group.leader()?.db.hasRoomToSpare).toBe(false);
-    await group.closeAll();
   });
 
   it('keeps the entries that another leader sent during a snapshot transfer', async () => {
     // Store 1 keeps a short log, so as leader it offers a snapshot where the others would send entries.
-    const group = await startGroup(20, { limitsOf: new Map([[1, LIMITS.limits]]) });
+    await using group = await startGroup(20, { limitsOf: new Map([[1, LIMITS.limits]]) });
     await fill(group, 'first');
     const leadBy = async (storeId: number): Promise<void> => {
       const isLeader = (): boolean => group.leader()?.store.options.storeId === storeId;
@@ -136,7 +133,6 @@ describe('a replica that lags behind the truncated log', () => {
     await group.pass(5000);
     expect(eventsOf(group, 3)).not.toContain('snapshot installed');
     expect(rowsOf(group, 3)[0]).toBe('later');
-    await group.closeAll();
   });
 
   it('restarts the transfer if the sender or the receiver dies', async () => {

@@ -74,14 +74,13 @@ function countRestarts(group: StoreGroup): () => number {
 
 describe('a snapshot transfer', () => {
   it('takes no retry interval if the region is empty', async () => {
-    const group = await filled(0);
+    await using group = await filled(0);
     await addReplica(group);
     await group.until(() => isVoter(group), 5);
-    await group.closeAll();
   });
 
   it('is repeated if the receiver cannot create its scratch directory', async () => {
-    const group = await filled(0);
+    await using group = await filled(0);
     const mkdir = vi
       .spyOn(group.disks.get(NEW)!, 'makeDirectory')
       .mockImplementationOnce((path) => {
@@ -91,7 +90,6 @@ describe('a snapshot transfer', () => {
     await group.until(() => isVoter(group), 400);
     expect(mkdir.mock.results[0]?.type).toBe('throw');
     expect(countOf(group, NEW, 'cannot install snapshot')).toBe(1);
-    await group.closeAll();
   });
 
   it('requests several chunks at once, and keeps to the rate limit', async () => {
@@ -109,16 +107,15 @@ describe('a snapshot transfer', () => {
     expect(group.clock.monotonicMs() - beganMs).toBeGreaterThanOrEqual(1500);
     expect(group.clock.monotonicMs() - beganMs).toBeLessThan(3000);
     await group.closeAll();
-    const fast = await filled(2048);
+    await using fast = await filled(2048);
     fast.isLost = group.isLost;
     await addReplica(fast);
     await fast.until(() => isVoter(fast));
     expect(pendingMax).toBeGreaterThan(2);
-    await fast.closeAll();
   });
 
   it('survives a pause of the leader of 2.5 s, during which another leader is elected', async () => {
-    const group = await filled(512);
+    await using group = await filled(512);
     await stallAfter(group, 1);
     const sender = leaderOf(group);
     const restarts = countRestarts(group);
@@ -129,11 +126,10 @@ describe('a snapshot transfer', () => {
     await group.until(() => isVoter(group));
     expect(restarts()).toBe(0);
     expect(countOf(group, NEW, 'snapshot installed')).toBe(1);
-    await group.closeAll();
   });
 
   it('survives 2.5 s without a message from any leader', async () => {
-    const group = await filled(512);
+    await using group = await filled(512);
     await stallAfter(group, 1);
     const restarts = countRestarts(group);
     group.cutOff.add(NEW);
@@ -141,16 +137,14 @@ describe('a snapshot transfer', () => {
     group.cutOff.clear();
     await group.until(() => isVoter(group));
     expect(restarts()).toBe(0);
-    await group.closeAll();
   });
 
   it('is taken over by the next leader if the sender dies', async () => {
-    const group = await filled(512);
+    await using group = await filled(512);
     await stallAfter(group, 1);
     group.kill(leaderOf(group));
     group.isLost = () => false;
     await group.until(() => countOf(group, NEW, 'snapshot installed') === 1, 5000 / TICK_MS);
-    await group.closeAll();
   });
 });
 
@@ -172,18 +166,16 @@ describe('the log after a snapshot', () => {
   }
 
   it('outgrows the ordinary budget until the follower has caught up', async () => {
-    const group = await writeDuringTransfer(8);
+    await using group = await writeDuringTransfer(8);
     expect(countOf(group, NEW, 'snapshot installed')).toBe(1);
     await group.pass(1000);
     for (const id of IDS)
       expect(peerOn(group, id)?.log.dataBytes).toBeLessThan(LIMITS.keptBytesMax);
-    await group.closeAll();
   });
 
   it('is truncated at three times that budget', async () => {
-    const group = await writeDuringTransfer(20);
+    await using group = await writeDuringTransfer(20);
     expect(countOf(group, leaderOf(group), GIVEN_UP)).toBe(1);
     expect(countOf(group, NEW, 'snapshot installed')).toBe(2);
-    await group.closeAll();
   });
 });

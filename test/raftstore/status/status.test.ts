@@ -7,7 +7,7 @@ import { startGroup } from '../store-group.js';
 const SECONDS = 1000;
 
 it('a store says how large its regions are, and what is read and written there', async () => {
-  const group = await startGroup(1);
+  await using group = await startGroup(1);
   const value = 'v'.repeat(1000);
   for (let i = 0; i < 20; i++) await group.put(`k${i}`, value);
   for (let i = 0; i < 20; i++) await group.get(`k${i}`);
@@ -36,7 +36,6 @@ it('a store says how large its regions are, and what is read and written there',
   const limits = { rowsMax: 1000, bytesMax: 1e9, isKeysOnly: false, at: undefined };
   await group.do({ kind: 'scan', ...range, ...limits });
   expect((await status()).regions[0]?.traffic.reads).toBeGreaterThan(1);
-  await group.closeAll();
 });
 
 it('traffic is that of the last seconds', () => {

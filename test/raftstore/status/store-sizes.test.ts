@@ -6,7 +6,7 @@ import { type OpenedStore } from '../../../src/raftstore/lifecycle/open-store.js
 import { startGroup } from '../store-group.js';
 
 it("a replica that waits for its first snapshot counts none of its store's data as its size", async () => {
-  const group = await startGroup(1);
+  await using group = await startGroup(1);
   for (let i = 0; i < 20; i++) await group.put(`k${i}`, 'v'.repeat(1000));
   const { db } = group.leader() as OpenedStore;
   await db.db.flush();
@@ -14,5 +14,4 @@ it("a replica that waits for its first snapshot counts none of its store's data 
   const row = emptyRegion(7, 70, new Map());
   expect(sizes.bytesOf({ ...row, rangeVersion: 1 })).toBeGreaterThan(10_000);
   expect(sizes.bytesOf(row)).toBe(0);
-  await group.closeAll();
 });

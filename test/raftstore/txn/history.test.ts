@@ -18,7 +18,7 @@ function storedAt(two: TwoRegions, version: number, start: number): string[] {
 
 describe('history in a cluster with PD', () => {
   it('is kept until all regions have passed the safe point, and then dropped', async () => {
-    const two = await new TwoRegions(7).start();
+    await using two = await new TwoRegions(7).start();
     await two.write('a', '1');
     const old = await two.timestamp();
     const id = two.transaction(await two.timestamp(), 'a');
@@ -47,11 +47,10 @@ describe('history in a cluster with PD', () => {
     expect(storedAt(two, old, id.startTs)).toEqual(Array(3).fill(' no outcome'));
     expect(await two.read('a', safePoint)).toBe('3');
     expect([await two.read('a'), await two.read('z')]).toEqual(['4', '2']);
-    await two.close();
   });
 
   it('is dropped in a region without writes, which still serves reads and conditional writes', async () => {
-    const two = await new TwoRegions(8).start();
+    await using two = await new TwoRegions(8).start();
     await two.write('a', '1');
     const safePoint = await two.timestamp();
     two.pd.points = { safePoint, released: safePoint };
@@ -69,6 +68,5 @@ describe('history in a cluster with PD', () => {
     await two.group.pass(5_000);
     expect(await two.write('z', '1', unchanged)).toBe('done');
     expect(await two.write('z', '2', unchanged)).toBe('changed');
-    await two.close();
   });
 });

@@ -1,5 +1,5 @@
 /** The safe point passes hibernating regions without waking them. */
-import { describe, expect, it } from 'vitest';
+import { describe, expect, it, onTestFinished } from 'vitest';
 import { FAMILY_DEFAULT } from '../../../src/engine/key.js';
 import { MSG_APP } from '../../../src/raft/core/index.js';
 import { wallMsOf } from '../../../src/base/time/timestamp.js';
@@ -21,6 +21,7 @@ interface Scene {
 /** Overwrites a key, lets the regions hibernate, and advances PD's safe point past both writes. */
 async function passedBySafePoint(version = CLUSTER_VERSION_OF_PROTOCOL_4): Promise<Scene> {
   const two = await new TwoRegions(1, { hibernateTicks: 20 }).start();
+  onTestFinished(() => two.close());
   const { group, pd } = two;
   await two.write('a', '1');
   for (const { cluster } of group.stores.values()) cluster.allows = (wanted) => wanted <= version;
@@ -59,7 +60,6 @@ describe('a hibernating region', () => {
       expect(rows).toHaveLength(2);
     }
     expect(messages()).toBe(0);
-    await two.close();
   });
 
   it('refuses an old transaction, also after a restart of all stores without PD', async () => {
@@ -86,7 +86,6 @@ describe('a hibernating region', () => {
     await two.group.startAll(false);
     expect(await two.lock(two.transaction(old, 'y'), 'y', 'x')).toBe('NOKV_CONFLICT');
     expect([await two.read('a'), await two.write('z', '2')]).toEqual(['2', 'done']);
-    await two.close();
   });
 
   it('wakes and records the safe point if a follower does not confirm it', async () => {
@@ -97,7 +96,6 @@ describe('a hibernating region', () => {
     expect(reported(two)).toBe(0);
     await two.group.until(() => reported(two) === safePoint, 1_000);
     expect(two.peerOn(leader, 1)?.region.safePoint).toBe(safePoint);
-    await two.close();
   });
 
   it('records the safe point, and stores no floor, below cluster version 2', async () => {
@@ -105,7 +103,6 @@ describe('a hibernating region', () => {
     await two.group.pass(10_000);
     expect(two.peerOn(1, 1)?.region.safePoint).toBe(safePoint);
     expect(two.group.stores.get(1)?.regions.floor.value).toBe(0);
-    await two.close();
   });
 });
 
@@ -123,7 +120,7 @@ const isAppend = (note: PeerMessage): boolean =>
 
 describe('a leader that cannot record the floor without a follower', () => {
   it('sends that voter its snapshot first', async () => {
-    const two = await withStoreBehind();
+    await using two = await withStoreBehind();
     const { group, pd } = two;
     // Store 3 answers again, but gets no snapshot until the floor has risen.
     group.isLost = ({ kind }) => kind === 'pull';
@@ -135,11 +132,10 @@ describe('a leader that cannot record the floor without a follower', () => {
     group.isLost = () => false;
     await group.until(() => two.peerOn(3, 1)?.region.safePoint === pd.points.safePoint, 1_000);
     expect(await two.write('a', 'new')).toBe('done');
-    await two.close();
   });
 
   it('sends an outgoing voter of a joint configuration its snapshot', async () => {
-    const two = await withStoreBehind();
+    await using two = await withStoreBehind();
     const { group, pd } = two;
     // Store 4 replaces store 3. Store 2 dies before it gets the entry that leaves the joint configuration.
     await group.join(4);
@@ -158,11 +154,10 @@ describe('a leader that cannot record the floor without a follower', () => {
     group.isLost = () => false;
     await group.until(() => two.peerOn(4, 1)?.region.safePoint === pd.points.safePoint, 1_000);
     expect(await two.write('a', 'new')).toBe('done');
-    await two.close();
   });
 
   it('does not let that voter serve history that the snapshot lacks', async () => {
-    const two = await withStoreBehind();
+    await using two = await withStoreBehind();
     const { group, pd } = two;
     group.kill(3);
     await two.write('b', '1');
@@ -200,7 +195,6 @@ describe('a leader that cannot record the floor without a follower', () => {
     expect(failure?.code ?? result).toBe('NOKV_NOT_LEADER');
     group.isLost = () => false;
     expect(await two.write('a', 'new')).toBe('done');
-    await two.close();
   });
 });
 
@@ -228,7 +222,7 @@ async function collectOnStore3(two: TwoRegions, killed: readonly number[] = []):
 
 describe('a replica that has collected a row which is live at its applied index', () => {
   it('agrees with the others after it has caught up and become the leader', async () => {
-    const two = await new TwoRegions(1).start();
+    await using two = await new TwoRegions(1).start();
     await two.lead(1, 1);
     await two.lead(2, 1);
     await two.group.put('a', 'expiring', TTL_MS);
@@ -244,11 +238,10 @@ describe('a replica that has collected a row which is live at its applied index'
       '-',
       'lasting',
     ]);
-    await two.close();
   });
 
   it('makes the row expire for the others, also without PD and with clocks that are behind', async () => {
-    const two = await new TwoRegions(1, { hibernateTicks: 20 }).start();
+    await using two = await new TwoRegions(1, { hibernateTicks: 20 }).start();
     const { group, pd } = two;
     await two.lead(1, 1);
     await group.put('a', 'expiring', TTL_MS);
@@ -261,11 +254,10 @@ describe('a replica that has collected a row which is live at its applied index'
       await two.lead(1, id);
       expect([await two.leaderOf(1), await two.read('a')]).toEqual([id, '-']);
     }
-    await two.close();
   });
 
   it('makes the row expire for the others if PD sends a safe point but no timestamps', async () => {
-    const two = await new TwoRegions(1).start();
+    await using two = await new TwoRegions(1).start();
     const { group, pd } = two;
     await two.lead(1, 1);
     await group.put('a', 'expiring', TTL_MS);
@@ -288,6 +280,5 @@ describe('a replica that has collected a row which is live at its applied index'
       await two.lead(1, id);
       expect([await two.leaderOf(1), await two.read('a')]).toEqual([id, '-']);
     }
-    await two.close();
   });
 });

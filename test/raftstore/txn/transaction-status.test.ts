@@ -16,26 +16,24 @@ async function passSafePoint(two: TwoRegions): Promise<void> {
 }
 
 it('does not roll back a transaction whose heartbeat overtakes its prewrite', async () => {
-  const two = await new TwoRegions(1).start();
+  await using two = await new TwoRegions(1).start();
   const id = two.transaction(await two.timestamp(), 'a');
   expect(await two.settle(id, 'a', 'extend')).toBe('open');
   await two.lock(id, 'a', 'new');
   expect(await two.settle(id, 'a', 'commit', await two.timestamp())).toBe('committed');
-  await two.close();
 });
 
 it('rolls back a transaction whose commitTs is not above its startTs', async () => {
-  const two = await new TwoRegions(1).start();
+  await using two = await new TwoRegions(1).start();
   await two.write('a', 'old');
   const id = two.transaction(await two.timestamp(), 'a');
   await two.lock(id, 'a', 'new');
   expect(await two.settle(id, 'a', 'commit', id.startTs)).toBe('rolled-back');
   expect(await two.read('a')).toBe('old');
-  await two.close();
 });
 
 it('does not report a rollback for a commit whose record is compacted away', async () => {
-  const two = await new TwoRegions(2).start();
+  await using two = await new TwoRegions(2).start();
   const transaction = two.transaction(await two.timestamp(), 'a');
   await two.lock(transaction, 'a', 'new');
   const version = await two.timestamp();
@@ -46,11 +44,10 @@ it('does not report a rollback for a commit whose record is compacted away', asy
   const step = { key: utf8('a'), step: 'commit', commitTs: version, isExpired: false } as const;
   const { outcome, failure } = await two.ask('a', { kind: 'settle', transaction, ...step });
   expect([outcome, failure?.code, await two.read('a')]).toEqual(['unknown', 'NOKV_TIMEOUT', 'new']);
-  await two.close();
 });
 
 it('treats a read from below the safe point as changed, because a delete may have been dropped', async () => {
-  const two = await new TwoRegions(3).start();
+  await using two = await new TwoRegions(3).start();
   await two.write('a', 'old');
   const since = await two.timestamp();
   const operations = [{ type: 'del', family: FAMILY_DEFAULT, key: utf8('a') } as const];
@@ -65,11 +62,10 @@ it('treats a read from below the safe point as changed, because a delete may hav
     commitTs: version,
   });
   expect(result).toEqual({ kind: 'write', unmet: 0 });
-  await two.close();
 });
 
 it('validates a read of the newest state that follows an outage of PD', async () => {
-  const two = await new TwoRegions(6).start();
+  await using two = await new TwoRegions(6).start();
   const keys = [utf8('a')];
   const snapshot = async (): Promise<number> => {
     const get = {
@@ -99,11 +95,10 @@ it('validates a read of the newest state that follows an outage of PD', async ()
   }
   // A conflict would make the Redis gateway repeat EXEC with the same WATCH until its time is over.
   expect(results).toEqual([-1, 0].map((unmet) => ({ kind: 'write', unmet })));
-  await two.close();
 });
 
 it('asks PD before it refuses a timestamp as invented', async () => {
-  const two = await new TwoRegions(4).start();
+  await using two = await new TwoRegions(4).start();
   await two.write('a', 'old');
   const aheadBy = (ms: number): number => timestampOf(two.group.clock.nowMs() + ms);
   // A new leader of PD continues a minute later, and the stores do not know that yet.
@@ -120,11 +115,10 @@ it('asks PD before it refuses a timestamp as invented', async () => {
   const invented = aheadBy(3_600_000);
   const answers = [await two.read('a', invented), await two.read('a', invented)];
   expect(answers).toEqual(['NOKV_BUSY', 'NOKV_CONFLICT']);
-  await two.close();
 });
 
 it('refuses a snapshot that misses the writes of a leader between two terms of its own', async () => {
-  const two = await new TwoRegions(5).start();
+  await using two = await new TwoRegions(5).start();
   await two.lead(1, 1);
   await two.write('a', '1');
   await two.lead(1, 2);
@@ -157,5 +151,4 @@ it('refuses a snapshot that misses the writes of a leader between two terms of i
   vi.restoreAllMocks();
   await two.group.pass(1_000);
   expect((await answer)?.failure?.code).toBe('NOKV_CONFLICT');
-  await two.close();
 });

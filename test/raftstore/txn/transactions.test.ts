@@ -4,7 +4,7 @@ import { TwoRegions } from '../two-regions.js';
 
 describe('a transaction over two regions', () => {
   it('is invisible before its commit, and completely visible afterwards', async () => {
-    const two = await new TwoRegions(1).start();
+    await using two = await new TwoRegions(1).start();
     await two.write('a', 'old');
     await two.write('z', 'old');
     const before = await two.timestamp();
@@ -27,11 +27,10 @@ describe('a transaction over two regions', () => {
     expect([await two.read('a', now), await two.read('z', now)]).toEqual(['new', 'new']);
     expect([await two.read('a', before), await two.read('z', before)]).toEqual(['old', 'old']);
     expect([await two.write('a', 'last'), await two.read('a')]).toEqual(['done', 'last']);
-    await two.close();
   });
 
   it('is rolled back if its client has died, and can never commit afterwards', async () => {
-    const two = await new TwoRegions(2).start();
+    await using two = await new TwoRegions(2).start();
     await two.write('a', 'old');
     const id = two.transaction(await two.timestamp(), 'a');
     await two.lock(id, 'a', 'new');
@@ -47,11 +46,10 @@ describe('a transaction over two regions', () => {
     expect(await two.lock(id, 'a', 'late')).toBe('NOKV_CONFLICT');
     expect(await two.settle(id, 'z', 'roll-back')).toBe('rolled-back');
     expect([await two.read('a'), await two.read('z')]).toEqual(['old', '-']);
-    await two.close();
   });
 
   it('leaves no lock from a prewrite that was in flight during the rollback', async () => {
-    const two = await new TwoRegions(9).start();
+    await using two = await new TwoRegions(9).start();
     for (const [key, primary] of [
       ['a', 'a'],
       ['z', 'a'],
@@ -64,20 +62,18 @@ describe('a transaction over two regions', () => {
       await locking;
       expect(await two.read(key)).toBe('-');
     }
-    await two.close();
   });
 
   it('conflicts with an earlier write', async () => {
-    const two = await new TwoRegions(3).start();
+    await using two = await new TwoRegions(3).start();
     const id = two.transaction(await two.timestamp(), 'a');
     await two.write('z', 'first');
     expect(await two.lock(id, 'z', 'second')).toMatchObject({ kind: 'lock', unmet: 0 });
     expect(await two.read('z')).toBe('first');
-    await two.close();
   });
 
   it('keeps locks and commit records through power losses and leader changes', async () => {
-    const two = await new TwoRegions(4).start();
+    await using two = await new TwoRegions(4).start();
     const id = two.transaction(await two.timestamp(), 'a');
     await two.lock(id, 'a', 'new');
     await two.lock(id, 'z', 'new');
@@ -89,13 +85,12 @@ describe('a transaction over two regions', () => {
     expect(await two.settle(id, 'a', 'ask', 0, true)).toBe('committed');
     expect(await two.settle(id, 'z', 'commit', version)).toBe('committed');
     expect([await two.read('a'), await two.read('z')]).toEqual(['new', 'new']);
-    await two.close();
   });
 });
 
 describe('a region that cannot reach PD', () => {
   it('keeps accepting writes, and refuses transactions that might miss them', async () => {
-    const two = await new TwoRegions(5).start();
+    await using two = await new TwoRegions(5).start();
     await two.write('a', '1');
     const before = await two.timestamp();
     two.pd.isAway = true;
@@ -106,11 +101,10 @@ describe('a region that cannot reach PD', () => {
     await two.group.pass(1_000);
     expect(await two.read('a', before)).toBe('NOKV_CONFLICT');
     expect(await two.read('a', await two.timestamp())).toBe('4');
-    await two.close();
   });
 
   it('does the same after an election', async () => {
-    const two = await new TwoRegions(6).start();
+    await using two = await new TwoRegions(6).start();
     await two.write('a', '1');
     const seen = await two.timestamp();
     expect(await two.read('a', seen)).toBe('1');
@@ -122,6 +116,5 @@ describe('a region that cannot reach PD', () => {
     // At that timestamp the key had 1, and no write may change that.
     expect(await two.read('a', seen)).toBe('NOKV_CONFLICT');
     expect(await two.read('a', await two.timestamp())).toBe('2');
-    await two.close();
   });
 });

@@ -18,7 +18,7 @@ function clear(stores: StoreGroup, start?: string, end?: string): Promise<RpcRes
 }
 
 it('a write clears a range, including writes in flight, before its own operations', async () => {
-  const stores = await startGroup(4);
+  await using stores = await startGroup(4);
   for (const key of ['a', 'b', 'last']) await stores.put(key, 'first');
   const leader = stores.leader();
   if (leader === undefined) throw new Error('no leader');
@@ -26,11 +26,10 @@ it('a write clears a range, including writes in flight, before its own operation
   await clear(stores, 'b');
   const values = await Promise.all(['a', 'b', 'b-in-flight', 'last'].map((key) => stores.get(key)));
   expect(values).toEqual(['first', undefined, undefined, 'there']);
-  await stores.closeAll();
 });
 
 it('refuses to clear more rows than fit in one write, and changes nothing', async () => {
-  const stores = await startGroup(5);
+  await using stores = await startGroup(5);
   const value = new Uint8Array(0);
   const operations = Array.from({ length: CLEAR_ROWS_MAX + 1 }, (_, i) => {
     const key = utf8(`k${String(i).padStart(6, '0')}`);
@@ -47,5 +46,4 @@ it('refuses to clear more rows than fit in one write, and changes nothing', asyn
   expect((await stores.do(twice, stores.name())).failure?.details['reason']).toBe(CLEAR_REFUSED);
   expect((await clear(stores, 'k000001')).outcome).toBe('done');
   expect([await stores.get('k000000'), await stores.get('k000001')]).toEqual(['', undefined]);
-  await stores.closeAll();
 });

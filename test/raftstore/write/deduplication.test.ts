@@ -56,17 +56,16 @@ describe('a write that is sent again', () => {
   }
 
   it('is refused without doubt if it is a first attempt that only looks old', async () => {
-    const two = await new TwoRegions(1).start();
+    await using two = await new TwoRegions(1).start();
     const id = await writeAndOverwrite(two);
     for (const { regions } of two.group.stores.values()) regions.requestIds.expire(Infinity);
     const { outcome, failure } = await send(two, { ...id, isRepeated: false }, 2);
     expect([outcome, failure?.isRetryable]).toEqual(['none', true]);
     expect(await two.read('x')).toBe('second');
-    await two.close();
   });
 
   it('gets its first result from the next leader, and the outcome unknown once its id has expired', async () => {
-    const two = await new TwoRegions(1).start();
+    await using two = await new TwoRegions(1).start();
     const id = await writeAndOverwrite(two);
     await two.lead(2, ((await two.leaderOf(2)) % 3) + 1);
     expect((await send(two, id, 2)).outcome).toBe('done');
@@ -79,11 +78,10 @@ describe('a write that is sent again', () => {
       failure: { isRetryable: false },
     });
     expect(await two.read('x')).toBe('second');
-    await two.close();
   });
 
   it('is not applied again after a merge, nor after a restart that loses the log of the merged region', async () => {
-    const two = await new TwoRegions(2).start();
+    await using two = await new TwoRegions(2).start();
     const id = await writeAndOverwrite(two);
     await two.lead(2, await two.leaderOf(1));
     expect(await two.merge()).toBe('');
@@ -95,6 +93,5 @@ describe('a write that is sent again', () => {
     await two.group.startAll(false);
     expect((await send(two, id, 1)).outcome).toBe('unknown');
     expect(await two.read('x')).toBe('second');
-    await two.close();
   });
 });

@@ -38,18 +38,17 @@ async function write(stores: StoreGroup, ...unchanged: Unchanged[]): Promise<num
 
 describe('a write that depends on earlier reads', () => {
   it('succeeds as long as those rows have not been written', async () => {
-    const stores = await group();
+    await using stores = await group();
     const at = await snapshotOf(stores);
     await stores.put('c', 'elsewhere');
     expect(await write(stores, row('a', at), row('b', at), row('not there', at))).toBe(-1);
     expect(await write(stores, row('a', at), row('c', at))).toBe(1);
     // The first of the two writes above counts as a change too.
     expect(await write(stores, row('d', at))).toBe(0);
-    await stores.closeAll();
   });
 
   it('detects deletes, also of absent keys, and changes that were flushed', async () => {
-    const stores = await group();
+    await using stores = await group();
     const at = await snapshotOf(stores);
     const keys = [utf8('b'), utf8('absent')];
     const operations = keys.map((key) => ({ type: 'del', family, key }) as const);
@@ -64,20 +63,18 @@ describe('a write that depends on earlier reads', () => {
     expect(await write(stores, range('a', 'ab'), range('b', 'c'))).toBe(1);
     expect(await write(stores, range('c'), range(undefined, 'a'))).toBe(-1);
     expect(await write(stores, range())).toBe(0);
-    await stores.closeAll();
   });
 
   it('is refused if a row that it read has expired since', async () => {
-    const stores = await group();
+    await using stores = await group();
     const at = await snapshotOf(stores);
     expect(await write(stores, row('a', at, at.timeMs + 60_000))).toBe(-1);
     await stores.pass(60_000);
     expect(await write(stores, row('b', at, at.timeMs + 60_000))).toBe(0);
-    await stores.closeAll();
   });
 
   it('is checked against writes in flight, so that only one of many concurrent writes succeeds', async () => {
-    const stores = await group();
+    await using stores = await group();
     const at = await snapshotOf(stores);
     const answers: RpcResponse[] = [];
     const leader = stores.leader();
@@ -99,7 +96,6 @@ describe('a write that depends on earlier reads', () => {
     await stores.until(() => answers.length === 50);
     const won = answers.filter(({ result }) => result?.kind === 'write' && result.unmet === -1);
     expect(won).toHaveLength(1);
-    await stores.closeAll();
   });
 });
 
@@ -129,25 +125,23 @@ describe('a write that depends on a set of keys', () => {
       ['an insert', [put('a'), put('b\0')], 0],
       ['a delete', [put('a'), del('b')], 0],
     ])('after %s', async (_name, operations, unmet) => {
-      const stores = await group();
+      await using stores = await group();
       const at = await snapshotOf(stores);
       const changing = stores.do({ kind: 'write', conditions: [], operations }, stores.name());
       if (state !== 'in flight') await changing;
       if (state === 'flushed') for (const { db } of stores.stores.values()) await db.db.flush();
       expect((await Promise.all([write(stores, keySet(at)), changing]))[0]).toBe(unmet);
-      await stores.closeAll();
     });
   });
 
   it('fails a validation at a commitTs by which an update has expired', async () => {
-    const stores = await group();
+    await using stores = await group();
     const at = await snapshotOf(stores);
     await stores.do({ kind: 'write', conditions: [], operations: [put('a', PAST)] }, stores.name());
     const { version } = await snapshotOf(stores);
     const times = { startTs: version + 1, commitTs: version + 2 };
     const { result } = await stores.do({ kind: 'validate', unchanged: [keySet(at)], ...times });
     expect(result).toEqual({ kind: 'write', unmet: 0 });
-    await stores.closeAll();
   });
 
   it.each([
@@ -157,7 +151,7 @@ describe('a write that depends on a set of keys', () => {
     ['an insert', put('aa'), 'NOKV_KEY_LOCKED'],
     ['a delete', del('a'), 'NOKV_KEY_LOCKED'],
   ])('meets the lock of %s', async (_name, operation, code) => {
-    const stores = await group();
+    await using stores = await group();
     const at = await snapshotOf(stores);
     const transaction = { startTs: at.version + 1, primary: { family, key: operation.key } };
     const prewrite = {
@@ -176,6 +170,5 @@ describe('a write that depends on a set of keys', () => {
     );
     for (const { failure, result } of [validated, written])
       expect(failure?.code ?? result).toEqual(code ?? { kind: 'write', unmet: -1 });
-    await stores.closeAll();
   });
 });
