@@ -3,7 +3,7 @@ import { onTestFinished } from 'vitest';
 import { refused } from '../../src/raftstore/responses.js';
 import { Store } from '../../src/raftstore/store.js';
 import type { Call, Failure, RpcResponse } from '../../src/rpc/messages/calls.js';
-import { patch } from '../patch.js';
+import { wrapMethod } from '../patch.js';
 import { text } from '../utf8.js';
 
 /** `handle` lets the store do the request. */
@@ -11,14 +11,9 @@ type Interceptor = (call: Call, handle: () => Promise<RpcResponse>) => Promise<R
 
 /** Lasts until the end of the test, or until the returned function is called. */
 export function intercept(interceptor: Interceptor): () => void {
-  const undo = patch(
-    Store.prototype,
-    'handle',
-    (original) =>
-      function (this: Store, request, isGone) {
-        return interceptor(request.call, () => original.call(this, request, isGone));
-      },
-  );
+  const undo = wrapMethod(Store.prototype, 'handle', function (original, request, isGone) {
+    return interceptor(request.call, () => original.call(this, request, isGone));
+  });
   onTestFinished(undo);
   return undo;
 }

@@ -19,7 +19,7 @@ import { NodeClocks } from '../../src/raftstore/time/node-clocks.js';
 import type { BulkCall } from '../../src/rpc/messages/ingest.js';
 import { SeedHooks } from '../../src/sim/hooks.js';
 import { inDoubt, intercept, keepSecondaryLock } from '../client/intercept.js';
-import { patch } from '../patch.js';
+import { patch, wrapMethod } from '../patch.js';
 import { FOUR_REGIONS, SimulatedCluster } from '../simulated-cluster.js';
 import { text } from '../utf8.js';
 import { type Row, tableOf } from './plain-tables.js';
@@ -83,14 +83,13 @@ class IngestWorld extends SimulatedCluster {
 
 /** Runs `after` on each store when it has put a table into its engine, before it applies the entry. */
 function afterIngest(after: (db: ClusterDb) => Promise<void>): () => void {
-  const undo = patch(
+  const undo = wrapMethod(
     ClusterDb.prototype,
     'ingestTable',
-    (original) =>
-      async function (this: ClusterDb, table, stamp) {
-        await original.call(this, table, stamp);
-        await after(this);
-      },
+    async function (original, table, stamp) {
+      await original.call(this, table, stamp);
+      await after(this);
+    },
   );
   onTestFinished(undo);
   return undo;
@@ -164,14 +163,13 @@ it('orders reads and conditions after an ingest in flight, and keeps other regio
   await world.settled(stale.get('b'));
   stale.put('b', 'lost update');
   let isHeld = true;
-  const undo = patch(
+  const undo = wrapMethod(
     ClusterDb.prototype,
     'ingestTable',
-    (original) =>
-      async function (this: ClusterDb, table, stamp) {
-        while (isHeld) await world.nap(10);
-        await original.call(this, table, stamp);
-      },
+    async function (original, table, stamp) {
+      while (isHeld) await world.nap(10);
+      await original.call(this, table, stamp);
+    },
   );
   onTestFinished(undo);
   const ingesting = world.ingest([
@@ -256,14 +254,13 @@ it('gives the keys of a removed replica to no other region until its ingest has 
   await world.settled(admin.transferLeader(1, 1));
   const { db: slow, store } = world.nodes.get(3)!;
   let isHeld = true;
-  const undo = patch(
+  const undo = wrapMethod(
     ClusterDb.prototype,
     'ingestTable',
-    (original) =>
-      async function (this: ClusterDb, table, stamp) {
-        while (isHeld && this === slow) await world.nap(10);
-        await original.call(this, table, stamp);
-      },
+    async function (original, table, stamp) {
+      while (isHeld && this === slow) await world.nap(10);
+      await original.call(this, table, stamp);
+    },
   );
   onTestFinished(undo);
   await world.settled(world.db.put('y', 'old'));
@@ -379,14 +376,9 @@ describe('a large value', () => {
   it('is fetched in a Raft snapshot by a replica that lacks a piece', async () => {
     const world = await new IngestWorld({ seed: 9 }).start();
     const follower = [...world.nodes.values()].find(({ store }) => ![...store.peers][0]?.isLeader);
-    const undo = patch(
-      ClusterDb.prototype,
-      'readPiece',
-      (original) =>
-        function (this: ClusterDb, key, version) {
-          return this === follower?.db ? undefined : original.call(this, key, version);
-        },
-    );
+    const undo = wrapMethod(ClusterDb.prototype, 'readPiece', function (original, key, version) {
+      return this === follower?.db ? undefined : original.call(this, key, version);
+    });
     onTestFinished(undo);
     await world.assemble('k', [await world.sendPiece('k', 'whole')]);
     await world.untilStored('k', 'whole');

@@ -21,7 +21,7 @@ import { pruneStore, pruneWith } from '../../src/backup/prune-backups.js';
 import { ClusterState } from '../../src/raftstore/cluster/cluster-state.js';
 import { StoreTimestamps } from '../../src/raftstore/time/store-timestamps.js';
 import { ClusterSurveyor } from '../../src/diagnose/cluster-surveyor.js';
-import { all, patch } from '../patch.js';
+import { all, patch, wrapMethod } from '../patch.js';
 import { requestFor } from '../rpc/request-for.js';
 import { startCluster, timesOf } from '../simulated-cluster.js';
 import { ENGINE, regionsCutAt, type SimulatedWorld } from '../simulated-world.js';
@@ -229,37 +229,31 @@ describe('a restore into a cluster', () => {
     await world.settled(db.count());
     // The leader takes the write while the claim is being stored, and then waits long for its timestamp.
     let writing: Promise<unknown> | undefined;
-    const undo = patch(
-      ClusterState.prototype,
-      'merge',
-      (merge) =>
-        function (this: ClusterState, other) {
-          if (writing === undefined && other.restore.value !== 0) {
-            const call = {
-              kind: 'write',
-              conditions: [],
-              operations: [{ ...put('z', '1'), ttlMs: 0 }],
-            } as const;
-            const request = requestFor(call, { leftMs: 5000, regionId: 2 });
-            writing = Promise.all(
-              [...world.nodes.values()].map(({ store }) => store.handle(request, () => false)),
-            );
-          }
-          return merge.call(this, other);
-        },
-    );
+    const undo = wrapMethod(ClusterState.prototype, 'merge', function (merge, other) {
+      if (writing === undefined && other.restore.value !== 0) {
+        const call = {
+          kind: 'write',
+          conditions: [],
+          operations: [{ ...put('z', '1'), ttlMs: 0 }],
+        } as const;
+        const request = requestFor(call, { leftMs: 5000, regionId: 2 });
+        writing = Promise.all(
+          [...world.nodes.values()].map(({ store }) => store.handle(request, () => false)),
+        );
+      }
+      return merge.call(this, other);
+    });
     let isDelayed = false;
-    const undoDelay = patch(
+    const undoDelay = wrapMethod(
       StoreTimestamps.prototype,
       'next',
-      (next) =>
-        async function (this: StoreTimestamps, count, above) {
-          if (writing !== undefined && !isDelayed) {
-            isDelayed = true;
-            await world.nap(300);
-          }
-          return next.call(this, count, above);
-        },
+      async function (next, count, above) {
+        if (writing !== undefined && !isDelayed) {
+          isDelayed = true;
+          await world.nap(300);
+        }
+        return next.call(this, count, above);
+      },
     );
     await expect(operator.restore().finally(all(undo, undoDelay))).rejects.toThrow(
       'it is not empty',
@@ -302,13 +296,12 @@ describe('a restore into a cluster', () => {
     // From the first table on, PD answers the operator, but the leaders count it as unreachable.
     const { clock } = operator.env;
     let endMs = 0;
-    const undo = patch(
+    const undo = wrapMethod(
       StoreTimestamps.prototype,
       'next',
-      (original) =>
-        async function (this: StoreTimestamps, count, above) {
-          return clock.monotonicMs() < endMs ? 0 : original.call(this, count, above);
-        },
+      async function (original, count, above) {
+        return clock.monotonicMs() < endMs ? 0 : original.call(this, count, above);
+      },
     );
     const get = store.get.bind(store);
     store.get = (name, ...rest) => {

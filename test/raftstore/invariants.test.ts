@@ -7,7 +7,7 @@ import type { UserRange } from '../../src/base/key-range.js';
 import { assertAdvances, assertDisjoint } from '../../src/raftstore/region/invariants.js';
 import type { RegionMeta } from '../../src/raftstore/region/metadata.js';
 import { SnapshotInstaller } from '../../src/raftstore/snapshot/install.js';
-import { patch } from '../patch.js';
+import { wrapMethod } from '../patch.js';
 import { utf8 } from '../utf8.js';
 import { IDS, putCall } from './store-group.js';
 import { TwoRegions } from './two-regions.js';
@@ -82,15 +82,10 @@ describe('a running store', () => {
     const victim = IDS.find((id) => id !== leader) ?? 0;
     const target = two.peerOn(victim, 1);
     onTestFinished(
-      patch(
-        Peer.prototype,
-        'onApplied',
-        (original) =>
-          function (this: Peer, entries, region, ...rest) {
-            const next = this === target ? { ...region, rangeVersion: 0 } : region;
-            original.call(this, entries, next, ...rest);
-          },
-      ),
+      wrapMethod(Peer.prototype, 'onApplied', function (original, entries, region, ...rest) {
+        const next = this === target ? { ...region, rangeVersion: 0 } : region;
+        original.call(this, entries, next, ...rest);
+      }),
     );
     await two.group.do(putCall('a', '2'), two.group.name());
     await two.group.until(() => failureOf(victim) !== '');
@@ -111,13 +106,12 @@ describe('a running store', () => {
     const leader = await two.leaderOf(1);
     const victim = IDS.find((id) => id !== leader) ?? 0;
     onTestFinished(
-      patch(
+      wrapMethod(
         SnapshotInstaller.prototype,
         'install',
-        (original) =>
-          function (this: SnapshotInstaller, peer, snapshot, paths, origin) {
-            return original.call(this, peer, { ...snapshot, memberVersion: 0 }, paths, origin);
-          },
+        function (original, peer, snapshot, paths, origin) {
+          return original.call(this, peer, { ...snapshot, memberVersion: 0 }, paths, origin);
+        },
       ),
     );
     two.group.cutOff.add(victim);

@@ -18,7 +18,7 @@ import { RaftLog } from '../../../src/raft/core/log.js';
 import { JointConfig, MajorityConfig } from '../../../src/raft/core/quorum.js';
 import { Raft } from '../../../src/raft/core/raft.js';
 import { ProgressTracker } from '../../../src/raft/core/tracker.js';
-import { all, patch, type Undo } from '../../patch.js';
+import { all, patch, replaceMethod, type Undo, wrapMethod } from '../../patch.js';
 import { Disk } from './disk.js';
 import type { Invariant } from './violation.js';
 
@@ -41,15 +41,10 @@ class Insides {
       onBuilt(raft);
     };
     // Every replica becomes a follower first.
-    this.undo = patch(
-      Raft.prototype,
-      'becomeFollower',
-      (original) =>
-        function (this: Raft, ...args) {
-          note(this);
-          original.apply(this, args);
-        },
-    );
+    this.undo = wrapMethod(Raft.prototype, 'becomeFollower', function (original, ...args) {
+      note(this);
+      original.apply(this, args);
+    });
   }
 
   of(node: RaftNode): Raft {
@@ -59,14 +54,9 @@ class Insides {
 
 /** Runs `before` ahead of every message that a replica receives. `before` may replace the message. */
 function onStep(before: (node: RaftNode, m: Message) => Message): Undo {
-  return patch(
-    RaftNode.prototype,
-    'step',
-    (original) =>
-      function (this: RaftNode, m) {
-        original.call(this, before(this, m));
-      },
-  );
+  return wrapMethod(RaftNode.prototype, 'step', function (original, m) {
+    original.call(this, before(this, m));
+  });
 }
 
 export const PLANTED_BUGS: readonly PlantedBug[] = [
@@ -74,63 +64,43 @@ export const PLANTED_BUGS: readonly PlantedBug[] = [
     name: 'a vote is sent without being persisted',
     breaks: ['durable-before-told', 'election-quorum'],
     plant: () =>
-      patch(
-        Disk.prototype,
-        'write',
-        (original) =>
-          function (this: Disk, write) {
-            const { hardState } = write;
-            if (hardState === undefined) return original.call(this, write);
-            const forgetful = new HardState(hardState.term, 0, hardState.commit);
-            return original.call(this, { ...write, hardState: forgetful });
-          },
-      ),
+      wrapMethod(Disk.prototype, 'write', function (original, write) {
+        const { hardState } = write;
+        if (hardState === undefined) return original.call(this, write);
+        const forgetful = new HardState(hardState.term, 0, hardState.commit);
+        return original.call(this, { ...write, hardState: forgetful });
+      }),
   },
   {
     name: 'the term is not persisted',
     breaks: ['durable-before-told', 'election-quorum', 'durable-state'],
     plant: () =>
-      patch(
-        Disk.prototype,
-        'write',
-        (original) =>
-          function (this: Disk, write) {
-            const { hardState } = write;
-            if (hardState === undefined) return original.call(this, write);
-            const { term, vote } = this.visible.hardState;
-            const forgetful = new HardState(term, vote, hardState.commit);
-            return original.call(this, { ...write, hardState: forgetful });
-          },
-      ),
+      wrapMethod(Disk.prototype, 'write', function (original, write) {
+        const { hardState } = write;
+        if (hardState === undefined) return original.call(this, write);
+        const { term, vote } = this.visible.hardState;
+        const forgetful = new HardState(term, vote, hardState.commit);
+        return original.call(this, { ...write, hardState: forgetful });
+      }),
   },
   {
     name: 'entries are acknowledged before they are synced',
     breaks: ['durable-before-told', 'commit-quorum'],
     plant: () =>
-      patch(
-        Disk.prototype,
-        'sync',
-        (original) =>
-          function (this: Disk) {
-            // Only hard states are synced, together with the writes before them.
-            if (this.pending.at(-1)?.hardState !== undefined) original.call(this);
-          },
-      ),
+      wrapMethod(Disk.prototype, 'sync', function (original) {
+        // Only hard states are synced, together with the writes before them.
+        if (this.pending.at(-1)?.hardState !== undefined) original.call(this);
+      }),
   },
   {
     name: 'a leader counts its own entries before they are durable',
     breaks: ['commit-quorum'],
     plant: () =>
-      patch(
-        Raft.prototype,
-        'appendEntries',
-        (original) =>
-          function (this: Raft, entries) {
-            const isTaken = original.call(this, entries);
-            this.tracker.progress.get(this.id)?.maybeUpdate(this.log.lastIndex());
-            return isTaken;
-          },
-      ),
+      wrapMethod(Raft.prototype, 'appendEntries', function (original, entries) {
+        const isTaken = original.call(this, entries);
+        this.tracker.progress.get(this.id)?.maybeUpdate(this.log.lastIndex());
+        return isTaken;
+      }),
   },
   {
     name: 'a candidate leads before its own vote is durable',
@@ -158,75 +128,58 @@ export const PLANTED_BUGS: readonly PlantedBug[] = [
     name: 'an entry of an older term is committed by counting',
     breaks: ['commit-term'],
     plant: () =>
-      patch(
-        RaftLog.prototype,
-        'maybeCommit',
-        () =>
-          function (this: RaftLog, index) {
-            if (index <= this.committed) return false;
-            this.commitTo(index);
-            return true;
-          },
-      ),
+      replaceMethod(RaftLog.prototype, 'maybeCommit', function (index) {
+        if (index <= this.committed) return false;
+        this.commitTo(index);
+        return true;
+      }),
   },
   {
     name: 'a follower does not check the previous term',
     breaks: ['log-matching', 'commit-truth', 'refused'],
     plant: () =>
-      patch(
+      wrapMethod(
         RaftLog.prototype,
         'maybeAppend',
-        (original) =>
-          function (this: RaftLog, index, _term, entries, committed) {
-            return original.call(this, index, this.termOrZero(index), entries, committed);
-          },
+        function (original, index, _term, entries, committed) {
+          return original.call(this, index, this.termOrZero(index), entries, committed);
+        },
       ),
   },
   {
     name: 'a follower cuts its log behind every append, conflict or not',
     breaks: ['commit-quorum', 'commit-truth', 'durable-before-told', 'refused'],
     plant: () =>
-      patch(
+      wrapMethod(
         RaftLog.prototype,
         'maybeAppend',
-        (original) =>
-          function (this: RaftLog, index, term, entries, committed) {
-            const last = original.call(this, index, term, entries, committed);
-            const at = entries.findIndex((entry) => entry.index > this.committed);
-            if (last !== -1 && at !== -1) this.append(entries, at);
-            return last;
-          },
+        function (original, index, term, entries, committed) {
+          const last = original.call(this, index, term, entries, committed);
+          const at = entries.findIndex((entry) => entry.index > this.committed);
+          if (last !== -1 && at !== -1) this.append(entries, at);
+          return last;
+        },
       ),
   },
   {
     name: 'a heartbeat tells followers a commit index beyond what they are known to hold',
     breaks: ['refused', 'commit-truth'],
     plant: () =>
-      patch(
-        Raft.prototype,
-        'send',
-        (original) =>
-          function (this: Raft, m) {
-            if (m.type === MSG_HEARTBEAT) m.commit = this.log.committed;
-            original.call(this, m);
-          },
-      ),
+      wrapMethod(Raft.prototype, 'send', function (original, m) {
+        if (m.type === MSG_HEARTBEAT) m.commit = this.log.committed;
+        original.call(this, m);
+      }),
   },
   {
     name: 'a read is answered without asking a quorum',
     breaks: ['linearizable-read'],
     plant: () => {
       const insides = new Insides();
-      const undo = patch(
-        RaftNode.prototype,
-        'readIndex',
-        (original) =>
-          function (this: RaftNode, context) {
-            const raft = insides.of(this);
-            if (raft.state !== STATE_LEADER) original.call(this, context);
-            else raft.readStates.push(new ReadState(raft.log.committed, context));
-          },
-      );
+      const undo = wrapMethod(RaftNode.prototype, 'readIndex', function (original, context) {
+        const raft = insides.of(this);
+        if (raft.state !== STATE_LEADER) original.call(this, context);
+        else raft.readStates.push(new ReadState(raft.log.committed, context));
+      });
       return all(undo, insides.undo);
     },
   },
@@ -242,70 +195,45 @@ export const PLANTED_BUGS: readonly PlantedBug[] = [
     name: 'in a joint configuration the new majority alone commits',
     breaks: ['commit-quorum'],
     plant: () =>
-      patch(
-        JointConfig.prototype,
-        'committedIndex',
-        () =>
-          function (this: JointConfig, acked) {
-            return this.incoming.committedIndex(acked);
-          },
-      ),
+      replaceMethod(JointConfig.prototype, 'committedIndex', function (acked) {
+        return this.incoming.committedIndex(acked);
+      }),
   },
   {
     name: 'in a joint configuration the old majority alone commits',
     breaks: ['commit-quorum'],
     plant: () =>
-      patch(
-        JointConfig.prototype,
-        'committedIndex',
-        () =>
-          function (this: JointConfig, acked) {
-            return (this.isJoint ? this.outgoing : this.incoming).committedIndex(acked);
-          },
-      ),
+      replaceMethod(JointConfig.prototype, 'committedIndex', function (acked) {
+        return (this.isJoint ? this.outgoing : this.incoming).committedIndex(acked);
+      }),
   },
   {
     name: 'elections ignore the old half of a joint configuration',
     breaks: ['election-quorum'],
     plant: () =>
-      patch(
-        JointConfig.prototype,
-        'voteResult',
-        () =>
-          function (this: JointConfig, votes) {
-            return this.incoming.voteResult(votes);
-          },
-      ),
+      replaceMethod(JointConfig.prototype, 'voteResult', function (votes) {
+        return this.incoming.voteResult(votes);
+      }),
   },
   {
     name: 'learners count in the quorum',
     breaks: ['commit-quorum'],
     plant: () =>
-      patch(
-        ProgressTracker.prototype,
-        'committed',
-        () =>
-          function (this: ProgressTracker) {
-            const { voters, learners } = this.config;
-            const everybody = new MajorityConfig([...voters.ids(), ...learners.ids]);
-            return everybody.committedIndex(this);
-          },
-      ),
+      replaceMethod(ProgressTracker.prototype, 'committed', function () {
+        const { voters, learners } = this.config;
+        const everybody = new MajorityConfig([...voters.ids(), ...learners.ids]);
+        return everybody.committedIndex(this);
+      }),
   },
   {
     name: 'two conf changes are in flight',
     breaks: ['one-change-at-a-time'],
     plant: () => {
       const insides = new Insides();
-      const undo = patch(
-        RaftNode.prototype,
-        'proposeConfChange',
-        (original) =>
-          function (this: RaftNode, change) {
-            insides.of(this).pendingConfIndex = 0;
-            original.call(this, change);
-          },
-      );
+      const undo = wrapMethod(RaftNode.prototype, 'proposeConfChange', function (original, change) {
+        insides.of(this).pendingConfIndex = 0;
+        original.call(this, change);
+      });
       return all(undo, insides.undo);
     },
   },
@@ -313,19 +241,14 @@ export const PLANTED_BUGS: readonly PlantedBug[] = [
     name: 'a conf change comes into force when it is appended',
     breaks: ['configuration-safety', 'configuration-in-force', 'commit-quorum', 'refused'],
     plant: () =>
-      patch(
-        RaftNode.prototype,
-        'ready',
-        (original) =>
-          function (this: RaftNode) {
-            const ready = original.call(this);
-            for (const entry of ready.entries) {
-              const change = decodeEntryChange(entry);
-              if (change !== undefined) tryChange(() => this.applyConfChange(change));
-            }
-            return ready;
-          },
-      ),
+      wrapMethod(RaftNode.prototype, 'ready', function (original) {
+        const ready = original.call(this);
+        for (const entry of ready.entries) {
+          const change = decodeEntryChange(entry);
+          if (change !== undefined) tryChange(() => this.applyConfChange(change));
+        }
+        return ready;
+      }),
   },
   {
     name: 'a snapshot replaces a longer log that it matches',
@@ -352,29 +275,19 @@ export function plantStaleAcks(): Undo {
 function restoringAlways(isOldTaken: boolean): Undo {
   const insides = new Insides();
   let isRestoring = false;
-  const undoMatch = patch(
-    RaftLog.prototype,
-    'matchTerm',
-    (original) =>
-      function (this: RaftLog, index, term) {
-        return !isRestoring && original.call(this, index, term);
-      },
-  );
-  const undoStep = patch(
-    RaftNode.prototype,
-    'step',
-    (original) =>
-      function (this: RaftNode, m) {
-        isRestoring = m.type === MSG_SNAP;
-        const { log } = insides.of(this);
-        if (isRestoring && isOldTaken) log.committed = Math.min(log.committed, log.applied - 1);
-        try {
-          original.call(this, m);
-        } finally {
-          isRestoring = false;
-        }
-      },
-  );
+  const undoMatch = wrapMethod(RaftLog.prototype, 'matchTerm', function (original, index, term) {
+    return !isRestoring && original.call(this, index, term);
+  });
+  const undoStep = wrapMethod(RaftNode.prototype, 'step', function (original, m) {
+    isRestoring = m.type === MSG_SNAP;
+    const { log } = insides.of(this);
+    if (isRestoring && isOldTaken) log.committed = Math.min(log.committed, log.applied - 1);
+    try {
+      original.call(this, m);
+    } finally {
+      isRestoring = false;
+    }
+  });
   return all(undoStep, undoMatch, insides.undo);
 }
 

@@ -9,7 +9,7 @@ import { Destroyer } from '../../../src/raftstore/lifecycle/destroy.js';
 import type { Peer } from '../../../src/raftstore/peer.js';
 import { Regions } from '../../../src/raftstore/regions.js';
 import type { PeerMessage } from '../../../src/rpc/messages/peer.js';
-import { all, patch, type Undo } from '../../patch.js';
+import { all, patch, type Undo, wrapMethod } from '../../patch.js';
 import { utf8 } from '../../utf8.js';
 import { IDS } from '../store-group.js';
 import { skipTimestampRequest, type Rule } from '../txn/transaction-rules.js';
@@ -17,54 +17,39 @@ import { type TwoRegions } from '../two-regions.js';
 
 /** Makes the target commit the merge without waiting for all replicas of the source. */
 export const countAllAsReady = (): Undo =>
-  patch(
-    Merges.prototype,
-    'receive',
-    (original) =>
-      function (this: Merges, fromStore, note) {
-        const from = note.state === 'ready' ? [1, 2, 3, 4, 5, 6, 7] : [fromStore];
-        for (const storeId of from) original.call(this, storeId, note);
-      },
-  );
+  wrapMethod(Merges.prototype, 'receive', function (original, fromStore, note) {
+    const from = note.state === 'ready' ? [1, 2, 3, 4, 5, 6, 7] : [fromStore];
+    for (const storeId of from) original.call(this, storeId, note);
+  });
 
 /** Makes a source that has waited long roll the merge back, regardless of what the target does. */
 export const giveUpAlone = (): Undo => {
   const looks = new WeakMap<Peer, number>();
-  return patch(
-    Merges.prototype,
-    'report',
-    (original) =>
-      function (this: Merges, peer) {
-        original.call(this, peer);
-        const count = (looks.get(peer) ?? 0) + 1;
-        looks.set(peer, count);
-        if (count > 5) proposeMergeStep(peer, { kind: 'rollback' });
-      },
-  );
+  return wrapMethod(Merges.prototype, 'report', function (original, peer) {
+    original.call(this, peer);
+    const count = (looks.get(peer) ?? 0) + 1;
+    looks.set(peer, count);
+    if (count > 5) proposeMergeStep(peer, { kind: 'rollback' });
+  });
 };
 
 /** Makes a replica report that it is ready if it has prepared any merge, not only the current one. */
 const acceptAnyPreparedMerge = (): Undo => {
   let latest: RegionDependency | undefined;
-  return patch(
-    Merges.prototype,
-    'report',
-    (original) =>
-      function (this: Merges, peer) {
-        const { regionId, region: row, isLeader } = peer;
-        if (row.dependsOn !== undefined && row.dependsOn.index > (latest?.index ?? 0))
-          latest = row.dependsOn;
-        const spoken = {
-          regionId,
-          isLeader,
-          requests: peer.requests,
-          region: { ...row, dependsOn: latest },
-          setMergeStalled: () => undefined,
-        };
-        if (isLeader) original.call(this, peer);
-        else original.call(this, spoken as unknown as Peer);
-      },
-  );
+  return wrapMethod(Merges.prototype, 'report', function (original, peer) {
+    const { regionId, region: row, isLeader } = peer;
+    if (row.dependsOn !== undefined && row.dependsOn.index > (latest?.index ?? 0))
+      latest = row.dependsOn;
+    const spoken = {
+      regionId,
+      isLeader,
+      requests: peer.requests,
+      region: { ...row, dependsOn: latest },
+      setMergeStalled: () => undefined,
+    };
+    if (isLeader) original.call(this, peer);
+    else original.call(this, spoken as unknown as Peer);
+  });
 };
 
 /** Keeps the replicas of merged sources beside the snapshot that contains their rows. */
@@ -74,25 +59,15 @@ const coverNothing = (): Undo => patch(Regions.prototype, 'mergeSourcesOf', () =
 const clearFirst = (): Undo => {
   const destroyers = new WeakMap<Peer, Destroyer>();
   return all(
-    patch(
-      Destroyer.prototype,
-      'checkStalePeer',
-      (original) =>
-        function (this: Destroyer, peer) {
-          destroyers.set(peer, this);
-          original.call(this, peer);
-        },
-    ),
-    patch(
-      Regions.prototype,
-      'mergeSourcesOf',
-      (original) =>
-        function (this: Regions, target) {
-          for (const peer of original.call(this, target))
-            destroyers.get(peer)?.destroyMerged(peer, false);
-          return [];
-        },
-    ),
+    wrapMethod(Destroyer.prototype, 'checkStalePeer', function (original, peer) {
+      destroyers.set(peer, this);
+      original.call(this, peer);
+    }),
+    wrapMethod(Regions.prototype, 'mergeSourcesOf', function (original, target) {
+      for (const peer of original.call(this, target))
+        destroyers.get(peer)?.destroyMerged(peer, false);
+      return [];
+    }),
   );
 };
 

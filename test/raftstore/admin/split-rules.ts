@@ -6,7 +6,7 @@ import type { OpenedStore } from '../../../src/raftstore/lifecycle/open-store.js
 import { Joiner } from '../../../src/raftstore/lifecycle/join.js';
 import { Regions } from '../../../src/raftstore/regions.js';
 import type { PeerMessage } from '../../../src/rpc/messages/peer.js';
-import { patch, type Undo } from '../../patch.js';
+import { patch, type Undo, wrapMethod } from '../../patch.js';
 import { utf8 } from '../../utf8.js';
 import { ignoreOverlaps } from './merge-rules.js';
 import { IDS } from '../store-group.js';
@@ -18,28 +18,18 @@ const UPPER = 9;
 
 /** Makes a split create every replica that it names, even one that is no longer waiting. */
 const createEverySplitReplica = (): Undo =>
-  patch(
-    Regions.prototype,
-    'waitingPeer',
-    (original) =>
-      function (this: Regions, regionId) {
-        return named.get(`${this.store.storeId} ${regionId}`) ?? original.call(this, regionId);
-      },
-  );
+  wrapMethod(Regions.prototype, 'waitingPeer', function (original, regionId) {
+    return named.get(`${this.store.storeId} ${regionId}`) ?? original.call(this, regionId);
+  });
 /** The peer id that a split names for the store under test, by store and region. */
 const named = new Map<string, number>();
 
 /** Creates an uninitialized peer for any peer id that a message names. */
 const createPeerForAnyMessage = (): Undo =>
-  patch(
-    Joiner.prototype,
-    'createUninitializedPeer',
-    (original) =>
-      function (this: Joiner, regionId) {
-        const replica = this.waiting().find((one) => one.regionId === regionId);
-        return original.call(this, regionId, replica?.peerId ?? 0);
-      },
-  );
+  wrapMethod(Joiner.prototype, 'createUninitializedPeer', function (original, regionId) {
+    const replica = this.waiting().find((one) => one.regionId === regionId);
+    return original.call(this, regionId, replica?.peerId ?? 0);
+  });
 
 /** Keeps only the newest version of each row, regardless of the region's safe point. */
 const keepNothing = (): Undo =>

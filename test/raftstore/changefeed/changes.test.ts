@@ -7,7 +7,7 @@ import type {
   ChangesCall,
   ChangesResult,
 } from '../../../src/rpc/messages/changes.js';
-import { patch } from '../../patch.js';
+import { wrapMethod } from '../../patch.js';
 import { utf8 } from '../../utf8.js';
 import type { StoreGroup } from '../store-group.js';
 import { TwoRegions } from '../two-regions.js';
@@ -112,15 +112,10 @@ describe('changes of a region', () => {
     await group.startAll();
     await world.lead(1, 1);
     const queued: (() => void)[] = [];
-    const undo = patch(
-      StoredChanges.prototype,
-      'read',
-      (original) =>
-        async function (this: StoredChanges, ...args) {
-          await new Promise<void>((resolve) => queued.push(resolve));
-          return original.apply(this, args);
-        },
-    );
+    const undo = wrapMethod(StoredChanges.prototype, 'read', async function (original, ...args) {
+      await new Promise<void>((resolve) => queued.push(resolve));
+      return original.apply(this, args);
+    });
     onTestFinished(undo);
     const asked = group.ask(group.stores.get(1)!, changesCall(to), undefined, 20_000);
     await group.until(() => queued.length > 0);

@@ -4,7 +4,7 @@ import { NokvError } from '../../../src/base/errors.js';
 import { FAMILY_DEFAULT } from '../../../src/engine/key.js';
 import { Applier } from '../../../src/raftstore/applier.js';
 import { Regions } from '../../../src/raftstore/regions.js';
-import { all, patch } from '../../patch.js';
+import { all, wrapMethod } from '../../patch.js';
 import { startCluster } from '../../simulated-cluster.js';
 import { text } from '../../utf8.js';
 
@@ -19,24 +19,14 @@ it('frees the keys of a merged region although the first write of its metadata f
   onTestFinished(
     all(
       // The target on store 3 never applies the merge, so the source there learns of it from the other stores.
-      patch(
-        Applier.prototype,
-        'add',
-        (original) =>
-          function (this: Applier, peer, ...rest) {
-            if (peer !== target) original.call(this, peer, ...rest);
-          },
-      ),
-      patch(
-        Regions.prototype,
-        'saveMetadata',
-        (original) =>
-          async function (this: Regions, region) {
-            if (this === store.regions && region.regionId === 2 && failures++ === 0)
-              throw new NokvError('NOKV_BUSY', 'Cannot write: no space', { retryable: true });
-            await original.call(this, region);
-          },
-      ),
+      wrapMethod(Applier.prototype, 'add', function (original, peer, ...rest) {
+        if (peer !== target) original.call(this, peer, ...rest);
+      }),
+      wrapMethod(Regions.prototype, 'saveMetadata', async function (original, region) {
+        if (this === store.regions && region.regionId === 2 && failures++ === 0)
+          throw new NokvError('NOKV_BUSY', 'Cannot write: no space', { retryable: true });
+        await original.call(this, region);
+      }),
     ),
   );
   await world.settled(admin.merge(2, 1));

@@ -5,7 +5,7 @@ import { Salvager } from '../../../src/engine/region/salvager.js';
 import type { KnownRoute } from '../../../src/pd/routes.js';
 import { nextSafePoints } from '../../../src/pd/safe-points.js';
 import { emptyRegion } from '../../../src/raftstore/lifecycle/initial-metadata.js';
-import { patch } from '../../patch.js';
+import { wrapMethod } from '../../patch.js';
 import { CorruptGroup, valueOf } from './corrupt-group.js';
 
 /** The lock of this value fills a block of its own. */
@@ -68,16 +68,11 @@ it('serves the only copy of a region after one bad read', async () => {
   const { file, details } = world.corruptBlock(1, 'b', locksOf(FAMILY_DEFAULT));
   // The second flip restores the byte as soon as a read has failed.
   let isBad = true;
-  const undo = patch(
-    Salvager.prototype,
-    'report',
-    (original) =>
-      function (this: Salvager, error) {
-        if (isBad) world.corrupt(1, file, Number(details['offset']));
-        isBad = false;
-        return original.call(this, error);
-      },
-  );
+  const undo = wrapMethod(Salvager.prototype, 'report', function (original, error) {
+    if (isBad) world.corrupt(1, file, Number(details['offset']));
+    isBad = false;
+    return original.call(this, error);
+  });
   onTestFinished(undo);
   group.kill(1);
   await world.finish(group.start(1));

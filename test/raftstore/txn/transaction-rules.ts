@@ -12,7 +12,7 @@ import { Regions } from '../../../src/raftstore/regions.js';
 import { StoreTimestamps } from '../../../src/raftstore/time/store-timestamps.js';
 import { WriteQueue } from '../../../src/raftstore/write/write-queue.js';
 import { WriteEvaluator } from '../../../src/raftstore/write/write-evaluator.js';
-import { patch, type Undo } from '../../patch.js';
+import { patch, type Undo, wrapMethod } from '../../patch.js';
 import type { TwoRegions } from '../two-regions.js';
 
 export interface Rule {
@@ -29,15 +29,10 @@ export const skipTimestampRequest = (): Undo =>
   patch(StoreTimestamps.prototype, 'next', () => (_, above) => Promise.resolve(Math.max(1, above)));
 
 const forgetOutcomes = (): Undo =>
-  patch(
-    EntryReader.prototype,
-    'get',
-    (original) =>
-      function (this: EntryReader, family, ...rest) {
-        if (family === commitRecordsOf(FAMILY_DEFAULT)) return undefined;
-        return original.call(this, family, ...rest);
-      },
-  );
+  wrapMethod(EntryReader.prototype, 'get', function (original, family, ...rest) {
+    if (family === commitRecordsOf(FAMILY_DEFAULT)) return undefined;
+    return original.call(this, family, ...rest);
+  });
 
 async function killLeader({ group }: TwoRegions): Promise<void> {
   const storeId = group.leader(1)?.store.options.storeId ?? 0;
@@ -176,15 +171,10 @@ export const RULES: readonly Rule[] = [
     },
     expected: ['open', 'committed'],
     switchOff: () =>
-      patch(
-        WriteQueue.prototype,
-        'take',
-        (original) =>
-          function (this: WriteQueue, pending) {
-            const call = { ...pending.request.call, isExpired: true };
-            original.call(this, { ...pending, request: { ...pending.request, call } });
-          },
-      ),
+      wrapMethod(WriteQueue.prototype, 'take', function (original, pending) {
+        const call = { ...pending.request.call, isExpired: true };
+        original.call(this, { ...pending, request: { ...pending.request, call } });
+      }),
   },
   {
     story:

@@ -17,7 +17,7 @@ import { writeWhole } from '../../../../src/base/files/write-whole.js';
 import type * as Identity from '../../../../src/raftstore/region/cluster-identity.js';
 import { Store } from '../../../../src/raftstore/store.js';
 import type * as Records from '../../../../src/rpc/messages/cluster-record.js';
-import { patch } from '../../../patch.js';
+import { wrapMethod } from '../../../patch.js';
 import { tableOf } from '../../../cluster-backup/plain-tables.js';
 import {
   linesOfCluster,
@@ -103,16 +103,11 @@ async function loseDuring(kind: string, value: string): Promise<LosingWorld> {
   const machine = world.machineAt('10.0.3.1');
   const { env } = machine.start();
   const { calls } = await world.settled(reachCluster(env, world.addresses));
-  const undo = patch(
-    Store.prototype,
-    'handle',
-    (original) =>
-      function (this: Store, request, isGone) {
-        const isDue = request.call.kind === kind && [...this.peers].some((peer) => peer.isLeader);
-        if (isDue && world.lost.length === 0) world.loseAllBut(this.options.storeId);
-        return original.call(this, request, isGone);
-      },
-  );
+  const undo = wrapMethod(Store.prototype, 'handle', function (original, request, isGone) {
+    const isDue = request.call.kind === kind && [...this.peers].some((peer) => peer.isLeader);
+    if (isDue && world.lost.length === 0) world.loseAllBut(this.options.storeId);
+    return original.call(this, request, isGone);
+  });
   // Only a file is sent in pieces at this size.
   const [table, file] = [tableOf([['a', value]]), env.fs.open('/table.sst', 'create')];
   writeWhole(file, table, 0, table.length, 0);
