@@ -181,7 +181,11 @@ async function confirmed(
       ({ problem, difference }, i) =>
         again[i]?.problem === '' || (problem !== '' && difference === undefined),
     );
-    return isComplete ? again : digests;
+    // The replicas that have differed prove nothing without another one to compare them with.
+    const hasReference =
+      again.every(({ problem }) => problem === '') ||
+      digests.some(({ difference }, i) => difference === undefined && again[i]?.problem === '');
+    return isComplete && hasReference ? again : digests;
   } catch (error) {
     if (error instanceof NokvError && error.code !== 'NOKV_EPOCH') return digests;
     throw error;

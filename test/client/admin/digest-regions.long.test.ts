@@ -106,37 +106,41 @@ describe('digests of a cluster', () => {
     expect(replicas.map(({ families }) => families.default.rows)).toEqual([81, 81, 81]);
   });
 
-  it.each(['overwritten', 'unreadable', 'leaderless', 'on a store that has already failed'])(
-    'still report a row that is %s when its difference is to be confirmed',
-    async (event) => {
-      await using group = await started(5);
-      const follower = IDS.find((id) => id !== group.leader()?.store.options.storeId) as number;
-      const { db } = group.stores.get(follower) as { db: { db: Db } };
-      await group.until(() => [...db.db.versions('k79')].length > 0);
-      await db.db.put('k79', 'changed', { version: [...db.db.versions('k79')][0]?.version ?? 0 });
-      const nodes = nodesOf(group, () => Promise.resolve());
-      let [snapshots, hasFailed] = [0, false];
-      const send: DigestNodes['send'] = async (node, call) => {
-        if (call.kind === 'get' && ++snapshots === 2) await group.put('k79', 'later');
-        // The store fails during the first pass, after the column family of the row has been compared.
-        hasFailed ||=
-          event.endsWith('failed') && call.kind === 'digest' && call.family !== FAMILY_DEFAULT;
-        if (hasFailed && node === addressOf(follower)) return undefined;
-        const isSilent =
-          event === 'leaderless' || (event === 'unreadable' && node === addressOf(follower));
-        return snapshots > 1 && isSilent ? undefined : nodes.send(node, call);
-      };
-      // Nothing else advances the time while the comparison waits for a silent node.
-      const clock = Object.assign(Object.create(null) as typeof group.clock, {
-        nowMs: () => group.clock.nowMs(),
-        monotonicMs: () => group.clock.monotonicMs(),
-        sleep: (ms: number) => group.pass(10 * ms),
-      });
-      const { replicas } = await digestRegions(clock, { ...nodes, send }, [1], {});
-      const differing = replicas.filter(({ difference }) => difference !== undefined);
-      expect(differing.map(({ storeId }) => storeId)).toEqual([follower]);
-    },
-  );
+  it.each([
+    'overwritten',
+    'unreadable',
+    'leaderless',
+    'on a store that has already failed',
+    'on the only store that has not failed',
+  ])('still report a row that is %s when its difference is to be confirmed', async (event) => {
+    await using group = await started(5);
+    const follower = IDS.find((id) => id !== group.leader()?.store.options.storeId) as number;
+    const { db } = group.stores.get(follower) as { db: { db: Db } };
+    await group.until(() => [...db.db.versions('k79')].length > 0);
+    await db.db.put('k79', 'changed', { version: [...db.db.versions('k79')][0]?.version ?? 0 });
+    const nodes = nodesOf(group, () => Promise.resolve());
+    let [snapshots, hasFailed] = [0, false];
+    const send: DigestNodes['send'] = async (node, call) => {
+      if (call.kind === 'get' && ++snapshots === 2) await group.put('k79', 'later');
+      // The stores fail during the first pass, after the column family of the row has been compared.
+      hasFailed ||=
+        event.endsWith('failed') && call.kind === 'digest' && call.family !== FAMILY_DEFAULT;
+      const isFollower = node === addressOf(follower);
+      const isFailing = event.includes('only') ? !isFollower && call.kind === 'digest' : isFollower;
+      if (hasFailed && isFailing) return undefined;
+      const isSilent = event === 'leaderless' || (event === 'unreadable' && isFollower);
+      return snapshots > 1 && isSilent ? undefined : nodes.send(node, call);
+    };
+    // Nothing else advances the time while the comparison waits for a silent node.
+    const clock = Object.assign(Object.create(null) as typeof group.clock, {
+      nowMs: () => group.clock.nowMs(),
+      monotonicMs: () => group.clock.monotonicMs(),
+      sleep: (ms: number) => group.pass(10 * ms),
+    });
+    const { replicas } = await digestRegions(clock, { ...nodes, send }, [1], {});
+    const differing = replicas.filter(({ difference }) => difference !== undefined);
+    expect(differing.map(({ storeId }) => storeId)).toEqual([follower]);
+  });
 
   it('are refused for a time that is too long ago', async () => {
     await using group = await started(3);
