@@ -20,7 +20,7 @@ it.runIf(hasOptional('a loop-mounted ext4 image', obstacle === undefined))(
   DRIVER_TIMEOUT,
   async () => {
     const output = await runDriver('chaos --seconds 0 --only power --no-log-syncs').catch(
-      (error) => error.message,
+      (error: unknown) => (error as Error).message,
     );
     const kept = /^The logs and workdirs are in (.+)$/m.exec(output)?.[1];
     if (kept !== undefined) rmSync(kept, { recursive: true });
