@@ -47,26 +47,24 @@ describe('a cluster with several regions', () => {
     }
   });
 
-  it('has rows in all of them, each with a leader', async () => {
+  it('has rows in all of them, each with a leader', () => {
     const cluster = ['--cluster', addresses('store')];
     const keys = ['apple', 'grape', 'melon', 'zebra'];
     for (const key of keys) expect(nokv(['put', key, `${key}!`, ...cluster]).status).toBe(0);
     const scan = nokv(['scan', ...cluster]);
     expect(scan.stdout.match(/\w+!/g)).toEqual(keys.map((key) => `${key}!`));
-    // PD balances the leaders, and may undo the transfer before another command has started. So this process reads the status.
-    const second = addresses('store').split(',')[1]!;
-    const roleAfterTransfer = async () => {
-      nokvData('regions', 'transfer-leader', '--region', '3', '--to', '2', ...cluster);
-      const { regions } = await new ClusterAdmin([]).nodeStatus(second);
-      return regions.find(({ regionId }) => regionId === 3)?.role;
-    };
-    await expect.poll(roleAfterTransfer).toBe('leader');
+    // PD balances the leaders, and could undo the transfer before the next command has started.
+    const members = ['pd-1', 'pd-2', 'pd-3'];
+    for (const member of members) nokvData('cluster', 'stop', member, '--home', home);
+    nokvData('regions', 'transfer-leader', '--region', '3', '--to', '2', ...cluster);
     const { regions } = nokvData('regions', ...cluster) as { regions: readonly object[] };
+    for (const member of members) nokvData('cluster', 'start', member, '--home', home);
+    expect(nokv(['cluster', 'health', '--wait', '20s', '--home', home]).status).toBe(0);
     const key = (text: string): string => Buffer.from(text).toString('base64');
     expect(regions).toMatchObject([
       { id: 1, start_key: '', end_key: key('f'), leader_store_id: expect.any(Number) },
       { id: 2, start_key: key('f'), end_key: key('m'), leader_store_id: expect.any(Number) },
-      { id: 3, start_key: key('m'), end_key: key('t'), leader_store_id: expect.any(Number) },
+      { id: 3, start_key: key('m'), end_key: key('t'), leader_store_id: 2 },
       { id: 4, start_key: key('t'), end_key: '', leader_store_id: expect.any(Number) },
     ]);
     expect(nokv(['regions', ...cluster, '--region', '3']).stdout).toMatch(/^3 +m +t .*1, 2, 3/m);
