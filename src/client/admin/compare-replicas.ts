@@ -41,17 +41,21 @@ interface Replica {
   problem: string;
 }
 
+type PageTotals = ReadonlyMap<Replica, RowTotals>;
+
 const ANY_ROWS = Number.MAX_SAFE_INTEGER;
 /** The page sizes, in rows, by which a mismatch is narrowed down step by step. */
 const NARROWING_PAGE_ROWS = [1024, 32, 1] as const;
 
 /**
  * Returns one digest for each of `replicas`, in order. `onPage` is awaited before each page, with the bytes hashed so far.
+ * `settle` is called when a page differs. It returns true if writes in flight may be the cause, and further reads will wait for them.
  * @throws NokvError NOKV_CHANGED if the snapshot has become older than the versions that the stores keep
  */
 export async function compareReplicas(
   replicas: readonly PageReader[],
   onPage: (bytes: number) => Promise<void>,
+  settle: () => Promise<boolean> = () => Promise.resolve(false),
 ): Promise<readonly ReplicaDigest[]> {
   const all = replicas.map((read): Replica => {
     return { read, families: { ...EMPTY_TOTALS }, difference: undefined, problem: '' };
@@ -61,7 +65,7 @@ export async function compareReplicas(
     let start: Uint8Array | undefined;
     do {
       await onPage(bytes);
-      const page = await comparePage(all, { family, start, end: undefined });
+      const page = await comparePage(all, { family, start, end: undefined }, settle);
       if (page === undefined) return all;
       bytes += page.totals.bytes;
       start = page.next;
@@ -74,20 +78,16 @@ export async function compareReplicas(
 async function comparePage(
   all: readonly Replica[],
   span: RowRange,
+  settle: () => Promise<boolean>,
 ): Promise<DigestPage | undefined> {
   const first = all.find(({ problem }) => problem === '');
   if (first === undefined) return undefined;
   const page = await tryReplica(first, () => readPage(first, span, ANY_ROWS));
-  if (page === undefined) return comparePage(all, span);
+  if (page === undefined) return comparePage(all, span, settle);
   const whole = { ...span, end: page.next };
-  const found = new Map<Replica, RowTotals>([[first, page.totals]]);
-  await Promise.all(
-    all.map(async (replica) => {
-      if (replica === first || replica.problem !== '') return;
-      const totals = await tryReplica(replica, () => readRange(replica, whole));
-      if (totals !== undefined) found.set(replica, totals);
-    }),
-  );
+  const rest = all.filter((replica) => replica !== first && replica.problem === '');
+  const unconfirmed = new Map([[first, page.totals], ...(await readFromEach(rest, whole))]);
+  const found = await confirmed(unconfirmed, whole, settle);
   const [good, others] = majorityOf(found);
   const name = publicFamilyOf(span.family);
   for (const [{ families }, totals] of found) families[name] = sumOf(families[name], totals);
@@ -97,8 +97,32 @@ async function comparePage(
   return page;
 }
 
+/** Returns the totals of the replicas that have answered, in their order. */
+async function readFromEach(replicas: readonly Replica[], span: RowRange): Promise<PageTotals> {
+  const all = await Promise.all(replicas.map((one) => tryReplica(one, () => readRange(one, span))));
+  return new Map(all.flatMap((totals, i) => (totals ? [[replicas[i] as Replica, totals]] : [])));
+}
+
+/** Reads a page again if it shows a new difference. The first result stands unless all its replicas answer again. */
+async function confirmed(
+  found: PageTotals,
+  span: RowRange,
+  settle: () => Promise<boolean>,
+): Promise<PageTotals> {
+  const [, others] = majorityOf(found);
+  try {
+    if (others.every(({ difference }) => difference !== undefined) || !(await settle()))
+      return found;
+    const again = await readFromEach([...found.keys()], span);
+    return again.size === found.size ? again : found;
+  } catch (error) {
+    if (error instanceof NokvError && error.code !== 'NOKV_EPOCH') return found;
+    throw error;
+  }
+}
+
 /** Returns a replica of the largest agreeing group, which in a tie is the earliest group, and all replicas outside that group. */
-function majorityOf(found: ReadonlyMap<Replica, RowTotals>): [Replica, readonly Replica[]] {
+function majorityOf(found: PageTotals): [Replica, readonly Replica[]] {
   const groups = new Map<string, Replica[]>();
   for (const [replica, totals] of found) {
     const text = digestText(totals);

@@ -141,16 +141,15 @@ export async function digestRegions(
       timeMs = Math.max(clusterMs, snapshot.at.timeMs);
       isOneMoment = false;
     };
-    const digests = await compareReplicas(readers, onPage);
-    const compareAgain = async (): Promise<readonly ReplicaDigest[]> => {
+    const includeWritesInFlight = async (): Promise<boolean> => {
       const later = await reader.snapshot(first.region.regionId);
-      if (later.at.version <= snapshot.at.version) return digests;
-      // The replicas must first apply the writes in flight. The version does not rise, so that no later write can hide a difference.
+      if (later.at.version <= snapshot.at.version) return false;
+      // The replicas must reach the later applied index. The version does not rise, so that no later write can hide a difference.
       version = Math.min(version, later.at.version);
       snapshot = { ...later, takenMs: snapshot.takenMs };
-      return compareReplicas(readers, onPage);
+      return true;
     };
-    const results = await confirmed(digests, compareAgain);
+    const results = await compareReplicas(readers, onPage, includeWritesInFlight);
     earlierBytes += regionBytes;
     for (const [i, store] of stores.entries()) {
       replicas.push({ ...(results[i] as ReplicaDigest), ...store });
@@ -166,30 +165,6 @@ export async function digestRegions(
  */
 function versionOf({ version, timeMs }: ReadSnapshot): number {
   return Math.max(version, timestampOf(timeMs) - 1);
-}
-
-/** Repeats a comparison that has found a difference. Only a second pass that reads the same replicas to the end refutes it. */
-async function confirmed(
-  digests: readonly ReplicaDigest[],
-  compareAgain: () => Promise<readonly ReplicaDigest[]>,
-): Promise<readonly ReplicaDigest[]> {
-  if (digests.every(({ difference }) => difference === undefined)) return digests;
-  try {
-    const again = await compareAgain();
-    // The second pass may miss only a replica that has failed in the first one without showing a difference.
-    const isComplete = digests.every(
-      ({ problem, difference }, i) =>
-        again[i]?.problem === '' || (problem !== '' && difference === undefined),
-    );
-    // The replicas that have differed prove nothing without another one to compare them with.
-    const hasReference =
-      again.every(({ problem }) => problem === '') ||
-      digests.some(({ difference }, i) => difference === undefined && again[i]?.problem === '');
-    return isComplete && hasReference ? again : digests;
-  } catch (error) {
-    if (error instanceof NokvError && error.code !== 'NOKV_EPOCH') return digests;
-    throw error;
-  }
 }
 
 function totalsOf(replicas: readonly NodeDigest[]): FamilyTotals | undefined {

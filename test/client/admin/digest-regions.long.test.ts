@@ -33,6 +33,25 @@ const textOf = (families: FamilyTotals | undefined): string =>
 const compare = (group: StoreGroup, asOf?: number, onDigest = () => Promise.resolve()) =>
   digestRegions(group.clock, nodesOf(group, onDigest), [1], { asOf });
 
+/** Changes the last row on one store. */
+async function corrupt(group: StoreGroup, storeId: number): Promise<void> {
+  const { db } = group.stores.get(storeId) as { db: { db: Db } };
+  // A follower learns of the last commit only with the next tick.
+  await group.until(() => [...db.db.versions('k79')].length > 0);
+  await db.db.put('k79', 'changed', { version: [...db.db.versions('k79')][0]?.version ?? 0 });
+}
+
+async function differingStores(group: StoreGroup, nodes: DigestNodes): Promise<number[]> {
+  // Nothing else advances the time while the comparison waits for a silent node.
+  const clock = Object.assign(Object.create(null) as typeof group.clock, {
+    nowMs: () => group.clock.nowMs(),
+    monotonicMs: () => group.clock.monotonicMs(),
+    sleep: (ms: number) => group.pass(10 * ms),
+  });
+  const { replicas } = await digestRegions(clock, nodes, [1], {});
+  return replicas.filter((one) => one.difference !== undefined).map(({ storeId }) => storeId);
+}
+
 describe('digests of a cluster', () => {
   it('equal those of the underlying databases, at a snapshot before later writes', async () => {
     await using group = await started(1);
@@ -59,11 +78,7 @@ describe('digests of a cluster', () => {
     await using group = await started(2);
     const leader = group.leader()?.store.options.storeId ?? 0;
     const follower = IDS.find((id) => id !== leader) as number;
-    const { db } = group.stores.get(follower) as { db: { db: Db } };
-    // A follower learns of the last commit only with the next tick.
-    await group.until(() => [...db.db.versions('k79')].length > 0);
-    const [row] = [...db.db.versions('k79')];
-    await db.db.put('k79', 'changed', { version: row?.version ?? 0 });
+    await corrupt(group, follower);
     let [calls, writes] = [0, 0];
     const found = await compare(group, undefined, async () => {
       // Two pages of all three.
@@ -108,6 +123,7 @@ describe('digests of a cluster', () => {
 
   it.each([
     'overwritten',
+    'overwritten while the snapshot becomes old',
     'unreadable',
     'leaderless',
     'on a store that has already failed',
@@ -115,14 +131,15 @@ describe('digests of a cluster', () => {
   ])('still report a row that is %s when its difference is to be confirmed', async (event) => {
     await using group = await started(5);
     const follower = IDS.find((id) => id !== group.leader()?.store.options.storeId) as number;
-    const { db } = group.stores.get(follower) as { db: { db: Db } };
-    await group.until(() => [...db.db.versions('k79')].length > 0);
-    await db.db.put('k79', 'changed', { version: [...db.db.versions('k79')][0]?.version ?? 0 });
+    await corrupt(group, follower);
     const nodes = nodesOf(group, () => Promise.resolve());
     let [snapshots, hasFailed] = [0, false];
     const send: DigestNodes['send'] = async (node, call) => {
-      if (call.kind === 'get' && ++snapshots === 2) await group.put('k79', 'later');
-      // The stores fail during the first pass, after the column family of the row has been compared.
+      if (call.kind === 'get' && ++snapshots === 2) {
+        await group.put('k79', 'later');
+        if (event.endsWith('old')) await group.pass(421_000);
+      }
+      // The stores fail after the column family of the row has been compared.
       hasFailed ||=
         event.endsWith('failed') && call.kind === 'digest' && call.family !== FAMILY_DEFAULT;
       const isFollower = node === addressOf(follower);
@@ -131,15 +148,25 @@ describe('digests of a cluster', () => {
       const isSilent = event === 'leaderless' || (event === 'unreadable' && isFollower);
       return snapshots > 1 && isSilent ? undefined : nodes.send(node, call);
     };
-    // Nothing else advances the time while the comparison waits for a silent node.
-    const clock = Object.assign(Object.create(null) as typeof group.clock, {
-      nowMs: () => group.clock.nowMs(),
-      monotonicMs: () => group.clock.monotonicMs(),
-      sleep: (ms: number) => group.pass(10 * ms),
-    });
-    const { replicas } = await digestRegions(clock, { ...nodes, send }, [1], {});
-    const differing = replicas.filter(({ difference }) => difference !== undefined);
-    expect(differing.map(({ storeId }) => storeId)).toEqual([follower]);
+    expect(await differingStores(group, { ...nodes, send })).toEqual([follower]);
+  });
+
+  it('are not refuted by a replica that has missed the differing page', async () => {
+    await using group = await started(5);
+    const leader = group.leader()!.store.options.storeId;
+    const [absent, other] = IDS.filter((id) => id !== leader);
+    await corrupt(group, leader);
+    const nodes = nodesOf(group, () => Promise.resolve());
+    let [snapshots, hasFailed] = [0, false];
+    const send: DigestNodes['send'] = async (node, call) => {
+      if (call.kind === 'get' && ++snapshots === 2) await group.put('other', 'later');
+      hasFailed ||= call.kind === 'digest' && call.family !== FAMILY_DEFAULT;
+      const isSilent =
+        node === addressOf(absent!) ? snapshots === 1 : hasFailed && node === addressOf(leader);
+      return call.kind === 'digest' && isSilent ? undefined : nodes.send(node, call);
+    };
+    // In a tie, the leader counts as the reference.
+    expect(await differingStores(group, { ...nodes, send })).toEqual([other]);
   });
 
   it('are refused for a time that is too long ago', async () => {
