@@ -5,6 +5,9 @@
  * A reservation covers what the failed attempts have read and written, and what the running attempt has touched so far. A scan counts
  * up to its bound and not only up to its last row, because the next attempt may find other rows, such as a new head of a queue.
  *
+ * Some transactions keep losing all the same: on a key that they derive from a read and touch only after an await, or because writes of
+ * other keys exceed the history. Such a transaction then reserves all keys, which no write can evade.
+ *
  * A reservation is only advice, and the commit is validated as usual. See docs/internals/waiting.md.
  */
 import { compareArrays } from '../../base/bytes/bytes.js';
@@ -18,6 +21,8 @@ import { keyText, type WriteSet } from './write-set.js';
 
 /** A reservation remembers at most this many keys of failed attempts, and as many ranges. */
 const REMEMBERED_MAX = 100_000;
+/** A transaction reserves all keys once it has lost this many attempts within their leases. */
+const LOSSES_MAX = 2;
 /** The longest lease, which bounds the time for which a write can wait for a reservation. */
 const LEASE_MS_MAX = 5000;
 
@@ -49,6 +54,8 @@ export class Reservation implements ReservedKeys {
   #startedMs = 0;
   /** The longest attempt so far. One that ran under the reservation does not count, because it may have waited for its own lease. */
   #attemptMs = 0;
+  /** The attempts that have lost although the reservation was in force. */
+  #losses = 0;
 
   /** Called when an attempt begins. If the reservation is in force, its lease starts now. */
   begin(attempt: Footprint, isInForce: boolean, nowMs: number): void {
@@ -68,6 +75,7 @@ export class Reservation implements ReservedKeys {
   /** Adds the dependencies of an attempt that has had a conflict. */
   remember({ writes, reads, scanned }: Footprint, nowMs: number): void {
     this.#attemptMs = Math.max(this.#attemptMs, nowMs - this.#startedMs);
+    if (this.attempt !== undefined && nowMs < this.untilMs) this.#losses++;
     const keys = (this.#keys ??= new Set());
     const add = (text: string): void => {
       if (keys.size < REMEMBERED_MAX) keys.add(text);
@@ -80,7 +88,13 @@ export class Reservation implements ReservedKeys {
     this.#spans = mergeSpans(spans).slice(0, REMEMBERED_MAX);
   }
 
+  /** A function that has outlasted a lease probably awaits a write of another key, which must then be able to pass. */
+  get #coversAll(): boolean {
+    return this.#losses >= LOSSES_MAX && !this.hasOverrun;
+  }
+
   coversKey({ bytes, length }: KeyBuffer): boolean {
+    if (this.#coversAll) return true;
     const text = keyText(bytes, 0, length);
     if (this.#keys?.has(text) === true || spanOf(this.#spans, bytes, 0, length) !== undefined)
       return true;
@@ -95,6 +109,7 @@ export class Reservation implements ReservedKeys {
 
   coversRange(lower: Uint8Array, upper: Uint8Array): boolean {
     if (compareArrays(lower, upper) >= 0) return false;
+    if (this.#coversAll) return true;
     const range = { lower, upper };
     const [from, to] = [keyText(lower, 0, lower.length), keyText(upper, 0, upper.length)];
     if (meetsSpans(this.#spans, range)) return true;

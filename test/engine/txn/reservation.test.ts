@@ -144,6 +144,38 @@ it.each(['serializable', 'snapshot'] as const)(
   },
 );
 
+it('commits a transaction that awaits I/O before it reads a moving key', async () => {
+  const opened = await openSim();
+  const { db, env } = opened;
+  const advance = (): Promise<unknown> => {
+    const head = numberAt(db, 'head');
+    return Promise.all([db.put(jobKey(head), 'done'), db.put('head', String(head + 1))]);
+  };
+  let attempts = 0;
+  const slow = async (txn: Transaction): Promise<void> => {
+    attempts++;
+    const head = numberAt(txn, 'head');
+    await env.clock.sleep(IO_MS);
+    txn.put('seen', txn.get(jobKey(head)) ?? '');
+  };
+  expect(await beside(opened, advance, () => db.transaction(slow))).toBeLessThanOrEqual(IO_MS);
+  expect(attempts).toBe(5);
+});
+
+it('commits a transaction whose history is exceeded by writes of other keys', async () => {
+  const opened = await openSim({ transactionHistoryBytes: 65_536, memtableBytes: 8 << 20 });
+  const { db, env } = opened;
+  let [written, attempts] = [0, 0];
+  const flood = (): Promise<unknown> => times(200, () => db.put(`${written++}`.padEnd(500), ''));
+  const slow = async (txn: Transaction): Promise<void> => {
+    attempts++;
+    await env.clock.sleep(IO_MS);
+    txn.put('n', String(numberAt(txn, 'n') + 1));
+  };
+  await beside(opened, flood, () => db.transaction(slow));
+  expect([attempts, numberAt(db, 'n')]).toEqual([5, 1]);
+});
+
 it('commits a transaction that is much slower than its first attempt', async () => {
   const opened = await openSim();
   const { db, env } = opened;
