@@ -46,7 +46,7 @@ export interface NodeDigest extends ReplicaDigest {
 export interface ClusterDigest {
   /** The digests cover the rows that have not expired at this wall time, in milliseconds. */
   readonly asOf: number;
-  /** False if a region took so long that it had to continue at a newer snapshot. */
+  /** False if a region took so long that it had to continue at a newer snapshot. Writes in flight at the start may count either way. */
   readonly isOneMoment: boolean;
   /** The sum over one healthy replica of each region. Undefined if some region has no healthy replica. */
   readonly families: FamilyTotals | undefined;
@@ -127,10 +127,11 @@ export async function digestRegions(
     const stores = replicasOf(first);
     let [snapshot, timeMs, regionBytes] = [first, clusterMs, 0];
     let version = versionOf(first.at);
+    // Every page states the first epoch, so that the stores report a split or merge that precedes a later snapshot.
     const readers = stores.map(
       ({ node }): PageReader =>
         (...page) =>
-          reader.page(node, snapshot, { version, timeMs }, ...page),
+          reader.page(node, first.region, snapshot.region.applied, { version, timeMs }, ...page),
     );
     const onPage = async (bytes: number): Promise<void> => {
       regionBytes = bytes;
@@ -243,7 +244,8 @@ class RegionReader {
   /** Reads one page from a replica, and waits if the replica lags or restarts. `timeMs` is the cluster time for expiry. */
   async page(
     node: string,
-    { region: { regionId, rangeVersion, applied } }: RegionSnapshot,
+    { regionId, rangeVersion }: RegionStatus,
+    applied: number,
     { version, timeMs }: Pick<ReadSnapshot, 'version' | 'timeMs'>,
     ...[family, { start, end }, rowsMax]: Parameters<PageReader>
   ): ReturnType<PageReader> {

@@ -169,6 +169,25 @@ describe('digests of a cluster', () => {
     expect(await differingStores(group, { ...nodes, send })).toEqual([other]);
   });
 
+  it('keep to the first epoch, so that the stores report a split during a confirmation', async () => {
+    await using group = await started(5);
+    await corrupt(group, IDS[0]!);
+    const nodes = nodesOf(group, () => Promise.resolve());
+    const epochs = new Set<number | undefined>();
+    let snapshots = 0;
+    const send: DigestNodes['send'] = async (node, call, request) => {
+      if (call.kind === 'get' && ++snapshots === 2) await group.put('other', 'later');
+      if (call.kind === 'digest') epochs.add(request?.rangeVersion);
+      const response = await nodes.send(node, call);
+      if (snapshots < 2 || response?.result?.kind !== 'status') return response;
+      const { status } = response.result;
+      const regions = status.regions.map((region) => ({ ...region, rangeVersion: 100 }));
+      return { ...response, result: { ...response.result, status: { ...status, regions } } };
+    };
+    await differingStores(group, { ...nodes, send });
+    expect([snapshots, epochs.size]).toEqual([2, 1]);
+  });
+
   it('are refused for a time that is too long ago', async () => {
     await using group = await started(3);
     const asOf = group.clock.nowMs();
