@@ -231,12 +231,13 @@ export class Oracle implements TransactionHost {
     const { readVersion } = settings;
     const state = this.#host.state();
     let conflict = findConflict(this.#recent, snapshot.seq, writes, reads);
+    const hasLost = conflict !== undefined;
     if (conflict === undefined && readVersion !== undefined && state !== undefined)
       conflict = findNewerVersion(state, snapshot.seq, readVersion, writes, reads);
     conflict ??= findYield(ticket, snapshot.seq, transaction);
     if (conflict === undefined) return;
     if (ticket !== undefined) wantContendedKeys(ticket, this.#recent, snapshot.seq, transaction);
-    transaction.reservation?.remember(transaction, this.lines.clock.monotonicMs());
+    transaction.reservation?.remember(transaction, hasLost, this.lines.clock.monotonicMs());
     this.counters.conflicts++;
     throw conflict;
   }

@@ -21,8 +21,6 @@ import { keyText, type WriteSet } from './write-set.js';
 
 /** A reservation remembers at most this many keys of failed attempts, and as many ranges. */
 const REMEMBERED_MAX = 100_000;
-/** A transaction reserves all keys once it has lost this many attempts within their leases. */
-const LOSSES_MAX = 2;
 /** The longest lease, which bounds the time for which a write can wait for a reservation. */
 const LEASE_MS_MAX = 5000;
 
@@ -45,6 +43,10 @@ export class Reservation implements ReservedKeys {
   untilMs = Infinity;
   /** True if an attempt has outlasted the lease. */
   hasOverrun = false;
+  /** The attempts that have lost to another write although the reservation was in force. */
+  losses = 0;
+  /** True if the reservation is for all keys. It changes only while nothing is reserved. */
+  coversAll = false;
   /** The attempt that runs under this reservation. Undefined while nothing is reserved. */
   attempt: Footprint | undefined = undefined;
   /** Encoded keys as latin-1 strings. Undefined before the first conflict, which most transactions never have. */
@@ -54,8 +56,6 @@ export class Reservation implements ReservedKeys {
   #startedMs = 0;
   /** The longest attempt so far. One that ran under the reservation does not count, because it may have waited for its own lease. */
   #attemptMs = 0;
-  /** The attempts that have lost although the reservation was in force. */
-  #losses = 0;
 
   /** Called when an attempt begins. If the reservation is in force, its lease starts now. */
   begin(attempt: Footprint, isInForce: boolean, nowMs: number): void {
@@ -72,10 +72,10 @@ export class Reservation implements ReservedKeys {
     this.untilMs = Infinity;
   }
 
-  /** Adds the dependencies of an attempt that has had a conflict. */
-  remember({ writes, reads, scanned }: Footprint, nowMs: number): void {
+  /** Adds the dependencies of an attempt that has had a conflict. `hasLost` is true if a concurrent write has caused it. */
+  remember({ writes, reads, scanned }: Footprint, hasLost: boolean, nowMs: number): void {
     this.#attemptMs = Math.max(this.#attemptMs, nowMs - this.#startedMs);
-    if (this.attempt !== undefined && nowMs < this.untilMs) this.#losses++;
+    if (hasLost && this.attempt !== undefined && nowMs < this.untilMs) this.losses++;
     const keys = (this.#keys ??= new Set());
     const add = (text: string): void => {
       if (keys.size < REMEMBERED_MAX) keys.add(text);
@@ -88,13 +88,8 @@ export class Reservation implements ReservedKeys {
     this.#spans = mergeSpans(spans).slice(0, REMEMBERED_MAX);
   }
 
-  /** A function that has outlasted a lease probably awaits a write of another key, which must then be able to pass. */
-  get #coversAll(): boolean {
-    return this.#losses >= LOSSES_MAX && !this.hasOverrun;
-  }
-
   coversKey({ bytes, length }: KeyBuffer): boolean {
-    if (this.#coversAll) return true;
+    if (this.coversAll) return true;
     const text = keyText(bytes, 0, length);
     if (this.#keys?.has(text) === true || spanOf(this.#spans, bytes, 0, length) !== undefined)
       return true;
@@ -109,7 +104,7 @@ export class Reservation implements ReservedKeys {
 
   coversRange(lower: Uint8Array, upper: Uint8Array): boolean {
     if (compareArrays(lower, upper) >= 0) return false;
-    if (this.#coversAll) return true;
+    if (this.coversAll) return true;
     const range = { lower, upper };
     const [from, to] = [keyText(lower, 0, lower.length), keyText(upper, 0, upper.length)];
     if (meetsSpans(this.#spans, range)) return true;

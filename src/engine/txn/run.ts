@@ -17,6 +17,9 @@ export interface TransactionOptions extends UpdateOptions {
   readonly retries?: number;
 }
 
+/** A transaction reserves all keys once it has lost this often in spite of its reservation. */
+const LOSSES_MAX = 2;
+
 const RUN_NAMES = new Set([
   'isolation',
   'timeoutMs',
@@ -72,6 +75,8 @@ export async function runTransaction<T>(
       // A reservation can stall other writes, so the first retry relies on its turn alone. A function that has outlasted a lease
       // probably awaits a write that its own reservation stalls, and would do so again. The last attempt has nothing else to try.
       const reserves = retry === plan.retries || (retry > 1 && !reservation.hasOverrun);
+      // The last attempt never reserves all keys, because it would fail if its function awaits a write of any key.
+      reservation.coversAll = retry < plan.retries && reservation.losses >= LOSSES_MAX;
       return reserves ? oracle.reserve(reservation) : oracle.untilVisible();
     },
   };

@@ -176,6 +176,33 @@ it('commits a transaction whose history is exceeded by writes of other keys', as
   expect([attempts, numberAt(db, 'n')]).toEqual([5, 1]);
 });
 
+it('stalls no write of another key for conflicts that no reservation can prevent', async () => {
+  const opened = await openSim();
+  const { db, env } = opened;
+  await db.put('n', '1', { version: 100 });
+  const stale = async (txn: Transaction): Promise<void> => {
+    txn.put('n', String(numberAt(txn, 'n') + 1));
+    await env.clock.sleep(3 * IO_MS);
+  };
+  const failing = (): Promise<void> =>
+    expect(db.transaction(stale, { readVersion: 50 })).rejects.toThrow('version');
+  expect(await beside(opened, () => db.put('other', ''), failing)).toBeLessThan(IO_MS);
+});
+
+it('lets the last attempt await a write of another key, however often it has lost', async () => {
+  const { db, env } = await openSim();
+  let attempts = 0;
+  const audited = async (txn: Transaction): Promise<void> => {
+    const key = jobKey(attempts++ % 4);
+    await db.put('audit', '');
+    void db.put(key, 'rival');
+    await env.clock.sleep(IO_MS);
+    txn.put('seen', txn.get(key) ?? '');
+  };
+  await patiently(env.clock, 'the transaction', db.transaction(audited, { retries: 4 }));
+  expect(attempts).toBe(5);
+});
+
 it('commits a transaction that is much slower than its first attempt', async () => {
   const opened = await openSim();
   const { db, env } = opened;
