@@ -171,7 +171,7 @@ describe('digests of a cluster', () => {
 
   it('keep to the first epoch, so that the stores report a split during a confirmation', async () => {
     await using group = await started(5);
-    await corrupt(group, IDS[0]!);
+    await corrupt(group, IDS[0]);
     const nodes = nodesOf(group, () => Promise.resolve());
     const epochs = new Set<number | undefined>();
     let snapshots = 0;
