@@ -43,7 +43,11 @@ function keyOf(i: number): string {
 }
 
 export function test(run: Run, settings: Settings): Promise<void> {
-  const options = { stores: settings.nodes, regionBytes: parseBytes(settings.regionSize) };
+  const options = {
+    stores: settings.nodes,
+    regionBytes: parseBytes(settings.regionSize),
+    pdFlags: ['--dead-after', '1m'],
+  };
   return Testbed.use(run, options, async (bed) => {
     const connect = () => libraryOf(THIS_BUILD).connect(bed.cluster.addresses);
     const [filler, db] = [await connect(), await connect()];
