@@ -148,3 +148,22 @@ export function forSeeds(count: number, body: (random: Prng, seed: number) => vo
     }
   }
 }
+
+type Keyed = { readonly key: Uint8Array };
+
+/** Returns the index at which a backward move from `at` ends: the newest entry of the previous key, or -1. */
+export function previousKeyAt(entries: readonly Keyed[], at: number): number {
+  const newestAt = (index: number): number => {
+    const key = entries[index]?.key;
+    while (key && index > 0 && compareArrays(entries[index - 1]!.key, key) === 0) index--;
+    return index;
+  };
+  return newestAt(newestAt(at) - 1);
+}
+
+/** Returns what a backward pass shows: the newest entry of each key, in descending order of the keys. */
+export function newestBackwards<T extends Keyed>(entries: readonly T[]): T[] {
+  return entries
+    .filter(({ key }, i) => i === 0 || compareArrays(entries[i - 1]!.key, key) !== 0)
+    .reverse();
+}

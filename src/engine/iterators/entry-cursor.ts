@@ -3,6 +3,9 @@
  * tombstones, in internal order (encoded key ascending, version descending, sequence descending). Range tombstones are kept
  * separately.
  *
+ * Backward moves go from key to key, and stop at the newest entry of each. That entry usually decides the key, so a reverse scan does
+ * not depend on the number of older versions.
+ *
  * All calls are synchronous. While `valid` is true, the fields describe the current entry, and its buffers are *borrowed* until
  * the next move. Any move may throw CorruptionError. The position is then undefined until the next seek, seekBefore, first or
  * last.
@@ -27,13 +30,14 @@ export interface EntryCursor {
 
   /** To the first entry whose encoded key is >= the target (any byte string). */
   seek(key: Uint8Array, start: number, length: number): void;
-  /** To the last entry whose encoded key is < the target: the start of a reverse scan. */
+  /** To the newest entry of the last key that is < the target: the start of a reverse scan. */
   seekBefore(key: Uint8Array, start: number, length: number): void;
   first(): void;
+  /** To the newest entry of the last key. */
   last(): void;
   /** Requires valid. */
   next(): void;
-  /** Requires valid. */
+  /** To the newest entry of the previous key. Requires valid. */
   prev(): void;
   /** Forward over the remaining versions of the current key, to the newest entry of the next one. Requires valid. */
   nextKey(): void;

@@ -1,5 +1,6 @@
 /**
- * The merge of several sorted sources in internal order, in both directions.
+ * The merge of several sorted sources. A seek sets the direction, and only another seek changes it. The keys ascend or descend, but the
+ * entries of one key always come newest first.
  *
  * A loser tree: leaf i is source i, every inner node keeps the loser of the match below it, and the
  * overall winner is the current entry. Moving the winner replays the matches on its path only,
@@ -47,19 +48,8 @@ class Head {
   }
 }
 
-/** Internal order of two valid heads: negative when `a` comes first; zero for the identical entry. */
-function compareHeads(a: Head, b: Head): number {
-  const byKey = compareBytes(
-    a.keyBytes,
-    a.keyStart,
-    a.keyLength,
-    b.keyBytes,
-    b.keyStart,
-    b.keyLength,
-  );
-  if (byKey !== 0) return byKey;
-  if (a.version !== b.version) return b.version - a.version;
-  return b.seq - a.seq;
+function compareKeys(a: Head, b: Head): number {
+  return compareBytes(a.keyBytes, a.keyStart, a.keyLength, b.keyBytes, b.keyStart, b.keyLength);
 }
 
 function sameEntry(a: Head, b: Head): boolean {
@@ -128,51 +118,32 @@ export class MergingCursor implements EntryCursor {
     this.#rebuild(false);
   }
 
+  /** Moves to the next older entry of the key, or else to the following key in the direction of the merge. */
   next(): void {
     assert(this.valid, 'merging cursor: next needs a current entry');
-    if (!this.#forward) {
-      this.#turnForward();
-      return;
-    }
     const winner = this.#winner as Head;
     if (this.#hasTwin(winner)) {
       this.#skipTwins(winner);
       return;
     }
-    winner.source.next();
-    winner.load();
+    this.#step(winner);
     this.#settle(winner);
   }
 
   prev(): void {
-    assert(this.valid, 'merging cursor: prev needs a current entry');
-    if (this.#forward) {
-      this.#turnBackward();
-      return;
-    }
-    const winner = this.#winner as Head;
-    if (this.#hasTwin(winner)) {
-      this.#skipTwins(winner);
-      return;
-    }
-    winner.source.prev();
-    winner.load();
-    this.#settle(winner);
+    assert(!this.#forward, 'merging cursor: prev needs a backward seek');
+    this.nextKey();
   }
 
+  /** Moves to the newest entry of the following key in the direction of the merge. */
   nextKey(): void {
     assert(this.valid, 'merging cursor: nextKey needs a current entry');
-    if (!this.#forward) {
-      this.#leaveKey();
-      return;
-    }
     const winner = this.#winner as Head;
     if (this.#isKeyShared(winner)) {
       this.#leaveKey();
       return;
     }
-    winner.source.nextKey();
-    winner.load();
+    this.#stepKey(winner);
     this.#settle(winner);
   }
 
@@ -187,9 +158,10 @@ export class MergingCursor implements EntryCursor {
   #before(a: Head, b: Head): boolean {
     if (!a.valid) return false;
     if (!b.valid) return true;
-    const order = compareHeads(a, b);
-    if (order === 0) return a.order < b.order;
-    return this.#forward ? order < 0 : order > 0;
+    const byKey = compareKeys(a, b);
+    if (byKey !== 0) return this.#forward ? byKey < 0 : byKey > 0;
+    if (a.version !== b.version) return a.version > b.version;
+    return a.seq === b.seq ? a.order < b.order : a.seq > b.seq;
   }
 
   /** After a move of the winner: finds the new winner and shows it. */
@@ -273,17 +245,10 @@ export class MergingCursor implements EntryCursor {
 
   /** Moves every source that stands at the current key past it. */
   #leaveKey(): void {
-    const length = this.#saveKey();
-    if (!this.#forward) this.#turnForward();
-    const saved = this.#saved;
     let head = this.#winner as Head;
-    while (
-      head.valid &&
-      head.keyLength === length &&
-      equalBytes(saved, 0, head.keyBytes, head.keyStart, length)
-    ) {
-      head.source.nextKey();
-      head.load();
+    const length = this.#saveKey(head);
+    while (this.#isAtSaved(head, length)) {
+      this.#stepKey(head);
       if (this.#wins(head)) break; // past the key, and before every other source
       this.#replay(head);
       head = this.#winner as Head;
@@ -292,61 +257,36 @@ export class MergingCursor implements EntryCursor {
   }
 
   #skipTwins(winner: Head): void {
-    for (const head of this.#heads) {
-      if (head === winner || !sameEntry(winner, head)) continue;
-      this.#step(head.source);
-    }
-    this.#step(winner.source);
+    for (const head of this.#heads)
+      if (head !== winner && sameEntry(winner, head)) this.#step(head);
+    this.#step(winner);
     this.#rebuild(this.#forward);
   }
 
-  #step(source: EntryCursor): void {
-    if (this.#forward) source.next();
-    else source.prev();
+  /** Moves a source past its entry. */
+  #step(head: Head): void {
+    const length = this.#forward ? 0 : this.#saveKey(head);
+    head.source.next();
+    head.load();
+    if (this.#forward || this.#isAtSaved(head, length)) return;
+    // That was the oldest entry of the key in this source, which has therefore moved in the wrong direction.
+    head.source.seekBefore(this.#saved, 0, length);
+    head.load();
   }
 
-  /** From the last entry at or before the current one in every source, to the first one after it. */
-  #turnForward(): void {
-    const length = this.#saveKey();
-    for (const head of this.#heads) {
-      const source = head.source;
-      if (source.valid) source.next();
-      else source.first();
-      while (source.valid && this.#compareToSaved(source, length) <= 0) source.next();
-    }
-    this.#rebuild(true);
+  #stepKey(head: Head): void {
+    if (this.#forward) head.source.nextKey();
+    else head.source.prev();
+    head.load();
   }
 
-  #turnBackward(): void {
-    const length = this.#saveKey();
-    for (const head of this.#heads) {
-      const source = head.source;
-      if (source.valid) source.prev();
-      else source.last();
-      while (source.valid && this.#compareToSaved(source, length) >= 0) source.prev();
-    }
-    this.#rebuild(false);
+  #isAtSaved({ valid, keyBytes, keyStart, keyLength }: Head, length: number): boolean {
+    return valid && keyLength === length && equalBytes(this.#saved, 0, keyBytes, keyStart, length);
   }
 
-  /** Order of a source's entry against the entry this cursor showed when #saveKey was called. */
-  #compareToSaved(source: EntryCursor, length: number): number {
-    const byKey = compareBytes(
-      source.keyBytes,
-      source.keyStart,
-      source.keyLength,
-      this.#saved,
-      0,
-      length,
-    );
-    if (byKey !== 0) return byKey;
-    if (source.version !== this.version) return this.version - source.version;
-    return this.seq - source.seq;
-  }
-
-  #saveKey(): number {
-    const length = this.keyLength;
+  #saveKey({ keyBytes, keyStart, keyLength: length }: Head): number {
     if (this.#saved.length < length) this.#saved = new Uint8Array(2 * length);
-    copyBytes(this.keyBytes, this.keyStart, this.#saved, 0, length);
+    copyBytes(keyBytes, keyStart, this.#saved, 0, length);
     return length;
   }
 

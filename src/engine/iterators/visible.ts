@@ -4,12 +4,8 @@
  * For each key, the first entry in internal order with seq <= seqMax and version <= versionMax decides. The key is "gone" if that
  * entry is a delete, has expired at the snapshot's time, or is covered by a visible range tombstone. Otherwise the key is shown.
  *
- * Going forward, the deciding entry comes first and the rest of the key is skipped. In reverse, versions come oldest first, so
- * the cursor walks over all of them and must copy the last visible one. After a reverse move the merge is positioned before the
- * shown key, and changing direction needs a seek.
- *
- *     forward   k@9 k@7 k@2 | m@4      merge at the shown entry
- *     reverse   h@3 | k@2 k@7 k@9      merge at h@3, the shown entry is a copy
+ * In both directions the merge yields the entries of a key newest first, so the rest of a decided key is skipped. A change of direction
+ * needs a seek.
  *
  * `goneMax` limits how many gone keys forward moves may skip. At the limit the cursor stops, invalid, and `goOn` resumes the
  * move.
@@ -20,8 +16,9 @@
  * visible ones of every source, and may grow meanwhile.
  */
 import { assert } from '../../base/assert.js';
-import { compareBytes, copyBytes, EMPTY_BYTES, equalBytes } from '../../base/bytes/bytes.js';
+import { compareBytes, EMPTY_BYTES } from '../../base/bytes/bytes.js';
 import { KIND_DELETE, NO_EXPIRY } from '../entry.js';
+import { keySuccessor } from '../key.js';
 import type { TombstoneSet } from '../range-tombstones.js';
 import type { EntryCursor } from './entry-cursor.js';
 import type { MergingCursor } from './merging.js';
@@ -64,11 +61,8 @@ export class VisibleCursor implements EntryCursor {
   readonly #lower: Uint8Array | undefined;
   readonly #upper: Uint8Array | undefined;
   readonly #tombstones: readonly TombstoneSet[];
-  /** True while the merge stands at the shown entry, false while it stands before its key. */
+  /** The direction of the merge. */
   #forward = true;
-  /** The shown entry of a reverse move; the key also serves seeks. */
-  #key = EMPTY_BYTES;
-  #value = EMPTY_BYTES;
 
   constructor(merge: MergingCursor, options: VisibleCursorOptions) {
     this.#merge = merge;
@@ -88,7 +82,7 @@ export class VisibleCursor implements EntryCursor {
     } else {
       this.#merge.seek(key, start, length);
     }
-    this.#findForward();
+    this.#findRow(true);
   }
 
   seekBefore(key: Uint8Array, start: number, length: number): void {
@@ -99,7 +93,7 @@ export class VisibleCursor implements EntryCursor {
     } else {
       this.#merge.seekBefore(key, start, length);
     }
-    this.#findBackward();
+    this.#findRow(false);
   }
 
   first(): void {
@@ -107,7 +101,7 @@ export class VisibleCursor implements EntryCursor {
     const lower = this.#lower;
     if (lower === undefined) this.#merge.first();
     else this.#merge.seek(lower, 0, lower.length);
-    this.#findForward();
+    this.#findRow(true);
   }
 
   last(): void {
@@ -115,7 +109,7 @@ export class VisibleCursor implements EntryCursor {
     const upper = this.#upper;
     if (upper === undefined) this.#merge.last();
     else this.#merge.seekBefore(upper, 0, upper.length);
-    this.#findBackward();
+    this.#findRow(false);
   }
 
   next(): void {
@@ -124,28 +118,25 @@ export class VisibleCursor implements EntryCursor {
     if (this.#forward) {
       this.#merge.nextKey();
     } else {
-      this.#reserveKey(this.keyLength + 1); // the successor of the shown key: key, 0x00
-      this.#key[this.keyLength] = 0;
-      this.#merge.seek(this.#key, 0, this.keyLength + 1);
+      const target = keySuccessor(this.#copyOfKey());
+      this.#merge.seek(target, 0, target.length);
     }
-    this.#findForward();
+    this.#findRow(true);
   }
 
   prev(): void {
     assert(this.valid, 'visible cursor: prev needs a current entry');
     this.valid = false;
-    if (this.#forward) {
-      this.#saveKey(this.keyBytes, this.keyStart, this.keyLength);
-      this.#merge.seekBefore(this.#key, 0, this.keyLength);
-    }
-    this.#findBackward();
+    if (this.#forward) this.#merge.seekBefore(this.#copyOfKey(), 0, this.keyLength);
+    else this.#merge.prev();
+    this.#findRow(false);
   }
 
   /** Resumes a move that stopped at goneMax. Requires isAtGone, and that the caller has reset goneMax. */
   goOn(): void {
     // The current key has been reported already, so it does not count against the new limit.
     this.goneMax++;
-    this.#findForward();
+    this.#findRow(true);
   }
 
   /** One entry per key is shown, so this is `next`. */
@@ -158,31 +149,31 @@ export class VisibleCursor implements EntryCursor {
     this.#merge.close();
   }
 
-  /** Shows the first visible key from the merge's position on. Requires that it is not valid. */
-  #findForward(): void {
+  /** Shows the first visible key from the merge's position on. Requires that the cursor is not valid. */
+  #findRow(isForward: boolean): void {
     const merge = this.#merge;
-    const upper = this.#upper;
-    this.#forward = true;
+    const bound = isForward ? this.#upper : this.#lower;
+    this.#forward = isForward;
     this.isAtGone = false;
     while (merge.valid) {
-      if (
-        upper !== undefined &&
-        compareBytes(merge.keyBytes, merge.keyStart, merge.keyLength, upper, 0, upper.length) >= 0
-      ) {
-        break;
+      if (bound !== undefined) {
+        const order = compareBytes(
+          merge.keyBytes,
+          merge.keyStart,
+          merge.keyLength,
+          bound,
+          0,
+          bound.length,
+        );
+        if (isForward ? order >= 0 : order < 0) return;
       }
       if (merge.seq > this.#seqMax || merge.version > this.#versionMax) {
         merge.next();
       } else if (this.#isGone()) {
-        if (this.#stopsHere()) return;
+        if (isForward && this.#stopsHere()) return;
         merge.nextKey();
       } else {
-        this.keyBytes = merge.keyBytes;
-        this.keyStart = merge.keyStart;
-        this.valueBytes = merge.valueBytes;
-        this.valueStart = merge.valueStart;
-        this.#showRest();
-        this.valid = true;
+        this.#show();
         return;
       }
     }
@@ -197,48 +188,6 @@ export class VisibleCursor implements EntryCursor {
     this.keyLength = merge.keyLength;
     this.isAtGone = true;
     return true;
-  }
-
-  /** Shows the last visible key up to the merge's position, and leaves the merge before that key. As #findForward. */
-  #findBackward(): void {
-    const merge = this.#merge;
-    const lower = this.#lower;
-    this.#forward = false;
-    while (merge.valid) {
-      const length = merge.keyLength;
-      if (
-        lower !== undefined &&
-        compareBytes(merge.keyBytes, merge.keyStart, length, lower, 0, lower.length) < 0
-      ) {
-        break;
-      }
-      this.#saveKey(merge.keyBytes, merge.keyStart, length);
-      if (this.#decideBackward(length)) {
-        this.valid = true;
-        return;
-      }
-    }
-  }
-
-  /**
-   * Walks the versions of the saved key, oldest first, and returns true if the newest visible one is a live value.
-   * The cursor must stay invalid until the walk ends, because the move to a newer version may fail.
-   */
-  #decideBackward(length: number): boolean {
-    const merge = this.#merge;
-    let isShown = false;
-    do {
-      if (merge.seq <= this.#seqMax && merge.version <= this.#versionMax) {
-        isShown = !this.#isGone();
-        if (isShown) this.#showCopy();
-      }
-      merge.prev();
-    } while (
-      merge.valid &&
-      merge.keyLength === length &&
-      equalBytes(merge.keyBytes, merge.keyStart, this.#key, 0, length)
-    );
-    return isShown;
   }
 
   /** Returns true if the merge's entry, which decides its key, is a delete, expired or covered. */
@@ -262,39 +211,23 @@ export class VisibleCursor implements EntryCursor {
     return false;
   }
 
-  #showCopy(): void {
+  #show(): void {
     const merge = this.#merge;
-    const length = merge.valueLength;
-    if (this.#value.length < length)
-      this.#value = new Uint8Array(length + Math.min(length, 65_536));
-    copyBytes(merge.valueBytes, merge.valueStart, this.#value, 0, length);
-    this.keyBytes = this.#key;
-    this.keyStart = 0;
-    this.valueBytes = this.#value;
-    this.valueStart = 0;
-    this.#showRest();
-  }
-
-  #showRest(): void {
-    const merge = this.#merge;
+    this.keyBytes = merge.keyBytes;
+    this.keyStart = merge.keyStart;
     this.keyLength = merge.keyLength;
     this.version = merge.version;
     this.seq = merge.seq;
     this.kind = merge.kind;
     this.expiresAt = merge.expiresAt;
+    this.valueBytes = merge.valueBytes;
+    this.valueStart = merge.valueStart;
     this.valueLength = merge.valueLength;
+    this.valid = true;
   }
 
-  #saveKey(bytes: Uint8Array, start: number, length: number): void {
-    this.#reserveKey(length + 1);
-    copyBytes(bytes, start, this.#key, 0, length);
-  }
-
-  /** Keeps the key that is in the buffer. */
-  #reserveKey(length: number): void {
-    if (this.#key.length >= length) return;
-    const larger = new Uint8Array(2 * length);
-    larger.set(this.#key);
-    this.#key = larger;
+  /** A seek overwrites the memory of the shown key. */
+  #copyOfKey(): Uint8Array {
+    return this.keyBytes.slice(this.keyStart, this.keyStart + this.keyLength);
   }
 }

@@ -1,16 +1,12 @@
 /**
  * A cursor over a memtable that another thread writes, synchronized like a seqlock reader. If the index changed during a move,
- * the result is discarded and the move is retried from its starting entry, which never moves in memory. Each attempt must be
- * short, or a busy writer could starve it, so a long version chain is walked in steps.
+ * the result is discarded and the move is retried from its starting entry, which never moves in memory.
  */
 import { entryKeyLength, entryKeyStart } from '../entry.js';
 import type { ArtPath } from './art-path.js';
 import type { IndexGuard } from './index-guard.js';
 import { type EntrySource, MemtableCursor } from './memtable-cursor.js';
 import type { SkipListPath } from './skiplist.js';
-
-/** The number of chain entries walked between two checks of the guard. */
-export const CHAIN_STEPS = 64;
 
 export class GuardedCursor extends MemtableCursor {
   readonly #source: EntrySource;
@@ -36,8 +32,7 @@ export class GuardedCursor extends MemtableCursor {
   }
 
   override last(): void {
-    this.#move(0, () => super.lastKey());
-    this.#goToOldest();
+    this.#move(0, () => super.last());
   }
 
   override seek(key: Uint8Array, start: number, length: number): void {
@@ -45,8 +40,7 @@ export class GuardedCursor extends MemtableCursor {
   }
 
   override seekBefore(key: Uint8Array, start: number, length: number): void {
-    this.#move(0, () => super.seekKeyBefore(key, start, length));
-    this.#goToOldest();
+    this.#move(0, () => super.seekBefore(key, start, length));
   }
 
   override next(): void {
@@ -58,21 +52,7 @@ export class GuardedCursor extends MemtableCursor {
   }
 
   override prev(): void {
-    if (this.hasNewer) {
-      super.prev();
-      return;
-    }
-    this.#move(this.at, () => super.findNewer());
-    if (this.hasNewer) {
-      super.prev();
-      return;
-    }
-    this.#move(this.at, () => super.prevKey());
-    this.#goToOldest();
-  }
-
-  override prevKey(): void {
-    this.#move(this.at, () => super.prevKey());
+    this.#move(this.at, () => super.prev());
   }
 
   /** `from`: the entry that the move is relative to, or 0. */
@@ -96,16 +76,5 @@ export class GuardedCursor extends MemtableCursor {
     const { data, view } = this.#source;
     super.seek(data, entryKeyStart(view, at), entryKeyLength(view, at));
     this.standAt(at);
-  }
-
-  #goToOldest(): void {
-    const guard = this.#guard;
-    for (;;) {
-      const version = guard.begin();
-      const { at, newerCount } = this;
-      const isThere = this.goOlder(CHAIN_STEPS);
-      if (!guard.isStill(version)) this.standAt(at, newerCount);
-      else if (isThere) return;
-    }
   }
 }

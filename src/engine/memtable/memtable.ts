@@ -37,10 +37,13 @@ import type { MemtableKind, Options } from '../options.js';
 import { type Arena, ArenaPool } from './arena-pool.js';
 import { Art, artBytesFor } from './art.js';
 import { ArtPath } from './art-path.js';
-import { CHAIN_STEPS, GuardedCursor } from './guarded-cursor.js';
+import { GuardedCursor } from './guarded-cursor.js';
 import type { IndexGuard } from './index-guard.js';
 import { MemtableCursor } from './memtable-cursor.js';
 import { SkipList, skipListBytesFor, SkipListPath } from './skiplist.js';
+
+/** The number of chain entries that a lookup walks between two checks of the guard. */
+const CHAIN_STEPS = 64;
 
 /** Counts of a memtable; names and meaning as in TableMeta. */
 export interface MemtableMetrics {

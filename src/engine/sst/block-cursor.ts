@@ -56,6 +56,8 @@ export abstract class BlockCursor {
   protected nextAt = 0;
   /** The last entry parsed has the key of the one parsed before it in the block: it is an older version. */
   protected isSameKey = false;
+  /** True if the last backward move has ended at a restart point, where `isSameKey` is always false. */
+  protected isAtRestart = false;
 
   /** Added to stored sequence numbers. It is 0 except in external tables. */
   protected seqBase: number;
@@ -179,7 +181,9 @@ export abstract class BlockCursor {
       else high = middle - 1;
     }
     this.#toRestart(this.limit + RESTART_BYTES * low);
+    const restartAt = this.nextAt;
     while (this.parseEntry()) if (this.nextAt >= end) break;
+    this.isAtRestart = this.entryAt === restartAt;
     if (this.nextAt !== end) this.damaged('restart point is no entry');
     return true;
   }

@@ -68,6 +68,9 @@ export class TableCursor extends BlockCursor implements EntryCursor {
   #bytesSinceSeek = 0;
   /** The first block since the seek. */
   #seekBlock = -1;
+  /** The block and the offset in it at which the last backward move has ended. That entry is the newest of its key. */
+  #newestBlock = -1;
+  #newestAt = 0;
   #isClosed = false;
 
   /** Made by TableReader.newCursor. */
@@ -119,14 +122,9 @@ export class TableCursor extends BlockCursor implements EntryCursor {
     }
     this.valid = false;
     this.#enter(block, false);
-    if (!this.seekInBlock(key, start, length)) {
-      this.lastInBlock();
-      this.valid = true;
-    } else if (this.prevInBlock()) {
-      this.valid = true;
-    } else {
-      this.#enterPrevious();
-    }
+    if (!this.seekInBlock(key, start, length)) this.lastInBlock();
+    else if (!this.prevInBlock() && !this.#enterPrevious()) return;
+    this.#showNewest();
   }
 
   first(): void {
@@ -138,7 +136,8 @@ export class TableCursor extends BlockCursor implements EntryCursor {
   last(): void {
     this.#restartReadahead();
     this.#block = this.#index.count;
-    this.#enterPrevious();
+    this.valid = false;
+    if (this.#enterPrevious()) this.#showNewest();
   }
 
   next(): void {
@@ -146,7 +145,10 @@ export class TableCursor extends BlockCursor implements EntryCursor {
   }
 
   prev(): void {
-    if (!this.prevInBlock()) this.#enterPrevious();
+    this.valid = false;
+    if (this.#block !== this.#newestBlock || this.entryAt - this.blockStart !== this.#newestAt)
+      this.#seekOwnKey();
+    if (this.prevInBlock() || this.#enterPrevious()) this.#showNewest();
   }
 
   /** To the first entry of the next key: skips older versions of the current one. Requires valid. */
@@ -199,12 +201,34 @@ export class TableCursor extends BlockCursor implements EntryCursor {
     this.#enterNext();
   }
 
-  #enterPrevious(): void {
-    this.valid = false;
-    if (this.#block <= 0) return;
+  /** Moves to the last entry of the previous block, and returns false if there is none. */
+  #enterPrevious(): boolean {
+    if (this.#block <= 0) return false;
     this.#enter(this.#block - 1, false);
     this.lastInBlock();
+    return true;
+  }
+
+  /** Ends a backward move, which has arrived at the oldest entry of a key, at the newest entry of that key. */
+  #showNewest(): void {
+    const isFirstInBlock = this.entryAt === this.entriesStart;
+    const mayHaveNewer = isFirstInBlock
+      ? this.#block > 0 && this.#index.continues[this.#block - 1] === 1
+      : this.isSameKey || this.isAtRestart;
+    if (mayHaveNewer) this.#seekOwnKey();
+    this.#newestBlock = this.#block;
+    this.#newestAt = this.entryAt - this.blockStart;
     this.valid = true;
+  }
+
+  /** Moves to the newest entry of the current key. Blocks that hold only older versions are not read. */
+  #seekOwnKey(): void {
+    const key = this.keyBytes.slice(0, this.keyLength);
+    const mayBeginEarlier = this.#block > 0 && this.#index.continues[this.#block - 1] === 1;
+    const block = mayBeginEarlier ? this.#index.find(key, 0, key.length) : this.#block;
+    if (block > this.#block) this.damaged('data block does not match the index');
+    if (block < this.#block) this.#enter(block, false);
+    if (!this.seekInBlock(key, 0, key.length)) this.damaged('data block does not match the index');
   }
 
   /** Moves #block over blocks that hold nothing but versions of the key that ends it. */

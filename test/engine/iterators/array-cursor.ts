@@ -1,6 +1,6 @@
 /** A cursor over a sorted array of entries: the obvious implementation, and a source for others. */
 import { compareArrays } from '../../../src/base/bytes/bytes.js';
-import { viewlessKey, type ModelEntry } from '../model-entry.js';
+import { previousKeyAt, viewlessKey, type ModelEntry } from '../model-entry.js';
 import type { EntryCursor } from '../../../src/engine/iterators/entry-cursor.js';
 
 export class ArrayCursor implements EntryCursor {
@@ -34,7 +34,8 @@ export class ArrayCursor implements EntryCursor {
 
   seekBefore(key: Uint8Array, start: number, length: number): void {
     const target = viewlessKey(key, start, length);
-    this.#show(this.#entries.findLastIndex((entry) => compareArrays(entry.key, target) < 0));
+    const below = this.#entries.filter((entry) => compareArrays(entry.key, target) < 0);
+    this.#show(previousKeyAt(this.#entries, below.length));
   }
 
   first(): void {
@@ -42,7 +43,7 @@ export class ArrayCursor implements EntryCursor {
   }
 
   last(): void {
-    this.#show(this.#entries.length - 1);
+    this.#show(previousKeyAt(this.#entries, this.#entries.length));
   }
 
   next(): void {
@@ -52,7 +53,7 @@ export class ArrayCursor implements EntryCursor {
 
   prev(): void {
     this.#mustBeValid();
-    this.#show(this.#at - 1);
+    this.#show(previousKeyAt(this.#entries, this.#at));
   }
 
   nextKey(): void {

@@ -1,20 +1,20 @@
 import { describe, expect, it } from 'vitest';
+import { compareArrays } from '../../../src/base/bytes/bytes.js';
 import type { Prng } from '../../../src/base/prng.js';
 import { MergingCursor } from '../../../src/engine/iterators/merging.js';
 import {
   compareEntries,
   entryAt,
   forSeeds,
+  keyName,
   keyOf,
   type ModelEntry,
   randomHistory,
   show,
 } from '../model-entry.js';
 import { ArrayCursor } from './array-cursor.js';
-import { moveAtRandom } from './random-move.js';
 
 const KEYS = 12;
-const MOVES = { keys: KEYS + 1, next: 5, prev: 5, nextKey: 2 };
 
 /** Entries dealt out to sources; some are in several of them. */
 function deal(random: Prng, sources: number): { all: ModelEntry[]; parts: ModelEntry[][] } {
@@ -39,17 +39,30 @@ function deal(random: Prng, sources: number): { all: ModelEntry[]; parts: ModelE
 
 function walk(random: Prng, all: readonly ModelEntry[], parts: readonly ModelEntry[][]): void {
   const cursor = new MergingCursor(parts.map((part) => new ArrayCursor(part)));
-  let at = -1;
-  for (let step = 0; step < 80; step++) {
-    at = moveAtRandom(random, cursor, all, at, MOVES);
-    const expected = all[at];
-    const found = entryAt(cursor);
-    expect(found && show(found)).toBe(expected && show(expected));
+  for (let pass = 0; pass < 10; pass++) {
+    const isForward = random.chance(1, 2);
+    const target = random.chance(1, 4) ? undefined : keyOf(keyName(random.below(KEYS + 1)));
+    if (target === undefined) cursor[isForward ? 'first' : 'last']();
+    else cursor[isForward ? 'seek' : 'seekBefore'](target, 0, target.length);
+    let rest = all.filter(({ key }) => !target || compareArrays(key, target) >= 0 === isForward);
+    // The sort is stable, so the entries of a key stay newest first.
+    if (!isForward) rest.sort((a, b) => compareArrays(b.key, a.key));
+    for (;;) {
+      const [found, expected] = [entryAt(cursor), rest[0]];
+      expect(found && show(found)).toBe(expected && show(expected));
+      if (expected === undefined || random.chance(1, 20)) break;
+      const move = random.chance(2, 3) ? 'next' : isForward ? 'nextKey' : 'prev';
+      cursor[move]();
+      rest =
+        move === 'next'
+          ? rest.slice(1)
+          : rest.filter(({ key }) => compareArrays(key, expected.key) !== 0);
+    }
   }
 }
 
 describe('MergingCursor', () => {
-  it('walks like one sorted array, in both directions, with seeks and turns', () => {
+  it('walks like one sorted array, in both directions, with seeks', () => {
     forSeeds(400, (random) => {
       const { all, parts } = deal(random, 1 + random.below(9));
       walk(random, all, parts);

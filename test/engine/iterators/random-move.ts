@@ -2,7 +2,7 @@
 import { compareArrays } from '../../../src/base/bytes/bytes.js';
 import type { Prng } from '../../../src/base/prng.js';
 import type { EntryCursor } from '../../../src/engine/iterators/entry-cursor.js';
-import { keyName, keyOf } from '../model-entry.js';
+import { keyName, keyOf, previousKeyAt } from '../model-entry.js';
 
 type Cursor = Pick<EntryCursor, 'seek' | 'seekBefore' | 'first' | 'last' | 'next' | 'prev'> &
   Partial<Pick<EntryCursor, 'nextKey'>>;
@@ -31,14 +31,17 @@ export function moveAtRandom(
   else if (choice === 1) cursor.seekBefore(key, 0, key.length);
   else if (choice === 2) cursor.first();
   else if (choice === 3) cursor.last();
-  if (choice < 4) return [countBelow, countBelow - 1, 0, rows.length - 1][choice]!;
+  if (choice < 4)
+    return [countBelow, previousKeyAt(rows, countBelow), 0, previousKeyAt(rows, rows.length)][
+      choice
+    ]!;
   if (choice < 4 + moves.next) {
     cursor.next();
     return at + 1;
   }
   if (choice < 4 + moves.next + moves.prev) {
     cursor.prev();
-    return at - 1;
+    return previousKeyAt(rows, at);
   }
   cursor.nextKey!();
   return rows.findLastIndex((row) => compareArrays(row.key, current!.key) === 0) + 1;

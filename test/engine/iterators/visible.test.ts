@@ -119,11 +119,11 @@ describe('VisibleCursor after a failed move', () => {
     ['first', 0, (cursor) => cursor.first()],
     ['last', 4, (cursor) => cursor.last()],
     ['seek', 1, (cursor) => cursor.seek(keyOf('b'), 0, keyOf('b').length)],
-    ['seekBefore', 2, (cursor) => cursor.seekBefore(keyOf('d'), 0, keyOf('d').length)],
+    ['seekBefore', 1, (cursor) => cursor.seekBefore(keyOf('d'), 0, keyOf('d').length)],
     ['next', 3, (cursor) => cursor.next()],
     ['nextKey', 3, (cursor) => cursor.nextKey()],
     ['next, turned', 3, (cursor) => cursor.next()],
-    ['prev', -1, (cursor) => cursor.prev()],
+    ['prev', 0, (cursor) => cursor.prev()],
     ['prev, turned', 0, (cursor) => cursor.prev()],
   ];
 

@@ -19,6 +19,7 @@ import {
   restBackwards,
   restForwards,
 } from './fixture.js';
+import { newestBackwards, previousKeyAt } from '../model-entry.js';
 
 const SEEDS = [1, 2, 3, 4, 5, 6, 7, 8];
 const key = (text: string): Uint8Array => encodeKey(FAMILY_DEFAULT, text);
@@ -59,25 +60,18 @@ function moveBoth(cursor: MemtableCursor, fixture: Fixture, random: Prng, index:
       return orNowhere(0);
     case 1:
       cursor.last();
-      return model.length - 1;
+      return previousKeyAt(model, model.length);
     case 2:
       cursor.seek(target, 0, target.length);
       return orNowhere(fixture.indexFrom(target));
     case 3:
       cursor.seekBefore(target, 0, target.length);
-      return fixture.indexFrom(target) - 1;
+      return previousKeyAt(model, fixture.indexFrom(target));
     case 4: {
       cursor.nextKey();
       let at = index + 1;
       while (at < model.length && isSameKey(at, index)) at++;
       return orNowhere(at);
-    }
-    case 5: {
-      cursor.prevKey();
-      let at = index - 1;
-      while (at >= 0 && isSameKey(at, index)) at--;
-      while (at > 0 && isSameKey(at - 1, at)) at--;
-      return at;
     }
     case 6:
     case 7:
@@ -86,7 +80,7 @@ function moveBoth(cursor: MemtableCursor, fixture: Fixture, random: Prng, index:
       return orNowhere(index + 1);
     default:
       cursor.prev();
-      return index - 1;
+      return previousKeyAt(model, index);
   }
 }
 
@@ -135,7 +129,9 @@ describe.each(KINDS)('Memtable (%s)', (kind) => {
     cursor.first();
     expect(restForwards(cursor), `seed ${seed}`).toEqual(offsets);
     cursor.last();
-    expect(restBackwards(cursor), `seed ${seed}`).toEqual(offsets.reverse());
+    expect(restBackwards(cursor), `seed ${seed}`).toEqual(
+      newestBackwards(model).map(({ at }) => at),
+    );
   });
 
   it.each(SEEDS)('moves a cursor as an index in a sorted array moves (seed %i)', (seed) => {
@@ -167,7 +163,7 @@ describe.each(KINDS)('Memtable (%s)', (kind) => {
         else cursor.seekBefore(target, 0, target.length);
         const there = isForward
           ? fixture.model.slice(from)
-          : fixture.model.slice(0, from).reverse();
+          : newestBackwards(fixture.model.slice(0, from));
         const seen: number[] = [];
         while (cursor.valid) {
           seen.push(cursor.at);
@@ -189,7 +185,13 @@ describe.each(KINDS)('Memtable (%s)', (kind) => {
           seen.length > 400 ? (byOffset.get(seen.at(-1) as number) as ModelEntry) : undefined;
         for (const entry of there) {
           if (last !== undefined && compareEntries(last, entry) * (isForward ? 1 : -1) < 0) break;
-          expect(isSeen.has(entry.at), `seed ${seed}, round ${round}`).toBe(true);
+          // A backward move stops at the newest entry of a key, which may have been inserted meanwhile.
+          const isKeySeen = (at: number): boolean =>
+            compareArrays(byOffset.get(at)!.key, entry.key) === 0;
+          expect(
+            isForward ? isSeen.has(entry.at) : seen.some(isKeySeen),
+            `seed ${seed}, round ${round}`,
+          ).toBe(true);
         }
         if (seq > 2500) break;
       }
@@ -208,9 +210,7 @@ describe.each(KINDS)('Memtable (%s)', (kind) => {
     cursor.next();
     expect(cursor.at).toBe(b2);
     const b6 = fixture.insert(b, 6);
-    cursor.prev();
-    expect(cursor.at).toBe(b4);
-    cursor.prev();
+    cursor.last();
     expect(cursor.at).toBe(b6);
     cursor.next();
     cursor.next();
@@ -317,7 +317,7 @@ describe.each(KINDS)('Memtable (%s)', (kind) => {
     cursor.first();
     expect(restForwards(cursor)).toEqual(fixture.model.map((entry) => entry.at));
     cursor.last();
-    expect(restBackwards(cursor)).toEqual(fixture.model.map((entry) => entry.at).reverse());
+    expect(restBackwards(cursor)).toEqual(newestBackwards(fixture.model).map(({ at }) => at));
     expect(() => attached.insert(1)).toThrow('attached');
   });
 
@@ -354,19 +354,19 @@ describe.each(KINDS)('Memtable (%s)', (kind) => {
       fixture.insert(key(deep.slice(0, length)), length);
     const cursor = fixture.memtable.newCursor();
     cursor.last();
-    expect(restBackwards(cursor)).toEqual(fixture.model.map((entry) => entry.at).reverse());
+    expect(restBackwards(cursor)).toEqual(newestBackwards(fixture.model).map(({ at }) => at));
     for (const entry of fixture.model) expect(find(fixture.memtable, entry.key)).toBe(entry.at);
   });
 
-  it('iterates backwards through many versions of one key without walking them repeatedly', () => {
+  it('passes the older versions of a key when it moves backwards', () => {
     const fixture = new Fixture(kind, 8 << 20);
     const writer = fixture.writer;
     for (let seq = 1; seq <= 100_000; seq++) fixture.memtable.insert(writer.put(key('hot'), seq));
     const cursor = fixture.memtable.newCursor();
     cursor.last();
-    let seq = 1;
-    for (; cursor.valid; cursor.prev()) expect(cursor.seq).toBe(seq++);
-    expect(seq).toBe(100_001);
+    expect(cursor.seq).toBe(100_000);
+    cursor.prev();
+    expect(cursor.valid).toBe(false);
   });
 });
 

@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import { ClosedError, CorruptionError } from '../../../src/base/errors.js';
-import { type OpenedDb, rowsOf, text, TINY, WORKDIR } from '../db-fixture.js';
+import { type OpenedDb, openSim, rowsOf, text, TINY, WORKDIR } from '../db-fixture.js';
 import { openForTest } from '../open-for-test.js';
 
 const SEPARATED = { ...TINY, valueThreshold: 0, autoCompaction: false };
@@ -93,4 +93,17 @@ describe('Db.scan held open', () => {
       'key0=0',
     ]);
   });
+});
+
+it('does not read the older versions of a key in a reverse scan', async () => {
+  const { db, env } = await openSim({ cacheBytes: 0, blockBytes: 256, memtableBytes: 8 << 20 });
+  for (const key of ['a', 'z']) await db.put(key, key, { version: 1 });
+  await Promise.all(
+    Array.from({ length: 20_000 }, (_, i) => db.put('hot', `${i}`, { version: i + 1 })),
+  );
+  await db.flush();
+  env.fs.blockingReads = 0;
+  expect(rowsOf(db.scan({ reverse: true }))).toEqual(['z=z', 'hot=19999', 'a=a']);
+  expect(env.fs.blockingReads).toBeLessThan(8);
+  await db.close();
 });

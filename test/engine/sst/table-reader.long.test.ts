@@ -7,7 +7,7 @@ import { LZ4 } from '../../../src/engine/sst/codec.js';
 import { LookupResult } from '../../../src/engine/sst/lookup-result.js';
 import type { TableBuilderOptions } from '../../../src/engine/sst/table-builder.js';
 import type { TableReader } from '../../../src/engine/sst/table-reader.js';
-import { entryAt, type ModelEntry } from '../model-entry.js';
+import { entryAt, type ModelEntry, newestBackwards, previousKeyAt } from '../model-entry.js';
 import {
   build,
   lowerBound,
@@ -158,19 +158,19 @@ describe.each(SHAPES)('TableReader, $name', (shape) => {
       } else if (step === 1) {
         const target = randomTarget(random);
         cursor.seekBefore(target, 0, target.length);
-        at = lowerBound(entries, target) - 1;
+        at = previousKeyAt(entries, lowerBound(entries, target));
       } else if (step === 2 && random.chance(1, 5)) {
         cursor.first();
         at = 0;
       } else if (step === 3 && random.chance(1, 5)) {
         cursor.last();
-        at = entries.length - 1;
+        at = previousKeyAt(entries, entries.length);
       } else if (step >= 4 && step < 7) {
         cursor.next();
         at++;
       } else if (step >= 7 && step < 9) {
         cursor.prev();
-        at--;
+        at = previousKeyAt(entries, at);
       } else if (step === 9) {
         const { key } = entries[at] as ModelEntry;
         cursor.nextKey();
@@ -192,7 +192,7 @@ describe.each(SHAPES)('TableReader, $name', (shape) => {
     expect(forward).toEqual(entries);
     const backward: (ModelEntry | undefined)[] = [];
     for (cursor.last(); cursor.valid; cursor.prev()) backward.push(entryAt(cursor));
-    expect(backward.reverse()).toEqual(entries);
+    expect(backward).toEqual(newestBackwards(entries));
   });
 });
 
