@@ -83,7 +83,10 @@ export class Tree {
     this.remover = new FileRemover(parts.env.fs, parts.env.log);
     this.traffic = new LevelTraffic(parts.env.clock.monotonicMs());
     // The header of a segment cannot be fetched asynchronously, because the file is closed again if its read throws.
-    this.valueLog = new ValueLogReader((number) => gate.blocking(() => this.#openSegment(number)));
+    this.valueLog = new ValueLogReader(
+      (number) => gate.blocking(() => this.#openSegment(number)),
+      parts.blockCache.rows,
+    );
     const version = parts.manifest.version;
     this.#openTables(version);
     this.#current = this.#makeVersion(version);

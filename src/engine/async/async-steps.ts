@@ -4,12 +4,12 @@
  * (async-read.ts), so that such seeks are rare and find their blocks in memory.
  */
 import { copyBytes, EMPTY_BYTES } from '../../base/bytes/bytes.js';
-import { KIB } from '../../base/limits.js';
+import { KIB, MIB } from '../../base/limits.js';
 import { KIND_VALUE_POINTER } from '../entry.js';
 import type { EntryCursor } from '../iterators/entry-cursor.js';
 import { keySuccessor } from '../key.js';
-import type { RowMaker } from '../read/row.js';
-import type { ValueLogReader } from '../vlog/reader.js';
+import { LookupResult } from '../sst/lookup-result.js';
+import type { CacheUse, ValueLogReader } from '../vlog/reader.js';
 import { pointerLength } from '../vlog/value-pointer.js';
 import { type AsyncRead, SCAN } from './async-read.js';
 import type { DiskReads } from './disk-reads.js';
@@ -18,12 +18,18 @@ import type { DiskReads } from './disk-reads.js';
 const AHEAD_ROWS_FIRST = 4;
 const AHEAD_ROWS_MAX = 64;
 const AHEAD_BYTES_MAX = 512 * KIB;
+/** Only the first values of a scan enter the cache, so that a long scan evicts little. */
+const FILL_BYTES_MAX = MIB;
 
-export class AsyncSteps {
+export class AsyncSteps<T> {
   readonly #reads: DiskReads;
   readonly #read: AsyncRead;
   readonly #cursor: EntryCursor;
+  readonly #valueLog: ValueLogReader;
   readonly #isReverse: boolean;
+  readonly #step: () => T;
+  /** The stored bytes of the values that the scan has requested from the value log. */
+  #valueBytes = 0;
   /** The step that waits for the disk. */
   #waiting: Promise<unknown> | undefined = undefined;
   /** The encoded key of `markPosition` is #key[0, #keyLength). */
@@ -32,20 +38,29 @@ export class AsyncSteps {
   /** It starts small, because the caller may want only a few rows. */
   #aheadRows: number = AHEAD_ROWS_FIRST;
 
-  constructor(reads: DiskReads, cursor: EntryCursor, isReverse: boolean) {
+  /** `step` is an attempt to read the next row. */
+  constructor(
+    reads: DiskReads,
+    cursor: EntryCursor,
+    valueLog: ValueLogReader,
+    isReverse: boolean,
+    step: (steps: AsyncSteps<T>) => T,
+  ) {
     this.#reads = reads;
     this.#read = reads.newRead(SCAN);
     this.#cursor = cursor;
+    this.#valueLog = valueLog;
     this.#isReverse = isReverse;
+    this.#step = () => step(this);
   }
 
   /** Like `AsyncRead.run`, but a step waits for the steps that were requested before it. */
-  run<T>(step: () => T): T | Promise<T> {
+  run(): T | Promise<T> {
     if (this.#waiting !== undefined) {
-      const again = (): T | Promise<T> => this.run(step);
+      const again = (): T | Promise<T> => this.run();
       return this.#waiting.then(again, again);
     }
-    const result = this.#read.run(step);
+    const result = this.#read.run(this.#step);
     if (!(result instanceof Promise)) return result;
     const finished: Promise<T> = result.finally(() => {
       this.#waiting = undefined;
@@ -54,14 +69,15 @@ export class AsyncSteps {
     return finished;
   }
 
-  /** Wraps a maker so that it runs outside the attempt, because it may call a decoder of the application. */
-  outsideAttempt<T>(maker: RowMaker<T>): RowMaker<T> {
-    return {
-      rowOf: (bytes, value) => {
-        this.#reads.gate.endAttempt();
-        return maker.rowOf(bytes, value);
-      },
-    };
+  /** Lets the rest of the step block. */
+  endAttempt(): void {
+    this.#reads.gate.endAttempt();
+  }
+
+  /** Says how the value of the cursor's row, which is in the value log, uses the cache. */
+  cacheUse(): CacheUse {
+    this.#valueBytes += pointerLength(this.#cursor.valueBytes, this.#cursor.valueStart);
+    return this.#valueBytes <= FILL_BYTES_MAX ? 'fill' : 'read';
   }
 
   /** Remembers the key of the cursor's current row, which the next move overwrites. */
@@ -82,9 +98,10 @@ export class AsyncSteps {
    * Requests the values of up to `rowsMax` further rows, so that they are fetched together with the one that was just deferred. It moves
    * the cursor. Errors are dropped, because the scan meets them again when it gets there.
    */
-  requestValuesAhead(valueLog: ValueLogReader, rowsMax: number): void {
+  requestValuesAhead(rowsMax: number): void {
     const cursor = this.#cursor;
     if (!cursor.valid) return;
+    const unused = new LookupResult();
     let rows = Math.min(rowsMax, this.#aheadRows);
     this.#aheadRows = Math.min(2 * this.#aheadRows, AHEAD_ROWS_MAX);
     for (let bytes = 0; rows > 0 && this.#tryMove(); rows--) {
@@ -92,7 +109,7 @@ export class AsyncSteps {
       bytes += pointerLength(cursor.valueBytes, cursor.valueStart);
       if (bytes > AHEAD_BYTES_MAX) return;
       try {
-        valueLog.read(cursor.valueBytes, cursor.valueStart);
+        this.#valueLog.borrow(cursor.valueBytes, cursor.valueStart, unused, 'read');
       } catch {
         // A deferred read has recorded its range.
       }

@@ -68,6 +68,11 @@ export class ReadGate {
   }
 }
 
+/** True if a read of this file would now go through the thread pool. */
+export function isInAttempt(file: FsFile): boolean {
+  return file instanceof GatedFile && file.isInAttempt;
+}
+
 class GatedFile implements FsFile {
   readonly path: string;
   readonly #file: FsFile;
@@ -77,6 +82,10 @@ class GatedFile implements FsFile {
     this.path = file.path;
     this.#file = file;
     this.#gate = gate;
+  }
+
+  get isInAttempt(): boolean {
+    return this.#gate.attempt !== undefined;
   }
 
   read(target: Uint8Array, start: number, length: number, position: number): number {

@@ -20,15 +20,12 @@ import type { Hold } from './read-view.js';
 import { boundOf, familyOf, isLimit, type Key, type ScanOptions } from '../requests.js';
 import type { ReusedRows } from './reused-row.js';
 import { OwnedRows, type Row, type RowMaker } from './row.js';
+import { AsyncRowIterator, RowIterator } from './scan-iterators.js';
 import type { ValueMemory } from './value-memory.js';
 import { LookupResult } from '../sst/lookup-result.js';
 import type { ValueLogReader } from '../vlog/reader.js';
 
-/** Rows between two turns of the event loop of an async scan. */
-const CHUNK_ROWS = 256;
 const EMPTY = new Uint8Array(0);
-/** The shared result of an exhausted iterator. */
-const DONE: IteratorResult<Row, void> = Object.freeze({ done: true, value: undefined });
 
 export interface ScanPlan {
   readonly isReverse: boolean;
@@ -64,7 +61,7 @@ export class Scan implements Iterable<Row>, AsyncIterable<Row> {
   readonly #hold: Hold;
   readonly #reads: DiskReads | undefined;
   /** Created by the first asynchronous step. */
-  #steps: AsyncSteps | undefined = undefined;
+  #steps: AsyncSteps<Row | undefined> | undefined = undefined;
   #owned: RowMaker<Row>;
   #reused: ReusedRows | undefined;
   /** Receives the values of the value log after `decodeWith`. */
@@ -128,13 +125,18 @@ export class Scan implements Iterable<Row>, AsyncIterable<Row> {
    * can continue. @internal
    */
   nextAs<T>(maker: RowMaker<T>): T | undefined {
+    return this.#nextRow(maker, undefined);
+  }
+
+  /** `steps` is given during an asynchronous attempt. */
+  #nextRow<T>(maker: RowMaker<T>, steps: AsyncSteps<unknown> | undefined): T | undefined {
     if (this.#isClosed) return this.#afterEnd();
     if (this.#hold.isReleased) throw this.#hold.refusal('scan on');
     const cursor = this.#cursor;
     let value: Uint8Array | undefined;
     try {
       if (this.#left > 0) this.#step();
-      if (this.#left > 0 && cursor.valid) value = this.#separateValue();
+      if (this.#left > 0 && cursor.valid) value = this.#separateValue(steps);
     } catch (error) {
       if (error === READ_DEFERRED) throw error;
       this.#failure = { error };
@@ -143,6 +145,8 @@ export class Scan implements Iterable<Row>, AsyncIterable<Row> {
       this.#end();
       return this.#afterEnd();
     }
+    // The maker may call a decoder of the application.
+    steps?.endAttempt();
     if (--this.#left > 0) return maker.rowOf(cursor, value);
     // The row is a copy, so the sources can be released as soon as the limit is reached, without waiting for another call.
     try {
@@ -154,26 +158,30 @@ export class Scan implements Iterable<Row>, AsyncIterable<Row> {
 
   /** Like `next`, but returns a promise instead of blocking on the disk. @internal */
   nextAsync(): Row | undefined | Promise<Row | undefined> {
-    return this.nextAsyncAs(this.#reused ?? this.#owned);
+    if (this.#reads === undefined) return this.next();
+    this.#steps ??= new AsyncSteps(
+      this.#reads,
+      this.#cursor,
+      this.#valueLog,
+      this.#plan.isReverse,
+      (steps) => this.#attempt(steps),
+    );
+    return this.#steps.run();
   }
 
-  /** Like `nextAs`, but returns a promise instead of blocking on the disk. @internal */
-  nextAsyncAs<T>(maker: RowMaker<T>): T | undefined | Promise<T | undefined> {
-    if (this.#reads === undefined) return this.nextAs(maker);
-    const steps = (this.#steps ??= new AsyncSteps(this.#reads, this.#cursor, this.#plan.isReverse));
-    return steps.run(() => {
-      const isOnRow = this.#isStarted && this.#cursor.valid;
-      if (isOnRow) steps.markPosition();
-      try {
-        return this.nextAs(steps.outsideAttempt(maker));
-      } catch (error) {
-        if (error !== READ_DEFERRED) throw error;
-        steps.requestValuesAhead(this.#valueLog, this.#left - 1);
-        if (isOnRow) this.#target = steps.resumeKey();
-        this.#isStarted = false;
-        throw error;
-      }
-    });
+  /** Reads the next row without touching the disk. If that fails, the next attempt seeks to the same row. @throws READ_DEFERRED */
+  #attempt(steps: AsyncSteps<Row | undefined>): Row | undefined {
+    const isOnRow = this.#isStarted && this.#cursor.valid;
+    if (isOnRow) steps.markPosition();
+    try {
+      return this.#nextRow(this.#reused ?? this.#owned, steps);
+    } catch (error) {
+      if (error !== READ_DEFERRED) throw error;
+      if (!this.#plan.isKeysOnly) steps.requestValuesAhead(this.#left - 1);
+      if (isOnRow) this.#target = steps.resumeKey();
+      this.#isStarted = false;
+      throw error;
+    }
   }
 
   /**
@@ -207,19 +215,8 @@ export class Scan implements Iterable<Row>, AsyncIterable<Row> {
     return new RowIterator(this);
   }
 
-  async *[Symbol.asyncIterator](): AsyncIterator<Row, void, void> {
-    try {
-      // Do not buffer rows here, because the caller may seek between two of them.
-      for (let rows = 1; ; rows++) {
-        const next = this.nextAsync();
-        const row = next instanceof Promise ? await next : next;
-        if (row === undefined) return;
-        yield row;
-        if (rows % CHUNK_ROWS === 0) await this.#clock.nextTurn();
-      }
-    } finally {
-      this.close();
-    }
+  [Symbol.asyncIterator](): AsyncIterator<Row, void, void> {
+    return new AsyncRowIterator(this, this.#clock);
   }
 
   /** Releases the scan's sources. Idempotent. */
@@ -245,13 +242,15 @@ export class Scan implements Iterable<Row>, AsyncIterable<Row> {
   }
 
   /** Returns the value of the current row, unless that is to be taken from the cursor. @throws CorruptionError, IoError */
-  #separateValue(): Uint8Array | undefined {
+  #separateValue(steps: AsyncSteps<unknown> | undefined): Uint8Array | undefined {
     if (this.#plan.isKeysOnly) return EMPTY;
     const cursor = this.#cursor;
     if (cursor.kind !== KIND_VALUE_POINTER) return undefined;
     const borrowed = this.#borrowed;
-    if (borrowed === undefined) return this.#valueLog.read(cursor.valueBytes, cursor.valueStart);
-    this.#valueLog.borrow(cursor.valueBytes, cursor.valueStart, borrowed);
+    const use = steps?.cacheUse();
+    if (borrowed === undefined)
+      return this.#valueLog.read(cursor.valueBytes, cursor.valueStart, use);
+    this.#valueLog.borrow(cursor.valueBytes, cursor.valueStart, borrowed, use);
     return borrowed.bytes.subarray(borrowed.start, borrowed.start + borrowed.length);
   }
 
@@ -271,37 +270,3 @@ export class Scan implements Iterable<Row>, AsyncIterable<Row> {
     else cursor.first();
   }
 }
-
-/** Iterates over the remaining rows. It closes the scan if the loop exits early or a row cannot be read. */
-class RowIterator implements IterableIterator<Row, void, void> {
-  readonly #scan: Scan;
-
-  constructor(scan: Scan) {
-    this.#scan = scan;
-  }
-
-  next(): IteratorResult<Row, void> {
-    try {
-      const value = this.#scan.next();
-      return value === undefined ? DONE : { done: false, value };
-    } catch (error) {
-      this.#scan.close();
-      throw error;
-    }
-  }
-
-  return(): IteratorResult<Row, void> {
-    this.#scan.close();
-    return DONE;
-  }
-
-  [Symbol.iterator](): this {
-    return this;
-  }
-}
-
-// From Node 22 on, the common prototype of all built-in iterators has helpers such as `map` and `toArray`.
-Object.setPrototypeOf(
-  RowIterator.prototype,
-  Object.getPrototypeOf(Object.getPrototypeOf([].values())) as object,
-);

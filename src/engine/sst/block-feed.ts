@@ -6,10 +6,12 @@
  * covers the bytes that the scan expects to need. Further reads double in size. No read goes past the block of the scan's upper bound.
  *
  * A cached block is copied, so that no eviction can change the payload. Filling the cache costs a scan more than reading an
- * uncompressed block again, so only two kinds of blocks enter it: compressed ones, and those that were read alone, as by a point read.
+ * uncompressed block again, so only these blocks enter it: compressed ones, those that came through the thread pool, and those that were
+ * read alone, as by a point read.
  */
 import { copyBytes, EMPTY_BYTES } from '../../base/bytes/bytes.js';
 import { KIB } from '../../base/limits.js';
+import { isInAttempt } from '../async/read-gate.js';
 import type { BlockCache } from '../cache/block-cache.js';
 import type { BlockOwner } from '../cache/block-owner.js';
 import { isDataBlock } from './block-search.js';
@@ -89,8 +91,8 @@ export class BlockFeed {
     } else {
       if (block < this.#first || block >= this.#end) this.#read(table, block);
       const at = this.#stored.start + offset - (offsets[this.#first] as number);
-      const isCompressed = this.#decode(table, at, size, offset);
-      if (isCompressed || this.#end - this.#first === 1) this.#fill(table, block, isCompressed);
+      const isCostly = this.#decode(table, at, size, offset) || isInAttempt(table.file.file);
+      if (isCostly || this.#end - this.#first === 1) this.#fill(table, block, isCostly);
     }
     this.#passedBytes += size;
   }
@@ -176,11 +178,11 @@ export class BlockFeed {
   }
 
   /** Offers the current payload to the cache. Point reads trust a cached block to be well-formed. */
-  #fill({ cache, owner }: PinnedTable, block: number, isCompressed: boolean): void {
+  #fill({ cache, owner }: PinnedTable, block: number, isCostly: boolean): void {
     const { bytes, start, length } = this;
     if (this.#passedBytes >= FILL_BYTES_MAX || !isDataBlock(bytes, start, length)) return;
     const slot =
-      isCompressed && cache.hasRoom
+      isCostly && cache.hasRoom
         ? cache.reserve(owner, block, length)
         : cache.reserveAgain(owner, block, length);
     if (slot >= 0) copyBytes(bytes, start, cache.bytesOf(slot), cache.startOf(slot), length);

@@ -8,9 +8,11 @@ import { getU64, readU32, viewOf } from '../../base/bytes/codec.js';
 import type { Fs, FsFile } from '../../base/env.js';
 import { CorruptionError, IoError } from '../../base/errors.js';
 import { KIB, MIB } from '../../base/limits.js';
+import type { RowCache } from '../cache/row-cache.js';
 import { ValueMemory } from '../read/value-memory.js';
 import { CODEC_LZ4, CODEC_NONE } from '../sst/codec.js';
 import { LookupResult } from '../sst/lookup-result.js';
+import { CachedValues } from './cached-values.js';
 import { compressedValueLength, decompressValue } from './compressed-value.js';
 import {
   decodeValueLogHeader,
@@ -71,10 +73,14 @@ const DIRECT_BYTES_MIN = 256 * KIB;
 /** The first of these two calls reads the header and the key, if they fit into this size. */
 const HEAD_BYTES = KIB;
 
+/** Whether a read only looks for its value in the cache (cached-values.ts), or also adds it. */
+export type CacheUse = 'read' | 'fill';
+
 /** All segments a database may be asked for, by file number; opened at the first read. */
 export class ValueLogReader {
   readonly #open: (fileNumber: number) => ValueLogFile;
   readonly #files = new Map<number, ValueLogFile>();
+  readonly #cached: CachedValues | undefined;
   readonly #memory = new ValueMemory();
   readonly #found = new LookupResult();
   #scratch: Uint8Array = new Uint8Array(0);
@@ -85,7 +91,8 @@ export class ValueLogReader {
   readBytes = 0;
 
   /** `open` finds and opens a segment; it throws CorruptionError when the manifest does not know it. */
-  constructor(open: (fileNumber: number) => ValueLogFile) {
+  constructor(open: (fileNumber: number) => ValueLogFile, rows?: RowCache) {
+    this.#cached = rows && new CachedValues(rows);
     this.#open = open;
   }
 
@@ -93,15 +100,17 @@ export class ValueLogReader {
    * The value that the pointer at `pointer[at]` leads to; owned by the caller.
    * @throws CorruptionError when the record is corrupt or lies behind the end of its file.
    */
-  read(pointer: Uint8Array, at: number): Uint8Array {
-    this.borrow(pointer, at, this.#found);
+  read(pointer: Uint8Array, at: number, use?: CacheUse): Uint8Array {
+    this.borrow(pointer, at, this.#found, use);
     return this.#takeFound();
   }
 
   /** Like `read`, but points `out` at the value without copying it. Unless `out.isOwned` is set, the next read overwrites it. */
-  borrow(pointer: Uint8Array, at: number, out: LookupResult): void {
+  borrow(pointer: Uint8Array, at: number, out: LookupResult, use?: CacheUse): void {
     const segment = this.#segment(pointerFileNumber(pointer, at));
+    if (use !== undefined && this.#cached?.find(pointer, at, segment.seed, out) === true) return;
     this.#readOne(segment, pointerStart(pointer, at), pointerLength(pointer, at), out);
+    if (use === 'fill') this.#cached?.add(out);
   }
 
   /**

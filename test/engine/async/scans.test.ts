@@ -82,3 +82,28 @@ describe('an asynchronous scan', () => {
     expect(env.fs.openFiles).toBe(0);
   });
 });
+
+it.each([false, true])('reads a page again from the cache (reverse: %s)', async (reverse) => {
+  const { db, env } = await openCold({ cacheBytes: 8 << 20 });
+  const page = { gte: keyOf(10), lt: keyOf(30), reverse };
+  const rows = await collect(db.scan(page));
+  const held = new HeldReads(env.fs);
+  const again = collect(db.scan(page));
+  expect(await held.finish()).toBe(0);
+  expect([await again, rows.length, env.fs.blockingReads]).toEqual([rows, 20, 0]);
+  await held.release();
+  await db.put(keyOf(12), 'new'.repeat(100));
+  expect(await collect(db.scan(page))).toEqual(rowsOf(db.scan(page)));
+});
+
+it('answers overlapping calls of its iterator in order', async () => {
+  const { db } = await openCold({ cacheBytes: 0 });
+  const iterator = db.scan()[Symbol.asyncIterator]();
+  const calls = [
+    ...KEYS.slice(0, 50).map(() => iterator.next()),
+    iterator.return!(),
+    iterator.next(),
+  ];
+  const keys = (await Promise.all(calls)).map(({ value }) => value && text(value.key));
+  expect(keys).toEqual([...KEYS.slice(0, 50), undefined, undefined]);
+});
