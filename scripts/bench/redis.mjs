@@ -3,19 +3,23 @@
  * Needs redis-server, redis-benchmark, redis-cli and a build.
  *
  *   npm run bench:redis -- [--pipeline 1,16] [--requests 200000] [--rounds 5] [--random 100000] [--tests set,get]
+ *   npm run bench:redis -- --rival kvrocks --tests set,get,incr,lpush,hset,zadd
+ *   npm run bench:redis -- --tests bullmq [--seconds 5]
  *   npm run bench:redis -- --elements 10000000
  *   npm run bench:redis -- --cluster [--regions 1,4] [--seconds 5] [--rounds 3] [--random KEYS] [--tests set,get] [--bullmq DIR]
  *   npm run bench:redis -- --access [--seconds 5] [--rounds 3] [--tests set,get,hset,eval,rpc-put,rpc-get]
  *
  * The first form runs redis-benchmark -c 50 -d 100 in paired rounds, and prints the medians of the rates and of the CPU time per request.
  * --pipeline, --random and --tests are its -P, -r and -t. With a pipeline, --requests is multiplied by the square root of its depth.
- * The second form fills one set, and prints memory, disk, and the speed of that set beside one of ten members.
- * The third form compares three nodes, each with a gateway, with a redis-server that has appendfsync always and two replicas. 50 clients
+ * With --rival kvrocks, the other server is Kvrocks, from PATH or the variable KVROCKS. Like NoKV it writes its log before each reply,
+ * but it does not sync the log each second. The test bullmq counts the jobs of one BullMQ queue instead of requests.
+ * The form with --elements fills one set, and prints memory, disk, and the speed of that set beside one of ten members.
+ * The form with --cluster compares three nodes, each with a gateway, with a redis-server that has appendfsync always and two replicas. 50 clients
  * send set, get, incr, lpush, hset, zadd and eval on 10,000 keys, and follow each write to Redis with WAIT 1. With --bullmq, it also
  * measures the jobs of one BullMQ queue; DIR is a folder in which "npm install bullmq ioredis" has run. --build DIR runs the nodes
  * from another built checkout, and --port N gives them the ports from N on. The test hgetall reports the longest wait of an unrelated
  * GET, at any gateway, beside an HGETALL of 100,000 fields.
- * The fourth form measures the cost of access checks, and needs no redis-server. It compares a user with four prefixes to the default user
+ * The form with --access measures the cost of access checks, and needs no redis-server. It compares a user with four prefixes to the default user
  * of the same gateway, and for the RPC protocol to a client of a store without a secret.
  */
 import { execFile } from 'node:child_process';
@@ -24,7 +28,8 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { Redis } from 'ioredis';
-import { startNokv, startRedis, stopServer } from '../lib/redis-servers.mjs';
+import { ROOT } from '../lib/nokv.mjs';
+import { startKvrocks, startNokv, startRedis, stopServer } from '../lib/redis-servers.mjs';
 import { flagsOf, integerOf, orUsage } from '../lib/usage.mjs';
 import { compareAccess } from './redis/access.mjs';
 import { compareClusters } from './redis/cluster.mjs';
@@ -36,6 +41,7 @@ const flags = flagsOf(import.meta.url, {
   rounds: { type: 'string' },
   random: { type: 'string' },
   tests: { type: 'string' },
+  rival: { type: 'string', default: 'redis' },
   elements: { type: 'string' },
   cluster: { type: 'boolean', default: false },
   access: { type: 'boolean', default: false },
@@ -46,6 +52,10 @@ const flags = flagsOf(import.meta.url, {
   port: { type: 'string' },
 });
 const MEMBERS_PER_CALL = 1000;
+const RIVALS = {
+  redis: (directory) => startRedis(directory, '--appendonly', 'yes'),
+  kvrocks: startKvrocks,
+};
 
 const output = async (program, ...args) => (await promisify(execFile)(program, args)).stdout;
 
@@ -91,17 +101,26 @@ async function measureSet(served, directory) {
 }
 
 async function compareOnWorkdir(home, servers) {
-  mkdirSync(join(home, 'redis'));
-  servers.redis = await startRedis(join(home, 'redis'), '--appendonly', 'yes');
+  const { rival } = workdirOptions;
+  mkdirSync(join(home, rival));
+  servers[rival] = await RIVALS[rival](join(home, rival));
   servers.nokv = await startNokv('--workdir', join(home, 'nokv'));
   if (flags.elements === undefined) await compareSpeed(servers, workdirOptions);
   else {
-    const redis = await measureSet(servers.redis, join(home, 'redis'));
-    console.table({ nokv: await measureSet(servers.nokv, join(home, 'nokv')), redis });
+    const other = await measureSet(servers[rival], join(home, rival));
+    console.table({ nokv: await measureSet(servers.nokv, join(home, 'nokv')), [rival]: other });
   }
 }
 
+function rivalOf({ rival }) {
+  if (!Object.hasOwn(RIVALS, rival)) throw new Error('--rival must be redis or kvrocks');
+  return rival;
+}
+
 const workdirOptions = orUsage(import.meta.url, () => ({
+  rival: rivalOf(flags),
+  seconds: integerOf(flags, 'seconds', 1, 3600),
+  bullmq: flags.bullmq ?? ROOT,
   pipelines: flags.pipeline
     .split(',')
     .map((pipeline) => integerOf({ pipeline }, 'pipeline', 1, 10_000)),

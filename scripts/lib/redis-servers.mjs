@@ -1,4 +1,4 @@
-/** `nokv redis` and a real redis-server as child processes, on free ports of this machine. */
+/** `nokv redis`, redis-server and Kvrocks as child processes, on free ports of this machine. */
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { createServer } from 'node:net';
@@ -47,6 +47,15 @@ export async function startRedis(directory, ...flags) {
   const port = await freePort();
   const args = ['--bind', '127.0.0.1', '--port', port, '--dir', directory, '--save', '', ...flags];
   const server = spawn(process.env['REDIS_SERVER'] ?? 'redis-server', args, { stdio: STDIO });
+  await untilReady(server, /Ready to accept connections/);
+  return { server, port };
+}
+
+/** Starts Kvrocks, which KVROCKS names or which is on PATH. By default it writes its log before each reply, and does not sync it. */
+export async function startKvrocks(directory) {
+  const port = await freePort();
+  const args = ['--bind', '127.0.0.1', '--port', port, '--dir', directory, '--log-dir', 'stdout'];
+  const server = spawn(process.env['KVROCKS'] ?? 'kvrocks', args, { stdio: STDIO });
   await untilReady(server, /Ready to accept connections/);
   return { server, port };
 }

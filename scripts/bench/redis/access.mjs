@@ -1,4 +1,4 @@
-/** The fourth form of scripts/bench/redis.mjs: the cost of access checks, for Redis and for the RPC protocol, in paired rounds. */
+/** The `--access` form of scripts/bench/redis.mjs: the cost of access checks, for Redis and for the RPC protocol, in paired rounds. */
 import { spawn } from 'node:child_process';
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';

@@ -1,5 +1,5 @@
 /**
- * The first form of scripts/bench/redis.mjs: redis-benchmark against a gateway on a workdir, in paired rounds with redis-server.
+ * The first form of scripts/bench/redis.mjs: redis-benchmark against a gateway on a workdir, in paired rounds with redis-server or Kvrocks.
  *
  * The servers take turns to go first. An extra first round creates the keys and lets V8 compile the gateway's code. A run starts when
  * the previous server is idle, so that its flush or AOF rewrite does not slow down the other one. CPU time comes from INFO, and includes
@@ -8,6 +8,7 @@
  */
 import { setTimeout as pause } from 'node:timers/promises';
 import { mapValues, median, outputOf, printTable } from '../../lib/rounds.mjs';
+import { jobRate } from './loads.mjs';
 
 const LOAD = ['-c', 50, '-d', 100, '--csv'];
 /** A server is idle when it uses less than IDLE_SHARE of a core for POLL_MS. */
@@ -43,18 +44,26 @@ async function measure({ port }, test, pipeline, { requests, keys }) {
   return { rate: Number(rate), cpu: (1e6 * seconds) / (count * lines.length) };
 }
 
+/** Runs BullMQ. The CPU time is that of one job. */
+async function measureJobs({ port }, round, options) {
+  const before = await cpuSecondsWhenIdle(port);
+  const rate = await jobRate({ ports: [Number(port)] }, `queue${round}`, options);
+  const seconds = (await cpuSecondsWhenIdle(port)) - before;
+  return { rate, cpu: (1e6 * seconds) / (rate * options.seconds) };
+}
+
 /** Measures both servers back to back. They take turns to go first, so that a drift in the machine's speed favours neither. */
-async function pair(servers, round, run) {
+async function pair(servers, rival, round, run) {
   const results = {};
-  for (const name of round % 2 === 0 ? ['nokv', 'redis'] : ['redis', 'nokv'])
+  for (const name of round % 2 === 0 ? ['nokv', rival] : [rival, 'nokv'])
     results[name] = await run(servers[name]);
-  const { nokv, redis } = results;
+  const { nokv, [rival]: other } = results;
   return {
     'nokv, k/s': nokv.rate / 1000,
-    'redis, k/s': redis.rate / 1000,
-    ratio: nokv.rate / redis.rate,
+    [`${rival}, k/s`]: other.rate / 1000,
+    ratio: nokv.rate / other.rate,
     'nokv CPU, µs': nokv.cpu,
-    'redis CPU, µs': redis.cpu,
+    [`${rival} CPU, µs`]: other.cpu,
   };
 }
 
@@ -73,9 +82,12 @@ export async function compareSpeed(servers, options) {
   for (let round = 0; round <= options.rounds; round++) {
     for (const pipeline of options.pipelines) {
       for (const test of options.tests) {
-        const name = `${test.toUpperCase()}, -P ${pipeline}`;
-        const run = (server) => measure(server, test, pipeline, options);
-        const figures = await pair(servers, round, run);
+        const isJobs = test === 'bullmq';
+        if (isJobs && pipeline !== options.pipelines[0]) continue;
+        const name = isJobs ? 'BullMQ' : `${test.toUpperCase()}, -P ${pipeline}`;
+        const run = (server) =>
+          isJobs ? measureJobs(server, round, options) : measure(server, test, pipeline, options);
+        const figures = await pair(servers, options.rival, round, run);
         console.error(`Round ${round}, ${name}: ratio ${figures.ratio.toFixed(2)}`);
         if (round > 0) (rows[name] ??= []).push(figures);
       }
