@@ -3,7 +3,7 @@
  * fs-native-extensions (open-file-description locks on Linux, flock on macOS, LockFileEx on Windows). Node itself
  * has none. It also works between containers, and on network disks that support it.
  */
-import { closeSync, openSync } from 'node:fs';
+import { closeSync, existsSync, openSync } from 'node:fs';
 import { loadOptional } from '../optional-package.js';
 
 /**
@@ -16,7 +16,17 @@ const LOCK_LENGTH = process.platform === 'win32' ? 1 : 0;
 /** The errors of a file system that has no locks. Any other failure counts as a held lock. */
 const NO_LOCKS = new Set(['ENOLCK', 'ENOTSUP', 'EOPNOTSUPP', 'ENOSYS', 'EINVAL']);
 
+const PACKAGE = 'fs-native-extensions';
+/** The version that package.json asks for. */
+const ADDON_VERSION = '1.5.1';
+
+/** Returns false or throws if the lock is held. */
 type TryLock = (descriptor: number, offset: number, length: number) => boolean;
+
+interface Addon {
+  /** @throws an error with the code EAGAIN if the lock is held */
+  tryLock(descriptor: number, offset: number, length: number, isExclusive: boolean): void;
+}
 
 export type KernelLock = 'taken' | 'held' | 'unavailable';
 
@@ -52,8 +62,27 @@ function loadTryLock(): TryLock | undefined {
   if (loaded !== null) return loaded;
   // Deno and Bun lack libuv functions that the package calls, and exit silently at the first such call.
   const isNode = !('Deno' in globalThis) && process.versions['bun'] === undefined;
-  const native = (isNode ? loadOptional('fs-native-extensions') : undefined) as
-    { tryLock?: TryLock } | undefined;
-  loaded = typeof native?.tryLock === 'function' ? native.tryLock : undefined;
+  loaded = isNode ? (loadAddon() ?? loadPackage()) : undefined;
   return loaded;
+}
+
+function loadPackage(): TryLock | undefined {
+  const native = loadOptional(PACKAGE) as { tryLock?: TryLock } | undefined;
+  return typeof native?.tryLock === 'function' ? native.tryLock : undefined;
+}
+
+/**
+ * Loads the package's add-on without its JavaScript, whose search for the add-on takes a tenth of a program's start-up. The add-on's
+ * interface is private, so this function returns undefined for any other version. Alpine cannot run the add-on for glibc.
+ */
+function loadAddon(): TryLock | undefined {
+  const manifest = loadOptional(`${PACKAGE}/package.json`) as { version?: string } | undefined;
+  if (manifest?.version !== ADDON_VERSION || existsSync('/etc/alpine-release')) return undefined;
+  const path = `${PACKAGE}/prebuilds/${process.platform}-${process.arch}/${PACKAGE}.node`;
+  const addon = loadOptional(path) as Addon | undefined;
+  if (addon === undefined) return undefined;
+  return (descriptor, offset, length) => {
+    addon.tryLock(descriptor, offset, length, true);
+    return true;
+  };
 }
