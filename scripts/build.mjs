@@ -1,9 +1,10 @@
 /**
  * The build. All of it goes under dist/, except three tracked files:
  *
- *   dist/*.js, dist/node, dist/types   the library: `import 'nokv'` (build/library.mjs, build/types.mjs)
+ *   dist/*.js, dist/types              the library for bundlers, and its types (build/library.mjs, build/types.mjs)
  *   dist/env/worker-entry.js           its worker thread, which it also carries as text (build/worker.mjs)
- *   dist/bundle                        the command line (build/command-line.mjs)
+ *   dist/node, dist/bundle             the library and the command line as Node runs them (build/node.mjs)
+ *   dist/chunks.json                   the source files in each file of dist/node; not published
  *   dist/page.json                     the page of the control plane, which it also carries (build/page.mjs)
  *   dist/THIRD-PARTY-NOTICES.txt       licences of what these contain of others (build/notices.mjs)
  *   oclif.manifest.json                what --help shows; tracked
@@ -24,6 +25,7 @@ import { writeCommandReference } from './build/command-reference.mjs';
 import { filesBelow } from './build/files.mjs';
 import { buildLibrary, libraryEntries } from './build/library.mjs';
 import { embedLua } from './build/lua.mjs';
+import { buildForNode } from './build/node.mjs';
 import { writeNotices } from './build/notices.mjs';
 import { buildPage, embedPage } from './build/page.mjs';
 import { buildS3, embedS3 } from './build/s3.mjs';
@@ -74,8 +76,8 @@ async function buildAll() {
   const plugins = [embedWorker(worker.code), embedPage(page.files), embedLua, embedS3(s3.code)];
   const options = { external: EXTERNAL, plugins };
   const library = await buildLibrary(root, pjson, options);
-  const commandLine = await buildCommandLine(root, options);
-  writeNotices(root, [worker.metafile, page.metafile, s3.metafile, library, commandLine]);
+  const forNode = await buildForNode(root, pjson, options, library);
+  writeNotices(root, [worker.metafile, page.metafile, s3.metafile, library, forNode]);
 }
 
 async function buildForDevelopment() {
@@ -85,7 +87,7 @@ async function buildForDevelopment() {
   const s3 = await buildS3(root);
   const plugins = [embedWorker(code), embedPage(files), embedLua, embedS3(s3.code)];
   const options = { external: EXTERNAL, plugins };
-  await buildCommandLine(root, { ...options, sourcemap: true, sourcesContent: false });
+  await buildCommandLine(root, options);
 }
 
 // A command is what the bundle holds, never TypeScript found beside it.

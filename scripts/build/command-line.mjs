@@ -1,5 +1,5 @@
 /**
- * Bundles the command line, with one entry per command over shared chunks. The bundle includes oclif, because an unbundled start takes
+ * Describes the bundle of the command line, which has one entry per command. The bundle includes oclif, because an unbundled start takes
  * twice as long. It also writes oclif.manifest.json, which holds the help texts so that listing the commands loads none of them.
  */
 import { existsSync, readFileSync, writeFileSync } from 'node:fs';
@@ -7,10 +7,9 @@ import { join } from 'node:path';
 import { Plugin } from '@oclif/core/config';
 import { build } from 'esbuild';
 import { filesBelow } from './files.mjs';
-import { scopeOwnChunks } from './function-scope.mjs';
 
 /** Returns the entry points: the main program and each command. */
-function entryPoints(root) {
+export function commandLineEntries(root) {
   const plugin = (name, file) => join(root, 'node_modules', '@oclif', name, 'lib', file);
   const autocomplete = (name) => plugin('plugin-autocomplete', `commands/autocomplete/${name}.js`);
   const entries = {
@@ -117,11 +116,34 @@ const withoutPasswdEntry = {
   },
 };
 
-/** Writes dist/bundle, and returns esbuild's metadata about its inputs. */
+/** Leaves out the prompts that `nokv` never shows. The one for an editor alone has 660 KB of character sets. */
+const onlyConfirmPrompt = {
+  name: 'only-confirm-prompt',
+  setup(builder) {
+    builder.onLoad({ filter: /@inquirer[\\/]prompts[\\/].*index\.js$/ }, () => ({
+      contents: `export { default as confirm } from '@inquirer/confirm';`,
+    }));
+  },
+};
+
+/** Returns `plugins`, together with those that adapt oclif and its packages. */
+export function commandLinePlugins(plugins) {
+  return [
+    withoutPasswdEntry,
+    ...plugins,
+    withoutSearch,
+    globalProcess,
+    plainTemplates,
+    withoutCollation,
+    onlyConfirmPrompt,
+  ];
+}
+
+/** Writes dist/bundle for development. That is quicker than the build of node.mjs, and has source maps. */
 export async function buildCommandLine(root, { plugins, ...options }) {
-  const { metafile } = await build({
+  await build({
     absWorkingDir: root,
-    entryPoints: entryPoints(root),
+    entryPoints: commandLineEntries(root),
     outdir: 'dist/bundle',
     chunkNames: 'chunk-[hash]',
     bundle: true,
@@ -130,22 +152,13 @@ export async function buildCommandLine(root, { plugins, ...options }) {
     platform: 'node',
     target: 'node20.19',
     legalComments: 'none',
-    metafile: true,
+    sourcemap: true,
+    sourcesContent: false,
     banner: { js: BANNER },
-    plugins: [
-      withoutPasswdEntry,
-      ...plugins,
-      withoutSearch,
-      globalProcess,
-      plainTemplates,
-      withoutCollation,
-    ],
+    plugins: commandLinePlugins(plugins),
     logLevel: 'warning',
     ...options,
   });
-  // A source map would no longer fit.
-  if (!options.sourcemap) scopeOwnChunks(root, metafile);
-  return metafile;
 }
 
 /** Loads every command of the bundle, and writes its metadata to the manifest. */

@@ -88,7 +88,9 @@ export class HandleScope {
       workdir: shared.workdir,
       options: shared.options,
       recovery: shared.recovery,
-      ingester: shared.ingester,
+      get ingester() {
+        return shared.ingester;
+      },
       lockEvents: new LocalEvents(shared.lockEvents),
       settle: () => shared.settle(),
       untilUnthrottled: () => shared.untilUnthrottled(),

@@ -124,7 +124,13 @@ const CODERS: Readonly<Record<EncodingName, Coder>> = {
     decode: decodeJson,
     decodePart: decodeJson,
   },
-  msgpack: { label: 'msgpack', numbers: 'msgpack', encode: encodeMsgpack, decode: decodeMsgpack },
+  msgpack: {
+    label: 'msgpack',
+    numbers: 'msgpack',
+    // The build loads msgpack.ts when one of its names is first evaluated, which these wrappers delay.
+    encode: (value) => encodeMsgpack(value),
+    decode: (bytes) => decodeMsgpack(bytes),
+  },
   ordered: {
     label: 'ordered',
     encode: encodeOrdered,

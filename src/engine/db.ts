@@ -121,8 +121,7 @@ export class Db {
   readonly #oracle: Oracle;
   /** Gives other modules of this package access to the engine's internals. @internal */
   readonly parts: DbParts;
-  /** Ingests external tables for the higher layers of this package. Undefined if the database is read-only. */
-  readonly ingester: Ingester | undefined;
+  #ingester: Ingester | undefined = undefined;
   /** The sealed (immutable) memtables, newest first. Every read consults them. */
   #sealed: LoggedMemtable[];
   /** The current memtables and tree version. Undefined once the database is closed. */
@@ -158,7 +157,6 @@ export class Db {
       this.#queue = undefined;
       this.#background = undefined;
       this.#compaction = undefined;
-      this.ingester = undefined;
       this.#completeStore();
       return;
     }
@@ -183,11 +181,16 @@ export class Db {
       this.#rows,
       core.hotKeys.writes,
     );
-    const mustWrite = (): WriteQueue => this.#mustWrite('ingest');
-    const compaction = this.#compaction;
-    this.ingester = new Ingester({ ...this.parts, mustWrite, compaction });
     for (const memtable of core.sealed) this.#background.addSealed(memtable);
     this.#background.kick();
+  }
+
+  /** Ingests external tables for the higher layers of this package. Undefined if the database is read-only. */
+  get ingester(): Ingester | undefined {
+    const compaction = this.#compaction;
+    if (compaction === undefined) return undefined;
+    const mustWrite = (): WriteQueue => this.#mustWrite('ingest');
+    return (this.#ingester ??= new Ingester({ ...this.parts, mustWrite, compaction }));
   }
 
   /**
@@ -680,7 +683,7 @@ export class Db {
   #close(): Promise<void> {
     this.#oracle.closeAll();
     return runAll('Cannot close cleanly: see errors', [
-      () => this.ingester?.drained(),
+      () => this.#ingester?.drained(),
       () => this.#queue?.drain(),
       () => this.#core.logFollower?.stop(),
       () => this.#flushForClose().catch(passFullDisk),

@@ -1,4 +1,4 @@
-/** What the built files contain, and what they load when. */
+/** What the library for bundlers contains, and what it loads when. start-up.built.test.ts covers the build for Node. */
 import { readFileSync } from 'node:fs';
 import { dirname, join, relative } from 'node:path';
 import ts from 'typescript';
@@ -65,8 +65,9 @@ const SHARED_WITH_CLUSTER = [
   'log/raft-log-files.ts',
 ];
 
-describe.each(['dist/index.js', 'dist/bundle/commands/backup/list.js'])('%s', (file) => {
+describe('the library', () => {
   it('loads the AWS SDK only on demand, and without any code for instance metadata', () => {
+    const file = 'dist/index.js';
     const [atOnce, ever] = [modulesFrom(file, false), modulesFrom(file, true)];
     expect([atOnce, ever].map((files) => contains(files, /AWS4-HMAC-SHA256/))).toEqual([
       false,
@@ -74,9 +75,7 @@ describe.each(['dist/index.js', 'dist/bundle/commands/backup/list.js'])('%s', (f
     ]);
     expect(contains(ever, /169\.254\.|fd00:ec2|AWS_CONTAINER_CREDENTIALS/)).toBe(false);
   });
-});
 
-describe('the library', () => {
   it('loads nothing but itself and Node: no package, no terminal', () => {
     const foreign = modulesFrom('dist/index.js', true).filter(
       (name) => !/^(dist\/|node:)/.test(name),
@@ -97,15 +96,5 @@ describe('the library', () => {
     ];
     expect([atOnce, ever].map((files) => files.includes('node:http'))).toEqual([false, true]);
     expect([atOnce, ever].map(hasToml)).toEqual([false, true]);
-  });
-});
-
-describe('the command line', () => {
-  it('loads no TOML with a command, only with --options', () => {
-    for (const command of ['put', 'compact', 'bench/ycsb']) {
-      const file = `dist/bundle/commands/${command}.js`;
-      const found = [false, true].map((onDemand) => hasToml(modulesFrom(file, onDemand)));
-      expect([command, ...found]).toEqual([command, false, true]);
-    }
   });
 });

@@ -52,3 +52,9 @@ it('bench:json measures rows and documents of a package list', DRIVER_TIMEOUT, a
   const names = ['NoKV', 'classic-level', 'NoKV / best'];
   expect(tables.map((rows) => Object.keys(rows))).toEqual([names, names]);
 });
+
+it('bench:start-up measures both loaders and the command line', DRIVER_TIMEOUT, async () => {
+  const [rows = {}] = await tablesOf('start-up');
+  expect(rows['nokv, import']?.['ratio to lmdb']).toBeGreaterThan(0);
+  expect(rows['nokv get']?.['CPU, ms']).toBeGreaterThan(0);
+});

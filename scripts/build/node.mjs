@@ -1,0 +1,153 @@
+/**
+ * Builds what Node runs: the library for both `import` and `require`, and the command line. They share their code, which is CommonJS
+ * because Node loads that faster than ES modules, and because it can be loaded in the middle of a synchronous call.
+ *
+ *   dist/node/NAME-HASH.js   the chunks (chunks.mjs)
+ *   dist/node/ENTRY.js       the entry points of the library, which entry/*.cjs load
+ *   dist/bundle/**.js        the entry points of the command line, as the ES modules that oclif expects
+ *
+ * Whitespace and comments are removed. Names are kept, so that stack traces and profiles stay readable.
+ */
+import { createHash } from 'node:crypto';
+import { mkdirSync, writeFileSync } from 'node:fs';
+import { dirname, join, posix, relative, resolve, sep } from 'node:path';
+import { build, transform } from 'esbuild';
+import { DYNAMIC, HELPERS, modulesOf } from './bundle-modules.mjs';
+import { FILE_URL, splitIntoChunks } from './chunks.mjs';
+import { commandLineEntries, commandLinePlugins } from './command-line.mjs';
+import { libraryEntries, libraryOptions } from './library.mjs';
+
+/** The entry points whose start-up time matters most. */
+const PRIMARY = [
+  'src/index.ts',
+  'src/client/index.ts',
+  'src/config/index.ts',
+  'src/cli/run.ts',
+  'src/cli/help/help.ts',
+  'src/cli/completion/complete.ts',
+  'src/commands/get.ts',
+];
+
+/**
+ * The parts of the library that are loaded on first use, together with the modules that only they import. A program must ask for each of them by a call or an option. Code that reads,
+ * writes or runs in the background does not belong here, because loading fails if the package has been replaced in the meantime or
+ * the process has run out of descriptors.
+ */
+const FEATURES = Object.entries({
+  backup: /^src\/backup\/(?!backups\.ts)/,
+  watch: /^src\/engine\/watch\/watch\.ts/,
+  tables: /^src\/engine\/external\/(ingest|export-tables|table-writer)\.ts/,
+  'read-only': /^src\/engine\/inspect\/read-only-core\.ts/,
+  threads: /^src\/engine\/shared\/(reader|shared-reads)\.ts/,
+  locks: /^src\/locks\/(lock|election)\.ts/,
+  msgpack: /^src\/encoding\/msgpack\.ts/,
+});
+
+/** These commands run for a long time, during which the package may be upgraded. They load all features at their start. */
+const SERVERS = /^commands\/(serve|pd|redis\/index|cluster\/up|backup\/follow)$/;
+
+/** Writes dist/node and dist/bundle, and returns esbuild's metadata. `library` is the metadata of the build for bundlers. */
+export async function buildForNode(root, pjson, options, library) {
+  const pathOf = (file) => relative(root, resolve(root, file)).replaceAll(sep, '/');
+  const ofLibrary = libraryEntries(pjson).map((name) => [name, `src/${name}.ts`]);
+  const ofCommands = Object.entries(commandLineEntries(root)).map(([name, file]) => [
+    name,
+    pathOf(file),
+  ]);
+  const entries = [...ofLibrary, ...ofCommands].map(([, path]) => path);
+  const common = libraryOptions(root, { ...options, plugins: commandLinePlugins(options.plugins) });
+  const { text, metafile, paths, exportsOf } = await bundleAll(common, entries);
+  const bundle = modulesOf(text, metafile.inputs);
+  const nameOf = (path) => bundle.exported.get(`root${paths.indexOf(path)}`);
+  const isOfLibrary = (path) => path in library.inputs || path === HELPERS;
+  const { chunks, chunkOf } = splitIntoChunks(bundle, {
+    roots: paths.map(nameOf),
+    primary: PRIMARY.map(nameOf),
+    featureOf: (path) =>
+      isOfLibrary(path) ? FEATURES.find(([, pattern]) => pattern.test(path))?.[0] : undefined,
+    isOfLibrary,
+    version: createHash('sha256').update(text).digest('hex'),
+  });
+  const write = (file, code) => {
+    mkdirSync(dirname(join(root, file)), { recursive: true });
+    writeFileSync(join(root, file), code);
+  };
+  const load = (from, { file }) =>
+    `require("./${posix.relative(posix.dirname(from), `dist/node/${file}`)}")`;
+  const namespace = (from, path) => `${load(from, chunkOf(nameOf(path)))}.${nameOf(path)}`;
+  for (const { file, code } of chunks) write(`dist/node/${file}`, await compact(code));
+  write('dist/node/package.json', '{ "type": "commonjs" }\n');
+  for (const [name, path] of ofLibrary) {
+    const file = `dist/node/${name}.js`;
+    write(file, `"use strict";\nObject.assign(exports, ${namespace(file, path)});\n`);
+  }
+  for (const [name, path] of ofCommands) {
+    const file = `dist/bundle/${name}.js`;
+    const features = SERVERS.test(name) ? chunks.filter(({ feature }) => feature) : [];
+    const lines = [
+      `const require = process.getBuiltinModule("node:module").createRequire(import.meta.url);`,
+      `const entry = ${namespace(file, path)};`,
+      ...features.map((chunk) => `${load(file, chunk)};`),
+      ...exportsOf(path).map(
+        (one) => `export ${one === 'default' ? one : `const ${one} =`} entry.${one};`,
+      ),
+    ];
+    write(file, `${lines.join('\n')}\n`);
+  }
+  const sources = chunks.map(({ file, modules }) => [file, modules.map(({ path }) => path)]);
+  write('dist/chunks.json', JSON.stringify(Object.fromEntries(sources), null, 1));
+  return metafile;
+}
+
+/**
+ * Bundles the entry points, and every module that they load with `import()`, into one scope. The bundle exports the namespace of
+ * `paths[N]` as `rootN`. A first build finds those modules, and the names that each entry point exports.
+ */
+async function bundleAll(common, entries) {
+  const options = {
+    ...common,
+    write: false,
+    outdir: 'dist/node',
+    define: { 'import.meta.url': FILE_URL },
+  };
+  const first = (await build({ ...options, entryPoints: entries, splitting: true })).metafile;
+  const outputs = Object.values(first.outputs).filter(({ entryPoint }) => entryPoint);
+  // esbuild renames the later of two equal names, so the library comes first.
+  const paths = [...new Set([...entries, ...outputs.map(({ entryPoint }) => entryPoint).sort()])];
+  const root = common.absWorkingDir;
+  const roots = {
+    name: 'roots',
+    setup(builder) {
+      // Each root has a module of its own, which receives the code that converts the exports of a CommonJS package.
+      builder.onResolve({ filter: /^root:/ }, ({ path }) => ({
+        path: path.slice('root:'.length),
+        namespace: 'root',
+      }));
+      builder.onLoad({ filter: /./, namespace: 'root' }, ({ path }) => ({
+        contents: `export * as root${paths.indexOf(path)} from "./${path}";`,
+        resolveDir: root,
+      }));
+      builder.onResolve({ filter: /./ }, ({ kind, path, importer }) => {
+        if (kind !== 'dynamic-import') return undefined;
+        const { imports } = first.inputs[relative(root, importer).replaceAll(sep, '/')];
+        const target = imports.find(({ original }) => original === path)?.path;
+        if (target === undefined) return undefined;
+        return { path: `${DYNAMIC}root${paths.indexOf(target)}`, external: true };
+      });
+    },
+  };
+  const contents = paths.map((path) => `export * from "root:${path}";`).join('\n');
+  const { outputFiles, metafile } = await build({
+    ...options,
+    stdin: { contents },
+    plugins: [roots, ...options.plugins],
+  });
+  const exportsOf = (path) => outputs.find(({ entryPoint }) => entryPoint === path).exports;
+  return { text: outputFiles[0].text, metafile, paths, exportsOf };
+}
+
+/** Lines stay short, because Node prints the whole line of an uncaught error. */
+async function compact(code) {
+  return (await transform(code, { minifyWhitespace: true, lineLimit: 120, target: 'node20.19' }))
+    .code;
+}

@@ -1,0 +1,122 @@
+/** What Node loads from dist/node for the library and for commands. Loading is most of the time until the first read. */
+import { readFileSync, statSync } from 'node:fs';
+import { basename, join } from 'node:path';
+import { describe, expect, it } from 'vitest';
+import { KIB } from '../../src/base/limits.js';
+import { ROOT, runNode } from '../cli/spawn.js';
+import { temporaryDirectory } from '../env/temp-directory.js';
+
+const FOLDER = join(ROOT, 'dist/node');
+/** The source files in each chunk. */
+const SOURCES = JSON.parse(readFileSync(join(ROOT, 'dist/chunks.json'), 'utf8')) as Record<
+  string,
+  string[]
+>;
+
+/** The parts of the library that a program gets only by asking for them. */
+const OPTIONAL =
+  /^src\/(backup\/(?!backups)|locks\/(?!local-events)|engine\/(external|copy)\/|engine\/watch\/watcher|engine\/shared\/reader|client|rpc|raft|redis)/;
+
+/** Runs a script, and returns the CommonJS files that it has loaded, the source files in them, and the number of threads started. */
+function loadedBy(
+  script: string,
+  ...args: string[]
+): { files: string[]; sources: string[]; threads: number } {
+  const report = `let threads = 0;
+    process.on('worker', () => threads++);
+    process.on('exit', () => console.error(JSON.stringify({ files: Object.keys(require.cache), threads })));`;
+  const { status, stderr } = runNode(
+    ['--eval', `${report}\n${script}`, ...args],
+    {},
+    { cwd: ROOT },
+  );
+  expect([status, stderr]).toEqual([0, expect.stringMatching(/^\{/)]);
+  const { files, threads } = JSON.parse(stderr) as { files: string[]; threads: number };
+  return { files, threads, sources: files.flatMap((file) => SOURCES[basename(file)] ?? []) };
+}
+
+const kibOf = (files: readonly string[]): number =>
+  files.reduce((sum, file) => sum + (file.startsWith(FOLDER) ? statSync(file).size : 0), 0) / KIB;
+
+const packagesIn = (paths: readonly string[]): string[] => [
+  ...new Set(paths.flatMap((path) => /node_modules\/((?:@[^/]+\/)?[^/]+)/.exec(path)?.[1] ?? [])),
+];
+
+const USE = `require('./entry/index.cjs').open(process.argv[1], { valueEncoding: 'json' }).then(async (db) => {
+  await db.put('key', 1);
+  await db.transaction((txn) => txn.put('key', txn.get('key') + 1));
+  for await (const row of db.scan()) db.get(row.key);
+  db.stats();
+  await db.close();
+});`;
+
+describe('the library', () => {
+  it('reads and writes with a few files, and loads nothing more after `open`', () => {
+    const atImport = loadedBy(`require('./entry/index.cjs')`);
+    const { files, sources } = loadedBy(USE, temporaryDirectory());
+    expect(sources).toEqual(atImport.sources);
+    expect(sources.filter((path) => OPTIONAL.test(path))).toEqual([]);
+    expect(packagesIn(sources)).toEqual([]);
+    expect(files.filter((file) => file.startsWith(FOLDER)).length).toBeLessThanOrEqual(12);
+    expect(kibOf(files)).toBeLessThan(1200);
+    // The fallback to the package's own loader would add a dozen files.
+    const ofPackages = files
+      .filter((file) => file.includes('node_modules'))
+      .map((file) => basename(file));
+    expect(ofPackages).toEqual(['package.json', 'fs-native-extensions.node']);
+  });
+
+  it('starts no thread for `open` and `get`', () => {
+    const script = `require('./entry/index.cjs').open(process.argv[1]).then((db) => db.get('key') ?? db.close())`;
+    expect(loadedBy(script, temporaryDirectory()).threads).toBe(0);
+  });
+
+  it('has no code of the command line in any entry point', () => {
+    const entries = ['index', 'client', 'config', 'keyv', 'level'];
+    const { sources } = loadedBy(entries.map((name) => `require('./entry/${name}.cjs');`).join(''));
+    expect(sources.filter((path) => /^src\/(cli|commands)\/|@oclif/.test(path))).toEqual([]);
+  });
+});
+
+describe('the command line', () => {
+  it('gets a key without the code of servers, clusters and optional features', () => {
+    const workdir = temporaryDirectory();
+    loadedBy(USE, workdir);
+    const { files, sources, threads } = loadedBy(
+      `import('./bin/run.js')`,
+      'nokv',
+      'get',
+      'key',
+      '--workdir',
+      workdir,
+    );
+    expect(sources.filter((path) => OPTIONAL.test(path))).toEqual([]);
+    expect([files.length < 35, kibOf(files) < 1550, threads]).toEqual([true, true, 0]);
+  });
+
+  it('loads TOML and the AWS SDK only on demand', () => {
+    const commands = ['put', 'compact', 'bench/ycsb', 'backup/list'];
+    const { sources } = loadedBy(
+      commands.map((name) => `import('./dist/bundle/commands/${name}.js');`).join(''),
+    );
+    expect(sources).toContain('src/commands/backup/list.ts');
+    expect(sources.filter((path) => /smol-toml|s3\/sdk/.test(path))).toEqual([]);
+  });
+
+  it('loads all features when a server starts, because the package may be replaced while it runs', () => {
+    const { sources } = loadedBy(`import('./dist/bundle/commands/serve.js')`);
+    expect(sources).toEqual(
+      expect.arrayContaining(['src/engine/external/ingest.ts', 'src/backup/create-backup.ts']),
+    );
+  });
+});
+
+it('can load every chunk, and has no code for instance metadata', () => {
+  const files = Object.keys(SOURCES).map((name) => join(FOLDER, name));
+  const loaded = loadedBy(`for (const file of ${JSON.stringify(files)}) require(file);`);
+  expect(loaded.sources).toContain('src/env/s3/sdk.ts');
+  const pattern = /169\.254\.|fd00:ec2|AWS_CONTAINER_CREDENTIALS/;
+  expect(
+    files.filter((file) => pattern.test(readFileSync(file, 'utf8').replaceAll('\\\n', ''))),
+  ).toEqual([]);
+});
