@@ -49,6 +49,8 @@ export const RARE_BRANCHES = [
   'scan moves to a timestamp',
   'replicas are compared',
   'request id has expired',
+  'write waits for a round',
+  'apply of an answered write is deferred',
 ] as const;
 export type RareBranch = (typeof RARE_BRANCHES)[number];
 

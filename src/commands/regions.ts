@@ -256,7 +256,8 @@ function jsonOf({ row, log }: StoredRegion): object {
             last_index: log.offset + log.slots.length,
             term: log.hardState.term,
             vote: log.hardState.vote,
-            committed: log.hardState.commit,
+            // The log records a commit index only together with the next entries.
+            committed: Math.max(log.hardState.commit, row.applied),
           },
   };
 }

@@ -6,7 +6,7 @@
  * its batches, so metadata and data always agree, and the lost entries are applied again from the log. Only a batch that changes
  * an epoch is synced.
  *
- * A follower under load applies plain rows at its next tick, or when enough of them have gathered, because each batch has a fixed cost.
+ * A store under load applies plain rows at its next tick, or when enough of them have gathered, because each batch has a fixed cost.
  *
  * Splits, merges and configuration changes take effect here. The pure functions in region/ compute the new metadata, and the host
  * creates or destroys peers once the batch is visible.
@@ -103,6 +103,8 @@ export class Applier {
   #isStopped = false;
   /** The size of the entries that were queued since the last flush. Infinity if one of them may not wait. */
   #waitingBytes = 0;
+  /** The last queued message of each peer, while all queued entries may wait. */
+  readonly #lastWaiting = new Map<Peer, Message>();
   /** For each peer whose next entry is a prepared ingest, the writes that its batch must add. */
   readonly #prepared = new WeakMap<Peer, readonly BatchOperation[]>();
   /** The peers whose preparation is running. */
@@ -129,11 +131,25 @@ export class Applier {
 
   /** With `mayWait`, entries that only change rows stay queued until others join them in a batch, or until `flush`. */
   add(peer: Peer, message: Message, mayWait: boolean): void {
-    this.#queue.push({ peer, message });
     for (const { type, data } of message.entries) {
       const isPlain = mayWait && type === ENTRY_NORMAL && hasOnlyRows(data);
       this.#waitingBytes += isPlain ? data.length : Infinity;
     }
+    const mayJoin = !this.#isRunning && this.#waitingBytes <= WAITING_BYTES_MAX;
+    const last = mayJoin ? this.#lastWaiting.get(peer) : undefined;
+    if (last !== undefined) {
+      // Consecutive entries share one copy of the region's metadata, and one response to the Raft core.
+      last.entries = (last.responses[0] as Message).entries = last.entries.concat(message.entries);
+      return;
+    }
+    this.#queue.push({ peer, message });
+    if (mayJoin) this.#lastWaiting.set(peer, message);
+    else this.#lastWaiting.clear();
+  }
+
+  /** True while a batch is being written. It may be waiting for a stalled engine or a full disk. */
+  get isRunning(): boolean {
+    return this.#isRunning;
   }
 
   get isIdle(): boolean {
@@ -154,6 +170,7 @@ export class Applier {
   /** Starts to apply the queued entries, unless the applier is running already. */
   flush(): void {
     this.#waitingBytes = 0;
+    this.#lastWaiting.clear();
     if (this.#isRunning || !this.#canApply) return;
     this.#isRunning = true;
     void this.#run();

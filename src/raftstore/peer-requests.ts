@@ -2,7 +2,7 @@
  * The client requests of one replica: the queues of its writes, reads and changefeeds, and the rules for when the leader serves them.
  *
  * The leader evaluates a write only after it has applied an entry of its own term, because only then are the entries of earlier
- * leaders known to be committed or lost. It replies when it has applied the write's entry (write/).
+ * leaders known to be committed or lost. It replies when the write's entry is committed or applied (write/).
  *
  * The leader answers a read through ReadIndex: a quorum confirms its leadership after the read has arrived, and all entries that
  * were committed by then are applied (read/).
@@ -26,6 +26,7 @@ import {
   OVERLOADED,
   refused,
   type Reply,
+  written,
 } from './responses.js';
 import { loadDeduplicationTable, type DeduplicationTable } from './write/deduplication.js';
 import type { RequestIds } from './write/request-ids.js';
@@ -101,6 +102,9 @@ function expiredAt(nowMs: number): (request: PendingRequest) => boolean {
  */
 const DEPOSED_TICKS = 2;
 
+/** A leader defers the apply of this many answered entries at most, because each new write is evaluated on top of them. */
+const DEFERRED_ENTRIES_MAX = 16;
+
 export class PeerRequests {
   readonly changes: RegionChanges;
   /** The snapshots that clients hold in this region. */
@@ -115,6 +119,8 @@ export class PeerRequests {
   readonly #reads: ReadQueue;
   #isInstallingSnapshot = false;
   #ticksAsFollower = 0;
+  /** True from `untilApplied` until no answered entry is left. */
+  #isApplyAwaited = false;
   /** The engine's visible sequence number when the peer's metadata was applied, or 0 if the engine also shows later entries. */
   #appliedSeq = 0;
 
@@ -260,6 +266,40 @@ export class PeerRequests {
     return this.#writes.barrier();
   }
 
+  /** Like `writeBarrier`, but the test already holds when the writes are committed, or when this peer no longer leads. */
+  commitBarrier(): () => boolean {
+    const peer = this.#peer;
+    const isOver = this.#writes.barrier(({ index }) => index > 0 && index <= peer.node.committed);
+    return () => !peer.isLeader || isOver();
+  }
+
+  get hasUnstartedWrites(): boolean {
+    return this.#writes.hasUnstarted;
+  }
+
+  /** True if the apply of answered entries must not be deferred any longer. */
+  get needsApply(): boolean {
+    const { answered, lastAnswered } = this.#proposals;
+    if (lastAnswered === undefined) return false;
+    if (answered >= DEFERRED_ENTRIES_MAX || this.#isApplyAwaited) return true;
+    return this.#reads.waitsForApply || this.changes.count > 0;
+  }
+
+  /**
+   * Resolves when the engine has all writes that this leader has answered, for a request that reads it without ReadIndex. It resolves to
+   * a refusal if that does not happen by the monotonic time `untilMs`. Returns undefined if there is nothing to wait for.
+   */
+  untilApplied(untilMs: number): Promise<Reply> | undefined {
+    const { lastAnswered } = this.#proposals;
+    if (lastAnswered === undefined) return undefined;
+    this.#isApplyAwaited = true;
+    this.#peer.schedule();
+    return new Promise((resolve) => {
+      const reply = written(-1);
+      lastAnswered.waiters.push({ client: 0, number: 0, unmet: -1, untilMs, reply, resolve });
+    });
+  }
+
   /** The timestamps that this leader refuses, including changes of the interval that no entry has recorded yet. */
   get refused(): RefusedTimestamps {
     return this.#order.refused;
@@ -320,8 +360,8 @@ export class PeerRequests {
     if (this.#order.isLocalOrder && this.#peer.isLeader) this.#writes.wantTimestamp();
   }
 
-  /** Hands the queued requests to the core: all writes as one or a few entries, and all reads as one ReadIndex. */
-  propose(): void {
+  /** Hands the queued requests to the core: all writes as one or a few entries, and all reads as one ReadIndex. See write/rounds.ts. */
+  propose(mayStartRound: boolean): void {
     if (this.#peer.problem !== '') return;
     if (!this.#peer.isLeader) {
       this.refuseAll();
@@ -337,7 +377,7 @@ export class PeerRequests {
     }
     // The fate of the entries of earlier leaders is unknown until an entry of this term is applied.
     if (this.#peer.region.appliedTerm === this.#peer.term) {
-      this.#writes.propose();
+      this.#writes.propose(mayStartRound);
       this.changes.closeAwaitedVersions();
     }
     this.#reads.requestReadIndex();
@@ -377,6 +417,13 @@ export class PeerRequests {
     this.#proposals.place(entries);
   }
 
+  /** Answers the writes of entries that are committed and locally durable, if their effect is certain. Returns true if it has done so. */
+  onCommitted(entries: Entries): boolean {
+    const answered = this.#proposals.answer(entries, this.#peer.region);
+    for (const { entry } of answered) this.changes.answered(entry);
+    return answered.length > 0;
+  }
+
   /** Records the read indexes that a quorum has confirmed. */
   onReadStates(states: readonly ReadState[]): void {
     this.#reads.confirm(states);
@@ -405,6 +452,7 @@ export class PeerRequests {
     // Reads are answered below, and must not use the timestamp state of an earlier term.
     if (region.appliedTerm !== appliedTerm) this.#order.reset(region);
     this.#writes.onApplied(entries, region, rangeVersion);
+    if (this.#proposals.answered === 0) this.#isApplyAwaited = false;
     this.#reads.answer();
     this.changes.applied(decoded, region.rangeVersion !== rangeVersion);
   }

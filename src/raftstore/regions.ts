@@ -189,7 +189,7 @@ export class Regions {
     this.#peers.get(region.regionId)?.close();
     const log = this.#host.log.region(region.regionId);
     if (!log.matches(region.applied, region.appliedTerm)) this.#resetLog(region, log.hardState);
-    // The commit index is written without a sync, so after a crash it may lag behind the applied index.
+    // The log records the commit index only together with entries, so that index may lag behind the applied index.
     const { term, vote, commit } = log.hardState;
     const committed = Math.min(Math.max(commit, region.applied, log.offset), log.lastIndex());
     log.hardState = new HardState(term, vote, committed);

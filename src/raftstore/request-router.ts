@@ -100,6 +100,19 @@ function newHandlers(host: RequestRouterHost): Handlers {
       );
     };
 
+  /** Wraps a handler that reads the engine directly. A leader first applies the writes that it has answered. */
+  const afterApply = <C>(handler: PeerHandler<C>): Handler<C> => {
+    const read = withPeer(handler);
+    return withPeer<C>((call, request, peer) => {
+      const applying = peer.requests.untilApplied(clock.monotonicMs() + request.leftMs);
+      if (applying === undefined) return handler(call, request, peer);
+      return applying.then(({ outcome }) => {
+        if (outcome !== 'done' || !regions.isCurrent(peer)) return OVERLOADED;
+        return read(call, request, peer) as Reply;
+      });
+    });
+  };
+
   const adminCommand = withPeer<Parameters<AdminCommands['handle']>[1]>((call, request, peer) => {
     regions.schedule(peer);
     return admin.handle(peer, call, request.rangeVersion);
@@ -132,13 +145,13 @@ function newHandlers(host: RequestRouterHost): Handlers {
     merge: adminCommand,
     'drop-history': adminCommand,
     // Requests that read the local replica without Raft.
-    estimate: withPeer((call, _request, peer) => estimateRegion(db, peer, call)),
-    digest: withPeer((call, { rangeVersion }, peer) =>
+    estimate: afterApply((call, _request, peer) => estimateRegion(db, peer, call)),
+    digest: afterApply((call, { rangeVersion }, peer) =>
       installer.isInstallingFor(peer)
         ? OVERLOADED
         : digestPage({ clock, db, cluster: regions.cluster }, peer, call, rangeVersion),
     ),
-    'content-digest': withPeer((call, _request, peer) =>
+    'content-digest': afterApply((call, _request, peer) =>
       contentDigestPage({ clock, db }, peer, call, regions.clocks.offsetMs),
     ),
     // Reads, writes and transactions.

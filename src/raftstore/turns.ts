@@ -4,10 +4,12 @@
  * Client requests (request-router.ts), peer messages (peer-messages.ts) and ticks (store.ts) only queue work on a peer and mark the peer
  * as due. The store then runs a turn, which batches everything that has arrived since the previous turn:
  *
- * 1. Each due peer proposes its queued writes, and issues one ReadIndex for all its queued reads.
+ * 1. Each due peer proposes its queued writes (write/rounds.ts), and issues one ReadIndex for all its queued reads.
  * 2. The store takes each peer's Ready. It sends the Raft messages, and collects the log entries of all peers in one log record.
  * 3. The store writes that record and starts a sync (lifecycle/log-syncer.ts).
  * 4. The applier writes the committed entries of all peers to the engine as one batch (applier.ts), concurrently with later turns.
+ *
+ * A leader answers plain writes when they are committed. It defers their apply while further rounds follow and no request needs the rows.
  *
  * A peer acknowledges a vote or an entry only after its record is synced, and applies an entry only when it is durable in the local log.
  */
@@ -30,9 +32,10 @@ import type { Regions } from './regions.js';
 import type { Reply } from './responses.js';
 import type { SnapshotInstaller } from './snapshot/install.js';
 import type { SnapshotSender } from './snapshot/send.js';
+import { Rounds } from './write/rounds.js';
 
 export interface TurnsHost {
-  readonly env: Pick<Env, 'clock'>;
+  readonly env: Pick<Env, 'clock' | 'simulation'>;
   readonly log: RaftLog;
   readonly transport: Transport;
   readonly regions: Regions;
@@ -65,11 +68,17 @@ export class Turns {
   /** The peers that the next turn processes. */
   #due = new Set<Peer>();
   #isTurnScheduled = false;
+  readonly #rounds: Rounds;
+  /** The number of the last turn that has answered writes before their apply, or 0 if that apply has been started. */
+  #answeredInTurn = 0;
+  /** True if a peer of this turn needs its answered entries applied. */
+  #needsApply = false;
 
   /** The fields of `host` are read only when they are needed, so the caller may still be constructing them. */
   constructor(host: TurnsHost, state: StoreState) {
     this.#host = host;
     this.#state = state;
+    this.#rounds = new Rounds(host, () => this.wake());
   }
 
   /** Includes the peer in the next turn. The caller must also call `wake`. */
@@ -98,6 +107,7 @@ export class Turns {
     const due = this.#due;
     this.#due = new Set();
     try {
+      this.#rounds.beginTurn(due);
       for (const peer of due) this.#turnOf(peer);
       if (this.#host.log.hasRecord) this.#state.counters.records++;
       this.#host.stall.writeRecord(this.#host.log);
@@ -106,13 +116,28 @@ export class Turns {
       return;
     }
     this.#host.syncer.sync();
-    this.#host.applier.kick();
+    this.#startApply();
     if (this.#host.truncator.mustRotate) this.wakeAfter(this.#host.truncator.rotate());
+  }
+
+  #startApply(): void {
+    const { applier, env } = this.#host;
+    const isIdle = this.#answeredInTurn > 0 && !this.#rounds.isInFlight;
+    if (this.#needsApply || (isIdle && this.#answeredInTurn < this.#state.counters.turns)) {
+      [this.#needsApply, this.#answeredInTurn] = [false, 0];
+      applier.flush();
+      return;
+    }
+    // The responses are written at the end of the next iteration of the event loop, and need not wait for the apply.
+    if (isIdle) this.wakeAfter(env.clock.nextTurn());
+    else if (this.#answeredInTurn > 0)
+      env.simulation?.reach('apply of an answered write is deferred');
+    applier.kick();
   }
 
   #turnOf(peer: Peer): void {
     if (!this.#isActive(peer)) return;
-    peer.requests.propose();
+    this.#rounds.propose(peer);
     const { node } = peer;
     if (peer.problem !== '') return;
     for (let i = 0; node.hasReady(); i++) {
@@ -127,6 +152,7 @@ export class Turns {
       for (const message of ready.messages) this.#dispatch(peer, message, mayWait);
       if (ready.readStates.length > 0) peer.requests.onReadStates(ready.readStates);
     }
+    this.#needsApply ||= peer.requests.needsApply;
   }
 
   /** False if the peer has been destroyed or replaced, or is paused. */
@@ -148,8 +174,16 @@ export class Turns {
 
   #dispatch(peer: Peer, message: Message, mayApplyLater: boolean): void {
     if (message.to === LOCAL_APPEND_THREAD) this.#append(peer, message);
-    else if (isLocalTarget(message.to)) this.#host.applier.add(peer, message, mayApplyLater);
+    else if (isLocalTarget(message.to)) this.#apply(peer, message, mayApplyLater);
     else this.send(peer, message);
+  }
+
+  /** While the applier is busy, writes are answered only after their apply, so that a slow engine slows its writers down. */
+  #apply(peer: Peer, message: Message, mayWait: boolean): void {
+    const { applier } = this.#host;
+    const isAnswered = !applier.isRunning && peer.requests.onCommitted(message.entries);
+    if (isAnswered) this.#answeredInTurn = this.#state.counters.turns;
+    applier.add(peer, message, mayWait || isAnswered);
   }
 
   send(peer: Peer, message: Message): void {
@@ -168,11 +202,15 @@ export class Turns {
     const hardState = term + vote + commit === 0 ? undefined : new HardState(term, vote, commit);
     const isVoteNew =
       hardState !== undefined && (term !== log.hardState.term || vote !== log.hardState.vote);
-    if (entries.length > 0 || hardState !== undefined) {
+    const needsSync = entries.length > 0 || isVoteNew;
+    if (needsSync) {
       this.#host.log.append(peer.regionId, entries, hardState);
       peer.requests.onAppended(entries);
+    } else if (hardState !== undefined) {
+      // A commit index needs no record of its own, because a restart raises it to the applied index (regions.ts).
+      log.hardState = hardState;
     }
-    this.#host.syncer.expect(peer, responses, entries.length > 0 || isVoteNew);
+    this.#host.syncer.expect(peer, responses, needsSync);
   }
 
   /** Delivers the messages that have waited for a sync or an apply. */

@@ -56,6 +56,8 @@ export class StoreGroup {
   readonly cutOff = new Set<number>();
   /** Returns true for a message that the network should drop. */
   isLost: (note: PeerMessage, to: number) => boolean = () => false;
+  /** The distance that the transport reports. Messages arrive in the next turn regardless. */
+  roundTripMs = 0;
   /** The log output of each store since its last start. */
   readonly logs = new Map<number, RecordingLog>();
   /** The stores whose addresses each store knows. */
@@ -136,6 +138,7 @@ export class StoreGroup {
           this.stores.get(to)?.store.receive(from, [note]);
         });
       },
+      roundTripMsTo: () => this.roundTripMs,
       isConnected: (to) => this.stores.has(to) && !this.cutOff.has(to) && !this.cutOff.has(from),
     };
   }

@@ -19,6 +19,7 @@ const family = FAMILY_DEFAULT;
 export class TestPd implements Pd {
   group: StoreGroup | undefined;
   isAway = false;
+  roundTripMs = 0;
   last = 0;
   points: SafePoints = { safePoint: 0, released: 0 };
   reports: NodeStatus[] = [];

@@ -75,6 +75,15 @@ export class PdConnection {
     return this.#failure;
   }
 
+  /** See `Caller.roundTripMs`. */
+  get roundTripMs(): number {
+    return this.#link.connection?.caller.roundTripMs ?? Infinity;
+  }
+
+  recordRoundTrip(sentMs: number): void {
+    this.#link.connection?.caller.recordRoundTrip(sentMs);
+  }
+
   /** Sends a request. Requires `isResponsive`. */
   ask(asker: PendingRequest): void {
     this.#link.connection?.send(asker);

@@ -99,6 +99,10 @@ export class PdLink implements Pd, PdRequestOwner {
     this.#members.discover(memory);
   }
 
+  get roundTripMs(): number {
+    return this.#leader?.roundTripMs ?? Infinity;
+  }
+
   get #connections(): readonly PdConnection[] {
     return this.#members.connections;
   }
@@ -206,6 +210,7 @@ export class PdLink implements Pd, PdRequestOwner {
   #send(request: PdRequest): void {
     const connection = this.#choose();
     request.connection = connection;
+    request.attempts++;
     request.askedMs = this.#env.clock.monotonicMs();
     if (connection === undefined) this.#idle.push(request);
     else connection.ask(request);
@@ -244,6 +249,7 @@ export class PdLink implements Pd, PdRequestOwner {
     if (result?.kind !== 'numbers') this.#refreshMembers(connection);
     if (result !== undefined) {
       this.#leader = connection;
+      if (request.attempts === 1) connection?.recordRoundTrip(request.askedMs);
       if (result.kind === 'report' && connection !== undefined) {
         this.#onReported?.(connection.record);
       }

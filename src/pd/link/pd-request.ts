@@ -18,6 +18,7 @@ export abstract class PdRequest implements PendingRequest {
   /** The connection of the current attempt. `askedMs` is when that attempt was sent, in monotonic milliseconds. */
   connection: PdConnection | undefined = undefined;
   askedMs = 0;
+  attempts = 0;
   /** The number of redirects that were followed without a pause. */
   hops = 0;
   timer: Timer | undefined = undefined;

@@ -301,6 +301,11 @@ export class RaftNode {
     return new BasicStatus(this.#raft);
   }
 
+  /** The commit index, including an advance that no Ready has reported yet. */
+  get committed(): number {
+    return this.#raft.log.committed;
+  }
+
   /** The error that made this replica fail, if one did. */
   get failure(): unknown {
     return this.#failure;

@@ -118,6 +118,8 @@ export class RegionChanges {
   #lastRequestMs = 0;
   /** The version that the next turn closes so that a watch can begin, or 0. */
   #startGoal = 0;
+  /** The version of the last entry with rows that `answered` has taken. */
+  #answeredVersion = 0;
 
   /** `from` is the changefeed of the parent if the region is being created by a split. */
   constructor(host: RegionChangesHost, from?: RegionChanges) {
@@ -201,11 +203,20 @@ export class RegionChanges {
     this.#past.absorb(source.#past);
   }
 
+  /** Takes an entry whose writes are answered before its apply. A watch that the writer starts from now on must begin after that entry. */
+  answered(entry: RegionEntry): void {
+    if (entry.operations.length === 0) return;
+    this.#answeredVersion = entry.version;
+    this.#past.noteChange(oldestChangeOf([entry]));
+    this.#past.note(this.#nowMs, entry.version, this.#host.peer.locks.oldest);
+  }
+
   /** Takes newly applied entries and answers the watchers that they affect. `isRangeNew` is true if the epoch version has changed. */
   applied(entries: readonly RegionEntry[], isRangeNew: boolean): void {
     const region = this.#row;
     const { bytesEach } = this.#host.logShare;
-    this.#past.noteChange(oldestChangeOf(entries));
+    const isNew = ({ version }: RegionEntry): boolean => version > this.#answeredVersion;
+    this.#past.noteChange(oldestChangeOf(entries.filter(isNew)));
     this.#past.note(this.#nowMs, region.maxVersion, this.#host.peer.locks.oldest);
     if (isRangeNew) {
       this.#recent = undefined;

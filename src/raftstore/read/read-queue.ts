@@ -192,6 +192,11 @@ export class ReadQueue {
     return this.#waiting.length;
   }
 
+  /** True if a confirmed read waits for an entry to be applied. */
+  get waitsForApply(): boolean {
+    return this.#readable.length + this.#held.length > 0;
+  }
+
   take(pending: PendingRequest): void {
     this.#waiting.push(pending);
   }

@@ -132,6 +132,11 @@ export class StoreTimestamps {
     return Math.max(0, this.#clock.monotonicMs() - sinceMs);
   }
 
+  /** See `Pd.roundTripMs`. */
+  get roundTripMs(): number {
+    return this.#pd.roundTripMs ?? Infinity;
+  }
+
   /** True while this store has just started, and the first timestamp from PD may still arrive. */
   get isStarting(): boolean {
     return (

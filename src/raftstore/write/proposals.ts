@@ -2,15 +2,19 @@
  * The entries in flight: those that this peer proposed as leader and has not applied yet, oldest first. Each records its waiting
  * requests and its row changes, so that the leader can evaluate the next request on top of it.
  *
- * The fate of a proposal is known only when its log index is applied. If the entry at that index has the proposal's term, it is
+ * The fate of a proposal is known only when its log index is committed. If the entry at that index has the proposal's term, it is
  * the proposal; otherwise another leader has overwritten it. Proposals therefore outlive the leadership that made them.
+ *
+ * The requests of a plain proposal are answered at its commit. It stays here until it is applied, because the engine lacks its rows until
+ * then, and the deduplication table its request ids.
  */
 import { rowName } from '../../base/rows/row-name.js';
 import type { BatchOperation } from '../../engine/batch.js';
 import { KIND_PUT } from '../../engine/entry.js';
-import type { Entries } from '../../raft/core/index.js';
-import type { RequestRecord, RegionEntry } from '../region/entry.js';
+import type { Entries, Entry } from '../../raft/core/index.js';
+import { hasOnlyRows, type RequestRecord, type RegionEntry } from '../region/entry.js';
 import type { Ingest } from '../region/ingest.js';
+import type { RegionMeta } from '../region/metadata.js';
 import type { Reply } from '../responses.js';
 import type { TransactionChanges } from '../txn/lock-table.js';
 import { completeNames } from '../row-name.js';
@@ -18,7 +22,7 @@ import { completeNames } from '../row-name.js';
 export interface Waiter extends RequestRecord {
   /** The deadline of the request on the monotonic clock. */
   readonly untilMs: number;
-  /** The response to send when the entry is applied. */
+  /** The response to send if the entry takes effect. */
   readonly reply: Reply;
   resolve: ((reply: Reply) => void) | undefined;
 }
@@ -51,6 +55,8 @@ export class Proposals {
   #list: Proposal[] = [];
   /** The number of proposals at the front of the list that the Raft core has appended or dropped. */
   #placed = 0;
+  /** The number of proposals at the front of the list that are committed and answered. */
+  #answered = 0;
   bytes = 0;
   /** The rows that the proposals write, by `rowName`. It is built on demand, and discarded when a proposal is overwritten. */
   #rows: Map<string, PendingRow> | undefined = undefined;
@@ -100,6 +106,39 @@ export class Proposals {
 
   get count(): number {
     return this.#list.length;
+  }
+
+  get answered(): number {
+    return this.#answered;
+  }
+
+  /** The last proposal that has been answered but not applied. */
+  get lastAnswered(): Proposal | undefined {
+    return this.#answered === 0 ? undefined : this.#list[this.#answered - 1];
+  }
+
+  /**
+   * Answers the requests of newly committed entries, and returns their proposals. It answers none unless all are plain proposals that
+   * directly follow the applied and the answered entries, because only then is their effect certain before they are applied.
+   */
+  answer(committed: Entries, { applied, rangeVersion }: RegionMeta): readonly Proposal[] {
+    const first = this.#answered;
+    const proposals = this.#list.slice(first, first + committed.length);
+    const isCertain = ({ index, term }: Entry, i: number): boolean => {
+      const proposal = proposals[i];
+      if (proposal?.index !== index || proposal.term !== term) return false;
+      const isNext = index === applied + first + i + 1;
+      return isNext && proposal.entry.rangeVersion === rangeVersion && isPlain(proposal);
+    };
+    if (!committed.every(isCertain)) return [];
+    this.#answered += proposals.length;
+    for (const { waiters } of proposals) {
+      for (const waiter of waiters) {
+        waiter.resolve?.(waiter.reply);
+        waiter.resolve = undefined;
+      }
+    }
+    return proposals;
   }
 
   /** True if an entry in flight writes or closes this version or a later one. An entry whose conditions all failed does neither. */
@@ -223,6 +262,7 @@ export class Proposals {
     if (settled.length === 0) return settled;
     this.#list.splice(0, this.#placed, ...left);
     this.#placed = left.length;
+    this.#answered = Math.max(0, this.#answered - settled.length);
     return settled;
   }
 
@@ -244,6 +284,12 @@ export class Proposals {
 export interface SettledProposal {
   readonly proposal: Proposal;
   readonly isApplied: boolean;
+}
+
+/** True if an entry changes nothing but rows. Others wait for the apply of a lock, a closed timestamp or a safe point. */
+function isPlain({ data, entry, changes }: Proposal): boolean {
+  const isUpkeep = entry.closed !== undefined || entry.safePoint > 0 || entry.keepFrom > 0;
+  return hasOnlyRows(data) && changes.isEmpty && !isUpkeep;
 }
 
 function namesOf({ names, entry: { operations } }: Proposal): readonly string[] {

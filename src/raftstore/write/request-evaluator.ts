@@ -273,8 +273,8 @@ export class RequestEvaluator {
     this.#reservations.answer(call.holder);
     const waiter = { client: 0, number: 0, unmet: -1, untilMs, reply: written(-1), resolve };
     if (draft.operations.length > 0) return waiter;
-    if (proposals.newest === undefined) resolve(waiter.reply);
-    else proposals.newest.waiters.push(waiter);
+    if (proposals.answered === proposals.count) resolve(waiter.reply);
+    else proposals.newest?.waiters.push(waiter);
     return undefined;
   }
 

@@ -1,20 +1,21 @@
 /**
  * The write queue of a leader. A write, or a step of a transaction, goes through these stages:
  *
- * 1. `take` validates the request and queues it, or refuses it if too much is pending.
- * 2. In a cluster with several regions, all writes of one turn wait for one timestamp request to PD (timestamp-assignment.ts). The
+ * 1. `take` validates the request and queues it, or refuses it if too much is pending. A plain write waits for the next round (rounds.ts).
+ * 2. In a cluster with several regions, all writes of a round wait for one timestamp request to PD (timestamp-assignment.ts). The
  *    steps of a transaction carry their own timestamps and normally skip this stage.
  * 3. The leader looks up the request id (deduplication.ts), and answers a repeated request with the first result.
  * 4. The leader evaluates the request into plain row changes (request-evaluator.ts), and adds them to a draft entry, which many
  *    requests share. A write to a reserved row waits instead (reservations.ts), and returns to stage 2.
  * 5. The leader proposes the entry to Raft and tracks it (proposals.ts), so that later requests are evaluated on top of it.
- * 6. `onApplied` responds when the entry has been applied on this store, or has been overwritten by another leader.
+ * 6. The leader responds when a plain entry is committed (proposals.ts). Otherwise `onApplied` responds when the entry has been applied
+ *    on this store, or has been overwritten by another leader.
  *
  * An entry can also close a version (its field `closed`), which promises all replicas that later entries have higher versions. Stale
  * reads on followers and changefeeds rely on this promise, which is known elsewhere as a closed timestamp.
  */
 import { assert, AssertionError } from '../../base/assert.js';
-import { MIB } from '../../base/limits.js';
+import { KIB, MIB } from '../../base/limits.js';
 import type { Entry } from '../../raft/core/index.js';
 import type { Call } from '../../rpc/messages/calls.js';
 import { isBulkCall } from '../../rpc/messages/ingest.js';
@@ -83,6 +84,8 @@ export interface AdminProposer {
 
 /** The leader starts a new entry when the rows of the current one reach this size. */
 const ENTRY_BYTES = MIB;
+/** A batch of this size does not wait for the next round, because a larger one would save little. */
+const FULL_BATCH = { bytes: 256 * KIB, writes: 256 };
 /** New writes are refused while the queued writes and the entries in flight exceed this size. */
 export const PENDING_BYTES_MAX = 64 * MIB;
 export const PENDING_REQUESTS_MAX = 100_000;
@@ -119,18 +122,24 @@ export class WriteQueue implements AdminProposer {
     );
   }
 
+  /** True if some requests have neither asked for a timestamp nor been proposed. */
+  get hasUnstarted(): boolean {
+    return this.#waiting.length > 0;
+  }
+
   /**
-   * Returns a test that holds once every write that has requested its timestamp by now is applied or lost. Later writes do not delay
-   * it, so it also comes to hold in a region that is never idle.
+   * Returns a test that holds once every write that has requested its timestamp by now is applied or lost, or its proposal
+   * `isPassed`. Later writes do not delay it, so it also comes to hold in a region that is never idle.
    */
-  barrier(): () => boolean {
+  barrier(isPassed: (proposal: Proposal) => boolean = () => false): () => boolean {
     const { proposals } = this.#host;
     const batch = this.#batches.at(-1);
     let last: { readonly proposal: Proposal | undefined } | undefined;
     return () => {
       if (batch !== undefined && this.#batches.includes(batch)) return false;
       last ??= { proposal: proposals.newest };
-      return last.proposal === undefined || !proposals.has(last.proposal);
+      const { proposal } = last;
+      return proposal === undefined || isPassed(proposal) || !proposals.has(proposal);
     };
   }
 
@@ -229,8 +238,11 @@ export class WriteQueue implements AdminProposer {
     this.#batches = [];
   }
 
-  /** Requests timestamps, and proposes the writes that have one. Requires a leader that has applied an entry of its own term. */
-  propose(): void {
+  /**
+   * Requests timestamps, and proposes the writes that have one. Without `mayStartRound`, new writes stay queued if all of them may wait.
+   * Requires a leader that has applied an entry of its own term.
+   */
+  propose(mayStartRound: boolean): void {
     if (this.isBlocked) return;
     const { timestamps, order, row: region } = this.#host;
     if (region.dependsOn !== undefined) {
@@ -238,11 +250,11 @@ export class WriteQueue implements AdminProposer {
       return;
     }
     if (timestamps === undefined) {
-      this.#proposeAll(this.#takeWaiting(), Infinity);
+      if (this.#isBatchDue(mayStartRound)) this.#proposeAll(this.#takeWaiting(), Infinity);
       return;
     }
     this.#proposeTxnSteps();
-    const isDue = this.#waiting.length > 0 || this.#wantsTimestamp;
+    const isDue = this.#isBatchDue(mayStartRound) || this.#wantsTimestamp;
     if (isDue && this.#batches.length < TIMESTAMP_REQUESTS_MAX) {
       this.#wantsTimestamp = false;
       this.#enqueueBatch({
@@ -268,6 +280,13 @@ export class WriteQueue implements AdminProposer {
       this.#requestTimestamps(again);
       return;
     }
+  }
+
+  #isBatchDue(mayStartRound: boolean): boolean {
+    const waiting = this.#waiting;
+    if (mayStartRound || waiting.length === 0) return waiting.length > 0;
+    if (waiting.length >= FULL_BATCH.writes || !waiting.every(mayWaitForRound)) return true;
+    return waiting.reduce((sum, { bytes }) => sum + bytes, 0) >= FULL_BATCH.bytes;
   }
 
   /**
@@ -537,6 +556,10 @@ function isAbandoned({ isGone, resolve }: PendingWrite): boolean {
 
 const isTxnStep = ({ request: { call } }: PendingWrite): boolean =>
   call.kind === 'lock' || call.kind === 'settle';
+
+/** False for the requests that hold or release locks and reservations, because their delay would pass on to other calls. */
+const mayWaitForRound = ({ request: { call } }: PendingWrite): boolean =>
+  call.kind === 'execute' || (call.kind === 'write' && call.holder === undefined);
 
 function isFull({ bytes, ingest, isTimestamp }: EntryDraft, call: Call): boolean {
   if (isTimestamp || call.kind === 'region-timestamp') return true;

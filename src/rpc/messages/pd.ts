@@ -129,6 +129,8 @@ export type PdResult =
 
 /** PD as a store uses it. Every method rejects if PD does not respond in time. */
 export interface Pd {
+  /** The shortest round trip that the connection to the PD leader has had. Infinity if there is none. */
+  readonly roundTripMs?: number;
   /**
    * Allocates `count` timestamps and returns the first. All are greater than `above`, and than any timestamp allocated before
    * this call.

@@ -95,6 +95,8 @@ export async function openCaller(
 export class Caller implements ChannelHost {
   /** `openCaller` sets it before any other use. */
   channel!: Channel;
+  /** The shortest round trip that has been measured. It shows the distance of the node, whereas longer ones include queueing. */
+  roundTripMs = Infinity;
   readonly #env: Env;
   readonly #identity: CallerIdentity;
   readonly #host: CallerHost;
@@ -112,6 +114,8 @@ export class Caller implements ChannelHost {
   /** When the outstanding ping was sent, or 0 if there is none. */
   #pingedMs = 0;
   #hasPing = false;
+  /** The number of the last ping, which its pong repeats, and the time at which it was encoded. */
+  #lastPing = { number: 0, sentMs: 0 };
   /** The size of the socket's send buffer at the previous liveness check. */
   #waitingBytes = 0;
   #nodeClockMs = 0;
@@ -148,6 +152,11 @@ export class Caller implements ChannelHost {
   recordClock(clockMs: number): void {
     this.#nodeClockMs = clockMs;
     this.#nodeClockHeardMs = this.channel.receivedMs;
+  }
+
+  /** Records that the input which has just arrived answers a message that was sent at `sentMs` or later. */
+  recordRoundTrip(sentMs: number): void {
+    this.roundTripMs = Math.min(this.roundTripMs, this.channel.receivedMs - sentMs);
   }
 
   handshake(): Promise<void> {
@@ -190,10 +199,11 @@ export class Caller implements ChannelHost {
       this.#host.receive(kind, fields);
       return;
     }
-    fields.read();
+    const number = fields.read();
     const clockMs = fields.clock();
     fields.finish();
     this.recordClock(clockMs);
+    if (number === this.#lastPing.number) this.recordRoundTrip(this.#lastPing.sentMs);
   }
 
   received(): void {
@@ -301,8 +311,10 @@ export class Caller implements ChannelHost {
     this.#records?.compose(writer);
     if (this.#hasPing) {
       this.#hasPing = false;
+      const number = this.#lastPing.number + 1;
+      this.#lastPing = { number, sentMs: this.#env.clock.monotonicMs() };
       writer.begin(KIND_PING);
-      writer.varint(0);
+      writer.varint(number);
       writer.end();
     }
     this.#host.compose(writer);

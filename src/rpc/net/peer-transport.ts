@@ -112,6 +112,10 @@ export class PeerTransport implements Transport {
     return link?.isOpen === true ? link.connections : 0;
   }
 
+  roundTripMsTo(toStore: number): number {
+    return this.#links.get(toStore)?.roundTripMs ?? Infinity;
+  }
+
   versionOf(toStore: number): number | undefined {
     return this.#links.get(toStore)?.version;
   }
@@ -181,6 +185,10 @@ class PeerLink implements CallerHost {
 
   get isOpen(): boolean {
     return this.#link.connection !== undefined;
+  }
+
+  get roundTripMs(): number {
+    return this.#link.connection?.roundTripMs ?? Infinity;
   }
 
   get unsentBytes(): number {

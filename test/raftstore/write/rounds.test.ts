@@ -1,0 +1,187 @@
+/** Which writes share a round, when the leader answers them, and when it applies them. */
+import { expect, it, onTestFinished } from 'vitest';
+import { FAMILY_DEFAULT } from '../../../src/engine/key.js';
+import { MSG_APP_RESP } from '../../../src/raft/core/index.js';
+import type { OpenedStore } from '../../../src/raftstore/lifecycle/open-store.js';
+import type { Peer } from '../../../src/raftstore/peer.js';
+import { ROUND_MS_MAX } from '../../../src/raftstore/write/rounds.js';
+import type { Call, RequestId, RpcResponse } from '../../../src/rpc/messages/calls.js';
+import type { PeerMessage } from '../../../src/rpc/messages/peer.js';
+import { utf8 } from '../../utf8.js';
+import { putCall } from '../store-group.js';
+import { put, TwoRegions } from '../two-regions.js';
+
+const family = FAMILY_DEFAULT;
+
+/** Store 1 leads both regions. No tick passes unless a test advances the clock. */
+async function started() {
+  const world = await new TwoRegions(1).start();
+  onTestFinished(() => world.close());
+  const { group } = world;
+  for (const regionId of [1, 2]) await world.lead(regionId, 1);
+  for (const key of ['a', 'z']) await world.write(key, '0');
+  await group.pass();
+  const leader = group.stores.get(1) as OpenedStore;
+  const [left, right] = [world.peerOn(1, 1), world.peerOn(1, 2)] as [Peer, Peer];
+  const deliver = async () => {
+    for (let i = 0; i < 50; i++) await group.clock.nextTurn();
+  };
+  /** Sends a call and delivers all messages. The result gets a `response` when there is one. */
+  const send = async (call: Call, regionId = 1, requestId?: RequestId) => {
+    const sent: { response?: RpcResponse } = {};
+    void group
+      .ask(leader, call, requestId, 2000, 0, regionId)
+      .then((response) => (sent.response = response));
+    await deliver();
+    return sent;
+  };
+  const write = (key: string, value = '1', requestId = group.name()) =>
+    send(putCall(key, value), world.regionOf(key), requestId);
+  const held: [from: number, note: PeerMessage][] = [];
+  /** Holds back the followers' acknowledgements. */
+  const hold = (regionIds = [1, 2]) => {
+    group.isLost = (note) => {
+      if (note.kind !== 'raft') return false;
+      const { regionId, message } = note.envelope;
+      if (message.type !== MSG_APP_RESP || !regionIds.includes(regionId)) return false;
+      held.push([(regionId === 1 ? left : right).storeOf(message.from), note]);
+      return true;
+    };
+  };
+  /** Delivers the acknowledgements that have been held so far. */
+  const acknowledge = async () => {
+    for (const [from, note] of held.splice(0)) leader.store.receive(from, [note]);
+    await deliver();
+  };
+  const first = [left, right].map(({ log }) => log.lastIndex());
+  const entries = () => [left, right].map(({ log }, i) => log.lastIndex() - (first[i] as number));
+  return { world, group, leader, left, deliver, send, write, hold, acknowledge, entries };
+}
+
+/** Leaves the write of "a" answered but not applied, because the next round is in flight. */
+async function withDeferredApply() {
+  const test = await started();
+  const requestId = test.group.name();
+  test.hold();
+  const first = await test.write('a', '1', requestId);
+  await test.write('z');
+  await test.acknowledge();
+  expect(first.response?.outcome).toBe('done');
+  const isApplied = () => test.left.region.applied === test.left.node.committed;
+  expect(isApplied()).toBe(false);
+  return { ...test, requestId, isApplied };
+}
+
+it('writes that arrive during a round share one entry per region, and one sync', async () => {
+  const { leader, write, hold, acknowledge, entries } = await started();
+  hold();
+  const writes = [];
+  for (const key of 'abcxyz') writes.push(await write(key));
+  expect(entries()).toEqual([1, 0]);
+  const { syncs } = leader.store.syncer;
+  await acknowledge();
+  expect([entries(), leader.store.syncer.syncs - syncs]).toEqual([[2, 1], 1]);
+  await acknowledge();
+  expect(writes.map(({ response }) => response?.outcome)).toEqual(Array(6).fill('done'));
+});
+
+it('a write that waits for a round requests its timestamp after that round', async () => {
+  const { world, left, write, hold, acknowledge } = await started();
+  hold();
+  await write('a');
+  await write('b');
+  const later = await world.pd.timestamps(1, 0);
+  await acknowledge();
+  await acknowledge();
+  expect(left.region.maxVersion).toBeGreaterThan(later);
+});
+
+it.each(['followers', 'PD'])('writes do not wait for a round with distant %s', async (distant) => {
+  const { world, group, write, hold, entries } = await started();
+  (distant === 'PD' ? world.pd : group).roundTripMs = 1;
+  hold();
+  for (const key of 'abz') await write(key);
+  expect(entries()).toEqual([2, 1]);
+});
+
+it('a full batch and the steps of a transaction do not wait for a round', async () => {
+  const { world, send, write, hold, entries } = await started();
+  const transaction = world.transaction(await world.timestamp(), 'y');
+  hold();
+  await write('a');
+  await write('b', 'x'.repeat(300_000));
+  const operations = [put('y', '1')];
+  await send({ kind: 'lock', transaction, conditions: [], unchanged: [], operations }, 2);
+  const step = { step: 'roll-back', commitTs: 0, isExpired: false } as const;
+  await send({ kind: 'settle', transaction, key: utf8('y'), ...step }, 2);
+  expect(entries()).toEqual([2, 2]);
+});
+
+it('a region without a quorum delays the writes of another region only once', async () => {
+  const { group, write, hold } = await started();
+  hold([1]);
+  await write('a');
+  const delayed = await write('y');
+  expect(delayed.response).toBeUndefined();
+  await group.pass(ROUND_MS_MAX);
+  expect(delayed.response?.outcome).toBe('done');
+  await write('b');
+  expect((await write('z')).response?.outcome).toBe('done');
+});
+
+it('a lone write costs the leader one log record, and is applied without a tick', async () => {
+  const { leader, left, write } = await started();
+  const { records } = leader.store.counters;
+  expect((await write('a')).response?.outcome).toBe('done');
+  expect(leader.store.counters.records - records).toBe(1);
+  expect(left.region.applied).toBe(left.log.lastIndex());
+});
+
+it('the leader applies answered writes when the last round has ended', async () => {
+  const { acknowledge, isApplied } = await withDeferredApply();
+  await acknowledge();
+  expect(isApplied()).toBe(true);
+});
+
+const RANGE = { family, start: undefined, end: utf8('m') };
+
+it.each<Call>([
+  { kind: 'get', family, keys: [utf8('a')], bytesMax: 100, at: undefined },
+  { kind: 'estimate', ...RANGE },
+  { kind: 'content-digest', ...RANGE, timeMs: Number.MAX_SAFE_INTEGER },
+])('a call of $kind makes the leader apply the writes that it has answered', async (call) => {
+  const { send, isApplied } = await withDeferredApply();
+  const { response } = await send(call);
+  expect([response?.outcome, isApplied()]).toEqual(['done', true]);
+  if (call.kind === 'get')
+    expect(response?.result).toMatchObject({ values: [{ value: utf8('1') }] });
+});
+
+it('a write that is repeated before its apply does not run again', async () => {
+  const { group, write, acknowledge, requestId, entries } = await withDeferredApply();
+  const repeated = await write('a', '1', { ...requestId, isRepeated: true });
+  await acknowledge();
+  await group.pass();
+  expect([repeated.response?.outcome, entries()]).toEqual(['done', [1, 1]]);
+});
+
+it('a watch begins after a write that was answered before its call, whenever that is applied', async () => {
+  const { group, left, send, acknowledge } = await withDeferredApply();
+  await group.pass(1);
+  const limits = { upTo: 0, waitMs: 0, rowsMax: 10, bytesMax: 100, isKeysOnly: false };
+  const sinceMs = group.clock.monotonicMs();
+  const call = { kind: 'changes', ...RANGE, ...limits, after: undefined, sinceMs } as const;
+  await group.pass(1);
+  const before = await send(call);
+  await acknowledge();
+  const start = { response: { result: { to: { version: left.region.maxVersion } } } };
+  expect([before, await send(call)]).toMatchObject([start, start]);
+});
+
+it('an answered write survives a power loss of all stores before its apply', async () => {
+  const { world, group } = await withDeferredApply();
+  for (const storeId of [1, 2, 3]) group.kill(storeId, storeId);
+  group.isLost = () => false;
+  await group.startAll(false);
+  expect(await world.read('a')).toBe('1');
+});
