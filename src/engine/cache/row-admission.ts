@@ -2,29 +2,22 @@
  * Decides whether a value that a point read has found enters the row cache, if it came from a memtable or the value log.
  *
  * A later hit saves a fixed amount of work, whereas the copy costs in proportion to the value, mostly for touching cold memory. A large
- * value is therefore admitted only now and then. Rows that are read often still enter within a few reads. The choice is
- * pseudo-random, so that it does not follow a pattern in the reads, and it depends only on the sequence of calls.
+ * value is therefore admitted only now and then, once the cache is full. Rows that are read often still enter within a few reads.
+ * The choice is pseudo-random, so that it does not follow a pattern in the reads, and it depends only on the sequence of calls.
  */
-import { MIB } from '../../base/limits.js';
 
 /** A value of at most this size is always admitted. The chance of a larger one is inversely proportional to its size. */
 const CHEAP_BYTES = 512;
 /** The lowest chance is one in this many. */
 const ODDS_MAX = 8;
-/** All values are admitted until this many bytes have entered, so that a small database is cached at the first read. */
-const FREE_BYTES = 16 * MIB;
 
 export class RowAdmission {
-  #freeBytes = FREE_BYTES;
   /** State of the xorshift generator. Never 0. */
   #state = 0x2545_f491;
 
-  admits(valueBytes: number): boolean {
-    if (valueBytes <= CHEAP_BYTES) return true;
-    if (this.#freeBytes > 0) {
-      this.#freeBytes -= valueBytes;
-      return true;
-    }
+  /** `hasRoom` says that the cache has unused memory. */
+  admits(valueBytes: number, hasRoom: boolean): boolean {
+    if (valueBytes <= CHEAP_BYTES || hasRoom) return true;
     let state = this.#state;
     state ^= state << 13;
     state ^= state >>> 17;

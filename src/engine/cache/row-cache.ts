@@ -34,6 +34,8 @@ export interface ChunkLender {
   /** At most 1 MiB, a multiple of 16. */
   readonly chunkBytes: number;
   readonly chunksMax: number;
+  /** True if there is a chunk that has never been used. */
+  readonly hasRoom: boolean;
   /** Returns the number of a chunk, or -1. A chunk in use is reassigned only if its hit score is well below `use`. */
   lend(use: number): number;
   /** The memory of a lent chunk. */
@@ -138,6 +140,11 @@ export class RowCache {
   /** True if the cache is empty, in which case writers need not hash their keys to invalidate rows. */
   get isEmpty(): boolean {
     return this.#count === 0;
+  }
+
+  /** True if the cache can grow without an eviction. */
+  get hasRoom(): boolean {
+    return this.#lender.hasRoom;
   }
 
   /** Fills `out` with the newest entry of the key, a KIND_PUT with its value; false when it is not cached. */

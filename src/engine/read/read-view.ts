@@ -339,8 +339,8 @@ export class PointReader {
   /** A value from a table is always cached, because its block usually is not. */
   #isWorthCaching({ kind, bytes, start, length }: LookupResult): boolean {
     if (kind === KIND_VALUE_POINTER)
-      return this.#admission.admits(pointerRawLength(bytes, start, length));
-    return this.#isBorrowed || this.#admission.admits(length);
+      return this.#admission.admits(pointerRawLength(bytes, start, length), this.#rows.hasRoom);
+    return this.#isBorrowed || this.#admission.admits(length, this.#rows.hasRoom);
   }
 
   #lookUpPinned(

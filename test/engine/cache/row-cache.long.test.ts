@@ -10,6 +10,7 @@ const CHUNK_BYTES = 64 * 1024;
 class Chunks implements ChunkLender {
   readonly chunkBytes: number;
   readonly chunksMax: number;
+  readonly hasRoom = false;
   readonly #memory: Uint8Array;
   readonly #order: number[];
   #lent = 0;
