@@ -70,12 +70,27 @@ const COPY_WHOLE_LOOP_MAX = 8;
 /** V8 may keep an array of this size in its heap. The first view of it moves it out, which is slow. */
 const IN_HEAP_BYTES_MAX = 64;
 
+/** From this length on, `fill` is faster than a `set` that copies single bytes. At 1,000 bytes it takes a third of the time. */
+const FILL_BYTES_MIN = 256;
+/** An array of this size is usually the shared memory of a memtable. Its length is much cheaper to check than its buffer. */
+const SHARED_ARRAY_BYTES_MIN = 8 * 1024 * 1024;
+
+/** The method of Buffer, which accepts any Uint8Array. */
+const { fill } = Buffer.prototype as {
+  fill: (this: Uint8Array, source: Uint8Array, start: number, end: number) => void;
+};
+
+/** True if `length` bytes should be copied from or to this array with `copyBulk`. Either way of copying gives the same result. */
+export function prefersBulk(array: Uint8Array, length: number): boolean {
+  return length >= FILL_BYTES_MIN && array.length >= SHARED_ARRAY_BYTES_MIN;
+}
+
 /**
  * Copies a large array to `target[targetStart]`, which must have room. If either array is shared memory, `set` copies single bytes
  * unless both are aligned alike, whereas `fill` always uses memcpy.
  */
 export function copyBulk(source: Uint8Array, target: Uint8Array, targetStart: number): void {
-  asBuffer(target).fill(source, targetStart, targetStart + source.length);
+  fill.call(target, source, targetStart, targetStart + source.length);
 }
 
 /** Copies `length` bytes; the ranges must not overlap in one buffer. */
@@ -86,6 +101,15 @@ export function copyBytes(
   targetStart: number,
   length: number,
 ): void {
+  if (prefersBulk(source, length) || prefersBulk(target, length)) {
+    const isWhole = length === source.length;
+    copyBulk(
+      isWhole ? source : source.subarray(sourceStart, sourceStart + length),
+      target,
+      targetStart,
+    );
+    return;
+  }
   if (length === source.length && length > COPY_WHOLE_LOOP_MAX) {
     target.set(source, targetStart);
     return;

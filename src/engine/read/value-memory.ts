@@ -9,6 +9,7 @@
  * values, the young generation is collected first, in 0.3 ms, which frees the values while they are still in the CPU cache.
  * Ballast costs time too, so callers that allocate heap objects anyway use less of it.
  */
+import { detach, prefersBulk } from '../../base/bytes/bytes.js';
 import { KIB } from '../../base/limits.js';
 
 /** V8 keeps the bytes of a typed array of at most this length on its own heap, which is cheapest. */
@@ -44,6 +45,7 @@ export class ValueMemory {
   copyOf(source: Uint8Array, start: number, length: number): Uint8Array {
     if (length > HEAP_VALUE_MAX) {
       this.#pace(length);
+      if (prefersBulk(source, length)) return detach(source, start, length);
       const end = start + length;
       return length < VALUE_LARGE
         ? source.slice(start, end)
