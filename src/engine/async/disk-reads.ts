@@ -18,6 +18,8 @@ export const FETCHED_BYTES_MAX = 16 * MIB;
 
 export class DiskReads {
   readonly gate: ReadGate;
+  /** The rows that asynchronous scans have returned since one of them last yielded to the event loop. */
+  rowsSinceTurn = 0;
   readonly #host: AsyncReadHost;
 
   constructor({ clock, fs, host }: Pick<Env, 'clock' | 'fs' | 'host'>) {

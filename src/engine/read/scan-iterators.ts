@@ -1,9 +1,10 @@
 /** The iterators of a scan. They are not generators, whose suspension and queue of promises cost as much as reading a small row. */
 import type { Clock } from '../../base/env.js';
+import type { DiskReads } from '../async/disk-reads.js';
 import { rejectedWith } from '../requests.js';
 import type { Row } from './row.js';
 
-/** Rows between two turns of the event loop of an asynchronous scan. */
+/** Rows between two turns of the event loop. The scans of a database share the count, so a loop over short pages yields too. */
 const CHUNK_ROWS = 256;
 /** The shared result of an exhausted iterator. */
 const DONE: Step = Object.freeze({ done: true, value: undefined });
@@ -58,12 +59,13 @@ Object.setPrototypeOf(
 export class AsyncRowIterator implements AsyncIterableIterator<Row, void, void> {
   readonly #scan: Rows;
   readonly #clock: Clock;
-  #rowsLeft: number = CHUNK_ROWS;
+  readonly #count: Pick<DiskReads, 'rowsSinceTurn'>;
   #isDone = false;
   /** The last call, while it has not been answered. */
   #pending: Promise<Step> | undefined = undefined;
 
-  constructor(scan: Rows, clock: Clock) {
+  constructor(scan: Rows, clock: Clock, count: Pick<DiskReads, 'rowsSinceTurn'>) {
+    this.#count = count;
     this.#scan = scan;
     this.#clock = clock;
   }
@@ -105,8 +107,8 @@ export class AsyncRowIterator implements AsyncIterableIterator<Row, void, void> 
 
   #step(): Step | Promise<Step> {
     if (this.#isDone) return DONE;
-    if (this.#rowsLeft-- === 0) {
-      this.#rowsLeft = CHUNK_ROWS;
+    if (this.#count.rowsSinceTurn++ === CHUNK_ROWS) {
+      this.#count.rowsSinceTurn = 0;
       return this.#clock.nextTurn().then(() => this.#step());
     }
     try {

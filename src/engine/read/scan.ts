@@ -216,7 +216,7 @@ export class Scan implements Iterable<Row>, AsyncIterable<Row> {
   }
 
   [Symbol.asyncIterator](): AsyncIterator<Row, void, void> {
-    return new AsyncRowIterator(this, this.#clock);
+    return new AsyncRowIterator(this, this.#clock, this.#reads ?? { rowsSinceTurn: 0 });
   }
 
   /** Releases the scan's sources. Idempotent. */

@@ -1,4 +1,4 @@
-import { describe, expect, it } from 'vitest';
+import { describe, expect, it, vi } from 'vitest';
 import { ClosedError, CorruptionError } from '../../../src/base/errors.js';
 import { filesOf, rowsOf, text } from '../db-fixture.js';
 import { KEYS, keyOf, openCold, ROWS, valueOf } from './fixture.js';
@@ -106,4 +106,12 @@ it('answers overlapping calls of its iterator in order', async () => {
   ];
   const keys = (await Promise.all(calls)).map(({ value }) => value && text(value.key));
   expect(keys).toEqual([...KEYS.slice(0, 50), undefined, undefined]);
+});
+
+it('yields to the event loop in a loop over short cached pages', async () => {
+  const { db, env } = await openCold({ cacheBytes: 8 << 20 });
+  await collect(db.scan({ limit: 20 }));
+  const turns = vi.spyOn(env.clock, 'nextTurn');
+  for (let page = 0; page < 25; page++) await collect(db.scan({ limit: 20 }));
+  expect(turns).toHaveBeenCalledTimes(2);
 });
