@@ -50,7 +50,8 @@ it('bench:json measures rows and documents of a package list', DRIVER_TIMEOUT, a
   writeFileSync(file, Array.from({ length: 50 }, (_, i) => stanza(i)).join(''));
   const tables = await tablesOf('json --without-go', '--file', file);
   const names = ['NoKV', 'classic-level', 'NoKV / best'];
-  expect(tables.map((rows) => Object.keys(rows))).toEqual([names, names]);
+  const decoded = ['NoKV', 'classic-level', 'lmdb', 'NoKV / best'];
+  expect(tables.map((rows) => Object.keys(rows))).toEqual([names, decoded, names, decoded]);
 });
 
 it('bench:start-up measures both loaders and the command line', DRIVER_TIMEOUT, async () => {

@@ -1,6 +1,7 @@
 /**
  * Measures one engine on a file of rows (data-set.mjs), and prints the rows per second of each step as one line of JSON.
- * rivals/ycsb/rows.go takes the same steps in Pebble. Arguments: ENGINE DIRECTORY FILE CACHE_MIB.
+ * rivals/ycsb/rows.go takes the same steps in Pebble. Arguments: ENGINE DIRECTORY FILE CACHE_MIB VALUES.
+ * VALUES is `bytes`, or `decoded` for objects that the engine's own JSON encoding converts.
  */
 import { readdirSync, readFileSync, statSync } from 'node:fs';
 import { join } from 'node:path';
@@ -12,21 +13,29 @@ const WRITE_BUFFER_BYTES = 64 * MIB;
 const GET_STRIDE = 100_000_007;
 const BORROWED = { reuse: true };
 
-const [engineName, directory, file, cacheMib] = process.argv.slice(2);
+const [engineName, directory, file, cacheMib, values] = process.argv.slice(2);
 const cacheBytes = Number(cacheMib) * MIB;
+const isDecoded = values === 'decoded';
+
+/** Returns a number that depends on the content of a value: the length of its bytes, of a document, or of a package's name. */
+const sizeOf = (value) => value.length ?? value.Package.length;
 
 /** Each function opens the database. `scan` returns the total size of all values. */
 const ENGINES = {
   async nokv() {
     const { open } = await import('../../../dist/index.js');
-    const db = await open(directory, { cacheBytes, memtableBytes: WRITE_BUFFER_BYTES });
+    const db = await open(directory, {
+      cacheBytes,
+      memtableBytes: WRITE_BUFFER_BYTES,
+      ...(isDecoded && { keyEncoding: 'utf8', valueEncoding: 'json' }),
+    });
     return {
       put: (key, value) => db.put(key, value),
       compact: () => db.compact(),
       get: (key, reuse) => (reuse ? db.get(key, BORROWED) : db.get(key)),
       scan(reuse) {
         let bytes = 0;
-        for (const { value } of db.scan({ reuse })) bytes += value.length;
+        for (const { value } of db.scan({ reuse })) bytes += sizeOf(value);
         return bytes;
       },
       close: () => db.close(),
@@ -36,7 +45,10 @@ const ENGINES = {
   async 'classic-level'() {
     const { ClassicLevel } = await import('classic-level');
     const options = { cacheSize: cacheBytes, writeBufferSize: WRITE_BUFFER_BYTES };
-    const db = new ClassicLevel(directory, { ...options, valueEncoding: 'buffer' });
+    const db = new ClassicLevel(directory, {
+      ...options,
+      valueEncoding: isDecoded ? 'json' : 'buffer',
+    });
     await db.open();
     return {
       put: (key, value) => db.put(key, value),
@@ -46,8 +58,30 @@ const ENGINES = {
         const iterator = db.iterator({ highWaterMarkBytes: MIB });
         let bytes = 0;
         for (let rows; (rows = await iterator.nextv(1000)).length > 0;)
-          for (const [, value] of rows) bytes += value.length;
+          for (const [, value] of rows) bytes += sizeOf(value);
         await iterator.close();
+        return bytes;
+      },
+      close: () => db.close(),
+    };
+  },
+  /** LMDB has no cache of its own and no compaction, and by default no compression. */
+  async lmdb() {
+    const { open } = await import('lmdb');
+    const db = open({
+      path: directory,
+      noSubdir: false,
+      encoding: 'json',
+      noSync: true,
+      overlappingSync: false,
+    });
+    return {
+      put: (key, value) => db.put(key, value),
+      compact: () => db.committed,
+      get: (key) => db.get(key),
+      scan() {
+        let bytes = 0;
+        for (const { value } of db.getRange()) bytes += sizeOf(value);
         return bytes;
       },
       close: () => db.close(),
@@ -60,7 +94,11 @@ function readRows() {
   const rows = [];
   for (let at = 0; at < bytes.length;) {
     const [tab, end] = [bytes.indexOf('\t', at), bytes.indexOf('\n', at)];
-    rows.push({ key: bytes.toString('utf8', at, tab), value: bytes.subarray(tab + 1, end) });
+    const value = bytes.subarray(tab + 1, end);
+    rows.push({
+      key: bytes.toString('utf8', at, tab),
+      value: isDecoded ? JSON.parse(value) : value,
+    });
     at = end + 1;
   }
   return rows;
@@ -73,7 +111,7 @@ function fileBytes(path) {
 }
 
 const rows = readRows();
-const valueBytes = rows.reduce((sum, { value }) => sum + value.length, 0);
+const valueBytes = rows.reduce((sum, { value }) => sum + sizeOf(value), 0);
 const rateSince = (startMs) => (rows.length * 1000) / (performance.now() - startMs);
 
 async function load() {
@@ -94,7 +132,7 @@ async function load() {
 async function getAll(db, reuse) {
   let bytes = 0;
   for (let i = 0; i < rows.length; i++) {
-    bytes += db.get(rows[(i * GET_STRIDE) % rows.length].key, reuse)?.length ?? 0;
+    bytes += sizeOf(db.get(rows[(i * GET_STRIDE) % rows.length].key, reuse));
     if (i % 1024 === 1023) await new Promise(setImmediate);
   }
   return bytes;
@@ -112,7 +150,9 @@ async function timeReads(readAll) {
 }
 
 const result = await load();
-for (const mode of ['owned', 'borrowed']) {
+// The written objects would otherwise lengthen every garbage collection during the reads.
+if (isDecoded) for (const row of rows) row.value = undefined;
+for (const mode of isDecoded ? ['owned'] : ['owned', 'borrowed']) {
   result[`get_${mode}`] = await timeReads((db) => getAll(db, mode === 'borrowed'));
   result[`scan_${mode}`] = await timeReads((db) => db.scan(mode === 'borrowed'));
 }
