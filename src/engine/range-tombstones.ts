@@ -47,6 +47,16 @@ export interface TombstoneSet {
     seqMax: number,
     versionMax: number,
   ): boolean;
+  /** Like `covers`, but returns one such tombstone. @throws CorruptionError */
+  findCover(
+    keyBytes: Uint8Array,
+    keyStart: number,
+    keyLength: number,
+    entryVersion: number,
+    entrySeq: number,
+    seqMax: number,
+    versionMax: number,
+  ): RangeTombstone | undefined;
   /**
    * Yields the fragments that overlap [lower, upper) in key order, clipped to that range. An undefined bound is unbounded.
    * Fragments are built lazily, because the lists of many overlapping tombstones could exhaust memory. @throws CorruptionError
@@ -164,6 +174,30 @@ export class RangeTombstones implements TombstoneSet {
     versionMax: number,
     areOrdinarySeen = false,
   ): boolean {
+    return (
+      this.findCover(
+        keyBytes,
+        keyStart,
+        keyLength,
+        entryVersion,
+        entrySeq,
+        seqMax,
+        versionMax,
+        areOrdinarySeen,
+      ) !== undefined
+    );
+  }
+
+  findCover(
+    keyBytes: Uint8Array,
+    keyStart: number,
+    keyLength: number,
+    entryVersion: number,
+    entrySeq: number,
+    seqMax: number,
+    versionMax: number,
+    areOrdinarySeen = false,
+  ): RangeTombstone | undefined {
     if (this.#tail.length !== 0) {
       this.#tailWork += this.#tail.length;
       if (this.#tailWork > TAIL_WORK * this.count) this.#settle();
@@ -176,13 +210,13 @@ export class RangeTombstones implements TombstoneSet {
           isUpTo(t.lower, keyBytes, keyStart, keyLength) &&
           !isUpTo(t.upper, keyBytes, keyStart, keyLength)
         ) {
-          return true;
+          return t;
         }
       }
     }
-    if (this.#pieces === 0) return false;
+    if (this.#pieces === 0) return undefined;
     const piece = this.#find(keyBytes, keyStart, keyLength);
-    if (piece < 0 || this.#depths[piece] === 0) return false;
+    if (piece < 0 || this.#depths[piece] === 0) return undefined;
     const upTo = areOrdinarySeen ? SEQ_MAX : versionMax;
     const limit = this.#isOrdinary && seqMax < upTo ? seqMax : upTo;
     const starts = this.#starts;
@@ -193,10 +227,11 @@ export class RangeTombstones implements TombstoneSet {
         const version = this.#versions[rank] as number;
         const seq = this.#seqs[rank] as number;
         if (version < entryVersion || (version === entryVersion && seq <= entrySeq)) break;
-        if (seq <= seqMax && (version <= versionMax || version === seq)) return true;
+        if (seq <= seqMax && (version <= versionMax || version === seq))
+          return this.#all[this.#byAge[rank] as number];
       }
     }
-    return false;
+    return undefined;
   }
 
   *clip(

@@ -6,7 +6,12 @@
  * The tables must stay open while the run is in use. Lookups do not allocate. The class is single-threaded.
  */
 import { compareArrays, compareBytes, indexAbove } from '../base/bytes/bytes.js';
-import { type RangeFragment, RangeTombstones, type TombstoneSet } from './range-tombstones.js';
+import {
+  type RangeFragment,
+  type RangeTombstone,
+  RangeTombstones,
+  type TombstoneSet,
+} from './range-tombstones.js';
 import type { TableMeta } from './table-meta.js';
 
 interface Table {
@@ -41,13 +46,28 @@ export class TombstoneRun implements TombstoneSet {
     seqMax: number,
     versionMax: number,
   ): boolean {
+    return (
+      this.findCover(keyBytes, keyStart, keyLength, entryVersion, entrySeq, seqMax, versionMax) !==
+      undefined
+    );
+  }
+
+  findCover(
+    keyBytes: Uint8Array,
+    keyStart: number,
+    keyLength: number,
+    entryVersion: number,
+    entrySeq: number,
+    seqMax: number,
+    versionMax: number,
+  ): RangeTombstone | undefined {
     const newest = this.#maxVersion;
     if (newest < entryVersion || (newest === entryVersion && this.#maxSeq <= entrySeq))
-      return false;
+      return undefined;
     const at = this.#find(keyBytes, keyStart, keyLength);
-    if (at < 0) return false;
+    if (at < 0) return undefined;
     const tombstones = (this.#tables[at] as Table).tombstones();
-    return tombstones.covers(
+    return tombstones.findCover(
       keyBytes,
       keyStart,
       keyLength,

@@ -186,7 +186,8 @@ function sortedRunsOf(runs: readonly OpenTable[]): Level[] {
 
 /**
  * Counts the seeks into L0 that scans would not have needed if L0 had been compacted. The picker compacts L0 once these seeks have
- * cost as much as the compaction would (compaction/picker.ts). All versions of a tree share one instance.
+ * cost as much as the compaction would (compaction/picker.ts). Steps over dead keys count too (read/dead-keys.ts). All versions of a
+ * tree share one instance.
  */
 class L0Seeks {
   /** The seeks since a compaction last took tables out of L0. */

@@ -497,7 +497,21 @@ export class Background {
   #flushForSpace(): boolean {
     const writer = this.#host.writer();
     if (writer === undefined || writer.active.isEmpty() || !this.hasMemtableSlot) return false;
-    if (!this.#compactionRunner.isFlushWorth(writer.active.memtable)) return false;
+    return this.#compactionRunner.isFlushWorth(writer.active.memtable) && this.#rotate(writer);
+  }
+
+  /** Flushes the active memtable if scans have paid for that by stepping over its dead keys. */
+  #flushForScans(): void {
+    const writer = this.#host.writer();
+    if (writer === undefined || writer.refusal() !== undefined) return;
+    if (!this.#mayCompact() || this.#sealed.length > 0) return;
+    if (!this.#compactionRunner.isFlushPaid(writer.active)) return;
+    // If the rotation fails, for example on a full disk, the scans have to pay again for the next attempt.
+    writer.active.deadKeySeeks = 0;
+    this.#rotate(writer);
+  }
+
+  #rotate(writer: Writer): boolean {
     try {
       return writer.rotate();
     } catch (error) {
@@ -529,6 +543,7 @@ export class Background {
     this.#seeksTimer ??= this.#env.clock.setTimer(0, () => {
       this.#seeksTimer = undefined;
       this.kick();
+      this.#flushForScans();
     });
   }
 

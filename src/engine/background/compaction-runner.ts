@@ -17,6 +17,7 @@ import {
 import {
   type CompactionPick,
   pickCompaction,
+  bytesPaidBy,
   type PickContext,
   pickHiding,
   pickManual,
@@ -30,6 +31,7 @@ import { freeBytes } from '../write/free-bytes.js';
 import { bucketName, VALUE_LOG_DIRECTORY } from '../files/file-names.js';
 import { HiddenBytes } from './hidden-bytes.js';
 import type { VersionEdit } from '../manifest/version-edit.js';
+import type { LoggedMemtable } from '../write/logged-memtable.js';
 import type { Memtable } from '../memtable/memtable.js';
 import type { Options } from '../options.js';
 import { prefixRulesFor } from '../read/prefix-filters.js';
@@ -207,6 +209,19 @@ export class CompactionRunner {
     this.#began.set(memtable, began);
     const garbage = new GarbageJudge(this.#host.retention.current(), true);
     return garbage.isMemoryWorth(this.#version(), figures, began);
+  }
+
+  /**
+   * True if the dead keys of the memtable have cost scans as much as its flush and the compaction after that would. Under a safe point
+   * neither job could drop the keys yet. A full L0 takes no further table, so that scans never cause a write stall.
+   */
+  isFlushPaid({ deadKeySeeks, usedBytes }: LoggedMemtable): boolean {
+    const { compactionPolicy, l0CompactionTrigger, tableBytes } = this.#options;
+    const tree = this.#core.tree.current;
+    if (this.movesOn || compactionPolicy === 'tiered' || tree.runs.length >= l0CompactionTrigger)
+      return false;
+    const treeBytes = tree.sortedRuns.reduce((sum, run) => sum + run.dataBytes, 0);
+    return bytesPaidBy(deadKeySeeks) >= usedBytes + Math.min(treeBytes, tableBytes);
   }
 
   shape(): TreeShape {

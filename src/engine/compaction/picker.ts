@@ -118,6 +118,11 @@ const SEEK_BYTES = 4 * KIB;
 const JOB_BYTES = 4 * MIB;
 const NO_CUT = Number.MAX_SAFE_INTEGER;
 
+/** Returns the size of a job that costs as much as this many seeks of scans. It is negative if they do not cover the fixed cost. */
+export function bytesPaidBy(seeks: number): number {
+  return seeks * SEEK_BYTES - JOB_BYTES;
+}
+
 /** The most useful compaction that can start now, or undefined. */
 export function pickCompaction(
   tree: Tree,
@@ -563,7 +568,7 @@ class Picker {
    * better choice. The tiered policy is exempt, because its user has chosen fewer writes over faster reads.
    */
   #pickSought(): CompactionPick | undefined {
-    const paidBytes = (this.#context.l0Seeks ?? 0) * SEEK_BYTES - JOB_BYTES;
+    const paidBytes = bytesPaidBy(this.#context.l0Seeks ?? 0);
     if (paidBytes < 0 || this.#options.compactionPolicy === 'tiered') return undefined;
     const bytesMax = INPUT_TABLES_MAX * this.#options.tableBytes;
     const runs = tablesOf(this.#tree, 0);

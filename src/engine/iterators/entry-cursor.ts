@@ -10,6 +10,16 @@
  * the next move. Any move may throw CorruptionError. The position is then undefined until the next seek, seekBefore, first or
  * last.
  */
+import type { EncodedRange } from '../../base/key-range.js';
+
+/** Receives the dead keys that a cursor over several sources passes (read/dead-keys.ts). */
+export interface DeadKeyObserver {
+  /**
+   * Counts a dead key of the source with the index `rank`. It may return a range around the key in which all entries of that source are
+   * dead, so that the source can skip the range. @throws CorruptionError
+   */
+  pass(rank: number, key: Uint8Array, start: number, length: number): EncodedRange | undefined;
+}
 
 export interface EntryCursor {
   valid: boolean;

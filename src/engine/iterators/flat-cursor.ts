@@ -15,7 +15,7 @@ import { compareBytes, EMPTY_BYTES } from '../../base/bytes/bytes.js';
 import { KIND_DELETE, NO_EXPIRY } from '../entry.js';
 import type { TombstoneSet } from '../range-tombstones.js';
 import { compareKeyMemory } from '../sst/key-memory.js';
-import type { EntryCursor } from './entry-cursor.js';
+import type { DeadKeyObserver, EntryCursor } from './entry-cursor.js';
 import { FlatSource } from './flat-source.js';
 
 /** Selects the rows of a cursor. */
@@ -48,6 +48,7 @@ export class FlatCursor implements EntryCursor {
   readonly #query: RowQuery;
   readonly #tombstones: readonly TombstoneSet[];
   readonly #onSeek: () => void;
+  readonly #dead: DeadKeyObserver;
   readonly #sources: readonly FlatSource[];
   readonly #sentinel: FlatSource;
   /** The sources and the sentinel, sorted by `precedes`. */
@@ -62,7 +63,9 @@ export class FlatCursor implements EntryCursor {
     tombstones: readonly TombstoneSet[],
     query: RowQuery,
     onSeek: () => void,
+    dead: DeadKeyObserver,
   ) {
+    this.#dead = dead;
     this.#query = query;
     this.#tombstones = tombstones;
     this.#onSeek = onSeek;
@@ -143,12 +146,22 @@ export class FlatCursor implements EntryCursor {
         winner.next();
         this.#reorder(winner);
       } else if (this.#isGone(winner)) {
-        this.#leaveKey();
+        this.#leaveDeadKey(winner);
       } else {
         this.#show(winner);
         return;
       }
     }
+  }
+
+  #leaveDeadKey(winner: FlatSource): void {
+    const dead = this.#dead.pass(winner.rank, winner.keyBytes, 0, winner.keyLength);
+    if (dead === undefined) {
+      this.#leaveKey();
+      return;
+    }
+    winner.seek(dead.upper, 0, dead.upper.length);
+    this.#reorder(winner);
   }
 
   /** Moves every source that is at the winner's key past that key. The winner moves last, because the others are compared with it. */

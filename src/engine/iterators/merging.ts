@@ -18,6 +18,7 @@
  */
 import { assert, INVARIANTS } from '../../base/assert.js';
 import { compareBytes, copyBytes, EMPTY_BYTES, equalBytes } from '../../base/bytes/bytes.js';
+import type { EncodedRange } from '../../base/key-range.js';
 import type { EntryCursor } from './entry-cursor.js';
 
 /** The place of one source in the tree: a copy of what comparisons need. */
@@ -144,6 +145,20 @@ export class MergingCursor implements EntryCursor {
       return;
     }
     this.#stepKey(winner);
+    this.#settle(winner);
+  }
+
+  /** The index of the source of the current entry. Requires `valid`. */
+  get rank(): number {
+    return (this.#winner as Head).order;
+  }
+
+  /** Moves only the source of the current entry past `range`, which must contain the current key. */
+  skipInSource({ lower, upper }: EncodedRange): void {
+    const winner = this.#winner as Head;
+    if (this.#forward) winner.source.seek(upper, 0, upper.length);
+    else winner.source.seekBefore(lower, 0, lower.length);
+    winner.load();
     this.#settle(winner);
   }
 

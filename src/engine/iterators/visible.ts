@@ -20,7 +20,7 @@ import { compareBytes, EMPTY_BYTES } from '../../base/bytes/bytes.js';
 import { KIND_DELETE, NO_EXPIRY } from '../entry.js';
 import { keySuccessor } from '../key.js';
 import type { TombstoneSet } from '../range-tombstones.js';
-import type { EntryCursor } from './entry-cursor.js';
+import type { DeadKeyObserver, EntryCursor } from './entry-cursor.js';
 import type { MergingCursor } from './merging.js';
 
 export interface VisibleCursorOptions {
@@ -35,6 +35,8 @@ export interface VisibleCursorOptions {
   readonly upper?: Uint8Array | undefined;
   /** By source, in any order. */
   readonly tombstones: readonly TombstoneSet[];
+  /** Without it, the cursor steps over every gone key. */
+  readonly dead?: DeadKeyObserver;
 }
 
 export class VisibleCursor implements EntryCursor {
@@ -61,6 +63,7 @@ export class VisibleCursor implements EntryCursor {
   readonly #lower: Uint8Array | undefined;
   readonly #upper: Uint8Array | undefined;
   readonly #tombstones: readonly TombstoneSet[];
+  readonly #dead: DeadKeyObserver | undefined;
   /** The direction of the merge. */
   #forward = true;
 
@@ -72,6 +75,7 @@ export class VisibleCursor implements EntryCursor {
     this.#lower = options.lower;
     this.#upper = options.upper;
     this.#tombstones = options.tombstones;
+    this.#dead = options.dead;
   }
 
   seek(key: Uint8Array, start: number, length: number): void {
@@ -171,7 +175,9 @@ export class VisibleCursor implements EntryCursor {
         merge.next();
       } else if (this.#isGone()) {
         if (isForward && this.#stopsHere()) return;
-        merge.nextKey();
+        const dead = this.#dead?.pass(merge.rank, merge.keyBytes, merge.keyStart, merge.keyLength);
+        if (dead === undefined) merge.nextKey();
+        else merge.skipInSource(dead);
       } else {
         this.#show();
         return;

@@ -111,6 +111,8 @@ export class Memtable {
    * it.
    */
   readonly samples: number[] = [];
+  /** An upper bound for the versions of all entries except range tombstones. Callers must not modify it. */
+  maxEntryVersion: number;
   readonly #isAttached: boolean;
   /** Set in an attached memtable whose creator may still insert. */
   readonly #guard: IndexGuard | undefined;
@@ -160,6 +162,7 @@ export class Memtable {
     this.#maxSeq = from?.maxSeq ?? 0;
     // With a guard, inserts may still arrive, so there is no known upper bound.
     this.#maxVersion = guard === undefined ? (from?.maxVersion ?? 0) : SEQ_MAX;
+    this.maxEntryVersion = this.#maxVersion;
     this.#earliestExpiry = from?.earliestExpiry ?? NO_EXPIRY;
   }
 
@@ -253,6 +256,7 @@ export class Memtable {
       return NO_KEY;
     }
     this.#entries++;
+    if (version > this.maxEntryVersion) this.maxEntryVersion = version;
     if (kind === KIND_DELETE) this.#tombstones++;
     const expiresAt = entryExpiresAt(view, at);
     if (expiresAt !== NO_EXPIRY) this.#noteExpiry(expiresAt);

@@ -6,10 +6,11 @@ import { FlatCursor, type RowQuery } from '../iterators/flat-cursor.js';
 import { FlatSource } from '../iterators/flat-source.js';
 import { MergingCursor } from '../iterators/merging.js';
 import { VisibleCursor } from '../iterators/visible.js';
+import { DeadKeys } from './dead-keys.js';
 import type { ReadState } from './read-view.js';
 import { checkVersion, familyOf, rangeOf, type ScanOptions } from '../requests.js';
 import { ScanSpan } from './scan-span.js';
-import { openSources, runsFor } from './sources.js';
+import { openCursors, runsFor } from './sources.js';
 import { BlockFeed, UNKNOWN_BYTES } from '../sst/block-feed.js';
 
 /** The query sees entries up to `seqMax`, and evaluates expiry at `nowMs`. `options.snapshot` is ignored. @throws RangeError */
@@ -24,9 +25,12 @@ export function rowQueryOf(options: ScanOptions, seqMax: number, nowMs: number):
 export function openVisible(state: ReadState, query: RowQuery): VisibleCursor {
   state.inDoubt?.checkRange(query);
   const { lower, upper, seqMax, versionMax, nowMs, limit } = query;
-  const merge = new MergingCursor(openSources(state, new ScanSpan(lower, upper), limit));
+  const runs = runsFor(state.tree, new ScanSpan(lower, upper));
+  state.tree.l0Seeks.count(runs);
+  const merge = new MergingCursor(openCursors(state, runs, limit));
   const tombstones = state.rangeTombstones();
-  return new VisibleCursor(merge, { lower, upper, seqMax, versionMax, nowMs, tombstones });
+  const dead = new DeadKeys(state, runs, tombstones, query);
+  return new VisibleCursor(merge, { lower, upper, seqMax, versionMax, nowMs, tombstones, dead });
 }
 
 /** Opens the flat cursor, which is faster but moves only forward. @throws CorruptionError, IoError */
@@ -47,5 +51,7 @@ export function openFlat(state: ReadState, query: RowQuery): FlatCursor {
         : Math.floor((Math.max(0, limit - 1) * run.dataBytes) / Math.max(1, entries));
     sources.push(FlatSource.ofRun(sources.length, run, new BlockFeed(upper, expectedBytes)));
   }
-  return new FlatCursor(sources, state.rangeTombstones(), query, () => l0Seeks.count(runs));
+  const tombstones = state.rangeTombstones();
+  const dead = new DeadKeys(state, runs, tombstones, query);
+  return new FlatCursor(sources, tombstones, query, () => l0Seeks.count(runs), dead);
 }

@@ -18,18 +18,20 @@ export function runsFor({ sortedRuns, pruning }: TreeVersion, span: ScanSpan): L
 }
 
 /**
- * The caller must retain `state` while it uses the cursors, and must use them only within `span`, if given. `rows` is the most
- * that the caller will read. A cursor opens a table only when it reaches it.
+ * The caller must retain `state` while it uses the cursors, and must use them only within `span`, if given. A cursor opens a
+ * table only when it reaches it.
  * @throws CorruptionError, IoError
  */
-export function openSources(
-  state: ReadState,
-  span?: ScanSpan,
-  rows = Number.POSITIVE_INFINITY,
-): EntryCursor[] {
+export function openSources(state: ReadState, span?: ScanSpan): EntryCursor[] {
   const { tree } = state;
   const runs = span === undefined ? tree.sortedRuns : runsFor(tree, span);
   if (span !== undefined) tree.l0Seeks.count(runs);
+  return openCursors(state, runs, Number.POSITIVE_INFINITY);
+}
+
+/** Like `openSources`, for runs that the caller has selected. `rows` is the most that the caller will read. */
+export function openCursors(state: ReadState, runs: readonly Level[], rows: number): EntryCursor[] {
+  const { tree } = state;
   const sources: EntryCursor[] = [state.active.memtable.openCursor()];
   for (const { memtable } of state.sealed) sources.push(memtable.openCursor());
   for (const run of runs) {

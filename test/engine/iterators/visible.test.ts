@@ -164,7 +164,10 @@ describe('VisibleCursor after a failed move', () => {
       if (broken.isBroken) throw new Error('tombstones: broken');
       return false;
     };
-    const { cursor } = onB([{ covers, clip: () => expect.fail() }], isForward);
+    const { cursor } = onB(
+      [{ covers, findCover: () => undefined, clip: () => expect.fail() }],
+      isForward,
+    );
     broken.isBroken = true;
     expect(() => move(cursor)).toThrow('tombstones: broken');
     expectNowhere(cursor);

@@ -1,0 +1,67 @@
+/**
+ * Limits what dead keys cost a scan. A key is dead if its deciding entry is a delete, has expired, or lies under a range tombstone.
+ * A cursor reports each dead key that it passes, and there are two remedies:
+ *
+ * - If a range tombstone is newer than every entry of a source, that source skips the tombstone's range with one seek. The other sources
+ *   need not move with it, because the tombstone also covers every entry that a skipped one has shadowed.
+ * - Otherwise only a flush or a compaction helps. The steps are charged to the source, and the background work starts once they have cost
+ *   as much as that work would (background/background.ts).
+ */
+import { compareArrays } from '../../base/bytes/bytes.js';
+import type { EncodedRange } from '../../base/key-range.js';
+import type { DeadKeyObserver } from '../iterators/entry-cursor.js';
+import type { RowQuery } from '../iterators/flat-cursor.js';
+import type { TombstoneSet } from '../range-tombstones.js';
+import type { Level } from '../tree-version.js';
+import type { ReadState } from './read-view.js';
+
+/** A seek is tried at one of this many dead keys, because it costs more than the few steps over a short range. */
+const SKIP_KEYS = 16;
+/** Dead keys are charged in units of this many, so a scan that passes fewer causes no background work. A multiple of SKIP_KEYS. */
+const CHARGED_KEYS = 1024;
+/** A seek into a table costs about as much as the steps over this many keys. */
+const KEYS_PER_SEEK = 32;
+
+export class DeadKeys implements DeadKeyObserver {
+  readonly #state: ReadState;
+  readonly #runs: readonly Level[];
+  readonly #tombstones: readonly TombstoneSet[];
+  readonly #query: RowQuery;
+  /** It starts so that the second dead key tries a seek. */
+  #count = SKIP_KEYS - 2;
+
+  /** The sources of the cursor are ranked in this order: the active memtable, the sealed memtables, and `runs`. */
+  constructor(
+    state: ReadState,
+    runs: readonly Level[],
+    tombstones: readonly TombstoneSet[],
+    query: RowQuery,
+  ) {
+    this.#state = state;
+    this.#runs = runs;
+    this.#tombstones = tombstones;
+    this.#query = query;
+  }
+
+  pass(rank: number, key: Uint8Array, start: number, length: number): EncodedRange | undefined {
+    if (++this.#count % SKIP_KEYS !== 0) return undefined;
+    const { active, sealed, tree } = this.#state;
+    const inMemory = rank === 0 ? active : sealed[rank - 1];
+    const run = this.#runs[Math.max(0, rank - 1 - sealed.length)] as Level;
+    if (this.#count % CHARGED_KEYS === 0 && (inMemory !== undefined || run.number === 0)) {
+      if (inMemory !== undefined) inMemory.deadKeySeeks += CHARGED_KEYS / KEYS_PER_SEEK;
+      tree.l0Seeks.add(CHARGED_KEYS / KEYS_PER_SEEK);
+    }
+    const newest = inMemory?.memtable.maxEntryVersion ?? run.maxVersion;
+    const { lower, upper, seqMax, versionMax } = this.#query;
+    for (const tombstones of this.#tombstones) {
+      const cover = tombstones.findCover(key, start, length, newest, Infinity, seqMax, versionMax);
+      if (cover === undefined) continue;
+      return {
+        lower: compareArrays(cover.lower, lower) > 0 ? cover.lower : lower,
+        upper: compareArrays(cover.upper, upper) < 0 ? cover.upper : upper,
+      };
+    }
+    return undefined;
+  }
+}
