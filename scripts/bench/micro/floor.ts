@@ -5,6 +5,7 @@
  *
  * reads    For a cached value, one copy from a random offset in half a gigabyte into new memory. For an uncached value, one read call
  *          from a gigabyte file in the page cache into new memory, plus a copy for the cache. Nothing is looked up or verified.
+ *          The new memory is part of a slab. A further line gives the cost of an owned value, which has an ArrayBuffer of its own.
  * sockets  GET by redis-benchmark (50 clients, no pipeline, 100 bytes), alternating between redis-server and a server that sends a
  *          fixed reply over the gateway's network layer. Both Redis programs must be on the PATH.
  *
@@ -16,6 +17,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { Prng } from '../../../src/base/prng.js';
+import { ValueMemory } from '../../../src/engine/read/value-memory.js';
 import { NodeNet } from '../../../src/env/net/node-net.js';
 
 const MIB = 1024 * 1024;
@@ -76,6 +78,9 @@ function measureReads(): void {
       console.log(
         `${length} bytes   cached ${cached.toFixed(2)} us   not cached ${uncached.toFixed(2)} us   half of each ${half.toFixed(0)} k/s`,
       );
+      const [memory, source] = [new ValueMemory(), new Uint8Array(SLAB_BYTES)];
+      const owned = time(() => void memory.copyOf(source, 0, length));
+      console.log(`${length} bytes   owned copy from the CPU cache ${owned.toFixed(2)} us`);
     }
     closeSync(file);
   } finally {
