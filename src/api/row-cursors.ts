@@ -2,27 +2,33 @@
 import type { RowFormat } from '../encoding/row-format.js';
 import { decodeUserKey } from '../engine/key.js';
 import type { DbIterator } from '../engine/read/db-iterator.js';
-import type { Row as ByteRow, RowBytes, RowMaker } from '../engine/read/row.js';
+import type { RowBytes, RowMaker, ValueCopier } from '../engine/read/row.js';
 import type { Scan, ScanIterator } from '../engine/read/scan.js';
+import { KeyMemory } from '../engine/sst/key-memory.js';
 import type { Row } from './types.js';
 
 type AnyRow = Row<unknown, unknown>;
 
 /** Decodes rows straight from the bytes of a scan's cursor. */
-class InPlaceRows implements RowMaker<AnyRow> {
+class DecodedRows implements RowMaker<AnyRow> {
   readonly #format: RowFormat;
   readonly #isKeysOnly: boolean;
+  readonly #values: ValueCopier | undefined;
   /** The stored key of the current row, without the engine's escapes. */
-  #key: Uint8Array = new Uint8Array(64);
+  #key: Uint8Array = new KeyMemory().bytes;
 
-  constructor(format: RowFormat, isKeysOnly: boolean) {
+  /** Without `values`, each value is decoded in place. */
+  constructor(format: RowFormat, isKeysOnly: boolean, values?: ValueCopier) {
     this.#format = format;
     this.#isKeysOnly = isKeysOnly;
+    this.#values = values;
   }
 
-  rowOf(bytes: RowBytes, value: Uint8Array | undefined): AnyRow {
+  rowOf(bytes: RowBytes, separate: Uint8Array | undefined): AnyRow {
     const format = this.#format;
     const { keyBytes, keyStart, keyLength, valueBytes, valueStart, valueLength } = bytes;
+    // The copy comes first, because a custom key decoder may move or close the cursor.
+    const value = separate ?? this.#values?.copyValue(bytes);
     if (keyLength > this.#key.length) this.#key = new Uint8Array(2 * keyLength);
     const length = decodeUserKey(keyBytes, keyStart, keyLength, this.#key, 0);
     const key = format.keyFromPart(this.#key, length);
@@ -34,34 +40,31 @@ class InPlaceRows implements RowMaker<AnyRow> {
 
 /** If a row cannot be decoded, a `for` loop throws and closes the scan. `next` and `take` throw but leave it open after that row. */
 export class DecodedScan implements Iterable<AnyRow>, AsyncIterable<AnyRow> {
+  /** It returns decoded rows, whatever its type says. */
   readonly #scan: Scan;
   readonly #format: RowFormat;
-  /** True if the scan itself returns decoded rows. */
-  readonly #isInPlace: boolean;
 
   constructor(scan: Scan, format: RowFormat, isKeysOnly: boolean) {
     this.#scan = scan;
     this.#format = format;
     // A custom key decoder could read from the database, and so overwrite the borrowed value of its own row.
-    this.#isInPlace = isKeysOnly || (format.decodesInPlace && !format.hasCustomKeys);
-    if (this.#isInPlace) scan.decodeWith(new InPlaceRows(format, isKeysOnly));
-    // A decoded value may refer to the bytes that its decoder was given.
-    else if (!format.hasByteValues) scan.stopReusing();
-  }
-
-  #decode(row: ByteRow): AnyRow {
-    if (this.#isInPlace) return row;
-    const key = this.#format.keyFrom(row.key);
-    return { key, value: this.#format.valueFrom(row.value, key) };
+    if (isKeysOnly || (format.decodesInPlace && !format.hasCustomKeys)) {
+      scan.decodeWith(new DecodedRows(format, isKeysOnly));
+    } else {
+      // A decoded value may refer to the bytes that its decoder was given, so only byte values can be reused.
+      scan.decodeCopiesWith(
+        (values) => new DecodedRows(format, false, values),
+        format.hasByteValues,
+      );
+    }
   }
 
   next(): AnyRow | undefined {
-    const row = this.#scan.next();
-    return row === undefined ? undefined : this.#decode(row);
+    return this.#scan.next();
   }
 
   take(count: number): AnyRow[] {
-    return this.#scan.take(count).map((row) => this.#decode(row));
+    return this.#scan.take(count);
   }
 
   seek(key: unknown): void {
@@ -69,19 +72,11 @@ export class DecodedScan implements Iterable<AnyRow>, AsyncIterable<AnyRow> {
   }
 
   [Symbol.iterator](): ScanIterator<AnyRow> {
-    return this.#isInPlace ? this.#scan[Symbol.iterator]() : this.#decodeEach();
-  }
-
-  *#decodeEach(): Generator<AnyRow, void, void> {
-    for (const row of this.#scan) yield this.#decode(row);
+    return this.#scan[Symbol.iterator]();
   }
 
   [Symbol.asyncIterator](): AsyncIterator<AnyRow, void, void> {
-    return this.#isInPlace ? this.#scan[Symbol.asyncIterator]() : this.#decodeEachAsync();
-  }
-
-  async *#decodeEachAsync(): AsyncGenerator<AnyRow, void, void> {
-    for await (const row of this.#scan) yield this.#decode(row);
+    return this.#scan[Symbol.asyncIterator]();
   }
 
   close(): void {

@@ -130,11 +130,13 @@ const CODERS: Readonly<Record<EncodingName, Coder>> = {
     // The build loads msgpack.ts when one of its names is first evaluated, which these wrappers delay.
     encode: (value) => encodeMsgpack(value),
     decode: (bytes) => decodeMsgpack(bytes),
+    decodePart: (bytes, start, length) => decodeMsgpack(bytes, start, length),
   },
   ordered: {
     label: 'ordered',
     encode: encodeOrdered,
     decode: decodeOrdered,
+    decodePart: (bytes, start, length) => decodeOrdered(bytes.subarray(start, start + length)),
     prefixOf: encodeOrdered,
   },
 };

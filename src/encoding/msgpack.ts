@@ -86,11 +86,14 @@ export function encodeMsgpack(value: unknown): Uint8Array {
   return packr.pack(packable(value));
 }
 
-/** @throws Error if the bytes are not valid MessagePack; RangeError if the value cannot fit into the heap */
-export function decodeMsgpack(bytes: Uint8Array): unknown {
-  if (bytes.length === 1 && bytes[0] === NEVER_USED) throw new Error('it is no MessagePack');
+/**
+ * Decodes bytes[start, start + length). The result does not refer to them, because `copyBuffers` is set.
+ * @throws Error if the bytes are not valid MessagePack; RangeError if the value cannot fit into the heap
+ */
+export function decodeMsgpack(bytes: Uint8Array, start = 0, length = bytes.length): unknown {
+  if (length === 1 && bytes[start] === NEVER_USED) throw new Error('it is no MessagePack');
   // Decoded byte arrays get the class of the input, so pass a plain Uint8Array.
-  const plain = new Uint8Array(bytes.buffer, bytes.byteOffset, bytes.length);
+  const plain = new Uint8Array(bytes.buffer, bytes.byteOffset + start, length);
   checkArrayLengths(plain);
   const heapBytes = endangeredHeapBytes(plain.length);
   if (heapBytes !== undefined) checkMsgpackSize(plain, heapBytes);

@@ -120,7 +120,7 @@ function writeBytes(writer: KeyWriter, bytes: Uint8Array, head: number): void {
   }
 }
 
-/** @throws Error with the reason if `encodeOrdered` cannot have produced these bytes */
+/** The result does not refer to `bytes`. @throws Error with the reason if `encodeOrdered` cannot have produced these bytes */
 export function decodeOrdered(bytes: Uint8Array): OrderedKey {
   const reader = new KeyReader(bytes);
   const value = read(reader, 0);

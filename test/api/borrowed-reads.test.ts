@@ -84,6 +84,25 @@ describe.each(PLACES)('out of %s', (_, isFlushed, options) => {
     expect(reader.collection('numbers', JSON_VALUES).get('two')).toBeUndefined();
   });
 
+  it('MessagePack and ordered values do not refer to the memory that they were decoded from', async () => {
+    const { db } = await openFilled();
+    const bytes = new Uint8Array(100).fill(7);
+    const packed = [bytes, new Float64Array([1.5]), 'é'.repeat(80), new Map([[1, 2n ** 70n]])];
+    const cases = [
+      ['msgpack', packed],
+      ['ordered', [bytes, 'é']],
+    ] as const;
+    for (const [valueEncoding, value] of cases) {
+      const rows = db.collection(valueEncoding, { keyEncoding: 'ordered', valueEncoding });
+      await rows.put([bytes], value as never);
+      if (isFlushed) await db.flush();
+      const [row] = rows.scan();
+      const found = [rows.get([bytes]), row?.value, row?.key] as Uint8Array[][];
+      expect(found).toEqual([value, value, [bytes]]);
+      for (const [first] of found) expect(first?.buffer.byteLength).toBe(bytes.length);
+    }
+  });
+
   it('a scan with reuse keeps decoded values that refer to their bytes', async () => {
     await using db = await openDb(newEnv(), '/db');
     const values = Array.from({ length: 300 }, (_, i) => Buffer.alloc(500, i));

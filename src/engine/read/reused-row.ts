@@ -12,14 +12,14 @@
 import { copyBytes } from '../../base/bytes/bytes.js';
 import { KIB } from '../../base/limits.js';
 import { WASM } from '../../base/bytes/wasm.js';
-import { type Row, type RowBytes, type RowMaker, userKey } from './row.js';
+import { type Row, type RowBytes, type RowMaker, userKey, type ValueCopier } from './row.js';
 import { HEAP_VALUE_MAX, type ValueMemory } from './value-memory.js';
 
 const EMPTY: Uint8Array = new Uint8Array(0);
 /** The full size of the ring. A longer value gets memory of its own. */
 const RING_BYTES = 64 * KIB;
 
-export class ReusedRows implements RowMaker<Row> {
+export class ReusedRows implements RowMaker<Row>, ValueCopier {
   readonly #memory: ValueMemory;
   /** It is empty until a value needs it. */
   #ring = EMPTY;
@@ -35,7 +35,7 @@ export class ReusedRows implements RowMaker<Row> {
   rowOf(bytes: RowBytes, value: Uint8Array | undefined): Row {
     return {
       key: userKey(bytes.keyBytes, bytes.keyStart, bytes.keyLength, this.#memory),
-      value: value ?? this.#copyValue(bytes),
+      value: value ?? this.copyValue(bytes),
     };
   }
 
@@ -45,7 +45,7 @@ export class ReusedRows implements RowMaker<Row> {
     this.#ring = EMPTY;
   }
 
-  #copyValue({ valueBytes, valueStart, valueLength }: RowBytes): Uint8Array {
+  copyValue({ valueBytes, valueStart, valueLength }: RowBytes): Uint8Array {
     if (valueLength <= HEAP_VALUE_MAX || valueLength > RING_BYTES) {
       return this.#memory.copyOf(valueBytes, valueStart, valueLength);
     }

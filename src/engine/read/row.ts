@@ -31,8 +31,13 @@ export interface RowMaker<T> {
   rowOf(bytes: RowBytes, value: Uint8Array | undefined): T;
 }
 
+/** Copies the value of a row out of the cursor's memory. */
+export interface ValueCopier {
+  copyValue(bytes: RowBytes): Uint8Array;
+}
+
 /** Makes rows that the receiver owns. */
-export class OwnedRows implements RowMaker<Row> {
+export class OwnedRows implements RowMaker<Row>, ValueCopier {
   readonly #memory: ValueMemory;
 
   constructor(memory: ValueMemory) {
@@ -40,11 +45,14 @@ export class OwnedRows implements RowMaker<Row> {
   }
 
   rowOf(bytes: RowBytes, value: Uint8Array | undefined): Row {
-    const memory = this.#memory;
     return {
-      key: userKey(bytes.keyBytes, bytes.keyStart, bytes.keyLength, memory),
-      value: value ?? memory.copyOf(bytes.valueBytes, bytes.valueStart, bytes.valueLength),
+      key: userKey(bytes.keyBytes, bytes.keyStart, bytes.keyLength, this.#memory),
+      value: value ?? this.copyValue(bytes),
     };
+  }
+
+  copyValue({ valueBytes, valueStart, valueLength }: RowBytes): Uint8Array {
+    return this.#memory.copyOf(valueBytes, valueStart, valueLength);
   }
 }
 

@@ -19,7 +19,7 @@ import { keySuccessor } from '../key.js';
 import type { Hold } from './read-view.js';
 import { boundOf, familyOf, isLimit, type Key, type ScanOptions } from '../requests.js';
 import type { ReusedRows } from './reused-row.js';
-import { OwnedRows, type Row, type RowMaker } from './row.js';
+import { OwnedRows, type Row, type RowMaker, type ValueCopier } from './row.js';
 import { AsyncRowIterator, RowIterator } from './scan-iterators.js';
 import type { ValueMemory } from './value-memory.js';
 import { LookupResult } from '../sst/lookup-result.js';
@@ -62,8 +62,12 @@ export class Scan implements Iterable<Row>, AsyncIterable<Row> {
   readonly #reads: DiskReads | undefined;
   /** Created by the first asynchronous step. */
   #steps: AsyncSteps<Row | undefined> | undefined = undefined;
-  #owned: RowMaker<Row>;
-  #reused: ReusedRows | undefined;
+  readonly #owned: OwnedRows;
+  readonly #reused: ReusedRows | undefined;
+  /** Makes the rows of `take`, which the caller always owns. */
+  #takeMaker: RowMaker<Row>;
+  /** Makes all other rows. */
+  #maker: RowMaker<Row>;
   /** Receives the values of the value log after `decodeWith`. */
   #borrowed: LookupResult | undefined = undefined;
   /** The error that ended the scan, which every later call throws again. It is wrapped because any value can be thrown. */
@@ -96,6 +100,8 @@ export class Scan implements Iterable<Row>, AsyncIterable<Row> {
     this.#hold = hold;
     this.#owned = new OwnedRows(memory);
     this.#reused = reused;
+    this.#takeMaker = this.#owned;
+    this.#maker = reused ?? this.#owned;
     this.#reads = reads;
     this.#left = plan.limit;
   }
@@ -105,31 +111,27 @@ export class Scan implements Iterable<Row>, AsyncIterable<Row> {
    * must decode them before it calls into the database. Requires that no row has been read. @internal
    */
   decodeWith(maker: RowMaker<object>): void {
-    this.#owned = maker as RowMaker<Row>;
-    this.#reused = undefined;
+    this.#maker = this.#takeMaker = maker as RowMaker<Row>;
     this.#borrowed = new LookupResult();
   }
 
-  /** Makes the caller own all further rows, even with `reuse: true`. @internal */
-  stopReusing(): void {
-    this.#reused = undefined;
+  /**
+   * Like `decodeWith`, for makers whose rows may refer to the bytes of their values. Unless `mayReuse` is set, the rows own those bytes
+   * even with `reuse: true`. @internal
+   */
+  decodeCopiesWith(makerOf: (values: ValueCopier) => RowMaker<object>, mayReuse: boolean): void {
+    const reused = mayReuse ? this.#reused : undefined;
+    this.#takeMaker = makerOf(this.#owned) as RowMaker<Row>;
+    this.#maker = reused === undefined ? this.#takeMaker : (makerOf(reused) as RowMaker<Row>);
   }
 
   /** The next row, or undefined at the end (the scan is closed then). @throws CorruptionError, IoError */
   next(): Row | undefined {
-    return this.nextAs(this.#reused ?? this.#owned);
+    return this.#nextRow(this.#maker, undefined);
   }
 
-  /**
-   * Like `next`, but `maker` makes the row straight from the cursor's bytes. If the maker throws, the row counts as read and the scan
-   * can continue. @internal
-   */
-  nextAs<T>(maker: RowMaker<T>): T | undefined {
-    return this.#nextRow(maker, undefined);
-  }
-
-  /** `steps` is given during an asynchronous attempt. */
-  #nextRow<T>(maker: RowMaker<T>, steps: AsyncSteps<unknown> | undefined): T | undefined {
+  /** If the maker throws, the row counts as read and the scan can continue. `steps` is given during an asynchronous attempt. */
+  #nextRow(maker: RowMaker<Row>, steps: AsyncSteps<unknown> | undefined): Row | undefined {
     if (this.#isClosed) return this.#afterEnd();
     if (this.#hold.isReleased) throw this.#hold.refusal('scan on');
     const cursor = this.#cursor;
@@ -174,7 +176,7 @@ export class Scan implements Iterable<Row>, AsyncIterable<Row> {
     const isOnRow = this.#isStarted && this.#cursor.valid;
     if (isOnRow) steps.markPosition();
     try {
-      return this.#nextRow(this.#reused ?? this.#owned, steps);
+      return this.#nextRow(this.#maker, steps);
     } catch (error) {
       if (error !== READ_DEFERRED) throw error;
       if (!this.#plan.isKeysOnly) steps.requestValuesAhead(this.#left - 1);
@@ -192,7 +194,7 @@ export class Scan implements Iterable<Row>, AsyncIterable<Row> {
     checkNumeric(count, 'Cannot take rows: count');
     const rows: Row[] = [];
     while (rows.length < count) {
-      const row = this.nextAs(this.#owned);
+      const row = this.#nextRow(this.#takeMaker, undefined);
       if (row === undefined) break;
       rows.push(row);
     }
