@@ -8,7 +8,6 @@ import { KIB, MIB } from '../../base/limits.js';
 import { KIND_VALUE_POINTER } from '../entry.js';
 import type { EntryCursor } from '../iterators/entry-cursor.js';
 import { keySuccessor } from '../key.js';
-import { LookupResult } from '../sst/lookup-result.js';
 import type { CacheUse, ValueLogReader } from '../vlog/reader.js';
 import { pointerLength } from '../vlog/value-pointer.js';
 import { type AsyncRead, SCAN } from './async-read.js';
@@ -101,7 +100,6 @@ export class AsyncSteps<T> {
   requestValuesAhead(rowsMax: number): void {
     const cursor = this.#cursor;
     if (!cursor.valid) return;
-    const unused = new LookupResult();
     let rows = Math.min(rowsMax, this.#aheadRows);
     this.#aheadRows = Math.min(2 * this.#aheadRows, AHEAD_ROWS_MAX);
     for (let bytes = 0; rows > 0 && this.#tryMove(); rows--) {
@@ -109,7 +107,7 @@ export class AsyncSteps<T> {
       bytes += pointerLength(cursor.valueBytes, cursor.valueStart);
       if (bytes > AHEAD_BYTES_MAX) return;
       try {
-        this.#valueLog.borrow(cursor.valueBytes, cursor.valueStart, unused, 'read');
+        this.#valueLog.probe(cursor.valueBytes, cursor.valueStart);
       } catch {
         // A deferred read has recorded its range.
       }

@@ -25,7 +25,7 @@ export class CachedValues {
     this.#key.length = KEY_BYTES;
   }
 
-  /** Points `out` at a cached value, which is borrowed until the next insertion. `seed` tells a segment from that of a recreated workdir. */
+  /** Points `out` at a cached value, which is borrowed until the next insertion. `seed` differs in a recreated workdir. */
   find(pointer: Uint8Array, at: number, seed: number, out: LookupResult): boolean {
     const key = this.#key;
     this.#view.setUint32(1, pointerFileNumber(pointer, at), true);

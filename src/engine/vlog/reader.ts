@@ -113,6 +113,11 @@ export class ValueLogReader {
     if (use === 'fill') this.#cached?.add(out);
   }
 
+  /** Reads a value unless it is cached, and discards it. @throws the errors of `read` */
+  probe(pointer: Uint8Array, at: number): void {
+    this.borrow(pointer, at, new LookupResult(), 'read');
+  }
+
   /**
    * Returns memory that begins with the verified record of a pointer, as it is stored. The memory is borrowed until the next read.
    * @throws the errors of `read`
