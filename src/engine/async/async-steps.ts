@@ -50,7 +50,9 @@ export class AsyncSteps<T> {
     this.#cursor = cursor;
     this.#valueLog = valueLog;
     this.#isReverse = isReverse;
-    this.#step = () => step(this);
+    // V8 allocates a function literal that is assigned to a property in the old generation, where it would keep the scan alive.
+    const attempt = (): T => step(this);
+    this.#step = attempt;
   }
 
   /** Like `AsyncRead.run`, but a step waits for the steps that were requested before it. */
