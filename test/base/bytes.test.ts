@@ -28,15 +28,15 @@ it('copies exactly what was asked for, parts and whole arrays, of any length', (
 it('copies exactly what was asked for to and from large shared memory, at any alignment', () => {
   const shared = new Uint8Array(new SharedArrayBuffer(8 << 20));
   const source = Uint8Array.from({ length: 400 }, (_, i) => 1 + (i % 251));
-  for (const length of [255, 256, 301, 400]) {
+  for (const length of [383, 384, 389, 400]) {
     for (let at = 1; at <= 8; at++) {
       const expected = new Uint8Array(420);
       expected.set(source.subarray(400 - length), at);
       copyBytes(source, 400 - length, shared.fill(0, 0, 420), at, length);
       expect(shared.slice(0, 420)).toEqual(expected);
       const back = new Uint8Array(420);
-      copyBytes(shared.fill(9, 0, at), at, back, at, length);
-      expect(back).toEqual(expected);
+      copyBytes(shared.fill(9, 0, at), at, back, at + 1, length);
+      expect(back.subarray(1)).toEqual(expected.subarray(0, -1));
     }
   }
 });

@@ -71,7 +71,7 @@ const COPY_WHOLE_LOOP_MAX = 8;
 const IN_HEAP_BYTES_MAX = 64;
 
 /** From this length on, `fill` is faster than a `set` that copies single bytes. At 1,000 bytes it takes a third of the time. */
-const FILL_BYTES_MIN = 256;
+const FILL_BYTES_MIN = 384;
 /** An array of this size is usually the shared memory of a memtable. Its length is much cheaper to check than its buffer. */
 const SHARED_ARRAY_BYTES_MIN = 8 * 1024 * 1024;
 
@@ -80,9 +80,12 @@ const { fill } = Buffer.prototype as {
   fill: (this: Uint8Array, source: Uint8Array, start: number, end: number) => void;
 };
 
-/** True if `length` bytes should be copied from or to this array with `copyBulk`. Either way of copying gives the same result. */
-export function prefersBulk(array: Uint8Array, length: number): boolean {
-  return length >= FILL_BYTES_MIN && array.length >= SHARED_ARRAY_BYTES_MIN;
+/**
+ * True if `length` bytes should be copied from or to this array with `copyBulk`. `shift` is the difference between the offsets in source
+ * and target. This is only an estimate of speed; both ways of copying give the same result.
+ */
+export function prefersBulk(array: Uint8Array, shift: number, length: number): boolean {
+  return length >= FILL_BYTES_MIN && (shift & 7) !== 0 && array.length >= SHARED_ARRAY_BYTES_MIN;
 }
 
 /**
@@ -101,7 +104,8 @@ export function copyBytes(
   targetStart: number,
   length: number,
 ): void {
-  if (prefersBulk(source, length) || prefersBulk(target, length)) {
+  const shift = sourceStart - targetStart;
+  if (prefersBulk(source, shift, length) || prefersBulk(target, shift, length)) {
     const isWhole = length === source.length;
     copyBulk(
       isWhole ? source : source.subarray(sourceStart, sourceStart + length),

@@ -45,7 +45,7 @@ export class ValueMemory {
   copyOf(source: Uint8Array, start: number, length: number): Uint8Array {
     if (length > HEAP_VALUE_MAX) {
       this.#pace(length);
-      if (prefersBulk(source, length)) return detach(source, start, length);
+      if (prefersBulk(source, start, length)) return detach(source, start, length);
       const end = start + length;
       return length < VALUE_LARGE
         ? source.slice(start, end)
