@@ -4,8 +4,10 @@ import type { DiskReads } from '../async/disk-reads.js';
 import { rejectedWith } from '../requests.js';
 import type { Row } from './row.js';
 
-/** Rows between two turns of the event loop. The scans of a database share the count, so a loop over short pages yields too. */
+/** Rows between two turns of the event loop of an asynchronous scan. */
 const CHUNK_ROWS = 256;
+/** The same for all scans of a database together, so that a loop over short pages yields too. A turn costs as much as 40 small rows. */
+const SHARED_CHUNK_ROWS = 2048;
 /** The shared result of an exhausted iterator. */
 const DONE: Step = Object.freeze({ done: true, value: undefined });
 
@@ -60,6 +62,7 @@ export class AsyncRowIterator implements AsyncIterableIterator<Row, void, void> 
   readonly #scan: Rows;
   readonly #clock: Clock;
   readonly #count: Pick<DiskReads, 'rowsSinceTurn'>;
+  #rowsLeft: number = CHUNK_ROWS;
   #isDone = false;
   /** The last call, while it has not been answered. */
   #pending: Promise<Step> | undefined = undefined;
@@ -107,7 +110,8 @@ export class AsyncRowIterator implements AsyncIterableIterator<Row, void, void> 
 
   #step(): Step | Promise<Step> {
     if (this.#isDone) return DONE;
-    if (this.#count.rowsSinceTurn++ === CHUNK_ROWS) {
+    if (this.#rowsLeft-- === 0 || this.#count.rowsSinceTurn++ === SHARED_CHUNK_ROWS) {
+      this.#rowsLeft = CHUNK_ROWS;
       this.#count.rowsSinceTurn = 0;
       return this.#clock.nextTurn().then(() => this.#step());
     }

@@ -112,6 +112,6 @@ it('yields to the event loop in a loop over short cached pages', async () => {
   const { db, env } = await openCold({ cacheBytes: 8 << 20 });
   await collect(db.scan({ limit: 20 }));
   const turns = vi.spyOn(env.clock, 'nextTurn');
-  for (let page = 0; page < 25; page++) await collect(db.scan({ limit: 20 }));
+  for (let page = 0; page < 200; page++) await collect(db.scan({ limit: 20 }));
   expect(turns).toHaveBeenCalledTimes(2);
 });
