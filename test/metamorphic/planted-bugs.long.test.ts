@@ -34,9 +34,9 @@ const PLANTED_BUGS: readonly PlantedBug[] = [
   {
     name: 'a range tombstone hides from snapshots what they see',
     plant: () =>
-      patch(RangeTombstones.prototype, 'covers', (covers) => {
+      patch(RangeTombstones.prototype, 'findCover', (findCover) => {
         return function (this: RangeTombstones, key, start, length, version, seq, _seqMax, max) {
-          return covers.call(this, key, start, length, version, seq, SEQ_MAX, max);
+          return findCover.call(this, key, start, length, version, seq, SEQ_MAX, max);
         };
       }),
   },
