@@ -227,13 +227,19 @@ export function hexOf(bytes: Uint8Array, start: number, length: number): string 
  */
 export type ScanEnd = 'clean' | 'incomplete' | 'bad';
 
-/** True when the 20 bytes at `at` are a record header of this file that follows `chain`. */
-export function isRecordHeader(view: DataView, at: number, chain: number, tag: number): boolean {
+/** True when the 20 bytes at `at` are a record header of this file that follows `chain`. `view` starts at the file offset `base`. */
+export function isRecordHeader(
+  view: DataView,
+  at: number,
+  chain: number,
+  tag: number,
+  base = 0,
+): boolean {
   const typeAndTag = view.getUint32(at + 8, true);
   const type = typeAndTag & 0xff;
   if (type === 0 || type > RECORD_TYPE_MAX || typeAndTag >>> 8 !== tag) return false;
   const syncedThrough = view.getUint32(at + 12, true);
-  if (syncedThrough > at) return false;
+  if (syncedThrough > base + at) return false;
   const crc = recordHeaderCrc(
     view.getUint32(at + 4, true),
     typeAndTag,
@@ -248,6 +254,8 @@ export function isRecordHeader(view: DataView, at: number, chain: number, tag: n
  * Walks the records of a log that lies in memory at its file offsets. While next() is true the
  * fields describe a record whose header, payload and place in the chain were checked. When it is
  * false, `scanEnd` says why and `end` is where. Allocates nothing per record but one view for the checksum.
+ *
+ * If `bytes` holds only a window of the file, `base` is the file offset of the window, and `limit` and all positions are relative to it.
  */
 export class RecordScanner {
   readonly bytes: Uint8Array;
@@ -256,6 +264,7 @@ export class RecordScanner {
   readonly limit: number;
   readonly tag: number;
   readonly checksumType: number;
+  readonly #base: number;
   type = 0;
   recordStart: number;
   payloadStart: number;
@@ -277,6 +286,7 @@ export class RecordScanner {
     chain: number,
     tag: number,
     checksumType: number,
+    base = 0,
   ) {
     assert(limit <= bytes.length, 'record log: limit within the buffer');
     assert(start <= limit, 'record log: start within the limit');
@@ -285,6 +295,7 @@ export class RecordScanner {
     this.limit = limit;
     this.tag = tag;
     this.checksumType = checksumType;
+    this.#base = base;
     this.recordStart = start;
     this.payloadStart = start;
     this.chain = chain;
@@ -296,7 +307,7 @@ export class RecordScanner {
     const at = this.end;
     if (at + RECORD_HEADER_BYTES > this.limit)
       return this.#stop(at === this.limit ? 'clean' : 'incomplete');
-    if (!isRecordHeader(this.view, at, this.chain, this.tag)) return this.#stop('bad');
+    if (!isRecordHeader(this.view, at, this.chain, this.tag, this.#base)) return this.#stop('bad');
     const length = this.view.getUint32(at + 4, true);
     const payloadStart = at + RECORD_HEADER_BYTES;
     if (payloadStart + length > this.limit) return this.#stop('incomplete');

@@ -11,8 +11,15 @@ import {
   IoError,
   type PlainError,
 } from '../../base/errors.js';
-import { MIB } from '../../base/limits.js';
-import { decodeLogHeader, type LogMagic, scanRecords } from '../../log/record-log.js';
+import { KIB, MIB } from '../../base/limits.js';
+import {
+  decodeLogHeader,
+  LOG_HEADER_BYTES,
+  type LogMagic,
+  RECORD_HEADER_BYTES,
+  RecordScanner,
+  tagOf,
+} from '../../log/record-log.js';
 import type { BlockCache } from '../cache/block-cache.js';
 import { KIND_VALUE_POINTER } from '../entry.js';
 import { withBadSectors } from '../inspect/bad-sectors.js';
@@ -72,8 +79,14 @@ export interface ScrubResult {
   readonly isInvalid: boolean;
 }
 
-/** The bytes of a value-log segment that one job verifies. A larger record is read whole. */
+/** A job ends when it has verified this many bytes of a value-log segment. */
 const SLICE_BYTES = 4 * MIB;
+/**
+ * Logs and segments are read through one reused buffer of this size, which grows only for a longer record. Large temporary buffers
+ * would make the whole process grow: after glibc has freed one of up to 32 MiB, it takes all smaller ones from its arenas instead of
+ * mapping them, and keeps twice that size free in the arena of each thread.
+ */
+const WINDOW_BYTES = 256 * KIB;
 /** The errors of one job. A file with more is scrubbed again in the next pass. */
 const ERRORS_MAX = 1_000;
 const ENTRIES_PER_STEP = 1_024;
@@ -137,31 +150,40 @@ function verifyTable(
 }
 
 function verifyLog(
-  { fs, progress }: Context,
+  { fs, cache, progress }: Context,
   { path, magic, bytes }: Extract<ScrubTarget, { type: 'log' }>,
 ): void {
   const file = fs.open(path, 'read');
   try {
-    const content = new Uint8Array(bytes ?? file.size());
-    progress.bytes = file.read(content, 0, content.length, 0);
-    const scanner = scanRecords(
-      content,
-      progress.bytes,
-      decodeLogHeader(content, progress.bytes, magic, path),
-    );
-    while (scanner.next());
-    if (scanner.end < content.length)
-      throw new CorruptionError('log record is corrupt or missing', {
-        file: path,
-        offset: scanner.end,
-      });
+    const end = bytes ?? file.size();
+    const head = new Uint8Array(Math.min(LOG_HEADER_BYTES, end));
+    progress.bytes = file.read(head, 0, head.length, 0);
+    const header = decodeLogHeader(head, progress.bytes, magic, path);
+    const tag = tagOf(header.chain);
+    let [at, chain, length] = [LOG_HEADER_BYTES, header.chain, WINDOW_BYTES];
+    while (at < end) {
+      length = Math.min(length, end - at);
+      const window = cache.buffers.scratch(0, length);
+      const count = file.read(window, 0, length, at);
+      progress.bytes = at + count;
+      const scanner = new RecordScanner(window, 0, count, chain, tag, header.checksumType, at);
+      while (scanner.next());
+      if (scanner.end > 0) {
+        [at, chain, length] = [at + scanner.end, scanner.chain, WINDOW_BYTES];
+      } else if (scanner.scanEnd === 'incomplete' && count === length && at + length < end) {
+        // The record is longer than the window. The checksum of its header has confirmed the length.
+        length = RECORD_HEADER_BYTES + scanner.view.getUint32(4, true);
+      } else {
+        throw new CorruptionError('log record is corrupt or missing', { file: path, offset: at });
+      }
+    }
   } finally {
     file.close();
   }
 }
 
 function verifyRecords(
-  { fs, progress }: Context,
+  { fs, cache, progress }: Context,
   target: Extract<ScrubTarget, { type: 'records' }>,
 ): void {
   const segment = ValueLogFile.open(fs, target.path, target);
@@ -169,17 +191,23 @@ function verifyRecords(
   let at = from;
   try {
     const end = target.bytes ?? segment.file.size();
-    const buffer = new Uint8Array(Math.max(0, Math.min(SLICE_BYTES, end - from)));
-    const [count, view] = [segment.file.read(buffer, 0, buffer.length, from), viewOf(buffer)];
-    for (let base = 0; base + VALUE_RECORD_HEADER_BYTES <= count; base = at - from) {
-      const length =
-        VALUE_RECORD_HEADER_BYTES +
-        (view.getUint32(base + 8, true) & 0xff_ffff) +
-        view.getUint32(base + 4, true);
-      if (base + length <= count) checkRecord(segment, buffer, base, at, length);
-      else if (base === 0 && at + length <= end) readRecord(segment, at, length);
-      else break;
-      at += length;
+    for (let wanted = WINDOW_BYTES; at < end && at - from < SLICE_BYTES;) {
+      const [start, windowBytes] = [at, Math.min(wanted, end - at)];
+      const window = cache.buffers.scratch(0, windowBytes);
+      const [count, view] = [segment.file.read(window, 0, windowBytes, start), viewOf(window)];
+      let length = 0;
+      for (let base = 0; base + VALUE_RECORD_HEADER_BYTES <= count; base = at - start) {
+        length =
+          VALUE_RECORD_HEADER_BYTES +
+          (view.getUint32(base + 8, true) & 0xff_ffff) +
+          view.getUint32(base + 4, true);
+        if (base + length > count) break;
+        checkRecord(segment, window, base, at, length);
+        at += length;
+      }
+      // A window without a whole record is read again only if its first record is longer and lies within the segment.
+      if (at === start && (length <= windowBytes || at + length > end)) break;
+      wanted = at === start ? length : WINDOW_BYTES;
     }
     progress.isInvalid = at === from && at < end;
     progress.next = at < end ? at : undefined;
