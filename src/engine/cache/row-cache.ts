@@ -18,7 +18,8 @@
  * borrowed, the oldest one is recycled: rows that were hit since their insertion or the last round move to its front, and the
  * others are evicted. This is CLOCK over a log, without size classes or links.
  *
- * A removed row remains as dead bytes until its chunk is recycled. `clear` starts a new epoch.
+ * A removed row remains as dead bytes until its chunk is recycled. A chunk whose rows are mostly dead is compacted and reused before
+ * another is borrowed. Otherwise a few rows that are read and overwritten in turn would fill the whole budget. `clear` starts a new epoch.
  *
  * The cache belongs to one thread. The bytes of a row are *borrowed* until the next `put`.
  */
@@ -79,6 +80,10 @@ const HITS_AT = 6;
 const HITS_MAX = 3;
 /** The number of chunks sampled to estimate the hit score of the row cache. */
 const SAMPLES = 8;
+/** A chunk is compacted when at most this share of its rows is live, so a compaction moves at most one row for three that it frees. */
+const SPARSE_SHARE = 1 / 4;
+/** The number of chunks that one search for such a chunk examines. */
+const SPARSE_SAMPLES = 32;
 
 const EMPTY_WORDS = new Uint32Array(0);
 const EMPTY_DOUBLES = new Float64Array(0);
@@ -109,6 +114,10 @@ export class RowCache {
   readonly #ends: Uint32Array;
   /** The hit score of each chunk: the bytes of its rows that were hit, with each row counted at most HITS_MAX times. */
   readonly #use: Float64Array;
+  /** The number of rows in each chunk, dead or live. */
+  readonly #stored: Int32Array;
+  /** The number of live rows in each chunk. It is too low if rows of an earlier epoch were removed, which only hastens a compaction. */
+  readonly #live: Int32Array;
   /** Chunks held, oldest first; rows are added to the last one. */
   readonly #order: number[] = [];
   readonly #rowBytesMax: number;
@@ -116,6 +125,8 @@ export class RowCache {
   #count = 0;
   /** Victim in the next full bucket. */
   #hand = 0;
+  /** The position in the order at which the search for a sparse chunk continues. */
+  #sparseHand = 0;
   #hits = 0;
   #misses = 0;
   #inserts = 0;
@@ -134,6 +145,8 @@ export class RowCache {
     this.#views = Array.from({ length: chunks }, () => undefined);
     this.#ends = new Uint32Array(chunks);
     this.#use = new Float64Array(chunks);
+    this.#stored = new Int32Array(chunks);
+    this.#live = new Int32Array(chunks);
     this.#rowBytesMax = lender.chunkBytes / 8;
   }
 
@@ -220,6 +233,8 @@ export class RowCache {
     copyBytes(key.bytes, 0, target, at + HEADER_BYTES, key.length);
     copyBytes(bytes, start, target, at + HEADER_BYTES + key.length, length);
     this.#ends[chunk] = at + size;
+    (this.#stored[chunk] as number)++;
+    (this.#live[chunk] as number)++;
     this.#inserts++;
     this.#point(key.hash, placeOf(chunk, at));
   }
@@ -230,6 +245,7 @@ export class RowCache {
     let at = (hash & this.#bucketMask) * BUCKET_WORDS;
     for (const end = at + BUCKET_WORDS; at < end; at += 2) {
       if (index[at] !== hash || index[at + 1] === 0) continue;
+      this.#countDead(at);
       index[at + 1] = 0;
       this.#count--;
     }
@@ -238,6 +254,7 @@ export class RowCache {
   /** Forgets all rows. */
   clear(): void {
     this.#epoch = (this.#epoch + 1) >>> 0;
+    this.#live.fill(0);
     // A row of 2^32 clears ago must not come back.
     if (this.#epoch === 0) this.#index.fill(0);
   }
@@ -255,7 +272,7 @@ export class RowCache {
     const chunk = this.#chunkOf[lent] as number;
     this.#chunkOf[lent] = NONE;
     this.#free.push(chunk);
-    this.#retire(chunk, 0);
+    this.#retire(chunk, 0, 1);
     this.#order.splice(this.#order.indexOf(chunk), 1);
     this.#bytes[chunk] = EMPTY_BYTES;
     this.#words[chunk] = EMPTY_WORDS;
@@ -281,6 +298,14 @@ export class RowCache {
     const { chunkBytes } = this.#lender;
     const last = order.length === 0 ? -1 : (order[order.length - 1] as number);
     if (last >= 0 && (this.#ends[last] as number) + size <= chunkBytes) return true;
+    const keptBytesMax = chunkBytes - Math.max(size, chunkBytes / 8);
+    const sparse = this.#findSparse();
+    if (sparse !== NONE) {
+      const [chunk] = order.splice(sparse, 1) as [number];
+      this.#retire(chunk, keptBytesMax, 0);
+      order.push(chunk);
+      return true;
+    }
     const lent = order.length < CHUNKS_MAX ? this.#lender.lend(this.#worth()) : NONE;
     if (lent !== NONE) {
       order.push(this.#hold(lent));
@@ -288,9 +313,22 @@ export class RowCache {
     }
     const oldest = order.shift();
     if (oldest === undefined) return false;
-    this.#retire(oldest, chunkBytes - Math.max(size, chunkBytes / 8));
+    this.#retire(oldest, keptBytesMax, 1);
     order.push(oldest);
     return true;
+  }
+
+  /** Returns the position in the order of a chunk whose rows are mostly dead, or NONE. */
+  #findSparse(): number {
+    const order = this.#order;
+    for (let i = 0; i < SPARSE_SAMPLES && i < order.length; i++) {
+      const at = this.#sparseHand % order.length;
+      const chunk = order[at] as number;
+      if ((this.#live[chunk] as number) <= SPARSE_SHARE * (this.#stored[chunk] as number))
+        return at;
+      this.#sparseHand = at + 1;
+    }
+    return NONE;
   }
 
   /** Takes a lent chunk in, without any rows; returns its number here. */
@@ -309,6 +347,8 @@ export class RowCache {
     this.#views[chunk] = viewOf(bytes);
     this.#ends[chunk] = 0;
     this.#use[chunk] = 0;
+    this.#stored[chunk] = 0;
+    this.#live[chunk] = 0;
     return chunk;
   }
 
@@ -322,24 +362,26 @@ export class RowCache {
     return this.#order.length === 0 ? Number.MAX_SAFE_INTEGER : worth;
   }
 
-  /** Evicts the rows of a chunk. Rows that were hit move to its front and stay, up to `keptBytesMax`. */
-  #retire(chunk: number, keptBytesMax: number): void {
+  /** Evicts the rows of a chunk. Live rows that can pay `cost` hits move to its front and stay, up to `keptBytesMax`. */
+  #retire(chunk: number, keptBytesMax: number, cost: 0 | 1): void {
     const bytes = this.#bytes[chunk] as Uint8Array;
     const words = this.#words[chunk] as Uint32Array;
     const index = this.#index;
     const end = this.#ends[chunk] as number;
     let to = 0;
     let use = 0;
+    let kept = 0;
     for (let at = 0; at < end;) {
       const word = at >>> 2;
       const size = rowBytes((words[word + 1] as number) & 0xffff, words[word + 2] as number);
       const pair = this.#find(words[word] as number, placeOf(chunk, at));
       if (pair >= 0) {
         const hits = bytes[at + HITS_AT] as number;
-        const isKept = hits > 0 && words[word + 3] === this.#epoch && to + size <= keptBytesMax;
+        const isKept = hits >= cost && words[word + 3] === this.#epoch && to + size <= keptBytesMax;
         if (isKept) {
-          bytes[at + HITS_AT] = hits - 1;
-          use += (hits - 1) * size;
+          bytes[at + HITS_AT] = hits - cost;
+          use += (hits - cost) * size;
+          kept++;
           index[pair + 1] = placeOf(chunk, to);
           if (to !== at) bytes.copyWithin(to, at, at + size);
           to += size;
@@ -353,6 +395,13 @@ export class RowCache {
     }
     this.#ends[chunk] = to;
     this.#use[chunk] = use;
+    this.#stored[chunk] = kept;
+    this.#live[chunk] = kept;
+  }
+
+  /** Counts the row of an index pair as dead. The caller then clears or replaces the pair. */
+  #countDead(pair: number): void {
+    (this.#live[((this.#index[pair + 1] as number) - 1) >>> OFFSET_BITS] as number)--;
   }
 
   /** Where the index names this place, or -1: the row is dead. */
@@ -374,6 +423,7 @@ export class RowCache {
       if (index[at + 1] === 0) {
         if (free < 0) free = at;
       } else if (index[at] === hash) {
+        this.#countDead(at);
         index[at + 1] = place;
         return;
       }
@@ -381,6 +431,7 @@ export class RowCache {
     if (free < 0) {
       this.#hand = (this.#hand + 1) & (WAYS - 1);
       free = start + 2 * this.#hand;
+      this.#countDead(free);
       this.#evictions++;
     } else {
       this.#count++;

@@ -116,6 +116,25 @@ describe('RowCache', () => {
     expect(rows.stats().evictions).toBeGreaterThan(15_000);
   });
 
+  it.each(['remove', 'put', 'clear'])(
+    'reuses the memory of rows that %s has ended, and evicts no live row for it',
+    (end) => {
+      const rows = cacheOf(64);
+      const random = new Prng(1);
+      const value = new Uint8Array(600);
+      // These rows fill one chunk, and are never read or written again.
+      for (let i = 0; i < 100; i++) put(rows, `idle ${i}`, i, value);
+      for (let step = 1; step <= 10_000; step++) {
+        const name = `key ${end === 'clear' ? step : random.below(200)}`;
+        if (end === 'remove') remove(rows, name);
+        if (end === 'clear' && step % 200 === 0) rows.clear();
+        put(rows, name, step, value);
+      }
+      expect(rows.stats().bytes).toBeLessThanOrEqual(7 * CHUNK_BYTES);
+      if (end !== 'clear') expect(rows.stats()).toMatchObject({ rows: 300, evictions: 0 });
+    },
+  );
+
   it.each([1, 2, 3, 4, 5, 6])(
     'never returns a wrong or removed row under random use (seed %i)',
     (seed) => {
