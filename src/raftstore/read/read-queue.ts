@@ -23,6 +23,7 @@
 import type { Env } from '../../base/env.js';
 import { NokvError, RaftError } from '../../base/errors.js';
 import { SEQ_MAX } from '../../base/limits.js';
+import { TransientMap } from '../../base/transient-map.js';
 import { READ_DEFERRED } from '../../engine/async/read-gate.js';
 import type { ClusterDb } from '../../engine/region/cluster-db.js';
 import type { BackupCall } from '../../rpc/messages/backup.js';
@@ -170,7 +171,7 @@ export class ReadQueue {
   /** The reads that the next ReadIndex request will cover. */
   #waiting: PendingRead[] = [];
   /** The reads whose ReadIndex request is in flight, by the number in its context. */
-  readonly #confirming = new Map<number, readonly PendingRequest[]>();
+  readonly #confirming = new TransientMap<number, readonly PendingRequest[]>();
   #lastNumber = 0;
   /** The reads that are confirmed and wait for their index to be applied. */
   #readable: ConfirmedReads[] = [];

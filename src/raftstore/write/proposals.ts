@@ -9,6 +9,7 @@
  * then, and the deduplication table its request ids.
  */
 import { rowName } from '../../base/rows/row-name.js';
+import { TransientMap } from '../../base/transient-map.js';
 import type { BatchOperation } from '../../engine/batch.js';
 import { KIND_PUT } from '../../engine/entry.js';
 import type { Entries, Entry } from '../../raft/core/index.js';
@@ -59,7 +60,7 @@ export class Proposals {
   #answered = 0;
   bytes = 0;
   /** The rows that the proposals write, by `rowName`. It is built on demand, and discarded when a proposal is overwritten. */
-  #rows: Map<string, PendingRow> | undefined = undefined;
+  #rows: TransientMap<string, PendingRow> | undefined = undefined;
   /** The number of proposals that change locks or commit records. */
   #lockEntries = 0;
   /** The number of proposals that ingest rows. */
@@ -183,7 +184,7 @@ export class Proposals {
   rowNamed(name: string): PendingRow | undefined {
     if (this.#list.length === 0) return undefined;
     if (this.#rows === undefined) {
-      this.#rows = new Map();
+      this.#rows = new TransientMap();
       for (const proposal of this.#list) addRows(this.#rows, proposal);
     }
     return this.#rows.get(name);
@@ -296,7 +297,7 @@ function namesOf({ names, entry: { operations } }: Proposal): readonly string[] 
   return completeNames(names, operations);
 }
 
-function addRows(rows: Map<string, PendingRow>, proposal: Proposal): void {
+function addRows(rows: TransientMap<string, PendingRow>, proposal: Proposal): void {
   const { operations } = proposal.entry;
   for (const [i, name] of namesOf(proposal).entries()) {
     const { kind, value, expiresAt, version } = operations[i] as BatchOperation;

@@ -11,6 +11,7 @@ import { NokvError } from '../../base/errors.js';
 import { MIB } from '../../base/limits.js';
 import type { Call, Failure, Request, ResponseRoom, RpcResponse } from '../messages/calls.js';
 import type { ThrottledLog } from '../../base/throttled-log.js';
+import { TransientMap } from '../../base/transient-map.js';
 import {
   BLANK_RECORD,
   checkRemote,
@@ -121,7 +122,7 @@ export class ServedConnection implements ChannelHost {
   #records: RecordExchange | undefined = undefined;
   /** False while the caller is a node that has not yet sent an acceptable cluster record. */
   #isAdmitted = false;
-  readonly #requests = new Map<number, Served>();
+  readonly #requests = new TransientMap<number, Served>();
   readonly #unsent: UnsentResponses;
   /** This connection's part of the server's `inputBytes`. */
   #inputBytes = 0;
