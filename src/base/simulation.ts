@@ -37,6 +37,8 @@ export type Knob =
   | 'largeWriteRows'
   /** The calls that one client has in flight. */
   | 'runningCallsMax'
+  /** 1 if a leader defers the apply of answered writes even while no round follows, so that more requests meet that state. */
+  | 'defersWhenIdle'
   /** The interval at which a store checks whether its regions must be split. */
   | 'splitCheckMs';
 

@@ -122,7 +122,8 @@ export class Turns {
 
   #startApply(): void {
     const { applier, env } = this.#host;
-    const isIdle = this.#answeredInTurn > 0 && !this.#rounds.isInFlight;
+    const mayDefer = this.#rounds.isInFlight || env.simulation?.knob('defersWhenIdle', 0) === 1;
+    const isIdle = this.#answeredInTurn > 0 && !mayDefer;
     if (this.#needsApply || (isIdle && this.#answeredInTurn < this.#state.counters.turns)) {
       [this.#needsApply, this.#answeredInTurn] = [false, 0];
       applier.flush();

@@ -32,6 +32,7 @@ const KNOB_VALUES: Readonly<Partial<Record<Knob, readonly number[]>>> = {
   nearbyRegions: [1, 2],
   requestIdLifetimeMs: [50, 300, 1500],
   admittedBytesMax: [4096, 16_384],
+  defersWhenIdle: [1],
 };
 
 /** The judge of recorded transactions reads all versions from the disks, so only seeds without it `mayDropHistory`. */

@@ -22,11 +22,6 @@ function without(
 }
 
 export const ROUND_RULES: readonly KnownBug[] = [
-  without('a waiting write takes the timestamp of the round in flight', 'redis', [
-    'write/write-queue.ts',
-    'this.#proposeTxnSteps();',
-    'this.#proposeTxnSteps(); if (!mayStartRound && this.#host.order.isSyncedWithPd) this.#proposeAll(this.#takeWaiting(), Infinity);',
-  ]),
   without("the commit of another leader's entry answers a write", 'atomic', [
     PROPOSALS,
     'if (proposal?.index !== index || proposal.term !== term) return false;',

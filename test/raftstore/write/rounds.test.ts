@@ -1,7 +1,7 @@
 /** Which writes share a round, when the leader answers them, and when it applies them. */
 import { expect, it, onTestFinished } from 'vitest';
 import { FAMILY_DEFAULT } from '../../../src/engine/key.js';
-import { MSG_APP_RESP } from '../../../src/raft/core/index.js';
+import { Message, MSG_APP_RESP, MSG_TIMEOUT_NOW } from '../../../src/raft/core/index.js';
 import type { OpenedStore } from '../../../src/raftstore/lifecycle/open-store.js';
 import type { Peer } from '../../../src/raftstore/peer.js';
 import { ROUND_MS_MAX } from '../../../src/raftstore/write/rounds.js';
@@ -176,6 +176,21 @@ it('a watch begins after a write that was answered before its call, whenever tha
   await acknowledge();
   const start = { response: { result: { to: { version: left.region.maxVersion } } } };
   expect([before, await send(call)]).toMatchObject([start, start]);
+});
+
+it("the commit of another leader's entry does not answer the write that it has overwritten", async () => {
+  const { world, group, write, deliver } = await started();
+  group.cutOff.add(1);
+  const overwritten = await write('a');
+  group.cutOff.clear();
+  const successor = world.peerOn(2, 1) as Peer;
+  const handover = new Message(MSG_TIMEOUT_NOW, successor.region.peerId);
+  successor.step(Object.assign(handover, { from: successor.leader, term: successor.term }));
+  successor.schedule();
+  await deliver();
+  await group.pass();
+  await group.pass();
+  expect(overwritten.response?.failure?.code).toBe('NOKV_NOT_LEADER');
 });
 
 it('an answered write survives a power loss of all stores before its apply', async () => {

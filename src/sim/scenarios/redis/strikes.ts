@@ -54,6 +54,29 @@ const isolateLeader: Strike = async (site, leader) => {
   await site.sleep(OUTAGE_MS);
 };
 
+/** The leader's messages are lost until another store leads. Its entries are then overwritten while their callers are still waiting. */
+export const muteLeader: Strike = async (site, leader) => {
+  const { cluster, counts } = site.run;
+  counts.cuts++;
+  const others = cluster.stores.filter((store) => store !== leader);
+  const addresses = others.map(({ machine }) => machine.address);
+  for (const link of linksBetween(site, [leader], addresses)) link.cut();
+  const { elections } = counts;
+  for (let ms = 0; ms < OUTAGE_MS && counts.elections === elections; ms += 10) await site.sleep(10);
+  cluster.net.breakConnections(
+    (from, to) => from === leader.machine.address && addresses.includes(to),
+  );
+};
+
+/** Responses are lost in quick succession, so that calls are repeated soon after their commit. */
+export const resetOften: Strike = async (site) => {
+  site.run.counts.replyLosses++;
+  for (let i = 0; i < 10; i++) {
+    await site.sleep(60 + site.random.below(60));
+    resetGateways(site);
+  }
+};
+
 /** Splits a region between the keys of the workloads, or merges two. */
 async function changeRange(site: Site): Promise<void> {
   const { operator, random, run } = site;
@@ -124,13 +147,13 @@ export const STRIKES: readonly Strike[] = [
 ];
 
 /** Strikes one fault after another, one for every `strikeMs` of the plan's storm. */
-export async function strikeInTurn(site: Site, strikeMs = 3_000): Promise<void> {
+export async function strikeInTurn(site: Site, strikeMs = 3_000, strikes = STRIKES): Promise<void> {
   const { cluster, plan } = site.run;
-  const first = site.random.below(STRIKES.length);
+  const first = site.random.below(strikes.length);
   for (let i = 0; i < Math.ceil(plan.stormMs / strikeMs); i++) {
     const leader = await site.gatherLeaders();
     await site.sleep(CALM_MS);
-    await (STRIKES[(first + i) % STRIKES.length] as Strike)(site, leader);
+    await (strikes[(first + i) % strikes.length] as Strike)(site, leader);
     cluster.net.healAll();
     await site.sleep(CALM_MS);
   }
