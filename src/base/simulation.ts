@@ -9,7 +9,9 @@ export type BuggifyPoint =
   /** The deadline of a client call expires just before a retry. */
   | 'deadline at retry'
   /** A leader splits a region that is below the size limit. */
-  | 'early split';
+  | 'early split'
+  /** The engine of a store stalls before it takes a batch of committed entries. */
+  | 'slow apply';
 
 /** Constants that the simulator draws for each seed, because small values reach rare paths. */
 export type Knob =

@@ -22,6 +22,7 @@ import type { Clock, Log } from '../base/env.js';
 import { ClosedError, type CorruptionError, type NokvError } from '../base/errors.js';
 import type { Failpoints } from '../base/failpoints.js';
 import { KEY_BYTES_MAX, KIB, MIB } from '../base/limits.js';
+import type { SimulationHooks } from '../base/simulation.js';
 import { Poller } from '../base/time/poll.js';
 import type { BatchOperation } from '../engine/batch.js';
 import type { ClusterDb } from '../engine/region/cluster-db.js';
@@ -46,6 +47,7 @@ export interface ApplierHost {
   readonly log: Log;
   readonly db: ClusterDb;
   readonly failpoints?: Failpoints | undefined;
+  readonly simulation?: SimulationHooks | undefined;
   /** The position up to which the Raft log is durable. */
   position(): LogPosition;
   /** The entries of `message` are visible in the engine. The host passes the message's responses to the Raft core. */
@@ -93,6 +95,8 @@ const BATCH_BYTES = 8 * MIB;
 /** Entries that may wait are applied when they exceed this size. */
 const WAITING_BYTES_MAX = 128 * KIB;
 const RETRY_MS = 100;
+/** The length of a stall that the simulator injects. */
+const STALL_MS = 300;
 
 export class Applier {
   readonly #host: ApplierHost;
@@ -204,6 +208,9 @@ export class Applier {
 
   async #run(): Promise<void> {
     try {
+      // eslint-disable-next-line no-restricted-syntax -- this injected pause repeats nothing
+      if (this.#host.simulation?.buggify('slow apply') === true)
+        await this.#host.clock.sleep(STALL_MS);
       while (this.#canApply) await this.#applySome();
     } catch (error) {
       this.#isStopped = true;

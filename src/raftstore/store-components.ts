@@ -272,6 +272,7 @@ export class StoreComponents {
       log: this.env.log,
       db: this.db,
       failpoints: this.env.failpoints,
+      simulation: this.env.simulation,
       position: () => this.log.position,
       waitingPeer: (regionId) => this.regions.waitingPeer(regionId),
       peerOf: (regionId) => this.regions.peers.get(regionId),

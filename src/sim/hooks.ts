@@ -51,6 +51,8 @@ export class SeedHooks implements SimulationHooks {
   buggifyPercent = 0;
   /** True during the storm of a seed whose leaders split small regions. Other seeds rely on the region boundaries of their plan. */
   maySplit = false;
+  /** True during a fault that stalls the engines. */
+  isApplySlow = false;
   onCommit: ((primary: Uint8Array) => void) | undefined = undefined;
   readonly #knobs: Knobs;
   readonly #random: Prng;
@@ -61,6 +63,7 @@ export class SeedHooks implements SimulationHooks {
   }
 
   buggify(point: BuggifyPoint): boolean {
+    if (point === 'slow apply') return this.isApplySlow;
     if (point === 'early split') return this.maySplit && this.#random.chance(1, 4);
     return this.buggifyPercent > 0 && this.#random.chance(this.buggifyPercent, 100);
   }

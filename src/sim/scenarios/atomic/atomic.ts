@@ -10,7 +10,7 @@ import { attempt, insist } from '../../retry.js';
 import type { Scenario, SeedOptions } from '../../run.js';
 import { violationOf } from '../../violation.js';
 import { drawSitePlan, runOnSite, type Site } from '../redis/site.js';
-import { muteLeader, resetOften, strikeInTurn, STRIKES } from '../redis/strikes.js';
+import { muteLeader, stallEngines, strikeInTurn, STRIKES } from '../redis/strikes.js';
 import { burst, Counters } from './counters.js';
 import { runEmbedded } from './embedded.js';
 import { Offers } from './offers.js';
@@ -33,7 +33,6 @@ function drawAtomicPlan(random: Prng, options: SeedOptions): Plan {
     ...drawSitePlan(random, options),
     knobs: {
       firstClusterVersion: pick(random, 2, 3),
-      defersWhenIdle: pick(random, 0, 1),
       ...(random.chance(1, 8) ? { outputBytesMax: 0 } : {}),
       ...(random.chance(1, 8) ? { deduplicatedWritesMax: 20 } : {}),
     },
@@ -64,7 +63,7 @@ async function script(site: Site): Promise<void> {
   const workers = clients.flatMap((db) =>
     Array.from({ length: WORKERS_PER_CLIENT }, () => work(db).catch(fail)),
   );
-  await strikeInTurn(site, undefined, [...STRIKES, muteLeader, resetOften]);
+  await strikeInTurn(site, undefined, [...STRIKES, muteLeader, stallEngines]);
   storm.isOver = true;
   await Promise.all(workers);
   for (const workload of [counters, offers]) await insist(env, () => workload.check(site.client));

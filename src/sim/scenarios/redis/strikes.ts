@@ -68,13 +68,18 @@ export const muteLeader: Strike = async (site, leader) => {
   );
 };
 
-/** Responses are lost in quick succession, so that calls are repeated soon after their commit. */
-export const resetOften: Strike = async (site) => {
-  site.run.counts.replyLosses++;
-  for (let i = 0; i < 10; i++) {
-    await site.sleep(60 + site.random.below(60));
-    resetGateways(site);
-  }
+/** The engines stall while responses are lost, so that calls are repeated between their commit and their apply. */
+export const stallEngines: Strike = async (site) => {
+  const { cluster, counts, hooks } = site.run;
+  const gateways = site.gateways.map(({ machine }) => machine.address);
+  counts.replyLosses++;
+  hooks.isApplySlow = true;
+  for (const link of linksBetween(site, cluster.stores, gateways)) link.cut();
+  await site.sleep(30 + site.random.below(100));
+  resetGateways(site);
+  cluster.net.healAll();
+  await site.sleep(OUTAGE_MS / 2);
+  hooks.isApplySlow = false;
 };
 
 /** Splits a region between the keys of the workloads, or merges two. */
