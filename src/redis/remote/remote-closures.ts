@@ -89,12 +89,14 @@ export class RemoteClosures implements RemoteOrigin {
     const isMonitored = this.#host.monitors.isUsed;
     if (isMonitored && hasInnerCommands(program)) return undefined;
     let [isForLeader, isForWorker, hasScript, argumentCount] = [!isMonitored, true, false, 0];
+    let isReadOnly = true;
     for (const {
       entry: { command },
       args,
     } of program.steps) {
       argumentCount += args.length;
       if (command.kind === 'session') continue;
+      isReadOnly &&= command.flags.includes('readonly');
       hasScript ||= isScript(command);
       isForLeader &&= mayRunAtLeader(command);
       isForWorker &&= isScript(command) ? this.workerScriptMsMax > 0 : mayRunInWorker(command);
@@ -103,6 +105,7 @@ export class RemoteClosures implements RemoteOrigin {
       origin: this,
       isForLeader,
       isForWorker,
+      isReadOnly,
       hasScript,
       argumentCount: program.isStepwise === true ? 0 : argumentCount,
       isWithdrawn: program.isWithdrawn,

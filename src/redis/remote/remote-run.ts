@@ -31,6 +31,8 @@ export interface RemoteRun<T> {
   /** Where the closure may run, apart from the gateway's thread. */
   readonly isForLeader: boolean;
   readonly isForWorker: boolean;
+  /** True if all commands only read, so the gateway may fetch their keys before it runs them. */
+  readonly isReadOnly: boolean;
   /** True if one of the commands runs a script or a function. */
   readonly hasScript: boolean;
   /** The number of arguments that one run has to handle. It is 0 for a read that can continue in steps. */

@@ -177,6 +177,7 @@ export class ClusterBackend implements Backend {
   ): Promise<unknown> {
     const [workers, { calls, largeRows, thread }] = [this.#workers, this.#host];
     const job = new Job(request, isOnAll ? SEVERAL_REGIONS : regionOf(request, calls));
+    job.readsKeys = run?.isReadOnly === true && !run.hasScript && request.keys.length > 0;
     const mayMove = calls.mayExecute || thread !== undefined;
     if (workers !== undefined && run?.isForWorker === true && mayMove) {
       job.move = () => runInWorker(workers, this, request, run);

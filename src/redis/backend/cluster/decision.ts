@@ -211,7 +211,9 @@ export class Decision {
       const wanted = wants.keys.size;
       const job = this.#jobs[i] as Job;
       const counts = [...wants.counts];
-      this.#run(job, wants, 0);
+      // In the first round, a run would only miss the declared keys.
+      if (job.readsKeys && idleMax === Infinity) wants.add(job.keys);
+      else this.#run(job, wants, 0);
       if (wants.keys.size > wanted + SLOW_ROWS || wants.counts.size > counts.length)
         this.#markSlow(job);
       if (job.slowness !== undefined || wants.keys.size > Math.max(wanted, roomForRows)) {

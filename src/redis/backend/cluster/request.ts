@@ -115,6 +115,8 @@ export class Job extends BaseRequest implements CommandRequest {
   postponed: Postponed | undefined = undefined;
   /** True for a command over all keys, which shares no batch because it may take long. */
   isAlone = false;
+  /** True if the closure only reads, and so is certain to need its declared keys. A write may be blind. */
+  readsKeys = false;
   /** Runs the command in a worker thread, if that is possible. It resolves to STAYS if the command has had no effect there. */
   move: (() => Promise<unknown>) | undefined = undefined;
   /** True if the job has to be moved. */

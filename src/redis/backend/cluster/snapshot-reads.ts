@@ -3,8 +3,9 @@
  * closure that needs something else is aborted with MISSING, and runs again after the fetch.
  */
 import { compareArrays } from '../../../base/bytes/bytes.js';
+import { KEY_BYTES_MAX } from '../../../base/limits.js';
 import type { Contention } from '../../../client/txn/contention.js';
-import type { KeyCounts, StoredValue } from '../../backend.js';
+import { type KeyCounts, type StoredValue, watchName } from '../../backend.js';
 import type { ReadSnapshot } from '../../../rpc/messages/kv.js';
 
 /** A view throws this to abort a closure. One shared instance avoids the cost of capturing a stack trace. */
@@ -101,4 +102,9 @@ export class Wants {
 
   /** `keys` has the rows, by key name. */
   constructor(readonly keys = new Map<string, Uint8Array>()) {}
+
+  /** A key that is too long is left out, so that it fails only its own command. */
+  add(keys: readonly Uint8Array[]): void {
+    for (const key of keys) if (key.length <= KEY_BYTES_MAX) this.keys.set(watchName(key), key);
+  }
 }
