@@ -23,12 +23,15 @@
  *   pipeline-keys                each caller puts a key of its own
  *
  * Needs `go`, and `etcd` on the PATH or where --etcd says. It is available as etcd-server in Debian, as etcd in conda-forge, and from
- * https://github.com/etcd-io/etcd/releases; --without-etcd measures nokv alone. CPU is that of all servers, the control plane included.
+ * https://github.com/etcd-io/etcd/releases; --without-etcd measures nokv alone.
+ * The CPU time per operation is given for all servers, the control plane included, and for their busiest thread, which limits a cluster
+ * whose nodes have machines of their own.
  *
  *   --operations LIST   a list of the operations above; default: the first four
  *   --regions N         default: 3. With 1, there is no control plane and no transfer-100
  *   --spread            all nodes lead equally many regions; otherwise one leads all, as one member of etcd does
  *   --connections N     connections that all clients share, as in a program that connects once; by default each client has its own
+ *   --warm-seconds N    how long the clients of the first four operations run before each measurement; default: 3
  *   --json              prints one line per measurement
  *
  * With --overload FACTOR, it measures the capacity for puts and then offers that many times as much, without etcd:
@@ -36,12 +39,13 @@
  *   npm run bench:cluster -- --overload 10 --value-bytes 65536 --seconds 20
  */
 import { execFileSync, spawn, spawnSync } from 'node:child_process';
-import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
+import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join, resolve } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { parseArgs } from 'node:util';
 import { register } from 'tsx/esm/api';
+import { meterOf } from '../lib/cpu.mjs';
 import { nokv } from '../lib/nokv.mjs';
 import { orUsage } from '../lib/usage.mjs';
 
@@ -58,6 +62,7 @@ const flags = orUsage(import.meta.url, () => {
       spread: { type: 'boolean', default: false },
       connections: { type: 'string', default: '0' },
       seconds: { type: 'string', default: '10' },
+      'warm-seconds': { type: 'string', default: '3' },
       rounds: { type: 'string', default: '3' },
       etcd: { type: 'string', default: 'etcd' },
       'without-etcd': { type: 'boolean', default: false },
@@ -101,16 +106,6 @@ function start(program, args) {
   const child = spawn(program, args.map(String), { stdio: 'ignore', cwd: base });
   children.push(child);
   return child.pid;
-}
-
-/** Returns the CPU time that the processes have used, in milliseconds. */
-function cpuOf(pids) {
-  const ticks = pids.map((pid) => {
-    const text = readFileSync(`/proc/${pid}/stat`, 'utf8');
-    const fields = text.slice(text.lastIndexOf(')') + 2).split(' ');
-    return Number(fields[11]) + Number(fields[12]);
-  });
-  return ticks.reduce((sum, one) => sum + one, 0) * 10;
 }
 
 /** Runs a program and returns its output. @throws Error with the end of its stderr */
@@ -195,13 +190,15 @@ async function untilReady(load) {
 
 /** Measures an operation on each server, and reports the median round. */
 function measure(servers, operation, clients) {
+  process.env.WARM_SECONDS = flags['warm-seconds'];
   const found = new Map(servers.map(({ name }) => [name, []]));
   for (let round = 0; round < Number(flags.rounds); round++) {
     for (const { name, pids, load } of servers) {
-      const before = cpuOf(pids);
+      const used = meterOf(pids);
       const result = JSON.parse(load(operation, clients, seconds));
-      const cpu = ((cpuOf(pids) - before) * 1000) / (result.done ?? result.per_second * seconds);
-      found.get(name).push({ ...result, cpu_us: Math.round(cpu) });
+      const { total, busiest } = used();
+      const each = (cpu) => Math.round((1e6 * cpu) / (result.done ?? result.per_second * seconds));
+      found.get(name).push({ ...result, cpu_us: each(total), thread_us: each(busiest) });
     }
   }
   const row = { operation, clients };
@@ -230,6 +227,7 @@ const COLUMNS = [
   'p50 ms',
   'p99 ms',
   'cpu us',
+  'thread us',
   'conflicts',
   'refused',
 ];
@@ -250,7 +248,7 @@ function show(row) {
   }
   for (const name of ['nokv', 'etcd', 'base']) {
     if (row[name] === undefined) continue;
-    const { per_second, p50_ms, p99_ms, cpu_us, conflicts, refused } = row[name];
+    const { per_second, p50_ms, p99_ms, cpu_us, thread_us, conflicts, refused } = row[name];
     print([
       row.operation,
       row.clients,
@@ -259,6 +257,7 @@ function show(row) {
       p50_ms,
       p99_ms,
       cpu_us,
+      thread_us,
       conflicts,
       refused,
     ]);

@@ -7,6 +7,7 @@
  *   npm run bench:redis -- --tests bullmq [--seconds 5]
  *   npm run bench:redis -- --elements 10000000
  *   npm run bench:redis -- --cluster [--regions 1,4] [--seconds 5] [--rounds 3] [--random KEYS] [--tests set,get] [--bullmq DIR]
+ *                          [--pipeline 16]
  *   npm run bench:redis -- --access [--seconds 5] [--rounds 3] [--tests set,get,hset,eval,rpc-put,rpc-get]
  *
  * The first form runs redis-benchmark -c 50 -d 100 in paired rounds, and prints the medians of the rates and of the CPU time per request.
@@ -15,7 +16,7 @@
  * but it does not sync the log each second. The test bullmq counts the jobs of one BullMQ queue instead of requests.
  * The form with --elements fills one set, and prints memory, disk, and the speed of that set beside one of ten members.
  * The form with --cluster compares three nodes, each with a gateway, with a redis-server that has appendfsync always and two replicas. 50 clients
- * send set, get, incr, lpush, hset, zadd and eval on 10,000 keys, and follow each write to Redis with WAIT 1. With --bullmq, it also
+ * send set, get, incr, lpush, hset, zadd and eval on 10,000 keys, and follow each write or pipeline to Redis with WAIT 1. With --bullmq, it also
  * measures the jobs of one BullMQ queue; DIR is a folder in which "npm install bullmq ioredis" has run. --build DIR runs the nodes
  * from another built checkout, and --port N gives them the ports from N on. The test hgetall reports the longest wait of an unrelated
  * GET, at any gateway, beside an HGETALL of 100,000 fields.
@@ -36,7 +37,7 @@ import { compareClusters } from './redis/cluster.mjs';
 import { compareSpeed } from './redis/workdir.mjs';
 
 const flags = flagsOf(import.meta.url, {
-  pipeline: { type: 'string', default: '1,16' },
+  pipeline: { type: 'string' },
   requests: { type: 'string', default: '200000' },
   rounds: { type: 'string' },
   random: { type: 'string' },
@@ -121,7 +122,7 @@ const workdirOptions = orUsage(import.meta.url, () => ({
   rival: rivalOf(flags),
   seconds: integerOf(flags, 'seconds', 1, 3600),
   bullmq: flags.bullmq ?? ROOT,
-  pipelines: flags.pipeline
+  pipelines: (flags.pipeline ?? '1,16')
     .split(',')
     .map((pipeline) => integerOf({ pipeline }, 'pipeline', 1, 10_000)),
   requests: integerOf(flags, 'requests', 1, 10_000_000),
@@ -134,6 +135,9 @@ const clusterOptions = orUsage(import.meta.url, () => ({
   seconds: integerOf(flags, 'seconds', 1, 3600),
   rounds: integerOf({ rounds: flags.rounds ?? '3' }, 'rounds', 1, 1000),
   keys: integerOf({ random: flags.random ?? '10000' }, 'random', 1, 2 ** 32),
+  pipeline: flags.cluster
+    ? integerOf({ pipeline: flags.pipeline ?? '1' }, 'pipeline', 1, 10_000)
+    : 1,
   tests: flags.tests?.toLowerCase().split(','),
   bullmq: flags.bullmq,
   launch: { build: flags.build, port: flags.port && integerOf(flags, 'port', 1024, 65_000) },

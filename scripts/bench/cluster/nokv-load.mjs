@@ -4,6 +4,7 @@
  *   put, get                    a row
  *   transfer-0, transfer-100    a transaction that reads two rows and writes them: both in one region, or in two
  *
+ * The clients first warm up for WARM_SECONDS, which counts only in `done`.
  * Keys are kREGION.CLIENT.N: the regions are split at k1, k2 and so on. A user and its password may follow the other arguments.
  */
 import { connect } from '../../../dist/client/index.js';
@@ -12,7 +13,7 @@ const [addresses, operation, clients, seconds, connections, regions, user, passw
   process.argv.slice(2);
 const value = new Uint8Array(1024).fill(120);
 const times = [];
-let conflicts = 0;
+let [conflicts, done] = [0, 0];
 
 async function transact(db, keys) {
   let attempts = 0;
@@ -33,7 +34,8 @@ async function run(db, c) {
     else await transact(db, [key(c + i), `${key(c + i + 1)}+`]);
     // An operation that completes after the end of the run is not counted.
     const nowMs = performance.now();
-    if (nowMs <= endMs) times.push(nowMs - startMs);
+    done++;
+    if (nowMs > beginMs && nowMs <= endMs) times.push(nowMs - startMs);
   }
 }
 
@@ -44,11 +46,12 @@ const dbs = await Promise.all(
     return db;
   }),
 );
-const endMs = performance.now() + 1000 * Number(seconds);
+const beginMs = performance.now() + 1000 * Number(process.env.WARM_SECONDS ?? 0);
+const endMs = beginMs + 1000 * Number(seconds);
 await Promise.all(Array.from({ length: Number(clients) }, (_, c) => run(dbs[c % dbs.length], c)));
 await Promise.all(dbs.map((db) => db.close()));
 times.sort((a, b) => a - b);
 const at = (share) => +(times[Math.floor(times.length * share)] ?? 0).toFixed(2);
 const perSecond = Math.round(times.length / Number(seconds));
-const found = { per_second: perSecond, p50_ms: at(0.5), p99_ms: at(0.99) };
+const found = { per_second: perSecond, p50_ms: at(0.5), p99_ms: at(0.99), done };
 console.log(JSON.stringify(operation.startsWith('transfer') ? { ...found, conflicts } : found));

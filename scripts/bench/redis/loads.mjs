@@ -59,18 +59,23 @@ async function runClient(port, next, replies, endMs) {
   }).finally(() => socket.destroy());
 }
 
-export async function commandRate({ ports, hasReplicas }, name, { seconds, keys }) {
+export async function commandRate({ ports, hasReplicas }, name, { seconds, keys, pipeline = 1 }) {
   const wait = hasReplicas && name !== 'get' ? WAIT : '';
   const next = () => {
-    const number = below(keys);
-    return encode(COMMANDS[name](`${LETTERS[number % LETTERS.length]}${number}`)) + wait;
+    let request = '';
+    for (let i = 0; i < pipeline; i++) {
+      const number = below(keys);
+      request += encode(COMMANDS[name](`${LETTERS[number % LETTERS.length]}${number}`));
+    }
+    return request + wait;
   };
+  const replies = pipeline + (wait === '' ? 0 : 1);
   const startMs = performance.now();
   const clients = Array.from({ length: CLIENTS }, (_, i) =>
-    runClient(ports[i % ports.length], next, wait === '' ? 1 : 2, startMs + 1000 * seconds),
+    runClient(ports[i % ports.length], next, replies, startMs + 1000 * seconds),
   );
   const counts = await Promise.all(clients);
-  return (1000 * counts.reduce((a, b) => a + b)) / (performance.now() - startMs);
+  return (1000 * pipeline * counts.reduce((a, b) => a + b)) / (performance.now() - startMs);
 }
 
 /** One producer keeps a queue filled with empty jobs, and three workers complete them. BullMQ sends no WAIT. */

@@ -1,5 +1,5 @@
 // Loads an etcd cluster: so many clients, over so many connections, work on 1 KiB values for so many seconds.
-// Prints one line of JSON. Used by scripts/cluster-bench.mjs.
+// They first warm up for WARM_SECONDS, which counts only in "done". Prints one line of JSON for scripts/bench/cluster.mjs.
 //
 //	put, get  a key
 //	transfer  reads two keys at once, and writes both if neither has changed since
@@ -23,7 +23,7 @@ import (
 )
 
 var value = strings.Repeat("x", 1024)
-var conflicts atomic.Int64
+var conflicts, completed atomic.Int64
 
 func main() {
 	endpoints := strings.Split(os.Args[1], ",")
@@ -51,7 +51,9 @@ func main() {
 		return
 	}
 	var done sync.WaitGroup
-	end := time.Now().Add(time.Duration(seconds) * time.Second)
+	warm, _ := strconv.Atoi(os.Getenv("WARM_SECONDS"))
+	begin := time.Now().Add(time.Duration(warm) * time.Second)
+	end := begin.Add(time.Duration(seconds) * time.Second)
 	for c := 0; c < clients; c++ {
 		done.Add(1)
 		go func(c int) {
@@ -63,8 +65,9 @@ func main() {
 				if err := work(client, operation, fmt.Sprintf("k%d.%d", c, i%1000)); err != nil {
 					panic(err)
 				}
+				completed.Add(1)
 				// An operation that is still in flight at the end is not counted.
-				if now := time.Now(); now.Before(end) {
+				if now := time.Now(); now.After(begin) && now.Before(end) {
 					times = append(times, float64(now.Sub(start).Microseconds())/1000)
 				}
 			}
@@ -81,7 +84,7 @@ func main() {
 		}
 		return all[int(float64(len(all))*share)]
 	}
-	found := map[string]any{"per_second": len(all) / seconds, "p50_ms": at(0.5), "p99_ms": at(0.99)}
+	found := map[string]any{"per_second": len(all) / seconds, "p50_ms": at(0.5), "p99_ms": at(0.99), "done": completed.Load()}
 	if operation == "transfer" {
 		found["conflicts"] = conflicts.Load()
 	}
