@@ -275,6 +275,8 @@ export class Store implements StoreService {
     if (this.#isClosed) return;
     this.#isClosed = true;
     this.syncer.close();
+    // Offline tools read only the engine, which should have the writes that this store has answered.
+    this.#components.applier.flush();
     this.#components.applier.stop();
     for (const peer of this.peers) peer.close();
   }

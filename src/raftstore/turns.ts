@@ -130,7 +130,7 @@ export class Turns {
       return;
     }
     // The responses are written at the end of the next iteration of the event loop, and need not wait for the apply.
-    if (isIdle) this.wakeAfter(env.clock.nextTurn());
+    if (isIdle) void env.clock.nextTurn().then(() => this.wake());
     else if (this.#answeredInTurn > 0)
       env.simulation?.reach('apply of an answered write is deferred');
     applier.kick();

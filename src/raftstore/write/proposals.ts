@@ -12,6 +12,7 @@ import { rowName } from '../../base/rows/row-name.js';
 import { TransientMap } from '../../base/transient-map.js';
 import type { BatchOperation } from '../../engine/batch.js';
 import { KIND_PUT } from '../../engine/entry.js';
+import { ROW_FAMILIES } from '../../engine/key.js';
 import type { Entries, Entry } from '../../raft/core/index.js';
 import { hasOnlyRows, type RequestRecord, type RegionEntry } from '../region/entry.js';
 import type { Ingest } from '../region/ingest.js';
@@ -287,10 +288,14 @@ export interface SettledProposal {
   readonly isApplied: boolean;
 }
 
-/** True if an entry changes nothing but rows. Others wait for the apply of a lock, a closed timestamp or a safe point. */
+/**
+ * True if an entry changes nothing but rows. Later requests look only in the applied state for the effect of any other entry, such as a
+ * closed timestamp, a safe point or the piece of a large value.
+ */
 function isPlain({ data, entry, changes }: Proposal): boolean {
   const isUpkeep = entry.closed !== undefined || entry.safePoint > 0 || entry.keepFrom > 0;
-  return hasOnlyRows(data) && changes.isEmpty && !isUpkeep;
+  if (isUpkeep || !hasOnlyRows(data) || !changes.isEmpty) return false;
+  return entry.operations.every(({ family }) => ROW_FAMILIES.includes(family));
 }
 
 function namesOf({ names, entry: { operations } }: Proposal): readonly string[] {

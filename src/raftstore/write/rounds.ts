@@ -3,7 +3,7 @@
  *
  * A round is a batch of writes with one timestamp request to PD, one log record and sync on each store, and one frame to each follower. Its
  * cost hardly depends on the number of its writes. Writes that arrive during a round therefore wait, and the leaders of all regions start
- * the next round together when the first of them has committed.
+ * the next round together as soon as one region has committed its part of the current one.
  *
  * Waiting pays only while a round consists of computation and syncs, which are serial anyway. A region whose followers or PD are further
  * away takes no part. write-queue.ts exempts full batches, and the requests for which others are waiting.

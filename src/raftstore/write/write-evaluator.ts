@@ -316,8 +316,9 @@ export class WriteEvaluator {
   }
 
   /**
-   * Validates one read of a read set. A change in the draft or in flight is newer than every read, so it counts as a
-   * conflict, unless it leaves a set of keys as it is.
+   * Validates one read of a read set. A read waits for the entries in flight that write into its snapshot, so any remaining change of a
+   * range is a conflict, unless it leaves a set of keys as it is. A key may also be one that the transaction has only written. Its change in
+   * flight can then be older than the transaction, because the leader answers a write before it applies it.
    */
   #isUnchanged(
     read: Unchanged,
@@ -330,7 +331,7 @@ export class WriteEvaluator {
     if (since < safePoint || !isLive(expiresAt, draft.timeMs)) return false;
     const isWritten =
       'key' in rows
-        ? this.#proposals.row(family, rows.key) !== undefined ||
+        ? (this.#proposals.row(family, rows.key)?.version ?? 0) > since ||
           draft.lastChangeOf(rowName(family, rows.key)) !== undefined
         : inFlight.findChange(
             read,

@@ -165,6 +165,38 @@ it('a write that is repeated before its apply does not run again', async () => {
   expect([repeated.response?.outcome, entries()]).toEqual(['done', [1, 1]]);
 });
 
+it.each(['write', 'lock'] as const)(
+  'a %s of a later transaction does not conflict with an answered write',
+  async (kind) => {
+    const { world, send, acknowledge } = await withDeferredApply();
+    const startTs = await world.pd.timestamps(1, 0);
+    const unchanged = [{ family, rows: { key: utf8('a') }, since: startTs, expiresAt: 0 }];
+    const write = { conditions: [], unchanged, operations: [put('a', '2')], startTs };
+    const transaction = world.transaction(startTs, 'a');
+    const commit = await send(
+      kind === 'lock' ? { kind, transaction, ...write } : { kind, ...write },
+    );
+    for (let i = 0; i < 2; i++) await acknowledge();
+    expect(commit.response?.result).toMatchObject({ unmet: -1 });
+  },
+);
+
+it('the piece of a large value is applied before it is answered', async () => {
+  const { left, send, write, hold, acknowledge } = await started();
+  hold();
+  const piece = await send({ kind: 'piece', key: utf8('big'), bytes: new Uint8Array(10) });
+  await write('z');
+  await acknowledge();
+  expect(piece.response?.result).toEqual({ kind: 'piece', version: left.region.maxVersion });
+});
+
+it('a store that closes applies the writes that it has answered', async () => {
+  const { group, leader, isApplied } = await withDeferredApply();
+  group.stores.delete(1);
+  await leader.close();
+  expect(isApplied()).toBe(true);
+});
+
 it('a watch begins after a write that was answered before its call, whenever that is applied', async () => {
   const { group, left, send, acknowledge } = await withDeferredApply();
   await group.pass(1);
