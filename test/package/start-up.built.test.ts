@@ -120,3 +120,11 @@ it('can load every chunk, and has no code for instance metadata', () => {
     files.filter((file) => pattern.test(readFileSync(file, 'utf8').replaceAll('\\\n', ''))),
   ).toEqual([]);
 });
+
+it.each(['src/node/redis/worker-threads.ts', 'src/bench/reader-threads.ts'])(
+  'exports `serve` from the chunk of %s, which a ModuleThread imports',
+  (source) => {
+    const file = Object.keys(SOURCES).find((name) => SOURCES[name]?.includes(source));
+    loadedBy(`import('./dist/node/${file}').then(({ serve }) => require('node:assert').ok(serve))`);
+  },
+);
