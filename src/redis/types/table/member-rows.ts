@@ -10,7 +10,7 @@
  *
  * The owner keeps `size` in the body of the collection, and saves it. It keeps `bytes` and `added` if it needs them.
  */
-import { copyBytes } from '../../../base/bytes/bytes.js';
+import { copyBytes, equalBytes } from '../../../base/bytes/bytes.js';
 import { putVarint, varintLength } from '../../../base/bytes/codec.js';
 import { pooledBytes, pooledPart } from '../../protocol/pooled-bytes.js';
 import type { Collection } from '../../keyspace/collection.js';
@@ -40,6 +40,9 @@ export class MemberRows implements Members {
   /** How many members were ever added: the age of the next one. */
   added: number;
   readonly #rows: Collection;
+  /** The name that `get` has read last, and its member row. A `set` that follows needs no second lookup. Any write resets it. */
+  #seenName: Uint8Array | undefined = undefined;
+  #seenRow: Uint8Array | undefined = undefined;
 
   constructor(collection: Collection, size = 0, bytes = 0, added = 0) {
     this.#rows = collection;
@@ -51,6 +54,8 @@ export class MemberRows implements Members {
   get(name: Uint8Array): Uint8Array | undefined {
     const ref = refOf(name);
     const row = this.#rows.get(MEMBER, ref);
+    this.#seenName = name;
+    this.#seenRow = row;
     return row === undefined ? undefined : this.#valueIn(row, ref);
   }
 
@@ -67,11 +72,12 @@ export class MemberRows implements Members {
 
   set(name: Uint8Array, value: Uint8Array): boolean {
     const ref = refOf(name);
-    const row = this.#rows.get(MEMBER, ref);
+    const row = name === this.#seenName ? this.#seenRow : this.#rows.get(MEMBER, ref);
     if (row === undefined) {
       this.#append(ref, name, value);
       return true;
     }
+    if (hasInlineValue(row, value)) return false;
     if (hasLongValue(row) && value.length < LONG_VALUE_BYTES) this.#rows.delete(LONG_VALUE, ref);
     this.bytes += value.length - valueLengthOf(row);
     this.#putValue(ref, varintAt(row, 0), value);
@@ -91,6 +97,7 @@ export class MemberRows implements Members {
     const ref = refOf(name);
     const row = rows.get(MEMBER, ref);
     if (row === undefined) return false;
+    this.#seenName = undefined;
     const slot = varintAt(row, 0);
     const last = --this.size;
     if (slot !== last) this.#move(last, slot);
@@ -174,6 +181,7 @@ export class MemberRows implements Members {
   }
 
   #putValue(ref: Uint8Array, slot: number, value: Uint8Array): void {
+    this.#seenName = undefined;
     const isInline = value.length < LONG_VALUE_BYTES;
     if (!isInline) this.#rows.put(LONG_VALUE, ref, value);
     this.#rows.put(MEMBER, ref, memberRow(slot, value.length, isInline ? value : NO_VALUE));
@@ -205,6 +213,14 @@ function valueLengthOf(row: Uint8Array): number {
 
 function hasLongValue(row: Uint8Array): boolean {
   return valueLengthOf(row) >= LONG_VALUE_BYTES;
+}
+
+/** True if a member row already holds this value, so that writing it again would change nothing. */
+function hasInlineValue(row: Uint8Array, value: Uint8Array): boolean {
+  const { length } = value;
+  if (length >= LONG_VALUE_BYTES || valueLengthOf(row) !== length) return false;
+  const start = varintEnd(row, varintEnd(row, 0));
+  return start + length === row.length && equalBytes(row, start, value, 0, length);
 }
 
 function inlineValueOf(row: Uint8Array): Uint8Array {
