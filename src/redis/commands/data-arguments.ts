@@ -17,6 +17,7 @@ export const STRING_BYTES_MAX = 512 * 1024 * 1024;
 /** Integers of at most this many digits are exact as numbers. */
 const EXACT_DIGITS = 15;
 const INT64_CHARACTERS_MAX = 20;
+const POINT = 0x2e;
 const MINUS = 0x2d;
 const ZERO = 0x30;
 
@@ -118,8 +119,8 @@ const FLOAT_CHARACTERS_MAX = 64 * 1024;
 
 /** Parses the whole argument as a C double. Returns undefined if it is invalid, NaN or out of range. */
 export function parseDouble(bytes: Uint8Array): number | undefined {
-  const integer = parseInteger(bytes);
-  if (integer !== undefined) return Number(integer);
+  const plain = parsePlainDecimal(bytes);
+  if (plain !== undefined) return plain;
   if (bytes.length > FLOAT_CHARACTERS_MAX) return undefined;
   const text = asBuffer(bytes).toString('latin1');
   if (DECIMAL.test(text)) return inRange(Number(text), !/^[+-]?[0.]*[1-9]/.test(text));
@@ -136,6 +137,27 @@ export function parseDouble(bytes: Uint8Array): number | undefined {
 
 function inRange(value: number, isZero: boolean): number | undefined {
   return Number.isFinite(value) && (value !== 0 || isZero) ? value : undefined;
+}
+
+/**
+ * Parses digits with an optional minus sign and decimal point, without building a string. With so few digits, both operands of the
+ * division are exact, so the result is the nearest double. Returns undefined for any other input.
+ */
+function parsePlainDecimal(bytes: Uint8Array): number | undefined {
+  const first = bytes[0] === MINUS ? 1 : 0;
+  const { length } = bytes;
+  if (length === first || length - first > EXACT_DIGITS) return undefined;
+  let digits = 0;
+  let divisor = 0;
+  for (let i = first; i < length; i++) {
+    const digit = (bytes[i] as number) - ZERO;
+    if (digit >= 0 && digit <= 9) {
+      digits = digits * 10 + digit;
+      divisor *= 10;
+    } else if (bytes[i] === POINT && divisor === 0 && i > first) divisor = 1;
+    else return undefined;
+  }
+  return (first === 0 ? digits : -digits) / (divisor || 1);
 }
 
 export function integerBytes(value: number | bigint): Buffer {

@@ -2,6 +2,7 @@
 import type { LogLevel } from '../../base/env.js';
 import { formatShortest } from '../protocol/float-text.js';
 import { REDIS_VERSION } from '../commands/connection.js';
+import { integerBytes } from '../commands/data-arguments.js';
 import { RedisError, type Reply } from '../protocol/reply.js';
 import type { Protocol } from '../protocol/resp-writer.js';
 import { CopyBudget } from './copy-budget.js';
@@ -103,12 +104,16 @@ function commandOf(lua: Lua): Buffer[] | RedisError {
   for (let i = 1; i <= top; i++) {
     const type = lua.type(i);
     if (type !== STRING && type !== NUMBER) return BAD_ARGUMENT;
-    const bytes =
-      type === STRING ? lua.bytes(i) : Buffer.from(formatShortest(lua.number(i)), 'latin1');
+    const bytes = type === STRING ? lua.bytes(i) : numberBytes(lua.number(i));
     budget.take(bytes.length);
     args.push(bytes);
   }
   return args;
+}
+
+function numberBytes(value: number): Buffer {
+  const isPlain = Number.isSafeInteger(value) && !Object.is(value, -0);
+  return isPlain ? integerBytes(value) : Buffer.from(formatShortest(value), 'latin1');
 }
 
 function taggedReply(lua: Lua, tag: string, textOf: (given: string) => string): number {

@@ -26,7 +26,7 @@ export function pushReply(lua: Lua, reply: Reply, protocol: Protocol): void {
   else if (reply === null || reply === NIL_ARRAY) {
     if (protocol === 3) lua.pushNil();
     else lua.pushBoolean(false);
-  } else if (typeof reply === 'string') lua.pushBytes(Buffer.from(reply));
+  } else if (typeof reply === 'string') lua.pushUtf8(reply);
   else if (isArray(reply)) pushArray(lua, reply, protocol);
   else if (reply === OK) pushTagged(lua, 'ok', OK.text);
   else if (!lua.hasRoom(6)) lua.raise('stack overflow');

@@ -144,7 +144,7 @@ class MsgpackDecoder {
   /** Pushes the next value. */
   pushValue(depth: number): void {
     const lua = this.#lua;
-    const tag = this.#unsigned(1);
+    const tag = lua.heap[this.#take(1)] as number;
     lua.spend(4);
     if (depth > UNPACK_DEPTH_MAX || !lua.hasRoom(2)) {
       lua.raise(

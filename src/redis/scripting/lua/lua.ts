@@ -2,7 +2,9 @@
  * The stack of a Lua thread, for functions written in TypeScript. Indexes are those of Lua's C API. "Text" is a string
  * with one character for each byte (latin1), so it is binary-safe.
  */
+import { copyBytes } from '../../../base/bytes/bytes.js';
 import { KIB } from '../../../base/limits.js';
+import { pooledBytes } from '../../protocol/pooled-bytes.js';
 import { GLOBALS, NIL, REGISTRY } from './c-api.js';
 import { Machine, OutOfMemory } from './machine.js';
 
@@ -97,7 +99,7 @@ export class Lua extends Machine {
   bytes(index: number): Buffer {
     const start = this.address(index);
     const { heap, length } = this;
-    const bytes = Buffer.allocUnsafe(length);
+    const bytes = pooledBytes(length);
     if (length > SHORT_BYTES) heap.copy(bytes, 0, start, start + length);
     else for (let i = 0; i < length; i++) bytes[i] = heap[start + i] as number;
     this.spend(length);
@@ -134,7 +136,7 @@ export class Lua extends Machine {
   pushBytes(bytes: Uint8Array, start = 0, length = bytes.length): void {
     const at = this.#roomFor(length);
     const { heap } = this;
-    if (length > SHORT_BYTES) heap.set(bytes.subarray(start, start + length), at);
+    if (length > SHORT_BYTES) copyBytes(bytes, start, heap, at, length);
     else for (let i = 0; i < length; i++) heap[at + i] = bytes[start + i] as number;
     this.#pushRoom(at, length);
   }
@@ -146,6 +148,14 @@ export class Lua extends Machine {
     if (length > SHORT_BYTES) heap.write(text, at, length, 'latin1');
     else for (let i = 0; i < length; i++) heap[at + i] = text.charCodeAt(i);
     this.#pushRoom(at, length);
+  }
+
+  /** Pushes a JavaScript string as UTF-8. */
+  pushUtf8(text: string): void {
+    let isShortAscii = text.length <= SHORT_BYTES;
+    for (let i = 0; isShortAscii && i < text.length; i++) isShortAscii = text.charCodeAt(i) < 0x80;
+    if (isShortAscii) this.pushText(text);
+    else this.pushBytes(Buffer.from(text));
   }
 
   /** Pushes a string from bytes of the heap. */

@@ -5,40 +5,50 @@
  *   bigint   "wide": the high and the low 64 bits, each as byte count u8 | big-endian bytes. Wides sort as bytes.
  *   bytes    as they are; the last field only
  */
+import { assert } from '../../../base/assert.js';
 import { ByteReader } from '../../../base/bytes/byte-reader.js';
 import { bufferOver, copyBytes } from '../../../base/bytes/bytes.js';
 import { putVarint } from '../../../base/bytes/codec.js';
+import { requireIntact } from '../../keyspace/intact.js';
 import { pooledBytes } from '../../protocol/pooled-bytes.js';
-import { msOf, seqOf, type StreamId, streamId } from './stream-id.js';
+import { type StreamId, streamId } from './stream-id.js';
 
 const FIELD_BYTES_MAX = 18;
-/** Values of up to this many bytes are handled as a number, which is faster than a bigint. */
-const LOW_BYTES = 6;
-const LOW_END = 2n ** 48n;
+/** A half of more than this many bytes is written with 8. */
+const SHORT_BYTES = 6;
+const HALF_BYTES = 8;
+/** Holds a wide while it is converted. Conversions between bigint and number are slow, and these accessors need none. */
+const WIDE = new DataView(new ArrayBuffer(2 * HALF_BYTES));
+const WIDE_BYTES = new Uint8Array(WIDE.buffer);
+/** Holds the fields of a record until their length is known. No record has as many as 32. */
+const FIELDS = new Uint8Array(new ArrayBuffer(32 * FIELD_BYTES_MAX));
 
 export function encodeRecord(fields: readonly (number | bigint)[], rest?: Uint8Array): Uint8Array {
-  const restLength = rest?.length ?? 0;
-  const bytes = pooledBytes(FIELD_BYTES_MAX * fields.length + restLength);
   let at = 0;
   for (const field of fields) {
-    if (typeof field === 'number') at = putVarint(bytes, at, field);
-    else at = putHalf(bytes, putHalf(bytes, at, msOf(field)), seqOf(field));
+    if (typeof field === 'number') at = putVarint(FIELDS, at, field);
+    else {
+      WIDE.setBigUint64(0, field >> 64n);
+      WIDE.setBigUint64(HALF_BYTES, field);
+      at = putHalf(putHalf(at, 0), HALF_BYTES);
+    }
   }
-  if (rest !== undefined) copyBytes(rest, 0, bytes, at, restLength);
-  return bufferOver(bytes.buffer, bytes.byteOffset, at + restLength);
+  assert(at <= FIELDS.length, 'stream: the record has too many fields');
+  const bytes = pooledBytes(at + (rest?.length ?? 0));
+  for (let i = 0; i < at; i++) bytes[i] = FIELDS[i] as number;
+  if (rest !== undefined) copyBytes(rest, 0, bytes, at, rest.length);
+  return bytes;
 }
 
-/** Writes one 64-bit half of a wide. A value of 2^48 or more always takes 8 bytes. */
-function putHalf(bytes: Buffer, at: number, half: bigint): number {
-  if (half >= LOW_END) {
-    bytes[at] = 8;
-    return bytes.writeBigUInt64BE(half, at + 1);
-  }
-  const value = Number(half);
-  let count = 0;
-  for (let bound = 1; bound <= value; bound *= 256) count++;
-  bytes[at] = count;
-  return count === 0 ? at + 1 : bytes.writeUIntBE(value, at + 1, count);
+/** Writes the half of WIDE that begins at `start` into FIELDS, and returns the offset after it. */
+function putHalf(at: number, start: number): number {
+  const end = start + HALF_BYTES;
+  let count = HALF_BYTES;
+  while (count > 0 && WIDE_BYTES[end - count] === 0) count--;
+  if (count > SHORT_BYTES) count = HALF_BYTES;
+  FIELDS[at] = count;
+  for (let i = 0; i < count; i++) FIELDS[at + 1 + i] = WIDE_BYTES[end - count + i] as number;
+  return at + 1 + count;
 }
 
 /** Fields beyond the end read as zero or empty. */
@@ -48,24 +58,23 @@ export class RecordReader extends ByteReader {
   }
 
   wide(): bigint {
-    return streamId(this.#half(), this.#half());
+    const hasHigh = this.#readHalf(0);
+    const low = this.#readHalf(HALF_BYTES) ? WIDE.getBigUint64(HALF_BYTES) : 0n;
+    return hasHigh ? streamId(WIDE.getBigUint64(0), low) : low;
   }
 
   rest(): Uint8Array {
     return bufferOver(this.bytes.buffer, this.bytes.byteOffset + this.at, this.end - this.at);
   }
 
-  #half(): bigint {
+  /** Reads a half into WIDE at `start`. Returns false, and leaves WIDE as it is, if the half has no bytes. */
+  #readHalf(start: number): boolean {
     const count = this.u8();
-    if (count <= LOW_BYTES) return this.#bigEndian(count);
-    return this.#bigEndian(count - LOW_BYTES) * LOW_END + this.#bigEndian(LOW_BYTES);
-  }
-
-  #bigEndian(count: number): bigint {
-    if (count === 0) return 0n;
-    let value = 0;
-    for (let i = 0; i < count; i++) value = value * 256 + this.u8();
-    return BigInt(value);
+    if (count === 0) return false;
+    requireIntact(count <= HALF_BYTES);
+    for (let i = 0; i < HALF_BYTES; i++)
+      WIDE_BYTES[start + i] = i < HALF_BYTES - count ? 0 : this.u8();
+    return true;
   }
 }
 

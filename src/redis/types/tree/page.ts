@@ -10,7 +10,7 @@
  * of its own child. The first cell of a branch has the empty key.
  */
 import { bufferOver, copyBytes } from '../../../base/bytes/bytes.js';
-import { pooledBytes } from '../../protocol/pooled-bytes.js';
+import { pooledBytes, pooledShifted } from '../../protocol/pooled-bytes.js';
 import { requireIntact } from '../../keyspace/intact.js';
 
 export type Page = Uint8Array;
@@ -169,17 +169,26 @@ export function spliced(page: Page, from: number, to: number, cell = NO_BYTES): 
   const moreCells = (cell.length === 0 ? 0 : 1) - (to - from);
   const keptBytes = bytesBefore(page, from);
   const moreBytes = cell.length - (bytesBefore(page, to) - keptBytes);
-  const result = pooledBytes(page.length + moreBytes + END_BYTES * moreCells);
-  let at = HEADER_BYTES + END_BYTES * from;
-  copyBytes(page, 0, result, 0, at);
+  const first = cellStart(page, 0);
+  const rest = cellStart(page, to);
+  const shift = END_BYTES * moreCells;
+  // Moving bytes within a copy of the page is cheaper than copying its parts, each of which needs a view.
+  const result = pooledShifted(
+    page,
+    rest,
+    rest + moreBytes + shift,
+    page.length + moreBytes + shift,
+  );
+  // If the cells move left, the rest may already have replaced the last of the kept bytes, which then come from the original.
+  const intact = Math.max(0, keptBytes + Math.min(0, shift));
+  if (shift !== 0) result.copyWithin(first + shift, first, first + intact);
+  copyBytes(page, first + intact, result, first + shift + intact, keptBytes - intact);
+  copyBytes(cell, 0, result, first + shift + keptBytes, cell.length);
   result[1] = count + moreCells;
+  let at = HEADER_BYTES + END_BYTES * from;
   for (let i = cell.length === 0 ? to + 1 : to; i <= count; i++, at += END_BYTES) {
     writeU16(result, at, bytesBefore(page, i) + moreBytes);
   }
-  const rest = cellStart(page, to);
-  copyBytes(page, cellStart(page, 0), result, at, keptBytes);
-  copyBytes(cell, 0, result, at + keptBytes, cell.length);
-  copyBytes(page, rest, result, at + keptBytes + cell.length, page.length - rest);
   return result;
 }
 
