@@ -88,7 +88,7 @@ const NO_USERS = refused('NOKV_INVALID', 'Cannot manage users: the cluster has n
 });
 
 function newHandlers(host: RequestRouterHost): Handlers {
-  const { clock, db, transport, regions, admin, clockExchange, installer } = host;
+  const { clock, transport, regions, admin, clockExchange } = host;
 
   /** Wraps a handler that needs a running store and a peer. */
   const withPeer =
@@ -99,19 +99,6 @@ function newHandlers(host: RequestRouterHost): Handlers {
         host.stoppedReply() ?? (regions.isFrozen(peer) ? FROZEN : handler(call, request, peer))
       );
     };
-
-  /** Wraps a handler that reads the engine directly. A leader first applies the writes that it has answered. */
-  const afterApply = <C>(handler: PeerHandler<C>): Handler<C> => {
-    const read = withPeer(handler);
-    return withPeer<C>((call, request, peer) => {
-      const applying = peer.requests.untilApplied(clock.monotonicMs() + request.leftMs);
-      if (applying === undefined) return handler(call, request, peer);
-      return applying.then(({ outcome }) => {
-        if (outcome !== 'done' || !regions.isCurrent(peer)) return OVERLOADED;
-        return read(call, request, peer) as Reply;
-      });
-    });
-  };
 
   const adminCommand = withPeer<Parameters<AdminCommands['handle']>[1]>((call, request, peer) => {
     regions.schedule(peer);
@@ -144,16 +131,7 @@ function newHandlers(host: RequestRouterHost): Handlers {
     split: adminCommand,
     merge: adminCommand,
     'drop-history': adminCommand,
-    // Requests that read the local replica without Raft.
-    estimate: afterApply((call, _request, peer) => estimateRegion(db, peer, call)),
-    digest: afterApply((call, { rangeVersion }, peer) =>
-      installer.isInstallingFor(peer)
-        ? OVERLOADED
-        : digestPage({ clock, db, cluster: regions.cluster }, peer, call, rangeVersion),
-    ),
-    'content-digest': afterApply((call, _request, peer) =>
-      contentDigestPage({ clock, db }, peer, call, regions.clocks.offsetMs),
-    ),
+    ...localReadHandlers(host, withPeer),
     // Reads, writes and transactions.
     get: throughRaft,
     scan: throughRaft,
@@ -167,6 +145,33 @@ function newHandlers(host: RequestRouterHost): Handlers {
     // The node's service handles `record`, and PD's handles `report`. If one arrives here, the peer's read queue rejects it.
     record: throughRaft,
     report: throughRaft,
+  };
+}
+
+/** The requests that read the local replica without Raft. A leader first applies the writes that it has answered. */
+function localReadHandlers(
+  { clock, db, regions, installer }: RequestRouterHost,
+  withPeer: <C>(handler: PeerHandler<C>) => Handler<C>,
+): Pick<Handlers, 'estimate' | 'digest' | 'content-digest'> {
+  const afterApply = <C>(handler: PeerHandler<C>): Handler<C> =>
+    withPeer<C>((call, request, peer) => {
+      const applying = peer.requests.untilApplied(clock.monotonicMs() + request.leftMs);
+      if (applying === undefined) return handler(call, request, peer);
+      return applying.then(({ outcome }) => {
+        if (outcome !== 'done' || !regions.isCurrent(peer)) return OVERLOADED;
+        return withPeer(handler)(call, request, peer) as Reply;
+      });
+    });
+  return {
+    estimate: afterApply((call, _request, peer) => estimateRegion(db, peer, call)),
+    digest: afterApply((call, { rangeVersion }, peer) =>
+      installer.isInstallingFor(peer)
+        ? OVERLOADED
+        : digestPage({ clock, db, cluster: regions.cluster }, peer, call, rangeVersion),
+    ),
+    'content-digest': afterApply((call, _request, peer) =>
+      contentDigestPage({ clock, db }, peer, call, regions.clocks.offsetMs),
+    ),
   };
 }
 
