@@ -15,13 +15,13 @@
  * With --rival kvrocks, the other server is Kvrocks, from PATH or the variable KVROCKS. Like NoKV it writes its log before each reply,
  * but it does not sync the log each second. The test bullmq counts the jobs of one BullMQ queue instead of requests.
  * The form with --elements fills one set, and prints memory, disk, and the speed of that set beside one of ten members.
- * The form with --cluster compares three nodes, each with a gateway, with a redis-server that has appendfsync always and two replicas. 50 clients
- * send set, get, incr, lpush, hset, zadd and eval on 10,000 keys, and follow each write or pipeline to Redis with WAIT 1. With --bullmq, it also
- * measures the jobs of one BullMQ queue; DIR is a folder in which "npm install bullmq ioredis" has run. --build DIR runs the nodes
- * from another built checkout, and --port N gives them the ports from N on. The test hgetall reports the longest wait of an unrelated
- * GET, at any gateway, beside an HGETALL of 100,000 fields.
- * The form with --access measures the cost of access checks, and needs no redis-server. It compares a user with four prefixes to the default user
- * of the same gateway, and for the RPC protocol to a client of a store without a secret.
+ * The form with --cluster compares three nodes, each with a gateway, with a redis-server that has appendfsync always and two replicas. 50
+ * clients send set, get, incr, lpush, hset, zadd and eval on 10,000 keys, and follow each write or pipeline to Redis with WAIT 1. With
+ * --bullmq, it also measures the jobs of one BullMQ queue; DIR is a folder in which "npm install bullmq ioredis" has run. --build DIR runs
+ * the nodes from another built checkout, and --port N gives them the ports from N on. The test hgetall reports the longest wait of an
+ * unrelated GET, at any gateway, beside an HGETALL of 100,000 fields.
+ * The form with --access measures the cost of access checks, and needs no redis-server. It compares a user with four prefixes to the
+ * default user of the same gateway, and for the RPC protocol to a client of a store without a secret.
  */
 import { execFile } from 'node:child_process';
 import { mkdirSync, mkdtempSync, rmSync } from 'node:fs';
@@ -55,7 +55,13 @@ const flags = flagsOf(import.meta.url, {
 const MEMBERS_PER_CALL = 1000;
 const RIVALS = {
   redis: (directory) => startRedis(directory, '--appendonly', 'yes'),
-  kvrocks: startKvrocks,
+  kvrocks: async (directory) => {
+    const started = await startKvrocks(directory);
+    return {
+      meteredPid: process.platform === 'linux' ? started.server.pid : undefined,
+      ...started,
+    };
+  },
 };
 
 const output = async (program, ...args) => (await promisify(execFile)(program, args)).stdout;

@@ -6,6 +6,7 @@
  * all threads and child processes, and the background work that follows the run. Each GET run follows a SET run, so the first read of
  * a key misses NoKV's row cache, and shorter runs give lower ratios.
  */
+import { readFileSync } from 'node:fs';
 import { setTimeout as pause } from 'node:timers/promises';
 import { mapValues, median, outputOf, printTable } from '../../lib/rounds.mjs';
 import { jobRate } from './loads.mjs';
@@ -21,11 +22,20 @@ function cpuSecondsOf(info) {
   return Array.from(times).reduce((sum, [, seconds]) => sum + Number(seconds), 0);
 }
 
-/** Waits for the server's background work, so that it cannot slow down the other server's run. Returns the CPU time so far. */
-export async function cpuSecondsWhenIdle(port) {
+/** Reads the CPU time from /proc, in ticks of 10 ms. Kvrocks needs this, because its INFO has only whole seconds. */
+function cpuSecondsOfProcess(pid) {
+  const fields = readFileSync(`/proc/${pid}/stat`, 'latin1').split(') ')[1].split(' ');
+  return (Number(fields[11]) + Number(fields[12])) / 100;
+}
+
+/**
+ * Waits for the server's background work, so that it cannot slow down the other server's run. Returns the CPU time so far, which is
+ * that of the process `pid` if it is given.
+ */
+export async function cpuSecondsWhenIdle(port, pid) {
   for (let before = -Infinity; ; await pause(POLL_MS)) {
     const info = await outputOf('redis-cli', ['-p', port, 'info', 'cpu', 'persistence']);
-    const seconds = cpuSecondsOf(info);
+    const seconds = pid === undefined ? cpuSecondsOf(info) : cpuSecondsOfProcess(pid);
     const isQuiet = seconds - before < (IDLE_SHARE * POLL_MS) / 1000;
     if (isQuiet && !info.includes('aof_rewrite_in_progress:1')) return seconds;
     before = seconds;
@@ -33,22 +43,22 @@ export async function cpuSecondsWhenIdle(port) {
 }
 
 /** Runs one test. If the test prints several lines, as `lrange_100` does after filling its list, the rate is that of the last line. */
-async function measure({ port }, test, pipeline, { requests, keys }) {
+async function measure({ port, meteredPid }, test, pipeline, { requests, keys }) {
   const count = requests * Math.ceil(Math.sqrt(pipeline));
   const args = ['-p', port, '-t', test, '-P', pipeline, '-n', count, '-r', keys, ...LOAD];
-  const before = await cpuSecondsWhenIdle(port);
+  const before = await cpuSecondsWhenIdle(port, meteredPid);
   const lines = (await outputOf('redis-benchmark', args)).trim().split('\n').slice(1);
   if (lines.length === 0) throw new Error(`redis-benchmark has no test named ${test}`);
-  const seconds = (await cpuSecondsWhenIdle(port)) - before;
+  const seconds = (await cpuSecondsWhenIdle(port, meteredPid)) - before;
   const [, rate] = JSON.parse(`[${lines.at(-1)}]`);
   return { rate: Number(rate), cpu: (1e6 * seconds) / (count * lines.length) };
 }
 
 /** Runs BullMQ. The CPU time is that of one job. */
-async function measureJobs({ port }, round, options) {
-  const before = await cpuSecondsWhenIdle(port);
+async function measureJobs({ port, meteredPid }, round, options) {
+  const before = await cpuSecondsWhenIdle(port, meteredPid);
   const rate = await jobRate({ ports: [Number(port)] }, `queue${round}`, options);
-  const seconds = (await cpuSecondsWhenIdle(port)) - before;
+  const seconds = (await cpuSecondsWhenIdle(port, meteredPid)) - before;
   return { rate, cpu: (1e6 * seconds) / (rate * options.seconds) };
 }
 
