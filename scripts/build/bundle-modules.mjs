@@ -16,7 +16,8 @@ export const DYNAMIC = 'dynamic:';
  *
  * A module has a `path` and `parts`. The parts are its code as CommonJS: strings, and references `{ name, before, after, isDynamic }`,
  * whose text is `before`, an expression for the name, and `after`. `statements` has the same parts by their position `at` in the bundle,
- * which is the order of evaluation; the statements of several modules may alternate. `inputs` is the table of that name in esbuild's metadata.
+ * which is the order of evaluation; the statements of several modules may alternate. `inputs` is the table of that name in esbuild's
+ * metadata.
  */
 export function modulesOf(text, inputs) {
   const { statements } = ts.createSourceFile('bundle.js', text, ts.ScriptTarget.Latest);

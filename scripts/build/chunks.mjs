@@ -13,7 +13,8 @@ import { createHash } from 'node:crypto';
 
 /** The value of `import.meta.url`. A bundler may turn a chunk into an ES module, which has no __filename. */
 export const FILE_URL = 'URL_OF_CHUNK';
-const DECLARE_FILE_URL = `const ${FILE_URL} = typeof __filename === "string" ? process.getBuiltinModule("node:url").pathToFileURL(__filename).href : undefined;`;
+const DECLARE_FILE_URL = `const ${FILE_URL} = typeof __filename === "string"
+  ? process.getBuiltinModule("node:url").pathToFileURL(__filename).href : undefined;`;
 /** Jest's jsdom environment lacks these globals. */
 const DECLARE_TEXT_CLASSES =
   'const { TextDecoder, TextEncoder } = process.getBuiltinModule("node:util");';

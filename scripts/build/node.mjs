@@ -29,9 +29,9 @@ const PRIMARY = [
 ];
 
 /**
- * The parts of the library that are loaded on first use, together with the modules that only they import. A program must ask for each of them by a call or an option. Code that reads,
- * writes or runs in the background does not belong here, because loading fails if the package has been replaced in the meantime or
- * the process has run out of descriptors.
+ * The parts of the library that are loaded on first use, together with the modules that only they import. A program must ask for each of
+ * them by a call or an option. Code that reads, writes or runs in the background does not belong here, because loading fails if the
+ * package has been replaced in the meantime or the process has run out of descriptors.
  */
 const FEATURES = Object.entries({
   backup: /^src\/backup\/(?!backups\.ts)/,

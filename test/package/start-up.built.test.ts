@@ -15,7 +15,7 @@ const SOURCES = JSON.parse(readFileSync(join(ROOT, 'dist/chunks.json'), 'utf8'))
 
 /** The parts of the library that a program gets only by asking for them. */
 const OPTIONAL =
-  /^src\/(backup\/(?!backups)|locks\/(?!local-events)|engine\/(external|copy)\/|engine\/watch\/watcher|engine\/shared\/reader|client|rpc|raft|redis)/;
+  /^src\/(backup\/(?!backups)|locks\/(?!local-events)|engine\/(external\/|copy\/|watch\/watcher|shared\/reader)|client|rpc|raft|redis)/;
 
 /** Runs a script, and returns the CommonJS files that it has loaded, the source files in them, and the number of threads started. */
 function loadedBy(
