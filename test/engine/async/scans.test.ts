@@ -1,6 +1,6 @@
 import { describe, expect, it, vi } from 'vitest';
 import { ClosedError, CorruptionError } from '../../../src/base/errors.js';
-import { filesOf, rowsOf, text } from '../db-fixture.js';
+import { filesOf, openSim, rowsOf, text } from '../db-fixture.js';
 import { KEYS, keyOf, openCold, ROWS, valueOf } from './fixture.js';
 import { HeldReads, nextTurn } from './held-reads.js';
 
@@ -115,3 +115,29 @@ it('yields to the event loop in a loop over short cached pages', async () => {
   for (let page = 0; page < 200; page++) await collect(db.scan({ limit: 20 }));
   expect(turns).toHaveBeenCalledTimes(2);
 });
+
+it.each([false, true])(
+  'passes more cleared ranges than it has rounds without a blocking read (reverse: %s)',
+  async (reverse) => {
+    const [ranges, rowsPerRange] = [280, 42];
+    const sizes = {
+      memtableBytes: 32 << 20,
+      tableBytes: 32 << 20,
+      blockBytes: 4096,
+      valueThreshold: 8192,
+    };
+    const { db, env } = await openSim({ ...sizes, compression: 'none', autoCompaction: false });
+    // The scan steps over the 16 small rows at either end of a range, and then seeks past the blocks of the large ones.
+    const valueAt = (row: number) => new Uint8Array(row >= 16 && row < 26 ? 4096 : 0);
+    const nameOf = (i: number) => String(i).padStart(5, '0');
+    const keys = Array.from({ length: ranges * rowsPerRange }, (_, i) => nameOf(i));
+    await db.batch(keys.map((key, i) => ({ type: 'put', key, value: valueAt(i % rowsPerRange) })));
+    await db.flush();
+    for (let i = 0; i < keys.length; i += rowsPerRange)
+      await db.deleteRange(nameOf(i), nameOf(i + rowsPerRange));
+    env.fs.blockingReads = 0;
+    expect(await collect(db.scan({ reverse }))).toEqual([]);
+    expect(env.fs.blockingReads).toBe(0);
+    await db.close();
+  },
+);
