@@ -317,8 +317,8 @@ export class WriteEvaluator {
 
   /**
    * Validates one read of a read set. A read waits for the entries in flight that write into its snapshot, so any remaining change of a
-   * range is a conflict, unless it leaves a set of keys as it is. A key may also be one that the transaction has only written. Its change in
-   * flight can then be older than the transaction, because the leader answers a write before it applies it.
+   * range is a conflict, unless it leaves a set of keys as it is. A key may also be one that the transaction has only written. Its change
+   * in flight can then be older than the transaction, because the leader answers a write before it applies it.
    */
   #isUnchanged(
     read: Unchanged,
