@@ -15,7 +15,7 @@ import { isBytes } from '../base/realms.js';
 import type { NumberFormat } from '../base/rows/stored-number.js';
 import { isUtf8Text } from '../base/text/utf8.js';
 import { checkJsonSize, endangeredHeapBytes } from './decoded-size.js';
-import { decodeMsgpack, encodeMsgpack } from './msgpack.js';
+import { MSGPACK_CODER } from './msgpack.js';
 import { decodeOrdered, encodeOrdered, type OrderedKey } from './ordered.js';
 import { decodeUtf8 } from './utf8.js';
 
@@ -124,13 +124,10 @@ const CODERS: Readonly<Record<EncodingName, Coder>> = {
     decode: decodeJson,
     decodePart: decodeJson,
   },
-  msgpack: {
-    label: 'msgpack',
-    numbers: 'msgpack',
-    // The build loads msgpack.ts when one of its names is first evaluated, which these wrappers delay.
-    encode: (value) => encodeMsgpack(value),
-    decode: (bytes) => decodeMsgpack(bytes),
-    decodePart: (bytes, start, length) => decodeMsgpack(bytes, start, length),
+  // The build loads msgpack.ts when one of its names is first evaluated. This getter makes that happen when the encoding is chosen,
+  // because a read or write would report a failed load as a bad value.
+  get msgpack() {
+    return MSGPACK_CODER;
   },
   ordered: {
     label: 'ordered',

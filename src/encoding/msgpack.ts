@@ -100,6 +100,15 @@ export function decodeMsgpack(bytes: Uint8Array, start = 0, length = bytes.lengt
   return packr.unpack(plain);
 }
 
+/** The Coder (encoding.ts) of this encoding. */
+export const MSGPACK_CODER = {
+  label: 'msgpack',
+  numbers: 'msgpack',
+  encode: encodeMsgpack,
+  decode: decodeMsgpack,
+  decodePart: decodeMsgpack,
+} as const;
+
 function mapOf(items: unknown): Map<unknown, unknown> {
   if (!Array.isArray(items) || items.length % 2 !== 0) throw new Error('it has half a Map in it');
   const map = new Map<unknown, unknown>();

@@ -66,6 +66,11 @@ describe('the library', () => {
     expect(ofPackages).toEqual(['package.json', 'fs-native-extensions.node']);
   });
 
+  it('loads MessagePack in `open`, because a read or write would report a failed load as a bad value', () => {
+    const script = `require('./entry/index.cjs').open(process.argv[1], { valueEncoding: 'msgpack' }).then((db) => db.close())`;
+    expect(loadedBy(script, temporaryDirectory()).sources).toContain('src/encoding/msgpack.ts');
+  });
+
   it('starts no thread for `open` and `get`', () => {
     const script = `require('./entry/index.cjs').open(process.argv[1]).then((db) => db.get('key') ?? db.close())`;
     expect(loadedBy(script, temporaryDirectory()).threads).toBe(0);
