@@ -22,11 +22,13 @@ const DECLARE_TEXT_CLASSES =
 const referencesOf = (module) => module.parts.filter((part) => typeof part !== 'string');
 
 /**
- * Returns the chunks by module. A chunk has a `file` name, its `modules`, its `code` and, if it is one, the name of its `feature`.
+ * Returns the chunks by module. A chunk has a `file` name, its `modules`, its `code`, the chunks that it `needs` other than by `import()`
+ * and, if it is one, the name of its `feature`.
  *
  * @param roots the names of the namespace objects of all entry points and of all modules that are loaded with `import()`
  * @param primary those roots whose start-up time matters most
  * @param featureOf returns the name of the feature that a module's path belongs to, or undefined
+ * @param isLoadedBy is true for a feature and a root that always loads it, so that the feature's imports join the chunks of that root
  * @param isOfLibrary is true for the paths that the library imports. They never share a chunk with code of the command line.
  * @param version changes with the code. It is hashed into the file names, so that a process never mixes the files of two builds.
  */
@@ -38,7 +40,12 @@ export function splitIntoChunks({ modules, declared }, options) {
     const key = keys.get(module);
     if (key === undefined) continue;
     if (!chunks.has(key))
-      chunks.set(key, { modules: [], exports: new Set(), feature: featureOf(module.path) });
+      chunks.set(key, {
+        modules: [],
+        exports: new Set(),
+        needs: new Set(),
+        feature: featureOf(module.path),
+      });
     chunks.get(key).modules.push(module);
   }
   const chunkOf = (name) => chunks.get(keys.get(declared.get(name).module));
@@ -60,7 +67,7 @@ export function splitIntoChunks({ modules, declared }, options) {
 }
 
 /** Returns a key for each module. Modules with equal keys share a chunk. */
-function chunkKeys(modules, declared, { roots, primary, featureOf, isOfLibrary }) {
+function chunkKeys(modules, declared, { roots, primary, featureOf, isLoadedBy, isOfLibrary }) {
   const importsOf = (module) =>
     referencesOf(module).flatMap(({ name, isDynamic }) =>
       isDynamic ? [] : [declared.get(name).module],
@@ -68,7 +75,9 @@ function chunkKeys(modules, declared, { roots, primary, featureOf, isOfLibrary }
   const imports = new Map(modules.map((module) => [module, [...new Set(importsOf(module))]]));
   const reachedBy = new Map(modules.map((module) => [module, new Set()]));
   const mark = (module, root) => {
-    if (featureOf(module.path) !== undefined || reachedBy.get(module).has(root)) return;
+    const feature = featureOf(module.path);
+    if ((feature !== undefined && !isLoadedBy(feature, root)) || reachedBy.get(module).has(root))
+      return;
     reachedBy.get(module).add(root);
     for (const next of imports.get(module)) mark(next, root);
   };
@@ -80,7 +89,7 @@ function chunkKeys(modules, declared, { roots, primary, featureOf, isOfLibrary }
   const keyOf = (module) => {
     const all = [...reachedBy.get(module)].sort();
     const some = all.filter((root) => primary.includes(root));
-    if (all.length === 0) return featureOf(module.path);
+    if (all.length === 0 || featureOf(module.path) !== undefined) return featureOf(module.path);
     return `${isOfLibrary(module.path) ? 'library' : 'command'} ${some.length > 0 ? some : all}`;
   };
   const keys = new Map(modules.map((module) => [module, keyOf(module)]));
@@ -112,6 +121,7 @@ function link(chunk, chunkOf) {
     const other = chunkOf(name);
     if (other === chunk) return name;
     other.exports.add(name);
+    if (!isDynamic) chunk.needs.add(other);
     if (other.feature === undefined && !isDynamic) {
       copied.set(other, (copied.get(other) ?? new Set()).add(name));
       return name;

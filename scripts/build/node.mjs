@@ -29,9 +29,9 @@ const PRIMARY = [
 ];
 
 /**
- * The parts of the library that are loaded on first use, together with the modules that only they import. A program must ask for each of
- * them by a call or an option. Code that reads, writes or runs in the background does not belong here, because loading fails if the
- * package has been replaced in the meantime or the process has run out of descriptors.
+ * The parts of the library that short commands load on first use, together with the modules that only they import. Loading fails if the
+ * package has been replaced in the meantime or the process has run out of descriptors. Servers and applications may run for months, so they
+ * load these parts at their start. Only MessagePack waits until an application chooses it.
  */
 const FEATURES = Object.entries({
   backup: /^src\/backup\/(?!backups\.ts)/,
@@ -60,11 +60,14 @@ export async function buildForNode(root, pjson, options, library) {
   const bundle = modulesOf(text, metafile.inputs);
   const nameOf = (path) => bundle.exported.get(`root${paths.indexOf(path)}`);
   const isOfLibrary = (path) => path in library.inputs || path === HELPERS;
+  const libraryRoots = ofLibrary.map(([, path]) => nameOf(path));
   const { chunks, chunkOf } = splitIntoChunks(bundle, {
     roots: paths.map(nameOf),
     primary: PRIMARY.map(nameOf),
     featureOf: (path) =>
       isOfLibrary(path) ? FEATURES.find(([, pattern]) => pattern.test(path))?.[0] : undefined,
+    isLoadedBy: (feature, root) =>
+      libraryRoots.includes(root) ? feature !== 'msgpack' : feature === 'read-only',
     isOfLibrary,
     version: createHash('sha256').update(text).digest('hex'),
   });
@@ -79,7 +82,12 @@ export async function buildForNode(root, pjson, options, library) {
   write('dist/node/package.json', '{ "type": "commonjs" }\n');
   for (const [name, path] of ofLibrary) {
     const file = `dist/node/${name}.js`;
-    write(file, `"use strict";\nObject.assign(exports, ${namespace(file, path)});\n`);
+    const lines = [
+      '"use strict";',
+      `Object.assign(exports, ${namespace(file, path)});`,
+      ...featuresOf(chunkOf(nameOf(path))).map((chunk) => `${load(file, chunk)};`),
+    ];
+    write(file, `${lines.join('\n')}\n`);
   }
   for (const [name, path] of ofCommands) {
     const file = `dist/bundle/${name}.js`;
@@ -97,6 +105,14 @@ export async function buildForNode(root, pjson, options, library) {
   const sources = chunks.map(({ file, modules }) => [file, modules.map(({ path }) => path)]);
   write('dist/chunks.json', JSON.stringify(Object.fromEntries(sources), null, 1));
   return metafile;
+}
+
+/** Returns the chunks of the features that an entry point can use, except MessagePack. */
+function featuresOf(entry) {
+  const reached = new Set([entry]);
+  for (const { needs } of reached)
+    for (const chunk of needs) if (chunk.feature !== 'msgpack') reached.add(chunk);
+  return [...reached].filter(({ feature }) => feature);
 }
 
 /**

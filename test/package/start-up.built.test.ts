@@ -13,7 +13,7 @@ const SOURCES = JSON.parse(readFileSync(join(ROOT, 'dist/chunks.json'), 'utf8'))
   string[]
 >;
 
-/** The parts of the library that a program gets only by asking for them. */
+/** The parts of the library that a short command gets only by asking for them. */
 const OPTIONAL =
   /^src\/(backup\/(?!backups)|locks\/(?!local-events)|engine\/(external\/|copy\/|watch\/watcher|shared\/reader)|client|rpc|raft|redis)/;
 
@@ -55,15 +55,25 @@ describe('the library', () => {
     const atImport = loadedBy(`require('./entry/index.cjs')`);
     const { files, sources } = loadedBy(USE, temporaryDirectory());
     expect(sources).toEqual(atImport.sources);
-    expect(sources.filter((path) => OPTIONAL.test(path))).toEqual([]);
+    expect(sources.filter((path) => /^src\/(client|rpc|raft|redis)/.test(path))).toEqual([]);
     expect(packagesIn(sources)).toEqual([]);
-    expect(files.filter((file) => file.startsWith(FOLDER)).length).toBeLessThanOrEqual(12);
-    expect(kibOf(files)).toBeLessThan(1200);
+    expect(files.filter((file) => file.startsWith(FOLDER)).length).toBeLessThanOrEqual(25);
+    expect(kibOf(files)).toBeLessThan(1450);
     // The fallback to the package's own loader would add a dozen files.
     const ofPackages = files
       .filter((file) => file.includes('node_modules'))
       .map((file) => basename(file));
     expect(ofPackages).toEqual(['package.json', 'fs-native-extensions.node']);
+  });
+
+  it('loads backups, watches and locks at once, because the package may be replaced while the application runs', () => {
+    expect(loadedBy(`require('./entry/index.cjs')`).sources).toEqual(
+      expect.arrayContaining([
+        'src/backup/create-backup.ts',
+        'src/engine/watch/watcher.ts',
+        'src/locks/lock.ts',
+      ]),
+    );
   });
 
   it('loads MessagePack in `open`, because a read or write would report a failed load as a bad value', () => {
