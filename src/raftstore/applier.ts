@@ -208,7 +208,6 @@ export class Applier {
 
   async #run(): Promise<void> {
     try {
-      // eslint-disable-next-line no-restricted-syntax -- this injected pause repeats nothing
       if (this.#host.simulation?.buggify('slow apply') === true)
         await this.#host.clock.sleep(STALL_MS);
       while (this.#canApply) await this.#applySome();
