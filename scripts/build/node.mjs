@@ -31,7 +31,7 @@ const PRIMARY = [
 /**
  * The parts of the library that short commands load on first use, together with the modules that only they import. Loading fails if the
  * package has been replaced in the meantime or the process has run out of descriptors. Servers and applications may run for months, so they
- * load these parts at their start. Only MessagePack waits until an application chooses it.
+ * load these parts at their start. MessagePack, and all that the source loads with `import()`, still load on first use.
  */
 const FEATURES = Object.entries({
   backup: /^src\/backup\/(?!backups\.ts)/,
