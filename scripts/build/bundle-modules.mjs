@@ -8,7 +8,7 @@ import ts from 'typescript';
 
 /** The path of the module that holds esbuild's helper functions. */
 export const HELPERS = 'helpers';
-/** The bundle imports this prefix and an export's name in the place of a module that is loaded with `import()`. */
+/** The build rewrites the specifier of each `import()` to this prefix, followed by the export name of the module's namespace. */
 export const DYNAMIC = 'dynamic:';
 
 /**

@@ -1,7 +1,8 @@
 /**
  * Distributes the modules of a bundle (bundle-modules.mjs) over CommonJS files, so that a program compiles little code from few files.
  *
- * As in esbuild's code splitting, a chunk holds the modules that the same roots reach. There are two differences:
+ * A root is an entry point or a module that is loaded with `import()`. Modules share a chunk if the same roots import them, directly or
+ * indirectly. This differs from esbuild's code splitting in two ways:
  *
  * - For a module that a *primary* root reaches, the other roots do not count. A primary root therefore loads only a few large files.
  * - A *feature* is a chunk of its own, which is loaded when one of its names is first evaluated. The source imports it as usual.

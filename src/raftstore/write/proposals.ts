@@ -5,8 +5,8 @@
  * The fate of a proposal is known only when its log index is committed. If the entry at that index has the proposal's term, it is
  * the proposal; otherwise another leader has overwritten it. Proposals therefore outlive the leadership that made them.
  *
- * The requests of a plain proposal are answered at its commit. It stays here until it is applied, because the engine lacks its rows until
- * then, and the deduplication table its request ids.
+ * The requests of a plain proposal are answered at its commit. The proposal stays here until it is applied, because only then do its
+ * rows enter the engine, and its request ids the deduplication table.
  */
 import { rowName } from '../../base/rows/row-name.js';
 import { TransientMap } from '../../base/transient-map.js';

@@ -128,8 +128,8 @@ export class WriteQueue implements AdminProposer {
   }
 
   /**
-   * Returns a test that holds once every write that has requested its timestamp by now is applied or lost, or its proposal
-   * `isPassed`. Later writes do not delay it, so it also comes to hold in a region that is never idle.
+   * Returns a test that holds once every write that has requested its timestamp by now is applied or lost, or earlier if `isPassed`
+   * accepts the last proposal. Later writes do not delay the test, so it also comes to hold in a region that is never idle.
    */
   barrier(isPassed: (proposal: Proposal) => boolean = () => false): () => boolean {
     const { proposals } = this.#host;
