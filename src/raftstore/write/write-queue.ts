@@ -285,7 +285,9 @@ export class WriteQueue implements AdminProposer {
   #isBatchDue(mayStartRound: boolean): boolean {
     const waiting = this.#waiting;
     if (mayStartRound || waiting.length === 0) return waiting.length > 0;
-    if (waiting.length >= FULL_BATCH.writes || !waiting.every(mayWaitForRound)) return true;
+    if (waiting.length >= FULL_BATCH.writes) return true;
+    const usesPd = this.#host.timestamps !== undefined;
+    if (!waiting.every(({ request }) => mayWaitForRound(request.call, usesPd))) return true;
     return waiting.reduce((sum, { bytes }) => sum + bytes, 0) >= FULL_BATCH.bytes;
   }
 
@@ -557,9 +559,14 @@ function isAbandoned({ isGone, resolve }: PendingWrite): boolean {
 const isTxnStep = ({ request: { call } }: PendingWrite): boolean =>
   call.kind === 'lock' || call.kind === 'settle';
 
-/** False for the requests that hold or release locks and reservations, because their delay would pass on to other calls. */
-const mayWaitForRound = ({ request: { call } }: PendingWrite): boolean =>
-  call.kind === 'execute' || (call.kind === 'write' && call.holder === undefined);
+/**
+ * False for the requests that hold or release locks and reservations, because their delay would pass on to other calls.
+ *
+ * It is also false for the plain writes of a region that uses PD. A client sends such writes to all stores in bursts, so that a store
+ * syncs its own entries together with those of other leaders. Waiting would separate these syncs, and cost more than it saves.
+ */
+const mayWaitForRound = (call: Call, usesPd: boolean): boolean =>
+  call.kind === 'execute' || (call.kind === 'write' && call.holder === undefined && !usesPd);
 
 function isFull({ bytes, ingest, isTimestamp }: EntryDraft, call: Call): boolean {
   if (isTimestamp || call.kind === 'region-timestamp') return true;

@@ -2,20 +2,30 @@
 import { expect, it, onTestFinished } from 'vitest';
 import { FAMILY_DEFAULT } from '../../../src/engine/key.js';
 import { Message, MSG_APP_RESP, MSG_TIMEOUT_NOW } from '../../../src/raft/core/index.js';
+import type { Evaluator } from '../../../src/raftstore/execute/evaluator.js';
 import type { OpenedStore } from '../../../src/raftstore/lifecycle/open-store.js';
 import type { Peer } from '../../../src/raftstore/peer.js';
 import { ROUND_MS_MAX } from '../../../src/raftstore/write/rounds.js';
 import type { Call, RequestId, RpcResponse } from '../../../src/rpc/messages/calls.js';
 import type { PeerMessage } from '../../../src/rpc/messages/peer.js';
+import { requestFor } from '../../rpc/request-for.js';
 import { utf8 } from '../../utf8.js';
-import { putCall } from '../store-group.js';
+import { putCall, startGroup } from '../store-group.js';
 import { put, TwoRegions } from '../two-regions.js';
 
 const family = FAMILY_DEFAULT;
 
+/** Stores its input under the key that is its first byte. */
+const STORE_INPUT: Evaluator = {
+  evaluate(input, rows) {
+    rows.write([{ ...put('', ''), key: input.subarray(0, 1), value: input }]);
+    return { output: new Uint8Array(0), storedOutput: new Uint8Array(0), state: 'decided' };
+  },
+};
+
 /** Store 1 leads both regions. No tick passes unless a test advances the clock. */
 async function started() {
-  const world = await new TwoRegions(1).start();
+  const world = await new TwoRegions(1, { evaluators: new Map([[7, STORE_INPUT]]) }).start();
   onTestFinished(() => world.close());
   const { group } = world;
   for (const regionId of [1, 2]) await world.lead(regionId, 1);
@@ -29,14 +39,24 @@ async function started() {
   /** Sends a call and delivers all messages. The result gets a `response` when there is one. */
   const send = async (call: Call, regionId = 1, requestId?: RequestId) => {
     const sent: { response?: RpcResponse } = {};
-    void group
-      .ask(leader, call, requestId, 2000, 0, regionId)
-      .then((response) => (sent.response = response));
+    const rangeVersion = call.kind === 'execute' ? 1 : 0;
+    const request = requestFor(call, { leftMs: 2000, regionId, rangeVersion, requestId });
+    void leader.store.handle(request, () => false).then((response) => (sent.response = response));
     await deliver();
     return sent;
   };
   const write = (key: string, value = '1', requestId = group.name()) =>
     send(putCall(key, value), world.regionOf(key), requestId);
+  const execute = (key: string, input = utf8(key)) => {
+    const call = {
+      kind: 'execute',
+      evaluator: 7,
+      key: utf8(key),
+      isReadOnly: false,
+      input,
+    } as const;
+    return send(call, world.regionOf(key), group.name());
+  };
   const held: [from: number, note: PeerMessage][] = [];
   /** Holds back the followers' acknowledgements. */
   const hold = (regionIds = [1, 2]) => {
@@ -55,7 +75,7 @@ async function started() {
   };
   const first = [left, right].map(({ log }) => log.lastIndex());
   const entries = () => [left, right].map(({ log }, i) => log.lastIndex() - (first[i] as number));
-  return { world, group, leader, left, deliver, send, write, hold, acknowledge, entries };
+  return { world, group, leader, left, deliver, send, write, execute, hold, acknowledge, entries };
 }
 
 /** Leaves the write of "a" answered but not applied, because the next round is in flight. */
@@ -64,7 +84,7 @@ async function withDeferredApply() {
   const requestId = test.group.name();
   test.hold();
   const first = await test.write('a', '1', requestId);
-  await test.write('z');
+  await test.execute('z');
   await test.acknowledge();
   expect(first.response?.outcome).toBe('done');
   const isApplied = () => test.left.region.applied === test.left.node.committed;
@@ -73,10 +93,10 @@ async function withDeferredApply() {
 }
 
 it('writes that arrive during a round share one entry per region, and one sync', async () => {
-  const { leader, write, hold, acknowledge, entries } = await started();
+  const { leader, execute, hold, acknowledge, entries } = await started();
   hold();
   const writes = [];
-  for (const key of 'abcxyz') writes.push(await write(key));
+  for (const key of 'abcxyz') writes.push(await execute(key));
   expect(entries()).toEqual([1, 0]);
   const { syncs } = leader.store.syncer;
   await acknowledge();
@@ -85,11 +105,36 @@ it('writes that arrive during a round share one entry per region, and one sync',
   expect(writes.map(({ response }) => response?.outcome)).toEqual(Array(6).fill('done'));
 });
 
-it('a write that waits for a round requests its timestamp after that round', async () => {
-  const { world, left, write, hold, acknowledge } = await started();
+it('a put does not wait for a round in a region that takes its timestamps from PD', async () => {
+  const { write, hold, entries } = await started();
   hold();
-  await write('a');
-  await write('b');
+  for (const key of 'abz') await write(key);
+  expect(entries()).toEqual([2, 1]);
+});
+
+it('puts that arrive during a round share one entry in a region that assigns its own timestamps', async () => {
+  const group = await startGroup(1);
+  onTestFinished(() => group.closeAll());
+  await group.put('ready', '');
+  const leader = group.leader() as OpenedStore;
+  const [{ log }] = [...leader.store.peers] as [Peer];
+  const first = log.lastIndex();
+  group.isLost = (note) => note.kind === 'raft' && note.envelope.message.type === MSG_APP_RESP;
+  for (const key of 'abc') {
+    void group.ask(leader, putCall(key, '1'), group.name());
+    for (let i = 0; i < 50; i++) await group.clock.nextTurn();
+  }
+  expect(log.lastIndex() - first).toBe(1);
+  group.isLost = () => false;
+  await group.pass(ROUND_MS_MAX);
+  expect(log.lastIndex() - first).toBe(2);
+});
+
+it('a write that waits for a round requests its timestamp after that round', async () => {
+  const { world, left, execute, hold, acknowledge } = await started();
+  hold();
+  await execute('a');
+  await execute('b');
   const later = await world.pd.timestamps(1, 0);
   await acknowledge();
   await acknowledge();
@@ -97,19 +142,19 @@ it('a write that waits for a round requests its timestamp after that round', asy
 });
 
 it.each(['followers', 'PD'])('writes do not wait for a round with distant %s', async (distant) => {
-  const { world, group, write, hold, entries } = await started();
+  const { world, group, execute, hold, entries } = await started();
   (distant === 'PD' ? world.pd : group).roundTripMs = 1;
   hold();
-  for (const key of 'abz') await write(key);
+  for (const key of 'abz') await execute(key);
   expect(entries()).toEqual([2, 1]);
 });
 
 it('a full batch and the steps of a transaction do not wait for a round', async () => {
-  const { world, send, write, hold, entries } = await started();
+  const { world, send, execute, hold, entries } = await started();
   const transaction = world.transaction(await world.timestamp(), 'y');
   hold();
-  await write('a');
-  await write('b', 'x'.repeat(300_000));
+  await execute('a');
+  await execute('b', utf8('b'.repeat(300_000)));
   const operations = [put('y', '1')];
   await send({ kind: 'lock', transaction, conditions: [], unchanged: [], operations }, 2);
   const step = { step: 'roll-back', commitTs: 0, isExpired: false } as const;
@@ -118,15 +163,15 @@ it('a full batch and the steps of a transaction do not wait for a round', async 
 });
 
 it('a region without a quorum delays the writes of another region only once', async () => {
-  const { group, write, hold } = await started();
+  const { group, execute, hold } = await started();
   hold([1]);
-  await write('a');
-  const delayed = await write('y');
+  await execute('a');
+  const delayed = await execute('y');
   expect(delayed.response).toBeUndefined();
   await group.pass(ROUND_MS_MAX);
   expect(delayed.response?.outcome).toBe('done');
-  await write('b');
-  expect((await write('z')).response?.outcome).toBe('done');
+  await execute('b');
+  expect((await execute('z')).response?.outcome).toBe('done');
 });
 
 it('a lone write costs the leader one log record, and is applied without a tick', async () => {
@@ -182,10 +227,10 @@ it.each(['write', 'lock'] as const)(
 );
 
 it('the piece of a large value is applied before it is answered', async () => {
-  const { left, send, write, hold, acknowledge } = await started();
+  const { left, send, execute, hold, acknowledge } = await started();
   hold();
   const piece = await send({ kind: 'piece', key: utf8('big'), bytes: new Uint8Array(10) });
-  await write('z');
+  await execute('z');
   await acknowledge();
   expect(piece.response?.result).toEqual({ kind: 'piece', version: left.region.maxVersion });
 });
