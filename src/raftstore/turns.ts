@@ -109,6 +109,7 @@ export class Turns {
     try {
       this.#rounds.beginTurn(due);
       for (const peer of due) this.#turnOf(peer);
+      this.#rounds.endTurn();
       if (this.#host.log.hasRecord) this.#state.counters.records++;
       this.#host.stall.writeRecord(this.#host.log);
     } catch (error) {

@@ -1,9 +1,9 @@
 /**
- * Keeps one round of plain writes in flight per store.
+ * Collects writes while a store has a round of replication in flight.
  *
  * A round is a batch of writes with one timestamp request to PD, one log record and sync on each store, and one frame to each follower. Its
- * cost hardly depends on the number of its writes. Writes that arrive during a round therefore wait, and the leaders of all regions start
- * the next round together as soon as one region has committed its part of the current one.
+ * cost hardly depends on the number of its writes. Writes that arrive during a round may therefore wait, and the leaders of all regions
+ * start the next round together as soon as one region has committed its part of the current one.
  *
  * Waiting pays only while a round consists of computation and syncs, which are serial anyway. A region whose followers or PD are further
  * away takes no part. write-queue.ts exempts full batches, and the requests that `mayWaitForRound` rejects.
@@ -47,9 +47,13 @@ export class Rounds {
     return this.#members.length > 0;
   }
 
+  get #isOver(): boolean {
+    return this.#members.some(({ isOver }) => isOver());
+  }
+
   /** Ends the current round if it is over, and then adds the leaders that have waited for it to `due`. */
   beginTurn(due: Set<Peer>): void {
-    this.#isOpen = !this.isInFlight || this.#members.some(({ isOver }) => isOver());
+    this.#isOpen = !this.isInFlight || this.#isOver;
     if (!this.#isOpen && this.#host.env.clock.monotonicMs() >= this.#endMs) {
       for (const { peer } of this.#members) this.#stalled.set(peer, peer.node.committed);
       this.#isOpen = true;
@@ -58,6 +62,11 @@ export class Rounds {
     this.#members = [];
     for (const peer of this.#waiting) due.add(peer);
     this.#waiting.clear();
+  }
+
+  /** A round whose writes have yielded no entry is over without any message from a follower, so no other event would start a turn. */
+  endTurn(): void {
+    if (this.#isOver) this.#wake();
   }
 
   /** Lets a peer propose its queued requests, except for the writes that have to wait for the next round. */

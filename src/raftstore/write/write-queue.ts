@@ -1,7 +1,7 @@
 /**
  * The write queue of a leader. A write, or a step of a transaction, goes through these stages:
  *
- * 1. `take` validates the request and queues it, or refuses it if too much is pending. A plain write waits for the next round (rounds.ts).
+ * 1. `take` validates the request and queues it, or refuses it if too much is pending. Some writes wait for the next round (rounds.ts).
  * 2. In a cluster with several regions, all writes of a round wait for one timestamp request to PD (timestamp-assignment.ts). The
  *    steps of a transaction carry their own timestamps and normally skip this stage.
  * 3. The leader looks up the request id (deduplication.ts), and answers a repeated request with the first result.
@@ -20,6 +20,7 @@ import type { Entry } from '../../raft/core/index.js';
 import type { Call } from '../../rpc/messages/calls.js';
 import { isBulkCall } from '../../rpc/messages/ingest.js';
 import { STILL_WAITING } from '../../rpc/messages/txn.js';
+import { isKeepAlive } from '../../rpc/request-cost.js';
 import { mergingError } from '../region-checks.js';
 import type { RegionEntry } from '../region/entry.js';
 import type { RegionMeta } from '../region/metadata.js';
@@ -560,13 +561,15 @@ const isTxnStep = ({ request: { call } }: PendingWrite): boolean =>
   call.kind === 'lock' || call.kind === 'settle';
 
 /**
- * False for the requests that hold or release locks and reservations, because their delay would pass on to other calls.
+ * False for the requests that claim rows, or that keep or end a lock or a reservation, because their delay would pass on to other calls.
  *
  * It is also false for the plain writes of a region that uses PD. A client sends such writes to all stores in bursts, so that a store
  * syncs its own entries together with those of other leaders. Waiting would separate these syncs, and cost more than it saves.
  */
-const mayWaitForRound = (call: Call, usesPd: boolean): boolean =>
-  call.kind === 'execute' || (call.kind === 'write' && call.holder === undefined && !usesPd);
+function mayWaitForRound(call: Call, usesPd: boolean): boolean {
+  if (call.kind !== 'write') return call.kind === 'execute';
+  return !usesPd && call.holder === undefined && !isKeepAlive(call);
+}
 
 function isFull({ bytes, ingest, isTimestamp }: EntryDraft, call: Call): boolean {
   if (isTimestamp || call.kind === 'region-timestamp') return true;

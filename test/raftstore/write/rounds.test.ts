@@ -1,6 +1,6 @@
 /** Which writes share a round, when the leader answers them, and when it applies them. */
 import { expect, it, onTestFinished } from 'vitest';
-import { FAMILY_DEFAULT } from '../../../src/engine/key.js';
+import { FAMILY_DEFAULT, FAMILY_LOCK } from '../../../src/engine/key.js';
 import { Message, MSG_APP_RESP, MSG_TIMEOUT_NOW } from '../../../src/raft/core/index.js';
 import type { Evaluator } from '../../../src/raftstore/execute/evaluator.js';
 import type { OpenedStore } from '../../../src/raftstore/lifecycle/open-store.js';
@@ -112,22 +112,64 @@ it('a put does not wait for a round in a region that takes its timestamps from P
   expect(entries()).toEqual([2, 1]);
 });
 
-it('puts that arrive during a round share one entry in a region that assigns its own timestamps', async () => {
+/** Starts a round that cannot commit, in a region that assigns its own timestamps. */
+async function withUnsplitRegionInRound() {
   const group = await startGroup(1);
   onTestFinished(() => group.closeAll());
   await group.put('ready', '');
   const leader = group.leader() as OpenedStore;
   const [{ log }] = [...leader.store.peers] as [Peer];
-  const first = log.lastIndex();
-  group.isLost = (note) => note.kind === 'raft' && note.envelope.message.type === MSG_APP_RESP;
-  for (const key of 'abc') {
-    void group.ask(leader, putCall(key, '1'), group.name());
+  const send = async (call: Call) => {
+    void group.ask(leader, call, group.name());
     for (let i = 0; i < 50; i++) await group.clock.nextTurn();
-  }
-  expect(log.lastIndex() - first).toBe(1);
-  group.isLost = () => false;
+  };
+  group.isLost = (note) => note.kind === 'raft' && note.envelope.message.type === MSG_APP_RESP;
+  await send(putCall('a', '1'));
+  const first = log.lastIndex();
+  return { group, send, entries: () => log.lastIndex() - first };
+}
+
+it('puts that arrive during a round share one entry in a region that assigns its own timestamps', async () => {
+  const { group, send, entries } = await withUnsplitRegionInRound();
+  for (const key of 'bc') await send(putCall(key, '1'));
+  expect(entries()).toBe(0);
   await group.pass(ROUND_MS_MAX);
-  expect(log.lastIndex() - first).toBe(2);
+  expect(entries()).toBe(1);
+});
+
+const PLAIN = { kind: 'write', conditions: [], operations: [put('c', '1')] } as const;
+const LEASE = { family: FAMILY_LOCK, key: Uint8Array.of(0x6c, 0xff, 0x6c) };
+const READS = [{ family, rows: { key: utf8('c') }, since: 0, expiresAt: 0 }];
+
+it.each<[string, Call]>([
+  [
+    'the renewal of a lock',
+    { ...PLAIN, conditions: [{ ...LEASE, kind: 'value', value: utf8('1') }] },
+  ],
+  ['a write that claims its rows', { ...PLAIN, holder: 5 }],
+  ['a reservation', { kind: 'reserve', holder: 5, leaseMs: 1000, waitedMs: 0, reads: READS }],
+])('%s does not wait for a round, and takes the waiting writes along', async (_name, call) => {
+  const { send, entries } = await withUnsplitRegionInRound();
+  await send(putCall('b', '1'));
+  expect(entries()).toBe(0);
+  await send(call);
+  expect(entries()).toBe(1);
+});
+
+it('a round whose writes yield no entry ends at once', async () => {
+  const { world, deliver, send, write, execute } = await started();
+  const transaction = world.transaction(await world.timestamp(), 'a');
+  const operations = [put('a', '1')];
+  await send({ kind: 'lock', transaction, conditions: [], unchanged: [], operations });
+  let answer = (): void => undefined;
+  const answering = new Promise<void>((resolve) => (answer = resolve));
+  const timestamps = world.pd.timestamps.bind(world.pd);
+  world.pd.timestamps = (count, above) => answering.then(() => timestamps(count, above));
+  const [locked, waiting] = [await write('a'), await execute('z')];
+  answer();
+  for (let i = 0; i < 2; i++) await deliver();
+  expect(locked.response?.failure?.code).toBe('NOKV_KEY_LOCKED');
+  expect(waiting.response?.outcome).toBe('done');
 });
 
 it('a write that waits for a round requests its timestamp after that round', async () => {
