@@ -34,7 +34,7 @@ export const STARVATION_BUGS: readonly KnownBug[] = [
   starves(
     'a Redis command at the leader waits for an instant without any lock',
     ['redis/backend/leader/lanes.ts', ' && !isContended', ''],
-    seedOfPair('transaction', 'two regions', 'MSET'),
+    seedOfPair('batch', 'two regions', 'MSET'),
   ),
   starves(
     'clear waits for an instant without any lock',
