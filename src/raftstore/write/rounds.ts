@@ -64,7 +64,7 @@ export class Rounds {
     this.#waiting.clear();
   }
 
-  /** A round whose writes have yielded no entry is over without any message from a follower, so no other event would start a turn. */
+  /** Schedules a turn if the round is over. A round whose writes have yielded no entry ends without any message from a follower. */
   endTurn(): void {
     if (this.#isOver) this.#wake();
   }

@@ -157,7 +157,7 @@ it.each<[string, Call]>([
 });
 
 it('a round whose writes yield no entry ends at once', async () => {
-  const { world, deliver, send, write, execute } = await started();
+  const { world, deliver, send, write, execute, entries } = await started();
   const transaction = world.transaction(await world.timestamp(), 'a');
   const operations = [put('a', '1')];
   await send({ kind: 'lock', transaction, conditions: [], unchanged: [], operations });
@@ -170,6 +170,8 @@ it('a round whose writes yield no entry ends at once', async () => {
   for (let i = 0; i < 2; i++) await deliver();
   expect(locked.response?.failure?.code).toBe('NOKV_KEY_LOCKED');
   expect(waiting.response?.outcome).toBe('done');
+  // The only entry of the first region is the prewrite.
+  expect(entries()).toEqual([1, 1]);
 });
 
 it('a write that waits for a round requests its timestamp after that round', async () => {
