@@ -61,8 +61,13 @@ export class ClusterStatus {
     return replica?.status.role === 'leader' ? replica : undefined;
   }
 
+  /** Returns the id of the region that contains a key. An undefined key stands for the start of the key space. */
+  regionOfKey(key: Uint8Array | undefined): number | undefined {
+    return this.#routes.find(key)?.regionId;
+  }
+
   /** Returns the leader of the region that contains a key. */
-  leaderOfKey(key: Uint8Array): ObservedReplica | undefined {
+  leaderOfKey(key: Uint8Array | undefined): ObservedReplica | undefined {
     const route = this.#routes.find(key);
     const leader = route && this.leader(route.regionId);
     // The statuses were fetched at slightly different times, so the leader's may predate a change of the range.

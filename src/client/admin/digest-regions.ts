@@ -2,12 +2,17 @@
  * Computes and compares the digests of all replicas of a cluster, for `nokv regions verify`. Each region is read at a snapshot that
  * includes every acknowledged write. Each store hashes its own rows, so no rows cross the network.
  *
+ * The regions are found by walking the key space, so that each key is covered exactly once. A list of the reported regions would omit a
+ * region whose stores do not answer, and would include regions that a merge or a recovery has replaced.
+ *
  * Stores keep old versions for the history window. A region that takes longer continues at a newer snapshot. Its replicas are still
  * comparable, because all of them read each page at the same snapshot, but the digests no longer describe one state of the data.
  */
 import { unlessAborted } from '../../base/time/aborted.js';
 import type { Clock } from '../../base/env.js';
 import { hasCode, NokvError } from '../../base/errors.js';
+import { compareStarts } from '../../base/key-range.js';
+import { readableKey } from '../../base/text/escaped-text.js';
 import { Poller } from '../../base/time/poll.js';
 import { addFamilies, type FamilyTotals, EMPTY_TOTALS } from '../../engine/digest/family-totals.js';
 import { COLLECTION_FAMILIES } from '../../engine/key.js';
@@ -16,7 +21,7 @@ import type { Call, RpcResponse } from '../../rpc/messages/calls.js';
 import type { ReadSnapshot } from '../../rpc/messages/kv.js';
 import type { NodeStatus, RegionStatus } from '../../rpc/messages/status.js';
 import type { AdminSession, RequestOptions } from './admin-session.js';
-import { answeredNodes, ClusterStatus } from './cluster-status.js';
+import { answeredNodes, ClusterStatus, type ObservedReplica } from './cluster-status.js';
 import { type PageReader, compareReplicas, type ReplicaDigest } from './compare-replicas.js';
 import { NO_ROWS } from '../../engine/digest/row-digest.js';
 import { EMPTY_GET } from './probe.js';
@@ -50,7 +55,7 @@ export interface ClusterDigest {
   readonly isOneMoment: boolean;
   /** The sum over one healthy replica of each region. Undefined if some region has no healthy replica. */
   readonly families: FamilyTotals | undefined;
-  /** Grouped by region, with the leader first. */
+  /** Grouped by region in the order of their ids, with the leader first. */
   readonly replicas: readonly NodeDigest[];
 }
 
@@ -63,7 +68,6 @@ interface RegionSnapshot {
   readonly leader: NodeStatus;
 }
 
-const FIRST_REGION = 1;
 /** A split or merge invalidates the comparison, which then starts over, up to this many times in all. */
 const ATTEMPTS = 10;
 /** How long to wait for an election, or for a replica that lags or restarts. */
@@ -87,15 +91,8 @@ export async function digestCluster(
   for (let attempt = 1; ; attempt++) {
     const { nodes } = await unlessAborted(session.clusterStatus(), signal);
     const reachable = answeredNodes(nodes).map(({ address }) => address);
-    const replicas = [...nodes.values()].flatMap((status) => status?.regions ?? []);
-    // An uninitialized peer may belong to a split that never happens.
-    const ids = new Set(
-      replicas.filter(({ role }) => role !== 'waiting').map((one) => one.regionId),
-    );
-    // A cluster that is still bootstrapping reports no region, so the comparison waits for the first one.
-    if (ids.size === 0) ids.add(FIRST_REGION);
     try {
-      return await digestRegions(session.env.clock, { reachable, send }, [...ids], options);
+      return await digestRegions(session.env.clock, { reachable, send }, options);
     } catch (error) {
       if (attempt === ATTEMPTS || !hasCode(error, 'NOKV_EPOCH')) throw error;
     }
@@ -103,18 +100,16 @@ export async function digestCluster(
 }
 
 /**
- * @throws NokvError NOKV_TIMEOUT if a region has no leader; NOKV_CHANGED if `asOf` is older than the versions that the stores keep;
+ * @throws NokvError NOKV_TIMEOUT if some keys have no leader; NOKV_CHANGED if `asOf` is older than the versions that the stores keep;
  * NOKV_EPOCH if a region was split or merged meanwhile
  */
 export async function digestRegions(
   clock: Clock,
   nodes: DigestNodes,
-  regionIds: readonly number[],
   options: DigestOptions,
 ): Promise<ClusterDigest> {
   const reader = new RegionReader(clock, nodes);
-  const snapshots: RegionSnapshot[] = [];
-  for (const id of regionIds) snapshots.push(await reader.snapshot(id));
+  const snapshots = await reader.snapshotsOfAllKeys();
   // Digest calls take cluster time. Converting it here gives every replica the same time, even one that has not received the offset yet.
   const offsetMs = Math.max(0, ...snapshots.map(({ leader }) => leader.clock?.offsetMs ?? 0));
   const asOf =
@@ -180,6 +175,12 @@ function totalsOf(replicas: readonly NodeDigest[]): FamilyTotals | undefined {
   return sum;
 }
 
+function cannotCompare(reason: string): NokvError {
+  return new NokvError('NOKV_TIMEOUT', `Cannot compare: ${reason}`, {
+    hint: 'Check the region with nokv regions',
+  });
+}
+
 /** Lists the replicas of a region, with the leader first. */
 function replicasOf({
   region,
@@ -205,21 +206,66 @@ class RegionReader {
     this.#nodes = nodes;
   }
 
+  /**
+   * Takes a snapshot of every region, and returns them in the order of the region ids.
+   * @throws NokvError NOKV_TIMEOUT if some keys have no leader; NOKV_EPOCH if a region was merged after its snapshot
+   */
+  async snapshotsOfAllKeys(): Promise<RegionSnapshot[]> {
+    const snapshots: RegionSnapshot[] = [];
+    let start: Uint8Array | undefined;
+    do {
+      const snapshot = await this.#snapshotOfKey(start);
+      if (compareStarts(snapshot.region.start, start) !== 0)
+        throw new NokvError('NOKV_EPOCH', 'Cannot compare: regions were merged meanwhile');
+      snapshots.push(snapshot);
+      start = snapshot.region.end;
+    } while (start !== undefined);
+    return snapshots.sort((a, b) => a.region.regionId - b.region.regionId);
+  }
+
   /** @throws NokvError NOKV_TIMEOUT if the region has no leader */
   async snapshot(regionId: number): Promise<RegionSnapshot> {
+    const snapshot = await this.#poll(async (cluster) => {
+      const leader = cluster.leader(regionId);
+      return leader && (await this.#snapshotFrom(leader));
+    });
+    if (snapshot === undefined) throw cannotCompare(`no store leads region ${regionId}`);
+    return snapshot;
+  }
+
+  /** Takes a snapshot of the region that contains a key. An undefined key stands for the start of the key space. */
+  async #snapshotOfKey(key: Uint8Array | undefined): Promise<RegionSnapshot> {
+    let regionId: number | undefined;
+    const snapshot = await this.#poll(async (cluster) => {
+      regionId = cluster.regionOfKey(key);
+      const leader = cluster.leaderOfKey(key);
+      const taken = leader && (await this.#snapshotFrom(leader));
+      // After a split or merge, the region may no longer contain the key, or the snapshot may predate its new keys.
+      return taken?.region.rangeVersion === leader?.status.rangeVersion ? taken : undefined;
+    });
+    if (snapshot !== undefined) return snapshot;
+    if (regionId !== undefined) throw cannotCompare(`no store leads region ${regionId}`);
+    const keys = key === undefined ? 'the first keys' : `the keys from ${readableKey(key)}`;
+    throw cannotCompare(`no store that answers has ${keys}`);
+  }
+
+  /** Repeats an attempt with fresh statuses until it returns a snapshot. Returns undefined if none does in time. */
+  async #poll(
+    attempt: (cluster: ClusterStatus) => Promise<RegionSnapshot | undefined>,
+  ): Promise<RegionSnapshot | undefined> {
     for (const poller = this.#poller(); !poller.isOver; await poller.sleep()) {
       this.#cluster ??= await this.#clusterStatus();
-      const leader = this.#cluster.leader(regionId);
-      const snapshot = leader && (await this.#snapshotFrom(leader.node, regionId));
+      const snapshot = await attempt(this.#cluster);
       if (snapshot !== undefined) return snapshot;
       this.#cluster = undefined;
     }
-    throw new NokvError('NOKV_TIMEOUT', `Cannot compare: no store leads region ${regionId}`, {
-      hint: 'Check the region with nokv regions',
-    });
+    return undefined;
   }
 
-  async #snapshotFrom(node: string, regionId: number): Promise<RegionSnapshot | undefined> {
+  async #snapshotFrom({
+    node,
+    status: { regionId },
+  }: ObservedReplica): Promise<RegionSnapshot | undefined> {
     const takenMs = this.#clock.monotonicMs();
     const response = await this.#nodes.send(node, EMPTY_GET, { regionId });
     if (response?.result?.kind !== 'get') return undefined;

@@ -31,7 +31,7 @@ const textOf = (families: FamilyTotals | undefined): string =>
   families === undefined ? '-' : digestText(sumOfFamilies(families));
 
 const compare = (group: StoreGroup, asOf?: number, onDigest = () => Promise.resolve()) =>
-  digestRegions(group.clock, nodesOf(group, onDigest), [1], { asOf });
+  digestRegions(group.clock, nodesOf(group, onDigest), { asOf });
 
 /** Changes the last row on one store. */
 async function corrupt(group: StoreGroup, storeId: number): Promise<void> {
@@ -48,7 +48,7 @@ async function differingStores(group: StoreGroup, nodes: DigestNodes): Promise<n
     monotonicMs: () => group.clock.monotonicMs(),
     sleep: (ms: number) => group.pass(10 * ms),
   });
-  const { replicas } = await digestRegions(clock, nodes, [1], {});
+  const { replicas } = await digestRegions(clock, nodes, {});
   return replicas.filter((one) => one.difference !== undefined).map(({ storeId }) => storeId);
 }
 
@@ -115,7 +115,7 @@ describe('digests of a cluster', () => {
         result: { ...response.result, at: { ...at, timeMs: at.timeMs + 5000 } },
       };
     };
-    const { replicas, isOneMoment } = await digestRegions(group.clock, { ...nodes, send }, [1], {});
+    const { replicas, isOneMoment } = await digestRegions(group.clock, { ...nodes, send }, {});
     expect(isOneMoment).toBe(true);
     expect(replicas.map(({ difference }) => difference)).toEqual(IDS.map(() => undefined));
     expect(replicas.map(({ families }) => families.default.rows)).toEqual([81, 81, 81]);
