@@ -66,7 +66,7 @@ export class ClusterStatus {
     return this.#routes.find(key)?.regionId;
   }
 
-  /** Returns the leader of the region that contains a key. */
+  /** Returns the leader of the region that `regionOfKey` names. */
   leaderOfKey(key: Uint8Array | undefined): ObservedReplica | undefined {
     const route = this.#routes.find(key);
     const leader = route && this.leader(route.regionId);

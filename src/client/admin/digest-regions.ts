@@ -34,9 +34,10 @@ export interface DigestOptions {
   readonly onProgress?: (bytes: number) => void;
 }
 
-/** The nodes that answered when the comparison began. */
 export interface DigestNodes {
+  /** The nodes that answered when the comparison began, and those that did not. */
   readonly reachable: readonly string[];
+  readonly silent: readonly string[];
   /** Returns undefined if the node does not answer. */
   send(node: string, call: Call, options?: RequestOptions): Promise<RpcResponse | undefined>;
 }
@@ -91,8 +92,9 @@ export async function digestCluster(
   for (let attempt = 1; ; attempt++) {
     const { nodes } = await unlessAborted(session.clusterStatus(), signal);
     const reachable = answeredNodes(nodes).map(({ address }) => address);
+    const silent = [...nodes.keys()].filter((address) => nodes.get(address) === undefined);
     try {
-      return await digestRegions(session.env.clock, { reachable, send }, options);
+      return await digestRegions(session.env.clock, { reachable, silent, send }, options);
     } catch (error) {
       if (attempt === ATTEMPTS || !hasCode(error, 'NOKV_EPOCH')) throw error;
     }
@@ -122,7 +124,7 @@ export async function digestRegions(
     const stores = replicasOf(first);
     let [snapshot, timeMs, regionBytes] = [first, clusterMs, 0];
     let version = versionOf(first.at);
-    // Every page states the first epoch, so that the stores report a split or merge that precedes a later snapshot.
+    // Every page states the first epoch, so that the stores report a split or merge.
     const readers = stores.map(
       ({ node }): PageReader =>
         (...page) =>
@@ -132,13 +134,13 @@ export async function digestRegions(
       regionBytes = bytes;
       options.onProgress?.(earlierBytes + bytes);
       if (clock.monotonicMs() - snapshot.takenMs < SNAPSHOT_AGE_MS_MAX) return;
-      snapshot = await reader.snapshot(first.region.regionId);
+      snapshot = await reader.laterSnapshot(first);
       version = versionOf(snapshot.at);
       timeMs = Math.max(clusterMs, snapshot.at.timeMs);
       isOneMoment = false;
     };
     const includeWritesInFlight = async (): Promise<boolean> => {
-      const later = await reader.snapshot(first.region.regionId);
+      const later = await reader.laterSnapshot(first);
       if (later.at.version <= snapshot.at.version) return false;
       // The replicas must reach the later applied index. The version does not rise, so that no later write can hide a difference.
       version = Math.min(version, later.at.version);
@@ -175,9 +177,19 @@ function totalsOf(replicas: readonly NodeDigest[]): FamilyTotals | undefined {
   return sum;
 }
 
-function cannotCompare(reason: string): NokvError {
-  return new NokvError('NOKV_TIMEOUT', `Cannot compare: ${reason}`, {
-    hint: 'Check the region with nokv regions',
+const regionsChanged = (): NokvError =>
+  new NokvError('NOKV_EPOCH', 'Cannot compare: regions were split or merged meanwhile');
+
+/** `regionId` is the region that contains the key, or undefined if no store reports one. */
+function noLeader(key: Uint8Array | undefined, regionId: number | undefined): NokvError {
+  if (regionId !== undefined) {
+    return new NokvError('NOKV_TIMEOUT', `Cannot compare: no store leads region ${regionId}`, {
+      hint: 'Check the region with nokv regions',
+    });
+  }
+  const keys = key === undefined ? 'the first keys' : `the keys from ${readableKey(key)}`;
+  return new NokvError('NOKV_TIMEOUT', `Cannot compare: no store that answers has ${keys}`, {
+    hint: 'Start the stores that are down',
   });
 }
 
@@ -198,87 +210,83 @@ function replicasOf({
 class RegionReader {
   readonly #clock: Clock;
   readonly #nodes: DigestNodes;
+  /** The nodes that have answered at some time. The comparison waits for a restart of these nodes only. */
+  readonly #reachable: Set<string>;
   /** Reused for all regions, and fetched again when it names the wrong leader. */
   #cluster: ClusterStatus | undefined = undefined;
 
   constructor(clock: Clock, nodes: DigestNodes) {
     this.#clock = clock;
     this.#nodes = nodes;
+    this.#reachable = new Set(nodes.reachable);
   }
 
   /**
    * Takes a snapshot of every region, and returns them in the order of the region ids.
-   * @throws NokvError NOKV_TIMEOUT if some keys have no leader; NOKV_EPOCH if a region was merged after its snapshot
+   * @throws NokvError NOKV_TIMEOUT if some keys have no leader; NOKV_EPOCH if the next region has merged with one that has a snapshot
    */
   async snapshotsOfAllKeys(): Promise<RegionSnapshot[]> {
     const snapshots: RegionSnapshot[] = [];
     let start: Uint8Array | undefined;
     do {
       const snapshot = await this.#snapshotOfKey(start);
-      if (compareStarts(snapshot.region.start, start) !== 0)
-        throw new NokvError('NOKV_EPOCH', 'Cannot compare: regions were merged meanwhile');
+      // A region that starts before this key overlaps the previous snapshot.
+      if (compareStarts(snapshot.region.start, start) !== 0) throw regionsChanged();
       snapshots.push(snapshot);
       start = snapshot.region.end;
     } while (start !== undefined);
     return snapshots.sort((a, b) => a.region.regionId - b.region.regionId);
   }
 
-  /** @throws NokvError NOKV_TIMEOUT if the region has no leader */
-  async snapshot(regionId: number): Promise<RegionSnapshot> {
-    const snapshot = await this.#poll(async (cluster) => {
-      const leader = cluster.leader(regionId);
-      return leader && (await this.#snapshotFrom(leader));
-    });
-    if (snapshot === undefined) throw cannotCompare(`no store leads region ${regionId}`);
-    return snapshot;
+  /** @throws NokvError NOKV_TIMEOUT if the region has no leader; NOKV_EPOCH if it has been split or merged */
+  async laterSnapshot({ region }: RegionSnapshot): Promise<RegionSnapshot> {
+    const later = await this.#snapshotOfKey(region.start);
+    // Splits and merges raise the epoch version of every key that they move.
+    if (later.region.rangeVersion !== region.rangeVersion) throw regionsChanged();
+    return later;
   }
 
   /** Takes a snapshot of the region that contains a key. An undefined key stands for the start of the key space. */
   async #snapshotOfKey(key: Uint8Array | undefined): Promise<RegionSnapshot> {
     let regionId: number | undefined;
-    const snapshot = await this.#poll(async (cluster) => {
-      regionId = cluster.regionOfKey(key);
-      const leader = cluster.leaderOfKey(key);
-      const taken = leader && (await this.#snapshotFrom(leader));
-      // After a split or merge, the region may no longer contain the key, or the snapshot may predate its new keys.
-      return taken?.region.rangeVersion === leader?.status.rangeVersion ? taken : undefined;
-    });
-    if (snapshot !== undefined) return snapshot;
-    if (regionId !== undefined) throw cannotCompare(`no store leads region ${regionId}`);
-    const keys = key === undefined ? 'the first keys' : `the keys from ${readableKey(key)}`;
-    throw cannotCompare(`no store that answers has ${keys}`);
-  }
-
-  /** Repeats an attempt with fresh statuses until it returns a snapshot. Returns undefined if none does in time. */
-  async #poll(
-    attempt: (cluster: ClusterStatus) => Promise<RegionSnapshot | undefined>,
-  ): Promise<RegionSnapshot | undefined> {
     for (const poller = this.#poller(); !poller.isOver; await poller.sleep()) {
+      const isCached = this.#cluster !== undefined;
       this.#cluster ??= await this.#clusterStatus();
-      const snapshot = await attempt(this.#cluster);
+      regionId = this.#cluster.regionOfKey(key);
+      const leader = this.#cluster.leaderOfKey(key);
+      const snapshot = leader && (await this.#snapshotFrom(leader));
       if (snapshot !== undefined) return snapshot;
       this.#cluster = undefined;
+      // A request to a silent node may take a whole timeout, so it is sent only if the other nodes do not suffice.
+      if (!isCached) await this.#probeSilentNodes();
     }
-    return undefined;
+    throw noLeader(key, regionId);
   }
 
-  async #snapshotFrom({
-    node,
-    status: { regionId },
-  }: ObservedReplica): Promise<RegionSnapshot | undefined> {
+  async #snapshotFrom({ node, status }: ObservedReplica): Promise<RegionSnapshot | undefined> {
+    const { regionId, rangeVersion } = status;
     const takenMs = this.#clock.monotonicMs();
     const response = await this.#nodes.send(node, EMPTY_GET, { regionId });
     if (response?.result?.kind !== 'get') return undefined;
     // The status is fetched after the read, so its applied index covers every write in the snapshot.
     const leader = await this.#nodeStatus(node);
     const region = leader?.regions.find((one) => one.regionId === regionId);
-    const isSameLeader = region?.role === 'leader' && region.term === response.term;
-    return leader && isSameLeader ? { at: response.result.at, takenMs, region, leader } : undefined;
+    // With another epoch version, the region may have lost the wanted key, or gained keys that the snapshot does not cover.
+    if (leader === undefined || region?.rangeVersion !== rangeVersion) return undefined;
+    const isSameLeader = region.role === 'leader' && region.term === response.term;
+    return isSameLeader ? { at: response.result.at, takenMs, region, leader } : undefined;
+  }
+
+  async #probeSilentNodes(): Promise<void> {
+    const silent = this.#nodes.silent.filter((node) => !this.#reachable.has(node));
+    const statuses = await Promise.all(silent.map((node) => this.#nodeStatus(node)));
+    for (const [i, node] of silent.entries())
+      if (statuses[i] !== undefined) this.#reachable.add(node);
   }
 
   async #clusterStatus(): Promise<ClusterStatus> {
     const statuses = new Map<string, NodeStatus | undefined>();
-    for (const node of this.#nodes.reachable) statuses.set(node, await this.#nodeStatus(node));
+    for (const node of this.#reachable) statuses.set(node, await this.#nodeStatus(node));
     return new ClusterStatus(statuses);
   }
 
@@ -298,11 +306,7 @@ class RegionReader {
     const at = { version, timeMs, regionId: 0 };
     const call = { kind: 'digest', family, start, end, rowsMax, applied, at } as const;
     let response: RpcResponse | undefined;
-    for (
-      const poller = this.#poller();
-      this.#nodes.reachable.includes(node);
-      await poller.sleep()
-    ) {
+    for (const poller = this.#poller(); this.#reachable.has(node); await poller.sleep()) {
       response = await this.#nodes.send(node, call, { regionId, rangeVersion });
       if (response?.result?.kind === 'digest') return response.result;
       if (response?.outcome === 'done' || response?.failure?.isRetryable === false) break;

@@ -130,7 +130,7 @@ export default class RegionsVerify extends DigestCommand<typeof RegionsVerify> {
     'Each replica computes a digest of its own rows at the same snapshot while clients keep working. No rows cross the network. ' +
     'The digest is the one that `nokv migrate verify` prints for a workdir.\n\n' +
     'Exits with status 1 if replicas differ, and names the replica that disagrees with the majority and the first key range that ' +
-    'differs. Exits with status 4 if a replica does not answer.\n\n' +
+    'differs. Exits with status 4 if a replica does not answer, and with status 7 if some keys have no leader.\n\n' +
     'A cluster refuses an --as-of before its history window, which is ten minutes by default. ' +
     'A check that runs longer continues at newer ' +
     'snapshots: it still compares all replicas, but prints no overall digest.';

@@ -12,36 +12,36 @@ import {
 } from '../../../src/rpc/messages/status.js';
 
 const keyOf = (text: string) => (text === '' ? undefined : new Uint8Array(Buffer.from(text)));
+const membersOn = (storeId: number) => [{ storeId, peerId: storeId, role: 'voter' as const }];
 
 /** The leader of a region on store 1. `range` is "start-end", and an empty bound is open. */
 function led(regionId: number, range: string, rangeVersion: number): RegionStatus {
   const [start, end] = range.split('-').map(keyOf);
-  const members = [{ storeId: 1, peerId: 1, role: 'voter' }] as const;
   const raft = { role: 'leader', leaderStore: 1, term: 1 } as const;
-  return { ...NO_REPLICA, ...raft, regionId, start, end, rangeVersion, members };
+  return { ...NO_REPLICA, ...raft, regionId, start, end, rangeVersion, members: membersOn(1) };
 }
 
 /**
  * Returns the regions that a comparison reads. `layout` gives the replicas of store 1 after a number of snapshot reads. Store 2 has the
- * replicas `others`.
+ * replicas `others`, and does not answer for the first `downMs`.
  */
 async function comparedRegions(
   layout: (reads: number) => RegionStatus[],
   others: RegionStatus[] = [],
+  downMs = 0,
 ): Promise<number[]> {
-  let [nowMs, reads] = [1000, 0];
+  let [nowMs, reads] = [0, 0];
   const clock = {
     nowMs: () => nowMs,
     monotonicMs: () => nowMs,
     sleep: (ms: number) => Promise.resolve(void (nowMs += ms)),
   };
   const stores = [1, 2].map((storeId) => ({ storeId, address: `${storeId}` }));
-  const statusOf = (node: string) =>
-    ({
-      storeId: Number(node),
-      stores,
-      regions: node === '1' ? layout(reads) : others,
-    }) as unknown as NodeStatus;
+  const statusOf = (node: string) => {
+    if (node === '2' && nowMs < downMs) return undefined;
+    const regions = node === '1' ? layout(reads) : others;
+    return { storeId: Number(node), stores, regions } as unknown as NodeStatus;
+  };
   const resultOf = (node: string, { kind }: Call) => {
     if (kind === 'status') return { kind, status: statusOf(node) };
     if (kind === 'digest') return { kind, totals: NO_ROWS, next: undefined };
@@ -57,6 +57,7 @@ async function comparedRegions(
       ),
   };
   const { replicas } = await digestCluster(session as unknown as AdminSession, {});
+  expect(replicas.filter(({ problem }) => problem !== '')).toEqual([]);
   return replicas.map(({ region }) => region);
 }
 
@@ -94,6 +95,11 @@ describe('the regions of a comparison', () => {
     expect(await comparedRegions((reads) => (reads < merged ? halves : [led(2, '-', 3)]))).toEqual([
       2,
     ]);
+  });
+
+  it('include a region whose store starts to answer during the wait', async () => {
+    const returning = { ...led(2, 'm-', 2), leaderStore: 2, members: membersOn(2) };
+    expect(await comparedRegions(() => [led(1, '-m', 2)], [returning], 3000)).toEqual([1, 2]);
   });
 
   it('are awaited while the cluster bootstraps', async () => {

@@ -18,7 +18,7 @@ function nodesOf(group: StoreGroup, onDigest: () => Promise<void>): DigestNodes 
     if (opened === undefined) return undefined;
     return group.settled(group.ask(opened, call));
   };
-  return { reachable: IDS.map(addressOf), send };
+  return { reachable: IDS.map(addressOf), silent: [], send };
 }
 
 async function started(seed: number): Promise<StoreGroup> {
@@ -169,23 +169,25 @@ describe('digests of a cluster', () => {
     expect(await differingStores(group, { ...nodes, send })).toEqual([other]);
   });
 
-  it('keep to the first epoch, so that the stores report a split during a confirmation', async () => {
+  it.each([
+    ['split', { rangeVersion: 100 }],
+    ['merged into another', { rangeVersion: 100, regionId: 2 }],
+  ])('start over if the region is %s before a difference is confirmed', async (_, change) => {
     await using group = await started(5);
     await corrupt(group, IDS[0]);
     const nodes = nodesOf(group, () => Promise.resolve());
-    const epochs = new Set<number | undefined>();
     let snapshots = 0;
-    const send: DigestNodes['send'] = async (node, call, request) => {
+    const send: DigestNodes['send'] = async (node, call) => {
       if (call.kind === 'get' && ++snapshots === 2) await group.put('other', 'later');
-      if (call.kind === 'digest') epochs.add(request?.rangeVersion);
       const response = await nodes.send(node, call);
       if (snapshots < 2 || response?.result?.kind !== 'status') return response;
       const { status } = response.result;
-      const regions = status.regions.map((region) => ({ ...region, rangeVersion: 100 }));
+      const regions = status.regions.map((region) => ({ ...region, ...change }));
       return { ...response, result: { ...response.result, status: { ...status, regions } } };
     };
-    await differingStores(group, { ...nodes, send });
-    expect([snapshots, epochs.size]).toEqual([2, 1]);
+    await expect(differingStores(group, { ...nodes, send })).rejects.toMatchObject({
+      code: 'NOKV_EPOCH',
+    });
   });
 
   it('are refused for a time that is too long ago', async () => {

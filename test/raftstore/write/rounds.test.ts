@@ -18,7 +18,8 @@ const family = FAMILY_DEFAULT;
 /** Stores its input under the key that is its first byte. */
 const STORE_INPUT: Evaluator = {
   evaluate(input, rows) {
-    rows.write([{ ...put('', ''), key: input.subarray(0, 1), value: input }]);
+    const key = input.subarray(0, 1);
+    rows.write([{ type: 'put', family, key, value: input, ttlMs: 0, expiresAt: 0 }]);
     return { output: new Uint8Array(0), storedOutput: new Uint8Array(0), state: 'decided' };
   },
 };
@@ -142,10 +143,7 @@ const LEASE = { family: FAMILY_LOCK, key: Uint8Array.of(0x6c, 0xff, 0x6c) };
 const READS = [{ family, rows: { key: utf8('c') }, since: 0, expiresAt: 0 }];
 
 it.each<[string, Call]>([
-  [
-    'the renewal of a lock',
-    { ...PLAIN, conditions: [{ ...LEASE, kind: 'value', value: utf8('1') }] },
-  ],
+  ['the renewal of a lock', { ...PLAIN, conditions: [{ ...LEASE, value: utf8('1') }] }],
   ['a write that claims its rows', { ...PLAIN, holder: 5 }],
   ['a reservation', { kind: 'reserve', holder: 5, leaseMs: 1000, waitedMs: 0, reads: READS }],
 ])('%s does not wait for a round, and takes the waiting writes along', async (_name, call) => {
