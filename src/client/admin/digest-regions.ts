@@ -35,8 +35,9 @@ export interface DigestOptions {
 }
 
 export interface DigestNodes {
-  /** The nodes that answered when the comparison began, and those that did not. */
+  /** The nodes that answered when the comparison began. */
   readonly reachable: readonly string[];
+  /** The known nodes that did not answer at that time. */
   readonly silent: readonly string[];
   /** Returns undefined if the node does not answer. */
   send(node: string, call: Call, options?: RequestOptions): Promise<RpcResponse | undefined>;
@@ -223,7 +224,7 @@ class RegionReader {
 
   /**
    * Takes a snapshot of every region, and returns them in the order of the region ids.
-   * @throws NokvError NOKV_TIMEOUT if some keys have no leader; NOKV_EPOCH if the next region has merged with one that has a snapshot
+   * @throws NokvError NOKV_TIMEOUT if some keys have no leader; NOKV_EPOCH if a merge makes two snapshots overlap
    */
   async snapshotsOfAllKeys(): Promise<RegionSnapshot[]> {
     const snapshots: RegionSnapshot[] = [];
@@ -241,7 +242,7 @@ class RegionReader {
   /** @throws NokvError NOKV_TIMEOUT if the region has no leader; NOKV_EPOCH if it has been split or merged */
   async laterSnapshot({ region }: RegionSnapshot): Promise<RegionSnapshot> {
     const later = await this.#snapshotOfKey(region.start);
-    // Splits and merges raise the epoch version of every key that they move.
+    // Splits, merges and recoveries raise the epoch version of every key that they move.
     if (later.region.rangeVersion !== region.rangeVersion) throw regionsChanged();
     return later;
   }
@@ -257,7 +258,7 @@ class RegionReader {
       const snapshot = leader && (await this.#snapshotFrom(leader));
       if (snapshot !== undefined) return snapshot;
       this.#cluster = undefined;
-      // A request to a silent node may take a whole timeout, so it is sent only if the other nodes do not suffice.
+      // A request to a silent node may take a whole timeout, so silent nodes are probed only after fresh statuses have failed.
       if (!isCached) await this.#probeSilentNodes();
     }
     throw noLeader(key, regionId);
