@@ -17,8 +17,9 @@ import { PdUnavailable, type SharedSnapshots } from './shared-snapshots.js';
 
 /** A batch takes no further client beyond this many jobs, and no more than these of one client. */
 const BATCH_JOBS_MAX = 10_000;
-/** Later batches wait this long for a batch. */
-const PATIENCE_MS = 100;
+/** The bounds of the time for which later batches wait for a batch. */
+const PATIENCE_MS_MIN = 100;
+const PATIENCE_MS_MAX = 1_000;
 /** At cluster version 1 they wait for as long as PD is available, which is checked at this interval. */
 const PD_CHECK_MS = 1_000;
 /** A batch that waits for a lock is divided into at most this many, so that most of its clients get past the lock. */
@@ -40,6 +41,11 @@ export class Scheduler {
   readonly #ready = new Set<Caller>();
   /** The regions that have a batch in flight. SEVERAL_REGIONS stands for all of them. */
   readonly #busy = new Set<number>();
+  /**
+   * How long later batches wait for a batch. It follows the duration of the batches, because a batch is not slow if all are. With a fixed
+   * time, an overloaded gateway would start many small batches side by side, and their fixed costs would keep it overloaded.
+   */
+  #patienceMs = PATIENCE_MS_MIN;
   #arrivals = 0;
   #isDue = false;
 
@@ -128,20 +134,26 @@ export class Scheduler {
 
   /** Runs a batch, and resolves when later batches need not wait for it any longer. */
   async #runPatiently(jobs: readonly Job[]): Promise<void> {
-    const { calls, snapshots } = this.#host;
-    const { locksMet } = calls;
+    const { calls, snapshots, clock } = this.#host;
+    const [{ locksMet }, startMs] = [calls, clock.monotonicMs()];
     const batch = new Batch(this.#host, jobs);
-    const running = batch.run();
+    const running = batch.run().then(() => this.#adaptPatience(clock.monotonicMs() - startMs));
     // Without reservations, a slow batch would lose every conflict to the later ones.
     while (!calls.mayExecute) {
       if (await this.#endsWithin(PD_CHECK_MS, running)) return;
       await Promise.race([running, snapshots.next().catch(() => undefined)]);
       if (snapshots.isUnavailable) return;
     }
-    if ((await this.#endsWithin(PATIENCE_MS, running)) || calls.locksMet === locksMet) return;
+    if ((await this.#endsWithin(this.#patienceMs, running)) || calls.locksMet === locksMet) return;
     const parts = partsOf(batch.jobs);
     if (parts.length > 1 && batch.withdraw())
       for (const part of parts) void new Batch(this.#host, part).run();
+  }
+
+  /** A slow batch at most doubles the patience, and a fast one lowers it at once. */
+  #adaptPatience(batchMs: number): void {
+    const ms = Math.min(2 * batchMs, 2 * this.#patienceMs, PATIENCE_MS_MAX);
+    this.#patienceMs = Math.max(ms, PATIENCE_MS_MIN);
   }
 
   #endsWithin(ms: number, work: Promise<void>): Promise<boolean> {

@@ -136,3 +136,26 @@ it('fails a batch that loses every attempt for 10 seconds', async () => {
     outcome: 'none',
   });
 });
+
+it('keeps its batches large while all of them are slow, and isolates a slow one again afterwards', async () => {
+  const { world, increment, before } = await start();
+  let [writes, delayMs] = [0, 600];
+  before((kind) => (kind === 'write' && ++writes > 0 ? world.nap(delayMs) : undefined));
+  const runClients = (commands: number) =>
+    Promise.all(
+      Array.from({ length: 12 }, async (_, client) => {
+        await world.nap(50 * client);
+        for (let i = 0; i < commands; i++) await increment([`a${client}`, `z${client}`]);
+      }),
+    );
+  await world.settled(runClients(10));
+  expect(writes).toBeLessThan(35);
+  delayMs = 0;
+  await world.settled(increment(['a', 'z']));
+  delayMs = 5000;
+  const slow = increment(['a', 'z']);
+  await world.settled(world.nap(50));
+  delayMs = 0;
+  expect(await world.settled(increment(['b', 'y']), 300)).toBe(1);
+  await world.settled(slow);
+});
