@@ -44,6 +44,7 @@ import { FROZEN_PROBLEM } from './status/store-status.js';
 import type { ClockExchange } from './time/clock-exchange.js';
 import { forwardAllocation, forwardToPd } from './time/store-timestamps.js';
 import { toClusterTime, toWallTime } from './time/wall-times.js';
+import { withCommitTs } from './txn/commit.js';
 
 export interface RequestRouterHost {
   readonly clock: Clock;
@@ -254,7 +255,16 @@ export class RequestRouter {
   }
 
   /** `isGone` reports whether the caller has disconnected, so that a queued request can be dropped. */
-  async handle(received: Request, isGone: () => boolean): Promise<RpcResponse> {
+  handle(request: Request, isGone: () => boolean): Promise<RpcResponse> {
+    const { call } = request;
+    if (call.kind !== 'settle' || call.step !== 'commit-above')
+      return this.#handle(request, isGone);
+    return withCommitTs(this.#host.regions.timestamps, call).then((commit) =>
+      this.#handle({ ...request, call: commit }, isGone),
+    );
+  }
+
+  async #handle(received: Request, isGone: () => boolean): Promise<RpcResponse> {
     const { clock, regions, admin } = this.#host;
     // A status request for a given term goes through ReadIndex as an empty read, because a deposed leader may still believe that it leads.
     const isLeaderStatus = received.call.kind === 'status' && received.term !== 0;

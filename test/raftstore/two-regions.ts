@@ -7,7 +7,7 @@ import type { Call, Result, RpcResponse } from '../../src/rpc/messages/calls.js'
 import type { ReadSnapshot, RowOperation, Unchanged } from '../../src/rpc/messages/kv.js';
 import type { Pd, SafePoints, StoresReport } from '../../src/rpc/messages/pd.js';
 import type { NodeStatus } from '../../src/rpc/messages/status.js';
-import type { TransactionId } from '../../src/rpc/messages/txn.js';
+import type { ResolveStep, TransactionId } from '../../src/rpc/messages/txn.js';
 import type { OpenedStore } from '../../src/raftstore/lifecycle/open-store.js';
 import type { Peer } from '../../src/raftstore/peer.js';
 import { utf8 } from '../utf8.js';
@@ -205,7 +205,7 @@ export class TwoRegions {
   async settle(
     transaction: TransactionId,
     key: string,
-    step: 'commit' | 'roll-back' | 'ask' | 'extend',
+    step: ResolveStep,
     version = 0,
     isOverdue = false,
   ): Promise<string> {

@@ -48,4 +48,9 @@ export const ROUND_RULES: readonly KnownBug[] = [
     ['regions.ts', 'Math.max(commit, region.applied, log.offset)', 'Math.max(commit, log.offset)'],
     ['store-runs'],
   ),
+  without('a store takes the commitTs from the prewrites instead of from PD', 'cluster', [
+    'txn/commit.ts',
+    'commitTs: result.first }',
+    'commitTs: call.commitTs + 1 }',
+  ]),
 ];

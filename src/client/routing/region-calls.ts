@@ -9,7 +9,10 @@
 import type { Env } from '../../base/env.js';
 import { TimeoutError } from '../../base/errors.js';
 import type { Call, Result } from '../../rpc/messages/calls.js';
-import { CLUSTER_VERSION_OF_PROTOCOL_4 } from '../../rpc/messages/cluster-record.js';
+import {
+  CLUSTER_VERSION_OF_PROTOCOL_4,
+  CLUSTER_VERSION_OF_PROTOCOL_5,
+} from '../../rpc/messages/cluster-record.js';
 import { isBulkCall } from '../../rpc/messages/ingest.js';
 import {
   type GetCall,
@@ -72,6 +75,11 @@ export class RegionCalls {
   /** True if the cluster version allows reservations, and the stores lock the ranges that a prewrite clears. */
   get mayReserve(): boolean {
     return this.#nodes.record.version >= CLUSTER_VERSION_OF_PROTOCOL_4;
+  }
+
+  /** True if all stores know the step `commit-above`. */
+  get mayCommitAbove(): boolean {
+    return this.#nodes.record.version >= CLUSTER_VERSION_OF_PROTOCOL_5;
   }
 
   nowMs(): number {
@@ -238,7 +246,7 @@ export class RegionCalls {
         return resultOf('settle', await this.queue.run('commit', call, 0, regionId, endMs, sent));
       } catch (error) {
         if (!isStaleEpoch(error)) throw error;
-        if (sent.isInDoubt && step.step === 'commit') {
+        if (sent.isInDoubt && step.commitTs > 0) {
           this.env.simulation?.reach('commit in doubt meets a new epoch');
         }
         await this.refresh('commit', endMs, error);

@@ -22,7 +22,7 @@ import {
   prepareRanges,
 } from './range-write.js';
 import { routeOfOneKey, splitWrite, type Write, type WritePart } from './split-write.js';
-import { twoPhaseCommit, type TwoPhaseHost } from './two-phase-commit.js';
+import { type CommitStep, twoPhaseCommit, type TwoPhaseHost } from './two-phase-commit.js';
 import { WriteTurns } from './write-turn.js';
 
 export class ClusterWrites {
@@ -41,9 +41,10 @@ export class ClusterWrites {
       locks,
       sendTxnStep: (key, step, endMs) => regions.sendTxnStep(key, step, endMs),
       hasRangeLocks: () => regions.mayReserve,
-      commitPrimary: (id, commitTs, endMs) => this.#commitPrimary(id, commitTs, endMs),
+      mayCommitAbove: () => regions.mayCommitAbove,
+      commitPrimary: (id, commit, endMs) => this.#commitPrimary(id, commit, endMs),
       timestamp: (above, endMs) => regions.timestamps.next(above, endMs),
-      prewrite: async (transaction, part, { startTs = 0, holder }, endMs) => {
+      prewrite: async (transaction, part, { startTs = 0, holder }, endMs, sent) => {
         const { conditions, unchanged, clears, operations, route } = part;
         const write = {
           conditions,
@@ -54,7 +55,7 @@ export class ClusterWrites {
           ...(holder === undefined ? {} : { holder }),
         };
         const call = { kind: 'lock', transaction, ...write } as const;
-        return resultOf('lock', await queue.run('commit', call, 0, route.regionId, endMs));
+        return resultOf('lock', await queue.run('commit', call, 0, route.regionId, endMs, sent));
       },
       validate: async (part, unchanged, startTs, version, endMs) => {
         const call = { kind: 'validate', unchanged, startTs, commitTs: version } as const;
@@ -173,10 +174,10 @@ export class ClusterWrites {
    */
   async #commitPrimary(
     transaction: TransactionId,
-    commitTs: number,
+    commit: CommitStep,
     endMs: number,
   ): Promise<ResultOf<'settle'>> {
-    const step = { transaction, step: 'commit', commitTs, isExpired: false } as const;
+    const step = { transaction, isExpired: false, ...commit };
     const sent = new WriteAttempts();
     try {
       return await this.#regions.sendTxnStep(transaction.primary.key, step, endMs, sent);

@@ -7,6 +7,8 @@
  * 4. The client commits the primary key. The commit record that its region writes is the commit point of the transaction.
  * 5. The client commits the secondary locks in the background. Any call that meets a remaining lock resolves it.
  *
+ * If there is nothing to validate, the primary's store takes step 2 as a part of step 4, which saves a round trip.
+ *
  * Heartbeats keep the locks from expiring meanwhile. An attempt that fails before step 4 is rolled back, primary key first. If it
  * failed because of a slow PD or expired locks, a new attempt starts with a new startTs. After a lock or a reservation, the caller first
  * waits for its turn (write-turn.ts).
@@ -29,6 +31,7 @@ import {
   resolveRegion,
   type SendTxnStep,
 } from './lock-resolver.js';
+import { WriteAttempts } from '../routing/pending-call.js';
 import { type RetryEnv, RetryPause } from '../routing/retry-pause.js';
 import type { Write, WritePart } from './split-write.js';
 import { contendedKey } from './write-turn.js';
@@ -39,8 +42,10 @@ export interface TwoPhaseHost {
   readonly sendTxnStep: SendTxnStep;
   /** True if every store locks the ranges that a prewrite clears. Without those locks, inserts would starve a validated clear. */
   hasRangeLocks(): boolean;
+  /** True if the stores can get the commitTs themselves. */
+  mayCommitAbove(): boolean;
   /** Commits the primary key. @throws (rejects) an error with outcome `unknown` if any attempt may have reached the region */
-  commitPrimary(transaction: TransactionId, commitTs: number, endMs: number): Promise<Decision>;
+  commitPrimary(transaction: TransactionId, commit: CommitStep, endMs: number): Promise<Decision>;
   timestamp(above: number, endMs: number): Promise<number>;
   /** Prewrites the part of one region. @throws (rejects) NokvError NOKV_KEY_LOCKED; the errors of `CallQueue.run` */
   prewrite(
@@ -48,6 +53,7 @@ export interface TwoPhaseHost {
     part: WritePart,
     write: Pick<Write, 'startTs' | 'holder'>,
     endMs: number,
+    sent: WriteAttempts,
   ): Promise<PrewriteResponse>;
   /** Returns the index of the first read that has changed, or -1. @throws (rejects) the errors of `prewrite` */
   validate(
@@ -57,6 +63,12 @@ export interface TwoPhaseHost {
     commitTs: number,
     endMs: number,
   ): Promise<number>;
+}
+
+/** See `ResolveCall`. */
+export interface CommitStep {
+  readonly step: 'commit' | 'commit-above';
+  readonly commitTs: number;
 }
 
 export type PrewriteResponse = Extract<Result, { readonly kind: 'lock' }>;
@@ -89,8 +101,11 @@ export async function twoPhaseCommit(
   mayQueue = false,
 ): Promise<number> {
   const { primary, locking } = choosePrimary(parts);
+  let commitsAbove = host.mayCommitAbove() && !needsValidation(write);
   return commitWithRetries(host, endMs, startTs, (start, commitTsMs) => {
-    const plan = { write, parts, locking, commitTsMs, mayQueue };
+    const plan = { write, parts, locking, commitTsMs, mayQueue, commitsAbove };
+    // The primary's store may be the only one that cannot reach PD, so a later attempt gets its commitTs through any node.
+    commitsAbove = false;
     return new Commit(host, { startTs: start, primary }, plan, () => endMs);
   });
 }
@@ -112,6 +127,17 @@ export async function commitWithRetries(
     if (lockOf(retryAfter) === undefined) await pause.wait(retryAfter);
     else await host.locks.beforeRetry(retryAfter, pause, endMs);
   }
+}
+
+/** Returns a test for the reads whose rows the write does not lock. */
+function isUnlockedIn({ operations }: Write): (read: Unchanged) => boolean {
+  const written = new Set(operations.map(nameOf));
+  return ({ family, rows }) => !('key' in rows && written.has(nameOf({ family, key: rows.key })));
+}
+
+function needsValidation(write: Write): boolean {
+  const { unchanged = [], clears = [] } = write;
+  return clears.length > 0 || (unchanged.length > 0 && unchanged.some(isUnlockedIn(write)));
 }
 
 const SHORT_KEY_BYTES = 64;
@@ -144,6 +170,8 @@ export interface CommitPlan {
   readonly commitTsMs: number;
   /** If true, a lock ends the commit, as a reservation always does, and the caller waits for its turn. Otherwise it backs off. */
   readonly mayQueue?: boolean;
+  /** If true, the primary's store gets the commitTs. */
+  readonly commitsAbove?: boolean;
 }
 
 /** One attempt to commit, with its own startTs. large-commit.ts overrides the protected steps. */
@@ -153,6 +181,8 @@ export class Commit {
   readonly #plan: CommitPlan;
   /** Returns the deadline of the next request. */
   readonly #nextEndMs: () => number;
+  /** The parts that may hold locks. Only a refusal of every request that was sent proves that a part holds none. */
+  readonly #locked = new Set<WritePart>();
   #isOver = false;
 
   constructor(host: TwoPhaseHost, id: TransactionId, plan: CommitPlan, nextEndMs: () => number) {
@@ -170,7 +200,7 @@ export class Commit {
     this.#scheduleHeartbeat();
     try {
       const prepared = await this.#prepare();
-      if (typeof prepared === 'number') return await this.#commit(prepared);
+      if ('step' in prepared) return await this.#commit(prepared);
       return await this.#abort(prepared);
     } catch (error) {
       if (error instanceof NokvError && error.outcome === 'unknown') throw error;
@@ -193,14 +223,15 @@ export class Commit {
     return error instanceof ConflictError && isBlind && contendedKey(error) === undefined;
   }
 
-  /** Runs all steps before the commit point. Returns the commitTs, or the reason why the attempt ends here. */
-  async #prepare(): Promise<number | Attempt> {
+  /** Runs all steps before the commit point. Returns the step that commits, or the reason why the attempt ends here. */
+  async #prepare(): Promise<CommitStep | Attempt> {
     const { failpoints } = this.#host.env;
     failpoints?.hit('before-prewrite', this.#id.primary.key);
     const versions = await this.prewriteAll();
     if ('unmet' in versions) return versions;
     failpoints?.hit('after-prewrite', this.#id.primary.key);
     const highest = versions.reduce((a, b) => Math.max(a, b), 0);
+    if (this.#plan.commitsAbove === true) return { step: 'commit-above', commitTs: highest };
     const patienceMs = this.#host.env.clock.monotonicMs() + this.#plan.commitTsMs;
     let commitTs: number;
     try {
@@ -211,7 +242,7 @@ export class Commit {
     }
     const unmet = await this.validateAll(commitTs);
     if (unmet >= 0) return { unmet };
-    if (await this.#areClearsComplete(versions, commitTs)) return commitTs;
+    if (await this.#areClearsComplete(versions, commitTs)) return { step: 'commit', commitTs };
     return { retryAfter: new Error('another write inserted a row into a range that is cleared') };
   }
 
@@ -258,10 +289,14 @@ export class Commit {
   protected async prewrite(part: WritePart): Promise<PrewriteResponse> {
     const [host, endMs] = [this.#host, this.#endMs];
     const pause = new RetryPause(host.env, 'commit', endMs);
+    const sent = new WriteAttempts();
     for (let isFirst = true; ; isFirst = false) {
       try {
-        return await host.prewrite(this.#id, part, this.#plan.write, endMs);
+        const response = await host.prewrite(this.#id, part, this.#plan.write, endMs, sent);
+        if (response.unmet < 0 || sent.isInDoubt) this.#locked.add(part);
+        return response;
       } catch (error) {
+        if (sent.isInDoubt) this.#locked.add(part);
         const lock = lockOf(error);
         if (lock === undefined) throw error;
         if (this.#plan.mayQueue === true)
@@ -275,11 +310,9 @@ export class Commit {
 
   /** Checks that the rows that were read but not locked are unchanged at commitTs. Returns the index of a changed read, or -1. */
   protected async validateAll(commitTs: number): Promise<number> {
-    const written = new Set(this.#plan.write.operations.map(nameOf));
-    const isWritten = ({ family, rows }: Unchanged): boolean =>
-      'key' in rows && written.has(nameOf({ family, key: rows.key }));
+    const isUnlocked = isUnlockedIn(this.#plan.write);
     const checks = this.#plan.parts.map(async (part) => {
-      const reads = part.unchanged.filter((read) => !isWritten(read));
+      const reads = part.unchanged.filter(isUnlocked);
       const changed = reads.length === 0 ? undefined : await this.changed(part, reads, commitTs);
       if (changed === undefined) return -1;
       return part.indexes[part.conditions.length + part.unchanged.indexOf(changed)] as number;
@@ -312,16 +345,16 @@ export class Commit {
     }
   }
 
-  async #commit(commitTs: number): Promise<Attempt> {
+  async #commit(commit: CommitStep): Promise<Attempt> {
     const { failpoints } = this.#host.env;
     failpoints?.hit('before-commit', this.#id.primary.key);
-    const decision = await this.#host.commitPrimary(this.#id, commitTs, this.#endMs);
+    const decision = await this.#host.commitPrimary(this.#id, commit, this.#endMs);
     failpoints?.hit('after-commit', this.#id.primary.key);
     await this.resolveLocks(decision);
     if (decision.state === 'committed') return { unmet: -1 };
     return {
       retryAfter: new Error(
-        'another client rolled the transaction back because its locks had expired',
+        'the transaction was rolled back, because its locks had expired or PD did not answer',
       ),
     };
   }
@@ -342,6 +375,7 @@ export class Commit {
    * locks that are left.
    */
   async #rollBack(): Promise<void> {
+    if (this.#locked.size === 0) return;
     const step = {
       transaction: this.#id,
       step: 'roll-back',
@@ -358,7 +392,8 @@ export class Commit {
    * rejects.
    */
   protected async resolveLocks(decision: Decision): Promise<void> {
-    for (const part of this.#plan.locking.slice(1)) void this.resolveRegion(keyIn(part), decision);
+    for (const part of this.#plan.locking.slice(1))
+      if (this.#locked.has(part)) void this.resolveRegion(keyIn(part), decision);
     if (decision.hasMore === true) await this.resolveRegion(this.#id.primary.key, decision);
   }
 

@@ -7,7 +7,7 @@
  * 2. Prewrite. Each region checks the conditions of the write and locks its keys. A lock holds the new value and names the primary
  *    key.
  * 3. Heartbeat (heartbeat.ts). While a slow transaction is alive, the client extends the lock on the primary key.
- * 4. Commit (commit.ts). The client gets commitTs from PD and commits the primary key. The primary's region writes a commit record,
+ * 4. Commit (commit.ts). The primary key is committed at a commitTs from PD. The primary's region writes a commit record,
  *    and that single entry decides the transaction. The client then commits the other regions, or rolls all of them back
  *    (rollback.ts).
  * 5. A client that runs into a lock checks the status of the transaction at the primary key (check-txn-status.ts), which rolls the

@@ -50,13 +50,13 @@ import { checkTxnStatus } from '../txn/check-txn-status.js';
 import { commit } from '../txn/commit.js';
 import { heartbeat } from '../txn/heartbeat.js';
 import type { TxnLimits } from '../txn/limits.js';
-import type { LockView } from '../txn/lock-view.js';
+import { keyLocked, type LockView } from '../txn/lock-view.js';
 import { prewrite, timestampRefused } from '../txn/prewrite.js';
 import type { TxnContext } from '../txn/resolve-lock.js';
 import { rollback } from '../txn/rollback.js';
 import type { DeduplicationTable } from './deduplication.js';
 import type { Proposals, Waiter } from './proposals.js';
-import { type Reservations, rowsOf } from './reservations.js';
+import { holderOfLocks, type Reservations, rowsOf } from './reservations.js';
 import { addAll, rowSetOf, spanOf } from './row-set.js';
 import type { TimestampAssigner } from './timestamp-assignment.js';
 import type { EntryDraft, Write, WriteEvaluator } from './write-evaluator.js';
@@ -140,6 +140,8 @@ export class RequestEvaluator {
     if (call.kind === 'lock' || call.kind === 'settle') {
       const { txnLimits: limits } = this.#host;
       const result = evaluateTxnStep({ db, locks, writes, region, draft, limits }, call);
+      if (result.kind === 'settle' && result.state !== 'open')
+        this.#release(holderOfLocks(call.transaction.startTs));
       return { client: 0, number: 0, unmet: -1, untilMs, reply: found(result), resolve };
     }
     if (call.kind !== 'write')
@@ -269,7 +271,12 @@ export class RequestEvaluator {
     const operations = call.reads.flatMap(({ family, rows }) =>
       'key' in rows ? [{ type: 'del', family, key: rows.key } as const] : [],
     );
-    writes.checkLocks({ conditions: [], unchanged: call.reads, operations }, draft, 0);
+    const lock = writes.findLock({ conditions: [], unchanged: call.reads, operations }, draft, 0);
+    if (lock !== undefined) {
+      if (this.#reservations.waitForLock(write, call.holder, lock.start, clock.monotonicMs()))
+        return 'queued';
+      throw keyLocked(lock, draft.timeMs);
+    }
     this.#reservations.answer(call.holder);
     const waiter = { client: 0, number: 0, unmet: -1, untilMs, reply: written(-1), resolve };
     if (draft.operations.length > 0) return waiter;
@@ -393,6 +400,7 @@ function evaluateTxnStep(given: TxnContext, call: PrewriteCall | ResolveCall): R
   checkKeyInRegion(context.region, call.key);
   switch (call.step) {
     case 'commit':
+    case 'commit-above':
       return commit(context, call);
     case 'roll-back':
       return rollback(context, call);

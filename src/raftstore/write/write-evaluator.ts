@@ -218,26 +218,32 @@ export class WriteEvaluator {
    * NOKV_KEY_LOCKED
    */
   checkLocks(call: Write, draft: EntryDraft, own: number): void {
+    const lock = this.findLock(call, draft, own);
+    if (lock !== undefined) throw keyLocked(lock, draft.timeMs);
+  }
+
+  /** Returns the lock for which `checkLocks` would throw. */
+  findLock(call: Write, draft: EntryDraft, own: number): HeldLock | undefined {
     const { changes, timeMs } = draft;
     const rangeLock = this.#locks.ranges.find(call.operations, own, timeMs);
-    if (rangeLock !== undefined) throw keyLocked(rangeLock, timeMs);
-    if (this.#locks.isEmpty(changes)) return;
-    const check = (lock: HeldLock | undefined): void => {
-      if (lock !== undefined && lock.start !== own) throw keyLocked(lock, timeMs);
-    };
+    if (rangeLock !== undefined || this.#locks.isEmpty(changes)) return rangeLock;
     const others = new RowIndex(() => this.#locks.ofOthers(changes, own, rangesOf(call)));
-    for (const row of [...call.conditions, ...call.operations]) check(this.#locks.on(row, changes));
-    for (const read of call.unchanged ?? []) {
-      const { family, rows } = read;
-      if ('key' in rows) check(this.#locks.on({ family, key: rows.key }, changes));
-      else
-        check(
-          others.findChange(read, ({ key, putExpiresAt }) =>
+    const lockOnRow = (row: RowKey): HeldLock | undefined => {
+      const lock = this.#locks.on(row, changes);
+      return lock?.start === own ? undefined : lock;
+    };
+    const lockOnRead = (read: Unchanged): HeldLock | undefined =>
+      'key' in read.rows
+        ? lockOnRow({ family: read.family, key: read.rows.key })
+        : others.findChange(read, ({ key, putExpiresAt }) =>
             this.#reader.isUpdate(read, key, putExpiresAt, timeMs),
-          ),
-        );
-    }
-    for (const range of call.clears ?? []) check(others.find(range));
+          );
+    let lock: HeldLock | undefined;
+    for (const row of call.conditions) lock ??= lockOnRow(row);
+    for (const row of call.operations) lock ??= lockOnRow(row);
+    for (const read of call.unchanged ?? []) lock ??= lockOnRead(read);
+    for (const range of call.clears ?? []) lock ??= others.find(range);
+    return lock;
   }
 
   /** Returns the index of the first condition that fails, or -1. The reads of the read set are numbered after the conditions. */

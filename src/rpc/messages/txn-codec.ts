@@ -16,7 +16,13 @@ import {
 import type { ResolveStep, TransactionId, TxnCall, TxnResult, TxnStatusResult } from './txn.js';
 
 /** In these lists, the index is the value on the wire. */
-const SETTLE_STEPS: readonly ResolveStep[] = ['commit', 'roll-back', 'ask', 'extend'];
+const SETTLE_STEPS: readonly ResolveStep[] = [
+  'commit',
+  'roll-back',
+  'ask',
+  'extend',
+  'commit-above',
+];
 const TRANSACTION_STATES = ['open', 'committed', 'rolled-back'] as const;
 /** The states with locks that remain. They follow the other states on the wire. */
 const PARTIAL_STATES = ['committed', 'rolled-back'] as const;

@@ -43,10 +43,13 @@ export interface PrewriteResult {
 /**
  * A step after the prewrite. The primary's region decides the outcome exactly once, and the other regions follow that decision.
  *
- *   commit     turns the locks into rows at the commitTs
- *   roll-back  removes the locks
- *   ask        checks the transaction status, and rolls back a transaction whose locks have expired; for the primary's region only
- *   extend     is the heartbeat that keeps the locks from expiring; for the primary's region only
+ *   commit        turns the locks into rows at the commitTs
+ *   roll-back     removes the locks
+ *   ask           checks the transaction status, and rolls back a transaction whose locks have expired
+ *   extend        is the heartbeat that keeps the locks from expiring
+ *   commit-above  lets the store get the commitTs from PD, and rolls back if PD gives none; it needs cluster version 3
+ *
+ * The last three steps are for the primary's region only.
  */
 export interface ResolveCall {
   readonly kind: 'settle';
@@ -54,7 +57,10 @@ export interface ResolveCall {
   /** A key of the intended region. A region that no longer contains the key refuses the call, because it may lack some of the locks. */
   readonly key: Uint8Array;
   readonly step: ResolveStep;
-  /** For `commit`, the commitTs, which was allocated after all prewrites had succeeded. Otherwise 0. */
+  /**
+   * For `commit`, the commitTs, which was allocated after all prewrites had succeeded. For `commit-above`, the highest version of the
+   * prewrites. Otherwise 0.
+   */
   readonly commitTs: number;
   /**
    * For `ask`: a secondary lock has expired. If the primary lock is missing, the region records a rollback, so that a late
@@ -63,7 +69,7 @@ export interface ResolveCall {
   readonly isExpired: boolean;
 }
 
-export type ResolveStep = 'commit' | 'roll-back' | 'ask' | 'extend';
+export type ResolveStep = 'commit' | 'roll-back' | 'ask' | 'extend' | 'commit-above';
 
 /** `open` means that the outcome has not been decided. */
 export type TransactionState = 'open' | 'committed' | 'rolled-back';

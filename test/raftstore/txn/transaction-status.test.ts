@@ -32,19 +32,73 @@ it('rolls back a transaction whose commitTs is not above its startTs', async () 
   expect(await two.read('a')).toBe('old');
 });
 
-it('does not report a rollback for a commit whose record is compacted away', async () => {
-  await using two = await new TwoRegions(2).start();
+it.each(['commit', 'commit-above'] as const)(
+  'does not report a rollback for a %s whose record is compacted away',
+  async (name) => {
+    await using two = await new TwoRegions(2).start();
+    const transaction = two.transaction(await two.timestamp(), 'a');
+    await two.lock(transaction, 'a', 'new');
+    const version = await two.timestamp();
+    await two.settle(transaction, 'a', 'commit', version);
+    await passSafePoint(two);
+    // A late status check must not leave a rollback record either.
+    await two.settle(transaction, 'a', 'ask', 0, true);
+    two.pd.isAway = true;
+    const step = { key: utf8('a'), step: name, commitTs: version, isExpired: false } as const;
+    const { outcome, failure } = await two.ask('a', { kind: 'settle', transaction, ...step });
+    expect([outcome, failure?.code, await two.read('a')]).toEqual([
+      'unknown',
+      'NOKV_TIMEOUT',
+      'new',
+    ]);
+  },
+);
+
+it('commits above the given version, and answers a repeated request with the same commitTs', async () => {
+  await using two = await new TwoRegions(1).start();
   const transaction = two.transaction(await two.timestamp(), 'a');
   await two.lock(transaction, 'a', 'new');
-  const version = await two.timestamp();
-  await two.settle(transaction, 'a', 'commit', version);
-  await passSafePoint(two);
-  // A late status check must not leave a rollback record either.
-  await two.settle(transaction, 'a', 'ask', 0, true);
-  const step = { key: utf8('a'), step: 'commit', commitTs: version, isExpired: false } as const;
-  const { outcome, failure } = await two.ask('a', { kind: 'settle', transaction, ...step });
-  expect([outcome, failure?.code, await two.read('a')]).toEqual(['unknown', 'NOKV_TIMEOUT', 'new']);
+  const above = timestampOf(two.group.clock.nowMs() + 2000);
+  const step = { key: utf8('a'), step: 'commit-above', commitTs: above, isExpired: false } as const;
+  const send = async () => (await two.ask('a', { kind: 'settle', transaction, ...step })).result;
+  const first = await send();
+  expect(first).toMatchObject({ state: 'committed' });
+  expect([await two.read('a', above), await two.read('a')]).toEqual(['-', 'new']);
+  expect(await send()).toEqual(first);
+  two.pd.isAway = true;
+  expect(await send()).toEqual(first);
 });
+
+it('rolls back if PD gives no commitTs, so that reads can continue', async () => {
+  await using two = await new TwoRegions(1).start();
+  const id = two.transaction(await two.timestamp(), 'a');
+  await two.lock(id, 'a', 'new');
+  two.pd.isAway = true;
+  expect(await two.settle(id, 'a', 'commit-above', id.startTs + 1)).toBe('rolled-back');
+  expect(await two.read('a')).toBe('-');
+  two.pd.isAway = false;
+  expect(await two.settle(id, 'a', 'commit-above', id.startTs + 1)).toBe('rolled-back');
+});
+
+it.each(['commit', 'roll-back', 'nothing'] as const)(
+  'keeps a reservation waiting for a lock, after which comes %s',
+  async (step) => {
+    await using two = await new TwoRegions(1).start();
+    const id = two.transaction(await two.timestamp(), 'a');
+    await two.lock(id, 'a', 'new');
+    const commitTs = await two.timestamp();
+    const reads = [{ family: FAMILY_DEFAULT, rows: { key: utf8('a') }, since: 0, expiresAt: 0 }];
+    const call = { kind: 'reserve', holder: 5, leaseMs: 1000, waitedMs: 0, reads } as const;
+    const reserving = two.group.ask(two.group.leader(1)!, call);
+    for (let i = 0; i < 50; i++) await two.group.clock.nextTurn();
+    if (step !== 'nothing') await two.settle(id, 'a', step, step === 'commit' ? commitTs : 0);
+    const { result, failure } = await two.group.settled(reserving);
+    expect(failure?.code ?? result).toEqual(
+      step === 'nothing' ? 'NOKV_KEY_LOCKED' : { kind: 'write', unmet: -1 },
+    );
+    expect(two.isLocked('a')).toBe(step === 'nothing');
+  },
+);
 
 it('treats a read from below the safe point as changed, because a delete may have been dropped', async () => {
   await using two = await new TwoRegions(3).start();
