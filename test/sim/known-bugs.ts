@@ -39,6 +39,13 @@ const REFUSE_VALID_TIMESTAMPS = edit(
     'timestamps?.isPlausible(timestamp, 0) === false',
 );
 
+/** The client gets every commitTs itself, as it does below cluster version 3. */
+const NO_COMMIT_ABOVE = edit(
+  'client/txn/two-phase-commit.ts',
+  'host.mayCommitAbove() &&',
+  'false &&',
+);
+
 /** A conflict reaches the caller although an earlier attempt may have committed. */
 const REPORT_CONFLICTS_IN_DOUBT = edit(
   'client/routing/pending-call.ts',
@@ -220,6 +227,7 @@ export const KNOWN_BUGS: readonly KnownBug[] = [
     name: 'a transaction runs twice when the stores restart before PD',
     breaks: ['outcomes', 'transactions'],
     edits: [
+      NO_COMMIT_ABOVE,
       REFUSE_VALID_TIMESTAMPS,
       REPORT_CONFLICTS_IN_DOUBT,
       edit('engine/txn/attempts.ts', NO_RETRY_IN_DOUBT, ''),
@@ -229,6 +237,7 @@ export const KNOWN_BUGS: readonly KnownBug[] = [
     name: 'a MULTI runs twice when the stores restart before PD',
     breaks: ['outcomes'],
     edits: [
+      NO_COMMIT_ABOVE,
       REFUSE_VALID_TIMESTAMPS,
       REPORT_CONFLICTS_IN_DOUBT,
       // `db.transaction()` stays correct, so that only the Redis workload can find this bug.
