@@ -27,6 +27,7 @@ import { runScrub, type ScrubJob } from './scrub/scrub-job.js';
 import { BuilderMemory } from './sst/builder-memory.js';
 import { LZ4 } from './sst/codec.js';
 import { PrefixRules } from './sst/prefix-rules.js';
+import { RecentIndexes } from './sst/recent-indexes.js';
 import { TableBuilder } from './sst/table-builder.js';
 import { TableReader } from './sst/table-reader.js';
 
@@ -65,6 +66,7 @@ class JobMemory {
   /** A cache of size 0, used only for its buffer pool. Jobs bypass the real block cache, which belongs to the main thread. */
   readonly cache = new BlockCache(0);
   readonly builder = new BuilderMemory();
+  readonly indexes = new RecentIndexes();
 }
 
 function startIn(memory: JobMemory, job: Job, outer: JobEnv): Generator<void, unknown, void> {
@@ -126,7 +128,10 @@ function seekingAccess(env: JobEnv, memory: JobMemory): TableAccess {
       const reader = TableReader.open(env.fs, path, meta, memory.cache);
       const options = { readaheadBytes: READAHEAD_BYTES_MAX, fillCache: false };
       return {
-        newCursor: () => reader.newCursor({ ...options, expectedBytes: Infinity }),
+        newCursor: () => {
+          if (reader.indexBytes === 0) memory.indexes.load(reader);
+          return reader.newCursor({ ...options, expectedBytes: Infinity });
+        },
         rangeTombstones: () => reader.rangeTombstones(),
         close: () => {
           reader.close();

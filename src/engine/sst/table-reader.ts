@@ -72,9 +72,9 @@ export interface TablePartBytes {
 
 /**
  * An index and a filter in one buffer, index first. The reader and each of its cursors hold a reference, and the buffer is reused
- * for another table after the last release. Only cursors may keep it beyond a single call.
+ * for another table after the last release. Only cursors and `RecentIndexes` may keep it beyond a single call.
  */
-class LoadedIndex implements HeldIndex {
+export class LoadedIndex implements HeldIndex {
   readonly blocks: BlockIndex;
   readonly filter: Uint8Array;
   readonly filterLines: number;
@@ -428,6 +428,20 @@ export class TableReader {
     return verifyTable(this.#file, this.#footer, this.meta, this.#cache.buffers, onProgress);
   }
 
+  /** Returns the index and the filter, which outlive this reader until the caller releases them. */
+  holdIndex(): LoadedIndex {
+    const loaded = this.#loaded ?? this.#load();
+    loaded.hold();
+    return loaded;
+  }
+
+  /** Uses what `holdIndex` has returned for the same table, instead of loading it again. */
+  adoptIndex(loaded: LoadedIndex): void {
+    assert(this.#loaded === undefined, 'table reader: has no index yet');
+    loaded.hold();
+    this.#use(loaded);
+  }
+
   /** Forgets index and filter; the next use reads them again. Cursors keep what they have. */
   dropIndex(): void {
     const loaded = this.#loaded;
@@ -471,8 +485,11 @@ export class TableReader {
     );
     const filterBytes = new Uint8Array(memory, blocks.bytes, filterLength);
     this.#loadFilter(filterBytes);
-    const loaded = new LoadedIndex(blocks, filterBytes, memory, lender);
-    if (this.#owner.id === -1) this.#cache.attach(this.#owner, blockCount);
+    return this.#use(new LoadedIndex(blocks, filterBytes, memory, lender));
+  }
+
+  #use(loaded: LoadedIndex): LoadedIndex {
+    if (this.#owner.id === -1) this.#cache.attach(this.#owner, this.#footer.blockCount);
     this.#loaded = loaded;
     this.indexBudget?.indexLoaded(this);
     return loaded;
