@@ -88,7 +88,7 @@ const NO_USERS = refused('NOKV_INVALID', 'Cannot manage users: the cluster has n
   hint: 'Start all nodes with --secret-file; see docs/operations/security.md',
 });
 
-function newHandlers(host: RequestRouterHost): Handlers {
+function newHandlers(host: RequestRouterHost, router: RequestRouter): Handlers {
   const { clock, transport, regions, admin, clockExchange } = host;
 
   /** Wraps a handler that needs a running store and a peer. */
@@ -139,7 +139,7 @@ function newHandlers(host: RequestRouterHost): Handlers {
     backup: throughRaft,
     changes: throughRaft,
     ...writeHandlers(host, throughRaft),
-    settle: throughRaft,
+    settle: settleHandler(host, router, throughRaft),
     validate: throughRaft,
     ...executionHandlers(host, throughRaft),
     ...ingestHandlers(host, throughRaft),
@@ -202,6 +202,23 @@ function writeHandlers(
   return { write: handler, lock: handler };
 }
 
+/** A leader gets the commitTs of a `commit-above` that has passed all checks, and then handles the request again. */
+function settleHandler(
+  { regions }: RequestRouterHost,
+  router: RequestRouter,
+  throughRaft: Handler<Call>,
+): Handlers['settle'] {
+  return (call, request, peer) => {
+    const outcome = throughRaft(call, request, peer);
+    const needsCommitTs = call.step === 'commit-above' && call.commitTs > 0;
+    if (!needsCommitTs || outcome !== ENQUEUE || peer?.isLeader !== true) return outcome;
+    // The decision releases locks, so it is recorded even if the caller has left during the wait for PD.
+    return withCommitTs(regions.timestamps, call).then((commit) =>
+      router.handle({ ...request, call: commit }, () => false),
+    );
+  };
+}
+
 /** The requests whose entries an older replica could not apply. */
 function ingestHandlers(
   { regions }: RequestRouterHost,
@@ -251,20 +268,11 @@ export class RequestRouter {
 
   constructor(host: RequestRouterHost) {
     this.#host = host;
-    this.#handlers = newHandlers(host);
+    this.#handlers = newHandlers(host, this);
   }
 
   /** `isGone` reports whether the caller has disconnected, so that a queued request can be dropped. */
-  handle(request: Request, isGone: () => boolean): Promise<RpcResponse> {
-    const { call } = request;
-    if (call.kind !== 'settle' || call.step !== 'commit-above')
-      return this.#handle(request, isGone);
-    return withCommitTs(this.#host.regions.timestamps, call).then((commit) =>
-      this.#handle({ ...request, call: commit }, isGone),
-    );
-  }
-
-  async #handle(received: Request, isGone: () => boolean): Promise<RpcResponse> {
+  async handle(received: Request, isGone: () => boolean): Promise<RpcResponse> {
     const { clock, regions, admin } = this.#host;
     // A status request for a given term goes through ReadIndex as an empty read, because a deposed leader may still believe that it leads.
     const isLeaderStatus = received.call.kind === 'status' && received.term !== 0;

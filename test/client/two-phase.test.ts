@@ -85,6 +85,16 @@ describe('a commit over two regions', () => {
     expect(steps[0]).toBe(first);
   });
 
+  it('gets its commitTs itself shortly before its deadline', async () => {
+    await using two = await new TwoRegions(1).start();
+    await two.write('a', 'old');
+    await two.write('z', 'old');
+    const { host, steps } = hostOf(two);
+    await twoPhaseCommit(host, WRITE, PARTS, two.group.clock.monotonicMs() + 900, 0);
+    await two.group.until(() => !two.isLocked('z'));
+    expect(steps[0]).toBe('commit a');
+  });
+
   it("succeeds if only the primary's store gets no timestamp", async () => {
     await using two = await new TwoRegions(1).start();
     const { host, steps } = hostOf(two);

@@ -50,7 +50,7 @@ export const ROUND_RULES: readonly KnownBug[] = [
   ),
   without('a store takes the commitTs from the prewrites instead of from PD', 'cluster', [
     'txn/commit.ts',
-    'commitTs: result.first }',
-    'commitTs: call.commitTs + 1 }',
+    'call.step, commitTs };',
+    'call.step, commitTs: commitTs && call.commitTs + 1 };',
   ]),
 ];

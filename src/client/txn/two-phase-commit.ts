@@ -7,7 +7,8 @@
  * 4. The client commits the primary key. The commit record that its region writes is the commit point of the transaction.
  * 5. The client commits the secondary locks in the background. Any call that meets a remaining lock resolves it.
  *
- * If there is nothing to validate, the primary's store takes step 2 as a part of step 4, which saves a round trip.
+ * If there is nothing to validate, the primary's store gets the commitTs when it receives the commit, which saves a round trip. That store
+ * records a rollback if PD does not answer.
  *
  * Heartbeats keep the locks from expiring meanwhile. An attempt that fails before step 4 is rolled back, primary key first. If it
  * failed because of a slow PD or expired locks, a new attempt starts with a new startTs. After a lock or a reservation, the caller first
@@ -65,7 +66,7 @@ export interface TwoPhaseHost {
   ): Promise<number>;
 }
 
-/** See `ResolveCall`. */
+/** The fields of the `ResolveCall` that commits the primary key. */
 export interface CommitStep {
   readonly step: 'commit' | 'commit-above';
   readonly commitTs: number;
@@ -231,8 +232,10 @@ export class Commit {
     if ('unmet' in versions) return versions;
     failpoints?.hit('after-prewrite', this.#id.primary.key);
     const highest = versions.reduce((a, b) => Math.max(a, b), 0);
-    if (this.#plan.commitsAbove === true) return { step: 'commit-above', commitTs: highest };
     const patienceMs = this.#host.env.clock.monotonicMs() + this.#plan.commitTsMs;
+    // If the deadline could pass while the store waits for PD, an outage of PD would make the outcome unknown.
+    if (this.#plan.commitsAbove === true && patienceMs <= this.#endMs)
+      return { step: 'commit-above', commitTs: highest };
     let commitTs: number;
     try {
       commitTs = await this.#host.timestamp(highest, Math.min(this.#endMs, patienceMs));
@@ -290,6 +293,8 @@ export class Commit {
     const [host, endMs] = [this.#host, this.#endMs];
     const pause = new RetryPause(host.env, 'commit', endMs);
     const sent = new WriteAttempts();
+    // A leader locks a cleared range before the prewrite is replicated, so that lock can outlast a refusal.
+    if (part.clears.length > 0) this.#locked.add(part);
     for (let isFirst = true; ; isFirst = false) {
       try {
         const response = await host.prewrite(this.#id, part, this.#plan.write, endMs, sent);

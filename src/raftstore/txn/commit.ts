@@ -1,7 +1,7 @@
 /** Commit, the second phase of a transaction across regions. See prewrite.ts for the whole protocol. */
 import { TimeoutError } from '../../base/errors.js';
 import type { ResolveCall } from '../../rpc/messages/txn.js';
-import { forwardAllocation, type StoreTimestamps } from '../time/store-timestamps.js';
+import type { StoreTimestamps } from '../time/store-timestamps.js';
 import { containsKey } from '../../base/key-range.js';
 import {
   decide,
@@ -16,17 +16,15 @@ import {
  * Turns the step `commit-above` into a commit. The client sends it when all prewrites have succeeded, so a timestamp that PD issues now is
  * above that of every read which has not met the locks. If the request is repeated, the first commit record stands.
  *
- * Without a timestamp, the step gets the commitTs 0, with which `commit` records a rollback. The locks would otherwise block reads during
- * an outage of PD. The step `roll-back` would be wrong here, because it reports a rollback if an earlier commit record has expired.
+ * If PD gives no timestamp, the step stays `commit-above` and gets the commitTs 0, for which `commit` records a rollback. The locks would
+ * otherwise block reads during the outage. The step `roll-back` would be wrong, because it takes an expired commit record for none.
  */
 export async function withCommitTs(
   timestamps: StoreTimestamps | undefined,
   call: ResolveCall,
 ): Promise<ResolveCall> {
-  const allocation = { kind: 'timestamp', count: 1, above: call.commitTs, oldest: 0 } as const;
-  const { result } = await forwardAllocation(timestamps, allocation);
-  if (result?.kind !== 'numbers') return { ...call, commitTs: 0 };
-  return { ...call, step: 'commit', commitTs: result.first };
+  const commitTs = (await timestamps?.next(1, call.commitTs)) ?? 0;
+  return { ...call, step: commitTs > 0 ? 'commit' : call.step, commitTs };
 }
 
 /**

@@ -51,12 +51,12 @@ import { commit } from '../txn/commit.js';
 import { heartbeat } from '../txn/heartbeat.js';
 import type { TxnLimits } from '../txn/limits.js';
 import { keyLocked, type LockView } from '../txn/lock-view.js';
-import { prewrite, timestampRefused } from '../txn/prewrite.js';
+import { LOCK_TTL_MS, prewrite, timestampRefused } from '../txn/prewrite.js';
 import type { TxnContext } from '../txn/resolve-lock.js';
 import { rollback } from '../txn/rollback.js';
 import type { DeduplicationTable } from './deduplication.js';
 import type { Proposals, Waiter } from './proposals.js';
-import { holderOfLocks, type Reservations, rowsOf } from './reservations.js';
+import { holderOfLocks, LOCK_WAIT_MS, type Reservations, rowsOf } from './reservations.js';
 import { addAll, rowSetOf, spanOf } from './row-set.js';
 import type { TimestampAssigner } from './timestamp-assignment.js';
 import type { EntryDraft, Write, WriteEvaluator } from './write-evaluator.js';
@@ -273,9 +273,10 @@ export class RequestEvaluator {
     );
     const lock = writes.findLock({ conditions: [], unchanged: call.reads, operations }, draft, 0);
     if (lock !== undefined) {
-      if (this.#reservations.waitForLock(write, call.holder, lock.start, clock.monotonicMs()))
-        return 'queued';
-      throw keyLocked(lock, draft.timeMs);
+      const ageMs = draft.timeMs - (lock.untilMs - LOCK_TTL_MS);
+      if (ageMs >= LOCK_WAIT_MS) throw keyLocked(lock, draft.timeMs);
+      this.#reservations.waitForLock(write, call.holder, lock.start, clock.monotonicMs());
+      return 'queued';
     }
     this.#reservations.answer(call.holder);
     const waiter = { client: 0, number: 0, unmet: -1, untilMs, reply: written(-1), resolve };

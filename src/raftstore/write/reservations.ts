@@ -7,7 +7,7 @@
  * - Waiting reservations are granted oldest first. A caller states its age, so it keeps its place across requests and leaders.
  * - A waiting request keeps younger reservations off all its rows. It would otherwise starve between two busy rows.
  * - A waiting write counts as older than every reservation. It therefore waits for the current holders only, and not for a whole line.
- * - A holder whose rows are locked waits here for the end of that transaction, but only briefly, because its client may have died.
+ * - A holder waits here for a recent lock on its rows. An older lock may belong to a dead client, so the holder has to resolve it.
  * - A plain write that waits for a lock needs no turn of its own. It only *claims* its rows, which keeps new locks off them.
  *
  * A reservation is only advice. It exists in the leader's memory, a leader change or a split loses it, and the commit of its holder is
@@ -34,8 +34,6 @@ interface Reservation {
   untilMs: number;
   /** False until the holder is told that its turn has come. Plain writes pass until then, also while the holder waits for locks. */
   isAnswered: boolean;
-  /** The startTs of the last transaction for whose lock the holder has waited here, or 0. */
-  lockedBy: number;
 }
 
 /** What a write needs. */
@@ -60,14 +58,15 @@ interface Waiter<Request> extends Needs {
 const WRITE_SINCE_MS = Number.MIN_SAFE_INTEGER;
 /** A claim outlasts the time in which a client checks a lock and sends its write again. */
 const CLAIM_MS = 1_000;
-/** A holder waits this long for a lock. It then learns of the lock, and checks whether the transaction is alive. */
-const LOCK_WAIT_MS = 100;
+/** A lock counts as recent for this long. A wait for it ends at the first tick after the same time. */
+export const LOCK_WAIT_MS = 100;
 /** Beyond these limits a region grants reservations and claims without recording them. Each write is compared with every range. */
 const ROWS_MAX = 100_000;
 const RANGES_MAX = 256;
 
-/** The holder ids of clients are positive. If an ingest and a transaction get the same id, a wait merely ends early. */
+/** The holder ids of clients are positive. */
 export const holderOfIngest = (version: number): number => -version;
+/** The id of the holder that stands for a transaction's locks. If an ingest has the same id, a wait merely ends early. */
 export const holderOfLocks = (startTs: number): number => -startTs;
 
 export class Reservations<Request> {
@@ -137,20 +136,13 @@ export class Reservations<Request> {
     this.answer(holder);
   }
 
-  /**
-   * Queues a request for which `reserve` has returned true, until `holderOfLocks(startTs)` is released or LOCK_WAIT_MS have passed.
-   * Returns false if the holder has waited for that transaction before.
-   */
-  waitForLock(request: Request, holder: number, startTs: number, nowMs: number): boolean {
-    const own = this.#byHolder.get(holder) as Reservation;
-    if (own.lockedBy === startTs) return false;
-    own.lockedBy = startTs;
+  /** Queues a request for which `reserve` has returned true, until `holderOfLocks(startTs)` is released or LOCK_WAIT_MS have passed. */
+  waitForLock(request: Request, holder: number, startTs: number, nowMs: number): void {
     const [locks, rows] = [holderOfLocks(startTs), rowSetOf([])];
     if (!this.#byHolder.has(locks))
       this.#grant({ holder: locks, rows, leaseMs: LOCK_WAIT_MS }, nowMs);
     const blocker = this.#byHolder.get(locks);
     this.#enqueue({ request, sinceMs: WRITE_SINCE_MS, leaseMs: undefined, blocker, holder, rows });
-    return true;
   }
 
   /** Begins the turn of a holder for which `reserve` has returned true. */
@@ -226,7 +218,6 @@ export class Reservations<Request> {
       rows: rowSetOf([]),
       untilMs: 0,
       isAnswered: false,
-      lockedBy: 0,
     };
     owner.untilMs = nowMs + Math.min(leaseMs, LEASE_MS_MAX);
     this.#byHolder.set(holder, owner);

@@ -3,9 +3,10 @@ import { expect, it, vi } from 'vitest';
 import { FAMILY_DEFAULT } from '../../../src/engine/key.js';
 import { timestampOf, wallMsOf } from '../../../src/base/time/timestamp.js';
 import { PeerRequests } from '../../../src/raftstore/peer-requests.js';
-import type { RpcResponse } from '../../../src/rpc/messages/calls.js';
+import type { Call, RpcResponse } from '../../../src/rpc/messages/calls.js';
+import { requestFor } from '../../rpc/request-for.js';
 import { utf8 } from '../../utf8.js';
-import { TwoRegions } from '../two-regions.js';
+import { put, TwoRegions } from '../two-regions.js';
 
 async function passSafePoint(two: TwoRegions): Promise<void> {
   await two.group.pass(1_000);
@@ -80,25 +81,76 @@ it('rolls back if PD gives no commitTs, so that reads can continue', async () =>
   expect(await two.settle(id, 'a', 'commit-above', id.startTs + 1)).toBe('rolled-back');
 });
 
-it.each(['commit', 'roll-back', 'nothing'] as const)(
-  'keeps a reservation waiting for a lock, after which comes %s',
+/** Locks a row, and tries to reserve it after `ageMs`. `send` delivers a call without a tick of the clock. */
+async function reserveLockedRow(two: TwoRegions, ageMs: number) {
+  await two.write('a', 'old');
+  const transaction = two.transaction(await two.timestamp(), 'a');
+  const send = async (call: Call) => {
+    const sent: { response?: RpcResponse } = {};
+    void two.group.ask(two.group.leader(1)!, call).then((response) => (sent.response = response));
+    for (let i = 0; i < 50; i++) await two.group.clock.nextTurn();
+    return sent;
+  };
+  await send({ kind: 'lock', transaction, conditions: [], operations: [put('a', 'new')] });
+  if (ageMs > 0) await two.group.pass(ageMs);
+  const reads = [{ family: FAMILY_DEFAULT, rows: { key: utf8('a') }, since: 0, expiresAt: 0 }];
+  const reserving = await send({ kind: 'reserve', holder: 5, leaseMs: 1000, waitedMs: 0, reads });
+  return { transaction, send, reserving };
+}
+
+it.each(['commit-above', 'roll-back'] as const)(
+  'answers a reservation of a locked row at the %s',
   async (step) => {
     await using two = await new TwoRegions(1).start();
-    const id = two.transaction(await two.timestamp(), 'a');
-    await two.lock(id, 'a', 'new');
-    const commitTs = await two.timestamp();
-    const reads = [{ family: FAMILY_DEFAULT, rows: { key: utf8('a') }, since: 0, expiresAt: 0 }];
-    const call = { kind: 'reserve', holder: 5, leaseMs: 1000, waitedMs: 0, reads } as const;
-    const reserving = two.group.ask(two.group.leader(1)!, call);
-    for (let i = 0; i < 50; i++) await two.group.clock.nextTurn();
-    if (step !== 'nothing') await two.settle(id, 'a', step, step === 'commit' ? commitTs : 0);
-    const { result, failure } = await two.group.settled(reserving);
-    expect(failure?.code ?? result).toEqual(
-      step === 'nothing' ? 'NOKV_KEY_LOCKED' : { kind: 'write', unmet: -1 },
-    );
-    expect(two.isLocked('a')).toBe(step === 'nothing');
+    const { transaction, send, reserving } = await reserveLockedRow(two, 0);
+    expect(reserving.response).toBeUndefined();
+    const commitTs = step === 'roll-back' ? 0 : transaction.startTs;
+    await send({ kind: 'settle', transaction, key: utf8('a'), step, commitTs, isExpired: false });
+    expect(reserving.response?.result).toEqual({ kind: 'write', unmet: -1 });
   },
 );
+
+it.each([
+  [0, 300],
+  [300, 0],
+])('reports a lock of %i ms to a reservation within %i ms', async (ageMs, waitMs) => {
+  await using two = await new TwoRegions(1).start();
+  const { reserving } = await reserveLockedRow(two, ageMs);
+  if (waitMs > 0) await two.group.pass(waitMs);
+  expect(reserving.response?.failure?.code).toBe('NOKV_KEY_LOCKED');
+});
+
+it('does not pass the version of a commit to PD if it lies in the future, or on a follower', async () => {
+  await using two = await new TwoRegions(1).start();
+  const transaction = two.transaction(await two.timestamp(), 'a');
+  const nowMs = two.group.clock.nowMs();
+  expect(
+    await two.settle(transaction, 'a', 'commit-above', timestampOf(nowMs + 3_600_000)),
+  ).not.toBe('committed');
+  const follower = [...two.group.stores.values()].find((one) => one !== two.group.leader(1))!;
+  const step = {
+    step: 'commit-above',
+    commitTs: timestampOf(nowMs + 4000),
+    isExpired: false,
+  } as const;
+  const asking = two.group.ask(follower, { kind: 'settle', transaction, key: utf8('a'), ...step });
+  expect((await two.group.settled(asking)).failure?.code).toBe('NOKV_NOT_LEADER');
+  expect(wallMsOf(await two.timestamp())).toBeLessThan(nowMs + 3000);
+});
+
+it('records its decision although the caller has left', async () => {
+  await using two = await new TwoRegions(1).start();
+  const transaction = two.transaction(await two.timestamp(), 'a');
+  await two.lock(transaction, 'a', 'new');
+  two.pd.isAway = true;
+  const step = { step: 'commit-above', commitTs: transaction.startTs, isExpired: false } as const;
+  const request = requestFor(
+    { kind: 'settle', transaction, key: utf8('a'), ...step },
+    { regionId: 1, leftMs: 2000 },
+  );
+  await two.group.settled(two.group.leader(1)!.store.handle(request, () => true));
+  expect(two.isLocked('a')).toBe(false);
+});
 
 it('treats a read from below the safe point as changed, because a delete may have been dropped', async () => {
   await using two = await new TwoRegions(3).start();

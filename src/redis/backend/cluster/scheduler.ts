@@ -42,8 +42,8 @@ export class Scheduler {
   /** The regions that have a batch in flight. SEVERAL_REGIONS stands for all of them. */
   readonly #busy = new Set<number>();
   /**
-   * How long later batches wait for a batch. It follows the duration of the batches, because a batch is not slow if all are. With a fixed
-   * time, an overloaded gateway would start many small batches side by side, and their fixed costs would keep it overloaded.
+   * How long later batches wait for a batch. A batch counts as slow only if it takes much longer than recent ones. With a fixed time, an
+   * overloaded gateway would start many small batches side by side, and their fixed costs would keep it overloaded.
    */
   #patienceMs = PATIENCE_MS_MIN;
   #arrivals = 0;
