@@ -49,6 +49,8 @@ export interface EntryCursor {
   next(): void;
   /** To the newest entry of the previous key. Requires valid. */
   prev(): void;
+  /** True if the current entry is known to be the oldest of its key. A backward merge then need not look for an older one. */
+  isAtOldest?(): boolean;
   /** Forward over the remaining versions of the current key, to the newest entry of the next one. Requires valid. */
   nextKey(): void;
   /** Releases what the cursor pins. Idempotent; the cursor is unusable afterwards. */

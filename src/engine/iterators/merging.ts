@@ -280,6 +280,10 @@ export class MergingCursor implements EntryCursor {
 
   /** Moves a source past its entry. */
   #step(head: Head): void {
+    if (!this.#forward && head.source.isAtOldest?.() === true) {
+      this.#stepKey(head);
+      return;
+    }
     const length = this.#forward ? 0 : this.#saveKey(head);
     head.source.next();
     head.load();

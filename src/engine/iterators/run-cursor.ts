@@ -90,6 +90,10 @@ export class RunCursor implements EntryCursor {
     this.#forwardOverEmpty();
   }
 
+  isAtOldest(): boolean {
+    return this.#cursor?.isAtOldest?.() === true;
+  }
+
   close(): void {
     this.valid = false;
     this.#at = -1;

@@ -97,6 +97,10 @@ export class MemtableCursor implements EntryCursor {
     this.standAt(this.#artPath !== undefined ? this.#artPath.prev() : this.#list().prev());
   }
 
+  isAtOldest(): boolean {
+    return entryNext(this.#view, this.at) === 0;
+  }
+
   close(): void {
     this.valid = false;
     this.at = 0;

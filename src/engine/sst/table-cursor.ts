@@ -71,6 +71,9 @@ export class TableCursor extends BlockCursor implements EntryCursor {
   /** The block and the offset in it at which the last backward move has ended. That entry is the newest of its key. */
   #newestBlock = -1;
   #newestAt = 0;
+  /** The block and the offset of the oldest entry of the same key. */
+  #oldestBlock = -1;
+  #oldestAt = 0;
   #isClosed = false;
 
   /** Made by TableReader.newCursor. */
@@ -156,6 +159,10 @@ export class TableCursor extends BlockCursor implements EntryCursor {
     if (!this.nextKeyInBlock()) this.#enterNextKey();
   }
 
+  isAtOldest(): boolean {
+    return this.#block === this.#oldestBlock && this.entryAt - this.blockStart === this.#oldestAt;
+  }
+
   close(): void {
     this.valid = false;
     if (this.#isClosed) return;
@@ -211,6 +218,8 @@ export class TableCursor extends BlockCursor implements EntryCursor {
 
   /** Ends a backward move, which has arrived at the oldest entry of a key, at the newest entry of that key. */
   #showNewest(): void {
+    this.#oldestBlock = this.#block;
+    this.#oldestAt = this.entryAt - this.blockStart;
     const isFirstInBlock = this.entryAt === this.entriesStart;
     const mayHaveNewer = isFirstInBlock
       ? this.#block > 0 && this.#index.continues[this.#block - 1] === 1

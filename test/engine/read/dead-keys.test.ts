@@ -1,8 +1,10 @@
-/** Scans skip cleared ranges, and the dead keys that they cannot skip cause a flush and a compaction. */
+/** Scans skip cleared ranges and pass invisible keys cheaply. The dead keys that they cannot skip cause a flush and a compaction. */
 import { describe, expect, it, onTestFinished, vi } from 'vitest';
 import type { Db } from '../../../src/engine/db.js';
+import { MemtableCursor } from '../../../src/engine/memtable/memtable-cursor.js';
 import type { OpenOptions } from '../../../src/engine/options.js';
 import { DeadKeys } from '../../../src/engine/read/dead-keys.js';
+import { TableCursor } from '../../../src/engine/sst/table-cursor.js';
 import { openSim, rowsOf } from '../db-fixture.js';
 
 const KEYS = Array.from({ length: 2100 }, (_, i) => `k${String(i).padStart(4, '0')}`);
@@ -91,3 +93,25 @@ it.each([{ autoCompaction: false }, { compactionPolicy: 'tiered' }] as const)(
     expect(db.parts.background().counters.flushes).toBe(0);
   },
 );
+
+describe.each([false, true])('a reverse scan of a snapshot (flushed: %s)', (isFlushed) => {
+  it.each([1, 3])(
+    'passes newer keys with %i versions without a seek for each',
+    async (versions) => {
+      const { db, scan } = await openFilled();
+      using snapshot = db.snapshot();
+      for (let i = 0; i < versions; i++) {
+        await db.batch(KEYS.map((key) => ({ type: 'put', key: `m${key}`, value: '2' })));
+        // A snapshot keeps the flush from dropping the version.
+        const keeper = db.snapshot();
+        onTestFinished(() => keeper[Symbol.dispose]());
+      }
+      await db.put('z', '2');
+      if (isFlushed) await db.flush();
+      const seeks = vi.spyOn((isFlushed ? TableCursor : MemtableCursor).prototype, 'seekBefore');
+      onTestFinished(() => seeks.mockRestore());
+      expect(scan(true, { snapshot, gte: 'k2099' }).rows).toEqual(['k2099=1', 'z=1']);
+      expect(seeks).toHaveBeenCalledTimes(1);
+    },
+  );
+});
