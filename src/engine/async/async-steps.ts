@@ -3,11 +3,12 @@
  * the scan seeks to the row after the last one that it has returned. The fetched bytes are read ahead and kept for a while
  * (async-read.ts), so that such seeks are rare and find their blocks in memory.
  */
-import { copyBytes, EMPTY_BYTES } from '../../base/bytes/bytes.js';
+import { copyBytes } from '../../base/bytes/bytes.js';
 import { KIB, MIB } from '../../base/limits.js';
 import { KIND_VALUE_POINTER } from '../entry.js';
 import type { EntryCursor } from '../iterators/entry-cursor.js';
 import { keySuccessor } from '../key.js';
+import { KeyMemory } from '../sst/key-memory.js';
 import type { CacheUse, ValueLogReader } from '../vlog/reader.js';
 import { pointerLength } from '../vlog/value-pointer.js';
 import { type AsyncRead, SCAN } from './async-read.js';
@@ -31,8 +32,8 @@ export class AsyncSteps<T> {
   #valueBytes = 0;
   /** The step that waits for the disk. */
   #waiting: Promise<unknown> | undefined = undefined;
-  /** The encoded key of `markPosition` is #key[0, #keyLength). */
-  #key = EMPTY_BYTES;
+  /** The encoded key of `markPosition` is #key.bytes[0, #keyLength). */
+  #key = new KeyMemory();
   #keyLength = 0;
   /** It starts small, because the caller may want only a few rows. */
   #aheadRows: number = AHEAD_ROWS_FIRST;
@@ -83,15 +84,16 @@ export class AsyncSteps<T> {
 
   /** Remembers the key of the cursor's current row, which the next move overwrites. */
   markPosition(): void {
-    const { keyBytes, keyStart, keyLength } = this.#cursor;
-    if (keyLength > this.#key.length) this.#key = new Uint8Array(2 * keyLength);
-    copyBytes(keyBytes, keyStart, this.#key, 0, keyLength);
+    const { keyMemory, keyBytes, keyStart, keyLength } = this.#cursor;
+    if (keyLength > this.#key.bytes.length) this.#key = new KeyMemory(2 * keyLength);
+    if (keyMemory === undefined) copyBytes(keyBytes, keyStart, this.#key.bytes, 0, keyLength);
+    else this.#key.copyFrom(keyMemory.view, keyMemory.at, 0, keyLength);
     this.#keyLength = keyLength;
   }
 
   /** Returns the target of the seek that leads to the row after the marked one. */
   resumeKey(): Uint8Array {
-    const key = this.#key.slice(0, this.#keyLength);
+    const key = this.#key.bytes.slice(0, this.#keyLength);
     return this.#isReverse ? key : keySuccessor(key);
   }
 

@@ -11,6 +11,7 @@
  * last.
  */
 import type { EncodedRange } from '../../base/key-range.js';
+import type { KeyMemory } from '../sst/key-memory.js';
 
 /** Receives the dead keys that a cursor over several sources passes (read/dead-keys.ts). */
 export interface DeadKeyObserver {
@@ -27,6 +28,8 @@ export interface EntryCursor {
   keyBytes: Uint8Array;
   keyStart: number;
   keyLength: number;
+  /** If present, it begins with the key, which can then be copied four bytes at a time. */
+  readonly keyMemory?: KeyMemory | undefined;
   version: number;
   seq: number;
   /** KIND_PUT, KIND_DELETE or KIND_VALUE_POINTER. */

@@ -14,7 +14,7 @@ import { assert, unreachable } from '../../base/assert.js';
 import { compareBytes, EMPTY_BYTES } from '../../base/bytes/bytes.js';
 import { KIND_DELETE, NO_EXPIRY } from '../entry.js';
 import type { TombstoneSet } from '../range-tombstones.js';
-import { compareKeyMemory } from '../sst/key-memory.js';
+import { compareKeyMemory, type KeyMemory } from '../sst/key-memory.js';
 import type { DeadKeyObserver, EntryCursor } from './entry-cursor.js';
 import { FlatSource } from './flat-source.js';
 
@@ -34,6 +34,7 @@ export interface RowQuery {
 
 export class FlatCursor implements EntryCursor {
   valid = false;
+  keyMemory: KeyMemory | undefined = undefined;
   keyBytes = EMPTY_BYTES;
   readonly keyStart = 0;
   keyLength = 0;
@@ -204,6 +205,7 @@ export class FlatCursor implements EntryCursor {
   }
 
   #show(entry: FlatSource): void {
+    this.keyMemory = entry.keyMemory;
     this.keyBytes = entry.keyBytes;
     this.keyLength = entry.keyLength;
     this.version = entry.version;

@@ -141,3 +141,14 @@ it.each([false, true])(
     await db.close();
   },
 );
+
+it.each([false, true])('resumes after keys of any length (reverse: %s)', async (reverse) => {
+  await using opened = await openSim({ cacheBytes: 0, valueThreshold: 0, autoCompaction: false });
+  const { db } = opened;
+  const lengths = [1, 2, 3, 4, 61, 62, 63, 64, 65, 130, 131, 9000, 9001, 9002];
+  for (const length of lengths) await db.put('k'.repeat(length), String(length).padEnd(70_000));
+  await db.flush();
+  const found: number[] = [];
+  for await (const { key } of db.scan({ reverse })) found.push(key.length);
+  expect(found).toEqual(reverse ? lengths.reverse() : lengths);
+});
