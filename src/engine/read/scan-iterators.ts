@@ -9,7 +9,7 @@ const CHUNK_ROWS = 256;
 /** The same for all scans of a database together, so that a loop over short pages yields too. A turn costs as much as 40 small rows. */
 const SHARED_CHUNK_ROWS = 2048;
 /** The shared result of an exhausted iterator. */
-const DONE: Step = Object.freeze({ done: true, value: undefined });
+const DONE: Step = Object.freeze({ value: undefined, done: true });
 
 type Step = IteratorResult<Row, void>;
 
@@ -31,7 +31,7 @@ export class RowIterator implements IterableIterator<Row, void, void> {
   next(): Step {
     try {
       const value = this.#scan.next();
-      return value === undefined ? DONE : { done: false, value };
+      return value === undefined ? DONE : { value, done: false };
     } catch (error) {
       this.#scan.close();
       throw error;
@@ -128,7 +128,8 @@ export class AsyncRowIterator implements AsyncIterableIterator<Row, void, void> 
   }
 
   #resultOf(row: Row | undefined): Step {
-    if (row !== undefined) return { done: false, value: row };
+    // With the properties in this order, V8 knows that the result has no `then`, and resolves a promise with it faster.
+    if (row !== undefined) return { value: row, done: false };
     this.#isDone = true;
     this.#scan.close();
     return DONE;

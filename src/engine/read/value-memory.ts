@@ -14,6 +14,8 @@ import { KIB } from '../../base/limits.js';
 
 /** V8 keeps the bytes of a typed array of at most this length on its own heap, which is cheapest. */
 export const HEAP_VALUE_MAX = 64;
+/** Up to this length, a loop copies faster than `slice`. */
+const LOOP_BYTES_MAX = 16;
 /** One ballast array is allocated per this many bytes of values. */
 const PACE_BYTES = 64 * KIB;
 /** The length of a ballast array. Each element takes 8 bytes. */
@@ -51,6 +53,7 @@ export class ValueMemory {
         ? source.slice(start, end)
         : new Uint8Array(source.subarray(start, end));
     }
+    if (length > LOOP_BYTES_MAX) return source.slice(start, start + length);
     const copy = new Uint8Array(length);
     for (let i = 0; i < length; i++) copy[i] = source[start + i] as number;
     return copy;
