@@ -202,7 +202,7 @@ function writeHandlers(
   return { write: handler, lock: handler };
 }
 
-/** A leader gets the commitTs of a `commit-above` that has passed all checks, and then handles the request again. */
+/** A leader gets the commitTs of a `commit-above` from PD, and then handles the request again. */
 function settleHandler(
   { regions }: RequestRouterHost,
   router: RequestRouter,
@@ -213,7 +213,7 @@ function settleHandler(
     const needsCommitTs = call.step === 'commit-above' && call.commitTs > 0;
     if (!needsCommitTs || outcome !== ENQUEUE || peer?.isLeader !== true) return outcome;
     // The decision releases locks, so it is recorded even if the caller has left during the wait for PD.
-    return withCommitTs(regions.timestamps, call).then((commit) =>
+    return withCommitTs(regions.timestamps, call, peer.clock.nowMs()).then((commit) =>
       router.handle({ ...request, call: commit }, () => false),
     );
   };

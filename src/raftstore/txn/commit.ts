@@ -17,13 +17,16 @@ import {
  * above that of every read which has not met the locks. If the request is repeated, the first commit record stands.
  *
  * If PD gives no timestamp, the step stays `commit-above` and gets the commitTs 0, for which `commit` records a rollback. The locks would
- * otherwise block reads during the outage. The step `roll-back` would be wrong, because it takes an expired commit record for none.
+ * otherwise block reads during the outage. The step `roll-back` would report a rollback even if compaction has dropped a commit record.
  */
 export async function withCommitTs(
   timestamps: StoreTimestamps | undefined,
   call: ResolveCall,
+  regionMs: number,
 ): Promise<ResolveCall> {
-  const commitTs = (await timestamps?.next(1, call.commitTs)) ?? 0;
+  // An invented bound would move PD's time, which expires rows.
+  const mayAsk = timestamps?.isPlausible(call.commitTs, regionMs) === true;
+  const commitTs = mayAsk ? await timestamps.next(1, call.commitTs) : 0;
   return { ...call, step: commitTs > 0 ? 'commit' : call.step, commitTs };
 }
 

@@ -58,7 +58,7 @@ interface Waiter<Request> extends Needs {
 const WRITE_SINCE_MS = Number.MIN_SAFE_INTEGER;
 /** A claim outlasts the time in which a client checks a lock and sends its write again. */
 const CLAIM_MS = 1_000;
-/** A lock counts as recent for this long. A wait for it ends at the first tick after the same time. */
+/** A lock is recent for this long after its prewrite or last heartbeat. A reservation waits this long for it, rounded up to a tick. */
 export const LOCK_WAIT_MS = 100;
 /** Beyond these limits a region grants reservations and claims without recording them. Each write is compared with every range. */
 const ROWS_MAX = 100_000;

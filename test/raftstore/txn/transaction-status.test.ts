@@ -138,6 +138,19 @@ it('does not pass the version of a commit to PD if it lies in the future, or on 
   expect(wallMsOf(await two.timestamp())).toBeLessThan(nowMs + 3000);
 });
 
+it("does not pass a version to PD that only the leader's wall clock has reached", async () => {
+  await using two = await new TwoRegions(1).start();
+  await two.write('a', 'old');
+  const transaction = two.transaction(await two.timestamp(), 'a');
+  const nowMs = two.group.clock.nowMs();
+  const asked = vi.spyOn(two.pd, 'timestamps').mockResolvedValue(transaction.startTs + 1);
+  vi.spyOn(two.group.clock, 'nowMs').mockReturnValue(nowMs + 3_600_000);
+  expect(await two.settle(transaction, 'a', 'commit-above', timestampOf(nowMs + 3_600_000))).toBe(
+    'rolled-back',
+  );
+  expect(asked.mock.calls.filter(([, above]) => wallMsOf(above) > nowMs + 60_000)).toEqual([]);
+});
+
 it('records its decision although the caller has left', async () => {
   await using two = await new TwoRegions(1).start();
   const transaction = two.transaction(await two.timestamp(), 'a');
