@@ -28,7 +28,7 @@ export interface EntryCursor {
   keyBytes: Uint8Array;
   keyStart: number;
   keyLength: number;
-  /** If present, it begins with the key, which can then be copied four bytes at a time. */
+  /** The memory of `keyBytes` after every move, if the key starts at its index 0. It allows a copy of four bytes at a time. */
   readonly keyMemory?: KeyMemory | undefined;
   version: number;
   seq: number;
@@ -52,7 +52,7 @@ export interface EntryCursor {
   next(): void;
   /** To the newest entry of the previous key. Requires valid. */
   prev(): void;
-  /** True if the current entry is known to be the oldest of its key. A backward merge then need not look for an older one. */
+  /** True if the current entry is known to be the oldest of its key. A backward merge then skips a search. Requires valid. */
   isAtOldest?(): boolean;
   /** Forward over the remaining versions of the current key, to the newest entry of the next one. Requires valid. */
   nextKey(): void;

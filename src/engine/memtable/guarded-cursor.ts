@@ -55,6 +55,12 @@ export class GuardedCursor extends MemtableCursor {
     this.#move(this.at, () => super.prev());
   }
 
+  /** The writer may be changing the entry's link, which is unaligned, so a torn read could return 0. */
+  override isAtOldest(): boolean {
+    const version = this.#guard.begin();
+    return super.isAtOldest() && this.#guard.isStill(version);
+  }
+
   /** `from`: the entry that the move is relative to, or 0. */
   #move(from: number, move: () => void): void {
     const guard = this.#guard;

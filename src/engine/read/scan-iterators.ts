@@ -128,7 +128,7 @@ export class AsyncRowIterator implements AsyncIterableIterator<Row, void, void> 
   }
 
   #resultOf(row: Row | undefined): Step {
-    // With the properties in this order, V8 knows that the result has no `then`, and resolves a promise with it faster.
+    // With the properties in this order, the V8 of Node 20 resolves a promise with the result faster.
     if (row !== undefined) return { value: row, done: false };
     this.#isDone = true;
     this.#scan.close();

@@ -9,6 +9,7 @@
  * values, the young generation is collected first, in 0.3 ms, which frees the values while they are still in the CPU cache.
  * Ballast costs time too, so callers that allocate heap objects anyway use less of it.
  */
+import { assert, INVARIANTS } from '../../base/assert.js';
 import { detach, prefersBulk } from '../../base/bytes/bytes.js';
 import { KIB } from '../../base/limits.js';
 
@@ -43,8 +44,9 @@ export class ValueMemory {
     this.#largeBallastWords = ballastWords ?? LARGE_BALLAST_WORDS;
   }
 
-  /** A copy of a byte range, owned by the receiver. */
+  /** Returns a copy of a byte range, which the receiver owns. `source` must not be a Buffer, whose `slice` returns a view. */
   copyOf(source: Uint8Array, start: number, length: number): Uint8Array {
+    if (INVARIANTS) assert(!Buffer.isBuffer(source), 'value memory: slice copies');
     if (length > HEAP_VALUE_MAX) {
       this.#pace(length);
       if (prefersBulk(source, start, length)) return detach(source, start, length);

@@ -71,7 +71,7 @@ export class TableCursor extends BlockCursor implements EntryCursor {
   /** The block and the offset in it at which the last backward move has ended. That entry is the newest of its key. */
   #newestBlock = -1;
   #newestAt = 0;
-  /** The block and the offset of the oldest entry of the same key. */
+  /** The block and the offset of the oldest entry of the key that the last backward move has reached. They stay correct after a seek. */
   #oldestBlock = -1;
   #oldestAt = 0;
   #isClosed = false;

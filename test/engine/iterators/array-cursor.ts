@@ -68,7 +68,7 @@ export class ArrayCursor implements EntryCursor {
     this.#show(at);
   }
 
-  /** It answers only at every other position, so that a merge takes both of its ways. */
+  /** Returns false at every other position, so that tests cover both the fast path and the fallback of a backward merge. */
   isAtOldest(): boolean {
     const [own, next] = [this.#entries[this.#at] as ModelEntry, this.#entries[this.#at + 1]];
     return this.#at % 2 === 0 && (next === undefined || compareArrays(own.key, next.key) !== 0);
