@@ -11,6 +11,7 @@
  * compared bytewise. A value is a byte string with an optional expiry time in wall-clock milliseconds. From that millisecond on,
  * all readers see the key as absent.
  */
+import type { PageCache } from './keyspace/page-cache.js';
 import type { BoundedSpan, RowSpan } from './keyspace/row-keys.js';
 import type { KeyListener, Relay, StopListening } from './relay.js';
 import type { RemoteRun } from './remote/remote-run.js';
@@ -62,6 +63,8 @@ export interface View {
   readonly isExclusive?: boolean;
   /** Only a cluster has this list. The backend writes its hints soon after the closure has committed, and may lose them. */
   readonly hints?: Hint[] | undefined;
+  /** Only a backend through which all writes pass has this cache. A view that forwards `putRow` must also forward it. */
+  readonly pages?: PageCache | undefined;
   get(key: Uint8Array): StoredValue | undefined;
   /** Like `get`, but returns only the value and avoids a copy. For commands that just reply with the value. */
   borrow?(key: Uint8Array): Uint8Array | BorrowedBytes | undefined;

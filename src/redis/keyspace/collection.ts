@@ -110,7 +110,7 @@ export class Collection<Type extends ValueType = CollectionType> {
 
   /** `tag`: an ASCII letter that says what kind of row it is. The value stays valid, and may be replied. */
   get(tag: number, name: RowName): Uint8Array | undefined {
-    const id = this.#id;
+    const id = this.#id();
     if (id === undefined) return undefined;
     const value = this.#host.view.getRow(elementKey(id, tag, name));
     this.#host.onRow(value?.length ?? 0);
@@ -124,12 +124,31 @@ export class Collection<Type extends ValueType = CollectionType> {
     return value;
   }
 
+  /** Returns a page from the backend's page cache, and charges it like `get`. Returns undefined on a miss. */
+  cachedPage(row: number): Uint8Array | undefined {
+    const id = this.#id();
+    const page = id && this.#host.view.pages?.get(id, row);
+    if (page !== undefined) this.#host.onRow(page.length);
+    return page;
+  }
+
+  /** See PageCache.add. */
+  cachePage(row: number, page: Uint8Array): void {
+    this.#host.view.pages?.add(this.#id() as Uint8Array, row, page);
+  }
+
+  /** Must follow every `put` and `delete` of a row that may be in the page cache. */
+  updateCachedPage(row: number, page: Uint8Array | undefined): void {
+    const id = this.#id();
+    if (id !== undefined) this.#host.view.pages?.update(id, row, page);
+  }
+
   /**
    * Announces that these rows will be read next, so that a cluster fetches them in one request. Without the hint, each row costs
    * a request and another run of the command. `names` is called only on a cluster.
    */
   prefetch(tag: number, names: () => Iterable<RowName>): void {
-    const id = this.#id;
+    const id = this.#id();
     if (id === undefined) return;
     this.#host.view.prefetch?.(
       Array.from(names(), (name) => {
@@ -164,20 +183,21 @@ export class Collection<Type extends ValueType = CollectionType> {
   put(tag: number, name: RowName, value: Uint8Array): void {
     this.#host.writes++;
     this.#host.onRow(value.length);
-    this.#knownId = this.#id ?? this.#takeId();
+    this.#knownId = this.#id() ?? this.#takeId();
     this.#host.view.putRow(elementKey(this.#knownId, tag, name), value);
   }
 
   delete(tag: number, name: RowName): void {
-    if (this.#id === undefined) return;
+    const id = this.#id();
+    if (id === undefined) return;
     this.#host.writes++;
     this.#host.onRow(0);
-    this.#host.view.deleteRow(elementKey(this.#id, tag, name));
+    this.#host.view.deleteRow(elementKey(id, tag, name));
   }
 
   /** Moves the field due row (ownership.ts) when the earliest expiry of a hash's fields changes. Either time may be NO_EXPIRY. */
   moveFieldDue(before: number, after: number): void {
-    const id = this.#id;
+    const id = this.#id();
     if (id === undefined || before === after) return;
     if (before !== NO_EXPIRY) setHint(this.#host.view, fieldDueKey(before, id), false);
     if (after !== NO_EXPIRY) setHint(this.#host.view, fieldDueKey(after, id), true);
@@ -185,20 +205,21 @@ export class Collection<Type extends ValueType = CollectionType> {
 
   /** Deletes all rows in constant time. The reaper removes them later. */
   dropRows(): void {
-    if (this.#id === undefined) return;
+    const id = this.#id();
+    if (id === undefined) return;
     this.#host.writes++;
-    giveUpRows(this.#host.view, this.#id, this.#expiresAt);
+    giveUpRows(this.#host.view, id, this.#expiresAt);
     this.#knownId = undefined;
   }
 
   /** Writes the key, with a copy of body[0, length). Its expiry stays. */
   save(body: Uint8Array, length = body.length): void {
-    this.saveHead(encodeHead(this.type, this.#id, body, length));
+    this.saveHead(encodeHead(this.type, this.#id(), body, length));
   }
 
   /** For a save without a copy: fill the last `bodyLength` bytes, then call `saveHead`. Change no row in between. */
   allocateHead(bodyLength: number): Uint8Array {
-    return allocateHead(this.type, this.#id, bodyLength);
+    return allocateHead(this.type, this.#id(), bodyLength);
   }
 
   saveHead(head: Uint8Array): void {
@@ -219,7 +240,8 @@ export class Collection<Type extends ValueType = CollectionType> {
     this.#expiresAt = NO_EXPIRY;
   }
 
-  get #id(): Uint8Array | undefined {
+  /** This is a method because V8 calls a private getter through its runtime. */
+  #id(): Uint8Array | undefined {
     if (this.#knownId === null) this.#knownId = idOfHead(this.#head as Uint8Array);
     return this.#knownId;
   }

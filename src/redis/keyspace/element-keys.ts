@@ -117,8 +117,10 @@ function beginKey(id: Uint8Array, tag: number, nameBytes: number): Uint8Array {
   const isLocal = isLocalId(id);
   const idBytes = isLocal ? id.length : SERIAL_BYTES;
   const key = pooledBytes(SECTION_BYTES + idBytes + 1 + nameBytes);
-  copyBytes((isLocal ? LOCAL_ELEMENT_ROWS : ELEMENT_ROWS).start, 0, key, 0, SECTION_BYTES);
-  copyBytes(id, 0, key, SECTION_BYTES, idBytes);
+  const section = (isLocal ? LOCAL_ELEMENT_ROWS : ELEMENT_ROWS).start;
+  // For so few bytes, loops are faster than the `set` that copyBytes would call.
+  for (let i = 0; i < SECTION_BYTES; i++) key[i] = section[i] as number;
+  for (let i = 0; i < idBytes; i++) key[SECTION_BYTES + i] = id[i] as number;
   key[SECTION_BYTES + idBytes] = tag;
   return key;
 }

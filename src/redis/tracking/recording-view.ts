@@ -11,6 +11,7 @@ import {
   type StoredValue,
   watchName,
 } from '../backend.js';
+import type { PageCache } from '../keyspace/page-cache.js';
 import type { BoundedSpan } from '../keyspace/row-keys.js';
 import { type Fingerprint, fingerprintOf } from './recent-changes.js';
 
@@ -31,6 +32,7 @@ export class RecordingView implements WholeView {
   /** The rows that read-only commands have read, and that were not written afterwards. */
   readonly reads = new Map<string, Read>();
   hasCleared = false;
+  readonly pages: PageCache | undefined;
   readonly cursors?: CursorStore;
   readonly prefetch?: (keys: readonly Uint8Array[]) => void;
   readonly snapshot?: () => Snapshot;
@@ -41,6 +43,7 @@ export class RecordingView implements WholeView {
   constructor(view: KeyspaceView, tracksReads: boolean) {
     this.#view = view;
     this.#tracksReads = tracksReads;
+    this.pages = view.pages;
     if (view.cursors !== undefined) this.cursors = view.cursors;
     if (view.prefetch !== undefined) this.prefetch = view.prefetch.bind(view);
     if (view.snapshot !== undefined) this.snapshot = view.snapshot.bind(view);

@@ -27,6 +27,7 @@ import {
   watchName,
 } from '../../backend.js';
 import { HEAD_BYTES_MAX, HEAD_BYTES_MIN, isHead, isHeadWith } from '../../keyspace/head.js';
+import { PageCache } from '../../keyspace/page-cache.js';
 import { checkRowKey, databaseOf, type RowSpan, spansOf } from '../../keyspace/row-keys.js';
 import { BorrowedBytes, RedisError } from '../../protocol/reply.js';
 import type { ScanCursors } from '../../scan-cursors.js';
@@ -74,6 +75,7 @@ export class EmbeddedView implements KeyspaceView {
   /** The counter behind `Backend.clears`. */
   clears = 0;
   readonly lookups: Lookups = { hits: 0, misses: 0 };
+  readonly pages = new PageCache();
   readonly cursors: ScanCursors;
   readonly snapshot: () => Snapshot;
   /** The reused result of `borrow`. */
@@ -128,9 +130,10 @@ export class EmbeddedView implements KeyspaceView {
     return this.#pending.find(familyOfKey(key), storedKey(key), this.#hashOf(key));
   }
 
-  /** Drops the cached knowledge about keys, because the changes that it was based on have been undone. */
+  /** Drops the cached knowledge about keys and pages, because the changes that it was based on have been undone. */
   forget(): void {
     this.#known.clear();
+    this.pages.clear();
   }
 
   get(key: Uint8Array): StoredValue | undefined {

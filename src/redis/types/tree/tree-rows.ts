@@ -75,15 +75,25 @@ export class TreeRows {
 
   child(branch: Page, index: number): Page {
     const row = childRow(branch, index);
-    const page = this.#held?.get(row) ?? storedPage(this.read(row));
+    const page = this.#held?.get(row) ?? this.#collection.cachedPage(row) ?? this.#load(row);
     // Levels must decrease, so that a descent ends even in a corrupt tree.
     requireIntact(levelOf(page) < levelOf(branch));
     return page;
   }
 
+  #load(row: number): Page {
+    const page = storedPage(this.#collection.require(TAG, row));
+    this.#collection.cachePage(row, page);
+    return page;
+  }
+
   write(row: number, bytes: Uint8Array): void {
-    if (this.#held === undefined) this.#collection.put(TAG, row, bytes);
-    else this.#held.set(row, bytes);
+    if (this.#held !== undefined) {
+      this.#held.set(row, bytes);
+      return;
+    }
+    this.#collection.put(TAG, row, bytes);
+    this.#collection.updateCachedPage(row, bytes);
   }
 
   /** Returns the number of the new row. */
@@ -96,6 +106,7 @@ export class TreeRows {
   delete(row: number): void {
     this.#held?.delete(row);
     this.#collection.delete(TAG, row);
+    this.#collection.updateCachedPage(row, undefined);
   }
 
   /** Makes a cell, and the rows of a long key. */

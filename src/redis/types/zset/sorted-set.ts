@@ -79,7 +79,8 @@ export class SortedSet {
       rootAt = varintEnd(head, nextAt);
     }
     requireIntact(rootAt <= head.length);
-    this.#appliedTree = new Tree(this.#pages, pooledPart(head, rootAt, head.length - rootAt));
+    const root = collection.isNew ? undefined : pooledPart(head, rootAt, head.length - rootAt);
+    this.#appliedTree = new Tree(this.#pages, root);
   }
 
   /** A key that does not exist gives an empty set. @throws WRONG_TYPE */
@@ -88,12 +89,12 @@ export class SortedSet {
   }
 
   get size(): number {
-    return this.#members?.size ?? this.#tree.size;
+    return this.#members?.size ?? this.#tree().size;
   }
 
   /** The approximate number of stored bytes. The member rows hold each member twice, and the tree holds it once. */
   get bytes(): number {
-    return this.#tree.root.length + Math.ceil(1.5 * (this.#members?.bytes ?? 0));
+    return this.#tree().root.length + Math.ceil(1.5 * (this.#members?.bytes ?? 0));
   }
 
   /** See Collection.isRemote. */
@@ -107,36 +108,36 @@ export class SortedSet {
   }
 
   score(member: Uint8Array): number | undefined {
-    if (this.#members === undefined) return scoreInPage(this.#tree.root, member);
+    if (this.#members === undefined) return scoreInPage(this.#tree().root, member);
     const value = this.#members.get(member);
     return value === undefined ? undefined : decodeScore(value);
   }
 
   rank(member: Uint8Array): number | undefined {
     const score = this.score(member);
-    return score === undefined ? undefined : this.#tree.rank(scoreKey(score, member));
+    return score === undefined ? undefined : this.#tree().rank(scoreKey(score, member));
   }
 
   /** The number of members with a lower score, or an equal one too. */
   countBelowScore(score: number, orEqual: boolean): number {
-    if (score === -Infinity && !orEqual) return 0;
+    if (this.size === 0 || (score === -Infinity && !orEqual)) return 0;
     if (score === Infinity && orEqual) return this.size;
-    return this.#tree.rank(orEqual ? keyAboveScore(score) : scoreKey(score));
+    return this.#tree().rank(orEqual ? keyAboveScore(score) : scoreKey(score));
   }
 
   /** The number of members below these bytes, or equal too. As in Redis, the members must ascend with their ranks. */
   countBelowMember(member: Uint8Array, orEqual: boolean): number {
     if (this.size === 0) return 0;
-    const score = decodeScore(this.#tree.keyPrefixAt(0, SCORE_BYTES));
+    const score = decodeScore(this.#tree().keyPrefixAt(0, SCORE_BYTES));
     if (this.countBelowScore(score, true) === this.size) {
       const key = scoreKey(score, member);
-      return orEqual ? this.#tree.rankAfter(key) : this.#tree.rank(key);
+      return orEqual ? this.#tree().rankAfter(key) : this.#tree().rank(key);
     }
     // The scores differ, so the bound cannot be expressed as a tree key. Use a binary search by rank.
     let low = 0;
     for (let high = this.size; low < high;) {
       const middle = Math.floor((low + high) / 2);
-      const key = this.#tree.keyPrefixAt(middle, SCORE_BYTES + member.length + 1);
+      const key = this.#tree().keyPrefixAt(middle, SCORE_BYTES + member.length + 1);
       const order = compareArrays(key.subarray(SCORE_BYTES), member);
       if (order < 0 || (order === 0 && orEqual)) low = middle + 1;
       else high = middle;
@@ -147,15 +148,15 @@ export class SortedSet {
   /** The ranks [from, to), ascending. A long range is read as it is used: the set must not change meanwhile. */
   entries(from = 0, to = this.size): Iterable<ScoredMember> {
     const isAtOnce = to - from <= COMPACT_MEMBERS_MAX || this.#collection.isRemote;
-    return isAtOnce ? this.slice(from, to) : scoredMembers(this.#tree.entries(from, to));
+    return isAtOnce ? this.slice(from, to) : scoredMembers(this.#tree().entries(from, to));
   }
 
   slice(from: number, to: number): ScoredMember[] {
-    return this.#tree.slice(from, to).map(scoredMemberOf);
+    return this.#tree().slice(from, to).map(scoredMemberOf);
   }
 
   atRanks(ranks: readonly number[]): ScoredMember[] {
-    this.#tree.prefetchRanks(ranks);
+    this.#tree().prefetchRanks(ranks);
     return ranks.flatMap((rank) => this.slice(rank, rank + 1));
   }
 
@@ -175,8 +176,8 @@ export class SortedSet {
 
   /** Call this before `set` of many members. */
   prefetchUpdates(updates: readonly ScoredMember[]): void {
-    this.#tree.prefetchKeys(() => this.#keysOf(updates.map(({ member }) => member)), true);
-    this.#tree.prefetchKeys(() => updates.map(({ member, score }) => scoreKey(score, member)));
+    this.#tree().prefetchKeys(() => this.#keysOf(updates.map(({ member }) => member)), true);
+    this.#tree().prefetchKeys(() => updates.map(({ member, score }) => scoreKey(score, member)));
   }
 
   /** Redis gives up the listpack as soon as one command names more members than a listpack holds. */
@@ -207,7 +208,7 @@ export class SortedSet {
     if (count > COMPACT_MEMBERS_MAX) {
       this.isCompact = false;
       this.#members = new MemberRows(this.#collection);
-      this.#tree.build(addedTo(this.#members, entries));
+      this.#tree().build(addedTo(this.#members, entries));
       return;
     }
     const few = [...entries];
@@ -220,10 +221,10 @@ export class SortedSet {
     const before = this.size;
     const keys = this.#keysOf(members);
     if (keys.length === 0) return 0;
-    this.#tree.prefetchKeys(() => keys, true);
+    this.#tree().prefetchKeys(() => keys, true);
     this.#deleteRows(members);
     if (keys.length > 1) this.#pages.hold();
-    for (const key of keys) this.#tree.delete(key);
+    for (const key of keys) this.#tree().delete(key);
     return before - this.size;
   }
 
@@ -248,7 +249,7 @@ export class SortedSet {
       for (const { member } of entries ?? this.entries(from, to)) members.push(member);
       this.#deleteRows(members);
     }
-    this.#tree.deleteRanks(from, to);
+    this.#tree().deleteRanks(from, to);
   }
 
   /** Writes the key, or deletes it when the set is empty. */
@@ -261,7 +262,7 @@ export class SortedSet {
     this.#pages.flush();
     const members = this.#members;
     const fields = members === undefined ? [] : [members.size, members.bytes, this.#pages.next];
-    const { root } = this.#tree;
+    const { root } = this.#tree();
     let length = 1 + root.length;
     for (const field of fields) length += varintLength(field);
     const head = this.#collection.allocateHead(length);
@@ -272,7 +273,7 @@ export class SortedSet {
     this.#collection.saveHead(head);
   }
 
-  get #tree(): Tree {
+  #tree(): Tree {
     this.#applyWaiting();
     return this.#appliedTree;
   }
@@ -302,7 +303,7 @@ export class SortedSet {
   #maybeRebuildWithout(from: number, to: number): boolean {
     const kept: ScoredMember[] = [];
     let bytes = 0;
-    for (const side of [this.#tree.entries(0, from), this.#tree.entries(to)]) {
+    for (const side of [this.#tree().entries(0, from), this.#tree().entries(to)]) {
       for (const entry of scoredMembers(side)) {
         bytes += entry.member.length;
         if (bytes > REBUILD_BYTES_MAX) return false;
@@ -318,7 +319,7 @@ export class SortedSet {
     this.#clear();
     this.#members = new MemberRows(this.#collection);
     for (const { entry } of bySlot) this.#members.add(entry.member, encodeScore(entry.score));
-    this.#tree.build(kept.map(treeEntryOf));
+    this.#tree().build(kept.map(treeEntryOf));
     return true;
   }
 
