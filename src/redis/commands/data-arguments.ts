@@ -140,13 +140,13 @@ function inRange(value: number, isZero: boolean): number | undefined {
 }
 
 /**
- * Parses digits with an optional minus sign and decimal point, without building a string. With so few digits, both operands of the
- * division are exact, so the result is the nearest double. Returns undefined for any other input.
+ * Parses digits with an optional minus sign and decimal point, without building a string. Both operands of the division are
+ * safe integers, so the result is the nearest double. Returns undefined for any other input.
  */
 function parsePlainDecimal(bytes: Uint8Array): number | undefined {
   const first = bytes[0] === MINUS ? 1 : 0;
   const { length } = bytes;
-  if (length === first || length - first > EXACT_DIGITS) return undefined;
+  if (length === first || length - first > EXACT_DIGITS + 1) return undefined;
   let digits = 0;
   let divisor = 0;
   for (let i = first; i < length; i++) {
@@ -157,6 +157,7 @@ function parsePlainDecimal(bytes: Uint8Array): number | undefined {
     } else if (bytes[i] === POINT && divisor === 0 && i > first) divisor = 1;
     else return undefined;
   }
+  if (digits > Number.MAX_SAFE_INTEGER) return undefined;
   return (first === 0 ? digits : -digits) / (divisor || 1);
 }
 

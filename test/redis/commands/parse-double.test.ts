@@ -10,6 +10,7 @@ it('returns the nearest double for decimals of every length', () => {
   const digits = (count: number): string =>
     Array.from({ length: count }, () => random.u32() % 10).join('');
   const texts = ['-0', '-0.0', '5.', '.5', '-.5', '000000012345', '9007199254740993'];
+  texts.push('9007199254740991', '-9007199254740992', '9999999999999999', '0.12345678901234');
   for (let i = 0; i < 3000; i++) {
     const fraction = i % 3 === 0 ? '' : `.${digits(random.u32() % 12)}`;
     texts.push(`${i % 2 === 0 ? '' : '-'}${digits(1 + (random.u32() % 18))}${fraction}`);

@@ -22,6 +22,7 @@ import {
   NO_DATABASE,
   type RowSpan,
 } from '../../keyspace/row-keys.js';
+import { pooledBytes } from '../../protocol/pooled-bytes.js';
 import { rowOfStored } from '../local-rows.js';
 
 export { EMPTY_KEY };
@@ -65,7 +66,7 @@ export function storedKey(key: Uint8Array): Uint8Array {
 export function expiryKey(expiresAt: number, key: Uint8Array): Uint8Array {
   const isLong = key.length > INDEXED_BYTES_MAX;
   const indexed = isLong ? INDEXED_BYTES_MAX : key.length;
-  const bytes = new Uint8Array(INDEX_HEAD_BYTES + indexed + (isLong ? 8 : 0));
+  const bytes = pooledBytes(INDEX_HEAD_BYTES + indexed + (isLong ? 8 : 0));
   putExpiryHead(bytes, databaseOf(key), expiresAt);
   bytes.set(isLong ? key.subarray(0, indexed) : key, INDEX_HEAD_BYTES);
   if (isLong) {
@@ -78,16 +79,15 @@ export function expiryKey(expiresAt: number, key: Uint8Array): Uint8Array {
 
 /** Returns the lower bound of the index keys for expiry times from `expiresAt` on. */
 export function expiryBound(db: number, expiresAt: number): Uint8Array {
-  const bytes = new Uint8Array(INDEX_HEAD_BYTES);
+  const bytes = Buffer.alloc(INDEX_HEAD_BYTES);
   putExpiryHead(bytes, db, expiresAt);
   return bytes;
 }
 
-function putExpiryHead(bytes: Uint8Array, db: number, expiresAt: number): void {
+function putExpiryHead(bytes: Buffer, db: number, expiresAt: number): void {
   bytes.set(EXPIRY_PREFIX, 0);
-  const view = viewOf(bytes);
-  view.setUint32(EXPIRY_PREFIX.length, Math.floor(expiresAt / 2 ** 32));
-  view.setUint32(EXPIRY_PREFIX.length + 4, expiresAt >>> 0);
+  bytes.writeUInt32BE(Math.floor(expiresAt / 2 ** 32) >>> 0, EXPIRY_PREFIX.length);
+  bytes.writeUInt32BE(expiresAt >>> 0, EXPIRY_PREFIX.length + 4);
   bytes[EXPIRY_PREFIX.length] = db;
 }
 

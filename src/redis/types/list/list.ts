@@ -229,12 +229,12 @@ export class List {
   }
 
   /** The bytes that the body of a packed list can still take. Negative if the list is not packed. */
-  get #room(): number {
+  #room(): number {
     return this.#middle.count > 0 ? -1 : PACKED_BYTES_MAX - this.#left.size - this.#right.size;
   }
 
   #store(before: Run, elements: readonly Uint8Array[], after: Run): Run {
-    return storeElements(this.#rows, before, elements, after, this.#room);
+    return storeElements(this.#rows, before, elements, after, this.#room());
   }
 
   #read(from: number, to: number): Run[] {
@@ -303,7 +303,7 @@ export class List {
 
   /** Moves the inner items of an end that is too long to the middle. */
   #spill(): void {
-    if (this.#room >= 0) return;
+    if (this.#room() >= 0) return;
     const left = this.#left;
     if (left.size > END_BYTES_MAX) {
       let kept = left.slice(0, left.countToReach(left.size % CHUNK_BYTES_MAX));

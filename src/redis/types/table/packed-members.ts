@@ -7,7 +7,7 @@
  */
 import { bufferOver, copyBytes, equalBytes } from '../../../base/bytes/bytes.js';
 import { putVarint, varintLength } from '../../../base/bytes/codec.js';
-import { pooledBytes } from '../../protocol/pooled-bytes.js';
+import { pooledCopy, pooledShifted } from '../../protocol/pooled-bytes.js';
 import { requireIntact } from '../../keyspace/intact.js';
 import { spend } from '../../time-slice.js';
 import type { Members } from './members.js';
@@ -18,6 +18,11 @@ const HEADER_BYTES = 2;
 const MEMBERS_MAX = 128;
 const BODY_BYTES_MAX = 900;
 const NOT_FOUND = -1;
+/** Up to this length, a copy is cheaper than a view. */
+const COPIED_BYTES_MAX = 32;
+/** The spare bytes of a new table, which is usually given several members at once. */
+const NEW_SPARE_BYTES = 128;
+const EMPTY_BODY: Uint8Array = Buffer.alloc(HEADER_BYTES);
 
 export class PackedMembers implements Members {
   size: number;
@@ -25,13 +30,12 @@ export class PackedMembers implements Members {
   bytes: number;
   #body: Uint8Array;
   /** True if this object allocated the buffer. A buffer that came from the backend must not be modified. */
-  #isOwn: boolean;
+  #isOwn = false;
 
   /** An empty body has no members. */
   constructor(body: Uint8Array) {
-    this.#isOwn = body.length === 0;
-    this.#body = this.#isOwn ? pooledBytes(HEADER_BYTES) : body;
-    this.size = this.#isOwn ? 0 : (body[SIZE_AT] as number);
+    this.#body = body.length === 0 ? EMPTY_BODY : body;
+    this.size = this.#body[SIZE_AT] as number;
     this.bytes = this.#body.length;
     requireIntact(this.bytes >= HEADER_BYTES);
   }
@@ -128,7 +132,10 @@ export class PackedMembers implements Members {
   #view(at: number): Uint8Array {
     const body = this.#body;
     const start = varintEnd(body, at);
-    return bufferOver(body.buffer, body.byteOffset + start, this.#skip(at) - start);
+    const length = this.#skip(at) - start;
+    return length <= COPIED_BYTES_MAX
+      ? pooledCopy(body, start, length)
+      : bufferOver(body.buffer, body.byteOffset + start, length);
   }
 
   #append(name: Uint8Array, value: Uint8Array): void {
@@ -136,7 +143,7 @@ export class PackedMembers implements Members {
     const length = sizedLength(name) + sizedLength(value);
     if (at + length <= this.#body.length) this.bytes += length;
     // Most commands add one member. From the second on, leave room for more.
-    else this.#splice(at, at, length, this.#isOwn ? at : 0);
+    else this.#splice(at, at, length, this.#isOwn ? at : this.size === 0 ? NEW_SPARE_BYTES : 0);
     this.#put(this.#put(at, name), value);
     this.size++;
   }
@@ -150,10 +157,7 @@ export class PackedMembers implements Members {
   /** Makes a new buffer with a gap instead of [start, end), and with spare bytes at its end. */
   #splice(start: number, end: number, gap: number, spare: number): void {
     const rest = this.bytes - end;
-    const body = pooledBytes(start + gap + rest + spare);
-    copyBytes(this.#body, 0, body, 0, start);
-    copyBytes(this.#body, end, body, start + gap, rest);
-    this.#body = body;
+    this.#body = pooledShifted(this.#body, end, start + gap, start + gap + rest + spare);
     this.#isOwn = true;
     this.bytes = start + gap + rest;
   }
