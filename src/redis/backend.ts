@@ -63,7 +63,7 @@ export interface View {
   readonly isExclusive?: boolean;
   /** Only a cluster has this list. The backend writes its hints soon after the closure has committed, and may lose them. */
   readonly hints?: Hint[] | undefined;
-  /** Only a backend through which all writes pass has this cache. A view that forwards `putRow` must also forward it. */
+  /** The cache of tree pages. It exists only if no other writer can change them. A view that forwards `putRow` must forward it too. */
   readonly pages?: PageCache | undefined;
   get(key: Uint8Array): StoredValue | undefined;
   /** Like `get`, but returns only the value and avoids a copy. For commands that just reply with the value. */

@@ -7,8 +7,8 @@
  * 4. The client commits the primary key. The commit record that its region writes is the commit point of the transaction.
  * 5. The client commits the secondary locks in the background. Any call that meets a remaining lock resolves it.
  *
- * In a first attempt that has nothing to validate, the primary's store usually gets the commitTs when it receives the commit, which saves a
- * round trip. That store records a rollback if PD does not answer.
+ * If a first attempt has nothing to validate and is not near its deadline, the primary's store gets the commitTs when it receives the
+ * commit, which saves a round trip. That store records a rollback if PD does not answer.
  *
  * Heartbeats keep the locks from expiring meanwhile. An attempt that fails before step 4 is rolled back, primary key first. If it
  * failed because of a slow PD or expired locks, a new attempt starts with a new startTs. After a lock or a reservation, the caller first

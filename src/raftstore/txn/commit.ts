@@ -24,9 +24,9 @@ export async function withCommitTs(
   call: ResolveCall,
   regionMs: number,
 ): Promise<ResolveCall> {
-  // An invented bound would move PD's time, which expires rows.
-  const mayAsk = timestamps?.isPlausible(call.commitTs, regionMs) === true;
-  const commitTs = mayAsk ? await timestamps.next(1, call.commitTs) : 0;
+  // A bound far ahead of PD's time and of the region's time `regionMs` would move PD's time, which expires rows. It causes a rollback.
+  const isPlausible = timestamps?.isPlausible(call.commitTs, regionMs) === true;
+  const commitTs = isPlausible ? await timestamps.next(1, call.commitTs) : 0;
   return { ...call, step: commitTs > 0 ? 'commit' : call.step, commitTs };
 }
 

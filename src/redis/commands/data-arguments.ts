@@ -146,6 +146,7 @@ function inRange(value: number, isZero: boolean): number | undefined {
 function parsePlainDecimal(bytes: Uint8Array): number | undefined {
   const first = bytes[0] === MINUS ? 1 : 0;
   const { length } = bytes;
+  // A number with one more digit is often still a safe integer, which the check after the loop decides.
   if (length === first || length - first > EXACT_DIGITS + 1) return undefined;
   let digits = 0;
   let divisor = 0;

@@ -132,12 +132,12 @@ export class Collection<Type extends ValueType = CollectionType> {
     return page;
   }
 
-  /** See PageCache.add. */
+  /** Adds a page that has been read and validated to the backend's page cache. */
   cachePage(row: number, page: Uint8Array): void {
     this.#host.view.pages?.add(this.#id() as Uint8Array, row, page);
   }
 
-  /** Must follow every `put` and `delete` of a row that may be in the page cache. */
+  /** Updates the page cache. A call must follow every `put` and `delete` of a row that may be in the page cache. */
   updateCachedPage(row: number, page: Uint8Array | undefined): void {
     const id = this.#id();
     if (id !== undefined) this.#host.view.pages?.update(id, row, page);
@@ -240,7 +240,7 @@ export class Collection<Type extends ValueType = CollectionType> {
     this.#expiresAt = NO_EXPIRY;
   }
 
-  /** This is a method because V8 calls a private getter through its runtime. */
+  /** Returns the id under which the rows are stored, if there is one. V8 calls a private method faster than a private getter. */
   #id(): Uint8Array | undefined {
     if (this.#knownId === null) this.#knownId = idOfHead(this.#head as Uint8Array);
     return this.#knownId;

@@ -3,9 +3,12 @@
  * more pages. A hit saves building the row key, searching the pending writes and the engine, and validating the page. The engine's row
  * cache does not help here, because every write of a page invalidates its entry.
  *
- * The cache is direct-mapped and write-through, and includes pending changes. The backend must clear it when changes are undone.
- * The pages of one collection have consecutive numbers, so they rarely share a slot. Pages are copied in and out, because a pooled
- * array would keep its whole piece of the pool alive.
+ * The cache is direct-mapped, and the pages of one collection have consecutive numbers, so they rarely share a slot. Pages are copied in,
+ * because a pooled array would keep its piece of the pool alive, and copied out, because slots are overwritten.
+ *
+ * A write updates a cached page before it is committed, so the backend must clear the cache when changes are undone. A reply still waits
+ * for that commit, because every change of a page also writes the collection's head, which the reader has read. The reaper bypasses the
+ * cache, which is safe because the id of a deleted collection is never used again.
  */
 import { bufferOver, equalBytes } from '../../base/bytes/bytes.js';
 import { pooledShifted } from '../protocol/pooled-bytes.js';

@@ -7,7 +7,7 @@
  * pending change is answered at once, without a promise. While the disk is slow, a command first has its rows fetched (rehearsal.ts).
  *
  * Other code in the process may read the database at any time. It must not write while the gateway serves it, or the key counts
- * are wrong until the next open. See docs/internals/redis.md.
+ * and the cached pages of collections are wrong until the next open. See docs/internals/redis.md.
  */
 import { assert } from '../../../base/assert.js';
 import { EMPTY_BYTES } from '../../../base/bytes/bytes.js';

@@ -1,6 +1,6 @@
 /**
  * The rows of all trees of one collection: pages, and the parts of long keys. They have the tag "T", and numbers that
- * are never used again. The rows of a long key belong to exactly one cell.
+ * no two of them share. The rows of a long key belong to exactly one cell.
  */
 import { assert } from '../../../base/assert.js';
 import { copyBytes } from '../../../base/bytes/bytes.js';
