@@ -4,7 +4,7 @@ import { decodeUserKey } from '../engine/key.js';
 import type { DbIterator } from '../engine/read/db-iterator.js';
 import type { RowBytes, RowMaker, ValueCopier } from '../engine/read/row.js';
 import type { Scan, ScanIterator } from '../engine/read/scan.js';
-import { KeyMemory } from '../engine/sst/key-memory.js';
+import { KeyMemory } from '../engine/iterators/key-memory.js';
 import type { Row } from './types.js';
 
 type AnyRow = Row<unknown, unknown>;

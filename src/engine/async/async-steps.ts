@@ -8,7 +8,7 @@ import { KIB, MIB } from '../../base/limits.js';
 import { KIND_VALUE_POINTER } from '../entry.js';
 import type { EntryCursor } from '../iterators/entry-cursor.js';
 import { keySuccessor } from '../key.js';
-import { KeyMemory } from '../sst/key-memory.js';
+import { KeyMemory } from '../iterators/key-memory.js';
 import type { CacheUse, ValueLogReader } from '../vlog/reader.js';
 import { pointerLength } from '../vlog/value-pointer.js';
 import { type AsyncRead, SCAN } from './async-read.js';

@@ -11,7 +11,7 @@
  * last.
  */
 import type { EncodedRange } from '../../base/key-range.js';
-import type { KeyMemory } from '../sst/key-memory.js';
+import type { KeyMemory } from './key-memory.js';
 
 /** Receives the dead keys that a cursor over several sources passes (read/dead-keys.ts). */
 export interface DeadKeyObserver {

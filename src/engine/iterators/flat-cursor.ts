@@ -14,7 +14,7 @@ import { assert, unreachable } from '../../base/assert.js';
 import { compareBytes, EMPTY_BYTES } from '../../base/bytes/bytes.js';
 import { KIND_DELETE, NO_EXPIRY } from '../entry.js';
 import type { TombstoneSet } from '../range-tombstones.js';
-import { compareKeyMemory, type KeyMemory } from '../sst/key-memory.js';
+import { compareKeyMemory, type KeyMemory } from './key-memory.js';
 import type { DeadKeyObserver, EntryCursor } from './entry-cursor.js';
 import { FlatSource } from './flat-source.js';
 

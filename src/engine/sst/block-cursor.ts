@@ -19,7 +19,7 @@ import {
 } from '../entry.js';
 import { checkedEntriesEnd, findRestart, readU32, readVarint, skipVarint } from './block-search.js';
 import { RESTART_BYTES } from './format.js';
-import { KeyMemory } from './key-memory.js';
+import { KeyMemory } from '../iterators/key-memory.js';
 
 const EMPTY_VIEW = viewOf(EMPTY_BYTES);
 /** From this length on, `set` copies the new part of a key faster than a loop. */

@@ -1,7 +1,7 @@
 import { expect, it } from 'vitest';
 import { compareArrays } from '../../../src/base/bytes/bytes.js';
 import { Prng } from '../../../src/base/prng.js';
-import { compareKeyMemory, KeyMemory } from '../../../src/engine/sst/key-memory.js';
+import { compareKeyMemory, KeyMemory } from '../../../src/engine/iterators/key-memory.js';
 
 const BYTES = [0, 1, 0x7f, 0x80, 0xff];
 
