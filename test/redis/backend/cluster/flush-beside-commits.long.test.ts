@@ -17,14 +17,15 @@ it('FLUSHDB completes beside cross-region transactions whose locks always overla
   let releaseLast = (): void => undefined;
   let isFlushQueued = false;
   let overlaps = 0;
-  const steps = Commit.prototype as unknown as { validateAll(commitTs: number): Promise<number> };
+  const steps = Commit.prototype as unknown as { prewriteAll(): Promise<unknown> };
   onTestFinished(
-    patch(steps, 'validateAll', (validateAll) => {
-      return async function (this: unknown, commitTs) {
+    patch(steps, 'prewriteAll', (prewriteAll) => {
+      return async function (this: unknown) {
+        const versions = await prewriteAll.call(this);
         releaseLast();
         overlaps++;
         if (!isFlushQueued) await new Promise<void>((resolve) => (releaseLast = resolve));
-        return validateAll.call(this, commitTs);
+        return versions;
       };
     }),
   );
