@@ -316,6 +316,7 @@ export const KNOWN_BUGS: readonly KnownBug[] = [
     name: 'a commit during an outage of PD blocks the reads of its rows',
     breaks: ['progress'],
     edits: [
+      NO_COMMIT_ABOVE,
       edit('client/txn/two-phase-commit.ts', 'Math.min(this.#endMs, patienceMs)', 'this.#endMs'),
     ],
   },
