@@ -7,7 +7,7 @@
  *   npm run test:sim-bugs -- --no-baseline       do not first check that the seeds pass without a bug
  *
  * The bugs go into a temporary bundle; the source stays as it is. Exit status 1 when a bug is not found within 20 seeds,
- * or by the seeds that its entry names.
+ * or by the seed that its entry names.
  */
 import { mkdirSync, mkdtempSync, readFileSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
@@ -37,7 +37,7 @@ orUsage(import.meta.url, () => {
 const root = fileURLToPath(new URL('../..', import.meta.url));
 
 /** Runs the seeds of a scenario on the source with these edits. Returns the first failure, or undefined. */
-async function firstFailure({ scenario, seeds, stormMs = STORM_MS }, edits) {
+async function firstFailure({ scenario, seed, stormMs = STORM_MS }, edits) {
   const withBug = {
     name: 'with-bug',
     setup(builder) {
@@ -56,12 +56,9 @@ async function firstFailure({ scenario, seeds, stormMs = STORM_MS }, edits) {
     const format = { bundle: true, platform: 'node', format: 'esm', target: 'node20' };
     await build({ stdin, outfile, ...format, plugins: [withBug], logLevel: 'error' });
     const { runSeeds, FAULT_KINDS } = await import(pathToFileURL(outfile).href);
-    const all = { seed: Number(flags.seed), seeds: SEEDS };
-    for (const range of seeds?.map((seed) => ({ seed, seeds: 1 })) ?? [all]) {
-      const { failure } = await runSeeds({ scenario, ...range, stormMs, faults: FAULT_KINDS });
-      if (failure !== undefined) return failure;
-    }
-    return undefined;
+    const seeds = seed === undefined ? SEEDS : 1;
+    const settings = { scenario, seed: seed ?? Number(flags.seed), seeds, stormMs };
+    return (await runSeeds({ ...settings, faults: FAULT_KINDS })).failure;
   } finally {
     rmSync(dir, { recursive: true, force: true });
   }
@@ -70,7 +67,7 @@ async function firstFailure({ scenario, seeds, stormMs = STORM_MS }, edits) {
 const describe = ({ seed, promise, message }) =>
   `seed ${seed} breaks "${promise}": ${message.split('\n')[0].slice(0, 200)}`;
 
-const kinds = new Map(bugs.map((bug) => [`${bug.scenario} ${bug.stormMs} ${bug.seeds}`, bug]));
+const kinds = new Map(bugs.map((bug) => [`${bug.scenario} ${bug.stormMs} ${bug.seed}`, bug]));
 for (const kind of flags['no-baseline'] ? [] : kinds.values()) {
   const baseline = await firstFailure(kind, []);
   if (baseline === undefined) continue;

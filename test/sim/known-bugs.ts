@@ -21,8 +21,8 @@ export interface KnownBug {
   readonly edits: readonly Edit[];
   /** The duration of the faults in each seed, if it need not be the default. */
   readonly stormMs?: number;
-  /** One of these seeds must find the bug. Default: the driver's seeds. */
-  readonly seeds?: readonly number[] | undefined;
+  /** The seed that must find the bug. Default: any of the driver's seeds. */
+  readonly seed?: number | undefined;
 }
 
 const edit = (file: string, search: string, replace: string): Edit => ({

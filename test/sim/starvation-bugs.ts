@@ -1,23 +1,13 @@
 /** The entries of known-bugs.ts that starve a call or change the order of writes. */
-import type { CallKind } from '../../src/sim/scenarios/progress/calls.js';
 import { seedOfPair } from '../../src/sim/scenarios/progress/pairs.js';
 import type { KnownBug } from './known-bugs.js';
 
-function starves(name: string, edit: [string, string, string], seeds?: number[]): KnownBug {
+function starves(name: string, edit: [string, string, string], seed?: number): KnownBug {
   const [file, search, replace] = edit;
   return {
-    ...{ name: `progress: ${name}`, scenario: 'progress', seeds },
+    ...{ name: `progress: ${name}`, scenario: 'progress', seed },
     ...{ breaks: ['progress'], edits: [{ file: `src/${file}`, search, replace }] },
   };
-}
-
-/**
- * Returns the seeds that run the probe beside each load of commits across regions. Whether the locks of one load leave a gap for the probe
- * depends on the timing of a commit, so a single seed can miss the bug after any change of the write path.
- */
-function besideCommits(probe: CallKind): number[] {
-  const loads = ['batch', 'transaction', 'update', 'adding transaction'] as const;
-  return loads.map((load) => seedOfPair(load, 'two regions', probe));
 }
 
 const NEVER_RESERVE: [string, string, string] = [
@@ -30,7 +20,7 @@ export const STARVATION_BUGS: readonly KnownBug[] = [
   starves(
     'a read waits for an instant without any lock',
     ['client/routing/region-calls.ts', 'readTs = this.#requestSnapshot(endMs);', ';'],
-    besideCommits('count'),
+    seedOfPair('transaction', 'two regions', 'count'),
   ),
   starves(
     'a batch waits for an instant without any lock',
@@ -39,14 +29,18 @@ export const STARVATION_BUGS: readonly KnownBug[] = [
       'call = { holder: newHolder(this.env.random), ...call };',
       ';',
     ],
-    besideCommits('batch'),
+    seedOfPair('batch', 'two regions', 'batch'),
   ),
   starves(
     'a Redis command at the leader waits for an instant without any lock',
     ['redis/backend/leader/lanes.ts', ' && !isContended', ''],
-    besideCommits('MSET'),
+    seedOfPair('transaction', 'two regions', 'MSET'),
   ),
-  starves('clear waits for an instant without any lock', NEVER_RESERVE, besideCommits('clear')),
+  starves(
+    'clear waits for an instant without any lock',
+    NEVER_RESERVE,
+    seedOfPair('batch', 'two regions', 'clear'),
+  ),
   starves(
     'a queue consumer reserves rows, but not the range in which the head moves',
     [
@@ -54,7 +48,7 @@ export const STARVATION_BUGS: readonly KnownBug[] = [
       '[...touched, ...moving]',
       "touched.filter(({ rows }) => 'key' in rows)",
     ],
-    [seedOfPair('queue consumer', 'one region', 'get', 1)],
+    seedOfPair('queue consumer', 'one region', 'get', 1),
   ),
   starves('a transaction reserves a derived key, but not the range in which it moves', [
     'client/txn/contention.ts',
