@@ -31,7 +31,7 @@ export interface ReadPolicy {
 
 /** For the lookup of one key, which needs a few rounds for each table that it searches. */
 export const LOOKUP: ReadPolicy = { roundsMax: 256, repeatedMsMax: Infinity, isSequential: false };
-/** For a scan, in which each run advances by at least one row. */
+/** For a scan, in which each run advances by one row, or by a limited number of dead keys. */
 export const SCAN: ReadPolicy = { ...LOOKUP, isSequential: true };
 /** For a request to a server. It may read any number of rows, and repeating that could hold the thread longer than the disk would. */
 export const REQUEST: ReadPolicy = { roundsMax: 32, repeatedMsMax: 20, isSequential: false };
@@ -59,13 +59,6 @@ interface Extent extends FileRange {
 
 /** An access counts as sequential if it skips at most this many bytes, such as cached blocks or overwritten values. */
 const GAP_BYTES_MAX = 16 * KIB;
-/**
- * A run that needs this many rounds is probably seeking over one cleared range after another (read/dead-keys.ts). It then reads ahead
- * across wider gaps, because one round for each range would exhaust the rounds and end in blocking reads.
- */
-const LONG_RUN_ROUNDS = 16;
-/** Across gaps wider than this, readahead would reach RUN_BYTES_MAX before single fetches reach the limit on rounds. */
-const LONG_RUN_GAP_BYTES_MAX = RUN_BYTES_MAX / SCAN.roundsMax;
 
 export class AsyncRead implements Attempt, Requester {
   /** The owner sets this when it no longer wants the result, so that queued fetches are dropped. `work` must then return at once. */
@@ -79,7 +72,6 @@ export class AsyncRead implements Attempt, Requester {
   readonly #failures: { readonly range: FileRange; readonly error: unknown }[] = [];
   /** The bytes that this run has missed so far. */
   #runBytes = 0;
-  #gapBytesMax: number = GAP_BYTES_MAX;
   #mayDefer = true;
 
   constructor(host: AsyncReadHost, policy: ReadPolicy) {
@@ -143,9 +135,7 @@ export class AsyncRead implements Attempt, Requester {
     if (isFull || missing.some((other) => contains(other, range))) return;
     // After a failure the scan reads only what it needs, because the bad sector may lie beyond that.
     const extents = this.#readsAhead ? this.#extents : undefined;
-    // The readahead keeps doubling within one run. Otherwise a long stretch of deleted rows would be passed again for every fetch.
-    const bytesMax = Math.max(READAHEAD_BYTES, this.#runBytes);
-    const fetched = extents?.withReadahead(range, bytesMax, this.#gapBytesMax) ?? range;
+    const fetched = extents?.withReadahead(range) ?? range;
     const last = this.#readsAhead ? missing.at(-1) : undefined;
     const joined = last && joinedRange(last, fetched);
     if (joined !== undefined) this.#runBytes -= (missing.pop() as FileRange).length;
@@ -164,7 +154,6 @@ export class AsyncRead implements Attempt, Requester {
     try {
       for (let rounds = 1; ; rounds++) {
         await this.#fetchMissing();
-        if (rounds === LONG_RUN_ROUNDS) this.#gapBytesMax = LONG_RUN_GAP_BYTES_MAX;
         if (rounds >= roundsMax || repeatedMs > repeatedMsMax || this.#runBytes >= RUN_BYTES_MAX)
           return this.runBlocking(work);
         const startMs = clock.monotonicMs();
@@ -174,7 +163,6 @@ export class AsyncRead implements Attempt, Requester {
       }
     } finally {
       budget.release(this);
-      this.#gapBytesMax = GAP_BYTES_MAX;
       this.#runBytes = bytesOf(this.#missing);
       if (isSequential) this.#extents?.trim(KEPT_BYTES_MAX, KEPT_EXTENTS_MAX);
     }
@@ -256,18 +244,18 @@ class Extents {
 
   /**
    * Adds readahead to a missing range that continues an extent, forward or backward. The result is twice as long as that extent, up
-   * to `bytesMax`. Any other range is returned as it is.
+   * to READAHEAD_BYTES. Any other range is returned as it is.
    */
-  withReadahead(range: FileRange, bytesMax: number, gapBytesMax: number): FileRange {
+  withReadahead(range: FileRange): FileRange {
     const { file, position } = range;
     const end = position + range.length;
     for (let i = this.#all.length - 1; i >= 0; i--) {
       const extent = this.#all[i] as Extent;
       if (extent.file !== file) continue;
-      const length = Math.max(range.length, Math.min(2 * extent.length, bytesMax));
+      const length = Math.max(range.length, Math.min(2 * extent.length, READAHEAD_BYTES));
       const gap = position - (extent.position + extent.length);
-      if (gap >= 0 && gap <= gapBytesMax) return { file, position, length };
-      if (position < extent.position && extent.position - end <= gapBytesMax) {
+      if (gap >= 0 && gap <= GAP_BYTES_MAX) return { file, position, length };
+      if (position < extent.position && extent.position - end <= GAP_BYTES_MAX) {
         const until = Math.min(end, extent.position);
         const from = Math.max(0, Math.min(position, until - length));
         return { file, position: from, length: until - from };

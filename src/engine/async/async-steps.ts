@@ -2,11 +2,15 @@
  * The state that a scan needs in order to advance without blocking. A deferred read leaves the scan's cursor in the middle of a move, so
  * the scan seeks to the row after the last one that it has returned. The fetched bytes are read ahead and kept for a while
  * (async-read.ts), so that such seeks are rare and find their blocks in memory.
+ *
+ * Any number of dead keys may lie between two rows. A scan therefore continues after the last dead key that its cursor has reported, and
+ * it aborts a long move in order to yield to the event loop.
  */
 import { copyBytes } from '../../base/bytes/bytes.js';
+import type { Clock } from '../../base/env.js';
 import { KIB, MIB } from '../../base/limits.js';
 import { KIND_VALUE_POINTER } from '../entry.js';
-import type { EntryCursor } from '../iterators/entry-cursor.js';
+import type { DeadKeyListener, EntryCursor } from '../iterators/entry-cursor.js';
 import { keySuccessor } from '../key.js';
 import { KeyMemory } from '../iterators/key-memory.js';
 import type { CacheUse, ValueLogReader } from '../vlog/reader.js';
@@ -20,40 +24,58 @@ const AHEAD_ROWS_MAX = 64;
 const AHEAD_BYTES_MAX = 512 * KIB;
 /** Only the first values of a scan enter the cache, so that a long scan evicts little. */
 const FILL_BYTES_MAX = MIB;
+/** A scan yields after this many dead keys. The cleared ranges among them then need fewer rounds of fetches than a run has. */
+const CHUNK_DEAD_KEYS = 1024;
 
-export class AsyncSteps<T> {
+/** Aborts an attempt that has passed a chunk of dead keys. */
+export const SCAN_PAUSED: Error = Object.freeze(new Error('the scan continues in the next turn'));
+
+export class AsyncSteps<T> implements DeadKeyListener {
+  readonly #clock: Clock;
   readonly #reads: DiskReads;
   readonly #read: AsyncRead;
   readonly #cursor: EntryCursor;
   readonly #valueLog: ValueLogReader;
   readonly #isReverse: boolean;
-  readonly #step: () => T;
+  /** Returns SCAN_PAUSED instead of throwing it. */
+  readonly #step: () => T | Error;
   /** The stored bytes of the values that the scan has requested from the value log. */
   #valueBytes = 0;
   /** The step that waits for the disk. */
   #waiting: Promise<unknown> | undefined = undefined;
-  /** The encoded key of `markPosition` is #key.bytes[0, #keyLength). */
+  /** The last encoded key that this attempt has left behind is #key.bytes[0, #keyLength). The length is 0 if there is none. */
   #key = new KeyMemory();
   #keyLength = 0;
+  #deadKeysLeft: number = CHUNK_DEAD_KEYS;
   /** It starts small, because the caller may want only a few rows. */
   #aheadRows: number = AHEAD_ROWS_FIRST;
 
   /** `step` is an attempt to read the next row. */
   constructor(
+    clock: Clock,
     reads: DiskReads,
     cursor: EntryCursor,
     valueLog: ValueLogReader,
     isReverse: boolean,
     step: (steps: AsyncSteps<T>) => T,
   ) {
+    this.#clock = clock;
     this.#reads = reads;
     this.#read = reads.newRead(SCAN);
     this.#cursor = cursor;
     this.#valueLog = valueLog;
     this.#isReverse = isReverse;
     // V8 allocates a function literal that is assigned to a property in the old generation, where it would keep the scan alive.
-    const attempt = (): T => step(this);
+    const attempt = (): T | Error => {
+      try {
+        return step(this);
+      } catch (error) {
+        if (error === SCAN_PAUSED) return SCAN_PAUSED;
+        throw error;
+      }
+    };
     this.#step = attempt;
+    if (cursor.dead !== undefined) cursor.dead.listener = this;
   }
 
   /** Like `AsyncRead.run`, but a step waits for the steps that were requested before it. */
@@ -63,12 +85,34 @@ export class AsyncSteps<T> {
       return this.#waiting.then(again, again);
     }
     const result = this.#read.run(this.#step);
-    if (!(result instanceof Promise)) return result;
-    const finished: Promise<T> = result.finally(() => {
+    if (!(result instanceof Promise) && result !== SCAN_PAUSED) return result as T;
+    const finished: Promise<T> = this.#finish(result).finally(() => {
       this.#waiting = undefined;
     });
     this.#waiting = finished;
     return finished;
+  }
+
+  async #finish(first: unknown): Promise<T> {
+    let result = await first;
+    while (result === SCAN_PAUSED) {
+      this.#reads.rowsSinceTurn = 0;
+      await this.#clock.nextTurn();
+      result = await this.#read.run(this.#step);
+    }
+    return result as T;
+  }
+
+  /** Implements DeadKeyListener. It ignores the moves of synchronous calls on the same scan. @throws SCAN_PAUSED */
+  onDeadKeys(count: number, key: Uint8Array, start: number, length: number): void {
+    if (this.#reads.gate.attempt !== this.#read) return;
+    this.#reserveKey(length);
+    copyBytes(key, start, this.#key.bytes, 0, length);
+    this.#reads.rowsSinceTurn += count;
+    this.#deadKeysLeft -= count;
+    if (this.#deadKeysLeft > 0) return;
+    this.#deadKeysLeft = CHUNK_DEAD_KEYS;
+    throw SCAN_PAUSED;
   }
 
   /** Lets the rest of the step block. */
@@ -82,17 +126,23 @@ export class AsyncSteps<T> {
     return this.#valueBytes <= FILL_BYTES_MAX ? 'fill' : 'read';
   }
 
-  /** Remembers the key of the cursor's current row, which the next move overwrites. */
-  markPosition(): void {
+  /** Begins an attempt. If the scan is on a row, this remembers its key, which the next move overwrites. */
+  markPosition(isOnRow: boolean): void {
     const { keyMemory, keyBytes, keyStart, keyLength } = this.#cursor;
-    if (keyLength > this.#key.bytes.length) this.#key = new KeyMemory(2 * keyLength);
+    this.#reserveKey(isOnRow ? keyLength : 0);
+    if (!isOnRow) return;
     if (keyMemory === undefined) copyBytes(keyBytes, keyStart, this.#key.bytes, 0, keyLength);
     else this.#key.copyFrom(keyMemory.view, keyMemory.at, 0, keyLength);
-    this.#keyLength = keyLength;
   }
 
-  /** Returns the target of the seek that leads to the row after the marked one. */
-  resumeKey(): Uint8Array {
+  #reserveKey(length: number): void {
+    if (length > this.#key.bytes.length) this.#key = new KeyMemory(2 * length);
+    this.#keyLength = length;
+  }
+
+  /** Returns the target of the seek that continues an aborted attempt, or undefined if the attempt has to repeat its own seek. */
+  resumeKey(): Uint8Array | undefined {
+    if (this.#keyLength === 0) return undefined;
     const key = this.#key.bytes.slice(0, this.#keyLength);
     return this.#isReverse ? key : keySuccessor(key);
   }
@@ -118,7 +168,7 @@ export class AsyncSteps<T> {
     }
   }
 
-  /** Returns false at the end of the range, and if the move has failed or was deferred. */
+  /** Returns false at the end of the range, and if the move has failed or was aborted. */
   #tryMove(): boolean {
     try {
       if (this.#isReverse) this.#cursor.prev();

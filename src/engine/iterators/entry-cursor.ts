@@ -13,8 +13,15 @@
 import type { EncodedRange } from '../../base/key-range.js';
 import type { KeyMemory } from './key-memory.js';
 
+/** Follows the progress of a long move over dead keys. */
+export interface DeadKeyListener {
+  /** The cursor has passed `count` further dead keys, up to and including this one. An exception aborts the move. */
+  onDeadKeys(count: number, key: Uint8Array, start: number, length: number): void;
+}
+
 /** Receives the dead keys that a cursor over several sources passes (read/dead-keys.ts). */
 export interface DeadKeyObserver {
+  listener: DeadKeyListener | undefined;
   /**
    * Counts a dead key of the source with the index `rank`. It may return a range around the key in which all entries of that source are
    * dead, so that the source can skip the range. @throws CorruptionError
@@ -40,6 +47,8 @@ export interface EntryCursor {
   valueBytes: Uint8Array;
   valueStart: number;
   valueLength: number;
+  /** Present if the cursor hides dead keys, and has no entry left before a dead key that it reports. */
+  readonly dead?: DeadKeyObserver | undefined;
 
   /** To the first entry whose encoded key is >= the target (any byte string). */
   seek(key: Uint8Array, start: number, length: number): void;

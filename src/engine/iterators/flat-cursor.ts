@@ -45,11 +45,11 @@ export class FlatCursor implements EntryCursor {
   valueBytes = EMPTY_BYTES;
   valueStart = 0;
   valueLength = 0;
+  readonly dead: DeadKeyObserver;
 
   readonly #query: RowQuery;
   readonly #tombstones: readonly TombstoneSet[];
   readonly #onSeek: () => void;
-  readonly #dead: DeadKeyObserver;
   readonly #sources: readonly FlatSource[];
   readonly #sentinel: FlatSource;
   /** The sources and the sentinel, sorted by `precedes`. */
@@ -66,7 +66,7 @@ export class FlatCursor implements EntryCursor {
     onSeek: () => void,
     dead: DeadKeyObserver,
   ) {
-    this.#dead = dead;
+    this.dead = dead;
     this.#query = query;
     this.#tombstones = tombstones;
     this.#onSeek = onSeek;
@@ -156,7 +156,7 @@ export class FlatCursor implements EntryCursor {
   }
 
   #leaveDeadKey(winner: FlatSource): void {
-    const dead = this.#dead.pass(winner.rank, winner.keyBytes, 0, winner.keyLength);
+    const dead = this.dead.pass(winner.rank, winner.keyBytes, 0, winner.keyLength);
     if (dead === undefined) {
       this.#leaveKey();
       return;

@@ -51,6 +51,7 @@ export class VisibleCursor implements EntryCursor {
   valueBytes = EMPTY_BYTES;
   valueStart = 0;
   valueLength = 0;
+  readonly dead: DeadKeyObserver | undefined;
   /** The total number of gone keys that forward moves may still skip. */
   goneMax = Infinity;
   /** True if the cursor stopped at a gone key because goneMax ran out. Only the key fields are meaningful then. */
@@ -63,7 +64,6 @@ export class VisibleCursor implements EntryCursor {
   readonly #lower: Uint8Array | undefined;
   readonly #upper: Uint8Array | undefined;
   readonly #tombstones: readonly TombstoneSet[];
-  readonly #dead: DeadKeyObserver | undefined;
   /** The direction of the merge. */
   #forward = true;
 
@@ -75,7 +75,7 @@ export class VisibleCursor implements EntryCursor {
     this.#lower = options.lower;
     this.#upper = options.upper;
     this.#tombstones = options.tombstones;
-    this.#dead = options.dead;
+    this.dead = options.dead;
   }
 
   seek(key: Uint8Array, start: number, length: number): void {
@@ -175,7 +175,7 @@ export class VisibleCursor implements EntryCursor {
         merge.next();
       } else if (this.#isGone()) {
         if (isForward && this.#stopsHere()) return;
-        const dead = this.#dead?.pass(merge.rank, merge.keyBytes, merge.keyStart, merge.keyLength);
+        const dead = this.dead?.pass(merge.rank, merge.keyBytes, merge.keyStart, merge.keyLength);
         if (dead === undefined) merge.nextKey();
         else merge.skipInSource(dead);
       } else {

@@ -9,7 +9,7 @@
  */
 import { compareArrays } from '../../base/bytes/bytes.js';
 import type { EncodedRange } from '../../base/key-range.js';
-import type { DeadKeyObserver } from '../iterators/entry-cursor.js';
+import type { DeadKeyListener, DeadKeyObserver } from '../iterators/entry-cursor.js';
 import type { RowQuery } from '../iterators/flat-cursor.js';
 import type { TombstoneSet } from '../range-tombstones.js';
 import type { Level } from '../tree-version.js';
@@ -23,6 +23,7 @@ const CHARGED_KEYS = 1024;
 const KEYS_PER_SEEK = 32;
 
 export class DeadKeys implements DeadKeyObserver {
+  listener: DeadKeyListener | undefined = undefined;
   readonly #state: ReadState;
   readonly #runs: readonly Level[];
   readonly #tombstones: readonly TombstoneSet[];
@@ -52,6 +53,7 @@ export class DeadKeys implements DeadKeyObserver {
       if (inMemory !== undefined) inMemory.deadKeySeeks += CHARGED_KEYS / KEYS_PER_SEEK;
       tree.l0Seeks.add(CHARGED_KEYS / KEYS_PER_SEEK);
     }
+    this.listener?.onDeadKeys(SKIP_KEYS, key, start, length);
     const newest = inMemory?.memtable.maxEntryVersion ?? run.maxVersion;
     const { lower, upper, seqMax, versionMax } = this.#query;
     for (const tombstones of this.#tombstones) {

@@ -110,7 +110,7 @@ export class AsyncRowIterator implements AsyncIterableIterator<Row, void, void> 
 
   #step(): Step | Promise<Step> {
     if (this.#isDone) return DONE;
-    if (this.#rowsLeft-- === 0 || this.#count.rowsSinceTurn++ === SHARED_CHUNK_ROWS) {
+    if (this.#rowsLeft-- === 0 || this.#count.rowsSinceTurn++ >= SHARED_CHUNK_ROWS) {
       this.#rowsLeft = CHUNK_ROWS;
       this.#count.rowsSinceTurn = 0;
       return this.#clock.nextTurn().then(() => this.#step());

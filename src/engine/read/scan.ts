@@ -10,7 +10,7 @@
 import { rangeError } from '../../base/errors.js';
 import { checkNumeric } from '../../base/arguments.js';
 import type { Clock } from '../../base/env.js';
-import { AsyncSteps } from '../async/async-steps.js';
+import { AsyncSteps, SCAN_PAUSED } from '../async/async-steps.js';
 import type { DiskReads } from '../async/disk-reads.js';
 import { READ_DEFERRED } from '../async/read-gate.js';
 import { KIND_VALUE_POINTER } from '../entry.js';
@@ -26,6 +26,9 @@ import { LookupResult } from '../sst/lookup-result.js';
 import type { ValueLogReader } from '../vlog/reader.js';
 
 const EMPTY = new Uint8Array(0);
+
+/** True for the exceptions that end an asynchronous attempt, but not the scan. */
+const isAbort = (error: unknown): boolean => error === READ_DEFERRED || error === SCAN_PAUSED;
 
 export interface ScanPlan {
   readonly isReverse: boolean;
@@ -140,7 +143,7 @@ export class Scan implements Iterable<Row>, AsyncIterable<Row> {
       if (this.#left > 0) this.#step();
       if (this.#left > 0 && cursor.valid) value = this.#separateValue(steps);
     } catch (error) {
-      if (error === READ_DEFERRED) throw error;
+      if (isAbort(error)) throw error;
       this.#failure = { error };
     }
     if (this.#left === 0 || this.#failure !== undefined || !cursor.valid) {
@@ -162,6 +165,7 @@ export class Scan implements Iterable<Row>, AsyncIterable<Row> {
   nextAsync(): Row | undefined | Promise<Row | undefined> {
     if (this.#reads === undefined) return this.next();
     this.#steps ??= new AsyncSteps(
+      this.#clock,
       this.#reads,
       this.#cursor,
       this.#valueLog,
@@ -171,16 +175,15 @@ export class Scan implements Iterable<Row>, AsyncIterable<Row> {
     return this.#steps.run();
   }
 
-  /** Reads the next row without touching the disk. If that fails, the next attempt seeks to the same row. @throws READ_DEFERRED */
+  /** Reads the next row without touching the disk. If that is aborted, the next attempt begins with a seek. @throws see `isAbort` */
   #attempt(steps: AsyncSteps<Row | undefined>): Row | undefined {
-    const isOnRow = this.#isStarted && this.#cursor.valid;
-    if (isOnRow) steps.markPosition();
+    steps.markPosition(this.#isStarted && this.#cursor.valid);
     try {
       return this.#nextRow(this.#maker, steps);
     } catch (error) {
-      if (error !== READ_DEFERRED) throw error;
+      if (!isAbort(error)) throw error;
+      this.#target = steps.resumeKey() ?? this.#target;
       if (!this.#plan.isKeysOnly) steps.requestValuesAhead(this.#left - 1);
-      if (isOnRow) this.#target = steps.resumeKey();
       this.#isStarted = false;
       throw error;
     }

@@ -1,5 +1,6 @@
-import { describe, expect, it, vi } from 'vitest';
+import { describe, expect, it, onTestFinished, vi } from 'vitest';
 import { ClosedError, CorruptionError } from '../../../src/base/errors.js';
+import type { Scan } from '../../../src/engine/read/scan.js';
 import { filesOf, openSim, rowsOf, text } from '../db-fixture.js';
 import { KEYS, keyOf, openCold, ROWS, valueOf } from './fixture.js';
 import { HeldReads, nextTurn } from './held-reads.js';
@@ -116,10 +117,81 @@ it('yields to the event loop in a loop over short cached pages', async () => {
   expect(turns).toHaveBeenCalledTimes(2);
 });
 
-it.each([false, true])(
-  'passes more cleared ranges than it has rounds without a blocking read (reverse: %s)',
-  async (reverse) => {
-    const [ranges, rowsPerRange] = [280, 42];
+describe.each([false, true])('a scan over dead keys (reverse: %s)', (reverse) => {
+  const DEAD = 10_000;
+  const nameOf = (i: number) => String(i).padStart(5, '0');
+
+  /** Only the rows that `isLive` accepts survive. Half of the others are deleted, and half have expired. */
+  async function openWithDeadKeys(isLive: (i: number) => boolean, isFlushed = false) {
+    const opened = await openSim({ memtableBytes: 32 << 20, cacheBytes: 0, autoCompaction: false });
+    const { db, env } = opened;
+    onTestFinished(() => db.close());
+    const rows = Array.from({ length: DEAD }, (_, i) => ({ key: nameOf(i), isLive: isLive(i), i }));
+    await db.batch(
+      rows.map(({ key, isLive }) => ({
+        type: 'put',
+        key,
+        value: 'v',
+        ...(isLive ? {} : { ttlMs: 1000 }),
+      })),
+    );
+    if (isFlushed) await db.flush();
+    await db.batch(
+      rows
+        .filter(({ isLive, i }) => !isLive && i % 2 === 0)
+        .map(({ key }) => ({ type: 'del', key })),
+    );
+    if (isFlushed) await db.flush();
+    await env.clock.advance(1000);
+    env.fs.blockingReads = 0;
+    return { db, env, turns: vi.spyOn(env.clock, 'nextTurn') };
+  }
+
+  it.each([0, 1, 15, 16, 17, 700, 1025])(
+    'yields, and returns each row if every %sth is live',
+    async (gap) => {
+      for (const isFlushed of [false, true]) {
+        const { db, env, turns } = await openWithDeadKeys((i) => i % gap === 0, isFlushed);
+        const rows = await collect(db.scan({ reverse }));
+        expect(turns.mock.calls.length).toBeGreaterThanOrEqual(9);
+        expect(env.fs.blockingReads).toBe(0);
+        expect(rows).toEqual(rowsOf(db.scan({ reverse })));
+      }
+    },
+  );
+
+  it('yields in a loop over short pages', async () => {
+    const { db, turns } = await openWithDeadKeys(() => false);
+    for (let page = 0; page < 20; page++) await collect(db.scan({ lt: nameOf(500), reverse }));
+    expect(turns.mock.calls.length).toBeGreaterThanOrEqual(3);
+  });
+
+  it('follows a seek, a synchronous step and a close that are made while it yields', async () => {
+    const { db } = await openWithDeadKeys((i) => i === 4000 || i === 6000);
+    const [first, second] = reverse ? ['06000', '04000'] : ['04000', '06000'];
+    const interrupted = (interrupt: (scan: Scan) => unknown) => {
+      const scan = db.scan({ reverse });
+      const rows = collect(scan);
+      interrupt(scan);
+      return rows;
+    };
+    expect(await interrupted((scan) => scan.seek('05000'))).toEqual([`${second}=v`]);
+    expect(await interrupted((scan) => expect(text(scan.next()!.key)).toBe(first))).toEqual([
+      `${second}=v`,
+    ]);
+    expect(await interrupted((scan) => scan.close())).toEqual([]);
+  });
+});
+
+it.each([
+  [false, 42],
+  [true, 42],
+  [false, 56],
+  [true, 56],
+])(
+  'passes more cleared ranges than it has rounds without a blocking read (reverse: %s, %s rows each)',
+  async (reverse, rowsPerRange) => {
+    const ranges = 280;
     const sizes = {
       memtableBytes: 32 << 20,
       tableBytes: 32 << 20,
@@ -128,7 +200,8 @@ it.each([false, true])(
     };
     const { db, env } = await openSim({ ...sizes, compression: 'none', autoCompaction: false });
     // The scan steps over the 16 small rows at either end of a range, and then seeks past the blocks of the large ones.
-    const valueAt = (row: number) => new Uint8Array(row >= 16 && row < 26 ? 4096 : 0);
+    const valueAt = (row: number) =>
+      new Uint8Array(row >= 16 && row < rowsPerRange - 16 ? 4096 : 0);
     const nameOf = (i: number) => String(i).padStart(5, '0');
     const keys = Array.from({ length: ranges * rowsPerRange }, (_, i) => nameOf(i));
     await db.batch(keys.map((key, i) => ({ type: 'put', key, value: valueAt(i % rowsPerRange) })));
