@@ -36,11 +36,9 @@ export interface SeedResult {
   readonly lines: readonly string[];
 }
 
-export interface Scenario {
+export interface Scenario extends Pick<ClusterOptions, 'isWatched' | 'placements'> {
   /** The counters that must not be 0 after many seeds. By default, every kind of fault and every rare branch must occur. */
   readonly mustCount?: readonly (keyof Counts)[];
-  /** True if a MembershipWatch checks every membership change. */
-  readonly isWatched?: boolean;
   drawPlan(random: Prng, options: SeedOptions, seed: number): Plan;
   /** @throws Violation */
   run(run: SimRun, options: SeedOptions): Promise<void>;
@@ -191,7 +189,7 @@ export async function runSeed(
   const world = new World(seed, trace);
   const plan = scenario.drawPlan(world.random('plan'), options, seed);
   world.note(JSON.stringify(plan));
-  const run = new SimRun(world, plan, { isWatched: scenario.isWatched });
+  const run = new SimRun(world, plan, scenario);
   const { counts, hooks } = run;
   world.simulation = hooks;
   const violation = await scenario.run(run, options).then(

@@ -3,6 +3,7 @@ import type { Guarantee } from '../../src/sim/violation.js';
 import type { KnownBug } from './known-bugs.js';
 
 const PROPOSALS = 'write/proposals.ts';
+const QUEUE = 'write/write-queue.ts';
 const WRONG_RESULTS: readonly Guarantee[] = [
   'linearizable',
   'transactions',
@@ -11,17 +12,98 @@ const WRONG_RESULTS: readonly Guarantee[] = [
   'client-order',
 ];
 
+type Removal = readonly [file: string, search: string, replace: string];
+
 function without(
   name: string,
   scenario: string,
-  [file, search, replace]: readonly [string, string, string],
+  removal: Removal,
   breaks = WRONG_RESULTS,
+  ...more: Removal[]
 ): KnownBug {
-  const edits = [{ file: `src/raftstore/${file}`, search, replace }];
+  const edits = [removal, ...more].map(([file, search, replace]) => ({
+    file: `src/raftstore/${file}`,
+    search,
+    replace,
+  }));
   return { name: `rounds: ${name}`, scenario, breaks, edits };
 }
 
+const READS_SKIP_ANSWERED: Removal = [
+  'read/read-queue.ts',
+  'if (index > this.#host.row.applied) return;',
+  'if (index > this.#host.row.applied + proposals.answered) return;',
+];
+
+/** Lets a step of a transaction wait for the next round. */
+const stepWaits = (step: string): Removal => [
+  QUEUE,
+  '    this.#proposeTxnSteps();\n',
+  `if (!mayStartRound && this.#waiting.some(({ request }) => request.call.step?.startsWith('${step}'))) return; this.#proposeTxnSteps();`,
+];
+
 export const ROUND_RULES: readonly KnownBug[] = [
+  without('a write that has waited reuses the timestamp of the last round', 'rounds', [
+    QUEUE,
+    '    this.#proposeTxnSteps();\n',
+    'this.#proposeTxnSteps(); if (!mayStartRound) this.hasWaited = true; else if (this.hasWaited && order.isSyncedWithPd) { ' +
+      'this.hasWaited = false; this.#proposeAll(this.#takeWaiting(), Infinity); }',
+  ]),
+  without(
+    'the wait for a round has no bound',
+    'rounds',
+    ['write/rounds.ts', 'monotonicMs() + ROUND_MS_MAX', 'monotonicMs() + 1e6'],
+    ['progress'],
+  ),
+  without('a commit waits for a round', 'rounds', stepWaits('commit'), ['progress']),
+  without('a rollback waits for a round', 'rounds', stepWaits('roll-back'), ['progress']),
+  without(
+    'a split waits for a round',
+    'rounds',
+    [
+      'turns.ts',
+      'this.#rounds.propose(peer);',
+      'if (this.#rounds.isInFlight && peer.requests.isChangingRange) return void this.#host.env.clock.setTimer(1, () => peer.schedule());' +
+        'this.#rounds.propose(peer);',
+    ],
+    ['progress'],
+  ),
+  without('an entry with more than rows is answered at its commit', 'rounds', [
+    PROPOSALS,
+    ' && isPlain(proposal);',
+    ';',
+  ]),
+  without(
+    'an entry of an earlier epoch is answered at its commit',
+    'rounds',
+    [PROPOSALS, ' && proposal.entry.rangeVersion === rangeVersion', ''],
+    WRONG_RESULTS,
+    // These two rules keep a leader from proposing such an entry at all.
+    [QUEUE, 'if (this.isBlocked) return;', 'if (this.#isPaused) return;'],
+    [QUEUE, 'if (this.isChangingRange || (region.dependsOn', 'if ((region.dependsOn'],
+  ),
+  without(
+    'a watcher does not force the apply',
+    'rounds',
+    ['peer-requests.ts', 'waitsForApply || this.changes.count > 0', 'waitsForApply'],
+    ['progress'],
+  ),
+  without(
+    'a watch begins before the answered entries',
+    'rounds',
+    ['peer-requests.ts', 'this.changes.answered(entry);', ';'],
+    ['watch'],
+  ),
+  without('a digest does not force the apply', 'rounds', [
+    'request-router.ts',
+    'if (applying === undefined) return handler',
+    'if (true) return handler',
+  ]),
+  without('a snapshot does not force the apply', 'rounds', READS_SKIP_ANSWERED, WRONG_RESULTS, [
+    PROPOSALS,
+    'this.#list.findLast(({ entry }) => entry.operations',
+    'this.#list.slice(this.#answered).findLast(({ entry }) => entry.operations',
+  ]),
   without("the commit of another leader's entry answers a write", 'atomic', [
     PROPOSALS,
     'if (proposal?.index !== index || proposal.term !== term) return false;',
@@ -37,11 +119,7 @@ export const ROUND_RULES: readonly KnownBug[] = [
     'return own.waiters.findLast((waiter) => waiter.number === number);',
     'return own.waiters.findLast((waiter) => waiter.number === number && !this.#list.slice(0, this.#answered).some((one) => one.waiters.includes(waiter)));',
   ]),
-  without('reads do not wait for the answered entries', 'order', [
-    'read/read-queue.ts',
-    'if (index > this.#host.row.applied) return;',
-    'if (index > this.#host.row.applied + proposals.answered) return;',
-  ]),
+  without('reads do not wait for the answered entries', 'rounds', READS_SKIP_ANSWERED),
   without(
     'a restart does not raise the commit index',
     'atomic',

@@ -10,6 +10,7 @@ import { ORDER } from './order.js';
 import { PROGRESS } from './progress/progress.js';
 import { RECOVER } from './recover.js';
 import { REDIS } from './redis/redis.js';
+import { ROUNDS } from './rounds/rounds.js';
 import { STORAGE } from './storage.js';
 
 export const DEFAULT_SCENARIO = 'cluster';
@@ -25,5 +26,6 @@ export const SCENARIOS: ReadonlyMap<string, Scenario> = new Map([
   ['recover', RECOVER],
   ['redis', REDIS],
   ['rollback', ROLLBACK],
+  ['rounds', ROUNDS],
   ['storage', STORAGE],
 ]);
