@@ -31,7 +31,7 @@ export interface ReadPolicy {
 
 /** For the lookup of one key, which needs a few rounds for each table that it searches. */
 export const LOOKUP: ReadPolicy = { roundsMax: 256, repeatedMsMax: Infinity, isSequential: false };
-/** For a scan, in which each run advances by one row, or by a limited number of dead keys. */
+/** For a scan, in which each run advances by at least one key. */
 export const SCAN: ReadPolicy = { ...LOOKUP, isSequential: true };
 /** For a request to a server. It may read any number of rows, and repeating that could hold the thread longer than the disk would. */
 export const REQUEST: ReadPolicy = { roundsMax: 32, repeatedMsMax: 20, isSequential: false };
@@ -135,7 +135,9 @@ export class AsyncRead implements Attempt, Requester {
     if (isFull || missing.some((other) => contains(other, range))) return;
     // After a failure the scan reads only what it needs, because the bad sector may lie beyond that.
     const extents = this.#readsAhead ? this.#extents : undefined;
-    const fetched = extents?.withReadahead(range) ?? range;
+    // The readahead keeps doubling within one run. Otherwise the many versions of one key would be passed again for every fetch.
+    const bytesMax = Math.max(READAHEAD_BYTES, this.#runBytes);
+    const fetched = extents?.withReadahead(range, bytesMax) ?? range;
     const last = this.#readsAhead ? missing.at(-1) : undefined;
     const joined = last && joinedRange(last, fetched);
     if (joined !== undefined) this.#runBytes -= (missing.pop() as FileRange).length;
@@ -244,15 +246,15 @@ class Extents {
 
   /**
    * Adds readahead to a missing range that continues an extent, forward or backward. The result is twice as long as that extent, up
-   * to READAHEAD_BYTES. Any other range is returned as it is.
+   * to `bytesMax`. Any other range is returned as it is.
    */
-  withReadahead(range: FileRange): FileRange {
+  withReadahead(range: FileRange, bytesMax: number): FileRange {
     const { file, position } = range;
     const end = position + range.length;
     for (let i = this.#all.length - 1; i >= 0; i--) {
       const extent = this.#all[i] as Extent;
       if (extent.file !== file) continue;
-      const length = Math.max(range.length, Math.min(2 * extent.length, READAHEAD_BYTES));
+      const length = Math.max(range.length, Math.min(2 * extent.length, bytesMax));
       const gap = position - (extent.position + extent.length);
       if (gap >= 0 && gap <= GAP_BYTES_MAX) return { file, position, length };
       if (position < extent.position && extent.position - end <= GAP_BYTES_MAX) {

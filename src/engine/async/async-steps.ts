@@ -3,14 +3,14 @@
  * the scan seeks to the row after the last one that it has returned. The fetched bytes are read ahead and kept for a while
  * (async-read.ts), so that such seeks are rare and find their blocks in memory.
  *
- * Any number of dead keys may lie between two rows. A scan therefore continues after the last dead key that its cursor has reported, and
- * it aborts a long move in order to yield to the event loop.
+ * Any number of dead keys, and of entries that are newer than the snapshot, may lie between two rows. The seek therefore goes to the last
+ * key that the cursor has reported. A scan also pauses a long move in order to yield to the event loop, and continues it without a seek.
  */
-import { copyBytes } from '../../base/bytes/bytes.js';
+import { compareBytes, copyBytes } from '../../base/bytes/bytes.js';
 import type { Clock } from '../../base/env.js';
 import { KIB, MIB } from '../../base/limits.js';
 import { KIND_VALUE_POINTER } from '../entry.js';
-import type { DeadKeyListener, EntryCursor } from '../iterators/entry-cursor.js';
+import type { EntryCursor, ProgressListener } from '../iterators/entry-cursor.js';
 import { keySuccessor } from '../key.js';
 import { KeyMemory } from '../iterators/key-memory.js';
 import type { CacheUse, ValueLogReader } from '../vlog/reader.js';
@@ -24,13 +24,13 @@ const AHEAD_ROWS_MAX = 64;
 const AHEAD_BYTES_MAX = 512 * KIB;
 /** Only the first values of a scan enter the cache, so that a long scan evicts little. */
 const FILL_BYTES_MAX = MIB;
-/** A scan yields after this many dead keys. The cleared ranges among them then need fewer rounds of fetches than a run has. */
-const CHUNK_DEAD_KEYS = 1024;
+/** A scan yields after this many hidden entries. The cleared ranges among them then need fewer rounds of fetches than a run has. */
+const CHUNK_ENTRIES = 1024;
 
-/** Aborts an attempt that has passed a chunk of dead keys. */
+/** Aborts an attempt that has passed a chunk of hidden entries. */
 export const SCAN_PAUSED: Error = Object.freeze(new Error('the scan continues in the next turn'));
 
-export class AsyncSteps<T> implements DeadKeyListener {
+export class AsyncSteps<T> implements ProgressListener {
   readonly #clock: Clock;
   readonly #reads: DiskReads;
   readonly #read: AsyncRead;
@@ -43,10 +43,12 @@ export class AsyncSteps<T> implements DeadKeyListener {
   #valueBytes = 0;
   /** The step that waits for the disk. */
   #waiting: Promise<unknown> | undefined = undefined;
-  /** The last encoded key that this attempt has left behind is #key.bytes[0, #keyLength). The length is 0 if there is none. */
+  /** The last encoded key that was marked or reported is #key.bytes[0, #keyLength). */
   #key = new KeyMemory();
   #keyLength = 0;
-  #deadKeysLeft: number = CHUNK_DEAD_KEYS;
+  /** Where a seek has to continue the scan, in relation to that key. Undefined if this attempt has not moved beyond the last target. */
+  #resume: 'at' | 'after' | undefined = undefined;
+  #entriesLeft: number = CHUNK_ENTRIES;
   /** It starts small, because the caller may want only a few rows. */
   #aheadRows: number = AHEAD_ROWS_FIRST;
 
@@ -103,15 +105,18 @@ export class AsyncSteps<T> implements DeadKeyListener {
     return result as T;
   }
 
-  /** Implements DeadKeyListener. It ignores the moves of synchronous calls on the same scan. @throws SCAN_PAUSED */
-  onDeadKeys(count: number, key: Uint8Array, start: number, length: number): void {
+  /** Implements ProgressListener. It ignores the moves of synchronous calls on the same scan. @throws SCAN_PAUSED */
+  onProgress(count: number, key: Uint8Array, start: number, length: number): void {
     if (this.#reads.gate.attempt !== this.#read) return;
+    this.#reads.rowsSinceTurn += count;
+    this.#entriesLeft -= count;
+    this.#resume = 'at';
+    // A pause drops fetched bytes. Among the versions of one key, each later seek would need them again, and the scan might never pass.
+    if (compareBytes(key, start, length, this.#key.bytes, 0, this.#keyLength) === 0) return;
     this.#reserveKey(length);
     copyBytes(key, start, this.#key.bytes, 0, length);
-    this.#reads.rowsSinceTurn += count;
-    this.#deadKeysLeft -= count;
-    if (this.#deadKeysLeft > 0) return;
-    this.#deadKeysLeft = CHUNK_DEAD_KEYS;
+    if (this.#entriesLeft > 0) return;
+    this.#entriesLeft = CHUNK_ENTRIES;
     throw SCAN_PAUSED;
   }
 
@@ -128,9 +133,10 @@ export class AsyncSteps<T> implements DeadKeyListener {
 
   /** Begins an attempt. If the scan is on a row, this remembers its key, which the next move overwrites. */
   markPosition(isOnRow: boolean): void {
-    const { keyMemory, keyBytes, keyStart, keyLength } = this.#cursor;
-    this.#reserveKey(isOnRow ? keyLength : 0);
+    this.#resume = isOnRow ? 'after' : undefined;
     if (!isOnRow) return;
+    const { keyMemory, keyBytes, keyStart, keyLength } = this.#cursor;
+    this.#reserveKey(keyLength);
     if (keyMemory === undefined) copyBytes(keyBytes, keyStart, this.#key.bytes, 0, keyLength);
     else this.#key.copyFrom(keyMemory.view, keyMemory.at, 0, keyLength);
   }
@@ -140,11 +146,12 @@ export class AsyncSteps<T> implements DeadKeyListener {
     this.#keyLength = length;
   }
 
-  /** Returns the target of the seek that continues an aborted attempt, or undefined if the attempt has to repeat its own seek. */
+  /** Returns the target of the seek that continues an aborted attempt, or undefined if the last target still holds. */
   resumeKey(): Uint8Array | undefined {
-    if (this.#keyLength === 0) return undefined;
+    if (this.#resume === undefined) return undefined;
     const key = this.#key.bytes.slice(0, this.#keyLength);
-    return this.#isReverse ? key : keySuccessor(key);
+    // A forward seek includes its target, and a backward seek excludes it.
+    return this.#isReverse === (this.#resume === 'after') ? key : keySuccessor(key);
   }
 
   /**

@@ -13,20 +13,22 @@
 import type { EncodedRange } from '../../base/key-range.js';
 import type { KeyMemory } from './key-memory.js';
 
-/** Follows the progress of a long move over dead keys. */
-export interface DeadKeyListener {
-  /** The cursor has passed `count` further dead keys, up to and including this one. An exception aborts the move. */
-  onDeadKeys(count: number, key: Uint8Array, start: number, length: number): void;
+/** Follows a move that passes many entries without finding a row. */
+export interface ProgressListener {
+  /** The cursor has passed `count` further entries, and a seek to this key would continue the move. An exception aborts the move. */
+  onProgress(count: number, key: Uint8Array, start: number, length: number): void;
 }
 
 /** Receives the dead keys that a cursor over several sources passes (read/dead-keys.ts). */
 export interface DeadKeyObserver {
-  listener: DeadKeyListener | undefined;
+  listener: ProgressListener | undefined;
   /**
    * Counts a dead key of the source with the index `rank`. It may return a range around the key in which all entries of that source are
    * dead, so that the source can skip the range. @throws CorruptionError
    */
   pass(rank: number, key: Uint8Array, start: number, length: number): EncodedRange | undefined;
+  /** Counts an entry that is newer than the snapshot. */
+  passNewer(key: Uint8Array, start: number, length: number): void;
 }
 
 export interface EntryCursor {
@@ -47,7 +49,7 @@ export interface EntryCursor {
   valueBytes: Uint8Array;
   valueStart: number;
   valueLength: number;
-  /** Present if the cursor hides dead keys, and has no entry left before a dead key that it reports. */
+  /** The observer of a cursor that hides dead keys. A cursor that merges it with further rows must not pass it on. */
   readonly dead?: DeadKeyObserver | undefined;
 
   /** To the first entry whose encoded key is >= the target (any byte string). */
@@ -65,6 +67,8 @@ export interface EntryCursor {
   isAtOldest?(): boolean;
   /** Forward over the remaining versions of the current key, to the newest entry of the next one. Requires valid. */
   nextKey(): void;
+  /** Continues a move that the listener of `dead` has aborted. */
+  goOn?(): void;
   /** Releases what the cursor pins. Idempotent; the cursor is unusable afterwards. */
   close(): void;
 }

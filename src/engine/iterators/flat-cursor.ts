@@ -95,6 +95,10 @@ export class FlatCursor implements EntryCursor {
     this.#findRow();
   }
 
+  goOn(): void {
+    this.#findRow();
+  }
+
   /** One entry per key is shown, so this is `next`. */
   nextKey(): void {
     this.next();
@@ -144,6 +148,7 @@ export class FlatCursor implements EntryCursor {
       const winner = this.#order[0] as FlatSource;
       if (winner === this.#sentinel) return;
       if (winner.seq > seqMax || winner.version > versionMax) {
+        this.dead.passNewer(winner.keyBytes, 0, winner.keyLength);
         winner.next();
         this.#reorder(winner);
       } else if (this.#isGone(winner)) {

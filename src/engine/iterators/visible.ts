@@ -136,11 +136,11 @@ export class VisibleCursor implements EntryCursor {
     this.#findRow(false);
   }
 
-  /** Resumes a move that stopped at goneMax. Requires isAtGone, and that the caller has reset goneMax. */
+  /** Resumes a move that the listener has aborted, or that stopped at goneMax. The caller must reset goneMax in the latter case. */
   goOn(): void {
     // The current key has been reported already, so it does not count against the new limit.
     this.goneMax++;
-    this.#findRow(true);
+    this.#findRow(this.#forward);
   }
 
   /** One entry per key is shown, so this is `next`. */
@@ -172,6 +172,7 @@ export class VisibleCursor implements EntryCursor {
         if (isForward ? order >= 0 : order < 0) return;
       }
       if (merge.seq > this.#seqMax || merge.version > this.#versionMax) {
+        this.dead?.passNewer(merge.keyBytes, merge.keyStart, merge.keyLength);
         merge.next();
       } else if (this.#isGone()) {
         if (isForward && this.#stopsHere()) return;

@@ -7,9 +7,9 @@
  * - Otherwise only a flush or a compaction helps. The steps are charged to the source, and the background work starts once they have cost
  *   as much as that work would (background/background.ts).
  */
-import { compareArrays } from '../../base/bytes/bytes.js';
+import { compareArrays, compareBytes } from '../../base/bytes/bytes.js';
 import type { EncodedRange } from '../../base/key-range.js';
-import type { DeadKeyListener, DeadKeyObserver } from '../iterators/entry-cursor.js';
+import type { DeadKeyObserver, ProgressListener } from '../iterators/entry-cursor.js';
 import type { RowQuery } from '../iterators/flat-cursor.js';
 import type { TombstoneSet } from '../range-tombstones.js';
 import type { Level } from '../tree-version.js';
@@ -23,13 +23,17 @@ const CHARGED_KEYS = 1024;
 const KEYS_PER_SEEK = 32;
 
 export class DeadKeys implements DeadKeyObserver {
-  listener: DeadKeyListener | undefined = undefined;
+  listener: ProgressListener | undefined = undefined;
   readonly #state: ReadState;
   readonly #runs: readonly Level[];
   readonly #tombstones: readonly TombstoneSet[];
   readonly #query: RowQuery;
   /** It starts so that the second dead key tries a seek. */
   #count = SKIP_KEYS - 2;
+  /** The entries that have been passed since the listener was last called. */
+  #unreported = 0;
+  /** The skipped range in which the listener was last called. */
+  #reportedSkip: EncodedRange | undefined = undefined;
 
   /** The sources of the cursor are ranked in this order: the active memtable, the sealed memtables, and `runs`. */
   constructor(
@@ -53,8 +57,37 @@ export class DeadKeys implements DeadKeyObserver {
       if (inMemory !== undefined) inMemory.deadKeySeeks += CHARGED_KEYS / KEYS_PER_SEEK;
       tree.l0Seeks.add(CHARGED_KEYS / KEYS_PER_SEEK);
     }
-    this.listener?.onDeadKeys(SKIP_KEYS, key, start, length);
-    const newest = inMemory?.memtable.maxEntryVersion ?? run.maxVersion;
+    const skip = this.#findSkip(
+      key,
+      start,
+      length,
+      inMemory?.memtable.maxEntryVersion ?? run.maxVersion,
+    );
+    this.#unreported += SKIP_KEYS;
+    // A seek brings all sources back into a range that some have skipped. If it went deeper each time, the last might never get its turn.
+    if (skip !== undefined && holds(this.#reportedSkip, key, start, length)) return skip;
+    this.#reportedSkip = skip ?? this.#reportedSkip;
+    this.#report(key, start, length);
+    return skip;
+  }
+
+  passNewer(key: Uint8Array, start: number, length: number): void {
+    if (++this.#unreported >= SKIP_KEYS) this.#report(key, start, length);
+  }
+
+  #report(key: Uint8Array, start: number, length: number): void {
+    const count = this.#unreported;
+    this.#unreported = 0;
+    this.listener?.onProgress(count, key, start, length);
+  }
+
+  /** Returns a range around the key in which all entries up to the version `newest` are covered. */
+  #findSkip(
+    key: Uint8Array,
+    start: number,
+    length: number,
+    newest: number,
+  ): EncodedRange | undefined {
     const { lower, upper, seqMax, versionMax } = this.#query;
     for (const tombstones of this.#tombstones) {
       const cover = tombstones.findCover(key, start, length, newest, Infinity, seqMax, versionMax);
@@ -66,4 +99,15 @@ export class DeadKeys implements DeadKeyObserver {
     }
     return undefined;
   }
+}
+
+function holds(
+  range: EncodedRange | undefined,
+  key: Uint8Array,
+  start: number,
+  length: number,
+): boolean {
+  const compareWith = (bound: Uint8Array): number =>
+    compareBytes(key, start, length, bound, 0, bound.length);
+  return range !== undefined && compareWith(range.lower) >= 0 && compareWith(range.upper) < 0;
 }

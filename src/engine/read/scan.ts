@@ -175,7 +175,7 @@ export class Scan implements Iterable<Row>, AsyncIterable<Row> {
     return this.#steps.run();
   }
 
-  /** Reads the next row without touching the disk. If that is aborted, the next attempt begins with a seek. @throws see `isAbort` */
+  /** Reads the next row without touching the disk. After a deferred read, the next attempt seeks. @throws READ_DEFERRED, SCAN_PAUSED */
   #attempt(steps: AsyncSteps<Row | undefined>): Row | undefined {
     steps.markPosition(this.#isStarted && this.#cursor.valid);
     try {
@@ -183,6 +183,7 @@ export class Scan implements Iterable<Row>, AsyncIterable<Row> {
     } catch (error) {
       if (!isAbort(error)) throw error;
       this.#target = steps.resumeKey() ?? this.#target;
+      if (error === SCAN_PAUSED) throw error;
       if (!this.#plan.isKeysOnly) steps.requestValuesAhead(this.#left - 1);
       this.#isStarted = false;
       throw error;
@@ -262,7 +263,9 @@ export class Scan implements Iterable<Row>, AsyncIterable<Row> {
   #step(): void {
     const cursor = this.#cursor;
     if (this.#isStarted) {
-      if (this.#plan.isReverse) cursor.prev();
+      // A scan that has started and not ended is between two rows only after SCAN_PAUSED.
+      if (!cursor.valid) cursor.goOn?.();
+      else if (this.#plan.isReverse) cursor.prev();
       else cursor.next();
       return;
     }

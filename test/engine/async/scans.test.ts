@@ -121,11 +121,26 @@ describe.each([false, true])('a scan over dead keys (reverse: %s)', (reverse) =>
   const DEAD = 10_000;
   const nameOf = (i: number) => String(i).padStart(5, '0');
 
+  async function openEmpty() {
+    const sizes = {
+      memtableBytes: 32 << 20,
+      tableBytes: 32 << 20,
+      l0SlowdownTrigger: 99,
+      l0StopTrigger: 100,
+    };
+    const { db, env } = await openSim({
+      ...sizes,
+      cacheBytes: 0,
+      compression: 'none',
+      autoCompaction: false,
+    });
+    onTestFinished(() => db.close());
+    return { db, env, turns: vi.spyOn(env.clock, 'nextTurn') };
+  }
+
   /** Only the rows that `isLive` accepts survive. Half of the others are deleted, and half have expired. */
   async function openWithDeadKeys(isLive: (i: number) => boolean, isFlushed = false) {
-    const opened = await openSim({ memtableBytes: 32 << 20, cacheBytes: 0, autoCompaction: false });
-    const { db, env } = opened;
-    onTestFinished(() => db.close());
+    const { db, env, turns } = await openEmpty();
     const rows = Array.from({ length: DEAD }, (_, i) => ({ key: nameOf(i), isLive: isLive(i), i }));
     await db.batch(
       rows.map(({ key, isLive }) => ({
@@ -142,9 +157,10 @@ describe.each([false, true])('a scan over dead keys (reverse: %s)', (reverse) =>
         .map(({ key }) => ({ type: 'del', key })),
     );
     if (isFlushed) await db.flush();
-    await env.clock.advance(1000);
+    env.clock.advance(1000);
     env.fs.blockingReads = 0;
-    return { db, env, turns: vi.spyOn(env.clock, 'nextTurn') };
+    turns.mockClear();
+    return { db, env, turns };
   }
 
   it.each([0, 1, 15, 16, 17, 700, 1025])(
@@ -159,6 +175,41 @@ describe.each([false, true])('a scan over dead keys (reverse: %s)', (reverse) =>
       }
     },
   );
+
+  it.each([
+    [1, 0],
+    [DEAD, 9],
+  ])('passes the newer versions of %s keys without a blocking read', async (keys, turnsMin) => {
+    const { db, env, turns } = await openEmpty();
+    for (const key of ['0', '05000', '2']) await db.put(key, 'old', { version: 1 });
+    for (let i = 0; i < DEAD; i++)
+      void db.put(nameOf(5000 + (i % keys)), 'new'.repeat(200), { version: 2 + i });
+    await db.flush();
+    turns.mockClear();
+    env.fs.blockingReads = 0;
+    const rows = await collect(db.scan({ reverse, version: 1 }));
+    expect(reverse ? rows.reverse() : rows).toEqual(['0=old', '05000=old', '2=old']);
+    expect(turns.mock.calls.length).toBeGreaterThanOrEqual(turnsMin);
+    expect(env.fs.blockingReads).toBe(0);
+  });
+
+  it('fetches only the ends of a cleared range that lies in many runs', async () => {
+    const { db, env } = await openEmpty();
+    const runs = 70;
+    for (let run = 0; run < runs; run++) {
+      const keys = Array.from({ length: 300 }, (_, i) => nameOf(i * runs + run));
+      await db.batch(keys.map((key) => ({ type: 'put', key, value: 'v'.repeat(100) })));
+      await db.flush();
+    }
+    await db.deleteRange('0', '3');
+    const held = new HeldReads(env.fs);
+    const rows = collect(db.scan({ reverse }));
+    let isDone = false;
+    void rows.finally(() => (isDone = true));
+    while (!isDone) await held.step();
+    expect(await rows).toEqual([]);
+    expect(held.sizes.length).toBeLessThan(4 * runs);
+  });
 
   it('yields in a loop over short pages', async () => {
     const { db, turns } = await openWithDeadKeys(() => false);
