@@ -1,4 +1,4 @@
-/** The rules under "Rounds" in docs/internals/replication-safety.md, each as the edits that remove it. */
+/** The rules of rounds, early replies and commits (docs/internals/replication-safety.md), each as the edits that remove it. */
 import type { Guarantee } from '../../src/sim/violation.js';
 import type { KnownBug } from './known-bugs.js';
 
@@ -29,10 +29,11 @@ function without(
   return { name: `rounds: ${name}`, scenario, breaks, edits };
 }
 
-const READS_SKIP_ANSWERED: Removal = [
+/** Lets the reads for which the expression `condition` holds pass the answered entries. */
+const readsSkipAnswered = (condition: string): Removal => [
   'read/read-queue.ts',
   'if (index > this.#host.row.applied) return;',
-  'if (index > this.#host.row.applied + proposals.answered) return;',
+  `if (index > this.#host.row.applied + (reads.every(({ request }) => ${condition}) ? proposals.answered : 0)) return;`,
 ];
 
 /** Lets a step of a transaction wait for the next round. */
@@ -99,11 +100,17 @@ export const ROUND_RULES: readonly KnownBug[] = [
     'if (applying === undefined) return handler',
     'if (true) return handler',
   ]),
-  without('a snapshot does not force the apply', 'rounds', READS_SKIP_ANSWERED, WRONG_RESULTS, [
-    PROPOSALS,
-    'this.#list.findLast(({ entry }) => entry.operations',
-    'this.#list.slice(this.#answered).findLast(({ entry }) => entry.operations',
-  ]),
+  without(
+    'a snapshot does not force the apply',
+    'rounds',
+    readsSkipAnswered('request.call.at'),
+    WRONG_RESULTS,
+    [
+      PROPOSALS,
+      'this.#list.findLast(({ entry }) => entry.operations',
+      'this.#list.slice(this.#answered).findLast(({ entry }) => entry.operations',
+    ],
+  ),
   without("the commit of another leader's entry answers a write", 'atomic', [
     PROPOSALS,
     'if (proposal?.index !== index || proposal.term !== term) return false;',
@@ -119,7 +126,13 @@ export const ROUND_RULES: readonly KnownBug[] = [
     'return own.waiters.findLast((waiter) => waiter.number === number);',
     'return own.waiters.findLast((waiter) => waiter.number === number && !this.#list.slice(0, this.#answered).some((one) => one.waiters.includes(waiter)));',
   ]),
-  without('reads do not wait for the answered entries', 'rounds', READS_SKIP_ANSWERED),
+  without('reads do not wait for the answered entries', 'rounds', readsSkipAnswered('true')),
+  without(
+    'a read does not force the apply',
+    'rounds',
+    ['peer-requests.ts', 'this.#reads.waitsForApply || ', ''],
+    ['progress'],
+  ),
   without(
     'a restart does not raise the commit index',
     'atomic',

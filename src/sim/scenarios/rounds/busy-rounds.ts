@@ -22,9 +22,11 @@ const writeAfterStartTs: Check = ({ db, redis }, value) =>
       throw new Violation('transactions', 'a transaction sees a write that began after it');
   });
 
-const readAfterWrite: Check = async ({ db, redis }, value) => {
-  await redis('SET', 'i', value);
-  if (textOf(await db.get('i')) !== value)
+const readAfterWrite: Check = async (context, value) => {
+  await context.redis('SET', 'i', value);
+  const read = context.db.get('i');
+  await within(context, PROMPT_MS, 'the read of an acknowledged write', read);
+  if (textOf(await read) !== value)
     throw new Violation('fresh-reads', 'a read misses an acknowledged write');
 };
 

@@ -1,4 +1,4 @@
-/** What the checks of the scenario `rounds` share. */
+/** The types, limits and steps that the checks of the scenario `rounds` share. */
 import type { SimAdmin } from '../../admin.js';
 import { insist } from '../../retry.js';
 import type { SimRun } from '../../run.js';

@@ -32,7 +32,7 @@ const rollBack: Check = async ({ db }, value) => {
   await db.put('i', value);
 };
 
-/** The command itself polls too rarely to show when the split has taken effect. */
+/** This check waits for the new region itself, because `admin.split` polls too rarely to show when the split has taken effect. */
 const split: Check = async ({ admin, run }) => {
   const { length } = await admin.regions();
   admin
