@@ -24,10 +24,13 @@ const AHEAD_ROWS_MAX = 64;
 const AHEAD_BYTES_MAX = 512 * KIB;
 /** Only the first values of a scan enter the cache, so that a long scan evicts little. */
 const FILL_BYTES_MAX = MIB;
-/** A scan yields after this many hidden entries. The cleared ranges among them then need fewer rounds of fetches than a run has. */
+/**
+ * A scan pauses after this many dead keys and entries that are newer than its snapshot. They span at most 64 cleared ranges, whose fetches
+ * fit into `SCAN.roundsMax`.
+ */
 const CHUNK_ENTRIES = 1024;
 
-/** Aborts an attempt that has passed a chunk of hidden entries. */
+/** Aborts an attempt that has passed CHUNK_ENTRIES. */
 export const SCAN_PAUSED: Error = Object.freeze(new Error('the scan continues in the next turn'));
 
 export class AsyncSteps<T> implements ProgressListener {
@@ -41,7 +44,7 @@ export class AsyncSteps<T> implements ProgressListener {
   readonly #step: () => T | Error;
   /** The stored bytes of the values that the scan has requested from the value log. */
   #valueBytes = 0;
-  /** The step that waits for the disk. */
+  /** The step that waits for the disk, or that has paused. */
   #waiting: Promise<unknown> | undefined = undefined;
   /** The last encoded key that was marked or reported is #key.bytes[0, #keyLength). */
   #key = new KeyMemory();
@@ -49,6 +52,8 @@ export class AsyncSteps<T> implements ProgressListener {
   /** Where a seek has to continue the scan, in relation to that key. Undefined if this attempt has not moved beyond the last target. */
   #resume: 'at' | 'after' | undefined = undefined;
   #entriesLeft: number = CHUNK_ENTRIES;
+  /** The same during `requestValuesAhead`, whose moves are no progress of the scan. */
+  #aheadEntriesLeft: number | undefined = undefined;
   /** It starts small, because the caller may want only a few rows. */
   #aheadRows: number = AHEAD_ROWS_FIRST;
 
@@ -108,10 +113,15 @@ export class AsyncSteps<T> implements ProgressListener {
   /** Implements ProgressListener. It ignores the moves of synchronous calls on the same scan. @throws SCAN_PAUSED */
   onProgress(count: number, key: Uint8Array, start: number, length: number): void {
     if (this.#reads.gate.attempt !== this.#read) return;
+    if (this.#aheadEntriesLeft !== undefined) {
+      this.#aheadEntriesLeft -= count;
+      if (this.#aheadEntriesLeft <= 0) throw SCAN_PAUSED;
+      return;
+    }
     this.#reads.rowsSinceTurn += count;
     this.#entriesLeft -= count;
     this.#resume = 'at';
-    // A pause drops fetched bytes. Among the versions of one key, each later seek would need them again, and the scan might never pass.
+    // A pause drops fetched bytes and restarts the limits of the run. The scan therefore pauses only where it has reached a further key.
     if (compareBytes(key, start, length, this.#key.bytes, 0, this.#keyLength) === 0) return;
     this.#reserveKey(length);
     copyBytes(key, start, this.#key.bytes, 0, length);
@@ -163,16 +173,18 @@ export class AsyncSteps<T> implements ProgressListener {
     if (!cursor.valid) return;
     let rows = Math.min(rowsMax, this.#aheadRows);
     this.#aheadRows = Math.min(2 * this.#aheadRows, AHEAD_ROWS_MAX);
+    this.#aheadEntriesLeft = CHUNK_ENTRIES;
     for (let bytes = 0; rows > 0 && this.#tryMove(); rows--) {
       if (cursor.kind !== KIND_VALUE_POINTER) continue;
       bytes += pointerLength(cursor.valueBytes, cursor.valueStart);
-      if (bytes > AHEAD_BYTES_MAX) return;
+      if (bytes > AHEAD_BYTES_MAX) break;
       try {
         this.#valueLog.probe(cursor.valueBytes, cursor.valueStart);
       } catch {
         // A deferred read has recorded its range.
       }
     }
+    this.#aheadEntriesLeft = undefined;
   }
 
   /** Returns false at the end of the range, and if the move has failed or was aborted. */

@@ -18,7 +18,7 @@ export const FETCHED_BYTES_MAX = 16 * MIB;
 
 export class DiskReads {
   readonly gate: ReadGate;
-  /** The rows and hidden entries that asynchronous scans have passed since one of them last yielded to the event loop. */
+  /** The rows, dead keys and newer entries that asynchronous scans have passed since one of them last yielded to the event loop. */
   rowsSinceTurn = 0;
   readonly #host: AsyncReadHost;
 

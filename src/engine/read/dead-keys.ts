@@ -64,7 +64,7 @@ export class DeadKeys implements DeadKeyObserver {
       inMemory?.memtable.maxEntryVersion ?? run.maxVersion,
     );
     this.#unreported += SKIP_KEYS;
-    // A seek brings all sources back into a range that some have skipped. If it went deeper each time, the last might never get its turn.
+    // Each skipped range is reported once, because a seek to a later key in it would make every source fetch blocks there again.
     if (skip !== undefined && holds(this.#reportedSkip, key, start, length)) return skip;
     this.#reportedSkip = skip ?? this.#reportedSkip;
     this.#report(key, start, length);

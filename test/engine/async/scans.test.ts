@@ -211,6 +211,32 @@ describe.each([false, true])('a scan over dead keys (reverse: %s)', (reverse) =>
     expect(held.sizes.length).toBeLessThan(4 * runs);
   });
 
+  // The scan passes the keys after the value once while it looks for further values to fetch, and once more after the fetch.
+  it.each([
+    [1010, 1022],
+    [1015, 1017],
+    [1020, 1012],
+  ])(
+    'fetches a large value between %s and %s expired keys at most twice',
+    async (before, after) => {
+      const { db, env } = await openEmpty();
+      const [at, length] = [reverse ? after : before, before + 1 + after];
+      const keys = Array.from({ length }, (_, i) => nameOf(i));
+      await db.batch(keys.map((key) => ({ type: 'put', key, value: 'v', ttlMs: 1000 })));
+      await db.put(nameOf(at), new Uint8Array(3 << 20));
+      env.clock.advance(1000);
+      const [held, scan] = [new HeldReads(env.fs), db.scan({ reverse })];
+      const rows = collect(scan);
+      const fetchesOfValue = () => held.sizes.filter((bytes) => bytes > 2 << 20).length;
+      let isDone = false;
+      void rows.finally(() => (isDone = true));
+      while (!isDone && fetchesOfValue() <= 2) await held.step();
+      scan.close();
+      await held.release();
+      expect((await rows).map((row) => row.slice(0, 5))).toEqual([nameOf(at)]);
+    },
+  );
+
   it('yields in a loop over short pages', async () => {
     const { db, turns } = await openWithDeadKeys(() => false);
     for (let page = 0; page < 20; page++) await collect(db.scan({ lt: nameOf(500), reverse }));
