@@ -82,6 +82,13 @@ export const ROUND_RULES: readonly KnownBug[] = [
     // These two rules keep a leader from proposing such an entry at all.
     [QUEUE, 'if (this.isBlocked) return;', 'if (this.#isPaused) return;'],
     [QUEUE, 'if (this.isChangingRange || (region.dependsOn', 'if ((region.dependsOn'],
+    // The next two edits make that safe by itself: the apply refuses the writes of such an entry.
+    [
+      QUEUE,
+      'proposals.add(proposal);',
+      'proposals.add(proposal); proposal.isLate = this.isChangingRange;',
+    ],
+    [QUEUE, 'const isKept = ', 'const isKept = !proposal.isLate && '],
   ),
   without(
     'a watcher does not force the apply',
