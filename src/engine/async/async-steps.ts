@@ -25,8 +25,8 @@ const AHEAD_BYTES_MAX = 512 * KIB;
 /** Only the first values of a scan enter the cache, so that a long scan evicts little. */
 const FILL_BYTES_MAX = MIB;
 /**
- * A scan pauses after this many dead keys and entries that are newer than its snapshot. They span at most 64 cleared ranges, whose fetches
- * fit into `SCAN.roundsMax`.
+ * A scan pauses at the next key after this many dead keys and entries that are newer than its snapshot. It skips at most 64 cleared ranges
+ * among them, so that their fetches fit into `SCAN.roundsMax`.
  */
 const CHUNK_ENTRIES = 1024;
 
