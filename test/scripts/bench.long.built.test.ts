@@ -39,6 +39,12 @@ it('bench:busy-scans measures scans with and without updates', DRIVER_TIMEOUT, a
   expect(rows?.['with updates']?.['thousand updates/s']).toBeGreaterThan(0);
 });
 
+it('bench:async-scans compares both loops for each kind of value', DRIVER_TIMEOUT, async () => {
+  const [rows = {}] = await tablesOf('async-scans --pages 200');
+  expect(Object.keys(rows)).toHaveLength(4);
+  for (const row of Object.values(rows)) expect(row['ratio']).toBeGreaterThan(0);
+});
+
 it.runIf(hasLinux())('bench:import compares a cluster with a workdir', DRIVER_TIMEOUT, async () => {
   const [rows] = await tablesOf('import --mib 1 --order shuffled');
   expect(Object.keys(rows ?? {})).toEqual(['workdir', 'cluster']);
