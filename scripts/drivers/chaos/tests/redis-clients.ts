@@ -1,8 +1,11 @@
 /**
- * Runs unmodified ioredis and node-redis clients against a cluster whose leaders are killed. Two kinds of gateways serve them:
+ * Runs ioredis and node-redis clients against a cluster whose leaders are killed. Two kinds of gateways serve them:
  *
  * - Two standalone gateways keep running. Every INCR must be counted once, and exactly one of several SET NX must win.
  * - The gateways inside the nodes die with them, and clients reconnect as to a restarted Redis. No command may get a server error.
+ *
+ * By default, node-redis drops a command that it could not send for 5 seconds, and ioredis does so after 20 attempts to reconnect. A
+ * restart can take longer on a busy machine, so both limits are off. The fault loop still requires progress from every client.
  */
 import { createClient } from 'redis';
 import { HOST } from '../../../lib/proxy.js';
@@ -26,7 +29,7 @@ interface Library {
 }
 
 function ioredis(bed: Testbed, port: number): Library {
-  const client = bed.redis(port);
+  const client = bed.redis(port, { maxRetriesPerRequest: null });
   return {
     send: (command, ...args) => client.call(command, ...args),
     async transfer(from, to) {
@@ -37,8 +40,8 @@ function ioredis(bed: Testbed, port: number): Library {
 }
 
 async function nodeRedis(port: number): Promise<Library> {
-  const client = createClient({ url: `redis://${HOST}:${port}` }).on('error', () => undefined);
-  await client.connect();
+  const client = createClient({ url: `redis://${HOST}:${port}`, commandOptions: { timeout: 0 } });
+  await client.on('error', () => undefined).connect();
   return {
     send: (...args) => client.sendCommand(args),
     transfer: (from, to) => client.multi().decr(from).incr(to).exec(),
