@@ -43,6 +43,8 @@ export class Contention {
   mayRerun = true;
   /** True for a large write, whose lease is renewed until the write has ended. */
   isLarge = false;
+  /** True if an attempt without a reservation would probably lose. The call's write then counts as lost without being sent. */
+  expectsLoss = false;
   readonly #host: ContentionHost;
   /** The monotonic time at which the call began. Every wait states this age, so the call keeps its place. */
   readonly #sinceMs: number;
@@ -67,6 +69,7 @@ export class Contention {
     const { unchanged = [], clears = [], operations } = write;
     if (this.#hasLost) for (const row of lostOn) this.#trackMovingKey(row);
     this.#hasLost = true;
+    this.expectsLoss = false;
     this.#lostOn.push(...lostOn);
     this.#written = [...clears.map(rangeAsRead), ...endsOf(operations).map(asRead)];
     // A reserved set of keys would hold up the updates of those keys, so a call reserves it only after it has lost on it.

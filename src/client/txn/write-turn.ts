@@ -7,7 +7,7 @@ import { compareArrays } from '../../base/bytes/bytes.js';
 import { ConflictError, TimeoutError } from '../../base/errors.js';
 import { reservedConflict } from '../../engine/shown-key.js';
 import { Ticket, WaitLines } from '../../engine/txn/wait-lines.js';
-import { containsKey } from '../../base/key-range.js';
+import { containsKey, FIRST_KEY } from '../../base/key-range.js';
 import { hasAtomicOperation, type Unchanged } from '../../rpc/messages/kv.js';
 import type { WriteAttempts } from '../routing/pending-call.js';
 import { type RetryEnv, RetryPause } from '../routing/retry-pause.js';
@@ -46,6 +46,12 @@ export function readsOf({ unchanged = [], operations }: Write, key: Uint8Array):
   );
 }
 
+/** Returns the refusal that a write expects. It names a row that the write has read, if there is one, so that the caller reads again. */
+function expectedLoss({ unchanged = [], operations }: Write): ConflictError {
+  const row = unchanged.map(({ rows }) => rows).find((rows) => 'key' in rows) ?? operations[0];
+  return reservedConflict(row?.key ?? FIRST_KEY, 0);
+}
+
 export class WriteTurns {
   readonly #env: RetryEnv;
   readonly #host: ContentionHost;
@@ -65,6 +71,7 @@ export class WriteTurns {
   async run<T>(plan: TurnPlan, attempt: Attempt<T>): Promise<T> {
     const sinceMs = this.#host.clock.monotonicMs();
     try {
+      if (plan.contention?.expectsLoss === true) throw expectedLoss(plan.write);
       return await attempt(plan.contention?.holder, plan.endMs);
     } catch (error) {
       const key = this.#keyToWaitFor(plan, error);

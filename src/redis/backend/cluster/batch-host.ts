@@ -1,5 +1,6 @@
 /** What the batches of one thread share: the connection to the cluster, the limits, and the counters of their results. */
 import type { Clock, Env, Random } from '../../../base/env.js';
+import { FailureBackoff } from '../../../base/failure-backoff.js';
 import { AMPLE_MEMORY } from '../../../base/memory-size.js';
 import type { ClusterCalls } from '../../../client/routing/cluster-calls.js';
 import { WaitLines } from '../../../engine/txn/wait-lines.js';
@@ -20,11 +21,16 @@ import { HintWriter } from './hint-writer.js';
 import type { SharedSnapshots } from './shared-snapshots.js';
 import type { SharedThread } from './shared-thread.js';
 
+/** After this many batches across regions have lost their first attempt in a row, only one in FIRST_ATTEMPT_INTERVAL makes one. */
+const LOSSES_MAX = 4;
+const FIRST_ATTEMPT_INTERVAL = 16;
+
 export class BatchHost {
   readonly clock: Clock;
   readonly random: Random;
   readonly reader: ClusterReader;
   readonly lines: WaitLines;
+  readonly firstAttempts = new FailureBackoff(LOSSES_MAX, FIRST_ATTEMPT_INTERVAL);
   readonly hints: HintWriter;
   readonly readLimits: ReadLimits;
   /** The limits from cluster version 2 on. */

@@ -7,6 +7,9 @@
  * 3. If the condition holds, the commands get their replies. Otherwise the batch reserves what it has touched, and runs again at its turn.
  *    At cluster version 1 it only backs off.
  *
+ * A commit across regions that loses must roll back its locks in the other regions. While that happens to every batch, as it does when
+ * several gateways write pipelines to the same keys, most batches skip their first attempt, and wait for their turn at once.
+ *
  * A batch ends before a job that turns out to be slow, even if that is its first job. It gives the remaining jobs back to their callers.
  *
  * A batch runs again only if its write is known to have had no effect. An error with the outcome `unknown` is passed to its jobs.
@@ -59,6 +62,8 @@ export class Batch {
   /** True once the batch needs a snapshot that is valid in all regions. */
   #isCrossRegion: boolean;
   #isFetching = false;
+  /** True if the batch has sent a write across regions without a reservation. */
+  #hasTriedFirst = false;
 
   constructor(host: BatchHost, jobs: readonly Job[]) {
     this.#host = host;
@@ -75,7 +80,7 @@ export class Batch {
    * budget for reads.
    */
   async run(): Promise<void> {
-    const { lines, reader } = this.#host;
+    const { lines, reader, firstAttempts } = this.#host;
     const source = {
       lines,
       begin: () => this.#begin(),
@@ -93,6 +98,7 @@ export class Batch {
       for (const job of this.#jobs) job.reject(error);
     } finally {
       reader.batches--;
+      if (this.#hasTriedFirst) firstAttempts.record(!this.#contention.shouldReserve);
     }
   }
 
@@ -240,7 +246,7 @@ export class Batch {
 
   /** The client divides a write that exceeds one log entry into batches. A flush that does is committed in steps (large-flush.ts). */
   async #write(call: WriteCall, cleared: number): Promise<Result> {
-    const [{ calls, largeRows }, contention] = [this.#host, this.#contention];
+    const [{ calls, largeRows, firstAttempts }, contention] = [this.#host, this.#contention];
     const { operations, unchanged = [] } = call;
     const bytes = bytesOf(call);
     const isLarge = operations.length + unchanged.length > largeRows || bytes > WRITE_BYTES_MAX;
@@ -248,6 +254,11 @@ export class Batch {
       contention.isLarge = true;
       const unmet = await calls.writeLarge({ holder: contention.holder, ...call });
       return { kind: 'write', unmet };
+    }
+    const isJoint = calls.isSplit && operations.length > 1 && !areInOneRegion(this.#jobs);
+    if (isJoint && cleared === 0 && calls.mayExecute && !contention.shouldReserve) {
+      this.#hasTriedFirst = firstAttempts.shouldTry();
+      contention.expectsLoss = !this.#hasTriedFirst;
     }
     try {
       return await calls.run('write', call, bytes, contention);

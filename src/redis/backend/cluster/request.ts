@@ -23,6 +23,10 @@ export class Caller {
     this.#onReady = onReady;
   }
 
+  get isIdle(): boolean {
+    return this.#running === 0 && this.waiting.length === 0;
+  }
+
   add(request: Request): void {
     if (this.waiting.push(request) === 1 && this.#running === 0) this.#onReady(this);
   }

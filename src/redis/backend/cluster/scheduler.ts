@@ -4,7 +4,7 @@
  * - Order: a client starts its waiting commands only when its earlier ones have ended (`Caller`). Nothing else keeps that order.
  * - Batching: each region has one batch in flight, so that the commands of one gateway do not conflict with each other. The commands that
  *   arrive meanwhile form the next batch, oldest client first. If any of them spans regions, they all form one batch, which starts when no
- *   other is in flight.
+ *   other is in flight. After such a batch, the next one waits briefly for the clients that usually send again at once.
  * - Isolation: a batch that is slow stops counting as in flight, and only its own clients wait for it. While PD is unavailable, only the
  *   clients whose next command spans regions wait for PD.
  *
@@ -13,6 +13,7 @@
 import { Batch } from './batch.js';
 import type { BatchHost } from './batch-host.js';
 import { Caller, giveBack, Job, type Request, SEVERAL_REGIONS, STAYS, Task } from './request.js';
+import { ReturningClients } from './returning-clients.js';
 import { PdUnavailable, type SharedSnapshots } from './shared-snapshots.js';
 
 /** A batch takes no further client beyond this many jobs, and no more than these of one client. */
@@ -22,6 +23,10 @@ const PATIENCE_MS_MIN = 100;
 const PATIENCE_MS_MAX = 1_000;
 /** At cluster version 1 they wait for as long as PD is available, which is checked at this interval. */
 const PD_CHECK_MS = 1_000;
+/** The wait for returning clients lasts at most this share of the last batch's duration. A timer cannot end a shorter one than the minimum. */
+const RETURN_SHARE = 1 / 8;
+const RETURN_MS_MIN = 1;
+const RETURN_MS_MAX = 25;
 /** A batch that waits for a lock is divided into at most this many, so that most of its clients get past the lock. */
 const PARTS_MAX = 64;
 
@@ -39,6 +44,7 @@ export class Scheduler {
   readonly #callers = new WeakMap<object, Caller>();
   /** The clients that have waiting commands and no running one. */
   readonly #ready = new Set<Caller>();
+  readonly #returning: ReturningClients;
   /** The regions that have a batch in flight. SEVERAL_REGIONS stands for all of them. */
   readonly #busy = new Set<number>();
   /**
@@ -52,6 +58,7 @@ export class Scheduler {
   constructor(host: BatchHost, snapshots: SharedSnapshots) {
     this.#host = host;
     this.#snapshots = snapshots;
+    this.#returning = new ReturningClients(host.clock);
   }
 
   /** Runs a request after the earlier ones of `client`. */
@@ -63,6 +70,7 @@ export class Scheduler {
 
   readonly #onReady = (caller: Caller): void => {
     this.#ready.add(caller);
+    this.#returning.onReady(caller);
     this.#wake();
   };
 
@@ -123,13 +131,21 @@ export class Scheduler {
       for (const job of this.#start(caller, count)) if (job instanceof Job) jobs.push(job);
       batches.set(regionId, jobs);
     }
-    for (const [regionId, jobs] of batches) {
-      this.#busy.add(regionId);
-      void this.#runPatiently(jobs).then(() => {
-        this.#busy.delete(regionId);
-        this.#wake();
-      });
-    }
+    for (const [regionId, jobs] of batches) void this.#occupy(regionId, jobs);
+  }
+
+  /** Runs a batch, and keeps the next batch of its region from starting meanwhile. */
+  async #occupy(regionId: number, jobs: readonly Job[]): Promise<void> {
+    const { clock } = this.#host;
+    const startMs = clock.monotonicMs();
+    this.#busy.add(regionId);
+    await this.#runPatiently(jobs);
+    const waitMs = Math.min(RETURN_SHARE * (clock.monotonicMs() - startMs), RETURN_MS_MAX);
+    const mayWait = regionId === SEVERAL_REGIONS && waitMs >= RETURN_MS_MIN;
+    const returning = mayWait ? this.#returning.expect(jobs, waitMs) : undefined;
+    if (returning !== undefined) await this.#endsWithin(waitMs, returning);
+    this.#busy.delete(regionId);
+    this.#wake();
   }
 
   /** Runs a batch, and resolves when later batches need not wait for it any longer. */

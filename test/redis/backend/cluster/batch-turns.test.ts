@@ -4,6 +4,8 @@ import { Prng } from '../../../../src/base/prng.js';
 import { RUNNING_MAX } from '../../../../src/client/routing/call-queue.js';
 import { reachCluster } from '../../../../src/client/routing/reach-cluster.js';
 import { FAMILY_DEFAULT } from '../../../../src/engine/key.js';
+import { reservedConflict } from '../../../../src/engine/shown-key.js';
+import { refusedFor } from '../../../../src/raftstore/responses.js';
 import { timestampRefused } from '../../../../src/raftstore/txn/prewrite.js';
 import type { KeyspaceView } from '../../../../src/redis/backend.js';
 import { ClusterBackend } from '../../../../src/redis/backend/cluster/cluster-backend.js';
@@ -35,6 +37,14 @@ async function start(largeWriteRows = 1000) {
     };
     return backend.updateUnchanged(new Map(), closure, rows, {});
   };
+  /** Sends a command that sets the keys without reading them. */
+  const set = (keys: readonly string[], value: string, client: object = {}) => {
+    const rows = keys.map((key) => Buffer.from(key));
+    const closure = (view: KeyspaceView): void => {
+      for (const row of rows) view.set(row, Buffer.from(value), 0);
+    };
+    return backend.updateUnchanged(new Map(), closure, rows, client);
+  };
   /** Calls `hook` before each read or write of the gateway. */
   const before = (hook: (kind: string) => Promise<unknown> | undefined): void => {
     const run = calls.run.bind(calls);
@@ -43,7 +53,7 @@ async function start(largeWriteRows = 1000) {
       return run(name, call, ...rest);
     });
   };
-  return { world, rival, calls, increment, before };
+  return { world, rival, calls, increment, set, before };
 }
 
 /** Returns a promise that stays pending until `open` is called. */
@@ -158,4 +168,75 @@ it('keeps its batches large while all of them are slow, and isolates a slow one 
   delayMs = 0;
   expect(await world.settled(increment(['b', 'y']), 300)).toBe(1);
   await world.settled(slow);
+});
+
+it.each(['set', 'increment'] as const)(
+  'skips most first attempts across regions while they keep losing, and no more afterwards (%s)',
+  async (command) => {
+    const { world, rival, increment, set } = await start();
+    let [isContended, firstAttempts, turns] = [true, 0, 0];
+    intercept(async (call, handle) => {
+      if (call.kind !== 'lock' || text(call.operations[0]?.key) !== 'z') return handle();
+      if (call.holder !== undefined) turns++;
+      else firstAttempts++;
+      const isRefused = isContended && call.holder === undefined;
+      return isRefused ? refusedFor(reservedConflict(Buffer.from('z'), 0)) : handle();
+    });
+    let value = 0;
+    const send = async (count: number) => {
+      [firstAttempts, turns] = [0, 0];
+      for (const end = value + count; value < end;) {
+        const next = String(++value);
+        await world.settled(command === 'set' ? set(['a', 'z'], next) : increment(['a', 'z']));
+      }
+      expect((await world.settled(rival.getMany(['a', 'z']))).map(text)).toEqual([
+        `${value}`,
+        `${value}`,
+      ]);
+      return { firstAttempts, turns };
+    };
+    expect(await send(4 + 32)).toEqual({ firstAttempts: 4 + 2, turns: 36 });
+    isContended = false;
+    expect(await send(40)).toEqual({ firstAttempts: 40 - 15, turns: 15 });
+  },
+);
+
+it('lets clients that send again at once share one batch across regions', async () => {
+  const { world, set, before } = await start();
+  let writes = 0;
+  before((kind) => (kind === 'write' && ++writes > 0 ? world.nap(60) : undefined));
+  const runClient = async (number: number) => {
+    const client = {};
+    await world.nap(20 * number);
+    for (let i = 0; i < 20; i++) {
+      await set([`a${number}`, `z${number}`], 'x', client);
+      await world.nap(3);
+    }
+  };
+  await world.settled(Promise.all([0, 1, 2].map(runClient)));
+  // Two groups of clients that take turns would need 40 writes.
+  expect(writes).toBeLessThan(25);
+});
+
+it('waits only briefly for a client that has sent again at once before, and not at all for another', async () => {
+  const { world, calls, set, before } = await start();
+  const startsMs: number[] = [];
+  before((kind) => {
+    if (kind === 'write') startsMs.push(calls.nowMs());
+    return world.nap(60);
+  });
+  /** Returns the time between the end of a client's second command, and the write of a command that has waited for it. */
+  const delayAfter = async (pauseMs: number): Promise<number> => {
+    const client = {};
+    await set(['a', 'z'], '1', client);
+    await world.nap(pauseMs);
+    const ending = set(['a', 'z'], '2', client).then(() => calls.nowMs());
+    await world.nap(30);
+    await set(['b', 'y'], '3');
+    return startsMs.at(-1)! - (await ending);
+  };
+  const usualMs = await world.settled(delayAfter(50));
+  const extraMs = (await world.settled(delayAfter(2))) - usualMs;
+  expect(extraMs).toBeGreaterThan(4);
+  expect(extraMs).toBeLessThan(15);
 });
