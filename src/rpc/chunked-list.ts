@@ -72,13 +72,20 @@ export class ChunkedList<T> {
   /** Counts the leading items that pass a test, by binary search. No item that passes may follow one that fails. */
   countWhile(test: (item: T) => boolean): number {
     const chunks = this.#chunks;
-    const number = lowerBound(chunks, (chunk) => test(chunk[0] as T)) - 1;
+    const number = chunks.length === 1 ? 0 : lowerBound(chunks, (chunk) => test(chunk[0] as T)) - 1;
     if (number < 0) return 0;
     return (this.#offsets[number] as number) + lowerBound(chunks[number] as T[], test);
   }
 
   #chunkOf(index: number): number {
-    return lowerBound(this.#offsets, (offset) => offset <= index) - 1;
+    const offsets = this.#offsets;
+    let low = 0;
+    for (let high = offsets.length; low < high;) {
+      const middle = (low + high) >>> 1;
+      if ((offsets[middle] as number) <= index) low = middle + 1;
+      else high = middle;
+    }
+    return low - 1;
   }
 
   /** Records that a chunk has grown or shrunk by one item. */

@@ -34,7 +34,7 @@ import { WriteOrder } from './write-order.js';
 export { isSnapshotUnavailable, resultOf } from './results.js';
 
 /** Counts unsettled calls. A Set of their promises would keep many results alive (see `PendingCall.succeed`). */
-class RunningCalls {
+export class RunningCalls {
   count = 0;
   onSettled: (() => void) | undefined = undefined;
   readonly end = (): void => {

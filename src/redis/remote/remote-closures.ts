@@ -88,7 +88,10 @@ export class RemoteClosures implements RemoteOrigin {
     // MONITOR shows the commands of scripts and transactions while they run. Any other command has been shown already.
     const isMonitored = this.#host.monitors.isUsed;
     if (isMonitored && hasInnerCommands(program)) return undefined;
-    let [isForLeader, isForWorker, hasScript, argumentCount] = [!isMonitored, true, false, 0];
+    let isForLeader = !isMonitored;
+    let isForWorker = true;
+    let hasScript = false;
+    let argumentCount = 0;
     let isReadOnly = true;
     for (const {
       entry: { command },

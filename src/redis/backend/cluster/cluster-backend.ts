@@ -175,7 +175,8 @@ export class ClusterBackend implements Backend {
     caller: object,
     run?: RemoteRun<unknown>,
   ): Promise<unknown> {
-    const [workers, { calls, largeRows, thread }] = [this.#workers, this.#host];
+    const workers = this.#workers;
+    const { calls, largeRows, thread } = this.#host;
     const job = new Job(request, isOnAll ? SEVERAL_REGIONS : regionOf(request, calls));
     job.readsKeys = run?.isReadOnly === true && !run.hasScript && request.keys.length > 0;
     const mayMove = calls.mayExecute || thread !== undefined;

@@ -241,9 +241,19 @@ export class Decision {
     // At cluster version 1 a worker cannot reserve rows and may starve, so a job moves only to protect a shared thread.
     const movesEarly = job.move !== undefined && !hasOldFormat;
     const stepsMax = movesEarly ? this.#host.largeRows : undefined;
-    const limits = { guesses, hasOldFormat, writeLimits, stepsMax };
     const snapshot = (): Snapshot => this.#snapshotFor(job, wants);
-    const view = new ClusterView({ reads, wants, before, cursors, random, snapshot, ...limits });
+    const view = new ClusterView({
+      reads,
+      wants,
+      before,
+      cursors,
+      random,
+      snapshot,
+      guesses,
+      hasOldFormat,
+      writeLimits,
+      stepsMax,
+    });
     try {
       const result = this.#runLimited(job, view, movesEarly);
       checkWrite(view.changes, view.dependencies.rows, writeLimits);

@@ -81,9 +81,11 @@ abstract class BaseRequest {
 
   /** Queues the request at its caller, and returns its result. Exactly one of `resolve` and `reject` must then be called, once. */
   join(this: Request, caller: Caller, arrival: number): Promise<unknown> {
-    [this.caller, this.arrival] = [caller, arrival];
+    this.caller = caller;
+    this.arrival = arrival;
     return new Promise((resolve, reject) => {
-      [this.#resolve, this.#reject] = [resolve, reject];
+      this.#resolve = resolve;
+      this.#reject = reject;
       caller.add(this);
     });
   }
@@ -143,13 +145,11 @@ export function regionOf(
   { keys, watched }: Omit<CommandRequest, 'closure'>,
   calls: ClusterCalls,
 ): number {
-  const names = watched === undefined ? [] : Array.from(watched.keys(), keyOfName);
+  const all = watched === undefined ? keys : keys.concat(Array.from(watched.keys(), keyOfName));
   let found: number | undefined;
-  for (const list of [keys, names]) {
-    for (const key of list) {
-      const regionId = calls.regionOf(rowKeyIn(key));
-      if (regionId !== (found ??= regionId)) return SEVERAL_REGIONS;
-    }
+  for (const key of all) {
+    const regionId = calls.regionOf(rowKeyIn(key));
+    if (regionId !== (found ??= regionId)) return SEVERAL_REGIONS;
   }
   // A command without keys can run in the batch of any region.
   return found ?? calls.regionOf(rowKeyIn(EMPTY_BYTES));

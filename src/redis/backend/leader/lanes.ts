@@ -9,6 +9,7 @@
  * change, lock or change of path can reorder them, and the leader needs no state about clients.
  */
 import type { Env } from '../../../base/env.js';
+import { RunningCalls } from '../../../client/routing/cluster-calls.js';
 import { RetryPause } from '../../../client/routing/retry-pause.js';
 import type { RemoteRequest } from '../../remote/remote-run.js';
 import { rowKeyIn } from '../cluster/cluster-reader.js';
@@ -41,8 +42,9 @@ export class Lanes {
   readonly #lanes = new WeakMap<object, Lane>();
   /** The lanes whose commands start in the next turn. */
   #due = new Set<Lane>();
-  /** The turns, calls and waits in progress. */
-  readonly #running = new Set<Promise<unknown>>();
+  /** The turns, calls, waits and commands of the general path that are in progress. */
+  readonly #running = new RunningCalls();
+  #idle: Promise<void> | undefined = undefined;
 
   constructor(env: Env, host: CallHost) {
     this.#env = env;
@@ -54,30 +56,38 @@ export class Lanes {
     let lane = this.#lanes.get(client);
     if (lane === undefined) this.#lanes.set(client, (lane = new Lane()));
     const isRemote = remote !== undefined && remote.keys.length > 0 && this.#host.calls.mayExecute;
-    // The general path keeps the order of the commands that it has.
-    if (!isRemote && lane.waiting.length === 0 && !lane.isAtLeader)
-      return this.#runGeneral(lane, runGeneral);
     const own = lane;
     return new Promise<unknown>((resolve, reject) => {
-      own.waiting.push({ remote: isRemote ? remote : undefined, runGeneral, resolve, reject });
-      this.#schedule(own);
+      const step = { remote: isRemote ? remote : undefined, runGeneral, resolve, reject };
+      // The general path keeps the order of the commands that it has.
+      if (!isRemote && own.waiting.length === 0 && !own.isAtLeader) this.#runGeneral(own, step);
+      else {
+        own.waiting.push(step);
+        this.#schedule(own);
+      }
     }) as Promise<T>;
   }
 
-  #runGeneral<T>(lane: Lane, run: () => Promise<T>): Promise<T> {
-    const end = (): void => {
-      lane.general--;
-      this.#schedule(lane);
-    };
+  #runGeneral(lane: Lane, { runGeneral, resolve, reject }: Step): void {
+    const result = runGeneral();
     lane.general++;
-    const result = run();
-    this.#track(result.then(end, end));
-    return result;
+    this.#running.count++;
+    result.then(
+      (value) => this.#endGeneral(lane, resolve, value),
+      (error: unknown) => this.#endGeneral(lane, reject, error),
+    );
+  }
+
+  #endGeneral(lane: Lane, settle: (outcome: unknown) => void, outcome: unknown): void {
+    settle(outcome);
+    lane.general--;
+    this.#schedule(lane);
+    this.#running.end();
   }
 
   #track(work: Promise<unknown>): void {
-    this.#running.add(work);
-    void work.then(() => this.#running.delete(work));
+    this.#running.count++;
+    void work.then(this.#running.end);
   }
 
   #schedule(lane: Lane): void {
@@ -132,8 +142,7 @@ export class Lanes {
 
   #sendToGeneral(lane: Lane, count: number): void {
     [lane.pause, lane.lockedBy] = [undefined, undefined];
-    for (const { runGeneral, resolve, reject } of lane.waiting.splice(0, count))
-      this.#runGeneral(lane, runGeneral).then(resolve, reject);
+    for (const step of lane.waiting.splice(0, count)) this.#runGeneral(lane, step);
   }
 
   /** The second time in a row, the later commands probably need the general path too, and would each cost a round trip to find that out. */
@@ -197,7 +206,10 @@ export class Lanes {
 
   /** Resolves when all commands have been answered. */
   async close(): Promise<void> {
-    while (this.#running.size > 0) await Promise.all([...this.#running]);
+    while (this.#running.count > 0) {
+      await (this.#idle ??= new Promise((resolve) => (this.#running.onSettled = resolve)));
+      this.#idle = undefined;
+    }
   }
 }
 
