@@ -23,6 +23,6 @@ export class FailureBackoff {
 
   record(hasSucceeded: boolean): void {
     this.#failures = hasSucceeded ? 0 : Math.min(this.#failures + 1, this.#failuresMax);
-    if (this.#failures === this.#failuresMax) this.#skipsLeft = this.#interval - 1;
+    this.#skipsLeft = this.#failures === this.#failuresMax ? this.#interval - 1 : 0;
   }
 }

@@ -43,8 +43,10 @@ export class Contention {
   mayRerun = true;
   /** True for a large write, whose lease is renewed until the write has ended. */
   isLarge = false;
-  /** True if an attempt without a reservation would probably lose. The call's write then counts as lost without being sent. */
-  expectsLoss = false;
+  /** Set if an attempt without a reservation would probably lose after this time. The write then counts as lost without being sent. */
+  expectedLossMs: number | undefined = undefined;
+  /** The duration of the last attempt that has failed. */
+  attemptMs = 0;
   readonly #host: ContentionHost;
   /** The monotonic time at which the call began. Every wait states this age, so the call keeps its place. */
   readonly #sinceMs: number;
@@ -69,7 +71,8 @@ export class Contention {
     const { unchanged = [], clears = [], operations } = write;
     if (this.#hasLost) for (const row of lostOn) this.#trackMovingKey(row);
     this.#hasLost = true;
-    this.expectsLoss = false;
+    this.attemptMs = Math.max(attemptMs, this.expectedLossMs ?? 0);
+    this.expectedLossMs = undefined;
     this.#lostOn.push(...lostOn);
     this.#written = [...clears.map(rangeAsRead), ...endsOf(operations).map(asRead)];
     // A reserved set of keys would hold up the updates of those keys, so a call reserves it only after it has lost on it.
@@ -77,7 +80,7 @@ export class Contention {
     this.#rows = [...endsOf(reads), ...this.#written];
     this.#writtenBytes = sizeOfOperations(operations);
     // A turn may have been lost because its lease ended during the wait for a later region, so each lease is twice as long as the last.
-    const leaseMs = Math.max(2 * this.#leaseMs, LEASE_MS_MIN + LEASE_FACTOR * attemptMs);
+    const leaseMs = Math.max(2 * this.#leaseMs, LEASE_MS_MIN + LEASE_FACTOR * this.attemptMs);
     this.#leaseMs = this.isLarge ? LEASE_MS_MAX : Math.min(LEASE_MS_MAX, Math.ceil(leaseMs));
   }
 

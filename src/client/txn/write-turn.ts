@@ -46,11 +46,15 @@ export function readsOf({ unchanged = [], operations }: Write, key: Uint8Array):
   );
 }
 
-/** Returns the refusal that a write expects. It names a row that the write has read, if there is one, so that the caller reads again. */
+/** Returns the refusal that a skipped attempt stands for. It names the first read, if there is one, so that the caller reads again. */
 function expectedLoss({ unchanged = [], operations }: Write): ConflictError {
-  const row = unchanged.map(({ rows }) => rows).find((rows) => 'key' in rows) ?? operations[0];
-  return reservedConflict(row?.key ?? FIRST_KEY, 0);
+  const rows = unchanged[0]?.rows ?? operations[0];
+  const key = rows === undefined || 'key' in rows ? rows?.key : rows.start;
+  return reservedConflict(key ?? FIRST_KEY, 0);
 }
+
+/** The cause of a timeout after a skipped attempt, which has met no rival. */
+const NO_TURN = new Error('a leader has granted no turn');
 
 export class WriteTurns {
   readonly #env: RetryEnv;
@@ -65,13 +69,14 @@ export class WriteTurns {
   }
 
   /**
-   * Runs `attempt` until it ends in another way than by a lock or a reservation.
+   * Runs `attempt` until it ends in another way than by a lock or a reservation. It skips the first attempt if the caller expects a loss.
    * @throws (rejects) ConflictError if the caller should read again; TimeoutError if the turn comes too late; the errors of `attempt`
    */
   async run<T>(plan: TurnPlan, attempt: Attempt<T>): Promise<T> {
     const sinceMs = this.#host.clock.monotonicMs();
+    const isSkipped = plan.contention?.expectedLossMs !== undefined;
     try {
-      if (plan.contention?.expectsLoss === true) throw expectedLoss(plan.write);
+      if (isSkipped) throw expectedLoss(plan.write);
       return await attempt(plan.contention?.holder, plan.endMs);
     } catch (error) {
       const key = this.#keyToWaitFor(plan, error);
@@ -81,7 +86,7 @@ export class WriteTurns {
         this.#onLoss(plan, contention, key, sinceMs);
         if (isPatient(plan)) ticket.want(rowName(0, key));
         await ticket.waitForTurn();
-        return await this.#repeat(plan, contention, error, attempt);
+        return await this.#repeat(plan, contention, isSkipped ? NO_TURN : error, attempt);
       } catch (failure) {
         if (failure instanceof TimeoutError) ticket.dissolveLines();
         throw failure;

@@ -21,7 +21,7 @@ import { HintWriter } from './hint-writer.js';
 import type { SharedSnapshots } from './shared-snapshots.js';
 import type { SharedThread } from './shared-thread.js';
 
-/** After this many batches across regions have lost their first attempt in a row, only one in FIRST_ATTEMPT_INTERVAL makes one. */
+/** After this many batches across regions have lost in a row, only one batch in FIRST_ATTEMPT_INTERVAL tries without a reservation. */
 const LOSSES_MAX = 4;
 const FIRST_ATTEMPT_INTERVAL = 16;
 
@@ -30,7 +30,10 @@ export class BatchHost {
   readonly random: Random;
   readonly reader: ClusterReader;
   readonly lines: WaitLines;
+  /** Decides whether a batch across regions tries to commit without a reservation. */
   readonly firstAttempts = new FailureBackoff(LOSSES_MAX, FIRST_ATTEMPT_INTERVAL);
+  /** The duration of the last failed attempt of such a batch. The lease of a batch that skips its attempt is based on it. */
+  lostAttemptMs = 0;
   readonly hints: HintWriter;
   readonly readLimits: ReadLimits;
   /** The limits from cluster version 2 on. */

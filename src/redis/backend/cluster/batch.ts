@@ -7,8 +7,8 @@
  * 3. If the condition holds, the commands get their replies. Otherwise the batch reserves what it has touched, and runs again at its turn.
  *    At cluster version 1 it only backs off.
  *
- * A commit across regions that loses must roll back its locks in the other regions. While that happens to every batch, as it does when
- * several gateways write pipelines to the same keys, most batches skip their first attempt, and wait for their turn at once.
+ * A commit across regions that loses must roll back its locks in the other regions. Gateways that write pipelines to the same keys lose
+ * nearly every such commit. After several losses in a row, most batches therefore skip their first attempt, and queue at once.
  *
  * A batch ends before a job that turns out to be slow, even if that is its first job. It gives the remaining jobs back to their callers.
  *
@@ -80,7 +80,7 @@ export class Batch {
    * budget for reads.
    */
   async run(): Promise<void> {
-    const { lines, reader, firstAttempts } = this.#host;
+    const { lines, reader } = this.#host;
     const source = {
       lines,
       begin: () => this.#begin(),
@@ -98,8 +98,14 @@ export class Batch {
       for (const job of this.#jobs) job.reject(error);
     } finally {
       reader.batches--;
-      if (this.#hasTriedFirst) firstAttempts.record(!this.#contention.shouldReserve);
+      if (this.#hasTriedFirst) this.#recordFirstAttempt();
     }
+  }
+
+  #recordFirstAttempt(): void {
+    const { shouldReserve: hasLost, attemptMs } = this.#contention;
+    this.#host.firstAttempts.record(!hasLost);
+    if (hasLost) this.#host.lostAttemptMs = attemptMs;
   }
 
   /** The jobs that the batch has yet to complete or give back. */
@@ -237,6 +243,8 @@ export class Batch {
       if (unmet < 0) return this.#reply(waiting);
       const watcher = watcherOf(watching, unmet);
       if (watcher === undefined) throw RUN_AGAIN;
+      // A turn would not have prevented this failure, so it does not count as a loss.
+      this.#hasTriedFirst = false;
       watcher.resolve(CHANGED);
       this.#jobs = this.#jobs.filter((job) => job !== watcher);
     } catch (error) {
@@ -255,10 +263,10 @@ export class Batch {
       const unmet = await calls.writeLarge({ holder: contention.holder, ...call });
       return { kind: 'write', unmet };
     }
-    const isJoint = calls.isSplit && operations.length > 1 && !areInOneRegion(this.#jobs);
-    if (isJoint && cleared === 0 && calls.mayExecute && !contention.shouldReserve) {
+    const spansRegions = calls.isSplit && operations.length > 1 && !areInOneRegion(this.#jobs);
+    if (spansRegions && cleared === 0 && calls.mayExecute && !contention.shouldReserve) {
       this.#hasTriedFirst = firstAttempts.shouldTry();
-      contention.expectsLoss = !this.#hasTriedFirst;
+      if (!this.#hasTriedFirst) contention.expectedLossMs = this.#host.lostAttemptMs;
     }
     try {
       return await calls.run('write', call, bytes, contention);

@@ -1,5 +1,5 @@
 /**
- * Knows which clients send their next commands as soon as they have their replies.
+ * Tracks the clients that send their next commands as soon as they have their replies.
  *
  * If the next batch started at the end of the last one, it would always miss these clients. They would form two groups that take turns, and
  * each command would wait for two batches. The scheduler therefore waits briefly for them. It does not wait for any other client.
@@ -11,7 +11,7 @@ export class ReturningClients {
   readonly #clock: Clock;
   /** The monotonic time at which the last batch of a client has ended, until that client sends again. */
   readonly #answeredAtMs = new WeakMap<Caller, number>();
-  /** How long each client has last taken to send again. */
+  /** The most recent delay between the end of a client's batch and its next command. */
   readonly #returnMs = new WeakMap<Caller, number>();
   readonly #expected = new Set<Caller>();
   #onAllBack = (): void => undefined;
@@ -30,8 +30,8 @@ export class ReturningClients {
   }
 
   /**
-   * Called at the end of a batch. It expects the clients of `jobs` that have last returned within `ms`, and forgets any that it expected
-   * before. The promise resolves when all of them are back, which may never happen. Returns undefined if no client is expected.
+   * Called when a batch no longer counts as in flight. It expects the answered clients of `jobs` whose last delay was at most `ms`, and no
+   * others. The promise resolves when all of them are back, which may never happen. Returns undefined if no client is expected.
    */
   expect(jobs: readonly Job[], ms: number): Promise<void> | undefined {
     const nowMs = this.#clock.monotonicMs();

@@ -23,7 +23,7 @@ const PATIENCE_MS_MIN = 100;
 const PATIENCE_MS_MAX = 1_000;
 /** At cluster version 1 they wait for as long as PD is available, which is checked at this interval. */
 const PD_CHECK_MS = 1_000;
-/** The wait for returning clients lasts at most this share of the last batch's duration. A timer cannot end a shorter one than the minimum. */
+/** The wait for returning clients lasts at most this share of the last batch's duration. A wait below the minimum is skipped. */
 const RETURN_SHARE = 1 / 8;
 const RETURN_MS_MIN = 1;
 const RETURN_MS_MAX = 25;
@@ -45,7 +45,7 @@ export class Scheduler {
   /** The clients that have waiting commands and no running one. */
   readonly #ready = new Set<Caller>();
   readonly #returning: ReturningClients;
-  /** The regions that have a batch in flight. SEVERAL_REGIONS stands for all of them. */
+  /** The regions that have a batch in flight, or wait for its clients to return. SEVERAL_REGIONS stands for all of them. */
   readonly #busy = new Set<number>();
   /**
    * How long later batches wait for a batch. A batch counts as slow only if it takes much longer than recent ones. With a fixed time, an

@@ -44,7 +44,6 @@ export class Lanes {
   #due = new Set<Lane>();
   /** The turns, calls, waits and commands of the general path that are in progress. */
   readonly #running = new RunningCalls();
-  #idle: Promise<void> | undefined = undefined;
 
   constructor(env: Env, host: CallHost) {
     this.#env = env;
@@ -206,9 +205,16 @@ export class Lanes {
 
   /** Resolves when all commands have been answered. */
   async close(): Promise<void> {
-    while (this.#running.count > 0) {
-      await (this.#idle ??= new Promise((resolve) => (this.#running.onSettled = resolve)));
-      this.#idle = undefined;
+    const running = this.#running;
+    while (running.count > 0) {
+      // Several calls may be waiting.
+      const earlier = running.onSettled;
+      await new Promise<void>((resolve) => {
+        running.onSettled = (): void => {
+          earlier?.();
+          resolve();
+        };
+      });
     }
   }
 }

@@ -7,7 +7,7 @@ import { FAMILY_DEFAULT } from '../../../../src/engine/key.js';
 import { reservedConflict } from '../../../../src/engine/shown-key.js';
 import { refusedFor } from '../../../../src/raftstore/responses.js';
 import { timestampRefused } from '../../../../src/raftstore/txn/prewrite.js';
-import type { KeyspaceView } from '../../../../src/redis/backend.js';
+import { CHANGED, type KeyspaceView } from '../../../../src/redis/backend.js';
 import { ClusterBackend } from '../../../../src/redis/backend/cluster/cluster-backend.js';
 import { SeedHooks } from '../../../../src/sim/hooks.js';
 import { intercept } from '../../../client/intercept.js';
@@ -15,12 +15,12 @@ import { startCluster } from '../../../simulated-cluster.js';
 import { text } from '../../../utf8.js';
 
 /** Starts a cluster that is cut at `n`, a gateway's backend, and a client that acts as its rival. */
-async function start(largeWriteRows = 1000) {
+async function start(largeWriteRows = 1000, timeoutMs = 100_000) {
   const world = await startCluster({ cuts: ['n'], stores: [1] });
   const rival = await world.connect();
   await world.settled(rival.batch(['a', 'z'].map((key) => ({ type: 'put', key, value: '0' }))));
   const env = { ...world.clientEnv(), simulation: new SeedHooks({ largeWriteRows }, new Prng(1)) };
-  const cluster = await world.settled(reachCluster(env, world.addresses, { timeoutMs: 100_000 }));
+  const cluster = await world.settled(reachCluster(env, world.addresses, { timeoutMs }));
   const backend = new ClusterBackend(env, cluster);
   const { calls } = cluster;
   /** Sends a command as a new client. It increments the keys, and returns the new value of the last one. */
@@ -53,7 +53,7 @@ async function start(largeWriteRows = 1000) {
       return run(name, call, ...rest);
     });
   };
-  return { world, rival, calls, increment, set, before };
+  return { world, rival, calls, backend, increment, set, before };
 }
 
 /** Returns a promise that stays pending until `open` is called. */
@@ -200,6 +200,44 @@ it.each(['set', 'increment'] as const)(
     expect(await send(40)).toEqual({ firstAttempts: 40 - 15, turns: 15 });
   },
 );
+
+it('gives a skipped attempt the lease of a real one, and reports an outage as no conflict', async () => {
+  const { world, set } = await start(1000, 2000);
+  const [silent, leases] = [gate(), [] as number[]];
+  intercept(async (call, handle) => {
+    if (
+      call.kind === 'reserve' &&
+      'key' in (call.reads[0]?.rows ?? {}) &&
+      leases.push(call.leaseMs) > 8
+    )
+      await silent.opened;
+    if (call.kind !== 'lock' || call.holder !== undefined) return handle();
+    await world.nap(300);
+    return refusedFor(reservedConflict(Buffer.from('z'), 0));
+  });
+  for (let i = 0; i < 4; i++) await world.settled(set(['a', 'z'], '1'));
+  await expect(world.settled(set(['a', 'z'], '2'))).rejects.toMatchObject({
+    code: 'NOKV_TIMEOUT',
+    outcome: 'none',
+    message: expect.stringContaining('no turn') as unknown,
+  });
+  expect(leases[8]).toBeGreaterThan(1400);
+  silent.open();
+});
+
+it('does not count a changed watched key as a lost first attempt', async () => {
+  const { world, rival, calls, backend, set } = await start();
+  const rows = [Buffer.from('a'), Buffer.from('z')];
+  const write = (view: KeyspaceView) => rows.forEach((row) => view.set(row, row, 0));
+  for (let i = 0; i < 5; i++) {
+    const watched = new Map([['a', await world.settled(backend.stamp(rows[0]!))]]);
+    await world.settled(rival.put('a', 'other'));
+    expect(await world.settled(backend.updateUnchanged(watched, write, rows, {}))).toBe(CHANGED);
+  }
+  const reserve = vi.spyOn(calls, 'reserve');
+  await world.settled(set(['b', 'y'], '1'));
+  expect(reserve).not.toHaveBeenCalled();
+});
 
 it('lets clients that send again at once share one batch across regions', async () => {
   const { world, set, before } = await start();
