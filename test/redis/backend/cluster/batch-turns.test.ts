@@ -56,6 +56,14 @@ async function start(largeWriteRows = 1000, timeoutMs = 100_000) {
   return { world, rival, calls, backend, increment, set, before };
 }
 
+/** The response to a prewrite of `z` while a rival has reserved that key. */
+const RESERVED = {
+  ...refusedFor(reservedConflict(Buffer.from('z'), 0)),
+  clockMs: 0,
+  leaderStore: 0,
+  term: 0,
+};
+
 /** Returns a promise that stays pending until `open` is called. */
 function gate(): { opened: Promise<void>; open: () => void } {
   let open = (): void => undefined;
@@ -180,14 +188,16 @@ it.each(['set', 'increment'] as const)(
       if (call.holder !== undefined) turns++;
       else firstAttempts++;
       const isRefused = isContended && call.holder === undefined;
-      return isRefused ? refusedFor(reservedConflict(Buffer.from('z'), 0)) : handle();
+      return isRefused ? RESERVED : handle();
     });
     let value = 0;
     const send = async (count: number) => {
       [firstAttempts, turns] = [0, 0];
       for (const end = value + count; value < end;) {
         const next = String(++value);
-        await world.settled(command === 'set' ? set(['a', 'z'], next) : increment(['a', 'z']));
+        await world.settled<unknown>(
+          command === 'set' ? set(['a', 'z'], next) : increment(['a', 'z']),
+        );
       }
       expect((await world.settled(rival.getMany(['a', 'z']))).map(text)).toEqual([
         `${value}`,
@@ -213,7 +223,7 @@ it('gives a skipped attempt the lease of a real one, and reports an outage as no
       await silent.opened;
     if (call.kind !== 'lock' || call.holder !== undefined) return handle();
     await world.nap(300);
-    return refusedFor(reservedConflict(Buffer.from('z'), 0));
+    return RESERVED;
   });
   for (let i = 0; i < 4; i++) await world.settled(set(['a', 'z'], '1'));
   await expect(world.settled(set(['a', 'z'], '2'))).rejects.toMatchObject({
