@@ -43,9 +43,9 @@ export class Contention {
   mayRerun = true;
   /** True for a large write, whose lease is renewed until the write has ended. */
   isLarge = false;
-  /** Set if an attempt without a reservation would probably lose after this time. The write then counts as lost without being sent. */
+  /** If set, the next write skips its attempt without a reservation, and counts as having lost after this many milliseconds. */
   expectedLossMs: number | undefined = undefined;
-  /** The duration of the last attempt that has failed. */
+  /** The duration of the last attempt that has failed, or the estimate for one that was skipped. */
   attemptMs = 0;
   readonly #host: ContentionHost;
   /** The monotonic time at which the call began. Every wait states this age, so the call keeps its place. */

@@ -46,14 +46,13 @@ export function readsOf({ unchanged = [], operations }: Write, key: Uint8Array):
   );
 }
 
-/** Returns the refusal that a skipped attempt stands for. It names the first read, if there is one, so that the caller reads again. */
+/** Returns the refusal that a skipped attempt stands for. It names a point read, if there is one, so that the caller reads again. */
 function expectedLoss({ unchanged = [], operations }: Write): ConflictError {
-  const rows = unchanged[0]?.rows ?? operations[0];
-  const key = rows === undefined || 'key' in rows ? rows?.key : rows.start;
-  return reservedConflict(key ?? FIRST_KEY, 0);
+  const row = unchanged.map(({ rows }) => rows).find((rows) => 'key' in rows) ?? operations[0];
+  return reservedConflict(row?.key ?? FIRST_KEY, 0);
 }
 
-/** The cause of a timeout after a skipped attempt, which has met no rival. */
+/** A skipped attempt has no error of its own, so a timeout reports this cause. */
 const NO_TURN = new Error('a leader has granted no turn');
 
 export class WriteTurns {

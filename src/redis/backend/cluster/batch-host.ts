@@ -32,7 +32,7 @@ export class BatchHost {
   readonly lines: WaitLines;
   /** Decides whether a batch across regions tries to commit without a reservation. */
   readonly firstAttempts = new FailureBackoff(LOSSES_MAX, FIRST_ATTEMPT_INTERVAL);
-  /** The duration of the last failed attempt of such a batch. The lease of a batch that skips its attempt is based on it. */
+  /** The duration of the last failed attempt of a batch across regions. A batch that skips its attempt bases its lease on it. */
   lostAttemptMs = 0;
   readonly hints: HintWriter;
   readonly readLimits: ReadLimits;

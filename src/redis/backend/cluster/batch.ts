@@ -62,7 +62,7 @@ export class Batch {
   /** True once the batch needs a snapshot that is valid in all regions. */
   #isCrossRegion: boolean;
   #isFetching = false;
-  /** True if the batch has sent a write across regions without a reservation. */
+  /** True if the batch must report the result of its first attempt to `firstAttempts`. */
   #hasTriedFirst = false;
 
   constructor(host: BatchHost, jobs: readonly Job[]) {
@@ -264,7 +264,9 @@ export class Batch {
       return { kind: 'write', unmet };
     }
     const spansRegions = calls.isSplit && operations.length > 1 && !areInOneRegion(this.#jobs);
-    if (spansRegions && cleared === 0 && calls.mayExecute && !contention.shouldReserve) {
+    // A skipped attempt would count as lost on a range that it has read, and its reservation would hold up all writers there.
+    const hasOnlyKeys = cleared === 0 && unchanged.every(({ rows }) => 'key' in rows);
+    if (spansRegions && hasOnlyKeys && calls.mayExecute && !contention.shouldReserve) {
       this.#hasTriedFirst = firstAttempts.shouldTry();
       if (!this.#hasTriedFirst) contention.expectedLossMs = this.#host.lostAttemptMs;
     }

@@ -45,7 +45,7 @@ export class Scheduler {
   /** The clients that have waiting commands and no running one. */
   readonly #ready = new Set<Caller>();
   readonly #returning: ReturningClients;
-  /** The regions that have a batch in flight, or wait for its clients to return. SEVERAL_REGIONS stands for all of them. */
+  /** The regions that have a batch in flight, or wait for that batch's clients. SEVERAL_REGIONS stands for all of them. */
   readonly #busy = new Set<number>();
   /**
    * How long later batches wait for a batch. A batch counts as slow only if it takes much longer than recent ones. With a fixed time, an
@@ -136,16 +136,20 @@ export class Scheduler {
 
   /** Runs a batch, and keeps the next batch of its region from starting meanwhile. */
   async #occupy(regionId: number, jobs: readonly Job[]): Promise<void> {
-    const { clock } = this.#host;
-    const startMs = clock.monotonicMs();
     this.#busy.add(regionId);
-    await this.#runPatiently(jobs);
-    const waitMs = Math.min(RETURN_SHARE * (clock.monotonicMs() - startMs), RETURN_MS_MAX);
-    const mayWait = regionId === SEVERAL_REGIONS && waitMs >= RETURN_MS_MIN;
-    const returning = mayWait ? this.#returning.expect(jobs, waitMs) : undefined;
-    if (returning !== undefined) await this.#endsWithin(waitMs, returning);
+    await (regionId === SEVERAL_REGIONS ? this.#runAcrossRegions(jobs) : this.#runPatiently(jobs));
     this.#busy.delete(regionId);
     this.#wake();
+  }
+
+  /** Like `runPatiently`, but it also waits for the clients that usually send again at once. */
+  async #runAcrossRegions(jobs: readonly Job[]): Promise<void> {
+    const { clock } = this.#host;
+    const startMs = clock.monotonicMs();
+    await this.#runPatiently(jobs);
+    const waitMs = Math.min(RETURN_SHARE * (clock.monotonicMs() - startMs), RETURN_MS_MAX);
+    const returning = waitMs >= RETURN_MS_MIN ? this.#returning.expect(jobs, waitMs) : undefined;
+    if (returning !== undefined) await this.#endsWithin(waitMs, returning);
   }
 
   /** Runs a batch, and resolves when later batches need not wait for it any longer. */

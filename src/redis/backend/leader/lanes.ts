@@ -207,7 +207,7 @@ export class Lanes {
   async close(): Promise<void> {
     const running = this.#running;
     while (running.count > 0) {
-      // Several calls may be waiting.
+      // Another call of `close` may already be waiting.
       const earlier = running.onSettled;
       await new Promise<void>((resolve) => {
         running.onSettled = (): void => {

@@ -207,6 +207,11 @@ it.each(['set', 'increment'] as const)(
     };
     expect(await send(4 + 32)).toEqual({ firstAttempts: 4 + 2, turns: 36 });
     isContended = false;
+    // A batch that has read a range always makes its first attempt.
+    turns = 0;
+    await world.settled(increment(['b', 'z'], (view) => view.size(1)));
+    expect(turns).toBe(0);
+    await world.settled(rival.put('z', `${value}`));
     expect(await send(40)).toEqual({ firstAttempts: 40 - 15, turns: 15 });
   },
 );
