@@ -77,6 +77,7 @@ export class ChunkedList<T> {
     return (this.#offsets[number] as number) + lowerBound(chunks[number] as T[], test);
   }
 
+  /** The search is written inline, because a client runs it for every key that it routes. */
   #chunkOf(index: number): number {
     const offsets = this.#offsets;
     let low = 0;

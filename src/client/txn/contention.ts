@@ -43,7 +43,7 @@ export class Contention {
   mayRerun = true;
   /** True for a large write, whose lease is renewed until the write has ended. */
   isLarge = false;
-  /** If set, the next write skips its attempt without a reservation, and counts as having lost after this many milliseconds. */
+  /** If set, the next write skips its optimistic attempt, which counts as a conflict that took this many milliseconds. */
   expectedLossMs: number | undefined = undefined;
   /** The duration of the last attempt that has failed, or the estimate for one that was skipped. */
   attemptMs = 0;

@@ -7,8 +7,8 @@
  * 3. If the condition holds, the commands get their replies. Otherwise the batch reserves what it has touched, and runs again at its turn.
  *    At cluster version 1 it only backs off.
  *
- * A commit across regions that loses must roll back its locks in the other regions. Gateways that write pipelines to the same keys lose
- * nearly every such commit. After several losses in a row, most batches therefore skip their first attempt, and queue at once.
+ * A two-phase commit whose prewrite is refused in one region must roll back its locks in the others. That is common when several gateways
+ * write pipelines to the same keys. After several such conflicts in a row, most batches skip their optimistic commit, and reserve at once.
  *
  * A batch ends before a job that turns out to be slow, even if that is its first job. It gives the remaining jobs back to their callers.
  *
