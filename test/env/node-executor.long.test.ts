@@ -35,6 +35,12 @@ describe('NodeExecutor', () => {
     expect(await run('compaction', { kind: 'thread' })).not.toBe(first);
   });
 
+  it('runs the queued jobs of a lane in the worker that has just finished', async () => {
+    const { run } = start();
+    const threads = await Promise.all([1, 2, 3, 4].map(() => run('flush', { kind: 'thread' })));
+    expect(new Set(threads).size).toBe(1);
+  });
+
   it('gives a worker a small young generation, and the usual old one', async () => {
     const { run } = start();
     const limits = (await run('flush', { kind: 'limits' })) as ResourceLimits;

@@ -121,8 +121,8 @@ class JobThread {
     try {
       this.#worker.postMessage(request);
     } catch (error) {
-      task.reject(error);
       this.#rest();
+      task.reject(error);
       return;
     }
     this.#worker.ref();
@@ -138,9 +138,10 @@ class JobThread {
     }
     this.#task = undefined;
     this.#worker.unref();
+    // The thread becomes idle first, because the callbacks submit the lane's next job. That job would otherwise start another thread.
+    this.#rest();
     if (message.kind === 'result') task.resolve(message.result);
     else task.reject(errorFromPlain(message.error));
-    this.#rest();
   }
 
   #rest(): void {
