@@ -203,6 +203,26 @@ describe('the message codec', () => {
     }
   });
 
+  it('uses the known checksum of a large value, which the receiver thereby verifies', () => {
+    const value = Uint8Array.from({ length: 100_001 }, (_, i) => i % 251);
+    const frameOf = (write: (writer: FrameWriter) => void): Buffer => {
+      const writer = new FrameWriter();
+      for (let i = 0; i < 2; i++) {
+        writer.begin(KIND_RESPONSE);
+        write(writer);
+        writer.varint(7);
+        writer.end();
+      }
+      return Buffer.concat(writer.take());
+    };
+    const sum = crc32(value, 0, value.length);
+    const plain = frameOf((writer) => writer.sized(value));
+    expect(frameOf((writer) => writer.summed(value, sum)).equals(plain)).toBe(true);
+    const frames = new FrameReader(FRAME_BYTES_MAX_CALL);
+    frames.add(frameOf((writer) => writer.summed(value, sum ^ 1)));
+    expect(() => frames.next()).toThrow('wrong checksum');
+  });
+
   it('allocates no memory for a length that was only announced', () => {
     const header = new Uint8Array(8);
     writeU32(header, 0, FRAME_BYTES_MAX_CALL);

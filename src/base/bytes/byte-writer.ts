@@ -40,6 +40,11 @@ export class ByteWriter {
     this.raw(source);
   }
 
+  /** Like `sized`, for bytes whose CRC-32 is known. A writer that computes such a checksum of its output need not read them. */
+  summed(source: Uint8Array, _crc32: number): void {
+    this.sized(source);
+  }
+
   /** Length plus one and bytes; 0 for undefined. */
   optional(source: Uint8Array | undefined): void {
     if (source === undefined) {

@@ -63,7 +63,8 @@ const TABLE = struct<BackupTable>({
   earliestExpiry: int,
   crc32: int,
   digest: checked(text, (digest) => /^[0-9a-f]{16}$/.test(digest)),
-  content: bytes,
+  // The frame's checksum includes the worker's sum, so the receiver verifies that sum too.
+  content: { ...bytes, write: (writer, content, { crc32 }) => writer.summed(content, crc32) },
 });
 
 export const BACKUP_RESULTS: Variants<BackupResult, 'kind'> = {

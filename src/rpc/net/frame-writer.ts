@@ -8,7 +8,7 @@
 import { ByteWriter } from '../../base/bytes/byte-writer.js';
 import { copyBytes } from '../../base/bytes/bytes.js';
 import { writeU32 } from '../../base/bytes/codec.js';
-import { crc32, crc32Of } from '../../base/bytes/crc32.js';
+import { crc32, crc32Of, crc32OfSums } from '../../base/bytes/crc32.js';
 import { KIB } from '../../base/limits.js';
 import { FRAME_BYTES_FULL, FRAME_HEADER_BYTES } from '../format.js';
 
@@ -18,10 +18,17 @@ const REFERENCE_BYTES_MIN = 16 * KIB;
 const KEPT_BYTES_MAX = 1024 * KIB;
 const FIRST_BYTES = 64 * KIB;
 
+/** A value that is sent by reference. */
+interface Outside {
+  readonly source: Uint8Array;
+  /** The value is inserted before the byte at this offset of the buffer. */
+  readonly cut: number;
+  /** The CRC-32 of the value, if the caller knew it. */
+  readonly known: number | undefined;
+}
+
 export class FrameWriter extends ByteWriter {
-  /** The values that are sent by reference. outside[i] is inserted before the byte at cuts[i] of the buffer. */
-  readonly #outside: Uint8Array[] = [];
-  readonly #cuts: number[] = [];
+  readonly #outside: Outside[] = [];
   #outsideBytes = 0;
   /** The offset of the open frame, or -1 if there is none. */
   #frameAt = -1;
@@ -60,7 +67,12 @@ export class FrameWriter extends ByteWriter {
     writeU32(this.bytes, this.#messageAt, inside + outside);
   }
 
-  override raw(source: Uint8Array): void {
+  override summed(source: Uint8Array, known: number): void {
+    this.varint(source.length);
+    this.raw(source, known);
+  }
+
+  override raw(source: Uint8Array, known?: number): void {
     const { length } = source;
     if (length < REFERENCE_BYTES_MIN) {
       this.reserve(length);
@@ -68,8 +80,7 @@ export class FrameWriter extends ByteWriter {
       this.length += length;
       return;
     }
-    this.#outside.push(source);
-    this.#cuts.push(this.length);
+    this.#outside.push({ source, cut: this.length, known });
     this.#outsideBytes += length;
   }
 
@@ -78,15 +89,13 @@ export class FrameWriter extends ByteWriter {
     if (this.#frameAt >= 0) this.#endFrame();
     const pieces: Uint8Array[] = [];
     let start = 0;
-    this.#outside.forEach((source, i) => {
-      const cut = this.#cuts[i] as number;
+    for (const { source, cut } of this.#outside) {
       if (cut > start) pieces.push(this.bytes.subarray(start, cut));
       pieces.push(source);
       start = cut;
-    });
+    }
     if (this.length > start) pieces.push(this.bytes.subarray(start, this.length));
     this.#outside.length = 0;
-    this.#cuts.length = 0;
     this.#outsideBytes = 0;
     this.length = 0;
     return pieces;
@@ -111,9 +120,9 @@ export class FrameWriter extends ByteWriter {
     const first = at + FRAME_HEADER_BYTES;
     let [sum, start] = [0, first];
     for (let i = this.#frameOutside; i < this.#outside.length; i++) {
-      const cut = this.#cuts[i] as number;
+      const { source, cut, known } = this.#outside[i] as Outside;
       sum = crc32(this.bytes, start, cut - start, sum);
-      sum = crc32Of(this.#outside[i] as Uint8Array, sum);
+      sum = known === undefined ? crc32Of(source, sum) : crc32OfSums(sum, known, source.length);
       start = cut;
     }
     sum = crc32(this.bytes, start, this.length - start, sum);
