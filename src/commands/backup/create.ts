@@ -9,6 +9,7 @@ import {
 import { targetFlags } from '../../cli/flags/common-flags.js';
 import { rateLimitFlag } from '../../cli/flags/rate-flag.js';
 import { formatBytes, formatCountOf, formatDuration } from '../../base/text/units.js';
+import { leaveRoomForBuffers } from '../../cli/command/v8-tuning.js';
 import { backupWorkdir } from '../../backup/backups.js';
 import { tableBytesOf } from '../../backup/cluster-backup.js';
 
@@ -102,6 +103,7 @@ export default class BackupCreate extends BaseCommand<typeof BackupCreate> {
     const startMs = performance.now();
     // The backup of a workdir does not load the cluster's client.
     const { backupClusterAt } = await import('../../cluster-backup/cluster-backups.js');
+    leaveRoomForBuffers();
     let lastNote = '';
     const record = await this.withProgress({ label: LABEL }, (onProgress) =>
       backupClusterAt(flags, flags.to, {
