@@ -36,7 +36,8 @@ export interface SnapshotTablesOptions extends PatienceOptions {
 export type TableSink = (family: number, table: TableContent, signal: AbortSignal) => Promise<void>;
 
 const TABLE_BYTES = 8 * MIB;
-const RANGES_AT_ONCE = 4;
+/** A store builds one table at a time. With two ranges for each of three stores, it rarely waits for the next call. */
+const RANGES_AT_ONCE = 6;
 const PATIENCE_MS = 600_000;
 const PAUSE_MS = 250;
 const NAME = 'back up';

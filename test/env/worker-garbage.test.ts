@@ -1,4 +1,4 @@
-import { describe, expect, it } from 'vitest';
+import { describe, expect, it, onTestFinished, vi } from 'vitest';
 import { MIB } from '../../src/base/limits.js';
 import { garbageCollection } from '../../src/env/workers/worker-garbage.js';
 
@@ -23,6 +23,22 @@ describe('garbageCollection', () => {
       .poll(() => process.memoryUsage().arrayBuffers)
       .toBeLessThan(before + kept.length + 4 * MIB);
     expect(process.memoryUsage().arrayBuffers).toBeGreaterThanOrEqual(kept.length);
+  });
+
+  it('does not collect for buffers that have moved to another thread', () => {
+    const gc = vi.fn();
+    const { port1 } = new MessageChannel();
+    vi.stubGlobal('gc', gc);
+    onTestFinished(() => {
+      vi.unstubAllGlobals();
+      port1.close();
+    });
+    const collect = garbageCollection();
+    collect();
+    const moved = new ArrayBuffer(200 * MIB);
+    port1.postMessage(moved, [moved]);
+    collect();
+    expect(gc).toHaveBeenCalledTimes(1);
   });
 
   it('leaves the flag of the process as it was', () => {

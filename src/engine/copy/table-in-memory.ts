@@ -39,11 +39,9 @@ export class TableInMemory {
     rowBytes: number,
     memory?: BuilderMemory,
   ) {
-    this.#file = new MemoryFile(
-      'a table of the backup',
-      new Uint8Array(Math.ceil(rowBytes * OVERHEAD) + SPARE_BYTES),
-      0,
-    );
+    // The builder writes every byte of the table, so the buffer need not be zeroed.
+    const { buffer } = Buffer.allocUnsafeSlow(Math.ceil(rowBytes * OVERHEAD) + SPARE_BYTES);
+    this.#file = new MemoryFile('a table of the backup', new Uint8Array(buffer), 0);
     this.#builder = new TableBuilder(this.#file, {
       fileNumber: EXTERNAL_FILE_NUMBER,
       identity,

@@ -49,10 +49,10 @@ export class IndexBuilder {
     let at = putVarint(this.#bytes, this.#at, size * 2 + (continues ? 1 : 0));
     at = putVarint(this.#bytes, at, shared);
     at = putVarint(this.#bytes, at, length - shared);
-    this.#bytes.set(key.subarray(start + shared, start + length), at);
+    copyBytes(key, start + shared, this.#bytes, at, length - shared);
     this.#at = at + length - shared;
     if (this.#last.length < length) this.#last = new Uint8Array(2 * length);
-    this.#last.set(key.subarray(start, start + length));
+    copyBytes(key, start, this.#last, 0, length);
     this.#lastLength = length;
     this.#count++;
   }

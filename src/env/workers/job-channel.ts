@@ -76,6 +76,7 @@ export function serveJobs(port: JobPort, startJob: StartJob, env: JobEnv, rules 
   port.on('message', (request) => {
     const job = request.job as never;
     seriesEnd?.cancel();
+    if (rules.isOfSeries(job)) expectMovedBuffers();
     const reply = runJob(job, startJob, env, onStep);
     try {
       const moved = reply.kind === 'result' ? rules.buffersToMove(job, reply.result as never) : [];
@@ -87,6 +88,15 @@ export function serveJobs(port: JobPort, startJob: StartJob, env: JobEnv, rules 
     if (!rules.isOfSeries(job)) rules.collectGarbage();
     else seriesEnd = env.clock.setTimer(SERIES_GAP_MS, () => rules.collectGarbage());
   });
+}
+
+/**
+ * V8 optimizes typed arrays on the assumption that no buffer is ever detached, and discards that code when the thread moves its first
+ * buffer. Moving an empty buffer before the first job saves the second compilation.
+ */
+function expectMovedBuffers(): void {
+  const empty = new ArrayBuffer(0);
+  structuredClone(empty, { transfer: [empty] });
 }
 
 function runJob(job: never, startJob: StartJob, env: JobEnv, onStep: () => void): JobReply {

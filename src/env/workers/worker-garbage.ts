@@ -2,7 +2,7 @@
  * Gives the memory of jobs back. Jobs leave tens of megabytes of array buffers behind (indexes and filters of tables,
  * output buffers), which V8 would keep until they exceed 64 MB in each worker.
  */
-import { setFlagsFromString } from 'node:v8';
+import { getHeapStatistics, setFlagsFromString } from 'node:v8';
 import { runInNewContext } from 'node:vm';
 
 /** Array buffers beyond what the last collection left: below this a collection of some 10 ms is not worth it. */
@@ -15,24 +15,19 @@ export function garbageCollection(): () => void {
   // The first call always collects, because garbage from the thread's start is a third of its heap.
   let left = Number.NEGATIVE_INFINITY;
   return () => {
-    const bytes = arrayBufferBytes();
-    if (bytes === undefined) return;
-    left = Math.min(left, bytes);
-    if (bytes - left < GARBAGE_BYTES_MIN) return;
     collect ??= collector();
     if (collect === undefined) return;
+    const bytes = externalBytes();
+    left = Math.min(left, bytes);
+    if (bytes - left < GARBAGE_BYTES_MIN) return;
     collect();
-    left = arrayBufferBytes() ?? left;
+    left = externalBytes();
   };
 }
 
-/** Returns undefined if no descriptor is free, because Node reads the memory statistics from system files. */
-function arrayBufferBytes(): number | undefined {
-  try {
-    return process.memoryUsage().arrayBuffers;
-  } catch {
-    return undefined;
-  }
+/** The memory outside this thread's heap. `process.memoryUsage` would also count the buffers that have moved to another thread. */
+function externalBytes(): number {
+  return getHeapStatistics().external_memory;
 }
 
 /**
