@@ -1,5 +1,4 @@
 /** Generates messages of every kind from a seed. Some fields have the extreme values of their ranges. */
-import { crc32Of } from '../../src/base/bytes/crc32.js';
 import { Prng } from '../../src/base/prng.js';
 import { ConfState, Entry, Message, NO_DATA, Snapshot } from '../../src/raft/core/index.js';
 import type { Call, Failure, Request, Result, RpcResponse } from '../../src/rpc/messages/calls.js';
@@ -502,8 +501,6 @@ export class RandomMessages {
       ...{ rows: this.#int(), earliestExpiry: this.#int(), crc32: this.#int() },
       digest: '0123456789abcdef',
     }));
-    // The checksum of a frame includes the stated sum of a large table.
-    if (table !== undefined && table.content.length > 200) table.crc32 = crc32Of(table.content);
     return { kind: 'backup', table, next: this.#maybe(() => this.#bytes()) };
   }
 
