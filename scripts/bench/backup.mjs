@@ -4,6 +4,7 @@
  *   npm run bench:backup -- --mib 2048
  *
  *   --mib N     the size of the values, which have 1,000 bytes each, default 256
+ *   --rounds N  how often the backup and the export alternate, default 3
  *   --stores N  the stores of each cluster, default 3
  *   --port N    the first port that a node may take, default any free one
  *
@@ -32,6 +33,7 @@ import { register } from 'tsx/esm/api';
 import { connect } from '../../dist/client/index.js';
 import { cpuOf } from '../lib/cpu.mjs';
 import { PROGRAM } from '../lib/nokv.mjs';
+import { median } from '../lib/rounds.mjs';
 import { flagsOf, integerOf, orUsage } from '../lib/usage.mjs';
 
 const ROW_BYTES = 1000;
@@ -41,15 +43,18 @@ const LATENCY_MS = 10_000;
 /** The nodes count as idle when together they use less than this share of one core. */
 const IDLE_SHARE = 0.15;
 const IDLE_WAIT_MS_MAX = 60_000;
-/** The unit of the CPU times in /proc. */
+/** A store ends its idle workers after 10 s. Each backup must start new ones, as a nightly backup does. */
+const WORKERS_END_MS = 11_000;
 
 const flags = flagsOf(import.meta.url, {
   mib: { type: 'string', default: '256' },
+  rounds: { type: 'string', default: '3' },
   stores: { type: 'string', default: '3' },
   port: { type: 'string' },
 });
-const { mib, ...options } = orUsage(import.meta.url, () => ({
+const { mib, rounds, ...options } = orUsage(import.meta.url, () => ({
   mib: integerOf(flags, 'mib', 1, 1_000_000),
+  rounds: integerOf(flags, 'rounds', 1, 100),
   stores: integerOf(flags, 'stores', 1, 9),
   port: flags.port === undefined ? undefined : integerOf(flags, 'port', 1024, 65_000),
 }));
@@ -69,11 +74,9 @@ writeRows(pathOf('rows.jsonl'));
 const imported = await withCluster(options, async (cluster) => {
   const seconds = await measure(cluster, 'import', ['import', pathOf('rows.jsonl')]);
   remove('rows.jsonl');
-  // The backup goes first, so that only the export can profit from caches that the other command has filled.
-  const backup = await measure(cluster, 'backup', ['backup', 'create', '--to', pathOf('backups')]);
-  const exported = await measure(cluster, 'export', ['export', '--out', pathOf('export.jsonl')]);
-  remove('export.jsonl');
-  console.log(`backup / export: ${(backup / exported).toFixed(2)}`);
+  const ratios = [];
+  while (ratios.length < rounds) ratios.push(await backupOverExport(cluster));
+  console.log(`backup / export, median of ${rounds}: ${median(ratios).toFixed(2)}`);
   await measureLatency(cluster);
   return seconds;
 });
@@ -151,6 +154,17 @@ async function measure(cluster, name, args) {
       `peak memory ${commandMib} MiB in the command, ${storeMib} MiB in a store (${startMib} MiB before)`,
   );
   return seconds;
+}
+
+/** Runs one round, and returns the ratio of the two times. */
+async function backupOverExport(cluster) {
+  remove('backups');
+  // The backup goes first, so that only the export can profit from caches that the other command has filled.
+  const backup = await measure(cluster, 'backup', ['backup', 'create', '--to', pathOf('backups')]);
+  const exported = await measure(cluster, 'export', ['export', '--out', pathOf('export.jsonl')]);
+  remove('export.jsonl');
+  await sleep(Math.max(0, WORKERS_END_MS - 1000 * exported));
+  return backup / exported;
 }
 
 async function measureLatency(cluster) {
