@@ -36,7 +36,7 @@ export interface SnapshotTablesOptions extends PatienceOptions {
 export type TableSink = (family: number, table: TableContent, signal: AbortSignal) => Promise<void>;
 
 const TABLE_BYTES = 8 * MIB;
-/** A store builds one table at a time. With two ranges for each of three stores, it rarely waits for the next call. */
+/** Six ranges keep three stores busy, because each store builds one table at a time. The call timeout must grow with this number. */
 const RANGES_AT_ONCE = 6;
 const PATIENCE_MS = 600_000;
 const PAUSE_MS = 250;

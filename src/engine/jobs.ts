@@ -51,6 +51,10 @@ export function isOfSeries({ kind }: Job): boolean {
   return kind === 'range-table' || kind === 'export' || kind === 'check-table' || kind === 'stamp';
 }
 
+export function movesBuffers({ kind }: Job): boolean {
+  return kind === 'range-table' || kind === 'export';
+}
+
 /** Returns the large buffers that only the job's result refers to. */
 export function buffersToMove({ kind }: Job, result: unknown): ArrayBuffer[] {
   if (kind === 'export') {

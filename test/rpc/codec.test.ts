@@ -71,6 +71,9 @@ function drawn(seed: number, count: number): { bytes: Buffer; expected: unknown[
       expected.push({ id, request });
     } else if (which === 1) {
       const answer = messages.answer();
+      // The checksum of a frame is derived from the stated sum of a large table.
+      const table = answer.result?.kind === 'backup' ? answer.result.table : undefined;
+      if (table) Object.assign(table, { crc32: crc32(table.content, 0, table.content.length) });
       writeResponse(writer, id, answer);
       expected.push({ id, answer });
     } else {

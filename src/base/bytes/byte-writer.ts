@@ -40,7 +40,7 @@ export class ByteWriter {
     this.raw(source);
   }
 
-  /** Like `sized`, for bytes whose CRC-32 is known. A writer that computes such a checksum of its output need not read them. */
+  /** Like `sized`. A subclass that checksums its output can use the given CRC-32 of `source` instead of reading `source`. */
   summed(source: Uint8Array, _crc32: number): void {
     this.sized(source);
   }

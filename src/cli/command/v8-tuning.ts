@@ -13,21 +13,10 @@ const SMALL_HEAP_GROWTH_PERCENT = 300;
 /** With this value, V8 chooses the growth itself. */
 const DEFAULT_GROWTH_PERCENT = 0;
 const HEAP_CHECK_MS = 2000;
-/** The full collections that a hidden class survives without an instance. V8's default is 2, counted over the life of the class. */
-const CLASS_RETAINED_COLLECTIONS = 1_000_000;
 
 /** A Redis command passes through many small functions. It takes up to a tenth less time when V8 may inline more of them. */
 export function inlineMore(): void {
   setFlag('--max-inlined-bytecode-size-cumulative', INLINED_BYTES);
-}
-
-/**
- * Keeps the code that V8 has optimized for short-lived objects. A full collection that finds no instance of a class discards its hidden
- * class, and with it all code that uses the class. Every flush and every compaction would otherwise begin in the interpreter. V8 retains
- * a hidden class only while its constructor is alive.
- */
-export function keepOptimizedCode(): void {
-  setFlag('--retain-maps-for-n-gc', CLASS_RETAINED_COLLECTIONS);
 }
 
 /**

@@ -7,7 +7,10 @@ export class MemoryFile implements FsFile {
   #buffer: Uint8Array;
   #size: number;
 
-  /** The first `size` bytes of `buffer` are the content. A write goes into `buffer` as long as it fits. */
+  /**
+   * The first `size` bytes of `buffer` are the content. A write goes into `buffer` as long as it fits. The rest of `buffer` must be zero,
+   * unless the caller only appends.
+   */
   constructor(path: string, buffer: Uint8Array, size = buffer.length) {
     this.path = path;
     this.#buffer = buffer;

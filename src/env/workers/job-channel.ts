@@ -45,6 +45,8 @@ export interface JobMemoryRules {
   collectGarbage(): void;
   /** True if the job is short, and many more of its kind usually follow. */
   isOfSeries(job: never): boolean;
+  /** True if `buffersToMove` may return buffers for the job. */
+  movesBuffers?(job: never): boolean;
   /** Returns the buffers of a result that the job has given up. They move to the main thread without a copy. */
   buffersToMove(job: never, result: never): ArrayBuffer[];
 }
@@ -76,7 +78,7 @@ export function serveJobs(port: JobPort, startJob: StartJob, env: JobEnv, rules 
   port.on('message', (request) => {
     const job = request.job as never;
     seriesEnd?.cancel();
-    if (rules.isOfSeries(job)) expectMovedBuffers();
+    if (rules.movesBuffers?.(job) === true) expectMovedBuffers();
     const reply = runJob(job, startJob, env, onStep);
     try {
       const moved = reply.kind === 'result' ? rules.buffersToMove(job, reply.result as never) : [];
@@ -92,7 +94,7 @@ export function serveJobs(port: JobPort, startJob: StartJob, env: JobEnv, rules 
 
 /**
  * V8 optimizes typed arrays on the assumption that no buffer is ever detached, and discards that code when the thread moves its first
- * buffer. Moving an empty buffer before the first job saves the second compilation.
+ * buffer. Detaching an empty buffer first makes V8 compile the code only once.
  */
 function expectMovedBuffers(): void {
   const empty = new ArrayBuffer(0);

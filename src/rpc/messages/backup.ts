@@ -63,7 +63,7 @@ const TABLE = struct<BackupTable>({
   earliestExpiry: int,
   crc32: int,
   digest: checked(text, (digest) => /^[0-9a-f]{16}$/.test(digest)),
-  // The frame's checksum includes the worker's sum, so the receiver verifies that sum too.
+  // For a large table, the frame's checksum is derived from `crc32`, so the receiver also verifies that field.
   content: { ...bytes, write: (writer, content, { crc32 }) => writer.summed(content, crc32) },
 });
 

@@ -264,7 +264,7 @@ export class Batch {
       return { kind: 'write', unmet };
     }
     const spansRegions = calls.isSplit && operations.length > 1 && !areInOneRegion(this.#jobs);
-    // A skipped attempt would count as lost on a range that it has read, and its reservation would hold up all writers there.
+    // A batch that has read a range never skips its first attempt, because its reservation would block all writers of that range.
     const hasOnlyKeys = cleared === 0 && unchanged.every(({ rows }) => 'key' in rows);
     if (spansRegions && hasOnlyKeys && calls.mayExecute && !contention.shouldReserve) {
       this.#hasTriedFirst = firstAttempts.shouldTry();
