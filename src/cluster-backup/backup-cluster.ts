@@ -58,8 +58,8 @@ export interface ClusterBackupOptions extends SnapshotTablesOptions {
 
 /** The backup starts again if a region wrote without PD at about its time, if its hold has lapsed, or if all stores have restarted. */
 const SNAPSHOTS_MAX = 3;
-/** One call may carry a value of 512 MiB over a slow network. Six concurrent tables of 8 MiB need 0.53 MiB/s. */
-const TIMEOUT_MS = 90_000;
+/** One call may carry a value of 512 MiB over a slow network. */
+const TIMEOUT_MS = 60_000;
 const WITNESS_EVERY_MS = 1000;
 
 /** One node is enough, because the nodes pass the record on. This many are tried. */

@@ -36,8 +36,8 @@ export interface SnapshotTablesOptions extends PatienceOptions {
 export type TableSink = (family: number, table: TableContent, signal: AbortSignal) => Promise<void>;
 
 const TABLE_BYTES = 8 * MIB;
-/** Six ranges keep three stores busy, because each store builds one table at a time. The call timeout must grow with this number. */
-const RANGES_AT_ONCE = 6;
+/** More tables in transfer need a faster link to meet the call timeout, the hold's lease and the stores' limits on silence. */
+const RANGES_AT_ONCE = 4;
 const PATIENCE_MS = 600_000;
 const PAUSE_MS = 250;
 const NAME = 'back up';

@@ -51,6 +51,7 @@ export function isOfSeries({ kind }: Job): boolean {
   return kind === 'range-table' || kind === 'export' || kind === 'check-table' || kind === 'stamp';
 }
 
+/** True for the jobs for which `buffersToMove` may return buffers. */
 export function movesBuffers({ kind }: Job): boolean {
   return kind === 'range-table' || kind === 'export';
 }

@@ -9,8 +9,8 @@ import type { RegionMeta } from '../region/metadata.js';
 import { found, refused, refusedFor, type Reply } from '../responses.js';
 import { familyNameOf } from './region-reader.js';
 
-/** A store holds at most this many tables that are being read or wait for the worker. That is enough for two backups at once. */
-const TABLES_MAX = 12;
+/** A store holds at most this many tables that are being read or wait for the worker. */
+const TABLES_MAX = 8;
 /** A worker spends at most this long on one table, so that the calls in its queue meet their deadlines. */
 const TABLE_MS_MAX = 1_000;
 

@@ -264,7 +264,7 @@ export class Batch {
       return { kind: 'write', unmet };
     }
     const spansRegions = calls.isSplit && operations.length > 1 && !areInOneRegion(this.#jobs);
-    // A batch that has read a range never skips its first attempt, because its reservation would block all writers of that range.
+    // A batch that has read a range always makes its first attempt. Skipping it would reserve the range and block all writers there.
     const hasOnlyKeys = cleared === 0 && unchanged.every(({ rows }) => 'key' in rows);
     if (spansRegions && hasOnlyKeys && calls.mayExecute && !contention.shouldReserve) {
       this.#hasTriedFirst = firstAttempts.shouldTry();
