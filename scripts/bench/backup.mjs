@@ -159,7 +159,7 @@ async function measure(cluster, name, args) {
 /** Runs one round, and returns the ratio of the two times. */
 async function backupOverExport(cluster) {
   remove('backups');
-  // The backup goes first, so that only the export can profit from caches that the other command has filled.
+  // The backup goes first, so that in the first round it cannot profit from caches that the export has filled.
   const backup = await measure(cluster, 'backup', ['backup', 'create', '--to', pathOf('backups')]);
   const exported = await measure(cluster, 'export', ['export', '--out', pathOf('export.jsonl')]);
   remove('export.jsonl');

@@ -36,7 +36,7 @@ export interface SnapshotTablesOptions extends PatienceOptions {
 export type TableSink = (family: number, table: TableContent, signal: AbortSignal) => Promise<void>;
 
 const TABLE_BYTES = 8 * MIB;
-/** More tables in transfer need a faster link to meet the call timeout, the hold's lease and the stores' limits on silence. */
+/** The ranges share one link. With more of them, a slow link would cause call timeouts, idle timeouts and late renewals of the hold. */
 const RANGES_AT_ONCE = 4;
 const PATIENCE_MS = 600_000;
 const PAUSE_MS = 250;

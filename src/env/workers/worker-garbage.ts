@@ -25,7 +25,7 @@ export function garbageCollection(): () => void {
   };
 }
 
-/** The memory outside this thread's heap. `process.memoryUsage` would also count the buffers that have moved to another thread. */
+/** Returns the off-heap memory of this thread. `process.memoryUsage` would also count buffers that were transferred to another thread. */
 function externalBytes(): number {
   return getHeapStatistics().external_memory;
 }
