@@ -1,7 +1,7 @@
 import { boolean, integer, string } from '@oclif/core/flags';
 import { NokvError } from '../base/errors.js';
 import { BaseCommand } from '../cli/command/base-command.js';
-import { leaveRoomForBuffers } from '../cli/command/v8-tuning.js';
+import { keepRequestsYoung, leaveRoomForBuffers } from '../cli/command/v8-tuning.js';
 import { cacheFlags } from '../cli/flags/cache-flags.js';
 import { optionalWorkdirFlag, keyspaceEventsFlag, optionsFlag } from '../cli/flags/common-flags.js';
 import { regionSizeFlag, scopeFlag, snapshotRateFlag } from '../cli/flags/cluster-flags.js';
@@ -145,6 +145,7 @@ export default class Serve extends BaseCommand<typeof Serve> {
       this.#options(),
     ]);
     const node = await serve(options);
+    keepRequestsYoung();
     leaveRoomForBuffers();
     const { storeId, workdir } = options;
     const { address, metricsUrl, redisAddress } = node;

@@ -8,8 +8,9 @@ export class ByteWriter {
   bytes: Uint8Array;
   length = 0;
 
-  constructor(capacity = 256) {
-    this.bytes = new Uint8Array(capacity);
+  /** `memory` is the first buffer, or its size. */
+  constructor(memory: Uint8Array | number = 256) {
+    this.bytes = typeof memory === 'number' ? new Uint8Array(memory) : memory;
   }
 
   /** Truncates the content to `length` and keeps the buffer. */

@@ -20,6 +20,15 @@ export function inlineMore(): void {
 }
 
 /**
+ * Keeps the objects of requests in V8's young generation. If most objects of one allocation site survive a minor collection, as they do
+ * in a burst of pipelined commands, V8 allocates all later ones in the old generation. There they keep their whole request alive until
+ * the next full collection. A server has most of its long-lived data outside the heap, so it gains little from that rule.
+ */
+export function keepRequestsYoung(): void {
+  setFlag('--allocation-site-pretenuring', false);
+}
+
+/**
  * Lets minor garbage collections free the buffers of incoming frames, so that the allocator reuses their memory. V8 counts new buffers
  * against the limit of the old generation, which it sets only about 12 MiB above a small heap. A store or a backup would otherwise
  * collect its whole heap after every 12 MiB that it receives.
@@ -37,8 +46,8 @@ export function leaveRoomForBuffers(): void {
 }
 
 /** Does nothing in another runtime, or if the user has given the flag to Node. */
-function setFlag(flag: string, value: number): void {
+function setFlag(flag: string, value: number | false): void {
   if (process.versions.bun !== undefined || 'Deno' in globalThis) return;
   if (process.execArgv.some((arg) => arg.startsWith(flag))) return;
-  setFlagsFromString(`${flag}=${value}`);
+  setFlagsFromString(value === false ? `--no-${flag.slice(2)}` : `${flag}=${value}`);
 }

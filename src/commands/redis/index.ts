@@ -16,7 +16,7 @@ import { rateFlag } from '../../cli/flags/rate-flag.js';
 import { announceFlag, sentinelNameFlag } from '../../cli/flags/sentinel-flags.js';
 import { logLevelFlag } from '../../cli/flags/serve-flags.js';
 import { formatCountOf, formatDuration } from '../../base/text/units.js';
-import { inlineMore } from '../../cli/command/v8-tuning.js';
+import { inlineMore, keepRequestsYoung } from '../../cli/command/v8-tuning.js';
 import type { RedisNode, RedisNodeOptions } from '../../node/redis/redis-node.js';
 
 const LISTENING = 'LISTENING';
@@ -214,6 +214,7 @@ export default class Redis extends BaseCommand<typeof Redis> {
     const { startRedisNode } = await import('../../node/redis/redis-node.js');
     const node = await startRedisNode(nodeOptions(flags, this.config.version));
     inlineMore();
+    keepRequestsYoung();
     try {
       await this.#printReady(flags, node, performance.now() - startMs);
       await Promise.race([interrupted, node.shutdownRequested]);

@@ -64,6 +64,19 @@ export class EntryReader {
     return this.#reader.get(state, this.#key, this.#visibleSeq(), versionMax, atMs, isNewest);
   }
 
+  /** Like `get`, for a caller that needs the value only briefly. A small value is in pooled memory (base/bytes/pooled-bytes.ts). */
+  getPooled(
+    family: number,
+    key: Uint8Array,
+    atMs: number,
+    versionMax = SEQ_MAX,
+  ): Uint8Array | undefined {
+    const state = this.#mustBeOpen('get');
+    this.#key.encode(family, key);
+    const isNewest = versionMax === SEQ_MAX;
+    return this.#reader.getPooled(state, this.#key, this.#visibleSeq(), versionMax, atMs, isNewest);
+  }
+
   /** Like `get`, but without copying. The result is valid only until the next call into the database. */
   borrow(family: number, key: Uint8Array, atMs: number): LookupResult | undefined {
     const state = this.#mustBeOpen('get');

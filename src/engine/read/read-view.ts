@@ -4,6 +4,8 @@
  *
  * The lookup does not allocate. `get` copies the value once, into memory that the caller owns, and `borrow` leaves it in place.
  */
+import { copyBytes } from '../../base/bytes/bytes.js';
+import { POOLED_BYTES_MAX, pooledArray } from '../../base/bytes/pooled-bytes.js';
 import { ClosedError } from '../../base/errors.js';
 import { SEQ_MAX } from '../../base/limits.js';
 import {
@@ -240,6 +242,25 @@ export class PointReader {
   ): Uint8Array | undefined {
     const found = this.#lookUp(state, key, seqMax, versionMax, atMs, isNewest);
     return found === undefined ? undefined : this.#own(key, found);
+  }
+
+  /** Like `get`, but a small value that is stored with its key is copied into the pool. The caller must not keep it for long. */
+  getPooled(
+    state: ReadState,
+    key: KeyBuffer,
+    seqMax: number,
+    versionMax: number,
+    atMs: number,
+    isNewest: boolean,
+  ): Uint8Array | undefined {
+    const found = this.#lookUp(state, key, seqMax, versionMax, atMs, isNewest);
+    if (found === undefined) return undefined;
+    const { kind, bytes, start, length } = found;
+    if (kind === KIND_VALUE_POINTER || length > POOLED_BYTES_MAX) return this.#own(key, found);
+    const value = pooledArray(length);
+    copyBytes(bytes, start, value, 0, length);
+    if (this.#isCacheable) this.#rows.put(key, found, value, 0, length);
+    return value;
   }
 
   /** Like `get`, but the result is valid only until the next call of this method. The caller may modify it. */

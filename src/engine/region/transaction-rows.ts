@@ -6,8 +6,11 @@ import { ByteReader } from '../../base/bytes/byte-reader.js';
 import { ByteWriter } from '../../base/bytes/byte-writer.js';
 import { CorruptionError } from '../../base/errors.js';
 import { checkRowFormat } from '../../base/bytes/format-byte.js';
+import { pooledArray } from '../../base/bytes/pooled-bytes.js';
 
 const FORMAT = 1;
+/** The size of a lock without its key and value: two bytes, and five varints. */
+const LOCK_BYTES_MAX = 2 + 5 * 8;
 
 /** The lock on one key. */
 export interface LockRecord {
@@ -24,8 +27,10 @@ export interface LockRecord {
   readonly expiresAt: number;
 }
 
+/** Returns pooled memory (base/bytes/pooled-bytes.ts). */
 export function encodeLock(lock: LockRecord): Uint8Array {
-  const writer = new ByteWriter(64 + lock.primaryKey.length + (lock.value?.length ?? 0));
+  const capacity = LOCK_BYTES_MAX + lock.primaryKey.length + (lock.value?.length ?? 0);
+  const writer = new ByteWriter(pooledArray(capacity));
   writer.u8(FORMAT);
   writer.varint(lock.startTs);
   writer.u8(lock.primaryFamily);

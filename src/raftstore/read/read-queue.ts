@@ -20,6 +20,7 @@
  * instead, and any other read of a row that was locked and has been committed since is refused. The client keeps a snapshot
  * within the region's range (snapshot-scopes.ts).
  */
+import { putVarint, VarintReader } from '../../base/bytes/codec.js';
 import type { Env } from '../../base/env.js';
 import { NokvError, RaftError } from '../../base/errors.js';
 import { SEQ_MAX } from '../../base/limits.js';
@@ -128,6 +129,8 @@ interface HeldRead {
   readonly proposal: Proposal;
 }
 
+/** The context of a ReadIndex request has room for the varint of any number. */
+const CONTEXT_BYTES = 8;
 /** A stale read of at most this age makes the leader close versions regularly, so that followers can serve the next such reads. */
 const RECENT_MS = 60_000;
 /** How long the leader keeps closing versions after such a read. */
@@ -251,9 +254,9 @@ export class ReadQueue {
   /** Starts one ReadIndex request for all queued reads. The peer calls this once per turn. */
   requestReadIndex(): void {
     if (this.#waiting.length === 0) return;
-    const context = new Uint8Array(8);
     const number = ++this.#lastNumber;
-    new DataView(context.buffer).setFloat64(0, number);
+    const context = new Uint8Array(CONTEXT_BYTES);
+    putVarint(context, 0, number);
     const reads = this.#waiting;
     this.#waiting = [];
     this.#confirming.set(number, reads);
@@ -263,8 +266,7 @@ export class ReadQueue {
   /** Takes the results of ReadIndex requests that a quorum has confirmed. */
   confirm(states: readonly ReadState[]): void {
     for (const { index, requestContext } of states) {
-      const { buffer, byteOffset } = requestContext;
-      const number = new DataView(buffer, byteOffset, 8).getFloat64(0);
+      const number = new VarintReader(requestContext, 0, requestContext.length).read();
       const reads = this.#confirming.get(number);
       if (reads === undefined) continue;
       this.#confirming.delete(number);

@@ -201,7 +201,7 @@ export class RegionReader {
     return found.rows.map(({ key }) => key);
   }
 
-  /** Returns the newest value of a key up to `versionMax`. */
+  /** Returns the newest value of a key up to `versionMax`. The value may be in pooled memory, so the caller must not keep it for long. */
   value(
     family: number,
     key: Uint8Array,
@@ -209,7 +209,7 @@ export class RegionReader {
     versionMax = SEQ_MAX,
   ): FoundValue | undefined | typeof TIME_UNKNOWN {
     const { reader } = this.#db;
-    const value = reader.get(family, key, Math.max(1, regionMs), versionMax);
+    const value = reader.getPooled(family, key, Math.max(1, regionMs), versionMax);
     if (value === undefined) return undefined;
     const { expiresAt } = reader;
     return hasExpired(expiresAt, leaderMs) ? TIME_UNKNOWN : { value, expiresAt };

@@ -113,7 +113,6 @@ export function assignsOwnTimestamps({ start, end, merged }: RegionMeta): boolea
   return start === undefined && end === undefined && merged.length === 0;
 }
 
-const utf8 = new TextEncoder();
 const writer = new ByteWriter();
 
 export function encodeRegionMeta(region: RegionMeta): Uint8Array {
@@ -130,7 +129,7 @@ export function encodeRegionMeta(region: RegionMeta): Uint8Array {
   for (const [peerId, storeId] of region.stores) {
     writer.varint(peerId);
     writer.varint(storeId);
-    writer.sized(utf8.encode(region.addresses.get(storeId) ?? ''));
+    writer.text(region.addresses.get(storeId) ?? '');
   }
   const { members } = region;
   for (const ids of [

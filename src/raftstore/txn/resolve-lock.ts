@@ -78,7 +78,7 @@ export function readLockRow(
   const bytes =
     draft.lockRows.get(rowName(family, key)) ??
     locks.pending(lock) ??
-    db.reader.get(locksOf(family), key, 1);
+    db.reader.getPooled(locksOf(family), key, 1);
   if (bytes === undefined) return undefined;
   const row = decodeLock(bytes, 'a lock');
   assert(row.startTs === lock.start, 'resolve-lock: a stored lock belongs to its transaction');

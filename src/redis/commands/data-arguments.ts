@@ -3,8 +3,8 @@
  * arguments are parsed without allocation. Integers are numbers where that is exact, and bigints otherwise.
  */
 import { asBuffer } from '../../base/bytes/bytes.js';
+import { pooledBytes } from '../../base/bytes/pooled-bytes.js';
 import { NOT_AN_INTEGER } from '../protocol/error-text.js';
-import { pooledBytes } from '../protocol/pooled-bytes.js';
 import { RedisError } from '../protocol/reply.js';
 import { parseLongDouble } from './long-double.js';
 

@@ -9,8 +9,8 @@
  * that a scan of a sparse bitmap does not look up every chunk.
  */
 import { EMPTY_BYTES } from '../../base/bytes/bytes.js';
+import { pooledBytes } from '../../base/bytes/pooled-bytes.js';
 import { KIB } from '../../base/limits.js';
-import { pooledBytes } from '../protocol/pooled-bytes.js';
 import { portionsOf } from '../types/portions.js';
 import { spend } from '../time-slice.js';
 import type { Collection } from './collection.js';

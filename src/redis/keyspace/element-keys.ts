@@ -13,7 +13,7 @@
 // eslint-disable-next-line no-restricted-imports -- a hash is a pure function
 import { createHash } from 'node:crypto';
 import { copyBytes } from '../../base/bytes/bytes.js';
-import { pooledBytes } from '../protocol/pooled-bytes.js';
+import { pooledBytes } from '../../base/bytes/pooled-bytes.js';
 import { idOfValue } from './head.js';
 import {
   type BoundedSpan,

@@ -8,8 +8,8 @@
  * of the same type. See docs/internals/redis.md.
  */
 import { copyBytes } from '../../base/bytes/bytes.js';
+import { pooledBytes, pooledPart } from '../../base/bytes/pooled-bytes.js';
 import { KIB } from '../../base/limits.js';
-import { pooledBytes, pooledPart } from '../protocol/pooled-bytes.js';
 import { requireIntact } from './intact.js';
 
 /** The index of a type in this list is its byte on disk, so the order must never change. */

@@ -10,7 +10,7 @@
  * after the command (see `setHint`), and may lose them. The reaper's round over all owner rows makes up for that.
  */
 import { EMPTY_BYTES } from '../../base/bytes/bytes.js';
-import { pooledBytes } from '../protocol/pooled-bytes.js';
+import { pooledBytes } from '../../base/bytes/pooled-bytes.js';
 import { NO_EXPIRY, type View } from '../backend.js';
 import { isLocalId, SERIAL_BYTES } from './element-keys.js';
 import {

@@ -11,7 +11,7 @@
  * cache, which is safe because the id of a deleted collection is never used again.
  */
 import { bufferOver, equalBytes } from '../../base/bytes/bytes.js';
-import { pooledShifted } from '../protocol/pooled-bytes.js';
+import { pooledShifted } from '../../base/bytes/pooled-bytes.js';
 import { type Page, PAGE_BYTES_MAX } from '../types/tree/page.js';
 import { SERIAL_BYTES } from './element-keys.js';
 

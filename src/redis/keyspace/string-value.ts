@@ -2,8 +2,8 @@
  * A handle to one string, valid for one command. It hides whether the string is a plain row or is stored in chunks (chunked-string.ts).
  * All positions are byte offsets. A range is [start, end), and is cut off at the end of the string.
  */
+import { pooledBytes } from '../../base/bytes/pooled-bytes.js';
 import { KIB } from '../../base/limits.js';
-import { pooledBytes } from '../protocol/pooled-bytes.js';
 import { spend } from '../time-slice.js';
 
 /** A plain string is yielded in pieces of this size, so that a pass over it can be abandoned. */

@@ -3,7 +3,7 @@
  * taken only when the read starts, after those have been committed, and the client's later commands wait until the read has ended.
  */
 import { assert } from '../../../base/assert.js';
-import { pooledCopy } from '../../protocol/pooled-bytes.js';
+import { pooledCopy } from '../../../base/bytes/pooled-bytes.js';
 import type { Db } from '../../../engine/db.js';
 import type { EntryReader } from '../../../engine/read/entry-reader.js';
 import type { Snapshot as EngineSnapshot } from '../../../engine/read/snapshot.js';

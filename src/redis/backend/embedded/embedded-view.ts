@@ -4,9 +4,9 @@
  * stamps.
  */
 import { EMPTY_BYTES } from '../../../base/bytes/bytes.js';
+import { pooledCopy } from '../../../base/bytes/pooled-bytes.js';
 import type { Random } from '../../../base/env.js';
 import { VALUE_BYTES_MAX } from '../../../base/limits.js';
-import { pooledCopy } from '../../protocol/pooled-bytes.js';
 import type { Db } from '../../../engine/db.js';
 import { KIND_DELETE, KIND_PUT } from '../../../engine/entry.js';
 import type { EntryReader } from '../../../engine/read/entry-reader.js';

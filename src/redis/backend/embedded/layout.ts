@@ -12,6 +12,7 @@
  */
 import { getU64, putU64, viewOf } from '../../../base/bytes/codec.js';
 import { crc32 } from '../../../base/bytes/crc32.js';
+import { pooledBytes } from '../../../base/bytes/pooled-bytes.js';
 import { KEY_BYTES_MAX } from '../../../base/limits.js';
 import { FAMILY_DEFAULT, FAMILY_SYSTEM } from '../../../engine/key.js';
 import { watchName } from '../../backend.js';
@@ -22,7 +23,6 @@ import {
   NO_DATABASE,
   type RowSpan,
 } from '../../keyspace/row-keys.js';
-import { pooledBytes } from '../../protocol/pooled-bytes.js';
 import { rowOfStored } from '../local-rows.js';
 
 export { EMPTY_KEY };

@@ -5,8 +5,8 @@
 import { ByteReader } from '../../../base/bytes/byte-reader.js';
 import { ByteWriter } from '../../../base/bytes/byte-writer.js';
 import { bufferOver } from '../../../base/bytes/bytes.js';
+import { pooledArray } from '../../../base/bytes/pooled-bytes.js';
 import { NokvError } from '../../../base/errors.js';
-import { pooledBytes } from '../../protocol/pooled-bytes.js';
 import {
   BigNumber,
   BorrowedBytes,
@@ -52,9 +52,7 @@ export class ValueWriter extends ByteWriter {
 
   /** A call needs several short-lived writers, so their first buffers come from the pool. */
   constructor(capacity = 512) {
-    super(0);
-    const { buffer, byteOffset } = pooledBytes(capacity);
-    this.bytes = new Uint8Array(buffer, byteOffset, capacity);
+    super(pooledArray(capacity));
   }
 
   /** @throws RangeError beyond `lengthMax`, and for a value that is nested too deeply or has no encoding */

@@ -3,8 +3,8 @@
  * with one character for each byte (latin1), so it is binary-safe.
  */
 import { copyBytes } from '../../../base/bytes/bytes.js';
+import { pooledBytes } from '../../../base/bytes/pooled-bytes.js';
 import { KIB } from '../../../base/limits.js';
-import { pooledBytes } from '../../protocol/pooled-bytes.js';
 import { GLOBALS, NIL, REGISTRY } from './c-api.js';
 import { Machine, OutOfMemory } from './machine.js';
 

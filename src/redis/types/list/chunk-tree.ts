@@ -10,7 +10,7 @@
  * change writes one path.
  */
 import { putVarint, varintLength, VarintReader } from '../../../base/bytes/codec.js';
-import { pooledBytes } from '../../protocol/pooled-bytes.js';
+import { pooledBytes } from '../../../base/bytes/pooled-bytes.js';
 import type { ListRows } from './element-rows.js';
 import { EMPTY_RUN, Run } from './run.js';
 

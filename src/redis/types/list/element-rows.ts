@@ -14,7 +14,7 @@ import {
   writeU32,
 } from '../../../base/bytes/codec.js';
 import { crc32 } from '../../../base/bytes/crc32.js';
-import { pooledBytes, pooledPart } from '../../protocol/pooled-bytes.js';
+import { pooledBytes, pooledPart } from '../../../base/bytes/pooled-bytes.js';
 import type { Collection } from '../../keyspace/collection.js';
 import { BulkArray } from '../../protocol/reply.js';
 import { isReferenceAt, itemBytes, itemEnd, payloadStart, putItem, Run } from './run.js';

@@ -3,7 +3,7 @@
  * Each function returns undefined, and changes nothing, when the work needs a List. The result is the same as with a List.
  */
 import { putVarint, varintLength } from '../../../base/bytes/codec.js';
-import { pooledCopy, pooledShifted } from '../../protocol/pooled-bytes.js';
+import { pooledCopy, pooledShifted } from '../../../base/bytes/pooled-bytes.js';
 import type { Collection } from '../../keyspace/collection.js';
 import { bodyStart } from '../../keyspace/head.js';
 import { requireIntact } from '../../keyspace/intact.js';

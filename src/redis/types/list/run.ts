@@ -6,7 +6,7 @@
  */
 import { copyBytes } from '../../../base/bytes/bytes.js';
 import { putVarint, varintLength } from '../../../base/bytes/codec.js';
-import { pooledBytes } from '../../protocol/pooled-bytes.js';
+import { pooledBytes } from '../../../base/bytes/pooled-bytes.js';
 import { requireIntact } from '../../keyspace/intact.js';
 
 export function itemBytes(payloadLength: number): number {

@@ -1,7 +1,7 @@
 /** The row of an entry: its names and values in turn, each as length varint | bytes. */
 import { bufferOver, copyBytes } from '../../../base/bytes/bytes.js';
 import { putVarint, varintLength } from '../../../base/bytes/codec.js';
-import { pooledBytes } from '../../protocol/pooled-bytes.js';
+import { pooledBytes } from '../../../base/bytes/pooled-bytes.js';
 import { RecordReader } from './record.js';
 
 export function fieldsBytes(fields: readonly Uint8Array[]): number {

@@ -4,7 +4,7 @@
  *   flags u8 | size varint | bytes varint | added varint | with HAS_EXPIRIES: the part of field-expiries.ts
  */
 import { putVarint, varintLength } from '../../../base/bytes/codec.js';
-import { pooledBytes } from '../../protocol/pooled-bytes.js';
+import { pooledBytes } from '../../../base/bytes/pooled-bytes.js';
 import { NO_EXPIRY } from '../../backend.js';
 import type { Collection } from '../../keyspace/collection.js';
 import { collectionIdOf } from '../../keyspace/element-keys.js';

@@ -10,7 +10,7 @@
  * of its own child. The first cell of a branch has the empty key.
  */
 import { bufferOver, copyBytes } from '../../../base/bytes/bytes.js';
-import { pooledBytes, pooledShifted } from '../../protocol/pooled-bytes.js';
+import { pooledBytes, pooledShifted } from '../../../base/bytes/pooled-bytes.js';
 import { requireIntact } from '../../keyspace/intact.js';
 
 export type Page = Uint8Array;

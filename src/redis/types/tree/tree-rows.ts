@@ -4,8 +4,8 @@
  */
 import { assert } from '../../../base/assert.js';
 import { copyBytes } from '../../../base/bytes/bytes.js';
+import { pooledBytes } from '../../../base/bytes/pooled-bytes.js';
 import { KIB, MIB } from '../../../base/limits.js';
-import { pooledBytes } from '../../protocol/pooled-bytes.js';
 import type { Collection } from '../../keyspace/collection.js';
 import { requireIntact } from '../../keyspace/intact.js';
 import {

@@ -3,7 +3,7 @@
  * the member. -0 sorts as 0, so only the value of the entry tells them apart. See docs/internals/formats/redis-zset.md.
  */
 import { copyBytes } from '../../../base/bytes/bytes.js';
-import { pooledBytes } from '../../protocol/pooled-bytes.js';
+import { pooledBytes } from '../../../base/bytes/pooled-bytes.js';
 import { NO_BYTES, partOf } from '../tree/page.js';
 import type { TreeEntry } from '../tree/tree-rows.js';
 

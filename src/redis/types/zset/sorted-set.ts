@@ -10,8 +10,8 @@
  */
 import { compareArrays, equalBytes } from '../../../base/bytes/bytes.js';
 import { putVarint, varintLength } from '../../../base/bytes/codec.js';
+import { pooledPart } from '../../../base/bytes/pooled-bytes.js';
 import { MIB } from '../../../base/limits.js';
-import { pooledPart } from '../../protocol/pooled-bytes.js';
 import type { Collection } from '../../keyspace/collection.js';
 import { bodyStart, encodeHead } from '../../keyspace/head.js';
 import type { Keyspace } from '../../keyspace/keyspace.js';

@@ -1,14 +1,15 @@
 /**
- * Short-lived byte arrays, cut from larger pieces of memory. Buffer.allocUnsafe does the same, but checks its argument and
- * takes new memory every 8 KiB. An array keeps its whole piece alive: copy what is kept for long.
+ * Short-lived byte arrays, cut from larger pieces of memory. An ArrayBuffer of its own would cost each of them over a microsecond.
+ * Buffer.allocUnsafe has a pool too, but checks its argument and takes new memory every 8 KiB. An array keeps its whole piece alive, so a
+ * caller must copy what it keeps for long.
  */
-import { assert } from '../../base/assert.js';
-import { bufferOver, copyBytes } from '../../base/bytes/bytes.js';
-import { KIB } from '../../base/limits.js';
+import { assert } from '../assert.js';
+import { KIB } from '../limits.js';
+import { bufferOver, copyBytes } from './bytes.js';
 
 const PIECE_BYTES = 32 * KIB;
 /** Longer arrays get memory of their own. */
-const POOLED_BYTES_MAX = 4 * KIB;
+export const POOLED_BYTES_MAX = 4 * KIB;
 /** Reading the `buffer` property of an array costs as much as copying this many bytes. */
 const COPIED_BYTES_MAX = 128;
 
@@ -24,6 +25,13 @@ export function pooledBytes(length: number): Buffer {
   if (length > POOLED_BYTES_MAX) return Buffer.allocUnsafeSlow(length);
   take(length);
   return bufferOver(piece, left, length);
+}
+
+/** Like `pooledBytes`, but the result is no Buffer, so its method `slice` copies. */
+export function pooledArray(length: number): Uint8Array {
+  if (length > POOLED_BYTES_MAX) return new Uint8Array(length);
+  take(length);
+  return new Uint8Array(piece, left, length);
 }
 
 function take(length: number): void {

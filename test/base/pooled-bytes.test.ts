@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { pooledBytes, pooledPart, pooledShifted } from '../../src/redis/protocol/pooled-bytes.js';
+import { pooledBytes, pooledPart, pooledShifted } from '../../src/base/bytes/pooled-bytes.js';
 import { Prng } from '../../src/base/prng.js';
 
 it.each([-8, NaN])('refuses the length %d, and hands out no memory twice', (length) => {
