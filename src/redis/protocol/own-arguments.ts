@@ -1,6 +1,8 @@
+import { bufferOver } from '../../base/bytes/bytes.js';
+
 /** Copies the arguments of a command out of the connection's input buffer, into a single allocation. */
 export function ownArguments(args: readonly Buffer[]): Buffer[] {
-  const all = Buffer.concat(args);
-  let end = 0;
-  return args.map(({ length }) => all.subarray(end, (end += length)));
+  const { buffer, byteOffset } = Buffer.concat(args);
+  let end = byteOffset;
+  return args.map(({ length }) => bufferOver(buffer, (end += length) - length, length));
 }

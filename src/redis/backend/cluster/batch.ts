@@ -314,9 +314,9 @@ export class Batch {
  * True if all jobs belong to the same single region, judged by their declared keys and by the rows that their closures have
  * touched.
  */
-function areInOneRegion([first, ...others]: readonly Job[]): boolean {
-  const regionId = first?.regionId ?? SEVERAL_REGIONS;
-  return regionId !== SEVERAL_REGIONS && others.every((job) => job.regionId === regionId);
+function areInOneRegion(jobs: readonly Job[]): boolean {
+  const regionId = jobs[0]?.regionId ?? SEVERAL_REGIONS;
+  return regionId !== SEVERAL_REGIONS && jobs.every((job) => job.regionId === regionId);
 }
 
 function storesData({ view }: Outcome): boolean {

@@ -1,6 +1,6 @@
 /** The uncommitted changes of one or more command closures, indexed by key name (`watchName`). */
 import type { Hint, StoredValue } from '../../backend.js';
-import { databaseOf, databasesIn } from '../../keyspace/row-keys.js';
+import { databaseOf, databasesIn, hasDatabase } from '../../keyspace/row-keys.js';
 import { SortedNames } from '../sorted-names.js';
 
 export interface Change {
@@ -22,6 +22,14 @@ export class Changes {
 
   get isEmpty(): boolean {
     return this.byName.size === 0 && this.cleared === 0;
+  }
+
+  /** Returns the change of a key, which is a delete if its database is flushed. Returns undefined if the key is untouched. */
+  find(name: string, key: Uint8Array): Change | undefined {
+    if (this.isEmpty) return undefined;
+    const change = this.byName.get(name);
+    if (change !== undefined || !hasDatabase(this.cleared, databaseOf(key))) return change;
+    return { key, value: undefined };
   }
 
   set(name: string, key: Uint8Array, value: StoredValue | undefined): void {

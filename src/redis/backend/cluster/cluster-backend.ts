@@ -47,6 +47,7 @@ import { SharedSnapshots, needsNewSnapshot } from './shared-snapshots.js';
 import { SharedThread, type ThreadLimits } from './shared-thread.js';
 import {
   type CommandRequest,
+  type Completion,
   Job,
   regionOf,
   type Request,
@@ -165,16 +166,13 @@ export class ClusterBackend implements Backend {
   ): Promise<unknown> {
     const remote =
       run?.isForLeader === true ? { keys: request.keys, watched: request.watched, run } : undefined;
-    return this.#lanes.submit(caller, () => this.#enqueue(request, isOnAll, caller, run), remote);
+    const runGeneral = (completion: Completion): void =>
+      this.#scheduler.submit(caller, this.#jobOf(request, isOnAll, run), completion);
+    return this.#lanes.submit(caller, runGeneral, remote);
   }
 
-  /** Queues a command on the general path. */
-  #enqueue(
-    request: CommandRequest,
-    isOnAll: boolean,
-    caller: object,
-    run?: RemoteRun<unknown>,
-  ): Promise<unknown> {
+  /** Describes a command for the general path. */
+  #jobOf(request: CommandRequest, isOnAll: boolean, run?: RemoteRun<unknown>): Job {
     const workers = this.#workers;
     const { calls, largeRows, thread } = this.#host;
     const job = new Job(request, isOnAll ? SEVERAL_REGIONS : regionOf(request, calls));
@@ -184,12 +182,14 @@ export class ClusterBackend implements Backend {
       job.move = () => runInWorker(workers, this, request, run);
       job.isOversized = calls.mayExecute && run.argumentCount > largeRows;
     }
-    return this.#scheduler.submit(caller, job);
+    return job;
   }
 
   /** Runs a request that shares no batch, after the earlier commands of its client. */
   #runAlone(request: Request, caller: object = this): Promise<unknown> {
-    return this.#lanes.submit(caller, () => this.#scheduler.submit(caller, request));
+    return this.#lanes.submit(caller, (completion) =>
+      this.#scheduler.submit(caller, request, completion),
+    );
   }
 
   stamp(key: Uint8Array, caller?: object): Promise<Stamp> {

@@ -213,12 +213,8 @@ export class ClusterView implements KeyspaceView {
     checkRowKey(key);
     this.#step(1);
     const name = watchName(key);
-    for (const changes of [this.changes, this.#before]) {
-      const change = changes.byName.get(name);
-      if (change !== undefined) return change.value;
-      if (hasDatabase(changes.cleared, databaseOf(key))) return undefined;
-    }
-    return this.#stored(name, key);
+    const change = this.changes.find(name, key) ?? this.#before.find(name, key);
+    return change === undefined ? this.#stored(name, key) : change.value;
   }
 
   #stored(name: string, key: Uint8Array): StoredValue | undefined {

@@ -210,14 +210,13 @@ export class Decision {
     for (let i = this.outcomes.length + 1; i < this.#lookAheadEnd && idle < idleMax; i++) {
       const wanted = wants.keys.size;
       const job = this.#jobs[i] as Job;
-      const counts = [...wants.counts];
+      const counted = wants.counts.size;
       // In the first round, a run would only miss the declared keys.
       if (job.readsKeys && idleMax === Infinity) wants.add(job.keys);
       else this.#run(job, wants, 0);
-      if (wants.keys.size > wanted + SLOW_ROWS || wants.counts.size > counts.length)
-        this.#markSlow(job);
+      if (wants.keys.size > wanted + SLOW_ROWS || wants.counts.size > counted) this.#markSlow(job);
       if (job.slowness !== undefined || wants.keys.size > Math.max(wanted, roomForRows)) {
-        for (const db of wants.counts) if (!counts.includes(db)) wants.counts.delete(db);
+        for (const db of [...wants.counts].slice(counted)) wants.counts.delete(db);
         for (const name of [...wants.keys.keys()].slice(wanted)) wants.keys.delete(name);
         this.#lookAheadEnd = i;
         return;

@@ -69,34 +69,36 @@ export interface CommandRequest {
 
 export type Request = Job | Task;
 
+/** Receives the outcome of a request. */
+export interface Completion {
+  readonly resolve: (result: unknown) => void;
+  readonly reject: (error: unknown) => void;
+}
+
 abstract class BaseRequest {
   caller!: Caller;
   /** The position of the request among all that the gateway has received. */
   arrival = 0;
-  #resolve!: (result: unknown) => void;
-  #reject!: (error: unknown) => void;
+  #completion!: Completion;
 
   /** `regionId` is the region of the request's keys. It becomes SEVERAL_REGIONS if a closure turns out to need other regions. */
   constructor(public regionId: number) {}
 
-  /** Queues the request at its caller, and returns its result. Exactly one of `resolve` and `reject` must then be called, once. */
-  join(this: Request, caller: Caller, arrival: number): Promise<unknown> {
+  /** Queues the request at its caller. Exactly one of `resolve` and `reject` must then be called, once. */
+  join(this: Request, caller: Caller, arrival: number, completion: Completion): void {
     this.caller = caller;
     this.arrival = arrival;
-    return new Promise((resolve, reject) => {
-      this.#resolve = resolve;
-      this.#reject = reject;
-      caller.add(this);
-    });
+    this.#completion = completion;
+    caller.add(this);
   }
 
   resolve(result: unknown): void {
-    this.#resolve(result);
+    this.#completion.resolve(result);
     this.caller.onStopped(1);
   }
 
   reject(error: unknown): void {
-    this.#reject(error);
+    this.#completion.reject(error);
     this.caller.onStopped(1);
   }
 }

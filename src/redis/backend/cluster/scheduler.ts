@@ -12,7 +12,16 @@
  */
 import { Batch } from './batch.js';
 import type { BatchHost } from './batch-host.js';
-import { Caller, giveBack, Job, type Request, SEVERAL_REGIONS, STAYS, Task } from './request.js';
+import {
+  Caller,
+  type Completion,
+  giveBack,
+  Job,
+  type Request,
+  SEVERAL_REGIONS,
+  STAYS,
+  Task,
+} from './request.js';
 import { ReturningClients } from './returning-clients.js';
 import { PdUnavailable, type SharedSnapshots } from './shared-snapshots.js';
 
@@ -24,7 +33,7 @@ const PATIENCE_MS_MAX = 1_000;
 /** At cluster version 1 they wait for as long as PD is available, which is checked at this interval. */
 const PD_CHECK_MS = 1_000;
 /** The wait for returning clients lasts at most this share of the last batch's duration. A wait below the minimum is skipped. */
-const RETURN_SHARE = 1 / 8;
+const RETURN_SHARE = 1 / 2;
 const RETURN_MS_MIN = 1;
 const RETURN_MS_MAX = 25;
 /** A batch that waits for a lock is divided into at most this many, so that most of its clients get past the lock. */
@@ -62,10 +71,10 @@ export class Scheduler {
   }
 
   /** Runs a request after the earlier ones of `client`. */
-  submit(client: object, request: Request): Promise<unknown> {
+  submit(client: object, request: Request, completion: Completion): void {
     let caller = this.#callers.get(client);
     if (caller === undefined) this.#callers.set(client, (caller = new Caller(this.#onReady)));
-    return request.join(caller, this.#arrivals++);
+    request.join(caller, this.#arrivals++, completion);
   }
 
   readonly #onReady = (caller: Caller): void => {

@@ -1,20 +1,18 @@
 /** The unanswered commands of one client, in their order. lanes.ts moves them on. */
 import type { RetryPause } from '../../../client/routing/retry-pause.js';
 import type { RemoteRun } from '../../remote/remote-run.js';
-import type { CommandRequest } from '../cluster/request.js';
+import type { CommandRequest, Completion } from '../cluster/request.js';
 
 /** A command that may run at a leader. */
 export interface RemoteCommand extends Omit<CommandRequest, 'closure'> {
   readonly run: RemoteRun<unknown>;
 }
 
-export interface Step {
+export interface Step extends Completion {
   /** Undefined if the command has to take the general path. */
   remote: RemoteCommand | undefined;
   /** Starts the command on the general path. */
-  readonly runGeneral: () => Promise<unknown>;
-  readonly resolve: (result: unknown) => void;
-  readonly reject: (error: unknown) => void;
+  readonly runGeneral: (completion: Completion) => void;
 }
 
 export class Lane {

@@ -51,7 +51,7 @@ export class Lanes {
   }
 
   /** Runs a command after the earlier ones of `client`. Without `remote`, it takes the general path, which `runGeneral` starts. */
-  submit<T>(client: object, runGeneral: () => Promise<T>, remote?: RemoteCommand): Promise<T> {
+  submit(client: object, runGeneral: Step['runGeneral'], remote?: RemoteCommand): Promise<unknown> {
     let lane = this.#lanes.get(client);
     if (lane === undefined) this.#lanes.set(client, (lane = new Lane()));
     const isRemote = remote !== undefined && remote.keys.length > 0 && this.#host.calls.mayExecute;
@@ -64,17 +64,16 @@ export class Lanes {
         own.waiting.push(step);
         this.#schedule(own);
       }
-    }) as Promise<T>;
+    });
   }
 
   #runGeneral(lane: Lane, { runGeneral, resolve, reject }: Step): void {
-    const result = runGeneral();
     lane.general++;
     this.#running.count++;
-    result.then(
-      (value) => this.#endGeneral(lane, resolve, value),
-      (error: unknown) => this.#endGeneral(lane, reject, error),
-    );
+    runGeneral({
+      resolve: (value) => this.#endGeneral(lane, resolve, value),
+      reject: (error) => this.#endGeneral(lane, reject, error),
+    });
   }
 
   #endGeneral(lane: Lane, settle: (outcome: unknown) => void, outcome: unknown): void {

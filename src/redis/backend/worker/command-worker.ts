@@ -109,7 +109,8 @@ export class CommandWorker {
       void new Batch(this.#host, [job]).run();
     });
     try {
-      const result = (await job.join(caller, 0)) as Uint8Array | typeof CHANGED;
+      const ending = new Promise((resolve, reject) => job.join(caller, 0, { resolve, reject }));
+      const result = (await ending) as Uint8Array | typeof CHANGED;
       return result === CHANGED ? [END_CHANGED, encode(null)] : [END_DONE, result];
     } catch (error) {
       if (error instanceof Discarded) return [END_DONE, error.encoded];

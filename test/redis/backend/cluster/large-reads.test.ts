@@ -16,8 +16,9 @@ const FULL_PAGE = { value: new Uint8Array(4 * MIB), expiresAt: NO_EXPIRY };
 /** Returns a client with one waiting job for each closure. */
 function callerOf(closures: readonly Job['closure'][], answer: (result: unknown) => void): Caller {
   const caller = new Caller(() => undefined);
+  const completion = { resolve: answer, reject: answer };
   for (const closure of closures)
-    new Job({ keys: [], closure, watched: undefined }, 1).join(caller, 0).then(answer, answer);
+    new Job({ keys: [], closure, watched: undefined }, 1).join(caller, 0, completion);
   return caller;
 }
 
