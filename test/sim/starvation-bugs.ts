@@ -77,8 +77,8 @@ export const STARVATION_BUGS: readonly KnownBug[] = [
   ]),
   starves('a Redis script with SCAN stalls all writers after the lock of an update', [
     'raftstore/txn/lock-table.ts',
-    'putExpiresAt: written && expiresAt',
-    'putExpiresAt: undefined',
+    'this.putExpiresAt = record.value && record.expiresAt',
+    'this.putExpiresAt = undefined',
   ]),
   starves('slow Redis scripts block all large writes', [
     'redis/backend/worker/worker-slots.ts',

@@ -1,13 +1,7 @@
 /** Divides a write into one part per region, according to the cached routes. It sends no requests. */
 import { compareArrays } from '../../base/bytes/bytes.js';
-import type { RowRange } from '../../base/key-range.js';
-import type {
-  Condition,
-  KeyOrRange,
-  RowOperation,
-  Unchanged,
-  WriteCall,
-} from '../../rpc/messages/kv.js';
+import type { RowRange, UserRange } from '../../base/key-range.js';
+import type { Condition, RowOperation, Unchanged, WriteCall } from '../../rpc/messages/kv.js';
 import type { Route, Routes } from '../routing/routes.js';
 
 export type Write = Omit<WriteCall, 'kind'>;
@@ -45,22 +39,26 @@ export function splitWrite(routes: Routes, write: Write): readonly WritePart[] |
     parts.set(route.regionId, part);
     return part;
   };
+  const addRead = (route: Route | undefined, read: Unchanged, index: number): void => {
+    const part = partOf(route);
+    part?.unchanged.push(read);
+    part?.indexes.push(index);
+  };
   write.conditions.forEach((condition, i) => {
     const part = partOf(routes.find(condition.key));
     part?.conditions.push(condition);
     part?.indexes.push(i);
   });
   (write.unchanged ?? []).forEach((read, i) => {
-    for (const [route, rows] of piecesOf(routes, read.rows)) {
-      const part = partOf(route);
-      part?.unchanged.push({ ...read, rows });
-      part?.indexes.push(write.conditions.length + i);
-    }
+    const index = write.conditions.length + i;
+    if ('key' in read.rows) addRead(routes.find(read.rows.key), read, index);
+    else
+      for (const [route, rows] of piecesOf(routes, read.rows))
+        addRead(route, { ...read, rows }, index);
   });
   for (const range of write.clears ?? []) {
-    for (const [route, rows] of piecesOf(routes, range)) {
-      if ('start' in rows) partOf(route)?.clears.push({ family: range.family, ...rows });
-    }
+    for (const [route, rows] of piecesOf(routes, range))
+      partOf(route)?.clears.push({ family: range.family, ...rows });
   }
   for (const operation of write.operations) {
     partOf(routes.find(operation.key))?.operations.push(operation);
@@ -69,10 +67,9 @@ export function splitWrite(routes: Routes, write: Write): readonly WritePart[] |
 }
 
 /** Cuts a key range at the region boundaries, and returns each piece with its route. */
-function piecesOf(routes: Routes, rows: KeyOrRange): readonly [Route | undefined, KeyOrRange][] {
-  if ('key' in rows) return [[routes.find(rows.key), rows]];
+function piecesOf(routes: Routes, rows: UserRange): readonly [Route | undefined, UserRange][] {
   const { end } = rows;
-  const pieces: [Route | undefined, KeyOrRange][] = [];
+  const pieces: [Route | undefined, UserRange][] = [];
   for (let start = rows.start; ;) {
     if (start !== undefined && end !== undefined && compareArrays(start, end) >= 0) break;
     const route = routes.find(start);

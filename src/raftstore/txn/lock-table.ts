@@ -17,12 +17,21 @@ import { LOCKS_FAMILIES } from '../../engine/requests.js';
 import type { FamilyName } from '../../engine/options.js';
 import type { RowKey } from '../../rpc/messages/txn.js';
 import type { RegionMeta } from '../region/metadata.js';
-import { decodeLock, type CommitRecord } from '../../engine/region/transaction-rows.js';
+import {
+  type CommitRecord,
+  decodeLock,
+  type LockRecord,
+} from '../../engine/region/transaction-rows.js';
 
 const GROUP_LOCKS_MAX = 1024;
 
-/** A locked key, and the transaction that holds the lock. `start` is the transaction's startTs. */
-export interface HeldLock {
+/**
+ * A locked key, and the transaction that holds the lock. `start` is the transaction's startTs.
+ *
+ * This is a class because V8 can change the layout of an object literal when one of its numbers first exceeds 31 bits. Optimized code
+ * then keeps creating the old layout, and every function that reads a lock has to convert it and stays unoptimized.
+ */
+export class HeldLock {
   readonly family: number;
   readonly key: Uint8Array;
   readonly start: number;
@@ -31,7 +40,17 @@ export interface HeldLock {
   /** The region time at which the lock expires, in wall milliseconds. */
   readonly untilMs: number;
   /** The expiry time of the value that the commit stores, or 0 for never. It is undefined if the commit deletes the key. */
-  readonly putExpiresAt?: number | undefined;
+  readonly putExpiresAt: number | undefined;
+
+  constructor(family: number, key: Uint8Array, record: LockRecord, primaryKey = record.primaryKey) {
+    this.family = family;
+    this.key = key;
+    this.start = record.startTs;
+    this.primaryFamily = record.primaryFamily;
+    this.primaryKey = primaryKey;
+    this.untilMs = record.untilMs;
+    this.putExpiresAt = record.value && record.expiresAt;
+  }
 }
 
 interface LockGroup<Lock> {
@@ -219,26 +238,10 @@ export class LockTable {
   }
 
   #decode(family: number, key: Uint8Array, value: Uint8Array): HeldLock {
-    const {
-      startTs: start,
-      primaryFamily,
-      primaryKey: stored,
-      untilMs,
-      value: written,
-      expiresAt,
-    } = decodeLock(value, 'a lock');
-    const shared = this.#byStart.get(start)?.primaryKey;
-    const isShared = shared !== undefined && compareArrays(shared, stored) === 0;
-    const primaryKey = isShared ? shared : new Uint8Array(stored);
-    return {
-      family,
-      key,
-      start,
-      primaryFamily,
-      primaryKey,
-      untilMs,
-      putExpiresAt: written && expiresAt,
-    };
+    const record = decodeLock(value, 'a lock');
+    const shared = this.#byStart.get(record.startTs)?.primaryKey;
+    const isShared = shared !== undefined && compareArrays(shared, record.primaryKey) === 0;
+    return new HeldLock(family, key, record, isShared ? shared : new Uint8Array(record.primaryKey));
   }
 }
 

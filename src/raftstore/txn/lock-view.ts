@@ -10,7 +10,7 @@ import { type RowKey, type TransactionId, transactionName } from '../../rpc/mess
 import type { CommitRecord } from '../../engine/region/transaction-rows.js';
 import { RowIndex } from '../row-index.js';
 import type { Proposals } from '../write/proposals.js';
-import type { HeldLock, LockTable, TransactionChanges } from './lock-table.js';
+import { HeldLock, type LockTable, type TransactionChanges } from './lock-table.js';
 
 interface RangeLock {
   readonly transaction: TransactionId;
@@ -162,7 +162,8 @@ class RangeLocks {
       for (const range of ranges) row ??= index.find(range);
       if (row === undefined) continue;
       const { family: primaryFamily, key: primaryKey } = transaction.primary;
-      return { family: row.family, key: row.key, start, primaryFamily, primaryKey, untilMs };
+      const record = { startTs: start, primaryFamily, primaryKey, untilMs };
+      return new HeldLock(row.family, row.key, { expiresAt: 0, value: undefined, ...record });
     }
     return undefined;
   }

@@ -27,6 +27,7 @@ import { containsKey } from '../../base/key-range.js';
 import { wallMsOf } from '../../base/time/timestamp.js';
 import { encodeLock, type LockRecord } from '../../engine/region/transaction-rows.js';
 import { expiryOf } from '../write/write-evaluator.js';
+import { HeldLock } from './lock-table.js';
 import { readCommitRecord, type TxnContext } from './resolve-lock.js';
 
 /** The TTL of a lock. A commit takes milliseconds, so a client that has sent no heartbeat for this long is presumed dead. */
@@ -49,14 +50,16 @@ export function prewrite(context: TxnContext, call: PrewriteCall): Result {
   const unmet = writes.firstUnmet(call, draft, region);
   if (unmet >= 0) return { kind: 'lock', unmet, version: 0 };
   const untilMs = draft.timeMs + LOCK_TTL_MS;
-  const owner = { startTs, primaryFamily: primary.family, primaryKey: primary.key, untilMs };
   const ttlFromMs = ttlOrigin(call, draft.timeMs);
   for (const operation of writes.operationsOf(call, draft, region)) {
     const isPut = operation.type === 'put';
     putLock(context, operation, {
-      value: isPut ? operation.value : undefined,
+      startTs,
+      primaryFamily: primary.family,
+      primaryKey: primary.key,
+      untilMs,
       expiresAt: isPut ? expiryOf(operation, ttlFromMs) : 0,
-      ...owner,
+      value: isPut ? operation.value : undefined,
     });
   }
   const { clears = [] } = call;
@@ -89,7 +92,7 @@ export function putLock(
   { family, key }: RowKey,
   lock: LockRecord,
 ): void {
-  const { startTs, primaryFamily, primaryKey, untilMs } = lock;
+  const { startTs } = lock;
   if (INVARIANTS) {
     const owner = locks.on({ family, key }, draft.changes)?.start ?? startTs;
     assert(owner === startTs, 'prewrite: a lock never replaces the lock of another transaction');
@@ -98,15 +101,7 @@ export function putLock(
   const value = encodeLock(lock);
   draft.add({ kind: KIND_PUT, family: locksOf(family), key, value, expiresAt: 0, version });
   const name = rowName(family, key);
-  draft.changes.lock(name, {
-    family,
-    key,
-    start: startTs,
-    primaryFamily,
-    primaryKey,
-    untilMs,
-    putExpiresAt: lock.value && lock.expiresAt,
-  });
+  draft.changes.lock(name, new HeldLock(family, key, lock));
   draft.lockRows.set(name, value);
 }
 
