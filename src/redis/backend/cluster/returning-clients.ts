@@ -7,12 +7,18 @@
 import type { Clock } from '../../../base/env.js';
 import type { Caller, Job } from './request.js';
 
+/**
+ * A client is expected only after it has returned in time this often in a row. A request handler that sends a few commands in sequence
+ * would otherwise delay the other clients after its last one.
+ */
+const STREAK_MIN = 4;
+
 export class ReturningClients {
   readonly #clock: Clock;
-  /** The monotonic time at which the last batch of a client has ended, until that client sends again. */
-  readonly #answeredAtMs = new WeakMap<Caller, number>();
-  /** The most recent delay between the end of a client's batch and its next command. */
-  readonly #returnMs = new WeakMap<Caller, number>();
+  /** The monotonic time by which an answered client has to send again to be in time. It is removed when the client sends. */
+  readonly #dueMs = new WeakMap<Caller, number>();
+  /** How often in a row a client has returned in time. */
+  readonly #streaks = new WeakMap<Caller, number>();
   readonly #expected = new Set<Caller>();
   #onAllBack = (): void => undefined;
 
@@ -22,24 +28,25 @@ export class ReturningClients {
 
   /** Called when a client has commands that may start. */
   onReady(caller: Caller): void {
-    const answeredAtMs = this.#answeredAtMs.get(caller);
-    if (answeredAtMs === undefined) return;
-    this.#answeredAtMs.delete(caller);
-    this.#returnMs.set(caller, this.#clock.monotonicMs() - answeredAtMs);
+    const dueMs = this.#dueMs.get(caller);
+    if (dueMs === undefined) return;
+    this.#dueMs.delete(caller);
+    const isInTime = this.#clock.monotonicMs() <= dueMs;
+    this.#streaks.set(caller, isInTime ? (this.#streaks.get(caller) ?? 0) + 1 : 0);
     if (this.#expected.delete(caller) && this.#expected.size === 0) this.#onAllBack();
   }
 
   /**
-   * Called when a batch no longer counts as in flight. It expects the answered clients of `jobs` whose last delay was at most `ms`, and no
-   * others. The promise resolves when all of them are back, which may never happen. Returns undefined if no client is expected.
+   * Called when a batch no longer counts as in flight. Its answered clients are in time if they return within `ms`. The promise resolves
+   * when all expected clients are back, which may never happen. Returns undefined if no client is expected.
    */
   expect(jobs: readonly Job[], ms: number): Promise<void> | undefined {
-    const nowMs = this.#clock.monotonicMs();
+    const dueMs = this.#clock.monotonicMs() + ms;
     this.#expected.clear();
     for (const caller of new Set(jobs.map((job) => job.caller))) {
       if (!caller.isIdle) continue;
-      this.#answeredAtMs.set(caller, nowMs);
-      if ((this.#returnMs.get(caller) ?? Infinity) <= ms) this.#expected.add(caller);
+      this.#dueMs.set(caller, dueMs);
+      if ((this.#streaks.get(caller) ?? 0) >= STREAK_MIN) this.#expected.add(caller);
     }
     if (this.#expected.size === 0) return undefined;
     return new Promise((resolve) => (this.#onAllBack = resolve));

@@ -4,7 +4,7 @@
  * - Order: a client starts its waiting commands only when its earlier ones have ended (`Caller`). Nothing else keeps that order.
  * - Batching: each region has one batch in flight, so that the commands of one gateway do not conflict with each other. The commands that
  *   arrive meanwhile form the next batch, oldest client first. If any of them spans regions, they all form one batch, which starts when no
- *   other is in flight. After such a batch, the next one waits briefly for the clients that have last sent again at once.
+ *   other is in flight. After such a batch, the next one waits briefly for the clients that keep sending again at once.
  * - Isolation: a batch that is slow stops counting as in flight, and only its own clients wait for it. While PD is unavailable, only the
  *   clients whose next command spans regions wait for PD.
  *
@@ -151,7 +151,7 @@ export class Scheduler {
     this.#wake();
   }
 
-  /** Runs a cross-region batch, and then waits briefly for those of its clients that have last sent again at once. */
+  /** Runs a cross-region batch, and then waits briefly for those of its clients that keep sending again at once. */
   async #runAcrossRegions(jobs: readonly Job[]): Promise<void> {
     const { clock } = this.#host;
     const startMs = clock.monotonicMs();

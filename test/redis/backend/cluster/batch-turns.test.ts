@@ -261,35 +261,39 @@ it('lets clients that send again at once share one batch across regions', async 
   const runClient = async (number: number) => {
     const client = {};
     await world.nap(20 * number);
-    for (let i = 0; i < 20; i++) {
+    for (let i = 0; i < 40; i++) {
       await set([`a${number}`, `z${number}`], 'x', client);
       await world.nap(3);
     }
   };
   await world.settled(Promise.all([0, 1, 2].map(runClient)));
-  // Two groups of clients that take turns would need 40 writes.
-  expect(writes).toBeLessThan(25);
+  // Two groups of clients that take turns would need 80 writes.
+  expect(writes).toBeLessThan(50);
 });
 
-it('waits only briefly for a client that has sent again at once before, and not at all for another', async () => {
+it('waits only briefly for a client that keeps sending again at once, and not at all for another', async () => {
   const { world, calls, set, before } = await start();
   const startsMs: number[] = [];
   before((kind) => {
     if (kind === 'write') startsMs.push(calls.nowMs());
     return world.nap(60);
   });
-  /** Returns the time between the end of a client's second command, and the write of a command that has waited for it. */
-  const delayAfter = async (pauseMs: number): Promise<number> => {
+  /** Returns the time between the end of a client's last command, and the write of a command that has waited for it. */
+  const delayAfter = async (pausesMs: readonly number[]): Promise<number> => {
     const client = {};
-    await set(['a', 'z'], '1', client);
-    await world.nap(pauseMs);
+    for (const pauseMs of pausesMs) {
+      await set(['a', 'z'], '1', client);
+      await world.nap(pauseMs);
+    }
     const ending = set(['a', 'z'], '2', client).then(() => calls.nowMs());
     await world.nap(30);
     await set(['b', 'y'], '3');
     return startsMs.at(-1)! - (await ending);
   };
-  const usualMs = await world.settled(delayAfter(50));
-  const extraMs = (await world.settled(delayAfter(2))) - usualMs;
-  expect(extraMs).toBeGreaterThan(4);
-  expect(extraMs).toBeLessThan(15);
+  const usualMs = await world.settled(delayAfter([50]));
+  const extraAfter = async (pausesMs: readonly number[]): Promise<number> =>
+    (await world.settled(delayAfter(pausesMs))) - usualMs;
+  expect(await extraAfter([2, 2, 2, 2])).toBeCloseTo(25, 0);
+  expect(await extraAfter([2, 2, 2])).toBeCloseTo(0, 0);
+  expect(await extraAfter([2, 2, 2, 2, 50, 2])).toBeCloseTo(0, 0);
 });
