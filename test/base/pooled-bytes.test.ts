@@ -1,5 +1,11 @@
 import { expect, it } from 'vitest';
-import { pooledBytes, pooledPart, pooledShifted } from '../../src/base/bytes/pooled-bytes.js';
+import {
+  POOLED_BYTES_MAX,
+  pooledArray,
+  pooledBytes,
+  pooledPart,
+  pooledShifted,
+} from '../../src/base/bytes/pooled-bytes.js';
 import { Prng } from '../../src/base/prng.js';
 
 it.each([-8, NaN])('refuses the length %d, and hands out no memory twice', (length) => {
@@ -29,3 +35,11 @@ it('keeps pooled copies intact while later ones are made, also from pooled sourc
   }
   expect(made.map(({ bytes }) => bytes.toString('hex'))).toEqual(made.map(({ hex }) => hex));
 });
+
+it.each([0, 100, POOLED_BYTES_MAX, POOLED_BYTES_MAX + 1])(
+  'hands out separate plain arrays of %d bytes',
+  (length) => {
+    const arrays = Array.from({ length: 20 }, (_, i) => pooledArray(length).fill(i));
+    expect(arrays).toStrictEqual(arrays.map((_, i) => new Uint8Array(length).fill(i)));
+  },
+);

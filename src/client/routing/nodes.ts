@@ -31,12 +31,16 @@ const BROADCAST_INTERVAL_MS = 500;
 const STATUS_TIMEOUT_MS = 5_000;
 /** After a request without a region has failed, such requests prefer no leader for this long. A leader without PD steps down sooner. */
 const LEADER_PAUSE_MS = 10_000;
+/** The store in the client's own process keeps those requests for this long after it has last answered as a leader. */
+const LOCAL_LEADER_MS = 1_000;
 
 /** Tells whether a request for a region that waits on this connection should be sent to another node. */
 export type IsStuck = (connection: ClientConnection, regionId: number) => boolean;
 
 export class Nodes {
   readonly routes: Routes;
+  /** The store that runs in this process, or 0. */
+  localStoreId = 0;
   readonly #env: Env;
   readonly #pool: ConnectionPool;
   #identity: CallerIdentity;
@@ -50,6 +54,7 @@ export class Nodes {
    */
   #lastLeader: ClientConnection | undefined = undefined;
   #leaderPausedUntilMs = Number.NEGATIVE_INFINITY;
+  #localLeaderUntilMs = Number.NEGATIVE_INFINITY;
   #lastBroadcastMs = 0;
   #isClosed = false;
   /** The keys of the last broadcast. A new connection asks for them too, because that broadcast may have dialled it. */
@@ -324,8 +329,17 @@ export class Nodes {
     if (leaderStore === 0 || term < this.routes.leaderOf(regionId).term) return false;
     this.routes.recordLeader(regionId, leaderStore, term);
     if (leaderStore !== connection.caller.node.storeId) return true;
-    if (regionId !== 0) this.#lastLeader = connection;
+    if (regionId !== 0) this.#onLeaderResponse(connection);
     return false;
+  }
+
+  /** The local store is preferred to other leaders, because it saves each timestamp one round trip over the network. */
+  #onLeaderResponse(connection: ClientConnection): void {
+    const nowMs = this.#env.clock.monotonicMs();
+    if (connection.caller.node.storeId === this.localStoreId)
+      this.#localLeaderUntilMs = nowMs + LOCAL_LEADER_MS;
+    else if (nowMs < this.#localLeaderUntilMs) return;
+    this.#lastLeader = connection;
   }
 
   /** The first connection determines the cluster id, and later handshakes demand it. @throws NokvError NOKV_REFUSED */

@@ -99,8 +99,9 @@ export interface ClusterPlace extends ClusterFlags {
   readonly clusterId?: string;
   /** If true, the users of the cluster are not read, which needs no administrator's rights. */
   readonly ignoresUsers?: boolean;
-  /** Set by a store for its own gateway. */
+  /** A store sets these two for its own gateway. */
   readonly catalogCopy?: LocalCatalog | undefined;
+  readonly storeId?: number;
 }
 
 /** @throws as `connect` and `openClusterUsers` */
@@ -119,6 +120,7 @@ export async function openClusterStore(env: Env, place: ClusterPlace): Promise<R
     place.recordHolder,
     onUnreached,
   );
+  cluster.nodes.localStoreId = place.storeId ?? 0;
   const credentials = { ...options, records: place.recordHolder };
   const source = { nodes: cluster.nodes, credentials, local: place.catalogCopy };
   const opening = place.ignoresUsers === true ? undefined : openClusterUsers(env, source);

@@ -177,7 +177,7 @@ async function startRedis(
   const cluster = [...new Set([...own, ...stores])].map((store) => store.address).join(',');
   const files = { 'tls-ca': caFile, 'tls-cert': certFile, 'tls-key': keyFile };
   const material = tls && redis.tls && (redis.tls === 'mutual' ? tls : withoutCa(tls));
-  const local = { recordHolder: pinnedTo(state), catalogCopy: state.access };
+  const local = { recordHolder: pinnedTo(state), catalogCopy: state.access, storeId };
   const { startRedisNode } = await import('../redis/redis-node.js');
   return startRedisNode({
     workdir: undefined,

@@ -72,14 +72,16 @@ export class Site {
   /** Starts the gateways. `env` belongs to the process that runs the script. */
   static async open(run: SimRun, env: Env): Promise<Site> {
     const { addresses } = run.cluster;
-    const start = async (name: string, offsetMs: number): Promise<SimGateway> => {
+    const start = async (name: string, offsetMs: number, storeId = 0): Promise<SimGateway> => {
       const machine = run.newMachine(name);
       machine.jumpClock(offsetMs);
       const own = machine.start().env;
       const cluster = await insist(own, () => reachCluster(own, addresses));
+      cluster.nodes.localStoreId = storeId;
       return { machine, env: own, served: await serveRedis(own, cluster, true) };
     };
-    const near = await start('gateway-1', GATEWAY_OFFSET_MS);
+    // The first gateway chooses the node for its timestamps as a gateway inside store 1 would.
+    const near = await start('gateway-1', GATEWAY_OFFSET_MS, 1);
     const far = await start('gateway-2', -GATEWAY_OFFSET_MS);
     const client = await insist(env, () => connectWithEnv(env, addresses));
     return new Site(run, env, [near, far], client);
