@@ -35,8 +35,8 @@ export class WriteAttempts {
   firstSentMs = 0;
   /** True if an earlier attempt may have been applied, or may still be applied. */
   isInDoubt = false;
-  /** True once a two-phase commit has used the timestamp of the write's reads as its startTs. */
-  hasUsedReadTs = false;
+  /** A timestamp from PD that no two-phase commit has used as its startTs yet, or 0. */
+  unusedTs = 0;
   /** The sequence numbers of the unfinished writes that must take effect before this one, if there are any (write-order.ts). */
   predecessors: readonly number[] | undefined = undefined;
   /** Called whenever the write has entered the call queue as a single request. */

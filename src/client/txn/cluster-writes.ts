@@ -72,7 +72,7 @@ export class ClusterWrites {
     bytes: number,
     endMs: number,
     contention?: Contention,
-    sent = new WriteAttempts(),
+    sent = attemptsOf(call, contention),
   ): Promise<Result> {
     const regions = this.#regions;
     const attempt = (holder: number | undefined, untilMs: number): Promise<Result> => {
@@ -145,11 +145,11 @@ export class ClusterWrites {
       const operations = [{ type: 'del', family: cleared.family, key } as const];
       return this.#write(name, { ...call, operations }, bytes, endMs, sent);
     }
-    // A startTs identifies one commit attempt, so the timestamp of the reads serves only once. TTLs count from startTs, so
-    // a write with a TTL needs a current one. 0 requests a new timestamp.
+    // A startTs identifies one commit attempt, so a timestamp serves only once. TTLs count from startTs, so a write with a TTL needs a
+    // current one. 0 requests a new timestamp.
     const hasTtl = call.operations.some((one) => one.type === 'put' && one.ttlMs > 0);
-    const start = sent.hasUsedReadTs || hasTtl ? 0 : (call.startTs ?? 0);
-    sent.hasUsedReadTs = true;
+    const start = hasTtl ? 0 : sent.unusedTs;
+    sent.unusedTs = 0;
     const mayQueue = this.#regions.mayReserve;
     const unmet = await twoPhaseCommit(this.#twoPhase, call, parts, endMs, start, mayQueue);
     return { kind: 'write', unmet };
@@ -260,4 +260,12 @@ export class ClusterWrites {
       }
     }
   }
+}
+
+/** The first two-phase commit of a write starts at the timestamp of its reads. Without reads, it takes the caller's spare timestamp. */
+function attemptsOf({ startTs }: RangeWrite, contention?: Contention): WriteAttempts {
+  const sent = new WriteAttempts();
+  sent.unusedTs = startTs ?? contention?.spareTs ?? 0;
+  if (contention !== undefined) contention.spareTs = 0;
+  return sent;
 }

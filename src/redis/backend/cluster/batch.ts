@@ -182,12 +182,13 @@ export class Batch {
     reads.contention = this.#contention;
     const isCrossRegion = calls.isSplit && (this.#isCrossRegion || !areInOneRegion(this.#jobs));
     const at = isCrossRegion ? await snapshots.next() : undefined;
+    this.#contention.spareTs = at?.version ?? 0;
     let decision = new Decision(this.#host, this.#jobs, reads);
     const fetch = async (wants: Wants, needed: number): Promise<void> => {
       if (reads.at === undefined) {
         // Until now, the current time was an estimate. The decision starts over so that all closures see the same time.
         decision = new Decision(this.#host, this.#jobs, reads);
-        // A batch that only writes has no snapshot, so that its commit may take a new startTs for each attempt.
+        // A batch that only writes has no snapshot, so that a later attempt of its commit may take a new startTs.
         if (at !== undefined) reads.begin(at, at.timeMs);
       }
       this.#isFetching = true;

@@ -297,3 +297,22 @@ it('waits only briefly for a client that keeps sending again at once, and not at
   expect(await extraAfter([2, 2, 2])).toBeCloseTo(0, 0);
   expect(await extraAfter([2, 2, 2, 2, 50, 2])).toBeCloseTo(0, 0);
 });
+
+it('requests one timestamp for a blind batch across regions, and never uses it for a second attempt', async () => {
+  const { world, rival, calls, set } = await start();
+  const startsTs: number[] = [];
+  let refusals = 0;
+  intercept((call, handle) => {
+    if (call.kind !== 'lock' || text(call.operations[0]?.key) !== 'z') return handle();
+    startsTs.push(call.transaction.startTs);
+    return refusals-- > 0 ? Promise.resolve(RESERVED) : handle();
+  });
+  const next = vi.spyOn(calls.timestamps, 'next');
+  await world.settled(set(['a', 'z'], '1'));
+  expect(next).toHaveBeenCalledTimes(1);
+  refusals = 1;
+  await world.settled(set(['a', 'z'], '2'));
+  expect(startsTs).toEqual(next.mock.settledResults.map(({ value }) => value as unknown));
+  expect(new Set(startsTs).size).toBe(3);
+  expect((await world.settled(rival.getMany(['a', 'z']))).map(text)).toEqual(['2', '2']);
+});
