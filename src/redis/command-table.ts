@@ -9,6 +9,12 @@ const ABOUT_TRANSACTION = ['multi', 'exec', 'discard', 'watch', 'quit', 'reset']
 /** The commands without the flag `admin` that have an administrative form. */
 const ADMINISTERING = ['client', 'flushall', 'flushdb', 'function', 'script', 'swapdb'];
 
+function isShortRead({ flags, keys, inSteps }: CommandSpec): boolean {
+  return (
+    flags.includes('readonly') && flags.includes('fast') && keys[0] > 0 && inSteps === undefined
+  );
+}
+
 /** A command with its precomputed flags and its statistics. */
 export class TableEntry<C extends CommandSpec = CommandSpec> {
   readonly command: C;
@@ -25,6 +31,8 @@ export class TableEntry<C extends CommandSpec = CommandSpec> {
   /** The command may have written data by the time that it replies. */
   readonly mayWrite: boolean;
   readonly mayBlock: boolean;
+  /** The command only reads a few rows of the keys that it names. */
+  readonly isShortRead: boolean;
   /** The command is allowed before AUTH. */
   readonly isForStrangers: boolean;
   readonly isForbiddenInMulti: boolean;
@@ -52,6 +60,7 @@ export class TableEntry<C extends CommandSpec = CommandSpec> {
     this.isPausedAsWrite = this.isWrite || command.flags.includes('may_replicate');
     this.mayWrite = (this.isPausedAsWrite && command.group !== 'pubsub') || command.name === 'exec';
     this.mayBlock = command.flags.includes('blocking');
+    this.isShortRead = isShortRead(command);
     this.isForScripts = !command.flags.includes('noscript');
     this.isForStrangers = command.flags.includes('no_auth');
     this.isForbiddenInMulti = command.flags.includes('no_multi');

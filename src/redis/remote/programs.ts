@@ -33,8 +33,9 @@ export interface Program<T> {
   readonly steps: readonly Step[];
   /** True for a read that continues in steps if it turns out to be large. Only the gateway's thread can run those. */
   readonly isStepwise?: boolean;
-  /** See RemoteRun. */
+  /** These two are as in RemoteRun. */
   readonly isWithdrawn?: (() => boolean) | undefined;
+  readonly divide?: () => Promise<T>;
   /** Returns what the kind needs beside its commands. */
   details(): Reply;
   /** Converts the value of `runProgram` to the result of the closure. */

@@ -62,7 +62,7 @@ export interface RemoteHost {
 /** What the caller of a closure has to learn from its run, beside the result. */
 export interface RunObserver {
   readonly tracked: TrackedClosure | undefined;
-  /** Called for a run that has effects. Returns the listener that collects them. */
+  /** Discards the effects of the closure's runs in the gateway, and returns the listener for the effects that count instead. */
   listen(hasWritten: boolean): KeyspaceListener;
 }
 
@@ -112,6 +112,7 @@ export class RemoteClosures implements RemoteOrigin {
       hasScript,
       argumentCount: program.isStepwise === true ? 0 : argumentCount,
       isWithdrawn: program.isWithdrawn,
+      divide: program.divide && dividing(program.divide, observer),
       describe: (bytesMax = PROGRAM_BYTES_MAX) =>
         this.#describe(scope, program, observer.tracked, bytesMax),
       accept: (outcome) => accept(outcome as OutcomeValue, program, observer),
@@ -199,12 +200,21 @@ export class RemoteClosures implements RemoteOrigin {
   }
 }
 
+/** The separate commands release their own effects. */
+function dividing<T>(divide: () => Promise<T>, observer: RunObserver): () => Promise<T> {
+  return () => {
+    observer.listen(false);
+    return divide();
+  };
+}
+
 function accept<T>(outcome: OutcomeValue, program: Program<T>, observer: RunObserver): T {
+  const listener = observer.listen(outcome[2] === true);
   if (outcome.length === 1) return program.resultOf(outcome[0]);
-  const [value, isThrown, hasWritten, effects, accesses] = outcome;
+  const [value, isThrown, , effects, accesses] = outcome;
   if (accesses !== null) observer.tracked?.adopt(accessesOf(accesses));
   if (isThrown) throw value;
-  if (effects.length > 0) replayEffects(effects, observer.listen(hasWritten));
+  replayEffects(effects, listener);
   return program.resultOf(value);
 }
 

@@ -42,6 +42,8 @@ export interface RemoteRun<T> {
    * must then not be sent any more. The closure may still run in the gateway, where it takes nothing.
    */
   readonly isWithdrawn?: (() => boolean) | undefined;
+  /** Only a run of reads has this function (session/read-run.ts). It runs the commands separately, in place of the closure. */
+  readonly divide?: (() => Promise<T>) | undefined;
   /**
    * Called before each attempt, when all earlier closures of the client have finished or are part of the same attempt. Returns undefined
    * if the closure has to run in the gateway, for example because it exceeds `bytesMax`. The default is the limit of a leader.

@@ -22,6 +22,7 @@ import { ownArguments } from '../protocol/own-arguments.js';
 import { Postponed } from '../postponed.js';
 import { monitorLine } from '../push/monitors.js';
 import { blockingProgram, commandProgram } from '../remote/programs.js';
+import { ReadRuns } from './read-run.js';
 import { refusalOf } from './refusal.js';
 import type { Replies } from './replies.js';
 import { kept, QUEUED, RedisError, type Reply } from '../protocol/reply.js';
@@ -46,6 +47,7 @@ export class Dispatcher {
   readonly #client: DispatchedClient;
   readonly #server: SessionHost;
   readonly #replies: Replies;
+  readonly #reads: ReadRuns;
   /** The inputs of #work, and its output if the command blocks. */
   #command: DataCommand | undefined = undefined;
   #args: readonly Buffer[] = NO_ARGUMENTS;
@@ -60,6 +62,7 @@ export class Dispatcher {
     this.#client = client;
     this.#server = client.server;
     this.#replies = replies;
+    this.#reads = new ReadRuns(client, client.server, replies);
     // The function is allocated once per client instead of once per command.
     this.#work = (keyspace) => {
       const command = this.#command as DataCommand;
@@ -71,6 +74,8 @@ export class Dispatcher {
 
   execute(args: Buffer[]): void {
     const entry = this.#server.table.find(args[0] as Buffer);
+    const mayJoinRun = entry !== undefined && this.#reads.accepts(entry, args);
+    if (!mayJoinRun) this.#reads.submit();
     if (entry === undefined) {
       this.#refuseUnknown(args);
       return;
@@ -97,7 +102,13 @@ export class Dispatcher {
     }
     if (this.#client.transaction.isOpen && !entry.isAboutTransaction) this.#enqueue(entry, args);
     else if (command.kind === 'session') this.#runSession(entry, command, args);
+    else if (mayJoinRun) this.#joinRun(entry, args);
     else this.#runData(entry, command, args);
+  }
+
+  /** Submits the reads that wait for further commands. */
+  endTurn(): void {
+    this.#reads.submit();
   }
 
   #onDenied(denial: Denial): void {
@@ -164,6 +175,11 @@ export class Dispatcher {
   }
 
   // Commands on data.
+
+  #joinRun(entry: Entry, args: readonly Buffer[]): void {
+    this.#reads.add(entry, args);
+    this.#server.onExecuted(this.#client, entry, args);
+  }
 
   #runData(entry: Entry, command: DataCommand, args: readonly Buffer[]): void {
     const server = this.#server;

@@ -93,13 +93,18 @@ export class Replies implements ReplyOwner {
 
   /** Queues a reply that is not known yet. `bytes` is the memory that the command holds until then. */
   promise(reply: Promise<Reply | LargeRead>, entry: Entry, bytes = 0): void {
-    const slot = this.#add(null, bytes, entry, this.#client.replyMode !== 'on');
+    const slot = this.reserve(entry, bytes);
     reply.then(slot.onValue, slot.onError);
+  }
+
+  /** Like `promise`. The caller must call `onValue` or `onError` of the slot, once. */
+  reserve(entry: Entry, bytes: number): ReplySlot {
+    return this.#add(null, bytes, entry, this.#client.replyMode !== 'on');
   }
 
   /** Queues a large read, and holds the client's later commands until it has ended. */
   answerBeforeNext(read: LargeRead, entry: Entry): void {
-    this.#barrier = this.#add(null, 0, entry, this.#client.replyMode !== 'on');
+    this.#barrier = this.reserve(entry, 0);
     this.#client.hold(HOLD_BARRIER);
     this.#barrier.onValue(read);
   }

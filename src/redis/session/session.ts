@@ -233,6 +233,7 @@ export class Session
       else this.#executeWith(prefetched, args);
       this.stepReplyMode();
     }
+    this.#dispatcher.endTurn();
     // If another hold has kept the command from running, its rows must not stay in memory meanwhile.
     this.#prefetched = undefined;
     if (!this.#inputMemory.resize(reader.heapBytes, reader.pendingBytes)) {

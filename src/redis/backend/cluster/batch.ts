@@ -208,7 +208,7 @@ export class Batch {
       if (isDone || (round >= ROUNDS_MAX && decision.outcomes.length > 0)) return decision;
       const first = this.#jobs[0] as Job;
       if (first.postponed !== undefined) return this.#decideAfterPause(first);
-      await fetch(wants, Math.max(1, first.keys.length));
+      await fetch(wants, first.isDivisible ? 1 : Math.max(1, first.keys.length));
     }
   }
 

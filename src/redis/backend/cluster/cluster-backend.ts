@@ -178,7 +178,8 @@ export class ClusterBackend implements Backend {
     const job = new Job(request, isOnAll ? SEVERAL_REGIONS : regionOf(request, calls));
     job.readsKeys = run?.isReadOnly === true && !run.hasScript && request.keys.length > 0;
     const mayMove = calls.mayExecute || thread !== undefined;
-    if (workers !== undefined && run?.isForWorker === true && mayMove) {
+    if (run?.divide !== undefined) [job.move, job.isDivisible] = [run.divide, true];
+    else if (workers !== undefined && run?.isForWorker === true && mayMove) {
       job.move = () => runInWorker(workers, this, request, run);
       job.isOversized = calls.mayExecute && run.argumentCount > largeRows;
     }

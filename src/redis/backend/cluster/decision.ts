@@ -141,8 +141,8 @@ export class Decision {
     return true;
   }
 
-  #mustLeave({ slowness }: Job): boolean {
-    return slowness !== this.#slowness;
+  #mustLeave({ slowness, isOversized }: Job): boolean {
+    return isOversized || slowness !== this.#slowness;
   }
 
   /** Judges the next undecided job after one of its runs. `wants` has only what that run and the decided jobs have asked for. */
@@ -151,6 +151,8 @@ export class Decision {
     if (outcome !== undefined) {
       const { view } = outcome;
       if (view === undefined || view.changes.isEmpty) return false;
+      // A read deletes the expired hash fields that it meets. The other reads of its run must not share the failures of that write.
+      if (job.isDivisible) return true;
       return view.changes.bytes > BATCH_BYTES || rowsOf(view) > 2 * BATCH_CHANGES;
     }
     this.#wantedRows += wants.keys.size;
@@ -161,7 +163,8 @@ export class Decision {
   }
 
   #markSlow(job: Job): void {
-    if (this.#jobs.length > 1) job.slowness ??= 'other';
+    if (job.isDivisible) job.isOversized = true;
+    else if (this.#jobs.length > 1) job.slowness ??= 'other';
   }
 
   /** Implements `View.snapshot`. The changes of other jobs would be missing from the snapshot, so the job has to run alone. */

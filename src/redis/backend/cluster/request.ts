@@ -127,6 +127,8 @@ export class Job extends BaseRequest implements CommandRequest {
   readsKeys = false;
   /** Runs the command in a worker thread, if that is possible. It resolves to STAYS if the command has had no effect there. */
   move: (() => Promise<unknown>) | undefined = undefined;
+  /** True for a run of reads. Its `move` runs the commands separately instead. */
+  isDivisible = false;
   /** True if the job has to be moved. */
   isOversized = false;
   /** The number of runs that have reached the time limit of a shared thread. */

@@ -106,9 +106,13 @@ export class Scheduler {
     const lacksPd = snapshots.isUnavailable && request.regionId === SEVERAL_REGIONS;
     if (!lacksPd && mayShare(request)) return;
     this.#start(caller, 1);
-    const work = lacksPd
-      ? snapshots.untilAvailable().then(() => giveBack([request]))
-      : this.#runAlone(request);
+    // The commands of a run of reads may not need PD when they run separately.
+    const isDivided = request instanceof Job && request.isDivisible;
+    if (isDivided) request.isOversized = true;
+    const work =
+      lacksPd && !isDivided
+        ? snapshots.untilAvailable().then(() => giveBack([request]))
+        : this.#runAlone(request);
     work.catch((error: unknown) => {
       if (error instanceof PdUnavailable) giveBack([request]);
       else request.reject(error);

@@ -5,6 +5,7 @@
 import { NokvError } from '../../../base/errors.js';
 import type { Prng } from '../../../base/prng.js';
 import { RedisError } from '../../../redis/protocol/reply.js';
+import { RUN_READS_MIN } from '../../../redis/session/read-run.js';
 import type { Call, RespReply } from '../../../transfer/redis-import/redis-connection.js';
 import { pick } from '../../pick.js';
 import { Ledger, type Operation } from './ledger.js';
@@ -68,9 +69,11 @@ export class Appenders implements Workload {
       const home = pick(random, ...KEYS);
       for (let left = 1 + random.below(4); left > 0; left--) {
         const key = random.chance(3, 4) ? home : pick(random, ...KEYS);
-        const [operation, calls] = this.#draw(random, name, key, `channel${gateway}`);
-        connection.send(calls);
-        sent.push([operation, calls]);
+        const drawn = random.chance(1, 10)
+          ? this.#drawRun(random, name, random.chance(1, 3) ? [key] : KEYS)
+          : [this.#draw(random, name, key, `channel${gateway}`)];
+        connection.send(drawn.flatMap(([, calls]) => calls));
+        sent.push(...drawn);
         if (random.chance(1, 2)) await site.sleep(random.below(3));
       }
       for (const [operation, calls] of sent) {
@@ -81,10 +84,19 @@ export class Appenders implements Workload {
     }
   }
 
+  /** Returns enough reads for the gateway to submit them as one run. */
+  #drawRun(random: Prng, client: string, keys: readonly string[]): [Operation, Call[]][] {
+    return Array.from({ length: RUN_READS_MIN }, () => this.#read(client, pick(random, ...keys)));
+  }
+
+  #read(client: string, key: string): [Operation, Call[]] {
+    return [this.#ledger.begin(client, [key], 'read'), [['STRLEN', key]]];
+  }
+
   #draw(random: Prng, client: string, key: string, channel: string): [Operation, Call[]] {
     const other = pick(random, ...KEYS.filter((one) => one !== key));
     const kind = pick(random, 'read', 'read', 'append', 'append', 'append', 'exec', 'eval', 'fail');
-    if (kind === 'read') return [this.#ledger.begin(client, [key], 'read'), [['STRLEN', key]]];
+    if (kind === 'read') return this.#read(client, key);
     const keys = kind === 'exec' || kind === 'eval' ? [key, other] : [key];
     const operation = this.#ledger.begin(client, keys, kind === 'eval' ? 'publish' : 'write');
     const { token = '' } = operation;

@@ -1,0 +1,131 @@
+/** The consecutive reads of a pipeline, which a gateway submits to a cluster as one closure. */
+import { expect, it, onTestFinished, vi } from 'vitest';
+import { SILENT_LOG } from '../../../../src/base/env.js';
+import { createNodeEnv } from '../../../../src/env/node-env.js';
+import { ClusterBackend } from '../../../../src/redis/backend/cluster/cluster-backend.js';
+import { ClusterReader } from '../../../../src/redis/backend/cluster/cluster-reader.js';
+import { LARGE_WRITE_ROWS } from '../../../../src/redis/backend/cluster/command-limits.js';
+import { RUN_READS_MAX, RUN_READS_MIN } from '../../../../src/redis/session/read-run.js';
+import { inlineWorkers } from '../../../../src/sim/nodes/gateway.js';
+import { Peers } from '../../push/peers.js';
+import { OneNodeCluster } from './cluster-fixture.js';
+
+const env = createNodeEnv({ log: SILENT_LOG });
+const cluster = OneNodeCluster.forTests(undefined, ['m']);
+
+/** These keys alternate between the two regions. */
+const KEYS = Array.from({ length: RUN_READS_MIN }, (_, i) => `${'az'[i % 2]}${i}`);
+const each = (make: (key: string) => string): string[] => KEYS.map(make);
+const GETS = each((key) => `GET ${key}`);
+
+/** Starts a gateway in which each of KEYS has its own name as its value. `update` counts the closures from then on. */
+async function start() {
+  await (await cluster.serve()).close();
+  const { cluster: reached } = await cluster.reach();
+  const backend = new ClusterBackend(env, reached, { workers: inlineWorkers(env, reached) });
+  const peers = new Peers(env, backend, () => env.clock.sleep(1));
+  const client = await peers.after(...each((key) => `SET ${key} ${key}`));
+  const update = vi.spyOn(backend, 'update');
+  return { peers, client, update, calls: reached.calls };
+}
+
+it('answers each read of a run as if it had run alone, in one region and across regions', async () => {
+  const { client, update } = await start();
+  await client.ask('HSET ah f 1', 'HSET zh f 2', 'SET an 1 EX 100', 'SET zn 2 EX 100');
+  for (const [first, second] of ['aa', 'az']) {
+    const reads = [
+      ...[`GET ${first}0`, `GET ${second}h`, `HGET ${first}h f`, `GET ${second}-missing`],
+      ...[`EXISTS ${first}n ${second}n`, `TYPE ${second}h`, `HGET ${second}n f`, `TTL ${first}0`],
+    ];
+    const separate: string[] = [];
+    for (const read of reads) separate.push(await client.ask(read));
+    await client.ask('CONFIG RESETSTAT');
+    update.mockClear();
+    expect(await client.ask(...reads)).toBe(separate.join(', '));
+    expect(update).toHaveBeenCalledTimes(1);
+    const info = await client.ask('INFO stats commandstats');
+    expect(info).toMatch(/cmdstat_get:calls=3,.*failed_calls=1/);
+    expect(info).toMatch(/keyspace_misses:1\b/);
+  }
+});
+
+it('keeps runs in order with the other commands of their pipeline', async () => {
+  const { client, update } = await start();
+  const others = KEYS.slice(1).join(', ');
+  const nothing = each(() => 'nil').join(', ');
+  expect(await client.ask(...GETS, 'SET a0 new', ...GETS, 'SELECT 1', ...GETS)).toBe(
+    `a0, ${others}, OK, new, ${others}, OK, ${nothing}`,
+  );
+  expect(update).toHaveBeenCalledTimes(4);
+  update.mockClear();
+  await client.ask(...Array.from({ length: RUN_READS_MAX + 2 }, () => 'GET a0'));
+  expect(update).toHaveBeenCalledTimes(3);
+  expect(await client.ask('MULTI', ...GETS, 'EXEC')).toMatch(/QUEUED, \[nil( nil)+\]$/);
+});
+
+it('fetches the element rows of all its reads together', async () => {
+  const { client, calls, update } = await start();
+  const long = 'v'.repeat(1000);
+  await client.ask(...each((key) => `HSET ${key}h f ${long}`));
+  update.mockClear();
+  const run = vi.spyOn(calls, 'run');
+  await client.ask('HSTRLEN a0h f', 'HSTRLEN z1h f', 'HSTRLEN a2h f', 'HSTRLEN z3h f');
+  const fetches = run.mock.calls.length;
+  const lengths = await client.ask(...each((key) => `HSTRLEN ${key}h f`));
+  expect(lengths).toBe(each(() => '1000').join(', '));
+  expect(run.mock.calls.length).toBe(2 * fetches);
+});
+
+it('divides a run while PD is down, and keeps its database and its place', async () => {
+  const { client } = await start();
+  await cluster.stopPd();
+  onTestFinished(() => cluster.startPd());
+  const replies = await client.ask(...GETS, 'SET z7 new', 'GET z7', 'SELECT 1', 'GET z7');
+  expect(replies).toBe(`${KEYS.join(', ')}, OK, new, OK, nil`);
+});
+
+it('divides a run whose rows exceed the memory of a batch', async () => {
+  const { client, update } = await start();
+  const long = 'v'.repeat(1_500_000);
+  for (const key of KEYS) await client.ask(`SET ${key} ${long}`);
+  const share = vi.spyOn(ClusterReader.prototype, 'batchBytes', 'get').mockReturnValue(1000);
+  onTestFinished(() => share.mockRestore());
+  update.mockClear();
+  const reads = each((key) => `STRLEN ${key}`);
+  expect(await client.ask(...reads)).toBe(each(() => `${long.length}`).join(', '));
+  expect(update).toHaveBeenCalledTimes(1 + KEYS.length);
+});
+
+it('divides a run that has to delete expired fields, and sends each of its events once', async () => {
+  const { peers, client, update } = await start();
+  await client.ask(
+    'CONFIG SET notify-keyspace-events Em',
+    'HSET ah f 1 g 2',
+    'HPEXPIRE ah 1 FIELDS 1 f',
+  );
+  const subscriber = await peers.after('PSUBSCRIBE *');
+  await env.clock.sleep(5);
+  update.mockClear();
+  expect(await client.ask('GET missing', ...GETS, 'HGET ah f')).toBe(
+    `nil, ${KEYS.join(', ')}, nil`,
+  );
+  expect(update.mock.calls.length).toBeGreaterThan(KEYS.length);
+  await client.ask('PUBLISH end 1');
+  expect(await subscriber.read(2)).toBe(
+    '[pmessage * __keyevent@0__:keymiss missing], [pmessage * end 1]',
+  );
+});
+
+it('drops the messages of a discarded run of a script that then moves to a worker', async () => {
+  const { peers, client } = await start();
+  const subscriber = await peers.after('SUBSCRIBE news');
+  // The gateway guesses that the later keys are absent, so one of its runs publishes. The real run is too large for its thread.
+  const script = `for i = 0, 6, 2 do
+    if not (redis.call('GET', 'a' .. i) and redis.call('GET', 'z' .. i + 1)) then return redis.call('PUBLISH', 'news', 'wrong') end
+  end
+  for i = 1, ${LARGE_WRITE_ROWS} do redis.call('GET', 'a0') end
+  return 'done'`;
+  expect(await client.ask(`EVAL ${script.replaceAll(' ', '\t')} 0`)).toBe('done');
+  await client.ask('PUBLISH news end');
+  expect(await subscriber.read()).toBe('[message news end]');
+});
