@@ -250,8 +250,11 @@ export function proposeSplit(regions: Regions, leader: Peer, call: SplitCall): R
     adminProposer.proposeRangeChange({ split, closed: adminProposer.lastVersion + 1 });
   };
   // The only region of a cluster has assigned its own versions so far. After the split, both regions use timestamps from PD.
-  if (assignsOwnTimestamps(region))
+  if (assignsOwnTimestamps(region)) {
     void adminProposer.afterPdCatchesUp(regions.timestamps, propose);
-  else propose();
-  return undefined;
+    return undefined;
+  }
+  propose();
+  // The Raft core drops a proposal while the leadership is being transferred. The caller then has to send the split again.
+  return adminProposer.isChangingRange ? undefined : NOT_LEADER;
 }
