@@ -5,7 +5,7 @@
  *
  * Each kind of value has a database of 10,000 rows in tables. A round reads --pages pages with each loop, and the time includes all
  * threads. The figures are medians of alternating rounds, and each ratio is taken within one round. Five earlier rounds warm the caches
- * and the compiler.
+ * and the compiler. The least ratio is what the language itself costs: it adds to `for` the time of `for await` over rows that are ready.
  */
 import { randomBytes } from 'node:crypto';
 import { join } from 'node:path';
@@ -50,7 +50,23 @@ const LOOPS = {
     for await (const { value } of scan) if (value !== undefined) count++;
     return count;
   },
+  /** A function of its own, so that V8 does not compile `awaited` for two kinds of iterators. */
+  async bare(rows) {
+    let count = 0;
+    for await (const { value } of rows) if (value !== undefined) count++;
+    return count;
+  },
 };
+
+/** Stands for a database whose pages cost nothing, apart from the promise of each row. */
+const READY_ROWS = {
+  scan() {
+    let left = PAGE_ROWS;
+    const next = () => Promise.resolve({ value: READY_ROW, done: left-- === 0 });
+    return { [Symbol.asyncIterator]: () => ({ next }) };
+  },
+};
+const READY_ROW = { value: 0 };
 
 const keyOf = (id) => `doc:${String(id).padStart(6, '0')}`;
 
@@ -77,12 +93,14 @@ async function compare(workdir, { options, valueOf }) {
       const pair = {};
       for (const name of round % 2 === 0 ? ['plain', 'awaited'] : ['awaited', 'plain'])
         pair[name] = await measure(db, LOOPS[name]);
+      pair.bare = await measure(READY_ROWS, LOOPS.bare);
       if (round >= 0) pairs.push(pair);
     }
     return {
       for: median(pairs.map(({ plain }) => plain)),
       'for await': median(pairs.map(({ awaited }) => awaited)),
       ratio: median(pairs.map(({ plain, awaited }) => awaited / plain)),
+      'least ratio': median(pairs.map(({ plain, bare }) => (plain + bare) / plain)),
     };
   } finally {
     await db.close();

@@ -10,7 +10,8 @@ import { LARGE_FIELDS, longestWait } from './large-read.mjs';
 import { COMMANDS, commandRate, jobRate } from './loads.mjs';
 
 const DURABLE = ['--appendonly', 'yes', '--appendfsync', 'always'];
-const JOB_WARM_UP_SECONDS = 20;
+/** V8 compiles the code of the nodes on the cores that also run it, which takes this long on a small machine. */
+const WARM_UP_SECONDS = 20;
 
 /** Calls `use` with the primary of a replicated redis-server, once both replicas follow it. */
 async function withReplicatedRedis(home, use) {
@@ -49,15 +50,15 @@ async function compare(nokv, redis, options) {
   const { rounds, tests, bullmq } = options;
   const rows = {};
   const names = Object.keys(COMMANDS).filter((one) => tests?.includes(one) ?? true);
-  // V8 compiles the code of the nodes on the cores that also run it, which takes tens of seconds on a small machine.
-  for (const name of names) await commandRate(nokv, name, options);
+  const warmUp = { ...options, seconds: Math.max(options.seconds, WARM_UP_SECONDS / names.length) };
+  for (const name of names) await commandRate(nokv, name, warmUp);
   for (const name of names)
     rows[name] = await paired(rounds, nokv, redis, (target) => commandRate(target, name, options));
   const logs = Object.values(rows).map(({ ratio }) => Math.log(ratio));
   if (logs.length > 1)
     rows['geometric mean'] = { ratio: Math.exp(logs.reduce((a, b) => a + b) / logs.length) };
   if (bullmq !== undefined) {
-    await jobRate(nokv, 'warm-up', { bullmq, seconds: JOB_WARM_UP_SECONDS });
+    await jobRate(nokv, 'warm-up', { bullmq, seconds: WARM_UP_SECONDS });
     rows['BullMQ jobs'] = await paired(rounds, nokv, redis, (target, round) =>
       jobRate(target, `queue-${round}`, options),
     );
