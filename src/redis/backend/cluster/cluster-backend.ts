@@ -9,7 +9,8 @@
  *   scheduler.ts  The job waits for the earlier commands of its client, and then joins a batch.
  *   batch.ts      The batch is a managed transaction: it runs its closures at one snapshot, commits, and runs again after a conflict.
  *
- * A closure that turns out to be large or slow moves to a worker thread (../worker), where it is a batch of one.
+ * A closure that turns out to be large or slow moves to a worker thread (../worker), where it is a batch of one. A run of reads
+ * (../../session/read-run.ts) is divided into its commands instead.
  *
  * WATCH and KEYS have no closure, and run as tasks beside the batches. See docs/internals/redis.md.
  */

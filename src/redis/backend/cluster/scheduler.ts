@@ -8,7 +8,7 @@
  * - Isolation: a batch that is slow stops counting as in flight, and only its own clients wait for it. While PD is unavailable, only the
  *   clients whose next command spans regions wait for PD.
  *
- * Tasks, commands over all keys and commands that move to a worker thread run beside the batches.
+ * Tasks, commands over all keys, commands that move to a worker thread and divided runs of reads proceed beside the batches.
  */
 import { Batch } from './batch.js';
 import type { BatchHost } from './batch-host.js';
