@@ -68,7 +68,7 @@ function setter(command: string, isSeconds: boolean, isRelative: boolean): KeyCo
 
 function getter(command: string, isSeconds: boolean, isAbsolute: boolean): KeyCommand {
   return keyCommand(command, 2, READ_FAST, ONE_KEY, (keyspace, args): Reply => {
-    const value = keyspace.facts(arg(args, 1));
+    const value = keyspace.readFacts(arg(args, 1));
     if (value === undefined) return -2;
     if (value.expiresAt === NO_EXPIRY) return -1;
     const lastMs = lastMsOf(value.expiresAt);

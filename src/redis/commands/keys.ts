@@ -2,7 +2,7 @@
 import { NO_EXPIRY, type StoredValue } from '../backend.js';
 import type { KeyCommand } from '../command.js';
 import { ChunkedString } from '../keyspace/chunked-string.js';
-import { EVENT_GENERIC } from '../keyspace/events.js';
+import { EVENT_GENERIC, EVENT_KEY_MISS } from '../keyspace/events.js';
 import type { KeyFacts, Keyspace } from '../keyspace/keyspace.js';
 import type { StringValue } from '../keyspace/string-value.js';
 import { NO_SUCH_KEY, SYNTAX_ERROR } from '../protocol/error-text.js';
@@ -36,12 +36,15 @@ function del(keyspace: Keyspace, args: readonly Buffer[]): Reply {
 /** A key named twice counts twice. */
 function exists(keyspace: Keyspace, args: readonly Buffer[]): Reply {
   let found = 0;
-  for (let i = 1; i < args.length; i++) if (keyspace.has(arg(args, i))) found++;
+  for (let i = 1; i < args.length; i++) {
+    if (keyspace.has(arg(args, i))) found++;
+    else keyspace.notify(EVENT_KEY_MISS, 'keymiss', arg(args, i));
+  }
   return found;
 }
 
 function type(keyspace: Keyspace, args: readonly Buffer[]): Reply {
-  return new SimpleString(keyspace.facts(arg(args, 1))?.type ?? 'none');
+  return new SimpleString(keyspace.readFacts(arg(args, 1))?.type ?? 'none');
 }
 
 /** Renames a key. Returns false if the destination exists and may not be replaced, or is the same key. */

@@ -152,6 +152,13 @@ export class Keyspace implements CollectionHost {
     return { type: typeOfValue(value.bytes), expiresAt: value.expiresAt };
   }
 
+  /** Like `facts`, for a command that reads nothing else of the key. It sends the event `keymiss`, as the read of a value does. */
+  readFacts(key: Uint8Array): KeyFacts | undefined {
+    const facts = this.facts(key);
+    if (facts === undefined) this.notify(EVENT_KEY_MISS, 'keymiss', key);
+    return facts;
+  }
+
   /** Deletes a key and returns true if it existed. The cost does not depend on the size of a collection. */
   delete(key: Uint8Array): boolean {
     const row = this.#rowOf(key);

@@ -4,6 +4,7 @@
  * can affect the command. Otherwise the command stays in the reader, and takes the normal path.
  */
 import { type Backend, type CommitSignal, UNSETTLED } from '../backend.js';
+import { EVENT_KEY_MISS } from '../keyspace/events.js';
 import type { WaitQueues } from '../blocking/wait-queues.js';
 import type { Client, Entry, Server } from './client.js';
 import { OK, type RedisError, type Reply } from '../protocol/reply.js';
@@ -54,7 +55,8 @@ export class QuickPath {
    */
   run(reader: RespReader, client: Client, replies: Replies): Entry | undefined {
     if (reader.findGet()) {
-      const isReady = replies.queue.length === 0 && this.#isPlain(client);
+      const sendsMisses = (this.#host.broker.eventClasses & EVENT_KEY_MISS) !== 0;
+      const isReady = replies.queue.length === 0 && !sendsMisses && this.#isPlain(client);
       return isReady && this.#runGets(reader, client) ? this.#get : undefined;
     }
     if (!reader.findSet() || !this.#isPlain(client) || this.#areWritesObserved()) return undefined;

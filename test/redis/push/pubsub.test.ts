@@ -134,3 +134,22 @@ describe('MONITOR', () => {
     expect(monitor.socket.isClosed).toBe(true);
   });
 });
+
+it('sends keymiss for the reads that only check a key, and not for the checks of writes', async () => {
+  const { peers, client } = await embedded();
+  await client.ask('CONFIG SET notify-keyspace-events Em', 'SET there 1');
+  const listener = await peers.after('SUBSCRIBE __keyevent@0__:keymiss');
+  await client.ask(
+    'DEL no',
+    'EXPIRE no 1',
+    'PERSIST no',
+    'SETNX new 1',
+    'TTL there',
+    'EXISTS there',
+  );
+  await client.ask('TTL a', 'PTTL b', 'EXISTS c', 'TYPE d', 'EXPIRETIME e', 'TOUCH f', 'GET g');
+  listener.send('PING');
+  const keys: string[] = [];
+  for (let reply; (reply = await listener.read()) !== '[pong ]';) keys.push(reply.slice(-2, -1));
+  expect(keys.join('')).toBe('abcdefg');
+});
