@@ -289,6 +289,12 @@ export interface Backend {
   /** Returns the stamp of a key after the earlier closures of `caller`. `updateUnchanged` expects it under the map key `watchName(key)`. */
   stamp(key: Uint8Array, caller?: object): Stamp | Promise<Stamp>;
 
+  /**
+   * Only a cluster has this. Returns the indexes at which a sequence of commands must be cut before they share a closure, so that no
+   * command depends on PD or on another region than it would alone.
+   */
+  cutsOf?(commands: readonly { readonly keys: readonly Uint8Array[] }[]): readonly number[];
+
   /** The channel to other gateways. Present only if several gateways can serve the same keys. */
   readonly relay?: Relay;
 

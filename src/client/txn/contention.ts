@@ -45,7 +45,7 @@ export class Contention {
   isLarge = false;
   /** If set, the next write skips its optimistic attempt, which counts as a conflict that took this many milliseconds. */
   expectedLossMs: number | undefined = undefined;
-  /** An unused timestamp from PD, or 0. It saves the next write a request for its startTs, for which the rivals would wait too. */
+  /** An unused timestamp from PD, or 0. The next write takes it as its startTs, instead of waiting for PD during its turn. */
   spareTs = 0;
   /** The duration of the last attempt that has failed, or the estimate for one that was skipped. */
   attemptMs = 0;

@@ -200,7 +200,7 @@ export class RemoteClosures implements RemoteOrigin {
   }
 }
 
-/** The separate commands release their own effects. */
+/** Wraps `divide` so that it discards the effects of the closure first. The separate commands release their own. */
 function dividing<T>(divide: () => Promise<T>, observer: RunObserver): () => Promise<T> {
   return () => {
     observer.listen(false);

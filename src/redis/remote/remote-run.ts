@@ -42,7 +42,7 @@ export interface RemoteRun<T> {
    * must then not be sent any more. The closure may still run in the gateway, where it takes nothing.
    */
   readonly isWithdrawn?: (() => boolean) | undefined;
-  /** Only a run of reads has this function (session/read-run.ts). It runs the commands separately, in place of the closure. */
+  /** Only a read group has this function (session/read-groups.ts). It runs the commands separately, in place of the closure. */
   readonly divide?: (() => Promise<T>) | undefined;
   /**
    * Called before each attempt, when all earlier closures of the client have finished or are part of the same attempt. Returns undefined

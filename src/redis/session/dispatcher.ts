@@ -22,7 +22,7 @@ import { ownArguments } from '../protocol/own-arguments.js';
 import { Postponed } from '../postponed.js';
 import { monitorLine } from '../push/monitors.js';
 import { blockingProgram, commandProgram } from '../remote/programs.js';
-import { ReadRuns } from './read-run.js';
+import { ReadGroups } from './read-groups.js';
 import { refusalOf } from './refusal.js';
 import type { Replies } from './replies.js';
 import { kept, QUEUED, RedisError, type Reply } from '../protocol/reply.js';
@@ -47,7 +47,7 @@ export class Dispatcher {
   readonly #client: DispatchedClient;
   readonly #server: SessionHost;
   readonly #replies: Replies;
-  readonly #reads: ReadRuns;
+  readonly #reads: ReadGroups;
   /** The inputs of #work, and its output if the command blocks. */
   #command: DataCommand | undefined = undefined;
   #args: readonly Buffer[] = NO_ARGUMENTS;
@@ -62,7 +62,7 @@ export class Dispatcher {
     this.#client = client;
     this.#server = client.server;
     this.#replies = replies;
-    this.#reads = new ReadRuns(client, client.server, replies);
+    this.#reads = new ReadGroups(client, client.server, replies);
     // The function is allocated once per client instead of once per command.
     this.#work = (keyspace) => {
       const command = this.#command as DataCommand;
@@ -74,8 +74,8 @@ export class Dispatcher {
 
   execute(args: Buffer[]): void {
     const entry = this.#server.table.find(args[0] as Buffer);
-    const mayJoinRun = entry !== undefined && this.#reads.accepts(entry, args);
-    if (!mayJoinRun) this.#reads.submit();
+    const mayJoinGroup = entry !== undefined && this.#reads.accepts(entry, args);
+    if (!mayJoinGroup) this.#reads.submit();
     if (entry === undefined) {
       this.#refuseUnknown(args);
       return;
@@ -102,7 +102,7 @@ export class Dispatcher {
     }
     if (this.#client.transaction.isOpen && !entry.isAboutTransaction) this.#enqueue(entry, args);
     else if (command.kind === 'session') this.#runSession(entry, command, args);
-    else if (mayJoinRun) this.#joinRun(entry, args);
+    else if (mayJoinGroup) this.#joinGroup(entry, args);
     else this.#runData(entry, command, args);
   }
 
@@ -176,7 +176,7 @@ export class Dispatcher {
 
   // Commands on data.
 
-  #joinRun(entry: Entry, args: readonly Buffer[]): void {
+  #joinGroup(entry: Entry, args: readonly Buffer[]): void {
     this.#reads.add(entry, args);
     this.#server.onExecuted(this.#client, entry, args);
   }

@@ -9,8 +9,8 @@
  *   scheduler.ts  The job waits for the earlier commands of its client, and then joins a batch.
  *   batch.ts      The batch is a managed transaction: it runs its closures at one snapshot, commits, and runs again after a conflict.
  *
- * A closure that turns out to be large or slow moves to a worker thread (../worker), where it is a batch of one. A run of reads
- * (../../session/read-run.ts) is divided into its commands instead.
+ * A closure that turns out to be large or slow moves to a worker thread (../worker), where it is a batch of one. A read group
+ * (../../session/read-groups.ts) is divided into its commands instead.
  *
  * WATCH and KEYS have no closure, and run as tasks beside the batches. See docs/internals/redis.md.
  */
@@ -156,6 +156,10 @@ export class ClusterBackend implements Backend {
       watched: watched.size === 0 ? undefined : watched,
     };
     return this.#submit(request, keys === ALL_KEYS, caller, run) as Promise<T | typeof CHANGED>;
+  }
+
+  cutsOf(commands: readonly Pick<CommandRequest, 'keys'>[]): number[] {
+    return this.#lanes.cutsOf(commands);
   }
 
   /** Commands without a `caller` are ordered as if they came from one client. */

@@ -151,7 +151,7 @@ export class Decision {
     if (outcome !== undefined) {
       const { view } = outcome;
       if (view === undefined || view.changes.isEmpty) return false;
-      // A read deletes the expired hash fields that it meets. The other reads of its run must not share the failures of that write.
+      // A read deletes the expired hash fields that it meets. The other reads of its group must not share the failures of that write.
       if (job.isDivisible) return true;
       return view.changes.bytes > BATCH_BYTES || rowsOf(view) > 2 * BATCH_CHANGES;
     }

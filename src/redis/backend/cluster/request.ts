@@ -125,9 +125,9 @@ export class Job extends BaseRequest implements CommandRequest {
   isAlone = false;
   /** True if the closure only reads, and so is certain to need its declared keys. A write may be blind. */
   readsKeys = false;
-  /** Runs the command in a worker thread, if that is possible. It resolves to STAYS if the command has had no effect there. */
+  /** Runs the job outside a batch: in a worker thread, or divided. It resolves to STAYS if the job has had no effect there. */
   move: (() => Promise<unknown>) | undefined = undefined;
-  /** True for a run of reads. Its `move` runs the commands separately instead. */
+  /** True for a read group. Its `move` runs the commands separately, which it also does if it has to write or lacks PD. */
   isDivisible = false;
   /** True if the job has to be moved. */
   isOversized = false;

@@ -8,7 +8,7 @@
  * - Isolation: a batch that is slow stops counting as in flight, and only its own clients wait for it. While PD is unavailable, only the
  *   clients whose next command spans regions wait for PD.
  *
- * Tasks, commands over all keys, commands that move to a worker thread and divided runs of reads proceed beside the batches.
+ * Tasks, commands over all keys, commands that move to a worker thread and divided read groups proceed beside the batches.
  */
 import { Batch } from './batch.js';
 import type { BatchHost } from './batch-host.js';
@@ -106,7 +106,7 @@ export class Scheduler {
     const lacksPd = snapshots.isUnavailable && request.regionId === SEVERAL_REGIONS;
     if (!lacksPd && mayShare(request)) return;
     this.#start(caller, 1);
-    // The commands of a run of reads may not need PD when they run separately.
+    // The commands of a read group may not need PD when they run separately.
     const isDivided = request instanceof Job && request.isDivisible;
     if (isDivided) request.isOversized = true;
     const work =

@@ -122,6 +122,18 @@ export class Lanes {
     for (const call of calls.values()) this.#send(call);
   }
 
+  /** Implements `Backend.cutsOf`. Commands that change their region too often take the general path together anyway. */
+  cutsOf(commands: readonly Pick<RemoteCommand, 'keys'>[]): number[] {
+    const cuts: number[] = [];
+    let last: number | undefined;
+    for (const [i, { keys }] of commands.entries()) {
+      const regionId = regionOf({ keys, watched: undefined }, this.#host.calls);
+      if (regionId !== (last ?? regionId) && cuts.push(i) > CHANGES_MAX) return [];
+      last = regionId;
+    }
+    return cuts;
+  }
+
   /** Returns how many of a lane's next commands go the same way. SEVERAL_REGIONS stands for the general path. */
   #leadingRun({ waiting }: Lane): { readonly regionId: number; readonly count: number } {
     const targetOf = ({ remote }: Step): number =>

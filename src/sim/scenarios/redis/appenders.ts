@@ -5,7 +5,7 @@
 import { NokvError } from '../../../base/errors.js';
 import type { Prng } from '../../../base/prng.js';
 import { RedisError } from '../../../redis/protocol/reply.js';
-import { RUN_READS_MIN } from '../../../redis/session/read-run.js';
+import { GROUP_READS_MIN } from '../../../redis/session/read-groups.js';
 import type { Call, RespReply } from '../../../transfer/redis-import/redis-connection.js';
 import { pick } from '../../pick.js';
 import { Ledger, type Operation } from './ledger.js';
@@ -70,7 +70,7 @@ export class Appenders implements Workload {
       for (let left = 1 + random.below(4); left > 0; left--) {
         const key = random.chance(3, 4) ? home : pick(random, ...KEYS);
         const drawn = random.chance(1, 10)
-          ? this.#drawRun(random, name, random.chance(1, 3) ? [key] : KEYS)
+          ? this.#drawGroup(random, name, random.chance(1, 3) ? [key] : KEYS)
           : [this.#draw(random, name, key, `channel${gateway}`)];
         connection.send(drawn.flatMap(([, calls]) => calls));
         sent.push(...drawn);
@@ -84,9 +84,9 @@ export class Appenders implements Workload {
     }
   }
 
-  /** Returns enough reads for the gateway to submit them as one run. */
-  #drawRun(random: Prng, client: string, keys: readonly string[]): [Operation, Call[]][] {
-    return Array.from({ length: RUN_READS_MIN }, () => this.#read(client, pick(random, ...keys)));
+  /** Returns enough reads for the gateway to submit them as one group. */
+  #drawGroup(random: Prng, client: string, keys: readonly string[]): [Operation, Call[]][] {
+    return Array.from({ length: GROUP_READS_MIN }, () => this.#read(client, pick(random, ...keys)));
   }
 
   #read(client: string, key: string): [Operation, Call[]] {

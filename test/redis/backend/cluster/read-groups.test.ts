@@ -5,8 +5,9 @@ import { createNodeEnv } from '../../../../src/env/node-env.js';
 import { ClusterBackend } from '../../../../src/redis/backend/cluster/cluster-backend.js';
 import { ClusterReader } from '../../../../src/redis/backend/cluster/cluster-reader.js';
 import { LARGE_WRITE_ROWS } from '../../../../src/redis/backend/cluster/command-limits.js';
-import { RUN_READS_MAX, RUN_READS_MIN } from '../../../../src/redis/session/read-run.js';
+import { GROUP_READS_MAX, GROUP_READS_MIN } from '../../../../src/redis/session/read-groups.js';
 import { inlineWorkers } from '../../../../src/sim/nodes/gateway.js';
+import { text } from '../../../utf8.js';
 import { Peers } from '../../push/peers.js';
 import { OneNodeCluster } from './cluster-fixture.js';
 
@@ -14,7 +15,7 @@ const env = createNodeEnv({ log: SILENT_LOG });
 const cluster = OneNodeCluster.forTests(undefined, ['m']);
 
 /** These keys alternate between the two regions. */
-const KEYS = Array.from({ length: RUN_READS_MIN }, (_, i) => `${'az'[i % 2]}${i}`);
+const KEYS = Array.from({ length: GROUP_READS_MIN }, (_, i) => `${'az'[i % 2]}${i}`);
 const each = (make: (key: string) => string): string[] => KEYS.map(make);
 const GETS = each((key) => `GET ${key}`);
 
@@ -29,7 +30,7 @@ async function start() {
   return { peers, client, update, calls: reached.calls };
 }
 
-it('answers each read of a run as if it had run alone, in one region and across regions', async () => {
+it('answers each read of a group as if it had run alone, in one region and across regions', async () => {
   const { client, update } = await start();
   await client.ask('HSET ah f 1', 'HSET zh f 2', 'SET an 1 EX 100', 'SET zn 2 EX 100');
   for (const [first, second] of ['aa', 'az']) {
@@ -49,7 +50,7 @@ it('answers each read of a run as if it had run alone, in one region and across 
   }
 });
 
-it('keeps runs in order with the other commands of their pipeline', async () => {
+it('keeps groups in order with the other commands of their pipeline', async () => {
   const { client, update } = await start();
   const others = KEYS.slice(1).join(', ');
   const nothing = each(() => 'nil').join(', ');
@@ -58,9 +59,28 @@ it('keeps runs in order with the other commands of their pipeline', async () => 
   );
   expect(update).toHaveBeenCalledTimes(4);
   update.mockClear();
-  await client.ask(...Array.from({ length: RUN_READS_MAX + 2 }, () => 'GET a0'));
+  await client.ask(...Array.from({ length: GROUP_READS_MAX + 2 }, () => 'GET a0'));
   expect(update).toHaveBeenCalledTimes(3);
   expect(await client.ask('MULTI', ...GETS, 'EXEC')).toMatch(/QUEUED, \[nil( nil)+\]$/);
+});
+
+it('answers the reads of one region while those of the next region in the pipeline wait', async () => {
+  const { client, calls, update } = await start();
+  let open = (): void => undefined;
+  const opened = new Promise<void>((resolve) => (open = resolve));
+  const run = calls.run.bind(calls);
+  vi.spyOn(calls, 'run').mockImplementation(async (name, call, ...rest) => {
+    if (call.kind === 'execute' && text(call.key) === 'z1') await opened;
+    return run(name, call, ...rest);
+  });
+  const snapshot = vi.spyOn(calls, 'snapshot');
+  client.send(...each(() => 'GET a0'), 'GET z1', 'GET a2');
+  expect(await client.read(KEYS.length)).toBe(each(() => 'a0').join(', '));
+  expect(client.take()).toBeUndefined();
+  open();
+  expect(await client.read(2)).toBe('z1, a2');
+  expect(update).toHaveBeenCalledTimes(3);
+  expect(snapshot).not.toHaveBeenCalled();
 });
 
 it('fetches the element rows of all its reads together', async () => {
@@ -76,7 +96,7 @@ it('fetches the element rows of all its reads together', async () => {
   expect(run.mock.calls.length).toBe(2 * fetches);
 });
 
-it('divides a run while PD is down, and keeps its database and its place', async () => {
+it('divides a group while PD is down, and keeps its database and its place', async () => {
   const { client } = await start();
   await cluster.stopPd();
   onTestFinished(() => cluster.startPd());
@@ -84,7 +104,7 @@ it('divides a run while PD is down, and keeps its database and its place', async
   expect(replies).toBe(`${KEYS.join(', ')}, OK, new, OK, nil`);
 });
 
-it('divides a run whose rows exceed the memory of a batch', async () => {
+it('divides a group whose rows exceed the memory of a batch', async () => {
   const { client, update } = await start();
   const long = 'v'.repeat(1_500_000);
   for (const key of KEYS) await client.ask(`SET ${key} ${long}`);
@@ -96,7 +116,7 @@ it('divides a run whose rows exceed the memory of a batch', async () => {
   expect(update).toHaveBeenCalledTimes(1 + KEYS.length);
 });
 
-it('divides a run that has to delete expired fields, and sends each of its events once', async () => {
+it('divides a group that has to delete expired fields, and sends each of its events once', async () => {
   const { peers, client, update } = await start();
   await client.ask(
     'CONFIG SET notify-keyspace-events Em',
