@@ -213,7 +213,8 @@ export function parentOfJoin(regions: Regions, { from }: JoinCall): RegionDepend
 export function proposeSplit(regions: Regions, leader: Peer, call: SplitCall): Reply | undefined {
   const { region } = leader;
   const { adminProposer } = leader.requests;
-  if (adminProposer === undefined) return NOT_LEADER;
+  // The Raft core drops all proposals while the leadership is being transferred. After this refusal, the caller sends the split again.
+  if (adminProposer === undefined || leader.node.status().leadTransferee !== 0) return NOT_LEADER;
   const { key, regionId } = call;
   const peers = new Map(call.peers.map(({ storeId, peerId }) => [storeId, peerId]));
   // Without an uninitialized replica that waits for it, the new region would never start, and its range would be lost.
@@ -250,11 +251,8 @@ export function proposeSplit(regions: Regions, leader: Peer, call: SplitCall): R
     adminProposer.proposeRangeChange({ split, closed: adminProposer.lastVersion + 1 });
   };
   // The only region of a cluster has assigned its own versions so far. After the split, both regions use timestamps from PD.
-  if (assignsOwnTimestamps(region)) {
+  if (assignsOwnTimestamps(region))
     void adminProposer.afterPdCatchesUp(regions.timestamps, propose);
-    return undefined;
-  }
-  propose();
-  // The Raft core drops a proposal while the leadership is being transferred. The caller then has to send the split again.
-  return adminProposer.isChangingRange ? undefined : NOT_LEADER;
+  else propose();
+  return undefined;
 }
