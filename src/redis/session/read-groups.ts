@@ -2,11 +2,11 @@
  * Submits the consecutive reads of a pipeline to a cluster as one closure, which is called a read group. For a short read, a separate
  * closure costs more than the read itself. A leader gets the group as a transaction.
  *
- * A group must succeed wherever its commands would, so two rules apply:
+ * The commands of a group wait for a lock together, and fail together. Two rules keep them from failing where they would succeed alone:
  *
  * - Commands that would reach different leaders one after another do not share a group (`Backend.cutsOf`).
- * - The backend divides a group that is large, has to write, or needs PD during an outage. Its commands then run separately, and the
- *   client's later commands wait for them as they would for the group.
+ * - The backend divides a group that is large, has to write, needs PD during an outage, or cannot run at its leader. Its commands then
+ *   run separately, and the client's later commands wait for them as they would for the group.
  */
 import { MIB } from '../../base/limits.js';
 import type { ClosureScope, Work } from '../closure-runner.js';

@@ -171,8 +171,11 @@ export class ClusterBackend implements Backend {
   ): Promise<unknown> {
     const remote =
       run?.isForLeader === true ? { keys: request.keys, watched: request.watched, run } : undefined;
-    const runGeneral = (completion: Completion): void =>
-      this.#scheduler.submit(caller, this.#jobOf(request, isOnAll, run), completion);
+    const runGeneral = (completion: Completion, shouldDivide: boolean): void => {
+      const job = this.#jobOf(request, isOnAll, run);
+      job.isOversized ||= shouldDivide && job.isDivisible;
+      this.#scheduler.submit(caller, job, completion);
+    };
     return this.#lanes.submit(caller, runGeneral, remote);
   }
 

@@ -11,8 +11,8 @@ export interface RemoteCommand extends Omit<CommandRequest, 'closure'> {
 export interface Step extends Completion {
   /** Undefined if the command has to take the general path. */
   remote: RemoteCommand | undefined;
-  /** Starts the command on the general path. */
-  readonly runGeneral: (completion: Completion) => void;
+  /** Starts the command on the general path. With `shouldDivide`, the commands of a read group run separately instead. */
+  readonly runGeneral: (completion: Completion, shouldDivide: boolean) => void;
 }
 
 export class Lane {

@@ -13,7 +13,7 @@ import { RunningCalls } from '../../../client/routing/cluster-calls.js';
 import { RetryPause } from '../../../client/routing/retry-pause.js';
 import type { RemoteRequest } from '../../remote/remote-run.js';
 import { rowKeyIn } from '../cluster/cluster-reader.js';
-import { regionOf, SEVERAL_REGIONS } from '../cluster/request.js';
+import { type Completion, regionOf, SEVERAL_REGIONS } from '../cluster/request.js';
 import { STOP_ABANDONED, STOP_NO_SCRIPT, STOP_RESERVED } from './call-format.js';
 import { Lane, type RemoteCommand, type Step } from './lane.js';
 import {
@@ -67,13 +67,14 @@ export class Lanes {
     });
   }
 
-  #runGeneral(lane: Lane, { runGeneral, resolve, reject }: Step): void {
+  #runGeneral(lane: Lane, { runGeneral, resolve, reject }: Step, shouldDivide = false): void {
     lane.general++;
     this.#running.count++;
-    runGeneral({
+    const completion: Completion = {
       resolve: (value) => this.#endGeneral(lane, resolve, value),
       reject: (error) => this.#endGeneral(lane, reject, error),
-    });
+    };
+    runGeneral(completion, shouldDivide);
   }
 
   #endGeneral(lane: Lane, settle: (outcome: unknown) => void, outcome: unknown): void {
@@ -122,7 +123,7 @@ export class Lanes {
     for (const call of calls.values()) this.#send(call);
   }
 
-  /** Implements `Backend.cutsOf`. Commands that change their region too often take the general path together anyway. */
+  /** Implements `Backend.cutsOf`. It returns no cuts for more than CHANGES_MAX changes, which lead to the general path anyway. */
   cutsOf(commands: readonly Pick<RemoteCommand, 'keys'>[]): number[] {
     const cuts: number[] = [];
     let last: number | undefined;
@@ -140,7 +141,10 @@ export class Lanes {
       remote === undefined ? SEVERAL_REGIONS : regionOf(remote, this.#host.calls);
     const regionId = targetOf(waiting[0] as Step);
     let [count, changes, last] = [1, 0, regionId];
-    for (let i = 1; i < Math.min(waiting.length, CALL_COMMANDS_FULL); i++) {
+    let commands = 0;
+    for (let i = 1; i < waiting.length; i++) {
+      commands += commandsIn(waiting[i - 1] as Step);
+      if (commands >= CALL_COMMANDS_FULL) break;
       const target = targetOf(waiting[i] as Step);
       if (target !== last && ++changes > CHANGES_MAX)
         return { regionId: SEVERAL_REGIONS, count: Infinity };
@@ -150,14 +154,17 @@ export class Lanes {
     return { regionId, count };
   }
 
-  #sendToGeneral(lane: Lane, count: number): void {
+  #sendToGeneral(lane: Lane, count: number, shouldDivide = false): void {
     [lane.pause, lane.lockedBy] = [undefined, undefined];
-    for (const step of lane.waiting.splice(0, count)) this.#runGeneral(lane, step);
+    for (const step of lane.waiting.splice(0, count)) this.#runGeneral(lane, step, shouldDivide);
   }
 
-  /** The second time in a row, the later commands probably need the general path too, and would each cost a round trip to find that out. */
+  /**
+   * The first time, only one command takes the general path, so a read group is divided. The second time in a row, the later commands
+   * probably need the general path too, and would each cost a round trip to find that out.
+   */
   #fallBack(lane: Lane): void {
-    this.#sendToGeneral(lane, lane.hasFallenBack ? Infinity : 1);
+    this.#sendToGeneral(lane, lane.hasFallenBack ? Infinity : 1, !lane.hasFallenBack);
     lane.hasFallenBack = true;
   }
 
@@ -229,6 +236,10 @@ export class Lanes {
     }
   }
 }
+
+/** A read group has about one command for each key. */
+const commandsIn = ({ remote }: Step): number =>
+  remote?.run.divide === undefined ? 1 : remote.keys.length;
 
 /** Takes up to `count` commands from a lane for a call. Returns undefined if the first one has to run in the gateway. */
 function takePart(lane: Lane, count: number): LanePart | undefined {

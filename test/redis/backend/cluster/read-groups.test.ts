@@ -1,13 +1,13 @@
 /** The consecutive reads of a pipeline, which a gateway submits to a cluster as one closure. */
 import { expect, it, onTestFinished, vi } from 'vitest';
 import { SILENT_LOG } from '../../../../src/base/env.js';
+import type { ClusterCalls } from '../../../../src/client/routing/cluster-calls.js';
 import { createNodeEnv } from '../../../../src/env/node-env.js';
 import { ClusterBackend } from '../../../../src/redis/backend/cluster/cluster-backend.js';
 import { ClusterReader } from '../../../../src/redis/backend/cluster/cluster-reader.js';
 import { LARGE_WRITE_ROWS } from '../../../../src/redis/backend/cluster/command-limits.js';
 import { GROUP_READS_MAX, GROUP_READS_MIN } from '../../../../src/redis/session/read-groups.js';
 import { inlineWorkers } from '../../../../src/sim/nodes/gateway.js';
-import { text } from '../../../utf8.js';
 import { Peers } from '../../push/peers.js';
 import { OneNodeCluster } from './cluster-fixture.js';
 
@@ -64,22 +64,49 @@ it('keeps groups in order with the other commands of their pipeline', async () =
   expect(await client.ask('MULTI', ...GETS, 'EXEC')).toMatch(/QUEUED, \[nil( nil)+\]$/);
 });
 
-it('answers the reads of one region while those of the next region in the pipeline wait', async () => {
-  const { client, calls, update } = await start();
+/** Holds back the gateway's calls that need the second region, until the returned function is called. */
+function stallSecondRegion(calls: ClusterCalls): () => void {
   let open = (): void => undefined;
   const opened = new Promise<void>((resolve) => (open = resolve));
   const run = calls.run.bind(calls);
   vi.spyOn(calls, 'run').mockImplementation(async (name, call, ...rest) => {
-    if (call.kind === 'execute' && text(call.key) === 'z1') await opened;
+    const keys = call.kind === 'execute' ? [call.key] : call.kind === 'get' ? call.keys : [];
+    if (keys.some((key) => calls.regionOf(key) !== calls.regionOf(Buffer.from('a')))) await opened;
     return run(name, call, ...rest);
   });
+  return open;
+}
+
+const repeated = (count: number, word: string): string[] => new Array<string>(count).fill(word);
+
+it('answers the reads of one region while those of the next region in the pipeline wait', async () => {
+  const { client, calls, update } = await start();
+  const open = stallSecondRegion(calls);
   const snapshot = vi.spyOn(calls, 'snapshot');
-  client.send(...each(() => 'GET a0'), 'GET z1', 'GET a2');
-  expect(await client.read(KEYS.length)).toBe(each(() => 'a0').join(', '));
+  client.send(...repeated(8, 'GET a0'), 'GET z1', 'GET a2');
+  expect(await client.read(8)).toBe(repeated(8, 'a0').join(', '));
   expect(client.take()).toBeUndefined();
   open();
   expect(await client.read(2)).toBe('z1, a2');
   expect(update).toHaveBeenCalledTimes(3);
+  expect(snapshot).not.toHaveBeenCalled();
+});
+
+it('answers the reads before one whose element rows lie in a region that does not respond', async () => {
+  const { client, calls } = await start();
+  await client.ask(`HSET zh f ${'v'.repeat(1000)}`, 'RENAME zh ah');
+  const open = stallSecondRegion(calls);
+  client.send(...repeated(8, 'GET a0'), 'HSTRLEN ah f');
+  expect(await client.read(8)).toBe(repeated(8, 'a0').join(', '));
+  open();
+  expect(await client.read()).toBe('1000');
+});
+
+it('sends a long pipeline to the leaders if it rarely changes its region', async () => {
+  const { client, calls } = await start();
+  const snapshot = vi.spyOn(calls, 'snapshot');
+  const keys = ['a0', 'z1', 'a2', 'z3'].flatMap((key) => repeated(750, key));
+  expect(await client.ask(...keys.map((key) => `GET ${key}`))).toBe(keys.join(', '));
   expect(snapshot).not.toHaveBeenCalled();
 });
 
