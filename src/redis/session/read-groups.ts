@@ -85,9 +85,9 @@ export class ReadGroups {
     }
     // The client may have changed its database or its user by the time that the group is divided.
     const scope = { db: client.db, protocol: client.protocol, guard: client.guard };
+    // The group keeps the client's place, so its commands need another caller. A client has only one divided group at a time.
     const divide = async (): Promise<Reply[]> => {
-      const caller = {};
-      await Promise.all(reads.map((read) => this.#runAlone(read, scope, caller)));
+      await Promise.all(reads.map((read) => this.#runAlone(read, scope, this)));
       return [];
     };
     const run = (keyspace: Keyspace): Reply[] => runAll(keyspace, reads);

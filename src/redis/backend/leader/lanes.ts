@@ -123,7 +123,7 @@ export class Lanes {
     for (const call of calls.values()) this.#send(call);
   }
 
-  /** Implements `Backend.cutsOf`. It returns no cuts for more than CHANGES_MAX changes, which lead to the general path anyway. */
+  /** Implements `Backend.cutsOf`. Commands that change their region more than CHANGES_MAX times take the general path, and get no cuts. */
   cutsOf(commands: readonly Pick<RemoteCommand, 'keys'>[]): number[] {
     const cuts: number[] = [];
     let last: number | undefined;
@@ -160,12 +160,13 @@ export class Lanes {
   }
 
   /**
-   * The first time, only one command takes the general path, so a read group is divided. The second time in a row, the later commands
-   * probably need the general path too, and would each cost a round trip to find that out.
+   * Takes the next step of a lane away from the leader. A read group is divided, so that only the reads that need the general path take it.
+   * If it is the second single command in a row, the later ones probably need that path too, and would each cost a round trip to find out.
    */
   #fallBack(lane: Lane): void {
-    this.#sendToGeneral(lane, lane.hasFallenBack ? Infinity : 1, !lane.hasFallenBack);
-    lane.hasFallenBack = true;
+    const isSingle = !isGroup(lane.waiting[0] as Step);
+    this.#sendToGeneral(lane, isSingle && lane.hasFallenBack ? Infinity : 1, !isSingle);
+    lane.hasFallenBack = isSingle;
   }
 
   #send(call: LeaderCall): void {
@@ -237,9 +238,10 @@ export class Lanes {
   }
 }
 
-/** A read group has about one command for each key. */
-const commandsIn = ({ remote }: Step): number =>
-  remote?.run.divide === undefined ? 1 : remote.keys.length;
+const isGroup = ({ remote }: Step): boolean => remote?.run.divide !== undefined;
+
+/** Returns the number of commands in a step. For a read group, the number of its keys is the estimate. */
+const commandsIn = (step: Step): number => (isGroup(step) ? (step.remote?.keys.length ?? 1) : 1);
 
 /** Takes up to `count` commands from a lane for a call. Returns undefined if the first one has to run in the gateway. */
 function takePart(lane: Lane, count: number): LanePart | undefined {

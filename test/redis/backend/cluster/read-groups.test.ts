@@ -95,8 +95,11 @@ it('answers the reads of one region while those of the next region in the pipeli
 it('answers the reads before one whose element rows lie in a region that does not respond', async () => {
   const { client, calls } = await start();
   await client.ask(`HSET zh f ${'v'.repeat(1000)}`, 'RENAME zh ah');
+  const pipeline = [...repeated(8, 'GET a0'), 'HSTRLEN ah f'];
+  // The first pipeline must not make the gateway give up on the leader for the second.
+  await client.ask(...pipeline);
   const open = stallSecondRegion(calls);
-  client.send(...repeated(8, 'GET a0'), 'HSTRLEN ah f');
+  client.send(...pipeline);
   expect(await client.read(8)).toBe(repeated(8, 'a0').join(', '));
   open();
   expect(await client.read()).toBe('1000');
