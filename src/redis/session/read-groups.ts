@@ -73,7 +73,10 @@ export class ReadGroups {
     this.#reads = [];
     const cuts = reads.length < GROUP_READS_MIN ? undefined : this.#server.backend.cutsOf?.(reads);
     let start = 0;
-    for (const cut of cuts ?? []) this.#submitPart(reads.slice(start, (start = cut)));
+    for (const cut of cuts ?? []) {
+      this.#submitPart(reads.slice(start, cut));
+      start = cut;
+    }
     this.#submitPart(start === 0 ? reads : reads.slice(start));
   }
 
