@@ -82,7 +82,7 @@ export const PLANTED_BUGS: readonly PlantedBug[] = [
   },
   {
     name: 'commit records are forgotten',
-    seed: 4,
+    seed: 9,
     faults: ['pd', 'kill'],
     plant: () => switchOff(/^the mark of a rollback/),
   },
@@ -99,7 +99,7 @@ export const PLANTED_BUGS: readonly PlantedBug[] = [
   },
   {
     name: 'a merge source serves again while the target can still commit the merge',
-    seed: 79,
+    seed: 83,
     faults: ['pd', 'cut'],
     plant: giveUpAlone,
   },
@@ -115,7 +115,7 @@ export const PLANTED_BUGS: readonly PlantedBug[] = [
   },
   {
     name: 'an entry is applied before the local log is synced',
-    seed: 43,
+    seed: 51,
     faults: ['power', 'slow'],
     plant: () =>
       all(
@@ -139,7 +139,7 @@ export const PLANTED_BUGS: readonly PlantedBug[] = [
   },
   {
     name: 'a read skips ReadIndex',
-    seed: 47,
+    seed: 62,
     faults: ['freeze'],
     plant: () => plantInCore('a read is answered without asking a quorum'),
   },
@@ -185,6 +185,7 @@ export const PLANTED_BUGS: readonly PlantedBug[] = [
   },
   {
     name: 'a transaction does not validate its reads',
+    seed: 2,
     faults: ['cut'],
     plant: () => patch(RegionReader.prototype, 'isUnchanged', () => () => true),
   },
@@ -196,7 +197,7 @@ export const PLANTED_BUGS: readonly PlantedBug[] = [
   },
   {
     name: 'a retried write is applied twice',
-    seed: 2,
+    seed: 3,
     faults: ['reset', 'kill', 'cut'],
     plant: () =>
       all(
@@ -207,7 +208,7 @@ export const PLANTED_BUGS: readonly PlantedBug[] = [
   {
     name: "a waiter is answered with another entry's result",
     faults: ['cut', 'freeze'],
-    seed: 153,
+    seed: 186,
     plant: () =>
       patch(
         Proposals.prototype,
