@@ -290,8 +290,8 @@ export interface Backend {
   stamp(key: Uint8Array, caller?: object): Stamp | Promise<Stamp>;
 
   /**
-   * Only a cluster has this. Returns the indexes at which a sequence of commands must be cut before they share a closure. The parts
-   * then reach the leaders of their regions one after another, as the single commands would.
+   * Returns the indexes at which a sequence of commands must be cut before they share a closure. The parts then reach the leaders of
+   * their regions one after another, as the single commands would. Only the cluster backend has this method.
    */
   cutsOf?(commands: readonly { readonly keys: readonly Uint8Array[] }[]): readonly number[];
 

@@ -31,7 +31,7 @@ const BROADCAST_INTERVAL_MS = 500;
 const STATUS_TIMEOUT_MS = 5_000;
 /** After a request without a region has failed, such requests prefer no leader for this long. A leader without PD steps down sooner. */
 const LEADER_PAUSE_MS = 10_000;
-/** Requests without a region go to the store in this process for this long after it has last answered as a leader. */
+/** After the store in this process has responded as a leader, it receives the requests without a region for this long. */
 const LOCAL_LEADER_MS = 1_000;
 
 /** Tells whether a request for a region that waits on this connection should be sent to another node. */

@@ -88,7 +88,7 @@ export class ReadGroups {
     }
     // The client may have changed its database or its user by the time that the group is divided.
     const scope = { db: client.db, protocol: client.protocol, guard: client.guard };
-    // The group keeps the client's place, so its commands need another caller. A client has only one divided group at a time.
+    // The client's queue waits for the group, so the separate commands need a queue of their own. This object is its caller.
     const divide = async (): Promise<Reply[]> => {
       await Promise.all(reads.map((read) => this.#runAlone(read, scope, this)));
       return [];

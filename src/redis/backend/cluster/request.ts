@@ -127,7 +127,7 @@ export class Job extends BaseRequest implements CommandRequest {
   readsKeys = false;
   /** Runs the job outside a batch: in a worker thread, or divided. It resolves to STAYS if the job has had no effect there. */
   move: (() => Promise<unknown>) | undefined = undefined;
-  /** True for a read group. Its `move` runs the commands separately, which it also does if it has to write or lacks PD. */
+  /** True for a read group, whose `move` runs its commands separately. session/read-groups.ts lists when the backend calls it. */
   isDivisible = false;
   /** True if the job has to be moved. */
   isOversized = false;

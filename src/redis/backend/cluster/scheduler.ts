@@ -106,7 +106,7 @@ export class Scheduler {
     const lacksPd = snapshots.isUnavailable && request.regionId === SEVERAL_REGIONS;
     if (!lacksPd && mayShare(request)) return;
     this.#start(caller, 1);
-    // The commands of a read group may not need PD when they run separately.
+    // A read group gets here if it is oversized or PD is down. It does not wait for PD, because its single commands may succeed without PD.
     const isDivided = request instanceof Job && request.isDivisible;
     if (isDivided) request.isOversized = true;
     const work =
