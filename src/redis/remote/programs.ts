@@ -12,7 +12,7 @@ import { runSingle } from '../large-reads/run-single.js';
 import type { Reply } from '../protocol/reply.js';
 import { runQueued } from '../session/run-queued.js';
 import { isScript } from './formats.js';
-import { ABANDONED } from './remote-run.js';
+import { ABANDONED, type Divide } from './remote-run.js';
 
 // The kinds are part of the protocol between gateways and stores.
 const COMMAND = 0;
@@ -35,7 +35,7 @@ export interface Program<T> {
   readonly isStepwise?: boolean;
   /** These two are as in RemoteRun. */
   readonly isWithdrawn?: (() => boolean) | undefined;
-  readonly divide?: () => Promise<T>;
+  readonly divide?: Divide<T>;
   /** Returns what the kind needs beside its commands. */
   details(): Reply;
   /** Converts the value of `runProgram` to the result of the closure. */

@@ -30,7 +30,7 @@ import {
 } from './formats.js';
 import { hasInnerCommands, type Program } from './programs.js';
 import { replayEffects } from './recorded-effects.js';
-import type { RemoteOrigin, RemoteRequest, RemoteRun } from './remote-run.js';
+import type { Divide, RemoteOrigin, RemoteRequest, RemoteRun } from './remote-run.js';
 
 /** A larger program runs in the gateway. Its scripts count too, and each argument counts ARGUMENT_BYTES more. */
 const PROGRAM_BYTES_MAX = MIB;
@@ -201,10 +201,10 @@ export class RemoteClosures implements RemoteOrigin {
 }
 
 /** Wraps `divide` so that it discards the effects of the closure first. The separate commands release their own. */
-function dividing<T>(divide: () => Promise<T>, observer: RunObserver): () => Promise<T> {
-  return () => {
+function dividing<T>(divide: Divide<T>, observer: RunObserver): Divide<T> {
+  return (caller) => {
     observer.listen(false);
-    return divide();
+    return divide(caller);
   };
 }
 

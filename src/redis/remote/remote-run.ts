@@ -26,6 +26,9 @@ export interface RemoteOrigin {
   count(statistics: Reply): void;
 }
 
+/** Submits each command of a read group as a request of `caller`, before it returns. The promise replaces the result of the closure. */
+export type Divide<T> = (caller: object) => Promise<T>;
+
 export interface RemoteRun<T> {
   readonly origin: RemoteOrigin;
   /** Where the closure may run, apart from the gateway's thread. */
@@ -42,8 +45,8 @@ export interface RemoteRun<T> {
    * must then not be sent any more. The closure may still run in the gateway, where it takes nothing.
    */
   readonly isWithdrawn?: (() => boolean) | undefined;
-  /** Only a read group has this function (session/read-groups.ts). It runs the commands separately, in place of the closure. */
-  readonly divide?: (() => Promise<T>) | undefined;
+  /** Only a read group has this function (session/read-groups.ts). */
+  readonly divide?: Divide<T> | undefined;
   /**
    * Called before each attempt, when all earlier closures of the client have finished or are part of the same attempt. Returns undefined
    * if the closure has to run in the gateway, for example because it exceeds `bytesMax`. The default is the limit of a leader.

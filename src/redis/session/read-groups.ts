@@ -88,9 +88,8 @@ export class ReadGroups {
     }
     // The client may have changed its database or its user by the time that the group is divided.
     const scope = { db: client.db, protocol: client.protocol, guard: client.guard };
-    // The client's queue waits for the group, so the separate commands need a queue of their own. This object is its caller.
-    const divide = async (): Promise<Reply[]> => {
-      await Promise.all(reads.map((read) => this.#runAlone(read, scope, this)));
+    const divide = async (caller: object): Promise<Reply[]> => {
+      await Promise.all(reads.map((read) => this.#runAlone(read, scope, caller)));
       return [];
     };
     const run = (keyspace: Keyspace): Reply[] => runAll(keyspace, reads);

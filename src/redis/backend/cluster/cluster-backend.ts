@@ -171,11 +171,8 @@ export class ClusterBackend implements Backend {
   ): Promise<unknown> {
     const remote =
       run?.isForLeader === true ? { keys: request.keys, watched: request.watched, run } : undefined;
-    const runGeneral = (completion: Completion, shouldDivide: boolean): void => {
-      const job = this.#jobOf(request, isOnAll, run);
-      job.isOversized ||= shouldDivide && job.isDivisible;
-      this.#scheduler.submit(caller, job, completion);
-    };
+    const runGeneral = (completion: Completion): void =>
+      this.#scheduler.submit(caller, this.#jobOf(request, isOnAll, run), completion);
     return this.#lanes.submit(caller, runGeneral, remote);
   }
 
@@ -186,7 +183,9 @@ export class ClusterBackend implements Backend {
     const job = new Job(request, isOnAll ? SEVERAL_REGIONS : regionOf(request, calls));
     job.readsKeys = run?.isReadOnly === true && !run.hasScript && request.keys.length > 0;
     const mayMove = calls.mayExecute || thread !== undefined;
-    if (run?.divide !== undefined) [job.move, job.isDivisible] = [run.divide, true];
+    const divide = run?.divide;
+    // The client's later requests wait for this job, so the commands of a divided group need a caller of their own.
+    if (divide !== undefined) [job.move, job.isDivisible] = [() => divide({}), true];
     else if (workers !== undefined && run?.isForWorker === true && mayMove) {
       job.move = () => runInWorker(workers, this, request, run);
       job.isOversized = calls.mayExecute && run.argumentCount > largeRows;

@@ -11,11 +11,12 @@ export interface RemoteCommand extends Omit<CommandRequest, 'closure'> {
 export interface Step extends Completion {
   /** Undefined if the command has to take the general path. */
   remote: RemoteCommand | undefined;
-  /** Starts the command on the general path. With `shouldDivide`, the commands of a read group run separately instead. */
-  readonly runGeneral: (completion: Completion, shouldDivide: boolean) => void;
+  /** Starts the command on the general path. */
+  readonly runGeneral: (completion: Completion) => void;
 }
 
 export class Lane {
+  readonly client: object;
   /** The commands that have not started. */
   waiting: Step[] = [];
   /** The number of unanswered commands on the general path. */
@@ -32,6 +33,10 @@ export class Lane {
   pause: RetryPause | undefined = undefined;
   /** The startTs of the transaction whose lock has stopped the next command, or undefined. */
   lockedBy: number | undefined = undefined;
+
+  constructor(client: object) {
+    this.client = client;
+  }
 
   /** True if the next command may start. */
   get isReady(): boolean {

@@ -53,7 +53,7 @@ export class Lanes {
   /** Runs a command after the earlier ones of `client`. Without `remote`, it takes the general path, which `runGeneral` starts. */
   submit(client: object, runGeneral: Step['runGeneral'], remote?: RemoteCommand): Promise<unknown> {
     let lane = this.#lanes.get(client);
-    if (lane === undefined) this.#lanes.set(client, (lane = new Lane()));
+    if (lane === undefined) this.#lanes.set(client, (lane = new Lane(client)));
     const isRemote = remote !== undefined && remote.keys.length > 0 && this.#host.calls.mayExecute;
     const own = lane;
     return new Promise<unknown>((resolve, reject) => {
@@ -67,14 +67,14 @@ export class Lanes {
     });
   }
 
-  #runGeneral(lane: Lane, { runGeneral, resolve, reject }: Step, shouldDivide = false): void {
+  #runGeneral(lane: Lane, { runGeneral, resolve, reject }: Step): void {
     lane.general++;
     this.#running.count++;
     const completion: Completion = {
       resolve: (value) => this.#endGeneral(lane, resolve, value),
       reject: (error) => this.#endGeneral(lane, reject, error),
     };
-    runGeneral(completion, shouldDivide);
+    runGeneral(completion);
   }
 
   #endGeneral(lane: Lane, settle: (outcome: unknown) => void, outcome: unknown): void {
@@ -154,19 +154,29 @@ export class Lanes {
     return { regionId, count };
   }
 
-  #sendToGeneral(lane: Lane, count: number, shouldDivide = false): void {
+  #sendToGeneral(lane: Lane, count: number): void {
     [lane.pause, lane.lockedBy] = [undefined, undefined];
-    for (const step of lane.waiting.splice(0, count)) this.#runGeneral(lane, step, shouldDivide);
+    for (const step of lane.waiting.splice(0, count)) this.#runGeneral(lane, step);
   }
 
   /**
-   * Takes the next step of a lane away from the leader. A read group is divided, so that only the reads that need the general path take it.
-   * If it is the second single command in a row, the later ones probably need that path too, and would each cost a round trip to find out.
+   * Handles a lane whose next step cannot run at the leader. A single command takes the general path. If it is the second in a row, the
+   * later steps take that path too, because they would probably each cost a round trip to find out that they need it.
+   *
+   * A read group is replaced by its commands, which then behave as if they had never been grouped.
    */
   #fallBack(lane: Lane): void {
-    const isSingle = !isGroup(lane.waiting[0] as Step);
-    this.#sendToGeneral(lane, isSingle && lane.hasFallenBack ? Infinity : 1, !isSingle);
-    lane.hasFallenBack = isSingle;
+    const { remote, resolve, reject } = lane.waiting[0] as Step;
+    const divide = remote?.run.divide;
+    if (divide === undefined) {
+      this.#sendToGeneral(lane, lane.hasFallenBack ? Infinity : 1);
+      lane.hasFallenBack = true;
+      return;
+    }
+    const later = lane.waiting.slice(1);
+    [lane.waiting, lane.pause, lane.lockedBy] = [[], undefined, undefined];
+    divide(lane.client).then(resolve, reject);
+    lane.waiting = lane.waiting.concat(later);
   }
 
   #send(call: LeaderCall): void {
@@ -238,10 +248,9 @@ export class Lanes {
   }
 }
 
-const isGroup = ({ remote }: Step): boolean => remote?.run.divide !== undefined;
-
 /** Returns the number of commands in a step. For a read group, the number of its keys is the estimate. */
-const commandsIn = (step: Step): number => (isGroup(step) ? (step.remote?.keys.length ?? 1) : 1);
+const commandsIn = ({ remote }: Step): number =>
+  remote?.run.divide === undefined ? 1 : remote.keys.length;
 
 /** Takes up to `count` commands from a lane for a call. Returns undefined if the first one has to run in the gateway. */
 function takePart(lane: Lane, count: number): LanePart | undefined {

@@ -64,16 +64,21 @@ it('keeps groups in order with the other commands of their pipeline', async () =
   expect(await client.ask('MULTI', ...GETS, 'EXEC')).toMatch(/QUEUED, \[nil( nil)+\]$/);
 });
 
+/** Makes each of the gateway's calls that needs the second region await `fault` first. */
+function disturbSecondRegion(calls: ClusterCalls, fault: () => Promise<void>): void {
+  const run = calls.run.bind(calls);
+  vi.spyOn(calls, 'run').mockImplementation(async (name, call, ...rest) => {
+    const keys = call.kind === 'execute' ? [call.key] : call.kind === 'get' ? call.keys : [];
+    if (keys.some((key) => calls.regionOf(key) !== calls.regionOf(Buffer.from('a')))) await fault();
+    return run(name, call, ...rest);
+  });
+}
+
 /** Holds back the gateway's calls that need the second region, until the returned function is called. */
 function stallSecondRegion(calls: ClusterCalls): () => void {
   let open = (): void => undefined;
   const opened = new Promise<void>((resolve) => (open = resolve));
-  const run = calls.run.bind(calls);
-  vi.spyOn(calls, 'run').mockImplementation(async (name, call, ...rest) => {
-    const keys = call.kind === 'execute' ? [call.key] : call.kind === 'get' ? call.keys : [];
-    if (keys.some((key) => calls.regionOf(key) !== calls.regionOf(Buffer.from('a')))) await opened;
-    return run(name, call, ...rest);
-  });
+  disturbSecondRegion(calls, () => opened);
   return open;
 }
 
@@ -103,6 +108,28 @@ it('answers the reads before one whose element rows lie in a region that does no
   expect(await client.read(8)).toBe(repeated(8, 'a0').join(', '));
   open();
   expect(await client.read()).toBe('1000');
+});
+
+it('answers the reads after one that fails, also if an earlier group has ended with such a read', async () => {
+  const { client, calls } = await start();
+  await client.ask(`HSET zh f ${'v'.repeat(1000)}`, 'RENAME zh ah');
+  await client.ask(...repeated(8, 'GET a0'), 'HSTRLEN ah f');
+  await client.ask('GET a0');
+  disturbSecondRegion(calls, () => Promise.reject(new Error('the region is down')));
+  const replies = await client.ask('HSTRLEN ah f', ...repeated(8, 'GET a0'));
+  expect(replies).toMatch(/^ERR [^,]*(, a0){8}$/);
+});
+
+it('stops sending the groups of a pipeline to a leader that can run none of their reads', async () => {
+  const { client, calls } = await start();
+  await client.ask(`HSET zh f ${'v'.repeat(1000)}`, 'RENAME zh ah');
+  await client.ask('GET a0');
+  const run = vi.spyOn(calls, 'run');
+  const count = 10 * GROUP_READS_MAX;
+  const lengths = await client.ask(...repeated(count, 'HSTRLEN ah f'));
+  expect(lengths).toBe(repeated(count, '1000').join(', '));
+  // The leader returns the first group, and then its first two reads.
+  expect(run.mock.calls.filter(([, { kind }]) => kind === 'execute')).toHaveLength(3);
 });
 
 it('sends a long pipeline to the leaders if it rarely changes its region', async () => {
