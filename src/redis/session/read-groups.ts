@@ -6,7 +6,7 @@
  *
  * - Commands that would reach different leaders one after another do not share a group (`Backend.cutsOf`).
  * - The backend divides a group that is large, has to write, needs PD during an outage, or cannot run at its leader. Its commands then
- *   run separately, and the client's later commands wait for them as they would for the group.
+ *   run separately, and keep their place before the client's later commands.
  */
 import { MIB } from '../../base/limits.js';
 import type { ClosureScope, Work } from '../closure-runner.js';

@@ -177,6 +177,7 @@ export class Lanes {
     [lane.waiting, lane.pause, lane.lockedBy] = [[], undefined, undefined];
     divide(lane.client).then(resolve, reject);
     lane.waiting = lane.waiting.concat(later);
+    this.#schedule(lane);
   }
 
   #send(call: LeaderCall): void {
