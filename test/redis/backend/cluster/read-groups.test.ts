@@ -147,10 +147,11 @@ it('fetches the element rows of all its reads together', async () => {
   update.mockClear();
   const run = vi.spyOn(calls, 'run');
   await client.ask('HSTRLEN a0h f', 'HSTRLEN z1h f', 'HSTRLEN a2h f', 'HSTRLEN z3h f');
-  const fetches = run.mock.calls.length;
   const lengths = await client.ask(...each((key) => `HSTRLEN ${key}h f`));
   expect(lengths).toBe(each(() => '1000').join(', '));
-  expect(run.mock.calls.length).toBe(2 * fetches);
+  // The gateway's background tasks scan at any time, so only the point reads count.
+  const gets = run.mock.calls.flatMap(([, call]) => (call.kind === 'get' ? call.keys.length : []));
+  expect(gets).toEqual([4, 4, 8, 8]);
 });
 
 it('divides a group while PD is down, and keeps its database and its place', async () => {
