@@ -66,7 +66,8 @@ export function loadDeduplicationTable(
 ): DeduplicationTable {
   const nowMs = clock.monotonicMs();
   const skipped = Math.max(0, log.dataBytes - LOG_BYTES_MAX);
-  const first = Math.max(log.firstIndex(), log.indexWithin(skipped) + 1);
+  // `indexWithin(0)` would skip the empty entry with which a leader starts its term, and a complete log would look incomplete.
+  const first = skipped === 0 ? log.firstIndex() : log.indexWithin(skipped) + 1;
   for (let index = first; index <= applied; index++) {
     const [entry] = log.entries(index, index + 1, Infinity) as [Entry];
     if (entry.data.length === 0 || entry.type !== ENTRY_NORMAL) continue;

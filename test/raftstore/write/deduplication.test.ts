@@ -80,6 +80,19 @@ describe('a write that is sent again', () => {
     expect(await two.read('x')).toBe('second');
   });
 
+  it('is decided from a complete log after a restart: it gets its first result, or is executed if it never arrived', async () => {
+    await using two = await new TwoRegions(1).start();
+    const applied = await writeAndOverwrite(two);
+    const lost = { ...two.group.name(two.group.clock.monotonicMs()), isRepeated: true };
+    await two.group.pass(1000);
+    for (const storeId of IDS) two.group.kill(storeId);
+    await two.group.startAll(false);
+    expect((await send(two, applied, 2)).outcome).toBe('done');
+    expect(await two.read('x')).toBe('second');
+    expect((await send(two, lost, 2)).outcome).toBe('done');
+    expect(await two.read('x')).toBe('first');
+  });
+
   it('is not applied again after a merge, nor after a restart that loses the log of the merged region', async () => {
     await using two = await new TwoRegions(2).start();
     const id = await writeAndOverwrite(two);
