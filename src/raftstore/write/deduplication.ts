@@ -66,7 +66,7 @@ export function loadDeduplicationTable(
 ): DeduplicationTable {
   const nowMs = clock.monotonicMs();
   const skipped = Math.max(0, log.dataBytes - LOG_BYTES_MAX);
-  // `indexWithin(0)` would skip the empty entry with which a leader starts its term, and a complete log would look incomplete.
+  // A log that fits is read from its first entry. `indexWithin(0)` would skip a leader's empty entry, so the log would look truncated.
   const first = skipped === 0 ? log.firstIndex() : log.indexWithin(skipped) + 1;
   for (let index = first; index <= applied; index++) {
     const [entry] = log.entries(index, index + 1, Infinity) as [Entry];

@@ -55,6 +55,12 @@ describe('a write that is sent again', () => {
     return { ...id, isRepeated: true };
   }
 
+  async function restartAll({ group }: TwoRegions): Promise<void> {
+    await group.pass(1000);
+    for (const storeId of IDS) group.kill(storeId);
+    await group.startAll(false);
+  }
+
   it('is refused without doubt if it is a first attempt that only looks old', async () => {
     await using two = await new TwoRegions(1).start();
     const id = await writeAndOverwrite(two);
@@ -80,18 +86,39 @@ describe('a write that is sent again', () => {
     expect(await two.read('x')).toBe('second');
   });
 
-  it('is decided from a complete log after a restart: it gets its first result, or is executed if it never arrived', async () => {
+  it('gets its first result after a restart with a complete log, or is executed if its first attempt never arrived', async () => {
     await using two = await new TwoRegions(1).start();
     const applied = await writeAndOverwrite(two);
     const lost = { ...two.group.name(two.group.clock.monotonicMs()), isRepeated: true };
-    await two.group.pass(1000);
-    for (const storeId of IDS) two.group.kill(storeId);
-    await two.group.startAll(false);
+    await restartAll(two);
     expect((await send(two, applied, 2)).outcome).toBe('done');
     expect(await two.read('x')).toBe('second');
     expect((await send(two, lost, 2)).outcome).toBe('done');
     expect(await two.read('x')).toBe('first');
   });
+
+  it.each(['a restart with a truncated log', 'a Raft snapshot'])(
+    'has an unknown outcome, and is not applied again, after %s',
+    async (cause) => {
+      const limits = { keptBytes: 2000, keptBytesMax: 4000 };
+      await using two = await new TwoRegions(1, { limits }).start();
+      await two.lead(2, 1);
+      await two.write('y', 'before');
+      if (cause === 'a Raft snapshot') two.group.kill(3);
+      const id = await writeAndOverwrite(two);
+      for (let i = 0; i < 40; i++) await two.write('y', 'v'.repeat(500));
+      await two.group.pass(5000);
+      if (cause === 'a Raft snapshot') {
+        await two.group.start(3);
+        await two.group.until(() => (two.peerOn(3, 2)?.region.origin ?? 0) > 1);
+        await two.lead(2, 3);
+      } else {
+        await restartAll(two);
+      }
+      expect((await send(two, id, 2)).outcome).toBe('unknown');
+      expect(await two.read('x')).toBe('second');
+    },
+  );
 
   it('is not applied again after a merge, nor after a restart that loses the log of the merged region', async () => {
     await using two = await new TwoRegions(2).start();
@@ -101,9 +128,7 @@ describe('a write that is sent again', () => {
     await two.group.until(() => two.isOne);
     two.regionOf = () => 1;
     expect((await send(two, id, 1)).outcome).toBe('done');
-    await two.group.pass(1000);
-    for (const storeId of IDS) two.group.kill(storeId);
-    await two.group.startAll(false);
+    await restartAll(two);
     expect((await send(two, id, 1)).outcome).toBe('unknown');
     expect(await two.read('x')).toBe('second');
   });
