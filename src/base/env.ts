@@ -57,6 +57,12 @@ export interface FsFile {
    * short (a full disk): the caller continues, and meets the error.
    */
   write(source: Uint8Array, start: number, length: number, position: number): number;
+  /**
+   * Writes a prefix of `source` at `position`, off the calling thread and without caching it, for data that will not be read soon. The
+   * caller must not change `source` until the promise settles. Returns the length of the prefix, which may be 0. Later bytes may be
+   * partly written: the caller writes them with `write`, which reports any error of the disk. `sync` is still required.
+   */
+  writeUncached?(source: Uint8Array, position: number): Promise<number>;
   truncate(size: number): void;
   size(): number;
   /** Data and size durable, off the calling thread. A failure means that unsynced pages may be lost. */

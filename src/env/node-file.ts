@@ -2,8 +2,8 @@
  * An open file on the real disk: a thin wrapper around the synchronous calls of node:fs. A cached read costs about a microsecond,
  * so a successful call allocates no closure and no object here.
  *
- * One thread uses a file; only `sync` and `readAsync` run in the thread pool. The descriptor is not closed during such a call, because
- * its number could then be reused for another file.
+ * One thread uses a file; only the calls that return a promise run in the thread pool. The descriptor is not closed while the pool
+ * uses it, because its number could then be reused for another file.
  */
 import {
   closeSync,
@@ -17,6 +17,7 @@ import {
 } from 'node:fs';
 import { IoError } from '../base/errors.js';
 import type { FsFile } from '../base/env.js';
+import { writeDirect } from './direct-write.js';
 import { toIoError } from './system-error.js';
 
 /** One call moves at most this many bytes: Node passes lengths as int32, Linux stops below 2 GiB. */
@@ -97,6 +98,11 @@ export class NodeFile implements FsFile {
     } catch (error) {
       throw toIoError('write', this.path, error);
     }
+  }
+
+  writeUncached(source: Uint8Array, position: number): Promise<number> {
+    if (this.#closed) return Promise.reject(this.#closedError('write'));
+    return writeDirect(this.#descriptor, source, position);
   }
 
   truncate(size: number): void {

@@ -25,9 +25,14 @@ function poolThreads(): number | undefined {
 
 /** Reads the descriptor limit from /proc on Linux. Returns undefined on other systems. */
 export function readOpenFilesMax(): number | undefined {
+  return readSoftLimit('open files');
+}
+
+/** Returns a limit of this process, or undefined if it is unlimited or the system is not Linux. */
+export function readSoftLimit(name: 'open files' | 'address space'): number | undefined {
   try {
     const limits = readFileSync('/proc/self/limits', 'latin1');
-    const soft = /^Max open files +(\d+)/m.exec(limits)?.[1];
+    const soft = new RegExp(`^Max ${name} +(\\d+)`, 'm').exec(limits)?.[1];
     return soft === undefined ? undefined : Number(soft);
   } catch {
     return undefined;

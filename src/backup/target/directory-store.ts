@@ -54,7 +54,8 @@ export class DirectoryStore implements ObjectStore {
       for (let at = 0; at < source.bytes; at += PIECE_BYTES) {
         const piece = await source.read(at, Math.min(PIECE_BYTES, source.bytes - at));
         signal?.throwIfAborted();
-        writeWhole(file, piece, 0, piece.length, at);
+        const done = (await file.writeUncached?.(piece, at)) ?? 0;
+        writeWhole(file, piece, done, piece.length - done, at + done);
       }
       await file.sync();
     } catch (error) {

@@ -13,19 +13,19 @@
  * array is `WASM.bytes` itself (not another view of the same memory). They copy other ranges through the input and output areas.
  * A caller may read a block into the input area, but the next call with a source elsewhere overwrites it.
  */
-import { KIB, MIB } from '../limits.js';
+import { MIB } from '../limits.js';
+import { newWasmMemory, WASM_PAGE_BYTES, webAssembly } from './wasm-memory.js';
 import { WASM_MODULE_BASE64 } from './wasm-module.js';
 
-const PAGE_BYTES = 64 * KIB;
 /** The size of the input area and of the output area. Only a table block with a very large value or `blockBytes` exceeds it. */
-export const STAGING_BYTES = MIB + PAGE_BYTES;
+export const STAGING_BYTES = MIB + WASM_PAGE_BYTES;
 export const OUTPUT_START = STAGING_BYTES;
 export const TABLE_START = OUTPUT_START + STAGING_BYTES;
 /** All databases of a thread share the windows, so one allocator per thread must divide them. */
-export const WINDOWS_START = TABLE_START + PAGE_BYTES;
+export const WINDOWS_START = TABLE_START + WASM_PAGE_BYTES;
 export const WINDOWS_BYTES = 4 * MIB;
 /** The LZ4 decoder relies on a memory of less than 16 MiB. */
-const PAGES = (WINDOWS_START + WINDOWS_BYTES) / PAGE_BYTES;
+const MEMORY_BYTES = WINDOWS_START + WINDOWS_BYTES;
 
 /** The exports of the module. wasm-module.wat describes them. The hashes are signed 32-bit numbers. */
 interface WasmExports {
@@ -56,28 +56,19 @@ export interface Wasm extends WasmExports {
   readonly buffer: ArrayBuffer;
 }
 
-/** The part of the WebAssembly API that is used here. TypeScript declares this API only in its browser libraries. */
-interface WebAssemblyApi {
-  readonly Memory: new (pages: { initial: number; maximum: number }) => {
-    readonly buffer: ArrayBuffer;
-  };
-  readonly Module: new (bytes: Uint8Array) => object;
-  readonly Instance: new (module: object, imports: object) => { readonly exports: WasmExports };
-}
-
 function instantiate(): Wasm | undefined {
-  const api = (globalThis as { WebAssembly?: WebAssemblyApi }).WebAssembly;
-  if (api === undefined) return undefined;
+  const api = webAssembly();
+  const memory = newWasmMemory(MEMORY_BYTES);
+  if (api === undefined || memory === undefined) return undefined;
   try {
-    const memory = new api.Memory({ initial: PAGES, maximum: PAGES });
     const module = new api.Module(Buffer.from(WASM_MODULE_BASE64, 'base64'));
     const { exports } = new api.Instance(module, { host: { memory } });
-    const { digest, begin, stripes, finish, compress, decompress } = exports;
+    const { digest, begin, stripes, finish, compress, decompress } = exports as WasmExports;
     const { buffer } = memory;
     const [bytes, view] = [new Uint8Array(buffer), new DataView(buffer)];
     return { bytes, view, buffer, digest, begin, stripes, finish, compress, decompress };
   } catch {
-    // A WebAssembly memory reserves gigabytes of address space, which may exceed the limit of the process (ulimit -v).
+    // The runtime may be unable to compile the module.
     return undefined;
   }
 }

@@ -150,6 +150,11 @@ export class LeasedFile extends NodeFile {
     return super.write(source, start, length, position);
   }
 
+  /** Leaves all bytes to `write`, because the lease could be lost while a write waits in the thread pool. */
+  override writeUncached(): Promise<number> {
+    return Promise.resolve(0);
+  }
+
   override truncate(size: number): void {
     this.#lease.mustHold(this.path);
     super.truncate(size);
