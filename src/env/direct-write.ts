@@ -25,7 +25,7 @@ let freeBuffers: Uint8Array[] | undefined;
 
 /** Node has no aligned allocation, but a WebAssembly memory starts at a page boundary. */
 function newBuffers(): Uint8Array[] {
-  // The memory reserves 10 GiB of address space. Under a limit, a database may need that space for its next worker thread.
+  // A WebAssembly memory reserves 10 GiB of address space. Under a limit, a database may need that space for its next worker thread.
   if (readSoftLimit('address space') !== undefined) return [];
   const memory = newWasmMemory(BUFFERS * PIECE_BYTES)?.buffer;
   if (memory === undefined) return [];

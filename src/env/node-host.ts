@@ -28,7 +28,7 @@ export function readOpenFilesMax(): number | undefined {
   return readSoftLimit('open files');
 }
 
-/** Returns a limit of this process, or undefined if it is unlimited or the system is not Linux. */
+/** Returns a soft limit of this process, or undefined if it is unlimited or /proc cannot be read. */
 export function readSoftLimit(name: 'open files' | 'address space'): number | undefined {
   try {
     const limits = readFileSync('/proc/self/limits', 'latin1');
