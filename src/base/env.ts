@@ -318,6 +318,14 @@ export interface ThreadChannel {
   close(): void;
 }
 
+/** Follows a function through its awaits and callbacks, so that the code which it calls can recognize that function as its caller. */
+export interface AsyncContext {
+  /** Calls `fn`, and settles like it. Until then, `tags` includes `tag` in all work that `fn` starts. */
+  run<T>(tag: object, fn: () => T | Promise<T>): Promise<T>;
+  /** Returns the tags of the calls of `run` from which the running code descends. It may include those of settled calls. */
+  tags(): readonly object[];
+}
+
 export interface Env {
   readonly clock: Clock;
   readonly random: Random;
@@ -335,6 +343,8 @@ export interface Env {
   readonly openS3?: ((url: string, options: S3Options) => Promise<ObjectStore>) | undefined;
   /** Absent if no other thread reads the database. */
   readonly threads?: Threads | undefined;
+  /** If it is absent, a transaction whose function awaits a stalled write holds up other writes for its whole lease. */
+  readonly asyncContext?: AsyncContext | undefined;
   /** Receives RECOVERY_METRIC lines during open. Absent unless tracing was requested. */
   readonly trace?: ((line: string) => void) | undefined;
   /** Receives the lines of the Raft core. Absent unless Raft debug logging was requested. */

@@ -17,7 +17,7 @@ import {
 import { resolveBatch } from './write/resolve-batch.js';
 
 /**
- * Writes a batch whose TTLs count from `calledMs`, and resolves to the plain operations that were stored.
+ * Writes a batch, and resolves to the plain operations that were stored.
  *
  * The cause of a refusal may be a write that is not visible yet. The refusal therefore waits for the earlier writes, so that the caller
  * can read the row that it has lost to. If those writes fail, the refusal may be groundless, and the caller gets their error instead.
@@ -27,18 +27,18 @@ export async function writeResolved(
   parts: DbParts,
   call: string,
   operations: readonly BatchOperation[],
-  calledMs: number,
   durability: Durability,
   reservationAge?: number,
 ): Promise<readonly BatchOperation[]> {
   let stored = operations;
   let earlierWrites: Promise<void> | undefined;
+  const queue = parts.mustWrite(call);
   try {
-    await parts.mustWrite(call).writeBatch(operations, parts.key, durability, {
+    await queue.writeBatch(operations, parts.key, durability, {
       reservationAge,
-      resolve: (given, pending) => {
+      resolve: (given, pending, nowMs) => {
         try {
-          return (stored = resolveBatch(parts, given, pending, calledMs));
+          return (stored = resolveBatch(parts, given, pending, nowMs));
         } catch (refusal) {
           earlierWrites = pending.groups().findLast(({ entries }) => entries > 0)?.promise;
           throw refusal;
@@ -47,6 +47,7 @@ export async function writeResolved(
     });
   } catch (error) {
     await earlierWrites;
+    await queue.emptyCalls.spend();
     throw error;
   }
   return stored;
@@ -57,15 +58,8 @@ export async function writeResolved(
  * because the lock could otherwise expire while a transaction holds up the queue.
  */
 export async function writeRenewal(parts: DbParts, writes: readonly BatchInput[]): Promise<void> {
-  const nowMs = parts.env.clock.nowMs();
-  await writeResolved(
-    parts,
-    'batch',
-    checkOperations(writes, nowMs),
-    nowMs,
-    parts.options.durability,
-    0,
-  );
+  const operations = checkOperations(writes, parts.env.clock.nowMs());
+  await writeResolved(parts, 'batch', operations, parts.options.durability, 0);
 }
 
 /** Implements `Db.add`, `Db.min` and `Db.max`. */
@@ -77,10 +71,9 @@ export async function writeAtomic(
   options: AtomicOptions = {},
 ): Promise<number> {
   checkNames(options, NAMES.atomic);
-  const nowMs = parts.env.clock.nowMs();
-  const operation = atomicOperation(type, key, value, options, nowMs);
+  const operation = atomicOperation(type, key, value, options, parts.env.clock.nowMs());
   const durability = durabilityOf(options, parts.options.durability);
-  const [stored] = await writeResolved(parts, type, [operation], nowMs, durability);
+  const [stored] = await writeResolved(parts, type, [operation], durability);
   const { format } = operation.update as NumberUpdate;
   return decodeNumber((stored as BatchOperation).value, format) as number;
 }

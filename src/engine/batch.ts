@@ -30,6 +30,8 @@ export interface BatchOperation {
   readonly value: Uint8Array;
   /** Wall milliseconds or NO_EXPIRY. */
   readonly expiresAt: number;
+  /** If this is set, the write queue replaces `expiresAt`, so that the TTL starts when the batch is evaluated. */
+  readonly ttlMs?: number | undefined;
   /** Managed version, or 0 for version = seq. */
   readonly version: number;
   /** Makes a put depend on the newest row. A batch with an update needs a guard that resolves it. */
@@ -38,6 +40,11 @@ export interface BatchOperation {
   readonly readAtMs?: number | undefined;
   /** Must hold before the batch, or the batch is rejected. Like an update, it needs a guard that resolves it. */
   readonly condition?: RowCondition | undefined;
+}
+
+/** Returns the expiry time of a write that is evaluated at `nowMs`. */
+export function expiryAt(expiresAt: number, ttlMs: number | undefined, nowMs: number): number {
+  return ttlMs === undefined ? expiresAt : Math.min(nowMs + ttlMs, Number.MAX_SAFE_INTEGER);
 }
 
 export const hasUpdate = ({ update }: BatchOperation): boolean => update !== undefined;
@@ -94,11 +101,15 @@ export interface BatchGuard<Group> {
   readonly reservationAge?: number | undefined;
   /** No other write is encoded between the last call of this and the batch. @throws the error with which the batch is rejected */
   validate?(): void;
-  /** Called after `validate`. Checks the conditions, and returns the operations with their updates resolved. @throws like `validate` */
+  /**
+   * Called after `validate`. Checks the conditions, and returns the operations with their updates resolved. `nowMs` is the wall time at
+   * which the TTLs of the batch start. @throws like `validate`
+   */
   readonly resolve?:
     | ((
         operations: readonly BatchOperation[],
         pending: PendingGroups<Group>,
+        nowMs: number,
       ) => readonly BatchOperation[])
     | undefined;
   /** Called once the batch is encoded. `lastSeq` is the sequence number of its last entry. */

@@ -173,7 +173,7 @@ export class Db {
       writer: () => this.#queue,
     });
     this.#queue = new WriteQueue(
-      env.clock,
+      env,
       this.#queueHost(),
       core.valueLog,
       core.active,
@@ -294,7 +294,7 @@ export class Db {
     try {
       return this.#mustWrite('commit').writeBatch(operations, this.#writeKey, durability);
     } catch (error) {
-      return rejectedWith(error);
+      return this.#refused(error);
     }
   }
 
@@ -319,9 +319,18 @@ export class Db {
       const expiresAt = expiryOf(options, this.#env.clock.nowMs());
       const version = checkVersion(options.version) ?? 0;
       const durability = durabilityOf(options, this.options.durability);
-      return queue.write(KIND_PUT, buffer, family, bytes, expiresAt, version, durability);
+      return queue.write(
+        KIND_PUT,
+        buffer,
+        family,
+        bytes,
+        expiresAt,
+        version,
+        durability,
+        options.ttlMs,
+      );
     } catch (error) {
-      return rejectedWith(error);
+      return this.#refused(error);
     }
   }
 
@@ -355,7 +364,7 @@ export class Db {
       const durability = durabilityOf(options, this.options.durability);
       return queue.write(KIND_DELETE, buffer, family, EMPTY_BYTES, NO_EXPIRY, version, durability);
     } catch (error) {
-      return rejectedWith(error);
+      return this.#refused(error);
     }
   }
 
@@ -373,14 +382,13 @@ export class Db {
     try {
       const queue = this.#mustWrite('batch');
       checkNames(options, NAMES.write);
-      const nowMs = this.#env.clock.nowMs();
-      const checked = checkOperations(operations, nowMs);
+      const checked = checkOperations(operations, this.#env.clock.nowMs());
       const durability = durabilityOf(options, this.options.durability);
       if (checked.some(readsRow))
-        return writeResolved(this.parts, 'batch', checked, nowMs, durability).then(() => undefined);
+        return writeResolved(this.parts, 'batch', checked, durability).then(() => undefined);
       return queue.writeBatch(checked, this.#writeKey, durability);
     } catch (error) {
-      return rejectedWith(error);
+      return this.#refused(error);
     }
   }
 
@@ -711,6 +719,11 @@ export class Db {
 
   #visibleSeq(): number {
     return this.#queue === undefined ? this.#followedSeq : this.#queue.visibleSeq;
+  }
+
+  /** Returns the rejected promise of a write. A program that repeats a refused write must not starve what would end the refusal. */
+  #refused(error: unknown): Promise<never> {
+    return this.#queue?.emptyCalls.spend()?.then(() => rejectedWith(error)) ?? rejectedWith(error);
   }
 
   #mustWrite(call: string): WriteQueue {

@@ -360,7 +360,16 @@ export function atomicOperation(
   const format = (options as { [NUMBER_FORMAT]?: NumberFormat })[NUMBER_FORMAT] ?? 'text';
   const { value, update } = atomicPut(type, operand, format);
   const [family, expiresAt] = [familyOf(options), expiryOf(options, nowMs)];
-  return { kind: KIND_PUT, family, key, value, expiresAt, version: 0, update };
+  return {
+    kind: KIND_PUT,
+    family,
+    key,
+    value,
+    expiresAt,
+    ttlMs: options.ttlMs,
+    version: 0,
+    update,
+  };
 }
 
 export const isAtomic = (operation: BatchInput): operation is AtomicInput =>
@@ -378,7 +387,7 @@ export function valueBytes(value: Value): Uint8Array {
   return bytes;
 }
 
-/** Validates and converts the operations of a batch. All TTLs count from `nowMs`. @throws TypeError, RangeError for the first bad one */
+/** Validates and converts the operations of a batch. `nowMs` serves to validate the TTLs. @throws TypeError, RangeError for the first bad one */
 export function checkOperations(
   operations: readonly BatchInput[],
   nowMs: number,
@@ -408,6 +417,7 @@ function checkOperation(operation: BatchInput, nowMs: number): BatchOperation {
         key: operation.key,
         value: valueBytes(operation.value),
         expiresAt: expiryOf(operation, nowMs),
+        ttlMs: operation.ttlMs,
         version,
       };
       return keepsExpiry(operation) ? { update: KEEP_EXPIRY, ...put } : put;

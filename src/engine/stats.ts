@@ -376,6 +376,8 @@ function writeStats({ core, queue, background }: StatsInput) {
     throttle_rate_bytes_per_sec: pressure?.mode === 'slowdown' ? 1000 * SLOWDOWN_BYTES_PER_MS : 0,
     stall_count: counters?.stalls ?? 0,
     stall_ms: counters?.stallMs ?? 0,
+    reservation_stall_count: counters?.reservationStalls ?? 0,
+    reservation_stall_ms: counters?.reservationStallMs ?? 0,
     delayed_ms: counters?.delayedMs ?? 0,
     hot_key_limited: core.hotKeys.writes?.refused ?? 0,
     is_failed: queue?.isFailed ?? false,

@@ -2,6 +2,7 @@
 import { randomFillSync } from 'node:crypto';
 import { parseBoolean } from '../base/text/boolean-text.js';
 import type { Env, Log, LogLevel, Random } from '../base/env.js';
+import { NodeAsyncContext } from './node-async-context.js';
 import { NodeClock } from './node-clock.js';
 import { NodeExecutor } from './workers/node-executor.js';
 import { processFailpoints } from './node-failpoints.js';
@@ -55,6 +56,7 @@ export function createNodeEnv(options: NodeEnvOptions = {}): Env {
     hashes: NODE_HASHES,
     openS3: (url, s3) => openS3({ clock, random, log, host }, url, s3),
     threads: new NodeThreads(),
+    asyncContext: new NodeAsyncContext(),
     raftDebugLog:
       options.raftDebugLog === true ? (options.log ?? new NodeLog({ level: 'debug' })) : undefined,
     failpoints: processFailpoints(),

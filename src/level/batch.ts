@@ -20,7 +20,7 @@ export interface Operation extends WriteOptions {
   readonly value?: Data;
 }
 
-/** Converts an operation for the engine. A `ttlMs` counts from `nowMs`. @throws RangeError */
+/** Converts an operation for the engine. `nowMs` serves to validate a `ttlMs`. @throws RangeError */
 export function batchOperation(operation: Operation, nowMs: number): BatchOperation {
   const { type, key, value } = operation;
   const isPut = type === 'put';
@@ -30,6 +30,7 @@ export function batchOperation(operation: Operation, nowMs: number): BatchOperat
     key: copyOf(key),
     value: isPut ? Buffer.from(value as Data) : EMPTY_BYTES,
     expiresAt: isPut ? expiryOf(operation, nowMs) : NO_EXPIRY,
+    ttlMs: isPut ? operation.ttlMs : undefined,
     version: 0,
   };
 }

@@ -52,6 +52,11 @@ const WRITES: readonly Metric[] = [
     at('write.stall_ms', SECONDS),
   ),
   counter(
+    'write_reservation_stall_seconds',
+    'Time that writers waited for keys that an embedded transaction had reserved.',
+    at('write.reservation_stall_ms', SECONDS),
+  ),
+  counter(
     'write_delay_seconds',
     'Time that writers were slowed down.',
     at('write.delayed_ms', SECONDS),

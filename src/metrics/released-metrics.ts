@@ -29,7 +29,7 @@ const COUNTERS: readonly RegExp[] = [
 
 /** Fields that were added later. They are exported only under their names in prometheus-metrics.ts. */
 const NEWER =
-  /(^|_)(latency|disk|regions_(without_leader|missing_member)|request_failures|stores_by_state|alarms_by_kind|maxmemory|scrub|compare)$/;
+  /(^|_)(latency|disk|regions_(without_leader|missing_member)|request_failures|stores_by_state|alarms_by_kind|maxmemory|scrub|compare|reservation_stall_(count|ms))$/;
 const NEWER_TOP_LEVEL = ['process', 'tls', 'transport', 'last_backup_ms'];
 
 /** Returns the legacy metrics as Prometheus text, except for the names in `known`, which have already been written. */

@@ -159,6 +159,23 @@ describe.each([{}, { durability: 'disk' }, { valueThreshold: 1 }] as const)(
 );
 
 describe('a conditional write', () => {
+  it('sees a pending range delete from its start key up to, but not including, its end key', async () => {
+    const db = await openDb(newEnv(), '/db');
+    const keys = ['a', 'b', 'c', 'd'];
+    await Promise.all(keys.map((key) => db.put(key, 'old')));
+    const deleted = db.deleteRange('b', 'd');
+    const ends = await Promise.allSettled(
+      keys.map((key) => db.put(key, 'new', { ifAbsent: true })),
+    );
+    await deleted;
+    expect(ends.map(({ status }) => status)).toEqual([
+      'rejected',
+      'fulfilled',
+      'fulfilled',
+      'rejected',
+    ]);
+  });
+
   it('keeps its place and its expected value while it waits for room', async () => {
     const db = await openDb(newEnv(), '/db', { memtableBytes: 65_536 });
     const writes = Array.from({ length: 1000 }, (_, i) => db.put(`${i}`, new Uint8Array(900)));

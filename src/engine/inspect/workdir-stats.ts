@@ -221,6 +221,8 @@ const NO_WRITE: WorkdirStats['write'] = {
   throttle_rate_bytes_per_sec: null,
   stall_count: null,
   stall_ms: null,
+  reservation_stall_count: null,
+  reservation_stall_ms: null,
   delayed_ms: null,
   hot_key_limited: null,
   is_failed: null,

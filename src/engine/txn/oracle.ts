@@ -32,6 +32,7 @@
 import { shownValue } from '../../base/arguments.js';
 import { NokvError, rangeError, type TransactionEnd, typeError } from '../../base/errors.js';
 import type { Timer } from '../../base/env.js';
+import type { TurnBudget } from '../../base/time/turn-budget.js';
 import type { BatchGuard, BatchOperation } from '../batch.js';
 import type { KeyBuffer } from '../key.js';
 import type { Durability } from '../options.js';
@@ -39,10 +40,11 @@ import { checkNames, checkVersion } from '../requests.js';
 import type { Snapshot } from '../read/snapshot.js';
 import { resolveBatch } from '../write/resolve-batch.js';
 import type { WriteGroup, WriteTracker } from '../write/write-group.js';
+import type { WriteCounters } from '../write/write-queue-host.js';
 import type { ReservedKeys } from '../write/write-waiters.js';
 import { findConflict, findNewerVersion, findYield, wantContendedKeys } from './conflicts.js';
 import { RecentWrites } from './recent-writes.js';
-import type { Reservation } from './reservation.js';
+import type { AttemptMark, Reservation } from './reservation.js';
 import {
   type Isolation,
   Transaction,
@@ -76,6 +78,8 @@ export interface TransactionCounters {
 
 /** The part of the write queue (write-queue.ts) that commits use. */
 export interface CommitQueue {
+  readonly counters: Pick<WriteCounters, 'expiredLeases'>;
+  readonly emptyCalls: TurnBudget;
   writeBatch(
     operations: readonly BatchOperation[],
     key: KeyBuffer,
@@ -162,12 +166,12 @@ export class Oracle implements TransactionHost {
     const queue = this.#host.mustWrite('commit');
     const { reservation } = transaction;
     const isReserved = reservation?.attempt === transaction;
+    reservation?.measure(this.#mark(queue));
     const written = queue.writeBatch(transaction.operations(version), this.#host.key, durability, {
       reservationAge: isReserved ? reservation.age : undefined,
       validate: () => this.validate(transaction),
       resolve: transaction.writes.hasUpdates
-        ? (operations, pending) =>
-            resolveBatch(this.#host, operations, pending, transaction.snapshot.createdMs)
+        ? (operations, pending, nowMs) => resolveBatch(this.#host, operations, pending, nowMs)
         : undefined,
       placed: (lastSeq) => {
         transaction.placed(lastSeq);
@@ -177,6 +181,11 @@ export class Oracle implements TransactionHost {
     // The commit is now ahead of every write that the reservation has stalled, so those writes can share its group.
     if (isReserved) this.#release(reservation);
     return written;
+  }
+
+  /** See WriteQueue.emptyCalls. @throws ClosedError, ReadOnlyError */
+  get emptyCalls(): TurnBudget {
+    return this.#host.mustWrite('begin').emptyCalls;
   }
 
   /** Resolves when everything written so far is visible. @throws ClosedError, ReadOnlyError */
@@ -207,12 +216,16 @@ export class Oracle implements TransactionHost {
       const transaction = this.begin(options);
       transaction.reservation = reservation;
       const isInForce = reservation.age > 0 && this.#reserved.has(reservation);
-      reservation.begin(transaction, isInForce, this.lines.clock.monotonicMs());
+      reservation.begin(transaction, isInForce, this.#mark(this.#host.mustWrite('begin')));
       return transaction;
     } catch (error) {
       this.#release(reservation);
       throw error;
     }
+  }
+
+  #mark({ counters }: CommitQueue): AttemptMark {
+    return { nowMs: this.lines.clock.monotonicMs(), expiredLeases: counters.expiredLeases };
   }
 
   /** Ends a reservation. Does nothing if it is not in force. */
@@ -239,7 +252,7 @@ export class Oracle implements TransactionHost {
     if (ticket !== undefined) wantContendedKeys(ticket, this.#recent, snapshot.seq, transaction);
     transaction.reservation?.remember(transaction, hasLost, this.lines.clock.monotonicMs());
     this.counters.conflicts++;
-    throw conflict;
+    throw Object.assign(conflict, { hint: transaction.reservation?.hint ?? conflict.hint });
   }
 
   unpin(transaction: Transaction): void {

@@ -8,6 +8,9 @@
  * Some transactions keep losing all the same: on a key that they derive from a read and touch only after an await, or because writes of
  * other keys exceed the history. Such a transaction then reserves all keys, which no write can evade.
  *
+ * A write that the transaction's own function makes can stall behind the reservation too. If the function awaits that write, it cannot
+ * finish until the lease ends. The engine cannot see an await, so it ends the lease once the function has also run for longer than usual.
+ *
  * A reservation is only advice, and the commit is validated as usual. See docs/internals/waiting.md.
  */
 import { compareArrays } from '../../base/bytes/bytes.js';
@@ -23,6 +26,21 @@ import { keyText, type WriteSet } from './write-set.js';
 const REMEMBERED_MAX = 100_000;
 /** The longest lease, which bounds the time for which a write can wait for a reservation. */
 const LEASE_MS_MAX = 5000;
+/** A function with a stalled write of its own may take this multiple of its usual duration, plus the grace period. */
+const USUAL_FACTOR = 1.25;
+const GRACE_MS = 50;
+
+const OWN_WRITE_HINT =
+  'The function made a database write of its own, which had to wait for this transaction. Make that write before the transaction, or through txn';
+const SLOW_HINT = `A function that takes longer than ${LEASE_MS_MAX} ms cannot reserve a hot key. Do the slow work before the transaction`;
+
+/** The state of the database at the start or the end of an attempt's function. */
+export interface AttemptMark {
+  /** Monotonic time. */
+  readonly nowMs: number;
+  /** The write queue's count of the reservations that have outlasted their lease. */
+  readonly expiredLeases: number;
+}
 
 /** The keys that a cursor can reach from the position that it was set to. */
 export interface ScannedRange extends EncodedRange {
@@ -54,15 +72,58 @@ export class Reservation implements ReservedKeys {
   /** Sorted and disjoint. */
   #spans: readonly EncodedRange[] = [];
   #startedMs = 0;
-  /** The longest attempt so far. One that ran under the reservation does not count, because it may have waited for its own lease. */
-  #attemptMs = 0;
+  #expiredLeases = 0;
+  /** The longest and the shortest attempt so far. One that ran under the reservation does not count, because it may have waited for it. */
+  #longestMs = 0;
+  #shortestMs = Infinity;
+  /**
+   * The longest of those attempts during which no lease ended. The others may have awaited a write that another transaction had stalled
+   * until the end of its lease. If they counted, such transactions would prolong each other's leases.
+   */
+  #undisturbedMs = 0;
+  /** The number of attempts in a row that have outlasted the longest lease. */
+  #slowAttempts = 0;
+  /** True if a stalled write of the function has ended the latest lease. */
+  #hasStalledItself = false;
+
+  /** True if a reservation would probably end before the function does, and so only stall other writes. */
+  get isTooSlow(): boolean {
+    return this.#slowAttempts >= 2;
+  }
+
+  /** Explains why the reservation has not protected the latest attempt. Undefined if the function is not the cause. */
+  get hint(): string | undefined {
+    if (this.#hasStalledItself) return OWN_WRITE_HINT;
+    return this.#slowAttempts > 0 ? SLOW_HINT : undefined;
+  }
 
   /** Called when an attempt begins. If the reservation is in force, its lease starts now. */
-  begin(attempt: Footprint, isInForce: boolean, nowMs: number): void {
-    this.#startedMs = isInForce ? Infinity : nowMs;
+  begin(attempt: Footprint, isInForce: boolean, { nowMs, expiredLeases }: AttemptMark): void {
+    this.#startedMs = nowMs;
+    this.#expiredLeases = expiredLeases;
     if (!isInForce) return;
     this.attempt = attempt;
-    this.untilMs = nowMs + Math.min(leaseMsFor(this.#attemptMs), LEASE_MS_MAX);
+    this.#hasStalledItself = false;
+    this.untilMs = nowMs + Math.min(leaseMsFor(this.#longestMs), LEASE_MS_MAX);
+  }
+
+  /** Called when an attempt begins to commit. The reservation is not needed after that, so a stalled commit does not count as slow. */
+  measure({ nowMs, expiredLeases }: AttemptMark): void {
+    const ms = nowMs - this.#startedMs;
+    this.#slowAttempts = ms > LEASE_MS_MAX ? this.#slowAttempts + 1 : 0;
+    if (this.attempt !== undefined) return;
+    this.#longestMs = Math.max(this.#longestMs, ms);
+    this.#shortestMs = Math.min(this.#shortestMs, ms);
+    if (expiredLeases === this.#expiredLeases)
+      this.#undisturbedMs = Math.max(this.#undisturbedMs, ms);
+  }
+
+  noteOwnStall(sinceMs: number, nowMs: number): void {
+    const usualEndMs =
+      this.#startedMs + USUAL_FACTOR * Math.max(this.#shortestMs, this.#undisturbedMs);
+    if (nowMs < Math.min(Math.max(sinceMs, usualEndMs) + GRACE_MS, this.untilMs)) return;
+    this.untilMs = nowMs;
+    this.#hasStalledItself = true;
   }
 
   /** Called when the reservation is released. */
@@ -74,7 +135,6 @@ export class Reservation implements ReservedKeys {
 
   /** Adds the dependencies of an attempt that has had a conflict. `hasLost` is true if a concurrent write has caused it. */
   remember({ writes, reads, scanned }: Footprint, hasLost: boolean, nowMs: number): void {
-    this.#attemptMs = Math.max(this.#attemptMs, nowMs - this.#startedMs);
     if (hasLost && this.attempt !== undefined && nowMs < this.untilMs) this.losses++;
     const keys = (this.#keys ??= new Set());
     const add = (text: string): void => {

@@ -1,4 +1,5 @@
 /** Implements `Db.transaction`, `Db.update` and `Db.view`, and defines their options. The retry loop is in attempts.ts. */
+import type { Env } from '../../base/env.js';
 import { isPromiseLike } from '../../base/realms.js';
 import type { Durability } from '../options.js';
 import { checkNames, durabilityOf } from '../requests.js';
@@ -54,7 +55,7 @@ export function runView<T>(
 /** Validates the options and runs `fn` with `runAttempts`. */
 export async function runTransaction<T>(
   oracle: Oracle,
-  env: AttemptsEnv,
+  env: AttemptsEnv & Pick<Env, 'asyncContext'>,
   fn: (transaction: Transaction) => T | Promise<T>,
   options: TransactionOptions,
 ): Promise<T> {
@@ -67,18 +68,30 @@ export async function runTransaction<T>(
   };
   durabilityOf(plan.commit, 'os');
   const reservation = new Reservation();
+  let latest: Transaction | undefined;
   const source = {
     lines: oracle.lines,
-    begin: () => oracle.beginAttempt(begin, reservation),
+    begin: () => (latest = oracle.beginAttempt(begin, reservation)),
     // A retry must not start from a snapshot that precedes the write that it has just lost to.
     beforeRetry: (retry: number) => {
       // A reservation can stall other writes, so the first retry relies on its turn alone. A function that has outlasted a lease
       // probably awaits a write that its own reservation stalls, and would do so again. The last attempt has nothing else to try.
-      const reserves = retry === plan.retries || (retry > 1 && !reservation.hasOverrun);
+      const isDue = retry === plan.retries || (retry > 1 && !reservation.hasOverrun);
+      const reserves = isDue && !reservation.isTooSlow;
       // The last attempt never reserves all keys, because it would fail if its function awaits a write of any key.
       reservation.coversAll = retry < plan.retries && reservation.losses >= LOSSES_MAX;
       return reserves ? oracle.reserve(reservation) : oracle.untilVisible();
     },
   };
-  return runAttempts(env, source, fn, plan);
+  // The tag lets the write queue recognize the writes that the function makes while it holds the reservation.
+  const attempt = (transaction: Transaction): T | Promise<T> =>
+    reservation.attempt === transaction && env.asyncContext !== undefined
+      ? env.asyncContext.run(reservation, () => fn(transaction))
+      : fn(transaction);
+  const { emptyCalls } = oracle;
+  try {
+    return await runAttempts(env, source, attempt, plan);
+  } finally {
+    if (latest?.commitSeq === 0) await emptyCalls.spend();
+  }
 }

@@ -3,8 +3,8 @@
  * is room for the batch, immediately before it encodes it, so these batches take effect in the order of their calls like all others.
  *
  * A condition sees the writes that are not visible yet, and then the visible rows. An update first sees the earlier operations of its
- * batch. Neither waits for an earlier write, so the writes of a hot key share their syncs. Both judge expiry at the same instant, so a
- * row that a condition has matched cannot expire before its update.
+ * batch. Neither waits for an earlier write, so the writes of a hot key share their syncs. Both judge expiry at the instant at which
+ * the TTLs of the batch start. A row that a condition has matched thus cannot expire before its update, and no wait can expire a put.
  *
  * A batch never outlives a write that it has seen. A write in the open group fails together with the batch, which joins that group.
  * A write in an earlier group can only fail with the whole queue.
@@ -13,7 +13,13 @@ import { compareArrays, compareBytes, EMPTY_BYTES } from '../../base/bytes/bytes
 import { ClosedError } from '../../base/errors.js';
 import { SEQ_MAX } from '../../base/limits.js';
 import { isNumberUpdate, updatedValue } from '../../base/rows/row-update.js';
-import { type BatchOperation, hasUpdate, type PendingGroups, type RowCondition } from '../batch.js';
+import {
+  type BatchOperation,
+  expiryAt,
+  hasUpdate,
+  type PendingGroups,
+  type RowCondition,
+} from '../batch.js';
 import { KIND_PUT, KIND_RANGE_DELETE, KIND_VALUE_POINTER, NO_EXPIRY } from '../entry.js';
 import { encodeKey, type KeyBuffer } from '../key.js';
 import type { PointReader, ReadState } from '../read/read-view.js';
@@ -25,7 +31,6 @@ import type { WriteGroup } from './write-group.js';
 
 /** The parts of the database that conditions and updates read. */
 export interface RowSource {
-  readonly env: { readonly clock: { nowMs(): number } };
   readonly reader: PointReader;
   readonly valueLog: ValueLogReader;
   /** A scratch buffer. */
@@ -40,18 +45,15 @@ interface Row {
   readonly expiresAt: number;
 }
 
-/**
- * `calledMs` is the time from which the TTLs of the batch count. Its own puts are judged at that time, however long it has waited.
- * @throws ConflictError if a condition does not hold; the errors of `updatedValue` and of a read
- */
+/** Implements `BatchGuard.resolve`. @throws ConflictError if a condition does not hold; the errors of `updatedValue` and of a read */
 export function resolveBatch(
   host: RowSource,
   operations: readonly BatchOperation[],
   pending: PendingGroups<WriteGroup>,
-  calledMs: number,
+  nowMs: number,
 ): readonly BatchOperation[] {
   writeSeparatedValues(host.key, operations, pending);
-  const [groups, nowMs] = [pending.groups(), host.env.clock.nowMs()];
+  const groups = pending.groups();
   const { key } = host;
   for (const { condition, family, key: userKey } of operations) {
     if (condition === undefined) continue;
@@ -70,10 +72,10 @@ export function resolveBatch(
     const row =
       own === undefined
         ? newestRow(host, groups, readAtMs, isNumberUpdate(update))
-        : rowOf(own, calledMs);
+        : rowOf({ ...own, expiresAt: expiryAt(own.expiresAt, own.ttlMs, nowMs) }, nowMs);
     if (row === undefined) return earlier.add(text, put);
     const value = updatedValue(operation, row.value, operation.key);
-    return earlier.add(text, { ...put, value, expiresAt: row.expiresAt });
+    return earlier.add(text, { ...put, value, expiresAt: row.expiresAt, ttlMs: undefined });
   });
 }
 

@@ -49,6 +49,10 @@ export interface Waiter {
   readonly bytes: number;
   /** The `reservationAge` of the batch (batch.ts), or Infinity for an ordinary write. The queue is sorted by it. */
   readonly age: number;
+  /** The time of the call on the monotonic clock. */
+  readonly sinceMs: number;
+  /** The tags of the caller's AsyncContext. They include the reservation of a transaction whose function has made the write. */
+  readonly callers: readonly object[];
   /** Tries to add the write to a group. Returns undefined if it still has to wait. */
   readonly place: () => Promise<void> | undefined;
   readonly resolve: (done: Promise<void>) => void;
@@ -66,6 +70,11 @@ export interface WriteCounters {
   /** The number of write stalls, and their total duration in milliseconds. */
   stalls: number;
   stallMs: number;
+  /** The stalls, or parts of stalls, in which the first write waited for a reservation. */
+  reservationStalls: number;
+  reservationStallMs: number;
+  /** The reservations that have ended because their lease was over. */
+  expiredLeases: number;
   delayedMs: number;
 }
 
@@ -80,6 +89,9 @@ export function newWriteCounters(): WriteCounters {
     syncTimes: new DurationHistogram(),
     stalls: 0,
     stallMs: 0,
+    reservationStalls: 0,
+    reservationStallMs: 0,
+    expiredLeases: 0,
     delayedMs: 0,
   };
 }

@@ -16,6 +16,9 @@
  * to that segment before the manifest edit that names it is durable. The first group therefore stays open, and takes all writes,
  * while the manifest is synced off the thread. Only a caller that needs the group written at once waits with a blocking sync.
  *
+ * A write is evaluated when it enters a group, which may be long after its call. Its TTL starts at that instant, and its conditions and
+ * updates judge expiry at the same instant.
+ *
  * The queue runs on one thread, and everything except the sync itself is synchronous.
  */
 import { copyBytes, detach } from '../../base/bytes/bytes.js';
@@ -24,11 +27,13 @@ import { ReadOnlyError } from '../../base/errors.js';
 import type { EncodedRange } from '../../base/key-range.js';
 import { MIB } from '../../base/limits.js';
 import { runSoon } from '../../base/time/microtask.js';
+import { TurnBudget } from '../../base/time/turn-budget.js';
 import {
   type BatchGuard,
   batchBytesMost,
   type BatchOperation,
   checkBatchSize,
+  expiryAt,
   hasUpdate,
   ownedOperation,
   type PendingGroups,
@@ -58,7 +63,7 @@ import { WAL_BATCH } from '../wal/format.js';
 import type { WalWriter } from '../wal/writer.js';
 import { BATCH_HEADER_BYTES, WriteGroup, type WriteTracker } from './write-group.js';
 import { newWriteCounters, type WriteCounters, type WriteQueueHost } from './write-queue-host.js';
-import { type ReservedKeys, WriteWaiters } from './write-waiters.js';
+import { type ReservedKeys, type WaitersEnv, WriteWaiters } from './write-waiters.js';
 
 /** A group is written as soon as it holds this much. */
 const GROUP_BYTES_MAX = 4 * MIB;
@@ -83,6 +88,8 @@ export class WriteQueue {
   /** Called with each group that has become visible. Undefined if there are no watchers. */
   onVisible: ((group: WriteGroup) => void) | undefined = undefined;
   readonly counters: WriteCounters = newWriteCounters();
+  /** A call that ends without a write, such as a refused one, spends this budget. A loop of such calls then yields like a loop of writes. */
+  readonly emptyCalls: TurnBudget;
   readonly #clock: Clock;
   readonly #host: WriteQueueHost;
   readonly #valueLog: ActiveValueLog;
@@ -111,7 +118,7 @@ export class WriteQueue {
   };
 
   constructor(
-    clock: Clock,
+    env: WaitersEnv,
     host: WriteQueueHost,
     valueLog: ActiveValueLog,
     active: LoggedMemtable,
@@ -119,7 +126,8 @@ export class WriteQueue {
     rows: RowCache,
     hot: HotWrites | undefined,
   ) {
-    this.#clock = clock;
+    this.#clock = env.clock;
+    this.emptyCalls = new TurnBudget(env.clock, GROUPS_PER_TURN);
     this.#rows = rows;
     this.#hot = hot;
     this.#host = host;
@@ -128,7 +136,7 @@ export class WriteQueue {
     this.active = active;
     this.lastSeq = lastSeq;
     this.visibleSeq = lastSeq;
-    this.#waiters = new WriteWaiters(clock, this.counters);
+    this.#waiters = new WriteWaiters(env, this.counters);
     this.#commitSoon = () => this.#commitUnlessNaming();
   }
 
@@ -143,7 +151,8 @@ export class WriteQueue {
 
   /**
    * Writes one entry. `key` is borrowed for the call, and `value` is copied before the call returns. A `version` of 0 makes an
-   * ordinary entry, whose version is its sequence number. Any other value makes a managed entry with that version.
+   * ordinary entry, whose version is its sequence number. Any other value makes a managed entry with that version. If `ttlMs` is
+   * given, it replaces `expiresAt`, as in a BatchOperation.
    *
    * The promise resolves when the entry is visible and as durable as requested. A write that would need a newer disk format
    * raises the format first (format-gate.ts). @throws ReadOnlyError after a failure; BusyError if the key exceeds the hot-key
@@ -157,14 +166,15 @@ export class WriteQueue {
     expiresAt: number,
     version: number,
     durability: Durability,
+    ttlMs?: number,
   ): Promise<void> {
     this.#checkFailure();
     this.#host.format.admitKey(key);
     if (this.#waiters.count === 0) {
-      const done = this.#placeOne(kind, key, family, value, expiresAt, version, durability);
+      const done = this.#placeOne(kind, key, family, value, expiresAt, version, durability, ttlMs);
       if (done !== undefined) return done;
     }
-    return this.#waitToWrite(kind, key, family, value, expiresAt, version, durability);
+    return this.#waitToWrite(kind, key, family, value, expiresAt, version, durability, ttlMs);
   }
 
   /**
@@ -180,7 +190,8 @@ export class WriteQueue {
   ): Promise<void> {
     this.#checkFailure();
     // Durability `disk` also covers all earlier writes, so even an empty batch must sync.
-    if (operations.length === 0) return durability === 'disk' ? this.sync() : Promise.resolve();
+    if (operations.length === 0)
+      return durability === 'disk' ? this.sync() : Promise.resolve(this.emptyCalls.spend());
     let size = this.#batchSize(operations, key);
     if (guard?.resolve !== undefined) {
       const growth = UPDATE_GROWTH_BYTES * operations.filter(hasUpdate).length;
@@ -395,6 +406,7 @@ export class WriteQueue {
     expiresAt: number,
     version: number,
     durability: Durability,
+    ttlMs: number | undefined,
   ): Promise<void> | undefined {
     if (this.#waiters.hasReservations && this.#blocksKey(key)) return undefined;
     this.#hot?.admit(key);
@@ -406,7 +418,9 @@ export class WriteQueue {
     if (!this.#makeRoom(size, 1)) return undefined;
     if (isSeparated) this.#leaveFullSegment();
     const group = this.#group ?? this.#openGroup();
-    this.#encode(group, kind, isSeparated, key, value, expiresAt, version);
+    const expiry =
+      ttlMs === undefined ? expiresAt : expiryAt(expiresAt, ttlMs, this.#clock.nowMs());
+    this.#encode(group, kind, isSeparated, key, value, expiry, version);
     if (durability === 'disk') group.needsSync = true;
     if (group.memtable.cursor - group.recordStart >= GROUP_BYTES_MAX) this.#commitUnlessNaming();
     return group.promise;
@@ -429,13 +443,14 @@ export class WriteQueue {
     } catch (error) {
       // A batch whose condition does not hold writes nothing, so its conflict takes precedence over a full disk or a hot key.
       if (operations.some(({ condition }) => condition !== undefined))
-        guard?.resolve?.(operations, this.#pending);
+        guard?.resolve?.(operations, this.#pending, this.#clock.nowMs());
       throw error;
     }
     if (!this.#makeRoom(logBytes, operations.length)) return undefined;
     this.#leaveFullSegment();
     guard?.validate?.();
-    const resolved = guard?.resolve?.(operations, this.#pending) ?? operations;
+    const nowMs = this.#clock.nowMs();
+    const resolved = guard?.resolve?.(operations, this.#pending, nowMs) ?? operations;
     // A batch that its guard rejects must not raise the format.
     this.#host.format.admitBatch(operations);
     const group = this.#group ?? this.#openGroup();
@@ -443,7 +458,7 @@ export class WriteQueue {
     const { entries } = group;
     const mark = this.#valueLog.mark();
     try {
-      for (const operation of resolved) this.#encodeOperation(group, operation, key);
+      for (const operation of resolved) this.#encodeOperation(group, operation, key, nowMs);
     } catch (error) {
       group.memtable.cursor = cursor;
       group.memtable.separatedBytes = separatedBytes;
@@ -459,8 +474,9 @@ export class WriteQueue {
 
   /** Returns true if a write of the key has to wait for a reservation, and then marks the queue as blocked. */
   #blocksKey(key: KeyBuffer): boolean {
-    if (!this.#waiters.isReserved((reserved) => reserved.coversKey(key))) return false;
-    this.#waiters.block();
+    const blocker = this.#waiters.findBlocker((reserved) => reserved.coversKey(key));
+    if (blocker === undefined) return false;
+    this.#waiters.block(blocker);
     return true;
   }
 
@@ -477,18 +493,25 @@ export class WriteQueue {
           ? reserved.coversRange(key.copy(), operation.value)
           : reserved.coversKey(key);
       });
-    if (!this.#waiters.isReserved(covers, guard?.reservationAge)) return false;
+    const blocker = this.#waiters.findBlocker(covers, guard?.reservationAge);
+    if (blocker === undefined) return false;
     // A commit that will fail anyway must not hold up the writes behind it.
     guard?.validate?.();
-    this.#waiters.block();
+    this.#waiters.block(blocker);
     return true;
   }
 
-  #encodeOperation(group: WriteGroup, operation: BatchOperation, key: KeyBuffer): void {
+  #encodeOperation(
+    group: WriteGroup,
+    operation: BatchOperation,
+    key: KeyBuffer,
+    nowMs: number,
+  ): void {
     const { kind, family, value } = operation;
     key.encode(family, operation.key);
     const isSeparated = kind === KIND_PUT && this.#host.isSeparated(family, key, value.length);
-    this.#encode(group, kind, isSeparated, key, value, operation.expiresAt, operation.version);
+    const expiresAt = expiryAt(operation.expiresAt, operation.ttlMs, nowMs);
+    this.#encode(group, kind, isSeparated, key, value, expiresAt, operation.version);
   }
 
   /**
@@ -766,11 +789,12 @@ export class WriteQueue {
     expiresAt: number,
     version: number,
     durability: Durability,
+    ttlMs: number | undefined,
   ): Promise<void> {
     const ownKey = key.clone();
     const ownValue = detach(value, 0, value.length); // a Buffer's slice shares its memory
     return this.#waiters.add(ownKey.length + ownValue.length, () =>
-      this.#placeOne(kind, ownKey, family, ownValue, expiresAt, version, durability),
+      this.#placeOne(kind, ownKey, family, ownValue, expiresAt, version, durability, ttlMs),
     );
   }
 }

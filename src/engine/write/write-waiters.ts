@@ -8,9 +8,10 @@
  *
  * - Such commits go to the front, oldest first, and wait only for older reservations, so no cycle of waits can form.
  * - No reservation begins while a write waits for another one. Writes thus pass between two holders, and wait for one lease at most.
- * - A reservation ends with its lease, because the holder may hang, or await a write that is in this queue.
+ * - A reservation ends with its lease, because the holder may hang. The lease is shorter if the holder has made a write that is in this
+ *   queue, because the holder may await that write.
  */
-import type { Clock } from '../../base/env.js';
+import type { Env } from '../../base/env.js';
 import { BusyError } from '../../base/errors.js';
 import { GIB } from '../../base/limits.js';
 import type { KeyBuffer } from '../key.js';
@@ -20,6 +21,9 @@ import type { Waiter, WriteCounters } from './write-queue-host.js';
 const BYTES_MAX = GIB;
 /** The interval at which leases are checked while a write waits for a reservation. */
 const POLL_MS = 50;
+/** A stall for a reservation is logged if it lasts this long. */
+const LONG_STALL_MS = 1000;
+const NO_CALLERS: readonly object[] = [];
 const NOTHING = (): undefined => undefined;
 
 /** The keys that one transaction reserves (txn/reservation.ts). */
@@ -31,10 +35,14 @@ export interface ReservedKeys {
   coversKey(key: KeyBuffer): boolean;
   /** True if any encoded key in [lower, upper) is reserved. */
   coversRange(lower: Uint8Array, upper: Uint8Array): boolean;
+  /** Reports that a write of the holder's own function has been waiting for this reservation since `sinceMs`. It may end the lease. */
+  noteOwnStall(sinceMs: number, nowMs: number): void;
 }
 
+export type WaitersEnv = Pick<Env, 'clock' | 'log' | 'asyncContext'>;
+
 export class WriteWaiters {
-  readonly #clock: Clock;
+  readonly #env: WaitersEnv;
   readonly #counters: WriteCounters;
   readonly #waiting: Waiter[] = [];
   #bytes = 0;
@@ -45,11 +53,14 @@ export class WriteWaiters {
   readonly #reserved = new Set<ReservedKeys>();
   /** Each function begins a reservation whose earlier writes have all been placed. */
   readonly #starting: (() => void)[] = [];
-  #isBlocked = false;
+  /** The reservation that the first waiter waits for. */
+  #blocker: ReservedKeys | undefined = undefined;
+  /** The monotonic time since which the first waiter has waited for one reservation or another. */
+  #blockedSinceMs: number | undefined = undefined;
   #isPolling = false;
 
-  constructor(clock: Clock, counters: WriteCounters) {
-    this.#clock = clock;
+  constructor(env: WaitersEnv, counters: WriteCounters) {
+    this.#env = env;
     this.#counters = counters;
   }
 
@@ -67,7 +78,7 @@ export class WriteWaiters {
 
   /** True if the first waiter waits for a reservation. */
   get isBlocked(): boolean {
-    return this.#isBlocked;
+    return this.#blocker !== undefined;
   }
 
   /**
@@ -83,7 +94,7 @@ export class WriteWaiters {
       });
     }
     if (this.#waiting.length === 0) {
-      this.#stallStartMs = this.#clock.monotonicMs();
+      this.#stallStartMs = this.#env.clock.monotonicMs();
       this.#counters.stalls++;
     }
     this.#bytes += bytes;
@@ -91,15 +102,27 @@ export class WriteWaiters {
       const waiting = this.#waiting;
       let at = age === Infinity ? waiting.length : Number(this.#isHeld);
       while (at < waiting.length && (waiting[at] as Waiter).age < age) at++;
-      waiting.splice(at, 0, { bytes, age, place, resolve, reject });
+      waiting.splice(at, 0, { bytes, age, place, resolve, reject, ...this.#caller() });
       if (age !== Infinity) this.resume();
     });
   }
 
   /** Puts a step that writes nothing at the end of the queue. */
   #addStep(place: Waiter['place'], reject: Waiter['reject']): void {
-    this.#waiting.push({ bytes: 0, age: Infinity, place, resolve: NOTHING, reject });
+    this.#waiting.push({
+      bytes: 0,
+      age: Infinity,
+      place,
+      resolve: NOTHING,
+      reject,
+      ...this.#caller(),
+    });
     if (this.#waiting.length === 1) this.resume();
+  }
+
+  #caller(): Pick<Waiter, 'sinceMs' | 'callers'> {
+    const { clock, asyncContext } = this.#env;
+    return { sinceMs: clock.monotonicMs(), callers: asyncContext?.tags() ?? NO_CALLERS };
   }
 
   /** See WriteQueue.reserve. */
@@ -120,30 +143,58 @@ export class WriteWaiters {
     this.resume();
   }
 
-  /** True if a reservation that is older than `age` covers a write. This also ends the reservations whose lease is over. */
-  isReserved(covers: (keys: ReservedKeys) => boolean, age = Infinity): boolean {
-    const nowMs = this.#clock.monotonicMs();
+  /** Returns a reservation that is older than `age` and covers a write. This also ends the reservations whose lease is over. */
+  findBlocker(covers: (keys: ReservedKeys) => boolean, age = Infinity): ReservedKeys | undefined {
+    const nowMs = this.#env.clock.monotonicMs();
     for (const keys of this.#reserved) {
-      if (keys.untilMs <= nowMs) this.#reserved.delete(keys);
-      else if (keys.age < age && covers(keys)) return true;
+      if (keys.untilMs <= nowMs) {
+        this.#reserved.delete(keys);
+        this.#counters.expiredLeases++;
+      } else if (keys.age < age && covers(keys)) return keys;
     }
-    return false;
+    return undefined;
   }
 
-  /** Records that the write which is being placed has to wait for a reservation. */
-  block(): void {
-    this.#isBlocked = true;
+  /** Records that the write which is being placed has to wait for `blocker`. */
+  block(blocker: ReservedKeys): void {
+    this.#blocker = blocker;
+    if (this.#blockedSinceMs === undefined) {
+      this.#blockedSinceMs = this.#env.clock.monotonicMs();
+      this.#counters.reservationStalls++;
+    }
     if (!this.#isPolling) void this.#poll();
   }
 
   /** Unlike a timer, the sleep keeps the process alive for the waiting writers. */
   async #poll(): Promise<void> {
     this.#isPolling = true;
-    while (this.#isBlocked) {
-      await this.#clock.sleep(POLL_MS);
+    while (this.isBlocked) {
+      await this.#env.clock.sleep(POLL_MS);
+      this.#reportOwnStall();
       this.resume();
     }
     this.#isPolling = false;
+  }
+
+  #reportOwnStall(): void {
+    const blocker = this.#blocker;
+    if (blocker === undefined) return;
+    const own = this.#waiting.find(({ callers }) => callers.includes(blocker));
+    if (own !== undefined) blocker.noteOwnStall(own.sinceMs, this.#env.clock.monotonicMs());
+  }
+
+  /** Called when no write waits for a reservation. It starts the next reservations, and accounts for the stall that has ended. */
+  #onUnblocked(waiters: number): void {
+    for (const start of this.#starting.splice(0)) start();
+    if (this.#blockedSinceMs === undefined) return;
+    const ms = this.#env.clock.monotonicMs() - this.#blockedSinceMs;
+    this.#blockedSinceMs = undefined;
+    this.#counters.reservationStallMs += ms;
+    if (ms < LONG_STALL_MS) return;
+    this.#env.log.write('warn', 'writes waited for a slow transaction on a hot key', {
+      ms: Math.round(ms),
+      writes: waiters,
+    });
   }
 
   /** See WriteQueue.hold. */
@@ -165,15 +216,15 @@ export class WriteWaiters {
 
   /** Retries the waiting writes, because room may have become available or a reservation may have ended. */
   resume(): void {
-    this.#isBlocked = false;
+    this.#blocker = undefined;
     let placed = 0;
     while (placed < this.#waiting.length && this.#placeWaiter(this.#waiting[placed] as Waiter))
       placed++;
     // Remove them with one splice. A shift for each would take quadratic time on a long queue.
     for (const waiter of this.#waiting.splice(0, placed)) this.#bytes -= waiter.bytes;
-    if (!this.isBlocked) for (const start of this.#starting.splice(0)) start();
+    if (!this.isBlocked) this.#onUnblocked(placed + this.#waiting.length);
     if (this.#waiting.length === 0 && this.#stallStartMs > 0) {
-      this.#counters.stallMs += this.#clock.monotonicMs() - this.#stallStartMs;
+      this.#counters.stallMs += this.#env.clock.monotonicMs() - this.#stallStartMs;
       this.#stallStartMs = 0;
     }
   }
@@ -201,9 +252,11 @@ export class WriteWaiters {
 
   /** Rejects all waiters, including a hold, after the write queue has failed permanently. */
   rejectAll(error: unknown): void {
+    const waiters = this.#waiting.length;
     this.#rejectFrom(0, error);
-    this.#isHeld = this.#isBlocked = false;
-    for (const start of this.#starting.splice(0)) start();
+    this.#isHeld = false;
+    this.#blocker = undefined;
+    this.#onUnblocked(waiters);
   }
 
   #rejectFrom(start: number, error: unknown): void {

@@ -4,6 +4,7 @@ import type { Clock, Env, Host, Log, LogFields, LogLevel, Memory } from '../../b
 import { Prng } from '../../base/prng.js';
 import { InlineExecutor, RUN_AT_ONCE } from './inline-executor.js';
 import type { StepPolicy } from './inline-executor.js';
+import { NodeAsyncContext } from '../../env/node-async-context.js';
 import type { StartJob } from '../../env/workers/job-channel.js';
 import { MemFs } from './mem-fs.js';
 import { SimClock } from './sim-clock.js';
@@ -86,7 +87,8 @@ export function createSimEnv(seed: number, fs?: MemFs, options: SimEnvOptions = 
     options.policy ?? RUN_AT_ONCE,
   );
   const memory = new SimMemory(clock);
-  return { clock, random: new Prng(seed), fs: disk, executor, log, host: hostOf(disk), memory };
+  const [random, asyncContext] = [new Prng(seed), new NodeAsyncContext()];
+  return { clock, random, fs: disk, executor, log, host: hostOf(disk), memory, asyncContext };
 }
 
 const noJobs: StartJob = () => unreachable('sim-env: a job was run, pass startJob to createSimEnv');

@@ -361,7 +361,7 @@ describe('a reservation', () => {
     await Promise.all([unthrottled, written]);
   });
 
-  it('keeps a write that its holder awaits behind a stalled write, until the lease ends', async () => {
+  it('keeps a write that its holder awaits behind a stalled write, for a grace period', async () => {
     const { db, env } = await openSim();
     const [seen, startMs] = [[] as (string | undefined)[], env.clock.monotonicMs()];
     const fn = async (txn: Transaction): Promise<void> => {
@@ -373,7 +373,7 @@ describe('a reservation', () => {
     const running = patiently(env.clock, 'the transaction', db.transaction(fn, { retries: 1 }));
     await expect(running).rejects.toMatchObject({ code: 'NOKV_CONFLICT' });
     expect(seen).toEqual(['rival 0', 'rival 1']);
-    expect(env.clock.monotonicMs() - startMs).toBe(500);
+    expect(env.clock.monotonicMs() - startMs).toBe(50);
   });
 
   it('ends with a commit that only syncs', async () => {
@@ -412,6 +412,36 @@ describe('a reservation', () => {
     expect(rowsOf(db.scan())).toEqual(['k=plain', 'x=ingested']);
   });
 
+  it('keeps its commit behind an ingest that holds the queue', async () => {
+    const { db } = await openSim();
+    const holder = await hold(db, 'k');
+    const queue = db.parts.mustWrite('test');
+    const [release, heldSeq] = [await queue.hold(), queue.lastSeq];
+    const committed = holder.finish();
+    expect([await isPending(committed), queue.lastSeq]).toEqual([true, heldSeq]);
+    release();
+    await committed;
+    expect(text(db.get('k'))).toBe('holder');
+  });
+
+  it('counts its stalls, and logs a long one', async () => {
+    const { db, env } = await openSim();
+    for (const ms of [300, 1200]) {
+      const slow = async (txn: Transaction): Promise<void> => {
+        txn.put('k', 'slow');
+        void db.put('k', 'plain');
+        await env.clock.sleep(ms);
+      };
+      await patiently(env.clock, 'the transaction', db.transaction(slow, { retries: 1 }));
+    }
+    expect(db.stats().write).toMatchObject({
+      reservation_stall_count: 2,
+      reservation_stall_ms: 1500,
+    });
+    const lines = env.log.of('writes waited for a slow transaction on a hot key');
+    expect(lines).toMatchObject([{ level: 'warn', fields: { ms: 1200, writes: 1 } }]);
+  });
+
   it('ends with its lease if the holder hangs, whose commit is then validated', async () => {
     const { db, env } = await openSim();
     const holder = await hold(db, 'k');
@@ -439,6 +469,98 @@ describe('a reservation', () => {
     );
     expect(longestMs).toBeGreaterThan(4000);
     expect(longestMs).toBeLessThanOrEqual(5000);
+  });
+});
+
+describe('beside a hot counter', () => {
+  type Body = (opened: OpenedDb, attempt: number) => Promise<unknown>;
+
+  /** Runs transactions that read the counter and await `body`. Returns their outcomes, and the longest wait of another write. */
+  async function run(body: Body, { retries = 10, count = 1, apartMs = 0 } = {}) {
+    const opened = await openSim();
+    const { db, env } = opened;
+    const transact = async (i: number): Promise<unknown> => {
+      let attempts = 0;
+      const fn = async (txn: Transaction): Promise<void> => {
+        txn.put(`report:${i}`, String(numberAt(txn, `visits:${i % 3}`)));
+        await body(opened, attempts++);
+      };
+      await env.clock.sleep(i * apartMs);
+      return db.transaction(fn, { retries }).then(
+        () => 'committed',
+        (error: unknown) => error,
+      );
+    };
+    let outcomes: unknown[] = [];
+    const longestMs = await beside(
+      opened,
+      () => times(3, (i) => db.add(`visits:${i}`, 1)),
+      async () => (outcomes = await times(count, transact)),
+    );
+    return { outcomes, longestMs };
+  }
+  const conflict = (hint: string) => ({
+    code: 'NOKV_CONFLICT',
+    hint: expect.stringContaining(hint),
+  });
+
+  it('a function that is always slower than a lease stalls nothing', async () => {
+    const { outcomes, longestMs } = await run(({ env }) => env.clock.sleep(6000), { retries: 3 });
+    expect(outcomes).toMatchObject([conflict('longer than 5000 ms')]);
+    expect(longestMs).toBeLessThan(IO_MS);
+  });
+
+  it.each([0, 1, 2])('a function commits if only attempt %i is slow', async (slow) => {
+    const body: Body = ({ env }, attempt) => env.clock.sleep(attempt === slow ? 6000 : 200);
+    expect((await run(body, { retries: 3 })).outcomes).toEqual(['committed']);
+  });
+
+  it('a function commits if its first attempts were slow, but the later ones are not', async () => {
+    const body: Body = ({ env }, attempt) => env.clock.sleep(attempt < 3 ? 6000 : 200);
+    expect((await run(body)).outcomes).toEqual(['committed']);
+  });
+
+  const awaited: Record<string, (db: Db) => Promise<unknown>> = {
+    add: (db) => db.add('last order', 1),
+    sync: (db) => db.sync(),
+    transaction: (db) => db.transaction((txn) => txn.add('last order', 1)),
+  };
+  it.each(Object.entries(awaited))(
+    'a function that awaits its own %s stalls writes briefly',
+    async (_, write) => {
+      const { outcomes, longestMs } = await run(({ db, env }) =>
+        env.clock.sleep(200).then(() => write(db)),
+      );
+      expect(outcomes).toMatchObject([conflict('write of its own')]);
+      expect(longestMs).toBeLessThanOrEqual(300);
+    },
+  );
+
+  it('such functions do not drive each other up to the longest lease', async () => {
+    const body: Body = ({ db, env }) => env.clock.sleep(200).then(() => db.add('last order', 1));
+    const { longestMs } = await run(body, { retries: 3, count: 30, apartMs: 250 });
+    expect(longestMs).toBeLessThan(2000);
+  });
+
+  it.each([
+    ['is steady', [2000, 2000, 2000]],
+    ['varies', [300, 100, 400]],
+    ['is far above the usual once', [100, 100, 500, 100]],
+  ])(
+    'a function commits if it does not await its write, and its duration %s',
+    async (_, durations) => {
+      const body: Body = async ({ db, env }, attempt) => {
+        await env.clock.sleep(IO_MS);
+        void db.put('audit', '');
+        await env.clock.sleep(durations[attempt] as number);
+      };
+      expect((await run(body, { retries: durations.length - 1 })).outcomes).toEqual(['committed']);
+    },
+  );
+
+  it('a function without a write of its own keeps its whole lease', async () => {
+    const body: Body = ({ env }, attempt) => env.clock.sleep(attempt < 2 ? 100 : 700);
+    expect((await run(body, { retries: 2 })).outcomes).toEqual(['committed']);
   });
 });
 
