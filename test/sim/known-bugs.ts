@@ -196,6 +196,12 @@ export const KNOWN_BUGS: readonly KnownBug[] = [
     ],
   },
   {
+    name: 'the TTL of a stalled write counts from its call in an embedded database',
+    scenario: 'atomic',
+    breaks: ['outcomes'],
+    edits: [edit('engine/batch.ts', 'return ttlMs === undefined ?', 'return true ?')],
+  },
+  {
     name: 'a conditional write, unlike an atomic operation, is overtaken in an embedded database',
     scenario: 'atomic',
     breaks: ['client-order'],
