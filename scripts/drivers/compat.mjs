@@ -3,14 +3,14 @@
  *
  *   npm run test:compat
  *
- * It takes each release from the git history. It compiles programs that it generates from the release's declarations, and runs the
- * release's own tests and examples.
+ * It takes each release from the git history. It compares the commands, flags and variables, compiles programs that it generates from
+ * the release's declarations, and runs the release's own tests and examples.
  *
  * A break is accepted only if another release conflicts with it, or if it concerns a private member. compat/releases.mjs and
  * compat/known-programs.mjs give the reason for each, and the driver fails when one no longer occurs. Add each new release to the first.
  *
  *   --release COMMIT   checks only this release
- *   --only PART        runs only "types" or "tests"
+ *   --only PART        runs only "commands", "types" or "tests"
  *   --short            leaves out the client's tests on a released cluster, as the long tier does
  *   --keep             keeps the extracted releases and the generated programs, and prints their directory
  *
@@ -21,6 +21,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { builtCheckout } from './chaos/flags.mjs';
+import { checkCommands } from './compat/check-commands.mjs';
 import { RELEASES } from './compat/releases.mjs';
 import { runReleasedTests } from './compat/released-tests.mjs';
 import { extractSources } from '../lib/releases.mjs';
@@ -42,8 +43,8 @@ process.on('exit', () => {
 
 const releases = orUsage(import.meta.url, () => {
   builtCheckout(ROOT);
-  if (![undefined, 'types', 'tests'].includes(flags.only))
-    throw new RangeError('--only must be types or tests');
+  if (![undefined, 'commands', 'types', 'tests'].includes(flags.only))
+    throw new RangeError('--only must be commands, types or tests');
   const chosen = RELEASES.filter(({ commit }) => commit === (flags.release ?? commit));
   if (chosen.length === 0)
     throw new RangeError(
@@ -60,12 +61,14 @@ const releases = orUsage(import.meta.url, () => {
 });
 
 const breaks = [];
-// The types come first, because the tests replace the package.json of each release.
-if (flags.only !== 'tests') {
+const runs = (part) => (flags.only ?? part) === part;
+// The tests come last, because they replace the package.json and the oclif manifest of each release.
+if (runs('commands')) breaks.push(...(await checkCommands(ROOT, releases)));
+if (runs('types')) {
   const { checkTypes } = await import('./compat/check-types.mjs');
   breaks.push(...checkTypes(ROOT, scratch, releases));
 }
-if (flags.only !== 'types') breaks.push(...(await runReleasedTests(ROOT, scratch, releases)));
+if (runs('tests')) breaks.push(...(await runReleasedTests(ROOT, scratch, releases)));
 for (const text of breaks) console.log(`\n${text}`);
 console.log(breaks.length === 0 ? 'compat: passed' : `\ncompat: ${breaks.length} breaks`);
 process.exitCode = breaks.length === 0 ? 0 : 1;

@@ -6,10 +6,11 @@
  * The first run builds the release from the git history into .cache/builds. A shallow clone needs `git fetch --unshallow` or --old.
  *
  * New nodes first open the workdirs of a killed old cluster. Then the old cluster is upgraded node by node under the workloads of the chaos
- * test, two nodes go back and forth, and the cluster version is raised. Every result must be exact. The load meets only orderly restarts
- * and single kills, because 880dfc0 gives wrong results under lost replies and after a restart of all nodes.
+ * test, two nodes go back and forth, and the cluster version is raised if this build has a newer one. From 0.6.0 on, this build also
+ * restores and continues the release's backups. Every result must be exact. The load meets only orderly restarts and single kills,
+ * because 880dfc0 gives wrong results under lost replies and after a restart of all nodes.
  *
- *   --from COMMIT   the release: 880dfc0 (the default), or 70023639, which is 0.5.0
+ *   --from COMMIT   the release: 880dfc0 (the default), 70023639, which is 0.5.0, or 435c568f, which is 0.6.0
  *   --old DIR       a built checkout of that release, to use instead
  *   --pause-ms N    the mean pause of a worker between two operations, default 400
  */
@@ -22,6 +23,7 @@ import { builtCheckout, integer, runDriver, settingsOf, text } from './chaos/fla
 const CLUSTER_VERSIONS = new Map([
   ['880dfc0', 1],
   ['70023639', 2],
+  ['435c568f', 3],
 ]);
 
 const { from, old, ...settings } = settingsOf(import.meta.url, {

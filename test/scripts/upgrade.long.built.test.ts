@@ -4,13 +4,15 @@ import { ROOT } from '../cli/spawn.js';
 import { hasOptional } from '../requires.js';
 import { DRIVER_TIMEOUT, runDriver } from './run-driver.js';
 
-// The driver builds the previous release from the history, which a shallow clone or a source archive does not have.
-const found = spawnSync('git', ['cat-file', '-e', '880dfc0^{commit}'], { cwd: ROOT });
-
-it.runIf(hasOptional('commit 880dfc0', found.status === 0))(
-  'a cluster of the previous release is upgraded under load',
-  DRIVER_TIMEOUT,
-  async () => {
-    expect(await runDriver('upgrade')).toContain('upgrade: passed');
-  },
-);
+// These are the oldest release with a cluster, and the latest one.
+for (const commit of ['880dfc0', '435c568f']) {
+  // The driver builds the release from the history, which a shallow clone or a source archive does not have.
+  const found = spawnSync('git', ['cat-file', '-e', `${commit}^{commit}`], { cwd: ROOT });
+  it.runIf(hasOptional(`commit ${commit}`, found.status === 0))(
+    `a cluster of release ${commit} is upgraded under load`,
+    DRIVER_TIMEOUT,
+    async () => {
+      expect(await runDriver(`upgrade --from ${commit}`)).toContain('upgrade: passed');
+    },
+  );
+}

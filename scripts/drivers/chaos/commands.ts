@@ -25,8 +25,12 @@ process.once('exit', () => {
 });
 
 /** Starts a command with --json. */
-export function startNokv<T>(...args: readonly string[]): Started<T> {
-  const child = spawn(process.execPath, [join(THIS_BUILD, 'bin/run.js'), ...args, '--json'], {
+export const startNokv = <T>(...args: readonly string[]): Started<T> =>
+  startNokvOf<T>(THIS_BUILD, ...args);
+
+/** Like `startNokv`, with the command line of the built checkout `build`. */
+export function startNokvOf<T>(build: string, ...args: readonly string[]): Started<T> {
+  const child = spawn(process.execPath, [join(build, 'bin/run.js'), ...args, '--json'], {
     stdio: ['ignore', 'pipe', 'pipe'],
   });
   children.add(child);

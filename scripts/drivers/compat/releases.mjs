@@ -54,6 +54,18 @@ export const RELEASES = [
     programs: ['examples/shop/main.mjs'],
     excused: { 'has every call that a database of bytes has': PRIVATE_CLASSES },
   },
+  {
+    commit: '435c568f',
+    tests: [
+      'api/atomic-operations',
+      'api/encoded-calls',
+      'conformance/conformance',
+      'level/level',
+      'package/examples.built',
+    ],
+    clientTests: ['conformance/shapes.long'],
+    excused: {},
+  },
 ];
 
 /** Patterns for the full names of tests that would cost more CPU time than they add. */

@@ -1,5 +1,6 @@
 /** The cross-version test: a cluster of the old release is upgraded to this build, first all at once and then node by node under load. */
 import { cpSync, readFileSync, renameSync, rmSync, statSync } from 'node:fs';
+import { CLUSTER_VERSION_MAX } from '../../../src/rpc/messages/cluster-record.js';
 import { type Db, Load } from '../chaos/load.js';
 import { type MayPipeline, RedisConnection } from '../chaos/redis.js';
 import { startJournals } from '../chaos/redis-journals.js';
@@ -11,6 +12,7 @@ import { type Node, THIS_BUILD } from '../../lib/cluster-plan.js';
 import { abandonLocks, checkLocksResolve, LOCK_CUTS } from './abandoned-locks.js';
 import { filesOfNewerFormat } from './disk-formats.js';
 import { defaultIsolation } from './isolation.js';
+import { checkEmbedded, ClusterTarget } from './old-backups.js';
 import { DATA_CUT, OldData } from './old-data.js';
 import { checkRaisingIsRefused, operate } from './operator.js';
 import { RedisData } from './redis-data.js';
@@ -70,6 +72,10 @@ class UpgradeTest {
     return this.#settings.oldVersion === 1;
   }
 
+  get #hasNewerVersion(): boolean {
+    return this.#settings.oldVersion < CLUSTER_VERSION_MAX;
+  }
+
   async run(): Promise<void> {
     const { run, cluster } = this.#bed;
     const step = async <T>(name: string, work: () => Promise<T>): Promise<T> => {
@@ -79,6 +85,13 @@ class UpgradeTest {
       run.table('steps')[name] = { result: 'passed' };
       return result;
     };
+    const target = this.#settings.oldVersion >= 3 ? new ClusterTarget(this.#bed) : undefined;
+    if (target !== undefined) {
+      await step('an embedded workdir and its change log are upgraded', () =>
+        checkEmbedded(this.#bed, this.#builds.old),
+      );
+      await step('the backups of an old follower are restored', () => this.#follow(target, 'old'));
+    }
     await step('the old release writes rows, TTL rows, Redis data and locks', () =>
       this.#writeOldData(),
     );
@@ -87,11 +100,12 @@ class UpgradeTest {
     );
     const finish = await step('old and new clients work with old nodes', () => this.#startLoad());
     await step('nodes are upgraded one by one under load', () => this.#upgradeAllButOne());
-    await step('raising the version is refused while an old store runs', () =>
+    await step('the last store is upgraded, and the version cannot be raised before that', () =>
       this.#upgradeLastStore(),
     );
     await step('a store and a PD member go back to the old release', () => this.#goBack());
-    await step('the version is raised, and old nodes are refused', () => this.#raiseVersion());
+    if (this.#hasNewerVersion)
+      await step('the version is raised, and old nodes are refused', () => this.#raiseVersion());
     await step('Redis data of all stages is changed at the new version', () =>
       this.#changeRedisData('new', 'b'),
     );
@@ -109,7 +123,13 @@ class UpgradeTest {
       this.#tryOldGateway(),
     );
     await step('the old data is whole', () => this.#verifyOldData());
+    if (target !== undefined)
+      await step('a new follower continues the old target', () => this.#follow(target, 'new'));
     await cluster.stop();
+  }
+
+  #follow(target: ClusterTarget, release: Release): Promise<void> {
+    return this.#withClient(release, (db) => target.follow(this.#builds[release], db));
   }
 
   #connect(release: Release): Promise<Db> {
@@ -246,7 +266,7 @@ class UpgradeTest {
 
   async #upgradeLastStore(): Promise<void> {
     const store = this.#bed.cluster.stores[2]!;
-    await checkRaisingIsRefused(this.#bed, store);
+    if (this.#hasNewerVersion) await checkRaisingIsRefused(this.#bed, store);
     await this.#replace(store, 'new');
     await this.#bed.run.until(
       'the cluster has an identity',
@@ -262,7 +282,7 @@ class UpgradeTest {
       run.retry('writing a large row', () => db.put(LARGE.key, LARGE.value)),
     );
     await this.#replace(pd, 'old');
-    await checkRaisingIsRefused(this.#bed, pd);
+    if (this.#hasNewerVersion) await checkRaisingIsRefused(this.#bed, pd);
     await this.#replace(store, 'old');
     await run.until('the old store leads', () => this.#bed.moveLeader(LARGE.key, 1));
     const value = await this.#withClient('old', (db) =>
