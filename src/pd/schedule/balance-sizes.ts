@@ -1,8 +1,9 @@
 /**
  * Balances the data size of the stores. A replica moves from a larger store to a smaller one when they differ by more than 5 % of
  * the average. The source must remain at least as large as the target, so that replicas never move back and forth.
+ * If the placement rules keep a store empty, the plan lists a refused move that says why.
  */
-import { hasRoom, hostOf, hostsOf } from './place.js';
+import { hasRoom, keepsFaultTolerance } from './place.js';
 import { weightOf } from './snapshot.js';
 import type { Plan, PlannedRegion, PlannedStore } from './plan.js';
 
@@ -15,7 +16,38 @@ export function balanceSizes(plan: Plan): void {
     if (open.length < 2) return;
     open.sort((a, b) => b.bytes - a.bytes || a.storeId - b.storeId);
     const mean = open.reduce((sum, { bytes }) => sum + bytes, 0) / open.length;
-    if (!moveOne(plan, open, TOLERANCE * mean, exhausted)) return;
+    if (moveOne(plan, open, TOLERANCE * mean, exhausted)) continue;
+    for (const store of open) if (store.replicas === 0) explainEmpty(plan, open, store);
+    return;
+  }
+}
+
+/** Returns why the placement rules forbid a move, or undefined if they allow it. */
+function obstacleOf(
+  plan: Plan,
+  region: PlannedRegion,
+  from: PlannedStore,
+  to: PlannedStore,
+): string | undefined {
+  if (!hasRoom(to, region)) return 'it has too little free disk space';
+  if (keepsFaultTolerance(plan, region, from.storeId, to)) return undefined;
+  return 'its host already has a replica of each region that could move';
+}
+
+/** Records a refusal if some moves to an empty store would improve the balance, and the placement rules forbid all of them. */
+function explainEmpty(plan: Plan, stores: readonly PlannedStore[], to: PlannedStore): void {
+  const obstacles = new Map<PlannedRegion, string>();
+  for (const from of stores) {
+    for (const region of from.held) {
+      if (weightOf(region) > (from.bytes - to.bytes) / 2) continue;
+      const obstacle = obstacleOf(plan, region, from, to);
+      if (obstacle === undefined) return;
+      obstacles.set(region, obstacle);
+    }
+  }
+  for (const [region, obstacle] of obstacles) {
+    const reason = `store ${to.storeId} stays empty, because ${obstacle}`;
+    plan.refuse(region, { kind: 'move', from: 0, reason });
   }
 }
 
@@ -75,8 +107,8 @@ function bestRegion(
     const weight = weightOf(region);
     const value = region.leader === from.storeId ? weight / 2 : weight;
     if (weight > weightMax || value <= bestValue) continue;
-    if (region.voters.includes(to.storeId) || !hasRoom(to, region)) continue;
-    if (hostsOf(plan, region, from.storeId).has(hostOf(to))) continue;
+    if (region.voters.includes(to.storeId)) continue;
+    if (obstacleOf(plan, region, from, to) !== undefined) continue;
     [best, bestValue] = [region, value];
   }
   return best;

@@ -2,6 +2,7 @@
  * Chooses the store for a new replica. It prefers a host that has no replica of the region yet, and then the store with the least
  * data.
  */
+import { groupBy } from '../../base/group-by.js';
 import { MIB } from '../../base/limits.js';
 import type { PlannedRegion, PlannedStore, Plan } from './plan.js';
 import type { StoreInfo } from './snapshot.js';
@@ -59,6 +60,27 @@ export function keepsHosts(
   to: StoreInfo,
 ): boolean {
   return new Set([...hostsOf(plan, region, from), hostOf(to)]).size >= hostsOf(plan, region).size;
+}
+
+/**
+ * True if a move keeps the region's number of hosts, and does not make its quorum depend on one host. The second condition matters only
+ * with more than three replicas: five that are spread 2-2-1 survive the loss of any host, but not when they are spread 3-1-1.
+ */
+export function keepsFaultTolerance(
+  plan: Plan,
+  region: PlannedRegion,
+  from: number,
+  to: StoreInfo,
+): boolean {
+  if (!keepsHosts(plan, region, from, to)) return false;
+  const before = region.voters.flatMap((id) => plan.stores.get(id) ?? []);
+  const after = [...before.filter(({ storeId }) => storeId !== from), to];
+  return dependsOnOneHost(before) || !dependsOnOneHost(after);
+}
+
+/** True if the loss of some host leaves these voters without a majority. */
+function dependsOnOneHost(voters: readonly StoreInfo[]): boolean {
+  return [...groupBy(voters, hostOf).values()].some(({ length }) => 2 * length >= voters.length);
 }
 
 /**
