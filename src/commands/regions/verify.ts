@@ -128,7 +128,8 @@ export default class RegionsVerify extends DigestCommand<typeof RegionsVerify> {
   static override summary = 'Check that all replicas of each region hold the same rows.';
   static override description =
     'Each replica computes a digest of its own rows at the same snapshot while clients keep working. No rows cross the network. ' +
-    'The digest is the one that `nokv migrate verify` prints for a workdir.\n\n' +
+    'The digest is the one that `nokv migrate verify` prints for a workdir. A region that splits, merges or moves during the check is ' +
+    'compared again.\n\n' +
     'Exits with status 1 if replicas differ, and names the replica that disagrees with the majority and the first key range that ' +
     'differs. Exits with status 4 if a replica does not answer, and with status 7 if some keys have no leader.\n\n' +
     'A cluster refuses an --as-of before its history window, which is ten minutes by default. ' +

@@ -4,7 +4,8 @@ import type { Db } from '../../../src/engine/db.js';
 import { FAMILY_DEFAULT } from '../../../src/engine/key.js';
 import { digestDatabase } from '../../../src/migrate/digest-database.js';
 import { type FamilyTotals, sumOfFamilies } from '../../../src/engine/digest/family-totals.js';
-import { type DigestNodes, digestRegions } from '../../../src/client/admin/digest-regions.js';
+import type { DigestNodes } from '../../../src/client/admin/digest-reader.js';
+import { digestRegions } from '../../../src/client/admin/digest-regions.js';
 import type { Call, RpcResponse } from '../../../src/rpc/messages/calls.js';
 import { addressOf, IDS, startGroup, type StoreGroup } from '../../raftstore/store-group.js';
 
@@ -172,7 +173,7 @@ describe('digests of a cluster', () => {
   it.each([
     ['split', { rangeVersion: 100 }],
     ['merged into another', { rangeVersion: 100, regionId: 2 }],
-  ])('start over if the region is %s before a difference is confirmed', async (_, change) => {
+  ])('compare a region again if it is %s before a difference is confirmed', async (_, change) => {
     await using group = await started(5);
     await corrupt(group, IDS[0]);
     const nodes = nodesOf(group, () => Promise.resolve());
@@ -185,9 +186,9 @@ describe('digests of a cluster', () => {
       const regions = status.regions.map((region) => ({ ...region, ...change }));
       return { ...response, result: { ...response.result, status: { ...status, regions } } };
     };
-    await expect(differingStores(group, { ...nodes, send })).rejects.toMatchObject({
-      code: 'NOKV_EPOCH',
-    });
+    expect(await differingStores(group, { ...nodes, send })).toEqual([IDS[0]]);
+    // The second snapshot has shown the change, and the third one belongs to the new comparison.
+    expect(snapshots).toBeGreaterThan(2);
   });
 
   it('are refused for a time that is too long ago', async () => {
