@@ -141,7 +141,7 @@ export function refineHint(error: unknown, code: NokvErrorCode, hint: string): u
 }
 
 export interface IoErrorDetails {
-  /** The call: open, read, write, sync, truncate, rename, link, remove, list, mkdir, syncdir, lock, stat. */
+  /** The call: open, read, write, sync, truncate, rename, link, remove, list, mkdir, syncdir, lock, stat; verify for a new table. */
   readonly op: string;
   readonly path: string;
   /** POSIX name: ENOSPC, EIO, EACCES, ... */

@@ -5,7 +5,7 @@
  */
 import { assert } from '../base/assert.js';
 import type { Env, Fs } from '../base/env.js';
-import { CorruptionError, IoError, NokvError, ReadOnlyError } from '../base/errors.js';
+import { CorruptionError, FormatError, IoError, NokvError, ReadOnlyError } from '../base/errors.js';
 import { FILE_NUMBER_MAX } from '../base/limits.js';
 import { FORMAT_VERSION, FORMAT_VERSION_WRITTEN_MIN } from '../log/format-version.js';
 import { DiskReads } from './async/disk-reads.js';
@@ -121,14 +121,14 @@ export class Tree {
 
   /**
    * Makes an edit durable and installs it. If it fails, either nothing has changed, or the sync failed and the manifest accepts
-   * no further edits. @throws IoError, CorruptionError
+   * no further edits. @throws IoError, which is retryable if a new table cannot be read back
    */
   async apply(edit: VersionEdit): Promise<void> {
     let version: Version;
     let order: number;
     try {
       for (const { meta } of edit.addTables ?? []) {
-        if (!this.#tables.has(meta.fileNumber)) this.#openTable(meta);
+        if (!this.#tables.has(meta.fileNumber)) this.#openNewTable(meta);
       }
       this.#payOwed();
       version = this.manifest.append(edit);
@@ -415,6 +415,28 @@ export class Tree {
     } catch (error) {
       this.#closeUnused(opened);
       throw error;
+    }
+  }
+
+  /**
+   * Opens a table that no version names yet. If it cannot be read back, the caller discards it and still has all its inputs, so no data
+   * is corrupt. The error must therefore not look like that of a live file, which stops compaction or a store, or leads to a salvage.
+   */
+  #openNewTable(meta: TableMeta): void {
+    try {
+      this.#openTable(meta);
+    } catch (error) {
+      const isWrong = error instanceof CorruptionError || error instanceof FormatError;
+      if (!isWrong && !(error instanceof IoError && error.errno === 'EIO')) throw error;
+      const path = this.tablePath(meta.fileNumber);
+      throw new IoError(
+        { op: 'verify', path, errno: isWrong ? 'EBADMSG' : 'EIO' },
+        {
+          reason: `the new table is discarded: ${error.message}`,
+          retryable: true,
+          hint: 'No stored data is affected. If the error persists, check the disk and the memory',
+        },
+      );
     }
   }
 

@@ -135,6 +135,12 @@ export const KNOWN_BUGS: readonly KnownBug[] = [
     edits: [edit('raftstore/repair/repair.ts', 'this.proofs.cover(file, ranges)', 'true')],
   },
   {
+    name: 'engine: a wrong bit in the read-back of a new table counts as corruption',
+    scenario: 'storage',
+    breaks: ['progress'],
+    edits: [edit('engine/tree.ts', 'this.#openNewTable(meta);', 'this.#openTable(meta);')],
+  },
+  {
     name: 'locks: the holder relies on its lease for too long',
     scenario: 'locks',
     breaks: ['mutual-exclusion'],

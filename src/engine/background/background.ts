@@ -3,9 +3,10 @@
  * stalled. The decisions are made here, on the main thread. The jobs run in separate lanes of the executor, one flush and one
  * compaction at a time, so a long compaction never delays a flush.
  *
- * A job that fails with an I/O error or a full disk leaves its inputs untouched, and is retried after a pause. A compaction that
- * finds corruption stops all compaction, because rewriting corrupt data would hide the problem. Reads keep reporting the corrupt
- * file. A cluster store instead quarantines that file, and compaction goes on with the others (region/salvager.ts).
+ * A job that fails with an I/O error or a full disk leaves its inputs untouched, and is retried after a pause. An output that is wrong
+ * when it is read back counts as an I/O error. A compaction that finds a corrupt input stops all compaction, because rewriting corrupt
+ * data would hide the problem. Reads keep reporting the corrupt file. A cluster store instead quarantines that file, and compaction goes
+ * on with the others (region/salvager.ts).
  */
 import { DurationHistogram } from '../../base/time/duration-histogram.js';
 import type { Env, Timer } from '../../base/env.js';
@@ -619,11 +620,8 @@ export class Background {
       this.#flushRetry ??= this.#retryTimer(() => (this.#flushRetry = undefined));
     } else {
       this.#compactionFailure = error;
-      // A cluster store gets here if an output was corrupt when it was read back. Another attempt writes new files.
-      const isOfOutput = error instanceof CorruptionError && this.onCorruption !== undefined;
-      if (!hasCode(error, 'NOKV_NO_SPACE') && !hasCode(error, 'NOKV_IO') && !isOfOutput) {
+      if (!hasCode(error, 'NOKV_NO_SPACE') && !hasCode(error, 'NOKV_IO'))
         this.#isCompactionStopped = true;
-      }
       this.#compactionRetry ??= this.#retryTimer(() => (this.#compactionRetry = undefined));
     }
     // Fail only the writers that wait for this kind of job.

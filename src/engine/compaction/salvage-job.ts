@@ -44,7 +44,9 @@ const ignore = (): void => undefined;
 
 /** True for the error of a bad sector or a missing file. */
 export function isUnreadable(error: unknown): boolean {
-  return error instanceof IoError && (error.errno === 'EIO' || error.errno === 'ENOENT');
+  // The failed read-back of an output says nothing about the input.
+  if (!(error instanceof IoError) || error.op === 'verify') return false;
+  return error.errno === 'EIO' || error.errno === 'ENOENT';
 }
 
 export function* runSalvage(

@@ -22,7 +22,7 @@ const DISK_HANGS = refused('NOKV_IO', `Cannot accept the request: ${DISK_SILENT}
 
 /**
  * True if the store may repeat the disk write that failed with this error. After a failed sync, the contents of the disk are unknown.
- * A stalled write gets the read error of a table if the flush that it waits for cannot read its output back. That flush is repeated.
+ * A stalled write gets the error of the flush or compaction that it waits for, which may be unable to read a table. That job is repeated.
  */
 export function isTransient(error: unknown): error is NokvError {
   if (!(error instanceof NokvError)) return false;

@@ -51,7 +51,7 @@ export interface MemDisk {
   /** Handles a failed sync of the changes stamped up to `upTo`. A random subset of the pages has reached the disk. */
   loseDirty(node: MemFileNode, upTo: number): void;
   /** Flips a bit in what a read returned, at the given rate. */
-  maybeFlip(target: Uint8Array, start: number, count: number): void;
+  maybeFlip(path: string, target: Uint8Array, start: number, count: number): void;
 }
 
 export class MemFile implements FsFile {
@@ -102,7 +102,7 @@ export class MemFile implements FsFile {
     if (length === 0) return 0;
     this.#fs.enter('read', this.path);
     const count = this.#node.read(target, start, length, position);
-    this.#fs.maybeFlip(target, start, count);
+    this.#fs.maybeFlip(this.path, target, start, count);
     return count;
   }
 

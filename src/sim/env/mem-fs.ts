@@ -90,6 +90,7 @@ export class MemFs implements Fs, MemDisk {
   #stamp: number;
   /** One in this many reads returns a flipped bit. 0 disables the fault. */
   #flipOneIn = 0;
+  #isFlipped: (path: string) => boolean = () => true;
   #halted = false;
   #openFiles = 0;
   #openFilesMax = Infinity;
@@ -356,9 +357,10 @@ export class MemFs implements Fs, MemDisk {
     return this.#faults.add(rule);
   }
 
-  /** From now on one read in `oneIn` comes back with one flipped bit; 0 ends it. */
-  flipReads(oneIn: number): void {
+  /** From now on one read in `oneIn` of the files that pass `isStruck` comes back with one flipped bit; 0 ends it. */
+  flipReads(oneIn: number, isStruck: (path: string) => boolean = () => true): void {
     this.#flipOneIn = oneIn;
+    this.#isFlipped = isStruck;
   }
 
   /** Every read of this byte comes back with the bits of `mask` flipped; the stored byte stays. 0 ends it. */
@@ -491,8 +493,9 @@ export class MemFs implements Fs, MemDisk {
   }
 
   /** Flips a bit in what a read returned, at the given rate. */
-  maybeFlip(target: Uint8Array, start: number, count: number): void {
-    if (this.#flipOneIn === 0 || count === 0 || !this.#random.chance(1, this.#flipOneIn)) return;
+  maybeFlip(path: string, target: Uint8Array, start: number, count: number): void {
+    if (this.#flipOneIn === 0 || count === 0 || !this.#isFlipped(path)) return;
+    if (!this.#random.chance(1, this.#flipOneIn)) return;
     const at = start + this.#random.below(count);
     target[at] = (target[at] as number) ^ (1 << this.#random.below(8));
   }

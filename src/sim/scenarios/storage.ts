@@ -1,6 +1,7 @@
 /**
- * The scenario `storage`: the reads of tables and value-log segments fail on all stores, as on shared storage, and later work again. No
- * stored byte is wrong, so every acknowledged row must come back and every store must become whole, without an operator.
+ * The scenario `storage`: the reads of tables and value-log segments fail or return a wrong bit on all stores, as on shared storage, and
+ * later work again. No stored byte is wrong, so every acknowledged row must come back and every store must become whole, without an
+ * operator.
  */
 import type { Env } from '../../base/env.js';
 import { NokvError } from '../../base/errors.js';
@@ -68,9 +69,10 @@ async function script(run: SimRun, env: Env): Promise<void> {
 
   const suffix = pick(random, /\.sst$/, /\.vlog$/, /\.(?:sst|vlog)$/);
   const onsetMs = pick(random, 1, ONSET_MS_MAX);
+  const isFlipped = run.world.random('storage fault').chance(1, 2);
   const outage = { isOver: false };
   const strikes = cluster.stores.map((store) =>
-    strike(run, env, store, { random, suffix, onsetMs }),
+    strike(run, env, store, { random, suffix, onsetMs, isFlipped }),
   );
   const ended = Promise.all(strikes).then(() => (outage.isOver = true));
   while (!outage.isOver) {
@@ -91,21 +93,33 @@ async function script(run: SimRun, env: Env): Promise<void> {
   }
 }
 
+interface Outage {
+  readonly random: Prng;
+  readonly suffix: RegExp;
+  readonly onsetMs: number;
+  /** True if the reads return a wrong bit instead of an error. */
+  readonly isFlipped: boolean;
+}
+
 /** Fails the reads of one store from a random onset until the common end. Some stores are killed then. */
 async function strike(
   { cluster, counts, world }: SimRun,
   { clock }: Env,
   store: Store,
-  { random, suffix, onsetMs }: { random: Prng; suffix: RegExp; onsetMs: number },
+  { random, suffix, onsetMs, isFlipped }: Outage,
 ): Promise<void> {
   const end = clock.sleep(onsetMs + OUTAGE_MS);
   await clock.sleep(random.below(onsetMs));
-  world.note(`${store.machine.name} cannot read ${suffix.source}`);
+  world.note(`${store.machine.name} ${isFlipped ? 'misreads' : 'cannot read'} ${suffix.source}`);
   const path = (name: string): boolean => suffix.test(name);
-  const fault = store.machine.disk.injectFault({ op: 'read', path, errno: 'EIO', times: Infinity });
+  const { disk } = store.machine;
+  const rule = { op: 'read', path, errno: 'EIO', times: Infinity } as const;
+  const fault = isFlipped ? undefined : disk.injectFault(rule);
+  if (isFlipped) disk.flipReads(1, path);
   store.excuses++;
   await end;
-  fault.cancel();
+  fault?.cancel();
+  disk.flipReads(0);
   store.excuses--;
   if (!random.chance(1, 3) || !store.machine.isRunning) return;
   counts.kills++;
