@@ -26,7 +26,7 @@ import { ClusterReads } from './cluster-reads.js';
 import type { Nodes } from './nodes.js';
 import { WriteAttempts } from './pending-call.js';
 import { RegionCalls } from './region-calls.js';
-import { resultOf, type ResultOf, snapshotAt } from './results.js';
+import { resultOf, type ResultOf, snapshotAt, throwReadError } from './results.js';
 import { noRoute } from './routes.js';
 import type { Timestamps } from './timestamps.js';
 import { WriteOrder } from './write-order.js';
@@ -170,8 +170,11 @@ export class ClusterCalls {
     contention?: Contention,
   ): Promise<Result> {
     const { kind } = call;
-    if (kind === 'get' || kind === 'scan')
-      return this.#reads.read(name, call, bytes, endMs, contention?.holder);
+    if (kind === 'get' || kind === 'scan') {
+      const reading = this.#reads.read(name, call, bytes, endMs, contention?.holder);
+      // A read that takes its own snapshot is repeated after a refusal.
+      return call.at === undefined ? reading : reading.catch(throwReadError);
+    }
     if (kind === 'write') return this.#writes.write(name, call, bytes, endMs, contention);
     if (kind === 'execute') return this.#execute(name, call, bytes, endMs);
     if (kind === 'backup' || kind === 'estimate') return this.#readRegion(name, call, endMs);

@@ -8,7 +8,22 @@ export type ResultOf<K extends Result['kind']> = Extract<Result, { readonly kind
 
 /** True if a region has refused a read because it cannot serve the snapshot, for example because the snapshot is too old. */
 export function isSnapshotUnavailable(error: unknown): boolean {
-  return error instanceof ConflictError && error.details['reason'] === 'history';
+  const refusal = error instanceof NokvError && error.code === 'NOKV_CHANGED' ? error.cause : error;
+  return refusal instanceof ConflictError && refusal.details['reason'] === 'history';
+}
+
+/**
+ * Throws the error of a failed read. A region refuses a snapshot with the conflict of a transaction, which released clients rely on, but
+ * a read commits nothing. A transaction turns the error into a conflict again.
+ */
+export function throwReadError(cause: unknown): never {
+  if (!(cause instanceof ConflictError) || !isSnapshotUnavailable(cause)) throw cause;
+  const why = 'it is too old, or was taken while a region could not reach PD';
+  throw new NokvError('NOKV_CHANGED', `Cannot read at this snapshot: ${why}`, {
+    cause,
+    retryable: true,
+    hint: 'Start the read again',
+  });
 }
 
 /** True only for the refusal itself. `hasCode` would also match a timeout with that cause, whose write may be in doubt. */

@@ -12,6 +12,10 @@
  * comparable with the timestamps that PD may be issuing to others, so a snapshot at one of those could miss writes. The region
  * therefore refuses all timestamps from the first one that PD may have issued during the outage up to the first one that the
  * leader receives afterwards. This interval is replicated with the entries.
+ *
+ * A timestamp below the interval stays valid, because two conditions hold for every write in local order. The write is proposed after PD
+ * has issued that timestamp, so the snapshot need not contain it. And its version is at least the start of the interval, so the snapshot
+ * never does contain it, no matter which leader has served reads there. docs/internals/transactions.md has the whole argument.
  */
 import { NONE_REFUSED, type RefusedTimestamps, type RegionMeta } from '../region/metadata.js';
 import { timestampOf, wallMsOf } from '../../base/time/timestamp.js';
@@ -42,13 +46,12 @@ export class TimestampAssigner {
    * Resets the state at the start of a term and after a merge, because this leader does not know which timestamps other leaders
    * observed.
    */
-  reset({ refused, maxVersion }: RegionMeta): void {
+  reset({ refused }: RegionMeta): void {
     this.#observed = 0;
     this.isSyncedWithPd = false;
     this.refused = refused;
-    // Until PD answers, new versions may lie below timestamps at which those leaders have served reads.
-    if (this.isLocalOrder)
-      this.refused = { from: Math.min(refused.from, Math.max(1, maxVersion)), to: 0 };
+    // Those leaders may have served reads at any timestamp below an open interval, even above the region's last version.
+    if (this.isLocalOrder) this.observe(refused.from - 1);
   }
 
   /** The highest version or timestamp that this leader knows. It asks PD for timestamps above this one. */
@@ -91,13 +94,19 @@ export class TimestampAssigner {
     this.#clock.advanceTo(wallMsOf(timestamp));
   }
 
-  /** Switches to local order after PD has failed to answer, and opens the refused interval. */
-  switchToLocalOrder(region: RegionMeta): void {
+  /**
+   * Switches to local order after PD has failed to answer, and opens the refused interval. `issued` is the highest timestamp that this
+   * store has received from PD, or 0. An idle region knows only much older ones, and would refuse snapshots from long before the outage.
+   */
+  switchToLocalOrder(region: RegionMeta, issued: number): void {
     if (this.isLocalOrder) return;
     const { from, to } = this.refused;
-    // A leader that is not synced does not know at which timestamps earlier leaders served reads, so the interval starts at
-    // the last version.
-    const first = this.isSyncedWithPd ? this.#observed + 1 : Math.max(1, region.maxVersion);
+    this.observe(issued);
+    // A leader that is not synced does not know at which timestamps earlier leaders served reads. It can keep only those snapshots
+    // that its own writes are certain to stay above.
+    const first = this.isSyncedWithPd
+      ? this.#observed + 1
+      : Math.max(issued + 1, region.maxVersion);
     // The region stores only one interval. The new one must cover the previous one, unless that lies below the safe point.
     const isRecent = from > 0 && to > region.safePoint;
     this.refused = { from: isRecent ? Math.min(from, first) : first, to: 0 };

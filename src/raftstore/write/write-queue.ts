@@ -268,7 +268,7 @@ export class WriteQueue implements AdminProposer {
     for (;;) {
       const [next] = this.#batches;
       if (next?.isAnswered !== true) return;
-      if (next.timestamp === 0) order.switchToLocalOrder(region);
+      if (next.timestamp === 0) order.switchToLocalOrder(region, timestamps.latest);
       else if (!order.acceptFromPd(next.timestamp, region)) {
         this.#requestTimestamps(next);
         return;

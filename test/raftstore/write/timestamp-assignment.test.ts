@@ -1,0 +1,39 @@
+import { describe, expect, it } from 'vitest';
+import { timestampOf } from '../../../src/base/time/timestamp.js';
+import { NONE_REFUSED, type RegionMeta } from '../../../src/raftstore/region/metadata.js';
+import { RegionClock } from '../../../src/raftstore/time/region-clock.js';
+import { TimestampAssigner } from '../../../src/raftstore/write/timestamp-assignment.js';
+
+/** The last write of the region, and the last timestamp that the store has received. The clock has stopped at the former. */
+const NOW_MS = Date.UTC(2026, 0);
+const [WRITTEN, ISSUED] = [timestampOf(NOW_MS), timestampOf(NOW_MS + 60_000) + 7];
+
+function leaderOf(refused = NONE_REFUSED): { order: TimestampAssigner; region: RegionMeta } {
+  const region = { maxVersion: WRITTEN, nowMs: NOW_MS, safePoint: 0, refused } as RegionMeta;
+  const clock = new RegionClock({ nowMs: () => NOW_MS, monotonicMs: () => 0 }, NOW_MS);
+  const order = new TimestampAssigner(clock);
+  order.reset(region);
+  return { order, region };
+}
+
+describe('local order', () => {
+  it.each([true, false])('begins above the last timestamp of the store, synced: %s', (isSynced) => {
+    const { order, region } = leaderOf();
+    if (isSynced) order.acceptFromPd(WRITTEN, region);
+    order.switchToLocalOrder(region, ISSUED);
+    expect([order.refuses(ISSUED), order.refuses(ISSUED + 1)]).toEqual([false, true]);
+    expect(order.next(region, true).version).toBeGreaterThan(ISSUED);
+  });
+
+  it('begins at the last version if the store has not heard from PD', () => {
+    const { order, region } = leaderOf();
+    order.switchToLocalOrder(region, 0);
+    expect(order.refused).toEqual({ from: WRITTEN, to: 0 });
+  });
+
+  it('stays above the snapshots that an earlier leader has kept', () => {
+    const { order, region } = leaderOf({ from: ISSUED + 1, to: 0 });
+    expect(order.refuses(ISSUED)).toBe(false);
+    expect(order.next(region, true).version).toBeGreaterThan(ISSUED);
+  });
+});
