@@ -75,6 +75,9 @@ it('follows a replica that moves to a store which has joined meanwhile', async (
 
 it('still names a member that stops answering', async () => {
   const { world } = await started();
-  const found = await digestWith(world, (id) => void (id === 3 && world.kill(2)));
+  const found = await digestWith(world, (id) => {
+    if (id === 3) world.kill(2);
+    return undefined;
+  });
   expect(problemsOf(found)).toMatchObject([{ region: 3, storeId: 2, problem: 'does not answer' }]);
 });

@@ -9,7 +9,7 @@ async function walk(layouts: readonly string[]): Promise<{ ranges: string; visit
     const layout = layouts[Math.min(visits++, layouts.length - 1)] as string;
     if (layout === '!') return Promise.reject(regionChanged());
     const [cuts, at] = [layout.split(''), key === undefined ? '' : text(key)];
-    const [start, end] = [cuts.findLast((cut) => cut <= at!), cuts.find((cut) => cut > at!)];
+    const [start, end] = [cuts.findLast((cut) => cut <= at), cuts.find((cut) => cut > at)];
     const region = { start: start ? utf8(start) : undefined, end: end ? utf8(end) : undefined };
     return Promise.resolve({ region, name: `${start ?? ''}-${end ?? ''}` });
   });
