@@ -137,7 +137,7 @@ export const KNOWN_BUGS: readonly KnownBug[] = [
   {
     name: 'engine: a wrong bit in the read-back of a new table counts as corruption',
     scenario: 'storage',
-    breaks: ['progress'],
+    breaks: ['store-runs'],
     edits: [edit('engine/tree.ts', 'this.#openNewTable(meta);', 'this.#openTable(meta);')],
   },
   {

@@ -69,14 +69,15 @@ async function script(run: SimRun, env: Env): Promise<void> {
 
   const suffix = pick(random, /\.sst$/, /\.vlog$/, /\.(?:sst|vlog)$/);
   const onsetMs = pick(random, 1, ONSET_MS_MAX);
-  const isFlipped = run.world.random('storage fault').chance(1, 2);
+  const isFlipped = run.world.random('storage fault').below(2) === 1;
   const outage = { isOver: false };
   const strikes = cluster.stores.map((store) =>
     strike(run, env, store, { random, suffix, onsetMs, isFlipped }),
   );
   const ended = Promise.all(strikes).then(() => (outage.isOver = true));
   while (!outage.isOver) {
-    await attempt(env, () => write(2));
+    // Larger writes fill all memtables, so that the stores have to wait for flushes whose tables come back wrong.
+    await attempt(env, () => write(isFlipped ? ROWS_PER_BATCH : 2));
     await attempt(env, () => check(db, [pick(random, ...acknowledged)]));
     await env.clock.sleep(random.below(1_000));
   }
@@ -101,7 +102,7 @@ interface Outage {
   readonly isFlipped: boolean;
 }
 
-/** Fails the reads of one store from a random onset until the common end. Some stores are killed then. */
+/** Fails the reads of one store from a random onset until the common end. The store must keep running, but some are killed then. */
 async function strike(
   { cluster, counts, world }: SimRun,
   { clock }: Env,
@@ -116,11 +117,9 @@ async function strike(
   const rule = { op: 'read', path, errno: 'EIO', times: Infinity } as const;
   const fault = isFlipped ? undefined : disk.injectFault(rule);
   if (isFlipped) disk.flipReads(1, path);
-  store.excuses++;
   await end;
   fault?.cancel();
   disk.flipReads(0);
-  store.excuses--;
   if (!random.chance(1, 3) || !store.machine.isRunning) return;
   counts.kills++;
   cluster.kill(store, { kind: 'kill' }, random.below(2_000));
