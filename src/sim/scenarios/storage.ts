@@ -1,6 +1,7 @@
 /**
- * The scenario `storage`: the reads of tables and value-log segments fail on all stores, as on shared storage, and later work again. No
- * stored byte is wrong, so every acknowledged row must come back and every store must become whole, without an operator.
+ * The scenario `storage`: the reads of tables and value-log segments fail or return a wrong bit on all stores, as on shared storage, and
+ * later work again. No stored byte is wrong, so every acknowledged row must come back and every store must become whole, without an
+ * operator.
  */
 import type { Env } from '../../base/env.js';
 import { NokvError } from '../../base/errors.js';
@@ -68,13 +69,15 @@ async function script(run: SimRun, env: Env): Promise<void> {
 
   const suffix = pick(random, /\.sst$/, /\.vlog$/, /\.(?:sst|vlog)$/);
   const onsetMs = pick(random, 1, ONSET_MS_MAX);
+  const isFlipped = run.world.random('storage fault').below(2) === 1;
   const outage = { isOver: false };
   const strikes = cluster.stores.map((store) =>
-    strike(run, env, store, { random, suffix, onsetMs }),
+    strike(run, env, store, { random, suffix, onsetMs, isFlipped }),
   );
   const ended = Promise.all(strikes).then(() => (outage.isOver = true));
   while (!outage.isOver) {
-    await attempt(env, () => write(2));
+    // Larger writes fill all memtables, so that the stores have to wait for flushes whose tables come back wrong.
+    await attempt(env, () => write(isFlipped ? ROWS_PER_BATCH : 2));
     await attempt(env, () => check(db, [pick(random, ...acknowledged)]));
     await env.clock.sleep(random.below(1_000));
   }
@@ -91,22 +94,32 @@ async function script(run: SimRun, env: Env): Promise<void> {
   }
 }
 
-/** Fails the reads of one store from a random onset until the common end. Some stores are killed then. */
+interface Outage {
+  readonly random: Prng;
+  readonly suffix: RegExp;
+  readonly onsetMs: number;
+  /** True if the reads return a wrong bit instead of an error. */
+  readonly isFlipped: boolean;
+}
+
+/** Fails the reads of one store from a random onset until the common end. The store must keep running, but some are killed then. */
 async function strike(
   { cluster, counts, world }: SimRun,
   { clock }: Env,
   store: Store,
-  { random, suffix, onsetMs }: { random: Prng; suffix: RegExp; onsetMs: number },
+  { random, suffix, onsetMs, isFlipped }: Outage,
 ): Promise<void> {
   const end = clock.sleep(onsetMs + OUTAGE_MS);
   await clock.sleep(random.below(onsetMs));
-  world.note(`${store.machine.name} cannot read ${suffix.source}`);
+  world.note(`${store.machine.name} ${isFlipped ? 'misreads' : 'cannot read'} ${suffix.source}`);
   const path = (name: string): boolean => suffix.test(name);
-  const fault = store.machine.disk.injectFault({ op: 'read', path, errno: 'EIO', times: Infinity });
-  store.excuses++;
+  const { disk } = store.machine;
+  const rule = { op: 'read', path, errno: 'EIO', times: Infinity } as const;
+  const fault = isFlipped ? undefined : disk.injectFault(rule);
+  if (isFlipped) disk.flipReads(1, path);
   await end;
-  fault.cancel();
-  store.excuses--;
+  fault?.cancel();
+  disk.flipReads(0);
   if (!random.chance(1, 3) || !store.machine.isRunning) return;
   counts.kills++;
   cluster.kill(store, { kind: 'kill' }, random.below(2_000));
