@@ -15,6 +15,7 @@ import { FAMILY_DEFAULT } from '../engine/key.js';
 import { lastTimestampOf, wallMsOf } from '../base/time/timestamp.js';
 import { defaultHistoryMs, HISTORY_MS } from '../rpc/messages/history-window.js';
 import type { GetResult, ReadSnapshot } from '../rpc/messages/kv.js';
+import { checkNotBeforeMigration } from '../rpc/messages/restore-state.js';
 import { type ClusterCalls, isSnapshotUnavailable, resultOf } from './routing/cluster-calls.js';
 import { RetryPause } from './routing/retry-pause.js';
 
@@ -64,6 +65,8 @@ export async function holdHistory(
   const near = calls.mayExecute ? { keys: [], count: 0 } : undefined;
   const { status } = resultOf('status', await calls.run(NAME, { kind: 'status', near }, 0));
   const offsetMs = status.clock?.offsetMs ?? 0;
+  // A region checks only the wall times that it converts itself, and stores of earlier releases do not check them at all.
+  if (asOf > 0) checkNotBeforeMigration(calls.restore, asOf + offsetMs);
   const at = given ?? snapshotAt(lastTimestampOf(asOf + offsetMs));
   if (calls.isSplit) await renewAtPd(calls, at);
   // This read checks that the snapshot is still readable. A single region also closes it, so that no write commits into it.

@@ -1,7 +1,7 @@
 /**
  * Makes a standalone workdir the first replica of a cluster, in place. Only the mode file and a few metadata rows are written,
- * whatever the size of the data, and the existing rows become the region's oldest versions. After a crash at any point, a second
- * run continues.
+ * whatever the size of the data, and the existing rows become the region's oldest versions. The cluster record names the time at which
+ * their history begins. After a crash at any point, a second run continues.
  */
 import { drawIdentity } from '../base/cluster-ids.js';
 import type { Env } from '../base/env.js';
@@ -29,6 +29,7 @@ import { systemDelete, systemPut } from '../raftstore/system-rows.js';
 import { clearDirectory } from '../raftstore/snapshot/clear-directory.js';
 import { recordPut, storePut } from '../raftstore/lifecycle/initial-metadata.js';
 import { type ClusterRecord, newClusterRecord } from '../rpc/messages/cluster-record.js';
+import { migratedAt } from '../rpc/messages/restore-state.js';
 import { type Progress, writeProgress } from './progress-file.js';
 
 /** The ids that the workdir gets in the cluster. */
@@ -94,7 +95,10 @@ export async function initMember(
       // The moved rows get the next sequence numbers, and the region's reads must see them.
       const maxVersion = db.highestVersion + moved.length;
       const region = firstRow(member, maxVersion, env.clock.nowMs(), keepsHistory);
-      const record = newClusterRecord(drawIdentity(env.random));
+      const record = {
+        ...newClusterRecord(drawIdentity(env.random)),
+        restore: migratedAt(region.nowMs),
+      };
       await db.db.commit([...moved, ...rowsOf(member, region, record)], 'disk');
     }
     note('local-catalog-persisted');

@@ -194,6 +194,7 @@ export class PeerRequests {
     const isOrdered = (): boolean => this.timestamps !== undefined;
     return new ReadQueue({
       db: this.#host.db,
+      cluster: this.#host.cluster,
       get row() {
         return region();
       },

@@ -24,7 +24,7 @@ export type Guarantee =
   | 'one-leader'
   /** A replica that was removed never leads again. */
   | 'removed-for-good'
-  /** A migration to a cluster, and its rollback, preserve all rows. */
+  /** A migration to a cluster, and its rollback, preserve all rows, and invent no history for them. */
   | 'migrated-whole'
   /** A restore gives exactly the rows of one moment, which is the one that was asked for. */
   | 'restored-whole'

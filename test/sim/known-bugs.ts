@@ -352,6 +352,11 @@ export const KNOWN_BUGS: readonly KnownBug[] = [
     ],
   },
   {
+    name: 'migration: the cluster serves the times before it, whose history it never had',
+    breaks: ['migrated-whole'],
+    edits: [edit('migrate/init.ts', 'migratedAt(region.nowMs)', 'migratedAt(0)')],
+  },
+  {
     name: 'membership: a move for a merge puts two replicas on one host',
     breaks: ['safe-changes'],
     edits: [

@@ -12,6 +12,7 @@ import type { UserRange } from '../../base/key-range.js';
 import type { ContentDigestCall } from '../../rpc/messages/admin.js';
 import type { Call, Result } from '../../rpc/messages/calls.js';
 import { CLUSTER_VERSION_OF_PROTOCOL_4 } from '../../rpc/messages/cluster-record.js';
+import type { RestoreState } from '../../rpc/messages/restore-state.js';
 import type { ExecuteCall } from '../../rpc/messages/execute.js';
 import type { BulkCall } from '../../rpc/messages/ingest.js';
 import type { ReadSnapshot, WriteCall } from '../../rpc/messages/kv.js';
@@ -99,6 +100,11 @@ export class ClusterCalls {
   /** The number of banned stores, which grows with every recovery from a lost majority. */
   get bans(): number {
     return this.#nodes.record.bannedStores.length;
+  }
+
+  /** The last restore or migration of the cluster, as far as this client knows. */
+  get restore(): RestoreState {
+    return this.#nodes.record.restore;
   }
 
   /** The cluster version, as the nodes have last reported it. */

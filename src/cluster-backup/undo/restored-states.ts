@@ -36,9 +36,12 @@ const UNCOVERED_HINT =
 export class RestoredState {
   /** The wall time of the state, in milliseconds. */
   readonly wallMs: number;
+  /** False if the backup is of an embedded database. */
+  readonly isOfCluster: boolean;
   readonly #db: Db;
 
-  constructor(db: Db, wallMs: number) {
+  constructor(db: Db, wallMs: number, isOfCluster: boolean) {
+    this.isOfCluster = isOfCluster;
     this.#db = db;
     this.wallMs = wallMs;
   }
@@ -95,7 +98,7 @@ export function withRestorer<T>(
     await restoreWith(env, target, workdir, { ...options, id: backup.id });
     const db = await openStaged(env, workdir, backup.id);
     opened.push(db);
-    return new RestoredState(db, log?.timeMs ?? backup.record.createdMs);
+    return new RestoredState(db, log?.timeMs ?? backup.record.createdMs, backup.kind === 'cluster');
   };
   return withStaging(env, directory, () =>
     work(restore).finally(() => Promise.all(opened.map((db) => db.close()))),

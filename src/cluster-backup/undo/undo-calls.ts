@@ -110,13 +110,14 @@ export class UndoCalls {
     family: number,
     sortedKeys: readonly Uint8Array[],
     snapshot: ReadSnapshot,
+    withVersions?: boolean,
   ): Promise<readonly (FoundValue | undefined)[]> {
     const { calls } = this.#cluster;
     const result = await this.#read(snapshot, (at) => {
       const regionId = calls.regionOf(sortedKeys[0] as Uint8Array);
       const count = sortedKeys.findIndex((key) => calls.regionOf(key) !== regionId);
       const keys = count < 0 ? sortedKeys : sortedKeys.slice(0, count);
-      return this.#run({ kind: 'get', family, keys, bytesMax: BATCH_BYTES, at }, 0);
+      return this.#run({ kind: 'get', family, keys, bytesMax: BATCH_BYTES, at, withVersions }, 0);
     });
     const { values } = resultOf('get', result);
     await this.#limiter.take(

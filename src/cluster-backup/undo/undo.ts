@@ -7,11 +7,14 @@
  *
  * `before` may come from a backup. So may `after`, if the cluster no longer has it. The cluster then cannot tell whether a key was written
  * since, so the undo compares the key's content with the present instead, and requires that it has not been written since the present.
+ *
+ * A cluster that an earlier release has migrated does not know when its history begins, and shows the migrated rows at any earlier time.
+ * So the change log of the embedded database takes precedence there. If it does not cover `after`, no migrated row is overwritten.
  */
 import { assert } from '../../base/assert.js';
 import { EMPTY_BYTES } from '../../base/bytes/bytes.js';
 import type { Env } from '../../base/env.js';
-import { NokvError } from '../../base/errors.js';
+import { hasCode, NokvError } from '../../base/errors.js';
 import type { RowRange } from '../../base/key-range.js';
 import { type HistoryHold, holdHistory, isHistoryGone } from '../../client/history-hold.js';
 import type { ReachedCluster } from '../../client/routing/reach-cluster.js';
@@ -19,8 +22,10 @@ import { atWallTime } from '../../client/scan-in-region.js';
 import { FAMILY_DEFAULT, FAMILY_REPLICATED_SYSTEM } from '../../engine/key.js';
 import type { FamilyName } from '../../engine/options.js';
 import { familyOf } from '../../engine/requests.js';
-import { lastTimestampOf } from '../../base/time/timestamp.js';
+import { lastTimestampOf, TIMESTAMP_MIN } from '../../base/time/timestamp.js';
+import type { ClusterRecord } from '../../rpc/messages/cluster-record.js';
 import { historyMsOf } from '../../rpc/messages/history-window.js';
+import { migrationTimeOf } from '../../rpc/messages/restore-state.js';
 import { databaseOf, keyOfRow } from '../../redis/keyspace/row-keys.js';
 import {
   type FoundValue,
@@ -81,7 +86,7 @@ export interface LeftKey {
   /** The key as clients know it. */
   readonly key: Uint8Array;
   readonly database: number;
-  /** The key was written after the mistake, or its old value, or one of its elements, does not fit into one write. */
+  /** The key was or may have been written after the mistake, or its old value, or one of its elements, does not fit into one write. */
   readonly reason: 'written-later' | 'too-large';
 }
 
@@ -109,7 +114,12 @@ interface Snapshots {
   readonly present: ReadSnapshot;
   /** The version of `after`, or that of `present` if `after` comes from a backup. */
   readonly since: number;
+  /** True if `after` is a snapshot of the cluster, and nothing proves that it is later than the migration. */
+  readonly mayPrecedeMigration?: boolean;
 }
+
+/** The state at the end of the mistake. */
+type End = Omit<Snapshots, 'before' | 'present'>;
 
 /** The number of collections that are compared or copied at a time. */
 const PARALLEL_KEYS = 8;
@@ -167,15 +177,36 @@ export async function undoRange(
     return await withRestorer(env, record, backups, signal, async (restore: Restorer) => {
       const before = await restore(asOf);
       checkUntil(before.wallMs, options.until, now.wallMs);
-      return run(
-        { ...(hasAfter ? end : { after: await restore(until), since: now.at.version }), before },
-        before.wallMs,
-      );
+      const restoreEnd = async (): Promise<End> => {
+        return { after: await restore(until), since: now.at.version };
+      };
+      const isDated = end.after === now.at || before.isOfCluster || knowsItsStart(record);
+      const chosen = await chooseEnd(hasAfter ? end : undefined, isDated, restoreEnd);
+      return run({ ...chosen, before }, before.wallMs);
     });
   } finally {
     hold?.release();
     now.release();
   }
+}
+
+/** True if the cluster refuses the times before it got its first rows. */
+function knowsItsStart({ restore }: ClusterRecord): boolean {
+  return migrationTimeOf(restore) > 0 || restore.finishedTs > 0;
+}
+
+/** Chooses between the cluster and the change log. `isDated` is true if the cluster provably existed at the end of the mistake. */
+async function chooseEnd(
+  ofCluster: End | undefined,
+  isDated: boolean,
+  restoreEnd: () => Promise<End>,
+): Promise<End> {
+  if (ofCluster === undefined) return restoreEnd();
+  if (isDated) return ofCluster;
+  return restoreEnd().catch((error: unknown) => {
+    if (!hasCode(error, 'NOKV_NOT_FOUND')) throw error;
+    return { ...ofCluster, mayPrecedeMigration: true };
+  });
 }
 
 /** Counts and confirms if the options require it, and then writes. */
@@ -307,13 +338,13 @@ class UndoPass {
   }
 
   async #undoPage(family: number, pairs: readonly RowPair[]): Promise<void> {
-    const { after, present } = this.#snapshots;
+    const { after, present, mayPrecedeMigration } = this.#snapshots;
     for (let rest = pairs; rest.length > 0;) {
       const keys = rest.map(({ key }) => key);
       const values =
         after === present
           ? rest.map(({ second }) => second)
-          : await this.#calls.values(family, keys, present);
+          : await this.#calls.values(family, keys, present, mayPrecedeMigration);
       const page = rest;
       await forEachIndex(values.length, (i) =>
         this.#undoKey(family, page[i] as RowPair, values[i]),
@@ -345,7 +376,9 @@ class UndoPass {
         after.at instanceof RestoredState
           ? await this.#isSame(family, after, present)
           : isSameRow(after.row, present.row);
-      if (!isUntouched) return this.#leave(family, key, 'written-later');
+      const isMigrated = present.row !== undefined && (present.row.version ?? 0) < TIMESTAMP_MIN;
+      const mayBeLater = isMigrated && snapshots.mayPrecedeMigration === true;
+      if (!isUntouched || mayBeLater) return this.#leave(family, key, 'written-later');
       return this.#putBack(family, key, before.row, present.row);
     }
     await this.#putBack(family, key, before.row, after.row);

@@ -37,6 +37,7 @@ import type { ExecutionHost } from '../execute/call-rows.js';
 import { ReadRows } from '../execute/read-rows.js';
 import { containsRead } from '../../base/key-range.js';
 import { spannedSeveralRegions } from '../region/merge.js';
+import type { ClusterState } from '../cluster/cluster-state.js';
 import type { RegionMeta } from '../region/metadata.js';
 import { timestampOf, wallMsOf } from '../../base/time/timestamp.js';
 import { checkNotLost } from '../repair/lost-rows.js';
@@ -75,6 +76,7 @@ import type { PendingRequest } from '../write/write-requests.js';
 
 export interface ReadQueueHost {
   readonly db: ClusterDb;
+  readonly cluster: Pick<ClusterState, 'restore'>;
   /** The region metadata as of the last applied entry. */
   readonly row: RegionMeta;
   /**
@@ -230,7 +232,7 @@ export class ReadQueue {
       return false;
     try {
       checkNotLost(this.#host.db.lost, region, call);
-      const at = staleSnapshotAt(call.at, times, region.safePoint);
+      const at = staleSnapshotAt(call.at, times, region.safePoint, this.#host.cluster.restore);
       if (at === TIME_UNKNOWN || (usesPdTimestamps && at.version > region.maxVersion)) return false;
       // A snapshot that spans several regions, now or at that time, is inconsistent if PD was down then. The client gets the
       // reason for this refusal from the leader.
@@ -439,7 +441,7 @@ export class ReadQueue {
     const { row: region, rules, order, usesPdTimestamps } = this.#host;
     if (at === undefined) return usesPdTimestamps ? rules.admitNewest(region) : undefined;
     if (at.version === 0) {
-      const past = staleSnapshotAt(at, times, region.safePoint);
+      const past = staleSnapshotAt(at, times, region.safePoint, this.#host.cluster.restore);
       // In the refused interval the region ordered its writes without PD, so only a read within that one region is consistent.
       const hadNoOrder = past !== TIME_UNKNOWN && order.refuses(past.version);
       if (hadNoOrder && (at.regionId === 0 || spannedSeveralRegions(region, past.version)))
@@ -452,7 +454,7 @@ export class ReadQueue {
     }
     if (at.regionId !== 0 || !usesPdTimestamps) {
       checkSnapshotRegion(region, at);
-      return staleSnapshotAt(at, times, region.safePoint);
+      return staleSnapshotAt(at, times, region.safePoint, this.#host.cluster.restore);
     }
     return rules.admit(at.version, region) ?? at;
   }

@@ -1,5 +1,9 @@
-/** The part of the cluster record that describes the restore of a backup into the cluster. See docs/internals/backups.md. */
+/**
+ * The part of the cluster record that describes how the cluster got rows without their history: by the restore of a backup, or by the
+ * migration of an embedded database. See docs/internals/backups.md.
+ */
 import { checked, type Fields, int, struct } from '../../base/bytes/schema.js';
+import { NokvError } from '../../base/errors.js';
 import { TEXT_TIME_MS_MAX, timeText } from '../../base/text/time-text.js';
 
 export interface RestoreState {
@@ -11,8 +15,9 @@ export interface RestoreState {
   readonly run: number;
   /** How far the restore has come, as one of the `STEP_` constants. At step 0 it has written nothing. */
   readonly step: number;
-  /** The id of the backup and the point in time (0 for none) that the operator has chosen. Only messages use them. */
+  /** The id of the backup that the operator has chosen. */
   readonly backup: number;
+  /** The point in time that is restored, or 0 for none. At revision 0, it is the time of the migration instead (`migratedAt`). */
   readonly atMs: number;
   /** The id of the last restore that has ended, or 0. */
   readonly finishedId: number;
@@ -53,6 +58,30 @@ export const ABANDONED_RESTORE = 1;
 export const NO_RESTORE: RestoreState = Object.fromEntries(
   NAMES.map((name) => [name, 0]),
 ) as Record<keyof RestoreState, number>;
+
+/**
+ * The state of a cluster whose rows are those that an embedded database had at `atMs`. Every release stores it and passes it on, and a
+ * store accepts no replica before it has done so. A safe point cannot mark this time, because it would also release the custom versions,
+ * and the expired rows that a digest from before the migration covers.
+ */
+export const migratedAt = (atMs: number): RestoreState => ({ ...NO_RESTORE, atMs });
+
+/** The time of the migration in milliseconds. It is 0 if there was none, if its release did not record it, or after a restore. */
+export const migrationTimeOf = ({ revision, atMs }: RestoreState): number =>
+  revision === 0 ? atMs : 0;
+
+/**
+ * Refuses a read at a cluster time before the migration. The migrated rows have versions below all timestamps, so such a read would show
+ * them as if they had always been there. @throws NokvError NOKV_CHANGED
+ */
+export function checkNotBeforeMigration(state: RestoreState, timeMs: number): void {
+  const migratedMs = migrationTimeOf(state);
+  if (timeMs >= migratedMs) return;
+  const message = `Cannot read: the history of the cluster begins with its migration at ${timeText(migratedMs)}`;
+  throw new NokvError('NOKV_CHANGED', message, {
+    hint: 'For an earlier time, restore a backup of the embedded database',
+  });
+}
 
 /** Returns `own` itself unless `other` wins. */
 export function laterRestore(own: RestoreState, other: RestoreState): RestoreState {

@@ -26,6 +26,8 @@ const DEATHS_MAX = 5;
 const CALLS_MAX = [5, 30, 150, 400];
 const WRITES_MAX = 300;
 const TTL_MS_MAX = 60_000;
+/** The database did not exist this long before it was filled, whatever the clocks do. */
+const EARLIER_MS = 60_000;
 /** The number of keys besides the registers. */
 const OTHER_KEYS = 50;
 
@@ -50,9 +52,11 @@ export async function migrate(run: SimRun, users: Users): Promise<readonly KeptR
   const { machine } = store;
   const random = world.random('migration');
   let kept: readonly KeptRow[] = [];
-  await useDatabase(run, machine, random, async (db) => {
+  let embeddedMs = 0;
+  await useDatabase(run, machine, random, async (db, { clock }) => {
     await fill(db, random, plan.keys);
     kept = rowsOf(db, {});
+    embeddedMs = clock.nowMs();
     // The contents of the database are the start of the history.
     for (let i = 0; i < plan.keys; i++) {
       const call = { kind: 'set', value: await readValue(db, `k${i}`) } as const;
@@ -67,6 +71,7 @@ export async function migrate(run: SimRun, users: Users): Promise<readonly KeptR
     mustNotFail('the first replica', () => cluster.runStore(store, env, false)),
   );
   await users.mustBeServed('a migrated database');
+  await users.mustNotServeTime(embeddedMs - EARLIER_MS);
   machine.die(drawDeath(random));
   await crashUntilDone(run, machine, random, 'rollback', rollBack);
   counts.rollbacks++;

@@ -1,4 +1,5 @@
 /** The clients of the scenario `cluster` that use registers, the bank and recorded transactions, and the histories that they share. */
+import { isHistoryGone } from '../../client/history-hold.js';
 import { type ClusterClient, connectWithEnv } from '../../client/index.js';
 import { History } from '../check/history.js';
 import { TransactionHistory } from '../check/transaction-history.js';
@@ -71,6 +72,20 @@ export class Users {
       if (!(await bank.open(host)) || !(await persist(host, () => bank.check()))) return false;
       return transactor === undefined || persist(host, () => transactor.check());
     });
+  }
+
+  /** Checks that a read at a time before the migration is refused. @throws Violation */
+  mustNotServeTime(asOf: number): Promise<void> {
+    return this.#mustSucceed('the refusal of a time before the migration', (db, host) =>
+      persist(host, async () => {
+        try {
+          await db.get('k0', { asOf });
+        } catch (error) {
+          return isHistoryGone(error);
+        }
+        throw new Violation('migrated-whole', 'the cluster serves a time before its migration');
+      }),
+    );
   }
 
   hostOf(client: string, pace: Pace): Host {
