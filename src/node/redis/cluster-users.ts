@@ -44,7 +44,7 @@ export interface UsersSource {
 
 /**
  * Resolves when the nodes have been asked for the users. If they do not know them yet, the result has `isUnknown` set until one does.
- * Resolves to undefined if the cluster cannot have users.
+ * Resolves to undefined if the gateway has no credentials, because no node with a secret serves such a gateway.
  * @throws (rejects) NokvError NOKV_DENIED if the gateway's own user may not read them; the error of a node, if none answers
  */
 export async function openClusterUsers(
@@ -58,6 +58,10 @@ export async function openClusterUsers(
   const denial = errors.find((error) => hasCode(error, 'NOKV_DENIED'));
   const isStarting = denial === undefined && errors.some((error) => hasCode(error, 'NOKV_BUSY'));
   if (errors.length === 0 || isStarting) return users;
+  if (denial === undefined && errors.some(lacksSecret)) {
+    users.noteLackOfSecret();
+    return users;
+  }
   users.close();
   if (denial !== undefined) {
     // The built-in default user has all rights, and the gateway cannot know whether the cluster has closed it.
@@ -70,9 +74,11 @@ export async function openClusterUsers(
       },
     );
   }
-  if (errors.some((error) => hasCode(error, 'NOKV_INVALID'))) return undefined;
   throw errors[0];
 }
+
+/** True for the refusal of a node that has no secret, and so has no users. A restart can give it both. */
+const lacksSecret = (error: unknown): boolean => hasCode(error, 'NOKV_INVALID');
 
 class ClusterUsers implements UserStore {
   readonly isShared = true;
@@ -90,6 +96,8 @@ class ClusterUsers implements UserStore {
   #answeredMs = 0;
   /** True while the gateway may no longer read the catalog. */
   #isDenied = false;
+  /** The addresses of the nodes whose last response was a denial. */
+  readonly #deniers = new Set<string>();
   #timer: Timer | undefined;
 
   /** Use `openClusterUsers`. */
@@ -129,6 +137,12 @@ class ClusterUsers implements UserStore {
     return errors;
   }
 
+  /** Records that a node has no secret. That proves nothing while another node denies the gateway, and it never replaces known users. */
+  noteLackOfSecret(): void {
+    if (!this.#source.nodes.addresses.some((address) => this.#deniers.has(address)))
+      this.#adopt(NO_USERS);
+  }
+
   async change(edit: UserEdit): Promise<void> {
     const session = new AdminSession(this.#env, this.#source.nodes.addresses, this.#credentials);
     try {
@@ -156,6 +170,7 @@ class ClusterUsers implements UserStore {
       this.#read(addresses[this.#polls++ % addresses.length] as string).catch((error: unknown) => {
         const silentMs = this.#env.clock.monotonicMs() - this.#answeredMs;
         if (hasCode(error, 'NOKV_DENIED') && silentMs >= DENIED_MS) this.#lockOut();
+        else if (lacksSecret(error) && !this.isUnknown) this.noteLackOfSecret();
       });
     });
   }
@@ -166,10 +181,13 @@ class ClusterUsers implements UserStore {
       const { catalog } = await this.#session.call('access', address, READ, { expected });
       this.#adopt(catalog.length === 0 ? NO_USERS : peekCatalog(catalog));
     } catch (error) {
+      if (hasCode(error, 'NOKV_DENIED')) this.#deniers.add(address);
+      else if (lacksSecret(error)) this.#deniers.delete(address);
       // A node that is too old for the call has no users. The cluster may get some after an upgrade.
       if (!(error instanceof NokvError && 'protocol' in error.details)) throw error;
       this.#adopt(NO_USERS);
     }
+    this.#deniers.delete(address);
     this.#answeredMs = this.#env.clock.monotonicMs();
   }
 

@@ -2,6 +2,8 @@
 import { expect, it, onTestFinished, vi } from 'vitest';
 import { NO_CATALOG } from '../../../src/auth/catalog-codec.js';
 import { grantRole, removeUser, revokeRole } from '../../../src/auth/catalog-edits.js';
+import { NokvError } from '../../../src/base/errors.js';
+import { AdminSession } from '../../../src/client/admin/admin-session.js';
 import type { Credentials } from '../../../src/client/credentials.js';
 import { reachCluster } from '../../../src/client/routing/reach-cluster.js';
 import { SCRIPT_TOOLS } from '../../../src/env/script-tools.js';
@@ -131,6 +133,51 @@ it('a gateway that may not read the users does not start, and one that loses tha
   await world.change((catalog) => grantRole(catalog, 'gateway', 'admin'));
   await world.pass(2000);
   expect(await demoted().ask('SET b 2')).toBe('OK');
+});
+
+/** Makes the stores answer the request for the users as stores without a secret do. Returns a function that ends this. */
+function hideSecret(): () => void {
+  const call = vi.spyOn(AdminSession.prototype, 'call');
+  call.mockRejectedValue(
+    new NokvError('NOKV_INVALID', 'Cannot manage users: the cluster has no secret'),
+  );
+  onTestFinished(() => call.mockRestore());
+  return () => call.mockRestore();
+}
+
+it('a gateway that has started on a cluster without a secret enforces the users that it gets later', async () => {
+  const world = await startWorld();
+  await world.addAccounts({ default: {} });
+  const showSecret = hideSecret();
+  const connect = await startGateway(world, 1, credentialsOf('gateway'));
+  const early = connect();
+  await world.pass(5000);
+  expect(await early.ask('SET b 1')).toBe('OK');
+  showSecret();
+  await world.pass(2000);
+  expect([early.socket.isClosed, await connect().ask('GET b')]).toEqual([
+    true,
+    expect.stringMatching(/^NOAUTH/),
+  ]);
+  // A node without a secret does not take back the users.
+  hideSecret();
+  await world.pass(5000);
+  expect(await connect().ask('GET b')).toMatch(/^NOAUTH/);
+});
+
+it('such a gateway admits no client while it may not read the users', async () => {
+  const world = await startWorld();
+  const showSecret = hideSecret();
+  const connect = await startGateway(world, 1, credentialsOf('all'));
+  showSecret();
+  await world.pass(5000);
+  expect(await connect().ask('SET b 1')).toMatch(/^NOAUTH/);
+  hideSecret();
+  await world.pass(1000);
+  expect(await connect().ask('SET b 1')).toMatch(/^NOAUTH/);
+  // No node denies the gateway any more.
+  await world.pass(3000);
+  expect(await connect().ask('SET b 1')).toBe('OK');
 });
 
 it('a gateway starts with the newest users, although most nodes have missed them', async () => {
