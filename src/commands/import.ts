@@ -56,7 +56,8 @@ export default class Import extends BaseCommand<typeof Import> {
     'In CSV or in lines of other JSON objects, --key-column names the key, and the value is an object of all columns. Cells stay ' +
     'text unless --column-type says otherwise. The delimiter and the charset are detected. See docs/guides/application-data.md.\n\n' +
     'Each batch is recorded with its position in the file. After an interruption, a full disk or kill -9, the same command resumes ' +
-    'from there. An invalid line stops the import with status 2 and its line number; the rows before it stay written.\n\n' +
+    'from there. An invalid line stops the import with status 2 and its line number; the rows before it stay written. If those rows ' +
+    'have been deleted or changed since, a resumed import writes the rest and then fails; --restart writes them again.\n\n' +
     'If FILE.checksum from `nokv export` is there, the command compares the file with it before it writes any row. A large Redis ' +
     'collection appears at the end of the import, and only if the file has all its elements. It replaces the key as a whole.\n\n' +
     'For millions of rows, `nokv sst build` and `nokv sst ingest` are faster and need no compaction afterwards.';

@@ -24,6 +24,7 @@ import {
   START,
   type ImportPosition,
 } from './import-position.js';
+import { ImportedRows } from './imported-rows.js';
 import { LineReader } from './lines/line-reader.js';
 import { type ParsedLine, parseLine } from './lines/parse-line.js';
 import type { ParsedRow } from './lines/row-line.js';
@@ -90,9 +91,9 @@ export interface ImportResult {
 
 /**
  * Imports every line of `input`. The input must start at the first byte of the source even when the import resumes: the part that
- * was imported before is read again to verify its checksum.
- * @throws NokvError NOKV_INVALID, which names an invalid line; NOKV_CONFLICT if the source has changed since the interruption;
- * the errors of the store's `batch`
+ * was imported before is read again, to verify its checksum and to compare its rows with the store.
+ * @throws NokvError NOKV_INVALID, which names an invalid line; NOKV_CONFLICT if the source has changed since the interruption, or
+ * after the last line if the store has lost rows of that part; the errors of the store's `batch`
  */
 export async function importLines(
   store: ImportStore,
@@ -106,13 +107,14 @@ export async function importLines(
       options.signal?.throwIfAborted();
       await run.take(chunk);
     }
-    return await run.end();
+    await run.writeRest();
   } catch (error) {
     await run.stop();
     // If the signal has destroyed the input stream, the signal's reason is clearer than the stream's error.
     options.signal?.throwIfAborted();
     throw error;
   }
+  return run.end();
 }
 
 class ImportRun {
@@ -123,13 +125,14 @@ class ImportRun {
   /** The checkpoint, or undefined if the store cannot keep one. */
   readonly #positions: ImportPositionStore | undefined;
   readonly #held: HeldHeads | undefined;
+  readonly #imported: ImportedRows | undefined;
   /** Makes the collection ids of this import differ from those of other imports of the source. */
   #salt: number;
   readonly #chooseId: IdChooser = (collection) =>
     storedIdOf(this.#store, collection, this.#salt, this.#write);
   /** The rows that the current batch has held back. */
   #heldNow: RowWrite[] = [];
-  /** Reads the part of the source that an earlier run has imported, because that run has lost the heads that it held. */
+  /** Reads the part of the source that an earlier run has imported, to check its rows and to find the heads that it held. */
   readonly #replay = new LineReader(0, 0, 0);
   #reader = new LineReader(0, 0, 0);
   #from: ImportPosition = START;
@@ -159,6 +162,7 @@ class ImportRun {
     this.#write = durability === undefined ? {} : { durability };
     this.#parse = options.parse ?? parseLine;
     this.#positions = notes && new ImportPositionStore(notes, source + variant, columnFamily);
+    this.#imported = notes && new ImportedRows(notes, columnFamily, options.nowMs);
     this.#held =
       options.isHoldingHeads === true && columnFamily === 'default' ? new HeldHeads() : undefined;
     this.#salt = this.#held === undefined ? 0 : options.nowMs();
@@ -185,7 +189,7 @@ class ImportRun {
   async take(chunk: Uint8Array): Promise<void> {
     const reader = this.#reader;
     const { batchBytes = BATCH_BYTES_DEFAULT } = this.#options;
-    reader.push(this.#skipBytes === 0 ? chunk : this.#skip(chunk));
+    reader.push(this.#skipBytes === 0 ? chunk : await this.#skip(chunk));
     const { batchBytesMax = Infinity } = this.#store;
     while (reader.next()) {
       const row = this.#parse(reader);
@@ -200,14 +204,19 @@ class ImportRun {
     this.#options.onProgress?.(this.#position);
   }
 
-  /** Finishes at the end of the source: writes the last batch, waits for all batches, and deletes the checkpoint. */
-  async end(): Promise<ImportResult> {
+  /** At the end of the source, writes the last batch, waits for all batches, and publishes the collections. */
+  async writeRest(): Promise<void> {
     if (this.#skipBytes > 0) throw this.#changed('it is shorter now');
     if (this.#reader.finish()) this.#takeLine(this.#parse(this.#reader));
     await this.#submit();
     await this.#settle();
     this.#throwIfFailed();
     if (this.#held !== undefined) await this.#publish(this.#held);
+  }
+
+  /** Deletes the checkpoint of a complete import. An incomplete one keeps it, so that only a restart overwrites what has changed. */
+  async end(): Promise<ImportResult> {
+    this.#imported?.checkComplete(this.#options.source);
     await this.#forget();
     const { ordinal } = this.#position;
     return { from: this.#from, to: this.#position, batches: ordinal - this.#from.ordinal };
@@ -285,31 +294,31 @@ class ImportRun {
   }
 
   /** Returns the part of a chunk that has not been imported yet. @throws NokvError if the imported part of the source has changed */
-  #skip(chunk: Uint8Array): Uint8Array {
+  async #skip(chunk: Uint8Array): Promise<Uint8Array> {
     const length = Math.min(this.#skipBytes, chunk.length);
     this.#skipCrc = crc32Of(chunk.subarray(0, length), this.#skipCrc);
     if (length === this.#skipBytes && this.#skipCrc !== this.#from.crc) {
       throw this.#changed('the part that was already imported has changed');
     }
     this.#skipBytes -= length;
-    if (this.#held !== undefined) {
-      this.#replay.push(chunk.subarray(0, length));
-      while (this.#replay.next()) this.#replayLine(this.#held);
-      if (this.#skipBytes === 0 && this.#replay.finish()) this.#replayLine(this.#held);
-    }
+    this.#replay.push(chunk.subarray(0, length));
+    while (this.#replay.next()) this.#replayLine();
+    if (this.#skipBytes === 0 && this.#replay.finish()) this.#replayLine();
+    await this.#imported?.compare();
     return chunk.subarray(length);
   }
 
-  #replayLine(held: HeldHeads): void {
-    const { bytes, start, end, line } = this.#replay;
-    // Parsing is slow, and every row of a collection has a field in base64.
-    if (held.isEmpty && !bytes.subarray(start, end).includes('_base64')) return;
+  #replayLine(): void {
+    const [held, { line }] = [this.#held, this.#replay];
     const row = this.#parse(this.#replay);
     if (typeof row !== 'object') return;
-    if ('problem' in row) held.skip(undefined);
-    else if (this.#isExpired(row)) return;
-    else if (this.#problemOf(row) === undefined) held.take(row, line, true);
-    else held.skip(row.key);
+    if ('problem' in row) held?.skip(undefined);
+    else if (this.#isExpired(row)) this.#imported?.add(row, line, false);
+    else if (this.#problemOf(row) !== undefined) held?.skip(row.key);
+    else {
+      const isHeld = held?.take(row, line, true) === true;
+      this.#imported?.add(row, line, !isHeld);
+    }
   }
 
   #changed(what: string): NokvError {
@@ -333,6 +342,7 @@ class ImportRun {
   }
 
   #takeRow(row: ParsedRow): void {
+    this.#imported?.supersede(row);
     if (this.#isExpired(row)) {
       this.#expired++;
       return;

@@ -86,6 +86,19 @@ it('shows no collection of a source that is cut off, and all of them once the im
   expect(await exportOf(db, {})).toEqual(lines);
 });
 
+it('notices that the empty Redis key of an interrupted run is gone', async () => {
+  const source = await serve();
+  await run(source.backend, 0, 'MSET', '', 'empty', 'a', '1');
+  const rows = await exportOf(source.db, {});
+  const { db, backend } = await serve();
+  await expect(importInto(db, [...rows, 'bad'])).rejects.toThrow('line 3');
+  await run(backend, 0, 'DEL', '');
+  await expect(importInto(db, rows)).rejects.toMatchObject({
+    code: 'NOKV_CONFLICT',
+    details: { rows: 1 },
+  });
+});
+
 it('leaves out a collection of which a bad line was skipped', async () => {
   const { db } = await serve();
   const { to } = await importInto(db, lines.with(10, 'damaged'), { isSkippingBad: true });

@@ -275,6 +275,55 @@ describe('importLines', () => {
     expect(positionsIn(db)).toBe(0);
   });
 
+  describe('after its target has changed', () => {
+    const lines = sampleLines(40);
+
+    /** Imports the first 30 lines, and stops at a bad one. */
+    async function interrupted(source = lines, env = createDbEnv(1)) {
+      const db = await openDb(env, '/db');
+      const run = (some: readonly string[], more: Partial<ImportOptions> = {}) =>
+        importLines(new DbRows(db), chunksOf(textOf(some)), { ...OPTIONS, ...more });
+      await expect(run(source.with(30, 'bad'))).rejects.toThrow('line 31');
+      return { db, run, [Symbol.asyncDispose]: () => db.close() };
+    }
+
+    it('reports the rows that are gone or replaced, and overwrites them only on a restart', async () => {
+      await using target = await interrupted();
+      const { db, run } = target;
+      await db.deleteRange('key:0003', 'key:0006');
+      await db.put('key:0020', 'the value from before the import');
+      for (const isSkippingBad of [false, true]) {
+        await expect(run(lines, { isSkippingBad })).rejects.toMatchObject({
+          code: 'NOKV_CONFLICT',
+          details: { line: 5, rows: 4 },
+        });
+      }
+      expect(contentOf(db)).toHaveLength(37);
+      expect(contentOf(db)).toContain(
+        '{"key":"key:0020","value":"the value from before the import"}',
+      );
+      await run(lines, { isRestart: true });
+      expect([contentOf(db), positionsIn(db)]).toEqual([contentAfter(lines), 0]);
+    });
+
+    it('accepts a value that a line beyond the checkpoint has written', async () => {
+      const source = [...lines, '{"key":"key:0001","value":"last"}'];
+      await using target = await interrupted(source);
+      await target.db.put('key:0001', 'last');
+      expect((await target.run(source)).from.line).toBe(30);
+    });
+
+    it('accepts that a row has expired, together with the earlier lines of its key', async () => {
+      const env = createDbEnv(1);
+      const expiring = { key: 'key:0001', value: 'brief', expires_at: env.clock.nowMs() + 1000 };
+      const source = lines.with(10, JSON.stringify(expiring));
+      await using target = await interrupted(source, env);
+      await env.clock.run(1000);
+      expect(target.db.has('key:0001')).toBe(false);
+      expect((await target.run(source, { nowMs: () => env.clock.nowMs() })).from.line).toBe(30);
+    });
+  });
+
   it('stops at a bad line after writing every row before it, and resumes at the corrected line', async () => {
     await using db = await openDb(createDbEnv(1), '/db');
     const lines = sampleLines(30);

@@ -55,6 +55,7 @@ export class ClusterRows implements RowStore {
         const found = await client.getMany(keys, { columnFamily: REPLICATED_SYSTEM_FAMILY });
         return found.filter((value) => value !== undefined);
       },
+      valuesOf: (keys, columnFamily) => client.getMany(keys, { columnFamily }),
       // There is nothing to flush, because an acknowledged write is already synced.
       flush: () => Promise.resolve(),
     };

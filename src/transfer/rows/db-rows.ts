@@ -33,6 +33,7 @@ export class DbRows implements RowStore {
         const found = db.getMany(keys, { columnFamily: SYSTEM_FAMILY });
         return Promise.resolve(found.filter((value) => value !== undefined));
       },
+      valuesOf: (keys, columnFamily) => Promise.resolve(db.getMany(keys, { columnFamily })),
       flush: () => db.flush(),
     };
   }

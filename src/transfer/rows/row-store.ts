@@ -92,6 +92,11 @@ export interface ImportNotes {
   readonly run: number;
   /** Returns the values of those keys that exist. */
   read(keys: readonly string[]): Promise<Uint8Array[]>;
+  /** Returns the current values of imported rows, in the order of their keys. */
+  valuesOf(
+    keys: readonly Uint8Array[],
+    columnFamily: FamilyName,
+  ): Promise<(Uint8Array | undefined)[]>;
   /** Flushes the imported data, so that the next open does not have to replay it from the WAL. */
   flush(): Promise<void>;
 }

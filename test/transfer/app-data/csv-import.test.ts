@@ -17,6 +17,8 @@ class MapStore {
     columnFamily: 'lock' as const,
     run: 0,
     read: async (keys: readonly string[]) => keys.flatMap((key) => this.#notes.get(key) ?? []),
+    valuesOf: async (keys: readonly Uint8Array[]) =>
+      keys.map((key) => this.rows.get(Buffer.from(key).toString('latin1'))),
     flush: async () => {},
   };
   largestBatch = 0;
