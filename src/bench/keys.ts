@@ -64,6 +64,47 @@ export class RecordHash {
   }
 }
 
+const PRIME = 0x100_0000_01b3n;
+/** The inverse of the prime, modulo 2^64. */
+const PRIME_INVERSE = 0xce96_5057_aff6_957bn;
+const OFFSET_BASIS = 0xcbf2_9ce4_8422_2325n;
+const u64 = (value: bigint): bigint => BigInt.asUintN(64, value);
+
+/** Finds the record of a key. It reverses the last six steps of the hash, and looks up the first two. */
+export class RecordFinder {
+  /** The state of the hash after each value of the two low octets, by the bits that the third octet leaves unchanged. */
+  readonly #states = new Map<bigint, { readonly low: number; readonly state: bigint }>();
+
+  constructor() {
+    for (let low = 0; low < 1 << 16; low++) {
+      const state = u64((((OFFSET_BASIS ^ BigInt(low & 0xff)) * PRIME) ^ BigInt(low >> 8)) * PRIME);
+      this.#states.set(state >> 8n, { low, state });
+    }
+  }
+
+  /** Returns the record that has this key in either insert order, or undefined if no run writes the key. */
+  recordOf(key: string): number | undefined {
+    if (!/^user\d{19}$/.test(key)) return undefined;
+    const number = BigInt(key.slice('user'.length));
+    if (number < KEYS_MAX) return Number(number);
+    // The key has the absolute value of the hash.
+    return this.#recordOfHash(number) ?? this.#recordOfHash(u64(-number));
+  }
+
+  #recordOfHash(hash: bigint): number | undefined {
+    // The four high octets of a record are 0, so only multiplications follow the fourth octet.
+    let mixed = hash;
+    for (let step = 0; step < 5; step++) mixed = u64(mixed * PRIME_INVERSE);
+    for (let fourth = 0; fourth * 2 ** 24 < KEYS_MAX; fourth++) {
+      const withThird = u64((mixed ^ BigInt(fourth)) * PRIME_INVERSE);
+      const found = this.#states.get(withThird >> 8n);
+      if (found !== undefined)
+        return fourth * 2 ** 24 + Number(withThird ^ found.state) * 2 ** 16 + found.low;
+    }
+    return undefined;
+  }
+}
+
 /** Keys of the records 0 ... count-1. */
 export function makeKeys(count: number, order: InsertOrder): string[] {
   const bytes = writeKeys(count, order);

@@ -47,7 +47,7 @@ const DIGITS = '0123456789abcdef';
 export type ValueData = (typeof VALUE_DATA)[number];
 
 /** Values below this carry no record number. */
-const STAMP_BYTES = 8;
+export const STAMP_BYTES = 8;
 
 /** All rings together, values and bytes. */
 const RING_VALUES_MAX = 4096;

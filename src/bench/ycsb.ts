@@ -23,7 +23,7 @@ export interface YcsbRequest {
   readonly workdir: string;
   /** Connects the engine `cluster`. */
   readonly connect?: (() => Promise<ClusterClient>) | undefined;
-  /** If true, existing contents of the directories are destroyed even if no benchmark created them. */
+  /** If true, the directories may hold other files, which are destroyed, and a cluster may have other keys "user...", which stay. */
   readonly isOverwriting?: boolean;
   /** The directory from which rival packages are resolved, in addition to NoKV's own location. */
   readonly moduleDirectory: string;
@@ -54,7 +54,10 @@ export async function runYcsb(
   const held = engines.some(isRival) ? await HeldDirectory.claim(beside, isOverwriting) : undefined;
   try {
     if (engines.some(isNokv)) await claimDirectory(workdir, isOverwriting);
-    if (connect !== undefined) await claimCluster(connect, isOverwriting);
+    if (connect !== undefined) {
+      const client = await connect();
+      await claimCluster(client, isOverwriting).finally(() => client.close());
+    }
     for (let round = 1; round <= request.rounds; round++) {
       for (const engine of engines) {
         const { settings, moduleDirectory } = request;

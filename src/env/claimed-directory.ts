@@ -1,7 +1,7 @@
 /**
  * Claims directories for benchmarks. A benchmark destroys the contents, so it accepts only a directory that is empty, that an
- * earlier benchmark marked, or that the user said to overwrite. It empties a directory under the database lock, so it never
- * destroys an open database.
+ * earlier benchmark marked, or that the user said to overwrite and that holds no other database and no backups. It empties a directory
+ * under the database lock, so it never destroys an open database.
  *
  *   DIR/BENCH.json  the marker: written before the first row, and kept as long as the directory belongs to benchmarks
  */
@@ -19,6 +19,7 @@ import { join } from 'node:path';
 import { type DirectoryLock, SILENT_LOG } from '../base/env.js';
 import { NokvError } from '../base/errors.js';
 import { lockPatiently } from '../base/files/patient-lock.js';
+import { BACKUPS_NAME, CURRENT_NAME } from '../engine/files/file-names.js';
 import { takeDirectoryLock } from './lock/directory-lock.js';
 import { NodeClock } from './node-clock.js';
 import { createNodeHost } from './node-host.js';
@@ -88,10 +89,11 @@ async function takeDirectory(directory: string, isOverwriting: boolean): Promise
   const path = realPathOf(directory);
   mkdirSync(path, { recursive: true });
   // Check before locking too, so that a rejected directory is left untouched.
-  if (!isOverwriting) checkFree(path);
+  const check = isOverwriting ? checkNoRows : checkFree;
+  check(path);
   const lock = await lockOf(path);
   try {
-    if (!isOverwriting) checkFree(path);
+    check(path);
     // The marker is written last, so a half-emptied directory still requires the overwrite option next time.
     removeContent(path);
     writeFileSync(join(path, MARKER), MARK);
@@ -120,9 +122,28 @@ function checkFree(directory: string): void {
   );
   if (isFree || isMarked(directory)) return;
   throw new NokvError('NOKV_INVALID', `Cannot use ${directory}: it holds data of something else`, {
-    hint: 'Name another --workdir, or give --overwrite to destroy what is there',
+    hint: 'Name another --workdir, or give --overwrite to destroy its files, unless they are a database',
     details: { workdir: directory },
   });
+}
+
+/** Refuses a directory that holds, at any depth, a database or backups that no benchmark has created. It follows no symbolic link. */
+function checkNoRows(directory: string): void {
+  if (isMarked(directory)) return;
+  const entries = readdirSync(directory, { withFileTypes: true }).filter(
+    ({ name }) => !isStrayName(name),
+  );
+  if (entries.some(({ name }) => name === CURRENT_NAME || name === BACKUPS_NAME)) {
+    throw new NokvError(
+      'NOKV_INVALID',
+      `Cannot use ${directory}: it holds data of something else`,
+      {
+        hint: 'Name another --workdir. Even with --overwrite, a benchmark deletes no database that it has not created, and no backups',
+        details: { workdir: directory },
+      },
+    );
+  }
+  for (const entry of entries) if (entry.isDirectory()) checkNoRows(join(directory, entry.name));
 }
 
 /** Requires the lock, whose file stays. */

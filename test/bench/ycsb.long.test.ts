@@ -136,6 +136,15 @@ describe('runYcsb', () => {
       expect(existsSync(thesis)).toBe(false);
     });
 
+    it.each(['db', 'db/stores/1'])('does not overwrite a closed database in %s', async (path) => {
+      const db = await open(join(directory, path));
+      await db.put('user:1', 'Ada');
+      await db.close();
+      await expect(runs(['nokv'], true)).rejects.toMatchObject({ code: 'NOKV_INVALID' });
+      await using again = await open(join(directory, path), { readOnly: true });
+      expect(again.has('user:1')).toBe(true);
+    });
+
     it('does not take a report that is named BENCH.json for its marker', async () => {
       const thesis = file('db/thesis.txt', 'precious');
       file('db/BENCH.json', '{"rows":[]}');

@@ -124,7 +124,15 @@ describe('bench ycsb --cluster', () => {
   it('measures the cluster, and replaces only the rows of benchmarks', async () => {
     const args = ['bench', 'ycsb', '--cluster', address, '--json', '--quiet'];
     const small = ['--records=300', '--operations=300', '--concurrency=16'];
-    const first = await nokv([...args, ...small, '--workloads=AE']);
+    await nokv(['put', 'user:41', 'of an application', '--cluster', address]);
+    const exported = await nokv(['bench', 'ycsb', '--overwrite', ...small], {
+      NOKV_CLUSTER: address,
+    });
+    expect(exported.stderr).toContain('the cluster has rows that no benchmark wrote');
+    const first = await nokv([...args, ...small, '--workloads=AE', '--overwrite']);
+    expect((await nokv(['get', 'user:41', '--cluster', address])).stdout).toContain(
+      'of an application',
+    );
     expect(first.stderr).toBe('');
     const { data } = JSON.parse(first.stdout) as { data: { rows: { engine: string }[] } };
     expect(data.rows.map(({ engine }) => engine)).toEqual(['cluster', 'cluster', 'cluster']);
@@ -141,7 +149,7 @@ describe('bench ycsb --cluster', () => {
     expect(money).toMatchObject({ status: 0, stderr: '' });
     expect(money.stdout).toContain('TRANSFER-0');
     expect((await nokv(['put', 'user', 'of somebody', '--cluster', address])).status).toBe(0);
-    const refused = await nokv([...args, ...small]);
+    const refused = await nokv([...args, ...small, '--overwrite']);
     expect(refused.status).toBe(2);
     expect(refused.stdout).toContain('the cluster has rows that no benchmark wrote');
   });

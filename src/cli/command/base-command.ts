@@ -60,6 +60,7 @@ export abstract class BaseCommand<T extends typeof Command> extends Command {
   #interrupts: InterruptSource | undefined;
   #failure: Failure | undefined;
   #hasPrintedJson = false;
+  #givenFlags: readonly string[] = [];
 
   protected override async init(): Promise<void> {
     await super.init();
@@ -81,10 +82,16 @@ export abstract class BaseCommand<T extends typeof Command> extends Command {
       refuseIgnoredSelection(parsed.flags, known, this.ctor as SelectionRules);
       this.flags = parsed.flags as FlagsOf<T>;
       this.args = parsed.args as ArgsOf<T>;
+      this.#givenFlags = parsed.raw.flatMap((token) => (token.type === 'flag' ? [token.flag] : []));
       for (const note of notes) this.note(note);
     } catch (error) {
       throw usageErrorOf(error, Object.keys(known));
     }
+  }
+
+  /** True if the flag is on the command line, and does not come from a variable or a default. */
+  protected isGiven(flag: string): boolean {
+    return this.#givenFlags.includes(flag);
   }
 
   /** Buffered standard output with backpressure, for listings. Short results can use `this.log`. */

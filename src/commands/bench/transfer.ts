@@ -43,7 +43,8 @@ export default class BenchTransfer extends MeasuringCommand<typeof BenchTransfer
     ...clusterFlags,
     ...inGroup('RUN', {
       overwrite: boolean({
-        description: 'replace the workdir even if a benchmark did not create it (default: refuse)',
+        description:
+          'replace the workdir even if it holds other files, but never a database that no benchmark created (default: refuse)',
         env: 'NOKV_BENCH_OVERWRITE',
       }),
       accounts: integer({

@@ -47,8 +47,8 @@ export default class BenchYcsb extends MeasuringCommand<typeof BenchYcsb> {
     'The command loads rows, then runs the workloads A to G or a custom mix on each engine, with concurrent clients in this ' +
     'process. Keys, values and operations are generated before timing starts. The engine "null" measures the harness itself.\n\n' +
     'The workdir keeps the NoKV database of the last run. Other engines use WORKDIR.rivals, which is removed afterwards. Either ' +
-    'directory is refused if it holds other data or is in use. With --cluster, one client measures the cluster. It replaces rows ' +
-    'whose keys start with "user" only if a benchmark wrote them, and leaves its rows behind.';
+    'directory is refused if it holds other data or is in use. With --cluster or NOKV_CLUSTER, one client measures the cluster. ' +
+    'The command replaces only the rows that a benchmark wrote, and leaves its own rows behind. Their keys start with "user".';
 
   static override examples = [
     '<%= config.bin %> bench ycsb --records 100000 --operations 100000 --workloads AC',
@@ -64,7 +64,8 @@ export default class BenchYcsb extends MeasuringCommand<typeof BenchYcsb> {
     ...inGroup('RUN', {
       overwrite: boolean({
         description:
-          'replace the workdir and WORKDIR.rivals even if a benchmark did not create them (default: refuse)',
+          'replace the workdir and WORKDIR.rivals even if they hold other files, but never a database that no benchmark created; ' +
+          'with --cluster, run beside other keys that start with "user", which stay (default: refuse)',
         env: 'NOKV_BENCH_OVERWRITE',
       }),
       workloads: string({
@@ -261,7 +262,9 @@ export default class BenchYcsb extends MeasuringCommand<typeof BenchYcsb> {
     await checkInstalled(engines, moduleDirectory);
 
     const progress = await this.phases();
-    const { rounds, overwrite: isOverwriting } = flags;
+    const { rounds } = flags;
+    // With an exported NOKV_CLUSTER, the user may have meant a workdir, so the flag must not admit a load to an application's cluster.
+    const isOverwriting = flags.overwrite && (connect === undefined || this.isGiven('cluster'));
     const request = { settings, engines, rounds, workdir, isOverwriting, moduleDirectory, connect };
     let rows: BenchRow[];
     try {
