@@ -50,6 +50,8 @@ export interface ClusterBackupRecord extends BackupTotals {
   readonly clusterId: string;
   /** The identity in the cluster record. */
   readonly identity: number;
+  /** The random value by which a change log proves that the backup has its history (log/bases.ts). Earlier releases record none. */
+  readonly nonce?: string | undefined;
   /** The ranges that were read, in key order. They cover all keys without gaps, and follow the borders of the regions. */
   readonly ranges: readonly UserRange[];
   /** Sorted by family and then by key. The tables of one family do not overlap. */
@@ -119,6 +121,7 @@ function recordOf([first = '', ...lines]: readonly string[], file: string): Clus
     timestamp: head.number('timestamp'),
     clusterId: head.string('clusterId'),
     identity: head.number('identity'),
+    ...(head.has('nonce') ? { nonce: head.identity('nonce') } : {}),
     ranges: head.list('ranges', rangeOf),
     tables: lines.map((line) => tableOf(fieldsIn(line))),
     rows: head.number('rows'),

@@ -11,7 +11,7 @@ import {
   readEntry,
 } from './catalog.js';
 import { FILES_FOLDER, TABLES_FOLDER } from './format.js';
-import { lostBaseOf, readFullBackups } from './log/bases.js';
+import { readFullBackups } from './log/bases.js';
 import { Chain, isUnreadable, openChains } from './log/chain.js';
 import { type ChunkInfo, transactionsOf } from './log/chunk.js';
 import { coverageOf, hasLog, type LogCoverage, windowsOf } from './log/coverage.js';
@@ -256,8 +256,7 @@ async function verifyChains(
   const backups = chains.length === 0 ? [] : (await readFullBackups(store, signal)).backups;
   const found = await windowsOf(chains, backups, Infinity);
   problems.push(...found.problems.filter(({ message }) => !repeated.has(message)));
-  problems.push(...(await lostBaseOf(chains, backups)));
-  return { ...coverageOf(env, chains, found.windows, problems), chunks, bytes };
+  return { ...(await coverageOf(env, chains, backups, found.windows, problems)), chunks, bytes };
 }
 
 async function problemOf(chain: Chain, info: ChunkInfo): Promise<NokvError | undefined> {

@@ -7,7 +7,7 @@
 import { unlessAborted } from '../base/time/aborted.js';
 import { detach } from '../base/bytes/bytes.js';
 import type { Env } from '../base/env.js';
-import { NokvError } from '../base/errors.js';
+import { hasCode, NokvError } from '../base/errors.js';
 import type { ObjectStore } from '../base/object-store.js';
 import { RateLimiter } from '../base/time/rate-limiter.js';
 import type { AdminCredentials } from '../client/admin/admin-session.js';
@@ -27,6 +27,7 @@ import {
   tableName,
 } from '../backup/cluster-backup.js';
 import { recordName, TABLES_FOLDER } from '../backup/format.js';
+import { hasLog } from '../backup/log/coverage.js';
 import { isOwnName } from '../backup/target/own-names.js';
 import { claimTarget, locationOf, type TargetClaim } from '../backup/target/target.js';
 import { sumOfTotals } from '../engine/digest/backup-digest.js';
@@ -37,6 +38,7 @@ import {
   pinnedTo,
   type RecordHolder,
 } from '../rpc/messages/cluster-record.js';
+import { noncePut } from './follow/log-marker.js';
 import { RestartWitness } from './restart-witness.js';
 import {
   patiently,
@@ -89,7 +91,7 @@ export async function connectAndBackUp(
     await noteLastBackup(env, cluster.nodes, credentials, backup.createdMs);
     return backup;
   } finally {
-    // Calls that are still running only read, so an interrupted backup does not wait for them.
+    // Calls that are still running change no data, so an interrupted backup does not wait for them.
     reaching.then(
       ({ calls, nodes }) => {
         void calls.close();
@@ -163,11 +165,13 @@ async function takeBackup(run: Run): Promise<ClusterBackupRecord> {
       await storeTable(family, table, signal);
     };
     const ranges = await readSnapshotTables(env, calls, hold, sink, options);
+    const evidence = await writeNonce(run);
+    // This check also proves that the nonce went to the history that was read.
     await checkNotRestarted(run, witness, options.signal);
     // A restore may have begun, and even ended, while this client was learning the record from the nodes.
     checkCluster(nodes.record, restore.revision);
     hold.checkNotRecovered();
-    const source = { clusterId, identity: nodes.record.identity };
+    const source = { clusterId, identity: nodes.record.identity, ...evidence };
     const snapshot = { createdMs: Math.floor(hold.wallMs), timestamp: hold.at.version };
     tables.sort(compareTables);
     record = { id: claim.nextId, ...snapshot, ...source, ranges, tables, ...sumOfTotals(tables) };
@@ -184,6 +188,30 @@ async function takeBackup(run: Run): Promise<ClusterBackupRecord> {
   // The tables stay if this fails, because the record may have been stored all the same.
   await store.put(recordName(record.id), bytes, options.signal);
   return record;
+}
+
+/**
+ * Writes a random nonce to the cluster, after the last read. Only a cluster that has the history of the backup can have that row, so the
+ * follower that reads it proves the backup to be a base of its log. A target without a log needs no write.
+ *
+ * A backup must work on a cluster that takes no writes. The record then names the nonce all the same, so that no log starts from it.
+ */
+async function writeNonce({ env, cluster, store, options }: Run): Promise<{ readonly nonce?: string }> {
+  const { signal } = options;
+  const nonce = newIdentity(env.random);
+  if (!(await hasLog(store, signal))) return { nonce };
+  const call = { kind: 'write', conditions: [], operations: [noncePut(nonce)] } as const;
+  try {
+    const writing = cluster.calls.run('back up', call, 0);
+    await (signal === undefined ? writing : unlessAborted(writing, signal));
+  } catch (error) {
+    signal?.throwIfAborted();
+    if (!(error instanceof NokvError)) throw error;
+    // Stores of 0.5.0 refuse the row to a user who may only read. The log of such a user needs a base too, which stays unproven.
+    if (hasCode(error, 'NOKV_DENIED')) return {};
+    env.log.write('warn', 'the change log may not start from this backup', { reason: error.message });
+  }
+  return { nonce };
 }
 
 /**

@@ -8,7 +8,7 @@ import { CorruptionError, NokvError } from '../../base/errors.js';
 import type { ObjectStore } from '../../base/object-store.js';
 import { Backoff, backoffMs } from '../../base/time/backoff.js';
 import { backupIds, locationOf } from '../target/target.js';
-import { backupsOf, firstBase, type FullBackup, readFullBackups } from './bases.js';
+import { type FullBackup, preferredBases, readFullBackups } from './bases.js';
 import { Chain } from './chain.js';
 import { corruptLog } from './chunk.js';
 import { spansOf } from './coverage.js';
@@ -138,8 +138,8 @@ export class BaseKeeper {
     const chain = await this.#openChain(id);
     const { value: span } = await spansOf(chain).next();
     if (span === undefined) return undefined;
-    const backups = backupsOf(chain, (await readFullBackups(store, signal)).backups);
-    const base = (await firstBase(chain, backups.reverse(), span.from))?.backup;
+    const { backups } = await readFullBackups(store, signal);
+    const base = (await preferredBases(chain, backups.toReversed(), span.from))[0]?.backup;
     if (base !== undefined && chain.baseId === undefined)
       await store.put(baseName(id, base.id), new Uint8Array(0), signal);
     return base;

@@ -1,15 +1,19 @@
 /**
- * Finds the full backups that can be the base of a restore from a chain. Nothing links a backup to a chain: its record has its source and
- * its sequence number, and that number is its exact position in the log.
+ * Finds the full backups that can be the base of a restore from a chain. The sequence number of a backup is its position in the log. That
+ * alone proves nothing, because a copy of the source, or a source that has lost writes, uses the same identity and the same numbers for
+ * another history. A backup and a chain are therefore joined on evidence that both have recorded:
  *
- * A database reuses sequence numbers after a power loss, and so does a copy of it. Its backup is therefore a base only if the record
- * names a run of the follower, and the chain shows that this run has logged everything that the backup holds.
+ * - The record of a database names a run of the follower, and the chain shows that this run has logged everything that the backup holds.
+ * - The record of a cluster names a random nonce, which the backup wrote to the cluster after its last read. The chain shows that the
+ *   follower has read this nonce among the changes of its own cluster.
+ *
+ * `baseOf` makes this decision for every reader of the log.
  */
 import { NokvError } from '../../base/errors.js';
 import type { ObjectStore } from '../../base/object-store.js';
 import { type CatalogEntry, readEntries } from '../catalog.js';
 import { recordName } from '../format.js';
-import type { Chain } from './chain.js';
+import { type Chain, isUnreadable } from './chain.js';
 import type { SourceIdentity } from './change-source.js';
 import { type ChunkEnd, type ChunkInfo, type ClosedChunk, NO_RUN } from './chunk.js';
 
@@ -20,6 +24,16 @@ export interface FullBackup {
   readonly sequence: number;
   /** The run that must have logged `sequence`. Undefined for the backup of a database that had no follower. */
   readonly run: string | undefined;
+  /** Undefined for the backup of a database, and for a cluster's backup that has no nonce. */
+  readonly nonce?: string | undefined;
+}
+
+export interface Base {
+  readonly backup: FullBackup;
+  /** The oldest chunk that a restore from the backup needs. */
+  readonly start: ChunkInfo;
+  /** False if the backup or the log was written by a release that records no evidence. */
+  readonly isProven: boolean;
 }
 
 export interface FullBackups {
@@ -46,7 +60,7 @@ function fullBackupOf({ kind, record }: Exclude<CatalogEntry, { kind: 'unreadabl
   const { id, createdMs } = record;
   if (kind === 'cluster') {
     const source = { kind, id: String(record.identity) };
-    return { id, createdMs, source, sequence: record.timestamp, run: NO_RUN };
+    return { id, createdMs, source, sequence: record.timestamp, run: NO_RUN, nonce: record.nonce };
   }
   const source = { kind: 'database', id: record.database ?? '' } as const;
   return { id, createdMs, source, sequence: record.version.lastSeq, run: record.follower };
@@ -78,51 +92,135 @@ export async function traceBack(
   backup: FullBackup,
   visit?: (chunk: ChunkInfo) => void,
 ): Promise<ChunkInfo | undefined> {
-  let isProven = false;
+  let isLogged = false;
   let isConnected = false;
   for await (const chunk of chain.backFrom(last)) {
     const { end } = chunk;
     if (end !== undefined) {
-      isProven ||= end.run === backup.run && end.sequence >= backup.sequence;
+      isLogged ||= end.run === backup.run && end.sequence >= backup.sequence;
       isConnected ||= end.sequence <= backup.sequence;
-      if (isProven && isConnected) return chunk;
-      if (!isProven && !isPast(end, backup)) return undefined;
+      if (isLogged && isConnected) return chunk;
+      if (!isLogged && !isPast(end, backup)) return undefined;
     }
     if (!isConnected) visit?.(chunk);
   }
   return undefined;
 }
 
+/** True if a backup lies between the chunk with the number `from` and the end of the chain. */
+async function isWithin(chain: Chain, backup: FullBackup, from = 0): Promise<boolean> {
+  if (backup.run === undefined || chain.tip === undefined) return false;
+  if (!isPast(chain.tip.end, backup)) return false;
+  const oldest = await chain.first(() => true, from);
+  return oldest !== undefined && backup.sequence >= oldest.end.sequence;
+}
+
+/** For a database, `traceBack` checks the run, so every backup that it connects to the chain is proven. */
+async function isProvenBy(chain: Chain, { source, nonce }: FullBackup): Promise<boolean> {
+  return source.kind === 'database' || (nonce !== undefined && (await chain.hasNonce(nonce)));
+}
+
+/** True if the follower that wrote `past`, the first chunk after a backup, would have recorded the backup's nonce. */
+async function expectsNonce(chain: Chain, past: ChunkInfo, backup: FullBackup): Promise<boolean> {
+  if (backup.nonce === undefined) return false;
+  try {
+    return (await chain.read(past)).header.reportsNonces === true;
+  } catch (error) {
+    if (isUnreadable(error)) return true;
+    throw error;
+  }
+}
+
 /**
- * Returns the oldest chunk that a restore from a backup needs, or undefined if the backup is not a base. Only the chunks
- * with the numbers `from` to `to` are considered.
+ * Decides whether a backup of the chain's source is a base. Returns 'foreign' if the log has passed the backup without the evidence that
+ * it would have recorded, and undefined if the chunks with the numbers `from` to `to` do not connect to the backup.
  */
-async function locate(
+async function baseOf(
   chain: Chain,
   backup: FullBackup,
   from = 0,
   to = Infinity,
-): Promise<ChunkInfo | undefined> {
-  if (backup.run === undefined || chain.tip === undefined) return undefined;
-  if (!isPast(chain.tip.end, backup)) return undefined;
+): Promise<Base | 'foreign' | undefined> {
+  if (!(await isWithin(chain, backup, from))) return undefined;
   const past = await chain.first((end) => isPast(end, backup), from);
-  return past === undefined || past.number > to ? undefined : traceBack(chain, past, backup);
+  if (past === undefined || past.number > to) return undefined;
+  const start = await traceBack(chain, past, backup);
+  if (start === undefined) return undefined;
+  const isProven = await isProvenBy(chain, backup);
+  if (!isProven && (await expectsNonce(chain, past, backup))) return 'foreign';
+  return { backup, start, isProven };
 }
 
-/** Returns the first of `backups` that is a base, with the result of `locate`. */
+/** Returns the first of `backups` that is a base within the chunks with the numbers `from` to `to`, whether or not it is proven. */
 export async function firstBase(
   chain: Chain,
   backups: readonly FullBackup[],
   from?: number,
   to?: number,
-): Promise<{ readonly backup: FullBackup; readonly start: ChunkInfo } | undefined> {
-  const oldest = await chain.first(() => true, from);
-  for (const backup of backups) {
-    if (oldest === undefined || backup.sequence < oldest.end.sequence) continue;
-    const start = await locate(chain, backup, from, to);
-    if (start !== undefined) return { backup, start };
+): Promise<Base | undefined> {
+  for (const backup of backupsOf(chain, backups)) {
+    const base = await baseOf(chain, backup, from, to);
+    if (typeof base === 'object') return base;
   }
   return undefined;
+}
+
+/**
+ * Returns the bases to start from, the better one first: the first of `backups` that is a proven base, and an unproven base that precedes
+ * it in that list. The second one serves if a missing chunk has cut off the first.
+ */
+export async function preferredBases(
+  chain: Chain,
+  backups: readonly FullBackup[],
+  from?: number,
+): Promise<Base[]> {
+  const first = await firstBase(chain, backups, from);
+  if (first === undefined) return [];
+  if (first.isProven) return [first];
+  const proven: FullBackup[] = [];
+  for (const backup of backups) if (await isProvenBy(chain, backup)) proven.push(backup);
+  const better = await firstBase(chain, proven, from);
+  return better === undefined ? [first] : [better, first];
+}
+
+/** The warning for a restore from an unproven base. */
+export function unprovenText(ids: readonly number[]): string {
+  return (
+    `nothing proves that ${backupsText(ids)} and the change log have the same history, because an earlier release wrote one of them; ` +
+    'a restore is wrong if it starts from a backup of a copy of the cluster, or of a state that the cluster has lost'
+  );
+}
+
+const backupsText = (ids: readonly number[]): string =>
+  `${ids.length === 1 ? 'backup' : 'backups'} ${ids.join(', ')}`;
+
+/** Returns the warnings about the backups that lie within a chain, but are not proven to belong to it. */
+export async function baseWarningsOf(
+  chains: readonly Chain[],
+  backups: readonly FullBackup[],
+): Promise<string[]> {
+  const [unproven, foreign] = [new Set<number>(), new Set<number>()];
+  const proven = new Set<number>();
+  for (const chain of chains) {
+    for (const backup of backupsOf(chain, backups)) {
+      if (await isProvenBy(chain, backup)) proven.add(backup.id);
+      else if (backup.nonce === undefined) {
+        // Locating each of many older backups would cost a listing too many requests.
+        if (await isWithin(chain, backup)) unproven.add(backup.id);
+      } else {
+        const base = await baseOf(chain, backup);
+        if (base !== undefined) (base === 'foreign' ? foreign : unproven).add(backup.id);
+      }
+    }
+  }
+  const unused = [...foreign].filter((id) => !proven.has(id));
+  const unusedText =
+    `the change log does not start from ${backupsText(unused)}, because the follower has not seen such a backup end in its cluster; ` +
+    'check whether a copy of the cluster writes to this target';
+  return [
+    ...(unproven.size === 0 ? [] : [unprovenText([...unproven])]),
+    ...(unused.length === 0 ? [] : [unusedText]),
+  ];
 }
 
 /**
@@ -135,7 +233,7 @@ export async function lostBaseOf(
 ): Promise<NokvError[]> {
   const chain = chains.at(-1);
   if (chain?.baseId === undefined || backups.some(({ id }) => id === chain.baseId)) return [];
-  if ((await firstBase(chain, backupsOf(chain, backups))) !== undefined) return [];
+  if ((await firstBase(chain, backups)) !== undefined) return [];
   const file = chain.locationOf(recordName(chain.baseId));
   const message =
     `The newest changes have no full backup to start from: ${file} was deleted or is unreadable, and no later backup can ` +

@@ -22,6 +22,7 @@ import {
 import {
   type Chunk,
   type ChunkHeader,
+  type ChunkInfo,
   type ClosedChunk,
   encodeChunk,
   writeChange,
@@ -34,6 +35,7 @@ import {
   endName,
   folderOf,
   headName,
+  nonceName,
   unknownName,
   unprovenName,
 } from './layout.js';
@@ -47,6 +49,7 @@ export interface WriterParts {
   readonly lock: TargetLock;
   readonly run: string;
   readonly workdirFormat?: () => number | undefined;
+  readonly reportsNonces?: boolean | undefined;
   readonly limiter: RateLimiter;
   readonly signal: AbortSignal;
   /** Called after each chunk with its size. */
@@ -70,6 +73,8 @@ export class ChainWriter {
   #point: LogPoint | undefined;
   /** True if changes were added since the last closed chunk. */
   #hasChanges = false;
+  /** The nonces that were added since the last closed chunk. */
+  readonly #nonces = new Set<string>();
 
   private constructor(parts: WriterParts, chain: string, point: LogPoint) {
     this.chain = chain;
@@ -120,10 +125,10 @@ export class ChainWriter {
 
   /** True if `flush` would store no more than a later checkpoint. */
   get isIdle(): boolean {
-    return !this.#hasChanges && this.#unknown === undefined;
+    return !this.#hasChanges && this.#nonces.size === 0 && this.#unknown === undefined;
   }
 
-  async add({ transactions, point, unknown, isInterleaved }: ChangeBatch): Promise<void> {
+  async add({ transactions, point, unknown, isInterleaved, nonces = [] }: ChangeBatch): Promise<void> {
     if (unknown !== undefined) await this.#markUnknown(unknown);
     for (const transaction of transactions) {
       const earliestMs = Math.max(this.checkpointMs + 1, isInterleaved === true ? 0 : this.#lastMs);
@@ -134,6 +139,7 @@ export class ChainWriter {
       }
     }
     if (point === undefined) return;
+    for (const nonce of nonces) this.#nonces.add(nonce);
     this.checkpointMs = Math.max(this.checkpointMs, point.checkpointMs);
     const { sequence, position } = point;
     this.#point = { checkpointMs: this.checkpointMs, sequence, position };
@@ -173,6 +179,7 @@ export class ChainWriter {
     // A new buffer releases the memory of a large value.
     this.#body = new ByteWriter();
     await limiter.take(bytes.length, signal);
+    if (this.#point !== undefined) await this.#markNonces(info);
     await put(this.#parts, info.name, bytes);
     onChunk(bytes.length);
     this.#number++;
@@ -182,6 +189,13 @@ export class ChainWriter {
     this.#dropPassedStretch();
     // The head names its predecessor, so a reader notices if the last chunks are lost.
     await this.#storeHead();
+  }
+
+  /** A mark is stored before its chunk, so that a crash cannot lose it. It names that chunk, and counts only together with it. */
+  async #markNonces({ number, sum }: ChunkInfo): Promise<void> {
+    for (const nonce of this.#nonces)
+      await put(this.#parts, nonceName(this.chain, nonce, number, sum), EMPTY_BYTES);
+    this.#nonces.clear();
   }
 
   async #storeHead(): Promise<void> {
@@ -199,6 +213,7 @@ export class ChainWriter {
       lastMs: this.#lastMs,
       unknown: this.#unknown,
       workdirFormat: this.#parts.workdirFormat?.(),
+      reportsNonces: this.#parts.reportsNonces,
     };
     return encodeChunk(header, body);
   }

@@ -35,6 +35,7 @@ import {
   folderOf,
   headName,
   LOG_FOLDER,
+  NONCE_NAME,
   UNKNOWN_NAME,
   UNPROVEN_NAME,
 } from './layout.js';
@@ -99,6 +100,8 @@ export class Chain {
   readonly #folders = new Map<number, readonly ChunkInfo[]>();
   /** The names of the chunks that listings omit. */
   readonly #excluded = new Set<string>();
+  /** The chunks that the marks of each nonce name. */
+  readonly #nonces = new Map<string, Pick<ChunkInfo, 'number' | 'sum'>[]>();
 
   private constructor(
     store: ObjectStore,
@@ -157,6 +160,7 @@ export class Chain {
 
   async #readMarks(): Promise<void> {
     this.unknown.length = 0;
+    this.#nonces.clear();
     for (const { name } of await this.#store.listDirect(chainFolder(this.id), this.#signal)) {
       this.floor = Math.max(this.floor, Number(FLOOR_NAME.exec(name)?.[1] ?? 0));
       const [, after, before] = UNKNOWN_NAME.exec(name) ?? [];
@@ -164,6 +168,11 @@ export class Chain {
         this.unknown.push({ afterMs: Number(after), beforeMs: Number(before) });
       const unproven = UNPROVEN_NAME.exec(name)?.[1];
       if (unproven !== undefined) this.unproven.add(Number(unproven));
+      const [, nonce, number, sum = ''] = NONCE_NAME.exec(name) ?? [];
+      if (nonce !== undefined) {
+        const chunk = { number: Number(number), sum: Number.parseInt(sum, 16) };
+        this.#nonces.set(nonce, [...(this.#nonces.get(nonce) ?? []), chunk]);
+      }
       const baseId = BASE_NAME.exec(name)?.[1];
       if (baseId !== undefined) this.baseId = Number(baseId);
       if (name === endName(this.id))
@@ -196,6 +205,21 @@ export class Chain {
     if (this.#folders.size >= CACHED_FOLDERS) this.#folders.clear();
     this.#folders.set(folder, chunks);
     return chunks;
+  }
+
+  /**
+   * True if the log has recorded this nonce of a full backup. A mark does not count if its chunk was never stored, or if the follower has
+   * continued with another chunk, because the source may have been rolled back in between.
+   */
+  async hasNonce(nonce: string): Promise<boolean> {
+    const numbered = async (number: number): Promise<ChunkInfo[]> =>
+      (await this.chunksIn(folderOf(number))).filter((one) => one.number === number);
+    for (const { number, sum } of this.#nonces.get(nonce) ?? []) {
+      if ((await numbered(number + 1)).some(({ previous }) => previous === sum)) return true;
+      const rivals = await numbered(number);
+      if (rivals.length === 1 && rivals[0]?.sum === sum) return true;
+    }
+    return false;
   }
 
   /** Treats a corrupt chunk as missing from now on. */

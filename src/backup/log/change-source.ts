@@ -64,6 +64,8 @@ export interface ChangeBatch {
   readonly hasMore: boolean;
   /** Set if some of these transactions happened at unknown times in this stretch. They carry the time `beforeMs`. */
   readonly unknown?: Stretch | undefined;
+  /** The nonces that full backups have written to the source since the last point (bases.ts). Only a batch with a point has them. */
+  readonly nonces?: readonly string[] | undefined;
 }
 
 export interface SourceIdentity {
@@ -92,6 +94,8 @@ export interface ChangeSource {
    * this run of the follower. It has 16 hexadecimal digits.
    */
   readonly run?: string | undefined;
+  /** True if the batches report every nonce of a full backup. */
+  readonly reportsNonces?: boolean;
   /** The latest wall time that the source has seen. After its clock was set back, writes carry this time instead of the present one. */
   readonly latestMs?: number;
   /** The format version of a database. Its changes may have layouts that an older format, as of its last full backup, does not allow. */
@@ -102,7 +106,8 @@ export interface ChangeSource {
   resume(point: LogPoint, signal: AbortSignal): Promise<void>;
   /**
    * True unless the source can prove that its history includes the full backup of this time. After `resume`, the follower asks about each
-   * backup that the log has not reached, because a rollback may have taken it back. A source with a `run` needs no such method.
+   * backup that the log has not reached, because a rollback may have taken it back. This protects the backups and the readers of
+   * releases without nonces. A source with a `run` needs no such method.
    */
   mayHaveLost?(createdMs: number): boolean;
   /** Returns the next changes without waiting for new ones. An idle source returns no transactions and a later point. */

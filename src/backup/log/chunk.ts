@@ -46,6 +46,8 @@ export interface ChunkHeader {
   readonly unknown: Stretch | undefined;
   /** See `ChangeSource.workdirFormat`. */
   readonly workdirFormat?: number | undefined;
+  /** See `ChangeSource.reportsNonces`. */
+  readonly reportsNonces?: boolean | undefined;
 }
 
 /** A chunk, as its name describes it. */

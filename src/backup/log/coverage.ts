@@ -5,7 +5,7 @@
 import type { Env } from '../../base/env.js';
 import type { NokvError } from '../../base/errors.js';
 import type { ObjectStore } from '../../base/object-store.js';
-import { backupsOf, firstBase, type FullBackup, lostBaseOf, readFullBackups } from './bases.js';
+import { baseWarningsOf, firstBase, type FullBackup, lostBaseOf, readFullBackups } from './bases.js';
 import { type Chain, chainIds, openChains } from './chain.js';
 import type { SourceIdentity, Stretch } from './change-source.js';
 import type { ChunkInfo, ClosedChunk } from './chunk.js';
@@ -30,6 +30,8 @@ export interface LogCoverage {
   readonly endReason: string | undefined;
   /** The missing and corrupt objects that were found. */
   readonly problems: readonly NokvError[];
+  /** Names the full backups that are not proven to have the history of the log. Absent if there are none. */
+  readonly warnings?: readonly string[];
 }
 
 /** Consecutive chunks without a gap. */
@@ -44,7 +46,7 @@ export async function hasLog(store: ObjectStore, signal?: AbortSignal): Promise<
   return (await chainIds(store, signal)).length > 0;
 }
 
-/** Reads no chunk, and lists only the recent ones. `verifyLog` finds older damage. @throws (rejects) the errors of the store */
+/** Lists only the recent chunks. `verifyLog` finds older damage. @throws (rejects) the errors of the store */
 export async function coveredWindows(
   env: Pick<Env, 'clock'>,
   store: ObjectStore,
@@ -53,19 +55,27 @@ export async function coveredWindows(
   const { chains, problems } = await openChains(store, signal);
   const backups = chains.length === 0 ? [] : (await readFullBackups(store, signal)).backups;
   const found = await windowsOf(chains, backups);
-  problems.push(...found.problems, ...(await lostBaseOf(chains, backups)));
-  return coverageOf(env, chains, found.windows, problems);
+  return coverageOf(env, chains, backups, found.windows, [...problems, ...found.problems]);
 }
 
-export function coverageOf(
+/** Adds what is wrong with the bases to the windows and the `problems` of the chunks. */
+export async function coverageOf(
   { clock }: Pick<Env, 'clock'>,
   chains: readonly Chain[],
+  backups: readonly FullBackup[],
   windows: readonly CoveredWindow[],
   problems: readonly NokvError[],
-): LogCoverage {
+): Promise<LogCoverage> {
+  const lost = await lostBaseOf(chains, backups);
+  const warnings = await baseWarningsOf(chains, backups);
   const last = windows.at(-1);
-  const lagMs = last && Math.max(0, clock.nowMs() - last.toMs);
-  return { windows, lagMs, endReason: chains.at(-1)?.endReason, problems };
+  return {
+    windows,
+    lagMs: last && Math.max(0, clock.nowMs() - last.toMs),
+    endReason: chains.at(-1)?.endReason,
+    problems: [...problems, ...lost],
+    ...(warnings.length === 0 ? {} : { warnings }),
+  };
 }
 
 /** `depth` is the number of each chain's newest chunks that are checked for presence. */
@@ -81,7 +91,7 @@ export async function windowsOf(
     if (chain.headProblem !== undefined) problems.push(chain.headProblem);
     for await (const { from, last, orphan } of spansOf(chain, depth)) {
       if (orphan !== undefined) problems.push(chain.missingBefore(orphan));
-      const base = await firstBase(chain, backupsOf(chain, backups), from, last.number);
+      const base = await firstBase(chain, backups, from, last.number);
       if (base === undefined) continue;
       const { source, unknown } = chain;
       const whole = { fromMs: base.backup.createdMs, toMs: last.end.checkpointMs, source };

@@ -379,6 +379,7 @@ class Follower implements LogFollower {
       limiter: this.#limiter,
       signal: this.#abort.signal,
       workdirFormat: () => this.#source.workdirFormat,
+      reportsNonces: this.#source.reportsNonces,
       onChunk: (bytes) => {
         this.#counts.chunks++;
         this.#counts.bytes += bytes;

@@ -8,8 +8,10 @@
  *   log/<chain>/floor-<number>              the chunks below this number were pruned
  *   log/<chain>/base-<id>                   the first full backup that was a base of the chain
  *   log/<chain>/unproven-<sequence>         the full backup with this sequence number is not a base of the chain
+ *   log/<chain>/nonce-<nonce>-<number>-<sum>  the source had a full backup's nonce when this chunk was read
  *   log/<chain>/end                         why the chain has ended
  */
+import { hex32 } from '../../base/text/hex.js';
 
 export const LOG_FOLDER = 'log/';
 /** A folder fits into one page of an S3 listing, which has 1,000 names. */
@@ -45,6 +47,10 @@ export function unprovenName(chain: string, sequence: number): string {
   return `${chainFolder(chain)}unproven-${sequence}`;
 }
 
+export function nonceName(chain: string, nonce: string, number: number, sum: number): string {
+  return `${chainFolder(chain)}nonce-${nonce}-${number}-${hex32(sum)}`;
+}
+
 export function unknownName(chain: string, afterMs: number, beforeMs: number): string {
   return `${chainFolder(chain)}unknown-${afterMs}-${beforeMs}`;
 }
@@ -52,8 +58,9 @@ export function unknownName(chain: string, afterMs: number, beforeMs: number): s
 export const CHAIN_NAME = /^log\/(\d{6,15}-[0-9a-f]{16})\.chain$/;
 /** The objects in the folder of a chain that are not chunks. */
 export const MARK_NAME =
-  /^log\/\d{6,15}-[0-9a-f]{16}\/(?:head|end|(?:floor|base|unproven|unknown-\d+)-\d+)$/;
+  /^log\/\d{6,15}-[0-9a-f]{16}\/(?:head|end|(?:floor|base|unproven|unknown-\d+)-\d+|nonce-[0-9a-f]{16}-\d+-[0-9a-f]{8})$/;
 export const BASE_NAME = /\/base-(\d{1,15})$/;
 export const FLOOR_NAME = /\/floor-(\d{1,16})$/;
+export const NONCE_NAME = /\/nonce-([0-9a-f]{16})-(\d{1,15})-([0-9a-f]{8})$/;
 export const UNKNOWN_NAME = /\/unknown-(\d{1,16})-(\d{1,16})$/;
 export const UNPROVEN_NAME = /\/unproven-(\d{1,16})$/;

@@ -5,7 +5,7 @@
  * The floor of a chain is raised before its chunks are removed. An interrupted prune therefore leaves no gap, and the next one finishes.
  */
 import type { ObjectStore, StoredObject } from '../../base/object-store.js';
-import { backupsOf, firstBase, readFullBackups } from './bases.js';
+import { backupsOf, firstBase, preferredBases, readFullBackups } from './bases.js';
 import { type Chain, openChains } from './chain.js';
 import { type ChunkInfo, isClosed, parseChunkName } from './chunk.js';
 import {
@@ -15,6 +15,7 @@ import {
   FLOOR_NAME,
   floorName,
   folderOf,
+  NONCE_NAME,
   UNKNOWN_NAME,
 } from './layout.js';
 import { isOwnName } from '../target/own-names.js';
@@ -34,7 +35,8 @@ const ABOVE_ALL = Number.MAX_SAFE_INTEGER;
 
 /**
  * Returns the ids of further backups that must stay, so that every covered time since a source's oldest kept backup stays covered, and
- * the newest chain keeps a base. `keptIds` are the intact backups that stay anyway. A backup in `damagedIds` cannot serve as a base.
+ * the newest chain that has a base keeps one. An unproven base never replaces a proven one. `keptIds` are the intact backups that stay
+ * anyway. A backup in `damagedIds` cannot serve as a base.
  */
 export async function backupsNeededByLog(
   store: ObjectStore,
@@ -46,16 +48,18 @@ export async function backupsNeededByLog(
   if (chains.length === 0) return needed;
   const all = (await readFullBackups(store, signal)).backups;
   const backups = all.filter(({ id }) => damagedIds?.has(id) !== true);
-  for (const chain of chains) {
+  let hasNewerBase = false;
+  for (const chain of chains.toReversed()) {
     const newestFirst = backupsOf(chain, backups).reverse();
     const kept = newestFirst.filter(({ id }) => keptIds.has(id));
     const keptFromMs = kept.at(-1)?.createdMs ?? Infinity;
     const earlier = newestFirst.filter(({ createdMs }) => createdMs <= keptFromMs);
     const isReached = chain.tip !== undefined && chain.tip.end.checkpointMs >= keptFromMs;
-    let base = isReached ? await firstBase(chain, earlier) : undefined;
-    if (base === undefined && chain === chains.at(-1))
-      base = (await firstBase(chain, kept)) ?? (await firstBase(chain, newestFirst));
-    if (base !== undefined && !keptIds.has(base.backup.id)) needed.add(base.backup.id);
+    const bases = isReached ? await preferredBases(chain, earlier) : [];
+    if (!hasNewerBase && bases[0]?.isProven !== true)
+      bases.push(...(await preferredBases(chain, [...kept, ...newestFirst])));
+    hasNewerBase ||= bases.length > 0;
+    for (const { backup } of bases) if (!keptIds.has(backup.id)) needed.add(backup.id);
   }
   return needed;
 }
@@ -73,7 +77,7 @@ export async function pruneLog(
   if (problems.length > 0) return pruner.result;
   const kept = backups.filter(({ id }) => keptIds.has(id));
   for (const chain of chains) {
-    const base = await firstBase(chain, backupsOf(chain, kept));
+    const base = await firstBase(chain, kept);
     if (base !== undefined)
       await pruner.removeBelow(chain, await floorAt(chain, base.start), base.backup.createdMs);
     else if (chain !== chains.at(-1)) await pruner.removeChain(chain);
@@ -122,6 +126,7 @@ class Pruner {
       marks.filter(
         ({ name }) =>
           Number(FLOOR_NAME.exec(name)?.[1]) < floor ||
+          Number(NONCE_NAME.exec(name)?.[2]) < floor ||
           Number(UNKNOWN_NAME.exec(name)?.[2]) <= baseMs,
       ),
     );

@@ -6,14 +6,15 @@ import { NokvError } from '../../base/errors.js';
 import type { ObjectStore } from '../../base/object-store.js';
 import { timeText } from '../../base/text/time-text.js';
 import {
-  backupsOf,
-  firstBase,
+  type Base,
   type FullBackup,
   type FullBackups,
   isSameSource,
   lostBaseOf,
+  preferredBases,
   readFullBackups,
   traceBack,
+  unprovenText,
 } from './bases.js';
 import { type Chain, openChains } from './chain.js';
 import type { LoggedChange, SourceIdentity, Stretch } from './change-source.js';
@@ -27,7 +28,7 @@ const WINDOWS_SHOWN = 5;
 const ABANDONED_MS = 60_000;
 
 export interface PlanOptions {
-  /** The full backup to start from. Default: the newest one before the time. */
+  /** The full backup to start from. Default: the newest proven base before the time, or else the newest base. */
   readonly backupId?: number | undefined;
   readonly signal?: AbortSignal | undefined;
 }
@@ -41,6 +42,8 @@ export interface RestorePlan {
   readonly backupId: number;
   readonly timeMs: number;
   readonly source: SourceIdentity;
+  /** Set if nothing proves that the backup and the log have the same history. */
+  readonly warning: string | undefined;
   /** The size of the chunks that `changes` reads. */
   readonly logBytes: number;
   /** The format that a workdir needs for the changes that were yielded so far, or 0 if the log does not say. */
@@ -154,16 +157,17 @@ async function planIn(
 ): Promise<Plan | undefined> {
   if (chain.tip === undefined || chain.tip.end.checkpointMs < timeMs) return undefined;
   if (chain.unknown.some((stretch) => isIn(stretch, timeMs))) return undefined;
-  const earlier = backupsOf(chain, backups).filter(({ createdMs }) => createdMs <= timeMs);
-  const backup = (await firstBase(chain, earlier.reverse()))?.backup;
-  if (backup === undefined) return undefined;
-  const last = await chain.first(
-    ({ checkpointMs, sequence }) => checkpointMs >= timeMs && sequence >= backup.sequence,
-  );
-  if (last === undefined) return undefined;
-  const plan = new Plan(chain, backup, timeMs);
-  const start = await traceBack(chain, last, backup, (chunk) => plan.prepend(chunk));
-  return start === undefined ? undefined : plan;
+  const earlier = backups.filter(({ createdMs }) => createdMs <= timeMs);
+  for (const base of await preferredBases(chain, earlier.reverse())) {
+    const { backup } = base;
+    const last = await chain.first(
+      ({ checkpointMs, sequence }) => checkpointMs >= timeMs && sequence >= backup.sequence,
+    );
+    const plan = new Plan(chain, base, timeMs);
+    const start = last && (await traceBack(chain, last, backup, (chunk) => plan.prepend(chunk)));
+    if (start !== undefined) return plan;
+  }
+  return undefined;
 }
 
 const isIn = ({ afterMs, beforeMs }: Stretch, timeMs: number): boolean =>
@@ -173,6 +177,7 @@ class Plan implements RestorePlan {
   readonly backupId: number;
   readonly timeMs: number;
   readonly source: SourceIdentity;
+  readonly warning: string | undefined;
   logBytes = 0;
   workdirFormat = 0;
   readonly backup: FullBackup;
@@ -180,7 +185,8 @@ class Plan implements RestorePlan {
   /** The path through the chain, newest folder first. Only its ends in each folder are kept, so that a long log needs little memory. */
   readonly #legs: { readonly last: ChunkInfo; from: number }[] = [];
 
-  constructor(chain: Chain, backup: FullBackup, timeMs: number) {
+  constructor(chain: Chain, { backup, isProven }: Base, timeMs: number) {
+    this.warning = isProven ? undefined : unprovenText([backup.id]);
     this.backupId = backup.id;
     this.timeMs = timeMs;
     this.source = chain.source;

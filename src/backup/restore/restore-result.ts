@@ -12,6 +12,8 @@ export interface RestoredBackup extends BackupInfo {
    * copied files and checked their checksums, or if an earlier run has compared the digests.
    */
   readonly compared?: BackupTotals;
+  /** Present if nothing proves that the full backup and the change log have the same history. */
+  readonly warning?: string;
   /** Present if an earlier call had finished this restore, so that nothing was written. */
   readonly wasRestored?: true;
 }
@@ -23,6 +25,7 @@ export function restoredBackupOf(
   return {
     ...(backup.kind === 'cluster' ? clusterInfoOf(backup.record) : infoOf(backup.record)),
     ...(log === undefined ? {} : { atMs: log.timeMs }),
+    ...(log?.warning === undefined ? {} : { warning: log.warning }),
     ...(compared === undefined ? {} : { compared }),
   };
 }

@@ -69,9 +69,10 @@ export interface ReportedLog {
   lag_ms: number | null;
   end_reason: string | null;
   problems: string[];
+  warnings?: readonly string[];
 }
 
-export function reportedLog({ windows, lagMs, endReason, problems }: LogCoverage): ReportedLog {
+export function reportedLog({ windows, lagMs, endReason, problems, warnings }: LogCoverage): ReportedLog {
   return {
     windows: windows.map(({ fromMs, toMs, source }) => ({
       from: new Date(fromMs).toISOString(),
@@ -81,6 +82,7 @@ export function reportedLog({ windows, lagMs, endReason, problems }: LogCoverage
     lag_ms: lagMs ?? null,
     end_reason: endReason ?? null,
     problems: problems.map(({ message }) => message),
+    ...(warnings === undefined ? {} : { warnings }),
   };
 }
 

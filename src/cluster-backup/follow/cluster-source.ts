@@ -92,6 +92,7 @@ const POSITION_AGE_MS_MAX = 60_000;
 
 export class ClusterSource implements ChangeSource {
   readonly identity: SourceIdentity;
+  readonly reportsNonces = true;
   readonly #parts: ClusterSourceParts;
   readonly #resolver: TsResolver;
   #held: HeldPosition | undefined;
@@ -287,6 +288,7 @@ export class ClusterSource implements ChangeSource {
     const upTo = point.sequence + span;
     const reading = {
       ...{ session: this.#parts.session, ranges: plan.ranges, resolvedTs: goal.timestamp, upTo },
+      nonces: new Set<string>(),
       resolveAgain: async () => {
         const resolved = await this.#resolveTs(goal.timestamp, signal);
         checkSameEra(era, resolved);
@@ -302,7 +304,7 @@ export class ClusterSource implements ChangeSource {
     const hasMore = upTo < goal.version;
     // A single region is idle since its last version, so its checkpoint is the time of the request.
     const checkpointMs = Math.max(end.checkpointMs, hasMore ? 0 : goal.timeMs - 1 - era.offsetMs);
-    yield { transactions: [], point: { ...end, checkpointMs }, hasMore };
+    yield { transactions: [], point: { ...end, checkpointMs }, hasMore, nonces: [...reading.nonces] };
   }
 
   /** Yields the changes with the times of their versions. A transaction may lie in several runs, so no batch has a point. */

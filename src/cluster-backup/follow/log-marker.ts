@@ -5,6 +5,9 @@
  *   key    "backup/log/", the first 4 of those digits, "/" and the owner, in the notes family
  *   value  the 16 digits, a space, and a decimal counter
  *
+ * A full backup writes its nonce (backup/log/bases.ts) in the same form, so that the stores accept it from every user who may take a
+ * backup. All backups share the row NONCE_KEY, because the follower reads every version of it.
+ *
  * A user who may only read all keys may write the rows that have that user as their owner, so their number and size are bounded.
  */
 import { FAMILY_REPLICATED_SYSTEM } from '../../engine/key.js';
@@ -25,8 +28,21 @@ const textOf = (bytes: Uint8Array): string =>
 export const markerKey = (id: string): Uint8Array =>
   Buffer.from(`backup/log/${id.slice(0, 4)}${id.slice(DIGITS)}`);
 
-export function markerPut(id: string, counter: number): PutOperation {
-  const [key, value] = [markerKey(id), Buffer.from(`${id.slice(0, DIGITS)} ${counter}`)];
+export const NONCE_KEY: Uint8Array = Buffer.from(`backup/log/0000/${ANY_READER}`);
+
+export const markerPut = (id: string, counter: number): PutOperation =>
+  putOf(markerKey(id), id.slice(0, DIGITS), counter);
+
+/** `nonce` has 16 hexadecimal digits. */
+export const noncePut = (nonce: string): PutOperation => putOf(NONCE_KEY, nonce, 0);
+
+/** Returns the nonce in a value of the row NONCE_KEY. */
+export function nonceOf(value: Uint8Array | undefined): string | undefined {
+  return value && VALUE.exec(textOf(value))?.[1];
+}
+
+function putOf(key: Uint8Array, digits: string, counter: number): PutOperation {
+  const value = Buffer.from(`${digits} ${counter}`);
   return { type: 'put', family: FAMILY_REPLICATED_SYSTEM, key, value, ttlMs: 0, expiresAt: 0 };
 }
 

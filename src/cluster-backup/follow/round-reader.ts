@@ -16,6 +16,7 @@ import {
   type HistoryPage,
   type HistoryPart,
 } from '../../rpc/messages/follow.js';
+import { NONCE_KEY, nonceOf } from './log-marker.js';
 import type { ChangedRange } from './round-plan.js';
 import type { ResolvedRange } from './resolved-ts.js';
 
@@ -32,11 +33,14 @@ export interface RoundReading {
   readonly resolvedTs: number;
   /** The highest version to read. */
   readonly upTo: number;
+  /** Receives the nonces of full backups, which are read like changes but are not yielded. */
+  readonly nonces: Set<string>;
   resolveAgain(): Promise<readonly ResolvedRange[]>;
 }
 
 interface Part extends HistoryPart {
   readonly address: string;
+  readonly isNonce?: boolean;
 }
 
 const STORES_AT_ONCE = 8;
@@ -71,7 +75,8 @@ export async function* readRound(reading: RoundReading): AsyncGenerator<FamilyPa
         }
         if (next !== undefined) unfinished.push({ ...part, end: cutAt ?? part.end, after: next });
         if (cutAt !== undefined) unfinished.push({ ...part, start: cutAt });
-        if (rows.length > 0) yield { family: part.family, rows };
+        if (part.isNonce === true) collectNonces(rows, reading.nonces);
+        else if (rows.length > 0) yield { family: part.family, rows };
       }
       unfinished.push(...some.slice(pages.length));
     }
@@ -93,12 +98,18 @@ function partsOf(range: ChangedRange): Part[] {
   const parts = DATA_FAMILIES.map((family): Part => {
     return { ...common, family, start, end };
   });
-  if (!containsKey(range, REDIS_EMPTY_KEY)) return parts;
-  const successor = Uint8Array.of(...REDIS_EMPTY_KEY, 0);
-  return [
-    ...parts,
-    { ...common, family: FAMILY_REPLICATED_SYSTEM, start: REDIS_EMPTY_KEY, end: successor },
-  ];
+  for (const key of [REDIS_EMPTY_KEY, NONCE_KEY]) {
+    const row = { family: FAMILY_REPLICATED_SYSTEM, start: key, end: Uint8Array.of(...key, 0) };
+    if (containsKey(range, key)) parts.push({ ...common, ...row, isNonce: key === NONCE_KEY });
+  }
+  return parts;
+}
+
+function collectNonces(rows: readonly ChangedRow[], nonces: Set<string>): void {
+  for (const { value } of rows) {
+    const nonce = nonceOf(value);
+    if (nonce !== undefined) nonces.add(nonce);
+  }
 }
 
 /** Takes the leading parts of the first stores, as one request for each store. */

@@ -47,6 +47,7 @@ export default class BackupList extends BaseCommand<typeof BackupList> {
     if (found.log === undefined) return { backups };
     const log = reportedLog(found.log);
     for (const line of ['', ...logLines(log)]) this.log(line);
+    for (const warning of log.warnings ?? []) this.note(warning);
     return { backups, log };
   }
 }

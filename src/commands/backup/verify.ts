@@ -68,6 +68,7 @@ export default class BackupVerify extends BaseCommand<typeof BackupVerify> {
     const { chunks, bytes, problems } = log;
     this.log(`change log has ${formatCountOf(chunks, 'chunk')}, ${formatBytes(bytes)}`);
     for (const line of logLines(reportedLog(log))) this.log(line);
+    for (const warning of log.warnings ?? []) this.note(warning);
     const [problem] = problems;
     if (first === undefined && problem !== undefined) {
       this.failWith(
