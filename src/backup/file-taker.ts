@@ -4,6 +4,10 @@
  *
  * The active value-log segment grows from one backup to the next. The pieces that earlier backups have are compared with it, and
  * only the new tail is copied. Once the segment is sealed, it is stored as a whole.
+ *
+ * A whole file is shared without a comparison, so every copy of the database must have the same bytes under its number, identity and
+ * length. That does not hold for a torn segment: a copy of a running database may lack blocks that the original has. Such a segment
+ * is therefore stored as one piece.
  */
 import type { Env, Fs, FsFile, OpenMode } from '../base/env.js';
 import { ClosedError, CorruptionError } from '../base/errors.js';
@@ -114,7 +118,17 @@ export class FileTaker {
   async take(source: Source): Promise<void> {
     if (source.kind === 'part') return this.#takePieces(source);
     const known = this.#knownAs(source).filter(({ bytes }) => bytes === source.bytes);
-    await this.#shareOrStore(known, source, 0);
+    const torn = known.length === 0 ? await this.#tornPieceOf(source) : undefined;
+    await this.#shareOrStore(torn === undefined ? known : [torn], source, 0);
+  }
+
+  /** Returns the piece that has the whole content of a sealed segment, if that segment is torn. */
+  async #tornPieceOf(source: Source): Promise<StoredFile | undefined> {
+    const piece = source.kind === 'vlog' ? this.#pieceAt(source, 0) : undefined;
+    if (piece?.bytes !== source.bytes) return undefined;
+    const job = { ...this.#jobOf(source, 0), to: undefined, mayLink: false };
+    const { crc32, soundBytes } = await this.#run(job, source.fileNumber);
+    return crc32 === piece.crc32 && soundBytes < source.bytes ? piece : undefined;
   }
 
   #knownAs(file: FileId): readonly StoredFile[] {
@@ -192,12 +206,13 @@ export class FileTaker {
       fileNumber,
       this.#transfer,
     );
-    if (job.segment !== undefined && soundBytes < job.bytes) {
+    const isTorn = job.segment !== undefined && soundBytes < job.bytes;
+    if (isTorn) {
       const { tables } = this.#pinned;
       await this.inSteps(checkValuesBehind(tables, this.#parts.valueLog, fileNumber, soundBytes));
     }
-    const stored = {
-      kind,
+    const stored: StoredFile = {
+      kind: isTorn ? 'part' : kind,
       fileNumber,
       identity,
       start,

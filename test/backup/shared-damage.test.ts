@@ -3,7 +3,9 @@ import { expect, it, vi } from 'vitest';
 import { IoError } from '../../src/base/errors.js';
 import { listWith } from '../../src/backup/list-backups.js';
 import { verifyWith } from '../../src/backup/verify-backups.js';
+import { KEEP_UNSYNCED } from '../../src/sim/env/mem-crash.js';
 import { flip } from '../engine/db-fixture.js';
+import { createFile, overwrite } from '../files.js';
 import { BACKUPS, openOn, restoredRows, rowsOf } from './backup-fixture.js';
 
 const LARGE = { memtableBytes: 1 << 20, valueLogFileBytes: 65_536 };
@@ -74,3 +76,30 @@ it('does not read shared files with quick', async () => {
   flip(env.fs, file, 100, 1);
   expect(await db.backup(BACKUPS, { quick: true })).toMatchObject({ newFiles: 0 });
 });
+
+it.each([false, true])(
+  'does not share the torn segment of a copy, which has the same name and length (quick: %s)',
+  async (quick) => {
+    const { db, env } = await openOn(undefined, 1, LARGE);
+    for (let i = 0; i < 30; i++) await db.put(`k${i}`, `${i}.`.repeat(400));
+    // A snapshot of the disk has the length of the segment, but lacks one of its unsynced blocks.
+    const image = env.fs.crashClone(KEEP_UNSYNCED);
+    const folder = `/db/vlog/${String(image.list('/db/vlog')[0])}`;
+    const segment = `${folder}/${String(image.list(folder)[0])}`;
+    overwrite(image, segment, 28_672, new Uint8Array(4096));
+    const copy = await openOn(image, 2, { ...LARGE, valueLogGcRatio: 0.9 });
+    await copy.db.backup(BACKUPS);
+    expect(await copy.db.backup(BACKUPS)).toMatchObject({ newFiles: 0 });
+    for (const directory of [BACKUPS, `${BACKUPS}/files`]) {
+      env.fs.makeDirectory(directory);
+      for (const name of image.list(directory).filter((one) => one !== 'files'))
+        createFile(env.fs, `${directory}/${name}`, image.readFile(`${directory}/${name}`));
+    }
+    await db.close();
+    const original = await openOn(env.fs, 3, LARGE);
+    await original.db.backup(BACKUPS, { quick });
+    expect(await restoredRows(env.fs, 3)).toEqual(rowsOf(original.db));
+    expect(await restoredRows(env.fs, 2)).toEqual(rowsOf(copy.db));
+    expect(rowsOf(copy.db).length).toBeLessThan(30);
+  },
+);
