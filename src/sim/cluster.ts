@@ -247,14 +247,15 @@ export class Cluster {
     return this.#all.map(({ machine }) => machine.disk.clone());
   }
 
-  /** Stops all nodes, and puts back the disks of `copyAll`. Terms and log indexes are then used a second time. */
-  rollBack(copy: readonly MemFs[]): void {
-    this.#world.note('all nodes are put back to the copy');
-    this.#counts.oldImages += copy.length;
-    for (const [i, { machine }] of this.#all.entries()) {
-      machine.die({ kind: 'kill' });
-      machine.replaceDisk(copy[i]);
-    }
+  /**
+   * Stops all nodes, and puts back the disks of `copyAll`, or only those of the chosen nodes. Terms and log indexes are then used a
+   * second time. The copy can be used again.
+   */
+  rollBack(copy: readonly MemFs[], nodes = this.#all): void {
+    this.#world.note(`put back to a copy: ${nodes.map(({ machine }) => machine.name).join(', ')}`);
+    this.#counts.oldImages += nodes.length;
+    this.stopAll();
+    for (const node of nodes) node.machine.replaceDisk(copy[this.#all.indexOf(node)]?.clone());
     this.#leaders.clear();
     this.#removed.clear();
     this.#leftDisks.length = 0;

@@ -50,6 +50,8 @@ export class Counts {
   /** Full backups of a cluster, and restores of a backup or a point in time. */
   backups = 0;
   restores = 0;
+  /** Copies of a cluster that ran beside their original, and wrote a full backup to its target. */
+  clones = 0;
   /** Users that lost their access. */
   revocations = 0;
   kills = 0;

@@ -123,6 +123,14 @@ export const KNOWN_BUGS: readonly KnownBug[] = [
     edits: [edit('cluster-backup/backup-cluster.ts', '() => witness.check()', 'async () => true')],
   },
   {
+    name: 'backup: the backup of a clone becomes the base of the log',
+    scenario: 'rollback',
+    breaks: ['restored-whole'],
+    edits: [
+      edit('backup/log/bases.ts', '(await chain.hasNonce(nonce))', 'true'),
+    ],
+  },
+  {
     name: 'locks: the commit of a guarded transaction does not check the holder',
     scenario: 'locks',
     breaks: ['mutual-exclusion'],

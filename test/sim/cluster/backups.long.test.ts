@@ -21,4 +21,5 @@ it('restores one history of a cluster that was rolled back', { timeout: 600_000 
   const { failure, counts } = await runSeeds(settings);
   expect(failure).toBeUndefined();
   expect(counts.oldImages).toBeGreaterThan(0);
+  expect(counts.clones).toBeGreaterThan(0);
 });

@@ -15,6 +15,10 @@ import type { Machine } from '../../world/machine.js';
 import type { TimeRange, Receipts } from './receipts.js';
 
 export const TARGET = '/backups';
+/** Timestamps may be up to a second ahead of the clocks. */
+export const CLOCK_SLACK_MS = 1100;
+/** The follower pauses for up to ten minutes after gaps in quick succession. */
+const CATCH_UP_MS_MAX = 780_000;
 const RETRY_MS = 300;
 const BACKUP_EVERY_MS = 3000;
 
@@ -36,6 +40,8 @@ export class BackupHost {
   begunBackups = 0;
   /** After this is set, no further full backup begins. */
   isCalm = false;
+  /** The target as the running process has opened it. */
+  store: ObjectStore | undefined;
   readonly #run: SimRun;
   readonly #receipts: Receipts;
   readonly #random: Prng;
@@ -50,10 +56,20 @@ export class BackupHost {
   /** Starts the process unless it is running. */
   start(): void {
     if (this.machine.isRunning) return;
+    this.store = undefined;
     this.#run.start(this.machine, async (env) => {
       const store = await openTarget(env, TARGET);
+      this.store = store;
       await Promise.all([this.#follow(env, store), this.#takeBackups(env, store)]);
     });
+  }
+
+  /** Starts the process, and waits until its log has every write so far. @throws Violation */
+  async catchUp(): Promise<void> {
+    this.start();
+    const timeMs = this.#receipts.nowMs + CLOCK_SLACK_MS;
+    const hasCaughtUp = (): boolean => this.checkpointMs >= timeMs;
+    await this.#run.until('the log does not catch up', CATCH_UP_MS_MAX, hasCaughtUp);
   }
 
   async #follow(env: Env, store: ObjectStore): Promise<void> {
@@ -91,8 +107,14 @@ export class BackupHost {
       this.#run.counts.backups++;
       this.backups.set(id, { fromMs, toMs: this.#receipts.nowMs });
       if (!random.chance(1, 4)) continue;
-      this.backups.clear();
-      await insist(env, () => pruneStore(env, store, 2));
+      await this.prune(env, store, 2);
     }
+  }
+
+  async prune(env: Env, store: ObjectStore, keep: number): Promise<void> {
+    await insist(env, () => {
+      this.backups.clear();
+      return pruneStore(env, store, keep);
+    });
   }
 }

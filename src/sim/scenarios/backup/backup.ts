@@ -13,7 +13,7 @@ import { CLOCKLESS_FAULTS, drawPlan, type Plan } from '../../plan.js';
 import type { Scenario, SeedOptions, SimRun } from '../../run.js';
 import { Violation } from '../../violation.js';
 import { startReshaping } from '../../workloads/splitter.js';
-import { BackupHost, TARGET } from './backup-host.js';
+import { BackupHost, CLOCK_SLACK_MS, TARGET } from './backup-host.js';
 import { type TimeRange, Receipts } from './receipts.js';
 import {
   drawDeath,
@@ -23,8 +23,6 @@ import {
   STEP_MS_MAX,
 } from './restores.js';
 
-/** Timestamps may be up to a second ahead of the clocks. */
-export const CLOCK_SLACK_MS = 1100;
 const CRASH_EVERY_MS = 4000;
 const TELLERS = 2;
 const POINTS = 3;

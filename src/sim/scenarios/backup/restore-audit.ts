@@ -1,0 +1,135 @@
+/**
+ * Restores from the target of a cluster that has had several histories. Every restore must give a state that one of them had, or refuse.
+ * A time that the target lists as covered must not be refused.
+ */
+import { describeWith, type TargetDescription } from '../../../backup/list-backups.js';
+import { chooseSource, type ChosenBackup, type RestoreChoice } from '../../../backup/restore/restore-source.js';
+import { openTarget } from '../../../backup/target/target.js';
+import type { Env } from '../../../base/env.js';
+import { hasCode } from '../../../base/errors.js';
+import type { Prng } from '../../../base/prng.js';
+import { pick } from '../../pick.js';
+import type { SimRun } from '../../run.js';
+import { Violation } from '../../violation.js';
+import type { Machine } from '../../world/machine.js';
+import { type BackupHost, CLOCK_SLACK_MS, TARGET } from './backup-host.js';
+import type { Receipts, Rows, TimeRange } from './receipts.js';
+import { restoreWorkdir, STEP_MS_MAX } from './restores.js';
+
+/** A rollback takes back acknowledged transfers, so the audit requires only that the rows match their receipts. */
+const ANY_TIME = { fromMs: -Infinity, toMs: Infinity };
+/** A run proves nothing unless this many of its restores had rows. */
+const RESTORES_MIN = 2;
+
+export const isSame = (a: Rows, b: Rows): boolean => String([...a]) === String([...b]);
+
+export class RestoreAudit {
+  /** The time in which the cluster may have served a torn state. It had no writes then. */
+  tornTimes: TimeRange | undefined;
+  /** The ids of the backups that may not have the history of the log, and that no restore has been aimed at yet. */
+  readonly suspects: number[] = [];
+  readonly #run: SimRun;
+  readonly #receipts: Receipts;
+  readonly #host: BackupHost;
+  readonly #random: Prng;
+  /** The restores run on a copy of the host's disk, so that their crashes do not stop the follower. */
+  readonly #machine: Machine;
+  #restoresWithRows = 0;
+
+  constructor(run: SimRun, receipts: Receipts, host: BackupHost) {
+    this.#run = run;
+    this.#receipts = receipts;
+    this.#host = host;
+    this.#random = run.world.random('restore audit');
+    this.#machine = run.newMachine('restore-host');
+  }
+
+  /** Restores the last covered time before the successor of each suspect, and one random choice. @throws Violation */
+  async restoreSome(): Promise<void> {
+    const random = this.#random;
+    this.#copyDisk();
+    const target = await this.#call((env) => describeWith(env, TARGET));
+    for (const id of this.suspects.splice(0)) {
+      const at = lastTimeFrom(target, id);
+      if (at !== undefined) await this.#restore({ at });
+    }
+    const windows = target.log?.windows ?? [];
+    if (windows.length > 0 && random.chance(1, 2)) {
+      const { fromMs, toMs } = pick(random, ...windows);
+      await this.#restore({ at: pick(random, toMs, fromMs + random.below(toMs - fromMs + 1)) });
+      return;
+    }
+    const { id } = pick(random, ...target.backups);
+    const choice = pick<RestoreChoice>(random, { at: 'latest' }, { id, at: 'latest' }, { id });
+    await this.restoreIfAccepted(choice);
+  }
+
+  /** @throws Violation */
+  async restoreIfAccepted(choice: RestoreChoice): Promise<void> {
+    this.#copyDisk();
+    if ((await this.#baseOf(choice)) !== undefined) await this.#restore(choice);
+  }
+
+  /** Restores a choice that the target must accept. @throws Violation */
+  async restore(choice: RestoreChoice): Promise<Rows> {
+    this.#copyDisk();
+    return this.#restore(choice);
+  }
+
+  /** @throws Violation */
+  mustHaveRestored(): void {
+    if (this.#restoresWithRows >= RESTORES_MIN) return;
+    const text = `only ${this.#restoresWithRows} restores had rows, which proves nothing`;
+    throw new Violation('progress', text);
+  }
+
+  #copyDisk(): void {
+    this.#machine.replaceDisk(this.#host.machine.disk.killClone());
+  }
+
+  #call<T>(work: (env: Env) => Promise<T>): Promise<T> {
+    return this.#run.call(this.#machine, STEP_MS_MAX, work);
+  }
+
+  /** Returns the full backup from which a restore would start, or undefined if it refuses. */
+  #baseOf(choice: RestoreChoice): Promise<ChosenBackup | undefined> {
+    return this.#call(async (env) => {
+      try {
+        return (await chooseSource(await openTarget(env, TARGET), choice)).backup;
+      } catch (error) {
+        if (hasCode(error, 'NOKV_NOT_FOUND') || hasCode(error, 'NOKV_INVALID')) return undefined;
+        throw error;
+      }
+    });
+  }
+
+  async #restore(choice: RestoreChoice): Promise<Rows> {
+    const rows = await restoreWorkdir(this.#run, this.#machine, choice);
+    try {
+      this.#receipts.audit(rows, ANY_TIME, `the restore of ${JSON.stringify(choice)}`);
+      if (rows.size > 0) this.#restoresWithRows++;
+    } catch (error) {
+      if (!(await this.#isTornBackup(choice, rows))) throw error;
+    }
+    return rows;
+  }
+
+  /** True if the rows are exactly those that a torn cluster has served to a full backup. */
+  async #isTornBackup(choice: RestoreChoice, rows: Rows): Promise<boolean> {
+    const base = await this.#baseOf(choice);
+    if (base === undefined || this.tornTimes === undefined) return false;
+    const { createdMs } = base.record;
+    const { fromMs, toMs } = this.tornTimes;
+    if (createdMs < fromMs - CLOCK_SLACK_MS || createdMs > toMs + CLOCK_SLACK_MS) return false;
+    return isSame(rows, await restoreWorkdir(this.#run, this.#machine, { id: base.id }));
+  }
+}
+
+/** Returns the last covered time at which a backup is the newest one. */
+function lastTimeFrom({ backups, log }: TargetDescription, id: number): number | undefined {
+  const times = backups.flatMap((one) => ('createdMs' in one ? [one] : []));
+  const createdMs = times.find((one) => one.id === id)?.createdMs ?? Infinity;
+  const nextMs = Math.min(...times.map((one) => one.createdMs).filter((ms) => ms > createdMs));
+  const window = log?.windows.findLast(({ fromMs, toMs }) => fromMs < nextMs && toMs >= createdMs);
+  return window && Math.min(window.toMs, nextMs - 1);
+}
