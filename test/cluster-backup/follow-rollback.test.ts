@@ -6,33 +6,13 @@ import { FAMILY_REPLICATED_SYSTEM } from '../../src/engine/key.js';
 import { verifyStore } from '../../src/backup/verify-backups.js';
 import { intercept, refusal } from '../client/intercept.js';
 import { timesOf } from '../simulated-cluster.js';
-import { FollowedWorld, rowsOf } from './followed-world.js';
+import { copyOf, FollowedWorld, PD, put, rowsOf, STORE, whileStopped } from './followed-world.js';
 
 const times = timesOf(200, 10);
-const [STORE, PD, FOLLOWER] = ['10.0.0.1', '10.0.1.1', '10.0.3.1'];
+const FOLLOWER = '10.0.3.1';
 
 const endsOf = async (world: FollowedWorld): Promise<(string | undefined)[]> =>
   (await world.chains()).map(({ endReason }) => endReason);
-
-async function put(world: FollowedWorld, key: string): Promise<void> {
-  await world.settled((await world.connect()).put(key, 'v'));
-}
-
-/** Stops the cluster, calls `change`, and starts the cluster again. */
-async function whileStopped<T>(world: FollowedWorld, change: () => T, isPdNew = false): Promise<T> {
-  world.kill(1);
-  world.kill('pd');
-  const result = change();
-  await world.settled(Promise.all([world.startPd({ isFirstStart: isPdNew }), world.startStore(1)]));
-  return result;
-}
-
-/** Takes a cold copy of the cluster, and returns a function that puts it back. */
-async function copyOf(world: FollowedWorld): Promise<() => Promise<void>> {
-  const machines = [STORE, PD].map((host) => world.machineAt(host));
-  const disks = await whileStopped(world, () => machines.map(({ disk }) => disk.clone()));
-  return () => whileStopped(world, () => machines.forEach((one, i) => one.replaceDisk(disks[i])));
-}
 
 async function restartInTurn(world: FollowedWorld): Promise<void> {
   for (const storeId of [1, 2, 3]) {

@@ -21,6 +21,8 @@ import { ENGINE } from '../simulated-world.js';
 import { text } from '../utf8.js';
 
 const HOST = '10.0.3.1';
+/** The machines of the first store and of PD. */
+export const [STORE, PD] = ['10.0.0.1', '10.0.1.1'];
 
 /** Values by key. A key outside the default family has its family as a prefix. */
 export type Rows = Map<string, string>;
@@ -84,6 +86,26 @@ export class FollowedWorld extends SimulatedCluster {
   async logged(): Promise<LoggedTransaction[]> {
     return this.settled(readChain((await this.chains()).at(-1) as Chain));
   }
+}
+
+export async function put(world: FollowedWorld, key: string): Promise<void> {
+  await world.settled((await world.connect()).put(key, 'v'));
+}
+
+/** Stops the cluster, calls `change`, and starts the cluster again. */
+export async function whileStopped<T>(world: FollowedWorld, change: () => T, isPdNew = false): Promise<T> {
+  world.kill(1);
+  world.kill('pd');
+  const result = change();
+  await world.settled(Promise.all([world.startPd({ isFirstStart: isPdNew }), world.startStore(1)]));
+  return result;
+}
+
+/** Takes a cold copy of the cluster, and returns a function that puts it back. */
+export async function copyOf(world: FollowedWorld): Promise<() => Promise<void>> {
+  const machines = [STORE, PD].map((host) => world.machineAt(host));
+  const disks = await whileStopped(world, () => machines.map(({ disk }) => disk.clone()));
+  return () => whileStopped(world, () => machines.forEach((one, i) => one.replaceDisk(disks[i])));
 }
 
 async function readChain(chain: Chain): Promise<LoggedTransaction[]> {

@@ -61,6 +61,49 @@ async function logAfterGap({
 }
 
 /** Prunes as `nokv backup prune --keep` does. */
+describe('a backup with a nonce', () => {
+  const NONCE = '0123456789abcdef';
+
+  /** Adds backup 2 to a running log, whose source reports the nonce once if `isReported`. `onPut` sees the puts from then on. */
+  async function withBackup(reportsNonces: boolean, isReported: boolean, onPut?: MemoryStore['onPut']) {
+    const { env, clock, store, cluster } = world();
+    const source = cluster.source();
+    const nonces: string[] = [];
+    const next: typeof source.next = async (signal) => ({
+      ...(await source.next(signal)),
+      nonces: nonces.splice(0),
+    });
+    const follower = await startFollower(env, store, { ...source, reportsNonces, next }, { keepsAlive: false });
+    await cluster.writeFor(2);
+    await store.put(recordName(2), clusterRecord(2, clock.nowMs(), cluster.history.length, 7, NONCE));
+    if (isReported) nonces.push(NONCE);
+    if (onPut !== undefined) store.onPut = onPut;
+    await cluster.writeFor(3);
+    await drive(clock, follower.stop());
+    return store;
+  }
+
+  it.each([
+    [true, true, { backupId: 2, warning: undefined }],
+    [true, false, { backupId: 1 }],
+    [false, false, { backupId: 2, warning: expect.stringContaining('nothing proves') as unknown }],
+  ])('is a base unless a follower has missed it (reports nonces: %s, this one: %s)', async (reports, isReported, plan) => {
+    expect(await planRestoreAt(await withBackup(reports, isReported), 'latest')).toMatchObject(plan);
+  });
+
+  it.each([false, true])('is no base if the log has gone on without the chunk of its mark (stored late: %s)', async (isLate) => {
+    let storeLate: (() => void) | undefined;
+    const store = await withBackup(true, true, (name, apply) => {
+      if (storeLate !== undefined || !name.endsWith('.chunk')) return apply();
+      storeLate = apply;
+      throw DOWN;
+    });
+    if (isLate) storeLate?.();
+    expect([...store.objects.keys()]).toContainEqual(expect.stringContaining(`nonce-${NONCE}`));
+    expect(await planRestoreAt(store, 'latest')).toMatchObject({ backupId: 1 });
+  });
+});
+
 async function prune(store: MemoryStore, keep: number): Promise<number[]> {
   const ids = await backupIds(store);
   const kept = new Set(ids.slice(-keep));
@@ -494,6 +537,18 @@ describe('a prune', () => {
     const { clock, store, cluster, times } = await logged(2);
     await clock.run(1000);
     await cluster.backUp();
+    expect(await prune(store, 1)).toEqual([1, 2]);
+    await cluster.checkRestore(times[1]);
+  });
+
+  it('keeps the base of an ended chain while the next chain has none', async () => {
+    const { clock, store, cluster, follow, times } = await logged(2);
+    await cluster.writeFor(1);
+    await store.put(recordName(2), clusterRecord(2, clock.nowMs(), 3, 7, '0123456789abcdef'));
+    await cluster.writeFor(1);
+    cluster.goneSequence = cluster.history.length;
+    cluster.beforeBackup = () => new Promise(() => undefined);
+    await follow();
     expect(await prune(store, 1)).toEqual([1, 2]);
     await cluster.checkRestore(times[1]);
   });

@@ -108,10 +108,11 @@ export function clusterRecord(
   createdMs: number,
   timestamp: number,
   identity = 7,
+  nonce?: string,
 ): Uint8Array {
   const ranges = [{ start: undefined, end: undefined }];
   const fields = { id, createdMs, timestamp, clusterId: 'c', identity, ranges, tables: [] };
-  return encodeClusterRecord({ ...fields, ...sumOfTotals([]) });
+  return encodeClusterRecord({ ...fields, nonce, ...sumOfTotals([]) });
 }
 
 /** A cluster whose transaction `n` writes only the key `n`. */
