@@ -196,7 +196,12 @@ async function takeBackup(run: Run): Promise<ClusterBackupRecord> {
  *
  * A backup must work on a cluster that takes no writes. The record then names the nonce all the same, so that no log starts from it.
  */
-async function writeNonce({ env, cluster, store, options }: Run): Promise<{ readonly nonce?: string }> {
+async function writeNonce({
+  env,
+  cluster,
+  store,
+  options,
+}: Run): Promise<{ readonly nonce?: string }> {
   const { signal } = options;
   const nonce = newIdentity(env.random);
   if (!(await hasLog(store, signal))) return { nonce };
@@ -209,7 +214,9 @@ async function writeNonce({ env, cluster, store, options }: Run): Promise<{ read
     if (!(error instanceof NokvError)) throw error;
     // Stores of 0.5.0 refuse the row to a user who may only read. The log of such a user needs a base too, which stays unproven.
     if (hasCode(error, 'NOKV_DENIED')) return {};
-    env.log.write('warn', 'the change log may not start from this backup', { reason: error.message });
+    env.log.write('warn', 'the change log may not start from this backup', {
+      reason: error.message,
+    });
   }
   return { nonce };
 }

@@ -93,7 +93,11 @@ export async function put(world: FollowedWorld, key: string): Promise<void> {
 }
 
 /** Stops the cluster, calls `change`, and starts the cluster again. */
-export async function whileStopped<T>(world: FollowedWorld, change: () => T, isPdNew = false): Promise<T> {
+export async function whileStopped<T>(
+  world: FollowedWorld,
+  change: () => T,
+  isPdNew = false,
+): Promise<T> {
   world.kill(1);
   world.kill('pd');
   const result = change();

@@ -126,9 +126,7 @@ export const KNOWN_BUGS: readonly KnownBug[] = [
     name: 'backup: the backup of a clone becomes the base of the log',
     scenario: 'rollback',
     breaks: ['restored-whole'],
-    edits: [
-      edit('backup/log/bases.ts', '(await chain.hasNonce(nonce))', 'true'),
-    ],
+    edits: [edit('backup/log/bases.ts', '(await chain.hasNonce(nonce))', 'true')],
   },
   {
     name: 'locks: the commit of a guarded transaction does not check the holder',

@@ -128,7 +128,13 @@ export class ChainWriter {
     return !this.#hasChanges && this.#nonces.size === 0 && this.#unknown === undefined;
   }
 
-  async add({ transactions, point, unknown, isInterleaved, nonces = [] }: ChangeBatch): Promise<void> {
+  async add({
+    transactions,
+    point,
+    unknown,
+    isInterleaved,
+    nonces = [],
+  }: ChangeBatch): Promise<void> {
     if (unknown !== undefined) await this.#markUnknown(unknown);
     for (const transaction of transactions) {
       const earliestMs = Math.max(this.checkpointMs + 1, isInterleaved === true ? 0 : this.#lastMs);

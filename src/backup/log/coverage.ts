@@ -5,7 +5,13 @@
 import type { Env } from '../../base/env.js';
 import type { NokvError } from '../../base/errors.js';
 import type { ObjectStore } from '../../base/object-store.js';
-import { baseWarningsOf, firstBase, type FullBackup, lostBaseOf, readFullBackups } from './bases.js';
+import {
+  baseWarningsOf,
+  firstBase,
+  type FullBackup,
+  lostBaseOf,
+  readFullBackups,
+} from './bases.js';
 import { type Chain, chainIds, openChains } from './chain.js';
 import type { SourceIdentity, Stretch } from './change-source.js';
 import type { ChunkInfo, ClosedChunk } from './chunk.js';

@@ -72,7 +72,13 @@ export interface ReportedLog {
   warnings?: readonly string[];
 }
 
-export function reportedLog({ windows, lagMs, endReason, problems, warnings }: LogCoverage): ReportedLog {
+export function reportedLog({
+  windows,
+  lagMs,
+  endReason,
+  problems,
+  warnings,
+}: LogCoverage): ReportedLog {
   return {
     windows: windows.map(({ fromMs, toMs, source }) => ({
       from: new Date(fromMs).toISOString(),

@@ -304,7 +304,12 @@ export class ClusterSource implements ChangeSource {
     const hasMore = upTo < goal.version;
     // A single region is idle since its last version, so its checkpoint is the time of the request.
     const checkpointMs = Math.max(end.checkpointMs, hasMore ? 0 : goal.timeMs - 1 - era.offsetMs);
-    yield { transactions: [], point: { ...end, checkpointMs }, hasMore, nonces: [...reading.nonces] };
+    yield {
+      transactions: [],
+      point: { ...end, checkpointMs },
+      hasMore,
+      nonces: [...reading.nonces],
+    };
   }
 
   /** Yields the changes with the times of their versions. A transaction may lie in several runs, so no batch has a point. */

@@ -65,7 +65,11 @@ describe('a backup with a nonce', () => {
   const NONCE = '0123456789abcdef';
 
   /** Adds backup 2 to a running log, whose source reports the nonce once if `isReported`. `onPut` sees the puts from then on. */
-  async function withBackup(reportsNonces: boolean, isReported: boolean, onPut?: MemoryStore['onPut']) {
+  async function withBackup(
+    reportsNonces: boolean,
+    isReported: boolean,
+    onPut?: MemoryStore['onPut'],
+  ) {
     const { env, clock, store, cluster } = world();
     const source = cluster.source();
     const nonces: string[] = [];
@@ -73,9 +77,17 @@ describe('a backup with a nonce', () => {
       ...(await source.next(signal)),
       nonces: nonces.splice(0),
     });
-    const follower = await startFollower(env, store, { ...source, reportsNonces, next }, { keepsAlive: false });
+    const follower = await startFollower(
+      env,
+      store,
+      { ...source, reportsNonces, next },
+      { keepsAlive: false },
+    );
     await cluster.writeFor(2);
-    await store.put(recordName(2), clusterRecord(2, clock.nowMs(), cluster.history.length, 7, NONCE));
+    await store.put(
+      recordName(2),
+      clusterRecord(2, clock.nowMs(), cluster.history.length, 7, NONCE),
+    );
     if (isReported) nonces.push(NONCE);
     if (onPut !== undefined) store.onPut = onPut;
     await cluster.writeFor(3);
@@ -87,21 +99,29 @@ describe('a backup with a nonce', () => {
     [true, true, { backupId: 2, warning: undefined }],
     [true, false, { backupId: 1 }],
     [false, false, { backupId: 2, warning: expect.stringContaining('nothing proves') as unknown }],
-  ])('is a base unless a follower has missed it (reports nonces: %s, this one: %s)', async (reports, isReported, plan) => {
-    expect(await planRestoreAt(await withBackup(reports, isReported), 'latest')).toMatchObject(plan);
-  });
+  ])(
+    'is a base unless a follower has missed it (reports nonces: %s, this one: %s)',
+    async (reports, isReported, plan) => {
+      expect(await planRestoreAt(await withBackup(reports, isReported), 'latest')).toMatchObject(
+        plan,
+      );
+    },
+  );
 
-  it.each([false, true])('is no base if the log has gone on without the chunk of its mark (stored late: %s)', async (isLate) => {
-    let storeLate: (() => void) | undefined;
-    const store = await withBackup(true, true, (name, apply) => {
-      if (storeLate !== undefined || !name.endsWith('.chunk')) return apply();
-      storeLate = apply;
-      throw DOWN;
-    });
-    if (isLate) storeLate?.();
-    expect([...store.objects.keys()]).toContainEqual(expect.stringContaining(`nonce-${NONCE}`));
-    expect(await planRestoreAt(store, 'latest')).toMatchObject({ backupId: 1 });
-  });
+  it.each([false, true])(
+    'is no base if the log has gone on without the chunk of its mark (stored late: %s)',
+    async (isLate) => {
+      let storeLate: (() => void) | undefined;
+      const store = await withBackup(true, true, (name, apply) => {
+        if (storeLate !== undefined || !name.endsWith('.chunk')) return apply();
+        storeLate = apply;
+        throw DOWN;
+      });
+      if (isLate) storeLate?.();
+      expect([...store.objects.keys()]).toContainEqual(expect.stringContaining(`nonce-${NONCE}`));
+      expect(await planRestoreAt(store, 'latest')).toMatchObject({ backupId: 1 });
+    },
+  );
 });
 
 async function prune(store: MemoryStore, keep: number): Promise<number[]> {

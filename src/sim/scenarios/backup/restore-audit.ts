@@ -3,7 +3,11 @@
  * A time that the target lists as covered must not be refused.
  */
 import { describeWith, type TargetDescription } from '../../../backup/list-backups.js';
-import { chooseSource, type ChosenBackup, type RestoreChoice } from '../../../backup/restore/restore-source.js';
+import {
+  chooseSource,
+  type ChosenBackup,
+  type RestoreChoice,
+} from '../../../backup/restore/restore-source.js';
 import { openTarget } from '../../../backup/target/target.js';
 import type { Env } from '../../../base/env.js';
 import { hasCode } from '../../../base/errors.js';

@@ -41,11 +41,7 @@ async function runRollback(run: SimRun): Promise<void> {
  * Kills the backup host as soon as its log has caught up, and returns the rows of the cluster. The last request of a killed client may take
  * effect after a first read, so the rows must be the same before and after the wait. @throws Violation
  */
-async function rowsOnceLogged(
-  run: SimRun,
-  host: BackupHost,
-  random: Prng,
-): Promise<Rows> {
+async function rowsOnceLogged(run: SimRun, host: BackupHost, random: Prng): Promise<Rows> {
   const read = (round: number): Promise<Rows> => readCluster(run, `auditor-${round}`);
   let before = await read(0);
   for (let round = 1; round <= AUDITS_MAX; round++) {
