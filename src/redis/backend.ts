@@ -86,6 +86,8 @@ export interface View {
    * if that is not possible; the caller must then write the whole value.
    */
   alterByte?(key: Uint8Array, at: number, mask: number, isOn: boolean): number | undefined;
+  /** Reports that the closure writes an expiry `ttlMs` after `nowMs`. A backend may run it again if `nowMs` is stale by the commit. */
+  onRelativeTtl?(ttlMs: number): void;
   /** Deletes a key. Returns true if it existed. */
   delete(key: Uint8Array): boolean;
 

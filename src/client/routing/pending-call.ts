@@ -11,6 +11,7 @@ import {
 import { type Caller, WORST_DRIFT } from '../../rpc/net/caller.js';
 import type { PendingRequest, ClientConnection } from '../../rpc/net/client-connection.js';
 import { costOf, sizeOfOperations } from '../../rpc/request-cost.js';
+import type { EvaluationTime } from '../txn/evaluation-time.js';
 
 /** The queue that owns a call and decides what happens after each attempt. */
 export interface CallOwner {
@@ -37,6 +38,8 @@ export class WriteAttempts {
   isInDoubt = false;
   /** A timestamp from PD that no two-phase commit has used as its startTs yet, or 0. */
   unusedTs = 0;
+  /** The age of the time from which the relative TTLs of the write count, unless the leader chooses that time. */
+  evaluation: EvaluationTime | undefined = undefined;
   /** The sequence numbers of the unfinished writes that must take effect before this one, if there are any (write-order.ts). */
   predecessors: readonly number[] | undefined = undefined;
   /** Called whenever the write has entered the call queue as a single request. */

@@ -194,9 +194,11 @@ export class RegionCalls {
         pause ??= new RetryPause(this.env, name, endMs);
         if (takesSnapshot && isRead(call) && this.routes.isSplit && readTs?.hasFailed !== false)
           readTs = this.#requestSnapshot(endMs);
-        if (this.mayReserve && call.kind === 'write' && !needsTurn(call))
+        // Only a turn tells a write when its wait is over, which is when its TTLs have to start.
+        const takesTurn = needsTurn(call) || write.evaluation?.hasTtl === true;
+        if (this.mayReserve && call.kind === 'write' && !takesTurn)
           call = { holder: newHolder(this.env.random), ...call };
-        if (this.mayReserve && needsTurn(call))
+        if (this.mayReserve && takesTurn)
           await this.locks.resolveOrThrow(error, isFirst, pause, endMs);
         else await this.locks.beforeRetry(error, pause, endMs);
       }

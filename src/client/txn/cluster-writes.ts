@@ -14,6 +14,7 @@ import { WriteAttempts } from '../routing/pending-call.js';
 import type { RegionCalls } from '../routing/region-calls.js';
 import { isStaleEpoch, resultOf, type ResultOf } from '../routing/results.js';
 import type { Contention, ContentionHost } from './contention.js';
+import { EvaluationTime } from './evaluation-time.js';
 import { largeCommit, type LargeWrite } from './large-commit.js';
 import {
   checkUpgraded,
@@ -147,11 +148,13 @@ export class ClusterWrites {
     }
     // A startTs identifies one commit attempt, so a timestamp serves only once. TTLs count from startTs, so a write with a TTL needs a
     // current one. 0 requests a new timestamp.
-    const hasTtl = call.operations.some((one) => one.type === 'put' && one.ttlMs > 0);
+    const ttlMs = shortestTtlOf(call);
+    const hasTtl = ttlMs !== Infinity;
     const start = hasTtl ? 0 : sent.unusedTs;
     sent.unusedTs = 0;
-    const mayQueue = this.#regions.mayReserve;
-    const unmet = await twoPhaseCommit(this.#twoPhase, call, parts, endMs, start, mayQueue);
+    if (hasTtl) (sent.evaluation ??= new EvaluationTime(this.#regions.env.clock)).ttlMs = ttlMs;
+    const options = { mayQueue: this.#regions.mayReserve, evaluation: sent.evaluation, hasTtl };
+    const unmet = await twoPhaseCommit(this.#twoPhase, call, parts, endMs, start, options);
     return { kind: 'write', unmet };
   }
 
@@ -266,6 +269,15 @@ export class ClusterWrites {
 function attemptsOf({ startTs }: RangeWrite, contention?: Contention): WriteAttempts {
   const sent = new WriteAttempts();
   sent.unusedTs = startTs ?? contention?.spareTs ?? 0;
+  sent.evaluation = contention?.evaluation;
   if (contention !== undefined) contention.spareTs = 0;
   return sent;
+}
+
+/** Returns the shortest `ttlMs` among the puts of a write, or Infinity if none has one. */
+function shortestTtlOf({ operations }: Write): number {
+  let ttlMs = Infinity;
+  for (const one of operations)
+    if (one.type === 'put' && one.ttlMs > 0) ttlMs = Math.min(ttlMs, one.ttlMs);
+  return ttlMs;
 }

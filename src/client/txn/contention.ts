@@ -9,6 +9,7 @@ import { containsKey, intersectRanges, type UserRange } from '../../base/key-ran
 import type { Unchanged } from '../../rpc/messages/kv.js';
 import { LEASE_MS_MAX, newHolder, type RowKey } from '../../rpc/messages/txn.js';
 import { sizeOfOperations } from '../../rpc/request-cost.js';
+import type { EvaluationTime } from './evaluation-time.js';
 import { asRead, rangeAsRead, type Reserved, type ReserveRequest } from './reserve-rows.js';
 import type { Write } from './split-write.js';
 
@@ -47,6 +48,8 @@ export class Contention {
   expectedLossMs: number | undefined = undefined;
   /** An unused timestamp from PD, or 0. The next write takes it as its startTs, instead of waiting for PD during its turn. */
   spareTs = 0;
+  /** Set by a caller that turns relative TTLs into expiry times itself. Its write fails with STALE_TIME if those must be computed again. */
+  evaluation: EvaluationTime | undefined = undefined;
   /** The duration of the last attempt that has failed, or the estimate for one that was skipped. */
   attemptMs = 0;
   readonly #host: ContentionHost;

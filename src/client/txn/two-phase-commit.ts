@@ -12,7 +12,7 @@
  *
  * Heartbeats keep the locks from expiring meanwhile. An attempt that fails before step 4 is rolled back, primary key first. If it
  * failed because of a slow PD or expired locks, a new attempt starts with a new startTs. After a lock or a reservation, the caller first
- * waits for its turn (write-turn.ts).
+ * waits for its turn (write-turn.ts). An attempt is also rolled back if its TTLs have started too long before step 4 (evaluation-time.ts).
  *
  * Secondary locks follow only the record at the primary key, both here and in lock-resolver.ts. Once a commit request may have
  * reached the primary's region, this client rolls nothing back unless that region reports a rollback.
@@ -25,6 +25,7 @@ import { containsKey } from '../../base/key-range.js';
 import type { Result } from '../../rpc/messages/calls.js';
 import type { RowOperation, Unchanged } from '../../rpc/messages/kv.js';
 import type { RowKey, TransactionId } from '../../rpc/messages/txn.js';
+import { type EvaluationTime, STALE_TIME } from './evaluation-time.js';
 import {
   type Decision,
   lockOf,
@@ -87,11 +88,22 @@ const CLEANUP_MS = 1_000;
 /** The result of one attempt. With `retryAfter`, the attempt will never commit because of that error, but another one may. */
 export type Attempt = { readonly unmet: number } | { readonly retryAfter: Error };
 
+const STALE_START = new Error('the TTLs would have started too long before the commit');
+
+export interface TwoPhaseOptions {
+  /** See `CommitPlan.mayQueue`. */
+  readonly mayQueue?: boolean;
+  /** Present if the write may have relative TTLs. */
+  readonly evaluation?: EvaluationTime | undefined;
+  /** True if those TTLs are in the puts, and so count from startTs. Otherwise the caller has turned them into expiry times. */
+  readonly hasTtl?: boolean;
+}
+
 /**
  * Commits a write across regions. Returns -1 if it has committed, and otherwise the index of the first condition or read that
  * does not hold. `startTs` is an unused timestamp that no other client has, or 0 to request a new one.
  * @throws (rejects) an error that has a `contendedKey`; ConflictError if a region refuses
- * the snapshot of the reads; TimeoutError, whose outcome may be `unknown`
+ * the snapshot of the reads; STALE_TIME; TimeoutError, whose outcome may be `unknown`
  */
 export async function twoPhaseCommit(
   host: TwoPhaseHost,
@@ -99,31 +111,46 @@ export async function twoPhaseCommit(
   parts: readonly WritePart[],
   endMs: number,
   startTs: number,
-  mayQueue = false,
+  { mayQueue = false, evaluation, hasTtl = false }: TwoPhaseOptions = {},
 ): Promise<number> {
   const { primary, locking } = choosePrimary(parts);
   let commitsAbove = host.mayCommitAbove() && !needsValidation(write);
-  return commitWithRetries(host, endMs, startTs, (start, commitTsMs) => {
-    const plan = { write, parts, locking, commitTsMs, mayQueue, commitsAbove };
+  const findStaleness = (): Error | undefined => {
+    // A write that could commit now must not run out of time instead.
+    if (evaluation?.takeRepeat(endMs - CLEANUP_MS) !== true) return undefined;
+    return hasTtl ? STALE_START : STALE_TIME;
+  };
+  return commitWithRetries(host, endMs, startTs, (start, commitTsMs, sinceMs) => {
+    if (hasTtl) evaluation?.begin(sinceMs);
+    const plan = { write, parts, locking, commitTsMs, mayQueue, commitsAbove, findStaleness };
     // The primary's store may be the only one that cannot reach PD, so a later attempt gets its commitTs through any node.
     commitsAbove = false;
     return new Commit(host, { startTs: start, primary }, plan, () => endMs);
   });
 }
 
-/** Runs the attempts that `begin` creates until one has a result. No attempt starts after `endMs`. See `twoPhaseCommit`. */
+/**
+ * Runs the attempts that `begin` creates until one has a result. No attempt starts after `endMs`. `sinceMs` is the monotonic time before
+ * the attempt's startTs was requested. See `twoPhaseCommit`.
+ */
 export async function commitWithRetries(
   host: TwoPhaseHost,
   endMs: number,
   startTs: number,
-  begin: (startTs: number, commitTsMs: number) => Commit,
+  begin: (startTs: number, commitTsMs: number, sinceMs: number) => Commit,
 ): Promise<number> {
   const pause = new RetryPause(host.env, 'commit', endMs);
   let commitTsMs = COMMIT_TS_MS;
   for (let start = startTs; ; start = 0) {
-    const attempt = await begin(start || (await host.timestamp(0, endMs)), commitTsMs).run();
+    const sinceMs = host.env.clock.monotonicMs();
+    const attempt = await begin(
+      start || (await host.timestamp(0, endMs)),
+      commitTsMs,
+      sinceMs,
+    ).run();
     if ('unmet' in attempt) return attempt.unmet;
     const { retryAfter } = attempt;
+    if (retryAfter === STALE_TIME) throw retryAfter;
     if (retryAfter instanceof TimeoutError) commitTsMs *= 2;
     if (lockOf(retryAfter) === undefined) await pause.wait(retryAfter);
     else await host.locks.beforeRetry(retryAfter, pause, endMs);
@@ -173,6 +200,8 @@ export interface CommitPlan {
   readonly mayQueue?: boolean;
   /** If true, the primary's store gets the commitTs. */
   readonly commitsAbove?: boolean;
+  /** Called just before the commit point. If it returns an error, the attempt is rolled back for that reason. */
+  readonly findStaleness?: () => Error | undefined;
 }
 
 /** One attempt to commit, with its own startTs. large-commit.ts overrides the protected steps. */
@@ -201,8 +230,11 @@ export class Commit {
     this.#scheduleHeartbeat();
     try {
       const prepared = await this.#prepare();
-      if ('step' in prepared) return await this.#commit(prepared);
-      return await this.#abort(prepared);
+      if (!('step' in prepared)) return await this.#abort(prepared);
+      const retryAfter = this.#plan.findStaleness?.();
+      return await (retryAfter === undefined
+        ? this.#commit(prepared)
+        : this.#abort({ retryAfter }));
     } catch (error) {
       if (error instanceof NokvError && error.outcome === 'unknown') throw error;
       if (this.#canRetryAfter(error)) return await this.#abort({ retryAfter: error });

@@ -12,6 +12,7 @@ import { hasAtomicOperation, type Unchanged } from '../../rpc/messages/kv.js';
 import type { WriteAttempts } from '../routing/pending-call.js';
 import { type RetryEnv, RetryPause } from '../routing/retry-pause.js';
 import { Contention, type ContentionHost, WAIT_TIMEOUTS_MAX } from './contention.js';
+import { STALE_TIME } from './evaluation-time.js';
 import { lockOf } from './lock-resolver.js';
 import { asRead } from './reserve-rows.js';
 import type { Write } from './split-write.js';
@@ -111,6 +112,7 @@ export class WriteTurns {
     for (let error = lost as Error; ;) {
       if (!(await contention.reserve(lastMs))) throw pause.timeout(error);
       pause.mustHaveTime(error);
+      if (!plan.sent.isInDoubt && contention.evaluation?.takeRepeat() === true) throw STALE_TIME;
       const startMs = clock.monotonicMs();
       try {
         return await attempt(contention.holder, after(1));

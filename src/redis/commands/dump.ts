@@ -99,6 +99,7 @@ function restore(keyspace: Keyspace, args: readonly Buffer[]): Reply {
     portion.push(item as Item);
   }
   storeItems(keyspace, key, portion, ttl === 0 ? NO_EXPIRY : goneAfter(lastMs));
+  if (ttl > 0 && !isAbsolute) keyspace.onRelativeExpiry(goneAfter(lastMs));
   // All fields of a hash may have expired.
   if (keyspace.has(key)) keyspace.notify(EVENT_GENERIC, 'restore', key);
   else if (existed) keyspace.notify(EVENT_GENERIC, 'del', key);

@@ -59,9 +59,11 @@ function setter(command: string, isSeconds: boolean, isRelative: boolean): KeyCo
     const key = arg(args, 1);
     const value = keyspace.facts(key);
     if (value === undefined || !isAllowed(conditions, lastMs, lastMsOf(value.expiresAt))) return 0;
-    if (lastMs <= keyspace.nowMs) keyspace.delete(key);
+    const isPast = lastMs <= keyspace.nowMs;
+    if (isPast) keyspace.delete(key);
     else keyspace.expire(key, goneAfter(lastMs));
-    keyspace.notify(EVENT_GENERIC, lastMs <= keyspace.nowMs ? 'del' : 'expire', key);
+    if (isRelative && !isPast) keyspace.onRelativeExpiry(goneAfter(lastMs));
+    keyspace.notify(EVENT_GENERIC, isPast ? 'del' : 'expire', key);
     return 1;
   });
 }

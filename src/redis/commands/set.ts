@@ -1,7 +1,7 @@
 /** SET and its relatives, and GETEX: values with options of time and condition. */
 import { COUNT_NONE, COUNT_VALUES, NO_EXPIRY } from '../backend.js';
 import type { KeyCommand } from '../command.js';
-import { EVENT_GENERIC, EVENT_STRING } from '../keyspace/events.js';
+import { EVENT_EXPIRED, EVENT_GENERIC, EVENT_STRING } from '../keyspace/events.js';
 import type { Keyspace } from '../keyspace/keyspace.js';
 import { SYNTAX_ERROR } from '../protocol/error-text.js';
 import { OK, type Reply } from '../protocol/reply.js';
@@ -67,11 +67,15 @@ class Options {
     }
   }
 
+  get isRelative(): boolean {
+    return (this.bits & (EX | PX)) !== 0;
+  }
+
   /** Wall milliseconds, or NO_EXPIRY when no time was given. */
   expiresAt(args: readonly Buffer[], nowMs: number, command: string): number {
     if (this.timeAt === 0) return NO_EXPIRY;
     const isSeconds = (this.bits & (EX | EXAT)) !== 0;
-    const baseMs = (this.bits & (EX | PX)) === 0 ? 0 : nowMs;
+    const baseMs = this.isRelative ? nowMs : 0;
     return goneAfter(futureArg(args, this.timeAt, isSeconds, baseMs, command));
   }
 }
@@ -106,7 +110,12 @@ function set(keyspace: Keyspace, args: readonly Buffer[]): Reply {
   }
   const keptAt = (bits & KEEPTTL) === 0 ? expiresAt : (keyspace.facts(key)?.expiresAt ?? NO_EXPIRY);
   setString(keyspace, key, arg(args, 2), keptAt);
-  if (expiresAt !== NO_EXPIRY) keyspace.notify(EVENT_GENERIC, 'expire', key);
+  if (expiresAt !== NO_EXPIRY) {
+    if (options.isRelative) keyspace.onRelativeExpiry(expiresAt);
+    keyspace.notify(EVENT_GENERIC, 'expire', key);
+    // Redis stores a key with a past expiry and lets it expire. Here it is never stored, so active expiry cannot report it.
+    if (expiresAt <= keyspace.nowMs) keyspace.notify(EVENT_EXPIRED, 'expired', key);
+  }
   return (bits & GET) === 0 ? OK : refused;
 }
 
@@ -122,6 +131,7 @@ const setWithTime =
   (keyspace: Keyspace, args: readonly Buffer[]): Reply => {
     const expiresAt = goneAfter(futureArg(args, 2, isSeconds, keyspace.nowMs, command));
     setString(keyspace, arg(args, 1), arg(args, 3), expiresAt);
+    keyspace.onRelativeExpiry(expiresAt);
     keyspace.notify(EVENT_GENERIC, 'expire', arg(args, 1));
     return OK;
   };
@@ -145,6 +155,7 @@ function getex(keyspace: Keyspace, args: readonly Buffer[]): Reply {
   if (options.timeAt !== 0) {
     const isOver = lastMsOf(expiresAt) <= keyspace.nowMs;
     keyspace.expire(key, isOver ? keyspace.nowMs : expiresAt);
+    if (options.isRelative) keyspace.onRelativeExpiry(expiresAt);
     keyspace.notify(EVENT_GENERIC, isOver ? 'del' : 'expire', key);
   } else if ((options.bits & PERSIST) !== 0 && old.expiresAt !== NO_EXPIRY) {
     keyspace.expire(key, NO_EXPIRY);

@@ -112,6 +112,11 @@ export class Keyspace implements CollectionHost {
     return this.view.nowMs;
   }
 
+  /** A command calls this when it writes an expiry time that it has computed from `nowMs`. See View.onRelativeTtl. */
+  onRelativeExpiry(expiresAt: number): void {
+    this.view.onRelativeTtl?.(expiresAt - this.nowMs);
+  }
+
   /** Returns a random number in [0, 1). A closure that runs again gets the same sequence. */
   random(): number {
     spend(ELEMENT_STEPS);

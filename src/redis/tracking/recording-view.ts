@@ -140,6 +140,10 @@ export class RecordingView implements WholeView {
     this.#view.counting = counting;
   }
 
+  onRelativeTtl(ttlMs: number): void {
+    this.#view.onRelativeTtl?.(ttlMs);
+  }
+
   getRow(key: Uint8Array): Uint8Array | undefined {
     return this.#view.getRow(key);
   }

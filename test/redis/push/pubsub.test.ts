@@ -1,5 +1,6 @@
 /** Messages, keyspace events and MONITOR at one gateway. */
 import { describe, expect, it } from 'vitest';
+import { checkPastExpiries } from './past-expiries.js';
 import { embedded } from './peers.js';
 
 describe('publish and subscribe', () => {
@@ -97,6 +98,10 @@ describe('keyspace events', () => {
     );
     expect(await client.ask('CONFIG SET notify-keyspace-events K?')).toMatch(/Invalid event class/);
     expect(await client.ask('CONFIG GET notify-*')).toBe('[notify-keyspace-events $xKE]');
+  });
+
+  it('reports an expiry in the past as Redis does', async () => {
+    await checkPastExpiries((await embedded()).peers);
   });
 });
 

@@ -10,6 +10,8 @@
  * A two-phase commit whose prewrite is refused in one region must roll back its locks in the others. That is common when several gateways
  * write pipelines to the same keys. After several such conflicts in a row, most batches skip their optimistic commit, and reserve at once.
  *
+ * An attempt that writes a relative TTL also runs again if it has waited for long before it asks to commit (client/txn/evaluation-time.ts).
+ *
  * A batch ends before a job that turns out to be slow, even if that is its first job. It gives the remaining jobs back to their callers.
  *
  * A batch runs again only if its write is known to have had no effect. An error with the outcome `unknown` is passed to its jobs.
@@ -18,6 +20,7 @@ import { ConflictError, NokvError } from '../../../base/errors.js';
 import { isTooMuchToClear } from '../../../client/range-deletes.js';
 import { resultOf } from '../../../client/routing/cluster-calls.js';
 import { Contention } from '../../../client/txn/contention.js';
+import { EvaluationTime, STALE_TIME } from '../../../client/txn/evaluation-time.js';
 import { ManagedAttempt } from '../../../client/txn/managed-attempt.js';
 import { type Attempted, runAttempts } from '../../../engine/txn/attempts.js';
 import type { Ticket } from '../../../engine/txn/wait-lines.js';
@@ -53,6 +56,7 @@ export class Batch {
   /** The keys that earlier attempts have needed. A retry fetches them all in advance. */
   readonly #known = new Map<string, Uint8Array>();
   readonly #contention: Contention;
+  readonly #evaluation: EvaluationTime;
   /** The monotonic time at which the batch stops retrying. */
   #endMs = 0;
   #hasConflicted = false;
@@ -69,6 +73,7 @@ export class Batch {
     this.#host = host;
     this.#jobs = jobs;
     this.#contention = new Contention(host);
+    this.#evaluation = this.#contention.evaluation = new EvaluationTime(host.clock);
     this.#restartDeadline();
     // The steps of a large read cannot change their snapshot, and may reach any region.
     this.#isCrossRegion = jobs[0]?.slowness === 'large read' && !host.snapshots.isUnavailable;
@@ -144,8 +149,10 @@ export class Batch {
    * @throws RUN_AGAIN, or the error of the remaining jobs
    */
   #endAttempt(error: unknown): never {
+    // A stale attempt has lost to no other client, so its wait does not count as time for conflicts.
+    if (error === STALE_TIME) this.#restartDeadline();
     // The snapshot was valid in only one region, or a region can no longer serve it. The retry takes one from PD.
-    if (needsNewSnapshot(error)) this.#isCrossRegion = true;
+    else if (needsNewSnapshot(error)) this.#isCrossRegion = true;
     else if (!(error instanceof ConflictError) || error.outcome !== 'none') throw error;
     else if (!this.#hasConflicted) {
       // The first attempt of a slow command may outlast the time for conflicts, which therefore begins only now.
@@ -178,6 +185,7 @@ export class Batch {
    */
   async #decide(): Promise<Decision> {
     const { reader, calls, clock, thread, snapshots, largeRows } = this.#host;
+    this.#evaluation.begin(clock.monotonicMs());
     const reads = reader.begin();
     reads.contention = this.#contention;
     const isCrossRegion = calls.isSplit && (this.#isCrossRegion || !areInOneRegion(this.#jobs));
@@ -202,6 +210,7 @@ export class Batch {
       while (thread !== undefined && thread.restMs > 0) await clock.sleep(thread.restMs);
       const startMs = clock.monotonicMs();
       const isDone = decision.advance(wants);
+      this.#evaluation.computedMs += clock.monotonicMs() - startMs;
       thread?.onRound(startMs);
       for (const [name, key] of wants.keys) this.#known.set(name, key);
       if (!isCrossRegion && calls.isSplit && !areInOneRegion(this.#jobs)) return this.#decide();
@@ -228,6 +237,8 @@ export class Batch {
    */
   async #commit(decision: Decision, attempt: ManagedAttempt, ticket: Ticket): Promise<void> {
     const { outcomes, changes, firstWaiting } = decision;
+    this.#evaluation.ttlMs = changes.ttlMs;
+    if (this.#evaluation.takeRepeat()) throw STALE_TIME;
     this.#keepFirst(outcomes.length);
     // Read-only jobs that precede the first change do not depend on the write, and get their replies now.
     this.#reply(outcomes.slice(0, firstWaiting));

@@ -15,6 +15,8 @@ export class Changes {
   cleared = 0;
   /** The total size of the changed keys and values. */
   bytes = 0;
+  /** The shortest relative TTL among the changes, in milliseconds, or Infinity if they have none. */
+  ttlMs = Infinity;
   /** See View.hints. They are no part of the write, and `add` leaves them out. */
   readonly hints: Hint[] = [];
   /** The results of `namesIn`, by database. They are kept up to date once a scan has asked for them. */
@@ -71,12 +73,14 @@ export class Changes {
     this.#sorted = undefined;
     this.cleared = 0;
     this.bytes = 0;
+    this.ttlMs = Infinity;
   }
 
   /** Applies the `later` changes on top of these. */
   add(later: Changes): void {
     for (const db of databasesIn(later.cleared)) this.clear(db);
     for (const [name, { key, value }] of later.byName) this.set(name, key, value);
+    this.ttlMs = Math.min(this.ttlMs, later.ttlMs);
   }
 }
 

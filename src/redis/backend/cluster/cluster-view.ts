@@ -188,6 +188,10 @@ export class ClusterView implements KeyspaceView {
     this.#reads.unused.add(watchName(idOfElementRow(start) as Uint8Array));
   }
 
+  onRelativeTtl(ttlMs: number): void {
+    this.changes.ttlMs = Math.min(this.changes.ttlMs, ttlMs);
+  }
+
   onAssembled(bytes: number): void {
     this.assembledBytes += bytes;
   }

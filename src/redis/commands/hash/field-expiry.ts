@@ -56,6 +56,7 @@ function setter(command: string, unitMs: number, isRelative: boolean): KeyComman
       else hash.setExpiry(field, goneAfter(lastMs));
       return isPast ? DELETED : CHANGED;
     });
+    if (isRelative && replies.includes(CHANGED)) keyspace.onRelativeExpiry(goneAfter(lastMs));
     if (replies.some((reply) => reply >= CHANGED))
       saveTable(keyspace, key, hash, isPast ? 'hdel' : 'hexpire');
     return replies;

@@ -5,6 +5,7 @@ import { CallQueue } from '../../../../src/client/routing/call-queue.js';
 import { createNodeEnv } from '../../../../src/env/node-env.js';
 import { Batch } from '../../../../src/redis/backend/cluster/batch.js';
 import { patch } from '../../../patch.js';
+import { checkPastExpiries } from '../../push/past-expiries.js';
 import { Peers } from '../../push/peers.js';
 import { OneNodeCluster } from '../cluster/cluster-fixture.js';
 
@@ -53,6 +54,10 @@ describe.each([
     expect(await client.ask('EXEC')).toMatch(/^\[3 PONG WRONGTYPE .* 3\]$/);
     expect(await client.ask('INFO stats')).toMatch(/keyspace_hits:[1-9]/);
     expect(paths.general).toBe(0);
+  });
+
+  it('an expiry in the past has the events that Redis sends', async () => {
+    await checkPastExpiries((await gateway()).peers);
   });
 
   it('large collections are created, changed, expired and deleted without a batch', async () => {
