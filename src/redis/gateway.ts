@@ -48,6 +48,8 @@ import { MicrosecondCounter } from './protocol/time-replies.js';
 import { Tracking } from './tracking/tracking.js';
 
 const TICK_MS = 100;
+/** Lua is loaded after this delay, in which the process reports that it is ready and answers its first clients. */
+const LOAD_LUA_MS = 50;
 const TICKS_PER_SECOND = 10;
 /** The maximum number of expiry steps per tick. A step is short, but clients have priority. */
 const EXPIRY_STEPS_MAX = 16;
@@ -427,6 +429,13 @@ export class Gateway implements SessionHost, QuickPathHost {
   start(): void {
     this.group?.start();
     this.#tickLater();
+  }
+
+  /** Loads Lua soon, so that the first script need not wait for it. The start of the gateway does not wait for that. */
+  loadLuaSoon(): void {
+    this.clock.setTimer(LOAD_LUA_MS, () => {
+      if (!this.#isClosing) this.scripts?.engine.load('scripts');
+    });
   }
 
   #tickLater(): void {

@@ -275,6 +275,7 @@ export class RedisNode {
       this.#metrics = await startMetricsServer(source, metrics);
     }
     gateway.start();
+    gateway.loadLuaSoon();
   }
 
   /** The password that clients must give now; CONFIG SET can change it. Empty if there is none. */

@@ -118,6 +118,20 @@ export class ProgramRunner implements ScriptServer {
     this.#scripts.keep(script);
   }
 
+  /** Loads the interpreter of EVAL. Returns true if it was missing. */
+  loadLua(): boolean {
+    return this.#scripts.engine.load('scripts');
+  }
+
+  /** Loads the interpreters that the commands of a program need. */
+  loadLuaFor(program: Reply): void {
+    const [, , , , commands] = program as ProgramValue;
+    for (const [name] of commands) {
+      const entry = this.table.find(name as Buffer);
+      if (entry !== undefined) this.#scripts.loadLuaFor(entry.command);
+    }
+  }
+
   /**
    * Runs a program on a view. Its scripts stop after `sliceMs`.
    * @throws SCRIPT_MISSING; whatever the view throws; any other error if the program has to run in the gateway

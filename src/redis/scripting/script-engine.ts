@@ -1,4 +1,9 @@
-/** Compiles and runs scripts within their limits of time and memory. It loads the interpreter at the first script. */
+/**
+ * Compiles and runs scripts within their limits of time and memory.
+ *
+ * Loading Lua takes long enough to use up a short TTL. Callers therefore call `load` before they fix the time of a script. If the
+ * interpreter is missing nevertheless, the script loads it.
+ */
 import type { Log } from '../../base/env.js';
 import { MIB } from '../../base/limits.js';
 import { OUT_OF_MEMORY } from '../cache/admission.js';
@@ -65,6 +70,17 @@ export class ScriptEngine implements RunHost {
 
   usedBytes(kind: InterpreterKind): number {
     return this.#interpreters.get(kind)?.usedBytes ?? 0;
+  }
+
+  /** Loads an interpreter. Returns true if it was missing. It ignores a failure, which the next script meets again and reports. */
+  load(kind: InterpreterKind): boolean {
+    if (this.#interpreters.has(kind)) return false;
+    try {
+      this.#load(kind);
+      return true;
+    } catch {
+      return false;
+    }
   }
 
   /** @throws RedisError for an error of syntax; else as `run` */

@@ -1,8 +1,10 @@
 /** The scripts of a gateway. As in Redis they are a cache in memory: a client that is told NOSCRIPT sends the text again. */
 import type { Log } from '../../base/env.js';
 import { MIB } from '../../base/limits.js';
+import type { CommandSpec } from '../command.js';
 import type { ScriptMetrics } from '../session/client.js';
 import type { Keyspace } from '../keyspace/keyspace.js';
+import { isEval, isScript } from '../remote/formats.js';
 import type { LibraryLoader } from './functions/function-subcommands.js';
 import type { LibraryCode, LoadedLibrary } from './functions/library.js';
 import { parseScript, type Script } from './script.js';
@@ -48,6 +50,11 @@ export class Scripts implements ScriptMetrics, LibraryLoader {
 
   get functionBytes(): number {
     return this.engine.usedBytes('functions');
+  }
+
+  /** Loads the interpreter that a command needs, if any. Returns true if it was missing, so that the caller reads the time again. */
+  loadLuaFor(command: CommandSpec): boolean {
+    return isScript(command) && this.engine.load(isEval(command) ? 'scripts' : 'functions');
   }
 
   /** Runs `work` once per call. Changes to the cache are not rolled back with a closure, so a rerun gets the first result again. */

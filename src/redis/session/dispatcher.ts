@@ -187,6 +187,7 @@ export class Dispatcher {
       this.#client.closeAfterReplies();
       return;
     }
+    if (server.scripts?.loadLuaFor(command) === true) server.onTurn();
     if (server.monitors.isUsed) this.#show(entry, args);
     const slow = command.kind === 'keyspace' ? this.#runSlowly(command, args) : undefined;
     if (slow !== undefined) this.#waitFor(slow, entry);

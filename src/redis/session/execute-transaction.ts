@@ -12,6 +12,7 @@ import type { Keyspace } from '../keyspace/keyspace.js';
 import { monitorLine } from '../push/monitors.js';
 import { NIL_ARRAY, RedisError, type Reply } from '../protocol/reply.js';
 import { transactionProgram } from '../remote/programs.js';
+import type { Scripts } from '../scripting/scripts.js';
 import { runQueued } from './run-queued.js';
 import type { QueuedCommand } from './transaction.js';
 
@@ -28,6 +29,7 @@ const REFUSALS: Readonly<Record<string, RedisError>> = {
 export interface TransactionHost {
   readonly backend: Backend;
   readonly bodies: ClosureRunner;
+  readonly scripts: Scripts | undefined;
   readonly randomFraction: () => number;
   errorReply(error: unknown): RedisError;
   onQueuedExecuted(entry: Entry, reply: Reply): void;
@@ -57,7 +59,8 @@ export function runTransaction(
   }
   const finish = (replies: Reply[] | typeof CHANGED): Reply | Promise<Reply> =>
     replies === CHANGED ? discarded(NIL_ARRAY) : completeReplies(client, host, queued, replies);
-  const { backend } = host;
+  const { backend, scripts } = host;
+  for (const { entry } of queued) scripts?.loadLuaFor(entry.command);
   const keys = keysOfAll(queued, client.db);
   const runAll = (keyspace: Keyspace): Reply[] => {
     const replies = runQueued(keyspace, queued, client.remoteAddress);

@@ -76,6 +76,9 @@ export class RedisEvaluator implements Evaluator {
       this.#spentMs = { reads: 0, writes: 0 };
       void clock.nextTurn().then(() => (this.#spentMs = undefined));
     }
+    // The calls of this turn got their time before Lua was loaded. They start no program, so their gateways send them again.
+    if (scripts.length > 0 && runner.loadLua())
+      this.#spentMs = { reads: Infinity, writes: Infinity };
     const kind = rows.isReadOnly ? 'reads' : 'writes';
     const startMs = clock.monotonicMs();
     const call = new CallRun(runner, rows, context, startMs + SLICE_MS - this.#spentMs[kind]);

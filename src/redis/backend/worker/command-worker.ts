@@ -97,7 +97,8 @@ export class CommandWorker {
   }
 
   async #commit(input: WorkerInput): Promise<readonly [end: number, value: Uint8Array]> {
-    const [, , scripts, , keys, stamps] = input;
+    const [program, , scripts, , keys, stamps] = input;
+    this.#runner.loadLuaFor(program);
     for (const [sha, source, flags] of scripts)
       this.#runner.addScript({ sha, source: new Uint8Array(source), flags: flags ?? undefined });
     const watched = stamps.length === 0 ? undefined : new Map(stamps);
