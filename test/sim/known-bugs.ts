@@ -321,6 +321,18 @@ export const KNOWN_BUGS: readonly KnownBug[] = [
     ],
   },
   {
+    name: 'expiry: a Redis command across regions keeps the time that it took before an election',
+    scenario: 'redis',
+    breaks: ['fresh-reads'],
+    edits: [edit('redis/backend/cluster/batch.ts', 'changes.ttlMs;', 'Infinity;')],
+  },
+  {
+    name: 'expiry: a batch across regions counts its TTLs from before an election',
+    scenario: 'redis',
+    breaks: ['fresh-reads'],
+    edits: [edit('client/txn/cluster-writes.ts', '.ttlMs = ttlMs;', '.ttlMs = Infinity;')],
+  },
+  {
     name: 'a large FLUSHDB runs before the rest of its MULTI',
     breaks: ['outcomes', 'transactions'],
     edits: [

@@ -16,7 +16,7 @@ import { largeReads } from './large-reads.js';
 import { LARGE_WRITE_KNOBS, LargeWriters } from './large-writers.js';
 import { drawSitePlan, runOnSite, type Site, type Workload } from './site.js';
 import { strikeInTurn } from './strikes.js';
-import { clocksGoBack, TIME_DRILLS } from './time-drills.js';
+import { clocksGoBack, lockAcrossElection, TIME_DRILLS } from './time-drills.js';
 
 /** A seed has one fault for this much of its storm. */
 const STRIKE_MS = 4_000;
@@ -67,6 +67,7 @@ async function script(site: Site): Promise<void> {
   // Drills vary little between seeds, so each seed runs only some.
   for (const drill of [...TIME_DRILLS, ...DRILLS]) if (site.random.chance(1, 2)) await drill(site);
   await unappliedAtElection(site);
+  await lockAcrossElection(site);
   await clocksGoBack(site);
   const workloads = WORKLOADS.map((Kind) => new Kind(site));
   for (const workload of workloads)

@@ -2,6 +2,8 @@
 import { attempt } from '../../retry.js';
 import { Violation } from '../../violation.js';
 import type { Drill } from './drills.js';
+import type { Site } from './site.js';
+import { linksBetween, storeAddresses } from './strikes.js';
 
 const TTL_MS = 20_000;
 const SHORT_TTL_MS = 100;
@@ -65,6 +67,70 @@ function withPdBehind(drill: Drill): Drill {
 }
 
 export const TIME_DRILLS = [timeToLive, expiredForWrite, expiredField].map(withPdBehind);
+
+const LEASE_MS = 200;
+/** This is longer than an election timeout, and than the lease plus the skew of the clocks. */
+const OUTAGE_MS = 1500;
+const TAKE_LOCK = `if not redis.call('SET', KEYS[1], '1', 'NX', 'PX', ARGV[1]) then return false end
+redis.call('INCR', KEYS[2])
+return redis.call('PEXPIRETIME', KEYS[1])`;
+
+/** Each of these takes the lock at a key with a write across regions. It resolves to the lock's expiry time, if it can tell. */
+const LOCK_TAKERS: Readonly<Record<string, (site: Site, key: string) => Promise<unknown>>> = {
+  'a script': async (site, key) =>
+    site.call(await site.connect(0), 'EVAL', TAKE_LOCK, '2', key, 'z-token', `${LEASE_MS}`),
+  'a transaction of SETs': async (site, key) => {
+    const client = await site.connect(1);
+    const commands = [
+      'MULTI',
+      `SET ${key} 1 PX ${LEASE_MS}`,
+      'SET z-holder 1',
+      `PEXPIRETIME ${key}`,
+    ];
+    for (const command of commands) await client.call(command.split(' '));
+    const replies = await client.call(['EXEC']);
+    return Array.isArray(replies) ? replies.at(-1) : undefined;
+  },
+  'a batch': ({ env, client }, key) =>
+    attempt(env, async () => {
+      await client.batch([
+        { type: 'put', key, value: '1', ttlMs: LEASE_MS, ifAbsent: true },
+        { type: 'put', key: 'z-lease', value: '1', ttlMs: TTL_MS },
+      ]);
+      // The lock may be gone by now, but the TTLs of a batch start together.
+      const lease = await client.getEntry('z-lease');
+      return lease && lease.expiresAt - TTL_MS + LEASE_MS;
+    }),
+};
+
+/**
+ * A write across regions asks for a lock while the lock's region has no leader. The lease must not start before the region is back,
+ * because the lock would be granted already expired. PD keeps running, so the write gets its first timestamp at once.
+ */
+export const lockAcrossElection: Drill = async (site) => {
+  if (!site.hasPd) return;
+  const { net, stores } = site.run.cluster;
+  const client = await site.connect(0);
+  await site.call(client, 'SET', 'a-clock', '1', 'PX', `${TTL_MS}`);
+  const cutMs = Number(await site.call(client, 'PEXPIRETIME', 'a-clock')) - TTL_MS;
+  // Without their links, the stores can neither commit nor elect a leader.
+  for (const link of linksBetween(site, stores, storeAddresses(site))) link.cut();
+  await site.sleep(OUTAGE_MS);
+  const taking = Object.entries(LOCK_TAKERS).map(async ([name, take], i) => ({
+    name,
+    expiresAt: await take(site, `a-lock-${i}`),
+  }));
+  await site.sleep(OUTAGE_MS);
+  // This is a lower bound on the cluster's time.
+  const backMs = cutMs + 2 * OUTAGE_MS;
+  net.healAll();
+  for (const { name, expiresAt } of await Promise.all(taking))
+    if (typeof expiresAt === 'number' && expiresAt < backMs - 2 * site.run.plan.wallOffsetMsMax)
+      throw new Violation(
+        'fresh-reads',
+        `${name} is granted a lock that had expired ${backMs - expiresAt} ms before its region was back`,
+      );
+};
 
 /**
  * A key or a field expires because all clocks jump ahead. It stays expired when the stores restart with their clocks set back. No other
