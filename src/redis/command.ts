@@ -113,3 +113,10 @@ export function runData(command: DataCommand, keyspace: Keyspace, args: readonly
     throw error;
   }
 }
+
+export const isEval = ({ group, name }: CommandSpec): boolean =>
+  group === 'scripting' && name.startsWith('eval');
+
+/** True for the commands that run Lua code. */
+export const isScript = (command: CommandSpec): boolean =>
+  isEval(command) || (command.group === 'scripting' && command.name.startsWith('fcall'));

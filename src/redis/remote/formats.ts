@@ -2,7 +2,7 @@
  * The trees of values that a gateway and a leader exchange, and the commands that may appear in them. A leader ignores further fields at
  * the end of a tuple, so a later release can add some. docs/internals/formats/rpc.md describes their encoding.
  */
-import type { CommandSpec } from '../command.js';
+import { type CommandSpec, isEval, isScript } from '../command.js';
 import type { ValueType } from '../keyspace/head.js';
 import type { Reply } from '../protocol/reply.js';
 import type { Protocol } from '../protocol/resp-writer.js';
@@ -75,13 +75,6 @@ export type StatisticsValue = readonly [
 
 /** These commands report on the gateway, or need more memory than a leader should lend. */
 const LOCAL_COMMANDS: ReadonlySet<string> = new Set(['object', 'memory', 'lcs']);
-
-export const isEval = ({ group, name }: CommandSpec): boolean =>
-  group === 'scripting' && name.startsWith('eval');
-
-/** True for the commands that run Lua code. */
-export const isScript = (command: CommandSpec): boolean =>
-  isEval(command) || (command.group === 'scripting' && command.name.startsWith('fcall'));
 
 /** True if a gateway's worker thread may run this data command. Those that report on the gateway or change its scripts stay with it. */
 export function mayRunInWorker(command: CommandSpec): boolean {

@@ -8,6 +8,7 @@ import type { MemorySize } from '../../base/memory-size.js';
 import type { Guard } from '../acl/guard.js';
 import { Rights } from '../acl/rights.js';
 import type { KeyspaceView } from '../backend.js';
+import { isEval, isScript } from '../command.js';
 import type { CommandTable, TableEntry } from '../command-table.js';
 import { commandTable } from '../commands/all-commands.js';
 import { DATA_COMMANDS } from '../commands/data-commands.js';
@@ -26,8 +27,6 @@ import { RecordingView } from '../tracking/recording-view.js';
 import {
   type AccessesValue,
   type ContextValue,
-  isEval,
-  isScript,
   mayRunAtLeader,
   type OutcomeValue,
   type ProgramValue,

@@ -3,7 +3,7 @@
  * code. This file has both ends of each kind: how the gateway describes it and reads its value, and how the leader runs it.
  */
 import { NotServed, Waiter, type WaitingClient } from '../blocking/waiter.js';
-import { type ClosureCommand, type DataCommand, runData } from '../command.js';
+import { type ClosureCommand, type DataCommand, isScript, runData } from '../command.js';
 import type { Blocked } from '../keyspace/blocked.js';
 import type { CollectionType, ValueType } from '../keyspace/head.js';
 import type { Keyspace } from '../keyspace/keyspace.js';
@@ -11,7 +11,6 @@ import { LargeRead } from '../large-reads/large-read.js';
 import { runSingle } from '../large-reads/run-single.js';
 import type { Reply } from '../protocol/reply.js';
 import { runQueued } from '../session/run-queued.js';
-import { isScript } from './formats.js';
 import { ABANDONED, type Divide } from './remote-run.js';
 
 // The kinds are part of the protocol between gateways and stores.

@@ -2,7 +2,7 @@
 import { KIB, MIB } from '../../base/limits.js';
 import type { Guard } from '../acl/guard.js';
 import type { WaitQueues } from '../blocking/wait-queues.js';
-import type { CommandSpec } from '../command.js';
+import { type CommandSpec, isEval, isScript } from '../command.js';
 import type { CommandTable } from '../command-table.js';
 import type { KeyspaceListener } from '../keyspace/events.js';
 import type { KeyspaceSettings } from '../keyspace/settings.js';
@@ -16,8 +16,6 @@ import type { Accesses, TrackedClosure } from '../tracking/tracking.js';
 import {
   type AccessesValue,
   type ContextValue,
-  isEval,
-  isScript,
   mayRunAtLeader,
   mayRunInWorker,
   type OutcomeValue,

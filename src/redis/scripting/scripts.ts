@@ -1,10 +1,9 @@
 /** The scripts of a gateway. As in Redis they are a cache in memory: a client that is told NOSCRIPT sends the text again. */
 import type { Log } from '../../base/env.js';
 import { MIB } from '../../base/limits.js';
-import type { CommandSpec } from '../command.js';
+import { type CommandSpec, isEval, isScript } from '../command.js';
 import type { ScriptMetrics } from '../session/client.js';
 import type { Keyspace } from '../keyspace/keyspace.js';
-import { isEval, isScript } from '../remote/formats.js';
 import type { LibraryLoader } from './functions/function-subcommands.js';
 import type { LibraryCode, LoadedLibrary } from './functions/library.js';
 import { parseScript, type Script } from './script.js';
