@@ -8,6 +8,7 @@ import type { MemorySize } from '../../base/memory-size.js';
 import type { Guard } from '../acl/guard.js';
 import { Rights } from '../acl/rights.js';
 import type { KeyspaceView } from '../backend.js';
+import { isEval, isScript } from '../command.js';
 import type { CommandTable, TableEntry } from '../command-table.js';
 import { commandTable } from '../commands/all-commands.js';
 import { DATA_COMMANDS } from '../commands/data-commands.js';
@@ -26,8 +27,6 @@ import { RecordingView } from '../tracking/recording-view.js';
 import {
   type AccessesValue,
   type ContextValue,
-  isEval,
-  isScript,
   mayRunAtLeader,
   type OutcomeValue,
   type ProgramValue,
@@ -116,6 +115,20 @@ export class ProgramRunner implements ScriptServer {
 
   addScript(script: Script): void {
     this.#scripts.keep(script);
+  }
+
+  /** Loads the interpreter of EVAL. Returns true if it was missing. */
+  loadLua(): boolean {
+    return this.#scripts.engine.load('scripts');
+  }
+
+  /** Loads the interpreters that the commands of a program need. */
+  loadLuaFor(program: Reply): void {
+    const [, , , , commands] = program as ProgramValue;
+    for (const [name] of commands) {
+      const entry = this.table.find(name as Buffer);
+      if (entry !== undefined) this.#scripts.loadLuaFor(entry.command);
+    }
   }
 
   /**
