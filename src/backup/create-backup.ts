@@ -25,9 +25,11 @@ import { EMPTY_VERSION, snapshotEdit, type Version } from '../engine/manifest/ve
 import { readMode, STANDALONE } from '../engine/files/mode-file.js';
 import type { DbParts } from '../engine/parts.js';
 import { settledPath } from '../engine/files/settled-path.js';
+import { limitOfWorkdir } from '../engine/files/workdir-access.js';
 import type { TableMeta } from '../engine/table-meta.js';
 import { BackupDirectory } from './target/backup-directory.js';
 import type { Destination } from './target/destination.js';
+import { directoryBehind } from './target/forwarding-store.js';
 import { FileTaker, type Source } from './file-taker.js';
 import { type BackupInfo, infoOf } from './list-backups.js';
 import { readRunNote } from './log/run-note.js';
@@ -82,18 +84,37 @@ export async function backupToStore(
   options.signal?.throwIfAborted();
   const { env, workdir } = parts;
   mustBeStandalone(env.fs, workdir);
-  const { directory } = store;
-  if (directory !== undefined) mustBeApart(env.fs, workdir, directory);
-  const backups = await (directory === undefined
-    ? ObjectDestination.claim(env, store, options.signal)
-    : BackupDirectory.claim(env, directory));
-  const run = new BackupRun(parts, backups, options);
+  // This signal also aborts if the database closes during the run, because the disk of a directory may hang.
+  const ending = new AbortController();
+  const { signal } = options;
+  const onAbort = (): void => ending.abort(signal?.reason);
+  signal?.addEventListener('abort', onAbort, { once: true });
+  let backups: Destination | undefined;
+  let run: BackupRun | undefined;
   try {
+    await directoryBehind(store)?.settle(signal);
+    tieToWorkdir(parts, store);
+    backups = await (store.directory === undefined
+      ? ObjectDestination.claim(env, store, signal)
+      : BackupDirectory.claim(env, store, ending.signal));
+    run = new BackupRun(parts, backups, options, ending);
     return await run.run(refresh);
   } finally {
-    run.end();
-    await backups.close();
+    signal?.removeEventListener('abort', onAbort);
+    run?.end();
+    await backups?.close();
   }
+}
+
+/** Checks a target that is a directory, and keeps its new files as private as the workdir. @throws NokvError NOKV_INVALID */
+export function tieToWorkdir(
+  { env, workdir }: Pick<DbParts, 'env' | 'workdir'>,
+  store: ObjectStore,
+): void {
+  const directory = directoryBehind(store);
+  if (directory === undefined) return;
+  mustBeApart(env.fs, workdir, directory.directory);
+  directory.limit = limitOfWorkdir(env.fs, workdir);
 }
 
 class BackupRun {
@@ -105,13 +126,19 @@ class BackupRun {
   readonly #onAbort: () => void;
   #pinned: PinnedState | undefined = undefined;
 
-  constructor(parts: DbParts, backups: Destination, options: BackupOptions) {
+  constructor(
+    parts: DbParts,
+    backups: Destination,
+    options: BackupOptions,
+    ending: AbortController,
+  ) {
     this.#parts = parts;
     this.#env = parts.env;
     this.#backups = backups;
     this.#options = options;
     this.#onAbort = () => {
       Atomics.store(this.#cancel, 0, 1);
+      ending.abort(new ClosedError('back up'));
     };
     options.signal?.addEventListener('abort', this.#onAbort, { once: true });
   }
@@ -160,7 +187,7 @@ class BackupRun {
     };
     await this.#backups.add(head, snapshotEdit(version, createdMs, 'backup'));
     if (this.#backups.wasCutOff) await this.#backups.removeUnused(() => false);
-    this.#backups.finish();
+    await this.#backups.finish();
     const { newFiles, copiedBytes, linkedBytes, replacedFiles } = taker;
     return { ...infoOf(head), newFiles, copiedBytes, linkedBytes, replacedFiles };
   }
@@ -296,7 +323,7 @@ export function mustBeStandalone(fs: Fs, workdir: string): void {
 }
 
 /** @throws NokvError NOKV_INVALID */
-export function mustBeApart(fs: Fs, workdir: string, directory: string): void {
+function mustBeApart(fs: Fs, workdir: string, directory: string): void {
   const place = settledPath(fs, workdir);
   for (let path = directory; ; path = fs.join(path, '..')) {
     if (path === place) break;

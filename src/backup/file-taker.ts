@@ -5,7 +5,7 @@
  * The active value-log segment grows from one backup to the next. The pieces that earlier backups have are compared with it, and
  * only the new tail is copied. Once the segment is sealed, it is stored as a whole.
  */
-import type { Env, Fs, FsFile, OpenMode } from '../base/env.js';
+import type { Env, FileAccess, Fs, FsFile, OpenMode } from '../base/env.js';
 import { ClosedError, CorruptionError } from '../base/errors.js';
 import { RateLimiter } from '../base/time/rate-limiter.js';
 import type { DbParts } from '../engine/parts.js';
@@ -76,6 +76,11 @@ export class FileTaker {
     this.#cancel = cancel;
     const limiter = new RateLimiter(parts.env.clock, bytesPerSecond);
     this.#transfer = {
+      isReader: parts.options.readOnly,
+      runWith: (job, execute) => {
+        pinned.mustBeHeld();
+        return parts.tree.runJob(() => execute({ ...job, cancel: cancel.buffer }));
+      },
       run: (job, fileNumber) => this.#run({ ...job, cancel: cancel.buffer }, fileNumber),
       fileOf: (fileNumber) => {
         pinned.mustBeHeld();
@@ -278,8 +283,8 @@ function keyOf({ kind, fileNumber, identity }: FileId): string {
 
 /** Wraps `fs` so that opening the job's source returns the already open file, whose path the writer may have deleted. */
 function withOpenFile(fs: Fs, { from, to }: BackupFileJob, fileOf: () => FsFile): CopyFs {
-  const open = (path: string, mode: OpenMode): FsFile => {
-    if (path !== from || from === to) return fs.open(path, mode);
+  const open = (path: string, mode: OpenMode, limit?: FileAccess): FsFile => {
+    if (path !== from || from === to) return fs.open(path, mode, limit);
     const file = fileOf();
     return {
       path,

@@ -92,9 +92,35 @@ export interface DirectoryLock {
   release(): void;
 }
 
+/** The owner, the group and the permission bits of a file or directory. */
+export interface FileAccess {
+  readonly mode: number;
+  readonly uid: number;
+  readonly gid: number;
+}
+
+/** A call of a method of `DirectoryCalls` (engine/copy/directory-calls.ts). At most one argument is a Uint8Array. */
+export interface DirectoryCall {
+  readonly name: string;
+  readonly args: readonly unknown[];
+  /** If false, the call runs after all earlier calls of that kind, and in the same thread. Bulk calls run beside them. */
+  readonly isBulk: boolean;
+}
+
+/** Threads that work only in one directory, so that nothing else waits if its disk hangs. */
+export interface DirectoryThreads {
+  /** The directory as an absolute path. Its symbolic links are not resolved. */
+  readonly path: string;
+  /** Resolves with the result of the call. `signal` withdraws a call that has not started, which then rejects with the reason. */
+  run(call: DirectoryCall, signal?: AbortSignal): Promise<unknown>;
+  /** Release all locks first. Unfinished calls continue. Idempotent. */
+  close(): void;
+}
+
 /** The disk. Paths are absolute or relative to the process; separators are those of the platform. */
 export interface Fs {
-  open(path: string, mode: OpenMode): FsFile;
+  /** A new file gives no more access than `limit` (base/files/file-access.ts). A file system without permissions ignores it. */
+  open(path: string, mode: OpenMode, limit?: FileAccess): FsFile;
   /** Whole content. @throws IoError ENOENT when absent. */
   readFile(path: string): Uint8Array;
   /** undefined when nothing is there. */
@@ -103,8 +129,8 @@ export interface Fs {
   lstat(path: string): FileStat | undefined;
   /** Names (not paths) in a directory, sorted bytewise. @throws IoError ENOENT. */
   list(directory: string): string[];
-  /** Creates the directory and its parents; fine when it is there. */
-  makeDirectory(directory: string): void;
+  /** Creates the directory and its parents; fine when it is there. `limit` applies as in `open`, but not to the parents. */
+  makeDirectory(directory: string, limit?: FileAccess): void;
   /** Atomic; replaces the target. */
   rename(from: string, to: string): void;
   /**
@@ -125,7 +151,7 @@ export interface Fs {
   /**
    * Takes the exclusive lock of a workdir, using every mechanism that the platform offers.
    * @throws LockedError naming the holder. If its details have `retryMs`, the holder may be dead, and a retry after that delay
-   * will tell (patient-lock.ts).
+   * will tell (patient-lock.ts). IoError ENOSPC only if the lock has no holder.
    */
   lockDirectory(directory: string): DirectoryLock;
   join(...parts: string[]): string;
@@ -135,6 +161,15 @@ export interface Fs {
    * meaning.
    */
   realPath?(path: string): string;
+  /** Follows symbolic links. Returns undefined if nothing is there. Absent if the file system has no permissions. */
+  accessOf?(path: string): FileAccess | undefined;
+  /** Sets the mode, and the owner and group if this process may. A group other than the given one gets no more than other users. */
+  setAccess?(path: string, access: FileAccess): void;
+  /**
+   * Returns threads for a backup directory, without touching the disk. They use the real disk. If the method is absent or returns
+   * undefined, the directory is accessed through this file system, and blocks the calling thread.
+   */
+  openThreads?(directory: string): DirectoryThreads | undefined;
   /** Present only on a simulated disk, whose clock stands still during a call: the milliseconds that a blocking read counts as. */
   readonly simulatedReadMs?: number;
 }

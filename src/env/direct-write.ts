@@ -5,10 +5,12 @@
  * A direct write is only an optimization. If it is unavailable or fails, the caller writes the same range in the ordinary way, and
  * that write reports any error.
  */
-import { closeSync, constants, lstatSync, openSync, statfsSync, write } from 'node:fs';
+import { closeSync, constants, lstatSync, openSync, statfsSync } from 'node:fs';
+import { copyBulk } from '../base/bytes/bytes.js';
 import { newWasmMemory } from '../base/bytes/wasm-memory.js';
 import { MIB } from '../base/limits.js';
 import { readSoftLimit } from './node-host.js';
+import { writeAt } from './pooled-calls.js';
 
 /** O_DIRECT needs aligned positions, lengths and addresses. This size is a multiple of every block size and page size. */
 const PIECE_BYTES = MIB;
@@ -51,7 +53,7 @@ export async function writeDirect(
   let done = 0;
   if (buffer !== undefined) {
     for (; done + PIECE_BYTES <= source.length; done += PIECE_BYTES) {
-      buffer.set(source.subarray(done, done + PIECE_BYTES));
+      copyBulk(source.subarray(done, done + PIECE_BYTES), buffer, 0);
       if (!(await tryWrite(direct, buffer, position + done))) break;
     }
     freeBuffers.push(buffer);
@@ -83,7 +85,7 @@ function openDirect(descriptor: number): number | undefined {
 
 function tryWrite(descriptor: number, bytes: Uint8Array, position: number): Promise<boolean> {
   return new Promise((resolve) => {
-    write(descriptor, bytes, 0, bytes.length, position, (error, count) => {
+    writeAt(descriptor, bytes, position, (error, count) => {
       resolve(error === null && count === bytes.length);
     });
   });

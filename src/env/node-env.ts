@@ -1,9 +1,12 @@
 /** The environment of a real process. */
 import { randomFillSync } from 'node:crypto';
+import { resolve } from 'node:path';
 import { parseBoolean } from '../base/text/boolean-text.js';
-import type { Env, Log, LogLevel, Random } from '../base/env.js';
+import type { DirectoryThreads, Env, Log, LogLevel, Random } from '../base/env.js';
 import { NodeClock } from './node-clock.js';
-import { NodeExecutor } from './workers/node-executor.js';
+import { packagePlaces } from './optional-package.js';
+import { openDirectoryThreads } from './workers/directory-threads.js';
+import { NodeExecutor, startWorker } from './workers/node-executor.js';
 import { processFailpoints } from './node-failpoints.js';
 import { NodeFs } from './node-fs.js';
 import { NODE_HASHES } from './node-hashes.js';
@@ -43,10 +46,19 @@ export function createNodeEnv(options: NodeEnvOptions = {}): Env {
   const workerUrl = options.workerUrl === undefined ? {} : { workerUrl: options.workerUrl };
   const clock = new NodeClock();
   const random = new NodeRandom();
+  const openThreads = (directory: string): DirectoryThreads | undefined => {
+    // Under Node's permission model, a program may have no right to start threads.
+    const { permission } = process as { readonly permission?: { has(scope: string): boolean } };
+    if (permission?.has('worker') === false) return undefined;
+    const program = { argv: process.argv, packagePlaces: packagePlaces() };
+    return openDirectoryThreads(resolve(directory), () =>
+      startWorker('directory', { logLevel, program }, options.workerUrl),
+    );
+  };
   return {
     clock,
     random,
-    fs: new NodeFs({ host, keepAccessTimes: options.keepAccessTimes ?? false }),
+    fs: new NodeFs({ host, openThreads, keepAccessTimes: options.keepAccessTimes ?? false }),
     executor: new NodeExecutor({ log, logLevel, ...workerUrl }),
     log,
     host,

@@ -7,7 +7,6 @@
  */
 import {
   closeSync,
-  fdatasync,
   fdatasyncSync,
   fstatSync,
   ftruncateSync,
@@ -18,6 +17,7 @@ import {
 import { IoError } from '../base/errors.js';
 import type { FsFile } from '../base/env.js';
 import { writeDirect } from './direct-write.js';
+import { syncData } from './pooled-calls.js';
 import { toIoError } from './system-error.js';
 
 /** One call moves at most this many bytes: Node passes lengths as int32, Linux stops below 2 GiB. */
@@ -124,8 +124,8 @@ export class NodeFile implements FsFile {
   }
 
   sync(): Promise<void> {
-    return this.#inPool('sync', (callback) => {
-      fdatasync(this.#descriptor, (error) => callback(error, undefined));
+    return this.#inPool<void>('sync', (callback) => {
+      syncData(this.#descriptor, callback);
     });
   }
 

@@ -22,12 +22,22 @@ import {
 } from 'node:fs';
 import { dirname, join, sep } from 'node:path';
 import { promisify } from 'node:util';
-import type { DirectoryLock, FileStat, Fs, FsFile, Host, OpenMode } from '../base/env.js';
+import type {
+  DirectoryLock,
+  DirectoryThreads,
+  FileAccess,
+  FileStat,
+  Fs,
+  FsFile,
+  Host,
+  OpenMode,
+} from '../base/env.js';
 import { IoError } from '../base/errors.js';
 import { type DirectoryLockOptions, takeDirectoryLock } from './lock/directory-lock.js';
 import { isFileAt } from './lock/lock-file.js';
 import { LeasedFile, type LockLease } from './lock/lock-lease.js';
 import { sortNames } from './names.js';
+import { accessOf, creationMode, setAccess } from './node-access.js';
 import { FILE_MODE, NodeFile } from './node-file.js';
 import { createNodeHost } from './node-host.js';
 import { realPathOf } from './real-path.js';
@@ -40,22 +50,26 @@ export interface NodeFsOptions {
   readonly host?: Host;
   /** Options for those locks, for tests. */
   readonly lock?: DirectoryLockOptions;
+  /** Implements `Fs.openThreads`. Default: there are no threads. */
+  readonly openThreads?: (directory: string) => DirectoryThreads | undefined;
 }
+
+const DIRECTORY_MODE = 0o777;
 
 /**
  * Creates a directory and its parents. Node's recursive mkdirSync loops forever if a file system such as /proc reports ENOENT
  * although the parent exists.
  */
-function mkdirWithParents(directory: string): void {
+function mkdirWithParents(directory: string, limit?: FileAccess): void {
   try {
-    mkdirSync(directory);
+    mkdirSync(directory, creationMode(directory, DIRECTORY_MODE, limit));
   } catch (error) {
     const errno = errnoOf(error);
     if (errno === 'EEXIST' && statSync(directory).isDirectory()) return;
     const parent = dirname(directory);
     if (errno !== 'ENOENT' || existsSync(parent)) throw error;
     mkdirWithParents(parent);
-    mkdirSync(directory);
+    mkdirSync(directory, creationMode(directory, DIRECTORY_MODE, limit));
   }
 }
 
@@ -81,21 +95,23 @@ export class NodeFs implements Fs {
   #lastRemoval: Promise<void> = Promise.resolve();
   /** O_NOATIME, or 0. */
   readonly #readFlag: number;
+  readonly #openThreads: NodeFsOptions['openThreads'];
 
   constructor(options: NodeFsOptions = {}) {
     this.#host = options.host ?? createNodeHost();
     this.#lockOptions = options.lock ?? {};
+    this.#openThreads = options.openThreads;
     // The constant is absent outside Linux.
     const noAccessTime = constants.O_NOATIME as number | undefined;
     this.#readFlag = options.keepAccessTimes === true ? (noAccessTime ?? 0) : 0;
   }
 
-  open(path: string, mode: OpenMode): FsFile {
+  open(path: string, mode: OpenMode, limit?: FileAccess): FsFile {
     try {
       this.#mustLeadTo(path, 'open');
       if (mode === 'read' && this.#readFlag !== 0) return this.#openQuietly(path);
       const lease = mode === 'read' ? undefined : this.#mustHold(path);
-      const descriptor = openSync(path, OPEN_FLAGS[mode], FILE_MODE);
+      const descriptor = openSync(path, OPEN_FLAGS[mode], creationMode(path, FILE_MODE, limit));
       if (lease !== undefined) return new LeasedFile(path, descriptor, lease);
       return new NodeFile(path, descriptor);
     } catch (error) {
@@ -170,11 +186,11 @@ export class NodeFs implements Fs {
     }
   }
 
-  makeDirectory(directory: string): void {
+  makeDirectory(directory: string, limit?: FileAccess): void {
     this.#mustLeadTo(directory, 'mkdir');
     this.#mustHold(directory);
     try {
-      mkdirWithParents(directory);
+      mkdirWithParents(directory, limit);
     } catch (error) {
       throw toIoError('mkdir', directory, error);
     }
@@ -319,6 +335,26 @@ export class NodeFs implements Fs {
 
   realPath(path: string): string {
     return realPathOf(path);
+  }
+
+  accessOf(path: string): FileAccess | undefined {
+    try {
+      return accessOf(path);
+    } catch (error) {
+      throw toIoError('stat', path, error);
+    }
+  }
+
+  setAccess(path: string, access: FileAccess): void {
+    try {
+      setAccess(path, access);
+    } catch (error) {
+      throw toIoError('chmod', path, error);
+    }
+  }
+
+  openThreads(directory: string): DirectoryThreads | undefined {
+    return this.#openThreads?.(directory);
   }
 }
 

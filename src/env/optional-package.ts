@@ -3,11 +3,23 @@
  * module and report the path where it was built.
  */
 
+let inheritedPlaces: readonly (string | undefined)[] | undefined;
+
+/** Returns the files from which packages are resolved. */
+export function packagePlaces(): readonly (string | undefined)[] {
+  return inheritedPlaces ?? [import.meta.url, process.argv[1]];
+}
+
+/** A worker thread runs from text and has no file, so it takes the places of the thread that started it. */
+export function inheritPackagePlaces(places: readonly (string | undefined)[]): void {
+  inheritedPlaces = places;
+}
+
 /** The exports of the package; undefined when it is not installed or does not load, as without a build for this machine. */
 export function loadOptional(name: string): unknown {
   // A static import would make webpack warn in every application.
   const { createRequire } = process.getBuiltinModule('node:module');
-  for (const place of [import.meta.url, process.argv[1]]) {
+  for (const place of packagePlaces()) {
     try {
       if (place) return createRequire(place)(name) as unknown;
     } catch {

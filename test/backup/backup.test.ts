@@ -4,6 +4,7 @@ import { checkMarker } from '../../src/backup/format.js';
 import { replaceText } from '../../src/base/files/replace-file.js';
 import { openDb } from '../../src/api/open.js';
 import { BackupDirectory } from '../../src/backup/target/backup-directory.js';
+import { DirectoryStore } from '../../src/backup/target/directory-store.js';
 import { listWith } from '../../src/backup/list-backups.js';
 import { pruneWith } from '../../src/backup/prune-backups.js';
 import { verifyWith } from '../../src/backup/verify-backups.js';
@@ -333,7 +334,7 @@ describe('refused with a reason', () => {
     const { db, env } = await openForTest();
     await db.put('k', 'v');
     await db.backup(BACKUPS);
-    const held = await BackupDirectory.claim(env, BACKUPS);
+    const held = await BackupDirectory.claim(env, new DirectoryStore(env, BACKUPS));
     await expect(db.backup(BACKUPS)).rejects.toMatchObject({
       code: 'NOKV_LOCKED',
     });

@@ -2,6 +2,7 @@
 import { describe, expect, it } from 'vitest';
 import { openDb } from '../../src/api/open.js';
 import { BackupDirectory, readDirectoryCatalog } from '../../src/backup/target/backup-directory.js';
+import { DirectoryStore } from '../../src/backup/target/directory-store.js';
 import { workdirRecords } from '../../src/backup/catalog.js';
 import { listWith } from '../../src/backup/list-backups.js';
 import { pruneWith } from '../../src/backup/prune-backups.js';
@@ -34,12 +35,12 @@ class Host {
 
   /** Turns the records into those of an older build, or gives them the identity from before an older build changed it. */
   async forgetIdentities(database?: string): Promise<void> {
-    const backups = await BackupDirectory.claim(this.env, BACKUPS);
+    const backups = await BackupDirectory.claim(this.env, new DirectoryStore(this.env, BACKUPS));
     const unknown = { database, databaseCreatedMs: undefined, workdirFormat: undefined };
     for (const { version, ...head } of workdirRecords(readDirectoryCatalog(this.env.fs, BACKUPS))) {
       await backups.add({ ...head, ...unknown }, snapshotEdit(version, head.createdMs, 'backup'));
     }
-    backups.finish();
+    await backups.finish();
     await backups.close();
   }
 

@@ -14,11 +14,11 @@ import { join } from 'node:path';
 import { describe, expect, it, onTestFinished, vi } from 'vitest';
 import { DirectoryStore } from '../../src/backup/target/directory-store.js';
 import { MIB } from '../../src/base/limits.js';
-import { createNodeEnv } from '../../src/env/node-env.js';
 import { NodeFile } from '../../src/env/node-file.js';
 import { NodeFs } from '../../src/env/node-fs.js';
 import { readSoftLimit } from '../../src/env/node-host.js';
 import { hasOptional } from '../requires.js';
+import { realDisk } from './real-disk.js';
 import { temporaryDirectory } from './temp-directory.js';
 
 const canWriteDirectly =
@@ -99,7 +99,7 @@ describe.runIf(hasOptional('ext4 without a ulimit -v', canWriteDirectly))(
 
 describe('a backup directory', () => {
   it('stores each object whole when more are written at once than there are aligned buffers', async () => {
-    const store = new DirectoryStore(createNodeEnv(), temporaryDirectory());
+    const store = new DirectoryStore(realDisk(), temporaryDirectory());
     const objects = Array.from({ length: 12 }, (_, i) => CONTENT.subarray(i, i + 5 * MIB + i));
     await Promise.all(objects.map((bytes, i) => store.put(`tables/${i}`, bytes)));
     for (const [i, bytes] of objects.entries()) {
@@ -115,9 +115,10 @@ describe('a backup directory', () => {
       this.write(new Uint8Array(5000), 0, 5000, position + 1000);
       return 1000;
     });
-    const store = new DirectoryStore(createNodeEnv(), temporaryDirectory());
-    await store.put('table', CONTENT);
-    expect(spy).toHaveBeenCalledTimes(3);
-    expect(CONTENT.equals((await store.get('table')) as Uint8Array)).toBe(true);
+    const store = new DirectoryStore(realDisk(), temporaryDirectory());
+    const content = Buffer.concat([CONTENT, CONTENT]);
+    await store.put('table', content);
+    expect(spy).toHaveBeenCalledTimes(2);
+    expect(content.equals((await store.get('table')) as Uint8Array)).toBe(true);
   });
 });

@@ -1,10 +1,11 @@
-/** An Env with the real disk, whose background jobs run in the calling thread. */
+/** An Env with the real disk, whose background jobs and calls to backup directories run in the calling thread. */
 import { type Env, SILENT_LOG } from '../../src/base/env.js';
 import { startJob } from '../../src/engine/jobs.js';
 import { createNodeEnv } from '../../src/env/node-env.js';
+import { NodeFs } from '../../src/env/node-fs.js';
 import { InlineExecutor } from '../../src/sim/env/inline-executor.js';
 
 export function realDisk(): Env {
-  const env = createNodeEnv({ log: SILENT_LOG });
+  const env = { ...createNodeEnv({ log: SILENT_LOG }), fs: new NodeFs() };
   return { ...env, executor: new InlineExecutor(startJob, env) };
 }

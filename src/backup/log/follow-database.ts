@@ -1,21 +1,21 @@
 /** Implements `db.followBackup`: it connects an open database, a target and the follow loop, and ties their lifetimes together. */
-import { NokvError } from '../../base/errors.js';
-import type { ObjectStore } from '../../base/object-store.js';
+import { ClosedError, NokvError } from '../../base/errors.js';
 import type { DbParts } from '../../engine/parts.js';
 import {
   type BackupOptions,
-  createBackup,
-  mustBeApart,
+  backupToStore,
   mustBeStandalone,
+  tieToWorkdir,
 } from '../create-backup.js';
-import {
-  checkTargetOptions,
-  openTarget,
-  type TargetOptions,
-  type TransferOptions,
-} from '../target/target.js';
+import { checkTargetOptions, openTarget, type TransferOptions } from '../target/target.js';
 import { DatabaseSource } from './database-source.js';
-import { type FollowerOptions, type LogFollower, startFollower } from './follower.js';
+import { FollowedTarget } from './followed-target.js';
+import {
+  type FollowerOptions,
+  type LogFollower,
+  startFollower,
+  STOP_TIMEOUT_MS,
+} from './follower.js';
 
 /** `bytesPerSecond`, `link` and `quick` apply to the full backups. */
 export interface FollowBackupOptions
@@ -50,26 +50,31 @@ export async function followBackup(
   }
   // `close` waits for a first full backup, which must therefore be able to start while the database is closing.
   const whileClosing = { ...parts, mustWrite: () => queue };
-  const source = new DatabaseSource(parts, (signal) =>
-    createBackup(whileClosing, () => undefined, target, { ...backupOptions, signal }),
+  const opening = openTarget(env, target, backupOptions).then((store) => new FollowedTarget(store));
+  const source = new DatabaseSource(parts, async (signal) =>
+    backupToStore(whileClosing, () => undefined, await opening, { ...backupOptions, signal }),
   );
-  const loop = { fullBackupEveryMs, outlastsOutage, keepsAlive: false };
-  const starting = start(parts, target, backupOptions, source, loop);
-  core.logFollower = {
-    stats: () => undefined,
-    stop: async () => (await starting.catch(() => undefined))?.stop(),
+  const abort = new AbortController();
+  const loop = { fullBackupEveryMs, outlastsOutage, keepsAlive: false, signal: abort.signal };
+  const starting = start(parts, opening, source, loop);
+  const stop = async (): Promise<void> => {
+    // A target that hangs during the start must not keep the database from closing.
+    const timer = env.clock.setTimer(STOP_TIMEOUT_MS, () => abort.abort(new ClosedError('follow')));
+    const follower = await starting.catch(() => undefined);
+    timer.cancel();
+    await follower?.stop();
   };
+  core.logFollower = { stats: () => undefined, stop };
   return starting;
 }
 
 async function start(
   { core, env, workdir }: DbParts,
-  target: string,
-  options: TargetOptions,
+  opening: Promise<FollowedTarget>,
   source: DatabaseSource,
   loop: FollowerOptions,
 ): Promise<BackupFollower> {
-  let store: ObjectStore | undefined;
+  let store: FollowedTarget | undefined;
   const release = (): void => {
     source.end();
     store?.close();
@@ -77,8 +82,8 @@ async function start(
   };
   let follower: LogFollower;
   try {
-    store = await openTarget(env, target, options);
-    if (store.directory !== undefined) mustBeApart(env.fs, workdir, store.directory);
+    store = await opening;
+    tieToWorkdir({ env, workdir }, store);
     follower = await startFollower(env, store, source, loop);
   } catch (error) {
     release();

@@ -18,6 +18,7 @@ import { Chain, chainIds } from './chain.js';
 import { BATCH_BYTES, type ChangeSource } from './change-source.js';
 import { NO_RUN } from './chunk.js';
 import type { FollowerStats } from '../../engine/backup-log-stats.js';
+import { FollowedTarget } from './followed-target.js';
 import { counterOf, LOG_FOLDER } from './layout.js';
 import { Pause } from './pause.js';
 
@@ -29,7 +30,7 @@ const RETRY_MAX_MS = 4000;
 /** Each gap costs a full backup, so gaps that follow each other within this time are answered with growing pauses, up to this time. */
 const GAP_PAUSE_MAX_MS = 600_000;
 const START_WAIT_MS = 3000;
-const STOP_TIMEOUT_MS = 10_000;
+export const STOP_TIMEOUT_MS = 10_000;
 const ALIVE_SLEEP_MS = 100;
 
 export interface FollowerOptions {
@@ -72,7 +73,7 @@ export async function startFollower(
   source: ChangeSource,
   options: FollowerOptions = {},
 ): Promise<LogFollower> {
-  const follower = new Follower(env, store, source, options);
+  const follower = new Follower(env, FollowedTarget.of(store), source, options);
   await follower.start();
   return follower;
 }
@@ -87,7 +88,7 @@ interface Waiter {
 class Follower implements LogFollower {
   done: Promise<void> = Promise.resolve();
   readonly #env: Env;
-  readonly #store: ObjectStore;
+  readonly #store: FollowedTarget;
   readonly #source: ChangeSource;
   readonly #options: FollowerOptions;
   readonly #abort = new AbortController();
@@ -117,7 +118,7 @@ class Follower implements LogFollower {
   #isKeptAlive = false;
   #stopping: Promise<void> | undefined;
 
-  constructor(env: Env, store: ObjectStore, source: ChangeSource, options: FollowerOptions) {
+  constructor(env: Env, store: FollowedTarget, source: ChangeSource, options: FollowerOptions) {
     this.#env = env;
     this.#store = store;
     this.#source = source;
@@ -255,7 +256,9 @@ class Follower implements LogFollower {
       this.#writer = undefined;
       this.#warn('change log not written; will retry', error);
       // ESTALE means that the locked directory was removed or replaced. Every call in it fails until the lock is released.
-      if (hasCode(error, 'NOKV_LOCKED') || (error instanceof IoError && error.errno === 'ESTALE')) {
+      // The open lock file of a target that has disappeared would keep its disk busy.
+      const isLost = hasCode(error, 'NOKV_LOCKED') || hasCode(error, 'NOKV_NOT_FOUND');
+      if (isLost || (error instanceof IoError && error.errno === 'ESTALE')) {
         await this.#lock?.release();
         this.#lock = undefined;
       }
@@ -302,6 +305,7 @@ class Follower implements LogFollower {
   /** Continues the newest chain if it belongs to the source and the source still has its changes. Otherwise it begins a chain. */
   async #open(): Promise<ChainWriter> {
     const { signal } = this.#abort;
+    await this.#store.mustBeSame(signal);
     await ensureTarget(this.#store, signal);
     this.#lock ??= await this.#store.lock(LOG_FOLDER, signal);
     const newest = (await chainIds(this.#store, signal)).at(-1);
@@ -317,6 +321,7 @@ class Follower implements LogFollower {
     const isNew = writer.chain !== this.#chain;
     this.#writer = writer;
     this.#chain = writer.chain;
+    this.#store.chain = writer.chain;
     this.#storedMs = writer.coveredMs;
     this.#publish();
     if (isNew) this.#keeper.wake();

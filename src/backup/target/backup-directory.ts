@@ -1,22 +1,28 @@
 /**
  * The destination of a workdir's backup in a directory. A DirectoryStore locks the directory and publishes the records. The files of
- * the database bypass the store, because a worker thread hard-links or copies them.
+ * the database bypass the store, because a thread of its disk hard-links or copies them.
  *
  * A backup exists once its record has been renamed into place, and all its files are durable before that. A file is deleted when
  * no record names it, but nothing is deleted while any record is unreadable.
  */
+import { unreachable } from '../../base/assert.js';
+import { crc32 } from '../../base/bytes/crc32.js';
 import type { Env, Fs } from '../../base/env.js';
 import { CorruptionError, IoError } from '../../base/errors.js';
-import type { TargetLock } from '../../base/object-store.js';
-import { makeDurableDirectory } from '../../engine/files/durable-directory.js';
+import { MIB } from '../../base/limits.js';
+import type { ObjectStore, StoredObject, TargetLock } from '../../base/object-store.js';
 import { BACKUPS_NAME } from '../../engine/files/file-names.js';
 import type { VersionEdit } from '../../engine/manifest/version-edit.js';
-import { BlockCache } from '../../engine/cache/block-cache.js';
-import { TableReader } from '../../engine/sst/table-reader.js';
 import type { TableMeta } from '../../engine/table-meta.js';
-import { type Catalog, decodeEntry, neededNames, unreadableEntry } from '../catalog.js';
+import {
+  type Catalog,
+  decodeEntry,
+  neededNames,
+  readCatalog,
+  unreadableEntry,
+} from '../catalog.js';
 import type { Destination, Transfer } from './destination.js';
-import { contentOf, DirectoryStore } from './directory-store.js';
+import { contentOf, type DirectoryStore, sourceOf } from './directory-store.js';
 import type { BackupFileJob, BackupFileResult } from '../../engine/copy/file-copy.js';
 import {
   type BackupHead,
@@ -32,34 +38,21 @@ import {
   storedName,
   UNFINISHED_NAME,
 } from '../format.js';
+import { directoryBehind } from './forwarding-store.js';
 import { isOwnTemporary } from './own-names.js';
-import { unmarkedTarget } from './target.js';
+import { ScratchTables } from './scratch-tables.js';
+import type { TargetDisk } from './target-disk.js';
+import { isMarked, unmarkedTarget } from './target.js';
 
 /**
  * Reads the records of a directory synchronously. It takes no lock, so the directory may be on a read-only mount.
  * @throws NokvError NOKV_NOT_FOUND; NOKV_INVALID if it is not a backup directory; FormatError, CorruptionError
  */
 export function readDirectoryCatalog(fs: Fs, path: string): Catalog {
-  if (!isMarked(fs, path)) throw unmarkedTarget(path, contentOf(fs, path));
-  return catalogOf(fs, path);
-}
-
-/** @throws FormatError, CorruptionError if the marker exists but is not valid */
-function isMarked(fs: Fs, path: string): boolean {
   const marker = fs.join(path, BACKUPS_NAME);
-  if (fs.stat(marker) === undefined) return false;
+  if (fs.stat(marker) === undefined) throw unmarkedTarget(path, contentOf(fs, path));
   checkMarker(fs.readFile(marker), marker);
-  return true;
-}
-
-/** Returns the ids of the backups in ascending order. */
-function idsOf(fs: Fs, path: string): number[] {
-  const ids = fs.list(path).map(recordId);
-  return ids.filter((id) => id !== undefined).sort((a, b) => a - b);
-}
-
-function catalogOf(fs: Fs, path: string): Catalog {
-  return idsOf(fs, path).map((id) => {
+  return idsAmong(fs.list(path)).map((id) => {
     const file = fs.join(path, recordName(id));
     try {
       return decodeEntry(id, fs.readFile(file), file);
@@ -69,39 +62,54 @@ function catalogOf(fs: Fs, path: string): Catalog {
   });
 }
 
+/** Returns the ids of the backups in ascending order. */
+function idsAmong(names: readonly string[]): number[] {
+  const ids = names.map(recordId);
+  return ids.filter((id) => id !== undefined).sort((a, b) => a - b);
+}
+
 export class BackupDirectory implements Destination {
-  readonly scratch: Fs;
-  readonly #fs: Fs;
+  readonly scratch = new ScratchTables();
+  wasCutOff = false;
+  readonly #env: Env;
+  /** The target as the caller has opened it, and the store behind it. */
+  readonly #target: ObjectStore;
   readonly #store: DirectoryStore;
+  readonly #disk: TargetDisk;
   readonly #lock: TargetLock;
-  readonly #path: string;
+  readonly #signal: AbortSignal | undefined;
   readonly #files: string;
+  #stored: StoredFile[] = [];
+  #nextId = 1;
+  /** A hard link has the mode of the database's file, so only the folder can keep it private. */
+  #mayLink = true;
   /** The paths of the files that `keep` created. */
   #created: string[] = [];
-  wasCutOff = false;
 
-  private constructor(fs: Fs, store: DirectoryStore, lock: TargetLock) {
-    this.scratch = fs;
-    this.#fs = fs;
-    this.#store = store;
+  private constructor(env: Env, target: ObjectStore, lock: TargetLock, signal?: AbortSignal) {
+    this.#env = env;
+    this.#target = target;
+    this.#store = directoryBehind(target) ?? unreachable('backup: the target is not a directory');
+    this.#disk = this.#store.disk;
     this.#lock = lock;
-    this.#path = store.directory;
-    this.#files = fs.join(store.directory, FILES_DIRECTORY);
+    this.#signal = signal;
+    this.#files = this.#store.pathOf(FILES_DIRECTORY);
   }
 
   /**
    * Locks a directory for changing it, and creates it if necessary. Deletes the temporary files of an interrupted backup, but
-   * keeps its complete files.
+   * keeps its complete files. The caller closes the store.
    * @throws (rejects) LockedError; the errors of `readDirectoryCatalog`
    */
-  static async claim(env: Env, path: string): Promise<BackupDirectory> {
-    const { fs } = env;
-    const content = contentOf(fs, path);
+  static async claim(
+    env: Env,
+    target: ObjectStore,
+    signal?: AbortSignal,
+  ): Promise<BackupDirectory> {
+    const content = await target.content(signal);
     const isNew = content === 'absent' || content === 'empty';
-    if (!isNew && fs.stat(fs.join(path, BACKUPS_NAME)) === undefined)
-      throw unmarkedTarget(path, content);
-    const store = new DirectoryStore(env, path);
-    const directory = new BackupDirectory(fs, store, await store.lock(''));
+    if (!isNew && !(await isMarked(target, signal))) throw unmarkedTarget(target.location, content);
+    const directory = new BackupDirectory(env, target, await target.lock('', signal), signal);
     try {
       await directory.#prepare();
       return directory;
@@ -112,38 +120,48 @@ export class BackupDirectory implements Destination {
   }
 
   async #prepare(): Promise<void> {
-    const fs = this.#fs;
-    this.#removeTemporary(this.#path, '');
-    if (!isMarked(fs, this.#path)) await this.#store.put(BACKUPS_NAME, encodeMarker());
-    makeDurableDirectory(fs, this.#files);
-    this.#removeTemporary(this.#files, FILES_FOLDER);
-    const unfinished = fs.join(this.#path, UNFINISHED_NAME);
-    this.wasCutOff = fs.stat(unfinished) !== undefined;
-    if (this.wasCutOff) return;
-    fs.open(unfinished, 'create').close();
-    fs.syncDirectory(this.#path);
-  }
-
-  #removeTemporary(directory: string, folder: string): void {
-    const fs = this.#fs;
-    for (const name of fs.list(directory)) {
-      if (isOwnTemporary(folder + name)) fs.remove(fs.join(directory, name));
-    }
-  }
-
-  nextId(): number {
-    return 1 + (idsOf(this.#fs, this.#path).at(-1) ?? 0);
-  }
-
-  stored(): StoredFile[] {
-    return this.#store.filesIn(FILES_FOLDER, false).flatMap(({ name, bytes }) => {
+    const [store, disk, signal] = [this.#store, this.#disk, this.#signal];
+    const { limit } = store;
+    const top = await this.#withoutTemporary('');
+    if (!(await isMarked(store, signal)))
+      await this.#target.put(BACKUPS_NAME, encodeMarker(), signal);
+    await disk.call(signal, 'makeDirectory', this.#files, limit);
+    if (limit !== undefined)
+      this.#mayLink = await disk.call(signal, 'restrict', this.#files, limit);
+    this.#stored = (await this.#withoutTemporary(FILES_FOLDER)).flatMap(({ name, bytes }) => {
       const stored = parseStoredName(name.slice(FILES_FOLDER.length));
       return stored?.bytes === bytes ? [stored] : [];
     });
+    const names = await disk.call(signal, 'list', store.directory);
+    this.#nextId = 1 + (idsAmong(names).at(-1) ?? 0);
+    this.wasCutOff = top.some(({ name }) => name === UNFINISHED_NAME);
+    if (!this.wasCutOff)
+      await disk.call(signal, 'createEmpty', store.pathOf(UNFINISHED_NAME), limit);
+  }
+
+  /** Deletes the temporary files of a folder, and returns its other files. */
+  async #withoutTemporary(folder: string): Promise<StoredObject[]> {
+    const files = await this.#store.filesIn(folder, false, this.#signal);
+    for (const { name } of files) {
+      if (isOwnTemporary(name)) await this.#discard(this.#store.pathOf(name));
+    }
+    return files.filter(({ name }) => !isOwnTemporary(name));
+  }
+
+  #discard(path: string): Promise<void> {
+    return this.#disk.call(this.#signal, 'discard', path);
+  }
+
+  nextId(): number {
+    return this.#nextId;
+  }
+
+  stored(): StoredFile[] {
+    return this.#stored;
   }
 
   pathOf(name: string): string {
-    return this.#fs.join(this.#files, name);
+    return this.#env.fs.join(this.#files, name);
   }
 
   async isSound(stored: StoredFile, transfer: Transfer): Promise<boolean> {
@@ -151,7 +169,7 @@ export class BackupDirectory implements Destination {
     const from = this.pathOf(storedName(stored));
     const job = { kind: 'backup', from, to: undefined, start: 0, bytes, mayLink: false } as const;
     try {
-      const { crc32 } = await transfer.run(job);
+      const { crc32 } = await this.#run(job, transfer);
       await transfer.pace(bytes);
       return crc32 === stored.crc32;
     } catch (error) {
@@ -161,61 +179,108 @@ export class BackupDirectory implements Destination {
   }
 
   metaOf(stored: StoredFile): Promise<TableMeta> {
-    const path = this.pathOf(storedName(stored));
-    const reader = TableReader.openAlone(this.#fs, path, new BlockCache(0));
-    reader.close();
-    return Promise.resolve(reader.meta);
+    return this.#disk.call(this.#signal, 'tableMeta', this.pathOf(storedName(stored)));
   }
 
   async prepare(
-    job: BackupFileJob,
+    given: BackupFileJob,
     fileNumber: number,
     transfer: Transfer,
   ): Promise<BackupFileResult> {
-    const result = await transfer.run(job, fileNumber);
+    const job = { ...given, limit: this.#store.limit, mayLink: given.mayLink && this.#mayLink };
+    const result = await this.#take(job, fileNumber, transfer);
     await transfer.pace(job.bytes);
     return result;
   }
 
-  /** A corrupt file is replaced by a rename, never overwritten, because it may be a hard link to a file of the database. */
-  keep(job: BackupFileJob, stored: StoredFile): Promise<void> {
-    const path = this.pathOf(storedName(stored));
-    const isNew = this.#fs.stat(path) === undefined;
-    this.#fs.rename(job.to as string, path);
-    if (isNew) this.#created.push(path);
-    return Promise.resolve();
+  async #take(
+    job: BackupFileJob,
+    fileNumber: number,
+    transfer: Transfer,
+  ): Promise<BackupFileResult> {
+    const built = this.scratch.get(job.from);
+    if (built !== undefined) {
+      await this.#store.writeDraft(job.from, sourceOf(built.bytes), this.#signal);
+      this.scratch.remove(job.from);
+      return this.#run(job, transfer);
+    }
+    if (!this.#disk.hasThreads) return transfer.run(job, fileNumber);
+    // The thread opens the file by its path. If that may lead to another file, only the identity in a whole file can reveal it.
+    const isVerified = job.table !== undefined || job.segment !== undefined;
+    try {
+      if (isVerified || !transfer.isReader) return await this.#run(job, transfer);
+    } catch (error) {
+      const isGone = error instanceof IoError && error.errno === 'ENOENT';
+      if (!isGone && !(error instanceof CorruptionError)) throw error;
+    }
+    const copiedCrc32 = await this.#copyOpenFile(job, fileNumber, transfer);
+    return this.#run({ ...job, mayLink: false, copiedCrc32 }, transfer);
   }
 
-  undo(): Promise<void> {
-    for (const path of this.#created.splice(0)) this.#fs.remove(path);
-    return Promise.resolve();
+  /** Copies a range of a file that the database has open, and returns its CRC-32. */
+  async #copyOpenFile(job: BackupFileJob, fileNumber: number, transfer: Transfer): Promise<number> {
+    let sum = 0;
+    const read = async (start: number, length: number): Promise<Uint8Array> => {
+      const bytes = new Uint8Array(length);
+      for (let at = 0; at < length; at += MIB) {
+        await this.#env.clock.nextTurn();
+        const [count, offset] = [Math.min(MIB, length - at), job.start + start + at];
+        if (transfer.fileOf(fileNumber).read(bytes, at, count, offset) < count)
+          throw new CorruptionError('file is truncated', { file: job.from, offset });
+        sum = crc32(bytes, at, count, sum);
+      }
+      return bytes;
+    };
+    await this.#store.writeDraft(job.to as string, { bytes: job.bytes, read }, this.#signal);
+    return sum;
+  }
+
+  /** Runs a job in the threads of the directory, so that a hung target cannot take a worker of the engine. */
+  #run(job: Omit<BackupFileJob, 'cancel'>, transfer: Transfer): Promise<BackupFileResult> {
+    if (!this.#disk.hasThreads) return transfer.run(job);
+    return transfer.runWith(job, (whole) => this.#disk.bulk(this.#signal, 'backUpFile', whole));
+  }
+
+  /** A corrupt file is replaced by a rename, never overwritten, because it may be a hard link to a file of the database. */
+  async keep(job: BackupFileJob, stored: StoredFile): Promise<void> {
+    const path = this.pathOf(storedName(stored));
+    const isNew = (await this.#disk.call(this.#signal, 'stat', path)) === undefined;
+    await this.#disk.call(this.#signal, 'rename', job.to as string, path);
+    if (isNew) this.#created.push(path);
+  }
+
+  async undo(): Promise<void> {
+    for (const path of this.#created.splice(0)) await this.#discard(path);
   }
 
   async add(head: BackupHead, edit: VersionEdit): Promise<void> {
-    const name = recordName(head.id);
-    this.#fs.syncDirectory(this.#files);
+    const [name, signal] = [recordName(head.id), this.#signal];
+    await this.#disk.call(signal, 'syncDirectory', this.#files);
+    await this.#lock.confirm();
     const created = this.#created.splice(0);
     try {
-      await this.#store.put(name, encodeRecord(head, edit));
+      await this.#target.put(name, encodeRecord(head, edit), signal);
     } catch (error) {
       // If only the sync of the directory has failed, the record exists, and `undo` must leave its files.
-      if (this.#fs.stat(this.#fs.join(this.#path, name)) === undefined) this.#created = created;
+      if ((await this.#disk.call(signal, 'stat', this.#store.pathOf(name))) === undefined)
+        this.#created = created;
       throw error;
     }
   }
 
-  removeUnused(isWanted: (stored: StoredFile) => boolean): Promise<void> {
-    const needed = neededNames(catalogOf(this.#fs, this.#path));
-    for (const name of this.#fs.list(this.#files)) {
+  async removeUnused(isWanted: (stored: StoredFile) => boolean): Promise<void> {
+    const needed = neededNames(await readCatalog(this.#target, this.#signal));
+    await this.#lock.confirm();
+    for (const name of await this.#disk.call(this.#signal, 'list', this.#files)) {
       const stored = parseStoredName(name);
       if (stored === undefined || needed?.has(FILES_FOLDER + name) !== false) continue;
-      if (!isWanted(stored)) this.#fs.remove(this.pathOf(name));
+      if (!isWanted(stored)) await this.#discard(this.pathOf(name));
     }
-    return Promise.resolve();
   }
 
-  finish(): void {
-    this.#fs.remove(this.#fs.join(this.#path, UNFINISHED_NAME));
+  /** The backup exists by now, and a marker that stays only makes the next backup look for unreferenced files. */
+  finish(): Promise<void> {
+    return this.#disk.cleanUp('discard', this.#store.pathOf(UNFINISHED_NAME));
   }
 
   close(): Promise<void> {

@@ -10,8 +10,15 @@ import type { BackupHead, StoredFile } from '../format.js';
 
 /** What the running backup does for its destination. */
 export interface Transfer {
+  /** True if another process may delete or replace the files of the database, so that only `fileOf` is sure to reach them. */
+  readonly isReader: boolean;
   /** Runs a job, and reads the file of the database with this number. Without a number, the job reads a file of the backup. */
   run(job: Omit<BackupFileJob, 'cancel'>, fileNumber?: number): Promise<BackupFileResult>;
+  /** Like `run`, but `execute` runs the job, and reads its source by path. */
+  runWith(
+    job: Omit<BackupFileJob, 'cancel'>,
+    execute: (job: BackupFileJob) => Promise<BackupFileResult>,
+  ): Promise<BackupFileResult>;
   /** Returns an open file of the database. It is valid until the next `await`. */
   fileOf(fileNumber: number): FsFile;
   /** Counts transferred bytes towards the rate limit. @throws (rejects) if the backup was aborted or the database was closed */
@@ -44,7 +51,7 @@ export interface Destination {
   /** Commits a backup by writing its record. */
   add(head: BackupHead, edit: VersionEdit): Promise<void>;
   /** Marks the change as complete. */
-  finish(): void;
+  finish(): Promise<void>;
   /** Releases the lock. Idempotent. */
   close(): Promise<void>;
 }

@@ -1,9 +1,11 @@
 /**
  * A backup target in a directory. An object is a file, which is written as `<name>.tmp`, synced and then renamed. Listings omit these
  * temporary files, lock files, and entries that file systems add by themselves. Nothing is created until the first put or lock.
+ *
+ * The directory is reached only through `disk`, never through `env.fs`, so that a hung target cannot block the calling thread.
  */
-import type { Env, Fs } from '../../base/env.js';
-import { IoError, refineHint } from '../../base/errors.js';
+import type { Env, FileAccess, FileStat, Fs } from '../../base/env.js';
+import { refineHint } from '../../base/errors.js';
 import { MIB } from '../../base/limits.js';
 import type {
   ObjectSource,
@@ -12,169 +14,194 @@ import type {
   TargetContent,
   TargetLock,
 } from '../../base/object-store.js';
+import { limitOfCopies } from '../../base/files/file-access.js';
 import { lockPatiently } from '../../base/files/patient-lock.js';
 import { isStrayName } from '../../base/files/stray-names.js';
-import { writeWhole } from '../../base/files/write-whole.js';
-import { makeDurableDirectory } from '../../engine/files/durable-directory.js';
-import { BACKUPS_NAME, CURRENT_NAME, LOCK_NAME } from '../../engine/files/file-names.js';
+import { isOfLock } from '../../engine/copy/directory-calls.js';
+import { BACKUPS_NAME, CURRENT_NAME } from '../../engine/files/file-names.js';
+import { newIdentity } from '../../engine/files/unique-identity.js';
 import { TEMPORARY } from '../format.js';
 import { isOwnTemporary } from './own-names.js';
+import { TargetDisk } from './target-disk.js';
 
-const PIECE_BYTES = 4 * MIB;
+/** Each piece is synced, so a piece is larger than most objects. */
+const PIECE_BYTES = 16 * MIB;
+/** A write of this size runs beside the short calls. */
+const BULK_BYTES = MIB;
 
 export class DirectoryStore implements ObjectStore {
-  readonly location: string;
-  readonly directory: string;
+  readonly disk: TargetDisk;
+  /** Bounds the access to the files and folders that this store creates. */
+  limit: FileAccess | undefined;
   readonly #env: Env;
-  readonly #fs: Fs;
+  #realPath: string | undefined;
 
   constructor(env: Env, directory: string) {
-    this.location = directory;
-    this.directory = directory;
+    this.disk = new TargetDisk(env, directory);
     this.#env = env;
-    this.#fs = env.fs;
+  }
+
+  get directory(): string {
+    return this.#realPath ?? this.disk.path;
+  }
+
+  get location(): string {
+    return this.directory;
+  }
+
+  /** Resolves the symbolic links of the directory once, so that a later change of a link does not redirect the store. */
+  async settle(signal?: AbortSignal): Promise<void> {
+    if (this.#realPath !== undefined) return;
+    const path = await this.disk.call(signal, 'realPath', this.disk.path);
+    this.#realPath ??= path;
+  }
+
+  /** Returns the path of an object or a folder. Call it only after `settle` or another asynchronous method. */
+  pathOf(name: string): string {
+    return this.#env.fs.join(this.directory, ...name.split('/').filter((part) => part !== ''));
+  }
+
+  /** Returns the limit for copies of an object at the top of the target. */
+  async limitOf(name: string, signal?: AbortSignal): Promise<FileAccess | undefined> {
+    await this.settle(signal);
+    const directory = await this.disk.call(signal, 'accessOf', this.directory);
+    return limitOfCopies(directory, await this.disk.call(signal, 'accessOf', this.pathOf(name)));
   }
 
   put(name: string, bytes: Uint8Array, signal?: AbortSignal): Promise<void> {
-    const read = (start: number, length: number): Promise<Uint8Array> =>
-      Promise.resolve(bytes.subarray(start, start + length));
-    return this.putFrom(name, { bytes: bytes.length, read }, signal);
+    return this.putFrom(name, sourceOf(bytes), signal);
   }
 
   async putFrom(name: string, source: ObjectSource, signal?: AbortSignal): Promise<void> {
-    signal?.throwIfAborted();
-    const fs = this.#fs;
-    const path = this.#pathOf(name);
-    const parent = fs.join(path, '..');
-    const temporary = `${path}.tmp`;
-    makeDurableDirectory(fs, parent);
-    if (fs.stat(temporary) !== undefined) fs.remove(temporary);
-    const file = fs.open(temporary, 'create');
+    await this.settle(signal);
+    const path = this.pathOf(name);
+    await this.writeDraft(`${path}.tmp`, source, signal);
     try {
-      for (let at = 0; at < source.bytes; at += PIECE_BYTES) {
-        const piece = await source.read(at, Math.min(PIECE_BYTES, source.bytes - at));
-        signal?.throwIfAborted();
-        const done = (await file.writeUncached?.(piece, at)) ?? 0;
-        writeWhole(file, piece, done, piece.length - done, at + done);
-      }
-      await file.sync();
+      await this.disk.call(signal, 'publish', `${path}.tmp`, path);
     } catch (error) {
-      file.close();
-      fs.remove(temporary);
+      await this.disk.cleanUp('discard', `${path}.tmp`);
       throw error;
     }
-    file.close();
-    fs.rename(temporary, path);
-    fs.syncDirectory(parent);
   }
 
-  get(name: string, signal?: AbortSignal): Promise<Uint8Array | undefined> {
-    return this.#step(signal, () => unlessAbsent(() => this.#fs.readFile(this.#pathOf(name))));
+  /** Writes and syncs a temporary file, which the caller renames. After an error, the file is removed. */
+  async writeDraft(path: string, source: ObjectSource, signal?: AbortSignal): Promise<void> {
+    const { disk, limit } = this;
+    await disk.call(signal, 'prepareDraft', path, limit);
+    try {
+      for (let at = 0; at === 0 || at < source.bytes; at += PIECE_BYTES) {
+        const piece = await source.read(at, Math.min(PIECE_BYTES, source.bytes - at));
+        if (source.bytes < BULK_BYTES) await disk.call(signal, 'write', path, piece, at, limit);
+        else await disk.bulk(signal, 'write', path, piece, at, limit);
+      }
+    } catch (error) {
+      await disk.cleanUp('discard', path);
+      throw error;
+    }
   }
 
-  getRange(
+  async get(name: string, signal?: AbortSignal): Promise<Uint8Array | undefined> {
+    await this.#begin(signal);
+    return this.disk.call(signal, 'read', this.pathOf(name));
+  }
+
+  async getRange(
     name: string,
     start: number,
     length: number,
     signal?: AbortSignal,
   ): Promise<Uint8Array | undefined> {
-    return this.#step(signal, () => {
-      const file = unlessAbsent(() => this.#fs.open(this.#pathOf(name), 'read'));
-      if (file === undefined) return undefined;
-      try {
-        const bytes = new Uint8Array(length);
-        return bytes.subarray(0, file.read(bytes, 0, length, start));
-      } finally {
-        file.close();
-      }
-    });
+    await this.#begin(signal);
+    return this.disk.call(signal, 'readRange', this.pathOf(name), start, length);
   }
 
-  content(signal?: AbortSignal): Promise<TargetContent> {
-    return this.#step(signal, () => contentOf(this.#fs, this.directory));
+  async content(signal?: AbortSignal): Promise<TargetContent> {
+    await this.#begin(signal);
+    const stat = await this.disk.call(signal, 'stat', this.directory);
+    const names =
+      stat?.isDirectory === true ? await this.disk.call(signal, 'list', this.directory) : [];
+    return contentAmong(stat, names);
   }
 
-  list(folder: string, signal?: AbortSignal): Promise<StoredObject[]> {
-    return this.#step(signal, () => objectsAmong(this.filesIn(folder, true)));
+  async list(folder: string, signal?: AbortSignal): Promise<StoredObject[]> {
+    await this.#begin(signal);
+    return objectsAmong(await this.filesIn(folder, true, signal));
   }
 
-  listDirect(folder: string, signal?: AbortSignal): Promise<StoredObject[]> {
-    return this.#step(signal, () => objectsAmong(this.filesIn(folder, false)));
+  async listDirect(folder: string, signal?: AbortSignal): Promise<StoredObject[]> {
+    await this.#begin(signal);
+    return objectsAmong(await this.filesIn(folder, false, signal));
   }
 
-  /** Lists a folder at once. Unlike `list`, it includes temporary files, and does not sort them. */
-  filesIn(folder: string, isRecursive: boolean): StoredObject[] {
-    const entries = unlessAbsent(() => this.#fs.list(this.#pathOf(folder))) ?? [];
-    return entries.flatMap((entry) => {
-      if (isOfLock(entry) || isStrayName(entry)) return [];
-      const name = folder + entry;
-      const stat = this.#fs.stat(this.#pathOf(name));
-      if (stat === undefined) return [];
-      if (!stat.isDirectory) return [{ name, bytes: stat.bytes }];
-      return isRecursive ? this.filesIn(`${name}/`, true) : [];
-    });
+  /** Unlike `list`, this listing includes temporary files, and is not sorted. */
+  async filesIn(
+    folder: string,
+    isRecursive: boolean,
+    signal?: AbortSignal,
+  ): Promise<StoredObject[]> {
+    const files: StoredObject[] = [];
+    for (const entry of await this.disk.call(signal, 'entries', this.pathOf(folder))) {
+      const name = folder + entry.name;
+      if (!entry.isDirectory) files.push({ name, bytes: entry.bytes });
+      else if (isRecursive)
+        for (const file of await this.filesIn(`${name}/`, true, signal)) files.push(file);
+    }
+    return files;
   }
 
-  remove(name: string, signal?: AbortSignal): Promise<void> {
-    return this.#step(signal, () => this.#remove(name));
+  async remove(name: string, signal?: AbortSignal): Promise<void> {
+    await this.#begin(signal);
+    await this.#remove(name, signal);
   }
 
-  discardUnfinished(folder: string, signal?: AbortSignal): Promise<void> {
-    return this.#step(signal, () => {
-      for (const { name } of this.filesIn(folder, true)) {
-        if (isOwnTemporary(name)) this.#remove(name);
-      }
-    });
+  async discardUnfinished(folder: string, signal?: AbortSignal): Promise<void> {
+    await this.#begin(signal);
+    for (const { name } of await this.filesIn(folder, true, signal)) {
+      if (isOwnTemporary(name)) await this.#remove(name, signal);
+    }
   }
 
   async lock(folder: string, signal?: AbortSignal): Promise<TargetLock> {
-    signal?.throwIfAborted();
-    const { fs, clock, log } = this.#env;
-    const path = this.#pathOf(folder);
-    makeDurableDirectory(fs, path);
-    const lock = await lockPatiently(() => fs.lockDirectory(path), clock, log).catch(
-      (error: unknown) => {
-        throw refineHint(error, 'NOKV_LOCKED', 'Wait until that process has finished, or stop it');
-      },
-    );
-    return {
-      confirm: () => Promise.resolve(),
-      release: () => Promise.resolve(lock.release()),
-    };
+    await this.settle(signal);
+    const { disk, limit } = this;
+    const { clock, log, random } = this.#env;
+    // Several stores may share the thread that holds the locks.
+    const [path, id] = [this.pathOf(folder), newIdentity(random)];
+    await disk.call(signal, 'makeDirectory', path, limit);
+    const release = (): Promise<void> => disk.cleanUp('unlock', id);
+    try {
+      await lockPatiently(() => disk.call(signal, 'lock', path, id), clock, log);
+      // An earlier release or the user may have created the folder. The directory itself belongs to the user, and stays as it is.
+      if (folder !== '' && limit !== undefined) await disk.call(signal, 'restrict', path, limit);
+    } catch (error) {
+      // An abandoned attempt may still take the lock.
+      await release();
+      throw refineHint(error, 'NOKV_LOCKED', 'Wait until that process has finished, or stop it');
+    }
+    return { confirm: () => disk.call(signal, 'confirmLock', path, id), release };
   }
 
   close(): void {
-    // A directory has no connections.
+    this.disk.close();
   }
 
-  /** Yields to the event loop first, so that a long series of calls does not starve timers, signals and other requests. */
-  async #step<T>(signal: AbortSignal | undefined, work: () => T): Promise<T> {
-    await this.#env.clock.nextTurn();
-    signal?.throwIfAborted();
-    return work();
-  }
-
-  #pathOf(name: string): string {
-    return this.#fs.join(this.directory, ...name.split('/').filter((part) => part !== ''));
+  /** Without threads, it yields to the event loop, so that a long series of calls does not starve timers, signals and other requests. */
+  async #begin(signal: AbortSignal | undefined): Promise<void> {
+    if (!this.disk.hasThreads) await this.#env.clock.nextTurn();
+    await this.settle(signal);
   }
 
   /** The removal is durable, so that a record cannot reappear without its files. Emptied folders below the top level are removed too. */
-  #remove(name: string): void {
-    const fs = this.#fs;
-    const path = this.#pathOf(name);
-    const parent = fs.join(path, '..');
-    unlessAbsent(() => {
-      fs.remove(path);
-      fs.syncDirectory(parent);
-    });
-    const folders = name.split('/').slice(0, -1);
-    try {
-      for (; folders.length > 1; folders.pop()) fs.removeDirectory(this.#pathOf(folders.join('/')));
-    } catch (error) {
-      // The folder is not empty.
-      if (!(error instanceof IoError)) throw error;
-    }
+  #remove(name: string, signal: AbortSignal | undefined): Promise<void> {
+    return this.disk.call(signal, 'remove', this.pathOf(name), name.split('/').length - 2);
   }
+}
+
+export function sourceOf(bytes: Uint8Array): ObjectSource {
+  return {
+    bytes: bytes.length,
+    read: (start, length) => Promise.resolve(bytes.subarray(start, start + length)),
+  };
 }
 
 function objectsAmong(files: readonly StoredObject[]): StoredObject[] {
@@ -182,31 +209,24 @@ function objectsAmong(files: readonly StoredObject[]): StoredObject[] {
   return objects.sort((a, b) => (a.name < b.name ? -1 : 1));
 }
 
-function unlessAbsent<T>(work: () => T): T | undefined {
-  try {
-    return work();
-  } catch (error) {
-    if (error instanceof IoError && /^(ENOENT|ENOTDIR)$/.test(error.errno)) return undefined;
-    throw error;
-  }
-}
-
+/** Like `ObjectStore.content`, but blocks the calling thread. */
 export function contentOf(fs: Fs, path: string): TargetContent {
   const stat = fs.stat(path);
+  return contentAmong(stat, stat?.isDirectory === true ? fs.list(path) : []);
+}
+
+function contentAmong(stat: FileStat | undefined, names: readonly string[]): TargetContent {
   if (stat === undefined) return 'absent';
   if (!stat.isDirectory) return 'a file';
-  if (othersIn(fs, path) === undefined) return 'empty';
-  const isDatabase = fs.stat(fs.join(path, CURRENT_NAME)) !== undefined;
-  return isDatabase ? 'a database' : 'a directory with other files';
+  if (!names.some(isOther)) return 'empty';
+  return names.includes(CURRENT_NAME) ? 'a database' : 'a directory with other files';
 }
 
 /** Returns the name of any entry other than lock files, an unfinished marker, and entries that file systems add by themselves. */
 export function othersIn(fs: Fs, path: string): string | undefined {
-  return fs
-    .list(path)
-    .find((name) => !isOfLock(name) && !isStrayName(name) && name !== `${BACKUPS_NAME}.tmp`);
+  return fs.list(path).find(isOther);
 }
 
-function isOfLock(name: string): boolean {
-  return name === LOCK_NAME || name.startsWith(`${LOCK_NAME}.`);
+function isOther(name: string): boolean {
+  return !isOfLock(name) && !isStrayName(name) && name !== `${BACKUPS_NAME}.tmp`;
 }

@@ -25,12 +25,13 @@ import {
   storedName,
 } from '../format.js';
 import { readObject } from './read-object.js';
+import { ScratchTables } from './scratch-tables.js';
 import { claimTarget, locationOf, type TargetClaim } from './target.js';
 
 export class ObjectDestination implements Destination {
   /** The listing shows unreferenced files at no extra cost, so there is no marker for an interrupted run. */
   readonly wasCutOff = true;
-  readonly scratch: Destination['scratch'];
+  readonly scratch = new ScratchTables();
   readonly #env: Env;
   readonly #store: ObjectStore;
   readonly #claim: TargetClaim;
@@ -40,21 +41,12 @@ export class ObjectDestination implements Destination {
   /** The names of the objects that the records need. Undefined if a record is unreadable. */
   #needed: Set<string> | undefined;
   readonly #created: string[] = [];
-  readonly #scratchFiles = new Map<string, MemoryFile>();
 
   private constructor(env: Env, store: ObjectStore, claim: TargetClaim, signal?: AbortSignal) {
     this.#env = env;
     this.#store = store;
     this.#claim = claim;
     this.#signal = signal;
-    this.scratch = {
-      open: (path) => {
-        const file = new MemoryFile(path, new Uint8Array(0));
-        this.#scratchFiles.set(path, file);
-        return file;
-      },
-      remove: (path) => void this.#scratchFiles.delete(path),
-    };
   }
 
   /** Does not take over the store, which the caller closes. @throws (rejects) the errors of `claimTarget` */
@@ -114,7 +106,7 @@ export class ObjectDestination implements Destination {
     fileNumber: number,
     transfer: Transfer,
   ): Promise<BackupFileResult> {
-    const built = this.#scratchFiles.get(job.from)?.bytes;
+    const built = this.scratch.get(job.from)?.bytes;
     if (built === undefined)
       return transfer.run({ ...job, to: undefined, mayLink: false }, fileNumber);
     let sum = 0;
@@ -133,7 +125,7 @@ export class ObjectDestination implements Destination {
         const count = Math.min(MIB, length - at);
         await this.#env.clock.nextTurn();
         await transfer.pace(count);
-        const file = this.#scratchFiles.get(from) ?? transfer.fileOf(stored.fileNumber);
+        const file = this.scratch.get(from) ?? transfer.fileOf(stored.fileNumber);
         sum = crc32(bytes, at, file.read(bytes, at, count, stored.start + start + at), sum);
       }
       if (start + length < stored.bytes || sum === stored.crc32) return bytes;
@@ -142,7 +134,7 @@ export class ObjectDestination implements Destination {
     };
     const name = storedName(stored);
     await this.#store.putFrom(FILES_FOLDER + name, { bytes: stored.bytes, read }, this.#signal);
-    this.#scratchFiles.delete(from);
+    this.scratch.remove(from);
     if (!this.#lengths.has(name)) this.#created.push(name);
     this.#lengths.set(name, stored.bytes);
   }
@@ -179,8 +171,9 @@ export class ObjectDestination implements Destination {
     await this.#store.put(recordName(head.id), encodeRecord(head, edit), this.#signal);
   }
 
-  finish(): void {
-    // There is no marker to remove.
+  /** There is no marker to remove. */
+  finish(): Promise<void> {
+    return Promise.resolve();
   }
 
   close(): Promise<void> {

@@ -6,8 +6,8 @@ import type { ObjectStore } from '../../base/object-store.js';
 import type { NeededObject } from '../catalog.js';
 import { locationOf } from './target.js';
 
-/** A file is read on the calling thread, so its pieces are small. S3 needs large and concurrent requests to be fast. */
-const DIRECTORY_READS = { pieceBytes: MIB, concurrency: 1 };
+/** A file may be read on the calling thread, so its pieces are small. S3 needs large and concurrent requests to be fast. */
+const DIRECTORY_READS = { pieceBytes: MIB, concurrency: 4 };
 const S3_READS = { pieceBytes: 8 * MIB, concurrency: 4 };
 
 /**

@@ -7,7 +7,6 @@ import type { Env } from '../../base/env.js';
 import { NokvError, typeError } from '../../base/errors.js';
 import type { ObjectStore, S3Options, TargetContent, TargetLock } from '../../base/object-store.js';
 import { BACKUPS_NAME } from '../../engine/files/file-names.js';
-import { settledPath } from '../../engine/files/settled-path.js';
 import { checkNames } from '../../engine/requests.js';
 import { isOwnName } from './own-names.js';
 import { DirectoryStore } from './directory-store.js';
@@ -71,7 +70,12 @@ export async function openTarget(
     );
   }
   const scheme = URL_SCHEME.exec(target)?.[1]?.toLowerCase();
-  if (scheme === undefined) return new DirectoryStore(env, settledPath(env.fs, target));
+  if (scheme === undefined) {
+    const store = new DirectoryStore(env, target);
+    // If the disk hangs, the first call of the store waits for it, and that call has a signal.
+    await store.disk.briefly(store.settle());
+    return store;
+  }
   const { s3 = {} } = options;
   checkNames(s3, S3_NAMES);
   if (scheme === 's3' && env.openS3 !== undefined) return env.openS3(target, s3);
@@ -143,7 +147,11 @@ export function locationOf({ location }: Pick<ObjectStore, 'location'>, name: st
   return `${location}/${name}`;
 }
 
-async function isMarked(store: ObjectStore, signal: AbortSignal | undefined): Promise<boolean> {
+/** @throws (rejects) FormatError, CorruptionError if the marker exists but is not valid */
+export async function isMarked(
+  store: ObjectStore,
+  signal: AbortSignal | undefined,
+): Promise<boolean> {
   const marker = await store.get(BACKUPS_NAME, signal);
   if (marker !== undefined) checkMarker(marker, locationOf(store, BACKUPS_NAME));
   return marker !== undefined;

@@ -3,7 +3,7 @@
  * Otherwise, probing the holder takes a short time, and on a network file system the lock must be observed for a while.
  * A caller may also wait for a living holder to release the lock.
  */
-import type { Clock, DirectoryLock, Log } from '../env.js';
+import type { Clock, Log } from '../env.js';
 import { LockedError } from '../errors.js';
 import { Poller } from '../time/poll.js';
 
@@ -16,17 +16,17 @@ const POLL_MS = 50;
  * Retries `take` while its LockedError has a `retryMs`, and for `timeoutMs` also while the holder is alive.
  * @throws LockedError if the holder keeps the lock, and any other error of `take`
  */
-export async function lockPatiently(
-  take: () => DirectoryLock,
+export async function lockPatiently<T>(
+  take: () => T | Promise<T>,
   clock: Clock,
   log: Log,
   timeoutMs = 0,
-): Promise<DirectoryLock> {
+): Promise<T> {
   const delayMs = (_: number, leftMs: number): number => Math.min(Math.ceil(leftMs), POLL_MS);
   const poller = new Poller(clock, { timeoutMs, delayMs });
   for (let hasLogged = false; ;) {
     try {
-      return take();
+      return await take();
     } catch (error) {
       if (!(error instanceof LockedError)) throw error;
       const { retryMs } = error.details;

@@ -5,6 +5,7 @@ import type { ObjectStore } from '../../base/object-store.js';
 import { AdminSession } from '../../client/admin/admin-session.js';
 import type { Credentials } from '../../client/credentials.js';
 import { reachCluster } from '../../client/routing/reach-cluster.js';
+import { FollowedTarget } from '../../backup/log/followed-target.js';
 import {
   type FollowerOptions,
   type LogFollower,
@@ -38,9 +39,10 @@ const MAX_LAG_MS = 3_600_000;
 export async function followCluster(
   env: Env,
   addresses: readonly string[],
-  store: ObjectStore,
+  target: ObjectStore,
   options: FollowClusterOptions = {},
 ): Promise<LogFollower> {
+  const store = new FollowedTarget(target);
   const { credentials = {}, maxLagMs = MAX_LAG_MS, sortBytes, bytesPerSecond } = options;
   // All clients share the record, so that none can be bound to another cluster than the log.
   const records = new ClientRecord();

@@ -6,7 +6,7 @@
  * On any error, the job deletes the new file.
  */
 import { crc32 } from '../../base/bytes/crc32.js';
-import type { Fs, FsFile } from '../../base/env.js';
+import type { FileAccess, Fs, FsFile } from '../../base/env.js';
 import { ClosedError, CorruptionError, IoError } from '../../base/errors.js';
 import { MIB } from '../../base/limits.js';
 import { writeWhole } from '../../base/files/write-whole.js';
@@ -28,6 +28,10 @@ export interface BackupFileJob {
   readonly bytes: number;
   /** True if the file is immutable and may be hard-linked. */
   readonly mayLink: boolean;
+  /** Bounds the access to a copy. */
+  readonly limit?: FileAccess | undefined;
+  /** Set if the caller has already copied the range to `to`. It is the CRC-32 of what the caller has read. */
+  readonly copiedCrc32?: number | undefined;
   /** The expected table or segment, against which a complete file is validated. */
   readonly table?: TableMeta | undefined;
   readonly segment?: { readonly fileNumber: number; readonly identity: string } | undefined;
@@ -51,7 +55,7 @@ export function* runBackupFile(
   job: BackupFileJob,
   fs: CopyFs,
 ): Generator<void, BackupFileResult, void> {
-  const { from, to, start, bytes } = job;
+  const { from, to, start, bytes, limit, copiedCrc32 } = job;
   const mustGoOn = (): void => {
     if (Atomics.load(new Int32Array(job.cancel), 0) !== 0) throw new ClosedError('back up');
   };
@@ -66,8 +70,9 @@ export function* runBackupFile(
   let isDone = false;
   const isLinked = job.mayLink && maybeLink(fs, from, to);
   try {
-    const isCopy = !isLinked && from !== to;
-    const written = isCopy ? yield* copyFile(fs, { from, start, to, bytes }, mustGoOn) : undefined;
+    const isCopy = !isLinked && from !== to && copiedCrc32 === undefined;
+    const range = { from, start, to, bytes, limit };
+    const written = isCopy ? yield* copyFile(fs, range, mustGoOn) : copiedCrc32;
     const read = yield* readBack(fs, job, to, isLinked, mustGoOn);
     if (written !== undefined && written !== read) {
       const what = 'the copy has a different checksum when it is read back';
@@ -103,6 +108,7 @@ interface FileRange {
   readonly bytes: number;
   /** The new file. */
   readonly to: string;
+  readonly limit: FileAccess | undefined;
 }
 
 /**
@@ -111,12 +117,12 @@ interface FileRange {
  */
 function* copyFile(
   fs: Pick<Fs, 'open'>,
-  { from, start, to, bytes }: FileRange,
+  { from, start, to, bytes, limit }: FileRange,
   mustGoOn: () => void,
 ): Generator<void, number, void> {
   const source = fs.open(from, 'read');
   try {
-    const target = fs.open(to, 'create');
+    const target = fs.open(to, 'create', limit);
     try {
       const sum = yield* pieces(source, start, bytes, mustGoOn, (piece, count, done) => {
         writeWhole(target, piece, 0, count, done);

@@ -1,14 +1,14 @@
 /** Makes directories survive a power loss. A synced file is still lost if the entry of its directory in the parent was not synced. */
-import type { Fs } from '../../base/env.js';
+import type { FileAccess, Fs } from '../../base/env.js';
 import { IoError } from '../../base/errors.js';
 
-/** Creates a directory and any missing parents, and syncs the new entries. @throws IoError */
-export function makeDurableDirectory(fs: Fs, directory: string): void {
+/** Creates a directory and any missing parents, and syncs the new entries. `limit` is that of `Fs.makeDirectory`. @throws IoError */
+export function makeDurableDirectory(fs: Fs, directory: string, limit?: FileAccess): void {
   const parents: string[] = [];
   for (let path = directory; fs.stat(path) === undefined; path = parents.at(-1) as string)
     parents.push(fs.join(path, '..'));
   if (parents.length === 0) return;
-  fs.makeDirectory(directory);
+  fs.makeDirectory(directory, limit);
   for (const parent of parents) fs.syncDirectory(parent);
 }
 

@@ -7,11 +7,12 @@
  * STALE_BEATS is below DEAD_BEATS, so a write that began under a fresh lease has time to finish. Jobs in worker threads skip the
  * check: their files are unused until the manifest names them, and the manifest write is checked.
  */
-import { openSync, readFile, readFileSync } from 'node:fs';
+import { openSync, readFileSync } from 'node:fs';
 import { dirname, join, sep } from 'node:path';
 import { IoError } from '../../base/errors.js';
 import { beatOf, encodeLockRecord, type LockRecord } from './lock-record.js';
 import { NodeFile } from '../node-file.js';
+import { readText } from '../pooled-calls.js';
 
 const STALE_BEATS = 4;
 
@@ -61,7 +62,7 @@ export class LockLease {
     const [monotonicMs, wallMs] = [this.#clock.monotonicMs(), this.#clock.nowMs()];
     try {
       const text = await new Promise<string | undefined>((resolve, reject) => {
-        readFile(this.#path, 'utf8', (error, found) => {
+        readText(this.#path, (error, found) => {
           if (error === null) resolve(found);
           else if (error.code === 'ENOENT') resolve(undefined);
           else reject(error);

@@ -6,7 +6,15 @@
  * Paths below the root use `/` on every platform.
  */
 import { posix } from 'node:path';
-import type { Clock, DirectoryLock, FileStat, Fs, FsFile, OpenMode } from '../../base/env.js';
+import type {
+  Clock,
+  DirectoryLock,
+  DirectoryThreads,
+  FileStat,
+  Fs,
+  FsFile,
+  OpenMode,
+} from '../../base/env.js';
 import { IoError } from '../../base/errors.js';
 import { syncDirectoryLater } from '../../base/files/sync-directory.js';
 import { sortNames } from '../names.js';
@@ -130,6 +138,10 @@ export class MemoryFs implements Fs {
 
   realPath(path: string): string {
     return this.#isInMemory(path) ? path : (this.#disk.realPath?.(path) ?? path);
+  }
+
+  openThreads(directory: string): DirectoryThreads | undefined {
+    return this.#isInMemory(directory) ? undefined : this.#disk.openThreads?.(directory);
   }
 
   #isInMemory(path: string): boolean {

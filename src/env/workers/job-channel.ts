@@ -14,6 +14,11 @@ import { isLogged } from '../../base/text/log-line.js';
 export interface JobWorkerData {
   /** Lines below this level are not sent to the main thread. */
   readonly logLevel: LogLevel;
+  /** Present if the worker serves the calls of a directory instead of jobs. Its locks name the command, and load an optional package. */
+  readonly program?: {
+    readonly argv: string[];
+    readonly packagePlaces: readonly (string | undefined)[];
+  };
 }
 
 export interface JobRequest {

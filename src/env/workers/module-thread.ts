@@ -23,9 +23,12 @@ export class ModuleThread {
   /** The error that ended the thread. */
   #failure: unknown = undefined;
 
-  /** `module` is the URL of the module to run. */
-  constructor(module: string, name: string) {
-    this.#worker = new Worker(START, { eval: true, workerData: module, name });
+  /** `module` is the URL of the module to run, or a new worker that calls `serveCalls`. */
+  constructor(module: string | Worker, name = '') {
+    this.#worker =
+      typeof module === 'string'
+        ? new Worker(START, { eval: true, workerData: module, name })
+        : module;
     this.#worker.on('message', (reply: Reply) => {
       const call = this.#calls.shift();
       if ('error' in reply) call?.reject(errorFromPlain(reply.error));
@@ -60,15 +63,22 @@ export class ModuleThread {
   }
 }
 
-/** In the thread: answers each call by what `answer` returns or throws, one after the other. */
-export function serveCalls(answer: (request: never) => unknown): void {
+/**
+ * In the thread: answers each call by what `answer` returns or throws, one after the other. `moved` returns the buffers of a result that
+ * the thread gives up.
+ */
+export function serveCalls(
+  answer: (request: never) => unknown,
+  moved: (result: unknown) => ArrayBuffer[] = () => [],
+): void {
   const port = parentPort;
   assert(port !== null, 'module thread: started outside a worker thread');
   let last = Promise.resolve();
   port.on('message', (request: unknown) => {
     last = last.then(async () => {
       try {
-        port.postMessage({ result: await answer(request as never) });
+        const result = await answer(request as never);
+        port.postMessage({ result }, moved(result));
       } catch (error) {
         port.postMessage({ error: errorToPlain(error) });
       }

@@ -64,7 +64,7 @@ export class NodeExecutor implements Executor {
     const key = JSON.stringify([lane, logLevel, workerUrl?.href]);
     let found = threads.get(key);
     if (found === undefined) {
-      found = new JobThreads(lane, () => startWorker(lane, logLevel, workerUrl));
+      found = new JobThreads(lane, () => startWorker(lane, { logLevel }, workerUrl));
       threads.set(key, found);
     }
     return found;
@@ -72,8 +72,11 @@ export class NodeExecutor implements Executor {
 }
 
 /** Flags of the process (loaders, inspectors) are not for the worker, which runs plain JavaScript. */
-function startWorker(lane: string, logLevel: LogLevel, workerUrl: URL | undefined): Worker {
-  const workerData: JobWorkerData = { logLevel };
+export function startWorker(
+  lane: string,
+  workerData: JobWorkerData,
+  workerUrl: URL | undefined,
+): Worker {
   const code = workerUrl ?? workerCode();
   return new Worker(code, {
     eval: typeof code === 'string',

@@ -24,6 +24,11 @@ export async function drive<T>(clock: SimClock, work: Promise<T>): Promise<T> {
   return work;
 }
 
+/** Advances the clock in steps, which leave a follower the turns of the event loop that it needs to keep up. */
+export async function pass(clock: SimClock, ms: number): Promise<void> {
+  for (let done = 0; done < ms; done += 50) await clock.run(50);
+}
+
 export const DOWN = new IoError(
   { op: 'put', path: 'mem', errno: 'ECONNRESET' },
   { retryable: true },

@@ -1,0 +1,57 @@
+/**
+ * Keeps a copy from being more open than its source, or than the file that it replaces. A *limit* is the most access that a copy may
+ * give. The umask still applies below it.
+ *
+ * Only the permission bits of a file and of its own directory count. Directories further up and access control lists do not.
+ */
+import type { FileAccess, Fs } from '../env.js';
+import { IoError } from '../errors.js';
+
+/** The limit of a temporary copy, which only this process reads. */
+export const OWNER_ONLY: FileAccess = { mode: 0o700, uid: -1, gid: -1 };
+
+/**
+ * Returns the limit for copies of a file, or undefined if all users may read the file, or the file system has no permissions. The group
+ * keeps its access only if it may both enter the directory and read the file.
+ */
+export function limitOfCopies(
+  directory: FileAccess | undefined,
+  file: FileAccess | undefined,
+): FileAccess | undefined {
+  if (directory === undefined) return undefined;
+  // Without a file, the directory alone decides.
+  const read = file ?? { ...directory, mode: 0o444 };
+  const [allEnter, allRead] = [(directory.mode & 0o001) !== 0, (read.mode & 0o004) !== 0];
+  if (allEnter && allRead) return undefined;
+  const { gid } = allEnter ? read : directory;
+  const groupEnters = allEnter || (directory.mode & 0o010) !== 0;
+  const groupReads = allRead || (read.gid === gid && (read.mode & 0o040) !== 0);
+  return { mode: groupEnters && groupReads ? 0o770 : 0o700, uid: directory.uid, gid };
+}
+
+/** Returns the limit for copies of the file at `path`. @throws IoError */
+export function limitOfFile(fs: Fs, path: string): FileAccess | undefined {
+  return limitOfCopies(fs.accessOf?.(fs.join(path, '..')), fs.accessOf?.(path));
+}
+
+/** Returns `mode` without the bits that exceed the limit, for a file of the group `gid`. */
+export function limitedMode(mode: number, gid: number, limit: FileAccess | undefined): number {
+  if (limit === undefined) return mode;
+  // The members of another group count as other users of the source.
+  const group = gid === limit.gid ? limit.mode : limit.mode & (limit.mode << 3);
+  return mode & (0o7700 | (group & 0o070) | (limit.mode & 0o007));
+}
+
+/** Takes the access that exceeds the limit from a file or directory. Returns false if this process may not. @throws IoError */
+export function restrictAccess(fs: Fs, path: string, limit: FileAccess): boolean {
+  const access = fs.accessOf?.(path);
+  if (access === undefined) return true;
+  const mode = limitedMode(access.mode, access.gid, limit);
+  try {
+    if (mode !== access.mode) fs.setAccess?.(path, { ...access, mode });
+    return true;
+  } catch (error) {
+    if (error instanceof IoError && /^(EPERM|EACCES)$/.test(error.errno)) return false;
+    throw error;
+  }
+}

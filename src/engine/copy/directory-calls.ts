@@ -1,0 +1,198 @@
+/**
+ * Every access to a backup directory, as calls whose arguments and results are plain data. The calls block, so they run in the threads of
+ * `Fs.openThreads` if the file system has them. One instance serves one thread, and owns the locks that were taken in it.
+ */
+import type { DirectoryCall, DirectoryLock, FileAccess, FileStat, Fs } from '../../base/env.js';
+import { IoError, LockedError } from '../../base/errors.js';
+import { restrictAccess } from '../../base/files/file-access.js';
+import { isStrayName } from '../../base/files/stray-names.js';
+import { writeWhole } from '../../base/files/write-whole.js';
+import { BlockCache } from '../cache/block-cache.js';
+import { makeDurableDirectory } from '../files/durable-directory.js';
+import { LOCK_NAME } from '../files/file-names.js';
+import { TableReader } from '../sst/table-reader.js';
+import type { TableMeta } from '../table-meta.js';
+import { type BackupFileJob, type BackupFileResult, runBackupFile } from './file-copy.js';
+
+export interface DirectoryEntry extends FileStat {
+  readonly name: string;
+}
+
+export type CallName = Exclude<keyof DirectoryCalls, 'run'>;
+
+/** Every method throws IoError. A `limit` bounds the access to what the method creates. */
+export class DirectoryCalls {
+  readonly #fs: Fs;
+  readonly #locks = new Map<string, DirectoryLock>();
+
+  constructor(fs: Fs) {
+    this.#fs = fs;
+  }
+
+  run({ name, args }: Pick<DirectoryCall, 'name' | 'args'>): unknown {
+    return (this[name as CallName] as (...args: readonly unknown[]) => unknown)(...args);
+  }
+
+  realPath(path: string): string {
+    return this.#fs.realPath?.(path) ?? path;
+  }
+
+  stat(path: string): FileStat | undefined {
+    return this.#fs.stat(path);
+  }
+
+  accessOf(path: string): FileAccess | undefined {
+    return this.#fs.accessOf?.(path);
+  }
+
+  restrict(path: string, limit: FileAccess): boolean {
+    return restrictAccess(this.#fs, path, limit);
+  }
+
+  list(directory: string): string[] {
+    return this.#fs.list(directory);
+  }
+
+  /** Omits lock files, and entries that file systems add by themselves. A missing directory has no entries. */
+  entries(directory: string): DirectoryEntry[] {
+    const names = unlessAbsent(() => this.#fs.list(directory)) ?? [];
+    return names.flatMap((name) => {
+      if (isOfLock(name) || isStrayName(name)) return [];
+      const stat = this.#fs.stat(this.#fs.join(directory, name));
+      return stat === undefined ? [] : [{ name, ...stat }];
+    });
+  }
+
+  /** Returns undefined if the file does not exist. */
+  read(path: string): Uint8Array | undefined {
+    return unlessAbsent(() => this.#fs.readFile(path));
+  }
+
+  readRange(path: string, start: number, length: number): Uint8Array | undefined {
+    const file = unlessAbsent(() => this.#fs.open(path, 'read'));
+    if (file === undefined) return undefined;
+    try {
+      const bytes = new Uint8Array(length);
+      return bytes.subarray(0, file.read(bytes, 0, length, start));
+    } finally {
+      file.close();
+    }
+  }
+
+  /** @throws CorruptionError */
+  tableMeta(path: string): TableMeta {
+    const reader = TableReader.openAlone(this.#fs, path, new BlockCache(0));
+    reader.close();
+    return reader.meta;
+  }
+
+  makeDirectory(directory: string, limit: FileAccess | undefined): void {
+    makeDurableDirectory(this.#fs, directory, limit);
+  }
+
+  /** Creates the directory of a temporary file, and removes the file if an interrupted write has left it. */
+  prepareDraft(path: string, limit: FileAccess | undefined): void {
+    this.makeDirectory(this.#fs.join(path, '..'), limit);
+    if (this.#fs.stat(path) !== undefined) this.#fs.remove(path);
+  }
+
+  /** Writes and syncs a piece of a file. The piece at position 0 creates the file. */
+  async write(
+    path: string,
+    bytes: Uint8Array,
+    position: number,
+    limit: FileAccess | undefined,
+  ): Promise<void> {
+    const file = this.#fs.open(path, position === 0 ? 'create' : 'update', limit);
+    try {
+      const done = (await file.writeUncached?.(bytes, position)) ?? 0;
+      writeWhole(file, bytes, done, bytes.length - done, position + done);
+      await file.sync();
+    } finally {
+      file.close();
+    }
+  }
+
+  /** Creates an empty file durably. */
+  createEmpty(path: string, limit: FileAccess | undefined): void {
+    this.#fs.open(path, 'create', limit).close();
+    this.#fs.syncDirectory(this.#fs.join(path, '..'));
+  }
+
+  /** @throws the errors of `runBackupFile` */
+  backUpFile(job: BackupFileJob): BackupFileResult {
+    const steps = runBackupFile(job, this.#fs);
+    for (;;) {
+      const step = steps.next();
+      if (step.done === true) return step.value;
+    }
+  }
+
+  rename(from: string, to: string): void {
+    this.#fs.rename(from, to);
+  }
+
+  /** Renames a file within its directory, durably. */
+  publish(draft: string, path: string): void {
+    this.#fs.rename(draft, path);
+    this.#fs.syncDirectory(this.#fs.join(path, '..'));
+  }
+
+  syncDirectory(directory: string): void {
+    this.#fs.syncDirectory(directory);
+  }
+
+  /** Removes a file if it exists. The removal is not durable. */
+  discard(path: string): void {
+    unlessAbsent(() => this.#fs.remove(path));
+  }
+
+  /** Removes a file durably if it exists, and then up to `depth` of the directories above it while they are empty. */
+  remove(path: string, depth: number): void {
+    const fs = this.#fs;
+    let parent = fs.join(path, '..');
+    unlessAbsent(() => {
+      fs.remove(path);
+      fs.syncDirectory(parent);
+    });
+    try {
+      for (let i = 0; i < depth; i++, parent = fs.join(parent, '..')) fs.removeDirectory(parent);
+    } catch (error) {
+      // The directory is not empty.
+      if (!(error instanceof IoError)) throw error;
+    }
+  }
+
+  /** The caller chooses `id`, so that it can release the lock without waiting for this call. @throws as `Fs.lockDirectory` */
+  lock(directory: string, id: string): void {
+    this.#locks.set(id, this.#fs.lockDirectory(directory));
+  }
+
+  /** @throws LockedError if the lock was taken in a thread that has died since */
+  confirmLock(directory: string, id: string): void {
+    if (!this.#locks.has(id))
+      throw new LockedError({
+        workdir: directory,
+        holder: 'any process, because the lock was lost',
+      });
+  }
+
+  unlock(id: string): void {
+    const lock = this.#locks.get(id);
+    this.#locks.delete(id);
+    lock?.release();
+  }
+}
+
+export function isOfLock(name: string): boolean {
+  return name === LOCK_NAME || name.startsWith(`${LOCK_NAME}.`);
+}
+
+function unlessAbsent<T>(work: () => T): T | undefined {
+  try {
+    return work();
+  } catch (error) {
+    if (error instanceof IoError && /^(ENOENT|ENOTDIR)$/.test(error.errno)) return undefined;
+    throw error;
+  }
+}

@@ -1,0 +1,57 @@
+/** The owners and permission bits of real files. Windows has none, so there every function does nothing. They throw system errors. */
+import { chmodSync, chownSync, statSync } from 'node:fs';
+import { dirname } from 'node:path';
+import type { FileAccess } from '../base/env.js';
+import { limitedMode } from '../base/files/file-access.js';
+import { errnoOf } from './system-error.js';
+
+const HAS_MODES = process.platform !== 'win32';
+const SET_GROUP_ID = 0o2000;
+/** The errors of a file system without owners or permissions, such as FAT and many FUSE mounts. */
+const UNSUPPORTED = new Set(['ENOTSUP', 'EOPNOTSUPP', 'ENOSYS']);
+
+/** Follows symbolic links. Returns undefined if nothing is there. */
+export function accessOf(path: string): FileAccess | undefined {
+  if (!HAS_MODES) return undefined;
+  try {
+    const { mode, uid, gid } = statSync(path);
+    return { mode: mode & 0o7777, uid, gid };
+  } catch (error) {
+    if (/^(ENOENT|ENOTDIR|ELOOP)$/.test(errnoOf(error) ?? '')) return undefined;
+    throw error;
+  }
+}
+
+/** Returns the mode with which to create `path`, so that it is within the limit from its first moment. */
+export function creationMode(path: string, mode: number, limit: FileAccess | undefined): number {
+  const parent = limit === undefined ? undefined : accessOf(dirname(path));
+  if (parent === undefined) return limitedMode(mode, NaN, limit);
+  const inheritsGroup = process.platform !== 'linux' || (parent.mode & SET_GROUP_ID) !== 0;
+  return limitedMode(mode, inheritsGroup ? parent.gid : (process.getegid?.() ?? NaN), limit);
+}
+
+/** Implements `Fs.setAccess`. */
+export function setAccess(path: string, access: FileAccess): void {
+  const found = accessOf(path);
+  if (found === undefined) return;
+  const hasOwner = found.uid === access.uid && found.gid === access.gid;
+  // Only root may give a file away, but its owner may choose among its own groups.
+  const hasGroup =
+    hasOwner || tryChown(path, access.uid, access.gid) || tryChown(path, -1, access.gid);
+  const mode = limitedMode(access.mode, hasGroup ? access.gid : found.gid, access);
+  try {
+    if (mode !== found.mode) chmodSync(path, mode);
+  } catch (error) {
+    if (!UNSUPPORTED.has(errnoOf(error) ?? '')) throw error;
+  }
+}
+
+function tryChown(path: string, uid: number, gid: number): boolean {
+  try {
+    chownSync(path, uid, gid);
+    return true;
+  } catch (error) {
+    if (errnoOf(error) === undefined) throw error;
+    return false;
+  }
+}
