@@ -12,6 +12,8 @@ import { readTimeFlag } from '../cli/flags/time-flag.js';
 import { rateLimitFlag } from '../cli/flags/rate-flag.js';
 import { commitExport } from '../cli/io/export-checksum.js';
 import { gapFields, gapLines } from '../cli/reports/store-gaps.js';
+import { limitOfWorkdir } from '../engine/files/workdir-access.js';
+import { createNodeEnv } from '../env/node-env.js';
 import { type AppView, shownPages } from '../transfer/app-data/app-view.js';
 import { collectionNotes, exportOmissions } from '../transfer/app-data/collection-notes.js';
 import type { ScanSource } from '../transfer/app-data/collections.js';
@@ -223,7 +225,10 @@ export default class Export extends BaseCommand<typeof Export> {
   }
 
   async #toFile(pages: RowPages, path: string): Promise<ExportSummary> {
-    const file = await OutputFile.create(path);
+    const { cluster, workdir } = this.flags;
+    const isLocal = cluster === undefined && workdir !== undefined;
+    const limit = isLocal ? limitOfWorkdir(createNodeEnv().fs, workdir) : undefined;
+    const file = await OutputFile.create(path, limit);
     try {
       const rows = (await this.#write(pages, (line) => file.line(line))) ?? 0;
       await commitExport(file, path, rows, jsonEncodingsOf(this.flags, this.#view));

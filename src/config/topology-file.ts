@@ -164,7 +164,7 @@ export function writeTopology(path: string, topology: Topology): void {
 export function replaceTopology(path: string, topology: Topology): void {
   const { fs } = createNodeEnv();
   const draft = `${path}.new`;
-  writeDraft(fs, draft, encodeTopology(topology, draft));
+  writeDraft(fs, draft, encodeTopology(topology, draft), path);
   fs.rename(draft, path);
 }
 

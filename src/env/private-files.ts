@@ -2,6 +2,7 @@
 import { randomBytes } from 'node:crypto';
 import { mkdirSync, renameSync, rmSync, statSync, writeFileSync } from 'node:fs';
 import { dirname } from 'node:path';
+import { accessOf, creationMode, setAccess } from './node-access.js';
 import { toIoError } from './system-error.js';
 
 export interface NewFile {
@@ -13,7 +14,8 @@ export interface NewFile {
 
 /**
  * Writes the files, and replaces existing ones. All are synced under temporary names before the first is renamed, so a full disk leaves
- * the old files in place. A missing directory is created for its owner alone. @throws IoError
+ * the old files in place. A missing directory is created for its owner alone. No file is more open than the one that it replaces.
+ * @throws IoError
  */
 export function replaceFiles(files: readonly NewFile[]): void {
   const suffix = `.${randomBytes(4).toString('hex')}.tmp`;
@@ -31,7 +33,12 @@ export function replaceFiles(files: readonly NewFile[]): void {
         mkdirSync(dirname(path), { recursive: true, mode: 0o700 });
         started.push(path + suffix);
         const mode = isPrivate ? 0o600 : 0o644;
-        writeFileSync(path + suffix, text, { mode, flag: 'wx', flush: true });
+        const replaced = accessOf(path);
+        const allowed = creationMode(path, mode, replaced);
+        writeFileSync(path + suffix, text, { mode: allowed, flag: 'wx', flush: true });
+        // The service that read a certificate through its group must be able to read the next one.
+        if (replaced !== undefined && !isPrivate)
+          setAccess(path + suffix, { ...replaced, mode: replaced.mode & mode });
       });
     }
     for (const { path } of files) attempt(path, () => renameSync(path + suffix, path));

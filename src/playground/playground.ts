@@ -20,6 +20,7 @@ import { shellWord } from '../base/text/shell-word.js';
 import { Poller } from '../base/time/poll.js';
 import { hasDatabase } from '../engine/files/mode-file.js';
 import { settledPath } from '../engine/files/settled-path.js';
+import { limitOfWorkdir } from '../engine/files/workdir-access.js';
 import { createNodeEnv } from '../env/node-env.js';
 import {
   isInside,
@@ -182,7 +183,8 @@ export class Playground {
       writeTopology(fs.join(path, TOPOLOGY_NAME), { ...topology, cluster_id, stores, regions });
       const cluster = new Playground(path, readTopology(fs.join(path, TOPOLOGY_NAME)));
       const name = storeName(storeId);
-      fs.makeDirectory(fs.join(path, name));
+      const limit = limitOfWorkdir(fs, workdir);
+      for (const { store_id: id } of stores) fs.makeDirectory(fs.join(path, storeName(id)), limit);
       writeText(cluster.#file(name, 'member'), '');
       return cluster;
     });

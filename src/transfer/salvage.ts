@@ -27,6 +27,7 @@ import {
   SYSTEM_FAMILY,
 } from '../engine/requests.js';
 import { FORMAT_REDIS_7_4 } from '../engine/write/format-gate.js';
+import { limitOfWorkdir } from '../engine/files/workdir-access.js';
 import { createNodeEnv } from '../env/node-env.js';
 import { FORMAT_VERSION_COMPATIBLE } from '../log/format-version.js';
 import { asRedisRow, coversEmptyKey } from './redis-empty-key.js';
@@ -114,7 +115,7 @@ export async function repairWorkdir(
   const { salvage, format, close } = openSalvage(workdir, options.keepDoubtful);
   try {
     mustBeEmpty(env, out);
-    await restoreIntoDirectory(env, out, async (directory) => {
+    await restoreIntoDirectory(env, out, limitOfWorkdir(env.fs, workdir), async (directory) => {
       const build = env.fs.join(directory, BUILD_DIRECTORY);
       const make = (core: Core): Db => new Db(env, core.workdir, core.options, core);
       const db = await openFor(env, build, { errorIfExists: true }, make, [STANDALONE], format);

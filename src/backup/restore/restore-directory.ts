@@ -7,8 +7,9 @@
  *
  * If the restore is interrupted before step 3, every open rejects the directory, and the next restore starts over in it.
  */
-import type { Env, Fs } from '../../base/env.js';
+import type { Env, FileAccess, Fs } from '../../base/env.js';
 import { NokvError } from '../../base/errors.js';
+import { restrictAccess } from '../../base/files/file-access.js';
 import { lockPatiently } from '../../base/files/patient-lock.js';
 import { makeDurableDirectory, syncDirectoryNames } from '../../engine/files/durable-directory.js';
 import { CURRENT_NAME, CURRENT_TEMP_NAME, RESTORING_NAME } from '../../engine/files/file-names.js';
@@ -24,21 +25,25 @@ const isDataName = (name: string): boolean =>
 
 /**
  * Calls `fill` with the absolute path of the directory. `fill` performs steps 2 and 3. If it fails, the directory is emptied again.
+ * The directory gives no more access than `limit`, also if it existed before.
  * @throws (rejects) NokvError NOKV_INVALID if the directory is not empty; LockedError, IoError; the errors of `fill`
  */
 export async function restoreIntoDirectory<T>(
   env: Env,
   target: string,
+  limit: FileAccess | undefined,
   fill: (workdir: string) => Promise<T>,
 ): Promise<T> {
   const { fs } = env;
   const workdir = settledPath(fs, target);
   mustBeFree(fs, workdir);
-  if (fs.stat(workdir) === undefined) makeDurableDirectory(fs, workdir);
+  if (fs.stat(workdir) === undefined) makeDurableDirectory(fs, workdir, limit);
   else syncDirectoryNames(fs, workdir);
   const lock = await lockPatiently(() => fs.lockDirectory(workdir), env.clock, env.log);
   try {
     mustBeFree(fs, workdir);
+    if (limit !== undefined && !restrictAccess(fs, workdir, limit))
+      env.log.write('warn', 'directory is more open than the source of its data', { workdir });
     const mark = fs.join(workdir, RESTORING_NAME);
     if (fs.stat(mark) === undefined) fs.open(mark, 'create').close();
     else removeUnfinished(fs, workdir);

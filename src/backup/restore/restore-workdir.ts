@@ -15,6 +15,8 @@ import { FORMAT_VERSION } from '../../log/format-version.js';
 import { tableBytesOf } from '../cluster-backup.js';
 import { copyBackup } from './copy-backup.js';
 import { DatabaseSink, openBorrowing } from './database-sink.js';
+import { recordName } from '../format.js';
+import { directoryBehind } from '../target/forwarding-store.js';
 import { BUILD_DIRECTORY, publishBuild, restoreIntoDirectory } from './restore-directory.js';
 import { type MeterOptions, RestoreMeter } from './restore-meter.js';
 import { loadTables, tablesOf } from './restore-parts.js';
@@ -78,15 +80,16 @@ async function restoreFrom(
   engine: OpenOptions,
 ): Promise<RestoredBackup> {
   const { store, backup, log } = source;
+  const limit = await directoryBehind(store)?.limitOf(recordName(backup.id), meter.signal);
   if (backup.kind === 'workdir' && log === undefined) {
-    await restoreIntoDirectory(env, target, (workdir) =>
+    await restoreIntoDirectory(env, target, limit, (workdir) =>
       copyBackup(env, store, backup.record, workdir, meter),
     );
     return restoredBackupOf(source, undefined);
   }
   if (await isRestored(env, target, source))
     return { ...restoredBackupOf(source, undefined), wasRestored: true };
-  return restoreIntoDirectory(env, target, async (workdir) => {
+  return restoreIntoDirectory(env, target, limit, async (workdir) => {
     const directory = env.fs.join(workdir, BUILD_DIRECTORY);
     const compared = await build(env, source, directory, meter, engine);
     publishBuild(env.fs, workdir);

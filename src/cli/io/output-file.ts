@@ -20,6 +20,9 @@ import {
 } from 'node:fs/promises';
 import { hostname } from 'node:os';
 import { basename, dirname, join } from 'node:path';
+import type { FileAccess } from '../../base/env.js';
+import { limitedMode } from '../../base/files/file-access.js';
+import { accessOf, creationMode, setAccess } from '../../env/node-access.js';
 
 /** The number of characters to buffer before a write. */
 const BATCH_LENGTH = 512 * 1024;
@@ -42,8 +45,11 @@ export class OutputFile {
     this.#handle = handle;
   }
 
-  /** Starts a new file. An existing file at `path` keeps its content until `commit`. */
-  static async create(path: string): Promise<OutputFile> {
+  /**
+   * Starts a new file, which gives no more access than `limit`. An existing file at `path` keeps its content until `commit`, and passes
+   * on its owner and mode.
+   */
+  static async create(path: string, limit?: FileAccess): Promise<OutputFile> {
     const found = await stat(path).catch(() => undefined);
     // The pipe behind /dev/stdout has no real path.
     if (found !== undefined && !found.isFile())
@@ -52,7 +58,20 @@ export class OutputFile {
     const space = await pidSpaceId();
     await removeAbandonedFiles(target, space);
     const partial = `${target}.${process.pid}-${space}${randomBytes(4).toString('hex')}.partial`;
-    return new OutputFile(target, partial, await open(partial, 'wx'));
+    const replaced = accessOf(target);
+    const mode = replaced === undefined ? creationMode(partial, 0o666, limit) : 0o600;
+    const file = new OutputFile(target, partial, await open(partial, 'wx', mode));
+    if (replaced === undefined) return file;
+    try {
+      setAccess(partial, {
+        ...replaced,
+        mode: limitedMode(replaced.mode & 0o777, replaced.gid, limit),
+      });
+      return file;
+    } catch (error) {
+      await file.dispose();
+      throw error;
+    }
   }
 
   /** The number of bytes written so far. */

@@ -7,6 +7,7 @@ import { NokvError } from '../../base/errors.js';
 import { FIRST_KEY, type RowRange } from '../../base/key-range.js';
 import { MIB } from '../../base/limits.js';
 import type { ObjectStore } from '../../base/object-store.js';
+import { OWNER_ONLY } from '../../base/files/file-access.js';
 import { lockPatiently } from '../../base/files/patient-lock.js';
 import { BACKUP_FAMILIES } from '../../backup/cluster-backup.js';
 import type { BackupRecord } from '../../backup/format.js';
@@ -50,7 +51,7 @@ export async function withStaging<T>(
 ): Promise<T> {
   const { fs } = env;
   await removeStaging(env, directory);
-  fs.makeDirectory(directory);
+  fs.makeDirectory(directory, OWNER_ONLY);
   const lock = await lockPatiently(() => fs.lockDirectory(directory), env.clock, env.log);
   try {
     return await work();

@@ -1,4 +1,4 @@
-import { mkdir, mkdtemp, rm } from 'node:fs/promises';
+import { mkdtemp, rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { string as stringArg } from '@oclif/core/args';
 import { option, string } from '@oclif/core/flags';
@@ -15,13 +15,12 @@ import { formatBytes, formatCount, formatCountOf } from '../../base/text/units.j
 import { type Progress, startProgress } from '../../cli/io/progress.js';
 import { tableLines } from '../../cli/format/table.js';
 import { openSource, type Source } from '../../cli/io/source.js';
+import type { FileAccess } from '../../base/env.js';
+import { limitOfFile } from '../../base/files/file-access.js';
 import { openDb } from '../../engine/db.js';
-import {
-  type BuiltTable,
-  createNodeEnv,
-  openTableWriter,
-  type TableWriterOptions,
-} from '../../index.js';
+import { TableWriter } from '../../engine/external/table-writer.js';
+import { settledPath } from '../../engine/files/settled-path.js';
+import { type BuiltTable, createNodeEnv, type TableWriterOptions } from '../../index.js';
 import { buildTables } from '../../transfer/build-tables.js';
 import { DbRows } from '../../transfer/rows/db-rows.js';
 import { importLines } from '../../transfer/import.js';
@@ -111,7 +110,7 @@ export default class SstBuild extends BaseCommand<typeof SstBuild> {
   }
 
   async #straight(source: Source, options: TableWriterOptions): Promise<BuiltTable[]> {
-    const writer = openTableWriter(this.flags.out, options);
+    const writer = new TableWriter(createNodeEnv(), this.flags.out, options, limitOf(source));
     const progress = await this.#progress('Building', source, () => writer.entries);
     try {
       this.#expired = await buildTables(source.chunks, writer, {
@@ -131,10 +130,15 @@ export default class SstBuild extends BaseCommand<typeof SstBuild> {
   /** Sorts through a temporary database: an LSM tree is an external merge sort with bounded memory. */
   async #sorted(source: Source, options: TableWriterOptions): Promise<BuiltTable[]> {
     const { out } = this.flags;
-    await mkdir(out, { recursive: true });
+    const { fs } = createNodeEnv();
+    const limit = limitOf(source);
+    fs.makeDirectory(out, limit);
     const scratch = await mkdtemp(join(out, SCRATCH_PREFIX));
     try {
-      return await this.#sortedBy(scratch, source, options);
+      // The tables are as open as the workdir from which they are exported, whereas `scratch` is private.
+      const workdir = join(scratch, 'db');
+      fs.makeDirectory(workdir, limit);
+      return await this.#sortedBy(workdir, source, options);
     } finally {
       await rm(scratch, { recursive: true, force: true });
     }
@@ -202,4 +206,10 @@ function summaryOf(tables: ReportedBuild[], expired: number, elapsedMs: number):
     bytes: tables.reduce((sum, table) => sum + table.bytes, 0),
     elapsed_ms: Math.round(elapsedMs),
   };
+}
+
+/** Tables are no more open than the file that they are built from. A pipe sets no limit. */
+function limitOf({ name, reread }: Source): FileAccess | undefined {
+  const { fs } = createNodeEnv();
+  return reread === undefined ? undefined : limitOfFile(fs, settledPath(fs, name));
 }

@@ -30,6 +30,7 @@ import {
   RangeTombstones,
   type TombstoneSet,
 } from '../range-tombstones.js';
+import { limitOfWorkdir } from '../files/workdir-access.js';
 import { Hold, type ReadState } from '../read/read-view.js';
 import { checkNames, familyOf, rangeOf, type ScanOptions } from '../requests.js';
 import { shownKey } from '../shown-key.js';
@@ -63,6 +64,7 @@ export interface ExportTablesOptions extends TableWriterOptions {
 /** What the database reads from. */
 export interface ExportSource {
   readonly env: Env;
+  readonly workdir: string;
   readonly state: ReadState;
   readonly holds: Set<Hold>;
   readonly snapshots: SnapshotRegistry;
@@ -104,7 +106,8 @@ export async function exportTables(
     seqMax: snapshot?.seq ?? source.seqMax,
   };
   for (const one of ranges) pinned.state.inDoubt?.checkRange(one);
-  const outputs = new ExternalOutputs(source.env, plan);
+  const limit = limitOfWorkdir(source.env.fs, source.workdir);
+  const outputs = new ExternalOutputs(source.env, { ...plan, limit });
   const runs: ExportRun[] = [];
   try {
     // All runs hold the state from the start, so that they read the same files.

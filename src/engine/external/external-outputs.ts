@@ -14,7 +14,7 @@
  */
 import { assert } from '../../base/assert.js';
 import { compareArrays, compareBytes, copyBytes, detach } from '../../base/bytes/bytes.js';
-import type { Env, FsFile } from '../../base/env.js';
+import type { Env, FileAccess, FsFile } from '../../base/env.js';
 import { NokvError } from '../../base/errors.js';
 import { KIB } from '../../base/limits.js';
 import type { TableSettings } from '../compaction/job-spec.js';
@@ -37,6 +37,8 @@ export interface OutputPlan {
   readonly table: TableSettings;
   /** A table is cut at the first key behind this size, bytes. */
   readonly tableBytes: number;
+  /** Bounds the access to the files, and to the directory if it is new. */
+  readonly limit?: FileAccess | undefined;
 }
 
 export interface ExternalFile {
@@ -278,16 +280,16 @@ export class ExternalOutputs {
 
   #openFile(): FsFile {
     const { fs } = this.#env;
-    const { directory, name } = this.#plan;
+    const { directory, name, limit } = this.#plan;
     if (this.#inMemory !== undefined) {
       const file = new MemoryFile(name, new Uint8Array(64 * KIB), 0);
       this.#inMemory.push(file);
       return file;
     }
-    if (this.#created.length === 0) makeDurableDirectory(fs, directory);
+    if (this.#created.length === 0) makeDurableDirectory(fs, directory, limit);
     const number = String(this.#created.length + 1).padStart(6, '0');
     const path = fs.join(directory, `${name}-${number}.sst`);
-    const file = fs.open(path, 'create');
+    const file = fs.open(path, 'create', limit);
     this.#created.push(path);
     return file;
   }

@@ -6,7 +6,7 @@
  * was not added, and the writer goes on; after an I/O error only `abort` is of use.
  */
 import { EMPTY_BYTES } from '../../base/bytes/bytes.js';
-import type { Env, Fs } from '../../base/env.js';
+import type { Env, FileAccess, Fs } from '../../base/env.js';
 import { ClosedError, NokvError } from '../../base/errors.js';
 import { MIB } from '../../base/limits.js';
 import { KIND_DELETE, KIND_PUT, NO_EXPIRY } from '../entry.js';
@@ -79,10 +79,13 @@ export class TableWriter {
   #isDone = false;
 
   /** Use `openTableWriter`. @throws NokvError NOKV_INVALID for a bad option, TypeError for an unknown one */
-  constructor(env: Env, directory: string, options: GivenOptions = {}) {
+  constructor(env: Env, directory: string, options: GivenOptions = {}, limit?: FileAccess) {
     checkNames(options, TABLE_OPTION_NAMES);
     this.#env = env;
-    this.#outputs = new ExternalOutputs(env, outputPlanOf(env.fs, directory, options));
+    this.#outputs = new ExternalOutputs(env, {
+      ...outputPlanOf(env.fs, directory, options),
+      limit,
+    });
   }
 
   /** Rows and deletes added, range deletes not counted. */

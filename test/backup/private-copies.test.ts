@@ -1,0 +1,116 @@
+/** The modes of copies and of replaced files, on the real disk. The tests can fail only under a umask that lets others read. */
+import { chmodSync, mkdirSync, readdirSync, statSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { describe, expect, it } from 'vitest';
+import { openDb } from '../../src/api/open.js';
+import { restoreWith } from '../../src/backup/restore/restore-workdir.js';
+import { limitedMode, limitOfCopies } from '../../src/base/files/file-access.js';
+import { replaceText } from '../../src/base/files/replace-file.js';
+import { commitExport } from '../../src/cli/io/export-checksum.js';
+import { OutputFile } from '../../src/cli/io/output-file.js';
+import { withStaging } from '../../src/cluster-backup/restore/staged-backup.js';
+import { limitOfWorkdir } from '../../src/engine/files/workdir-access.js';
+import { replaceFiles } from '../../src/env/private-files.js';
+import { repairWorkdir } from '../../src/transfer/salvage.js';
+import { realDisk } from '../env/real-disk.js';
+import { temporaryDirectory } from '../env/temp-directory.js';
+import { hasPosix } from '../requires.js';
+
+const modeOf = (path: string): number => statSync(path).mode & 0o777;
+
+/** Returns the files below a directory that other users can reach and read. The LOCK files hold no data. */
+function publicFiles(directory: string): string[] {
+  if ((modeOf(directory) & 0o011) === 0) return [];
+  return readdirSync(directory, { withFileTypes: true }).flatMap((entry) => {
+    const path = join(directory, entry.name);
+    if (entry.isDirectory()) return publicFiles(path);
+    return (modeOf(path) & 0o044) === 0 || entry.name.startsWith('LOCK') ? [] : [path];
+  });
+}
+
+async function workdirWith(mode: number) {
+  const [env, root] = [realDisk(), temporaryDirectory()];
+  const at = (name: string): string => join(root, name);
+  const db = await openDb(env, at('db'));
+  chmodSync(at('db'), mode);
+  await db.put('card', '4111');
+  return { env, db, at };
+}
+
+describe.runIf(hasPosix())('the copies of a private workdir', () => {
+  it.each([false, true])('are private (the directories exist: %s)', async (exist) => {
+    const { env, db, at } = await workdirWith(0o700);
+    const copies = ['linked', 'copied', 'log', 'tables', 'restored', 'replayed', 'repaired'];
+    if (exist) for (const name of copies) mkdirSync(at(name));
+    expect((await db.backup(at('linked'))).linkedBytes).toBeGreaterThan(0);
+    await db.backup(at('copied'), { link: false });
+    await db.exportTables({}, at('tables'));
+    await (await db.followBackup(at('log'))).checkpoint();
+    await db.close();
+    await restoreWith(env, at('linked'), at('restored'));
+    await restoreWith(realDisk(), at('log'), at('replayed'), { at: 'latest' });
+    const { signal } = new AbortController();
+    await repairWorkdir(at('db'), at('repaired'), {
+      keepDoubtful: false,
+      signal,
+      onProgress: () => undefined,
+    });
+    expect(copies.flatMap((name) => publicFiles(at(name)))).toEqual([]);
+  });
+
+  it('close the folder of hard links that an earlier backup has left open', async () => {
+    const { db, at } = await workdirWith(0o755);
+    await db.backup(at('backups'));
+    mkdirSync(at('ordinary'));
+    expect(modeOf(at('backups/files'))).toBe(modeOf(at('ordinary')));
+    chmodSync(at('db'), 0o700);
+    await db.backup(at('backups'));
+    await db.close();
+    expect(modeOf(at('backups/files'))).toBe(0o700);
+  });
+
+  it('include an export, its partial file, its checksum and a staging directory', async () => {
+    const { env, db, at } = await workdirWith(0o700);
+    await db.close();
+    const path = at('out/rows.jsonl');
+    mkdirSync(at('out'));
+    const file = await OutputFile.create(path, limitOfWorkdir(env.fs, at('db')));
+    expect(publicFiles(at('out'))).toEqual([]);
+    await commitExport(file, path, 0).finally(() => file.dispose());
+    expect([path, `${path}.checksum`].map(modeOf)).toEqual([0o600, 0o600]);
+    const staging = at('staging');
+    expect(await withStaging(env, staging, () => Promise.resolve(modeOf(staging)))).toBe(0o700);
+  });
+});
+
+it.runIf(hasPosix()).each([0o600, 0o640])('a replaced file keeps its mode %i', async (mode) => {
+  const directory = temporaryDirectory();
+  const path = join(directory, 'file');
+  writeFileSync(path, '');
+  chmodSync(path, mode);
+  const file = await OutputFile.create(path);
+  await file.commit().finally(() => file.dispose());
+  expect(modeOf(path)).toBe(mode);
+  replaceText(realDisk().fs, directory, 'file', 'text');
+  expect(modeOf(path)).toBe(mode);
+  replaceFiles([{ path, text: 'certificate', isPrivate: false }]);
+  expect(modeOf(path)).toBe(mode);
+});
+
+it.each([
+  [0o755, 0o644, 1, 0o666],
+  [0o700, 0o644, 1, 0o600],
+  [0o755, 0o600, 1, 0o600],
+  [0o750, 0o644, 1, 0o660],
+  [0o755, 0o640, 1, 0o660],
+  [0o750, 0o640, 2, 0o600],
+])(
+  'a directory %i and a file %i of group 1 allow a copy in group %i the mode %i',
+  (directory, file, gid, mode) => {
+    const limit = limitOfCopies(
+      { mode: directory, uid: 1, gid: 1 },
+      { mode: file, uid: 1, gid: 1 },
+    );
+    expect(limitedMode(0o666, gid, limit)).toBe(mode);
+  },
+);
