@@ -10,13 +10,13 @@ import { type Catalog, neededNames, neededObjects, readCatalog } from './catalog
 import { recordName, UNFINISHED_NAME } from './format.js';
 import { idsToKeep } from './lineage.js';
 import { backupsNeededByLog, pruneLog } from './log/prune-log.js';
+import { claimToFree, unlessFull } from './target/full-directory.js';
 import { isOwnName } from './target/own-names.js';
 import { readAhead } from './target/read-ahead.js';
 import { pinnedIds } from './restore-pin.js';
 import {
   checkTarget,
   checkTargetOptions,
-  claimTarget,
   type TargetOptions,
   withTarget,
 } from './target/target.js';
@@ -86,16 +86,16 @@ export async function pruneStore(
     );
   }
   await checkTarget(store, signal);
-  const claim = await claimTarget(store, signal);
+  const { store: claimed, lock } = await claimToFree(store, signal);
   try {
     // After an interruption, this marker makes the next backup into a directory delete the unreferenced files too.
     const isMarked = store.directory !== undefined;
-    if (isMarked) await store.put(UNFINISHED_NAME, new Uint8Array(0), signal);
-    const result = await pruneLocked(store, claim, keep, clock.nowMs(), options);
-    if (isMarked) await store.remove(UNFINISHED_NAME);
+    if (isMarked) await unlessFull(claimed.put(UNFINISHED_NAME, new Uint8Array(0), signal));
+    const result = await pruneLocked(claimed, lock, keep, clock.nowMs(), options);
+    if (isMarked) await claimed.remove(UNFINISHED_NAME);
     return result;
   } finally {
-    await claim.release();
+    await lock.release();
   }
 }
 

@@ -3,6 +3,7 @@
  * running: it continues only the newest chain, and this module never removes that chain, or a chunk after one of its bases.
  *
  * The floor of a chain is raised before its chunks are removed. An interrupted prune therefore leaves no gap, and the next one finishes.
+ * Only in a target that has no room for the floor do the chunks go first. They lie before the oldest base, so no restore needs them.
  */
 import type { ObjectStore, StoredObject } from '../../base/object-store.js';
 import { backupsOf, firstBase, readFullBackups } from './bases.js';
@@ -17,6 +18,7 @@ import {
   folderOf,
   UNKNOWN_NAME,
 } from './layout.js';
+import { unlessFull } from '../target/full-directory.js';
 import { isOwnName } from '../target/own-names.js';
 import { readAhead } from '../target/read-ahead.js';
 
@@ -107,7 +109,7 @@ class Pruner {
   /** Removes the chunks below `floor`, and the marks that concern only them or times before `baseMs`. */
   async removeBelow({ id, floor: before }: Chain, floor: number, baseMs: number): Promise<void> {
     if (floor === 0) return;
-    if (floor > before) await this.#mark(floorName(id, floor));
+    const isMarked = floor <= before || (await unlessFull(this.#mark(floorName(id, floor))));
     const list = (folder: number): Promise<StoredObject[]> =>
       this.#store.listDirect(chunkFolder(id, folder), this.#signal);
     // Folders are emptied in ascending order, so those that an interrupted prune has left end at the old floor.
@@ -117,6 +119,7 @@ class Pruner {
       const objects = await list(folder);
       await this.#remove(objects.filter((one) => (parseChunkName(one)?.number ?? floor) < floor));
     }
+    if (!isMarked) await this.#mark(floorName(id, floor));
     const marks = await this.#store.listDirect(chainFolder(id), this.#signal);
     await this.#remove(
       marks.filter(
@@ -129,7 +132,7 @@ class Pruner {
 
   async removeChain({ id }: Chain): Promise<void> {
     const last = floorName(id, ABOVE_ALL);
-    await this.#mark(last);
+    await unlessFull(this.#mark(last));
     await this.#store.discardUnfinished(chainFolder(id), this.#signal);
     const objects = await this.#store.list(chainFolder(id), this.#signal);
     await this.#remove(objects.filter(({ name }) => name !== last));

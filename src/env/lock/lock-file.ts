@@ -24,7 +24,7 @@ import {
 } from 'node:fs';
 import { randomUUID } from 'node:crypto';
 import { dirname, join } from 'node:path';
-import { IoError, LockedError } from '../../base/errors.js';
+import { hasCode, IoError, LockedError } from '../../base/errors.js';
 import type { Host } from '../../base/env.js';
 import type { HolderWitness, Observation } from './holder-witness.js';
 import { takeKernelLock, tryKernelLock } from './kernel-lock.js';
@@ -80,6 +80,15 @@ export interface LockSite {
   readonly onCopy?: () => void;
 }
 
+/**
+ * The records of the locks that this thread has released without being able to remove their files, as on a disk that was unmounted. When
+ * the disk is back, the pid in such a file is alive, although the lock has no holder.
+ */
+const leftBehind = new Set<string>();
+
+const keyOf = ({ host, pid, since, inode }: LockRecord): string =>
+  `${host} ${pid} ${since} ${inode}`;
+
 /** A held lock file. Owns a descriptor, which carries the kernel lock where there is one. */
 export class LockFile {
   readonly #path: string;
@@ -117,8 +126,11 @@ export class LockFile {
     if (this.#descriptor === -1) return;
     const descriptor = this.#descriptor;
     this.#descriptor = -1;
+    leftBehind.add(keyOf(this.record));
     try {
-      if (isFileAt(this.#path, descriptor)) unlinkSync(this.#path);
+      if (!isFileAt(this.#path, descriptor)) return;
+      unlinkSync(this.#path);
+      leftBehind.delete(keyOf(this.record));
     } catch (error) {
       // A file that stays behind is stale once this process ends; closing must still happen.
       if (errnoOf(error) === undefined) throw error;
@@ -132,15 +144,32 @@ export class LockFile {
  * Takes the lock file at `path`, replacing one whose holder is dead.
  * `workdir` is what the error names.
  * @throws LockedError when it is held, with details.retryMs when that is not known yet; IoError (op lock) when the directory
- * cannot be written.
+ * cannot be written. A full disk is reported only if the lock has no holder.
  */
 export function takeLockFile(path: string, workdir: string, site: LockSite, depth = 0): LockFile {
   for (let attempt = 0; attempt < ATTEMPTS_MAX; attempt++) {
     if (attempt > 0) Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, PAUSE_MS);
-    const taken = tryTake(path, workdir, site, depth);
-    if (taken !== undefined) return taken;
+    try {
+      const taken = tryTake(path, workdir, site, depth);
+      if (taken !== undefined) return taken;
+    } catch (error) {
+      if (depth > 0 || !hasCode(error, 'NOKV_NO_SPACE') || isVacant(path, workdir, site))
+        throw error;
+    }
   }
   throw new LockedError({ workdir, holder: describeHolder(readLockRecord(path)) });
+}
+
+/**
+ * Judges the lock file without creating a file. Returns false if the caller should try again.
+ * @throws LockedError if the holder is, or may be, alive
+ */
+function isVacant(path: string, workdir: string, site: LockSite): boolean {
+  if (system(path, () => statSync(path, { throwIfNoEntry: false })) === undefined) return true;
+  const { isDead, record } = judgeFile(path, workdir, site, undefined);
+  // A holder whose heartbeat has stopped may only be paused. It loses its lease when its file is gone (lock-lease.ts).
+  if (isDead && record !== undefined && record.beatMs > 0 && site.isShared) removeIfThere(path);
+  return isDead;
 }
 
 /** Returns the record in a lock file, or undefined if the file is missing, unreadable or torn (empty or incomplete). */
@@ -327,7 +356,12 @@ function replaceDead(
  * the lock, and `taken` means that the lock was free and this call has it until it returns.
  * @throws LockedError if the holder is, or may be, alive
  */
-function judgeFile(path: string, workdir: string, site: LockSite, draft: Draft): Judged {
+function judgeFile(
+  path: string,
+  workdir: string,
+  site: LockSite,
+  draft: Draft | undefined,
+): Judged {
   let descriptor: number;
   try {
     descriptor = openSync(path, 'r+');
@@ -355,10 +389,15 @@ function judgeFile(path: string, workdir: string, site: LockSite, draft: Draft):
 }
 
 /** Judges a torn file. It results from a power loss, unless another process may be writing it right now. */
-function judgeTorn(descriptor: number, kernel: KernelLock, site: LockSite, draft: Draft): Finding {
+function judgeTorn(
+  descriptor: number,
+  kernel: KernelLock,
+  site: LockSite,
+  draft: Draft | undefined,
+): Finding {
   // Either the holder found the disk full, or another process is inspecting the file right now.
   if (kernel === 'held') return BUSY;
-  if (!site.isShared && hasLinks(draft)) return DEAD;
+  if (!site.isShared && draft !== undefined && hasLinks(draft)) return DEAD;
   // A time slightly in the future is usual: mtimeMs has fractions that Date.now() cuts off.
   const ageMs = Math.abs(Date.now() - fstatSync(descriptor).mtimeMs);
   return ageMs <= TORN_AGE_MS_MAX ? { state: 'unsure', retryMs: TORN_RETRY_MS } : DEAD;
@@ -391,7 +430,7 @@ interface FoundFile {
  */
 function judgeRecord(found: FoundFile, site: LockSite): Finding {
   const { path, text, record, kernel } = found;
-  const state = holderState(record, site.host);
+  const state = leftBehind.has(keyOf(record)) ? 'dead' : holderState(record, site.host);
   // If the file is locked although its holder is dead, another process is inspecting it right now.
   if (kernel === 'held') return state === 'dead' ? BUSY : ALIVE;
   if (state === 'dead') return DEAD;
