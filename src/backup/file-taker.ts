@@ -9,7 +9,7 @@
  * length. That does not hold for a torn segment: a copy of a running database may lack blocks that the original has. Such a segment
  * is therefore stored as one piece.
  */
-import type { Env, Fs, FsFile, OpenMode } from '../base/env.js';
+import type { Env, FileAccess, Fs, FsFile, OpenMode } from '../base/env.js';
 import { ClosedError, CorruptionError } from '../base/errors.js';
 import { RateLimiter } from '../base/time/rate-limiter.js';
 import type { DbParts } from '../engine/parts.js';
@@ -80,6 +80,11 @@ export class FileTaker {
     this.#cancel = cancel;
     const limiter = new RateLimiter(parts.env.clock, bytesPerSecond);
     this.#transfer = {
+      isReader: parts.options.readOnly,
+      runWith: (job, execute) => {
+        pinned.mustBeHeld();
+        return parts.tree.runJob(() => execute({ ...job, cancel: cancel.buffer }));
+      },
       run: (job, fileNumber) => this.#run({ ...job, cancel: cancel.buffer }, fileNumber),
       fileOf: (fileNumber) => {
         pinned.mustBeHeld();
@@ -293,8 +298,8 @@ function keyOf({ kind, fileNumber, identity }: FileId): string {
 
 /** Wraps `fs` so that opening the job's source returns the already open file, whose path the writer may have deleted. */
 function withOpenFile(fs: Fs, { from, to }: BackupFileJob, fileOf: () => FsFile): CopyFs {
-  const open = (path: string, mode: OpenMode): FsFile => {
-    if (path !== from || from === to) return fs.open(path, mode);
+  const open = (path: string, mode: OpenMode, limit?: FileAccess): FsFile => {
+    if (path !== from || from === to) return fs.open(path, mode, limit);
     const file = fileOf();
     return {
       path,
