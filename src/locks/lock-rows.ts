@@ -162,17 +162,10 @@ export class LockRows<Txn = unknown> {
     return this.#writeIf([renewal], undefined, this.host.writeRenewal);
   }
 
-  /**
-   * Stores the holder's new value. Returns false if the holder has lost its lease. Where later renewals can pass this write, it keeps the
-   * stored expiry time, because one that counts from this call would cut their lease short. Elsewhere it renews the lease.
-   */
+  /** Stores the holder's new value, and renews the lease. Returns false if the holder has lost it. */
   proclaim(holder: Holder, ttlMs: number): Promise<boolean> {
-    const value = leaseOf(holder);
-    const lease: LockWrite =
-      this.host.writeRenewal === undefined
-        ? this.#putLease(holder, ttlMs)
-        : { type: 'put', key: this.#leaseKey, value, keepExpiry: true, ...FAMILY };
-    return this.#changeHolder([{ ifValue: value, ...lease }, this.#putHolder(holder)]);
+    const renewal = { ifValue: leaseOf(holder), ...this.#putLease(holder, ttlMs) };
+    return this.#changeHolder([renewal, this.#putHolder(holder)]);
   }
 
   /** Frees the lock, unless the holder has lost its lease. The write of the holder row wakes the first waiter. */
