@@ -40,11 +40,10 @@ import { checkNames, checkVersion } from '../requests.js';
 import type { Snapshot } from '../read/snapshot.js';
 import { resolveBatch } from '../write/resolve-batch.js';
 import type { WriteGroup, WriteTracker } from '../write/write-group.js';
-import type { WriteCounters } from '../write/write-queue-host.js';
 import type { ReservedKeys } from '../write/write-waiters.js';
 import { findConflict, findNewerVersion, findYield, wantContendedKeys } from './conflicts.js';
 import { RecentWrites } from './recent-writes.js';
-import type { AttemptMark, Reservation } from './reservation.js';
+import type { Reservation } from './reservation.js';
 import {
   type Isolation,
   Transaction,
@@ -78,7 +77,6 @@ export interface TransactionCounters {
 
 /** The part of the write queue (write-queue.ts) that commits use. */
 export interface CommitQueue {
-  readonly counters: Pick<WriteCounters, 'expiredLeases'>;
   readonly emptyCalls: TurnBudget;
   writeBatch(
     operations: readonly BatchOperation[],
@@ -166,7 +164,7 @@ export class Oracle implements TransactionHost {
     const queue = this.#host.mustWrite('commit');
     const { reservation } = transaction;
     const isReserved = reservation?.attempt === transaction;
-    reservation?.measure(this.#mark(queue));
+    reservation?.measure(this.lines.clock.monotonicMs());
     const written = queue.writeBatch(transaction.operations(version), this.#host.key, durability, {
       reservationAge: isReserved ? reservation.age : undefined,
       validate: () => this.validate(transaction),
@@ -216,16 +214,12 @@ export class Oracle implements TransactionHost {
       const transaction = this.begin(options);
       transaction.reservation = reservation;
       const isInForce = reservation.age > 0 && this.#reserved.has(reservation);
-      reservation.begin(transaction, isInForce, this.#mark(this.#host.mustWrite('begin')));
+      reservation.begin(transaction, isInForce, this.lines.clock.monotonicMs());
       return transaction;
     } catch (error) {
       this.#release(reservation);
       throw error;
     }
-  }
-
-  #mark({ counters }: CommitQueue): AttemptMark {
-    return { nowMs: this.lines.clock.monotonicMs(), expiredLeases: counters.expiredLeases };
   }
 
   /** Ends a reservation. Does nothing if it is not in force. */

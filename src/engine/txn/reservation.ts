@@ -9,7 +9,9 @@
  * other keys exceed the history. Such a transaction then reserves all keys, which no write can evade.
  *
  * A write that the transaction's own function makes can stall behind the reservation too. If the function awaits that write, it cannot
- * finish until the lease ends. The engine cannot see an await, so it ends the lease once the function has also run for longer than usual.
+ * finish, but the engine cannot see an await. The reservation therefore *yields*: it lets the stalled writes pass, and withholds only the
+ * result of the function's own write until the lease ends. A function that ends before that has not awaited the write, and its next
+ * attempt does not yield.
  *
  * A reservation is only advice, and the commit is validated as usual. See docs/internals/waiting.md.
  */
@@ -26,21 +28,14 @@ import { keyText, type WriteSet } from './write-set.js';
 const REMEMBERED_MAX = 100_000;
 /** The longest lease, which bounds the time for which a write can wait for a reservation. */
 const LEASE_MS_MAX = 5000;
-/** A function with a stalled write of its own may take this multiple of its usual duration, plus the grace period. */
-const USUAL_FACTOR = 1.25;
+/** The time for which a write of the function waits before the reservation yields. */
 const GRACE_MS = 50;
+/** The write queue may notice the end of a lease this much later. */
+const LEASE_LAG_MS = 100;
 
 const OWN_WRITE_HINT =
   'The function made a database write of its own, which had to wait for this transaction. Make that write before the transaction, or through txn';
 const SLOW_HINT = `A function that takes longer than ${LEASE_MS_MAX} ms cannot reserve a hot key. Do the slow work before the transaction`;
-
-/** The state of the database at the start or the end of an attempt's function. */
-export interface AttemptMark {
-  /** Monotonic time. */
-  readonly nowMs: number;
-  /** The write queue's count of the reservations that have outlasted their lease. */
-  readonly expiredLeases: number;
-}
 
 /** The keys that a cursor can reach from the position that it was set to. */
 export interface ScannedRange extends EncodedRange {
@@ -65,6 +60,8 @@ export class Reservation implements ReservedKeys {
   losses = 0;
   /** True if the reservation is for all keys. It changes only while nothing is reserved. */
   coversAll = false;
+  /** True if no retry follows the next attempt. */
+  isLast = false;
   /** The attempt that runs under this reservation. Undefined while nothing is reserved. */
   attempt: Footprint | undefined = undefined;
   /** Encoded keys as latin-1 strings. Undefined before the first conflict, which most transactions never have. */
@@ -72,19 +69,14 @@ export class Reservation implements ReservedKeys {
   /** Sorted and disjoint. */
   #spans: readonly EncodedRange[] = [];
   #startedMs = 0;
-  #expiredLeases = 0;
-  /** The longest and the shortest attempt so far. One that ran under the reservation does not count, because it may have waited for it. */
+  /** The longest attempt so far. One that ran under the reservation does not count, because it may have waited for its own lease. */
   #longestMs = 0;
-  #shortestMs = Infinity;
-  /**
-   * The longest of those attempts during which no lease ended. The others may have awaited a write that another transaction had stalled
-   * until the end of its lease. If they counted, such transactions would prolong each other's leases.
-   */
-  #undisturbedMs = 0;
   /** The number of attempts in a row that have outlasted the longest lease. */
   #slowAttempts = 0;
-  /** True if a stalled write of the function has ended the latest lease. */
-  #hasStalledItself = false;
+  /** The state of the function's own writes in the latest attempt with a reservation. */
+  #ownWrite: 'free' | 'stalled' | 'yielded' = 'free';
+  /** Whether the function awaits its stalled writes. Undefined until an attempt has shown that. */
+  #awaitsOwnWrite: boolean | undefined = undefined;
 
   /** True if a reservation would probably end before the function does, and so only stall other writes. */
   get isTooSlow(): boolean {
@@ -93,49 +85,50 @@ export class Reservation implements ReservedKeys {
 
   /** Explains why the reservation has not protected the latest attempt. Undefined if the function is not the cause. */
   get hint(): string | undefined {
-    if (this.#hasStalledItself) return OWN_WRITE_HINT;
+    if (this.#ownWrite !== 'free') return OWN_WRITE_HINT;
     return this.#slowAttempts > 0 ? SLOW_HINT : undefined;
   }
 
   /** Called when an attempt begins. If the reservation is in force, its lease starts now. */
-  begin(attempt: Footprint, isInForce: boolean, { nowMs, expiredLeases }: AttemptMark): void {
+  begin(attempt: Footprint, isInForce: boolean, nowMs: number): void {
     this.#startedMs = nowMs;
-    this.#expiredLeases = expiredLeases;
     if (!isInForce) return;
     this.attempt = attempt;
-    this.#hasStalledItself = false;
+    this.#ownWrite = 'free';
     this.untilMs = nowMs + Math.min(leaseMsFor(this.#longestMs), LEASE_MS_MAX);
   }
 
   /** Called when an attempt begins to commit. The reservation is not needed after that, so a stalled commit does not count as slow. */
-  measure({ nowMs, expiredLeases }: AttemptMark): void {
+  measure(nowMs: number): void {
     const ms = nowMs - this.#startedMs;
     this.#slowAttempts = ms > LEASE_MS_MAX ? this.#slowAttempts + 1 : 0;
-    if (this.attempt !== undefined) return;
-    this.#longestMs = Math.max(this.#longestMs, ms);
-    this.#shortestMs = Math.min(this.#shortestMs, ms);
-    if (expiredLeases === this.#expiredLeases)
-      this.#undisturbedMs = Math.max(this.#undisturbedMs, ms);
+    if (this.attempt === undefined) this.#longestMs = Math.max(this.#longestMs, ms);
   }
 
-  noteOwnStall(sinceMs: number, nowMs: number): void {
-    const usualEndMs =
-      this.#startedMs + USUAL_FACTOR * Math.max(this.#shortestMs, this.#undisturbedMs);
-    if (nowMs < Math.min(Math.max(sinceMs, usualEndMs) + GRACE_MS, this.untilMs)) return;
-    this.untilMs = nowMs;
-    this.#hasStalledItself = true;
+  yieldsToOwnWrite(waitedMs: number): boolean {
+    // The last attempt cannot afford to find out, because a function that does not await its write must still commit.
+    const yields = waitedMs >= GRACE_MS && (this.#awaitsOwnWrite ?? !this.isLast);
+    this.#ownWrite = yields ? 'yielded' : 'stalled';
+    return yields;
   }
 
   /** Called when the reservation is released. */
   end(nowMs: number): void {
-    this.hasOverrun ||= this.untilMs <= nowMs;
+    const lateMs = nowMs - this.untilMs;
+    this.hasOverrun ||= lateMs >= 0;
+    if (this.#ownWrite === 'yielded' && lateMs < 0) this.#awaitsOwnWrite = false;
+    // A function that ends much later than its write was slow for another reason.
+    if (this.#ownWrite !== 'free' && lateMs >= 0 && lateMs <= this.#longestMs + LEASE_LAG_MS)
+      this.#awaitsOwnWrite = true;
     this.attempt = undefined;
     this.untilMs = Infinity;
   }
 
   /** Adds the dependencies of an attempt that has had a conflict. `hasLost` is true if a concurrent write has caused it. */
   remember({ writes, reads, scanned }: Footprint, hasLost: boolean, nowMs: number): void {
-    if (hasLost && this.attempt !== undefined && nowMs < this.untilMs) this.losses++;
+    const isInForce =
+      this.attempt !== undefined && nowMs < this.untilMs && this.#ownWrite !== 'yielded';
+    if (hasLost && isInForce) this.losses++;
     const keys = (this.#keys ??= new Set());
     const add = (text: string): void => {
       if (keys.size < REMEMBERED_MAX) keys.add(text);

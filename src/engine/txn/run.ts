@@ -78,6 +78,7 @@ export async function runTransaction<T>(
       // probably awaits a write that its own reservation stalls, and would do so again. The last attempt has nothing else to try.
       const isDue = retry === plan.retries || (retry > 1 && !reservation.hasOverrun);
       const reserves = isDue && !reservation.isTooSlow;
+      reservation.isLast = retry === plan.retries;
       // The last attempt never reserves all keys, because it would fail if its function awaits a write of any key.
       reservation.coversAll = retry < plan.retries && reservation.losses >= LOSSES_MAX;
       return reserves ? oracle.reserve(reservation) : oracle.untilVisible();

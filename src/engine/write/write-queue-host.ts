@@ -73,8 +73,6 @@ export interface WriteCounters {
   /** The stalls, or parts of stalls, in which the first write waited for a reservation. */
   reservationStalls: number;
   reservationStallMs: number;
-  /** The reservations that have ended because their lease was over. */
-  expiredLeases: number;
   delayedMs: number;
 }
 
@@ -91,7 +89,6 @@ export function newWriteCounters(): WriteCounters {
     stallMs: 0,
     reservationStalls: 0,
     reservationStallMs: 0,
-    expiredLeases: 0,
     delayedMs: 0,
   };
 }

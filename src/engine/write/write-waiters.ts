@@ -8,13 +8,14 @@
  *
  * - Such commits go to the front, oldest first, and wait only for older reservations, so no cycle of waits can form.
  * - No reservation begins while a write waits for another one. Writes thus pass between two holders, and wait for one lease at most.
- * - A reservation ends with its lease, because the holder may hang. The lease is shorter if the holder has made a write that is in this
+ * - A reservation ends with its lease, because the holder may hang. It may yield earlier if the holder has made a write that is in this
  *   queue, because the holder may await that write.
  */
 import type { Env } from '../../base/env.js';
 import { BusyError } from '../../base/errors.js';
 import { GIB } from '../../base/limits.js';
 import type { KeyBuffer } from '../key.js';
+import { rejectedWith } from '../requests.js';
 import type { Waiter, WriteCounters } from './write-queue-host.js';
 
 /** The maximum total size of the stalled writes. */
@@ -35,8 +36,11 @@ export interface ReservedKeys {
   coversKey(key: KeyBuffer): boolean;
   /** True if any encoded key in [lower, upper) is reserved. */
   coversRange(lower: Uint8Array, upper: Uint8Array): boolean;
-  /** Reports that a write of the holder's own function has been waiting for this reservation since `sinceMs`. It may end the lease. */
-  noteOwnStall(sinceMs: number, nowMs: number): void;
+  /**
+   * Reports that a write of the holder's own function has waited for this reservation. If it returns true, the reservation stops stalling
+   * writes, but the holder's stalled writes settle only when it is released or its lease ends.
+   */
+  yieldsToOwnWrite(waitedMs: number): boolean;
 }
 
 export type WaitersEnv = Pick<Env, 'clock' | 'log' | 'asyncContext'>;
@@ -51,6 +55,8 @@ export class WriteWaiters {
   #isHeld = false;
   /** The reservations that are in force. */
   readonly #reserved = new Set<ReservedKeys>();
+  /** The reservations that have yielded, each with the functions that settle the withheld results of its holder's writes. */
+  readonly #yielded = new Map<ReservedKeys, (() => void)[]>();
   /** Each function begins a reservation whose earlier writes have all been placed. */
   readonly #starting: (() => void)[] = [];
   /** The reservation that the first waiter waits for. */
@@ -108,12 +114,16 @@ export class WriteWaiters {
   }
 
   /** Puts a step that writes nothing at the end of the queue. */
-  #addStep(place: Waiter['place'], reject: Waiter['reject']): void {
+  #addStep(
+    place: Waiter['place'],
+    reject: Waiter['reject'],
+    resolve: Waiter['resolve'] = NOTHING,
+  ): void {
     this.#waiting.push({
       bytes: 0,
       age: Infinity,
       place,
-      resolve: NOTHING,
+      resolve,
       reject,
       ...this.#caller(),
     });
@@ -140,6 +150,7 @@ export class WriteWaiters {
 
   release(keys: ReservedKeys): void {
     this.#reserved.delete(keys);
+    this.#endYield(keys);
     this.resume();
   }
 
@@ -147,10 +158,8 @@ export class WriteWaiters {
   findBlocker(covers: (keys: ReservedKeys) => boolean, age = Infinity): ReservedKeys | undefined {
     const nowMs = this.#env.clock.monotonicMs();
     for (const keys of this.#reserved) {
-      if (keys.untilMs <= nowMs) {
-        this.#reserved.delete(keys);
-        this.#counters.expiredLeases++;
-      } else if (keys.age < age && covers(keys)) return keys;
+      if (keys.untilMs <= nowMs) this.#reserved.delete(keys);
+      else if (keys.age < age && covers(keys)) return keys;
     }
     return undefined;
   }
@@ -168,19 +177,39 @@ export class WriteWaiters {
   /** Unlike a timer, the sleep keeps the process alive for the waiting writers. */
   async #poll(): Promise<void> {
     this.#isPolling = true;
-    while (this.isBlocked) {
+    while (this.isBlocked || this.#yielded.size > 0) {
       await this.#env.clock.sleep(POLL_MS);
-      this.#reportOwnStall();
+      const nowMs = this.#env.clock.monotonicMs();
+      this.#offerYield(nowMs);
       this.resume();
+      for (const keys of this.#yielded.keys()) if (keys.untilMs <= nowMs) this.#endYield(keys);
     }
     this.#isPolling = false;
   }
 
-  #reportOwnStall(): void {
+  #offerYield(nowMs: number): void {
     const blocker = this.#blocker;
     if (blocker === undefined) return;
     const own = this.#waiting.find(({ callers }) => callers.includes(blocker));
-    if (own !== undefined) blocker.noteOwnStall(own.sinceMs, this.#env.clock.monotonicMs());
+    if (own === undefined || !blocker.yieldsToOwnWrite(nowMs - own.sinceMs)) return;
+    this.#reserved.delete(blocker);
+    this.#yielded.set(blocker, []);
+  }
+
+  #endYield(keys: ReservedKeys): void {
+    const withheld = this.#yielded.get(keys) ?? [];
+    this.#yielded.delete(keys);
+    for (const settle of withheld) settle();
+  }
+
+  /** Returns the result of a waiter. It settles late if the reservation of the waiter's caller has yielded. */
+  #resultOf({ callers }: Waiter, done: Promise<void>): Promise<void> {
+    for (const [keys, withheld] of this.#yielded) {
+      if (!callers.includes(keys)) continue;
+      const ended = new Promise<void>((resolve) => withheld.push(resolve));
+      return done.finally(() => ended);
+    }
+    return done;
   }
 
   /** Called when no write waits for a reservation. It starts the next reservations, and accounts for the stall that has ended. */
@@ -231,14 +260,14 @@ export class WriteWaiters {
 
   /** Retries one waiter. Returns false if it still has to wait. */
   #placeWaiter(waiter: Waiter): boolean {
+    let done: Promise<void> | undefined;
     try {
-      const done = waiter.place();
-      if (done === undefined) return false;
-      waiter.resolve(done);
+      done = waiter.place();
     } catch (error) {
-      waiter.reject(error);
+      done = rejectedWith(error);
     }
-    return true;
+    if (done !== undefined) waiter.resolve(this.#resultOf(waiter, done));
+    return done !== undefined;
   }
 
   /**
@@ -269,11 +298,11 @@ export class WriteWaiters {
   async passed(): Promise<void> {
     if (this.#waiting.length === 0) return;
     await new Promise<void>((resolve) => {
-      const pass = (): Promise<void> => {
-        resolve();
-        return Promise.resolve();
-      };
-      this.#addStep(pass, () => resolve());
+      this.#addStep(
+        () => Promise.resolve(),
+        () => resolve(),
+        resolve,
+      );
     });
   }
 }

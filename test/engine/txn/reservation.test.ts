@@ -361,7 +361,7 @@ describe('a reservation', () => {
     await Promise.all([unthrottled, written]);
   });
 
-  it('keeps a write that its holder awaits behind a stalled write, for a grace period', async () => {
+  it('keeps a write that its holder awaits behind a stalled write, until the lease ends', async () => {
     const { db, env } = await openSim();
     const [seen, startMs] = [[] as (string | undefined)[], env.clock.monotonicMs()];
     const fn = async (txn: Transaction): Promise<void> => {
@@ -373,7 +373,7 @@ describe('a reservation', () => {
     const running = patiently(env.clock, 'the transaction', db.transaction(fn, { retries: 1 }));
     await expect(running).rejects.toMatchObject({ code: 'NOKV_CONFLICT' });
     expect(seen).toEqual(['rival 0', 'rival 1']);
-    expect(env.clock.monotonicMs() - startMs).toBe(50);
+    expect(env.clock.monotonicMs() - startMs).toBe(500);
   });
 
   it('ends with a commit that only syncs', async () => {
@@ -536,25 +536,36 @@ describe('beside a hot counter', () => {
     },
   );
 
-  it('such functions do not drive each other up to the longest lease', async () => {
+  it('a function that awaits a refused write of its own stalls writes briefly', async () => {
+    const refused = (db: Db) => db.del('absent', { ifValue: 'other' }).catch(() => undefined);
+    const { longestMs } = await run(({ db, env }) => env.clock.sleep(200).then(() => refused(db)));
+    expect(longestMs).toBeLessThanOrEqual(300);
+  });
+
+  it('such functions do not prolong the stalls of each other', async () => {
     const body: Body = ({ db, env }) => env.clock.sleep(200).then(() => db.add('last order', 1));
     const { longestMs } = await run(body, { retries: 3, count: 30, apartMs: 250 });
-    expect(longestMs).toBeLessThan(2000);
+    expect(longestMs).toBeLessThanOrEqual(600);
   });
 
   it.each([
-    ['is steady', [2000, 2000, 2000]],
-    ['varies', [300, 100, 400]],
-    ['is far above the usual once', [100, 100, 500, 100]],
+    ['is steady', [2000, 2000, 2000, 2000]],
+    ['is steady, with two retries', [200, 200, 200]],
+    ['grows', [20, 20, 300, 300]],
+    ['varies', [20, 20, 250, 600, 20, 20]],
+    ['exceeds the lease once', [20, 20, 6000, 300]],
   ])(
     'a function commits if it does not await its write, and its duration %s',
     async (_, durations) => {
+      let attempts = 0;
       const body: Body = async ({ db, env }, attempt) => {
+        attempts++;
         await env.clock.sleep(IO_MS);
         void db.put('audit', '');
         await env.clock.sleep(durations[attempt] as number);
       };
       expect((await run(body, { retries: durations.length - 1 })).outcomes).toEqual(['committed']);
+      expect(attempts).toBe(Math.min(4, durations.length));
     },
   );
 

@@ -15,7 +15,7 @@ const stalls: Record<string, () => Promise<OpenedDb & { end: () => void }>> = {
     const opened = await openSim();
     const queue = opened.db.parts.mustWrite('test');
     const keys = { age: 1, untilMs: Infinity, coversKey: () => true, coversRange: () => true };
-    const reserved = { noteOwnStall: () => undefined, ...keys };
+    const reserved = { yieldsToOwnWrite: () => false, ...keys };
     await queue.reserve(reserved);
     return { ...opened, end: () => queue.release(reserved) };
   },
