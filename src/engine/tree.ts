@@ -5,13 +5,14 @@
  */
 import { assert } from '../base/assert.js';
 import type { Env, Fs } from '../base/env.js';
-import { CorruptionError, FormatError, IoError, NokvError, ReadOnlyError } from '../base/errors.js';
+import { CorruptionError, IoError, NokvError, ReadOnlyError } from '../base/errors.js';
 import { FILE_NUMBER_MAX } from '../base/limits.js';
 import { FORMAT_VERSION, FORMAT_VERSION_WRITTEN_MIN } from '../log/format-version.js';
 import { DiskReads } from './async/disk-reads.js';
 import type { BlockCache } from './cache/block-cache.js';
 import type { TableCache } from './cache/table-cache.js';
 import { FileRemover } from './files/file-remover.js';
+import { readBack } from './files/new-files.js';
 import type { FrugalFs } from './files/frugal-fs.js';
 import { segmentPath, tableName, valueLogName } from './files/file-names.js';
 import { LevelTraffic } from './background/level-traffic.js';
@@ -128,7 +129,8 @@ export class Tree {
     let order: number;
     try {
       for (const { meta } of edit.addTables ?? []) {
-        if (!this.#tables.has(meta.fileNumber)) this.#openNewTable(meta);
+        if (this.#tables.has(meta.fileNumber)) continue;
+        readBack(this.tablePath(meta.fileNumber), () => this.#openTable(meta));
       }
       this.#payOwed();
       version = this.manifest.append(edit);
@@ -415,28 +417,6 @@ export class Tree {
     } catch (error) {
       this.#closeUnused(opened);
       throw error;
-    }
-  }
-
-  /**
-   * Opens a table that no version names yet. If it cannot be read back, the caller discards it and still has all its inputs, so no data
-   * is corrupt. The error must therefore not look like that of a live file, which stops compaction or a store, or leads to a salvage.
-   */
-  #openNewTable(meta: TableMeta): void {
-    try {
-      this.#openTable(meta);
-    } catch (error) {
-      const isWrong = error instanceof CorruptionError || error instanceof FormatError;
-      if (!isWrong && !(error instanceof IoError && error.errno === 'EIO')) throw error;
-      const path = this.tablePath(meta.fileNumber);
-      throw new IoError(
-        { op: 'verify', path, errno: isWrong ? 'EBADMSG' : 'EIO' },
-        {
-          reason: `the new table is discarded: ${error.message}`,
-          retryable: true,
-          hint: 'No stored data is affected. If the error persists, check the disk and the memory',
-        },
-      );
     }
   }
 

@@ -144,7 +144,13 @@ export const KNOWN_BUGS: readonly KnownBug[] = [
     name: 'engine: a wrong bit in the read-back of a new table counts as corruption',
     scenario: 'storage',
     breaks: ['store-runs'],
-    edits: [edit('engine/tree.ts', 'this.#openNewTable(meta);', 'this.#openTable(meta);')],
+    edits: [
+      edit(
+        'engine/tree.ts',
+        'readBack(this.tablePath(meta.fileNumber), () => this.#openTable(meta));',
+        'this.#openTable(meta);',
+      ),
+    ],
   },
   {
     name: 'locks: the holder relies on its lease for too long',

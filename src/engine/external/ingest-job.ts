@@ -2,6 +2,8 @@
  * The first step of an ingest, which runs in a worker. It verifies external tables and hard-links or copies each into the workdir
  * under a new file number. Nothing refers to these files yet, so recovery would remove them as orphans.
  *
+ * A copy is verified too. It is made by a second read of the source, which can return other bytes, and `move` then deletes the source.
+ *
  * On any error, the created files are removed and the sources are unchanged. On success, the files and the directory are durable.
  */
 import { compareArrays } from '../../base/bytes/bytes.js';
@@ -10,7 +12,7 @@ import { ClosedError, IoError, NokvError } from '../../base/errors.js';
 import { writeWhole } from '../../base/files/write-whole.js';
 import { MIB } from '../../base/limits.js';
 import { BlockCache } from '../cache/block-cache.js';
-import { discardFiles, syncAndClose } from '../files/new-files.js';
+import { discardFiles, readBack, syncAndClose } from '../files/new-files.js';
 import { FAMILY_DEFAULT, FAMILY_SYSTEM } from '../key.js';
 import type { ExternalFacts } from '../sst/external-facts.js';
 import { TableReader } from '../sst/table-reader.js';
@@ -68,7 +70,10 @@ export function* runIngest(job: IngestJob, env: JobEnv): Generator<void, PlacedT
   try {
     for (const source of job.sources) {
       mustGoOn(job);
-      if (!job.isLinked || !maybeLink(env, source, created)) yield* copy(env, source, job, created);
+      if (!job.isLinked || !maybeLink(env, source, created)) {
+        yield* copy(env, source, job, created);
+        if (job.isVerified) readBack(source.target, () => checkCopy(source.target, job, env));
+      }
       yield;
     }
     env.fs.syncDirectory(job.directory);
@@ -110,14 +115,26 @@ function checkSource(source: IngestSource, job: IngestJob, env: JobEnv): PlacedT
       (meta.lower[0] as number) >= FAMILY_DEFAULT && (meta.upper[0] as number) < FAMILY_SYSTEM;
     if ((!isOfUsers && job.mayBeSystem !== true) || meta.minSeq < 1)
       throw refused(path, 'it has keys or numbers of no user', propertiesAt);
-    if (job.isVerified) {
-      const damage = reader.verify(() => mustGoOn(job))[0];
-      if (damage !== undefined) throw damage;
-    }
+    if (job.isVerified) verify(reader, job);
     return { ...source, meta, facts: external };
   } finally {
     reader.close();
   }
+}
+
+function checkCopy(path: string, job: IngestJob, env: JobEnv): void {
+  const reader = TableReader.openAlone(env.fs, path, new BlockCache(0));
+  try {
+    verify(reader, job);
+  } finally {
+    reader.close();
+  }
+}
+
+/** @throws CorruptionError, IoError, FormatError; ClosedError if the job is cancelled */
+function verify(reader: TableReader, job: IngestJob): void {
+  const [corruption] = reader.verify(() => mustGoOn(job));
+  if (corruption !== undefined) throw corruption;
 }
 
 function refused(path: string, why: string, offset: number): NokvError {

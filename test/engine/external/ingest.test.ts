@@ -1,5 +1,5 @@
 /** Tests ingest and export through the database: visibility, ordering and refusals. */
-import { describe, expect, it } from 'vitest';
+import { describe, expect, it, vi } from 'vitest';
 import { type Db } from '../../../src/engine/db.js';
 import type { BuiltTable } from '../../../src/engine/external/built-table.js';
 import { TableWriter, type TableWriterOptions } from '../../../src/engine/external/table-writer.js';
@@ -168,6 +168,24 @@ describe('Db.ingest', () => {
     expect(env.fs.list(WORKDIR)).toEqual(before);
     expect(db.stats().lsm).toEqual(seq.lsm);
     expect(env.fs.readFile(one as string)).toEqual(sound);
+  });
+
+  it.each([false, true])('discards a copy that differs from its source, move: %s', async (move) => {
+    const { db, env } = await openForTest(TINY);
+    const [file = ''] = files(await build(env, '/in', ['a=1', 'b=2']));
+    const [before, open] = [env.fs.list(WORKDIR), env.fs.open.bind(env.fs)];
+    env.fs.injectFault({ op: 'link', errno: 'EXDEV', times: Infinity });
+    // The source comes back with a wrong bit only while it is being copied.
+    const opening = vi.spyOn(env.fs, 'open').mockImplementation((path, mode) => {
+      env.fs.flipRead(file, 3, mode === 'create' ? 1 : 0);
+      return open(path, mode);
+    });
+    const error = await db.ingest([file], { move }).catch((thrown: unknown) => thrown);
+    expect(error).toMatchObject({ code: 'NOKV_IO', op: 'verify', retryable: true });
+    expect(env.fs.list(WORKDIR)).toEqual(before);
+    opening.mockRestore();
+    await db.ingest([file], { move });
+    expect(all(db)).toEqual(['a=1', 'b=2']);
   });
 
   it('takes over the file and removes its old name if move is set', async () => {
