@@ -4,6 +4,7 @@ import { ClosedError, NokvError, rangeError, typeError } from '../base/errors.js
 import { familyOf, isLimit, type Key } from '../engine/requests.js';
 import type { Result } from '../rpc/messages/calls.js';
 import type { FoundValue, ReadSnapshot, ScanCall } from '../rpc/messages/kv.js';
+import { migrationTimeOf } from '../rpc/messages/restore-state.js';
 import { type ClusterCalls, resultOf } from './routing/cluster-calls.js';
 import {
   type AsOf,
@@ -100,7 +101,11 @@ export class RowReader {
       }
       const nowMs = this.#calls.clusterMs;
       // The client learns the cluster time from read responses. Until it has one, it reads the latest state.
-      return nowMs === 0 ? undefined : { version: 0, timeMs: nowMs - staleMs, regionId: 0 };
+      if (nowMs === 0) return undefined;
+      const timeMs = nowMs - staleMs;
+      // A cluster has no state from before its migration. The caller has named no time, so a newer state will do.
+      if (timeMs < migrationTimeOf(this.#calls.restore)) return undefined;
+      return { version: 0, timeMs, regionId: 0 };
     }
     if (asOf === undefined) return undefined;
     if (Number.isSafeInteger(asOf) && asOf > 0) return { version: 0, timeMs: asOf, regionId: 0 };

@@ -89,6 +89,15 @@ it.each([false, true])(
   },
 );
 
+it('serves a read whose staleMs reaches back before the migration', async () => {
+  const { world, db, rows } = await stage({});
+  // The client learns the cluster time from its first read.
+  await rows();
+  const options = { staleMs: 600_000 };
+  expect(await world.settled(db.has('u:4', options))).toBe(true);
+  expect(await world.settled(db.scan(options).take(10))).toHaveLength(3);
+});
+
 it.each<Migration>([{}, { keepsHistory: true }, { isUndated: true }])(
   'leaves the writes between the mistake and the migration alone (%j)',
   async (migration) => {
