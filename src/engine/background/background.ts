@@ -620,7 +620,9 @@ export class Background {
       this.#flushRetry ??= this.#retryTimer(() => (this.#flushRetry = undefined));
     } else {
       this.#compactionFailure = error;
-      if (!hasCode(error, 'NOKV_NO_SPACE') && !hasCode(error, 'NOKV_IO'))
+      // A cluster store gets here if the corrupt file is no longer live. The next attempt reads other files.
+      const isOfDeadFile = error instanceof CorruptionError && this.onCorruption !== undefined;
+      if (!hasCode(error, 'NOKV_NO_SPACE') && !hasCode(error, 'NOKV_IO') && !isOfDeadFile)
         this.#isCompactionStopped = true;
       this.#compactionRetry ??= this.#retryTimer(() => (this.#compactionRetry = undefined));
     }
