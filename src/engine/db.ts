@@ -764,6 +764,7 @@ export class Db {
       visibleSeq: () => this.#visibleSeq(),
       snapshot: () => this.snapshot(),
       mustWrite: (call) => this.#mustWrite(call),
+      untilUnstalled: () => this.#queue?.untilPassed(),
       background: () => this.#mustBackground(),
       flush: () => this.#flushAll(this.#queue ?? this.#mustWrite('flush')),
       untrack: () => this.#queue?.untrack(),

@@ -25,6 +25,8 @@ export interface DbParts extends OracleHost {
   failure(): Error | undefined;
   /** @throws ClosedError, ReadOnlyError */
   mustWrite(call: string): WriteQueue;
+  /** Resolves when the writes that are now stalled have left the queue. Returns undefined if there are none. It never rejects. */
+  untilUnstalled(): Promise<void> | undefined;
   /** @throws ReadOnlyError */
   background(): Background;
   /** Flushes the memtables. This also works while the write queue is held. */

@@ -266,6 +266,12 @@ export interface Backend {
    */
   put?(key: Uint8Array, value: Uint8Array, wallMs: number): CommitSignal | undefined;
 
+  /**
+   * Resolves when the current write stall of the local engine has ended, and never rejects. Returns undefined if there is no stall. A write
+   * should not run meanwhile, because its TTLs would start, and it would judge expiry, long before its commit.
+   */
+  untilUnstalled?(): Promise<void> | undefined;
+
   /** True while reads from the local disk are slow, so that commands should `prefetch` their rows. */
   readonly isDiskSlow?: boolean;
 

@@ -14,5 +14,5 @@ export const HOLD_PAUSE = 16;
 export const HOLD_BLOCKED = 32;
 /** The next command waits for a fetch: of its rows from a slow disk, or of what another gateway has shared. */
 export const HOLD_DISK = 64;
-/** The next command adds data, and waits until eviction has caught up. */
+/** The next command writes, and waits until eviction has caught up, or until the engine no longer stalls writes. */
 export const HOLD_ROOM = 128;

@@ -17,7 +17,8 @@ import type { CommitSignal, Prefetch } from '../backend.js';
 import { mayAddData } from '../cache/admission.js';
 import type { SizeLimit } from '../cache/size-limit.js';
 import { MemoryAccount } from '../client-memory.js';
-import type { Command } from './client.js';
+import { isScript } from '../command.js';
+import type { Command, Entry } from './client.js';
 import { ClientOutput, UNREAD_BYTES_MAX, UNREAD_MS_MAX } from './client-output.js';
 import { ClientState } from './client-state.js';
 import { type DispatchedClient, Dispatcher } from './dispatcher.js';
@@ -51,6 +52,9 @@ const HELD_INPUT_BYTES_MAX = 16 * 1024;
 const HEAP_BYTES_PER_ARGUMENT = 1024;
 /** How long a client may take to close its end after ours is closed. */
 export const LINGER_MS = 1000;
+
+const writesKeys = ({ isWrite, mayWrite, command }: Entry): boolean =>
+  isWrite || (mayWrite && isScript(command));
 
 export class Session
   extends ClientState
@@ -224,6 +228,8 @@ export class Session
       if (this.#maybePostpone(args)) break;
       const { sizeLimit } = this.server;
       if (sizeLimit !== undefined && this.#maybeAwaitRoom(sizeLimit, args)) break;
+      const stall = backend.untilUnstalled?.();
+      if (stall !== undefined && this.#maybeAwaitStall(stall, args)) break;
       if (group !== undefined && this.#maybePrepare(args)) break;
       const prefetched = this.#prefetched;
       if (prefetched === undefined && backend.isDiskSlow === true && this.#maybePrefetch(args))
@@ -277,6 +283,22 @@ export class Session
     this.#postponed = ownArguments(args);
     this.#holds |= HOLD_ROOM;
     limit.onRoom(() => this.releaseSoon(HOLD_ROOM));
+    return true;
+  }
+
+  /** Postpones a write until the end of the engine's stall. Otherwise several clients could be granted one lock during a long stall. */
+  #maybeAwaitStall(stall: Promise<void>, args: Buffer[]): boolean {
+    const entry = this.server.table.find(args[0] as Buffer);
+    if (entry === undefined || !this.isAuthenticated) return false;
+    const { isOpen, queued } = this.transaction;
+    const isWrite =
+      entry.name === 'exec'
+        ? queued.some((one) => writesKeys(one.entry))
+        : !isOpen && writesKeys(entry);
+    if (!isWrite) return false;
+    this.#postponed = ownArguments(args);
+    this.#holds |= HOLD_ROOM;
+    void stall.then(() => this.releaseSoon(HOLD_ROOM));
     return true;
   }
 

@@ -99,6 +99,8 @@ export class EmbeddedBackend implements Backend {
   readonly #source: KeySource;
   readonly #view: EmbeddedView;
   #isRunning = false;
+  /** The end of the engine's write stall, which all waiting commands share. */
+  #stall: Promise<void> | undefined = undefined;
   /** Resolves when the last call of `visitKeys` has finished. */
   #visiting: Promise<void> = Promise.resolve();
 
@@ -189,6 +191,8 @@ export class EmbeddedBackend implements Backend {
 
   put(key: Uint8Array, value: Uint8Array, wallMs: number): PendingBatch | undefined {
     if (this.#reads.isSlow || this.#disk.isChecking) return undefined;
+    // A stream of plain SETs must not start one stall after another ahead of the commands that wait.
+    if (this.untilUnstalled() !== undefined) return undefined;
     // Such keys and values have to be escaped.
     if (hasReservedPrefix(key, 0, key.length) || isHead(value)) return undefined;
     this.#begin(this.#time.of(wallMs));
@@ -200,6 +204,11 @@ export class EmbeddedBackend implements Backend {
       return undefined;
     }
     return this.#end(false);
+  }
+
+  untilUnstalled(): Promise<void> | undefined {
+    this.#stall ??= this.#db.parts.untilUnstalled()?.then(() => (this.#stall = undefined));
+    return this.#stall;
   }
 
   get isDiskSlow(): boolean {
