@@ -6,6 +6,8 @@ import { createNodeEnv } from '../../../../src/env/node-env.js';
 import { ClusterBackend } from '../../../../src/redis/backend/cluster/cluster-backend.js';
 import { ClusterReader } from '../../../../src/redis/backend/cluster/cluster-reader.js';
 import { LARGE_WRITE_ROWS } from '../../../../src/redis/backend/cluster/command-limits.js';
+import { FieldExpirer } from '../../../../src/redis/field-expirer.js';
+import { Reaper } from '../../../../src/redis/keyspace/reaper.js';
 import { GROUP_READS_MAX, GROUP_READS_MIN } from '../../../../src/redis/session/read-groups.js';
 import { inlineWorkers } from '../../../../src/sim/nodes/gateway.js';
 import { Peers } from '../../push/peers.js';
@@ -21,6 +23,11 @@ const GETS = each((key) => `GET ${key}`);
 
 /** Starts a gateway in which each of KEYS has its own name as its value. `update` counts the closures from then on. */
 async function start() {
+  // These tasks clean up the collections of earlier tests, and their closures would be counted too.
+  for (const task of [Reaper, FieldExpirer]) {
+    const wake = vi.spyOn(task.prototype, 'wake').mockReturnValue();
+    onTestFinished(() => wake.mockRestore());
+  }
   await (await cluster.serve()).close();
   const { cluster: reached } = await cluster.reach();
   const backend = new ClusterBackend(env, reached, { workers: inlineWorkers(env, reached) });
