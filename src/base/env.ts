@@ -167,9 +167,10 @@ export interface Fs {
   setAccess?(path: string, access: FileAccess): void;
   /**
    * Returns threads for a backup directory, without touching the disk. They use the real disk. If the method is absent or returns
-   * undefined, the directory is accessed through this file system, and blocks the calling thread.
+   * undefined, the directory is accessed through this file system, and blocks the calling thread. `user` is the
+   * object on which the caller makes its calls. If that is a wrapper, there are no threads, because they would bypass the wrapper.
    */
-  openThreads?(directory: string): DirectoryThreads | undefined;
+  openThreads?(directory: string, user: Fs): DirectoryThreads | undefined;
   /** Present only on a simulated disk, whose clock stands still during a call: the milliseconds that a blocking read counts as. */
   readonly simulatedReadMs?: number;
 }

@@ -353,8 +353,10 @@ export class NodeFs implements Fs {
     }
   }
 
-  openThreads(directory: string): DirectoryThreads | undefined {
-    return this.#openThreads?.(directory);
+  openThreads(directory: string, user: Fs): DirectoryThreads | undefined {
+    // All fields are private, so an own property is a method that the program has replaced.
+    const isWrapped = user !== this || Object.keys(this).length > 0;
+    return isWrapped ? undefined : this.#openThreads?.(directory);
   }
 }
 

@@ -32,7 +32,7 @@ export class TargetDisk {
 
   constructor({ fs, clock }: Pick<Env, 'fs' | 'clock'>, directory: string) {
     this.#clock = clock;
-    this.#threads = fs.openThreads?.(directory);
+    this.#threads = fs.openThreads?.(directory, fs);
     this.#inline = new DirectoryCalls(fs);
     this.path = this.#threads?.path ?? directory;
   }

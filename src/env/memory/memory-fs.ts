@@ -141,7 +141,9 @@ export class MemoryFs implements Fs {
   }
 
   openThreads(directory: string): DirectoryThreads | undefined {
-    return this.#isInMemory(directory) ? undefined : this.#disk.openThreads?.(directory);
+    return this.#isInMemory(directory)
+      ? undefined
+      : this.#disk.openThreads?.(directory, this.#disk);
   }
 
   #isInMemory(path: string): boolean {
