@@ -2,11 +2,10 @@
 import { chmodSync, chownSync, statSync } from 'node:fs';
 import { dirname } from 'node:path';
 import type { FileAccess } from '../base/env.js';
-import { limitedMode } from '../base/files/file-access.js';
+import { limitedMode, SET_GROUP_ID } from '../base/files/file-access.js';
 import { errnoOf } from './system-error.js';
 
 const HAS_MODES = process.platform !== 'win32';
-const SET_GROUP_ID = 0o2000;
 /** The errors of a file system without owners or permissions, such as FAT and many FUSE mounts. */
 const UNSUPPORTED = new Set(['ENOTSUP', 'EOPNOTSUPP', 'ENOSYS']);
 

@@ -1,7 +1,7 @@
 /** The modes of copies and of replaced files, on the real disk. The tests can fail only under a umask that lets others read. */
 import { chmodSync, mkdirSync, readdirSync, statSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { describe, expect, it } from 'vitest';
+import { describe, expect, it, onTestFinished } from 'vitest';
 import { openDb } from '../../src/api/open.js';
 import { restoreWith } from '../../src/backup/restore/restore-workdir.js';
 import { limitedMode, limitOfCopies } from '../../src/base/files/file-access.js';
@@ -9,6 +9,7 @@ import { replaceText } from '../../src/base/files/replace-file.js';
 import { commitExport } from '../../src/cli/io/export-checksum.js';
 import { OutputFile } from '../../src/cli/io/output-file.js';
 import { withStaging } from '../../src/cluster-backup/restore/staged-backup.js';
+import { BACKUPS_NAME } from '../../src/engine/files/file-names.js';
 import { limitOfWorkdir } from '../../src/engine/files/workdir-access.js';
 import { replaceFiles } from '../../src/env/private-files.js';
 import { repairWorkdir } from '../../src/transfer/salvage.js';
@@ -18,13 +19,14 @@ import { hasPosix } from '../requires.js';
 
 const modeOf = (path: string): number => statSync(path).mode & 0o777;
 
-/** Returns the files below a directory that other users can reach and read. The LOCK files hold no data. */
+/** Returns the files below a directory that other users can reach and read. The LOCK files and a target's marker hold no data. */
 function publicFiles(directory: string): string[] {
   if ((modeOf(directory) & 0o011) === 0) return [];
   return readdirSync(directory, { withFileTypes: true }).flatMap((entry) => {
     const path = join(directory, entry.name);
     if (entry.isDirectory()) return publicFiles(path);
-    return (modeOf(path) & 0o044) === 0 || entry.name.startsWith('LOCK') ? [] : [path];
+    const isEmpty = entry.name.startsWith('LOCK') || entry.name === BACKUPS_NAME;
+    return (modeOf(path) & 0o044) === 0 || isEmpty ? [] : [path];
   });
 }
 
@@ -68,6 +70,27 @@ describe.runIf(hasPosix())('the copies of a private workdir', () => {
     await db.close();
     expect(modeOf(at('backups/files'))).toBe(0o700);
   });
+
+  it.each([false, true])(
+    'let a group go on writing to its target (it has backups: %s)',
+    async (isUsed) => {
+      const { db, at } = await workdirWith(isUsed ? 0o755 : 0o700);
+      mkdirSync(at('shared'));
+      chmodSync(at('shared'), 0o2775);
+      const umask = process.umask(0o002);
+      onTestFinished(() => void process.umask(umask));
+      if (isUsed) await db.backup(at('shared'));
+      chmodSync(at('db'), 0o700);
+      const before = publicFiles(at('shared'));
+      await db.put('pin', '1234');
+      await db.flush();
+      await db.backup(at('shared'));
+      await db.close();
+      expect(modeOf(at('shared/files'))).toBe(0o770);
+      expect(modeOf(join(at('shared'), BACKUPS_NAME))).toBe(0o664);
+      expect(publicFiles(at('shared'))).toEqual(before);
+    },
+  );
 
   it('include an export, its partial file, its checksum and a staging directory', async () => {
     const { env, db, at } = await workdirWith(0o700);

@@ -125,7 +125,7 @@ export class BackupDirectory implements Destination {
     const top = await this.#withoutTemporary('');
     if (!(await isMarked(store, signal)))
       await this.#target.put(BACKUPS_NAME, encodeMarker(), signal);
-    await disk.call(signal, 'makeDirectory', this.#files, limit);
+    await disk.call(signal, 'makeDirectory', this.#files, undefined);
     if (limit !== undefined)
       this.#mayLink = await disk.call(signal, 'restrict', this.#files, limit);
     this.#stored = (await this.#withoutTemporary(FILES_FOLDER)).flatMap(({ name, bytes }) => {

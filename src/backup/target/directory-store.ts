@@ -86,7 +86,9 @@ export class DirectoryStore implements ObjectStore {
 
   /** Writes and syncs a temporary file, which the caller renames. After an error, the file is removed. */
   async writeDraft(path: string, source: ObjectSource, signal?: AbortSignal): Promise<void> {
-    const { disk, limit } = this;
+    const { disk } = this;
+    // The marker holds no data, and every user of the target must read it.
+    const limit = path === this.pathOf(`${BACKUPS_NAME}.tmp`) ? undefined : this.limit;
     await disk.call(signal, 'prepareDraft', path, limit);
     try {
       for (let at = 0; at === 0 || at < source.bytes; at += PIECE_BYTES) {
@@ -167,11 +169,11 @@ export class DirectoryStore implements ObjectStore {
     const { clock, log, random } = this.#env;
     // Several stores may share the thread that holds the locks.
     const [path, id] = [this.pathOf(folder), newIdentity(random)];
-    await disk.call(signal, 'makeDirectory', path, limit);
+    await disk.call(signal, 'makeDirectory', path, folder === '' ? limit : undefined);
     const release = (): Promise<void> => disk.cleanUp('unlock', id);
     try {
       await lockPatiently(() => disk.call(signal, 'lock', path, id), clock, log);
-      // An earlier release or the user may have created the folder. The directory itself belongs to the user, and stays as it is.
+      // A folder is restricted only now, so that a group which shares it can keep it. The directory itself belongs to the user, and stays as it is.
       if (folder !== '' && limit !== undefined) await disk.call(signal, 'restrict', path, limit);
     } catch (error) {
       // An abandoned attempt may still take the lock.

@@ -7,6 +7,8 @@
 import type { FileAccess, Fs } from '../env.js';
 import { IoError } from '../errors.js';
 
+export const SET_GROUP_ID = 0o2000;
+
 /** The limit of a temporary copy, which only this process reads. */
 export const OWNER_ONLY: FileAccess = { mode: 0o700, uid: -1, gid: -1 };
 
@@ -40,6 +42,15 @@ export function limitedMode(mode: number, gid: number, limit: FileAccess | undef
   // The members of another group count as other users of the source.
   const group = gid === limit.gid ? limit.mode : limit.mode & (limit.mode << 3);
   return mode & (0o7700 | (group & 0o070) | (limit.mode & 0o007));
+}
+
+/**
+ * True if a directory is set up for a group to write in, and the limit gives that group no access. The write bit alone proves nothing,
+ * because a common umask sets it for the private group of each user.
+ */
+export function isSharedBeyond({ mode, gid }: FileAccess, limit: FileAccess): boolean {
+  const isDeliberate = (mode & SET_GROUP_ID) !== 0 || gid !== limit.gid;
+  return isDeliberate && ((mode ^ limitedMode(mode, gid, limit)) & 0o020) !== 0;
 }
 
 /** Takes the access that exceeds the limit from a file or directory. Returns false if this process may not. @throws IoError */

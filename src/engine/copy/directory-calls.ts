@@ -4,7 +4,7 @@
  */
 import type { DirectoryCall, DirectoryLock, FileAccess, FileStat, Fs } from '../../base/env.js';
 import { IoError, LockedError } from '../../base/errors.js';
-import { restrictAccess } from '../../base/files/file-access.js';
+import { isSharedBeyond, restrictAccess } from '../../base/files/file-access.js';
 import { isStrayName } from '../../base/files/stray-names.js';
 import { writeWhole } from '../../base/files/write-whole.js';
 import { BlockCache } from '../cache/block-cache.js';
@@ -45,8 +45,16 @@ export class DirectoryCalls {
     return this.#fs.accessOf?.(path);
   }
 
+  /**
+   * Restricts a folder of the target. Returns false if the folder stays more open than the limit. A group that shares the folder keeps its
+   * access, because its members could not write their own backups otherwise.
+   */
   restrict(path: string, limit: FileAccess): boolean {
-    return restrictAccess(this.#fs, path, limit);
+    const access = this.accessOf(path);
+    if (access === undefined || !isSharedBeyond(access, limit))
+      return restrictAccess(this.#fs, path, limit);
+    restrictAccess(this.#fs, path, { ...access, mode: 0o770 });
+    return false;
   }
 
   list(directory: string): string[] {
