@@ -1,5 +1,5 @@
 /** The owners and permission bits of real files. Windows has none, so there every function does nothing. They throw system errors. */
-import { chmodSync, chownSync, statSync } from 'node:fs';
+import { chmodSync, chownSync, fchownSync, statSync } from 'node:fs';
 import { dirname } from 'node:path';
 import type { FileAccess } from '../base/env.js';
 import { limitedMode, SET_GROUP_ID } from '../base/files/file-access.js';
@@ -27,6 +27,20 @@ export function creationMode(path: string, mode: number, limit: FileAccess | und
   if (parent === undefined) return limitedMode(mode, NaN, limit);
   const inheritsGroup = process.platform !== 'linux' || (parent.mode & SET_GROUP_ID) !== 0;
   return limitedMode(mode, inheritsGroup ? parent.gid : (process.getegid?.() ?? NaN), limit);
+}
+
+/**
+ * If root has created a file in a directory of the source's owner, gives the file to that owner. The limit would otherwise lock that user
+ * out of a copy of their own data, for example out of a backup in the target that their follower writes. It ignores system errors.
+ */
+export function giveToOwner(descriptor: number, path: string, limit: FileAccess | undefined): void {
+  if (limit === undefined || limit.uid <= 0 || process.geteuid?.() !== 0) return;
+  try {
+    // The owner of the directory could redirect the path, but not the descriptor.
+    if (statSync(dirname(path)).uid === limit.uid) fchownSync(descriptor, limit.uid, -1);
+  } catch (error) {
+    if (errnoOf(error) === undefined) throw error;
+  }
 }
 
 /** Implements `Fs.setAccess`. */

@@ -37,7 +37,7 @@ import { type DirectoryLockOptions, takeDirectoryLock } from './lock/directory-l
 import { isFileAt } from './lock/lock-file.js';
 import { LeasedFile, type LockLease } from './lock/lock-lease.js';
 import { sortNames } from './names.js';
-import { accessOf, creationMode, setAccess } from './node-access.js';
+import { accessOf, creationMode, giveToOwner, setAccess } from './node-access.js';
 import { FILE_MODE, NodeFile } from './node-file.js';
 import { createNodeHost } from './node-host.js';
 import { realPathOf } from './real-path.js';
@@ -112,6 +112,7 @@ export class NodeFs implements Fs {
       if (mode === 'read' && this.#readFlag !== 0) return this.#openQuietly(path);
       const lease = mode === 'read' ? undefined : this.#mustHold(path);
       const descriptor = openSync(path, OPEN_FLAGS[mode], creationMode(path, FILE_MODE, limit));
+      if (mode === 'create') giveToOwner(descriptor, path, limit);
       if (lease !== undefined) return new LeasedFile(path, descriptor, lease);
       return new NodeFile(path, descriptor);
     } catch (error) {

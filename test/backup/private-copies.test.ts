@@ -1,5 +1,5 @@
 /** The modes of copies and of replaced files, on the real disk. The tests can fail only under a umask that lets others read. */
-import { chmodSync, mkdirSync, readdirSync, statSync, writeFileSync } from 'node:fs';
+import { chmodSync, chownSync, mkdirSync, readdirSync, statSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, expect, it, onTestFinished } from 'vitest';
 import { openDb } from '../../src/api/open.js';
@@ -15,9 +15,11 @@ import { replaceFiles } from '../../src/env/private-files.js';
 import { repairWorkdir } from '../../src/transfer/salvage.js';
 import { realDisk } from '../env/real-disk.js';
 import { temporaryDirectory } from '../env/temp-directory.js';
-import { hasPosix } from '../requires.js';
+import { hasOptional, hasPosix } from '../requires.js';
 
 const modeOf = (path: string): number => statSync(path).mode & 0o777;
+
+const namesIn = (path: string): string[] => readdirSync(path, { recursive: true }) as string[];
 
 /** Returns the files below a directory that other users can reach and read. The LOCK files and a target's marker hold no data. */
 function publicFiles(directory: string): string[] {
@@ -104,6 +106,26 @@ describe.runIf(hasPosix())('the copies of a private workdir', () => {
     const staging = at('staging');
     expect(await withStaging(env, staging, () => Promise.resolve(modeOf(staging)))).toBe(0o700);
   });
+});
+
+it.runIf(hasOptional('root', process.getuid?.() === 0)).each([
+  [4321, 4321],
+  [0, 0],
+])('root leaves its backup in a target of user %i to user %i', async (targetUid, uid) => {
+  const { db, at } = await workdirWith(0o700);
+  chownSync(at('db'), 4321, 4321);
+  await db.backup(at('backups'));
+  const earlier = namesIn(at('backups'));
+  for (const name of ['backups', 'backups/files']) chownSync(at(name), targetUid, targetUid);
+  await db.put('pin', '1234');
+  await db.flush();
+  await db.backup(at('backups'), { link: false });
+  await db.close();
+  const names = namesIn(at('backups'));
+  const owners = names
+    .filter((name) => !earlier.includes(name))
+    .map((name) => statSync(join(at('backups'), name)).uid);
+  expect(new Set(owners)).toEqual(new Set([uid]));
 });
 
 it.runIf(hasPosix()).each([0o600, 0o640])('a replaced file keeps its mode %i', async (mode) => {
