@@ -387,7 +387,10 @@ export function valueBytes(value: Value): Uint8Array {
   return bytes;
 }
 
-/** Validates and converts the operations of a batch. `nowMs` serves to validate the TTLs. @throws TypeError, RangeError for the first bad one */
+/**
+ * Validates and converts the operations of a batch. `nowMs` serves to validate the TTLs.
+ * @throws TypeError, RangeError for the first bad operation
+ */
 export function checkOperations(
   operations: readonly BatchInput[],
   nowMs: number,

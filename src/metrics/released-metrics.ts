@@ -29,8 +29,15 @@ const COUNTERS: readonly RegExp[] = [
 
 /** Fields that were added later. They are exported only under their names in prometheus-metrics.ts. */
 const NEWER =
-  /(^|_)(latency|disk|regions_(without_leader|missing_member)|request_failures|stores_by_state|alarms_by_kind|maxmemory|scrub|compare|reservation_stall_(count|ms))$/;
-const NEWER_TOP_LEVEL = ['process', 'tls', 'transport', 'last_backup_ms'];
+  /(^|_)(latency|disk|regions_(without_leader|missing_member)|request_failures|stores_by_state|alarms_by_kind|maxmemory|scrub|compare)$/;
+const NEWER_NAMES = [
+  'process',
+  'tls',
+  'transport',
+  'last_backup_ms',
+  'write_reservation_stall_count',
+  'write_reservation_stall_ms',
+];
 
 /** Returns the legacy metrics as Prometheus text, except for the names in `known`, which have already been written. */
 export function releasedText(stats: object, known: ReadonlySet<string> = new Set()): string {
@@ -51,7 +58,7 @@ function collect(
   labels: string,
   value: unknown,
 ): void {
-  if (NEWER.test(name) || NEWER_TOP_LEVEL.includes(name) || name.endsWith('_resident')) return;
+  if (NEWER.test(name) || NEWER_NAMES.includes(name) || name.endsWith('_resident')) return;
   if (typeof value === 'number' || typeof value === 'boolean') {
     const lines = samples.get(name) ?? [];
     samples.set(name, lines);

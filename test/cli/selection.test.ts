@@ -14,7 +14,7 @@ const SOURCES = new Map(
 );
 /** The functions through which a command can write rows. */
 const WRITERS =
-  /\b(openRowsToWrite|openWorkdir|openShellStore|openTarget|undoRange|ingestIntoCluster|openTableWriter)\(/;
+  /\b(openRowsToWrite|openWorkdir|openShellStore|openTarget|undoRange|ingestIntoCluster|openTableWriter|new TableWriter)\(/;
 /** These commands open a workdir for writing, but change no row. */
 const MAINTENANCE = ['compact', 'upgrade'];
 

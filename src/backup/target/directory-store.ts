@@ -173,7 +173,8 @@ export class DirectoryStore implements ObjectStore {
     const release = (): Promise<void> => disk.cleanUp('unlock', id);
     try {
       await lockPatiently(() => disk.call(signal, 'lock', path, id), clock, log);
-      // A folder is restricted only now, so that a group which shares it can keep it. The directory itself belongs to the user, and stays as it is.
+      // A folder is restricted only now, so that a group which shares it can keep it.
+      // The directory itself belongs to the user, and stays as it is.
       if (folder !== '' && limit !== undefined) await disk.call(signal, 'restrict', path, limit);
     } catch (error) {
       // An abandoned attempt may still take the lock.

@@ -34,7 +34,7 @@ const GRACE_MS = 50;
 const LEASE_LAG_MS = 100;
 
 const OWN_WRITE_HINT =
-  'The function made a database write of its own, which had to wait for this transaction. Make that write before the transaction, or through txn';
+  'The function made a write of its own, which had to wait for this transaction. Make it before the transaction, or through txn';
 const SLOW_HINT = `A function that takes longer than ${LEASE_MS_MAX} ms cannot reserve a hot key. Do the slow work before the transaction`;
 
 /** The keys that a cursor can reach from the position that it was set to. */

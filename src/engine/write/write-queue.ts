@@ -88,7 +88,7 @@ export class WriteQueue {
   /** Called with each group that has become visible. Undefined if there are no watchers. */
   onVisible: ((group: WriteGroup) => void) | undefined = undefined;
   readonly counters: WriteCounters = newWriteCounters();
-  /** A call that ends without a write, such as a refused one, spends this budget. A loop of such calls then yields like a loop of writes. */
+  /** A call that writes nothing, such as a refused one, spends this budget. A loop of such calls then yields like a loop of writes. */
   readonly emptyCalls: TurnBudget;
   readonly #clock: Clock;
   readonly #host: WriteQueueHost;

@@ -210,8 +210,9 @@ export class Batch {
       while (thread !== undefined && thread.restMs > 0) await clock.sleep(thread.restMs);
       const startMs = clock.monotonicMs();
       const isDone = decision.advance(wants);
-      this.#evaluation.computedMs += clock.monotonicMs() - startMs;
-      thread?.onRound(startMs);
+      const endMs = clock.monotonicMs();
+      this.#evaluation.computedMs += endMs - startMs;
+      thread?.onRound(startMs, endMs);
       for (const [name, key] of wants.keys) this.#known.set(name, key);
       if (!isCrossRegion && calls.isSplit && !areInOneRegion(this.#jobs)) return this.#decide();
       if (isDone || (round >= ROUNDS_MAX && decision.outcomes.length > 0)) return decision;

@@ -47,11 +47,10 @@ export class SharedThread {
     return Math.max(0, this.#restEndMs - this.#clock.monotonicMs());
   }
 
-  /** Called after a round of runs that began at `startMs`. */
-  onRound(startMs: number): void {
-    const nowMs = this.#clock.monotonicMs();
-    if (nowMs - startMs > SLICE_MS)
-      this.#restEndMs = nowMs + Math.min(nowMs - startMs, REST_MS_MAX);
+  /** Called after a round of runs, with its monotonic times. */
+  onRound(startMs: number, endMs: number): void {
+    if (endMs - startMs > SLICE_MS)
+      this.#restEndMs = endMs + Math.min(endMs - startMs, REST_MS_MAX);
   }
 
   /** Runs the match of one key as a round of its own, after any rest. `work` must catch SLOW_PATTERN. */
@@ -60,7 +59,7 @@ export class SharedThread {
     if (restMs > 0) return this.#clock.sleep(restMs).then(() => this.match(work));
     const startMs = this.#clock.monotonicMs();
     const result = withinMatchTime({ clock: this.#clock, config: this.#limits }, work);
-    this.onRound(startMs);
+    this.onRound(startMs, this.#clock.monotonicMs());
     return result;
   }
 
