@@ -11,6 +11,7 @@
  */
 import type { Env, FileAccess, Fs, FsFile, OpenMode } from '../base/env.js';
 import { ClosedError, CorruptionError } from '../base/errors.js';
+import { isForbidden } from '../base/files/file-access.js';
 import { RateLimiter } from '../base/time/rate-limiter.js';
 import type { DbParts } from '../engine/parts.js';
 import type { TableMeta } from '../engine/table-meta.js';
@@ -151,8 +152,14 @@ export class FileTaker {
   async #firstSound(copies: readonly StoredFile[]): Promise<StoredFile | undefined> {
     const [first] = copies;
     if (first === undefined || (this.#isQuick && copies.length === 1)) return first;
-    for (const copy of copies) if (await this.#backups.isSound(copy, this.#transfer)) return copy;
     const file = this.#backups.pathOf(storedName(first));
+    try {
+      for (const copy of copies) if (await this.#backups.isSound(copy, this.#transfer)) return copy;
+    } catch (error) {
+      if (!isForbidden(error)) throw error;
+      this.#env.log.write('warn', 'no permission to read a file of an earlier backup', { file });
+      return undefined;
+    }
     this.#env.log.write('warn', 'file of an earlier backup is corrupt', { file });
     this.replacedFiles++;
     return undefined;

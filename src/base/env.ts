@@ -119,7 +119,10 @@ export interface DirectoryThreads {
 
 /** The disk. Paths are absolute or relative to the process; separators are those of the platform. */
 export interface Fs {
-  /** A new file gives no more access than `limit` (base/files/file-access.ts). A file system without permissions ignores it. */
+  /**
+   * A new file gives no more access than `limit` (base/files/file-access.ts), and root gives it the owner and group of `limit`. A file
+   * system without permissions ignores it.
+   */
   open(path: string, mode: OpenMode, limit?: FileAccess): FsFile;
   /** Whole content. @throws IoError ENOENT when absent. */
   readFile(path: string): Uint8Array;
@@ -163,6 +166,8 @@ export interface Fs {
   realPath?(path: string): string;
   /** Follows symbolic links. Returns undefined if nothing is there. Absent if the file system has no permissions. */
   accessOf?(path: string): FileAccess | undefined;
+  /** If this process is root, gives a file or directory of root the owner and group of `limit`. A path through a link is left alone. */
+  handOver?(path: string, limit: FileAccess): void;
   /** Sets the mode, and the owner and group if this process may. A group other than the given one gets no more than other users. */
   setAccess?(path: string, access: FileAccess): void;
   /**

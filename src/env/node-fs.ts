@@ -33,6 +33,7 @@ import type {
   OpenMode,
 } from '../base/env.js';
 import { IoError } from '../base/errors.js';
+import { handOver, handOverNew, handOverParent } from './hand-over.js';
 import { type DirectoryLockOptions, takeDirectoryLock } from './lock/directory-lock.js';
 import { isFileAt } from './lock/lock-file.js';
 import { LeasedFile, type LockLease } from './lock/lock-lease.js';
@@ -60,17 +61,20 @@ const DIRECTORY_MODE = 0o777;
  * Creates a directory and its parents. Node's recursive mkdirSync loops forever if a file system such as /proc reports ENOENT
  * although the parent exists.
  */
-function mkdirWithParents(directory: string, limit?: FileAccess): void {
+function mkdirWithParents(directory: string, limit?: FileAccess, isParent = false): void {
+  const create = (): void =>
+    mkdirSync(directory, creationMode(directory, DIRECTORY_MODE, isParent ? undefined : limit));
   try {
-    mkdirSync(directory, creationMode(directory, DIRECTORY_MODE, limit));
+    create();
   } catch (error) {
     const errno = errnoOf(error);
     if (errno === 'EEXIST' && statSync(directory).isDirectory()) return;
     const parent = dirname(directory);
     if (errno !== 'ENOENT' || existsSync(parent)) throw error;
-    mkdirWithParents(parent);
-    mkdirSync(directory, creationMode(directory, DIRECTORY_MODE, limit));
+    mkdirWithParents(parent, limit, true);
+    create();
   }
+  (isParent ? handOverParent : handOver)(directory, limit);
 }
 
 /** Swallows the errors with which some file systems refuse to sync a directory. @throws IoError for any other error */
@@ -112,6 +116,12 @@ export class NodeFs implements Fs {
       if (mode === 'read' && this.#readFlag !== 0) return this.#openQuietly(path);
       const lease = mode === 'read' ? undefined : this.#mustHold(path);
       const descriptor = openSync(path, OPEN_FLAGS[mode], creationMode(path, FILE_MODE, limit));
+      try {
+        if (mode === 'create') handOverNew(descriptor, path, limit);
+      } catch (error) {
+        closeSync(descriptor);
+        throw error;
+      }
       if (lease !== undefined) return new LeasedFile(path, descriptor, lease);
       return new NodeFile(path, descriptor);
     } catch (error) {
@@ -342,6 +352,14 @@ export class NodeFs implements Fs {
       return accessOf(path);
     } catch (error) {
       throw toIoError('stat', path, error);
+    }
+  }
+
+  handOver(path: string, limit: FileAccess): void {
+    try {
+      handOver(path, limit);
+    } catch (error) {
+      throw toIoError('chown', path, error);
     }
   }
 

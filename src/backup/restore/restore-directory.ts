@@ -25,7 +25,7 @@ const isDataName = (name: string): boolean =>
 
 /**
  * Calls `fill` with the absolute path of the directory. `fill` performs steps 2 and 3. If it fails, the directory is emptied again.
- * The directory gives no more access than `limit`, also if it existed before.
+ * The directory gives no more access than `limit`, also if it existed before. Root hands the finished database to the owner of `limit`.
  * @throws (rejects) NokvError NOKV_INVALID if the directory is not empty; LockedError, IoError; the errors of `fill`
  */
 export async function restoreIntoDirectory<T>(
@@ -37,7 +37,8 @@ export async function restoreIntoDirectory<T>(
   const { fs } = env;
   const workdir = settledPath(fs, target);
   mustBeFree(fs, workdir);
-  if (fs.stat(workdir) === undefined) makeDurableDirectory(fs, workdir, limit);
+  if (fs.stat(workdir) === undefined)
+    makeDurableDirectory(fs, workdir, limit && { ...limit, uid: -1 });
   else syncDirectoryNames(fs, workdir);
   const lock = await lockPatiently(() => fs.lockDirectory(workdir), env.clock, env.log);
   try {
@@ -50,6 +51,7 @@ export async function restoreIntoDirectory<T>(
     fs.syncDirectory(workdir);
     const result = await fill(workdir);
     fs.remove(mark);
+    if (limit !== undefined && mayHandOver(fs, target, limit)) handOverTree(fs, workdir, limit);
     fs.syncDirectory(workdir);
     return result;
   } catch (error) {
@@ -58,6 +60,22 @@ export async function restoreIntoDirectory<T>(
   } finally {
     lock.release();
   }
+}
+
+/** False for a destination that was prepared for a third user, and for a link, which may lead to any empty directory of root. */
+function mayHandOver(fs: Fs, target: string, limit: FileAccess): boolean {
+  if (fs.lstat(fs.join(target, '.'))?.isDirectory !== true) return false;
+  const uid = fs.accessOf?.(target)?.uid;
+  return uid === 0 || uid === limit.uid;
+}
+
+/** Hands over the files of a database, and each directory after its content. */
+function handOverTree(fs: Fs, path: string, limit: FileAccess): void {
+  const names = fs.lstat(path)?.isDirectory === true ? fs.list(path) : [];
+  for (const name of names) {
+    if (isDataName(name) || name === CURRENT_NAME) handOverTree(fs, fs.join(path, name), limit);
+  }
+  fs.handOver?.(path, limit);
 }
 
 /** Moves the closed database in BUILD_DIRECTORY into the workdir itself, and CURRENT last. @throws IoError */

@@ -9,6 +9,7 @@ import { unreachable } from '../../base/assert.js';
 import { crc32 } from '../../base/bytes/crc32.js';
 import type { Env, Fs } from '../../base/env.js';
 import { CorruptionError, IoError } from '../../base/errors.js';
+import { isForbidden } from '../../base/files/file-access.js';
 import { MIB } from '../../base/limits.js';
 import type { ObjectStore, StoredObject, TargetLock } from '../../base/object-store.js';
 import { BACKUPS_NAME } from '../../engine/files/file-names.js';
@@ -173,6 +174,7 @@ export class BackupDirectory implements Destination {
       await transfer.pace(bytes);
       return crc32 === stored.crc32;
     } catch (error) {
+      if (isForbidden(error)) throw error;
       if (error instanceof IoError || error instanceof CorruptionError) return false;
       throw error;
     }

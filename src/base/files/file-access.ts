@@ -26,7 +26,22 @@ export function limitOfCopies(
   const { gid } = allEnter ? read : directory;
   const groupEnters = allEnter || (directory.mode & 0o010) !== 0;
   const groupReads = allRead || (read.gid === gid && (read.mode & 0o040) !== 0);
-  return { mode: groupEnters && groupReads ? 0o770 : 0o700, uid: directory.uid, gid };
+  return { mode: groupEnters && groupReads ? 0o770 : 0o700, uid: ownerOf(directory, read), gid };
+}
+
+/** Returns the user who gets the copies that root makes, or -1 if neither owner can both enter the directory and read the file. */
+function ownerOf(directory: FileAccess, file: FileAccess): number {
+  const enters =
+    file.uid === directory.uid ||
+    (directory.mode & 0o001) !== 0 ||
+    (file.gid === directory.gid && (directory.mode & 0o010) !== 0);
+  if (enters && file.uid !== 0) return file.uid;
+  return file.uid === directory.uid || (file.mode & 0o004) !== 0 ? directory.uid : -1;
+}
+
+/** True for the error of a call that this process has no permission for. It says nothing about the content of the file. */
+export function isForbidden(error: unknown): boolean {
+  return error instanceof IoError && /^(EPERM|EACCES)$/.test(error.errno);
 }
 
 /** Returns the limit for copies of the file at `path`. @throws IoError */
@@ -51,7 +66,7 @@ export function restrictAccess(fs: Fs, path: string, limit: FileAccess): boolean
     if (mode !== access.mode) fs.setAccess?.(path, { ...access, mode });
     return true;
   } catch (error) {
-    if (error instanceof IoError && /^(EPERM|EACCES)$/.test(error.errno)) return false;
+    if (isForbidden(error)) return false;
     throw error;
   }
 }

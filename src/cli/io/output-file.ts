@@ -22,6 +22,7 @@ import { hostname } from 'node:os';
 import { basename, dirname, join } from 'node:path';
 import type { FileAccess } from '../../base/env.js';
 import { limitedMode } from '../../base/files/file-access.js';
+import { handOverNew } from '../../env/hand-over.js';
 import { accessOf, creationMode, setAccess } from '../../env/node-access.js';
 
 /** The number of characters to buffer before a write. */
@@ -61,12 +62,16 @@ export class OutputFile {
     const replaced = accessOf(target);
     const mode = replaced === undefined ? creationMode(partial, 0o666, limit) : 0o600;
     const file = new OutputFile(target, partial, await open(partial, 'wx', mode));
-    if (replaced === undefined) return file;
     try {
-      setAccess(partial, {
-        ...replaced,
-        mode: limitedMode(replaced.mode & 0o777, replaced.gid, limit),
-      });
+      if (replaced === undefined) {
+        const path = join(await realpath(dirname(partial)), basename(partial));
+        handOverNew(file.#handle.fd, path, limit);
+      } else {
+        setAccess(partial, {
+          ...replaced,
+          mode: limitedMode(replaced.mode & 0o777, replaced.gid, limit),
+        });
+      }
       return file;
     } catch (error) {
       await file.dispose();

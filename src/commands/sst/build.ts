@@ -129,8 +129,8 @@ export default class SstBuild extends BaseCommand<typeof SstBuild> {
 
   /** Sorts through a temporary database: an LSM tree is an external merge sort with bounded memory. */
   async #sorted(source: Source, options: TableWriterOptions): Promise<BuiltTable[]> {
-    const { out } = this.flags;
     const { fs } = createNodeEnv();
+    const out = settledPath(fs, this.flags.out);
     const limit = limitOf(source);
     fs.makeDirectory(out, limit);
     const scratch = await mkdtemp(join(out, SCRATCH_PREFIX));

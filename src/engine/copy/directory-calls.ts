@@ -45,8 +45,14 @@ export class DirectoryCalls {
     return this.#fs.accessOf?.(path);
   }
 
+  /** Returns true if the folder now keeps its content within the limit, whatever the modes of its files. */
   restrict(path: string, limit: FileAccess): boolean {
-    return restrictAccess(this.#fs, path, limit);
+    const fs = this.#fs;
+    if (!restrictAccess(fs, path, limit)) return false;
+    // In another user's target, a folder of root may hold the hard links of other databases.
+    if (this.accessOf(fs.join(path, '..'))?.uid === limit.uid) fs.handOver?.(path, limit);
+    const uid = this.accessOf(path)?.uid ?? 0;
+    return uid === 0 || uid === limit.uid;
   }
 
   list(directory: string): string[] {

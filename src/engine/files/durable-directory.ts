@@ -1,6 +1,6 @@
 /** Makes directories survive a power loss. A synced file is still lost if the entry of its directory in the parent was not synced. */
 import type { FileAccess, Fs } from '../../base/env.js';
-import { IoError } from '../../base/errors.js';
+import { isForbidden } from '../../base/files/file-access.js';
 
 /** Creates a directory and any missing parents, and syncs the new entries. `limit` is that of `Fs.makeDirectory`. @throws IoError */
 export function makeDurableDirectory(fs: Fs, directory: string, limit?: FileAccess): void {
@@ -25,8 +25,7 @@ export function syncDirectoryNames(fs: Fs, directory: string): void {
     try {
       fs.syncDirectory(parent);
     } catch (error) {
-      const isForbidden = error instanceof IoError && /^(EACCES|EPERM)$/.test(error.errno);
-      if (!isForbidden) throw error;
+      if (!isForbidden(error)) throw error;
     }
     path = parent;
   }

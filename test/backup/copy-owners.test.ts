@@ -1,0 +1,168 @@
+/** The owners of the copies that root makes of another user's private workdir, and files that a backup may not read. */
+import {
+  chmodSync,
+  chownSync,
+  linkSync,
+  lstatSync,
+  mkdirSync,
+  readdirSync,
+  symlinkSync,
+  writeFileSync,
+} from 'node:fs';
+import { join } from 'node:path';
+import { describe, expect, it } from 'vitest';
+import { openDb } from '../../src/api/open.js';
+import { restoreWith } from '../../src/backup/restore/restore-workdir.js';
+import { IoError } from '../../src/base/errors.js';
+import { limitOfCopies } from '../../src/base/files/file-access.js';
+import { commitExport } from '../../src/cli/io/export-checksum.js';
+import { OutputFile } from '../../src/cli/io/output-file.js';
+import { limitOfWorkdir } from '../../src/engine/files/workdir-access.js';
+import { handOver } from '../../src/env/hand-over.js';
+import { repairWorkdir } from '../../src/transfer/salvage.js';
+import { realDisk } from '../env/real-disk.js';
+import { temporaryDirectory } from '../env/temp-directory.js';
+import { hasOptional } from '../requires.js';
+import { BACKUPS, openOn, restoredRows, rowsOf } from './backup-fixture.js';
+import { drive } from './log/log-fixture.js';
+
+const SERVICE = { mode: 0o700, uid: 1234, gid: 2345 };
+
+function treeOf(path: string): string[] {
+  const names = lstatSync(path).isDirectory() ? readdirSync(path) : [];
+  return [
+    path,
+    ...names.filter((name) => !name.startsWith('LOCK')).flatMap((name) => treeOf(join(path, name))),
+  ];
+}
+
+function isOfService(path: string): boolean {
+  const { uid, gid } = lstatSync(path);
+  return uid === SERVICE.uid && gid === SERVICE.gid;
+}
+
+async function serviceWorkdir() {
+  const [env, root] = [realDisk(), temporaryDirectory()];
+  const at = (name: string): string => join(root, name);
+  const db = await openDb(env, at('db'));
+  await db.put('card', Buffer.alloc(100_000, 4));
+  await db.flush();
+  for (const path of treeOf(at('db'))) chownSync(path, SERVICE.uid, SERVICE.gid);
+  chmodSync(at('db'), SERVICE.mode);
+  return { env, db, at };
+}
+
+describe.runIf(hasOptional('root', process.getuid?.() === 0))('root', () => {
+  it('gives every kind of copy to the owner of a private workdir', async () => {
+    const { env, db, at } = await serviceWorkdir();
+    mkdirSync(at('used/files'), { recursive: true });
+    writeFileSync(at('used/NOKV-BACKUPS'), '{"format":"nokv-backups","version":1}');
+    for (const name of ['used', 'used/NOKV-BACKUPS']) chownSync(at(name), SERVICE.uid, SERVICE.gid);
+    await db.backup(at('used'), { link: false });
+    await db.exportTables({}, at('tables'));
+    await (await db.followBackup(at('log'))).checkpoint();
+    await db.close();
+    await restoreWith(env, at('used'), at('restored'));
+    await restoreWith(realDisk(), at('log'), at('replayed'), { at: 'latest' });
+    const { signal } = new AbortController();
+    await repairWorkdir(at('db'), at('repaired'), {
+      keepDoubtful: false,
+      signal,
+      onProgress: () => undefined,
+    });
+    const file = await OutputFile.create(at('rows'), limitOfWorkdir(env.fs, at('db')));
+    await commitExport(file, at('rows'), 0).finally(() => file.dispose());
+    const copies = [
+      'used',
+      'tables',
+      'log',
+      'restored',
+      'replayed',
+      'repaired',
+      'rows',
+      'rows.checksum',
+    ];
+    // A follower links the files that root itself has added to the workdir.
+    const isOwnFile = (path: string): boolean =>
+      lstatSync(path).isDirectory() || lstatSync(path).nlink === 1;
+    const paths = copies.flatMap((name) => treeOf(at(name))).filter(isOwnFile);
+    expect(paths.filter((path) => !isOfService(path))).toEqual([]);
+  });
+
+  it("makes no hard link in a third user's folder", async () => {
+    const { db, at } = await serviceWorkdir();
+    await db.backup(at('backups'));
+    chownSync(at('backups/files'), 4321, 4321);
+    await db.put('pin', '1234');
+    await db.flush();
+    expect(await db.backup(at('backups'))).toMatchObject({ linkedBytes: 0 });
+    await db.close();
+  });
+
+  it('hands nothing over through a link', () => {
+    const root = realDisk().fs.realPath?.(temporaryDirectory()) as string;
+    const at = (name: string): string => join(root, name);
+    mkdirSync(at('own'));
+    for (const name of ['own/a', 'own/b', 'copy']) writeFileSync(at(name), '');
+    symlinkSync(at('own'), at('soft'));
+    linkSync(at('own/b'), at('hard'));
+    for (const name of ['soft', 'soft/a', 'hard', 'copy']) handOver(at(name), SERVICE);
+    expect(treeOf(root).filter(isOfService)).toEqual([at('copy')]);
+  });
+});
+
+it.each([
+  [0o700, 1, 0o644, 1, 1],
+  [0o700, 1, 0o644, 0, 1],
+  [0o755, 0, 0o600, 1, 1],
+  [0o770, 0, 0o600, 1, 1],
+  [0o700, 0, 0o644, 1, 0],
+  [0o700, 2, 0o600, 1, -1],
+])(
+  'a directory %i of user %i and a file %i of user %i give copies to user %i',
+  (directory, directoryUid, file, fileUid, uid) => {
+    const limit = limitOfCopies(
+      { mode: directory, uid: directoryUid, gid: 1 },
+      { mode: file, uid: fileUid, gid: 1 },
+    );
+    expect(limit?.uid).toBe(uid);
+  },
+);
+
+describe('a file of a target that this user may not read', () => {
+  it('is stored again, but does not count as damaged', async () => {
+    const { db, env } = await openOn();
+    await db.put('k', 'v');
+    await db.flush();
+    await db.backup(BACKUPS, { link: false });
+    const [name] = env.fs.list(`${BACKUPS}/files`);
+    const open = env.fs.open.bind(env.fs);
+    env.fs.open = (path, mode) => {
+      if (path.endsWith(`/${name}`)) throw new IoError({ op: 'open', path, errno: 'EACCES' });
+      return open(path, mode);
+    };
+    expect(await db.backup(BACKUPS)).toMatchObject({ newFiles: 1, replacedFiles: 0 });
+    env.fs.open = open;
+    const rows = rowsOf(db);
+    await db.close();
+    expect(await restoredRows(env.fs)).toEqual(rows);
+  });
+
+  it('fails a restore from the log with its own error', async () => {
+    const { db, env } = await openOn();
+    await db.put('k', 'v');
+    const follower = await db.followBackup(BACKUPS);
+    const atMs = await drive(env.clock, follower.checkpoint());
+    await drive(env.clock, follower.stop());
+    const readFile = env.fs.readFile.bind(env.fs);
+    env.fs.readFile = (path) => {
+      if (path.endsWith('.backup')) throw new IoError({ op: 'open', path, errno: 'EACCES' });
+      return readFile(path);
+    };
+    for (const at of ['latest', atMs] as const)
+      await expect(restoreWith(env, BACKUPS, '/restored', { at })).rejects.toMatchObject({
+        errno: 'EACCES',
+      });
+    await db.close();
+  });
+});
