@@ -84,6 +84,8 @@ it.each([false, true])(
       expect(await world.settled(db.has(key, { asOf: afterwards }))).toBe(true);
     }
     expect(cluster.calls.isSplit).toBe(true);
+    const undo = undoRange(env, cluster, { prefix: Buffer.from('u:'), asOf: until });
+    await expect(world.settled(undo)).rejects.toThrow(refusal);
     const hold = holdHistory(env, cluster.calls, { asOf: until, isChecked: false });
     await expect(world.settled(hold)).rejects.toThrow(refusal);
   },

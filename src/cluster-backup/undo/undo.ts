@@ -15,6 +15,7 @@ import { assert } from '../../base/assert.js';
 import { EMPTY_BYTES } from '../../base/bytes/bytes.js';
 import type { Env } from '../../base/env.js';
 import { hasCode, NokvError } from '../../base/errors.js';
+import { timeText } from '../../base/text/time-text.js';
 import type { RowRange } from '../../base/key-range.js';
 import { type HistoryHold, holdHistory, isHistoryGone } from '../../client/history-hold.js';
 import type { ReachedCluster } from '../../client/routing/reach-cluster.js';
@@ -170,6 +171,7 @@ export async function undoRange(
     };
     if (backups === undefined) {
       assert(asOf !== undefined, 'undo: only backups have a default time');
+      checkMigration(record, asOf + now.offsetMs);
       if (!(await holdFrom(asOf).catch(explain))) throw historyGone();
       return await run({ ...end, before: atWallTime(asOf) }, asOf);
     }
@@ -188,6 +190,15 @@ export async function undoRange(
     hold?.release();
     now.release();
   }
+}
+
+/** Refuses a cluster time before the migration, which no history window can reach. */
+function checkMigration({ restore }: ClusterRecord, timeMs: number): void {
+  const migratedMs = migrationTimeOf(restore);
+  if (timeMs >= migratedMs) return;
+  const message = `Cannot undo: the history of the cluster begins with its migration at ${timeText(migratedMs)}`;
+  const hint = 'For an earlier time, give --from with the backups of the embedded database';
+  throw new NokvError('NOKV_CHANGED', message, { hint });
 }
 
 /** True if the cluster refuses the times before it got its first rows. */

@@ -1,3 +1,4 @@
+import { refineHint } from '../../base/errors.js';
 import { toggle } from '../../cli/flags/flag-builders.js';
 import { type ReportedBackup, reportedBackup } from '../../cli/reports/backup-text.js';
 import { BaseCommand } from '../../cli/command/base-command.js';
@@ -23,6 +24,8 @@ interface Summary extends ReportedBackup {
 }
 
 const LABEL = 'Backing up';
+const FULL_HINT =
+  'Free space in the target, and run the command again; "nokv backup prune" removes old backups even from a full disk';
 
 export default class BackupCreate extends BaseCommand<typeof BackupCreate> {
   static override summary = 'Create a backup of a database or a cluster, also while it is in use.';
@@ -62,7 +65,10 @@ export default class BackupCreate extends BaseCommand<typeof BackupCreate> {
 
   override run(): Promise<Summary> {
     const { workdir } = this.flags;
-    return workdir === undefined ? this.#ofCluster() : this.#ofWorkdir(workdir);
+    const made = workdir === undefined ? this.#ofCluster() : this.#ofWorkdir(workdir);
+    return made.catch((error: unknown) => {
+      throw refineHint(error, 'NOKV_NO_SPACE', FULL_HINT);
+    });
   }
 
   async #ofWorkdir(workdir: string): Promise<Summary> {

@@ -65,7 +65,8 @@ export default class BenchYcsb extends MeasuringCommand<typeof BenchYcsb> {
       overwrite: boolean({
         description:
           'replace the workdir and WORKDIR.rivals even if they hold other files, but never a database that no benchmark created; ' +
-          'with --cluster, run beside other keys that start with "user", which stay (default: refuse)',
+          'with --cluster, allow the first run on a cluster that has other keys that start with "user"; those keys stay, and later runs ' +
+          'there do not need the flag (default false)',
         env: 'NOKV_BENCH_OVERWRITE',
       }),
       workloads: string({
