@@ -9,7 +9,8 @@ import type { ObjectStore, TargetLock } from '../base/object-store.js';
 import { type Catalog, neededNames, neededObjects, readCatalog } from './catalog.js';
 import { recordName, UNFINISHED_NAME } from './format.js';
 import { idsToKeep } from './lineage.js';
-import { backupsNeededByLog, pruneLog } from './log/prune-log.js';
+import { type Doubt, idsWith, lastingWarningsOf } from './log/doubts.js';
+import { backupsNeededByLog, pruneLog, readDoubts } from './log/prune-log.js';
 import { claimToFree, unlessFull } from './target/full-directory.js';
 import { isOwnName } from './target/own-names.js';
 import { readAhead } from './target/read-ahead.js';
@@ -29,12 +30,14 @@ export interface PruneResult {
   readonly removedBytes: number;
   /** The kept backups with a file that is missing or has the wrong size. Absent if there are none. */
   readonly damaged?: readonly number[];
-  /** The older backups that stay because the change log needs them. Absent if there are none. */
+  /** The older backups that stay because the change log needs them, or has not proven the newer ones. Absent if there are none. */
   readonly keptForLog?: readonly number[];
   /** The older backups that stay because a restore is reading them, or was interrupted in the last three days. Absent if there are none. */
   readonly keptForRestore?: readonly number[];
   /** The number of deleted chunks of the change log, which count towards `removedBytes`. Absent if there are none. */
   readonly removedChunks?: number;
+  /** Names the backups that are not proven to have the history of the change log. Absent if there are none. */
+  readonly warnings?: readonly string[];
 }
 
 export interface PruneOptions extends TargetOptions {
@@ -53,7 +56,7 @@ const PRUNE_NAMES = new Set(['acrossDatabases', 'signal', 'onProgress', 's3']);
 
 /**
  * Removes all backups but the newest `keep` of each database or cluster. A backup with a missing file, or a file of the wrong size,
- * does not count towards `keep`. A corrupt record is removed once it is older than the newest `keep` backups. A record that is
+ * does not count towards `keep`, and neither does one that the change log has excluded or not yet reached. A corrupt record is removed once it is older than the newest `keep` backups. A record that is
  * unreadable for another reason, such as a newer format, stays. The change log stays from the oldest kept backup on.
  * @throws (rejects) the errors of `openTarget` and `claimTarget`
  */
@@ -111,8 +114,13 @@ async function pruneLocked(
   const lengths = await storedLengths(store, signal);
   const incomplete = incompleteIds(catalog, lengths);
   const keptIds = idsToKeep(catalog, keep, incomplete, acrossDatabases);
-  const intact = new Set([...keptIds].filter((id) => !incomplete.has(id)));
-  const forLog = await backupsNeededByLog(store, intact, { signal, damagedIds: incomplete });
+  const doubts = await readDoubts(store, signal);
+  const ofHistory = uncountedSets(doubts).flatMap((uncounted) => [
+    ...idsToKeep(catalog, keep, new Set([...incomplete, ...uncounted]), acrossDatabases),
+  ]);
+  const intact = new Set([...keptIds, ...ofHistory].filter((id) => !incomplete.has(id)));
+  const bases = await backupsNeededByLog(store, intact, { signal, damagedIds: incomplete });
+  const forLog = new Set([...ofHistory, ...bases]);
   const keptForLog = catalog.map(({ id }) => id).filter((id) => forLog.has(id) && !keptIds.has(id));
   for (const id of keptForLog) keptIds.add(id);
   const oldest = catalog.filter(({ kind }) => kind !== 'unreadable').at(-keep)?.id ?? 0;
@@ -137,6 +145,7 @@ async function pruneLocked(
   const log = await pruneLog(store, keptIds, { signal });
   const kept = remaining.map(({ id }) => id);
   const damaged = kept.filter((id) => incomplete.has(id));
+  const warnings = lastingWarningsOf(doubts);
   return {
     kept,
     removed,
@@ -145,7 +154,17 @@ async function pruneLocked(
     ...(keptForLog.length === 0 ? {} : { keptForLog }),
     ...(keptForRestore.length === 0 ? {} : { keptForRestore }),
     ...(log.chunks === 0 ? {} : { removedChunks: log.chunks }),
+    ...(warnings.length === 0 ? {} : { warnings }),
   };
+}
+
+/**
+ * Returns the sets of backups that must not push out older ones. A backup that is doubted but not foreign may be of either history, so the
+ * newest backups stay under both assumptions.
+ */
+function uncountedSets(doubts: ReadonlyMap<number, Doubt>): number[][] {
+  const foreign = idsWith(doubts, 'foreign');
+  return [foreign, [...foreign, ...idsWith(doubts, 'ruled-out', 'unreached', 'recent')]];
 }
 
 /** Returns the ids of the backups with an object that is missing or has the wrong size. */

@@ -11,7 +11,7 @@ import {
   readEntry,
 } from './catalog.js';
 import { FILES_FOLDER, TABLES_FOLDER } from './format.js';
-import { readFullBackups } from './log/bases.js';
+import { readFullBackups, warningAbout } from './log/bases.js';
 import { Chain, isUnreadable, openChains } from './log/chain.js';
 import { type ChunkInfo, transactionsOf } from './log/chunk.js';
 import { coverageOf, hasLog, type LogCoverage, windowsOf } from './log/coverage.js';
@@ -50,6 +50,8 @@ export interface VerifyReport {
   readonly damage: readonly BackupDamage[];
   /** The change log, with the windows that its intact chunks cover. Absent if there is none, or if only one backup was verified. */
   readonly log?: LogReport;
+  /** Present if only one backup was verified, and nothing proves that it has the history of the change log. */
+  readonly warning?: string;
 }
 
 const VERIFY_NAMES = new Set(['id', 'signal', 'onProgress', 'bytesPerSecond', 's3']);
@@ -129,7 +131,16 @@ async function verifyFullBackups(
     .map((one) => ({ ...one, backups: one.backups.filter((id) => remaining.has(id)) }))
     .filter(({ backups }) => backups.length > 0);
   const backups = catalog.map(({ id }) => id).filter((id) => remaining.has(id));
-  return { isSound: damage.length === 0, backups, files: needed.length, bytes: total, damage };
+  const named = options.id === undefined ? undefined : catalog[0];
+  const warning = named && (await warningAbout(store, named, signal));
+  const report = {
+    isSound: damage.length === 0,
+    backups,
+    files: needed.length,
+    bytes: total,
+    damage,
+  };
+  return warning === undefined ? report : { ...report, warning };
 }
 
 /** Returns the length of every object that a backup could need. */

@@ -105,6 +105,8 @@ export default class Undo extends InspectingCommand<typeof Undo> {
   #progress: Progress | undefined;
   #changed = 0;
 
+  readonly #printed = new Set<string>();
+
   override async run(): Promise<undefined> {
     const codec = await openRowCodec(this.flags);
     const options = this.#options(codec);
@@ -172,13 +174,26 @@ export default class Undo extends InspectingCommand<typeof Undo> {
       id: flags.id,
       stagingDirectory: flags['staging-dir'],
       onChosen: (id, isOfCluster) => {
-        this.note(`unpacking backup ${id} in ${flags['staging-dir']}`);
+        const text = `unpacking backup ${id} in ${flags['staging-dir']}`;
+        if (this.#isNew(text)) this.note(text);
         if (!isOfCluster)
           this.caution(
             `backup ${id} is of an embedded database; make sure that this cluster was migrated from it`,
           );
       },
+      onWarning: (warning) => this.caution(warning),
     };
+  }
+
+  protected override caution(text: string): void {
+    if (this.#isNew(text)) super.caution(text);
+  }
+
+  /** An undo may restore the same backup for both of its times, and reports it only once. */
+  #isNew(text: string): boolean {
+    const isNew = !this.#printed.has(text);
+    this.#printed.add(text);
+    return isNew;
   }
 
   #options(codec: RowCodec): UndoOptions {

@@ -5,6 +5,7 @@ import { recordName } from '../../src/backup/format.js';
 import { coveredWindows } from '../../src/backup/log/coverage.js';
 import { planRestoreAt } from '../../src/backup/log/restore-plan.js';
 import { pruneStore } from '../../src/backup/prune-backups.js';
+import { chooseSource } from '../../src/backup/restore/restore-source.js';
 import { verifyStore } from '../../src/backup/verify-backups.js';
 import { connectAndBackUp } from '../../src/cluster-backup/backup-cluster.js';
 import { FAMILY_REPLICATED_SYSTEM } from '../../src/engine/key.js';
@@ -57,6 +58,48 @@ describe.each([[['n']], [[]]])('the backup of a copy of a cluster with the cuts 
     expect(await prune(world)).toMatchObject({ kept: [1, 2], keptForLog: [1] });
     expect([...(await world.rowsAt(atMs)).keys()]).toEqual(['z']);
   });
+});
+
+it('warns every user of a backup that a copy wrote while the follower was stopped, and does not count it', async () => {
+  const world = await new FollowedWorld({ stores: [1], times }).start();
+  await world.settled((await world.follow()).stop());
+  const putBack = await copyOf(world);
+  await put(world, 'only in the copy');
+  await backUp(world);
+  await putBack();
+  const doubtOf = async (id?: number) =>
+    (await world.settled(chooseSource(world.store, { id }))).doubt;
+  expect(await doubtOf()).toContain('because the log ends earlier');
+  const follower = await world.follow();
+  await put(world, 'z');
+  await world.settled(follower.checkpoint());
+  expect((await world.chains())[0]?.unproven.size).toBe(1);
+  const text = 'does not start from backup 2';
+  const warning: unknown = expect.stringContaining(text);
+  expect([await doubtOf(), await doubtOf(1)]).toEqual([warning, undefined]);
+  expect(await verify(world)).toMatchObject({ isSound: true, log: { warnings: [warning] } });
+  const named = await world.settled(verifyStore(world.clientEnv(), world.store, { id: 2 }));
+  expect(named).toMatchObject({ isSound: true, warning });
+  await expect(plan(world, 2)).rejects.toMatchObject({ code: 'NOKV_NOT_FOUND', message: warning });
+  const backUpAndPrune = async () => {
+    await backUp(world);
+    await world.settled(follower.checkpoint());
+    return world.settled(pruneStore(world.clientEnv(), world.store, 2));
+  };
+  expect(await backUpAndPrune()).toMatchObject({ kept: [1, 2, 3], warnings: [warning] });
+  expect(await backUpAndPrune()).toMatchObject({ kept: [3, 4] });
+});
+
+it('does not let a backup that the log has not reached push out a proven one', async () => {
+  const world = await new FollowedWorld({ stores: [1], times }).start();
+  const follower = await world.follow();
+  await world.settled(follower.checkpoint());
+  await backUp(world);
+  await world.settled(follower.checkpoint());
+  await world.settled(follower.stop());
+  await backUp(world);
+  const pruned = await world.settled(pruneStore(world.clientEnv(), world.store, 2));
+  expect(pruned).toMatchObject({ kept: [1, 2, 3], keptForLog: [1] });
 });
 
 it('prefers a proven base to a newer backup of an earlier release, and warns about that one', async () => {

@@ -7,15 +7,19 @@
  * - The record of a cluster names a random nonce, which the backup wrote to the cluster after its last read. The chain shows that the
  *   follower has read this nonce among the changes of its own cluster.
  *
- * `baseOf` makes this decision for every reader of the log.
+ * `baseOf` makes this decision for every reader of the log, and `doubtsOf` reports it to the commands that list or use a backup.
  */
 import { NokvError } from '../../base/errors.js';
 import type { ObjectStore } from '../../base/object-store.js';
 import { type CatalogEntry, readEntries } from '../catalog.js';
 import { recordName } from '../format.js';
-import { type Chain, isUnreadable } from './chain.js';
+import { type Chain, isUnreadable, openChains } from './chain.js';
 import type { SourceIdentity } from './change-source.js';
 import { type ChunkEnd, type ChunkInfo, type ClosedChunk, NO_RUN } from './chunk.js';
+import { type Doubt, DOUBTS, warningsOf } from './doubts.js';
+
+/** A running follower passes each full backup within seconds. A log that ends this long before one has been abandoned. */
+export const ABANDONED_MS = 60_000;
 
 export interface FullBackup {
   readonly id: number;
@@ -183,44 +187,61 @@ export async function preferredBases(
   return better === undefined ? [first] : [better, first];
 }
 
-/** The warning for a restore from an unproven base. */
-export function unprovenText(ids: readonly number[]): string {
-  return (
-    `nothing proves that ${backupsText(ids)} and the change log have the same history, because an earlier release wrote one of them; ` +
-    'a restore is wrong if it starts from a backup of a copy of the cluster, or of a state that the cluster has lost'
-  );
+/** Returns 'proven' if the chain has the history of a backup, and undefined if the chain says nothing about the backup. */
+async function verdictOf(
+  chain: Chain,
+  backup: FullBackup,
+  isNewest: boolean,
+): Promise<Doubt | 'proven' | undefined> {
+  if (!isSameSource(backup.source, chain.source)) return undefined;
+  if (await isProvenBy(chain, backup)) return 'proven';
+  const isRuledOut = chain.unproven.has(backup.sequence);
+  if (backup.nonce === undefined) {
+    if (isRuledOut) return 'ruled-out';
+    // Locating each of many older backups would cost a listing too many requests.
+    return (await isWithin(chain, backup)) ? 'unproven' : undefined;
+  }
+  const base = await baseOf(chain, backup);
+  if (base === 'foreign') return base;
+  if (isRuledOut) return 'ruled-out';
+  if (base !== undefined) return 'unproven';
+  const { tip, endReason } = chain;
+  if (!isNewest || endReason !== undefined || tip === undefined || isPast(tip.end, backup))
+    return undefined;
+  return backup.createdMs > tip.end.checkpointMs + ABANDONED_MS ? 'unreached' : 'recent';
 }
 
-const backupsText = (ids: readonly number[]): string =>
-  `${ids.length === 1 ? 'backup' : 'backups'} ${ids.join(', ')}`;
-
-/** Returns the warnings about the backups that lie within a chain, but are not proven to belong to it. */
-export async function baseWarningsOf(
+/** Returns the doubts by backup id. A backup has none if any chain proves it, or if no chain says anything about it. */
+export async function doubtsOf(
   chains: readonly Chain[],
   backups: readonly FullBackup[],
-): Promise<string[]> {
-  const [unproven, foreign] = [new Set<number>(), new Set<number>()];
-  const proven = new Set<number>();
-  for (const chain of chains) {
-    for (const backup of backupsOf(chain, backups)) {
-      if (await isProvenBy(chain, backup)) proven.add(backup.id);
-      else if (backup.nonce === undefined) {
-        // Locating each of many older backups would cost a listing too many requests.
-        if (await isWithin(chain, backup)) unproven.add(backup.id);
-      } else {
-        const base = await baseOf(chain, backup);
-        if (base !== undefined) (base === 'foreign' ? foreign : unproven).add(backup.id);
-      }
-    }
+): Promise<Map<number, Doubt>> {
+  const doubts = new Map<number, Doubt>();
+  for (const backup of backups) {
+    const verdicts = new Set<Doubt | 'proven' | undefined>();
+    for (const chain of chains)
+      verdicts.add(await verdictOf(chain, backup, chain === chains.at(-1)));
+    const doubt = DOUBTS.find((one) => verdicts.has(one));
+    if (doubt !== undefined && !verdicts.has('proven')) doubts.set(backup.id, doubt);
   }
-  const unused = [...foreign].filter((id) => !proven.has(id));
-  const unusedText =
-    `the change log does not start from ${backupsText(unused)}, because the follower has not seen such a backup end in its cluster; ` +
-    'check whether a copy of the cluster writes to this target';
-  return [
-    ...(unproven.size === 0 ? [] : [unprovenText([...unproven])]),
-    ...(unused.length === 0 ? [] : [unusedText]),
-  ];
+  return doubts;
+}
+
+/** Returns the warning about a backup that is used without the log. An unreadable log gives none, because it must not prevent that use. */
+export async function warningAbout(
+  store: ObjectStore,
+  entry: CatalogEntry,
+  signal: AbortSignal | undefined,
+): Promise<string | undefined> {
+  if (entry.kind !== 'cluster') return undefined;
+  try {
+    const { chains } = await openChains(store, signal);
+    return warningsOf(await doubtsOf(chains, [fullBackupOf(entry)]))[0];
+  } catch (error) {
+    signal?.throwIfAborted();
+    if (error instanceof NokvError) return undefined;
+    throw error;
+  }
 }
 
 /**

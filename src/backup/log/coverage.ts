@@ -5,16 +5,11 @@
 import type { Env } from '../../base/env.js';
 import type { NokvError } from '../../base/errors.js';
 import type { ObjectStore } from '../../base/object-store.js';
-import {
-  baseWarningsOf,
-  firstBase,
-  type FullBackup,
-  lostBaseOf,
-  readFullBackups,
-} from './bases.js';
+import { doubtsOf, firstBase, type FullBackup, lostBaseOf, readFullBackups } from './bases.js';
 import { type Chain, chainIds, openChains } from './chain.js';
 import type { SourceIdentity, Stretch } from './change-source.js';
 import type { ChunkInfo, ClosedChunk } from './chunk.js';
+import { lastingWarningsOf } from './doubts.js';
 import { FOLDER_CHUNKS } from './layout.js';
 
 /** Without a full verification, only this many of a chain's newest chunks are checked for presence. That is about four hours of writes. */
@@ -73,7 +68,7 @@ export async function coverageOf(
   problems: readonly NokvError[],
 ): Promise<LogCoverage> {
   const lost = await lostBaseOf(chains, backups);
-  const warnings = await baseWarningsOf(chains, backups);
+  const warnings = lastingWarningsOf(await doubtsOf(chains, backups));
   const last = windows.at(-1);
   return {
     windows,

@@ -6,9 +6,10 @@
  * Only in a target that has no room for the floor do the chunks go first. They lie before the oldest base, so no restore needs them.
  */
 import type { ObjectStore, StoredObject } from '../../base/object-store.js';
-import { backupsOf, firstBase, preferredBases, readFullBackups } from './bases.js';
+import { backupsOf, doubtsOf, firstBase, preferredBases, readFullBackups } from './bases.js';
 import { type Chain, openChains } from './chain.js';
 import { type ChunkInfo, isClosed, parseChunkName } from './chunk.js';
+import type { Doubt } from './doubts.js';
 import {
   chainFolder,
   chainName,
@@ -34,6 +35,16 @@ export interface PrunedLog {
 
 /** The floor of a chain that is being removed. */
 const ABOVE_ALL = Number.MAX_SAFE_INTEGER;
+
+/** Returns the log's doubts about the backups of a target, by id. */
+export async function readDoubts(
+  store: ObjectStore,
+  signal: AbortSignal | undefined,
+): Promise<Map<number, Doubt>> {
+  const { chains } = await openChains(store, signal);
+  const backups = chains.length === 0 ? [] : (await readFullBackups(store, signal)).backups;
+  return doubtsOf(chains, backups);
+}
 
 /**
  * Returns the ids of further backups that must stay, so that every covered time since a source's oldest kept backup stays covered, and

@@ -3,10 +3,13 @@
  * one is found before anything is written. A corrupt one is found when the changes are read.
  */
 import { NokvError } from '../../base/errors.js';
+import { isForbidden } from '../../base/files/file-access.js';
 import type { ObjectStore } from '../../base/object-store.js';
 import { timeText } from '../../base/text/time-text.js';
 import {
+  ABANDONED_MS,
   type Base,
+  doubtsOf,
   type FullBackup,
   type FullBackups,
   isSameSource,
@@ -14,18 +17,16 @@ import {
   preferredBases,
   readFullBackups,
   traceBack,
-  unprovenText,
 } from './bases.js';
 import { type Chain, openChains } from './chain.js';
 import type { LoggedChange, SourceIdentity, Stretch } from './change-source.js';
 import { type Chunk, type ChunkInfo, corruptLog, transactionsOf } from './chunk.js';
 import { type CoveredWindow, windowsOf } from './coverage.js';
+import { doubtText } from './doubts.js';
 import { folderOf } from './layout.js';
 import { readAhead } from '../target/read-ahead.js';
 
 const WINDOWS_SHOWN = 5;
-/** A running follower passes each full backup within seconds. A log that ends this long before one has been abandoned. */
-const ABANDONED_MS = 60_000;
 
 export interface PlanOptions {
   /** The full backup to start from. Default: the newest proven base before the time, or else the newest base. */
@@ -69,6 +70,7 @@ export async function planRestoreAt(
   const { chains, problems } = await openChains(store, signal);
   const all = await readFullBackups(store, signal);
   const backups = all.backups.filter(({ id }) => backupId === undefined || id === backupId);
+  if (backupId !== undefined) await mustNotBeExcluded(store, chains, backups);
   const { timeMs, among } =
     time === 'latest'
       ? await latestOf(store, chains, problems, { ...all, backups }, backupId !== undefined)
@@ -89,7 +91,12 @@ export async function planRestoreAt(
       reaching.some(({ id }) => message.includes(id)),
     );
     const [lost] = reaching.at(-1) === chains.at(-1) ? await lostBaseOf(chains, all.backups) : [];
-    throw notCovered(store, timeText(timeMs), found.windows, problems[0] ?? damage ?? lost);
+    throw notCovered(
+      store,
+      timeText(timeMs),
+      found.windows,
+      problems[0] ?? damage ?? (lost && (all.problems.find(isForbidden) ?? lost)),
+    );
   }
   mustBeOneSource(store, plans);
   if (time === 'latest') mustNotBeAbandoned(store, best, backups);
@@ -120,11 +127,32 @@ async function latestOf(
   }
   const last = windows.at(-1);
   damage ??= unreadableChains[0];
-  if (!isBackupNamed) damage ??= (await lostBaseOf(chains, backups))[0];
+  const [lost] = isBackupNamed ? [] : await lostBaseOf(chains, backups);
+  damage ??= lost && (unreadableRecords.find(isForbidden) ?? lost);
   if (last === undefined || damage !== undefined)
     throw notCovered(store, 'the end of the log', windows, damage);
   mustBeOneSource(store, windows);
   return { timeMs: last.toMs, among };
+}
+
+/** Refuses a named backup that the log has excluded, unless another chain takes it for a base. */
+async function mustNotBeExcluded(
+  { location }: ObjectStore,
+  chains: readonly Chain[],
+  named: readonly FullBackup[],
+): Promise<void> {
+  for (const [id, doubt] of await doubtsOf(chains, named)) {
+    if (doubt !== 'foreign' && doubt !== 'ruled-out') continue;
+    if ((await windowsOf(chains, named)).windows.length > 0) continue;
+    throw new NokvError(
+      'NOKV_NOT_FOUND',
+      `Cannot apply the change log in ${location} to backup ${id}: ${doubtText(doubt, [id])}`,
+      {
+        hint: 'Leave out the id to restore the history of the log, or leave out the time to restore this backup alone',
+        details: { directory: location, latestMs: null, id },
+      },
+    );
+  }
 }
 
 /** Refuses the end of a log whose follower stopped long before a later full backup of the same source. */
@@ -186,7 +214,7 @@ class Plan implements RestorePlan {
   readonly #legs: { readonly last: ChunkInfo; from: number }[] = [];
 
   constructor(chain: Chain, { backup, isProven }: Base, timeMs: number) {
-    this.warning = isProven ? undefined : unprovenText([backup.id]);
+    this.warning = isProven ? undefined : doubtText('unproven', [backup.id]);
     this.backupId = backup.id;
     this.timeMs = timeMs;
     this.source = chain.source;
@@ -268,6 +296,7 @@ function notCovered(
   windows: readonly CoveredWindow[],
   damage: NokvError | undefined,
 ): NokvError {
+  if (damage !== undefined && isForbidden(damage)) return damage;
   const shown = windows
     .slice(-WINDOWS_SHOWN)
     .map(({ fromMs, toMs }) => `${timeText(fromMs)} to ${timeText(toMs)}`);

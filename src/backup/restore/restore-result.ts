@@ -19,13 +19,14 @@ export interface RestoredBackup extends BackupInfo {
 }
 
 export function restoredBackupOf(
-  { backup, log }: RestoreSource,
+  { backup, log, doubt }: RestoreSource,
   compared: BackupTotals | undefined,
 ): RestoredBackup {
+  const warning = log?.warning ?? doubt;
   return {
     ...(backup.kind === 'cluster' ? clusterInfoOf(backup.record) : infoOf(backup.record)),
     ...(log === undefined ? {} : { atMs: log.timeMs }),
-    ...(log?.warning === undefined ? {} : { warning: log.warning }),
+    ...(warning === undefined ? {} : { warning }),
     ...(compared === undefined ? {} : { compared }),
   };
 }

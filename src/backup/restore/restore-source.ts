@@ -4,6 +4,7 @@ import type { ObjectStore } from '../../base/object-store.js';
 import { xxh64 } from '../../base/bytes/xxh64.js';
 import { type CatalogEntry, readCatalog, readEntry } from '../catalog.js';
 import { mayBeOfOneSource } from '../lineage.js';
+import { warningAbout } from '../log/bases.js';
 import { planRestoreAt, type RestorePlan } from '../log/restore-plan.js';
 import { backupIds, checkTarget } from '../target/target.js';
 
@@ -22,6 +23,8 @@ export interface RestoreSource {
   readonly backup: ChosenBackup;
   /** Undefined unless the restore goes to a point in time. */
   readonly log: RestorePlan | undefined;
+  /** Set if the backup is restored without the log, and the log does not prove that it has the same history. */
+  readonly doubt: string | undefined;
   /** Identifies the restored state. It depends only on the backup and the time, and is at least 2. */
   readonly restoreId: number;
 }
@@ -40,7 +43,8 @@ export async function chooseSource(
   const log =
     at === undefined ? undefined : await planRestoreAt(store, at, { backupId: id, signal });
   const backup = named ?? (await choose(store, log?.backupId, signal));
-  return { store, backup, log, restoreId: restoreIdOf(backup, log?.timeMs ?? 0) };
+  const doubt = log === undefined ? await warningAbout(store, backup, signal) : undefined;
+  return { store, backup, log, doubt, restoreId: restoreIdOf(backup, log?.timeMs ?? 0) };
 }
 
 /** Returns the backup with this id, or else the newest. */

@@ -24,6 +24,8 @@ export interface UndoBackups extends TargetOptions {
   readonly stagingDirectory: string;
   /** Called before a backup is restored. Only the backup of a cluster proves where it came from. */
   readonly onChosen?: (id: number, isOfCluster: boolean) => void;
+  /** Called if nothing proves that the backup and the log have the same history. */
+  readonly onWarning?: (warning: string) => void;
 }
 
 /** Restores the state at a wall time, or without one that of the full backup. */
@@ -79,7 +81,7 @@ export class RestoredState {
 export function withRestorer<T>(
   env: Env,
   record: ClusterRecord,
-  { target, id, stagingDirectory, onChosen, s3 }: UndoBackups,
+  { target, id, stagingDirectory, onChosen, onWarning, s3 }: UndoBackups,
   signal: AbortSignal | undefined,
   work: (restore: Restorer) => Promise<T>,
 ): Promise<T> {
@@ -87,7 +89,7 @@ export function withRestorer<T>(
   const opened: Db[] = [];
   const restore: Restorer = async (at) => {
     const options = { at, signal, ...(s3 === undefined ? {} : { s3 }) };
-    const { backup, log } = await withTarget(env, target, options, (store) =>
+    const { backup, log, doubt } = await withTarget(env, target, options, (store) =>
       chooseSource(store, { at, signal, id }).catch((error: unknown) => {
         throw at === undefined ? error : refineHint(error, 'NOKV_NOT_FOUND', UNCOVERED_HINT);
       }),
@@ -98,6 +100,7 @@ export function withRestorer<T>(
     await restoreWith(env, target, workdir, { ...options, id: backup.id });
     const db = await openStaged(env, workdir, backup.id);
     opened.push(db);
+    if (doubt !== undefined) onWarning?.(doubt);
     return new RestoredState(db, log?.timeMs ?? backup.record.createdMs, backup.kind === 'cluster');
   };
   return withStaging(env, directory, () =>

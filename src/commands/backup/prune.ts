@@ -14,6 +14,7 @@ interface Report {
   kept_for_log?: readonly number[];
   kept_for_restore?: readonly number[];
   removed_chunks?: number;
+  warnings?: readonly string[];
 }
 
 export default class BackupPrune extends BaseCommand<typeof BackupPrune> {
@@ -54,11 +55,12 @@ export default class BackupPrune extends BaseCommand<typeof BackupPrune> {
       pruneBackups(from, keep, { ...options, onProgress }),
     );
     const { kept, removed, removedBytes, damaged = [], keptForLog = [], removedChunks } = result;
-    const { keptForRestore = [] } = result;
+    const { keptForRestore = [], warnings } = result;
     const chunks = removedChunks ? ` and ${formatCountOf(removedChunks, 'log chunk')}` : '';
     this.log(
       `removed ${formatCountOf(removed.length, 'backup')}${chunks}, ${formatBytes(removedBytes)}; ${kept.length} left`,
     );
+    for (const warning of warnings ?? []) this.note(warning);
     if (keptForLog.length > 0)
       this.note(`kept because the change log needs them: ${keptForLog.join(', ')}`);
     if (keptForRestore.length > 0)
@@ -81,6 +83,7 @@ export default class BackupPrune extends BaseCommand<typeof BackupPrune> {
       ...(keptForLog.length === 0 ? {} : { kept_for_log: keptForLog }),
       ...(keptForRestore.length === 0 ? {} : { kept_for_restore: keptForRestore }),
       ...(removedChunks === undefined ? {} : { removed_chunks: removedChunks }),
+      ...(warnings === undefined ? {} : { warnings }),
     };
   }
 }

@@ -16,6 +16,7 @@ interface RestoreReport extends ReportedBackup {
   at?: string;
   compared?: { rows: number; digest: string };
   was_restored?: true;
+  warning?: string;
 }
 
 const CORRUPT_HINT =
@@ -151,12 +152,19 @@ export default class BackupRestore extends BaseCommand<typeof BackupRestore> {
   }
 }
 
-function reportOf({ atMs, compared, wasRestored, ...backup }: RestoredBackup): RestoreReport {
+function reportOf({
+  atMs,
+  compared,
+  wasRestored,
+  warning,
+  ...backup
+}: RestoredBackup): RestoreReport {
   return {
     ...reportedBackup(backup),
     ...(atMs === undefined ? {} : { at: new Date(atMs).toISOString() }),
     ...(compared === undefined ? {} : { compared }),
     ...(wasRestored === undefined ? {} : { was_restored: wasRestored }),
+    ...(warning === undefined ? {} : { warning }),
   };
 }
 

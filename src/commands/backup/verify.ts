@@ -19,6 +19,7 @@ interface Report {
   bytes: number;
   damage: readonly { file: string; what: string; backups: readonly number[] }[];
   log?: ReportedLog & { chunks: number; bytes: number };
+  warning?: string;
 }
 
 export default class BackupVerify extends BaseCommand<typeof BackupVerify> {
@@ -53,6 +54,7 @@ export default class BackupVerify extends BaseCommand<typeof BackupVerify> {
     );
     for (const { file, what, backups } of damage)
       this.log(`${file}: ${what}; needed by ${backups.join(', ')}`);
+    if (found.warning !== undefined) this.note(found.warning);
     const [first] = damage;
     if (first !== undefined) {
       const more = damage.length > 1 ? `, and ${damage.length - 1} more` : '';
