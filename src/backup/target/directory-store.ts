@@ -88,7 +88,8 @@ export class DirectoryStore implements ObjectStore {
   async writeDraft(path: string, source: ObjectSource, signal?: AbortSignal): Promise<void> {
     const { disk } = this;
     // The marker holds no data, and every user of the target must read it.
-    const limit = path === this.pathOf(`${BACKUPS_NAME}.tmp`) ? undefined : this.limit;
+    const isMarker = path === this.pathOf(`${BACKUPS_NAME}.tmp`);
+    const limit = isMarker ? this.limit && { ...this.limit, mode: 0o777 } : this.limit;
     await disk.call(signal, 'prepareDraft', path, limit);
     try {
       for (let at = 0; at === 0 || at < source.bytes; at += PIECE_BYTES) {

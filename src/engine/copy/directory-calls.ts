@@ -46,15 +46,20 @@ export class DirectoryCalls {
   }
 
   /**
-   * Restricts a folder of the target. Returns false if the folder stays more open than the limit. A group that shares the folder keeps its
-   * access, because its members could not write their own backups otherwise.
+   * Restricts a folder of the target. Returns true if the folder now keeps its content within the limit, whatever the modes of its files.
+   * A group that shares the folder keeps its access, because its members could not write their own backups otherwise.
    */
   restrict(path: string, limit: FileAccess): boolean {
-    const access = this.accessOf(path);
-    if (access === undefined || !isSharedBeyond(access, limit))
-      return restrictAccess(this.#fs, path, limit);
-    restrictAccess(this.#fs, path, { ...access, mode: 0o770 });
-    return false;
+    const [fs, access] = [this.#fs, this.accessOf(path)];
+    if (access !== undefined && isSharedBeyond(access, limit)) {
+      restrictAccess(fs, path, { ...access, mode: 0o770 });
+      return false;
+    }
+    if (!restrictAccess(fs, path, limit)) return false;
+    // In another user's target, a folder of root may hold the hard links of other databases.
+    if (this.accessOf(fs.join(path, '..'))?.uid === limit.uid) fs.handOver?.(path, limit);
+    const uid = this.accessOf(path)?.uid ?? 0;
+    return uid === 0 || uid === limit.uid;
   }
 
   list(directory: string): string[] {
