@@ -38,14 +38,14 @@ import {
   pinnedTo,
   type RecordHolder,
 } from '../rpc/messages/cluster-record.js';
-import { noncePut } from './follow/log-marker.js';
-import { RestartWitness } from './restart-witness.js';
+import { type Nonce, noncePut } from './follow/log-marker.js';
 import {
   patiently,
   readSnapshotTables,
   type SnapshotTablesOptions,
   type TableSink,
 } from './snapshot-tables.js';
+import { SnapshotWitness } from './snapshot-witness.js';
 
 export interface ClusterBackupOptions extends SnapshotTablesOptions {
   /** Receives the size of the tables that are stored so far. It starts at 0 again if the backup has to take a new snapshot. */
@@ -58,11 +58,10 @@ export interface ClusterBackupOptions extends SnapshotTablesOptions {
   readonly onSnapshot?: ((hold: HistoryHold) => void | Promise<void>) | undefined;
 }
 
-/** The backup starts again if a region wrote without PD at about its time, if its hold has lapsed, or if all stores have restarted. */
+/** The backup starts again if a region wrote without PD at about its time, if its hold has lapsed, or if stores may have gone back. */
 const SNAPSHOTS_MAX = 3;
 /** One call may carry a value of 512 MiB over a slow network. */
 const TIMEOUT_MS = 60_000;
-const WITNESS_EVERY_MS = 1000;
 
 /** One node is enough, because the nodes pass the record on. This many are tried. */
 const ATTEMPTS_MAX = 3;
@@ -149,25 +148,27 @@ async function takeBackup(run: Run): Promise<ClusterBackupRecord> {
   const { env, cluster, store, claim, clusterId, options } = run;
   const { calls, nodes } = cluster;
   const { restore } = nodes.record;
+  // The witness has no connections before `begin`.
   const { witness, hold } = await patiently(env, calls, options, async () => ({
-    witness: new RestartWitness(env.clock, nodes),
+    witness: new SnapshotWitness(env, cluster),
     hold: await holdHistory(env, calls),
   }));
   const folder = newIdentity(env.random);
   let record: ClusterBackupRecord;
   let bytes: Uint8Array;
   try {
+    await patiently(env, calls, options, () => witness.begin(hold.at.version));
     await options.onSnapshot?.(hold);
     const tables: BackupTable[] = [];
     const storeTable = sinkOf(run, folder, tables);
     const sink: TableSink = async (family, table, signal) => {
-      if (witness.ageMs >= WITNESS_EVERY_MS) await checkNotRestarted(run, witness, signal);
+      await patiently(env, calls, { ...options, signal }, () => witness.checkIfDue());
       await storeTable(family, table, signal);
     };
     const ranges = await readSnapshotTables(env, calls, hold, sink, options);
-    const evidence = await writeNonce(run);
+    const evidence = await writeNonce(run, witness);
     // This check also proves that the nonce went to the history that was read.
-    await checkNotRestarted(run, witness, options.signal);
+    await patiently(env, calls, options, () => witness.check());
     // A restore may have begun, and even ended, while this client was learning the record from the nodes.
     checkCluster(nodes.record, restore.revision);
     hold.checkNotRecovered();
@@ -183,6 +184,7 @@ async function takeBackup(run: Run): Promise<ClusterBackupRecord> {
     await removeFolder(env, store, `${TABLES_FOLDER}${folder}/`);
     throw error;
   } finally {
+    witness.close();
     hold.release();
   }
   // The tables stay if this fails, because the record may have been stored all the same.
@@ -192,26 +194,21 @@ async function takeBackup(run: Run): Promise<ClusterBackupRecord> {
 
 /**
  * Writes a random nonce to the cluster, after the last read. Only a cluster that has the history of the backup can have that row, so the
- * follower that reads it proves the backup to be a base of its log. A target without a log needs no write.
+ * follower that reads it proves the backup to be a base of its log. The row has the marks of the stores, because its region may keep it
+ * while another region loses writes of the backup. A target without a log needs no write.
  *
  * A backup must work on a cluster that takes no writes. The record then names the nonce all the same, so that no log starts from it.
  */
-async function writeNonce({
-  env,
-  cluster,
-  store,
-  options,
-}: Run): Promise<{ readonly nonce?: string }> {
+async function writeNonce({ env, cluster, store, options }: Run, witness: SnapshotWitness): Promise<{ readonly nonce?: string }> {
   const { signal } = options;
   const nonce = newIdentity(env.random);
   if (!(await hasLog(store, signal))) return { nonce };
-  const call = { kind: 'write', conditions: [], operations: [noncePut(nonce)] } as const;
   try {
-    const writing = cluster.calls.run('back up', call, 0);
+    const writing = witness.marks().then((marks) => putNonce(cluster, { nonce, marks }));
     await (signal === undefined ? writing : unlessAborted(writing, signal));
   } catch (error) {
     signal?.throwIfAborted();
-    if (!(error instanceof NokvError)) throw error;
+    if (!(error instanceof NokvError) || isHistoryGone(error)) throw error;
     // Stores of 0.5.0 refuse the row to a user who may only read. The log of such a user needs a base too, which stays unproven.
     if (hasCode(error, 'NOKV_DENIED')) return {};
     env.log.write('warn', 'the change log may not start from this backup', {
@@ -221,17 +218,15 @@ async function writeNonce({
   return { nonce };
 }
 
-/**
- * A cluster that was put back to an older copy serves other rows at the same timestamp, so a backup must not continue through a restart
- * of all stores. @throws (rejects) NokvError NOKV_HISTORY_GONE; as `patiently`
- */
-async function checkNotRestarted(
-  { env, cluster, options }: Run,
-  witness: RestartWitness,
-  signal: AbortSignal | undefined,
-): Promise<void> {
-  if (await patiently(env, cluster.calls, { ...options, signal }, () => witness.check())) return;
-  throw new NokvError('NOKV_HISTORY_GONE', 'All stores have restarted since the snapshot');
+/** Stores of 0.6.0 refuse the marks to a user who may only read, so the nonce is then written without them. */
+async function putNonce(cluster: ReachedCluster, nonce: Nonce): Promise<void> {
+  const call = { kind: 'write', conditions: [], operations: [noncePut(nonce)] } as const;
+  try {
+    await cluster.calls.run('back up', call, 0);
+  } catch (error) {
+    if (!hasCode(error, 'NOKV_DENIED') || nonce.marks === '') throw error;
+    await putNonce(cluster, { ...nonce, marks: '' });
+  }
 }
 
 /** Returns a sink that stores each table in the folder, and appends it to `tables`. */
@@ -300,7 +295,7 @@ function noStableSnapshot(cause: unknown): NokvError {
   const message = `Cannot back up: regions have refused ${SNAPSHOTS_MAX} snapshots in a row`;
   return new NokvError('NOKV_HISTORY_GONE', message, {
     cause,
-    hint: 'This happens if PD keeps failing, all stores restart, or the cluster is out of reach for minutes. Run "nokv doctor --cluster"',
+    hint: 'This happens if PD keeps failing, all stores restart, stores are put back to older copies, or the cluster is out of reach for minutes. Run "nokv doctor --cluster"',
   });
 }
 

@@ -178,6 +178,7 @@ export default class Undo extends InspectingCommand<typeof Undo> {
             `backup ${id} is of an embedded database; make sure that this cluster was migrated from it`,
           );
       },
+      onWarning: (warning) => this.caution(warning),
     };
   }
 

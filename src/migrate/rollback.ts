@@ -32,6 +32,7 @@ import {
   PD_MEMBERS_KEY,
   regionKey,
   STORE_KEY,
+  RUNS_KEY,
   SAFE_POINT_KEY,
   TIME_OFFSET_KEY,
 } from '../raftstore/region/store-rows.js';
@@ -209,6 +210,7 @@ function clusterRows(db: ClusterDb): BatchOperation[] {
       LOG_KEY,
       PD_MEMBERS_KEY,
       RECORD_KEY,
+      RUNS_KEY,
       SAFE_POINT_KEY,
       TIME_OFFSET_KEY,
       LOST_RANGES_KEY,

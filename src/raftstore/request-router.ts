@@ -20,6 +20,7 @@ import type { AddressBook } from './cluster/address-book.js';
 import { restoreRefusal } from './cluster/restore-gate.js';
 import { tableRefusal } from './ingest/evaluate-ingest.js';
 import type { Bootstrap } from './lifecycle/bootstrap.js';
+import type { RunHistory } from './lifecycle/run-history.js';
 import type { Peer } from './peer.js';
 import { contentDigestPage } from './read/content-digest.js';
 import { digestPage } from './read/digest.js';
@@ -52,6 +53,7 @@ export interface RequestRouterHost {
   readonly transport: Transport;
   readonly regions: Regions;
   readonly book: AddressBook;
+  readonly runs: RunHistory;
   readonly bootstrap: Bootstrap;
   readonly admin: AdminCommands;
   readonly clockExchange: ClockExchange;
@@ -251,11 +253,11 @@ function executionHandlers(
 
 /** The requests of a backup follower, each of which concerns many regions. */
 function followerHandlers(host: RequestRouterHost): Pick<Handlers, 'survey' | 'history'> {
-  const { clock, db, regions, book } = host;
+  const { clock, db, regions, book, runs } = host;
   const history = new HistoryReader(host);
   return {
     survey: (call) =>
-      host.stoppedReply() ?? resolveTs({ clock, regions, book, lost: db.lost }, call),
+      host.stoppedReply() ?? resolveTs({ clock, regions, book, runs, lost: db.lost }, call),
     history: (call, { leftMs, room }) =>
       host.stoppedReply() ??
       (room?.isFull === true ? NO_RESPONSE_ROOM : history.read(call, leftMs)),

@@ -31,6 +31,7 @@ import { type LogLimits, LogBudget, logLimitsFor } from './lifecycle/log-budget.
 import { LogSyncer } from './lifecycle/log-syncer.js';
 import { LogTruncator } from './lifecycle/log-truncation.js';
 import { OrphanedDataCleaner } from './lifecycle/orphaned-data.js';
+import type { RunHistory } from './lifecycle/run-history.js';
 import type { RaftTimes } from './peer.js';
 import { Recovery } from './recovery/recovery.js';
 import { decodeRegionMeta } from './region/metadata.js';
@@ -73,6 +74,7 @@ export interface StoreParts extends Pick<BootstrapHost, 'firstRegions' | 'foundi
   readonly env: Env;
   readonly db: ClusterDb;
   readonly log: RaftLog;
+  readonly runs: RunHistory;
   readonly transport: Transport;
   readonly cluster: ClusterState;
 }
@@ -175,7 +177,7 @@ export class StoreComponents {
     });
     this.repair = this.#newRepair();
     this.#recovery = this.#newRecovery();
-    this.router = this.#newRouter();
+    this.router = this.#newRouter(parts.runs);
   }
 
   #newRegions(cluster: ClusterState): Regions {
@@ -388,8 +390,9 @@ export class StoreComponents {
     });
   }
 
-  #newRouter(): RequestRouter {
+  #newRouter(runs: RunHistory): RequestRouter {
     return new RequestRouter({
+      runs,
       clock: this.env.clock,
       db: this.db,
       transport: this.transport,

@@ -39,6 +39,9 @@ const REFUSE_VALID_TIMESTAMPS = edit(
     'timestamps?.isPlausible(timestamp, 0) === false',
 );
 
+/** Backups notice no store that has gone back. The other proofs cover only a rollback of all stores. */
+const IGNORE_STORE_RUNS = edit('cluster-backup/store-witness.ts', '!continues(report, known)', 'false');
+
 /** The client gets every commitTs itself, as it does below cluster version 3. */
 const NO_COMMIT_ABOVE = edit(
   'client/txn/two-phase-commit.ts',
@@ -114,13 +117,20 @@ export const KNOWN_BUGS: readonly KnownBug[] = [
         'if (counter < this.#proof.counter) throw',
         'if (false) throw',
       ),
+      IGNORE_STORE_RUNS,
     ],
+  },
+  {
+    name: 'backup: the log keeps the writes that some of the stores have lost',
+    scenario: 'rollback',
+    breaks: ['restored-whole'],
+    edits: [IGNORE_STORE_RUNS],
   },
   {
     name: 'backup: a full backup mixes two histories of a cluster that was rolled back',
     scenario: 'rollback',
     breaks: ['restored-whole'],
-    edits: [edit('cluster-backup/backup-cluster.ts', '() => witness.check()', 'async () => true')],
+    edits: [edit('cluster-backup/snapshot-witness.ts', 'await this.#restarts.check()', '(await this.#restarts.check()) || true'), IGNORE_STORE_RUNS],
   },
   {
     name: 'backup: the backup of a clone becomes the base of the log',

@@ -147,8 +147,8 @@ export class ChainWriter {
     if (point === undefined) return;
     for (const nonce of nonces) this.#nonces.add(nonce);
     this.checkpointMs = Math.max(this.checkpointMs, point.checkpointMs);
-    const { sequence, position } = point;
-    this.#point = { checkpointMs: this.checkpointMs, sequence, position };
+    const { sequence, position, stores } = point;
+    this.#point = { checkpointMs: this.checkpointMs, sequence, position, stores };
   }
 
   /** Writes changes from index `from` on until the chunk is full, and returns the index of the next one. */

@@ -42,6 +42,8 @@ export interface LogPoint {
   readonly sequence: number;
   /** Whatever else the source needs to resume. The log does not interpret it. */
   readonly position: string;
+  /** The marks of a cluster's stores. They are not a part of `position`, because a follower of 0.6.0 could not resume from that. */
+  readonly stores?: string | undefined;
 }
 
 /** The wall times strictly between `afterMs` and `beforeMs`. */

@@ -95,6 +95,11 @@ export class Nodes {
     return this.#records.record;
   }
 
+  /** The credentials and the cluster binding of this client's connections. */
+  get identity(): CallerIdentity {
+    return this.#identity;
+  }
+
   /** The reason for the most recent failed dial or lost connection. */
   get lastFailure(): Error | undefined {
     return this.#pool.lastFailure;

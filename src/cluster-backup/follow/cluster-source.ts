@@ -22,6 +22,7 @@ import {
 import { newIdentity } from '../../engine/files/unique-identity.js';
 import { wallMsOf } from '../../base/time/timestamp.js';
 import type { ChangedRow } from '../../rpc/messages/changes.js';
+import { haveReached, StoreWitness } from '../store-witness.js';
 import { bytesOf, sortedRuns } from './change-sorter.js';
 import {
   checkSameEra,
@@ -44,7 +45,7 @@ import {
   type RoundPlan,
 } from './round-plan.js';
 import { type FamilyPage, readRound, type RoundReading } from './round-reader.js';
-import type { ResolvedTs } from './resolved-ts.js';
+import type { ResolvedRange, ResolvedTs } from './resolved-ts.js';
 import { TsResolver } from './ts-resolver.js';
 
 export interface ClusterSourceParts extends ReachedCluster {
@@ -67,6 +68,7 @@ export interface ClusterSourceParts extends ReachedCluster {
 interface Cursor {
   readonly era: Era;
   readonly marker: HistoryMarker;
+  readonly witness: StoreWitness;
   quietFrom: number;
   /** The point after the last batch. */
   point: LogPoint;
@@ -76,6 +78,9 @@ interface Cursor {
   /** The rest of the current round. */
   batches: AsyncGenerator<ChangeBatch, void, void> | undefined;
 }
+
+/** What a point records beside its version. */
+type Proofs = Pick<Cursor, 'era' | 'marker' | 'witness' | 'quietFrom'>;
 
 /** A resolved timestamp, the version up to which it covers all writes, and the cluster time of that version. */
 interface Goal {
@@ -123,27 +128,30 @@ export class ClusterSource implements ChangeSource {
     this.#snapshot = 0;
     this.#stored = undefined;
     const { env, calls } = this.#parts;
-    const era = await this.#resolveTs(0, signal);
+    const witness = new StoreWitness();
+    const era = await this.#resolveTs({ witness }, 0, signal);
     const hold = await holdHistory(env, calls);
     const { version } = hold.at;
     this.#take(hold, checkpointOf(version, era));
     // The full backup will hold the history before the chain, so the marker must prove that history too.
     const marker = this.#newMarker(undefined, undefined);
     await unlessAborted(marker.raise(), signal);
-    const point = pointAt(version, { era, marker, quietFrom: version });
-    this.#startAt(point, era, marker, version);
+    const proofs = { era, marker, witness, quietFrom: version };
+    const point = pointAt(version, proofs);
+    this.#startAt(point, proofs);
     return point;
   }
 
   async resume(point: LogPoint, signal: AbortSignal): Promise<void> {
     const { era, quietFrom, marker: proof } = decodePosition(point.position);
+    const witness = new StoreWitness(point.stores);
     const last = this.#marker;
     const marker = proof.counter > 0 ? this.#newMarker(last?.ownId, proof) : last;
     if (marker === undefined || (proof.counter === 0 && marker.ownId !== proof.id))
       throw unproven();
     if (this.#held === undefined)
       this.#take(await this.#holdFrom(point, signal), point.checkpointMs);
-    this.#startAt(point, era, marker, quietFrom);
+    this.#startAt(point, { era, marker, witness, quietFrom });
   }
 
   /** Without `ownId` the marker gets a new row. Without `proof` it starts a chain. */
@@ -197,16 +205,16 @@ export class ClusterSource implements ChangeSource {
     this.#held = new HeldPosition(env.clock, hold, checkpointMs, maxLagMs);
   }
 
-  #startAt(point: LogPoint, era: Era, marker: HistoryMarker, quietFrom: number): void {
+  #startAt(point: LogPoint, proofs: Proofs): void {
     // The first request needs no timestamp. It reveals a recovery, after which PD may refuse to issue one above the position.
     this.#usesPd = false;
-    this.#marker = marker;
+    this.#marker = proofs.marker;
     const stored = this.#stored;
     const floors =
       stored !== undefined && stored.point.sequence <= point.sequence
         ? stored.floors
         : new Map<string, number>();
-    this.#cursor = { era, marker, quietFrom, point, floors, span: undefined, batches: undefined };
+    this.#cursor = { ...proofs, point, floors, span: undefined, batches: undefined };
   }
 
   /** The hold is not checked. Only a region that has changed needs the history, and the plan of the first round checks that. */
@@ -216,20 +224,21 @@ export class ClusterSource implements ChangeSource {
     return unlessAborted(holdHistory(env, calls, { timestamp, isChecked: false }), signal);
   }
 
-  /** @throws (rejects) NokvError NOKV_REFUSED during a restore; the errors of `TsResolver.resolveTs` */
-  async #resolveTs(timestamp: number, signal: AbortSignal): Promise<ResolvedTs> {
-    const resolved = await this.#resolver.resolveTs(timestamp, signal);
+  /** @throws (rejects) NokvError NOKV_REFUSED during a restore; the errors of `TsResolver.resolveTs` and `checkSameEra` */
+  async #resolveTs({ witness, era }: Pick<Cursor, 'witness'> & { readonly era?: Era }, timestamp: number, signal: AbortSignal, read?: readonly ResolvedRange[]): Promise<ResolvedTs> {
+    const resolved = await this.#resolver.resolveTs(timestamp, witness, signal, read);
     this.#usesPd ||= resolved.ranges.some(({ ownTimeMs }) => ownTimeMs === 0);
     if (resolved.isRestoring) throw restoreRunning();
+    if (era !== undefined) checkSameEra(era, resolved);
     return resolved;
   }
 
-  async #nextGoal({ era, point }: Cursor, signal: AbortSignal): Promise<Goal> {
+  async #nextGoal(cursor: Cursor, signal: AbortSignal): Promise<Goal> {
+    const { point } = cursor;
     const { env, calls } = this.#parts;
     if (!this.#usesPd) {
       const timestamp = this.#snapshot;
-      const resolved = await this.#resolveTs(timestamp, signal);
-      checkSameEra(era, resolved);
+      const resolved = await this.#resolveTs(cursor, timestamp, signal);
       const { maxVersion = 0, ownTimeMs = 0 } = resolved.ranges[0] ?? {};
       const version = Math.max(point.sequence, timestamp, maxVersion);
       if (ownTimeMs - wallMsOf(version) > POSITION_AGE_MS_MAX) {
@@ -241,8 +250,7 @@ export class ClusterSource implements ChangeSource {
     }
     const endMs = env.clock.monotonicMs() + TIMESTAMP_MS;
     const timestamp = await calls.timestamps.next(point.sequence, endMs);
-    const resolved = await this.#resolveTs(timestamp, signal);
-    checkSameEra(era, resolved);
+    const resolved = await this.#resolveTs(cursor, timestamp, signal);
     return { resolved, timestamp, version: timestamp, timeMs: wallMsOf(timestamp) };
   }
 
@@ -259,8 +267,7 @@ export class ClusterSource implements ChangeSource {
     if (isProven) return goal;
     await marker.raise();
     // The write may have waited through a rollback, to a state in which the ranges are not resolved.
-    const resolved = await this.#resolveTs(goal.timestamp, signal);
-    checkSameEra(era, resolved);
+    const resolved = await this.#resolveTs(cursor, goal.timestamp, signal);
     return { ...goal, resolved };
   }
 
@@ -275,7 +282,7 @@ export class ClusterSource implements ChangeSource {
 
   /** Yields at least one batch, and the last one has a point. */
   async *#round(cursor: Cursor, signal: AbortSignal): AsyncGenerator<ChangeBatch, void, void> {
-    const { era, marker, point } = cursor;
+    const { era, marker, witness, point } = cursor;
     const goal = await this.#markedGoal(cursor, signal);
     const plan = this.#plan(cursor, goal);
     if (plan === undefined) {
@@ -286,16 +293,14 @@ export class ClusterSource implements ChangeSource {
     const isDivisible = plan.isOrdered && plan.ranges.length > 0;
     const span = isDivisible ? catchUpSpan(backlog, cursor.span) : backlog;
     const upTo = point.sequence + span;
-    const reading = {
+    const reading: RoundReading = {
       ...{ session: this.#parts.session, ranges: plan.ranges, resolvedTs: goal.timestamp, upTo },
-      nonces: new Set<string>(),
-      resolveAgain: async () => {
-        const resolved = await this.#resolveTs(goal.timestamp, signal);
-        checkSameEra(era, resolved);
-        return resolved.ranges;
-      },
+      witness,
+      nonces: [],
+      resolveAgain: async () => (await this.#resolveTs(cursor, goal.timestamp, signal)).ranges,
     };
     yield* plan.isOrdered ? this.#ordered(cursor, reading) : unordered(cursor, reading);
+    const nonces = await this.#markStores(cursor, goal, reading, signal);
     await marker.check(goal.resolved.ranges, plan.ranges.length > 0);
     cursor.span = span < backlog ? span : undefined;
     cursor.floors = floorsOf(goal.resolved.ranges);
@@ -308,8 +313,19 @@ export class ClusterSource implements ChangeSource {
       transactions: [],
       point: { ...end, checkpointMs },
       hasMore,
-      nonces: [...reading.nonces],
+      nonces,
     };
+  }
+
+  /**
+   * Moves the marks of a quorum of each region past the changes that a round has read. Every later quorum then includes a store that
+   * either has those changes or is behind its mark. Returns the nonces of the backups whose history the stores still have.
+   */
+  async #markStores(cursor: Cursor, { timestamp, resolved }: Goal, { ranges, nonces }: RoundReading, signal: AbortSignal): Promise<string[]> {
+    const needsMarks = ranges.length > 0 && cursor.witness.text !== '';
+    const { reports } = needsMarks ? await this.#resolveTs(cursor, timestamp, signal, resolved.ranges) : { reports: [] };
+    const proven = nonces.filter(({ marks }) => haveReached(reports, marks));
+    return [...new Set(proven.map(({ nonce }) => nonce))];
   }
 
   /** Yields the changes with the times of their versions. A transaction may lie in several runs, so no batch has a point. */
@@ -384,10 +400,10 @@ const checkpointOf = (sequence: number, era: Era): number =>
 /** The point after a version. */
 function pointAt(
   sequence: number,
-  { era, quietFrom, marker }: Pick<Cursor, 'era' | 'quietFrom' | 'marker'>,
+  { era, quietFrom, marker, witness }: Proofs,
 ): LogPoint {
   const position = encodePosition({ era, quietFrom, marker: marker.state });
-  return { checkpointMs: checkpointOf(sequence, era), sequence, position };
+  return { checkpointMs: checkpointOf(sequence, era), sequence, position, stores: witness.text };
 }
 
 function loggedChangeOf(family: number, row: ChangedRow, { offsetMs }: Era): LoggedChange {

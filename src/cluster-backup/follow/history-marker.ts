@@ -8,6 +8,8 @@
  * A copy of the cluster that lacks a logged change was taken before step 1, so its counter is below that of the position. Each run of a
  * follower raises only a marker of its own, so a run that continues an older copy of the target cannot bring the counter back.
  *
+ * The marker speaks only for its own region. store-witness.ts notices a rollback of some of the stores, if they report their runs.
+ *
  * Stores of earlier releases refuse the row to a user who may only read. The proof is then that some store has kept running from each
  * round to the next (restart-witness.ts). Such a proof cannot be recorded, so the position has the counter 0.
  */

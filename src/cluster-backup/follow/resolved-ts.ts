@@ -1,11 +1,13 @@
 /** Combines the stores' answers into a resolved timestamp: leaders that a quorum has confirmed and that cover all keys. Pure. */
 import { compareArrays } from '../../base/bytes/bytes.js';
 import { compareStarts, containsKey, FIRST_KEY } from '../../base/key-range.js';
-import type { ResolvedRegion, ResolveTsResult } from '../../rpc/messages/follow.js';
+import type { AppliedEntry, ResolvedRegion, ResolveTsResult, StoreRuns } from '../../rpc/messages/follow.js';
 
 /** A resolved region, or the part of it that no other resolved range covers, and the address of its leader. */
 export interface ResolvedRange extends ResolvedRegion {
   readonly address: string;
+  /** The index of an entry at which the leader had applied all writes up to the timestamp. Absent before protocol version 6. */
+  readonly applied?: number | undefined;
 }
 
 export interface ResolvedTs extends Pick<
@@ -14,7 +16,12 @@ export interface ResolvedTs extends Pick<
 > {
   /** In key order. They cover all keys, and do not overlap. */
   readonly ranges: readonly ResolvedRange[];
+  /** The runs of the stores that have answered. */
+  readonly reports: readonly StoreRuns[];
 }
+
+const claimName = ({ regionId, rangeVersion, term }: ResolvedRegion): string =>
+  `${regionId} ${rangeVersion} ${term}`;
 
 /** The answers for one timestamp so far. Each was given after the timestamp was issued, so none of them becomes outdated. */
 export class ResolveTsAnswers {
@@ -25,15 +32,33 @@ export class ResolveTsAnswers {
   #state = { offsetMs: 0, bans: 0, restoreRevision: 0, isRestoring: false };
   /** The first key that no confirmed leader covers. */
   missing: Uint8Array | undefined;
+  readonly #reports = new Map<number, StoreRuns>();
+  /** The last reported entry by region id and peer id. A peer on a store that reports none has no item. */
+  readonly #applied = new Map<string, AppliedEntry>();
+  /** The index that a quorum must have applied, by the name of a claim. It stays fixed, so that busy replicas can reach it. */
+  readonly #required: Map<string, number | undefined> | undefined;
+
+  /**
+   * With `read`, which are the ranges of earlier answers for this timestamp, a voter confirms its leader only if it has applied the
+   * writes up to the timestamp itself. The stores that have answered then include a quorum that has each of those writes.
+   */
+  constructor(read?: readonly ResolvedRange[]) {
+    this.#required = read && new Map(read.map((range) => [claimName(range), range.applied]));
+  }
 
   add(address: string, result: ResolveTsResult): void {
+    if (result.runs !== undefined) this.#reports.set(result.runs.storeId, result.runs);
+    const entries = new Map(result.applied?.map((entry) => [entry.regionId, entry]));
     for (const { regionId, peerId, term } of result.terms) {
+      const entry = entries.get(regionId);
+      if (entry !== undefined) this.#applied.set(`${regionId} ${peerId}`, entry);
       const terms = this.#terms.get(regionId) ?? new Map<number, number>();
       this.#terms.set(regionId, terms.set(peerId, Math.min(term, terms.get(peerId) ?? term)));
     }
     for (const region of result.resolved) {
-      const { regionId, rangeVersion, term } = region;
-      this.#claims.set(`${regionId} ${rangeVersion} ${term}`, { ...region, address });
+      const [name, applied] = [claimName(region), entries.get(region.regionId)?.index];
+      this.#claims.set(name, { ...region, address, applied });
+      this.#required?.set(name, this.#required.get(name) ?? applied);
     }
     const latest = result.restoreRevision > this.#state.restoreRevision ? result : this.#state;
     this.#state = {
@@ -63,17 +88,25 @@ export class ResolveTsAnswers {
       const { end } = claim;
       if (end !== undefined && start !== undefined && compareArrays(end, start) <= 0) continue;
       ranges.push({ ...claim, start });
-      if (end === undefined) return { ...this.#state, ranges };
+      if (end === undefined) return { ...this.#state, ranges, reports: [...this.#reports.values()] };
       start = end;
     }
     this.missing = start;
     return undefined;
   }
 
-  #isConfirmed({ regionId, term, voters, votersOutgoing }: ResolvedRegion): boolean {
+  #isConfirmed(claim: ResolvedRegion): boolean {
+    const { regionId, term, voters, votersOutgoing } = claim;
     const terms = this.#terms.get(regionId);
+    const required = this.#required?.get(claimName(claim));
+    const confirms = (peerId: number): boolean => {
+      if ((terms?.get(peerId) ?? Infinity) > term) return false;
+      if (required === undefined) return true;
+      const entry = this.#applied.get(`${regionId} ${peerId}`);
+      return entry === undefined || (entry.term === term && entry.index >= required);
+    };
     const hasQuorum = (peers: readonly number[]): boolean =>
-      2 * peers.filter((id) => (terms?.get(id) ?? Infinity) <= term).length > peers.length;
+      2 * peers.filter(confirms).length > peers.length;
     return hasQuorum(voters) && (votersOutgoing.length === 0 || hasQuorum(votersOutgoing));
   }
 }

@@ -16,7 +16,8 @@ import {
   type HistoryPage,
   type HistoryPart,
 } from '../../rpc/messages/follow.js';
-import { NONCE_KEY, nonceOf } from './log-marker.js';
+import type { StoreWitness } from '../store-witness.js';
+import { type Nonce, NONCE_KEY, nonceOf } from './log-marker.js';
 import type { ChangedRange } from './round-plan.js';
 import type { ResolvedRange } from './resolved-ts.js';
 
@@ -28,13 +29,15 @@ export interface FamilyPage {
 
 export interface RoundReading {
   readonly session: AdminSession;
+  /** It sees every response. The caller checks it after the round. */
+  readonly witness: StoreWitness;
   readonly ranges: readonly ChangedRange[];
   /** The timestamp that the leaders have resolved. */
   readonly resolvedTs: number;
   /** The highest version to read. */
   readonly upTo: number;
   /** Receives the nonces of full backups, which are read like changes but are not yielded. */
-  readonly nonces: Set<string>;
+  readonly nonces: Nonce[];
   resolveAgain(): Promise<readonly ResolvedRange[]>;
 }
 
@@ -105,10 +108,10 @@ function partsOf(range: ChangedRange): Part[] {
   return parts;
 }
 
-function collectNonces(rows: readonly ChangedRow[], nonces: Set<string>): void {
+function collectNonces(rows: readonly ChangedRow[], nonces: Nonce[]): void {
   for (const { value } of rows) {
     const nonce = nonceOf(value);
-    if (nonce !== undefined) nonces.add(nonce);
+    if (nonce !== undefined) nonces.push(nonce);
   }
 }
 
@@ -126,14 +129,15 @@ function nextRequests(parts: readonly Part[]): { requests: Part[][]; later: Part
 }
 
 async function send(
-  { session, upTo }: RoundReading,
+  { session, witness, upTo }: RoundReading,
   parts: readonly Part[],
 ): Promise<readonly HistoryPage[]> {
   const { address, regionId } = parts[0] as Part;
   const call = { kind: 'history', parts, upTo, bytesMax: PAGE_BYTES } as const;
   // A failure belongs to the first part. The region id tells the store which replica to repair if that failure is corruption.
   const options = { regionId, timeoutMs: REQUEST_MS };
-  return (await session.call('history', address, call, options)).pages.slice(0, parts.length);
+  const { pages } = await witness.observe(() => session.call('history', address, call, options));
+  return pages.slice(0, parts.length);
 }
 
 /** Cuts a part at the borders of the ranges, which are sorted and cover all keys. */

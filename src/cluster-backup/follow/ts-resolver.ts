@@ -6,7 +6,8 @@ import { NokvError } from '../../base/errors.js';
 import type { AdminSession } from '../../client/admin/admin-session.js';
 import type { ClusterCalls } from '../../client/routing/cluster-calls.js';
 import type { ResolveTsResult } from '../../rpc/messages/follow.js';
-import { type ResolvedTs, ResolveTsAnswers } from './resolved-ts.js';
+import type { StoreWitness } from '../store-witness.js';
+import { type ResolvedRange, type ResolvedTs, ResolveTsAnswers } from './resolved-ts.js';
 
 const RESOLVE_MS = 10_000;
 /** The pause before a store is asked again. It is longer than a store waits for its leaders, so that slower answers arrive first. */
@@ -26,13 +27,14 @@ export class TsResolver {
   }
 
   /**
-   * The cluster must have given out `timestamp` before this call. With 0, this call only finds the leaders.
-   * @throws (rejects) NokvError NOKV_TIMEOUT if some range stays unresolved; the reason of the signal
+   * The cluster must have given out `timestamp` before this call. With 0, this call only finds the leaders. The witness sees every
+   * answer, including those that arrive after the call has ended. `ResolveTsAnswers` explains `read`.
+   * @throws (rejects) NokvError NOKV_TIMEOUT if some range stays unresolved, NOKV_HISTORY_GONE if a store has gone back; the reason of the signal
    */
-  async resolveTs(timestamp: number, signal: AbortSignal): Promise<ResolvedTs> {
+  async resolveTs(timestamp: number, witness: StoreWitness, signal: AbortSignal, read?: readonly ResolvedRange[]): Promise<ResolvedTs> {
     signal.throwIfAborted();
     const { clock } = this.#session.env;
-    const answers = new ResolveTsAnswers();
+    const answers = new ResolveTsAnswers(read);
     const asked = new Set<string>();
     const listed = new Map<number, string>();
     let failure: unknown;
@@ -44,14 +46,14 @@ export class TsResolver {
     const poll = async (address: string): Promise<void> => {
       asked.add(address);
       for (; !isOver; await clock.sleep(RETRY_MS)) {
-        const result = await this.#ask(address, timestamp).catch((error: unknown) => {
+        const result = await witness.observe(() => this.#ask(address, timestamp)).catch((error: unknown) => {
           failure = error;
         });
         if (isOver || result === undefined) continue;
         for (const store of result.stores) listed.set(store.storeId, store.address);
         answers.add(address, result);
         resolved ??= answers.resolveTs();
-        if (resolved !== undefined) end();
+        if (resolved !== undefined || witness.hasFailed) end();
         for (const other of this.#addressesOf(listed)) if (!asked.has(other)) void poll(other);
       }
     };
@@ -63,6 +65,7 @@ export class TsResolver {
     timer.cancel();
     signal.removeEventListener('abort', end);
     signal.throwIfAborted();
+    witness.check();
     // Only a complete result shows that the stores which are no longer listed are not needed.
     this.#stores = resolved === undefined ? new Map([...this.#stores, ...listed]) : listed;
     if (resolved === undefined) throw unresolved(answers.missing, failure);

@@ -24,6 +24,8 @@ export interface UndoBackups extends TargetOptions {
   readonly stagingDirectory: string;
   /** Called before a backup is restored. Only the backup of a cluster proves where it came from. */
   readonly onChosen?: (id: number, isOfCluster: boolean) => void;
+  /** Called if nothing proves that the backup and the log have the same history. */
+  readonly onWarning?: (warning: string) => void;
 }
 
 /** Restores the state at a wall time, or without one that of the full backup. */
@@ -79,7 +81,7 @@ export class RestoredState {
 export function withRestorer<T>(
   env: Env,
   record: ClusterRecord,
-  { target, id, stagingDirectory, onChosen, s3 }: UndoBackups,
+  { target, id, stagingDirectory, onChosen, onWarning, s3 }: UndoBackups,
   signal: AbortSignal | undefined,
   work: (restore: Restorer) => Promise<T>,
 ): Promise<T> {
@@ -94,6 +96,7 @@ export function withRestorer<T>(
     );
     checkOrigin(backup, record);
     onChosen?.(backup.id, backup.kind === 'cluster');
+    if (log?.warning !== undefined) onWarning?.(log.warning);
     const workdir = env.fs.join(directory, `state-${opened.length}`);
     await restoreWith(env, target, workdir, { ...options, id: backup.id });
     const db = await openStaged(env, workdir, backup.id);

@@ -109,6 +109,11 @@ export class RaftLog {
   readonly #readers = new Map<number, FsFile>();
   #lastRead: { readonly place: RecordPlace; readonly bytes: Uint8Array } | undefined = undefined;
 
+  /** The end of the previous segment, from a rotation until the engine has recorded the new one. */
+  #rotatedFrom: LogPosition | undefined;
+  #previousEnd: LogPosition | undefined;
+  #openId = '';
+
   private constructor(
     env: LogEnv,
     directory: string,
@@ -151,6 +156,9 @@ export class RaftLog {
     const last = replayed.segments.at(-1);
     if (last !== undefined) finishSegment(env, last);
     const log = new RaftLog(env, directory, options, replayed.segments);
+    // A segment that the engine has not recorded was never used. An interrupted open or rotation leaves such a segment behind.
+    const used = replayed.segments.find(({ fileNumber }) => fileNumber === synced?.fileNumber);
+    log.#previousEnd = used === undefined ? synced : { fileNumber: used.fileNumber, ...used.tail };
     for (const { regionId, hardState, offset, offsetTerm, slots, missing } of replayed.regions) {
       if (missing > 0) {
         throw new CorruptionError(`raft log lacks entry ${missing} of region ${regionId}`, {
@@ -282,6 +290,21 @@ export class RaftLog {
     return this.#active.syncedPosition();
   }
 
+  /** The random identity of the segment that this open has begun, as 16 hexadecimal digits. */
+  get openId(): string {
+    return this.#openId;
+  }
+
+  /** Where the log ended before it was opened. Undefined for a new log. */
+  get previousEnd(): LogPosition | undefined {
+    return this.#previousEnd;
+  }
+
+  /** A position that covers all synced records, and that `previousEnd` reaches after any crash. */
+  get lastingPosition(): LogPosition {
+    return this.#rotatedFrom ?? this.position;
+  }
+
   /** True if the active segment should be rotated. */
   get isSegmentFull(): boolean {
     return this.#active.bytes >= this.#segmentBytes;
@@ -329,7 +352,9 @@ export class RaftLog {
     this.#active = next;
     this.#place = this.#newPlace();
     old.close();
+    this.#rotatedFrom ??= { fileNumber, bytes, chain };
     await keepPosition(this.position);
+    this.#rotatedFrom = undefined;
   }
 
   /** Bytes of all segments. */
@@ -450,6 +475,7 @@ export class RaftLog {
     const identity = [random.u32(), random.u32()]
       .map((word) => word.toString(16).padStart(8, '0'))
       .join('');
+    this.#openId ||= identity;
     const formatVersion = FORMAT_VERSION_COMPATIBLE;
     const init = { fileNumber, identity, formatVersion, bootId: host.bootId, continues };
     const file = createLogFile(fs, path, MAGIC_RAFT, init);

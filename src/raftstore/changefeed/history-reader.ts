@@ -12,6 +12,7 @@ import {
   type HistoryPage,
   type HistoryPart,
 } from '../../rpc/messages/follow.js';
+import type { RunHistory } from '../lifecycle/run-history.js';
 import type { Peer } from '../peer.js';
 import { familyNameOf } from '../read/region-reader.js';
 import { checkNotMerging, checkRangeInRegion } from '../region-checks.js';
@@ -24,6 +25,7 @@ export interface HistoryReaderHost {
   readonly clock: Clock;
   readonly db: ClusterDb;
   readonly regions: Regions;
+  readonly runs: RunHistory;
 }
 
 /** A call begins no further part after this time, so that the caller can tell a slow store from a dead one. */
@@ -63,7 +65,7 @@ export class HistoryReader {
       if (clock.monotonicMs() - startMs > CALL_MS) break;
       if (pages.length % PARTS_PER_TURN === 0) await clock.nextTurn();
     }
-    return found({ kind: 'history', pages });
+    return found({ kind: 'history', pages, runs: this.#host.runs.report });
   }
 
   async #page(

@@ -11,6 +11,7 @@ import { Poller } from '../../base/time/poll.js';
 import type { LostRanges } from '../../engine/region/lost-ranges.js';
 import type { BlockingLock, ResolvedRegion, ResolveTsCall } from '../../rpc/messages/follow.js';
 import type { AddressBook } from '../cluster/address-book.js';
+import type { RunHistory } from '../lifecycle/run-history.js';
 import type { Peer } from '../peer.js';
 import { assignsOwnTimestamps } from '../region/metadata.js';
 import type { Regions } from '../regions.js';
@@ -20,6 +21,7 @@ export interface ResolveTsHost {
   readonly clock: Clock;
   readonly regions: Regions;
   readonly book: AddressBook;
+  readonly runs: RunHistory;
   /** A lost range may have held a lock, whose commit is still to come. */
   readonly lost: Pick<LostRanges, 'errorIn'>;
 }
@@ -62,6 +64,12 @@ export async function resolveTs(host: ResolveTsHost, { timestamp }: ResolveTsCal
       waiting.map(({ peer }) => peer),
       timestamp,
     ),
+    runs: host.runs.report,
+    applied: peers.map(({ regionId, region }) => ({
+      regionId,
+      index: region.applied,
+      term: region.appliedTerm,
+    })),
   });
 }
 

@@ -28,12 +28,14 @@ import {
   decodeStoreRow,
   encodeLogRow,
   LOG_KEY,
+  RUNS_KEY,
   STORE_KEY,
   type StoreRow,
 } from '../region/store-rows.js';
 import { systemPut } from '../system-rows.js';
 import { ClusterState } from '../cluster/cluster-state.js';
 import { initialRows } from './initial-metadata.js';
+import { RunHistory } from './run-history.js';
 import { refuseHalfSetAside } from './set-aside.js';
 import type { Regions } from '../regions.js';
 import { withRejoinHint } from '../repair/corrupt-store.js';
@@ -101,13 +103,16 @@ export async function openStore(
     const position = db.reader.get(FAMILY_SYSTEM, LOG_KEY, 1);
     const synced = position === undefined ? undefined : decodeLogRow(position, workdir);
     log = RaftLog.open(env, workdir, synced, options.raftLog ?? DEFAULT_RAFT_LOG_OPTIONS);
+    const lastRuns = db.reader.get(FAMILY_SYSTEM, RUNS_KEY, 1);
+    const runs = new RunHistory(env.clock, options.storeId, log, lastRuns, workdir);
     // Opening the log has started a new segment. The engine must record that segment before anything is written to it.
-    await db.db.commit([systemPut(LOG_KEY, encodeLogRow(log.position))], 'disk');
+    const rows = [systemPut(LOG_KEY, encodeLogRow(log.position)), systemPut(RUNS_KEY, runs.row)];
+    await db.db.commit(rows, 'disk');
     transport.clusterId = cluster.store.clusterId;
     const firstRegions = firstRegionsOf(options);
     const founding = firstRegions.find(({ start }) => start === undefined || start.length === 0);
     const foundingRegion = options.isPdMember === true ? undefined : founding?.regionId;
-    const parts = { env, db, log, transport, cluster, firstRegions, foundingRegion };
+    const parts = { env, db, log, runs, transport, cluster, firstRegions, foundingRegion };
     const store = new Store(parts, options);
     const { regions } = store;
     const mode = readMode(env.fs, workdir);

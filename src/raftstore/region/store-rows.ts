@@ -12,6 +12,8 @@ const utf8 = new TextEncoder();
 
 export const STORE_KEY = utf8.encode('cluster/store');
 export const LOG_KEY = utf8.encode('cluster/log');
+/** The latest runs of the workdir (lifecycle/run-history.ts). */
+export const RUNS_KEY = utf8.encode('cluster/runs');
 /** Exists only in a cluster whose time was realigned. */
 export const TIME_OFFSET_KEY = utf8.encode('cluster/time-offset');
 /** Exists only on a store that has learned PD members beyond the configured ones. */

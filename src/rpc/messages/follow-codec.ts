@@ -1,4 +1,6 @@
 /** The wire format of the backup follower's calls and results (docs/internals/formats/rpc.md). */
+import type { ByteReader } from '../../base/bytes/byte-reader.js';
+import type { ByteWriter } from '../../base/bytes/byte-writer.js';
 import {
   bool,
   bytes,
@@ -10,13 +12,16 @@ import {
   variant,
   type Variants,
 } from '../../base/bytes/schema.js';
+import { VERSION_OF_RUNS } from '../format.js';
 import { CHANGED_ROWS, POSITION } from './changes-codec.js';
 import { BOUNDS, RANGE, STORE_ADDRESS, TRANSACTION } from './common-fields.js';
 import type {
+  AppliedEntry,
   FollowCall,
   FollowResult,
   HistoryPage,
   ResolvedRegion,
+  StoreRuns,
   UnorderedInterval,
 } from './follow.js';
 import { CALL_HISTORY, CALL_RESOLVE_TS, RESULT_HISTORY, RESULT_RESOLVE_TS } from './tags.js';
@@ -65,3 +70,26 @@ export const FOLLOW_RESULTS: Variants<FollowResult, 'kind'> = {
   }),
   history: variant(RESULT_HISTORY, { pages: list(PAGE) }),
 };
+
+export const STORE_RUNS = struct<StoreRuns>({
+  storeId: int,
+  createdMs: int,
+  runs: list(struct({ id: int, segment: int, bytes: int })),
+});
+
+const APPLIED = list(struct<AppliedEntry>({ regionId: int, index: int, term: int }));
+
+/** Ends a result with the runs of the store. An older caller would close the connection at these bytes. */
+export function writeRunsTrailer(writer: ByteWriter, result: FollowResult, protocol: number): void {
+  if (protocol < VERSION_OF_RUNS || result.runs === undefined) return;
+  STORE_RUNS.write(writer, result.runs);
+  if (result.kind === 'survey') APPLIED.write(writer, result.applied ?? []);
+}
+
+/** Returns the result with the fields of the trailer that ends the message, if there is one. */
+export function withRunsTrailer(result: FollowResult, reader: ByteReader): FollowResult {
+  if (reader.isDone) return result;
+  const runs = STORE_RUNS.read(reader);
+  if (result.kind === 'history') return { ...result, runs };
+  return { ...result, runs, applied: APPLIED.read(reader) };
+}

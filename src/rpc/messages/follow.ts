@@ -50,6 +50,29 @@ export interface BlockingLock {
   readonly isExpired: boolean;
 }
 
+/** The time from one open of a workdir to the next, and how far the Raft log was durable at its end or is now. */
+export interface StoreRun {
+  /** A random number. */
+  readonly id: number;
+  readonly segment: number;
+  readonly bytes: number;
+}
+
+export interface StoreRuns {
+  readonly storeId: number;
+  /** The wall time at which the workdir was created, or 0 if a release that records no runs has created it. */
+  readonly createdMs: number;
+  /** The latest runs in order. The last one is the present run. */
+  readonly runs: readonly StoreRun[];
+}
+
+/** The last entry that a replica has applied. It is durable in the Raft log. */
+export interface AppliedEntry {
+  readonly regionId: number;
+  readonly index: number;
+  readonly term: number;
+}
+
 export interface ResolveTsResult {
   readonly kind: 'survey';
   /** The stores that this one knows, beginning with itself. */
@@ -64,6 +87,9 @@ export interface ResolveTsResult {
   readonly terms: readonly ReplicaTerm[];
   readonly resolved: readonly ResolvedRegion[];
   readonly locks: readonly BlockingLock[];
+  /** Both are absent before protocol version 6. */
+  readonly runs?: StoreRuns;
+  readonly applied?: readonly AppliedEntry[];
 }
 
 /** The changes of one column family in a range of one region, after a position. */
@@ -98,6 +124,8 @@ export interface HistoryResult {
   readonly kind: 'history';
   /** One page for each of the leading parts. The caller asks again for the others. */
   readonly pages: readonly HistoryPage[];
+  /** Absent before protocol version 6. */
+  readonly runs?: StoreRuns;
 }
 
 export type FollowCall = ResolveTsCall | HistoryCall;

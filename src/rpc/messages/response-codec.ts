@@ -9,7 +9,7 @@ import type { Failure, Result, RpcResponse } from './calls.js';
 import { CHANGES_RESULTS } from './changes-codec.js';
 import { type ExecuteResult, writeExecuteResult } from './execute.js';
 import type { FieldReader } from './field-reader.js';
-import { FOLLOW_RESULTS } from './follow-codec.js';
+import { FOLLOW_RESULTS, withRunsTrailer, writeRunsTrailer } from './follow-codec.js';
 import { BULK_RESULTS } from './ingest-codec.js';
 import { readKvResult, writeKvResult } from './kv-codec.js';
 import type { KvResult } from './kv.js';
@@ -84,6 +84,11 @@ function writeResult(writer: FrameWriter, result: Result, protocol: number): voi
     case 'settle':
       writeTxnResult(writer, result, protocol);
       return;
+    case 'survey':
+    case 'history':
+      RESULTS.write(writer, result);
+      writeRunsTrailer(writer, result, protocol);
+      return;
     default:
       RESULTS.write(writer, result);
   }
@@ -136,5 +141,7 @@ function readResult(reader: FieldReader, tag: number): Result {
   const result =
     readKvResult(reader, tag) ?? readTxnResult(reader, tag) ?? RESULTS.readBody(reader, tag);
   if (result === undefined) reader.ok = false;
+  else if (result.kind === 'survey' || result.kind === 'history')
+    return withRunsTrailer(result, reader);
   return result ?? { kind: 'write', unmet: -1 };
 }

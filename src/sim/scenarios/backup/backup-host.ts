@@ -65,11 +65,18 @@ export class BackupHost {
   }
 
   /** Starts the process, and waits until its log has every write so far. @throws Violation */
-  async catchUp(): Promise<void> {
+  catchUp(): Promise<void> {
+    return this.pass(this.#receipts.nowMs);
+  }
+
+  /** Starts the process, and waits until its log has passed a time of the world. @throws Violation */
+  async pass(timeMs: number): Promise<void> {
     this.start();
-    const timeMs = this.#receipts.nowMs + CLOCK_SLACK_MS;
-    const hasCaughtUp = (): boolean => this.checkpointMs >= timeMs;
-    await this.#run.until('the log does not catch up', CATCH_UP_MS_MAX, hasCaughtUp);
+    await this.#run.until('the log does not catch up', CATCH_UP_MS_MAX, () => this.hasPassed(timeMs));
+  }
+
+  hasPassed(timeMs: number): boolean {
+    return this.checkpointMs >= timeMs + CLOCK_SLACK_MS;
   }
 
   async #follow(env: Env, store: ObjectStore): Promise<void> {

@@ -30,6 +30,8 @@ const MIXED_MS = 4000;
 /** What the nodes cannot promise while their disks are of different times. */
 const VOID_WHEN_MIXED: readonly Guarantee[] = ['one-leader', 'removed-for-good', 'store-runs'];
 
+type Disks = readonly MemFs[];
+
 export class Operator {
   readonly #run: SimRun;
   readonly #receipts: Receipts;
@@ -37,7 +39,8 @@ export class Operator {
   readonly #audit: RestoreAudit;
   readonly #random: Prng;
   /** Cold copies of all disks, from all histories. */
-  readonly #copies: (readonly MemFs[])[] = [];
+  readonly #copies: Disks[] = [];
+  readonly #copiedMs = new Map<Disks, number>();
   #names = 0;
 
   constructor(run: SimRun, receipts: Receipts, host: BackupHost, audit: RestoreAudit) {
@@ -53,7 +56,7 @@ export class Operator {
     const { cluster } = this.#run;
     const random = this.#random;
     await this.#work();
-    this.#copies.push(cluster.copyAll());
+    this.#copy(cluster);
     const steps = [
       () => this.#clone(),
       () => this.#rollBackAll(),
@@ -109,7 +112,7 @@ export class Operator {
     const { id } = await this.#call((env) =>
       insist(env, () => connectAndBackUp(env, access, store, {})),
     );
-    this.#copies.push(clone.copyAll());
+    this.#copy(clone);
     run.cluster = original;
     counts.clones++;
     this.#audit.suspects.push(id);
@@ -122,7 +125,7 @@ export class Operator {
     if (host.machine.isRunning && this.#random.chance(2, 3))
       await run.pass(BACKUP_WAIT_MS, () => host.begunBackups > begunBackups);
     const copy = pick(this.#random, ...this.#copies);
-    this.#copies.push(run.cluster.copyAll());
+    this.#copy(run.cluster);
     run.cluster.rollBack(copy);
     const lastId = Math.max(0, ...host.backups.keys());
     this.#audit.suspects.push(lastId);
@@ -136,22 +139,26 @@ export class Operator {
    * Puts some nodes back, which Raft does not survive in general. The cluster runs for a while or until a node fails, and the operator
    * then puts all nodes back to one copy.
    *
-   * Stores with disks of different times may serve a torn state, with which no receipts agree. The marker does not reveal a loss in
-   * other regions either (docs/internals/backups.md). The bank therefore rests meanwhile, and the log has all its transfers beforehand.
+   * Stores with disks of different times may serve a torn state, with which no receipts agree. One teller therefore records each state
+   * that they serve, and a restore may also equal one of those.
+   *
+   * The copy is one that the log has passed. Writes that are lost before the log has read them leave no evidence (docs/internals/backups.md).
    */
   async #rollBackSome(): Promise<void> {
     const [run, host, random] = [this.#run, this.#host, this.#random];
     const { cluster } = run;
     const draw = (nodes: readonly Store[]): Store[] => nodes.filter(() => random.chance(1, 2));
-    const stores = pick(random, draw(cluster.stores), draw(cluster.stores), cluster.stores, []);
-    const mayTear = stores.length > 0 && stores.length < cluster.stores.length;
-    if (mayTear) await host.catchUp();
-    const copy = pick(random, ...this.#copies);
-    this.#copies.push(cluster.copyAll());
+    const spared = pick(random, ...cluster.stores);
+    const most = cluster.stores.filter((store) => store !== spared);
+    const stores = pick(random, draw(cluster.stores), draw(cluster.stores), most, most);
+    const passed = this.#copies.filter((copy) => host.hasPassed(this.#copiedMs.get(copy) ?? 0));
+    const copy = passed.length > 0 ? pick(random, ...passed) : (this.#copies[0] as Disks);
+    if (passed.length === 0) await host.pass(this.#copiedMs.get(copy) ?? 0);
+    this.#copy(cluster);
     cluster.rollBack(copy, [...stores, ...draw(cluster.pdMembers)]);
     cluster.startAll();
-    const fromMs = this.#receipts.nowMs;
-    if (!mayTear) this.#startTellers();
+    const teller = this.#newMachine('teller');
+    run.start(teller, (env) => this.#receipts.work(env, run.world.random(teller.name), true));
     try {
       await run.pass(MIXED_MS);
     } catch (error) {
@@ -159,10 +166,15 @@ export class Operator {
       cluster.violation = undefined;
     }
     this.#stopClients();
-    if (mayTear) this.#audit.tornTimes = { fromMs, toMs: this.#receipts.nowMs };
     cluster.rollBack(pick(random, ...this.#copies));
     cluster.startAll();
     await this.#audit.restoreIfAccepted({ at: 'latest' });
+  }
+
+  #copy(cluster: Cluster): void {
+    const disks = cluster.copyAll();
+    this.#copies.push(disks);
+    this.#copiedMs.set(disks, this.#receipts.nowMs);
   }
 
   async #prune(): Promise<void> {

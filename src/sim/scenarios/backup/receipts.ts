@@ -5,6 +5,7 @@
 import type { Env } from '../../../base/env.js';
 import type { Prng } from '../../../base/prng.js';
 import { type ClusterClient, connectWithEnv } from '../../../client/index.js';
+import { ClusterRows } from '../../../transfer/rows/cluster-rows.js';
 import type { RowStore } from '../../../transfer/rows/row-store.js';
 import { FAMILIES } from '../../nodes/workdir.js';
 import { isExpected } from '../../retry.js';
@@ -41,10 +42,13 @@ export type Rows = ReadonlyMap<string, string>;
 
 const textOf = (bytes: Uint8Array): string => new TextDecoder().decode(bytes);
 const receiptOf = (id: number): string => `${RECORDED[id % RECORDED.length] ?? ''}.${id}`;
+const nameOf = (rows: Rows): string => String([...rows].map(String).sort());
 
 export class Receipts {
   readonly #run: SimRun;
   readonly #transfers: Transfer[] = [];
+  /** The states that a recording teller has read, or has asked to commit. They may be torn, if the disks are of different times. */
+  readonly #served = new Set<string>();
 
   constructor(run: SimRun) {
     this.#run = run;
@@ -54,13 +58,15 @@ export class Receipts {
     return WORLD_START_MS + this.#run.world.nowUs / 1000;
   }
 
-  /** Transfers money until the process dies. */
-  async work(env: Env, random: Prng): Promise<never> {
+  /** Transfers money until the process dies. A teller that `records` must be the only one, so that it sees every state. */
+  async work(env: Env, random: Prng, records = false): Promise<never> {
     let client: ClusterClient | undefined;
     for (;;) {
       try {
         client ??= await connectWithEnv(env, this.#run.cluster.addresses);
-        await this.#transfer(client, random);
+        const before = records ? await readSnapshot(client) : undefined;
+        if (before !== undefined) this.#served.add(nameOf(before));
+        await this.#transfer(client, random, before);
       } catch (error) {
         if (!isExpected(error)) throw error;
       }
@@ -68,7 +74,7 @@ export class Receipts {
     }
   }
 
-  async #transfer(client: ClusterClient, random: Prng): Promise<void> {
+  async #transfer(client: ClusterClient, random: Prng, before: Rows | undefined): Promise<void> {
     const [from, to] = pickAccounts(random);
     const amount = 1 + random.below(50);
     const transfer = { from, to, amount, begunMs: this.nowMs, acknowledgedMs: Infinity };
@@ -84,14 +90,16 @@ export class Receipts {
       txn.put(`${from}.${had - amount}`, encodeValue('ticket'), { columnFamily: 'lock' });
       txn.put(`${to}.${has + amount}`, encodeValue('ticket'), { columnFamily: 'lock' });
       txn.put(`${receiptOf(id)}${FLEETING}`, encodeValue('x'), { ttlMs: 1 + random.below(20_000) });
+      if (before !== undefined) this.#served.add(nameOf(withTransfer(before, id, transfer, [had, has])));
     });
     transfer.acknowledgedMs = this.nowMs;
     this.#run.counts.transfers++;
     this.#run.counts.operations++;
   }
 
-  /** Checks that the rows are exactly the result of the transfers whose receipts they include. @throws Violation */
+  /** Checks that the rows are exactly the result of the transfers whose receipts they include, or a recorded state. @throws Violation */
   audit(rows: Rows, { fromMs, toMs }: TimeRange, what: string): void {
+    if (this.#served.has(nameOf(rows))) return;
     const fail = (text: string): never => {
       throw new Violation('restored-whole', `${what} ${text}`);
     };
@@ -120,6 +128,18 @@ export class Receipts {
     }
   }
 }
+
+/** Returns the rows after a transfer that has read these two balances. */
+function withTransfer(before: Rows, id: number, { from, to, amount }: Transfer, [had, has]: readonly [number, number]): Rows {
+  const rows = new Map(before).set(`write ${receiptOf(id)}`, `${id} until ${EXPIRY_MS}`);
+  for (const [account, old, now] of [[from, had, had - amount], [to, has, has + amount]] as const) {
+    rows.delete(`lock ${account}.${old}`);
+    rows.set(`default ${account}`, String(now)).set(`lock ${account}.${now}`, 'ticket');
+  }
+  return rows;
+}
+
+const readSnapshot = (client: ClusterClient): Promise<Rows> => readRows(new ClusterRows(client, 1));
 
 /** Reads all rows that the audit checks. */
 export async function readRows(source: RowStore, families = FAMILIES): Promise<Rows> {

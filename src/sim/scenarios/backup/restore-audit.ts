@@ -16,8 +16,8 @@ import { pick } from '../../pick.js';
 import type { SimRun } from '../../run.js';
 import { Violation } from '../../violation.js';
 import type { Machine } from '../../world/machine.js';
-import { type BackupHost, CLOCK_SLACK_MS, TARGET } from './backup-host.js';
-import type { Receipts, Rows, TimeRange } from './receipts.js';
+import { type BackupHost, TARGET } from './backup-host.js';
+import type { Receipts, Rows } from './receipts.js';
 import { restoreWorkdir, STEP_MS_MAX } from './restores.js';
 
 /** A rollback takes back acknowledged transfers, so the audit requires only that the rows match their receipts. */
@@ -28,8 +28,6 @@ const RESTORES_MIN = 2;
 export const isSame = (a: Rows, b: Rows): boolean => String([...a]) === String([...b]);
 
 export class RestoreAudit {
-  /** The time in which the cluster may have served a torn state. It had no writes then. */
-  tornTimes: TimeRange | undefined;
   /** The ids of the backups that may not have the history of the log, and that no restore has been aimed at yet. */
   readonly suspects: number[] = [];
   readonly #run: SimRun;
@@ -109,23 +107,9 @@ export class RestoreAudit {
 
   async #restore(choice: RestoreChoice): Promise<Rows> {
     const rows = await restoreWorkdir(this.#run, this.#machine, choice);
-    try {
-      this.#receipts.audit(rows, ANY_TIME, `the restore of ${JSON.stringify(choice)}`);
-      if (rows.size > 0) this.#restoresWithRows++;
-    } catch (error) {
-      if (!(await this.#isTornBackup(choice, rows))) throw error;
-    }
+    this.#receipts.audit(rows, ANY_TIME, `the restore of ${JSON.stringify(choice)}`);
+    if (rows.size > 0) this.#restoresWithRows++;
     return rows;
-  }
-
-  /** True if the rows are exactly those that a torn cluster has served to a full backup. */
-  async #isTornBackup(choice: RestoreChoice, rows: Rows): Promise<boolean> {
-    const base = await this.#baseOf(choice);
-    if (base === undefined || this.tornTimes === undefined) return false;
-    const { createdMs } = base.record;
-    const { fromMs, toMs } = this.tornTimes;
-    if (createdMs < fromMs - CLOCK_SLACK_MS || createdMs > toMs + CLOCK_SLACK_MS) return false;
-    return isSame(rows, await restoreWorkdir(this.#run, this.#machine, { id: base.id }));
   }
 }
 
