@@ -199,7 +199,10 @@ async function takeBackup(run: Run): Promise<ClusterBackupRecord> {
  *
  * A backup must work on a cluster that takes no writes. The record then names the nonce all the same, so that no log starts from it.
  */
-async function writeNonce({ env, cluster, store, options }: Run, witness: SnapshotWitness): Promise<{ readonly nonce?: string }> {
+async function writeNonce(
+  { env, cluster, store, options }: Run,
+  witness: SnapshotWitness,
+): Promise<{ readonly nonce?: string }> {
   const { signal } = options;
   const nonce = newIdentity(env.random);
   if (!(await hasLog(store, signal))) return { nonce };

@@ -19,6 +19,7 @@ export class SnapshotWitness {
   readonly #restarts: RestartWitness;
   readonly #stores = new StoreWitness();
   readonly #closing = new AbortController();
+  #isSurveying = false;
   #timestamp = 0;
   #ranges: readonly ResolvedRange[] = [];
 
@@ -37,18 +38,23 @@ export class SnapshotWitness {
 
   /** Checks about once a second, so that a rolling restart passes. @throws (rejects) as `check` */
   async checkIfDue(): Promise<void> {
+    this.#stores.check();
     if (this.#restarts.ageMs < CHECK_EVERY_MS) return;
+    await this.#checkRestarts();
+    if (!this.#hasMarks || this.#isSurveying) return;
+    // The backup does not wait, because a survey is slow while PD is down. The witness keeps a failure for the next check.
+    this.#isSurveying = true;
+    const onEnd = (): void => void (this.#isSurveying = false);
+    this.#survey(0).then(onEnd, onEnd);
+  }
+
+  /** @throws (rejects) NokvError NOKV_HISTORY_GONE; NOKV_TIMEOUT if no store answers */
+  async check(): Promise<void> {
     await this.#checkRestarts();
     if (this.#hasMarks) await this.#survey(0).catch(ignoreTimeout);
   }
 
-  /** @throws (rejects) NokvError NOKV_HISTORY_GONE; NOKV_TIMEOUT if the stores do not answer */
-  async check(): Promise<void> {
-    await this.#checkRestarts();
-    if (this.#hasMarks) await this.#survey(0);
-  }
-
-  /** Returns the marks of the stores, once a quorum of each region has the writes of the snapshot. @throws (rejects) as `check` */
+  /** Returns the marks of the stores, once a quorum of each region has the writes of the snapshot. @throws (rejects) as `resolveTs` */
   async marks(): Promise<string> {
     if (this.#hasMarks) await this.#survey(this.#timestamp, this.#ranges);
     return this.#stores.text;
@@ -77,7 +83,7 @@ export class SnapshotWitness {
   }
 }
 
-/** The stores that have answered were checked all the same. The read of an unavailable region reports a more precise error. */
+/** A backup must also work while PD is down, when some regions are never resolved. The stores that answer are checked all the same. */
 function ignoreTimeout(error: unknown): void {
   if (!hasCode(error, 'NOKV_TIMEOUT')) throw error;
 }

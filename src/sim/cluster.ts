@@ -430,7 +430,7 @@ export class Cluster {
 
 /** Returns the initial regions, or undefined if one region covers all keys. */
 function regionsOf(
-  { cuts, isSpread, stores }: Plan,
+  { cuts, isSpread, isUnreplicated, stores }: Plan,
   placements: ClusterOptions['placements'],
 ): readonly InitialRegion[] | undefined {
   if (cuts.length === 0 && !isSpread) return undefined;
@@ -439,7 +439,8 @@ function regionsOf(
   return bounds.slice(1).map((end, i) => {
     const first = i % stores;
     const spread = [...ids.slice(first), ...ids.slice(0, first)].slice(0, SPREAD_REPLICAS);
-    const members = placements?.[i] ?? (isSpread ? spread : ids);
+    const usual = isSpread ? spread : ids;
+    const members = placements?.[i] ?? (isUnreplicated === true ? [first + 1] : usual);
     return { regionId: i + 1, start: bounds[i], end, members };
   });
 }

@@ -101,6 +101,8 @@ interface ClusterPlan {
   readonly splitEveryMs: number;
   /** True if each region is on a subset of the stores and PD rebalances the replicas. */
   readonly isSpread: boolean;
+  /** True if each initial region has one replica only, on the stores in turn. */
+  readonly isUnreplicated?: boolean;
   /** The average interval between faults. */
   readonly faultEveryMs: number;
   /** How long faults go on. */

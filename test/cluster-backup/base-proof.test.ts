@@ -6,6 +6,8 @@ import { coveredWindows } from '../../src/backup/log/coverage.js';
 import { planRestoreAt } from '../../src/backup/log/restore-plan.js';
 import { pruneStore } from '../../src/backup/prune-backups.js';
 import { verifyStore } from '../../src/backup/verify-backups.js';
+import { withRestorer } from '../../src/cluster-backup/undo/restored-states.js';
+import type { ClusterNode } from '../../src/node/store/node.js';
 import { connectAndBackUp } from '../../src/cluster-backup/backup-cluster.js';
 import { FAMILY_REPLICATED_SYSTEM } from '../../src/engine/key.js';
 import { intercept, refusal } from '../client/intercept.js';
@@ -70,6 +72,17 @@ it('prefers a proven base to a newer backup of an earlier release, and warns abo
   expect([...(await world.rowsAt(atMs)).keys()]).toEqual(['z']);
   await world.settled(world.store.remove(recordName(1)));
   expect(await plan(world)).toMatchObject({ backupId: 2, warning });
+});
+
+it('warns an undo that restores from an unproven base', async () => {
+  const { world, atMs } = await withBackupOfCopy([], false);
+  const warnings: string[] = [];
+  const onWarning = (warning: string): void => void warnings.push(warning);
+  const backups = { target: '/backups', id: 2, stagingDirectory: '/', onWarning };
+  const { record } = (world.nodes.get(1) as ClusterNode).store.regions.cluster;
+  const env = world.followerEnv;
+  await world.settled(withRestorer(env, record, backups, undefined, (restore) => restore(atMs)));
+  expect(warnings).toEqual([expect.stringContaining('nothing proves that backup 2')]);
 });
 
 it('replaces a deleted base although the target has the backup of a copy', async () => {

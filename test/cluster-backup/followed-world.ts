@@ -43,6 +43,12 @@ export class FollowedWorld extends SimulatedCluster {
     return this.#process.store;
   }
 
+  /** The Env of the running follower, whose disk has the target. */
+  get followerEnv(): Env {
+    if (this.#process === undefined) throw new Error('no follower has started');
+    return this.#process.env;
+  }
+
   /** Starts a follower. An earlier one is killed first. */
   async follow(
     options: FollowClusterOptions = {},

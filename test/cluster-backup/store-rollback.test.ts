@@ -67,7 +67,9 @@ describe('the log of a cluster', () => {
     const world = await startWorld([2, 3, 4]);
     const follower = await world.follow();
     await world.settled(follower.checkpoint());
-    const ids = [2, 3, 4].filter((id) => !world.nodes.get(id)?.store.regions.peers.get(2)?.isLeader);
+    const ids = [2, 3, 4].filter(
+      (id) => !world.nodes.get(id)?.store.regions.peers.get(2)?.isLeader,
+    );
     const [silent, lagging] = ids as [number, number];
     const undo = wrapMethod(Store.prototype, 'handle', function (original, request, isGone) {
       const isSilent = this.options.storeId === silent && request.call.kind === 'survey';

@@ -246,3 +246,38 @@ function attempt(read: () => number): number | 'refused' {
     throw error;
   }
 }
+
+it('sends the runs of a store only to a caller that can read them', () => {
+  const runs = { storeId: 1, createdMs: 2, runs: [{ id: 2 ** 51, segment: 3, bytes: 4 }] };
+  const state = { offsetMs: 0, bans: 0, restoreRevision: 0, isRestoring: false };
+  const survey = {
+    kind: 'survey',
+    ...state,
+    stores: [],
+    terms: [],
+    resolved: [],
+    locks: [],
+  } as const;
+  const cases = [
+    [{ kind: 'history', pages: [] }, { runs }],
+    [survey, { runs, applied: [{ regionId: 5, index: 6, term: 7 }] }],
+  ] as const;
+  for (const [plain, trailer] of cases) {
+    const [writer, receiver] = [new FrameWriter(), new Receiver()];
+    const result = { ...plain, ...trailer };
+    const response = {
+      outcome: 'done',
+      clockMs: 0,
+      leaderStore: 0,
+      term: 0,
+      result,
+      failure: undefined,
+    } as const;
+    for (const protocol of [5, 6]) writeResponse(writer, protocol, response, protocol);
+    for (const piece of writer.take()) receiver.add(piece);
+    expect(receiver.messages).toEqual([
+      { id: 5, answer: { ...response, result: plain } },
+      { id: 6, answer: response },
+    ]);
+  }
+});

@@ -40,7 +40,11 @@ const REFUSE_VALID_TIMESTAMPS = edit(
 );
 
 /** Backups notice no store that has gone back. The other proofs cover only a rollback of all stores. */
-const IGNORE_STORE_RUNS = edit('cluster-backup/store-witness.ts', '!continues(report, known)', 'false');
+const IGNORE_STORE_RUNS = edit(
+  'cluster-backup/store-witness.ts',
+  '!continues(report, known)',
+  'false',
+);
 
 /** The client gets every commitTs itself, as it does below cluster version 3. */
 const NO_COMMIT_ABOVE = edit(
@@ -130,7 +134,14 @@ export const KNOWN_BUGS: readonly KnownBug[] = [
     name: 'backup: a full backup mixes two histories of a cluster that was rolled back',
     scenario: 'rollback',
     breaks: ['restored-whole'],
-    edits: [edit('cluster-backup/snapshot-witness.ts', 'await this.#restarts.check()', '(await this.#restarts.check()) || true'), IGNORE_STORE_RUNS],
+    edits: [
+      edit(
+        'cluster-backup/snapshot-witness.ts',
+        'await this.#restarts.check()',
+        '(await this.#restarts.check()) || true',
+      ),
+      IGNORE_STORE_RUNS,
+    ],
   },
   {
     name: 'backup: the backup of a clone becomes the base of the log',

@@ -76,12 +76,25 @@ export class AdminSession {
    * The session connects as a client (store id 0) and demands no cluster id or store id. `records` binds it to one cluster. With the
    * `identity` of another client, the session connects as that client does.
    */
-  constructor(env: Env, addresses: readonly string[], credentials: AdminCredentials, identity?: CallerIdentity) {
+  constructor(
+    env: Env,
+    addresses: readonly string[],
+    credentials: AdminCredentials,
+    identity?: CallerIdentity,
+  ) {
     this.env = env;
     this.addresses = addresses;
     const { tls, records = new ClientRecord(), sharedSecret } = credentials;
     const { secret = sharedSecret, login } = proofsOf(credentials);
-    this.identity = identity ?? { clusterId: '', storeId: 0, wantedStoreId: 0, tls, secret, login, records };
+    this.identity = identity ?? {
+      clusterId: '',
+      storeId: 0,
+      wantedStoreId: 0,
+      tls,
+      secret,
+      login,
+      records,
+    };
     this.#pool = new ConnectionPool(env, { identity: () => this.identity });
     this.#published = credentials.published ?? new PublishedAddresses();
   }

@@ -225,7 +225,12 @@ export class ClusterSource implements ChangeSource {
   }
 
   /** @throws (rejects) NokvError NOKV_REFUSED during a restore; the errors of `TsResolver.resolveTs` and `checkSameEra` */
-  async #resolveTs({ witness, era }: Pick<Cursor, 'witness'> & { readonly era?: Era }, timestamp: number, signal: AbortSignal, read?: readonly ResolvedRange[]): Promise<ResolvedTs> {
+  async #resolveTs(
+    { witness, era }: Pick<Cursor, 'witness'> & { readonly era?: Era },
+    timestamp: number,
+    signal: AbortSignal,
+    read?: readonly ResolvedRange[],
+  ): Promise<ResolvedTs> {
     const resolved = await this.#resolver.resolveTs(timestamp, witness, signal, read);
     this.#usesPd ||= resolved.ranges.some(({ ownTimeMs }) => ownTimeMs === 0);
     if (resolved.isRestoring) throw restoreRunning();
@@ -321,9 +326,16 @@ export class ClusterSource implements ChangeSource {
    * Moves the marks of a quorum of each region past the changes that a round has read. Every later quorum then includes a store that
    * either has those changes or is behind its mark. Returns the nonces of the backups whose history the stores still have.
    */
-  async #markStores(cursor: Cursor, { timestamp, resolved }: Goal, { ranges, nonces }: RoundReading, signal: AbortSignal): Promise<string[]> {
+  async #markStores(
+    cursor: Cursor,
+    { timestamp, resolved }: Goal,
+    { ranges, nonces }: RoundReading,
+    signal: AbortSignal,
+  ): Promise<string[]> {
     const needsMarks = ranges.length > 0 && cursor.witness.text !== '';
-    const { reports } = needsMarks ? await this.#resolveTs(cursor, timestamp, signal, resolved.ranges) : { reports: [] };
+    const { reports } = needsMarks
+      ? await this.#resolveTs(cursor, timestamp, signal, resolved.ranges)
+      : { reports: [] };
     const proven = nonces.filter(({ marks }) => haveReached(reports, marks));
     return [...new Set(proven.map(({ nonce }) => nonce))];
   }
@@ -398,10 +410,7 @@ const checkpointOf = (sequence: number, era: Era): number =>
   wallMsOf(sequence + 1) - 1 - era.offsetMs;
 
 /** The point after a version. */
-function pointAt(
-  sequence: number,
-  { era, quietFrom, marker, witness }: Proofs,
-): LogPoint {
+function pointAt(sequence: number, { era, quietFrom, marker, witness }: Proofs): LogPoint {
   const position = encodePosition({ era, quietFrom, marker: marker.state });
   return { checkpointMs: checkpointOf(sequence, era), sequence, position, stores: witness.text };
 }

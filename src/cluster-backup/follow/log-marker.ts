@@ -68,7 +68,8 @@ export function markerCounter(id: string, value: Uint8Array | undefined): number
 export function isMarkerPutOf(operation: RowOperation, user: string | undefined): boolean {
   if (operation.type !== 'put' || operation.family !== FAMILY_REPLICATED_SYSTEM) return false;
   if (operation.update !== undefined) return false;
-  if (compareArrays(operation.key, NONCE_KEY) === 0 && nonceOf(operation.value) !== undefined) return true;
+  if (compareArrays(operation.key, NONCE_KEY) === 0 && nonceOf(operation.value) !== undefined)
+    return true;
   if (!VALUE.test(textOf(operation.value))) return false;
   const [, owner] = KEY.exec(textOf(operation.key)) ?? [];
   return owner !== undefined && (owner === user || owner === ANY_READER);

@@ -1,7 +1,12 @@
 /** Combines the stores' answers into a resolved timestamp: leaders that a quorum has confirmed and that cover all keys. Pure. */
 import { compareArrays } from '../../base/bytes/bytes.js';
 import { compareStarts, containsKey, FIRST_KEY } from '../../base/key-range.js';
-import type { AppliedEntry, ResolvedRegion, ResolveTsResult, StoreRuns } from '../../rpc/messages/follow.js';
+import type {
+  AppliedEntry,
+  ResolvedRegion,
+  ResolveTsResult,
+  StoreRuns,
+} from '../../rpc/messages/follow.js';
 
 /** A resolved region, or the part of it that no other resolved range covers, and the address of its leader. */
 export interface ResolvedRange extends ResolvedRegion {
@@ -88,7 +93,8 @@ export class ResolveTsAnswers {
       const { end } = claim;
       if (end !== undefined && start !== undefined && compareArrays(end, start) <= 0) continue;
       ranges.push({ ...claim, start });
-      if (end === undefined) return { ...this.#state, ranges, reports: [...this.#reports.values()] };
+      if (end === undefined)
+        return { ...this.#state, ranges, reports: [...this.#reports.values()] };
       start = end;
     }
     this.missing = start;

@@ -31,7 +31,12 @@ export class TsResolver {
    * answer, including those that arrive after the call has ended. `ResolveTsAnswers` explains `read`.
    * @throws (rejects) NokvError NOKV_TIMEOUT if some range stays unresolved, NOKV_HISTORY_GONE if a store has gone back; the reason of the signal
    */
-  async resolveTs(timestamp: number, witness: StoreWitness, signal: AbortSignal, read?: readonly ResolvedRange[]): Promise<ResolvedTs> {
+  async resolveTs(
+    timestamp: number,
+    witness: StoreWitness,
+    signal: AbortSignal,
+    read?: readonly ResolvedRange[],
+  ): Promise<ResolvedTs> {
     signal.throwIfAborted();
     const { clock } = this.#session.env;
     const answers = new ResolveTsAnswers(read);
@@ -46,9 +51,11 @@ export class TsResolver {
     const poll = async (address: string): Promise<void> => {
       asked.add(address);
       for (; !isOver; await clock.sleep(RETRY_MS)) {
-        const result = await witness.observe(() => this.#ask(address, timestamp)).catch((error: unknown) => {
-          failure = error;
-        });
+        const result = await witness
+          .observe(() => this.#ask(address, timestamp))
+          .catch((error: unknown) => {
+            failure = error;
+          });
         if (isOver || result === undefined) continue;
         for (const store of result.stores) listed.set(store.storeId, store.address);
         answers.add(address, result);

@@ -17,7 +17,7 @@ import { MEASURES } from '../../../src/pd/dashboard/traffic-history.js';
 import { WAITS_TO_BE_ADDED } from '../../../src/raftstore/region/bootstrap-agreement.js';
 import type { Call, Request } from '../../../src/rpc/messages/calls.js';
 import { BLANK_RECORD } from '../../../src/rpc/messages/cluster-record.js';
-import { ANY_READER, markerPut } from '../../../src/cluster-backup/follow/log-marker.js';
+import { ANY_READER, markerPut, noncePut } from '../../../src/cluster-backup/follow/log-marker.js';
 import { ClientConnection } from '../../../src/rpc/net/client-connection.js';
 import { serveRpc } from '../../../src/rpc/net/server.js';
 import { TurnOutbox } from '../../../src/rpc/net/turn-outbox.js';
@@ -186,6 +186,9 @@ describe('an RPC', () => {
     const write = { kind: 'write', conditions: [], operations: [put] } as const;
     await expectAllowed(write, ALL_READERS);
     await expectAllowed({ ...write, operations: [putOf(ANY_READER)] }, ALL_READERS);
+    const nonce = noncePut({ nonce: '0123456789abcdef', marks: '1:2:3:4:5,'.repeat(99) });
+    await expectAllowed({ ...write, operations: [nonce] }, ALL_READERS);
+    await expectAllowed({ ...write, operations: [{ ...nonce, key: put.key }] }, ALL_WRITERS);
     for (const owner of ['', 'reader', 'readsAll2'])
       await expectAllowed({ ...write, operations: [putOf(owner)] }, ALL_WRITERS);
     for (const other of [

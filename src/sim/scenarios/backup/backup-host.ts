@@ -72,7 +72,9 @@ export class BackupHost {
   /** Starts the process, and waits until its log has passed a time of the world. @throws Violation */
   async pass(timeMs: number): Promise<void> {
     this.start();
-    await this.#run.until('the log does not catch up', CATCH_UP_MS_MAX, () => this.hasPassed(timeMs));
+    await this.#run.until('the log does not catch up', CATCH_UP_MS_MAX, () =>
+      this.hasPassed(timeMs),
+    );
   }
 
   hasPassed(timeMs: number): boolean {

@@ -148,8 +148,8 @@ export class Operator {
     const [run, host, random] = [this.#run, this.#host, this.#random];
     const { cluster } = run;
     const draw = (nodes: readonly Store[]): Store[] => nodes.filter(() => random.chance(1, 2));
-    const spared = pick(random, ...cluster.stores);
-    const most = cluster.stores.filter((store) => store !== spared);
+    // The first store begins with the region of the marker.
+    const most = cluster.stores.slice(1);
     const stores = pick(random, draw(cluster.stores), draw(cluster.stores), most, most);
     const passed = this.#copies.filter((copy) => host.hasPassed(this.#copiedMs.get(copy) ?? 0));
     const copy = passed.length > 0 ? pick(random, ...passed) : (this.#copies[0] as Disks);
@@ -157,6 +157,7 @@ export class Operator {
     this.#copy(cluster);
     cluster.rollBack(copy, [...stores, ...draw(cluster.pdMembers)]);
     cluster.startAll();
+    host.start();
     const teller = this.#newMachine('teller');
     run.start(teller, (env) => this.#receipts.work(env, run.world.random(teller.name), true));
     try {

@@ -90,7 +90,8 @@ export class Receipts {
       txn.put(`${from}.${had - amount}`, encodeValue('ticket'), { columnFamily: 'lock' });
       txn.put(`${to}.${has + amount}`, encodeValue('ticket'), { columnFamily: 'lock' });
       txn.put(`${receiptOf(id)}${FLEETING}`, encodeValue('x'), { ttlMs: 1 + random.below(20_000) });
-      if (before !== undefined) this.#served.add(nameOf(withTransfer(before, id, transfer, [had, has])));
+      if (before !== undefined)
+        this.#served.add(nameOf(withTransfer(before, id, transfer, [had, has])));
     });
     transfer.acknowledgedMs = this.nowMs;
     this.#run.counts.transfers++;
@@ -130,9 +131,17 @@ export class Receipts {
 }
 
 /** Returns the rows after a transfer that has read these two balances. */
-function withTransfer(before: Rows, id: number, { from, to, amount }: Transfer, [had, has]: readonly [number, number]): Rows {
+function withTransfer(
+  before: Rows,
+  id: number,
+  { from, to, amount }: Transfer,
+  [had, has]: readonly [number, number],
+): Rows {
   const rows = new Map(before).set(`write ${receiptOf(id)}`, `${id} until ${EXPIRY_MS}`);
-  for (const [account, old, now] of [[from, had, had - amount], [to, has, has + amount]] as const) {
+  for (const [account, old, now] of [
+    [from, had, had - amount],
+    [to, has, has + amount],
+  ] as const) {
     rows.delete(`lock ${account}.${old}`);
     rows.set(`default ${account}`, String(now)).set(`lock ${account}.${now}`, 'ticket');
   }

@@ -3,7 +3,8 @@
  * or is down (operator.ts). Every restore must give one history, and the end of the log must equal the cluster.
  */
 import type { Prng } from '../../../base/prng.js';
-import type { Scenario, SimRun } from '../../run.js';
+import type { Plan } from '../../plan.js';
+import type { Scenario, SeedOptions, SimRun } from '../../run.js';
 import { Violation } from '../../violation.js';
 import { checkTarget, drawBackupPlan } from './backup.js';
 import { BackupHost } from './backup-host.js';
@@ -16,9 +17,17 @@ const AUDITS_MAX = 3;
 
 export const ROLLBACK: Scenario = {
   mustCount: ['transfers', 'backups', 'restores', 'oldImages', 'clones'],
-  drawPlan: drawBackupPlan,
+  drawPlan: drawRollbackPlan,
   run: runRollback,
 };
+
+/** The other replicas mostly repair a store that was put back. In some seeds the regions therefore have none, and lose their writes. */
+function drawRollbackPlan(random: Prng, options: SeedOptions): Plan {
+  const plan = drawBackupPlan(random, options);
+  if (plan.cuts.length === 0 || plan.isSpread || random.chance(1, 4)) return plan;
+  const faults = { hasOperator: false, hasOldImages: false, hasCorruption: false };
+  return { ...plan, ...faults, stores: 3, isUnreplicated: true };
+}
 
 async function runRollback(run: SimRun): Promise<void> {
   const receipts = new Receipts(run);
