@@ -96,6 +96,7 @@ export function withRestorer<T>(
     );
     checkOrigin(backup, record);
     onChosen?.(backup.id, backup.kind === 'cluster');
+    if (log?.warning !== undefined) onWarning?.(log.warning);
     const workdir = env.fs.join(directory, `state-${opened.length}`);
     await restoreWith(env, target, workdir, { ...options, id: backup.id });
     const db = await openStaged(env, workdir, backup.id);
