@@ -35,6 +35,7 @@ import {
 } from './era.js';
 import { HeldPosition } from './held-position.js';
 import { HistoryMarker } from './history-marker.js';
+import { markerId } from './log-marker.js';
 import {
   catchUpSpan,
   type Floors,
@@ -157,7 +158,7 @@ export class ClusterSource implements ChangeSource {
   /** Without `ownId` the marker gets a new row. Without `proof` it starts a chain. */
   #newMarker(ownId: string | undefined, proof: MarkerState | undefined): HistoryMarker {
     const { env, owner } = this.#parts;
-    const id = ownId ?? `${newIdentity(env.random)}/${owner}`;
+    const id = ownId ?? markerId(newIdentity(env.random), owner);
     return new HistoryMarker(env, this.#parts, id, proof ?? { id, counter: 0 });
   }
 

@@ -41,6 +41,10 @@ export const markerKey = (id: string): Uint8Array =>
 
 export const NONCE_KEY: Uint8Array = Buffer.from(`backup/log/0000/${ANY_READER}`);
 
+/** Makes a marker's id from 16 random hexadecimal digits. Its key is never NONCE_KEY, which every full backup overwrites. */
+export const markerId = (digits: string, owner: string): string =>
+  `${digits.replace(/^0000/, '0001')}/${owner}`;
+
 export const markerPut = (id: string, counter: number): PutOperation =>
   putOf(markerKey(id), `${id.slice(0, DIGITS)} ${counter}`);
 
