@@ -207,7 +207,13 @@ async function writeNonce(
   const nonce = newIdentity(env.random);
   if (!(await hasLog(store, signal))) return { nonce };
   try {
-    const writing = witness.marks().then((marks) => putNonce(cluster, { nonce, marks }));
+    // The marks need every region, so they wait through an outage for as long as the write would.
+    const patience = {
+      ...options,
+      patienceMs: Math.min(options.patienceMs ?? Infinity, TIMEOUT_MS),
+    };
+    const marks = await patiently(env, cluster.calls, patience, () => witness.marks());
+    const writing = putNonce(cluster, { nonce, marks });
     await (signal === undefined ? writing : unlessAborted(writing, signal));
   } catch (error) {
     signal?.throwIfAborted();

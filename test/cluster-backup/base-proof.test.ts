@@ -174,3 +174,25 @@ it('completes a backup whose nonce the cluster cannot store, but takes it for no
   await expect(plan(world, 2)).rejects.toMatchObject({ code: 'NOKV_NOT_FOUND' });
   expect(await plan(world)).toMatchObject({ backupId: 1 });
 });
+
+it('takes a backup for a base although it ends during a short outage of PD', async () => {
+  const world = await new FollowedWorld({ cuts: ['n'], stores: [1], times }).start();
+  const follower = await world.follow();
+  await world.settled(follower.checkpoint());
+  const db = await world.connect();
+  let resume: (() => void) | undefined;
+  const onSnapshot = (): Promise<void> => new Promise((resolve) => (resume = resolve));
+  const access = { addresses: world.addresses, credentials: {} };
+  const backup = connectAndBackUp(world.clientEnv(), access, world.store, { onSnapshot });
+  await world.until(() => resume !== undefined);
+  // A write without PD at about the time of the snapshot would make the backup start again.
+  await world.pass(15_000);
+  world.kill('pd');
+  await world.settled(db.put('z', 'v'));
+  resume?.();
+  await world.pass(15_000);
+  await world.restart('pd');
+  await world.settled(backup);
+  await world.settled(follower.checkpoint());
+  expect(await plan(world, 2)).toMatchObject({ backupId: 2, warning: undefined });
+});
