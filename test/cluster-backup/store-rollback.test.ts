@@ -2,6 +2,8 @@
 import { describe, expect, it } from 'vitest';
 import { connectAndBackUp } from '../../src/cluster-backup/backup-cluster.js';
 import { openTarget } from '../../src/backup/target/target.js';
+import { IoError } from '../../src/base/errors.js';
+import { LogTruncator } from '../../src/raftstore/lifecycle/log-truncation.js';
 import { Store } from '../../src/raftstore/store.js';
 import type { MemFs } from '../../src/sim/env/mem-fs.js';
 import { intercept, refusal } from '../client/intercept.js';
@@ -11,6 +13,7 @@ import { utf8 } from '../utf8.js';
 import { FollowedWorld, put, rowsOf } from './followed-world.js';
 
 const times = timesOf(200, 10);
+const raftLog = { segmentBytes: 20_000, cacheBytes: 1_000_000 };
 const WENT_BACK: unknown = expect.stringMatching(/^Store \d lacks a state/);
 
 /** Store 1 has the keys before "n", which include the marker. The other stores have the rest. */
@@ -19,7 +22,7 @@ function startWorld(others = [2]): Promise<FollowedWorld> {
     { regionId: 1, start: undefined, end: utf8('n'), members: [1] },
     { regionId: 2, start: utf8('n'), end: undefined, members: others },
   ];
-  return new FollowedWorld({ stores: [1, ...others], regions, times }).start();
+  return new FollowedWorld({ stores: [1, ...others], regions, times, raftLog }).start();
 }
 
 /** Takes a snapshot of a store's disk while the store runs. */
@@ -61,6 +64,32 @@ describe('the log of a cluster', () => {
     await expectRestored(world, follower.checkpoint(), ['p kept', 'z'.repeat(1000)]);
     expect(await endsOf(world)).toEqual([WENT_BACK, undefined]);
     expect([...(await world.rowsAt(beforeMs)).keys()]).toEqual(['p kept', 'q lost']);
+  });
+
+  it('ends when a store goes back whose full disk has interrupted a rotation of the Raft log', async () => {
+    const world = await startWorld();
+    const follower = await world.follow();
+    await world.settled(follower.checkpoint());
+    let isFull = true;
+    const undo = wrapMethod(LogTruncator.prototype, 'savePosition', function (original, position) {
+      if (!isFull) return original.call(this, position);
+      isFull = false;
+      return Promise.reject(new IoError({ op: 'write', path: '/store', errno: 'ENOSPC' }));
+    });
+    try {
+      await world.settled((await world.connect()).put('p', 'v'.repeat(raftLog.segmentBytes)));
+      await world.until(() => !isFull);
+      await world.pass(2_000);
+    } finally {
+      undo();
+    }
+    const image = imageOf(world, 2);
+    await put(world, 'q lost');
+    await world.settled(follower.checkpoint());
+    await putBack(world, 2, image);
+    await put(world, 'z');
+    await expectRestored(world, follower.checkpoint(), ['p', 'z']);
+    expect(await endsOf(world)).toEqual([WENT_BACK, undefined]);
   });
 
   it('has no write of which only a minority of the answering stores knows', async () => {

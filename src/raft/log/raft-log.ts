@@ -353,6 +353,16 @@ export class RaftLog {
     this.#place = this.#newPlace();
     old.close();
     this.#rotatedFrom ??= { fileNumber, bytes, chain };
+    await this.recordSegment(keepPosition);
+  }
+
+  /** True if the last step of a rotation is running or has failed. `lastingPosition` stands still until `recordSegment` succeeds. */
+  get isSegmentUnrecorded(): boolean {
+    return this.#rotatedFrom !== undefined;
+  }
+
+  /** The last step of a rotation. No other rotation may start until it settles. @throws IoError */
+  async recordSegment(keepPosition: (position: LogPosition) => Promise<void>): Promise<void> {
     await keepPosition(this.position);
     this.#rotatedFrom = undefined;
   }

@@ -84,11 +84,15 @@ export class LogTruncator {
     const all = [...peers];
     this.#share.refresh(all.map(({ log }) => log));
     const due = all.filter((peer) => this.#truncationOf(peer) > peer.log.offset);
-    if (due.length === 0 && !this.#log.isWasteful && !this.#log.shouldFree) return;
+    const { isSegmentUnrecorded } = this.#log;
+    const hasWork = due.length > 0 || this.#log.isWasteful || this.#log.shouldFree;
+    if (!hasWork && !isSegmentUnrecorded) return;
     this.#isTruncating = true;
     try {
       if (due.length > 0) await this.#truncate(due);
-      if (!this.isRotating) await this.#log.free();
+      if (hasWork && !this.isRotating) await this.#log.free();
+      // This completes a failed rotation. It comes last, because the steps above may free the space that it has lacked.
+      if (isSegmentUnrecorded) await this.#log.recordSegment((at) => this.savePosition(at));
     } finally {
       this.#isTruncating = false;
     }
