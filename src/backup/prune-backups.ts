@@ -56,8 +56,9 @@ const PRUNE_NAMES = new Set(['acrossDatabases', 'signal', 'onProgress', 's3']);
 
 /**
  * Removes all backups but the newest `keep` of each database or cluster. A backup with a missing file, or a file of the wrong size,
- * does not count towards `keep`, and neither does one that the change log has excluded or not yet reached. A corrupt record is removed once it is older than the newest `keep` backups. A record that is
- * unreadable for another reason, such as a newer format, stays. The change log stays from the oldest kept backup on.
+ * does not count towards `keep`, and neither does one that the change log has excluded or not yet reached. A corrupt record is
+ * removed once it is older than the newest `keep` backups. A record that is unreadable for another reason, such as a newer format, stays.
+ * The change log stays from the oldest kept backup on.
  * @throws (rejects) the errors of `openTarget` and `claimTarget`
  */
 export async function pruneWith(

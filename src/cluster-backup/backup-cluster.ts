@@ -304,7 +304,9 @@ function noStableSnapshot(cause: unknown): NokvError {
   const message = `Cannot back up: regions have refused ${SNAPSHOTS_MAX} snapshots in a row`;
   return new NokvError('NOKV_HISTORY_GONE', message, {
     cause,
-    hint: 'This happens if PD keeps failing, all stores restart, stores are put back to older copies, or the cluster is out of reach for minutes. Run "nokv doctor --cluster"',
+    hint:
+      'This happens if PD keeps failing, all stores restart, stores are put back to older copies, ' +
+      'or the cluster is out of reach for minutes. Run "nokv doctor --cluster"',
   });
 }
 

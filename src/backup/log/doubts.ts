@@ -17,11 +17,13 @@ const ORIGIN = 'a copy of the cluster, or of a state that the cluster has lost';
 export function doubtText(doubt: Doubt, ids: readonly number[]): string {
   const backups = `${ids.length === 1 ? 'backup' : 'backups'} ${ids.join(', ')}`;
   const unproven = `nothing proves that ${backups} and the change log have the same history`;
+  const excluded = (reason: string): string =>
+    `the change log does not start from ${backups}, because the follower ${reason}; it may be a backup of ${ORIGIN}`;
   switch (doubt) {
     case 'foreign':
-      return `the change log does not start from ${backups}, because the follower has not seen such a backup end in its cluster; it may be a backup of ${ORIGIN}`;
+      return excluded('has not seen such a backup end in its cluster');
     case 'ruled-out':
-      return `the change log does not start from ${backups}, because the follower could not confirm such a backup when it resumed; it may be a backup of ${ORIGIN}`;
+      return excluded('could not confirm such a backup when it resumed');
     case 'unproven':
       return `${unproven}, because an earlier release wrote one of them; a restore is wrong if it starts from a backup of ${ORIGIN}`;
     case 'unreached':

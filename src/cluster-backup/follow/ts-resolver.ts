@@ -29,7 +29,8 @@ export class TsResolver {
   /**
    * The cluster must have given out `timestamp` before this call. With 0, this call only finds the leaders. The witness sees every
    * answer, including those that arrive after the call has ended. `ResolveTsAnswers` explains `read`.
-   * @throws (rejects) NokvError NOKV_TIMEOUT if some range stays unresolved, NOKV_HISTORY_GONE if a store has gone back; the reason of the signal
+   * @throws (rejects) NokvError NOKV_TIMEOUT if some range stays unresolved, NOKV_HISTORY_GONE if a store has gone back; the reason of
+   * the signal
    */
   async resolveTs(
     timestamp: number,

@@ -32,7 +32,8 @@ export class RunHistory {
   readonly #earlier: StoreRuns;
 
   /**
-   * Begins a run. `row` is the `row` of the previous run, if the workdir has one. The caller must store the new row before the store serves.
+   * Begins a run. `row` is the `row` of the previous run, if the workdir has one. The caller must store the new row before the
+   * store serves.
    * @throws FormatError, CorruptionError
    */
   constructor(clock: Clock, storeId: number, log: Log, row: Uint8Array | undefined, file: string) {

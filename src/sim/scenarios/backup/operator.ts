@@ -142,7 +142,8 @@ export class Operator {
    * Stores with disks of different times may serve a torn state, with which no receipts agree. One teller therefore records each state
    * that they serve, and a restore may also equal one of those.
    *
-   * The copy is one that the log has passed. Writes that are lost before the log has read them leave no evidence (docs/internals/backups.md).
+   * The copy is one that the log has passed. Writes that are lost before the log has read them leave no evidence
+   * (docs/internals/backups.md).
    */
   async #rollBackSome(): Promise<void> {
     const [run, host, random] = [this.#run, this.#host, this.#random];
