@@ -12,12 +12,13 @@
  *
  *   --from COMMIT   the release: 880dfc0 (the default), 70023639, which is 0.5.0, or 435c568f, which is 0.6.0
  *   --old DIR       a built checkout of that release, to use instead
+ *   --short         upgrades only one store, one PD member and one gateway under load
  *   --pause-ms N    the mean pause of a worker between two operations, default 400
  */
 import { ROOT } from '../lib/nokv.mjs';
 import { buildOf } from '../lib/releases.mjs';
 import { orUsage } from '../lib/usage.mjs';
-import { builtCheckout, integer, runDriver, settingsOf, text } from './chaos/flags.mjs';
+import { builtCheckout, integer, runDriver, settingsOf, text, toggle } from './chaos/flags.mjs';
 
 /** The version of the clusters that each release creates. */
 const CLUSTER_VERSIONS = new Map([
@@ -26,9 +27,10 @@ const CLUSTER_VERSIONS = new Map([
   ['435c568f', 3],
 ]);
 
-const { from, old, ...settings } = settingsOf(import.meta.url, {
+const { from, old, short, ...settings } = settingsOf(import.meta.url, {
   from: text('880dfc0'),
   old: text(),
+  short: toggle(),
   pauseMs: integer(400, 0, 2000),
 });
 const release = orUsage(import.meta.url, () => {
@@ -38,4 +40,4 @@ const release = orUsage(import.meta.url, () => {
     throw new RangeError(`--from must be ${[...CLUSTER_VERSIONS.keys()].join(' or ')}`);
   return { oldVersion, oldBuild: builtCheckout(old ?? buildOf(from)) };
 });
-await runDriver('upgrade/upgrade-test.ts', { ...settings, ...release });
+await runDriver('upgrade/upgrade-test.ts', { ...settings, ...release, isShort: short });

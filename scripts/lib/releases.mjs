@@ -2,9 +2,12 @@
 import { execFileSync, spawnSync } from 'node:child_process';
 import {
   existsSync,
+  linkSync,
   mkdirSync,
   mkdtempSync,
+  readdirSync,
   readFileSync,
+  readlinkSync,
   renameSync,
   rmSync,
   symlinkSync,
@@ -45,7 +48,8 @@ export function buildOf(commit) {
     const run = (program, ...args) =>
       execFileSync(program, args, { cwd: draft, stdio: ['ignore', 2, 2] });
     extractSources(commit, draft);
-    if (hasSamePackages(draft)) symlinkSync('../../../node_modules', join(draft, 'node_modules'));
+    // The build of 0.6.0 fails if node_modules is a symbolic link.
+    if (hasSamePackages(draft)) linkTree(join(ROOT, 'node_modules'), join(draft, 'node_modules'));
     else run('npm', 'ci', '--ignore-scripts', '--loglevel=error');
     run(process.execPath, 'scripts/build.mjs');
     for (const name of ['src', 'test', 'scripts', 'docs'])
@@ -55,6 +59,18 @@ export function buildOf(commit) {
     rmSync(draft, { recursive: true, force: true });
   }
   return build;
+}
+
+/** Copies a folder by hard links, without the caches that vitest may be changing. */
+function linkTree(from, to) {
+  mkdirSync(to);
+  for (const entry of readdirSync(from, { withFileTypes: true })) {
+    if (/^\.(cache|vite|experimental-vitest)/.test(entry.name)) continue;
+    const [source, copy] = [join(from, entry.name), join(to, entry.name)];
+    if (entry.isDirectory()) linkTree(source, copy);
+    else if (entry.isSymbolicLink()) symlinkSync(readlinkSync(source), copy);
+    else linkSync(source, copy);
+  }
 }
 
 /** True if this checkout locks every package of the other one at the same version. An optional package may also be absent. */

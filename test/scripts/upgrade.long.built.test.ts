@@ -4,15 +4,15 @@ import { ROOT } from '../cli/spawn.js';
 import { hasOptional } from '../requires.js';
 import { DRIVER_TIMEOUT, runDriver } from './run-driver.js';
 
-// These are the oldest release with a cluster, and the latest one.
-for (const commit of ['880dfc0', '435c568f']) {
+// These are the oldest release with a cluster, and the latest one, which has the cluster version of this build.
+for (const [commit, ...flags] of [['880dfc0'], ['435c568f', '--short']]) {
   // The driver builds the release from the history, which a shallow clone or a source archive does not have.
   const found = spawnSync('git', ['cat-file', '-e', `${commit}^{commit}`], { cwd: ROOT });
   it.runIf(hasOptional(`commit ${commit}`, found.status === 0))(
     `a cluster of release ${commit} is upgraded under load`,
     DRIVER_TIMEOUT,
     async () => {
-      expect(await runDriver(`upgrade --from ${commit}`)).toContain('upgrade: passed');
+      expect(await runDriver(`upgrade --from ${commit}`, ...flags)).toContain('upgrade: passed');
     },
   );
 }

@@ -24,6 +24,8 @@ type Release = 'old' | 'new';
 
 interface Settings {
   readonly pauseMs: number;
+  /** Ends the rolling upgrade while the cluster is mixed. */
+  readonly isShort: boolean;
   /** A built checkout of the old release. */
   readonly oldBuild: string;
   /** The version of the clusters that the old release creates. */
@@ -77,55 +79,83 @@ class UpgradeTest {
   }
 
   async run(): Promise<void> {
-    const { run, cluster } = this.#bed;
-    const step = async <T>(name: string, work: () => Promise<T>): Promise<T> => {
-      run.note(name);
-      run.table('steps')[name] = { result: 'FAILED' };
-      const result = await work();
-      run.table('steps')[name] = { result: 'passed' };
-      return result;
-    };
+    const { cluster } = this.#bed;
     const target = this.#settings.oldVersion >= 3 ? new ClusterTarget(this.#bed) : undefined;
     if (target !== undefined) {
-      await step('an embedded workdir and its change log are upgraded', () =>
+      await this.#step('an embedded workdir and its change log are upgraded', () =>
         checkEmbedded(this.#bed, this.#builds.old),
       );
-      await step('the backups of an old follower are restored', () => this.#follow(target, 'old'));
-    }
-    await step('the old release writes rows, TTL rows, Redis data and locks', () =>
-      this.#writeOldData(),
-    );
-    await step('new nodes open the workdirs of a killed old cluster', () =>
-      this.#upgradeAllAtOnce(),
-    );
-    const finish = await step('old and new clients work with old nodes', () => this.#startLoad());
-    await step('nodes are upgraded one by one under load', () => this.#upgradeAllButOne());
-    await step('the last store is upgraded, and the version cannot be raised before that', () =>
-      this.#upgradeLastStore(),
-    );
-    await step('a store and a PD member go back to the old release', () => this.#goBack());
-    if (this.#hasNewerVersion)
-      await step('the version is raised, and old nodes are refused', () => this.#raiseVersion());
-    await step('Redis data of all stages is changed at the new version', () =>
-      this.#changeRedisData('new', 'b'),
-    );
-    if (this.#isFromVersion1) {
-      await step('snapshot isolation stays until the operator changes it', () =>
-        this.#changeIsolation(),
+      await this.#step('the backups of an old follower are restored', () =>
+        this.#follow(target, 'old'),
       );
     }
-    await step('no write was lost or repeated', finish);
-    await step('new gateways read all Redis data', async () => {
+    await this.#step('the old release writes rows, TTL rows, Redis data and locks', () =>
+      this.#writeOldData(),
+    );
+    await this.#step('new nodes open the workdirs of a killed old cluster', () =>
+      this.#upgradeAllAtOnce(),
+    );
+    const finish = await this.#step('old and new clients work with old nodes', () =>
+      this.#startLoad(),
+    );
+    const { isShort } = this.#settings;
+    if (isShort)
+      await this.#step('one process of each kind is upgraded under load', () =>
+        this.#upgradeOneOfEach(),
+      );
+    else await this.#upgradeAll();
+    await this.#step('no write was lost or repeated', finish);
+    await this.#step('new gateways read all Redis data', async () => {
       await this.#data.verifyRedis();
       await this.#verifyRedisData();
     });
-    await step('an old gateway changes collections only if it knows their layout', () =>
-      this.#tryOldGateway(),
-    );
-    await step('the old data is whole', () => this.#verifyOldData());
+    if (!isShort)
+      await this.#step('an old gateway changes collections only if it knows their layout', () =>
+        this.#tryOldGateway(),
+      );
+    await this.#step('the old data is whole', () => this.#verifyOldData());
     if (target !== undefined)
-      await step('a new follower continues the old target', () => this.#follow(target, 'new'));
+      await this.#step('a new follower continues the old target', () =>
+        this.#follow(target, 'new'),
+      );
     await cluster.stop();
+  }
+
+  async #upgradeAll(): Promise<void> {
+    await this.#step('nodes are upgraded one by one under load', () => this.#upgradeAllButOne());
+    await this.#step(
+      'the last store is upgraded, and the version cannot be raised before that',
+      () => this.#upgradeLastStore(),
+    );
+    await this.#step('a store and a PD member go back to the old release', () => this.#goBack());
+    if (this.#hasNewerVersion)
+      await this.#step('the version is raised, and old nodes are refused', () =>
+        this.#raiseVersion(),
+      );
+    await this.#step('Redis data of all stages is changed at the new version', () =>
+      this.#changeRedisData('new', 'b'),
+    );
+    if (this.#isFromVersion1) {
+      await this.#step('snapshot isolation stays until the operator changes it', () =>
+        this.#changeIsolation(),
+      );
+    }
+  }
+
+  async #upgradeOneOfEach(): Promise<void> {
+    const { cluster } = this.#bed;
+    for (const node of [cluster.gateways[1]!, cluster.stores[0]!, cluster.pds[0]!])
+      await this.#replace(node, 'new');
+    await this.#splitAndMerge(1);
+  }
+
+  async #step<T>(name: string, work: () => Promise<T>): Promise<T> {
+    const { run } = this.#bed;
+    run.note(name);
+    run.table('steps')[name] = { result: 'FAILED' };
+    const result = await work();
+    run.table('steps')[name] = { result: 'passed' };
+    return result;
   }
 
   #follow(target: ClusterTarget, release: Release): Promise<void> {
