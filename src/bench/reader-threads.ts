@@ -2,7 +2,8 @@
  * The reader threads of a benchmark run, which execute this module. Import it only with `import()`, so that the build gives it
  * its own file.
  */
-import { ModuleThread, serveCalls } from '../env/workers/module-thread.js';
+import { ModuleThread } from '../env/workers/module-thread.js';
+import { serveCalls } from '../env/workers/serve-calls.js';
 import { ProcessMeter } from '../env/process-meter.js';
 import { NokvEngine } from './engines/nokv.js';
 import { makeKeys } from './keys.js';

@@ -3,9 +3,8 @@
  * and results are plain data; shared memory is shared. The thread keeps the process alive
  * until it is terminated.
  */
-import { parentPort, Worker } from 'node:worker_threads';
-import { assert } from '../../base/assert.js';
-import { errorFromPlain, errorToPlain, NokvError, type PlainError } from '../../base/errors.js';
+import { Worker } from 'node:worker_threads';
+import { errorFromPlain, NokvError, type PlainError } from '../../base/errors.js';
 
 const START = `import(process.getBuiltinModule('node:worker_threads').workerData).then((module) => module.serve());`;
 
@@ -61,27 +60,4 @@ export class ModuleThread {
     this.#failure ??= new NokvError('NOKV_IO', 'A thread ended before it had answered', why);
     for (const call of this.#calls.splice(0)) call.reject(this.#failure);
   }
-}
-
-/**
- * In the thread: answers each call by what `answer` returns or throws, one after the other. `moved` returns the buffers of a result that
- * the thread gives up.
- */
-export function serveCalls(
-  answer: (request: never) => unknown,
-  moved: (result: unknown) => ArrayBuffer[] = () => [],
-): void {
-  const port = parentPort;
-  assert(port !== null, 'module thread: started outside a worker thread');
-  let last = Promise.resolve();
-  port.on('message', (request: unknown) => {
-    last = last.then(async () => {
-      try {
-        const result = await answer(request as never);
-        port.postMessage({ result }, moved(result));
-      } catch (error) {
-        port.postMessage({ error: errorToPlain(error) });
-      }
-    });
-  });
 }

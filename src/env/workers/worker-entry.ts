@@ -10,7 +10,7 @@ import { NodeClock } from '../node-clock.js';
 import { NodeFs } from '../node-fs.js';
 import { inheritPackagePlaces } from '../optional-package.js';
 import { avoidThreadPool } from '../pooled-calls.js';
-import { serveCalls } from './module-thread.js';
+import { serveCalls } from './serve-calls.js';
 import { garbageCollection } from './worker-garbage.js';
 
 assert(parentPort !== null, 'worker-entry: started outside a worker thread');
