@@ -92,9 +92,10 @@ export class TargetDisk {
   ): Promise<unknown> {
     signal?.throwIfAborted();
     // A call without a signal, such as the cleanup of an aborted backup, could not be abandoned in its turn.
-    if (signal === undefined && this.#abandonedCalls > 0)
+    // A JavaScript program may pass null for no signal.
+    if (!signal && this.#abandonedCalls > 0)
       throw new IoError({ op: name, path: this.path, errno: 'ETIMEDOUT' }, { retryable: true });
-    if (signal === undefined) return this.#start(undefined, name, args, isBulk);
+    if (!signal) return this.#start(undefined, name, args, isBulk);
     const withdrawal = new AbortController();
     const running = this.#start(withdrawal.signal, name, args, isBulk);
     return new Promise((resolve, reject) => {

@@ -266,8 +266,12 @@ export class WriteWaiters {
     } catch (error) {
       done = rejectedWith(error);
     }
-    if (done !== undefined) waiter.resolve(this.#resultOf(waiter, done));
-    return done !== undefined;
+    if (done === undefined) return false;
+    const result = this.#resultOf(waiter, done);
+    // If this write has made the queue fail, the waiter is already rejected, and nothing else would handle the result.
+    result.catch(NOTHING);
+    waiter.resolve(result);
+    return true;
   }
 
   /**
