@@ -5,15 +5,13 @@ import { formatFor, jsonEncodingsOf, viewFlags } from '../cli/flags/app-flags.js
 import { keepDoubtfulFlag, targetFlags } from '../cli/flags/common-flags.js';
 import { formatBytes, formatCountOf } from '../base/text/units.js';
 import { toggle } from '../cli/flags/flag-builders.js';
-import { OutputFile } from '../cli/io/output-file.js';
 import { type KeyRange, keyRangeOf, rangeFlags } from '../cli/flags/range-flags.js';
 import { damagedCollectionLines, salvageError, salvageLines } from '../cli/reports/salvage-text.js';
 import { readTimeFlag } from '../cli/flags/time-flag.js';
 import { rateLimitFlag } from '../cli/flags/rate-flag.js';
 import { commitExport } from '../cli/io/export-checksum.js';
 import { gapFields, gapLines } from '../cli/reports/store-gaps.js';
-import { limitOfWorkdir } from '../engine/files/workdir-access.js';
-import { createNodeEnv } from '../env/node-env.js';
+import { createExportFile } from '../transfer/export-file.js';
 import { type AppView, shownPages } from '../transfer/app-data/app-view.js';
 import { collectionNotes, exportOmissions } from '../transfer/app-data/collection-notes.js';
 import type { ScanSource } from '../transfer/app-data/collections.js';
@@ -226,9 +224,7 @@ export default class Export extends BaseCommand<typeof Export> {
 
   async #toFile(pages: RowPages, path: string): Promise<ExportSummary> {
     const { cluster, workdir } = this.flags;
-    const isLocal = cluster === undefined && workdir !== undefined;
-    const limit = isLocal ? limitOfWorkdir(createNodeEnv().fs, workdir) : undefined;
-    const file = await OutputFile.create(path, limit);
+    const file = await createExportFile(path, cluster === undefined ? workdir : undefined);
     try {
       const rows = (await this.#write(pages, (line) => file.line(line))) ?? 0;
       await commitExport(file, path, rows, jsonEncodingsOf(this.flags, this.#view));

@@ -19,7 +19,7 @@ import { join } from 'node:path';
 import { type DirectoryLock, SILENT_LOG } from '../base/env.js';
 import { NokvError } from '../base/errors.js';
 import { lockPatiently } from '../base/files/patient-lock.js';
-import { BACKUPS_NAME, CURRENT_NAME } from '../engine/files/file-names.js';
+import { BACKUPS_NAME, CURRENT_NAME } from '../base/files/marker-names.js';
 import { takeDirectoryLock } from './lock/directory-lock.js';
 import { NodeClock } from './node-clock.js';
 import { createNodeHost } from './node-host.js';

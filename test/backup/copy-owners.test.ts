@@ -16,7 +16,7 @@ import { restoreWith } from '../../src/backup/restore/restore-workdir.js';
 import { IoError } from '../../src/base/errors.js';
 import { limitOfCopies } from '../../src/base/files/file-access.js';
 import { commitExport } from '../../src/cli/io/export-checksum.js';
-import { OutputFile } from '../../src/cli/io/output-file.js';
+import { OutputFile } from '../../src/env/output-file.js';
 import { limitOfWorkdir } from '../../src/engine/files/workdir-access.js';
 import { handOver } from '../../src/env/hand-over.js';
 import { repairWorkdir } from '../../src/transfer/salvage.js';

@@ -7,7 +7,7 @@ import { restoreWith } from '../../src/backup/restore/restore-workdir.js';
 import { limitedMode, limitOfCopies } from '../../src/base/files/file-access.js';
 import { replaceText } from '../../src/base/files/replace-file.js';
 import { commitExport } from '../../src/cli/io/export-checksum.js';
-import { OutputFile } from '../../src/cli/io/output-file.js';
+import { OutputFile } from '../../src/env/output-file.js';
 import { withStaging } from '../../src/cluster-backup/restore/staged-backup.js';
 import { BACKUPS_NAME } from '../../src/engine/files/file-names.js';
 import { limitOfWorkdir } from '../../src/engine/files/workdir-access.js';

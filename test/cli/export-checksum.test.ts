@@ -6,7 +6,7 @@ import { text as textOf } from 'node:stream/consumers';
 import { expect, it, onTestFinished } from 'vitest';
 import { checkExport, commitExport } from '../../src/cli/io/export-checksum.js';
 import { canonicalLines } from '../../src/transfer/lines/canonical-lines.js';
-import { OutputFile } from '../../src/cli/io/output-file.js';
+import { OutputFile } from '../../src/env/output-file.js';
 import { openSource } from '../../src/cli/io/source.js';
 import { suiteDirectory } from '../env/temp-directory.js';
 import { hasLinux } from '../requires.js';

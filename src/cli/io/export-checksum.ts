@@ -12,8 +12,7 @@ import { NokvError } from '../../base/errors.js';
 import { parseObject } from '../../base/files/json-file.js';
 import { decodeText, textChunks } from '../../base/text/text.js';
 import { formatBytes, formatCount, formatCountOf } from '../../base/text/units.js';
-import { accessOf } from '../../env/node-access.js';
-import { OutputFile } from './output-file.js';
+import type { OutputFile } from '../../env/output-file.js';
 import { startProgress } from './progress.js';
 import type { Source } from './source.js';
 
@@ -54,7 +53,7 @@ export async function commitExport(
     for (const name of [path, regularPath ?? path]) await rm(name + SUFFIX, { force: true });
   });
   if (regularPath === undefined) return;
-  const second = await OutputFile.create(regularPath + SUFFIX, accessOf(regularPath));
+  const second = await file.createSibling(SUFFIX);
   try {
     await second.line(
       JSON.stringify({ format: FORMAT, rows, sha256: file.sha256(), ...encodings }),

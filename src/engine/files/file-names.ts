@@ -3,7 +3,8 @@
 import type { Fs } from '../../base/env.js';
 import { RAFT_DIRECTORY, segmentNumber } from '../../log/raft-log-files.js';
 
-export const CURRENT_NAME = 'CURRENT';
+export { BACKUPS_NAME, CURRENT_NAME } from '../../base/files/marker-names.js';
+
 export const CURRENT_TEMP_NAME = 'CURRENT.tmp';
 export const LOCK_NAME = 'LOCK';
 export const MODE_NAME = 'MODE.json';
@@ -11,8 +12,6 @@ export const MODE_NAME = 'MODE.json';
 export const PROGRESS_NAME = 'MIGRATION_PROGRESS.json';
 /** Exists while a backup is being restored into the workdir. */
 export const RESTORING_NAME = 'RESTORING';
-/** Marks a backup directory, to distinguish it from a workdir. */
-export const BACKUPS_NAME = 'NOKV-BACKUPS';
 export const VALUE_LOG_DIRECTORY = 'vlog';
 /** Where a cluster store keeps the tables of Raft snapshots that it receives and sends. It empties both when it starts. */
 export const INCOMING_DIRECTORY = 'incoming';

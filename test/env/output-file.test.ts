@@ -2,8 +2,8 @@ import { readdirSync, readFileSync, utimesSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { describe, expect, it } from 'vitest';
 import { failureOf } from '../../src/cli/command/failure.js';
-import { OutputFile } from '../../src/cli/io/output-file.js';
-import { temporaryDirectory } from '../env/temp-directory.js';
+import { OutputFile } from '../../src/env/output-file.js';
+import { temporaryDirectory } from './temp-directory.js';
 import { hasFile } from '../requires.js';
 
 describe('OutputFile', () => {

@@ -20,10 +20,10 @@ import {
 } from 'node:fs/promises';
 import { hostname } from 'node:os';
 import { basename, dirname, join } from 'node:path';
-import type { FileAccess } from '../../base/env.js';
-import { limitedMode } from '../../base/files/file-access.js';
-import { handOverNew } from '../../env/hand-over.js';
-import { accessOf, creationMode, setAccess } from '../../env/node-access.js';
+import type { FileAccess } from '../base/env.js';
+import { limitedMode } from '../base/files/file-access.js';
+import { handOverNew } from './hand-over.js';
+import { accessOf, creationMode, setAccess } from './node-access.js';
 
 /** The number of characters to buffer before a write. */
 const BATCH_LENGTH = 512 * 1024;
@@ -86,6 +86,11 @@ export class OutputFile {
   /** The path without symbolic links, or undefined if the target is not a regular file. */
   get regularPath(): string | undefined {
     return this.#partial === undefined ? undefined : this.#path;
+  }
+
+  /** Starts a file whose name is that of this regular file plus `suffix`, and which gives no more access than this one. */
+  createSibling(suffix: string): Promise<OutputFile> {
+    return OutputFile.create(this.#path + suffix, accessOf(this.#path));
   }
 
   /** The hash of the bytes written so far, in hexadecimal. */
