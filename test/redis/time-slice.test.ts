@@ -6,6 +6,7 @@ import { CompiledSelector } from '../../src/redis/acl/rights.js';
 import { READ, type Selector } from '../../src/redis/acl/rules.js';
 import { ClusterBackend } from '../../src/redis/backend/cluster/cluster-backend.js';
 import { Batch } from '../../src/redis/backend/cluster/batch.js';
+import { SharedThread } from '../../src/redis/backend/cluster/shared-thread.js';
 import type { Workers } from '../../src/redis/backend/worker/worker-call.js';
 import { inlineWorkers } from '../../src/sim/nodes/gateway.js';
 import { patch } from '../patch.js';
@@ -19,14 +20,13 @@ const as = (count: number): string => 'a'.repeat(count);
 const SLOW_PATTERN = `*${as(30_000)}b`;
 
 function steppedEnv() {
-  const time = { nowMs: 0, stepMs: 0, sleptMs: 0, turns: 0 };
+  const time = { nowMs: 0, stepMs: 0, turns: 0 };
   const clock: Clock = {
     monotonicMs: () => (time.nowMs += time.stepMs),
     nowMs: () => env.clock.nowMs(),
     setTimer: (delayMs, callback) => env.clock.setTimer(delayMs, callback),
     sleep: (delayMs) => {
       time.nowMs += delayMs;
-      time.sleptMs += delayMs;
       return env.clock.nextTurn();
     },
     nextTurn: () => {
@@ -35,6 +35,30 @@ function steppedEnv() {
     },
   };
   return { time, env: { ...env, clock } };
+}
+
+/**
+ * Records the rounds of a store's thread. The returned function checks that the thread rested for 250 ms after each of at least two long
+ * rounds. The sum of the sleeps would not do, because every reading of the clock by other code uses up a part of a rest.
+ */
+function watchRests() {
+  const rounds: { startMs: number; endMs: number }[] = [];
+  onTestFinished(
+    patch(SharedThread.prototype, 'onRound', (onRound) => {
+      return function (this: SharedThread, startMs: number, endMs: number) {
+        rounds.push({ startMs, endMs });
+        onRound.call(this, startMs, endMs);
+      };
+    }),
+  );
+  return () => {
+    const rests = rounds.flatMap(({ startMs, endMs }, i) => {
+      const next = rounds[i + 1];
+      return next !== undefined && endMs - startMs >= 250 ? [next.startMs - endMs] : [];
+    });
+    expect(rests.length).toBeGreaterThanOrEqual(2);
+    expect(Math.min(...rests)).toBeGreaterThanOrEqual(250);
+  };
 }
 
 describe('on a cluster', () => {
@@ -151,20 +175,20 @@ describe('on a cluster', () => {
   it('inside a store, the thread sleeps between the slow keys of KEYS', async () => {
     const { client } = await connect(true, true);
     await client.ask(`MSET ${as(2000)} v ${as(2001)} v ${as(2002)} v`);
-    const sleptMs = gateway.time.sleptMs;
+    const expectRests = watchRests();
     gateway.time.stepMs = 20;
     expect(await client.ask(`KEYS *${as(1000)}b`)).toBe('[]');
-    expect(gateway.time.sleptMs - sleptMs).toBeGreaterThan(200);
+    expectRests();
   });
 
   it('inside a store, the thread sleeps between the long runs of different clients', async () => {
     const { peers, client } = await connect(false, true);
     await client.ask(`SET k ${as(1000)}`);
-    const sleptMs = gateway.time.sleptMs;
+    const expectRests = watchRests();
     gateway.time.stepMs = 20;
     const replies = await Promise.all([1, 2, 3].map(() => peers.connect().ask('LCS k k LEN')));
     expect(replies).toEqual(['1000', '1000', '1000']);
-    expect(gateway.time.sleptMs - sleptMs).toBeGreaterThan(200);
+    expectRests();
   });
 
   it('the times of the commands of a batch do not add up', async () => {
