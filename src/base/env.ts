@@ -348,6 +348,8 @@ export interface Threads {
   join(name: string, hear: (message: unknown) => void): ThreadChannel;
   /** Synchronously delivers the pending messages of all channels of the calling thread. */
   hearAll(): void;
+  /** False if the runtime delivers messages only through the event loop, so that `take` and `hearAll` do not work. Default: true. */
+  canTake?(): boolean;
 }
 
 export interface ThreadChannel {

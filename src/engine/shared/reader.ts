@@ -360,6 +360,11 @@ export function attachWith(env: Env, handle: DbHandle, options: AttachOptions = 
   if (threads.current === handle.thread) {
     throw invalid('this thread has the database open', { hint: 'Read with the database itself' });
   }
+  if (threads.canTake?.() === false) {
+    throw invalid('this runtime cannot read a BroadcastChannel synchronously', {
+      hint: 'Use Node.js, or open the workdir in this thread with readOnly: true',
+    });
+  }
   const control = new ReadControl(handle.control, () => threads.isAlive(handle.thread));
   if (control.lookIfClosed()) throw new ClosedError('attach');
   if (!control.enter(threads.current)) {

@@ -50,6 +50,21 @@ export class NodeThreads implements Threads {
   hearAll(): void {
     for (const hearWaiting of [...listeners]) hearWaiting();
   }
+
+  /** Sends a message to this thread and tries to take it. Bun returns nothing, and Deno throws. */
+  canTake(): boolean {
+    const name = `nokv probe ${threadId}`;
+    const [sender, receiver] = [new BroadcastChannel(name), new BroadcastChannel(name)];
+    try {
+      sender.postMessage(true);
+      return receiveMessageOnPort(receiver as never) !== undefined;
+    } catch {
+      return false;
+    } finally {
+      sender.close();
+      receiver.close();
+    }
+  }
 }
 
 /** Returns the kernel's id of the calling thread. */
