@@ -168,7 +168,10 @@ export interface Fs {
   accessOf?(path: string): FileAccess | undefined;
   /** If this process is root, gives a file or directory of root the owner and group of `limit`. A path through a link is left alone. */
   handOver?(path: string, limit: FileAccess): void;
-  /** Sets the mode, and the owner and group if this process may. A group other than the given one gets no more than other users. */
+  /**
+   * Sets the mode, and the owner and group if this process may. A group other than the given one gets no more than other users.
+   * @throws IoError, also if `path` is a symbolic link
+   */
   setAccess?(path: string, access: FileAccess): void;
   /**
    * Returns threads for a backup directory, without touching the disk. They use the real disk. If the method is absent or returns

@@ -1,7 +1,16 @@
 /** The owners and permission bits of real files. Windows has none, so there every function does nothing. They throw system errors. */
-import { chmodSync, chownSync, statSync } from 'node:fs';
+import {
+  closeSync,
+  constants,
+  fchmodSync,
+  fchownSync,
+  fstatSync,
+  openSync,
+  statSync,
+} from 'node:fs';
 import { dirname } from 'node:path';
 import type { FileAccess } from '../base/env.js';
+import { IoError } from '../base/errors.js';
 import { limitedMode, SET_GROUP_ID } from '../base/files/file-access.js';
 import { errnoOf } from './system-error.js';
 
@@ -29,25 +38,39 @@ export function creationMode(path: string, mode: number, limit: FileAccess | und
   return limitedMode(mode, inheritsGroup ? parent.gid : (process.getegid?.() ?? NaN), limit);
 }
 
-/** Implements `Fs.setAccess`. */
+/**
+ * Implements `Fs.setAccess`. The owner of the directory can replace the file with a link at any moment, so this function works through
+ * a descriptor. @throws IoError if root would give away a hard link
+ */
 export function setAccess(path: string, access: FileAccess): void {
-  const found = accessOf(path);
-  if (found === undefined) return;
-  const hasOwner = found.uid === access.uid && found.gid === access.gid;
-  // Only root may give a file away, but its owner may choose among its own groups.
-  const hasGroup =
-    hasOwner || tryChown(path, access.uid, access.gid) || tryChown(path, -1, access.gid);
-  const mode = limitedMode(access.mode, hasGroup ? access.gid : found.gid, access);
+  if (accessOf(path) === undefined) return;
+  const descriptor = openSync(
+    path,
+    constants.O_RDONLY | constants.O_NOFOLLOW | constants.O_NONBLOCK,
+  );
   try {
-    if (mode !== found.mode) chmodSync(path, mode);
+    const found = fstatSync(descriptor);
+    // A file with a second name may be a hard link to any file of root.
+    if (process.geteuid?.() === 0 && found.uid !== access.uid && found.isFile() && found.nlink > 1)
+      throw new IoError({ op: 'chown', path, errno: 'EMLINK' });
+    const hasOwner = found.uid === access.uid && found.gid === access.gid;
+    // Only root may give a file away, but its owner may choose among its own groups.
+    const hasGroup =
+      hasOwner ||
+      tryChown(descriptor, access.uid, access.gid) ||
+      tryChown(descriptor, -1, access.gid);
+    const mode = limitedMode(access.mode, hasGroup ? access.gid : found.gid, access);
+    if (mode !== (found.mode & 0o7777)) fchmodSync(descriptor, mode);
   } catch (error) {
     if (!UNSUPPORTED.has(errnoOf(error) ?? '')) throw error;
+  } finally {
+    closeSync(descriptor);
   }
 }
 
-function tryChown(path: string, uid: number, gid: number): boolean {
+function tryChown(descriptor: number, uid: number, gid: number): boolean {
   try {
-    chownSync(path, uid, gid);
+    fchownSync(descriptor, uid, gid);
     return true;
   } catch (error) {
     if (errnoOf(error) === undefined) throw error;

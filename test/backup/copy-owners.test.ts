@@ -6,15 +6,18 @@ import {
   lstatSync,
   mkdirSync,
   readdirSync,
+  rmSync,
   symlinkSync,
   writeFileSync,
 } from 'node:fs';
 import { join } from 'node:path';
 import { describe, expect, it } from 'vitest';
 import { openDb } from '../../src/api/open.js';
+import { restoreIntoDirectory } from '../../src/backup/restore/restore-directory.js';
 import { restoreWith } from '../../src/backup/restore/restore-workdir.js';
 import { IoError } from '../../src/base/errors.js';
 import { limitOfCopies } from '../../src/base/files/file-access.js';
+import { replaceText } from '../../src/base/files/replace-file.js';
 import { commitExport } from '../../src/cli/io/export-checksum.js';
 import { OutputFile } from '../../src/env/output-file.js';
 import { limitOfWorkdir } from '../../src/engine/files/workdir-access.js';
@@ -22,7 +25,7 @@ import { handOver } from '../../src/env/hand-over.js';
 import { repairWorkdir } from '../../src/transfer/salvage.js';
 import { realDisk } from '../env/real-disk.js';
 import { temporaryDirectory } from '../env/temp-directory.js';
-import { hasOptional } from '../requires.js';
+import { hasOptional, hasPosix } from '../requires.js';
 import { BACKUPS, openOn, restoredRows, rowsOf } from './backup-fixture.js';
 import { drive } from './log/log-fixture.js';
 
@@ -100,6 +103,56 @@ describe.runIf(hasOptional('root', process.getuid?.() === 0))('root', () => {
     await db.close();
   });
 
+  it("makes no hard link in a third user's target, whose owner may get the folder later", async () => {
+    const { db, at } = await serviceWorkdir();
+    mkdirSync(at('backups'));
+    chownSync(at('backups'), 4321, 4321);
+    expect(await db.backup(at('backups'))).toMatchObject({ linkedBytes: 0 });
+    await db.close();
+  });
+
+  it('changes no mode behind a link that stands for a folder of the target', async () => {
+    const { db, at } = await serviceWorkdir();
+    await db.backup(at('backups'));
+    rmSync(at('backups/files'), { recursive: true });
+    mkdirSync(at('public'));
+    chmodSync(at('public'), 0o755);
+    symlinkSync(at('public'), at('backups/files'));
+    expect(await db.backup(at('backups'))).toMatchObject({ linkedBytes: 0 });
+    await db.close();
+    expect(lstatSync(at('public')).mode & 0o777).toBe(0o755);
+  });
+
+  it.each([symlinkSync, linkSync])('gives no file away that replaces a draft: %#', (link) => {
+    const [{ fs }, root] = [realDisk(), temporaryDirectory()];
+    const at = (name: string): string => join(root, name);
+    for (const name of ['CURRENT', 'own']) writeFileSync(at(name), '');
+    chownSync(at('CURRENT'), SERVICE.uid, SERVICE.gid);
+    const open = fs.open.bind(fs);
+    fs.open = (path, mode, limit) => {
+      const file = open(path, mode, limit);
+      rmSync(path);
+      link(at('own'), path);
+      return file;
+    };
+    expect(() => replaceText(fs, root, 'CURRENT', 'text')).toThrow(IoError);
+    expect(isOfService(at('own'))).toBe(false);
+  });
+
+  it('hands no destination over whose link is replaced during the restore', async () => {
+    const root = temporaryDirectory();
+    const [own, target] = [join(root, 'own'), join(root, 'target')];
+    mkdirSync(own);
+    symlinkSync(own, target);
+    await restoreIntoDirectory(realDisk(), target, SERVICE, () => {
+      rmSync(target);
+      mkdirSync(target);
+      chownSync(target, SERVICE.uid, SERVICE.gid);
+      return Promise.resolve();
+    });
+    expect(isOfService(own)).toBe(false);
+  });
+
   it('hands nothing over through a link', () => {
     const root = realDisk().fs.realPath?.(temporaryDirectory()) as string;
     const at = (name: string): string => join(root, name);
@@ -110,6 +163,16 @@ describe.runIf(hasOptional('root', process.getuid?.() === 0))('root', () => {
     for (const name of ['soft', 'soft/a', 'hard', 'copy']) handOver(at(name), SERVICE);
     expect(treeOf(root).filter(isOfService)).toEqual([at('copy')]);
   });
+});
+
+it.runIf(hasPosix())('a restore that starts over deletes nothing behind a link', async () => {
+  const root = temporaryDirectory();
+  const at = (name: string): string => join(root, name);
+  for (const name of ['other', 'target']) mkdirSync(at(name));
+  for (const name of ['other/00004.sst', 'target/RESTORING']) writeFileSync(at(name), '');
+  symlinkSync(at('other'), at('target/vlog'));
+  await restoreIntoDirectory(realDisk(), at('target'), undefined, () => Promise.resolve());
+  expect(readdirSync(at('other'))).toEqual(['00004.sst']);
 });
 
 it.each([

@@ -13,7 +13,7 @@ import { restrictAccess } from '../../base/files/file-access.js';
 import { lockPatiently } from '../../base/files/patient-lock.js';
 import { makeDurableDirectory, syncDirectoryNames } from '../../engine/files/durable-directory.js';
 import { CURRENT_NAME, CURRENT_TEMP_NAME, RESTORING_NAME } from '../../engine/files/file-names.js';
-import { settledPath } from '../../engine/files/settled-path.js';
+import { settledFile, settledPath } from '../../engine/files/settled-path.js';
 import { isCutOffRestore } from '../../engine/recovery/cut-off-restore.js';
 import { othersIn } from '../target/directory-store.js';
 
@@ -36,6 +36,8 @@ export async function restoreIntoDirectory<T>(
 ): Promise<T> {
   const { fs } = env;
   const workdir = settledPath(fs, target);
+  // A link may lead to any empty directory of root. Comparing the paths detects it even if its owner has replaced it meanwhile.
+  const isLink = fs.join(settledFile(fs, target), '.') !== workdir;
   mustBeFree(fs, workdir);
   if (fs.stat(workdir) === undefined)
     makeDurableDirectory(fs, workdir, limit && { ...limit, uid: -1 });
@@ -51,7 +53,8 @@ export async function restoreIntoDirectory<T>(
     fs.syncDirectory(workdir);
     const result = await fill(workdir);
     fs.remove(mark);
-    if (limit !== undefined && mayHandOver(fs, target, limit)) handOverTree(fs, workdir, limit);
+    if (limit !== undefined && !isLink && mayHandOver(fs, workdir, limit))
+      handOverTree(fs, workdir, limit);
     fs.syncDirectory(workdir);
     return result;
   } catch (error) {
@@ -62,10 +65,9 @@ export async function restoreIntoDirectory<T>(
   }
 }
 
-/** False for a destination that was prepared for a third user, and for a link, which may lead to any empty directory of root. */
-function mayHandOver(fs: Fs, target: string, limit: FileAccess): boolean {
-  if (fs.lstat(fs.join(target, '.'))?.isDirectory !== true) return false;
-  const uid = fs.accessOf?.(target)?.uid;
+/** False for a destination that was prepared for a third user. */
+function mayHandOver(fs: Fs, workdir: string, limit: FileAccess): boolean {
+  const uid = fs.accessOf?.(workdir)?.uid;
   return uid === 0 || uid === limit.uid;
 }
 
@@ -143,7 +145,7 @@ function removeBelow(fs: Fs, directory: string, isOurs: (name: string) => boolea
   for (const name of fs.list(directory)) {
     if (!isOurs(name)) continue;
     const path = fs.join(directory, name);
-    if (fs.stat(path)?.isDirectory !== true) {
+    if (fs.lstat(path)?.isDirectory !== true) {
       fs.remove(path);
       continue;
     }

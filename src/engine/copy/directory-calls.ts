@@ -51,14 +51,18 @@ export class DirectoryCalls {
    */
   restrict(path: string, limit: FileAccess): boolean {
     const [fs, access] = [this.#fs, this.accessOf(path)];
+    // The owner of the target can make a link lead to any directory of this process.
+    if (fs.lstat(path)?.isDirectory !== true) return false;
     if (access !== undefined && isSharedBeyond(access, limit)) {
       restrictAccess(fs, path, { ...access, mode: 0o770 });
       return false;
     }
     if (!restrictAccess(fs, path, limit)) return false;
-    // In another user's target, a folder of root may hold the hard links of other databases.
-    if (this.accessOf(fs.join(path, '..'))?.uid === limit.uid) fs.handOver?.(path, limit);
-    const uid = this.accessOf(path)?.uid ?? 0;
+    const targetUid = this.accessOf(fs.join(path, '..'))?.uid ?? 0;
+    if (targetUid === limit.uid) fs.handOver?.(path, limit);
+    // A folder of root counts as the target owner's, who gets it with all its hard links when root backs up a workdir of that user.
+    const folderUid = this.accessOf(path)?.uid ?? 0;
+    const uid = folderUid === 0 ? targetUid : folderUid;
     return uid === 0 || uid === limit.uid;
   }
 
