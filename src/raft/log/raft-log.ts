@@ -157,7 +157,9 @@ export class RaftLog {
     if (last !== undefined) finishSegment(env, last);
     const log = new RaftLog(env, directory, options, replayed.segments);
     // A segment that the engine has not recorded was never used. An interrupted open or rotation leaves such a segment behind.
-    const used = replayed.segments.find(({ fileNumber }) => fileNumber === synced?.fileNumber);
+    // If the recorded segment is gone, the log has freed it after a failed rotation, and has gone on in the next one.
+    const used =
+      synced && replayed.segments.find(({ fileNumber }) => fileNumber >= synced.fileNumber);
     log.#previousEnd = used === undefined ? synced : { fileNumber: used.fileNumber, ...used.tail };
     for (const { regionId, hardState, offset, offsetTerm, slots, missing } of replayed.regions) {
       if (missing > 0) {

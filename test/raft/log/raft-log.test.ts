@@ -163,6 +163,19 @@ describe('RaftLog', () => {
     expect(found).toEqual(Array.from({ length: 30 }, (_, i) => String(i + 1)));
   });
 
+  it('ends at its lasting position or later after it has freed the last recorded segment', async () => {
+    const { env, log } = openLog();
+    const recorded = log.position;
+    log.append(1, entries(1, 30, 1), new HardState(1, 0, 0));
+    log.write();
+    const full = new IoError({ op: 'write', path: '/store', errno: 'ENOSPC' });
+    await expect(log.rotate(() => Promise.reject(full))).rejects.toBe(full);
+    await log.free();
+    expect(log.segmentCount).toBe(1);
+    const { previousEnd } = openLog(env.fs.killClone(), recorded).log;
+    expect(previousEnd?.fileNumber).toBeGreaterThan(log.lastingPosition.fileNumber);
+  });
+
   it('keeps a record that finds no room, and writes it unchanged before any other', () => {
     const { env, log } = openLog();
     log.append(1, entries(1, 2, 1), new HardState(1, 0, 0));
