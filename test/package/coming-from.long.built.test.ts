@@ -27,8 +27,8 @@ describe.each([
   ['keyv', 'keyv', installed('keyv')],
 ])('coming from %s', (title, name, path) => {
   const page = readFileSync(join(project.installed, `docs/guides/coming-from/${title}.md`), 'utf8');
-  const block = (language: string): string =>
-    page.split(`\`\`\`${language}\n`)[1]?.split('```')[0] ?? '';
+  const block = (language: string, text = page): string =>
+    text.split(`\`\`\`${language}\n`)[1]?.split('```')[0] ?? '';
   const linesWith = (marks: RegExp): string[] =>
     block('diff')
       .split('\n')
@@ -55,8 +55,9 @@ describe.each([
     () => {
       const directory = newDirectory();
       expect(outputOf(before.join('\n'), directory)).toBe(block('text'));
-      const moved = /console\.log\(.*\); \/\/ (.*\n)/.exec(block('js'))?.[1];
-      if (moved !== undefined) expect(outputOf(block('js'), directory)).toBe(moved);
+      const mover = block('js', page.slice(page.indexOf('## Move the data')));
+      const moved = /console\.log\(.*\); \/\/ (.*\n)/.exec(mover)?.[1];
+      if (moved !== undefined) expect(outputOf(mover, directory)).toBe(moved);
     },
   );
 });

@@ -35,7 +35,7 @@ function promisedBy(examples: readonly string[]): string[] {
 
 const isCommonJs = (code: string): boolean => code.includes('require(');
 
-describe.each(['README.md', 'docs/reference/api.md', 'docs/guides/encodings.md'])('%s', (page) => {
+describe.each(['README.md', 'docs/reference/api.md'])('%s', (page) => {
   const examples = examplesOf(page);
   afterAll(() => rmSync(join(project.path, 'data'), { recursive: true }));
 

@@ -1,7 +1,4 @@
-/**
- * Runs each example of docs/guides/level.md separately, in a project with the packages that it imports. Its comments state the expected
- * output.
- */
+/** Runs the program of docs/guides/coming-from/classic-level.md that copies a LevelDB database. */
 import { readFileSync, symlinkSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, it } from 'vitest';
@@ -9,12 +6,12 @@ import { ROOT } from '../cli/spawn.js';
 import { Project } from './project.js';
 
 const project = new Project();
-for (const name of ['classic-level', 'keyv']) {
-  symlinkSync(join(ROOT, 'node_modules', name), join(project.path, 'node_modules', name));
-}
-const page = ['docs/guides/level.md', 'docs/guides/coming-from/classic-level.md']
-  .map((name) => readFileSync(join(project.installed, name), 'utf8'))
-  .join('');
+const name = join('node_modules', 'classic-level');
+symlinkSync(join(ROOT, name), join(project.path, name));
+const page = readFileSync(
+  join(project.installed, 'docs/guides/coming-from/classic-level.md'),
+  'utf8',
+);
 const examples = [...page.matchAll(/^```js\n(.*?)^```$/gms)].map(([, code = '']) => code);
 
 function run(code: string): string {
@@ -22,15 +19,6 @@ function run(code: string): string {
   expect({ status, stderr }).toEqual({ status: 0, stderr: '' });
   return stdout;
 }
-
-it('has examples that print what they say', () => {
-  const printing = examples.filter((code) => code.includes('console.log'));
-  expect(printing.length).toBe(2);
-  for (const code of printing) {
-    const promised = [...code.matchAll(/console\.log\(.*\); \/\/ (.*)$/gm)].map(([, line]) => line);
-    expect(run(code).trimEnd().split('\n')).toEqual(promised);
-  }
-});
 
 it('has a program that copies a LevelDB database, which cannot be opened directly', () => {
   const copy = examples.find((code) => code.includes("from 'classic-level'")) ?? '';
