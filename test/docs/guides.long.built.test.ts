@@ -15,7 +15,7 @@ import {
   onCluster,
   programsOf,
 } from './examples.js';
-import { blocksOf, read } from './markdown.js';
+import { blocksOf, patternOf, read } from './markdown.js';
 
 /** The pages whose programs open './data' and must also work after `connect`. */
 const ON_BOTH_SHAPES = [
@@ -92,7 +92,7 @@ for (const page of GUIDES.filter((name) => read(name).includes('```console'))) {
       const env = cleanEnv({ NODE: process.execPath, RUN_JS });
       const run = spawnSync('sh', ['-ec', script], { cwd, env, encoding: 'utf8' });
       expect(run.status, run.stderr).toBe(0);
-      expect(run.stdout).toBe(code.replaceAll(/^\$ .*\n/gm, ''));
+      expect(run.stdout).toMatch(patternOf(code.replaceAll(/^\$ .*\n/gm, '')));
     }
   });
 }

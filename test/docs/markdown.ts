@@ -29,3 +29,10 @@ export function blocksOf(page: string): CodeBlock[] {
 }
 
 export const proseOf = (page: string): string => read(page).replaceAll(FENCED, '');
+
+/** Returns the pattern for the output that a page shows, in which `...` matches any text. */
+export function patternOf(expected: string): RegExp {
+  const parts = expected.trimEnd().split('...');
+  const escaped = parts.map((part) => part.replaceAll(/[$()*+.?[\\\]^{|}]/g, '\\$&'));
+  return new RegExp(`^${escaped.join('[^]*')}\n?$`);
+}

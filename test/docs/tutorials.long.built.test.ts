@@ -17,7 +17,7 @@ import { cleanEnv, nokv } from '../cli/spawn.js';
 import { Project } from '../package/project.js';
 import { reserveDefaultPorts } from '../ports.js';
 import { hasPosix, hasProgram } from '../requires.js';
-import { blocksOf, PAGES, read } from './markdown.js';
+import { blocksOf, PAGES, patternOf, read } from './markdown.js';
 
 const CLUSTER_PORTS = [20170, 20171, 20172, 23170];
 const TUTORIALS = [
@@ -45,12 +45,6 @@ writeFileSync(join(bin, 'npx'), '#!/bin/sh\nexec "$@"\n', { mode: 0o755 });
 
 const cleanups: (() => void)[] = [];
 afterEach(() => cleanups.splice(0).forEach((cleanup) => cleanup()));
-
-function patternOf(expected: string): RegExp {
-  const parts = expected.trimEnd().split('...');
-  const escaped = parts.map((part) => part.replaceAll(/[$()*+.?[\\\]^{|}]/g, '\\$&'));
-  return new RegExp(`^${escaped.join('[^]*')}\n?$`);
-}
 
 /** Starts a shell block in its own process group, so that the test can end a server that it started. */
 function start(code: string, cwd: string): { stdout: string; stderr: string; status?: number } {
