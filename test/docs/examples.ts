@@ -12,8 +12,8 @@ import { ROOT, runNode } from '../cli/spawn.js';
 import { suiteDirectory } from '../env/temp-directory.js';
 import { blocksOf, PAGES } from './markdown.js';
 
-/** The guides for programs that use the library. The Redis guides and the page on tuning are for operators. */
-export const GUIDES = PAGES.filter((page) => /^docs\/guides\/(?!redis-|tuning)/.test(page));
+/** The guides for programs that use the library. tutorials.long.built.test.ts runs the Redis guides. */
+export const GUIDES = PAGES.filter((page) => /^docs\/guides\/(?!redis-)/.test(page));
 
 /** The address that the pages use for a cluster. A test replaces it with the address of its own cluster. */
 const ADDRESS = '127.0.0.1:20170';

@@ -20,9 +20,12 @@ export const PAGES: readonly string[] = [
 
 export const read = (page: string): string => readFileSync(join(ROOT, page), 'utf8');
 
-/** Returns the fenced blocks of a page, without the indentation of an enclosing list item. */
-export function blocksOf(page: string): CodeBlock[] {
-  return Array.from(read(page).matchAll(FENCED), ([, indent = '', language = '', code = '']) => ({
+/** Returns the fenced blocks of a page, or those before the heading `end`, without the indentation of an enclosing list item. */
+export function blocksOf(page: string, end?: string): CodeBlock[] {
+  const [text = '', rest] =
+    end === undefined ? [read(page), ''] : read(page).split(`\n## ${end}\n`);
+  if (rest === undefined) throw new Error(`${page} has no heading "${end}"`);
+  return Array.from(text.matchAll(FENCED), ([, indent = '', language = '', code = '']) => ({
     language,
     code: code.replaceAll(new RegExp(`^${indent}`, 'gm'), ''),
   }));
