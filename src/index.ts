@@ -1,12 +1,7 @@
 /**
- * The public API of `nokv`: an embedded, persistent key-value store.
- *
- * @example
- * import { open } from 'nokv';
- * const db = await open('./data');
- * await db.put('hello', 'world');
- * console.log(new TextDecoder().decode(db.get('hello')));
- * await db.close();
+ * The public API of `nokv`: an embedded, persistent key-value store. Start with `open`, which returns a `Db`. docs/reference/guarantees.md
+ * states what the database promises.
+ * @module
  */
 import { attachReader, type Reader } from './api/attach.js';
 import { type Db, type EncodedOpenOptions, openDb } from './api/open.js';
@@ -23,11 +18,26 @@ import { createNodeEnv } from './env/node-env.js';
 import type { MetricsServer, MetricsServerOptions } from './metrics/metrics-server.js';
 
 /**
- * Opens the database in `workdir`, and creates it if it does not exist. Keys and values are bytes unless `keyEncoding` or
- * `valueEncoding` is given. See docs/guides/encodings.md. The workdir `:memory:` gives a new database in memory, whose data is lost
- * when it is closed. See docs/guides/development.md.
- * @throws LockedError if another process has the database open; CorruptionError, FormatError, ModeError, IoError; NokvError with
- * code NOKV_INVALID for a bad option. See docs/reference/errors.md.
+ * Opens the database in the directory `workdir`, and creates both if they do not exist. Only one `open` may write to a workdir, but any
+ * number of processes may open it with `readOnly`. Do not move the directory while it is open.
+ *
+ * Keys and values are bytes unless `keyEncoding` or `valueEncoding` is given. docs/reference/options.md has the defaults and ranges of all
+ * other options. The workdir `:memory:` gives a new database in memory, whose data is lost when it closes (docs/guides/development.md).
+ * @example
+ * ```ts
+ * import { open } from 'nokv';
+ *
+ * const users = await open('./data', { keyEncoding: 'utf8', valueEncoding: 'json' });
+ * await users.put('ada', { born: 1815 });
+ * console.log(users.get('ada').born); // 1815
+ * await users.close();
+ * ```
+ * @throws NOKV_LOCKED if another process or another `open` writes to the workdir.
+ * @throws NOKV_NOT_FOUND if there is no database, and `readOnly` is true or `createIfMissing` is false.
+ * @throws NOKV_INVALID if an option is unknown or out of range, or if `errorIfExists` finds a database.
+ * @throws NOKV_MODE if the workdir belongs to a cluster.
+ * @throws NOKV_FORMAT if a newer release has written the workdir in a format that this one does not know.
+ * @throws NOKV_CORRUPTION or NOKV_IO if the files cannot be read.
  */
 export function open<KE extends Asked = undefined, VE extends Asked = undefined>(
   workdir: string,
@@ -43,9 +53,30 @@ export function open(workdir: string, options: OpenOptions = {}): Promise<unknow
 }
 
 /**
- * Attaches a worker thread to a database that another thread of this process has open. The reader shares that database's memory
- * and files. Pass `db.handle` as `handle`, and close the reader before the thread exits. See docs/reference/api.md.
- * @throws ClosedError, BusyError; TimeoutError if the thread that owns the database does not respond
+ * Lets a worker thread read a database that another thread of this process has open. The reader shares the memtables and files of that
+ * database, so its reads pass no messages. Send `db.handle` to the thread, and close the reader before the thread exits.
+ *
+ * Attach once per thread, because each reader has its own caches and needs five file descriptors. Under a low `ulimit -n`, start the
+ * threads one at a time. The call blocks until the database's thread responds.
+ * @example
+ * ```ts
+ * import { Worker } from 'node:worker_threads';
+ *
+ * await db.put('user:42', 'Ada');
+ * const code = `
+ *   import('node:worker_threads').then(async ({ parentPort, workerData }) => {
+ *     const { attach } = await import('nokv');
+ *     const reader = attach(workerData, { keyEncoding: 'utf8', valueEncoding: 'json' });
+ *     parentPort.postMessage(reader.get('user:42'));
+ *     reader.close();
+ *   });
+ * `;
+ * const worker = new Worker(code, { eval: true, workerData: db.handle }); // usually a file
+ * console.log(await new Promise((resolve) => worker.once('message', resolve))); // Ada
+ * ```
+ * @throws NOKV_TIMEOUT if the database's thread does not respond within 30 seconds.
+ * @throws NOKV_BUSY if the database has reached its limit of 256 readers.
+ * @throws NOKV_CLOSED if the database is closed.
  */
 export function attach<KE extends Asked = undefined, VE extends Asked = undefined>(
   handle: DbHandle,
@@ -61,9 +92,20 @@ export function attach(handle: DbHandle, options: AttachOptions = {}): unknown {
 }
 
 /**
- * Creates a writer that builds SST files in `directory` for `Db.ingest`, without a database. Rows must be added in key order.
- * Nothing is written before the first row, and the directory is created if needed. See docs/guides/external-tables.md.
+ * Creates a writer that builds SST files in `directory` for `Db.ingest`, without a database. Rows must be added in key order. Nothing is
+ * written before the first row, and the directory is created if needed. See docs/guides/external-tables.md.
  * @throws NokvError NOKV_INVALID for a bad option
+ * @example
+ * ```ts
+ * import { openTableWriter } from 'nokv';
+ *
+ * const writer = openTableWriter('./tables');
+ * writer.put('a', '1');
+ * writer.put('b', '2');
+ * const tables = await writer.finish();
+ * await db.ingest(tables.map(({ file }) => file));
+ * console.log(db.get('b')); // 2
+ * ```
  */
 export function openTableWriter(
   directory: string,
@@ -99,7 +141,11 @@ export {
   restoreBackup,
   verifyBackups,
 } from './backup/backups.js';
-/** Loads options from a TOML file: `open(dir, await loadOptions('nokv.toml'))`. Only this call loads the TOML parser. */
+/**
+ * Reads the options of `open` from a TOML file: `open(workdir, await loadOptions('nokv.toml'))`. See docs/reference/options.md.
+ * @throws NOKV_NOT_FOUND if the file does not exist.
+ * @throws NOKV_INVALID if the file is malformed, or an option is unknown or out of range.
+ */
 export { loadOptions } from './api/open-workdir.js';
 /** Like `open`, but with a custom environment: the caller supplies the log, file system, clock and executor. */
 export { openDb as openWithEnv } from './api/open.js';

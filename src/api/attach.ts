@@ -43,7 +43,13 @@ export interface ReaderRows<K = Uint8Array, V = Uint8Array> {
   collection<CK, CV>(name: string, options: TypedEncodings<CK, CV>): ReaderRows<CK, CV>;
 }
 
-/** The reader that `attach` returns. */
+/**
+ * The reader that `attach` returns. Each read sees every write that was acknowledged before it. Its calls take no encodings of their own.
+ *
+ * Close unfinished scans and snapshots, because they pin files and memory. Those of a terminated thread are released within a second on
+ * Linux, and elsewhere when the database closes.
+ * @throws NOKV_CLOSED from every read once the database is closed or, on Linux, its thread has ended.
+ */
 export interface Reader<K = Uint8Array, V = Uint8Array>
   extends ReaderRows<K, V>, Omit<EngineReader, keyof ReaderRows> {}
 

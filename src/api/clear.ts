@@ -12,6 +12,10 @@ import {
 } from '../engine/requests.js';
 import { storedRange } from '../encoding/call-options.js';
 
+/**
+ * The options of `clear`.
+ * @interface
+ */
 export type ClearOptions = Omit<DeleteRangeOptions, 'columnFamily'>;
 
 const NAMES: ReadonlySet<string> = new Set(['durability', 'version']);

@@ -6,6 +6,7 @@ import { AT_END, AT_KEY } from '../engine/read/key-walk.js';
 import { checkNames, NAMES } from '../engine/requests.js';
 import { storedRange } from '../encoding/call-options.js';
 
+/** The options of `count`. */
 export interface CountOptions {
   /** Aborts the count. The promise then rejects soon with the signal's reason. */
   readonly signal?: AbortSignal;

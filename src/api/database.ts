@@ -34,8 +34,11 @@ export type { Awaitable };
 export interface DatabaseSnapshot {
   /** The wall time in milliseconds at which reads with this snapshot evaluate expiry. */
   readonly createdMs: number;
+  /** True until the snapshot or its database is closed. */
   readonly isOpen: boolean;
+  /** Releases the versions that only this snapshot sees. It may be called repeatedly. */
   close(): void;
+  /** Calls `close` at the end of a `using` block. */
   [Symbol.dispose](): void;
 }
 
@@ -102,7 +105,9 @@ type DeclaredOperation<K, V> =
   | EncodedOperation
   | (AnyOperation & { readonly in: Place<unknown, unknown> & { readonly batch?: never } });
 
+/** A row of a `DatabaseScan`. */
 export interface DatabaseRow<K = Uint8Array, V = Uint8Array> {
+  /** The key of the row. */
   readonly key: K;
   /** In a keys-only scan, this is empty, or undefined if the rows have an encoding. */
   readonly value: V;
@@ -225,10 +230,14 @@ export interface DatabaseRows<K = Uint8Array, V = Uint8Array>
 
 /** A named key space of an embedded database or a cluster. */
 export interface DatabaseCollection<K = Uint8Array, V = Uint8Array> extends DatabaseRows<K, V> {
+  /** The name that was passed to `collection`. */
   readonly name: string;
 }
 
-/** An embedded database or a cluster client, with keys of type `K` and values of type `V`. Both default to bytes. */
+/**
+ * An embedded database or a cluster client, with keys of type `K` and values of type `V`. Both default to bytes. A program that uses this
+ * interface and awaits every read runs on both. docs/reference/open-and-connect.md lists the options that it leaves out.
+ */
 export interface Database<K = Uint8Array, V = Uint8Array> extends DatabaseRows<K, V> {
   readonly isClosed: boolean;
   /** Resolves when every earlier write that succeeds is on disk. */

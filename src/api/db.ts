@@ -13,19 +13,49 @@ import { EncodedDb } from './encoded-db.js';
 
 export class Db extends EncodedDb {
   /**
-   * Adds a backup of the current state to `directory`, which is created if needed. Writes continue during the backup, and a
-   * failure does not affect earlier backups. See docs/reference/api.md.
-   * @throws NokvError NOKV_INVALID or NOKV_MODE; LockedError, CorruptionError, IoError
+   * Adds a backup to `directory`, which is created if needed and may be `s3://bucket/prefix`. The backup has every write that was
+   * acknowledged before the call. Writes continue meanwhile, and a failure does not affect earlier backups. See docs/operations/backups.md.
+   *
+   * On the database's own disk, files are hard-linked unless `link` is false. Such a backup shares their corruption, and is lost with that
+   * disk.
+   * @example
+   * ```ts
+   * await db.put('user:42', 'Ada');
+   * const { id } = await db.backup('./backups');
+   * console.log(id); // 1
+   * ```
+   * @throws NOKV_LOCKED if another backup or a prune is writing to the target.
+   * @throws NOKV_MODE if the workdir belongs to a cluster.
+   * @throws NOKV_CORRUPTION if a file of the database is corrupt.
+   * @throws NOKV_IO or NOKV_NO_SPACE if the target cannot be written.
    */
   backup(directory: string, options?: BackupOptions): Promise<BackupResult> {
     return createBackup(this.parts, () => this.refresh(), directory, options);
   }
 
   /**
-   * Writes every change to a log in the backup target, about once a second, so that any time from now on can be restored. It takes a
-   * full backup when the log needs one. The promise resolves when the target has accepted the log; later errors are retried. `close`
-   * stops the follower. See docs/reference/api.md.
-   * @throws (rejects) NokvError NOKV_INVALID or NOKV_MODE; LockedError if the target has a follower; ReadOnlyError, IoError
+   * Writes every change to a log in the backup target, about once a second, so that any time from now on can be restored. It takes a full
+   * backup whenever the log needs one. The promise resolves when the target has accepted the log. Later errors are retried and never fail a
+   * write, so monitor the follower's `stats().lagMs`.
+   *
+   * - Call it right after `open`. It continues the previous log, but the times at which no follower ran cannot be restored.
+   * - `db.close()` stops the follower like `BackupFollower.stop`. A follower does not keep the process alive.
+   * - The follower counts as a watcher, so the change history bridges outages. After a longer outage, the log has a gap.
+   * - After a gap, the log starts again from a full backup.
+   * - A write with a custom `version` ends the log, so use `backup` for such a database.
+   * @example
+   * ```ts
+   * const follower = await db.followBackup('./backups', { fullBackupEveryMs: 24 * 3_600_000 });
+   * await db.put('order:1', 'paid');
+   * await follower.checkpoint(); // waits until the target can restore this write
+   * console.log(follower.stats().gaps); // 0
+   * await follower.stop();
+   * ```
+   * @throws NOKV_INVALID if this database already has a follower.
+   * @throws NOKV_LOCKED if the target has another follower.
+   * @throws NOKV_IO if the target cannot be written at the start.
+   * @throws NOKV_READ_ONLY if the database is read-only.
+   * @throws NOKV_MODE if the workdir belongs to a cluster.
    */
   followBackup(target: string, options?: FollowBackupOptions): Promise<BackupFollower> {
     return followBackup(this.parts, target, options);

@@ -15,10 +15,18 @@ import { TypedDb } from './typed-db.js';
 import type { KeyRange } from './types.js';
 import type { As, Asked, CallEncodings, TypedEncodings } from '../encoding/types.js';
 
-/** An open database with keys of type `K` and values of type `V`. Both default to bytes. */
+/**
+ * An open database with keys of type `K` and values of type `V`. Both default to bytes.
+ *
+ * Reads are synchronous, and writes return a promise. A write resolves when it is visible and survives a crash of the process. With
+ * `durability: 'disk'`, it also survives a power loss. See docs/reference/guarantees.md.
+ */
 export interface Db<K = Uint8Array, V = Uint8Array>
   extends RowCalls<K, V>, Omit<ByteDb, keyof RowCalls<unknown, unknown> | 'exportTables'> {
-  /** Writes a consistent snapshot of a range to SST files, for `ingest`. See docs/guides/external-tables.md. */
+  /**
+   * Writes a consistent snapshot of a range to SST files, for `ingest`. See docs/guides/external-tables.md.
+   * @throws NOKV_INVALID, NOKV_CORRUPTION or NOKV_IO. A failed export leaves no files behind.
+   */
   exportTables(
     range: KeyRange<K>,
     directory: string,

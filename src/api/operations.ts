@@ -42,7 +42,10 @@ export type OperationIn<P, K, V> =
         ? Operation<PK, PV>
         : never));
 
-/** A batch operation that is built outside the call. With `in`, the compiler does not check the types of its key and value. */
+/**
+ * An operation of `Db.batch`, which lists the forms. If it names a collection with `in` and is built outside the call, the compiler does
+ * not check the types of its key and value.
+ */
 export type BatchInput<K = Uint8Array, V = Uint8Array> =
   | OwnOperation<K, V>
   | EncodedOperation

@@ -26,9 +26,18 @@ type RowTable = WriteTable & Record<'clearOptions' | 'countRange' | 'countOption
 /** The reads of single keys, in databases, collections and transactions. */
 export interface KeyReads<K, V, T extends Timing, O extends ReadTable, E extends ReadTable = O> {
   /**
-   * Returns the newest value of a key, or undefined if the key does not exist.
-   * @throws CorruptionError, ClosedError, NokvError NOKV_ENCODING, TypeError, RangeError. A cluster rejects instead, also with
-   * TimeoutError or BusyError.
+   * Returns the value of a key, or undefined if the key does not exist or has expired. The caller owns the result, unless `reuse` is set.
+   *
+   * An embedded database blocks the thread while it waits for the disk, which `getAsync` avoids.
+   * @example
+   * ```ts
+   * await db.put('user:42', { name: 'Ada' });
+   * console.log(db.get('user:42').name); // Ada
+   * console.log(db.get('user:43')); // undefined
+   * ```
+   * @throws NOKV_ENCODING if the stored value does not match the encoding of the read.
+   * @throws NOKV_CORRUPTION or NOKV_IO if the file that holds the row cannot be read.
+   * @throws NOKV_CLOSED if the database or the snapshot is closed.
    */
   get<KE extends Asked = undefined, VE extends Asked = undefined>(
     key: Given<As<K, KE>>,
@@ -36,14 +45,33 @@ export interface KeyReads<K, V, T extends Timing, O extends ReadTable, E extends
   ): Returned<As<V, VE> | undefined, T>;
   get(key: Given<K>, options?: O['get']): Returned<V | undefined, T>;
 
-  /** Like `get`, but also returns the version and the expiry time of the row. */
+  /**
+   * Like `get`, but also returns the version and the expiry time of the row. Pass the version as `ifVersion` to write the row only if it
+   * has not changed.
+   * @example
+   * ```ts
+   * await db.put('stock', 10);
+   * const { value, version } = db.getEntry('stock');
+   * await db.put('stock', value - 1, { ifVersion: version });
+   * console.log(db.get('stock')); // 9
+   * ```
+   * @throws the errors of `get`
+   */
   getEntry<KE extends Asked = undefined, VE extends Asked = undefined>(
     key: Given<As<K, KE>>,
     options: E['read'] & CallEncodings<KE, VE>,
   ): Returned<RowEntry<As<V, VE>> | undefined, T>;
   getEntry(key: Given<K>, options?: O['read']): Returned<RowEntry<V> | undefined, T>;
 
-  /** Returns the values of several keys, in the order of `keys`, all read from the same snapshot. */
+  /**
+   * Returns the values of several keys from one snapshot, in the order of `keys`. An absent key gives undefined.
+   * @example
+   * ```ts
+   * await db.put('a', 1);
+   * console.log(db.getMany(['a', 'b'])); // [ 1, undefined ]
+   * ```
+   * @throws the errors of `get`
+   */
   getMany<KE extends Asked = undefined, VE extends Asked = undefined>(
     keys: readonly Given<As<K, KE>>[],
     options: E['read'] & CallEncodings<KE, VE>,
@@ -51,9 +79,9 @@ export interface KeyReads<K, V, T extends Timing, O extends ReadTable, E extends
   getMany(keys: readonly Given<K>[], options?: O['read']): Returned<(V | undefined)[], T>;
 
   /**
-   * Like `get`, but never blocks this thread. The embedded database waits for the disk in the thread pool, and reads the data as of the
-   * call.
-   * @throws (rejects) the errors of `get`
+   * Like `get`, but never blocks this thread. An embedded database waits for the disk in Node's thread pool, and reads the state as of the
+   * call. For cached data, `get` is faster. On a cluster, this call is the same as `get`.
+   * @throws the errors of `get`
    */
   getAsync<KE extends Asked = undefined, VE extends Asked = undefined>(
     key: Given<As<K, KE>>,
@@ -61,14 +89,20 @@ export interface KeyReads<K, V, T extends Timing, O extends ReadTable, E extends
   ): Promise<As<V, VE> | undefined>;
   getAsync(key: Given<K>, options?: O['read']): Promise<V | undefined>;
 
-  /** Like `getMany`, but never blocks this thread. The embedded database waits for several keys at once, and reads all as of the call. */
+  /**
+   * Like `getMany`, but never blocks this thread. An embedded database waits for several keys at once, and reads them all as of the call.
+   * @throws the errors of `get`
+   */
   getManyAsync<KE extends Asked = undefined, VE extends Asked = undefined>(
     keys: readonly Given<As<K, KE>>[],
     options: E['read'] & CallEncodings<KE, VE>,
   ): Promise<(As<V, VE> | undefined)[]>;
   getManyAsync(keys: readonly Given<K>[], options?: O['read']): Promise<(V | undefined)[]>;
 
-  /** Returns true if the key exists. The embedded database does not read the value log, and a cluster does not transfer the value. */
+  /**
+   * Returns true if the key exists. An embedded database does not read the value log for this, and a cluster does not transfer the value.
+   * @throws the errors of `get`
+   */
   has<KE extends Asked = undefined>(
     key: Given<As<K, KE>>,
     options: E['read'] & CallEncodings<KE, Asked>,
@@ -86,18 +120,34 @@ interface AtomicCall<K, O, R> {
   (key: Given<K>, operand: number, options?: O): R;
 }
 
-/**
- * Operations on the number that a key holds. They cause no conflicts. If the key is absent, they store the operand, with the expiry of
- * the options. Otherwise the key keeps its expiry. A database resolves to the new number, and a transaction buffers the operation.
- * See docs/guides/transactions.md.
- * @throws NokvError NOKV_ENCODING if the key holds no number; NOKV_INVALID if the number would leave ±(2^53 - 1); the errors of `put`
- */
+/** Operations on the number that a key holds. A database resolves to the new number, and a transaction buffers the operation. */
 interface AtomicCalls<K, O, R> {
-  /** Adds the operand, which may be negative. */
+  /**
+   * Adds `operand`, which may be negative, to the number that a key holds. Concurrent calls never conflict. An absent key gets the operand
+   * and the expiry of the options, and an existing key keeps its expiry.
+   *
+   * On a database, the call resolves to the new number. In a transaction it returns nothing, and applies at the commit. See
+   * docs/guides/transactions.md.
+   * @example
+   * ```ts
+   * console.log(await db.add('visits', 1)); // 1
+   * console.log(await db.add('visits', 10)); // 11
+   * await db.add('requests:10.0.0.7', 1, { ttlMs: 60_000 }); // starts again each minute
+   * ```
+   * @throws NOKV_ENCODING if the key holds no number.
+   * @throws NOKV_INVALID if the result would exceed ±(2^53 - 1), or if the value encoding cannot store a counter.
+   * @throws the errors of `put`
+   */
   add: AtomicCall<K, O, R>;
-  /** Stores the smaller of the number and the operand. */
+  /**
+   * Like `add`, but stores the smaller of the current number and `operand`.
+   * @throws the errors of `add`
+   */
   min: AtomicCall<K, O, R>;
-  /** Stores the larger of the number and the operand. */
+  /**
+   * Like `add`, but stores the larger of the current number and `operand`.
+   * @throws the errors of `add`
+   */
   max: AtomicCall<K, O, R>;
 }
 
@@ -110,11 +160,32 @@ export interface RowMethods<
   E extends RowTable = O,
 > extends AtomicCalls<K, AtomicOptions, Promise<number>> {
   /**
-   * Sets the value of a key. The key and value are copied before the call returns. The promise resolves once the write is visible
-   * and has the requested durability. In a cluster, a majority of the replicas has then synced the write.
-   * @throws (rejects) IoError, ReadOnlyError, BusyError; ConflictError if `ifAbsent` or `ifValue` does not hold, in which case
-   * nothing was written; TimeoutError in a cluster. If the error's `outcome` is `unknown`, the write may have been applied or may still
-   * be applied later.
+   * Sets the value of a key, and replaces any earlier value and expiry. The key and the value are copied before the call returns. The
+   * promise resolves once the write is visible and has the requested durability.
+   *
+   * After an error, `error.outcome` is `none` if the write did not happen, and `unknown` if it may have. See docs/reference/guarantees.md.
+   * @example
+   * ```ts
+   * import { hasCode } from 'nokv';
+   *
+   * await db.put('user:42', { name: 'Ada' });
+   * await db.put('session:1', 'token', { ttlMs: 60_000 }); // expires in a minute
+   * await db.put('payment:1', 100, { durability: 'disk' }); // survives a power loss
+   * try {
+   *   await db.put('user:42', { name: 'Eve' }, { ifAbsent: true });
+   * } catch (error) {
+   *   console.log(hasCode(error, 'NOKV_CONFLICT')); // true
+   * }
+   * ```
+   * @throws NOKV_CONFLICT if `ifAbsent`, `ifValue` or `ifVersion` does not hold. Nothing was written.
+   * @throws NOKV_INVALID if the key exceeds 65,535 bytes, the value exceeds 512 MiB, either cannot be encoded, or an option is invalid.
+   * @throws NOKV_BUSY if the write queue is full, writes are stalled, or the key has exceeded `hotKeyWriteLimit`. Retry after
+   * `error.details.backoffMs`.
+   * @throws NOKV_NO_SPACE if the disk is full. The write was undone, and can be retried.
+   * @throws NOKV_IO if the disk has failed to write or sync.
+   * @throws NOKV_READ_ONLY if the database was opened read-only, or became so after a failed sync.
+   * @throws NOKV_CLOSED if the database is closed.
+   * @throws NOKV_TIMEOUT, only on a cluster, if the write was not acknowledged within `timeoutMs`.
    */
   put<KE extends Asked = undefined, VE extends Asked = undefined>(
     key: Given<As<K, KE>>,
@@ -123,14 +194,34 @@ export interface RowMethods<
   ): Promise<void>;
   put(key: Given<K>, value: Given<V>, options?: O['put']): Promise<void>;
 
-  /** Deletes a key. Deleting a key that does not exist is not an error. */
+  /**
+   * Deletes a key. Deleting a key that does not exist is not an error.
+   * @example
+   * ```ts
+   * await db.put('job:1', 'done');
+   * await db.del('job:1', { ifValue: 'done' }); // only if no other writer has changed it
+   * console.log(db.has('job:1')); // false
+   * ```
+   * @throws the errors of `put`
+   */
   del<KE extends Asked = undefined, VE extends Asked = undefined>(
     key: Given<As<K, KE>>,
     options: WithValue<E['del'], As<V, VE>> & CallEncodings<KE, VE>,
   ): Promise<void>;
   del(key: Given<K>, options?: O['del']): Promise<void>;
 
-  /** Deletes every key in [start, end) atomically. @throws (rejects) RangeError unless start < end */
+  /**
+   * Deletes every key from `start` up to, but not including, `end`. The delete is atomic. In an embedded database, its cost does not depend
+   * on the number of rows.
+   * @example
+   * ```ts
+   * for (const day of ['01', '02', '03']) await db.put(`log:${day}`, 'text');
+   * await db.deleteRange('log:01', 'log:03');
+   * console.log(await db.count({ prefix: 'log:' })); // 1
+   * ```
+   * @throws NOKV_INVALID unless `start` sorts before `end`.
+   * @throws the errors of `put`
+   */
   deleteRange<KE extends Asked = undefined>(
     start: Given<As<K, KE>>,
     end: Given<As<K, KE>>,
@@ -139,9 +230,17 @@ export interface RowMethods<
   deleteRange(start: Given<K>, end: Given<K>, options?: O['deleteRange']): Promise<void>;
 
   /**
-   * Deletes all keys of a range, or all keys if no range is given. The embedded database deletes them atomically with one range
-   * tombstone, however many there are. A cluster deletes a large range in several steps. See docs/reference/api.md.
-   * @throws (rejects) TypeError or RangeError if the range is invalid or cannot contain any key. Nothing is deleted then.
+   * Deletes all keys of a range, or **all keys** if no range is given. An embedded database deletes them atomically, at a cost that does
+   * not depend on their number. A cluster deletes a large range in several steps.
+   * @example
+   * ```ts
+   * await db.put('cache:a', 1);
+   * await db.put('user:42', 'Ada');
+   * await db.clear({ prefix: 'cache:' });
+   * console.log(await db.count()); // 1
+   * ```
+   * @throws NOKV_INVALID if a bound is misspelt or `undefined`, or if no key can lie within the bounds. Nothing was deleted.
+   * @throws the errors of `put`
    */
   clear<KE extends Asked = undefined>(
     range: WithKeys<E['range'], As<K, KE>> & CallEncodings<KE, Asked>,
@@ -149,14 +248,30 @@ export interface RowMethods<
   ): Promise<void>;
   clear(range?: O['range'], options?: O['clearOptions']): Promise<void>;
 
-  /** Counts the rows of a range exactly, from a consistent snapshot. Yields to the event loop while it counts. */
+  /**
+   * Counts the rows of a range exactly, in one snapshot. It reads every key of the range, and yields to the event loop meanwhile.
+   * `estimate` is cheaper.
+   * @example
+   * ```ts
+   * await db.put('user:42', 'Ada');
+   * await db.put('user:43', 'Alan');
+   * console.log(await db.count({ prefix: 'user:' })); // 2
+   * ```
+   * @throws the errors of `get`, or the reason of `options.signal`
+   */
   count<KE extends Asked = undefined>(
     range: WithKeys<E['countRange'], As<K, KE>> & CallEncodings<KE, Asked>,
     options?: O['countOptions'],
   ): Promise<number>;
   count(range?: O['countRange'], options?: O['countOptions']): Promise<number>;
 
-  /** Estimates the number of rows in a range and the bytes of their keys and values, without reading rows. See docs/reference/api.md. */
+  /**
+   * Estimates the number of rows in a range and their size from metadata, without reading rows.
+   *
+   * In an embedded database with at least 10,000 rows that were each written once, `rows` is within 10 %. An overwritten row may count once
+   * for each table that has it, and deleted rows do not count. `bytes` is the uncompressed size, and can be off by a third if a few large
+   * values dominate.
+   */
   estimate<KE extends Asked = undefined>(
     range: WithKeys<E['range'], As<K, KE>> & CallEncodings<KE, Asked>,
   ): Estimate;
@@ -171,9 +286,11 @@ export interface BufferedWrites<
   E extends WriteTable = O,
 > extends AtomicCalls<K, TxnAtomicOptions, void> {
   /**
-   * Buffers a write of a key until the commit. The key and value are copied.
-   * @throws TransactionDoneError, ReadOnlyError, TransactionTooLargeError, TypeError, RangeError. The transaction is unchanged
-   * then.
+   * Buffers a write of a key until the commit. The key and the value are copied. A transaction takes no conditions such as `ifAbsent`: read
+   * the key and compare instead. A call that throws leaves the transaction unchanged.
+   * @throws NOKV_TXN_DONE or NOKV_TXN_EXPIRED if the transaction has ended.
+   * @throws NOKV_TXN_TOO_LARGE if the transaction would exceed its limit (docs/reference/limits.md).
+   * @throws NOKV_READ_ONLY if the transaction is read-only.
    */
   put<KE extends Asked = undefined, VE extends Asked = undefined>(
     key: Given<As<K, KE>>,
@@ -190,8 +307,8 @@ export interface BufferedWrites<
   del(key: Given<K>, options?: O['del']): void;
 
   /**
-   * Buffers a delete of [start, end) until the commit. It counts as a write of every key in the range, existing or not, so the commit
-   * conflicts with every write into the range since the snapshot.
+   * Buffers a delete of the keys from `start` up to, but not including, `end`. It counts as a write of every key in the range, existing or
+   * not, so the commit conflicts with every write into the range since the snapshot.
    * @throws the errors of `put`
    */
   deleteRange<KE extends Asked = undefined>(

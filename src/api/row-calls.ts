@@ -66,13 +66,42 @@ interface Reads<K, V, R, Past extends string = never> extends KeyReads<
   'sync',
   { get: R & Omit<GetOptions, Past>; read: R }
 > {
-  /** Returns the rows of a range from a consistent snapshot; see ScanOptions. Close the scan if you do not read it to the end. */
+  /**
+   * Returns the rows of a range in bytewise key order, from one snapshot. All given bounds apply, and a scan without bounds covers the
+   * whole column family.
+   *
+   * `for...of` blocks the thread. In a server, use `for await` for a long scan, because it yields to the event loop. Leaving either loop
+   * closes the scan. If you read with `next` or `take` and stop before the end, call `close`.
+   * @example
+   * ```ts
+   * await db.put('user:1', 'Ada');
+   * await db.put('user:2', 'Alan');
+   * for (const { key, value } of db.scan({ prefix: 'user:' })) {
+   *   console.log(key, value); // user:1 Ada, user:2 Alan
+   * }
+   * const [last] = db.scan({ prefix: 'user:', reverse: true, limit: 1 }).take(1);
+   * console.log(last.value); // Alan
+   * ```
+   * @throws the errors of `get`, also while the rows are read
+   */
   scan<KE extends Asked = undefined, VE extends Asked = undefined>(
     options: Omit<ScanOptions<As<K, KE>>, Past> & CallEncodings<KE, VE>,
   ): Scan<As<K, KE>, As<V, VE>>;
   scan(options?: Omit<ScanOptions<K>, Past>): Scan<K, V>;
 
-  /** Returns a seekable, bidirectional iterator. It takes the options of `scan`, except `limit`, `reverse` and `keysOnly`. */
+  /**
+   * Returns a cursor that moves in both directions over one snapshot of a range. It is not on a row until `first`, `last` or a seek is
+   * called. Close it when you are done.
+   * @example
+   * ```ts
+   * for (const key of ['a', 'c', 'e']) await db.put(key, 1);
+   * const iterator = db.iterator();
+   * if (iterator.seek('b')) console.log(iterator.key); // c
+   * if (iterator.prev()) console.log(iterator.key); // a
+   * iterator.close();
+   * ```
+   * @throws the errors of `get`, also while the iterator moves
+   */
   iterator<KE extends Asked = undefined, VE extends Asked = undefined>(
     options: Omit<IteratorOptions<As<K, KE>>, Past> & CallEncodings<KE, VE>,
   ): DbIterator<As<K, KE>, As<V, VE>>;
@@ -87,8 +116,27 @@ export interface RowCalls<K, V>
     LockCalls<Transaction<K, V>>,
     Place<K, V> {
   /**
-   * Applies all operations atomically. If several write the same key, the last one wins. An operation with `in` applies to that
-   * collection. The keys and values are copied before the call returns.
+   * Applies all operations atomically and in order, so the last write of a key wins. The keys and values are copied before the call
+   * returns.
+   *
+   * - `{ type: 'put', key, value }` takes the options of `put`.
+   * - `{ type: 'del', key }` takes the options of `del`.
+   * - `{ type: 'deleteRange', start, end }` takes the options of `deleteRange`.
+   * - `{ type: 'add', key, value }` takes the options of `add`, and `value` is the operand. The types `min` and `max` work alike.
+   *
+   * An operation takes no `durability` of its own. With `in: collection`, it applies to that collection. All conditions must hold in the
+   * state before the batch, and all TTLs count from one instant.
+   * @example
+   * ```ts
+   * await db.batch([
+   *   { type: 'put', key: 'order:1', value: { cents: 450 }, ifAbsent: true },
+   *   { type: 'add', key: 'revenue', value: 450 },
+   *   { type: 'del', key: 'cart:1' },
+   * ]);
+   * console.log(db.get('revenue')); // 450
+   * ```
+   * @throws NOKV_CONFLICT if a condition does not hold. Nothing was written.
+   * @throws the errors of `put`, `add` and `deleteRange`
    */
   batch<const P extends readonly unknown[]>(
     operations: readonly [...{ [I in keyof P]: OperationIn<P[I], K, V> }],
@@ -101,8 +149,30 @@ export interface RowCalls<K, V>
   batch(operations: readonly DeclaredOperation<K, V>[], options?: WriteOptions): Promise<void>;
 
   /**
-   * Streams the changes to a range, starting now or after the token `after`. See docs/guides/watch.md.
-   * @throws ClosedError, ReadOnlyError, TypeError, RangeError
+   * Streams the committed changes to a range in order, starting now or after the token `after`. The loop ends when the database closes. See
+   * docs/guides/watch.md.
+   * @example
+   * ```ts
+   * const watch = db.watch({ prefix: 'user:' });
+   * await db.put('user:1', 'Ada');
+   * let token;
+   * for await (const change of watch) {
+   *   console.log(change.type, change.key); // put user:1
+   *   token = change.token; // save it once the change is processed
+   *   break;
+   * }
+   *
+   * // Later, even after a restart, continue after the saved token.
+   * await db.del('user:1');
+   * for await (const change of db.watch({ prefix: 'user:', after: token })) {
+   *   console.log(change.type, change.key); // del user:1
+   *   break;
+   * }
+   * ```
+   * @throws NOKV_HISTORY_GONE, from the loop, if the changes after the token are no longer retained.
+   * @throws NOKV_INVALID, from the loop, if the token is from another database.
+   * @throws NOKV_ENCODING, from the loop, if a change cannot be decoded.
+   * @throws NOKV_READ_ONLY if the database is read-only, because only the writing process can watch.
    */
   watch<KE extends Asked = undefined, VE extends Asked = undefined>(
     options: WatchRange<As<K, KE>> & CallEncodings<KE, VE>,
@@ -110,9 +180,8 @@ export interface RowCalls<K, V>
   watch(options?: WatchRange<K>): Watch<Change<K, V>>;
 
   /**
-   * Yields the stored versions of a key as of this call, newest first, including deletes. Compaction may have dropped old
-   * versions, but it keeps managed versions and those that an open snapshot sees. The generator pins its data until it finishes
-   * or `return()` is called.
+   * Yields the stored versions of a key as of this call, newest first, including deletes. Compaction may have dropped old versions, but it
+   * keeps custom versions and those that an open snapshot sees. The generator pins its data until it finishes or `return()` is called.
    */
   versions<KE extends Asked = undefined, VE extends Asked = undefined>(
     key: Given<As<K, KE>>,
@@ -120,28 +189,70 @@ export interface RowCalls<K, V>
   ): Generator<KeyVersion<As<V, VE>>, void, void>;
   versions(key: Given<K>, options?: VersionsOptions): Generator<KeyVersion<V>, void, void>;
 
-  /** Takes a snapshot of the current state. Reads that use it see the same data until it is closed. */
+  /**
+   * Takes a snapshot of the whole database. All point reads, `scan`, `iterator`, `count` and `exportTables` accept it as the option
+   * `snapshot`, and then see the state at the time of this call. Close it, because an open snapshot keeps old versions on disk.
+   * @example
+   * ```ts
+   * await db.put('price', 10);
+   * const snapshot = db.snapshot();
+   * await db.put('price', 12);
+   * console.log(db.get('price', { snapshot })); // 10
+   * snapshot.close();
+   * ```
+   */
   snapshot(): Snapshot;
 
   /**
-   * Begins a transaction, which the caller must end with `commit` or `rollback`. See docs/guides/transactions.md.
-   * @throws ClosedError, ReadOnlyError, TypeError, RangeError, NokvError NOKV_INVALID
+   * Begins a transaction, which the caller must end with `commit` or `rollback`. An open transaction keeps old versions on disk. Prefer
+   * `transaction`, which ends it and retries conflicts. See docs/guides/transactions.md.
+   * @example
+   * ```ts
+   * const txn = db.begin();
+   * try {
+   *   txn.put('visits', (txn.get('visits') ?? 0) + 1);
+   *   await txn.commit();
+   * } finally {
+   *   txn.rollback(); // does nothing after the commit
+   * }
+   * console.log(db.get('visits')); // 1
+   * ```
+   * @throws NOKV_READ_ONLY if the database is read-only and the transaction is not.
    */
   begin(options?: BeginOptions): Transaction<K, V>;
 
   /**
-   * Runs `fn` in a transaction and commits it. After a conflict, `fn` runs again in a new transaction, up to `retries` times, so
-   * it must have no side effects. If `fn` throws, the transaction is rolled back and the error is rethrown. The promise resolves
-   * only if the transaction committed or `fn` rolled it back.
-   * @throws (rejects) TransactionDoneError if the transaction expired or the database was closed while `fn` ran; any error of
-   * `commit`
+   * Runs `fn` in a transaction, commits it, and resolves to the result of `fn`. After a conflict, `fn` runs again in a new transaction, so
+   * it must have no side effects. If `fn` throws, the transaction is rolled back and the error is rethrown.
+   *
+   * `fn` may be asynchronous, and may commit or roll back by itself. See docs/guides/transactions.md.
+   * @example
+   * ```ts
+   * await db.put('account:1', 100);
+   * const left = await db.transaction((txn) => {
+   *   const balance = txn.get('account:1');
+   *   if (balance < 10) throw new Error('Not enough money'); // rolls back
+   *   txn.put('account:1', balance - 10);
+   *   txn.add('account:2', 10);
+   *   return balance - 10;
+   * });
+   * console.log(left); // 90
+   * ```
+   * @throws NOKV_CONFLICT if the last retry has conflicted too. Nothing was written.
+   * @throws NOKV_TXN_EXPIRED if an attempt has outlived `timeoutMs`.
+   * @throws NOKV_TXN_DONE if the database was closed while `fn` ran.
+   * @throws the errors of `Transaction.commit`, and whatever `fn` throws
    */
   transaction<T>(
     fn: (transaction: Transaction<K, V>) => T | Promise<T>,
     options?: TransactionOptions,
   ): Promise<T>;
 
-  /** Like `transaction`, but does not retry after a conflict. */
+  /**
+   * Like `transaction`, but makes only one attempt.
+   * @throws NOKV_CONFLICT after a conflict. Nothing was written.
+   * @throws the other errors of `transaction`
+   */
   update<T>(
     fn: (transaction: Transaction<K, V>) => T | Promise<T>,
     options?: UpdateOptions,
@@ -154,9 +265,20 @@ export interface RowCalls<K, V>
   ): T;
 
   /**
-   * Returns a collection: a named key space that is separate from all other keys. It inherits the encodings that `options` does
-   * not set. A collection is only a key prefix, so it needs no creating or closing. See docs/guides/encodings.md.
-   * @throws TypeError, RangeError for a bad name or encoding
+   * Returns a collection: a named key space with the same calls for rows, transactions, watches and locks. It inherits the encodings that
+   * `options` does not set. A collection is only a key prefix, so it needs no creating or closing. See docs/guides/encodings.md.
+   * @example
+   * ```ts
+   * const users = db.collection('users');
+   * const emails = db.collection('emails', { valueEncoding: 'utf8' });
+   * await db.batch([
+   *   { type: 'put', in: users, key: 'u1', value: { name: 'Ada' } },
+   *   { type: 'put', in: emails, key: 'ada@example.com', value: 'u1' },
+   * ]);
+   * console.log(emails.get('ada@example.com')); // u1
+   * console.log(db.has('u1')); // false
+   * ```
+   * @throws NOKV_INVALID if the name does not have 1 to 1,024 bytes, or an encoding is unknown.
    */
   collection<KE extends Asked = undefined, VE extends Asked = undefined>(
     name: string,
@@ -170,8 +292,9 @@ export interface RowCalls<K, V>
   collections(): string[];
 }
 
-/** A named key space within a database. */
+/** A named key space within a database. `Db.collection` returns it. */
 export interface Collection<K = Uint8Array, V = Uint8Array> extends RowCalls<K, V> {
+  /** The name that was passed to `collection`. */
   readonly name: string;
 }
 
@@ -181,13 +304,30 @@ type EngineCalls = Omit<
   | keyof BufferedWrites<unknown, unknown, BufferedOptions<unknown>>
 >;
 
-/** A group of reads and writes that commits atomically. See docs/guides/transactions.md. */
+/**
+ * A group of reads and writes that commits atomically. Its reads see one snapshot and its own writes, and its writes are buffered until the
+ * commit. A scan sees only the writes that were made before it opened.
+ *
+ * `Db.transaction` and `Db.begin` create a transaction. See docs/guides/transactions.md.
+ * @throws NOKV_TXN_DONE or NOKV_TXN_EXPIRED from every read and write after the transaction has ended.
+ */
 export interface Transaction<K = Uint8Array, V = Uint8Array>
   extends
     EngineCalls,
     BufferedWrites<K, V, BufferedOptions<K>>,
     Reads<K, V, TxnReadOptions, 'snapshot' | 'version' | 'reuse'> {
-  /** Returns a view of this transaction on a collection, or on a database that was opened with encodings. */
+  /**
+   * Returns a view of this transaction that reads and writes the rows of a collection, or of a database that was opened with encodings.
+   * @example
+   * ```ts
+   * const users = db.collection('users');
+   * await db.transaction((txn) => {
+   *   txn.in(users).put('u1', { name: 'Ada' });
+   *   txn.add('user count', 1);
+   * });
+   * console.log(users.get('u1').name); // Ada
+   * ```
+   */
   in<CK, CV>(place: Place<CK, CV>): Transaction<CK, CV>;
 
   /** Like `deleteRange`, but takes the bounds of a scan. Without a range, deletes all keys. @throws the errors of `put` */

@@ -53,9 +53,25 @@ async function backupOnce(
 }
 
 /**
- * Restores the backup of a database or a cluster into `target`, which must be empty or not exist, and verifies every byte. With `at`, it
- * also applies the change log up to that time. The result is an ordinary workdir. A failed restore leaves no files behind.
- * @throws NokvError NOKV_NOT_FOUND, NOKV_INVALID or NOKV_DIFFERENT; CorruptionError naming the corrupt file; FormatError, IoError
+ * Restores a backup of a database or a cluster from `directory` into the new workdir `target`, which must be empty or not exist. It
+ * verifies every byte. With `at`, it also applies the change log up to that time. A failed restore leaves no files behind. `directory` may
+ * be `s3://bucket/prefix`.
+ * @example
+ * ```ts
+ * import { open, restoreBackup } from 'nokv';
+ *
+ * await db.put('user:42', 'Ada');
+ * await db.backup('./backups');
+ * await restoreBackup('./backups', './restored'); // the newest backup
+ * const restored = await open('./restored', { valueEncoding: 'json' });
+ * console.log(restored.get('user:42')); // Ada
+ * await restored.close();
+ * ```
+ * @throws NOKV_NOT_FOUND if there is no such backup.
+ * @throws NOKV_INVALID if `target` is not empty.
+ * @throws NOKV_CORRUPTION if a file of the backup is corrupt. The error names it.
+ * @throws NOKV_DIFFERENT if the restored rows differ from the digest of the backup.
+ * @throws NOKV_FORMAT or NOKV_IO if the backup is too new, or cannot be read or copied.
  */
 export function restoreBackup(
   directory: string,
@@ -66,12 +82,19 @@ export function restoreBackup(
   return restoreWith(env, directory, target, options).finally(() => env.executor.close());
 }
 
-/** Lists the backups in a directory, oldest first. @throws NokvError NOKV_NOT_FOUND, NOKV_INVALID; FormatError */
+/**
+ * Lists the backups in a local directory, oldest first. `describeBackups` also takes S3.
+ * @throws NOKV_NOT_FOUND or NOKV_INVALID if the directory is not a backup target.
+ * @throws NOKV_FORMAT if the target is too new for this release.
+ */
 export function listBackups(directory: string): BackupEntry[] {
   return listWith(createNodeEnv(), directory);
 }
 
-/** Like `listBackups`, but for a directory or `s3://bucket/prefix`. @throws the errors of `listBackups` */
+/**
+ * Lists the backups in a directory or in `s3://bucket/prefix`, and the times that the change log covers.
+ * @throws the errors of `listBackups`
+ */
 export function describeBackups(
   target: string,
   options: DescribeOptions = {},
@@ -79,7 +102,11 @@ export function describeBackups(
   return describeWith(createNodeEnv(), target, options);
 }
 
-/** Reads every file of the backups and reports the corrupt ones. @throws the errors of `listBackups`; IoError */
+/**
+ * Reads every file of the backups in a directory or in `s3://bucket/prefix`, and reports the corrupt ones.
+ * @throws NOKV_IO if the target cannot be read.
+ * @throws the errors of `listBackups`
+ */
 export function verifyBackups(
   directory: string,
   options: VerifyOptions = {},
@@ -88,9 +115,11 @@ export function verifyBackups(
 }
 
 /**
- * Removes all backups except the newest `keep` of each database, and the files that only the removed backups needed. A database
- * at another path, or a new one at the same path, counts separately.
- * @throws the errors of `listBackups`; LockedError, IoError
+ * Removes all backups except the newest `keep` of each database, and the files that only the removed backups needed. A database at another
+ * path, or a new one at the same path, counts separately. `directory` may be `s3://bucket/prefix`.
+ * @throws NOKV_LOCKED if a backup or another prune is writing to the target.
+ * @throws NOKV_IO if a file cannot be removed.
+ * @throws the errors of `listBackups`
  */
 export function pruneBackups(
   directory: string,

@@ -38,6 +38,7 @@ import { ObjectDestination } from './target/object-destination.js';
 import { type HeldSegment, type PinnedState, pinState } from '../engine/copy/pinned-state.js';
 import { checkTargetOptions, type TransferOptions, withTarget } from './target/target.js';
 
+/** The options of `Db.backup`. */
 export interface BackupOptions extends TransferOptions {
   /** Aborts the backup, which then rejects with the signal's reason. The next backup reuses the files that were already copied. */
   readonly signal?: AbortSignal | undefined;
@@ -49,12 +50,15 @@ export interface BackupOptions extends TransferOptions {
   readonly quick?: boolean | undefined;
 }
 
+/** The result of `Db.backup`. */
 export interface BackupResult extends BackupInfo {
-  /** The files that no earlier backup had: their number, the bytes that were copied, and the bytes that were hard-linked. */
+  /** The number of files that no earlier backup had. */
   readonly newFiles: number;
+  /** The size of the new files that were copied. */
   readonly copiedBytes: number;
+  /** The size of the new files that were hard-linked. */
   readonly linkedBytes: number;
-  /** New files that an earlier backup had, too, but with a wrong checksum or unreadable. */
+  /** The number of new files that replace a corrupt or unreadable file of an earlier backup. */
   readonly replacedFiles: number;
 }
 

@@ -18,11 +18,13 @@ import {
 
 /** The description of a backup. */
 export interface BackupInfo {
+  /** The number that identifies the backup in its target. */
   readonly id: number;
   /** The wall-clock time of the backed-up state, in milliseconds. */
   readonly createdMs: number;
   /** The path of the database that was backed up. Empty for the backup of a cluster. */
   readonly workdir: string;
+  /** The number of its files. */
   readonly files: number;
   /** The total size of its files, including those that it shares with other backups. */
   readonly bytes: number;
@@ -38,16 +40,21 @@ interface ListedInfo extends BackupInfo {
   readonly database?: number;
 }
 
-/** The description of a backup, or the error if its record cannot be read. */
+/**
+ * A `BackupInfo`, or `{ id, error }` for a backup whose record cannot be read. In a listing, the backups of one database have the same
+ * number in `database`.
+ */
 export type BackupEntry = ListedInfo | { readonly id: number; readonly error: string };
 
+/** The options of `describeBackups`. */
 export interface DescribeOptions extends TargetOptions {
+  /** Aborts the call, which then rejects with the signal's reason. */
   readonly signal?: AbortSignal | undefined;
 }
 
-/** What a target holds. */
+/** The result of `describeBackups`. */
 export interface TargetDescription {
-  /** Oldest first. */
+  /** The backups, oldest first. */
   readonly backups: BackupEntry[];
   /** The times that the change log covers. Absent if the target has no change log. */
   readonly log?: LogCoverage;

@@ -23,8 +23,11 @@ import {
 } from './target/target.js';
 import { storedLengths } from './verify-backups.js';
 
+/** The result of `pruneBackups`. */
 export interface PruneResult {
+  /** The ids of the backups that remain. */
   readonly kept: readonly number[];
+  /** The ids of the backups that were removed. */
   readonly removed: readonly number[];
   /** The total size of the files that were deleted. */
   readonly removedBytes: number;
@@ -40,6 +43,7 @@ export interface PruneResult {
   readonly warnings?: readonly string[];
 }
 
+/** The options of `pruneBackups`. */
 export interface PruneOptions extends TargetOptions {
   /**
    * If true, `keep` counts the backups of all databases together, which also removes those of an abandoned database. Default

@@ -27,26 +27,37 @@ import {
   withTarget,
 } from './target/target.js';
 
+/** The options of `verifyBackups`. */
 export interface VerifyOptions extends TransferOptions {
-  /** Only this backup. Default: all backups, and the change log. */
+  /** Verifies only this backup. Default: all backups, and the change log. */
   readonly id?: number | undefined;
+  /** Aborts the call, which then rejects with the signal's reason. */
   readonly signal?: AbortSignal | undefined;
+  /** Called with the bytes read so far and the total bytes. */
   readonly onProgress?: ((bytesDone: number, bytesTotal: number) => void) | undefined;
 }
 
 /** A corrupt or missing file of a backup. */
 export interface BackupDamage {
+  /** The name of the file. */
   readonly file: string;
+  /** A description of the damage. */
   readonly what: string;
   /** The ids of the backups that need the file. */
   readonly backups: readonly number[];
 }
 
+/** The result of `verifyBackups`. */
 export interface VerifyReport {
+  /** True if no file is corrupt or missing, and the change log has no problem. */
   readonly isSound: boolean;
+  /** The ids of the verified backups. */
   readonly backups: readonly number[];
+  /** The number of files that these backups need. */
   readonly files: number;
+  /** The total size of those files. */
   readonly bytes: number;
+  /** The files that are corrupt or missing. */
   readonly damage: readonly BackupDamage[];
   /** The change log, with the windows that its intact chunks cover. Absent if there is none, or if only one backup was verified. */
   readonly log?: LogReport;

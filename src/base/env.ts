@@ -23,13 +23,15 @@ export interface Clock {
   nextTurn(): Promise<void>;
 }
 
+/** A pending call of `Clock.setTimer`. */
 export interface Timer {
-  /** Idempotent; a no-op after the timer fired. */
+  /** Cancels the call. It does nothing if the timer has fired or is already cancelled. */
   cancel(): void;
 }
 
+/** A source of random numbers. */
 export interface Random {
-  /** Uniform in [0, 2^32). */
+  /** Returns a uniformly distributed integer from 0 to 2^32 - 1. */
   u32(): number;
 }
 
@@ -44,6 +46,7 @@ export type OpenMode = 'read' | 'create' | 'update';
  * IoError with errno EBADF. Calls are synchronous because a cached read costs a microsecond.
  */
 export interface FsFile {
+  /** The path with which the file was opened. */
   readonly path: string;
   /** Reads up to `length` bytes at `position` into `target[start...]`; returns the count, short only at the end of the file. */
   read(target: Uint8Array, start: number, length: number, position: number): number;
@@ -63,13 +66,15 @@ export interface FsFile {
    * partly written: the caller writes them with `write`, which reports any error of the disk. `sync` is still required.
    */
   writeUncached?(source: Uint8Array, position: number): Promise<number>;
+  /** Sets the size of the file. */
   truncate(size: number): void;
+  /** Returns the size of the file. */
   size(): number;
-  /** Data and size durable, off the calling thread. A failure means that unsynced pages may be lost. */
+  /** Makes the data and the size durable, off the calling thread. A failure means that unsynced pages may be lost. */
   sync(): Promise<void>;
-  /** The same, blocking the calling thread: for worker jobs and rare steps. */
+  /** Like `sync`, but blocks the calling thread. It is for worker jobs and rare steps. */
   syncBlocking(): void;
-  /** Idempotent. */
+  /** Closes the file. It may be called repeatedly. */
   close(): void;
 }
 
@@ -88,7 +93,7 @@ export interface DirectoryLock {
   readonly isOfCopy?: boolean;
   /** True if the directory's path no longer leads to the LOCK file of this lock. Call it only before `release`. @throws IoError */
   isDisplaced?(): boolean;
-  /** Idempotent. */
+  /** Releases the lock. It may be called repeatedly. */
   release(): void;
 }
 
@@ -124,9 +129,9 @@ export interface Fs {
    * that user. A file system without permissions ignores the limit.
    */
   open(path: string, mode: OpenMode, limit?: FileAccess): FsFile;
-  /** Whole content. @throws IoError ENOENT when absent. */
+  /** Returns the whole content of a file. @throws IoError with the errno ENOENT if it does not exist */
   readFile(path: string): Uint8Array;
-  /** undefined when nothing is there. */
+  /** Describes a file or directory, or returns undefined if it does not exist. */
   stat(path: string): FileStat | undefined;
   /** Like stat, but does not follow a symbolic link. A link is neither a file nor a directory. */
   lstat(path: string): FileStat | undefined;
@@ -134,16 +139,18 @@ export interface Fs {
   list(directory: string): string[];
   /** Creates the directory and its parents; fine when it is there. `limit` applies as in `open`, but not to the parents. */
   makeDirectory(directory: string, limit?: FileAccess): void;
-  /** Atomic; replaces the target. */
+  /** Renames a file atomically, and replaces the target. */
   rename(from: string, to: string): void;
   /**
    * Creates a hard link.
    * @throws IoError EEXIST; EXDEV or EPERM if the file system cannot link; ENOTSUP for a symlink
    */
   link(from: string, to: string): void;
+  /** Removes a file. */
   remove(path: string): void;
   /** Like remove, but runs off the calling thread. Use it for large files. */
   removeLater(path: string): Promise<void>;
+  /** Removes an empty directory. */
   removeDirectory(directory: string): void;
   /** Makes creations, renames and removals in the directory durable. A no-op where the platform has none. */
   syncDirectory(directory: string): void;
@@ -157,6 +164,7 @@ export interface Fs {
    * will tell (patient-lock.ts). IoError ENOSPC only if the lock has no holder.
    */
   lockDirectory(directory: string): DirectoryLock;
+  /** Joins the parts of a path with the separator of the platform. */
   join(...parts: string[]): string;
   /**
    * Returns the absolute path with symbolic links resolved, which stays valid if the working directory or a link changes later.
@@ -191,10 +199,14 @@ export interface Executor {
   close(): Promise<void>;
 }
 
+/** The severity of a log line. */
 export type LogLevel = 'debug' | 'info' | 'warn' | 'error';
+/** The fields of a log line. Each value is a string, a number, a boolean, null or undefined. */
 export type LogFields = Readonly<Record<string, string | number | boolean | null | undefined>>;
 
+/** Receives the log of a database. Pass your own to `createNodeEnv`. */
 export interface Log {
+  /** Records one event with its fields. */
   write(level: LogLevel, event: string, fields?: LogFields): void;
 }
 
@@ -202,17 +214,19 @@ export interface Log {
 export interface Host {
   /** Changes at every boot of the machine; '' when the platform does not say. At most 64 ASCII characters. */
   readonly bootId: string;
+  /** The id of the process. */
   readonly pid: number;
+  /** The name of the machine. */
   readonly name: string;
   /** Files and sockets that the process may have open; absent when the platform does not say. */
   readonly openFilesMax?: number | undefined;
   /** The size of the thread pool that runs syncs and asynchronous reads. If it is absent, the pool has 4 threads. */
   readonly poolThreads?: number | undefined;
-  /** The memory that the process may use. If it is absent, AMPLE_MEMORY applies. */
+  /** The memory that the process may use. If it is absent, the database assumes that memory is ample. */
   readonly memory?: MemorySize | undefined;
 }
 
-/** Where to listen. Port 0: any free one. `path`: a Unix socket (on Windows a named pipe). */
+/** The address on which to listen: `{ host, port }`, where port 0 picks a free one, or `{ path }` for a Unix socket or a named pipe. */
 export type ListenAddress =
   { readonly host: string; readonly port: number } | { readonly path: string };
 
@@ -221,8 +235,11 @@ export type ListenAddress =
  * new connection, so the owner of the object may assign new ones.
  */
 export interface TlsMaterial {
+  /** The private key. */
   readonly key: Uint8Array;
+  /** The certificate. */
   readonly cert: Uint8Array;
+  /** The certificate of the CA that must have signed the certificates of clients. */
   readonly ca?: Uint8Array | undefined;
 }
 
@@ -231,8 +248,11 @@ export interface TlsMaterial {
  * owner of the object may assign new ones.
  */
 export interface ClientTls {
+  /** The certificate of the CA that has signed the certificates of the nodes. */
   readonly ca: Uint8Array;
+  /** The private key of `cert`. */
   readonly key?: Uint8Array | undefined;
+  /** The client's certificate, for nodes that require one. */
   readonly cert?: Uint8Array | undefined;
 }
 
@@ -256,6 +276,7 @@ export interface SharedSecret {
 export interface Connection {
   /** "10.0.0.7:52114", or the path of the socket. */
   readonly remoteAddress: string;
+  /** The address of this end, in the form of `remoteAddress`. */
   readonly localAddress: string;
   /** Set if this side has presented a TLS certificate that is expired or not valid yet, which may be why the other side closes. */
   readonly certificateProblem?: string | undefined;
@@ -270,9 +291,11 @@ export interface Connection {
   write(bytes: Uint8Array): boolean;
   /** What is written until uncork() goes out together. */
   cork(): void;
+  /** Sends what was written since `cork`. */
   uncork(): void;
   /** Nothing more is received until resume(). */
   pause(): void;
+  /** Continues to receive after `pause`. */
   resume(): void;
   /** Sends what was written, then closes this direction. */
   end(): void;
@@ -286,6 +309,7 @@ export interface ConnectionHandler {
   onData(bytes: Uint8Array): void;
   /** True if `onData` would only copy the first `length` bytes of `buffer`. It may then be given a view of that reused buffer. */
   onlyCopies?(buffer: Uint8Array, length: number): boolean;
+  /** Called when the send buffer has drained, after `write` has returned false. */
   onDrain(): void;
   /** The other side sends nothing more. */
   onEnd(): void;
@@ -293,15 +317,17 @@ export interface ConnectionHandler {
   onClose(reason: Error | undefined): void;
 }
 
+/** A socket that accepts connections. */
 export interface Listener {
-  /** "127.0.0.1:6380", or the path. */
+  /** The address, such as "127.0.0.1:6380", or the path of a Unix socket. */
   readonly address: string;
-  /** 0 for a path. */
+  /** The port, or 0 for a Unix socket. */
   readonly port: number;
   /** Takes no more connections; those that are open stay. Idempotent. */
   close(): Promise<void>;
 }
 
+/** The network. */
 export interface Net {
   /** True if the process has recently closed incoming connections to keep its reserve of file descriptors. */
   readonly isShortOfDescriptors?: boolean;
@@ -367,12 +393,19 @@ export interface AsyncContext {
   tags(): readonly object[];
 }
 
+/** Everything that a database takes from its surroundings. `createNodeEnv` returns the real one, and `openWithEnv` accepts it. */
 export interface Env {
+  /** The time and timers. */
   readonly clock: Clock;
+  /** The source of random numbers. */
   readonly random: Random;
+  /** The file system. */
   readonly fs: Fs;
+  /** Runs background jobs, such as flushes and compactions. */
   readonly executor: Executor;
+  /** Receives the log lines. */
   readonly log: Log;
+  /** Identifies the machine and the process. */
   readonly host: Host;
   /** Absent if pages are not pre-faulted. */
   readonly memory?: Memory | undefined;

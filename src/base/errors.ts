@@ -8,6 +8,7 @@
 import { AssertionError } from './assert.js';
 import { isError, matchAcrossCopies } from './realms.js';
 
+/** The `code` of a `NokvError`. docs/reference/errors.md says what each one means, and what to do. */
 export type NokvErrorCode =
   | 'NOKV_IO'
   | 'NOKV_NO_SPACE'
@@ -53,14 +54,19 @@ export interface NokvErrorInit {
   readonly cause?: unknown;
 }
 
-/** The base class. Message: sentence case, "Cannot do X: reason", no final period, no values of `details`. */
+// A message reads "Cannot do X: reason", in sentence case, without a final period and without the values of `details`.
+/** The base class of every operational error. Branch on its `code`, never on its message. See docs/reference/errors.md. */
 export class NokvError extends Error {
   override readonly name: string = 'NokvError';
+  /** Identifies the kind of failure. */
   readonly code: NokvErrorCode;
   /** The suggested next step for an operator. */
   readonly hint: string;
+  /** `none` if a failed write did not happen, and `unknown` if it may have. */
   readonly outcome: Outcome;
+  /** True if the same call may succeed later. */
   readonly retryable: boolean;
+  /** Plain data about the failure, such as a file, an offset or a limit. */
   readonly details: Details;
 
   constructor(code: NokvErrorCode, message: string, init: NokvErrorInit = {}) {
@@ -151,11 +157,14 @@ export interface IoErrorDetails {
 
 type IoErrorInit = Omit<NokvErrorInit, 'details'> & { readonly reason?: string | undefined };
 
-/** A system call failed. ENOSPC and EDQUOT have the code NOKV_NO_SPACE and are retryable. */
+/** A system call failed. The code is NOKV_NO_SPACE for ENOSPC and EDQUOT, which are retryable, and otherwise NOKV_IO. */
 export class IoError extends NokvError {
   override readonly name = 'IoError';
+  /** The operation that failed, such as `write`. */
   readonly op: string;
+  /** The file or address on which it failed. */
   readonly path: string;
+  /** The error of the system, such as `EIO`. */
   readonly errno: string;
 
   /** `init.reason` explains the errno in the message. */
@@ -206,10 +215,12 @@ export interface CorruptionDetails {
   readonly actual?: string | number;
 }
 
-/** Bytes on disk are not what was written. Stays recognisable when wrapped: look through `cause`. */
+/** NOKV_CORRUPTION: stored bytes differ from what was written. `hasCode` also finds this error as the cause of another. */
 export class CorruptionError extends NokvError {
   override readonly name = 'CorruptionError';
+  /** The corrupt file. */
   readonly file: string;
+  /** The byte offset at which the corruption was found. */
   readonly offset: number;
 
   /** `what` finishes "Cannot read FILE at OFFSET: ...", e.g. "block checksum mismatch". */
@@ -223,7 +234,7 @@ export class CorruptionError extends NokvError {
   }
 }
 
-/** A format version or a feature this build does not know. */
+/** NOKV_FORMAT: a file has a format version or a feature that this release does not know. */
 export class FormatError extends NokvError {
   override readonly name = 'FormatError';
   constructor(
@@ -234,7 +245,7 @@ export class FormatError extends NokvError {
   }
 }
 
-/** The workdir is seeded or part of a cluster, and was opened as standalone. */
+/** NOKV_MODE: the workdir belongs to a cluster or is prepared for one, but was opened as an embedded database. */
 export class ModeError extends NokvError {
   override readonly name = 'ModeError';
   constructor(details: { workdir: string; found: string; supported: string; next?: string }) {
@@ -245,7 +256,7 @@ export class ModeError extends NokvError {
 }
 
 /**
- * Another process holds the workdir lock, or may hold it. `details.holder` identifies that process as far as possible.
+ * NOKV_LOCKED: another process holds the workdir lock, or may hold it. `details.holder` identifies that process as far as possible.
  * `details.retryMs` means that the holder may be dead and that a retry after this delay will tell. `open` retries by itself.
  * `details.isThisProcess` is set if the holder is the calling process.
  */
@@ -260,7 +271,7 @@ export class LockedError extends NokvError {
   }
 }
 
-/** A call on a closed handle; `details.call` names it. */
+/** NOKV_CLOSED: the database, client, reader, snapshot or scan is closed. `details.call` names the call. */
 export class ClosedError extends NokvError {
   override readonly name = 'ClosedError';
   /** `what` names the closed object if it is not the database, such as a snapshot or an iterator. */
@@ -273,7 +284,7 @@ export class ClosedError extends NokvError {
   }
 }
 
-/** A bounded queue is full or writes are stopped. */
+/** NOKV_BUSY: a queue is full, or writes are stalled. Retry after `details.backoffMs`. */
 export class BusyError extends NokvError {
   override readonly name = 'BusyError';
   /** `details.key` is set if the limit applies to a single key. */
@@ -285,7 +296,7 @@ export class BusyError extends NokvError {
   }
 }
 
-/** A time limit passed; `details` has the call. `outcome` says whether a write may have happened, or may happen yet. */
+/** NOKV_TIMEOUT: a deadline has passed. `outcome` says whether a write may have happened, or may still happen. */
 export class TimeoutError extends NokvError {
   override readonly name = 'TimeoutError';
   constructor(message: string, init: NokvErrorInit = {}) {
@@ -295,7 +306,10 @@ export class TimeoutError extends NokvError {
   }
 }
 
-/** A write on a read-only or failed (latched) database. `cause` is the failure that latched it. */
+/**
+ * NOKV_READ_ONLY: a write to a database or transaction that is read-only. If a failure has made the database read-only, `cause` is that
+ * failure.
+ */
 export class ReadOnlyError extends NokvError {
   override readonly name = 'ReadOnlyError';
   constructor(message: string, init: NokvErrorInit = {}) {
@@ -332,7 +346,7 @@ export interface ConflictKey {
   readonly collection: string | undefined;
 }
 
-/** A write or transaction conflicted with another write, or its condition did not hold. Nothing was written. */
+/** NOKV_CONFLICT: a write or transaction conflicted with another write, or its condition did not hold. Nothing was written. */
 export class ConflictError extends NokvError {
   override readonly name = 'ConflictError';
   /**
@@ -388,7 +402,7 @@ const CONFLICT_MESSAGES: Readonly<Record<ConflictReason, string>> = {
 /** How a transaction ended. */
 export type TransactionEnd = 'committed' | 'rolled back' | 'failed' | 'expired' | 'closed';
 
-/** A call on a transaction that is over; `details` has the call and how it ended. */
+/** NOKV_TXN_DONE or NOKV_TXN_EXPIRED: the transaction has ended. `details` names the call, and says how it ended. */
 export class TransactionDoneError extends NokvError {
   override readonly name = 'TransactionDoneError';
   constructor(call: string, end: TransactionEnd | 'committing') {
@@ -409,7 +423,10 @@ const END_MESSAGES: Readonly<Record<TransactionEnd | 'committing', string>> = {
   committing: 'is being committed',
 };
 
-/** A transaction would exceed its memory limit, or has read too much for conflict detection. The failed call did not change it. */
+/**
+ * NOKV_TXN_TOO_LARGE: a transaction would exceed its memory limit, or has read too much for conflict detection. The failed call did not
+ * change it.
+ */
 export class TransactionTooLargeError extends NokvError {
   override readonly name = 'TransactionTooLargeError';
   constructor(details: Details) {
@@ -417,7 +434,7 @@ export class TransactionTooLargeError extends NokvError {
   }
 }
 
-/** The files of a workdir changed while a read-only instance was reading them next to a live writer. This is not corruption. */
+/** NOKV_CHANGED: the files of a workdir changed while a read-only process was reading them. This is not corruption. */
 export class ChangedError extends NokvError {
   override readonly name = 'ChangedError';
   constructor(what: string, details: Details = {}, init: Omit<NokvErrorInit, 'details'> = {}) {
@@ -479,7 +496,17 @@ matchAcrossCopies({
   ChangedError,
 });
 
-/** True if the error or one of its causes has this code. The error may come from any copy or version of the library. */
+/**
+ * Returns true if the error or one of its causes has this code. The error may come from any copy or version of the library.
+ * @example
+ * ```ts
+ * import { hasCode } from 'nokv';
+ *
+ * await db.put('name', 'Ada');
+ * const error = await db.add('name', 1).catch((failure) => failure);
+ * console.log(hasCode(error, 'NOKV_ENCODING')); // true
+ * ```
+ */
 export function hasCode(error: unknown, code: NokvErrorCode): boolean {
   let current: unknown = error;
   for (let depth = 0; depth < 8 && isError(current); depth++) {

@@ -72,6 +72,7 @@ import { RowWriter } from './row-writer.js';
 import { entryOf, GET_ENTRY } from './updates.js';
 import { WatchCalls } from './watch/watch-calls.js';
 
+/** The options of `ClusterClient.transaction`. */
 export interface ClusterTransactionOptions
   extends Omit<ClusterBeginOptions, 'readOnly'>, WriteOptions {
   /** How often the function is run again after a ConflictError, from 0 to 1000. Default: 10. */
@@ -138,15 +139,38 @@ export class ClusterClient {
   }
 
   /**
-   * Returns the value of a key, or undefined if the key is absent. The caller owns the returned array.
-   * @throws (rejects) TimeoutError, BusyError, ClosedError; TypeError or RangeError for an invalid key or option
+   * Returns the value of a key, or undefined if the key does not exist or has expired. The caller owns the result. At most one of
+   * `snapshot`, `asOf` and `staleMs` may be set.
+   * @example
+   * ```ts
+   * await db.put('user:42', { name: 'Ada' });
+   * console.log((await db.get('user:42')).name); // Ada
+   * console.log(await db.get('user:43')); // undefined
+   * ```
+   * @throws NOKV_TIMEOUT if the read does not finish within `timeoutMs`.
+   * @throws NOKV_BUSY if too many calls are waiting.
+   * @throws NOKV_ENCODING if the stored value does not match the encoding of the read.
+   * @throws NOKV_CHANGED or NOKV_HISTORY_GONE if the cluster can no longer serve the past state that the read names.
+   * @throws NOKV_DENIED if the user may not read the key.
+   * @throws NOKV_CLOSED if the client or the snapshot is closed.
    */
   async get(key: Key, options: ClusterGetOptions = {}): Promise<Uint8Array | undefined> {
     const [found] = await this.#reader.read('get', [key], options);
     return found === undefined ? undefined : ownValue(found.value);
   }
 
-  /** Like `get`, but also returns the version and the expiry time of the row. */
+  /**
+   * Like `get`, but also returns the version and the expiry time of the row. Pass the version as `ifVersion` to write the row only if it
+   * has not changed.
+   * @example
+   * ```ts
+   * await db.put('stock', 10);
+   * const { value, version } = await db.getEntry('stock');
+   * await db.put('stock', value - 1, { ifVersion: version });
+   * console.log(await db.get('stock')); // 9
+   * ```
+   * @throws the errors of `get`
+   */
   async getEntry(key: Key, options: ClusterReadOptions = {}): Promise<RowEntry | undefined> {
     return entryOf((await this.#reader.read(GET_ENTRY, [key], options))[0]);
   }
@@ -154,6 +178,11 @@ export class ClusterClient {
   /**
    * Returns the values of several keys from one snapshot, in the order of the keys. An absent key gives undefined.
    * @throws (rejects) the errors of `get`
+   * @example
+   * ```ts
+   * await db.put('a', 1);
+   * console.log(await db.getMany(['a', 'b'])); // [ 1, undefined ]
+   * ```
    */
   async getMany(
     keys: readonly Key[],
@@ -164,9 +193,18 @@ export class ClusterClient {
   }
 
   /**
-   * Takes a snapshot of all keys, which contains every write that was acknowledged before the call and none that begins after the
-   * promise has resolved. It stays readable beyond the history window, until it is closed.
-   * @throws (rejects) TimeoutError, also if the cluster has several regions and PD does not respond; ClosedError
+   * Takes a snapshot of all keys. It has every write that was acknowledged before the call, and none that begins after the promise has
+   * resolved. Pass it as the option `snapshot` of a read. It stays readable beyond the history window, so close it to let the stores drop
+   * old versions.
+   * @example
+   * ```ts
+   * await db.put('price', 10);
+   * const snapshot = await db.snapshot();
+   * await db.put('price', 12);
+   * console.log(await db.get('price', { snapshot })); // 10
+   * snapshot.close();
+   * ```
+   * @throws NOKV_TIMEOUT after `timeoutMs`, also if the cluster has several regions and PD does not respond.
    */
   async snapshot(): Promise<ClusterSnapshot> {
     if (this.#calls.isClosed) throw new ClosedError('take a snapshot', 'client');
@@ -186,17 +224,34 @@ export class ClusterClient {
   }
 
   /**
-   * Opens a scan over a range of keys. All its rows come from one snapshot. Iterate with `for await`, or call `next` or `take`
-   * and then `close`. The option `reuse` is accepted and has no effect, because the rows always stay valid.
-   * @throws TypeError or RangeError for invalid options; ClosedError
+   * Returns the rows of a range in bytewise key order, from one snapshot. All given bounds apply, and a scan without bounds covers the
+   * whole column family. Iterate with `for await`, or call `next` or `take` and then `close`.
+   * @example
+   * ```ts
+   * await db.put('user:1', 'Ada');
+   * await db.put('user:2', 'Alan');
+   * for await (const { key, value } of db.scan({ prefix: 'user:' })) {
+   *   console.log(key, value); // user:1 Ada, user:2 Alan
+   * }
+   * const [last] = await db.scan({ prefix: 'user:', reverse: true, limit: 1 }).take(1);
+   * console.log(last.value); // Alan
+   * ```
+   * @throws NOKV_CHANGED, while the rows are read, if the scan outlives the history window.
+   * @throws the errors of `get`, while the rows are read
    */
   scan(options: ClusterScanOptions = {}): ClusterScan {
     return this.#reader.scan(options);
   }
 
   /**
-   * Returns the exact number of rows in a range at one snapshot. It reads all their keys; `estimate` is cheaper.
-   * @throws (rejects) the errors of `get`; the reason of `options.signal`
+   * Counts the rows of a range exactly, in one snapshot. It reads every key of the range, so `estimate` is cheaper.
+   * @example
+   * ```ts
+   * await db.put('user:42', 'Ada');
+   * await db.put('user:43', 'Alan');
+   * console.log(await db.count({ prefix: 'user:' })); // 2
+   * ```
+   * @throws the errors of `get`, or the reason of `options.signal`
    */
   async count(range: ClusterCountRange = {}, options: ClusterCountOptions = {}): Promise<number> {
     checkOptions(range, COUNT_RANGE_NAMES);
@@ -206,27 +261,55 @@ export class ClusterClient {
   }
 
   /**
-   * Estimates the number of rows and bytes in a range from table metadata, without reading any row.
-   * @throws (rejects) NokvError NOKV_REFUSED if a node runs a version that cannot estimate
+   * Estimates the number of rows in a range and their size from the metadata of tables. It sends one request per region, and can count old
+   * versions.
+   * @throws NOKV_REFUSED if a node runs a release that cannot estimate.
    */
   estimate(range: ClusterRange = {}): Promise<RangeEstimate> {
     return estimateRows(this.#calls, range);
   }
 
   /**
-   * Deletes the rows of a range, or all rows if no range is given. The deletion is atomic up to 10,000 rows and 1 MiB of keys. A
-   * larger range is deleted in key order, in atomic steps of that size.
-   * @throws (rejects) TypeError or RangeError for an invalid range; the errors of `put`, with `outcome` set to `unknown` if a
-   * part of the range has been deleted
+   * Deletes the rows of a range, or **all rows** if no range is given. The delete is atomic up to 10,000 rows and 1 MiB of keys. A larger
+   * range is deleted in key order, in atomic steps of that size, and rows that other clients write meanwhile may survive.
+   * @example
+   * ```ts
+   * await db.put('cache:a', 1);
+   * await db.put('user:42', 'Ada');
+   * await db.clear({ prefix: 'cache:' });
+   * console.log(await db.count()); // 1
+   * ```
+   * @throws NOKV_INVALID if a bound is misspelt or `undefined`, or if no key can lie within the bounds. Nothing was deleted.
+   * @throws the errors of `put`. If a part of the range has been deleted, `error.outcome` is `unknown`, so call `clear` again.
    */
   async clear(range: ClusterRange = {}, options: WriteOptions = {}): Promise<void> {
     await this.#writer.clear(clearedRange(range, options));
   }
 
   /**
-   * Watches a range of keys for changes, from now on or after the token `options.after`. Each change is delivered exactly once,
-   * also when nodes fail and when regions split, merge or move.
-   * @throws TypeError, RangeError or NokvError NOKV_INVALID for invalid options; ClosedError
+   * Streams the committed changes to a range, starting now or after the token `after`. Each change is delivered exactly once, also when
+   * nodes fail and when regions split, merge or move. See docs/guides/watch.md.
+   * @example
+   * ```ts
+   * const watch = db.watch({ prefix: 'user:' });
+   * await db.put('user:1', 'Ada');
+   * let token;
+   * for await (const change of watch) {
+   *   console.log(change.type, change.key); // put user:1
+   *   token = change.token; // save it once the change is processed
+   *   break;
+   * }
+   *
+   * // Later, even after a restart, continue after the saved token.
+   * await db.del('user:1');
+   * for await (const change of db.watch({ prefix: 'user:', after: token })) {
+   *   console.log(change.type, change.key); // del user:1
+   *   break;
+   * }
+   * ```
+   * @throws NOKV_HISTORY_GONE, from the loop, if the token is older than the history window.
+   * @throws NOKV_INVALID if the token is malformed, or from another cluster.
+   * @throws NOKV_ENCODING, from the loop, if a change cannot be decoded.
    */
   watch(options: ClusterWatchOptions = {}): ClusterWatch {
     this.#watchCalls ??= new WatchCalls(this.#env, this.#calls, this.#nodes);
@@ -234,10 +317,32 @@ export class ClusterClient {
   }
 
   /**
-   * Sets the value of a key. Resolves when a majority of the replicas has synced the write. The key and the value are copied
-   * before the method returns, so the caller may reuse their buffers.
-   * @throws (rejects) ConflictError if `ifAbsent` or `ifValue` does not hold; TimeoutError, BusyError, ClosedError. If the
-   * error's `outcome` is `unknown`, the write may have been applied or may still be applied later.
+   * Sets the value of a key, and replaces any earlier value and expiry. The key and the value are copied before the call returns. The
+   * promise resolves when a majority of the replicas has synced the write.
+   *
+   * After an error, `error.outcome` is `none` if the write was not applied and never will be. It is `unknown` if the write may be applied,
+   * now or later. See docs/reference/guarantees.md.
+   * @example
+   * ```ts
+   * import { hasCode } from 'nokv/client';
+   *
+   * await db.put('user:42', { name: 'Ada' });
+   * await db.put('session:1', 'token', { ttlMs: 60_000 }); // expires in a minute
+   * try {
+   *   await db.put('user:42', { name: 'Eve' }, { ifAbsent: true });
+   * } catch (error) {
+   *   console.log(hasCode(error, 'NOKV_CONFLICT')); // true
+   * }
+   * ```
+   * @throws NOKV_CONFLICT if `ifAbsent`, `ifValue` or `ifVersion` does not hold. Nothing was written.
+   * @throws NOKV_TIMEOUT if the write was not acknowledged within `timeoutMs`. Check `error.outcome` before you write again.
+   * @throws NOKV_INVALID if the key exceeds 65,535 bytes, the write exceeds 16 MiB, the key or value cannot be encoded, or an option is
+   * invalid.
+   * @throws NOKV_BUSY if the client or the region is overloaded. Retry after `error.details.backoffMs`.
+   * @throws NOKV_NO_SPACE if the disks of a majority of the region's stores are full.
+   * @throws NOKV_DENIED if the user may not write the key.
+   * @throws NOKV_REFUSED while a backup is being restored, or if `ifVersion` or `keepExpiry` is used before cluster version 2.
+   * @throws NOKV_CLOSED if the client is closed.
    */
   async put(key: Key, value: Value, options: ClusterPutOptions = {}): Promise<void> {
     checkOptions(options, PUT_NAMES);
@@ -247,28 +352,48 @@ export class ClusterClient {
   }
 
   /**
-   * Adds to the number that a key holds, and resolves to the new number. The region's leader evaluates it exactly once. See
-   * docs/guides/transactions.md.
-   * @throws (rejects) NokvError NOKV_ENCODING if the key holds no number, NOKV_INVALID on overflow, or NOKV_REFUSED before cluster
-   * version 2; the errors of `put`
+   * Adds `operand`, which may be negative, to the number that a key holds, and resolves to the new number. The leader of the region applies
+   * it exactly once, and concurrent calls never conflict. An absent key gets the operand and the expiry of the options, and an existing key
+   * keeps its expiry. See docs/guides/transactions.md.
+   * @example
+   * ```ts
+   * console.log(await db.add('visits', 1)); // 1
+   * console.log(await db.add('visits', 10)); // 11
+   * ```
+   * @throws NOKV_ENCODING if the key holds no number.
+   * @throws NOKV_INVALID if the result would exceed ±(2^53 - 1).
+   * @throws NOKV_REFUSED before cluster version 2.
+   * @throws the errors of `put`
    */
   add(key: Key, operand: number, options?: AtomicOptions): Promise<number> {
     return this.#writer.atomic('add', key, operand, options);
   }
 
-  /** Like `add`, but stores the smaller of the number and the operand. */
+  /**
+   * Like `add`, but stores the smaller of the current number and `operand`.
+   * @throws the errors of `add`
+   */
   min(key: Key, operand: number, options?: AtomicOptions): Promise<number> {
     return this.#writer.atomic('min', key, operand, options);
   }
 
-  /** Like `add`, but stores the larger of the number and the operand. */
+  /**
+   * Like `add`, but stores the larger of the current number and `operand`.
+   * @throws the errors of `add`
+   */
   max(key: Key, operand: number, options?: AtomicOptions): Promise<number> {
     return this.#writer.atomic('max', key, operand, options);
   }
 
   /**
-   * Deletes a key. Deleting an absent key is not an error.
-   * @throws (rejects) the errors of `put`
+   * Deletes a key. Deleting a key that does not exist is not an error.
+   * @example
+   * ```ts
+   * await db.put('job:1', 'done');
+   * await db.del('job:1', { ifValue: 'done' }); // only if no other writer has changed it
+   * console.log(await db.has('job:1')); // false
+   * ```
+   * @throws the errors of `put`
    */
   async del(key: Key, options: ClusterDeleteOptions = {}): Promise<void> {
     checkOptions(options, DELETE_NAMES);
@@ -278,9 +403,18 @@ export class ClusterClient {
   }
 
   /**
-   * Deletes every key in [start, end) atomically, also across regions. `clear` has no limit, but is atomic only for small ranges.
-   * @throws (rejects) RangeError unless start < end; NokvError NOKV_INVALID if the range has more than 50,000 rows or 4 MiB of keys in
-   * one region, or four times as much in all; NOKV_REFUSED before cluster version 2; the errors of `put`
+   * Deletes every key from `start` up to, but not including, `end`. The delete is atomic, also across regions, so its size is limited.
+   * `clear` has no limit, but is atomic only for small ranges.
+   * @example
+   * ```ts
+   * for (const day of ['01', '02', '03']) await db.put(`log:${day}`, 'text');
+   * await db.deleteRange('log:01', 'log:03');
+   * console.log(await db.count({ prefix: 'log:' })); // 1
+   * ```
+   * @throws NOKV_INVALID unless `start` sorts before `end`, or if the range has more than 50,000 rows or 4 MiB of keys in one region, or
+   * four times as much in all.
+   * @throws NOKV_REFUSED before cluster version 2.
+   * @throws the errors of `put`
    */
   async deleteRange(start: Key, end: Key, options: ClusterDeleteRangeOptions = {}): Promise<void> {
     checkOptions(options, DELETE_RANGE_NAMES);
@@ -290,8 +424,27 @@ export class ClusterClient {
   }
 
   /**
-   * Applies all operations atomically, also across regions. If several operations write the same key, the last one wins.
-   * @throws (rejects) the errors of `put` and `deleteRange`; NokvError NOKV_INVALID if the batch exceeds 16 MiB or 100,000 operations
+   * Applies all operations atomically and in order, also across regions, so the last write of a key wins.
+   *
+   * - `{ type: 'put', key, value }` takes the options of `put`.
+   * - `{ type: 'del', key }` takes the options of `del`.
+   * - `{ type: 'deleteRange', start, end }` takes the options of `deleteRange`.
+   * - `{ type: 'add', key, value }` takes the options of `add`, and `value` is the operand. The types `min` and `max` work alike.
+   *
+   * An operation takes no `durability` of its own. With `in: collection`, it applies to that collection. All conditions must hold in the
+   * state before the batch, and all TTLs count from one instant.
+   * @example
+   * ```ts
+   * await db.batch([
+   *   { type: 'put', key: 'order:1', value: { cents: 450 }, ifAbsent: true },
+   *   { type: 'add', key: 'revenue', value: 450 },
+   *   { type: 'del', key: 'cart:1' },
+   * ]);
+   * console.log(await db.get('revenue')); // 450
+   * ```
+   * @throws NOKV_CONFLICT if a condition does not hold. Nothing was written.
+   * @throws NOKV_INVALID if the batch exceeds 16 MiB or 100,000 operations.
+   * @throws the errors of `put`, `add` and `deleteRange`
    */
   async batch(operations: readonly BatchInput[], options: WriteOptions = {}): Promise<void> {
     checkOptions(options, WRITE_NAMES);
@@ -300,8 +453,19 @@ export class ClusterClient {
   }
 
   /**
-   * Begins a transaction, which the caller must end with `commit` or `rollback`. No request is sent before its first read.
-   * @throws TypeError or RangeError for invalid options; ClosedError
+   * Begins a transaction, which the caller must end with `commit` or `rollback`. No request is sent before its first read. Prefer
+   * `transaction`, which ends it and retries conflicts.
+   * @example
+   * ```ts
+   * const txn = db.begin();
+   * try {
+   *   txn.put('visits', ((await txn.get('visits')) ?? 0) + 1);
+   *   await txn.commit();
+   * } finally {
+   *   txn.rollback(); // does nothing after the commit
+   * }
+   * console.log(await db.get('visits')); // 1
+   * ```
    */
   begin(options: ClusterBeginOptions = {}): ClusterTransaction {
     if (this.#calls.isClosed) throw new ClosedError('begin', 'client');
@@ -318,10 +482,25 @@ export class ClusterClient {
   }
 
   /**
-   * Runs `fn` in a transaction, commits it, and resolves to the result of `fn`. If `fn` throws, the transaction is rolled back.
-   * After a conflict, `fn` runs again in a new transaction, up to `retries` times, so it must have no side effects outside the
-   * transaction.
-   * @throws (rejects) whatever `fn` throws; the errors of `ClusterTransaction.commit`
+   * Runs `fn` in a transaction, commits it, and resolves to the result of `fn`. After a conflict, `fn` runs again in a new transaction, so
+   * it must have no side effects. If `fn` throws, the transaction is rolled back and the error is rethrown. See
+   * docs/guides/transactions.md.
+   * @example
+   * ```ts
+   * await db.put('account:1', 100);
+   * const left = await db.transaction(async (txn) => {
+   *   const balance = await txn.get('account:1');
+   *   if (balance < 10) throw new Error('Not enough money'); // rolls back
+   *   txn.put('account:1', balance - 10);
+   *   txn.add('account:2', 10);
+   *   return balance - 10;
+   * });
+   * console.log(left); // 90
+   * ```
+   * @throws NOKV_CONFLICT if the last retry has conflicted too. Nothing was written.
+   * @throws NOKV_TIMEOUT if a read or the commit takes too long. If `error.outcome` is `unknown`, the transaction may have committed.
+   * @throws NOKV_TXN_EXPIRED if an attempt has outlived the option `timeoutMs`.
+   * @throws the errors of `ClusterTransaction.commit`, and whatever `fn` throws
    */
   async transaction<T>(
     fn: (transaction: ClusterTransaction) => T | Promise<T>,
@@ -350,7 +529,11 @@ export class ClusterClient {
     return runAttempts(this.#env, source, fn, plan);
   }
 
-  /** Like `transaction`, but makes only one attempt: a conflict rejects with ConflictError. */
+  /**
+   * Like `transaction`, but makes only one attempt.
+   * @throws NOKV_CONFLICT after a conflict. Nothing was written.
+   * @throws the other errors of `transaction`
+   */
   update<T>(
     fn: (transaction: ClusterTransaction) => T | Promise<T>,
     options: Omit<ClusterTransactionOptions, 'retries'> = {},
@@ -372,17 +555,48 @@ export class ClusterClient {
     }
   }
 
-  /** Acquires a lock, and waits in line for it. See docs/guides/locks.md. */
+  /**
+   * Acquires the lock with this name, and waits for its turn if the lock has a holder. A call keeps waiting while a cluster is unavailable.
+   * Locks are not reentrant. A name has 1 to 1,024 bytes, and each collection has its own names. See docs/guides/locks.md.
+   * @example
+   * ```ts
+   * const lock = await db.lock('billing', { signal: AbortSignal.timeout(30_000) });
+   * try {
+   *   // This commits only if no other holder has taken over the lock.
+   *   await lock.transaction((txn) => txn.put('billing:last-run', '2026-12'));
+   *   console.log(await db.tryLock('billing')); // undefined
+   * } finally {
+   *   await lock.unlock();
+   * }
+   * ```
+   * @throws NOKV_LOCK_LOST if writes take longer than the lease.
+   * @throws NOKV_CLOSED if the database or client closes while the call waits.
+   * @throws the reason of `options.signal`, and those errors of `batch` that a retry cannot fix
+   */
   lock(name: string, options?: LockOptions): Promise<Lock<ClusterTransaction>> {
     return acquireLock(this.#locks, name, options);
   }
 
-  /** Acquires a lock if it has no holder and no waiters, and otherwise resolves to undefined. */
+  /**
+   * Acquires a lock if it has no holder and no waiters, and otherwise resolves to undefined.
+   * @throws NOKV_TIMEOUT or NOKV_BUSY if the database or cluster cannot take the write.
+   * @throws the errors of `lock`
+   */
   tryLock(name: string, options?: LockOptions): Promise<Lock<ClusterTransaction> | undefined> {
     return tryAcquireLock(this.#locks, name, options);
   }
 
-  /** Returns the leader election with this name. See docs/guides/locks.md. */
+  /**
+   * Returns the leader election with this name, without accessing the database. See docs/guides/locks.md.
+   * @example
+   * ```ts
+   * const election = db.election('scheduler');
+   * const leadership = await election.campaign('10.0.0.7:8080'); // resolves when this process leads
+   * console.log((await election.leader()).value); // 10.0.0.7:8080
+   * await leadership.resign();
+   * ```
+   * @throws NOKV_INVALID if the name does not have 1 to 1,024 bytes.
+   */
   election(name: string): Election<ClusterTransaction> {
     return new LockElection(this.#locks, name);
   }
@@ -428,7 +642,15 @@ export class ClusterClient {
     return this.#calls.isClosed;
   }
 
-  /** Rejects new calls, ends all watches, waits for the pending calls, and closes the connections. It may be called repeatedly. */
+  /**
+   * Refuses new calls, ends all watches, waits for the calls in flight, and closes the connections. A call of several steps, such as
+   * `clear` or a transaction, rejects with NOKV_CLOSED at its next step. `close` may be called repeatedly.
+   * @example
+   * ```ts
+   * await db.close();
+   * console.log(db.isClosed); // true
+   * ```
+   */
   async close(): Promise<void> {
     this.#lockEvents.close();
     const closing = this.#calls.close();
@@ -437,6 +659,7 @@ export class ClusterClient {
     this.#nodes.close();
   }
 
+  /** Calls `close` at the end of an `await using` block. */
   [Symbol.asyncDispose](): Promise<void> {
     return this.close();
   }

@@ -21,6 +21,7 @@ import { boundOf, type Key } from '../engine/requests.js';
 
 /** A row of a scan. The caller owns both arrays. */
 export interface Row {
+  /** The key of the row. */
   readonly key: Uint8Array;
   /** The value, which is empty in a keys-only scan. */
   readonly value: Uint8Array;
@@ -143,6 +144,7 @@ export class ClusterScan implements AsyncIterable<Row> {
     this.#isFirstPage = true;
   }
 
+  /** Makes the scan usable in `for await`. Leaving the loop ends the scan. */
   async *[Symbol.asyncIterator](): AsyncIterator<Row, void, void> {
     try {
       for (;;) {
@@ -165,6 +167,7 @@ export class ClusterScan implements AsyncIterable<Row> {
     this.#at = 0;
   }
 
+  /** Calls `close` at the end of a `using` block. */
   [Symbol.dispose](): void {
     this.close();
   }

@@ -33,6 +33,7 @@ export class ClusterSnapshot {
     this.#hold.release();
   }
 
+  /** Calls `close` at the end of a `using` block. */
   [Symbol.dispose](): void {
     this.close();
   }

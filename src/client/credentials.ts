@@ -10,6 +10,7 @@ import { RotatingSecret, sharedSecretOf } from '../env/shared-secret.js';
 export interface Credentials {
   /** The user to log in as. If it is set, the secret is not used. Without a password, the client certificate must name this user. */
   readonly user?: string | undefined;
+  /** The password of `user`. */
   readonly password?: string | Uint8Array | undefined;
   /**
    * The path of a file that holds the password. It is read again for each new connection, so that the password can change while the client

@@ -1,12 +1,7 @@
 /**
- * The public API of `nokv/client`: a cluster client with the interface of the embedded database.
- *
- * @example
- * import { connect } from 'nokv/client';
- * const db = await connect('127.0.0.1:20170');
- * await db.put('hello', 'world', { ifAbsent: true });
- * for await (const { key, value } of db.scan({ prefix: 'h' })) console.log(key, value);
- * await db.close();
+ * The public API of `nokv/client`: the client of a cluster. Start with `connect`, which returns a `ClusterClient`. It has the calls of the
+ * embedded database, with the differences that docs/reference/open-and-connect.md lists.
+ * @module
  */
 import type { Env } from '../base/env.js';
 import { BYTE_ROWS, callFormat, isEncoded, plainOptions } from '../encoding/call-options.js';
@@ -21,13 +16,24 @@ import { type TypedClient, TypedClientView } from './typed/typed-client.js';
 type Addresses = string | readonly string[];
 
 /**
- * Connects to a cluster and resolves to a client. Keys and values are bytes unless `keyEncoding` or `valueEncoding` is given
- * (see docs/guides/encodings.md).
+ * Connects to a cluster and resolves to a client. `addresses` is the address of any node, or several addresses as an array or a
+ * comma-separated list. The client discovers the other nodes.
  *
- * @param addresses The address of any node, such as "10.0.0.7:20170", or several addresses as an array or a comma-separated list.
- * The client discovers the other nodes.
- * @throws (rejects) IoError if no node can be reached; TimeoutError if none responds within `timeoutMs`; NokvError NOKV_REFUSED
- * if the nodes reject this client; NOKV_DENIED for a wrong user or password; NokvError NOKV_INVALID or TypeError for invalid arguments
+ * Keys and values are bytes unless `keyEncoding` or `valueEncoding` is given, in which case the result is a `TypedClient`.
+ * @example
+ * ```ts
+ * import { connect } from 'nokv/client';
+ *
+ * const users = await connect('10.0.0.1:20170', { keyEncoding: 'utf8', valueEncoding: 'json' });
+ * await users.put('ada', { born: 1815 });
+ * console.log((await users.get('ada')).born); // 1815
+ * await users.close();
+ * ```
+ * @throws NOKV_IO if no node can be reached.
+ * @throws NOKV_TIMEOUT if no node responds within `timeoutMs`.
+ * @throws NOKV_DENIED if the user or the password is wrong.
+ * @throws NOKV_REFUSED if the nodes reject this client, as for a wrong `clusterId`, secret or certificate.
+ * @throws NOKV_INVALID if an address or an option is invalid.
  */
 export function connect<KE extends Asked = undefined, VE extends Asked = undefined>(
   addresses: Addresses,

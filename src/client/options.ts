@@ -16,10 +16,8 @@ import {
 
 /** Options for reading a past state. At most one of them may be set. */
 export interface AsOf {
-  /**
-   * Reads the state of a snapshot that `snapshot()` of the same client has taken. Only the call checks the value, because programs pass
-   * these options to an embedded database too, whose snapshots have another type.
-   */
+  // Only the call checks the value, because programs pass these options to an embedded database too, whose snapshots have another type.
+  /** Reads from a `ClusterSnapshot` of the same client. Default: the current state. */
   readonly snapshot?: Unchecked;
   /** Reads the state at this wall time, in milliseconds since 1970. It must lie in the cluster's history window. Default: the present. */
   readonly asOf?: number;
@@ -30,18 +28,50 @@ export interface AsOf {
   readonly staleMs?: number;
 }
 
+/**
+ * The options of `getEntry`, `getMany` and `has`. At most one of `snapshot`, `asOf` and `staleMs` may be set.
+ * @interface
+ */
 export type ClusterReadOptions = Omit<ReadOptions, 'snapshot' | 'version'> & AsOf;
-/** `reuse` is accepted and has no effect, because a value always stays valid. */
+/**
+ * The options of `get`. `reuse` is accepted and has no effect, because a value always stays valid.
+ * @interface
+ */
 export type ClusterGetOptions = ClusterReadOptions & Pick<GetOptions, 'reuse'>;
+/**
+ * The range and the options of `scan`.
+ * @interface
+ */
 export type ClusterScanOptions = Omit<ScanOptions, 'snapshot' | 'version'> & AsOf;
+/**
+ * A key range in a column family. All given bounds apply. Without bounds, the range covers all keys.
+ * @interface
+ */
 export type ClusterRange = RangeOptions;
+/**
+ * The range of `count`, which may name a past state to read.
+ * @interface
+ */
 export type ClusterCountRange = RangeOptions & AsOf;
+/** The options of `count`. */
 export interface ClusterCountOptions {
   /** Aborting this signal makes `count` reject with the signal's reason. */
   readonly signal?: AbortSignal;
 }
+/**
+ * The options of `put`.
+ * @interface
+ */
 export type ClusterPutOptions = Omit<PutOptions, 'version'>;
+/**
+ * The options of `del`.
+ * @interface
+ */
 export type ClusterDeleteOptions = Omit<DeleteOptions, 'version'>;
+/**
+ * The options of `deleteRange`.
+ * @interface
+ */
 export type ClusterDeleteRangeOptions = Omit<DeleteRangeOptions, 'version'>;
 /** A put or a delete in a batch. `DatabaseOperation` also includes range deletes. */
 export type ClusterBatchInput = Extract<BatchInput, { readonly type: 'put' | 'del' }>;

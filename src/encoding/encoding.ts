@@ -19,15 +19,18 @@ import { MSGPACK_CODER } from './msgpack.js';
 import { decodeOrdered, encodeOrdered, type OrderedKey } from './ordered.js';
 import { decodeUtf8 } from './utf8.js';
 
+/** The name of a built-in encoding. See docs/guides/encodings.md. */
 export type EncodingName = 'bytes' | 'utf8' | 'json' | 'msgpack' | 'ordered';
 
 /** A custom encoding. An error thrown by either method becomes the cause of an error that names the key. */
 export interface Codec<T> {
   /** Returns the encoded value. A string is stored as UTF-8. */
   encode(value: T): Uint8Array | string;
+  /** Returns the value that `encode` has turned into these bytes. */
   decode(bytes: Uint8Array): T;
 }
 
+/** A built-in or custom encoding of keys or values. */
 export type Encoding = EncodingName | Codec<unknown>;
 
 /** The type that encoding `E` decodes to. */

@@ -21,6 +21,7 @@ import { KeyWriter } from './key-writer.js';
 import { readNumber, writeBigint, writeNumber } from './ordered-number.js';
 import { decodeUtf8 } from './utf8.js';
 
+/** A key of the encoding `ordered`. Numbers and dates sort by value, and arrays element by element. */
 export type OrderedKey =
   null | boolean | number | bigint | Date | string | Uint8Array | readonly OrderedKey[];
 

@@ -3,7 +3,9 @@ import type { Decoded, Encoding, EncodingOf, Given } from './encoding.js';
 
 /** The encodings of one call. Each defaults to that of the database or collection. */
 export interface CallEncodings<KE = undefined, VE = undefined> {
+  /** The encoding of the keys. Default: that of the database or the parent collection. */
   readonly keyEncoding?: KE;
+  /** The encoding of the values. Default: that of the database or the parent collection. */
   readonly valueEncoding?: VE;
 }
 
@@ -22,10 +24,15 @@ export type PrefixOf<K> = K extends readonly [...infer Head, unknown] ? K | Pref
 
 /** Bounds of a range; any may be left out. */
 export interface Range<K = Uint8Array> {
+  /** Only keys that are greater than or equal to this one. */
   readonly gte?: Given<K>;
+  /** Only keys that are greater than this one. */
   readonly gt?: Given<K>;
+  /** Only keys that are less than or equal to this one. */
   readonly lte?: Given<K>;
+  /** Only keys that are less than this one. */
   readonly lt?: Given<K>;
+  /** Only keys that start with this prefix. With the encoding `ordered`, an array matches whole leading elements. */
   readonly prefix?: Given<K> | PrefixOf<K>;
 }
 
@@ -52,6 +59,6 @@ export type CollectionEncodings<K, V, CK, CV> = Partial<TypedEncodings<CK, CV>> 
 
 /** A key space of a database: a collection, or the database itself if it was opened with encodings. */
 export interface Place<K, V> {
-  /** Exists only for type inference, and is never set at run time. */
+  /** Exists only for type inference, and is never set at run time. @hidden */
   readonly rowTypes?: readonly [K, V];
 }

@@ -1,13 +1,16 @@
 /** The measurements of a change log's follower. The counters start with the follower. */
 
+/** The result of `BackupFollower.stats`. */
 export interface FollowerStats {
   /** The age of the newest state that the target can restore. Until there is one, it is the time since the follower started. */
   readonly lagMs: number;
   /** The wall time of that state. */
   readonly checkpointMs: number | undefined;
-  /** The chunks that were written, and their size. */
+  /** The number of chunks that were written to the log. */
   readonly chunks: number;
+  /** The size of those chunks. */
   readonly bytes: number;
+  /** The number of full backups that were taken. */
   readonly fullBackups: number;
   /** How often the log had to start again from a new full backup. */
   readonly gaps: number;

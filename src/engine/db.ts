@@ -99,7 +99,9 @@ import { checkRatio, type CollectOptions, type SegmentReport } from './vlog/gc-p
 import { WriteQueue } from './write/write-queue.js';
 
 export class Db {
+  /** The path of the directory that holds the database. */
   readonly workdir: string;
+  /** The effective options, with the defaults filled in. */
   readonly options: Options;
   /** Describes what recovery found and did when the database was opened. */
   readonly recovery: RecoveryReport;
@@ -185,7 +187,7 @@ export class Db {
     this.#background.kick();
   }
 
-  /** Ingests external tables for the higher layers of this package. Undefined if the database is read-only. */
+  /** Ingests external tables for the higher layers of this package. Undefined if the database is read-only. @hidden */
   get ingester(): Ingester | undefined {
     const compaction = this.#compaction;
     if (compaction === undefined) return undefined;
@@ -269,7 +271,7 @@ export class Db {
     return this.#reader.has(state, this.#readKey, at.seq, at.versionMax, at.atMs, at.pinned?.state);
   }
 
-  /** Returns a reader of values and their metadata, for the higher layers of this package. It is valid until `close`. */
+  /** Returns a reader of values and their metadata, for the higher layers of this package. It is valid until `close`. @hidden */
   entryReader(): EntryReader {
     const open: CursorSource = (options, atMs) =>
       this.#openCursor('walk', openVisible, options, atMs);
@@ -278,8 +280,8 @@ export class Db {
   }
 
   /**
-   * A handle with which other threads of this process can read the database: `attach(db.handle)`.
-   * @throws ClosedError, ReadOnlyError
+   * The value that another thread of this process passes to `attach` in order to read the database.
+   * @throws NOKV_READ_ONLY if the database is read-only.
    */
   get handle(): DbHandle {
     const queue = this.#mustWrite('share reads');
@@ -287,9 +289,7 @@ export class Db {
     return this.#sharedReads.handle;
   }
 
-  /**
-   * Like `batch`, for the higher layers of this package. The caller has already validated the operations.
-   */
+  /** Like `batch`, for the higher layers of this package. The caller has already validated the operations. @hidden */
   commit(operations: readonly BatchOperation[], durability: Durability): Promise<void> {
     try {
       return this.#mustWrite('commit').writeBatch(operations, this.#writeKey, durability);
@@ -506,10 +506,12 @@ export class Db {
   }
 
   /**
-   * Ingests external SST files (from `openTableWriter` or `exportTables`) atomically and durably. The files must not overlap each
-   * other. Their rows are newer than every write before the call, and older than every write after it. See
-   * docs/guides/external-tables.md.
-   * @throws NokvError NOKV_INVALID or NOKV_NOT_FOUND; CorruptionError or FormatError naming the file; IoError, ReadOnlyError
+   * Adds external SST files, from `openTableWriter` or `exportTables`, atomically and durably. The files must not overlap each other. Their
+   * rows are newer than every write before the call, and older than every write after it. See docs/guides/external-tables.md.
+   * @throws NOKV_INVALID if the files overlap.
+   * @throws NOKV_NOT_FOUND if a file does not exist.
+   * @throws NOKV_CORRUPTION or NOKV_FORMAT if a file is corrupt or too new. The error names it.
+   * @throws NOKV_IO or NOKV_READ_ONLY if the workdir cannot be written.
    */
   async ingest(paths: readonly string[], options: IngestOptions = {}): Promise<IngestResult> {
     if (this.ingester === undefined)
@@ -532,10 +534,21 @@ export class Db {
   }
 
   /**
-   * Makes a read-only database catch up with the process that writes to the same workdir. Returns false if there was nothing new.
-   * Open scans and snapshots are not affected. After an error, reads still see the previous state or a later consistent one.
-   * @throws CorruptionError, IoError; ChangedError (call again if it is retryable); NokvError NOKV_INVALID if the database is not
-   * read-only
+   * Makes a read-only database catch up with the process that writes to the same workdir. Returns false if there was nothing new. Open
+   * scans and snapshots are not affected. After an error, reads still see the previous state or a later consistent one.
+   * @example
+   * ```ts
+   * import { open } from 'nokv';
+   *
+   * const reader = await open(db.workdir, { readOnly: true });
+   * await db.put('news', 'today');
+   * console.log(reader.has('news'), reader.refresh(), reader.has('news')); // false true true
+   * await reader.close();
+   * ```
+   * @throws NOKV_CHANGED if the files kept changing, or the workdir was replaced. Call again if the error is `retryable`, and otherwise
+   * reopen.
+   * @throws NOKV_INVALID if the database is not read-only.
+   * @throws NOKV_CORRUPTION or NOKV_IO if a file cannot be read.
    */
   refresh(): boolean {
     if (this.#state === undefined) throw new ClosedError('refresh');
@@ -583,7 +596,11 @@ export class Db {
     return locks;
   }
 
-  /** Makes every write acknowledged so far survive a power loss. */
+  /**
+   * Makes every write that was acknowledged so far survive a power loss.
+   * @throws NOKV_IO if the sync fails. The database is then read-only.
+   * @throws NOKV_READ_ONLY if the database is read-only.
+   */
   sync(): Promise<void> {
     try {
       return this.#mustWrite('sync').sync();
@@ -592,7 +609,11 @@ export class Db {
     }
   }
 
-  /** Flushes all memtables to SST files. Writes that arrive after the call may stay in memory. */
+  /**
+   * Writes all memtables to tables. Writes that arrive after the call may stay in memory. A flush also runs in the background, and `sync`
+   * is enough for durability.
+   * @throws NOKV_IO, NOKV_NO_SPACE or NOKV_READ_ONLY if the tables cannot be written.
+   */
   async flush(): Promise<void> {
     await this.#flushAll(this.#mustWrite('flush'));
   }
@@ -612,7 +633,11 @@ export class Db {
     await this.#mustBackground().flushed();
   }
 
-  /** Flushes, then compacts the whole tree until all data that was deleted or overwritten before the call is gone. */
+  /**
+   * Flushes the memtables, and compacts the whole tree. This removes the rows that were deleted, replaced or expired before the call,
+   * unless a snapshot still sees them. Compaction also runs in the background.
+   * @throws the errors of `flush`
+   */
   async compact(): Promise<void> {
     const seq = this.#visibleSeq();
     await this.flush();
@@ -621,8 +646,9 @@ export class Db {
   }
 
   /**
-   * Garbage-collects the value-log segments whose garbage ratio is at least `ratio`. Returns a report for every segment, which
-   * says what was done or why it was skipped. With `dryRun`, it only reports.
+   * Reclaims space in the value log by rewriting the segments whose share of garbage is at least `ratio`. It resolves to a report on every
+   * segment that the value log has afterwards. Collection also runs in the background.
+   * @throws the errors of `flush`
    */
   async collectValueLog(options: CollectOptions = {}): Promise<SegmentReport[]> {
     checkNames(options, NAMES.collect);
@@ -648,8 +674,8 @@ export class Db {
   }
 
   /**
-   * Resolves when writes are no longer slowed down or stalled.
-   * @throws the error that blocks background work, like a stalled write does
+   * Resolves when writes are no longer slowed down or stalled. A bulk load can wait for this between its batches.
+   * @throws the error that blocks the background work, as a stalled write does
    */
   async untilUnthrottled(): Promise<void> {
     await this.#background?.unthrottled(() => this.#queue?.untilPassed());
@@ -660,6 +686,16 @@ export class Db {
     return cause instanceof Error ? cause : this.#core.tree.manifest.failure;
   }
 
+  /**
+   * Returns the current metrics of the engine, such as those of writes, compaction, caches and the value log. docs/reference/stats.md
+   * explains the fields.
+   * @example
+   * ```ts
+   * await db.put('user:42', 'Ada');
+   * const { write, txns_active } = db.stats();
+   * console.log(write.entries_total, txns_active); // 1 0
+   * ```
+   */
   stats(): Stats {
     if (this.#state === undefined) throw new ClosedError('stats');
     return collectStats({
@@ -674,16 +710,29 @@ export class Db {
     });
   }
 
+  /** True once `close` has ended all reads. */
   get isClosed(): boolean {
     return this.#state === undefined;
   }
 
-  /** Finishes pending writes and reads, stops background work, syncs everything and releases the directory lock. Idempotent. */
+  /**
+   * Finishes the pending writes and point reads, syncs everything, and releases the workdir. It rolls back open transactions, and ends
+   * scans, snapshots and watches. It may be called repeatedly.
+   * @example
+   * ```ts
+   * await db.close();
+   * console.log(db.isClosed); // true
+   * ```
+   * @throws NOKV_IO if the last writes cannot be synced.
+   * @throws NOKV_TIMEOUT if the target of `followBackup` lacks the last changes after 10 seconds.
+   * @throws AggregateError with the code of the first error, if several steps fail.
+   */
   close(): Promise<void> {
     this.#closing ??= this.#close();
     return this.#closing;
   }
 
+  /** Calls `close` at the end of an `await using` block. */
   [Symbol.asyncDispose](): Promise<void> {
     return this.close();
   }

@@ -18,9 +18,13 @@ import { isUtf8Text } from '../base/text/utf8.js';
 
 /** What an acknowledged write survives. `os`: a crash of the process (kill -9). `disk`: also a power loss. */
 export type Durability = 'os' | 'disk';
+/** The index of a memtable: an adaptive radix tree or a skip list. */
 export type MemtableKind = 'art' | 'skiplist';
+/** The strategy of compaction. See docs/reference/options.md. */
 export type CompactionPolicy = 'leveled' | 'tiered' | 'hybrid';
+/** The compression of tables and of values in the value log. */
 export type Compression = 'none' | 'lz4';
+/** The name of a column family. The three families are separate key spaces, and most programs need only `default`. */
 export type FamilyName = 'default' | 'lock' | 'write';
 
 /** A rule that decides whether values are stored in the LSM tree or in the value log. The first rule that matches applies. */
@@ -47,10 +51,11 @@ export interface PrefixFilter {
   readonly prefix?: string | Uint8Array;
   /** The number of leading key bytes to store: 1 to 255, and at least the length of `prefix`. */
   readonly length?: number;
-  /** One printable ASCII character. */
+  /** The character that ends the stored part of the key. It must be one printable ASCII character. */
   readonly delimiter?: string;
 }
 
+/** The options of `open`. docs/reference/options.md groups them by subject, and gives their ranges. */
 export interface OpenOptions {
   /** Opens without locking or writing the workdir. `refresh()` catches up with a process that is writing to it. Default false. */
   readonly readOnly?: boolean;
@@ -79,7 +84,10 @@ export interface OpenOptions {
   readonly cacheBytes?: number;
   /** Size of the cache of table indexes and filters, in bytes. Default 64 MiB. */
   readonly indexCacheBytes?: number;
-  /** Target size of a data block, in bytes. A block that compresses holds twice as much data. Default 4 KiB. */
+  /**
+   * Target size of a data block, in bytes. Blocks that compress hold twice as much data, and uncompressed blocks of large rows half as much
+   * (docs/reference/options.md#block-size). Default 4 KiB.
+   */
   readonly blockBytes?: number;
   /** Bloom filter bits per key; 0 disables filters. Default 10. */
   readonly filterBitsPerKey?: number;
@@ -108,7 +116,7 @@ export interface OpenOptions {
   readonly valueThreshold?: number;
   /** Rules that override `valueThreshold` by column family and key prefix. Default none. */
   readonly valuePolicies?: readonly ValuePolicy[];
-  /** Size of one value-log segment, bytes. Default 256 MiB. */
+  /** Size of one value-log segment, in bytes. Default 256 MiB. */
   readonly valueLogFileBytes?: number;
   /** Number of value-log generations. Bucket 0 takes new values, and bucket n those that survived n collections. Default 4. */
   readonly valueLogBuckets?: number;
@@ -116,7 +124,7 @@ export interface OpenOptions {
   readonly valueLogGcRatio?: number;
   /** Enables background garbage collection of the value log. Default true. */
   readonly valueLogGc?: boolean;
-  /** Manifest size at which it is rewritten, bytes. Default 4 MiB. */
+  /** The manifest is rewritten when it reaches this many bytes. Default 4 MiB. */
   readonly manifestRewriteBytes?: number;
   /** A transaction that stays open for longer than this many milliseconds is rolled back; 0 disables the timeout. Default 0. */
   readonly transactionTimeoutMs?: number;
@@ -137,14 +145,17 @@ export interface OpenOptions {
    * the workdir. Default: the stored value, or one hour.
    */
   readonly changeHistoryMs?: number;
-  /** Maximum bytes of logs retained for watchers. The setting is stored in the workdir. Default: the stored value, or 1 GiB. */
+  /**
+   * The oldest changes that are retained for watchers are dropped above this many bytes. The setting is stored in the workdir. Default: the
+   * stored value, or 1 GiB.
+   */
   readonly changeHistoryBytes?: number;
 }
 
 /** These options are optional in `Options`, so that a program's literals of that type keep compiling. */
 type LaterOptions = 'upgradeFormat' | 'lockTimeoutMs' | 'shared';
 
-/** All options with their values. */
+/** The `OpenOptions` of an open database, with the defaults filled in. */
 export type Options = Required<Omit<OpenOptions, LaterOptions>> & Pick<OpenOptions, LaterOptions>;
 
 interface NumberRule {

@@ -36,24 +36,32 @@ import type { Durability, FamilyName } from './options.js';
 import type { Snapshot } from './read/snapshot.js';
 import type { BatchOperation, RowCondition } from './batch.js';
 
+/** The options of `getEntry`, `getMany`, `has` and the asynchronous reads. */
 export interface ReadOptions {
   /** Reads from this snapshot. Default: the current state. */
   readonly snapshot?: Snapshot;
-  /** Reads the newest entry whose managed version is at most this. Default: no limit. */
+  /** Ignores the rows whose custom version is higher than this one. Default: no limit. */
   readonly version?: number;
+  /** The column family. Default: `default`. */
   readonly columnFamily?: FamilyName;
 }
 
+/** The options of `get`. */
 export interface GetOptions extends ReadOptions {
   /**
-   * Returns the value in reused memory, which is faster. The next `get` with this option overwrites it: copy what you keep. Default
-   * false.
+   * Returns bytes in reused memory, which is faster. You may modify them or pass them to a write. The next `get` with this option
+   * overwrites them, so copy what you keep, also across an `await`. The encodings `utf8` and `json` do not need it, and it has no effect on
+   * a cluster. Default: false.
    */
   readonly reuse?: boolean;
 }
 
+/** The options that every write takes. */
 export interface WriteOptions {
-  /** Overrides the database's `durability` option for this write. */
+  /**
+   * `os` survives a crash of the process, and `disk` also a power loss. Default: the `durability` of `open`, which is `os` unless set. It
+   * has no effect on a cluster, which syncs every write.
+   */
   readonly durability?: Durability;
 }
 
@@ -64,14 +72,20 @@ export interface WriteOptions {
 export interface WriteConditions {
   /** If true, writes only if the key does not exist. */
   readonly ifAbsent?: boolean;
-  /** Writes only if the key has this value. An explicit undefined, as `get` returns for a missing key, requires a missing key. */
+  /**
+   * Writes only if the key has this value. An explicit `undefined` requires an absent key, so the result of `get` can be passed as it is.
+   */
   readonly ifValue?: Value | undefined;
-  /** Writes only if the row has this version, as `getEntry` returns it. An explicit undefined requires a missing key. */
+  /**
+   * Writes only if the row has this version, as `getEntry` returns it. An explicit `undefined` requires an absent key. A write takes at
+   * most one condition.
+   */
   readonly ifVersion?: number | undefined;
 }
 
 /** A value with the metadata of its row. */
 export interface RowEntry<V = Uint8Array> {
+  /** The value of the row. */
   readonly value: V;
   /** Changes with every write of the key. It is 0 for a write of the reading transaction itself. */
   readonly version: number;
@@ -79,8 +93,15 @@ export interface RowEntry<V = Uint8Array> {
   readonly expiresAt: number;
 }
 
-/** The options of `add`, `min` and `max`. The expiry applies only if the operation creates the key. */
+/**
+ * The options of `add`, `min` and `max`. The expiry applies only if the operation creates the key.
+ * @interface
+ */
 export type AtomicOptions = Pick<PutOptions, 'durability' | 'ttlMs' | 'expiresAt' | 'columnFamily'>;
+/**
+ * The options of `add`, `min` and `max` in a transaction. The expiry applies only if the operation creates the key.
+ * @interface
+ */
 export type TxnAtomicOptions = Omit<AtomicOptions, 'durability'>;
 
 /** An atomic operation in a batch. `value` is its operand. */
@@ -90,23 +111,34 @@ export type AtomicInput<K = Key> = {
   readonly value: number;
 } & TxnAtomicOptions;
 
+/** The options of `put`. */
 export interface PutOptions extends WriteOptions, WriteConditions {
-  /** Time to live in milliseconds. Must be a positive integer. */
+  /** The key expires after this many milliseconds, a positive integer. Default: it does not expire. */
   readonly ttlMs?: number;
-  /** The time at which the key expires, in milliseconds since the Unix epoch. As in `getEntry`, 0 means that it does not expire. */
+  /**
+   * The key expires at this time, in milliseconds since 1970. As in `getEntry`, 0 means that it does not expire. Give either this or
+   * `ttlMs`.
+   */
   readonly expiresAt?: number;
   /** If true, an existing key keeps its expiry. `ttlMs` or `expiresAt` then applies only if the key is absent. */
   readonly keepExpiry?: boolean;
-  /** A version chosen by the caller (a managed version), from 1 to 2^53 - 1. Default: the entry's sequence number. */
+  /** A custom version for this write, from 1 to 2^53 - 1 (docs/guides/transactions.md). Default: the sequence number of the write. */
   readonly version?: number;
+  /** The column family. Default: `default`. */
   readonly columnFamily?: FamilyName;
 }
 
 export interface DeleteOptions extends WriteOptions, WriteConditions {
+  /** A custom version for this delete, from 1 to 2^53 - 1. Default: the sequence number of the write. */
   readonly version?: number;
+  /** The column family. Default: `default`. */
   readonly columnFamily?: FamilyName;
 }
 
+/**
+ * The options of `deleteRange`.
+ * @interface
+ */
 export type DeleteRangeOptions = Omit<DeleteOptions, keyof WriteConditions>;
 
 export type BatchInput =
@@ -136,26 +168,32 @@ export type BatchInput =
   | AtomicInput;
 
 export interface ScanOptions extends ReadOptions {
+  /** Only keys that are greater than or equal to this one. */
   readonly gte?: Key;
+  /** Only keys that are greater than this one. */
   readonly gt?: Key;
+  /** Only keys that are less than or equal to this one. */
   readonly lte?: Key;
+  /** Only keys that are less than this one. */
   readonly lt?: Key;
+  /** Only keys that start with this prefix. With the encoding `ordered`, an array matches whole leading elements. */
   readonly prefix?: Key;
-  /** Scans in descending key order. Default false. */
+  /** Scans in descending key order. Default: false. */
   readonly reverse?: boolean;
   /** The maximum number of rows. Default: no limit. */
   readonly limit?: number;
-  /** Skips reading the values. Each row has an empty value. */
+  /** Skips the values. Each row then has an empty value, or undefined if values have an encoding. Default: false. */
   readonly keysOnly?: boolean;
   /**
-   * Reuses the memory of values between rows, which is faster. A value of bytes is then valid only until the next row is read: copy
-   * what you keep. `take` always returns copies. Default false.
+   * Returns the bytes of values in reused memory, which is faster. Later rows overwrite them, so copy what you keep. Keys, decoded values
+   * and the rows of `take` stay valid. It has no effect on a cluster. Default: false.
    */
   readonly reuse?: boolean;
 }
 
-/** A string stands for its UTF-8 bytes. */
+/** A key of at most 65,535 bytes. A string stands for its UTF-8 bytes. The empty key is valid, and sorts first. */
 export type Key = Uint8Array | string;
+/** A value. A string stands for its UTF-8 bytes. */
 export type Value = Uint8Array | string;
 
 /**

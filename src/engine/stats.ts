@@ -128,6 +128,7 @@ export function levelStats(
   });
 }
 
+/** The result of `Db.stats`. docs/reference/stats.md explains its fields. */
 export type Stats = ReturnType<typeof collectStats>;
 
 /** The type `T` with every metric nullable. An unknown metric is null, never omitted. */

@@ -20,16 +20,20 @@ import { NodeThreads } from './workers/node-threads.js';
 
 const BLOCK_WORDS = 256;
 
+/** The options of `createNodeEnv`. */
 export interface NodeEnvOptions {
-  /** Default: a NodeLog on standard error. */
+  /** Receives the log lines. Default: JSON lines on standard error. */
   readonly log?: Log;
-  /** Lines below this level are discarded (also those of jobs). Default 'info'. */
+  /** Lines below this level are discarded, also those of background jobs. Default: `info`. */
   readonly logLevel?: LogLevel | undefined;
   /** Logs the decisions of the Raft core at level 'debug', whatever `logLevel` is. */
   readonly raftDebugLog?: boolean | undefined;
-  /** See NodeFsOptions. */
+  /** If true, reads leave the access times of files unchanged, where the system allows that. Default: false. */
   readonly keepAccessTimes?: boolean;
-  /** See NodeExecutorOptions. */
+  /**
+   * The URL of a copy of `nokv/dist/env/worker-entry.js`, for a runtime that forbids evaluating text. Default: worker threads run the code
+   * that the library embeds.
+   */
   readonly workerUrl?: URL;
 }
 

@@ -1,11 +1,6 @@
 /**
- * The public API of `nokv/keyv`: a storage adapter of keyv.
- *
- * @example
- * import { Keyv } from 'keyv';
- * import KeyvNokv from 'nokv/keyv';
- * const cache = new Keyv(new KeyvNokv('./cache'), { namespace: 'pages', ttl: 60_000 });
- * await cache.set('/', '<html>');
+ * The public API of `nokv/keyv`: a storage adapter for keyv. `KeyvNokv` is also the default export. See docs/guides/level.md.
+ * @module
  */
 import { KeyvNokv } from './keyv-nokv.js';
 

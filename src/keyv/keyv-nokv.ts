@@ -18,16 +18,20 @@ import { clusterStore, embeddedStore, type KeyStore } from './key-store.js';
 
 /** An entry of `setMany`. */
 export interface KeyvNokvEntry {
+  /** The key to write. */
   readonly key: string;
+  /** The value to store. */
   readonly value: unknown;
-  /** Milliseconds. */
+  /** The time to live in milliseconds. */
   readonly ttl?: number | undefined;
 }
 
 /** The adapter properties that keyv inspects. */
 export interface KeyvNokvOptions {
   [name: string]: unknown;
+  /** Names the place of the data. */
   readonly url: string;
+  /** Always `sqlite`, because keyv iterates only over the dialects that it knows. */
   readonly dialect: string;
 }
 
@@ -47,7 +51,12 @@ const BARE = 0xff;
 const V8_MARK = 0xff;
 const decoder = new TextDecoder('utf-8', { ignoreBOM: true });
 
+/**
+ * A store for keyv 4, 5 and 6, in a local directory or on a cluster. A program passes it to `Keyv`, which calls the other methods. Give
+ * each `Keyv` its own adapter.
+ */
 export class KeyvNokv {
+  /** The properties that keyv inspects. */
   readonly opts: KeyvNokvOptions;
   #namespace = new Namespace();
   readonly #listeners = new Set<Listener>();
@@ -66,10 +75,22 @@ export class KeyvNokv {
   #hasSeveralNamespaces = false;
 
   /**
-   * `place` is one of these:
-   * - a directory, which is created if missing, with the options of `open`;
-   * - a cluster as `nokv://HOST:PORT[,HOST:PORT]`, with the options of `connect`;
-   * - an open database, or a cluster client or a collection of one. It must have no encodings, and the adapter never closes it.
+   * Creates an adapter. `place` is one of these:
+   *
+   * - A directory, which is created if needed, with the options of `open`. Adapters for one directory share a database.
+   * - A cluster as `nokv://HOST:PORT[,HOST:PORT]`, with the options of `connect`.
+   * - An open database, a cluster client or a collection of one. It must have no encodings, and the adapter never closes it.
+   * @example
+   * ```ts
+   * import { Keyv } from 'keyv';
+   * import { KeyvNokv } from 'nokv/keyv';
+   *
+   * const pages = new Keyv(new KeyvNokv('./cache'), { namespace: 'pages', ttl: 60_000 });
+   * await pages.set('/', '<html>');
+   * console.log(await pages.get('/')); // <html>
+   * await pages.disconnect();
+   * ```
+   * @throws TypeError if `place` is none of these. A failure to open it is an `error` event.
    */
   constructor(place: string | Db | DatabaseRows, options: OpenOptions | ConnectOptions = {}) {
     const isOpen = isByteDb(place) || isClusterRows(place);
@@ -92,7 +113,7 @@ export class KeyvNokv {
     this.#database().catch((error: unknown) => this.#tell(error));
   }
 
-  /** Set by keyv. `clear` deletes only its rows. */
+  /** The namespace, which keyv sets. `clear` deletes only the rows of this namespace. */
   get namespace(): string | undefined {
     return this.#namespace.name;
   }
@@ -151,6 +172,7 @@ export class KeyvNokv {
     return this;
   }
 
+  /** Resolves to the value of a key, or to undefined if the key is absent or has expired. */
   async get(key: string): Promise<unknown> {
     return this.#read((db) => {
       const stored = this.#keyOf(key);
@@ -159,6 +181,7 @@ export class KeyvNokv {
     });
   }
 
+  /** Resolves to the values of several keys, in their order. An absent key gives undefined. */
   async getMany(keys: readonly string[]): Promise<unknown[]> {
     return this.#read(async (db) => {
       const stored = keys.map((key) => this.#keyOf(key));
@@ -166,15 +189,17 @@ export class KeyvNokv {
     });
   }
 
+  /** Resolves to true if the key exists. */
   async has(key: string): Promise<boolean> {
     return (await this.hasMany([key])).includes(true);
   }
 
+  /** Resolves to whether each of the keys exists. */
   async hasMany(keys: readonly string[]): Promise<boolean[]> {
     return this.#read((db) => db.hasMany(keys.map((key) => this.#keyOf(key))));
   }
 
-  /** `ttl` in milliseconds. */
+  /** Stores a value. With `ttl`, it expires after that many milliseconds. */
   async set(key: string, value: unknown, ttl?: number): Promise<boolean> {
     const db = await this.#database();
     await db.batch([operationOf(this.#keyOf(key), value, ttl)]);
@@ -188,12 +213,12 @@ export class KeyvNokv {
     return entries.map(() => true);
   }
 
-  /** Deletes a key, and resolves with whether it existed. */
+  /** Deletes a key, and resolves to whether it existed. */
   async delete(key: string): Promise<boolean> {
     return (await this.#deleteEach([key])).includes(true);
   }
 
-  /** Deletes all keys or none. Resolves with whether any of them existed; for keyv 6, which expects that, with one result per key. */
+  /** Deletes the keys atomically, and resolves to whether any of them existed. Under keyv 6, it resolves to one result per key. */
   deleteMany(keys: readonly string[]): Promise<boolean>;
   async deleteMany(keys: readonly string[]): Promise<boolean | boolean[]> {
     const existed = await this.#deleteEach(keys);
@@ -220,7 +245,10 @@ export class KeyvNokv {
     });
   }
 
-  /** Deletes the rows of the namespace; all, when there is none. @throws TypeError (rejects) when the adapter has several namespaces */
+  /**
+   * Deletes the rows of the namespace, or all rows if there is no namespace.
+   * @throws TypeError if the adapter has several namespaces.
+   */
   async clear(): Promise<void> {
     if (this.#hasSeveralNamespaces) throw sharedAdapter('clear');
     const db = await this.#database();
@@ -237,7 +265,10 @@ export class KeyvNokv {
     }
   }
 
-  /** Closes the client that this adapter has connected, or the database if an adapter has opened it and no other one uses it. */
+  /**
+   * Closes the client or the database that the adapter has opened. A database that other adapters use stays open until the last one
+   * disconnects.
+   */
   async disconnect(): Promise<void> {
     this.#isOver = true;
     const shared = await this.#opened?.catch(() => undefined);

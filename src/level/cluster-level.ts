@@ -35,6 +35,7 @@ import {
 import { aborted, type ItemOptions, type Items, type Range, rangeFrom, rangeOf } from './rows.js';
 import { WriteGate } from './write-gate.js';
 
+/** The options of abstract-level, such as `keyEncoding` and `valueEncoding`, and `cluster` with the options of `connect`. */
 export type ClusterLevelOptions<K, V> = AbstractDatabaseOptions<K, V> & {
   /** The options of `connect`, such as `user`, `password` and `timeoutMs`. They apply only if the place is a list of addresses. */
   readonly cluster?: ConnectOptions | undefined;
@@ -78,14 +79,29 @@ class LevelSnapshot extends AbstractSnapshot {
   }
 }
 
+/**
+ * An abstract-level database on a cluster. It stores the same rows as `Level`, so it reads a migrated database. It inherits the calls of
+ * [abstract-level](https://github.com/Level/abstract-level), except `getSync`. **`clear()` without a range empties the cluster**, so pass a
+ * collection if other applications share it.
+ */
 export class ClusterLevel<K = string, V = string> extends AbstractLevel<Data, K, V> {
   readonly #place: ClusterPlace;
   readonly #gate = new WriteGate();
   #reached: ReachedPlace | undefined;
 
   /**
-   * `place` is the address of a node or several, or a client or collection without encodings, which this database never closes.
-   * @throws TypeError
+   * Creates a database on a cluster. `place` is the address of a node, or several addresses. It may also be a client or a collection
+   * without encodings, which this database never closes.
+   * @example
+   * ```ts
+   * import { ClusterLevel } from 'nokv/level';
+   *
+   * const level = new ClusterLevel('10.0.0.1:20170', { valueEncoding: 'json' });
+   * await level.put('ada', { born: 1815 });
+   * console.log((await level.get('ada')).born); // 1815
+   * await level.close();
+   * ```
+   * @throws TypeError if `place` is none of these.
    */
   constructor(place: ClusterPlace, options?: ClusterLevelOptions<K, V>) {
     if (typeof place !== 'string' && !Array.isArray(place) && !isClusterRows(place)) {
@@ -97,7 +113,10 @@ export class ClusterLevel<K = string, V = string> extends AbstractLevel<Data, K,
     this.#place = place;
   }
 
-  /** The underlying client or collection. Its keys include their sublevel prefix. @throws LevelError LEVEL_DATABASE_NOT_OPEN */
+  /**
+   * The underlying client or collection. Its keys include their sublevel prefix.
+   * @throws `LEVEL_DATABASE_NOT_OPEN` unless the database is open.
+   */
   get nokv(): DatabaseRows {
     if (this.#reached !== undefined) return this.#reached.rows;
     throw new LevelError('Database is not open', 'LEVEL_DATABASE_NOT_OPEN');

@@ -1,11 +1,7 @@
 /**
- * The public API of `nokv/level`: an abstract-level database, for programs on classic-level and what stands on it.
- *
- * @example
- * import { Level } from 'nokv/level';
- * const db = new Level('./data', { valueEncoding: 'json' });
- * await db.put('a', { count: 1 });
- * for await (const [key, value] of db.iterator({ gte: 'a' })) console.log(key, value);
+ * The public API of `nokv/level`: abstract-level databases, for programs that use classic-level or a package that builds on it. See
+ * docs/guides/level.md.
+ * @module
  */
 import { ClusterLevel } from './cluster-level.js';
 import { Level } from './level.js';

@@ -66,11 +66,31 @@ class LevelSnapshot extends AbstractSnapshot {
   }
 }
 
+/**
+ * An abstract-level database in a local directory, which can replace classic-level. It inherits `get`, `put`, `del`, `batch`, `iterator`,
+ * `sublevel` and the other calls of [abstract-level](https://github.com/Level/abstract-level). Errors have the codes of classic-level, with
+ * the error of NoKV as their `cause`.
+ */
 export class Level<K = string, V = string> extends AbstractLevel<Data, K, V> {
   readonly #location: string;
   #open: OpenLocation | undefined;
 
-  /** `location` is a directory, which is created when it is not there. @throws TypeError */
+  /**
+   * Creates a database in the directory `location`, which is created if needed. It opens in the background, and calls wait for that.
+   * @example
+   * ```ts
+   * import { Level } from 'nokv/level';
+   *
+   * const level = new Level('./level');
+   * const users = level.sublevel('users', { valueEncoding: 'json' });
+   * await users.put('ada', { born: 1815 });
+   * for await (const [name, { born }] of users.iterator()) {
+   *   console.log(name, born); // ada 1815
+   * }
+   * await level.close();
+   * ```
+   * @throws TypeError if `location` is not a non-empty string.
+   */
   constructor(location: string, options?: LevelOptions<K, V>) {
     if (typeof location !== 'string' || location === '') {
       throw typeError("The first argument 'location' must be a non-empty string");
@@ -79,13 +99,14 @@ export class Level<K = string, V = string> extends AbstractLevel<Data, K, V> {
     this.#location = location;
   }
 
+  /** The directory that was passed to the constructor. */
   get location(): string {
     return this.#location;
   }
 
   /**
-   * The underlying database, for features that abstract-level lacks: backups, transactions and watches. Its keys include their
-   * sublevel prefix. @throws LevelError LEVEL_DATABASE_NOT_OPEN
+   * The underlying `Db` of docs/reference/api/nokv.md, for backups, transactions and watches. Its keys include their sublevel prefix.
+   * @throws `LEVEL_DATABASE_NOT_OPEN` unless the database is open.
    */
   get nokv(): Db {
     if (this.#open === undefined) {
@@ -94,8 +115,15 @@ export class Level<K = string, V = string> extends AbstractLevel<Data, K, V> {
     return this.#open.db;
   }
 
-  /** About how many bytes the rows from `start` to before `end` take. */
-  async approximateSize(start: K, end: K, options?: { keyEncoding?: string }): Promise<number> {
+  /** Estimates the bytes that the rows from `start` up to, but not including, `end` take. */
+  async approximateSize(
+    start: K,
+    end: K,
+    options?: {
+      /** The encoding of `start` and `end`. Default: that of the database. */
+      keyEncoding?: string;
+    },
+  ): Promise<number> {
     if (arguments.length < 2) throw typeError("The arguments 'start' and 'end' are required");
     if (this.status === 'opening') {
       return this.deferAsync(() => this.approximateSize(start, end, options));
@@ -106,7 +134,14 @@ export class Level<K = string, V = string> extends AbstractLevel<Data, K, V> {
   }
 
   /** Compacts the whole database to reclaim space. The range arguments are required but do not limit the compaction. */
-  async compactRange(start: K, end: K, options?: { keyEncoding?: string }): Promise<void> {
+  async compactRange(
+    start: K,
+    end: K,
+    options?: {
+      /** The encoding of `start` and `end`. Default: that of the database. */
+      keyEncoding?: string;
+    },
+  ): Promise<void> {
     if (arguments.length < 2) throw typeError("The arguments 'start' and 'end' are required");
     if (this.status === 'opening') {
       return this.deferAsync(() => this.compactRange(start, end, options));
@@ -114,7 +149,10 @@ export class Level<K = string, V = string> extends AbstractLevel<Data, K, V> {
     return this.nokv.compact().catch(rethrow);
   }
 
-  /** `leveldb.stats`, `leveldb.sstables`, `leveldb.num-files-at-levelN`; '' for others. */
+  /**
+   * Returns the LevelDB property `leveldb.stats`, `leveldb.sstables` or `leveldb.num-files-at-levelN`. Any other name gives an empty
+   * string.
+   */
   getProperty(property: string): string {
     if (typeof property !== 'string') {
       throw typeError("The first argument 'property' must be a string");
@@ -122,7 +160,7 @@ export class Level<K = string, V = string> extends AbstractLevel<Data, K, V> {
     return propertyOf(this.nokv, property);
   }
 
-  /** Deletes the database in a directory: its files, and the directory if nothing else is in it. It must be closed. */
+  /** Deletes the files of a closed database, and its directory if nothing else is in it. */
   static async destroy(location: string): Promise<void> {
     await Promise.resolve(location).then(destroyAt).catch(rethrow);
   }

@@ -6,11 +6,12 @@ import type { AbstractDatabaseOptions, AbstractOpenOptions } from 'abstract-leve
 import { GIB, KIB, MIB } from '../base/limits.js';
 import { OPTION_RULES, type OpenOptions } from '../engine/options.js';
 
+/** The options of `open` (docs/reference/options.md), and those of classic-level that apply to NoKV. Unknown options are ignored. */
 export interface LevelOpenOptions
   extends
     Omit<OpenOptions, 'compression' | 'createIfMissing' | 'errorIfExists'>,
     AbstractOpenOptions {
-  /** true stands for `lz4`. Default `auto`. */
+  /** The compression of new files. `true` stands for `lz4`, and `false` for `none`. Default `auto`. */
   readonly compression?: OpenOptions['compression'] | boolean | undefined;
   /** An alias of `cacheBytes`. */
   readonly cacheSize?: number | undefined;
@@ -20,10 +21,11 @@ export interface LevelOpenOptions
   readonly blockSize?: number | undefined;
   /** An alias of `tableBytes`. */
   readonly maxFileSize?: number | undefined;
-  /** Several `Level` of one thread may have the same location open; the options are those of the first. Default false. */
+  /** Lets several `Level` instances of one thread open the same location. The options of the first apply. Default false. */
   readonly multithreading?: boolean | undefined;
 }
 
+/** The `LevelOpenOptions`, and the options of abstract-level such as `keyEncoding` and `valueEncoding`. */
 export type LevelOptions<K, V> = AbstractDatabaseOptions<K, V> & Omit<LevelOpenOptions, 'passive'>;
 
 /** Translates the given options to those of `open`. */

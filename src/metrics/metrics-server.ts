@@ -38,6 +38,7 @@ import { withoutKeyNames } from '../base/text/key-names.js';
 import { cpuProfile, heapSnapshot } from './profiler.js';
 import { prometheusText } from './prometheus.js';
 
+/** The options of `startMetricsServer`. */
 export interface MetricsServerOptions {
   /** The port to listen on. Default: 0, which picks a free port. */
   readonly port?: number;
@@ -116,8 +117,11 @@ export interface SiteAnswer {
   readonly body: string;
 }
 
+/** A running server of `startMetricsServer`. */
 export interface MetricsServer {
+  /** The address on which the server listens. */
   readonly host: string;
+  /** The port on which the server listens. */
   readonly port: number;
   /** The base URL of the server, such as `http://127.0.0.1:9100`. */
   readonly url: string;

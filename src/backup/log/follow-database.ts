@@ -17,14 +17,17 @@ import {
   STOP_TIMEOUT_MS,
 } from './follower.js';
 
-/** `bytesPerSecond`, `link` and `quick` apply to the full backups. */
+/** The options of `Db.followBackup`. `bytesPerSecond`, `link` and `quick` apply to the full backups. */
 export interface FollowBackupOptions
   extends TransferOptions, Pick<BackupOptions, 'link' | 'quick'> {
   /** Takes a full backup whenever the newest one is this old. Default: only when the log needs one. */
   readonly fullBackupEveryMs?: number | undefined;
 }
 
-/** The handle of a running `db.followBackup`. */
+/**
+ * The handle of a running `Db.followBackup`.
+ * @interface
+ */
 export type BackupFollower = Pick<LogFollower, 'stats' | 'checkpoint' | 'stop'>;
 
 const OPTION_NAMES = new Set(['fullBackupEveryMs', 's3', 'bytesPerSecond', 'link', 'quick']);

@@ -49,12 +49,17 @@ export interface FollowerOptions {
 export interface LogFollower {
   /** Resolves when the follower has ended and released its lock. It rejects only after an error that is not a NokvError. */
   readonly done: Promise<void>;
+  /** Returns the lag and the counters of the follower. */
   stats(): FollowerStats;
   /**
-   * Resolves when the target can restore everything that was written before the call, with a time that has this state. It waits for the
-   * first full backup, and through outages of the target. @throws (rejects) ClosedError if the follower ends first
+   * Waits until the target can restore everything that was written before the call. It resolves to a time for the option `at` of
+   * `restoreBackup` that has this state. It waits for the first full backup, and through outages of the target.
+   * @throws NOKV_CLOSED if the follower ends first.
    */
-  checkpoint(options?: { readonly signal?: AbortSignal | undefined }): Promise<number>;
+  checkpoint(options?: {
+    /** Ends the wait, which then rejects with the signal's reason. */
+    readonly signal?: AbortSignal | undefined;
+  }): Promise<number>;
   /**
    * Waits for a checkpoint for up to 10 seconds, and then ends the follower. Idempotent.
    * @throws (rejects) NokvError NOKV_TIMEOUT if the target lacks the last changes. The follower has ended nevertheless.

@@ -6,7 +6,7 @@ import type { RestorePlan } from '../log/restore-plan.js';
 
 export interface MeterOptions {
   readonly signal?: AbortSignal | undefined;
-  /** The total may grow while the restore runs. */
+  /** Called with the bytes done so far and the total bytes. The total may grow while the restore runs. */
   readonly onProgress?: ((bytesDone: number, bytesTotal: number) => void) | undefined;
   /** The limit on the average rate of the transfer. Default: none. */
   readonly bytesPerSecond?: number | undefined;

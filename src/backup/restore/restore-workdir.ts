@@ -25,6 +25,7 @@ import { chooseSource, type RestoreChoice, type RestoreSource } from './restore-
 import { RestorePin } from '../restore-pin.js';
 import { checkTargetOptions, type TransferOptions, withTarget } from '../target/target.js';
 
+/** The options of `restoreBackup`. */
 export interface RestoreOptions extends TransferOptions, RestoreChoice, MeterOptions {
   /** Aborts the restore and deletes what it has written. */
   readonly signal?: AbortSignal | undefined;

@@ -18,7 +18,7 @@ export interface TargetOptions {
 }
 
 export interface TransferOptions extends TargetOptions {
-  /** Limits the average rate at which data is transferred. Default: no limit. */
+  /** Limits the average rate at which data is transferred. A backup into a directory pauses only between files. Default: no limit. */
   readonly bytesPerSecond?: number | undefined;
 }
 

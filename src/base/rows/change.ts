@@ -17,28 +17,37 @@ export interface ChangeOrigin {
 
 /** A key was set to a value. */
 export interface PutChange<K = Uint8Array, V = Uint8Array> extends ChangeOrigin {
+  /** Identifies the kind of change. */
   readonly type: 'put';
+  /** The key that was written. */
   readonly key: K;
+  /** The new value. */
   readonly value: V;
   /** When the key expires, in milliseconds since the Unix epoch. The expiry itself does not produce a change. */
   readonly expiresAt?: number;
-  /** For a managed write, the version that the writer assigned. */
+  /** The custom version of the write, if it has one. */
   readonly version?: number;
 }
 
 /** A key was deleted. The key may not have existed. */
 export interface DeleteChange<K = Uint8Array> extends ChangeOrigin {
+  /** Identifies the kind of change. */
   readonly type: 'del';
+  /** The key that was deleted. */
   readonly key: K;
+  /** The custom version of the write, if it has one. */
   readonly version?: number;
 }
 
 /** All keys in [start, end) were deleted. The bounds are those of the delete, even if they extend beyond the watched range. */
 export interface DeleteRangeChange extends ChangeOrigin {
+  /** Identifies the kind of change. */
   readonly type: 'deleteRange';
+  /** The inclusive start of the range. */
   readonly start: Uint8Array;
   /** The exclusive end, or undefined if the range has no upper bound. */
   readonly end: Uint8Array | undefined;
+  /** The custom version of the write, if it has one. */
   readonly version?: number;
 }
 
@@ -48,7 +57,10 @@ export interface TypedDeleteRangeChange<K> extends DeleteRangeChange {
   includes(key: K): boolean;
 }
 
-/** One write. The receiver owns all byte arrays in it. */
+/**
+ * One write, as a watch delivers it: a `PutChange`, a `DeleteChange` or a `DeleteRangeChange`. With a key encoding, the last is a
+ * `TypedDeleteRangeChange`. The receiver owns all byte arrays in it.
+ */
 export type Change<K = Uint8Array, V = Uint8Array> =
   | PutChange<K, V>
   | DeleteChange<K>
@@ -56,16 +68,21 @@ export type Change<K = Uint8Array, V = Uint8Array> =
 
 /** Selects the key range to watch and where to start: now, or after a token. `Family` is the type of the column family names. */
 export interface WatchOptions<Key = Uint8Array | string, Family = string> {
+  /** Only keys that start with this prefix. With the encoding `ordered`, an array matches whole leading elements. */
   readonly prefix?: Key;
+  /** Only keys that are greater than or equal to this one. */
   readonly gte?: Key;
+  /** Only keys that are greater than this one. */
   readonly gt?: Key;
+  /** Only keys that are less than or equal to this one. */
   readonly lte?: Key;
+  /** Only keys that are less than this one. */
   readonly lt?: Key;
+  /** The column family. Default: `default`. */
   readonly columnFamily?: Family;
   /**
-   * Delivers every change after this token, without gaps. By default, the watch delivers every write that begins after the call.
-   * Rejects with NOKV_HISTORY_GONE if some of the changes are no longer retained, and with NOKV_INVALID if the token is not from
-   * this database.
+   * Delivers every change after this token, without gaps. The token is that of a change or of an earlier watch. Default: the watch delivers
+   * every write that begins after the call.
    */
   readonly after?: string;
   /** Aborts the watch. The loop then throws the signal's reason. */
@@ -83,7 +100,10 @@ export interface Watch<T = Change> extends AsyncIterableIterator<T> {
    * resumed too. It is undefined until the position is known.
    */
   readonly token: string | undefined;
+  /** Waits for the next change. */
   next(): Promise<IteratorResult<T, undefined>>;
+  /** Ends the watch, and with it any `for await` loop over it. */
   return(): Promise<IteratorResult<T, undefined>>;
+  /** Makes the watch usable in `for await`. Leaving the loop ends the watch. */
   [Symbol.asyncIterator](): this;
 }

@@ -89,6 +89,7 @@ export interface ClusterBeginOptions {
   readonly detectConflicts?: boolean;
 }
 
+/** The options of `ClusterTransaction.put`. */
 export interface TransactionPutOptions extends ClusterReadOptions {
   /** The time to live in milliseconds, counted from the commit. It overrides `expiresAt`. */
   readonly ttlMs?: number;
@@ -333,8 +334,11 @@ export class ClusterTransaction implements Attempted<object> {
   }
 
   /**
-   * Buffers a write that sets the value of a key at the commit. The key and the value are copied.
-   * @throws TransactionDoneError, ReadOnlyError, TransactionTooLargeError; TypeError or RangeError for invalid arguments
+   * Buffers a write of a key until the commit. The key and the value are copied. A transaction takes no conditions such as `ifAbsent`: read
+   * the key and compare instead.
+   * @throws NOKV_TXN_DONE or NOKV_TXN_EXPIRED if the transaction has ended.
+   * @throws NOKV_TXN_TOO_LARGE if the transaction would exceed its limit (docs/reference/limits.md).
+   * @throws NOKV_READ_ONLY if the transaction is read-only.
    */
   put(key: Key, value: Value, options: TransactionPutOptions = {}): void {
     this.#mustWrite('put');
@@ -450,7 +454,10 @@ export class ClusterTransaction implements Attempted<object> {
     this.#reads.addRange(family, rows);
   }
 
-  /** Returns a savepoint, to which `rollbackTo` can later reset the buffered writes. @throws TransactionDoneError */
+  /**
+   * Returns a savepoint, to which `rollbackTo` can later reset the buffered writes.
+   * @throws NOKV_TXN_DONE if the transaction has ended.
+   */
   savepoint(): ClusterSavepoint {
     this.#mustBeOpen('savepoint');
     return this.#writes.savepoint();
@@ -478,10 +485,11 @@ export class ClusterTransaction implements Attempted<object> {
   }
 
   /**
-   * Applies all buffered writes atomically, and resolves when a majority of the replicas has synced them. The transaction ends
-   * whether or not the commit succeeds.
-   * @throws (rejects) ConflictError if nothing was written and the transaction can be run again; the errors of
-   * `ClusterClient.batch`, whose `outcome` says whether the writes may have been applied
+   * Applies all buffered writes atomically, and resolves when a majority of the replicas has synced them. The transaction ends whether or
+   * not the commit succeeds.
+   * @throws NOKV_CONFLICT if another write conflicts with the transaction. Nothing was written, and the transaction can be run again.
+   * @throws NOKV_TXN_DONE or NOKV_TXN_EXPIRED if the transaction has already ended.
+   * @throws the errors of `ClusterClient.batch`, whose `outcome` says whether the writes may have been applied
    */
   commit(options: WriteOptions = {}): Promise<void> {
     try {
@@ -600,14 +608,17 @@ export class ClusterTransaction implements Attempted<object> {
     if (this.isOpen) this.#finish('rolled back', undefined);
   }
 
+  /** Calls `rollback` at the end of a `using` block, if the transaction is still open. */
   [Symbol.dispose](): void {
     if (this.isOpen) this.#finish('rolled back', undefined);
   }
 
+  /** @hidden */
   run(ticket: Ticket): void {
     this.#ticket = ticket;
   }
 
+  /** @hidden */
   async conclude(): Promise<void> {
     if (this.#state === 'open') return this.commit();
     if (this.#state === 'rolled back') return;
@@ -615,6 +626,7 @@ export class ClusterTransaction implements Attempted<object> {
     await this.#outcome;
   }
 
+  /** @hidden */
   hasFailedWith(error: unknown): boolean {
     return this.#state === 'failed' && this.#failure === error;
   }

@@ -21,6 +21,7 @@ interface Undo {
 
 /** A point in a transaction's writes. `ClusterTransaction.savepoint` creates it, and `rollbackTo` returns to it. */
 export interface ClusterSavepoint {
+  /** Identifies the savepoint within its transaction. */
   readonly id: number;
 }
 

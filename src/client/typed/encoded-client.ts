@@ -32,7 +32,18 @@ type Body<T> = (transaction: ByteTransaction) => T | Promise<T>;
 type BaseBody<T> = (transaction: ClusterTransaction) => T | Promise<T>;
 type OptionsOf<M extends 'transaction' | 'update' | 'view'> = Parameters<ClusterClient[M]>[1];
 
-/** The client that `connect` returns without encodings. */
+/**
+ * A client of a cluster, as `connect` returns it without encodings. With encodings it is a `TypedClient`, which has the same calls.
+ *
+ * Reads are linearizable unless they name a past state. A write resolves when a majority of the replicas has synced it, and is applied only
+ * once, however often the client has to send it. The client retries each call through elections and region changes until `timeoutMs` has
+ * passed. See docs/reference/guarantees.md.
+ * @throws NOKV_TIMEOUT from every call that does not finish within `timeoutMs`.
+ * @throws NOKV_BUSY from every call, if too many calls are waiting.
+ * @throws NOKV_DENIED from every call for which the user lacks a permission.
+ * @throws NOKV_CLOSED from every call after `close`.
+ * @interface
+ */
 export type ByteClient = EncodedRowCalls<Uint8Array, Uint8Array, ClusterScan, ClusterWatch> &
   EncodedClient;
 
@@ -113,8 +124,20 @@ export class EncodedClient extends ClusterClient {
   }
 
   /**
-   * Returns a named collection: a separate key space that may have its own encodings (see docs/guides/encodings.md).
-   * @throws TypeError or RangeError for an invalid name or encoding
+   * Returns a collection: a named key space with the same calls for rows, transactions, watches and locks. It inherits the encodings that
+   * `options` does not set. A collection is only a key prefix, so it needs no creating or closing. See docs/guides/encodings.md.
+   * @example
+   * ```ts
+   * const users = db.collection('users');
+   * const emails = db.collection('emails', { valueEncoding: 'utf8' });
+   * await db.batch([
+   *   { type: 'put', in: users, key: 'u1', value: { name: 'Ada' } },
+   *   { type: 'put', in: emails, key: 'ada@example.com', value: 'u1' },
+   * ]);
+   * console.log(await emails.get('ada@example.com')); // u1
+   * console.log(await db.has('u1')); // false
+   * ```
+   * @throws NOKV_INVALID if the name does not have 1 to 1,024 bytes, or an encoding is unknown.
    */
   collection<KE extends Asked = undefined, VE extends Asked = undefined>(
     name: string,

@@ -14,7 +14,11 @@ import type { TransactionScan } from '../txn/transaction-scan.js';
 import type { EncodedTransactionCalls } from './encoded-calls.js';
 import { TransactionView, type TypedTransaction } from './typed-transaction.js';
 
-/** A transaction of a client without encodings. */
+/**
+ * A group of reads and writes that commits atomically, also across regions. Its reads see one snapshot and its own writes. The client
+ * buffers the writes until the commit. See docs/guides/transactions.md.
+ * @interface
+ */
 export type ByteTransaction = EncodedTransactionCalls<Uint8Array, Uint8Array, TransactionScan> &
   EncodedTransaction;
 

@@ -68,14 +68,21 @@ export type TypedBatchInput<K, V> = Extract<
 type Body<K, V, T> = (transaction: TypedTransaction<K, V>) => T | Promise<T>;
 type RowCalls<K, V> = EncodedRowCalls<K, V, TypedScan<K, V>, Watch<RowChange<K, V>>>;
 
-/** A set of rows with typed keys and values: a typed client or one of its collections. */
+/**
+ * A named key space of a cluster, with keys of type `K` and values of type `V`. `ClusterClient.collection` returns it.
+ * @interface
+ */
 export type ClusterCollection<K, V> = RowCalls<K, V> & ClientView<K, V>;
-/** The client that `connect` returns when `keyEncoding` or `valueEncoding` is set. */
+/**
+ * The client that `connect` returns when `keyEncoding` or `valueEncoding` is set. Its calls take and return keys of type `K` and values of
+ * type `V` instead of bytes.
+ * @interface
+ */
 export type TypedClient<K, V> = RowCalls<K, V> & TypedClientView<K, V>;
 
 /** Applies a key prefix and encodings to a client. Its methods behave like those of `ClusterClient` with the same names. */
 export class ClientView<K, V> extends TypedReads<K, V, ClusterClient> {
-  /** Exists only for type inference, and is never set at run time. */
+  /** Exists only for type inference, and is never set at run time. @hidden */
   declare readonly rowTypes?: readonly [K, V];
   /** The name of a collection. It is empty for a client. */
   readonly name: string;

@@ -5,16 +5,16 @@ import type { ClusterScan, Row } from '../cluster-scan.js';
 
 export type ByteScan = Pick<ClusterScan, 'next' | 'take' | 'seek' | 'close'> & AsyncIterable<Row>;
 
+/** A row of a `TypedScan`. */
 export interface TypedRow<K, V> extends Pick<Row, 'expiresAt'> {
+  /** The decoded key. */
   readonly key: K;
   /** The decoded value, which is undefined in a keys-only scan. */
   readonly value: V;
 }
 
-/**
- * An open scan with decoded rows. Iterate over it with `for await`, or call `next` or `take` and then `close`. It is an interface, so
- * that a wrapper of a client may return a scan of bytes where a `TypedScan` of bytes is expected.
- */
+// This is an interface, so that a wrapper of a client may return a scan of bytes where a `TypedScan` of bytes is expected.
+/** An open scan with decoded rows. Iterate over it with `for await`, or call `next` or `take` and then `close`. */
 export interface TypedScan<K, V> extends AsyncIterable<TypedRow<K, V>> {
   /** Returns the next row, or undefined at the end. */
   next(): Promise<TypedRow<K, V> | undefined>;

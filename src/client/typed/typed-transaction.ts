@@ -14,7 +14,10 @@ import type { EncodedTransactionCalls } from './encoded-calls.js';
 import { TypedReads } from './typed-reads.js';
 import type { TypedScan } from './typed-scan.js';
 
-/** A transaction with typed keys and values. Its methods behave like those of `ClusterTransaction` with the same names. */
+/**
+ * The transaction of a `TypedClient` or a collection, with keys of type `K` and values of type `V`.
+ * @interface
+ */
 export type TypedTransaction<K, V> = EncodedTransactionCalls<K, V, TypedScan<K, V>> &
   TransactionView<K, V>;
 

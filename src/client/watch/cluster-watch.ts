@@ -16,6 +16,10 @@ import type { PendingCall } from '../routing/pending-call.js';
 import { type ChangeBatch, RangeFeed } from './range-feed.js';
 import type { Watcher, WatchCalls } from './watch-calls.js';
 
+/**
+ * The range and the options of `ClusterClient.watch`.
+ * @interface
+ */
 export type ClusterWatchOptions = WatchOptions<Key, FamilyName>;
 
 const NAMES = new Set(['prefix', 'gte', 'gt', 'lte', 'lt', 'columnFamily', 'after', 'signal']);
@@ -30,6 +34,7 @@ const DONE = { done: true, value: undefined } as const;
 
 /** A watch on a range of keys. Iterate over it with `for await`; leaving the loop or aborting its signal ends it. */
 export class ClusterWatch implements Watch, Watcher {
+  /** @hidden */
   readonly requests = new Map<PendingCall, (reason: Error) => void>();
   readonly #calls: WatchCalls;
   readonly #family: number;
@@ -182,6 +187,7 @@ export class ClusterWatch implements Watch, Watcher {
     this.#end({ reason: this.#signal?.reason });
   };
 
+  /** @hidden */
   stop(reason: Error | undefined): void {
     this.#end(reason && { reason });
   }
@@ -198,10 +204,12 @@ export class ClusterWatch implements Watch, Watcher {
     for (const { resolve } of others) resolve(DONE);
   }
 
+  /** Makes the watch usable in `for await`. Leaving the loop ends the watch. */
   [Symbol.asyncIterator](): this {
     return this;
   }
 
+  /** Ends the watch at the end of an `await using` block. */
   async [Symbol.asyncDispose](): Promise<void> {
     await this.return();
   }

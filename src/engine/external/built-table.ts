@@ -4,17 +4,23 @@ import type { FamilyName } from '../options.js';
 import { keyRangeOf } from '../inspect/findings.js';
 import type { ExternalFile } from './external-outputs.js';
 
+/** An SST file that `TableWriter.finish` or `Db.exportTables` has written. */
 export interface BuiltTable {
+  /** The path of the file, which `Db.ingest` takes. */
   readonly file: string;
+  /** The size of the file. */
   readonly bytes: number;
+  /** The column family of its rows. */
   readonly columnFamily: FamilyName;
-  /** User keys: the first one, and the last one (or the end of a range delete behind it). */
+  /** The first key. */
   readonly first: Uint8Array;
+  /** The last key, or the end of a range delete that reaches beyond it. */
   readonly last: Uint8Array;
-  /** Rows and deletes. */
+  /** The number of rows and deletes. */
   readonly entries: number;
   /** How many of the entries are deletes. */
   readonly deletes: number;
+  /** The number of range deletes. */
   readonly rangeDeletes: number;
 }
 

@@ -46,14 +46,18 @@ import {
   type TableWriterOptions,
 } from './table-writer.js';
 
-/** The range to export, with the same bounds as a scan. */
+/**
+ * The range to export, with the same bounds as a scan.
+ * @interface
+ */
 export type ExportRange = Pick<
   ScanOptions,
   'columnFamily' | 'gte' | 'gt' | 'lte' | 'lt' | 'prefix'
 >;
 
+/** The options of `Db.exportTables`. */
 export interface ExportTablesOptions extends TableWriterOptions {
-  /** Everything that is stored: all versions, deletes and range deletes. Default false: what a scan shows. */
+  /** If true, exports all stored versions, deletes and range deletes. Default: false, which exports the rows that a scan returns. */
   readonly allVersions?: boolean;
   /** The snapshot to export. Default: the current state. */
   readonly snapshot?: Snapshot;

@@ -46,6 +46,7 @@ import { type IngestJob, type PlacedTable, removeTables } from './ingest-job.js'
 import { type IngestPlan, planIngest } from './ingest-plan.js';
 import type { StampJob } from './stamp-job.js';
 
+/** The options of `Db.ingest`. */
 export interface IngestOptions {
   /**
    * Moves the files instead of copying them: they are hard-linked if possible, and the sources are removed at the end. Of a
@@ -58,24 +59,31 @@ export interface IngestOptions {
   readonly signal?: AbortSignal | undefined;
 }
 
+/** A file that `Db.ingest` has added. */
 export interface IngestedTable {
   /** The path as the caller passed it. */
   readonly file: string;
   /** The table's file number in the workdir. */
   readonly fileNumber: number;
+  /** The level of the tree in which the table was placed. */
   readonly level: number;
+  /** The size of the file. */
   readonly bytes: number;
+  /** The column family of its rows. */
   readonly columnFamily: FamilyName;
+  /** The number of rows and deletes. */
   readonly entries: number;
+  /** The number of range deletes. */
   readonly rangeDeletes: number;
 }
 
+/** The result of `Db.ingest`. */
 export interface IngestResult {
-  /** In the order of the paths. */
+  /** The ingested tables, in the order of the paths. */
   readonly tables: readonly IngestedTable[];
-  /** Highest sequence number of the ingested rows; snapshots from here on see them. */
+  /** The highest sequence number of the ingested rows. Snapshots with at least this number see them. */
   readonly seq: number;
-  /** Sources that `move` could not remove. */
+  /** The source files that `move` could not remove. */
   readonly leftBehind: readonly string[];
 }
 

@@ -33,12 +33,16 @@ import {
 import { type BuiltTable, builtTableOf } from './built-table.js';
 import { ExternalOutputs, type OutputPlan } from './external-outputs.js';
 
+/** The options of `openTableWriter`. */
 export interface TableWriterOptions {
-  /** Files are called NAME-000001.sst and so on; none of them may be there. Default `table`. */
+  /** The files are named NAME-000001.sst and so on, and must not exist yet. Default `table`. */
   readonly name?: string;
-  /** A table is cut at the first key behind this size, bytes, 4 KiB to 2 GiB. Default 64 MiB. */
+  /** A new table starts at the first key after this many bytes, from 4 KiB to 2 GiB. Default 64 MiB. */
   readonly tableBytes?: number;
-  /** Data block target, 256 bytes to 1 MiB. A block that compresses holds twice as much data. Default 4 KiB. */
+  /**
+   * Target size of a data block, from 256 bytes to 1 MiB. Blocks that compress hold twice as much data, and uncompressed blocks of large
+   * rows half as much (docs/reference/options.md#block-size). Default 4 KiB.
+   */
   readonly blockBytes?: number;
   /** Bloom filter bits per key, 0 to 32; 0 writes no filter. Default 10. */
   readonly filterBitsPerKey?: number;
@@ -50,11 +54,17 @@ export interface TableWriterOptions {
 export type WithAnyCompression<O> = Omit<O, 'compression'> & Pick<OpenOptions, 'compression'>;
 type GivenOptions = WithAnyCompression<TableWriterOptions>;
 
+/**
+ * The options of `TableWriter.put`.
+ * @interface
+ */
 export type TablePutOptions = Omit<PutOptions, 'durability'>;
 
+/** The options of `TableWriter.del` and `TableWriter.deleteRange`. */
 export interface TableDeleteOptions {
-  /** Managed version of the delete. */
+  /** A custom version for the delete. */
   readonly version?: number;
+  /** The column family. Default: `default`. */
   readonly columnFamily?: FamilyName;
 }
 
@@ -72,6 +82,7 @@ export const TABLE_OPTION_NAMES: ReadonlySet<string> = new Set([
 ]);
 const NAME_PATTERN = /^[\w.-]{1,100}$/;
 
+/** Builds SST files for `Db.ingest` from rows in key order. `openTableWriter` returns it. */
 export class TableWriter {
   readonly #env: Env;
   readonly #outputs: ExternalOutputs;
@@ -88,20 +99,22 @@ export class TableWriter {
     });
   }
 
-  /** Rows and deletes added, range deletes not counted. */
+  /** The number of rows and deletes that were added, without range deletes. */
   get entries(): number {
     return this.#outputs.entries;
   }
 
-  /** About what all tables take so far, bytes. */
+  /** The approximate size of all tables so far, in bytes. */
   get bytes(): number {
     return this.#outputs.bytes;
   }
 
   /**
-   * Adds a row behind the last one. Key and value are copied. With `version` a key may come several times, the highest
-   * version first.
-   * @throws NokvError NOKV_INVALID naming a key out of order, TypeError, RangeError, IoError, ClosedError
+   * Adds a row, whose key must sort after the previous one. The key and the value are copied. With `version`, a key may be added several
+   * times, with the highest version first.
+   * @throws NOKV_INVALID if the key is out of order.
+   * @throws NOKV_IO if a file cannot be written.
+   * @throws NOKV_CLOSED after `finish` or `abort`.
    */
   put(key: Key, value: Value, options?: TablePutOptions): void {
     this.#mustBeOpen('put');
@@ -115,7 +128,7 @@ export class TableWriter {
     this.#add(family, key, checkVersion(options.version), KIND_PUT, expiresAt, bytes);
   }
 
-  /** Adds a delete, which applies to the data that the database holds before the ingest. @throws as put */
+  /** Adds a delete, which applies to the data that the database holds before the ingest. @throws the errors of `put` */
   del(key: Key, options: TableDeleteOptions = {}): void {
     this.#mustBeOpen('del');
     const family = familyOf(options, NAMES.laterDelete);
@@ -125,7 +138,7 @@ export class TableWriter {
 
   /**
    * Adds a delete of everything that the database holds in [start, end) before the ingest. Rows of the same tables are not
-   * affected. Call it before adding any row at or after `start`. @throws as put
+   * affected. Call it before adding any row at or after `start`. @throws the errors of `put`
    */
   deleteRange(start: Key, end: Key, options: TableDeleteOptions = {}): void {
     this.#mustBeOpen('deleteRange');
@@ -136,7 +149,10 @@ export class TableWriter {
     this.#outputs.addRangeTombstone({ lower, upper, version: version ?? seq, seq });
   }
 
-  /** Ends the last table; resolves when files and directory are durable. Nothing added: no file. @throws IoError */
+  /**
+   * Ends the last table, and resolves when the files and their directory are durable. If nothing was added, it creates no file.
+   * @throws NOKV_IO if a file cannot be written or synced.
+   */
   async finish(): Promise<BuiltTable[]> {
     this.#mustBeOpen('finish');
     this.#isDone = true;

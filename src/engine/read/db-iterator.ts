@@ -132,6 +132,7 @@ export class DbIterator {
     this.#hold.release(iteratorClosed);
   }
 
+  /** Calls `close` at the end of a `using` block. */
   [Symbol.dispose](): void {
     this.close();
   }

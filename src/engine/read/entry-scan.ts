@@ -8,19 +8,23 @@ import type { EntryCursor } from '../iterators/entry-cursor.js';
 import { begun, type Hold } from './read-view.js';
 import type { ValueLogReader } from '../vlog/reader.js';
 
-/** One stored entry; arrays are owned by the receiver. */
+/** One stored entry, as `Db.storedEntries` yields it. The caller owns its arrays. */
 export interface StoredEntry {
-  /** Family byte (key.ts). */
+  /** The number of the column family. The engine has hidden families besides the three public ones. */
   readonly family: number;
+  /** The stored key, without its column family. */
   readonly key: Uint8Array;
+  /** The custom version of the write, or else its sequence number. */
   readonly version: number;
+  /** The sequence number of the write. */
   readonly seq: number;
+  /** Whether the entry sets or deletes the key. */
   readonly kind: 'put' | 'del';
-  /** Wall milliseconds, 0 when it does not expire. */
+  /** The expiry time in milliseconds since 1970, or 0 if the entry does not expire. */
   readonly expiresAt: number;
-  /** undefined for a delete. */
+  /** The value, or undefined for a delete. */
   readonly value: Uint8Array | undefined;
-  /** The value lies in the value log. */
+  /** True if the value lies in the value log. */
   readonly isSeparated: boolean;
 }
 

@@ -30,7 +30,9 @@ import { mergeSpans } from '../encoded-ranges.js';
 import { VALUE_RECORD_HEADER_BYTES } from '../vlog/format.js';
 import { pointerRawLength, VALUE_POINTER_SIZE } from '../vlog/value-pointer.js';
 
+/** The result of `estimate`. */
 export interface RangeEstimate {
+  /** The approximate number of rows. */
   readonly rows: number;
   /** The total size of keys and values, including the values in the value log. */
   readonly bytes: number;

@@ -225,7 +225,7 @@ export class Scan implements Iterable<Row>, AsyncIterable<Row> {
     return new AsyncRowIterator(this, this.#clock, this.#reads ?? { rowsSinceTurn: 0 });
   }
 
-  /** Releases the scan's sources. Idempotent. */
+  /** Ends the scan, and releases the memtables and tables that it pins. It may be called repeatedly. */
   close(): void {
     if (!this.#isClosed) this.#end();
   }

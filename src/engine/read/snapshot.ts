@@ -7,14 +7,13 @@ import type { ReadState } from './read-view.js';
 
 /** A consistent view of the database at one point in time. Close it, because an open snapshot keeps old versions on disk. */
 export class Snapshot {
-  /** Writes up to this sequence number are seen. */
+  /** The snapshot sees the writes up to this sequence number. */
   readonly seq: number;
   /** The wall-clock time, in milliseconds, at which reads with this snapshot evaluate expiry. */
   readonly createdMs: number;
   /**
-   * In a read-only database, the memtables and tables at the time of the snapshot. The writing process does not keep old versions
-   * for this snapshot, so the snapshot pins the files itself. Undefined in a writable database, where reads use the current
-   * state.
+   * In a read-only database, the memtables and tables at the time of the snapshot. The writing process does not keep old versions for this
+   * snapshot, so the snapshot pins the files itself. Undefined in a writable database, where reads use the current state. @hidden
    */
   readonly state: ReadState | undefined;
   #registry: SnapshotRegistry | undefined;
@@ -33,6 +32,7 @@ export class Snapshot {
     state?.retain();
   }
 
+  /** True until the snapshot or its database is closed. */
   get isOpen(): boolean {
     return this.#registry !== undefined;
   }
@@ -40,6 +40,7 @@ export class Snapshot {
   /**
    * Checks that the snapshot is open and belongs to `registry`. Its sequence number is meaningless in another database.
    * @throws ClosedError; RangeError if it belongs to another database
+   * @hidden
    */
   mustBeOpenOf(registry: SnapshotRegistry): void {
     if (this.#registry === registry) return;
@@ -47,7 +48,7 @@ export class Snapshot {
     throw rangeError('Cannot read from this snapshot: it belongs to another database');
   }
 
-  /** Releases the versions it pins. Idempotent. */
+  /** Releases the versions that only this snapshot sees. It may be called repeatedly. */
   close(): void {
     const registry = this.#registry;
     if (registry === undefined) return;
@@ -56,6 +57,7 @@ export class Snapshot {
     this.state?.release();
   }
 
+  /** Calls `close` at the end of a `using` block. */
   [Symbol.dispose](): void {
     this.close();
   }

@@ -7,14 +7,22 @@ import type { TableMeta } from '../table-meta.js';
 /** The format version of handles and messages. The writer and its readers must agree on it. */
 export const SHARED_FORMAT = 1;
 
-/** What another thread needs to attach to a database. It is plain data: send it with postMessage or in workerData. */
+/**
+ * The value that another thread needs in order to `attach` to a database. Treat it as opaque, and send it with `postMessage` or in
+ * `workerData`.
+ */
 export interface DbHandle {
+  /** The SHARED_FORMAT of the writer. @hidden */
   readonly nokv: number;
+  /** The path of the database. */
   readonly workdir: string;
+  /** The name of the channel between the writer and its readers. @hidden */
   readonly channel: string;
+  /** The memory through which the writer and its readers coordinate. @hidden */
   readonly control: SharedArrayBuffer;
-  /** The id of the writer thread. */
+  /** The id of the writer thread. @hidden */
   readonly thread: number;
+  /** The option of the same name, which readers need for their scans. @hidden */
   readonly prefixFilters: readonly PrefixFilter[];
 }
 

@@ -257,6 +257,7 @@ export class Reader {
     this.#channel.close();
   }
 
+  /** Calls `close` at the end of a `using` block. */
   [Symbol.dispose](): void {
     this.close();
   }

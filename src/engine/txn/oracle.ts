@@ -53,6 +53,7 @@ import {
 } from './transaction.js';
 import { WaitLines } from './wait-lines.js';
 
+/** The options of `Db.begin`. */
 export interface BeginOptions {
   /** A read-only transaction rejects writes, needs no validation and never conflicts. Default false. */
   readonly readOnly?: boolean;
@@ -60,7 +61,7 @@ export interface BeginOptions {
   readonly isolation?: Isolation;
   /** Rolls the transaction back if it stays open for longer than this; 0 disables the timeout. Default: `transactionTimeoutMs`. */
   readonly timeoutMs?: number;
-  /** Reads see the newest entry whose managed version is at most this. Default: no limit. */
+  /** Reads ignore the rows whose custom version is higher than this one. Default: no limit. */
   readonly readVersion?: number;
   /** If false, the transaction commits without validation, and the last writer wins. Default true. */
   readonly detectConflicts?: boolean;

@@ -77,18 +77,36 @@ import type { Ticket } from './wait-lines.js';
  */
 export type Isolation = 'snapshot' | 'serializable';
 
+/**
+ * The options of a read in a transaction.
+ * @interface
+ */
 export type TxnReadOptions = Pick<ReadOptions, 'columnFamily'>;
+/**
+ * The range and the options of a scan in a transaction.
+ * @interface
+ */
 export type TxnScanOptions = Omit<ScanOptions, 'snapshot' | 'version' | 'reuse'>;
+/**
+ * The options of `Transaction.put`.
+ * @interface
+ */
 export type TxnPutOptions = Omit<PutOptions, 'durability'>;
+/**
+ * The options of a delete in a transaction.
+ * @interface
+ */
 export type TxnDeleteOptions = Pick<TxnPutOptions, 'version' | 'columnFamily'>;
 
+/** The options of `Transaction.commit`. */
 export interface CommitOptions extends WriteOptions {
-  /** The managed version for all writes that do not have their own. Default: each write's sequence number. */
+  /** A custom version for all writes that have none of their own. Default: the sequence number of each write. */
   readonly version?: number;
 }
 
 /** How and why a transaction was not committed. */
 export interface RollbackReason {
+  /** How the transaction ended. */
   readonly end: Exclude<TransactionEnd, 'committed'>;
   /** The error that `commit` rejected with, whose outcome may be unknown. Undefined if `commit` was not called. */
   readonly error: unknown;
@@ -136,10 +154,11 @@ const COMMIT_NAMES = new Set(['durability', 'version']);
 export class Transaction {
   /** The snapshot that the transaction reads. It is closed when no longer needed, but its `seq` stays valid. */
   readonly snapshot: Snapshot;
+  /** The resolved options of `begin`. @hidden */
   readonly settings: TransactionSettings;
-  /** For the oracle. */
+  /** For the oracle. @hidden */
   readonly writes = new WriteSet();
-  /** For the oracle; undefined when reads are not validated. */
+  /** For the oracle; undefined when reads are not validated. @hidden */
   readonly reads: ReadSet | undefined;
   /** Set by the retry loop, which will await `conclude`, so a failed commit must not cause an unhandled rejection. @internal */
   ticket: Ticket | undefined = undefined;
@@ -180,6 +199,7 @@ export class Transaction {
     this.#expiringReads = settings.isReadOnly ? undefined : new ExpiringReads();
   }
 
+  /** True until the transaction starts to commit, is rolled back, or expires. */
   get isOpen(): boolean {
     return this.#state === 'open';
   }
@@ -189,7 +209,7 @@ export class Transaction {
     return this.#commitSeq;
   }
 
-  /** The number of open scans and iterators. */
+  /** The number of open scans and iterators. @hidden */
   get openScans(): number {
     return this.#holds.size;
   }
@@ -420,7 +440,21 @@ export class Transaction {
     );
   }
 
-  /** Creates a savepoint that `rollbackTo` can return to. @throws TransactionDoneError, TransactionTooLargeError */
+  /**
+   * Creates a savepoint that `rollbackTo` can return to.
+   * @throws NOKV_TXN_DONE if the transaction has ended.
+   * @throws NOKV_TXN_TOO_LARGE if the savepoint would exceed the limit of the transaction.
+   * @example
+   * ```ts
+   * await db.transaction((txn) => {
+   *   txn.put('order:1', 'paid');
+   *   const savepoint = txn.savepoint();
+   *   txn.put('gift:1', 'mug');
+   *   txn.rollbackTo(savepoint);
+   * });
+   * console.log(db.has('order:1'), db.has('gift:1')); // true false
+   * ```
+   */
   savepoint(): Savepoint {
     this.#mustBeOpen('savepoint');
     return this.writes.savepoint();
@@ -450,11 +484,13 @@ export class Transaction {
   }
 
   /**
-   * Commits all writes atomically. Resolves once they are visible and have the requested durability. The transaction ends whether
-   * or not the commit succeeds, unless an argument is invalid. A commit without writes does nothing, except that with
-   * `durability: 'disk'` it syncs all earlier writes, like an empty batch.
-   * @throws (rejects) ConflictError, in which case nothing was written and the transaction can be run again; BusyError, IoError,
-   * ReadOnlyError
+   * Applies all buffered writes atomically. The promise resolves once they are visible and have the requested durability. The transaction
+   * ends whether or not the commit succeeds, unless an argument is invalid.
+   *
+   * A commit without writes does nothing, except that with `durability: 'disk'` it syncs all earlier writes, like an empty batch.
+   * @throws NOKV_CONFLICT if another write conflicts with the transaction. Nothing was written, and the transaction can be run again.
+   * @throws NOKV_TXN_DONE or NOKV_TXN_EXPIRED if the transaction has already ended.
+   * @throws the errors of `Db.batch`
    */
   commit(options: CommitOptions = {}): Promise<void> {
     try {
@@ -491,25 +527,26 @@ export class Transaction {
     this.end('rolled back');
   }
 
+  /** Calls `rollback` at the end of a `using` block, if the transaction is still open. */
   [Symbol.dispose](): void {
     this.end('rolled back');
   }
 
-  /** Ends the transaction if it is open. The database calls this on a timeout or when it closes. */
+  /** Ends the transaction if it is open. The database calls this on a timeout or when it closes. @hidden */
   end(end: 'rolled back' | 'expired' | 'closed'): void {
     if (this.#state !== 'open') return;
     this.#closeCursors(end);
     this.#finish(end, undefined);
   }
 
-  /** Called by the retry loop (attempts.ts) before the user's function, which then need not await a commit of its own. */
+  /** Called by the retry loop (attempts.ts) before the user's function, which then need not await a commit of its own. @hidden */
   run(ticket: Ticket): void {
     this.ticket = ticket;
   }
 
   /**
-   * For the retry loop: commits if open. Resolves if the transaction committed or was rolled back explicitly, else rejects like
-   * `commit`.
+   * For the retry loop: commits if open. Resolves if the transaction committed or was rolled back explicitly, else rejects like `commit`.
+   * @hidden
    */
   async conclude(options: CommitOptions): Promise<void> {
     if (this.#state === 'open') return this.commit(options);
@@ -518,7 +555,7 @@ export class Transaction {
     await this.#outcome;
   }
 
-  /** For the retry loop: true if `error` is the error with which this transaction's commit failed. */
+  /** For the retry loop: true if `error` is the error with which this transaction's commit failed. @hidden */
   hasFailedWith(error: unknown): boolean {
     return this.#state === 'failed' && this.#failure === error;
   }
@@ -549,7 +586,7 @@ export class Transaction {
     return exists ? reader.foundExpiresAt : NO_EXPIRY;
   }
 
-  /** Called by the oracle when the batch has its sequence numbers, of which `seq` is the last. */
+  /** Called by the oracle when the batch has its sequence numbers, of which `seq` is the last. @hidden */
   placed(seq: number): void {
     this.#commitSeq = seq;
   }

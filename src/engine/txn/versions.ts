@@ -15,11 +15,13 @@ import { openSources } from '../read/sources.js';
 import type { Snapshot, SnapshotRegistry } from '../read/snapshot.js';
 import type { ValueLogReader } from '../vlog/reader.js';
 
+/** The options of `Db.versions`. */
 export interface VersionsOptions {
-  /** Only versions above this one. */
+  /** Lists only the versions above this one. */
   readonly since?: number;
   /** The maximum number of versions. */
   readonly limit?: number;
+  /** The column family. Default: `default`. */
   readonly columnFamily?: FamilyName;
   /** Lists the versions that this snapshot sees. Default: the current state. */
   readonly snapshot?: Snapshot;
@@ -27,7 +29,9 @@ export interface VersionsOptions {
 
 /** One version of a key; the value is owned by the receiver. */
 export interface KeyVersion {
+  /** The custom version of the write, or else its sequence number. */
   readonly version: number;
+  /** The sequence number of the write. */
   readonly seq: number;
   /** `delRange` is a range delete that covers the key. */
   readonly kind: 'put' | 'del' | 'delRange';

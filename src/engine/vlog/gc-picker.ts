@@ -11,17 +11,23 @@ import type { Version } from '../manifest/version.js';
 /** keep: too little garbage. collect: worth emptying. remove: nothing points into it. The others: not yet. */
 export type SegmentVerdict = 'keep' | 'collect' | 'remove' | 'active' | 'in-memory' | 'watched';
 
+/** The state of one segment of the value log, as `Db.collectValueLog` reports it. */
 export interface SegmentReport {
+  /** The number in the name of the file. */
   readonly fileNumber: number;
+  /** The number of collections that its values have survived, up to the last bucket. */
   readonly bucket: number;
+  /** The size of the segment. */
   readonly bytes: number;
-  /** Bytes of records that a table points to. */
+  /** The size of the records to which a table points. */
   readonly liveBytes: number;
+  /** The size of the other records. */
   readonly garbageBytes: number;
-  /** Share of garbage, 0 to 1. */
+  /** The share of garbage, from 0 to 1. */
   readonly garbageRatio: number;
+  /** What a collection does with the segment: `collect` or `remove`. It skips one that is `keep`, `active`, `in-memory` or `watched`. */
   readonly verdict: SegmentVerdict;
-  /** The verdict in words. */
+  /** The reason for the verdict, in words. */
   readonly reason: string;
 }
 
@@ -36,7 +42,7 @@ export interface GarbageInput {
   readonly minWatched?: number;
   /** Bytes of records that logs point to, by segment; known where a directory is inspected. */
   readonly loggedBytes?: ReadonlyMap<number, number>;
-  /** Share of garbage from which a segment is collected. */
+  /** A segment is collected if its share of garbage is at least this. Default: the option `valueLogGcRatio`. */
   readonly ratio: number;
 }
 
@@ -96,6 +102,7 @@ function judge(
   return { verdict: 'keep', reason: `${share}, below ${Math.round(ratio * 100)} %` };
 }
 
+/** The options of `Db.collectValueLog`. */
 export interface CollectOptions {
   /** Share of garbage from which on a segment is collected; default: the option valueLogGcRatio. */
   readonly ratio?: number;

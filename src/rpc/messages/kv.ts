@@ -198,7 +198,9 @@ export interface EstimateCall extends RowRange {
   readonly kind: 'estimate';
 }
 
+/** The result of `estimate`. */
 export interface RangeEstimate {
+  /** The approximate number of rows. */
   readonly rows: number;
   /** The size of the keys and values. */
   readonly bytes: number;

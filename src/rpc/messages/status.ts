@@ -3,8 +3,11 @@ import type { Alarm } from './alarms.js';
 
 /** One peer of a region. */
 export interface Member {
+  /** The id of the peer in its Raft group. */
   readonly peerId: number;
+  /** The store that holds the replica. */
   readonly storeId: number;
+  /** A voter counts towards the majority, and a learner only receives the log. */
   readonly role: 'voter' | 'learner';
 }
 
@@ -17,22 +20,33 @@ export type ReplicaRole =
 
 /** A region as one store's replica sees it. */
 export interface RegionStatus {
+  /** The id of the region. */
   readonly regionId: number;
-  /** The range of user keys. An undefined bound is open. */
+  /** The first key of the region, or undefined if it has no lower bound. */
   readonly start: Uint8Array | undefined;
+  /** The exclusive end of the region, or undefined if it has no upper bound. */
   readonly end: Uint8Array | undefined;
-  /** The region's epoch. Splits and merges raise the first number, and configuration changes raise the second. */
+  /** The part of the region's epoch that splits and merges raise. */
   readonly rangeVersion: number;
+  /** The part of the region's epoch that configuration changes raise. */
   readonly memberVersion: number;
+  /** The peers of the region. */
   readonly members: readonly Member[];
+  /** The id of the peer on this store. */
   readonly peerId: number;
+  /** The Raft role of this peer, or else `waiting`, `failed` or `removed`. */
   readonly role: ReplicaRole;
+  /** The Raft term of this peer. */
   readonly term: number;
   /** The store id of the leader, or 0 if it is unknown. */
   readonly leaderStore: number;
+  /** The index of the first entry in its Raft log. */
   readonly firstIndex: number;
+  /** The index of the last entry in its Raft log. */
   readonly lastIndex: number;
+  /** The highest index that it knows to be committed. */
   readonly committed: number;
+  /** The highest index that it has applied. */
   readonly applied: number;
   /** The replication progress of the other peers. Only a leader has it. */
   readonly progress: readonly {
@@ -44,6 +58,7 @@ export interface RegionStatus {
   readonly keepsHistory: boolean;
   /** The highest version of any row. */
   readonly maxVersion: number;
+  /** The timestamp below which the replica may drop old versions. */
   readonly safePoint: number;
   /** The lowest startTs of the locks in the region, or 0 if there are none. */
   readonly oldestLock: number;
@@ -51,6 +66,7 @@ export interface RegionStatus {
   readonly mergesInto: number;
   /** The approximate size of the replica on this store. */
   readonly bytes: number;
+  /** The reads and writes per second and their bytes, averaged over the last ten seconds. */
   readonly traffic: Traffic;
   /** Why the replica does not take part in its Raft group, or an empty string if it does. */
   readonly problem: string;
@@ -93,8 +109,11 @@ export const NO_REPLICA: RegionStatus = {
   problem: '',
 };
 
+/** A store and its address. */
 export interface StoreAddress {
+  /** The id of the store. */
   readonly storeId: number;
+  /** The address of the store, as HOST:PORT. */
   readonly address: string;
 }
 
@@ -119,8 +138,11 @@ export interface ReportedStatus extends Omit<NodeStatus, 'regions'> {
   readonly regions: Sliceable<RegionStatus>;
 }
 
+/** The result of `ClusterClient.status`: one node's view of itself, its regions and the other stores. */
 export interface NodeStatus {
+  /** The name of the cluster. */
   readonly clusterId: string;
+  /** The id of the store that has responded. */
   readonly storeId: number;
   /** The name of the machine. Stores on the same host may fail together. */
   readonly host: string;
@@ -128,8 +150,9 @@ export interface NodeStatus {
   readonly freeBytes: number;
   /** The addresses of all stores that the node knows, starting with its own. */
   readonly stores: readonly StoreAddress[];
+  /** The replicas on this node. */
   readonly regions: readonly RegionStatus[];
-  /** Absent for PD and for stores of older releases. */
+  /** The node's wall time and cluster time. Absent for PD and for stores of older releases. */
   readonly clock?: NodeClock | undefined;
   /** The faults that the node has noticed about itself. Absent for nodes of older releases. */
   readonly alarms?: readonly Alarm[] | undefined;

@@ -1,0 +1,71 @@
+/**
+ * Runs each example of the API reference with an empty `db`, and compares its output with the comments after `console.log`. Embedded
+ * examples use the built package, which has real worker threads. The others use a simulated cluster, whatever address they name.
+ */
+import { mkdtempSync, rmSync } from 'node:fs';
+import { createRequire } from 'node:module';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { format } from 'node:util';
+import { describe, expect, it, onTestFinished } from 'vitest';
+import { connectWithEnv, hasCode } from '../../src/client/index.js';
+import type * as nokv from '../../src/index.js';
+import { ClusterLevel } from '../../src/level/index.js';
+import { ROOT } from '../cli/spawn.js';
+import { startCluster } from '../simulated-cluster.js';
+import { blocksOf } from './markdown.js';
+
+const require = createRequire(join(ROOT, 'package.json'));
+const ENCODINGS = { keyEncoding: 'utf8', valueEncoding: 'json' } as const;
+const AsyncFunction = (async () => {}).constructor as new (
+  ...parametersAndBody: string[]
+) => (...values: unknown[]) => Promise<void>;
+
+/** Returns the lines that the example prints. `load` resolves its imports. */
+async function run(code: string, db: unknown, load: (name: string) => unknown): Promise<string[]> {
+  const lines: string[] = [];
+  const body = code.replaceAll(/^import (.*) from (.*);$/gm, 'const $1 = load($2);');
+  const log = (...values: unknown[]): void => void lines.push(format(...values));
+  await new AsyncFunction('db', 'load', 'console', body)(db, load, { log });
+  return lines;
+}
+
+async function runEmbedded(code: string): Promise<string[]> {
+  const directory = mkdtempSync(join(tmpdir(), 'nokv-example-'));
+  const db = await (require('nokv') as typeof nokv).open(join(directory, 'db'), ENCODINGS);
+  onTestFinished(async () => {
+    await db.close();
+    rmSync(directory, { recursive: true });
+  });
+  return run(code.replaceAll("'./", `'${directory}/`), db, require);
+}
+
+async function runOnCluster(code: string): Promise<string[]> {
+  const cluster = await startCluster({ stores: [1] });
+  const connect = (_address: string, options: object): Promise<unknown> =>
+    connectWithEnv(cluster.clientEnv(), cluster.addresses, options);
+  const db = await cluster.settled(connect('', ENCODINGS));
+  const bytes = await cluster.connect();
+  class SimulatedLevel extends ClusterLevel {
+    constructor(_address: string, options: object) {
+      super(bytes, options);
+    }
+  }
+  return cluster.settled(run(code, db, () => ({ connect, hasCode, ClusterLevel: SimulatedLevel })));
+}
+
+/** If one call prints several lines, its comment separates them with commas. */
+const promisedBy = (code: string): string =>
+  Array.from(code.matchAll(/console\.log\(.*\); \/\/ (.*)$/gm), ([, text]) => text).join(', ');
+
+describe.each(['nokv', 'client', 'level', 'keyv'])('docs/reference/api/%s.md', (page) => {
+  const examples = blocksOf(`docs/reference/api/${page}.md`)
+    .filter(({ language }) => language === 'js')
+    .map(({ code }) => code);
+
+  it.each(examples)('has an example that prints what it says: %#', async (code) => {
+    const needsCluster = page === 'client' || code.includes('ClusterLevel');
+    const lines = await (needsCluster ? runOnCluster(code) : runEmbedded(code));
+    expect(lines.join(', '), code).toBe(promisedBy(code));
+  });
+});
