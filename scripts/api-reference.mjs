@@ -17,12 +17,15 @@ import { flagsOf } from './lib/usage.mjs';
 
 const { check } = flagsOf(import.meta.url, { check: { type: 'boolean' } });
 const root = dirname(dirname(fileURLToPath(import.meta.url)));
+const errorCodes = readFileSync(join(root, 'docs/reference/errors.md'), 'utf8').match(
+  /(?<=^## )NOKV_\w+/gm,
+);
 const problems = new Set();
 
 for (const { page, exports } of await readApi(root, PAGES)) {
   for (const omission of omissionsOf(page, exports)) problems.add(omission);
   const name = `docs/reference/api/${page.name}.md`;
-  const [file, text] = [join(root, name), renderPage(page, exports)];
+  const [file, text] = [join(root, name), renderPage(page, exports, errorCodes)];
   if (!check) {
     mkdirSync(dirname(file), { recursive: true });
     writeFileSync(file, text);

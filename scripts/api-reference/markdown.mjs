@@ -49,8 +49,9 @@ function errorLines(text) {
     .map((line) => `${line[0].toUpperCase()}${line.slice(1).replace(/\.?$/, '.')}`);
 }
 
-export function renderPage(page, exports) {
-  return `${new Page(page, exports).blocks().filter(Boolean).join('\n\n')}\n`;
+/** `errorCodes` are the headings of the error reference. */
+export function renderPage(page, exports, errorCodes) {
+  return `${new Page(page, exports, errorCodes).blocks().filter(Boolean).join('\n\n')}\n`;
 }
 
 class Page {
@@ -58,11 +59,11 @@ class Page {
   headings = new Map();
   shownExamples = new Set();
 
-  constructor(page, [module, ...exports]) {
+  constructor(page, [module, ...exports], errorCodes) {
     const alphabetical = exports.toSorted((a, b) =>
       a.name.toLowerCase() < b.name.toLowerCase() ? -1 : 1,
     );
-    Object.assign(this, { page, module, exports: ordered(alphabetical, page.main) });
+    Object.assign(this, { page, module, errorCodes, exports: ordered(alphabetical, page.main) });
     const calls = exports.flatMap((owner) => this.ownMembers(owner, 'call'));
     const taken = new Set();
     // `Db.iterator` and `DbIterator` would have the same anchor, and the call keeps it.
@@ -204,7 +205,8 @@ class Page {
       /`([^`]+)`|\b(?:NokvError )?(NOKV_[A-Z_]+)|\b(docs\/[\w/-]+\.md(?:#[\w-]+)?)|\b([A-Z]\w+Error)\b|[<*]/g;
     return text.replaceAll(token, (all, code, errorCode, path, errorClass) => {
       const name = code ?? errorCode ?? errorClass;
-      if (/^NOKV_[A-Z_]+$/.test(name)) return `[\`${name}\`](../errors.md#${name.toLowerCase()})`;
+      if (this.errorCodes.includes(name))
+        return `[\`${name}\`](../errors.md#${name.toLowerCase()})`;
       if (name !== undefined) {
         const sibling = `${title.split('.')[0]}.${name}`;
         const target = this.headings.has(sibling) ? sibling : name;

@@ -28,6 +28,7 @@ const FORMAT =
 /** Replaces the helper types, which a program cannot import, with what they mean. docs/reference/api.md explains `K` and `V`. */
 const SIMPLER_TYPES = [
   [/<ArrayBuffer(Like)?>|\breadonly (?=\w+\??:)/g, ''],
+  [/\bGiven<Uint8Array>/g, 'string | Uint8Array'],
   [/\bGiven<(\w+)>/g, '$1'],
   [/ \| PrefixOf<\w+>|<Uint8Array, Uint8Array>/g, ''],
   [/\bAs<\w+, ([KV])E>/g, 'C$1'],
