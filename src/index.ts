@@ -75,6 +75,7 @@ export function open(workdir: string, options: OpenOptions = {}): Promise<unknow
  * console.log(await new Promise((resolve) => worker.once('message', resolve))); // Ada
  * ```
  * @throws NOKV_TIMEOUT if the database's thread does not respond within 30 seconds.
+ * @throws NOKV_INVALID on Bun and Deno, which cannot read a `BroadcastChannel` synchronously. Open the workdir with `readOnly` there.
  * @throws NOKV_BUSY if the database has reached its limit of 256 readers.
  * @throws NOKV_CLOSED if the database is closed.
  */
