@@ -585,7 +585,6 @@ export class Background {
       if (!this.#isClosing) this.#onJobFailure('compaction', error);
     }
     this.#compacting = undefined;
-    this.#isCollecting = false;
     if (this.#keepsCorruptFile) this.#host.onPressureChanged();
     this.kick();
   }
@@ -599,6 +598,8 @@ export class Background {
     } catch (error) {
       counters.compactionFailures++;
       throw error;
+    } finally {
+      this.#isCollecting = false;
     }
     const tookMs = this.#env.clock.monotonicMs() - startMs;
     counters.compactions++;

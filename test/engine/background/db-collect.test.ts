@@ -15,6 +15,7 @@ describe('Db.collectValueLog', () => {
     const isWaiting = (): boolean =>
       env.fs.pendingSyncs.some(({ path }) => path.includes('MANIFEST'));
     while (!isWaiting()) await env.clock.nextTurn();
+    expect(db.stats().value_log.gc.gc_active).toBe(1);
     const second = db.collectValueLog({ ratio: 0.05 });
     for (let turn = 0; turn < 4; turn++) await env.clock.nextTurn();
     env.fs.syncMode = 'microtask';
@@ -22,6 +23,11 @@ describe('Db.collectValueLog', () => {
     await Promise.all([first, second]);
 
     expect(db.stats().value_log.gc.segments_removed).toBeGreaterThan(0);
+    expect(db.stats()).toMatchObject({
+      value_log: { gc: { gc_active: 0 } },
+      compaction: { active: 0 },
+      flush: { active: 0 },
+    });
     for (let i = 0; i < 20; i++) {
       expect(Buffer.from(db.get(`key${i}`) ?? '').equals(value(i))).toBe(true);
     }
