@@ -14,8 +14,9 @@ import { REDIS_EMPTY_KEY } from '../engine/digest/empty-key.js';
 import { mustHoldFiles } from '../engine/inspect/check-workdir.js';
 import type { Finding } from '../engine/inspect/findings.js';
 import { withBadSectors } from '../engine/inspect/bad-sectors.js';
-import { openInspection } from '../engine/inspect/open-inspection.js';
+import { type Inspection, openInspection } from '../engine/inspect/open-inspection.js';
 import { type LossListener, Salvage, type SalvagedRow } from '../engine/inspect/salvage.js';
+import { newerManifest } from '../engine/inspect/salvage-sources.js';
 import { readMode, STANDALONE, wrongMode } from '../engine/files/mode-file.js';
 import type { FamilyName } from '../engine/options.js';
 import { openFor } from '../engine/recovery/recovery.js';
@@ -71,7 +72,7 @@ export interface RepairOptions {
 const PAGE_ROWS = 256;
 const PAGE_BYTES = MIB;
 
-/** The rows of a range; `keepDoubtful` as in RepairOptions. Ascending only. @throws NokvError NOKV_NOT_FOUND, ModeError */
+/** The rows of a range; `keepDoubtful` as in RepairOptions. Ascending only. @throws NokvError NOKV_NOT_FOUND, NOKV_FORMAT, ModeError */
 export function salvageRows(
   workdir: string,
   range: RowRange,
@@ -169,6 +170,7 @@ function openSalvage(
   try {
     mustHoldFiles(inspection, 'read');
     inspection.findings.attempt(() => mustBeStandalone(readable, workdir));
+    mustKnowFormat(inspection);
     const salvage = new Salvage(inspection, keepDoubtful, onLoss);
     const close = (): void => {
       salvage.close();
@@ -186,6 +188,13 @@ function openSalvage(
 function mustBeStandalone({ fs }: Env, workdir: string): void {
   const found = readMode(fs, workdir);
   if (found.mode !== STANDALONE) throw wrongMode(workdir, found, [STANDALONE]);
+}
+
+/** A workdir of a newer release may well be intact. This build would find no rows in it, and pass an empty database off as its copy. */
+function mustKnowFormat(inspection: Inspection): void {
+  const newer = newerManifest(inspection);
+  if (newer !== undefined)
+    throw new NokvError('NOKV_FORMAT', newer.what, { details: { file: newer.file } });
 }
 
 function mustBeEmpty({ fs }: Env, out: string): void {

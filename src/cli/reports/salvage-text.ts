@@ -8,7 +8,7 @@ import { formatKey, type KeyFormat } from '../format/key-format.js';
 /** Matches the files that only list other files, and hold no rows. */
 const MANIFEST_FILE = /^(CURRENT|MANIFEST-\d+)$/;
 
-/** Returns the error for a command that found corruption, or undefined if it found none. */
+/** Returns the error for a command that found corruption or a newer format, or undefined if it found neither. */
 export function salvageError({
   doubtful_rows,
   lost_values,
@@ -17,6 +17,10 @@ export function salvageError({
   const bad = findings.filter(({ kind }) => ['damage', 'missing', 'format'].includes(kind));
   if (bad.length === 0 && lost_values === 0) return undefined;
   const details = { findings: bad.length, lost_values };
+  if (lost_values === 0 && bad.every(({ kind }) => kind === 'format')) {
+    const message = 'Not everything could be read: some files have a newer format';
+    return new NokvError('NOKV_FORMAT', message, { details });
+  }
   const isOnlyManifest = bad.every(
     ({ kind, file }) => kind !== 'format' && MANIFEST_FILE.test(file),
   );

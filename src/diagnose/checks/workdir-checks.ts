@@ -16,7 +16,9 @@ const RECLAIM_SHARE_MIN = 0.3;
 /** `isQuick` is true if the survey did not read the rows. */
 export function diagnoseWorkdir(survey: WorkdirSurvey, isQuick = false): Diagnosis {
   const { path, state, role, holder, totalBytes } = survey;
-  const depth = isQuick || state === 'restoring' ? 'rows not checked' : 'all files checked';
+  const isNewer = survey.problems.some(({ kind }) => kind === 'format');
+  const depth =
+    isQuick || isNewer || state === 'restoring' ? 'rows not checked' : 'all files checked';
   const who = state === 'running' ? `; open in ${holder}` : '';
   const overview = `${state}, ${role}, ${formatBytes(totalBytes)}, ${depth}${who}`;
   const fatal = fatalFindings(survey);

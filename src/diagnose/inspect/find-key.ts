@@ -9,7 +9,6 @@ import {
 } from '../../engine/inspect/key-history.js';
 import { listLostRanges } from '../../engine/inspect/lost-range-findings.js';
 import { type Inspection, openInspection } from '../../engine/inspect/open-inspection.js';
-import { isManifestCut } from '../../engine/inspect/salvage-sources.js';
 import { isDataFile } from '../../engine/inspect/workdir-files.js';
 import { FAMILY_DEFAULT, FAMILY_LOCK, FAMILY_WRITE } from '../../engine/key.js';
 import { MEMBER_MODES, readMode } from '../../engine/files/mode-file.js';
@@ -103,7 +102,6 @@ async function inspectCluster(
  * searched.
  */
 function strays(inspection: Inspection): string[] {
-  if (isManifestCut(inspection)) return [];
   return unusedFiles(inspection)
     .filter(isDataFile)
     .map(({ name }) => `${name}: nothing refers to it`);

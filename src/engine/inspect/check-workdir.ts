@@ -30,6 +30,7 @@ import { type Finding, type KeyRange, keyRangeOf } from './findings.js';
 import { listLostRanges } from './lost-range-findings.js';
 import { lostEntryOf } from './lost-values.js';
 import { type Inspection, openInspection } from './open-inspection.js';
+import { isManifestCut, newerManifest } from './salvage-sources.js';
 import { ALL_ENTRIES, soundEntries } from './sound-entries.js';
 import { ValueLogCheck } from './value-log-check.js';
 import type { WalInspection } from './wal-inspection.js';
@@ -300,8 +301,14 @@ function isPreparedLog({ bytes, fileNumber }: WorkdirFile, version: Version): bo
   return bytes === LOG_HEADER_BYTES && followsActiveLog(version, fileNumber);
 }
 
-/** Returns the files that the database does not need, including the foreign ones. */
-export function unusedFiles({ files, version, manifest }: Inspection): WorkdirFile[] {
+/**
+ * Returns the files that the database does not need, including the foreign ones. No file counts as an orphan unless the whole manifest
+ * was read, because the unread part may name it.
+ */
+export function unusedFiles(inspection: Inspection): WorkdirFile[] {
+  const { files, version, manifest } = inspection;
+  if (isManifestCut(inspection) || newerManifest(inspection) !== undefined)
+    return files.filter(({ kind }) => kind === 'foreign');
   const tables = new Set(version.levels.flat().map((meta) => meta.fileNumber));
   return files.filter((file) => !isInUse(file, version, tables, manifest.fileNumber));
 }

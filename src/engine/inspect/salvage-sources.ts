@@ -59,6 +59,13 @@ export function isManifestCut({ manifest }: Inspection): boolean {
   );
 }
 
+/** Returns the finding that the manifest has a newer format, if it has. Nothing is then known about the other files. */
+export function newerManifest({
+  manifest,
+}: Inspection): { readonly what: string; readonly file: string } | undefined {
+  return manifest.findings.find(({ kind }) => kind === 'format');
+}
+
 /** Tables that the readable part of the manifest does not name. */
 function tablesBeside({ fs, files, version, findings }: Inspection): TableReader[] {
   const known = new Set(version.levels.flat().map(({ fileNumber }) => fileNumber));

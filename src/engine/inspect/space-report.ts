@@ -14,6 +14,7 @@ import { unusedFiles } from './check-workdir.js';
 import { type JudgedEntries, judgeEntries } from './entry-judge.js';
 import type { Finding } from './findings.js';
 import type { Inspection } from './open-inspection.js';
+import { isManifestCut } from './salvage-sources.js';
 import { collectableBytes, segmentReports } from './value-log-report.js';
 import type { WorkdirFile } from './workdir-files.js';
 
@@ -52,7 +53,11 @@ export function spaceReport(inspection: Inspection, ratio: number, kept?: Histor
     total_bytes: inspection.files.reduce((sum, file) => sum + file.bytes, 0),
     free_bytes: inspection.fs.freeBytes(inspection.workdir) ?? null,
     categories: (Object.keys(CATEGORIES) as SpaceCategory[])
-      .map((category) => ({ category, bytes: sums.of(category), note: CATEGORIES[category] }))
+      .map((category) => ({
+        category,
+        bytes: sums.of(category),
+        note: noteOf(category, inspection),
+      }))
       .filter(({ category, bytes }) => !OF_SOME.has(category) || bytes > 0),
     actions: actionsOf(inspection, judged, sums, ratio),
     ...(kept === undefined ? {} : { history_bytes: sums.history }),
@@ -88,6 +93,15 @@ const CATEGORIES = {
   unreadable: 'files, or parts of files, that are damaged',
   other: 'LOCK, MODE.json, MIGRATION_PROGRESS.json',
 };
+
+function noteOf(category: SpaceCategory, inspection: Inspection): string {
+  if (category !== 'unreadable') return CATEGORIES[category];
+  if (inspection.findings.all.some(({ kind }) => kind === 'format'))
+    return 'files that this version of nokv cannot read';
+  return isManifestCut(inspection)
+    ? 'files that cannot be examined without the damaged manifest'
+    : CATEGORIES[category];
+}
 
 class Sums {
   readonly #bytes = new Map<SpaceCategory, number>();
