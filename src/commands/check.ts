@@ -1,6 +1,7 @@
 import { formatBytes, formatCountOf } from '../base/text/units.js';
 import { keyFormatFlag, workdirFlag } from '../cli/flags/common-flags.js';
 import { InspectingCommand } from '../cli/command/inspecting-command.js';
+import { lacksManifest, verdictOf } from '../cli/reports/findings-text.js';
 import { checkWorkdir } from '../diagnose/inspect/workdir.js';
 
 type Report = Awaited<ReturnType<typeof checkWorkdir>>;
@@ -30,9 +31,9 @@ export default class Check extends InspectingCommand<typeof Check> {
   }
 
   async #show({ checked, is_sound: isSound, findings }: Report): Promise<void> {
-    const isDamaged = findings.some(({ kind }) => kind === 'damage' || kind === 'missing');
-    const verdict = isSound ? 'sound' : isDamaged ? 'DAMAGED' : 'NEWER FORMAT';
+    const verdict = verdictOf(isSound, findings);
     await this.text(`${verdict.padEnd(11)} ${formatBytes(checked.bytes)} checked`);
+    if (this.isTerminal && lacksManifest(findings)) return;
     await this.text(`manifest    ${formatCountOf(checked.manifest_edits, 'edit')}`);
     await this.text(
       `tables      ${formatCountOf(checked.tables, 'table')}, ${formatCountOf(checked.table_entries, 'entry', 'entries')}`,

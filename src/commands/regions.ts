@@ -1,5 +1,5 @@
 import { integer, option, string } from '@oclif/core/flags';
-import { NokvError } from '../base/errors.js';
+import { ModeError, NokvError } from '../base/errors.js';
 import { containsKey, type UserRange } from '../base/key-range.js';
 import { keyFormatFlag, targetFlags } from '../cli/flags/common-flags.js';
 import { formatBytes } from '../base/text/units.js';
@@ -9,6 +9,7 @@ import { regionBound } from '../cli/format/region-bound.js';
 import type { Row } from '../cli/format/table.js';
 import { REGION_MEASURES, TOP_REGIONS } from '../diagnose/choose-regions.js';
 import { REGION_PROBLEMS } from '../client/admin/replica-health.js';
+import { STANDALONE } from '../engine/files/mode-file.js';
 import type { ReportedRegion } from '../diagnose/region-report.js';
 import type { StoredRegion } from '../diagnose/inspect/stored-regions.js';
 
@@ -20,7 +21,7 @@ export default class Regions extends InspectingCommand<typeof Regions> {
   static override description =
     'With --cluster, the command queries every node and shows the leader, size, traffic and lag of each region. Add --region to ' +
     'see the replicas of one region, or use `nokv regions explain` for advice. With --workdir, it reads the files of one node, ' +
-    'which may be running, stopped or crashed.';
+    'which may be running, stopped or crashed. An embedded database has no regions.';
   static override examples = [
     '<%= config.bin %> regions --workdir ./nokv-cluster/node-1/data',
     '<%= config.bin %> regions --cluster 127.0.0.1:20170',
@@ -64,7 +65,13 @@ export default class Regions extends InspectingCommand<typeof Regions> {
 
   async #ofWorkdir(workdir: string): Promise<object> {
     const { readRegions } = await import('../diagnose/inspect/stored-regions.js');
-    const { clusterId, storeId, regions: all } = await readRegions(workdir);
+    const {
+      clusterId,
+      storeId,
+      regions: all,
+    } = await readRegions(workdir).catch((error: unknown) => {
+      throw explainEmbedded(error, workdir);
+    });
     const { region: id, 'key-format': format } = this.flags;
     const key = this.#key();
     const regions = all.filter(({ row }) => {
@@ -177,6 +184,15 @@ export default class Regions extends InspectingCommand<typeof Regions> {
       ]),
     );
   }
+}
+
+/** Replaces the error for an embedded database, whose general wording assumes that the user wants to migrate it. */
+function explainEmbedded(error: unknown, workdir: string): unknown {
+  if (!(error instanceof ModeError) || error.details['found'] !== STANDALONE) return error;
+  return new NokvError('NOKV_MODE', `${workdir} is an embedded database, so it has no regions`, {
+    hint: 'Only a cluster is divided into regions; "nokv cluster up" starts one',
+    details: error.details,
+  });
 }
 
 const REGION_COLUMNS = [

@@ -4,6 +4,8 @@ import { NokvError } from '../base/errors.js';
 import { BaseCommand } from '../cli/command/base-command.js';
 import { keepDoubtfulFlag, keyFormatFlag, workdirFlag } from '../cli/flags/common-flags.js';
 import { formatCountOf } from '../base/text/units.js';
+import { foldOnTerminal } from '../cli/format/fold.js';
+import { FINDING_INDENT } from '../cli/reports/findings-text.js';
 import { salvageError, salvageLines } from '../cli/reports/salvage-text.js';
 import { type RepairReport, repairWorkdir } from '../transfer/salvage.js';
 import { hasNewLayout } from '../redis/backend/embedded/new-layouts.js';
@@ -13,7 +15,8 @@ export default class Repair extends BaseCommand<typeof Repair> {
   static override description =
     'The old workdir is only read. The command copies the newest version of each row, with its expiry time, in all three column ' +
     'families. It does not copy older versions or the position of an import. It reports the file, offset and keys of everything ' +
-    'that is lost, and then exits with status 6. To check without copying, use `nokv check`.\n\n' +
+    'that is lost, and then exits with status 6. To check without copying, use `nokv check`. A workdir of a newer format is refused with ' +
+    'status 10.\n\n' +
     'A corrupt table block loses its rows, about 4 KiB. A corrupt table index or footer loses the table. A corrupt value-log ' +
     'record loses its value. A corrupt write-ahead log loses all later writes, so their rows keep their earlier values. A corrupt ' +
     'filter, manifest or CURRENT file loses no rows.\n\n' +
@@ -45,7 +48,8 @@ export default class Repair extends BaseCommand<typeof Repair> {
       repairWorkdir(workdir, out, { keepDoubtful, hasNewLayout, signal: this.signal, onProgress }),
     );
     const lines = salvageLines(report, keepDoubtful, this.flags['key-format']);
-    this.log([`${format(report.rows)} written to ${out}`, ...lines].join('\n'));
+    this.log(`${format(report.rows)} written to ${out}`);
+    for (const line of lines) this.log(foldOnTerminal(line, FINDING_INDENT).join('\n'));
     const error = salvageError(report);
     if (error !== undefined) this.failWith(error);
     return report;

@@ -28,9 +28,10 @@ export default class Space extends InspectingCommand<typeof Space> {
     );
     if (kept !== undefined) {
       const { history_bytes: bytes = 0 } = report;
-      await this.text(
+      await this.paragraph(
         `HISTORY        ${formatBytes(bytes)} (${formatPercent(bytes, total)}) for a window of ${formatDuration(kept.windowMs)}; ` +
           '"nokv cluster history" changes it',
+        'TOTAL ON DISK  '.length,
       );
     }
     await this.text('');
@@ -45,16 +46,19 @@ export default class Space extends InspectingCommand<typeof Space> {
           note,
         ]),
     );
-    await this.text('');
-    await this.table(
-      ['ACTION', right('RETURNS'), ''],
-      report.actions.map(({ action, returns_bytes: bytes, note }) => [
-        action,
-        formatBytes(bytes),
-        note,
-      ]),
-    );
+    await this.#showActions(report);
     await this.showFindings(report.findings);
     return kept === undefined ? report : { ...report, history_window_ms: kept.windowMs };
+  }
+
+  /** A terminal shows only the actions that return space. */
+  async #showActions({ actions, findings }: Report): Promise<void> {
+    await this.text('');
+    const shown = actions.filter(({ returns_bytes: bytes }) => bytes > 0 || !this.isTerminal);
+    if (shown.length === 0) return this.explainEmpty('There is no space to reclaim.', findings);
+    await this.table(
+      ['ACTION', right('RETURNS'), ''],
+      shown.map(({ action, returns_bytes: bytes, note }) => [action, formatBytes(bytes), note]),
+    );
   }
 }

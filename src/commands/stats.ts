@@ -4,21 +4,28 @@ import { toggle } from '../cli/flags/flag-builders.js';
 import { fetchExpvar } from '../cli/io/expvar.js';
 import { clusterFlags, optionalWorkdirFlag } from '../cli/flags/common-flags.js';
 import { InspectingCommand } from '../cli/command/inspecting-command.js';
-import { levelTables, statsLines } from '../cli/reports/stats-text.js';
+import type { ClusterReport } from '../cli/reports/cluster-stats-text.js';
+import { lacksManifest } from '../cli/reports/findings-text.js';
+import { levelTables, statsLines, statsSections } from '../cli/reports/stats-text.js';
 import { lazyLogin } from '../config/secret-file.js';
 import { lazyClientTls } from '../config/tls-files.js';
 import { readStats } from '../diagnose/inspect/workdir.js';
 import type { ShownStats } from '../metrics/stats-fields.js';
 
 export default class Stats extends InspectingCommand<typeof Stats> {
-  static override summary = 'Print the levels, logs, caches and activity of a database.';
+  static override summary = 'Print the size, levels, logs and activity of a database or a cluster.';
   static override description =
-    'With --workdir, the command reads only the files and takes no lock, so the workdir may be in use or left by a crash. Metrics ' +
-    'that only a running process has are "-", or null in JSON. With --expvar, it queries a running process.';
+    'With --workdir, the command reads only the files and takes no lock, so the workdir may be in use or left by a crash. On a ' +
+    'terminal it begins with the rows, size, format and mode, and whether a process has the workdir open. Metrics that only a ' +
+    'running process has are left out there; they are "-" in a pipe, and null in JSON.\n\n' +
+    'With --expvar, it queries a running process. With --cluster, it prints the totals of a cluster and the figures of each store. ' +
+    'NOKV_CLUSTER applies only if there is neither a workdir nor a metrics address.';
   static override examples = [
     '<%= config.bin %> stats --workdir ./data',
     '<%= config.bin %> stats --expvar 127.0.0.1:6060 --json',
+    '<%= config.bin %> stats --cluster 127.0.0.1:20170',
   ];
+  static readonly earlierTargets = ['workdir', 'expvar'];
   static override flags = {
     workdir: optionalWorkdirFlag,
     expvar: string({
@@ -26,50 +33,63 @@ export default class Stats extends InspectingCommand<typeof Stats> {
       env: 'NOKV_EXPVAR',
       helpValue: 'URL',
     }),
-    user: clusterFlags.user,
-    password: clusterFlags.password,
-    'password-file': clusterFlags['password-file'],
-    'tls-ca': clusterFlags['tls-ca'],
-    'tls-cert': clusterFlags['tls-cert'],
-    'tls-key': clusterFlags['tls-key'],
+    ...clusterFlags,
     'no-region-metrics': toggle({
       description: 'omit the metrics of regions',
       env: 'NOKV_NO_REGION_METRICS',
     }),
   };
 
-  override async run(): Promise<ShownStats> {
-    const { workdir, expvar } = this.flags;
-    const read =
-      expvar === undefined
-        ? fromWorkdir(workdir)
-        : { stats: await fetchExpvar(expvar, lazyClientTls(this.flags), lazyLogin(this.flags)) };
-    const stats: ShownStats = this.flags['no-region-metrics']
-      ? withoutRegions(read.stats)
-      : read.stats;
-    for (const { columns, rows } of levelTables(stats)) {
-      await this.table(columns, rows);
-      await this.text('');
-    }
-    for (const line of statsLines(stats)) await this.text(line);
-    await this.showFindings('findings' in read ? read.findings : []);
-    return stats;
+  override async run(): Promise<ShownStats | ClusterReport> {
+    const { workdir, expvar, cluster } = this.flags;
+    if (cluster !== undefined) return this.keepAlive(this.#ofCluster());
+    if (expvar !== undefined) return this.#ofProcess(expvar);
+    if (workdir !== undefined) return this.#ofWorkdir(workdir);
+    throw new NokvError('NOKV_INVALID', 'Missing a target', {
+      hint: 'Give --workdir DIR, --cluster HOST:PORT, or --expvar with the metrics address of a process',
+    });
   }
-}
 
-function fromWorkdir(workdir: string | undefined): ReturnType<typeof readStats> {
-  if (workdir !== undefined) return readStats(workdir);
-  throw new NokvError(
-    'NOKV_INVALID',
-    'Cannot print stats: either --workdir or --expvar must be specified',
-    {
-      hint: 'Give the directory of a database, or the address of a running one',
-    },
-  );
-}
+  async #ofWorkdir(workdir: string): Promise<ShownStats> {
+    const { stats, findings } = readStats(workdir);
+    if (this.isTerminal) {
+      const { readOverview } = await import('../diagnose/inspect/workdir-overview.js');
+      const { overviewLines } = await import('../cli/reports/overview-text.js');
+      await this.sections([
+        overviewLines(await readOverview(workdir), stats.disk.free_bytes),
+        ...(lacksManifest(findings) ? [] : statsSections(stats)),
+      ]);
+    } else await this.sections([...levelTables(stats), statsLines(stats)]);
+    await this.showFindings(findings);
+    return this.#selected(stats);
+  }
 
-function withoutRegions(stats: ShownStats): ShownStats {
-  const rest: Record<string, unknown> = { ...stats };
-  delete rest['region'];
-  return rest;
+  async #ofProcess(address: string): Promise<ShownStats> {
+    const stats = await fetchExpvar(address, lazyClientTls(this.flags), lazyLogin(this.flags));
+    await this.sections(
+      this.isTerminal ? statsSections(stats) : [...levelTables(stats), statsLines(stats)],
+    );
+    return this.#selected(stats);
+  }
+
+  async #ofCluster(): Promise<ClusterReport> {
+    const { ClusterSurveyor } = await import('../diagnose/cluster-surveyor.js');
+    const { collectClusterStats } = await import('../diagnose/cluster-stats.js');
+    const { clusterSample } = await import('../cli/top/cluster-view.js');
+    const { clusterSections } = await import('../cli/reports/cluster-stats-text.js');
+    const { survey, byStore } = await collectClusterStats(new ClusterSurveyor(this.flags));
+    const { top_regions: _, ...totals } = clusterSample(survey);
+    const stores = totals.stores.map((store) => {
+      const stats = byStore.get(store.id);
+      return { ...store, stats: stats === undefined ? null : this.#selected(stats) };
+    });
+    const report = { ...totals, stores };
+    await this.sections(clusterSections(report));
+    return report;
+  }
+
+  #selected(stats: ShownStats): ShownStats {
+    const { region: _, ...rest } = stats;
+    return this.flags['no-region-metrics'] ? rest : stats;
+  }
 }

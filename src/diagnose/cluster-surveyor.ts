@@ -17,6 +17,7 @@ import type { ControlPlaneMember, ReportedStore } from '../rpc/messages/pd.js';
 import { laterRestore, NO_RESTORE, restoreText } from '../rpc/messages/restore-state.js';
 import type { NodeStatus } from '../rpc/messages/status.js';
 import { PD_REGION } from '../rpc/pd-region.js';
+import { awaitHealth } from './cluster-health.js';
 import { probeCluster } from './probe-cluster.js';
 import { clusterSurvey, type ControlPlaneAnswer } from './cluster-survey.js';
 
@@ -78,6 +79,11 @@ export class ClusterSurveyor {
   async survey(): Promise<ClusterSurvey> {
     const { statuses, answer, members } = await this.#collect();
     return clusterSurvey(statuses, answer, this.#env.clock.nowMs(), members);
+  }
+
+  /** Waits at most `waitMs` until the cluster is healthy. Returns its problem, or ''. @throws as `awaitHealth` */
+  untilHealthy(waitMs: number): Promise<string> {
+    return awaitHealth(() => this.survey(), this.#env.clock, waitMs);
   }
 
   /** Like `survey`, but also probes every region and PD, and asks the PD members for their alarms. @throws as `survey` */

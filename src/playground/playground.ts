@@ -118,10 +118,15 @@ export class Playground {
     this.#known = [...this.stores.map(storeNode), ...pdNodes(topology)];
   }
 
+  /** True if `home` holds a cluster. */
+  static exists(home: string): boolean {
+    return fs.stat(fs.join(settledPath(fs, home), TOPOLOGY_NAME)) !== undefined;
+  }
+
   /** @throws NokvError NOKV_NOT_FOUND when there is no cluster */
   static open(home: string): Playground {
     const path = settledPath(fs, home);
-    if (fs.stat(fs.join(path, TOPOLOGY_NAME)) === undefined) {
+    if (!Playground.exists(home)) {
       throw new NokvError('NOKV_NOT_FOUND', `There is no cluster in ${path}`, {
         hint: 'Start one with "nokv cluster up", or name its folder with --home',
         details: { home: path },

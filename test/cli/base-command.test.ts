@@ -11,7 +11,7 @@ import {
 import { BaseCommand } from '../../src/cli/command/base-command.js';
 import { exitStatusOf } from '../../src/cli/command/exit-status.js';
 import { Interrupted } from '../../src/cli/command/failure.js';
-import { ROOT } from './spawn.js';
+import { type Answer, runInProcess } from './in-process.js';
 
 /** What the next run of the command below does; returns its result. */
 let behavior: (command: Probe) => Promise<unknown>;
@@ -41,38 +41,7 @@ class Probe extends BaseCommand<typeof Probe> {
   }
 }
 
-interface Answer {
-  status: number;
-  stdout: string;
-  stderr: string;
-}
-
-async function run(argv: string[]): Promise<Answer> {
-  const written = { stdout: '', stderr: '' };
-  const capture = (name: 'stdout' | 'stderr'): void => {
-    vi.spyOn(process[name], 'write').mockImplementation(((
-      text: string,
-      done?: (error?: Error) => void,
-    ) => {
-      written[name] += text;
-      done?.();
-      return true;
-    }) as typeof process.stdout.write);
-    vi.spyOn(console, name === 'stdout' ? 'log' : 'error').mockImplementation((text: string) => {
-      written[name] += `${text}\n`;
-    });
-  };
-  capture('stdout');
-  capture('stderr');
-  process.exitCode = undefined;
-  try {
-    await Probe.run(argv, ROOT);
-    return { status: process.exitCode ?? 0, ...written };
-  } finally {
-    process.exitCode = undefined;
-    vi.restoreAllMocks();
-  }
-}
+const run = (argv: string[]): Promise<Answer> => runInProcess(Probe, argv);
 
 const failingWith = (error: unknown) => (): Promise<unknown> => Promise.reject(error);
 

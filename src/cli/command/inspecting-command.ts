@@ -2,16 +2,24 @@
  * The base class of commands that print reports: lines and tables that --json suppresses, and the findings of an inspection. A
  * command with findings still prints its result, and then exits with status 6 for a corrupt or missing file, or with status 10 if
  * the only problem is a newer format.
+ *
+ * A command may lay out its report differently on a terminal. Piped text keeps its released form, because scripts parse it.
  */
 import type { Command } from '@oclif/core/command';
 import { NokvError } from '../../base/errors.js';
 import type { Finding } from '../../engine/inspect/findings.js';
 import { BaseCommand } from './base-command.js';
-import { findingLines } from '../reports/findings-text.js';
+import { FINDING_INDENT, findingLines, lacksManifest } from '../reports/findings-text.js';
 import type { KeyFormat } from '../format/key-format.js';
-import { type Column, type Row, tableLines } from '../format/table.js';
+import { foldOnTerminal } from '../format/fold.js';
+import { type Column, type Row, type Table, tableLines } from '../format/table.js';
 
 export abstract class InspectingCommand<T extends typeof Command> extends BaseCommand<T> {
+  /** True if the output is text that a person reads on a terminal. */
+  protected get isTerminal(): boolean {
+    return !this.jsonEnabled() && process.stdout.isTTY;
+  }
+
   /** Prints the findings and sets the exit status. Call it after the rest of the report. `hint` replaces the usual hint for corruption. */
   protected async showFindings(
     findings: readonly Finding[],
@@ -19,19 +27,38 @@ export abstract class InspectingCommand<T extends typeof Command> extends BaseCo
     hint?: string,
   ): Promise<void> {
     if (!this.jsonEnabled() && findings.length > 0) {
-      await this.output.line('');
-      const isTerminal = process.stdout.isTTY;
-      for (const line of findingLines(findings, keyFormat, isTerminal))
-        await this.output.line(line);
+      if (!(this.isTerminal && lacksManifest(findings))) await this.output.line('');
+      for (const line of findingLines(findings, keyFormat, this.isTerminal))
+        await this.paragraph(line, FINDING_INDENT);
     }
     await this.output.flush();
     const error = corruptionError(findings, hint) ?? newerFormatError(findings);
     if (error !== undefined) this.failWith(error);
   }
 
+  /** Says on a terminal why a listing is empty, unless the findings explain that. */
+  protected async explainEmpty(text: string, findings: readonly Finding[] = []): Promise<void> {
+    if (this.isTerminal && !lacksManifest(findings)) await this.paragraph(text, 0);
+  }
+
   /** Prints a line of text, unless the output is JSON. */
   protected async text(line: string): Promise<void> {
     if (!this.jsonEnabled()) await this.output.line(line);
+  }
+
+  /** Like `text`, but wraps the line on a terminal. The continuation lines begin with `indent` spaces. */
+  protected async paragraph(line: string, indent: number): Promise<void> {
+    for (const part of foldOnTerminal(line, indent)) await this.text(part);
+  }
+
+  /** Prints groups of lines and tables with an empty line between them. Those without lines or rows are left out. */
+  protected async sections(sections: readonly (string[] | Table)[]): Promise<void> {
+    const shown = sections.filter((one) => (Array.isArray(one) ? one : one.rows).length > 0);
+    for (const [i, section] of shown.entries()) {
+      if (i > 0) await this.text('');
+      if (Array.isArray(section)) for (const line of section) await this.text(line);
+      else await this.table(section.columns, section.rows);
+    }
   }
 
   /** Prints a table, unless the output is JSON. */
@@ -49,7 +76,8 @@ function newerFormatError(findings: readonly Finding[]): NokvError | undefined {
   const [first] = newer;
   if (first === undefined) return undefined;
   const more = newer.length > 1 ? `, and ${newer.length - 1} more` : '';
-  return new NokvError('NOKV_FORMAT', `${first.what}: ${first.file}${more}`, {
+  const where = first.what.includes(first.file) ? '' : `: ${first.file}`;
+  return new NokvError('NOKV_FORMAT', `${first.what}${where}${more}`, {
     details: { file: first.file, findings: newer.length },
   });
 }

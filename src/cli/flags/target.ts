@@ -22,6 +22,11 @@ export interface TargetRules {
   readonly combinesTargets?: boolean;
   /** True if NOKV_WORKDIR overrides NOKV_CLUSTER. A command that was released without --cluster needs this, or scripts would break. */
   readonly prefersWorkdir?: boolean;
+  /**
+   * The target flags that a command had before it gained --cluster. NOKV_CLUSTER applies only if neither a flag nor a variable sets one
+   * of them, so that no script changes its target. The command itself chooses among them, and reports a missing target.
+   */
+  readonly earlierTargets?: readonly string[];
 }
 
 /**
@@ -31,8 +36,9 @@ export interface TargetRules {
 export function selectTarget(parsed: Parsed, known: object, rules: TargetRules): void {
   const { otherTarget: other = '', combinesTargets = false, prefersWorkdir = false } = rules;
   if (combinesTargets) return;
+  if (rules.earlierTargets !== undefined) return selectClusterLast(parsed, rules.earlierTargets);
   const { flags, raw, metadata } = parsed;
-  if (other !== '') rejectSecondTarget(parsed, other);
+  if (other !== '') rejectSecondTarget(parsed, ['workdir', 'cluster', other]);
   if (!('cluster' in known) || selectOtherTarget(parsed, other)) return;
   const [hasWorkdir, hasCluster] = [flags['workdir'] !== undefined, flags['cluster'] !== undefined];
   if (!hasWorkdir && !hasCluster && other === 'expvar') throw missingTargetError(known);
@@ -61,11 +67,19 @@ export function selectTarget(parsed: Parsed, known: object, rules: TargetRules):
   flags[given[0] === 'cluster' ? 'workdir' : 'cluster'] = undefined;
 }
 
+/** Clears `cluster` if it comes from its variable and one of the `earlier` targets is set. */
+function selectClusterLast(parsed: Parsed, earlier: readonly string[]): void {
+  const { flags, raw, metadata } = parsed;
+  const isSet = (name: string): boolean =>
+    flags[name] !== undefined && metadata.flags[name]?.setFromDefault !== true;
+  if (raw.some(({ flag }) => flag === 'cluster'))
+    rejectSecondTarget(parsed, [...earlier, 'cluster']);
+  else if (earlier.some(isSet)) flags['cluster'] = undefined;
+}
+
 /** Rejects two target flags. Otherwise a report on the process alone could be mistaken for one that also covers the other target. */
-function rejectSecondTarget({ raw }: Parsed, other: string): void {
-  const given = ['workdir', 'cluster', other].filter((name) =>
-    raw.some(({ flag }) => flag === name),
-  );
+function rejectSecondTarget({ raw }: Parsed, targets: readonly string[]): void {
+  const given = targets.filter((name) => raw.some(({ flag }) => flag === name));
   if (given.length < 2) return;
   throw new NokvError('NOKV_INVALID', `Cannot use --${given.join(' and --')} at once`, {
     hint: 'Run the command once for each',

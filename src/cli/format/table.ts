@@ -10,6 +10,11 @@ export type Column = string | { readonly right: string };
 
 export type Row = readonly (string | number)[];
 
+export interface Table {
+  readonly columns: readonly Column[];
+  readonly rows: readonly Row[];
+}
+
 /** A table with more rows than this is streamed. */
 export const TABLE_ROWS_MAX = 500;
 

@@ -1,4 +1,5 @@
 /** Formats the SST files that `sst build` and `sst export` wrote, as JSON and as table rows. */
+import { relative } from 'node:path';
 import { formatBytes, formatCount } from '../../base/text/units.js';
 import type { BuiltTable } from '../../engine/external/built-table.js';
 import { formatKey, type KeyFormat } from '../format/key-format.js';
@@ -44,5 +45,17 @@ export function builtRow(
 ): string[] {
   const key = (one: Uint8Array): string => formatKey(one, format, isTerminal);
   const keys = `${key(first)} .. ${key(last)}`;
-  return [file, formatBytes(bytes), formatCount(entries), column_family, keys];
+  return [
+    isTerminal ? nearPath(file) : file,
+    formatBytes(bytes),
+    formatCount(entries),
+    column_family,
+    keys,
+  ];
+}
+
+/** Shortens the path of a file below the current directory, so that the table fits a terminal. */
+function nearPath(file: string): string {
+  const near = relative('', file);
+  return near.startsWith('..') ? file : near;
 }

@@ -1,7 +1,9 @@
-/** Formats value-log segments as table rows. */
-import { formatBytes } from '../../base/text/units.js';
+/** Formats value-log segments: as one table with a legend for a terminal, and as rows with a reason each for scripts. */
+import { formatBytes, formatPercent } from '../../base/text/units.js';
+import { valueLogName } from '../../engine/files/file-names.js';
 import type { ReportedSegment } from '../../engine/inspect/value-log-report.js';
-import { type Column, right } from '../format/table.js';
+import { fieldLines } from '../format/fields.js';
+import { type Column, right, type Table } from '../format/table.js';
 
 export const SEGMENT_COLUMNS: readonly Column[] = [
   right('FID'),
@@ -23,4 +25,47 @@ export function segmentRow(segment: ReportedSegment): (string | number)[] {
     segment.verdict,
     segment.reason,
   ];
+}
+
+export const NO_SEGMENTS = 'The value log has no segments. It holds only large values.';
+
+/** Returns the table of all segments and the meaning of its verdicts. `ratio` is the share of garbage at which a segment is collected. */
+export function segmentSections(
+  segments: readonly (ReportedSegment & { readonly bucket: number })[],
+  ratio: number,
+): (string[] | Table)[] {
+  const sum = (field: 'bytes' | 'live_bytes' | 'garbage_bytes'): number =>
+    segments.reduce((total, segment) => total + segment[field], 0);
+  const [live, garbage] = [sum('live_bytes'), sum('garbage_bytes')];
+  const total = [
+    'total',
+    '',
+    ...[sum('bytes'), live, garbage].map(formatBytes),
+    formatPercent(garbage, live + garbage),
+    '',
+  ];
+  const rows = segments.map((segment) => [
+    valueLogName(segment.fid),
+    segment.bucket,
+    ...segmentRow(segment).slice(1, -1),
+  ]);
+  const meanings = Object.entries(verdictMeanings(formatPercent(ratio, 1)));
+  return [
+    {
+      columns: ['SEGMENT', right('BUCKET'), ...SEGMENT_COLUMNS.slice(1, -1)],
+      rows: rows.length > 1 ? [...rows, total] : rows,
+    },
+    fieldLines(meanings.filter(([name]) => segments.some(({ verdict }) => verdict === name))),
+  ];
+}
+
+function verdictMeanings(share: string): Record<ReportedSegment['verdict'], string> {
+  return {
+    collect: `at least ${share} is garbage, so a collection rewrites it`,
+    remove: 'nothing points into it, so a collection deletes it',
+    keep: `less than ${share} is garbage`,
+    active: 'it is being written, or its writer has crashed',
+    'in-memory': 'unflushed writes may point into it, so it waits for a flush',
+    watched: 'it is kept for watchers (changeHistoryMs, changeHistoryBytes)',
+  };
 }

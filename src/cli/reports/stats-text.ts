@@ -1,8 +1,10 @@
 /**
  * Formats the stats object as text: the LSM levels, then the value log, write-ahead log, writes and background work. A metric
- * that only a running process has prints as `-`. The object may come from another release, so any field may be missing.
+ * that only a running process has prints as `-` in a pipe, and is left out on a terminal. The object may come from another release, so
+ * any field may be missing.
  */
 import { listAt, numberAt, type ShownStats, valueAt } from '../../metrics/stats-fields.js';
+import { LABEL_WIDTH } from '../format/fields.js';
 import { fold, LINE_WIDTH } from '../format/fold.js';
 import {
   formatBytes,
@@ -11,11 +13,9 @@ import {
   formatDuration,
   formatPercent,
 } from '../../base/text/units.js';
-import { type Column, right, type Row } from '../format/table.js';
+import { right, type Table } from '../format/table.js';
 
 const NONE = '-';
-/** The width of a label, including the space after it. */
-const LABEL_WIDTH = 12;
 
 /** Extends a formatter to the metrics that the process lacks. */
 function orNone(format: (value: number) => string): (value: number | null) => string {
@@ -55,21 +55,16 @@ const TRAFFIC: readonly LevelMetric[] = [
   { name: 'OUT/s', field: 'out_per_second', format: bytes },
 ];
 
-interface LevelTable {
-  readonly columns: readonly Column[];
-  readonly rows: readonly Row[];
-}
-
 /** Returns the table of contents per level and, if available, the table of I/O. Each has one row per non-empty level, and a total. */
-export function levelTables(stats: ShownStats): LevelTable[] {
+export function levelTables(stats: ShownStats): Table[] {
   const levels = listAt(stats, 'lsm.levels');
-  const isKnown = levels.some((level) =>
+  const hasTraffic = levels.some((level) =>
     TRAFFIC.some(({ field }) => numberAt(level, field) !== null),
   );
-  return [TREE, ...(isKnown ? [TRAFFIC] : [])].map((metrics) => levelTable(levels, metrics));
+  return [TREE, ...(hasTraffic ? [TRAFFIC] : [])].map((metrics) => levelTable(levels, metrics));
 }
 
-function levelTable(levels: readonly ShownStats[], metrics: readonly LevelMetric[]): LevelTable {
+function levelTable(levels: readonly ShownStats[], metrics: readonly LevelMetric[]): Table {
   const rows = levels
     .filter((level) => (numberAt(level, 'tables') ?? 0) > 0)
     .map((level) => [
@@ -83,20 +78,56 @@ function levelTable(levels: readonly ShownStats[], metrics: readonly LevelMetric
   return { columns: ['LEVEL', ...numbers], rows: [...rows, ['total', ...total]] };
 }
 
-function sumOf(levels: readonly ShownStats[], field: string): number | null {
+/** Adds up a field of the levels. Returns null if no level has it. */
+export function sumOf(levels: readonly ShownStats[], field: string): number | null {
   const known = levels.map((level) => numberAt(level, field)).filter((value) => value !== null);
   return known.length === 0 ? null : known.reduce((total, value) => total + value, 0);
 }
 
-/** The lines below the tables. */
+/** Returns the lines below the tables, with a dash for each metric that the stats lack. */
 export function statsLines(stats: ShownStats): string[] {
-  return metricLines(stats).flatMap((line) => fold(line, LINE_WIDTH, LABEL_WIDTH));
+  return linesOf(metricGroups(stats), stats);
 }
 
-function metricLines(stats: ShownStats): string[] {
+/** Returns the tables and lines for a terminal, with only the metrics that the stats have. */
+export function statsSections(stats: ShownStats): (string[] | Table)[] {
+  const hasTables = (sumOf(listAt(stats, 'lsm.levels'), 'tables') ?? 0) > 0;
+  const groups = metricGroups(stats)
+    .map(({ label, parts }) => ({ label, parts: parts.filter(isKnown) }))
+    .filter(({ parts }) => parts.length > 0)
+    .map(reworded);
+  return [...(hasTables ? levelTables(stats) : []), linesOf(groups, stats)];
+}
+
+/** The metrics of one line, each with the words that explain it. */
+interface MetricGroup {
+  readonly label: string;
+  readonly parts: readonly string[];
+}
+
+const line = (label: string, ...parts: string[]): MetricGroup => ({ label, parts });
+const isKnown = (part: string): boolean => !part.split(' ').includes(NONE);
+
+/** Rewords the lines whose piped form would puzzle a reader. */
+function reworded(group: MetricGroup): MetricGroup {
+  const { label, parts } = group;
+  if (label === 'entries') return line(label, ...parts, 'including old versions and deletes');
+  return parts[0] === '0 segments' ? line(label, 'empty') : group;
+}
+
+function linesOf(groups: readonly MetricGroup[], stats: ShownStats): string[] {
+  return [
+    ...groups.map(({ label, parts }) => `${label.padEnd(LABEL_WIDTH)}${parts.join(', ')}`),
+    ...hotLines(stats, 'write'),
+    ...hotLines(stats, 'read'),
+    ...redisLines(stats),
+    ...raftLines(stats),
+    ...errorLines(stats),
+  ].flatMap((text) => fold(text, LINE_WIDTH, LABEL_WIDTH));
+}
+
+function metricGroups(stats: ShownStats): MetricGroup[] {
   const at = (path: string): number | null => numberAt(stats, path);
-  const line = (label: string, ...parts: string[]): string =>
-    `${label.padEnd(11)} ${parts.join(', ')}`;
   const garbage = at('value_log.garbage_bytes');
   const logBytes = at('value_log.bytes');
   return [
@@ -153,11 +184,6 @@ function metricLines(stats: ShownStats): string[] {
       countOf(at('readers.snapshots'), 'snapshot'),
       countOf(at('readers.scans'), 'scan'),
     ),
-    ...hotLines(stats, 'write'),
-    ...hotLines(stats, 'read'),
-    ...redisLines(stats),
-    ...raftLines(stats),
-    ...errorLines(stats),
   ];
 }
 
@@ -212,14 +238,14 @@ function raftLines(stats: ShownStats): string[] {
 }
 
 /** Describes write throttling, such as "SLOWDOWN L0 tables 9/8, 3 stalls, 1.4 s in all". */
-function pressureLine(stats: ShownStats): string {
+function pressureLine(stats: ShownStats): MetricGroup {
   const mode = valueAt(stats, 'write.throttle_mode');
   const reason = valueAt(stats, 'write.throttle_reason');
   const shown = typeof mode === 'string' ? (mode === 'none' ? mode : mode.toUpperCase()) : NONE;
   const why = typeof reason === 'string' && reason !== '' ? ` ${reason}` : '';
   const stalls = countOf(numberAt(stats, 'write.stall_count'), 'stall');
   const time = duration(numberAt(stats, 'write.stall_ms'));
-  return `${'pressure'.padEnd(11)} ${shown}${why}, ${stalls}, ${time} in all`;
+  return line('pressure', `${shown}${why}`, stalls, `${time} in all`);
 }
 
 function errorLines(stats: ShownStats): string[] {

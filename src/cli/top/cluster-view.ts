@@ -1,14 +1,15 @@
 /** The `nokv top` view of a cluster: its stores, and the unhealthy or busiest regions. */
+import { surveyProblem } from '../../diagnose/cluster-health.js';
 import type { ClusterSurvey, RegionSurvey, StoreSurvey } from '../../diagnose/survey.js';
-import { formatBytes, formatCountOf } from '../../base/text/units.js';
+import { formatBytes } from '../../base/text/units.js';
 import { bytes } from '../reports/stats-text.js';
-import { right, shortened } from '../format/table.js';
+import { right, shortened, type Table } from '../format/table.js';
 import { type Metric, section, type View } from './view.js';
 
 const REGIONS_SHOWN = 20;
 const KEY_WIDTH = 20;
 
-type ClusterSample = ReturnType<typeof clusterSample>;
+export type ClusterSample = ReturnType<typeof clusterSample>;
 
 const METRICS: readonly Metric<ClusterSample>[] = [
   { name: 'READS/s', value: (sample) => sample.reads_per_second, format: String },
@@ -23,12 +24,13 @@ export function clusterView(survey: () => Promise<ClusterSurvey>): View<ClusterS
   return { metrics: METRICS, sample: async () => clusterSample(await survey()), details };
 }
 
-function clusterSample(survey: ClusterSurvey) {
+/** Returns the totals of a survey, and the figures of its stores and busiest regions. */
+export function clusterSample(survey: ClusterSurvey) {
   const { stores, regions } = survey;
   const total = (name: 'reads' | 'writes' | 'bytes'): number =>
     regions.reduce((sum, region) => sum + region[name], 0);
   return {
-    state: stateOf(survey),
+    state: surveyProblem(survey) || 'ok',
     control_plane: survey.controlPlane,
     reads_per_second: total('reads'),
     writes_per_second: total('writes'),
@@ -71,43 +73,32 @@ function byUrgency(a: RegionSurvey, b: RegionSurvey): number {
   );
 }
 
-function stateOf(survey: ClusterSurvey): string {
-  const { stores, regions, controlPlane, controlPlaneMembers, gaps } = survey;
-  const some = <T>(
-    all: readonly T[],
-    one: string,
-    what: string,
-    isSo: (item: T) => boolean,
-  ): string[] => {
-    const { length } = all.filter(isSo);
-    return length === 0 ? [] : [`${formatCountOf(length, one)} ${what}`];
+/** Returns the table of the stores and their load. */
+export function storeTable(stores: readonly ClusterSample['stores'][number][]): Table {
+  return {
+    columns: [
+      'STORE',
+      'ADDRESS',
+      'STATE',
+      ...['LEADS', 'READS/s', 'WRITES/s', 'SIZE', 'FREE'].map(right),
+    ],
+    rows: stores.map((store) => [
+      store.id,
+      store.address,
+      store.state,
+      store.regions === null ? '-' : `${store.leaders ?? 0}/${store.regions}`,
+      store.reads_per_second ?? '-',
+      store.writes_per_second ?? '-',
+      bytes(store.bytes),
+      bytes(store.free_bytes),
+    ]),
   };
-  const problems = [
-    ...some(stores, 'store', 'down', ({ state }) => state === 'down'),
-    ...some(regions, 'region', 'without a leader', ({ leader }) => leader === null),
-    ...some(regions, 'region', 'degraded', ({ troubles }) => troubles.includes('down-peer')),
-    ...some(gaps, 'key range', 'unserved', () => true),
-    ...some(controlPlaneMembers, 'control plane member', 'down', ({ isUp }) => !isUp),
-    ...(controlPlane === 'down' ? ['control plane down'] : []),
-  ];
-  return problems.join(', ') || 'ok';
 }
 
 async function details({ stores, top_regions: regions }: ClusterSample): Promise<string[]> {
+  const { columns, rows } = storeTable(stores);
   return [
-    ...(await section(
-      ['STORE', 'ADDRESS', 'STATE', ...['LEADS', 'READS/s', 'WRITES/s', 'SIZE', 'FREE'].map(right)],
-      stores.map((store) => [
-        store.id,
-        store.address,
-        store.state,
-        store.regions === null ? '-' : `${store.leaders ?? 0}/${store.regions}`,
-        store.reads_per_second ?? '-',
-        store.writes_per_second ?? '-',
-        bytes(store.bytes),
-        bytes(store.free_bytes),
-      ]),
-    )),
+    ...(await section(columns, rows)),
     ...(await section(
       ['REGION', 'FROM', ...['LEADER', 'READS/s', 'WRITES/s', 'SIZE'].map(right), 'STATE'],
       regions.map((region) => [

@@ -1,15 +1,21 @@
+import { NokvError } from '../../base/errors.js';
+import { shellWord } from '../../base/text/shell-word.js';
 import { homeFlag } from '../../cli/flags/cluster-flags.js';
-import { durationFlag } from '../../cli/flags/common-flags.js';
+import { clusterFlags, durationFlag } from '../../cli/flags/common-flags.js';
 import { InspectingCommand } from '../../cli/command/inspecting-command.js';
 
 export default class ClusterHealth extends InspectingCommand<typeof ClusterHealth> {
-  static override summary = 'Check the health of a local cluster.';
+  static override summary = 'Check the health of a cluster.';
   static override description =
-    'The cluster is healthy if all nodes answer and it has a leader. Otherwise the command exits with status 4.';
+    'The cluster is healthy if all nodes answer and every region has a leader. Otherwise the command exits with status 4. It checks ' +
+    'the local cluster in --home, or the one at --cluster. NOKV_CLUSTER applies only if no home is given and the default home ' +
+    'holds no cluster.';
   static override examples = [
     '<%= config.bin %> cluster health --wait 20s',
     '<%= config.bin %> cluster health --json',
+    '<%= config.bin %> cluster health --cluster 127.0.0.1:20170',
   ];
+  static readonly earlierTargets = ['home'];
   static override flags = {
     home: homeFlag,
     wait: durationFlag({
@@ -17,14 +23,33 @@ export default class ClusterHealth extends InspectingCommand<typeof ClusterHealt
       env: 'NOKV_WAIT',
       default: 0,
     }),
+    ...clusterFlags,
   };
 
   override async run(): Promise<{ is_healthy: boolean; problem: string }> {
     const { Playground } = await import('../../playground/playground.js');
-    const cluster = Playground.open(this.flags.home);
-    const problem = await cluster.untilHealthy(this.flags.wait);
+    const { home, cluster } = this.flags;
+    const isRemote = cluster !== undefined && (this.isGiven('cluster') || !Playground.exists(home));
+    let problem: string;
+    if (isRemote) {
+      problem = await this.keepAlive(this.#checkRemote(cluster));
+    } else {
+      const local = Playground.open(home);
+      problem = await local.untilHealthy(this.flags.wait);
+      if (problem !== '') this.failWith(local.unhealthy(problem));
+    }
     if (problem === '') await this.text('healthy');
-    else this.failWith(cluster.unhealthy(problem));
     return { is_healthy: problem === '', problem };
+  }
+
+  async #checkRemote(cluster: string): Promise<string> {
+    const { ClusterSurveyor } = await import('../../diagnose/cluster-surveyor.js');
+    const problem = await new ClusterSurveyor(this.flags).untilHealthy(this.flags.wait);
+    if (problem === '') return problem;
+    const hint = `"nokv doctor --cluster ${shellWord(cluster)}" explains each problem`;
+    this.failWith(
+      new NokvError('NOKV_UNHEALTHY', `The cluster is not healthy: ${problem}`, { hint }),
+    );
+    return problem;
   }
 }

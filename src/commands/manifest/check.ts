@@ -1,6 +1,7 @@
-import { formatBytes } from '../../base/text/units.js';
+import { formatBytes, formatCountOf } from '../../base/text/units.js';
 import { workdirFlag } from '../../cli/flags/common-flags.js';
 import { InspectingCommand } from '../../cli/command/inspecting-command.js';
+import { verdictOf } from '../../cli/reports/findings-text.js';
 import { checkManifest } from '../../diagnose/inspect/workdir.js';
 
 export default class ManifestCheck extends InspectingCommand<typeof ManifestCheck> {
@@ -16,9 +17,11 @@ export default class ManifestCheck extends InspectingCommand<typeof ManifestChec
 
   override async run(): Promise<ReturnType<typeof checkManifest>> {
     const report = checkManifest(this.flags.workdir);
+    const countOf = (count: number, one: string): string =>
+      this.isTerminal ? formatCountOf(count, one) : `${count} ${one}s`;
     await this.text(
-      `${report.is_sound ? 'sound' : 'DAMAGED'}  ${report.edits} edits, ${formatBytes(report.bytes)}, ` +
-        `${report.files_named} files named`,
+      `${verdictOf(report.is_sound, report.findings)}  ${countOf(report.edits, 'edit')}, ${formatBytes(report.bytes)}, ` +
+        `${countOf(report.files_named, 'file')} named`,
     );
     await this.showFindings(report.findings);
     return report;

@@ -23,7 +23,13 @@ export default class RaftDump extends InspectingCommand<typeof RaftDump> {
 
   override async run(): Promise<void> {
     const { dumpRaftLog } = await import('../../diagnose/inspect/raft-dump.js');
-    const records = dumpRaftLog(this.flags.workdir).slice(0, this.flags.limit);
+    const { workdir, limit } = this.flags;
+    const all = dumpRaftLog(workdir);
+    if (all.length === 0)
+      await this.explainEmpty(
+        `There is no Raft record in ${workdir}. Only a cluster node has a Raft log.`,
+      );
+    const records = all.slice(0, limit);
     for (const record of records) {
       this.signal.throwIfAborted();
       const { segment, offset, parts } = record;

@@ -27,8 +27,10 @@ export default class SstInspect extends InspectingCommand<typeof SstInspect> {
     const { file } = this.args;
     const { workdir } = this.flags;
     const report = file === undefined ? readTables(requireWorkdir(workdir)) : readTableFile(file);
-    if (file === undefined) await this.#list(report.tables);
-    else for (const table of report.tables) await this.#describe(table);
+    if (file !== undefined) for (const table of report.tables) await this.#describe(table);
+    else if (this.isTerminal && report.tables.length === 0)
+      await this.explainEmpty('The workdir has no readable SST files.', report.findings);
+    else await this.#list(report.tables);
     await this.showFindings(report.findings, this.flags['key-format']);
     return report;
   }

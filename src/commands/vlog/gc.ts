@@ -3,7 +3,12 @@ import { formatBytes } from '../../base/text/units.js';
 import { InspectingCommand } from '../../cli/command/inspecting-command.js';
 import { toggle } from '../../cli/flags/flag-builders.js';
 import { right } from '../../cli/format/table.js';
-import { SEGMENT_COLUMNS, segmentRow } from '../../cli/reports/segment-table.js';
+import {
+  NO_SEGMENTS,
+  SEGMENT_COLUMNS,
+  segmentRow,
+  segmentSections,
+} from '../../cli/reports/segment-table.js';
 import { collectValueLog, planCollection } from '../../diagnose/inspect/workdir.js';
 
 type Collection = Awaited<ReturnType<typeof collectValueLog>>;
@@ -32,18 +37,31 @@ export default class VlogGc extends InspectingCommand<typeof VlogGc> {
     const result = isDryRun
       ? planCollection(workdir, ratio)
       : await collectValueLog(workdir, ratio, options, this.signal);
-    const columns = [right('BUCKET'), ...SEGMENT_COLUMNS];
-    await this.table(
-      columns,
-      result.segments.map((segment) => [segment.bucket, ...segmentRow(segment)]),
-    );
-    const { bytes_before: before, bytes_after: after } = result;
-    await this.text('');
-    await this.text(
-      `${isDryRun ? 'would return' : 'returned'} ${formatBytes(Math.max(0, before - after))}: ` +
-        `${formatBytes(before)} before, ${formatBytes(after)} after`,
-    );
+    if (this.isTerminal && result.segments.length === 0)
+      await this.explainEmpty(NO_SEGMENTS, result.findings);
+    else await this.#print(result);
     await this.showFindings(result.findings);
     return result;
   }
+
+  async #print(result: Collection): Promise<void> {
+    const { segments, bytes_before: before, bytes_after: after } = result;
+    if (this.isTerminal)
+      await this.sections(segmentSections(segments.map(withOutcome), result.ratio));
+    else {
+      const rows = segments.map((segment) => [segment.bucket, ...segmentRow(segment)]);
+      await this.table([right('BUCKET'), ...SEGMENT_COLUMNS], rows);
+    }
+    await this.text('');
+    await this.text(
+      `${result.is_dry_run ? 'would return' : 'returned'} ${formatBytes(Math.max(0, before - after))}: ` +
+        `${formatBytes(before)} before, ${formatBytes(after)} after`,
+    );
+  }
+}
+
+/** The verdicts date from before the collection, which flushes first and can then also free a segment that was "in-memory". */
+function withOutcome(segment: Collection['segments'][number]): Collection['segments'][number] {
+  if (segment.is_kept) return segment;
+  return { ...segment, verdict: segment.live_bytes === 0 ? 'remove' : 'collect' };
 }

@@ -1,7 +1,12 @@
 import { ratioFlag, workdirFlag } from '../../cli/flags/common-flags.js';
 import { formatBytes } from '../../base/text/units.js';
 import { InspectingCommand } from '../../cli/command/inspecting-command.js';
-import { SEGMENT_COLUMNS, segmentRow } from '../../cli/reports/segment-table.js';
+import {
+  NO_SEGMENTS,
+  SEGMENT_COLUMNS,
+  segmentRow,
+  segmentSections,
+} from '../../cli/reports/segment-table.js';
 import { readValueLog } from '../../diagnose/inspect/workdir.js';
 
 type Report = ReturnType<typeof readValueLog>;
@@ -19,6 +24,17 @@ export default class Vlog extends InspectingCommand<typeof Vlog> {
 
   override async run(): Promise<Report> {
     const report = readValueLog(this.flags.workdir, this.flags.ratio);
+    const segments = report.buckets.flatMap(({ bucket, segments: own }) =>
+      own.map((segment) => ({ bucket, ...segment })),
+    );
+    if (!this.isTerminal) await this.#printBuckets(report);
+    else if (segments.length === 0) await this.explainEmpty(NO_SEGMENTS, report.findings);
+    else await this.sections(segmentSections(segments, report.ratio));
+    await this.showFindings(report.findings);
+    return report;
+  }
+
+  async #printBuckets(report: Report): Promise<void> {
     if (report.buckets.length === 0) await this.text('no value-log segments');
     for (const { bucket, active_fid: active, head, segments } of report.buckets) {
       await this.text(
@@ -28,7 +44,5 @@ export default class Vlog extends InspectingCommand<typeof Vlog> {
       await this.table(SEGMENT_COLUMNS, segments.map(segmentRow));
       await this.text('');
     }
-    await this.showFindings(report.findings);
-    return report;
   }
 }

@@ -24,6 +24,14 @@ export default class WalCheck extends InspectingCommand<typeof WalCheck> {
     const { file } = this.args;
     const report =
       file === undefined ? checkLogs(requireWorkdir(this.flags.workdir)) : checkLogFile(file);
+    if (this.isTerminal && report.segments.length === 0)
+      await this.explainEmpty('The write-ahead log has no segments.', report.findings);
+    else await this.#list(report);
+    await this.showFindings(report.findings);
+    return report;
+  }
+
+  async #list(report: Report): Promise<void> {
     await this.table(
       [
         right('SEGMENT'),
@@ -46,7 +54,5 @@ export default class WalCheck extends InspectingCommand<typeof WalCheck> {
         wal.is_sealed ? 'sealed' : 'open',
       ]),
     );
-    await this.showFindings(report.findings);
-    return report;
   }
 }

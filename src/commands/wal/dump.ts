@@ -56,6 +56,8 @@ export default class WalDump extends InspectingCommand<typeof WalDump> {
       if (!(await this.#print(record))) return;
       records++;
     }
+    if (records === 0 && limit > 0)
+      await this.explainEmpty('The write-ahead log has no records.', dump.findings);
     await this.showFindings(dump.findings, flags['key-format']);
     if (this.jsonEnabled()) await this.jsonLine({ end: true, records, findings: dump.findings });
   }

@@ -7,7 +7,7 @@ import { sumOfBytes } from '../../engine/table-meta.js';
 import type { WorkdirSurvey } from '../survey.js';
 import { isCutOffRestore } from '../../engine/recovery/cut-off-restore.js';
 import { reserveFor, storedBytes } from '../../engine/write/disk-room.js';
-import { CURRENT_NAME, LOCK_NAME } from '../../engine/files/file-names.js';
+import { CURRENT_NAME } from '../../engine/files/file-names.js';
 import { freeBytes } from '../../engine/write/free-bytes.js';
 import {
   type CheckOptions,
@@ -18,22 +18,15 @@ import { type Inspection, openInspection } from '../../engine/inspect/open-inspe
 import { spaceReport } from '../../engine/inspect/space-report.js';
 import { PREPARING, readMode, STANDALONE } from '../../engine/files/mode-file.js';
 import { resolveOptions } from '../../engine/options.js';
-import { sightLock } from '../../env/lock/lock-sighting.js';
 import { createNodeEnv } from '../../env/node-env.js';
 import { isReadableByAll } from '../../env/private-files.js';
 import { checkWorkdir } from './workdir.js';
+import { ownerOf } from './workdir-overview.js';
 
 export interface SurveyOptions extends CheckOptions {
   /** Skips reading the contents of the tables, the value log and the Raft log. */
   readonly isQuick?: boolean;
 }
-
-const LOCKED_STATES = {
-  alive: 'running',
-  dead: 'crashed',
-  unknown: 'locked',
-  copied: 'copied',
-} as const;
 
 /** `path` must be absolute. @throws NokvError NOKV_NOT_FOUND, ChangedError, IoError */
 export async function surveyWorkdir(
@@ -47,8 +40,7 @@ export async function surveyWorkdir(
   const inspection = openInspection(env, path, { withoutCurrent: true });
   try {
     if (!isRestoring) mustHoldFiles(inspection, 'check');
-    const lock = sightLock(env.fs.join(path, LOCK_NAME), env.host);
-    const state = lock === undefined ? unlockedState(inspection) : LOCKED_STATES[lock.state];
+    const { state, holder } = ownerOf(inspection);
     const role = roleOf(inspection);
     listStrays(inspection);
     const problems = isRestoring ? [] : (check?.findings ?? inspection.findings.all);
@@ -60,7 +52,7 @@ export async function surveyWorkdir(
       path,
       sparePath: sparePath(env.fs, path),
       state: isRestoring ? 'restoring' : state,
-      holder: lock?.holder ?? '',
+      holder,
       role,
       isReadableByAll: isReadableByAll(env.fs.join(path, CURRENT_NAME)),
       problems,
@@ -76,11 +68,6 @@ export async function surveyWorkdir(
   } finally {
     inspection.close();
   }
-}
-
-function unlockedState({ manifest, version }: Inspection): WorkdirSurvey['state'] {
-  if (manifest.findings.some(({ kind }) => kind !== 'tail')) return 'unreadable';
-  return version.isCleanClose ? 'stopped' : 'crashed';
 }
 
 /** Derives the role from the mode file, which only nodes and migrations write. An unreadable mode file becomes a finding. */

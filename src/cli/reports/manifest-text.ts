@@ -1,0 +1,88 @@
+/** Formats the state of a manifest: as tables for a terminal, and as `name=value` lines for scripts. */
+import { formatBytes, formatCount, formatCountOf } from '../../base/text/units.js';
+import { manifestName, valueLogName, walName } from '../../engine/files/file-names.js';
+import type { ManifestReport } from '../../engine/inspect/manifest-report.js';
+import { fieldLines } from '../format/fields.js';
+import { right, type Table } from '../format/table.js';
+import { bytes } from './stats-text.js';
+
+/** Returns the fields and the tables that a terminal shows. */
+export function manifestSections(report: ManifestReport): (string[] | Table)[] {
+  const { file_number: fileNumber, edits, bytes: size } = report.manifest;
+  const stateOf = (isSealed: boolean, isReadable: boolean): string =>
+    isReadable ? (isSealed ? 'sealed' : 'open') : 'unreadable';
+  return [
+    fieldLines([
+      [
+        'manifest',
+        `${manifestName(fileNumber ?? 0)}, ${formatBytes(size)}, ${formatCountOf(edits, 'edit')}`,
+      ],
+      ['format', report.format?.toString()],
+      ['closed', report.is_clean_close ? 'cleanly' : 'no: in use, or left by a crash'],
+      // The manifest learns of later writes only at a flush or a close.
+      ['sequence', `${formatCount(report.last_seq)} at the last flush or close`],
+      ['next file', String(report.next_file_number)],
+    ]),
+    {
+      columns: ['LEVEL', right('FILES'), right('SIZE'), right('VALUES'), 'FILE NUMBERS'],
+      rows: report.levels.map((level) => [
+        `L${level.level}`,
+        formatCount(level.file_count),
+        formatBytes(level.total_bytes),
+        formatBytes(level.value_bytes),
+        level.file_ids.join(' '),
+      ]),
+    },
+    {
+      columns: ['WAL', right('SIZE'), 'STATE'],
+      rows: report.wals.map((wal) => [
+        walName(wal.file_number),
+        bytes(wal.bytes),
+        stateOf(wal.is_sealed, wal.bytes !== null),
+      ]),
+    },
+    {
+      columns: ['VALUE LOG', right('BUCKET'), right('SIZE'), right('DISCARDED'), 'STATE'],
+      rows: report.value_logs.map((log) => [
+        valueLogName(log.fid ?? 0),
+        log.bucket,
+        bytes(log.offset),
+        formatBytes(log.discard_bytes),
+        stateOf(log.is_sealed, log.valid),
+      ]),
+    },
+  ];
+}
+
+/** Returns the lines for a pipe or a file. Scripts parse them, so their form must not change. */
+export function manifestLines(report: ManifestReport): string[] {
+  const { manifest, log_pointer: pointer } = report;
+  return [
+    `Manifest             : file=${manifest.file_number ?? '-'} bytes=${manifest.bytes} edits=${manifest.edits}`,
+    `Manifest Log Pointer : segment=${pointer.segment ?? '-'} offset=${pointer.offset ?? '-'}`,
+    `Numbers              : next_file=${report.next_file_number} last_seq=${report.last_seq} min_wal=${report.min_wal_number}`,
+    `Closed cleanly       : ${report.is_clean_close ? 'yes' : 'no'}`,
+    `Disk format          : ${report.format ?? '-'}`,
+    ...report.value_log_heads.map(
+      ({ bucket, fid, offset, valid }) =>
+        `ValueLog Head[${bucket}]     : fid=${fid ?? '-'} offset=${offset ?? '-'} valid=${valid}`,
+    ),
+    'Levels:',
+    ...report.levels.map(
+      (level) =>
+        `- L${level.level} files=${level.file_count} size=${formatBytes(level.total_bytes)} ` +
+        `values=${formatBytes(level.value_bytes)} ids=[${level.file_ids.join(' ')}]`,
+    ),
+    'WAL segments:',
+    ...report.wals.map(
+      (wal) =>
+        `- ${wal.file_number} bytes=${wal.bytes ?? '-'} ${wal.is_sealed ? 'sealed' : 'open'}`,
+    ),
+    'ValueLog segments:',
+    ...report.value_logs.map(
+      (log) =>
+        `- bucket=${log.bucket} fid=${log.fid ?? '-'} bytes=${log.offset ?? '-'} ` +
+        `valid=${log.valid} ${log.is_sealed ? 'sealed' : 'open'} discard=${formatBytes(log.discard_bytes)}`,
+    ),
+  ];
+}

@@ -1,0 +1,100 @@
+/** Answers the first questions about a workdir: its rows, size, format and mode, and whether a process has it open. It only reads. */
+import type { Env } from '../../base/env.js';
+import { NokvError } from '../../base/errors.js';
+import { MIB } from '../../base/limits.js';
+import { type Db, openDb } from '../../engine/db.js';
+import { LOCK_NAME } from '../../engine/files/file-names.js';
+import { type Mode, readMode, STANDALONE } from '../../engine/files/mode-file.js';
+import { type Inspection, openInspection } from '../../engine/inspect/open-inspection.js';
+import { estimateRange } from '../../engine/read/range-estimate.js';
+import { familyOf, rangeOf } from '../../engine/requests.js';
+import { sumOfBytes } from '../../engine/table-meta.js';
+import { sightLock } from '../../env/lock/lock-sighting.js';
+import { createNodeEnv } from '../../env/node-env.js';
+import type { WorkdirSurvey } from '../survey.js';
+
+export interface RowCount {
+  readonly count: number;
+  readonly isExact: boolean;
+}
+
+export interface WorkdirOverview extends Pick<WorkdirSurvey, 'state' | 'holder' | 'totalBytes'> {
+  /**
+   * The rows of the default column family. Undefined if they cannot be read, and for a cluster node, whose files also hold old versions
+   * and transaction records.
+   */
+  readonly rows: RowCount | undefined;
+  /** Undefined if the header of the manifest cannot be read. */
+  readonly format: number | undefined;
+  /** Undefined if the mode file cannot be read. */
+  readonly mode: Mode | undefined;
+}
+
+/** Rows are counted only within both limits, which keeps the count below a few tenths of a second. Otherwise they are estimated. */
+export const COUNTED_ENTRIES_MAX = 100_000;
+const COUNTED_TABLE_BYTES_MAX = 32 * MIB;
+
+const LOCKED_STATES = {
+  alive: 'running',
+  dead: 'crashed',
+  unknown: 'locked',
+  copied: 'copied',
+} as const;
+
+/** @throws NokvError NOKV_NOT_FOUND, ChangedError, IoError */
+export async function readOverview(workdir: string): Promise<WorkdirOverview> {
+  const env = createNodeEnv({ keepAccessTimes: true });
+  const inspection = openInspection(env, workdir, { tables: false, logs: false, valueLog: false });
+  try {
+    let mode: Mode | undefined;
+    inspection.findings.attempt(() => (mode = readMode(env.fs, workdir)));
+    return {
+      ...ownerOf(inspection),
+      totalBytes: sumOfBytes(inspection.files),
+      format: inspection.manifest.header?.formatVersion,
+      mode,
+      rows: mode?.mode === STANDALONE ? await rowsOf(env, workdir) : undefined,
+    };
+  } finally {
+    inspection.close();
+  }
+}
+
+/** Returns the process that the LOCK file names, and whether it runs or how it has ended. */
+export function ownerOf(inspection: Inspection): Pick<WorkdirSurvey, 'state' | 'holder'> {
+  const { env, workdir, manifest, version } = inspection;
+  const lock = sightLock(env.fs.join(workdir, LOCK_NAME), env.host);
+  if (lock !== undefined) return { state: LOCKED_STATES[lock.state], holder: lock.holder };
+  if (manifest.findings.some(({ kind }) => kind !== 'tail'))
+    return { state: 'unreadable', holder: '' };
+  return { state: version.isCleanClose ? 'stopped' : 'crashed', holder: '' };
+}
+
+/** Returns undefined if the database cannot be read, because the other figures of a corrupt workdir are still useful. */
+async function rowsOf(env: Env, workdir: string): Promise<RowCount | undefined> {
+  try {
+    const db = await openDb(env, workdir, { readOnly: true });
+    try {
+      return countOrEstimate(db);
+    } finally {
+      await db.close();
+    }
+  } catch (error) {
+    if (error instanceof NokvError) return undefined;
+    throw error;
+  }
+}
+
+function countOrEstimate(db: Db): RowCount {
+  const { entries, lsm } = db.stats();
+  const tableBytes = lsm.levels.reduce((sum, level) => sum + level.size_bytes, 0);
+  const state = db.parts.state();
+  if (
+    state !== undefined &&
+    (entries > COUNTED_ENTRIES_MAX || tableBytes > COUNTED_TABLE_BYTES_MAX)
+  )
+    return { count: estimateRange(state, rangeOf(familyOf({}), {})).rows, isExact: false };
+  let count = 0;
+  for (const _ of db.scan({ keysOnly: true })) count++;
+  return { count, isExact: true };
+}
