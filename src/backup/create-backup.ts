@@ -196,7 +196,11 @@ class BackupRun {
     const total = sources.reduce((sum, { bytes }) => sum + bytes, 0);
     let done = 0;
     for (const source of sources) {
-      await taker.take(source);
+      let transferred = 0;
+      await taker.take(source, (bytes) => {
+        transferred += bytes;
+        if (transferred < source.bytes) this.#options.onProgress?.(done + transferred, total);
+      });
       done += source.bytes;
       this.#options.onProgress?.(done, total);
     }

@@ -12,6 +12,7 @@
 import type { Env, FileAccess, Fs, FsFile, OpenMode } from '../base/env.js';
 import { ClosedError, CorruptionError } from '../base/errors.js';
 import { isForbidden } from '../base/files/file-access.js';
+import { MIB } from '../base/limits.js';
 import { RateLimiter } from '../base/time/rate-limiter.js';
 import type { DbParts } from '../engine/parts.js';
 import type { TableMeta } from '../engine/table-meta.js';
@@ -63,6 +64,8 @@ export class FileTaker {
   readonly #known = new Map<string, StoredFile[]>();
   readonly #pieces: StoredFile[] = [];
   readonly #transfer: Transfer;
+  /** The listener of the running `take`. */
+  #onTransferred: ((bytes: number) => void) | undefined;
 
   /** A non-zero `cancel` makes the running call throw a ClosedError. */
   constructor(
@@ -92,7 +95,14 @@ export class FileTaker {
         return pinned.fileOf(fileNumber);
       },
       pace: async (bytes) => {
-        await limiter.take(bytes, signal);
+        // A whole file is paced in steps, so that the progress moves while the rate limit holds the backup back.
+        let left = bytes;
+        do {
+          const step = Math.min(left, MIB);
+          await limiter.take(step, signal);
+          this.#onTransferred?.(step);
+          left -= step;
+        } while (left > 0);
         pinned.mustBeHeld();
       },
     };
@@ -120,8 +130,12 @@ export class FileTaker {
     return this.#backups.metaOf(stored, this.#transfer);
   }
 
-  /** Adds a file to the backup. @throws CorruptionError if the file is corrupt; IoError, ClosedError */
-  async take(source: Source): Promise<void> {
+  /**
+   * Adds a file to the backup. `onTransferred` gets the size of each step that is copied or verified.
+   * @throws CorruptionError if the file is corrupt; IoError, ClosedError
+   */
+  async take(source: Source, onTransferred?: (bytes: number) => void): Promise<void> {
+    this.#onTransferred = onTransferred;
     if (source.kind === 'part') return this.#takePieces(source);
     const known = this.#knownAs(source).filter(({ bytes }) => bytes === source.bytes);
     const torn = known.length === 0 ? await this.#tornPieceOf(source) : undefined;

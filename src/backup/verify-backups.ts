@@ -120,7 +120,11 @@ async function verifyFullBackups(
   const limiter = new RateLimiter(env.clock, options.bytesPerSecond);
   let done = 0;
   for (const { object, by } of needed) {
-    const what = await faultOf(store, object, lengths.get(object.name), limiter, signal);
+    const take = (piece: Uint8Array, offset: number): Promise<void> => {
+      if (offset > 0) options.onProgress?.(done + offset, total);
+      return limiter.take(piece.length, signal);
+    };
+    const what = await faultOf(store, object, lengths.get(object.name), take, signal);
     if (what !== undefined) found.push({ file: locationOf(store, object.name), what, backups: by });
     done += object.bytes;
     options.onProgress?.(done, total);
@@ -191,13 +195,13 @@ async function faultOf(
   store: ObjectStore,
   object: NeededObject,
   length: number | undefined,
-  limiter: RateLimiter,
+  take: (piece: Uint8Array, offset: number) => Promise<void>,
   signal: AbortSignal | undefined,
 ): Promise<string | undefined> {
   if (length === undefined) return MISSING_FILE;
   if (length !== object.bytes) return `file has ${length} bytes instead of ${object.bytes}`;
   try {
-    await readObject(store, object, (piece) => limiter.take(piece.length, signal), signal);
+    await readObject(store, object, take, signal);
     return undefined;
   } catch (error) {
     if (error instanceof CorruptionError) return String(error.details['what']);

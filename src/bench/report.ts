@@ -3,6 +3,7 @@
  * several rounds the values are medians, shown beside each round's throughput.
  */
 import { harmless } from '../base/text/harmless-text.js';
+import { formatBytes } from '../base/text/units.js';
 import type { Comparison } from './compare.js';
 import { formatChange } from './compare.js';
 import {
@@ -19,7 +20,7 @@ export interface ReportColumn {
   readonly align: 'left' | 'right';
 }
 
-const LEFT = new Set(['ENGINE', 'OPERATION', 'MODE', 'ROUNDS (OPS/S)']);
+const LEFT = new Set(['ENGINE', 'OPERATION', 'WORKLOAD', 'MODE', 'ROUNDS (OPS/S)']);
 /** Columns that say which row it is. */
 const ROW_NAMES = new Set(['ENGINE', 'OPERATION', 'WORKLOAD']);
 const GAP = '  ';
@@ -51,6 +52,8 @@ const TABLE: readonly TableCell[] = [
   ['DURATION', (row) => formatNs(row.durationNs)],
 ];
 
+const MISSES: TableCell = ['MISSES', (row) => formatInteger(row.misses)];
+
 const MACHINE_TABLE: readonly TableCell[] = [
   ['ENGINE', (row) => row.engine],
   ['OPERATION', (row) => row.name],
@@ -62,7 +65,29 @@ const MACHINE_TABLE: readonly TableCell[] = [
   ['RSS BASE (MB)', (row) => formatInteger(row.rssBaseBytes / MEGABYTE)],
   ['DISK (MB)', (row) => formatInteger(row.diskBytes / MEGABYTE)],
   ['WRITE AMP', (row) => row.writeAmplification?.toFixed(2) ?? '-'],
-  ['MISSES', (row) => formatInteger(row.misses)],
+  MISSES,
+];
+
+/** The first table on a terminal. With the longest engine name it still fits in a line. */
+const RATES_TABLE: readonly TableCell[] = [
+  ['ENGINE', (row) => row.engine],
+  ['WORKLOAD', (row) => row.workload],
+  ['OPS/S', (row) => formatInteger(row.opsPerSec)],
+  ['P50', (row) => formatNs(row.p50Ns)],
+  ['P95', (row) => formatNs(row.p95Ns)],
+  ['P99', (row) => formatNs(row.p99Ns)],
+  ['P99.9', (row) => formatNs(row.p999Ns)],
+];
+
+/** The second table on a terminal: what each workload has cost. */
+const COSTS_TABLE: readonly TableCell[] = [
+  ['ENGINE', (row) => row.engine],
+  ['WORKLOAD', (row) => row.workload],
+  ['OPS', (row) => formatInteger(row.ops)],
+  ['TIME', (row) => formatNs(row.durationNs)],
+  ['CPU', (row) => formatNs(row.cpuMs * 1e6)],
+  ['MEMORY', (row) => formatBytes(row.rssPeakBytes)],
+  ['DISK', (row) => (row.diskBytes === 0 ? '-' : formatBytes(row.diskBytes))],
 ];
 
 export interface TextTable {
@@ -84,6 +109,21 @@ export function summaryTable(medians: readonly BenchRow[], rounds: readonly Benc
     columns: [...base.columns, { name: 'ROUNDS (OPS/S)', align: 'left' }],
     rows: base.rows.map((cells, i) => [...cells, roundsText(medians[i] as BenchRow, rounds)]),
   };
+}
+
+/** Returns the short report for a terminal: rates and latencies, costs, and if the run has them, conflicts and rounds. */
+export function terminalTables(
+  medians: readonly BenchRow[],
+  rounds: readonly BenchRow[],
+): TextTable[] {
+  const roundsCell: TableCell = ['ROUNDS (OPS/S)', (row) => roundsText(row, rounds)];
+  const more = [
+    ...(medians.some(hasTransactions) ? TRANSACTION_TABLE : []),
+    ...(medians.some((row) => row.misses > 0) ? [MISSES] : []),
+    ...(rounds.some((row) => row.round > 1) ? [roundsCell] : []),
+  ];
+  const last = more.length === 0 ? [] : [[...RATES_TABLE.slice(0, 2), ...more]];
+  return [RATES_TABLE, COSTS_TABLE, ...last].map((cells) => textTable(cells, medians));
 }
 
 /** Builds the table of tail latency, memory, CPU and disk use, and of transaction conflicts. */

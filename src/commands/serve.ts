@@ -39,9 +39,8 @@ export default class Serve extends BaseCommand<typeof Serve> {
     }),
     store: integer({
       aliases: ['store-id'],
-      description: 'id of this store, from 1',
+      description: 'id of this store, from 1 (default: the id in --workdir)',
       env: 'NOKV_STORE_ID',
-      required: true,
       min: 1,
     }),
     init: toggle({
@@ -160,7 +159,7 @@ export default class Serve extends BaseCommand<typeof Serve> {
   async #options(): Promise<ServeOptions> {
     const { flags } = this;
     const common = {
-      storeId: flags.store,
+      storeId: flags.store ?? (await this.#storedId()),
       isFirstStart: flags.init,
       isJoining: flags.join,
       optionsFile: flags.options,
@@ -206,6 +205,16 @@ export default class Serve extends BaseCommand<typeof Serve> {
     const { pd, host } = flags;
     const redis = this.#redis();
     return { ...common, workdir, clusterId, listen: addr, host, stores, pd, metrics, redis };
+  }
+
+  async #storedId(): Promise<number> {
+    const { storeIdIn } = await import('../node/store/store-config.js');
+    const { workdir } = this.flags;
+    const storeId = workdir === undefined ? undefined : storeIdIn(workdir);
+    if (storeId !== undefined) return storeId;
+    throw new NokvError('NOKV_INVALID', 'Missing required flag store', {
+      hint: 'Give --store ID, or the --workdir of an existing store. For an embedded database, see "nokv migrate plan"',
+    });
   }
 
   #redis(inFile?: string): ServeOptions['redis'] {

@@ -5,7 +5,8 @@ import { NokvError } from '../base/errors.js';
 import { MEMBER_MODES, readMode } from '../engine/files/mode-file.js';
 import { settledPath } from '../engine/files/settled-path.js';
 import { createNodeEnv } from '../env/node-env.js';
-import type { ReplicaIds } from './init.js';
+import { adoptClusterId, type ReplicaIds } from './init.js';
+import { hasProvisionalId } from './progress-file.js';
 import { HAS_USERS, TORN_LOG } from './plan.js';
 import { loadOptions } from '../api/open-workdir.js';
 import { newClusterId } from '../config/cluster-id.js';
@@ -48,11 +49,19 @@ export async function beginMigration(begin: InitRequest): Promise<InitResult> {
     storeId: begin.storeId ?? found.storeId ?? 1,
     regionId: begin.regionId ?? found.regionId ?? 1,
     peerId: begin.peerId ?? found.peerId ?? drawPeerId(env.random),
+    isIdDrawn:
+      begin.clusterId === undefined &&
+      (found.clusterId === undefined || hasProvisionalId(env.fs, workdir, found)),
   };
   if (member.regionId !== FIRST_REGION) throw otherRegion(member.regionId);
   const engine = begin.optionsFile === undefined ? {} : await loadOptions(begin.optionsFile);
   const isNew = await initWorkdir(quietEnv, workdir, member, engine, begin.keepsHistory);
   return { ...member, workdir, mode: readMode(env.fs, workdir).mode, isNew };
+}
+
+/** Runs `adoptClusterId` on the real machine. */
+export function joinCluster(workdir: string, clusterId: string): Promise<void> {
+  return adoptClusterId(quietEnv(), workdir, clusterId);
 }
 
 /** Clients and joining stores assume this id for the first region. */

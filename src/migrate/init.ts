@@ -22,15 +22,21 @@ import type { OpenOptions } from '../engine/options.js';
 import { hasOwnVersions } from '../engine/write/own-versions.js';
 import { RAFT_DIRECTORY } from '../log/raft-log-files.js';
 import { ConfState } from '../raft/core/index.js';
+import { ClusterState } from '../raftstore/cluster/cluster-state.js';
 import { encodeRegionMeta, NONE_REFUSED, type RegionMeta } from '../raftstore/region/metadata.js';
-import { KEPT_HISTORY_KEY, regionKey, STORE_KEY } from '../raftstore/region/store-rows.js';
+import {
+  decodeStoreRow,
+  KEPT_HISTORY_KEY,
+  regionKey,
+  STORE_KEY,
+} from '../raftstore/region/store-rows.js';
 import { TIMESTAMP_MIN, timestampOf } from '../base/time/timestamp.js';
 import { systemDelete, systemPut } from '../raftstore/system-rows.js';
 import { clearDirectory } from '../raftstore/snapshot/clear-directory.js';
 import { recordPut, storePut } from '../raftstore/lifecycle/initial-metadata.js';
 import { type ClusterRecord, newClusterRecord } from '../rpc/messages/cluster-record.js';
 import { migratedAt } from '../rpc/messages/restore-state.js';
-import { type Progress, writeProgress } from './progress-file.js';
+import { hasProvisionalId, type Progress, writeProgress } from './progress-file.js';
 
 /** The ids that the workdir gets in the cluster. */
 export interface ReplicaIds {
@@ -38,6 +44,8 @@ export interface ReplicaIds {
   readonly storeId: number;
   readonly regionId: number;
   readonly peerId: number;
+  /** True if the operator did not choose `clusterId`. */
+  readonly isIdDrawn?: boolean;
 }
 
 export interface InitOptions {
@@ -75,6 +83,7 @@ export async function initMember(
       store_id: storeId,
       region_id: regionId,
       peer_id: peerId,
+      drawn_cluster_id: member.isIdDrawn === true ? member.clusterId : undefined,
     });
   };
   const db = await openClusterDb(env, workdir, { ...options.engine, createIfMissing: false }, [
@@ -110,6 +119,29 @@ export async function initMember(
   writeMode(env.fs, workdir, { mode: SEEDED, ...member });
   note('seeded-finalized');
   return true;
+}
+
+/**
+ * Replaces the provisional cluster id of a seeded workdir; see `hasProvisionalId`. The mode file changes last, so that the id is
+ * still provisional after a crash, and a second call completes the change.
+ * @throws NokvError NOKV_REFUSED if the id is not provisional; ModeError unless the workdir is seeded; as `initMember`
+ */
+export async function adoptClusterId(env: Env, workdir: string, clusterId: string): Promise<void> {
+  const db = await openClusterDb(env, workdir, { createIfMissing: false }, [SEEDED]);
+  try {
+    // This process holds the directory lock now, so no store can begin to serve the workdir.
+    const found = readMode(env.fs, workdir);
+    const row = db.reader.get(FAMILY_SYSTEM, STORE_KEY, 1);
+    if (row === undefined || found.mode !== SEEDED || !hasProvisionalId(env.fs, workdir, found)) {
+      const message = `Cannot migrate: the workdir belongs to cluster ${found.clusterId}, not to ${clusterId}`;
+      throw new NokvError('NOKV_REFUSED', message, { details: { workdir } });
+    }
+    const cluster = new ClusterState(db, env.log, decodeStoreRow(row, workdir));
+    await cluster.saveStore({ ...cluster.store, clusterId });
+    writeMode(env.fs, workdir, { ...found, clusterId });
+  } finally {
+    await db.db.close();
+  }
 }
 
 function mustBeSame(workdir: string, found: Mode, member: ReplicaIds): void {

@@ -1,12 +1,13 @@
 /**
  * MIGRATION_PROGRESS.json records the last stage that a migration reached, for operators and for `nokv migrate status`. The file
  * is only informative. Each step decides what to do from MODE.json and the stored rows, and can be repeated whatever this file
- * says.
+ * says. The one exception is `drawn_cluster_id`: without it, `migrate run` refuses a PD of another cluster id.
  */
 import type { Env, Fs } from '../base/env.js';
 import { jsonLine, readObjectFile } from '../base/files/json-file.js';
 import { replaceText } from '../base/files/replace-file.js';
 import { PROGRESS_NAME } from '../engine/files/file-names.js';
+import { type Mode, PREPARING, SEEDED } from '../engine/files/mode-file.js';
 
 /** For each stage, the advice for a migration that stopped there. */
 const RESUME_HINTS = {
@@ -36,6 +37,8 @@ export interface Progress {
   readonly store_id?: number | undefined;
   readonly region_id?: number | undefined;
   readonly peer_id?: number | undefined;
+  /** The cluster id, if `migrate init` drew it at random because the operator gave none. */
+  readonly drawn_cluster_id?: string | undefined;
   readonly target_store_id?: number | undefined;
   readonly target_peer_id?: number | undefined;
   readonly completed_targets?: number | undefined;
@@ -78,4 +81,17 @@ export function resumeHint({
   if (all === undefined) return RESUME_HINTS[stage];
   if (done === all) return 'nothing to resume: all stores have their copies';
   return `${RESUME_HINTS[stage]} (${done ?? 0} of ${all} stores are done)`;
+}
+
+/**
+ * True if the cluster id of a workdir binds nobody yet: `migrate init` drew it, and the workdir has never been served, so no other
+ * node has exchanged data under that id. @throws IoError
+ */
+export function hasProvisionalId(
+  fs: Pick<Fs, 'join' | 'stat' | 'readFile'>,
+  workdir: string,
+  { mode, clusterId }: Mode,
+): boolean {
+  if (clusterId === undefined || (mode !== SEEDED && mode !== PREPARING)) return false;
+  return readProgress(fs, workdir)?.drawn_cluster_id === clusterId;
 }

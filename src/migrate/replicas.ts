@@ -3,6 +3,7 @@
  * by ClusterAdmin; this file adds the progress file.
  */
 import { hasCode, IoError, NokvError } from '../base/errors.js';
+import { causeClause } from '../base/text/one-statement.js';
 import { Poller } from '../base/time/poll.js';
 import { settledPath } from '../engine/files/settled-path.js';
 import { createNodeEnv } from '../env/node-env.js';
@@ -236,7 +237,7 @@ export async function probeJoiningStore(
 ): Promise<Target> {
   const admin = new ClusterAdmin([address], credentialsOf(options));
   const status = await admin.nodeStatus(address).catch((cause: unknown) => {
-    const reason = cause instanceof Error ? cause.message : String(cause);
+    const reason = cause instanceof Error ? causeClause(cause.message) : String(cause);
     const start = `Start one there: nokv serve --workdir DIR --store 2 --addr ${address} --join`;
     // If a node is listening, the hint of its error is more useful than the advice to start one.
     const isAbsent = cause instanceof IoError && cause.errno === 'ECONNREFUSED';

@@ -5,6 +5,7 @@
  */
 import type { TlsMaterial } from '../base/env.js';
 import { NokvError } from '../base/errors.js';
+import { causeClause } from '../base/text/one-statement.js';
 import { Poller } from '../base/time/poll.js';
 import { ClusterAdmin } from '../client/admin/cluster-admin.js';
 import { MEMBER_MODES, type Mode, readMode } from '../engine/files/mode-file.js';
@@ -19,7 +20,8 @@ import { type ServedNode, serve } from '../node/store/serve.js';
 import { REPLICAS } from '../config/topology-file.js';
 import { type ClusterFlags, credentialsOf, seedAddressesOf } from '../client/connect-to.js';
 import { isPdStore, PD_REGION } from '../rpc/pd-region.js';
-import { beginMigration, mustBeEligible } from './begin.js';
+import { beginMigration, joinCluster, mustBeEligible } from './begin.js';
+import { hasProvisionalId } from './progress-file.js';
 import { expandTo, probeJoiningStore, type ReplicaChangeOptions, type Target } from './replicas.js';
 
 export interface RunOptions extends Omit<ClusterFlags, 'cluster'> {
@@ -107,7 +109,10 @@ class Steps {
   }
 }
 
-/** Returns the path and the mode of the workdir. @throws as `mustBeEligible`, unless the workdir is a replica already */
+/**
+ * Returns the path and the mode of the workdir. With a running PD, the result omits a provisional cluster id, so that the workdir
+ * takes PD's id after the same checks as an embedded database. @throws as `mustBeEligible`, unless the workdir is a replica already
+ */
 function checkWorkdir(options: RunOptions): { workdir: string; found: Mode; isMember: boolean } {
   const { fs } = createNodeEnv();
   const workdir = settledPath(fs, options.workdir);
@@ -115,7 +120,8 @@ function checkWorkdir(options: RunOptions): { workdir: string; found: Mode; isMe
   const isMember = MEMBER_MODES.includes(found.mode);
   const { recovers } = options;
   if (!isMember) mustBeEligible(workdir, recovers, credentialsOf(options).secret === undefined);
-  return { workdir, found, isMember };
+  const takesPdId = options.pdNodes !== undefined && hasProvisionalId(fs, workdir, found);
+  return { workdir, found: takesPdId ? { ...found, clusterId: undefined } : found, isMember };
 }
 
 /** Runs all read-only checks, and returns the steps that a real run would take. @throws as `runHere` and `runOnto` */
@@ -261,16 +267,27 @@ async function mustBeAbleToServe(
 /** How long to wait for the nodes to answer and to elect a leader. */
 const START_TIMEOUT_MS = 30_000;
 
-/** Makes the workdir the first replica, unless an earlier run has done so. */
+/** Makes the workdir the first replica of the cluster `clusterId`, unless an earlier run has done so. */
 async function begin(
   { workdir, recovers }: RunOptions,
   clusterId: string,
   storeId: number,
 ): Promise<void> {
   const { fs } = createNodeEnv();
-  if (MEMBER_MODES.includes(readMode(fs, settledPath(fs, workdir)).mode)) return;
-  const ids = { clusterId, storeId, regionId: undefined, peerId: undefined };
-  await beginMigration({ workdir, ...ids, recovers, optionsFile: undefined });
+  const path = settledPath(fs, workdir);
+  const found = readMode(fs, path);
+  const isRenamed = found.clusterId !== clusterId && hasProvisionalId(fs, path, found);
+  if (!MEMBER_MODES.includes(found.mode)) {
+    // An interrupted `migrate init` finishes under its own id first.
+    const ids = {
+      clusterId: isRenamed ? undefined : clusterId,
+      storeId,
+      regionId: undefined,
+      peerId: undefined,
+    };
+    await beginMigration({ workdir, ...ids, recovers, optionsFile: undefined });
+  }
+  if (isRenamed) await joinCluster(path, clusterId);
 }
 
 /** With PD, the migration fills only the stores that the first region needs, and PD fills the others. */
@@ -345,7 +362,7 @@ async function checkPd(pd: ClusterFlags, ownClusterId: string | undefined): Prom
       .nodeStatus(address, { regionId: PD_REGION })
       .catch((cause: unknown) => {
         if (!(cause instanceof NokvError) || cause.code !== 'NOKV_IO') throw cause;
-        const message = `No PD member runs at ${address}: ${cause.message}`;
+        const message = `No PD member runs at ${address}: ${causeClause(cause.message)}`;
         throw new NokvError('NOKV_INVALID', message, { hint: start, cause });
       });
     if (!isPdStore(status.storeId)) {

@@ -3,20 +3,13 @@
  * and `report`.
  */
 import { NokvError } from '../base/errors.js';
-import { shellWord } from '../base/text/shell-word.js';
-import {
-  CLUSTER,
-  type Mode,
-  PREPARING,
-  readMode,
-  SEEDED,
-  STANDALONE,
-} from '../engine/files/mode-file.js';
+import { CLUSTER, PREPARING, readMode, SEEDED, STANDALONE } from '../engine/files/mode-file.js';
 import type { Finding } from '../engine/inspect/findings.js';
 import { settledPath } from '../engine/files/settled-path.js';
 import { holderOf } from '../env/lock/directory-lock.js';
 import { createNodeEnv } from '../env/node-env.js';
 import { foreignOwner, writeObstacle } from '../env/write-access.js';
+import { nextSteps } from './next-steps.js';
 import { type Plan, planMigration } from './plan.js';
 import { readProgress, resumeHint, type StoredProgress } from './progress-file.js';
 import type { NodeStatus } from '../rpc/messages/status.js';
@@ -94,43 +87,59 @@ export function planWorkdir(workdir: string, findings?: readonly Finding[]): Pla
 
 /** A node that does not answer is reported in `runtime_error`, and is no error. @throws CorruptionError, IoError */
 export async function statusOf(workdir: string, node: NodeQuery): Promise<MigrationStatus> {
-  const { fs } = createNodeEnv({ keepAccessTimes: true });
+  return (await survey(workdir, node)).status;
+}
+
+/** Returns the status, and the commands that remain. */
+async function survey(
+  workdir: string,
+  node: NodeQuery,
+): Promise<{ status: MigrationStatus; steps: readonly string[] }> {
+  const { fs, host } = createNodeEnv({ keepAccessTimes: true });
   const path = settledPath(fs, workdir);
   const mode = readMode(fs, path);
   const checkpoint = readProgress(fs, path);
   const isMember = mode.mode === SEEDED || mode.mode === CLUSTER;
   const warnings: string[] = [];
-  const regions = isMember ? await countRegions(path, warnings) : 0;
+  const replicas = isMember ? await countReplicas(path, warnings) : [];
   const region = node.region === 0 ? (mode.regionId ?? 1) : node.region;
   const { runtime, runtime_error } = await queryRuntime(node, region);
-  return {
+  const { steps, next } = nextSteps(path, mode, {
+    isServed: runtime !== null || (mode.mode === CLUSTER && holderOf(path, host) !== undefined),
+    address: runtime?.addr,
+    regions: replicas.length,
+    replicas: runtime?.membership.length ?? replicas[0] ?? 1,
+  });
+  const status = {
     workdir: path,
     mode: mode.mode,
     store_id: mode.storeId ?? null,
     region_id: mode.regionId ?? null,
     peer_id: mode.peerId ?? null,
-    local_catalog_regions: regions,
-    next: nextSteps(path, mode, runtime)[0] ?? '',
+    local_catalog_regions: replicas.length,
+    next,
     resume_hint: checkpoint === undefined ? '' : resumeHint(checkpoint),
     warnings,
     checkpoint: checkpoint ?? null,
     runtime,
     runtime_error,
   };
+  return { status, steps };
 }
 
 const KEEPS_HISTORY =
   'it keeps every version of a row, for the sake of those of the application: let them go with "nokv regions drop-history"';
 
-async function countRegions(workdir: string, warnings: string[]): Promise<number> {
+/** Returns the number of replicas of each region that the workdir has. */
+async function countReplicas(workdir: string, warnings: string[]): Promise<number[]> {
   try {
     const { regions } = await readRegions(workdir);
     if (regions.some(({ row: region }) => region.keepsHistory)) warnings.push(KEEPS_HISTORY);
-    return regions.length;
+    return regions.map(({ row: region }) => region.stores.size);
   } catch (error) {
     if (!(error instanceof NokvError)) throw error;
     warnings.push(`its regions cannot be read: ${error.message}`);
-    return 0;
+    return [];
   }
 }
 
@@ -172,33 +181,6 @@ function runtimeOf(address: string, { regions }: NodeStatus, regionId: number): 
   };
 }
 
-/** Returns the remaining commands of the migration, in order. */
-function nextSteps(workdir: string, { mode, storeId }: Mode, runtime: Runtime | null): string[] {
-  const workdirFlag = `--workdir ${shellWord(workdir)}`;
-  const serve = `nokv serve ${workdirFlag} --store ${storeId ?? 1} --addr HOST:PORT`;
-  const expand = `nokv migrate expand --cluster ${runtime?.addr ?? 'HOST:PORT'} --store STORE@HOST:PORT ${workdirFlag}`;
-  switch (mode) {
-    case STANDALONE:
-      return [
-        `nokv migrate plan ${workdirFlag}`,
-        `nokv migrate init ${workdirFlag}`,
-        serve,
-        expand,
-      ];
-    case PREPARING:
-      return [`nokv migrate init ${workdirFlag}`, serve, expand];
-    case SEEDED:
-      return [serve, expand];
-    case CLUSTER: {
-      if (runtime === null) return [serve, expand];
-      const isAlone = runtime.membership.length <= 1;
-      return isAlone ? [expand] : [`nokv regions --cluster ${runtime.addr}`];
-    }
-    default:
-      return [];
-  }
-}
-
 const SUMMARIES = {
   'standalone-ready': 'a database of its own, ready to become a replica',
   'standalone-blocked': 'a database of its own; something stands in the way of a migration',
@@ -210,8 +192,7 @@ const SUMMARIES = {
 
 /** @throws as statusOf */
 export async function reportOf(workdir: string, node: NodeQuery): Promise<MigrationReport> {
-  const status = await statusOf(workdir, node);
-  const { fs } = createNodeEnv({ keepAccessTimes: true });
+  const { status, steps } = await survey(workdir, node);
   const isBegun = status.mode !== STANDALONE && status.mode !== PREPARING;
   const plan = isBegun ? null : planWorkdir(workdir);
   const stage = stageOf(status.mode, plan);
@@ -223,7 +204,7 @@ export async function reportOf(workdir: string, node: NodeQuery): Promise<Migrat
     ready_for_init: plan?.eligible === true,
     ready_for_serve: isBegun && status.store_id !== null && status.local_catalog_regions > 0,
     resume_hint: status.resume_hint,
-    next_steps: nextSteps(status.workdir, readMode(fs, status.workdir), status.runtime),
+    next_steps: steps,
     plan,
     status,
   };

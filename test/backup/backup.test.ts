@@ -10,6 +10,7 @@ import { pruneWith } from '../../src/backup/prune-backups.js';
 import { verifyWith } from '../../src/backup/verify-backups.js';
 import { restoreWith } from '../../src/backup/restore/restore-workdir.js';
 import { IoError, NokvError } from '../../src/base/errors.js';
+import { Prng } from '../../src/base/prng.js';
 import { writeMode } from '../../src/engine/files/mode-file.js';
 import { randomSteps } from '../../src/sim/env/inline-executor.js';
 import { SMALL } from '../crash/simulation.js';
@@ -241,6 +242,24 @@ describe('a directory of backups', () => {
     env.fs.onOperation = undefined;
     if (isRenamed) expect(await restoredRows(env.fs)).toEqual(rowsOf(db));
     else expect(env.fs.list(`${BACKUPS}/files`)).toEqual([]);
+  });
+
+  it('reports progress within a large file, as do its verification and its restore', async () => {
+    const { db, env } = await openForTest();
+    const large = new Uint8Array(3 << 20);
+    new Prng(1).fill(large);
+    await db.put('large', large);
+    const steps: number[] = [];
+    let last = 0;
+    const onProgress = (done: number): void => {
+      steps.push(Math.max(0, done - last));
+      last = done;
+    };
+    const { bytes } = await db.backup(BACKUPS, { onProgress, link: false });
+    await verifyWith(env, BACKUPS, { onProgress });
+    await restoreWith(env, BACKUPS, '/restored', { onProgress });
+    expect(bytes).toBeGreaterThan(2 << 20);
+    expect(Math.max(...steps)).toBe(1 << 20);
   });
 
   it('reuses the files that an aborted backup has copied', async () => {

@@ -10,6 +10,7 @@ import {
   machineTable,
   summaryTable,
   tableText,
+  terminalTables,
 } from '../../src/bench/report.js';
 import { median, medianRows } from '../../src/bench/rows.js';
 import { row } from './fixtures.js';
@@ -77,6 +78,21 @@ describe('summaryTable', () => {
     expect(table.columns.at(-1)?.name).toBe('ROUNDS (OPS/S)');
     expect(table.rows[0]?.[3]).toBe('200');
     expect(table.rows[0]?.at(-1)).toBe('100 300 200');
+  });
+});
+
+describe('terminalTables', () => {
+  it('begins with one table of rates and latencies, and no table is folded at 80 columns', () => {
+    const rows = [row({ engine: 'classic-level', opsPerSec: 12_345_678 })];
+    const texts = terminalTables(rows, rows).map((table) => tableText(table));
+    expect(texts.map((text) => text.split('\n').length)).toEqual([2, 2]);
+    expect(texts[0]).toMatch(/^ENGINE +WORKLOAD +OPS\/S +P50 +P95 +P99 +P99.9\n/);
+  });
+
+  it('adds conflicts, misses and rounds if the run has them', () => {
+    const rounds = [1, 2].map((round) => row({ round, conflicts: 3, retries: 5, misses: 1 }));
+    const names = terminalTables(medianRows(rounds), rounds)[2]?.columns.map(({ name }) => name);
+    expect(names?.slice(2)).toEqual(['CONFLICTS', 'RETRIES', 'MISSES', 'ROUNDS (OPS/S)']);
   });
 });
 

@@ -45,9 +45,18 @@ it('a migration onto running nodes adds PD', async () => {
   await new NokvProcess(['serve', ...joining, '--pd', pd]).printed('serves at');
   expect(nokv(migrate(workdir, second)).stderr).toContain('is a store, not a PD member');
 
+  // An id that the operator chose is never replaced, but the one that the suggested `migrate init` draws is.
+  expect(nokv(['migrate', 'init', '-w', other, '--cluster-id', 'other']).status).toBe(0);
+  expect(nokv(migrate(other, pd)).stderr).toContain('belongs to cluster shop, not to other');
+  expect(nokv(['migrate', 'rollback', '-w', other]).status).toBe(0);
+  const [, next = ''] =
+    /^Next +nokv (.*)$/m.exec(nokv(['migrate', 'plan', '-w', workdir]).stdout) ?? [];
+  expect(nokv(next.split(' ')).stdout).toContain('seeded');
+
   const running = await new NokvProcess(migrate(workdir, pd)).printed('Ctrl-C');
   expect(running.stdout).toContain(`--addr ${first} --pd ${pd}`);
   expect(nokv(['regions', 'split', 'm', '--cluster', second])).toMatchObject({ status: 0 });
+  expect(nokv(['migrate', 'init', '-w', other]).status).toBe(0);
   expect(nokv(migrate(other, pd)).stderr).toContain('already serves a cluster with data');
   expect(nokv(['get', 'z', '-w', other]).stdout).toBe('old');
 

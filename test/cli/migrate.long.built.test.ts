@@ -4,7 +4,8 @@ import { describe, expect, it } from 'vitest';
 import { suiteDirectory } from '../env/temp-directory.js';
 import { playgroundAt } from './playground.js';
 import { nokv, outputOf, type Run } from './spawn.js';
-import { reserveDefaultPorts } from '../ports.js';
+import { NokvProcess } from './nokv-process.js';
+import { freePorts, reserveDefaultPorts } from '../ports.js';
 
 const base = suiteDirectory();
 const workdir = join(base, 'it is data');
@@ -79,6 +80,43 @@ describe('nokv migrate', () => {
     expect(done('get', 'c', '-w', workdir)).toBe('without it');
     done('put', 'b', 'embedded again', '-w', workdir);
     expect(done('get', 'b', '-w', workdir)).toBe('embedded again');
+  });
+
+  it('leads from each Next line to three stores that serve the rows', async () => {
+    const path = join(base, 'followed');
+    const addresses = (await freePorts(3)).map((port) => `127.0.0.1:${port}`);
+    const [first, , third] = addresses as [string, string, string];
+    /** Returns the Next lines of a command as arguments, with the placeholders filled in for the new store `store`. */
+    const nextOf = (command: string, store = 0): string[][] =>
+      [...done('migrate', command, '-w', path).matchAll(/^Next +nokv (.*)$/gm)].map(
+        ([, line = '']) =>
+          line
+            .replace('NEW_DIR', join(base, `followed-${store}`))
+            .replace('STORE_HOST:PORT', addresses[store - 1] ?? '')
+            .replace('HOST:PORT', first)
+            .replace('STORE', String(store))
+            .split(' '),
+      );
+    const servers: NokvProcess[] = [];
+    const follow = async (steps: readonly string[][]): Promise<void> => {
+      for (const args of steps) {
+        if (args[0] === 'serve') servers.push(await new NokvProcess(args).printed('serves at'));
+        else done(...args);
+      }
+    };
+    done('put', 'a', 'old', '--create', '-w', path);
+    await follow(nextOf('plan'));
+    await follow(nextOf('status'));
+    for (const store of [2, 3]) await follow(nextOf('report', store));
+    expect(servers).toHaveLength(3);
+    expect(done('get', 'a', '--cluster', third)).toBe('old');
+
+    // A workdir knows its store id.
+    await servers[0]?.end('SIGINT');
+    await new NokvProcess(['serve', '-w', path, '--addr', first]).printed('store 1 serves at');
+    const last = nextOf('status');
+    expect(last).toEqual([['regions', '--cluster', first]]);
+    await follow(last);
   });
 
   it('does not begin what it cannot finish', () => {

@@ -1,7 +1,8 @@
 import { PassThrough } from 'node:stream';
-import { describe, expect, it } from 'vitest';
+import type { Ora } from 'ora';
+import { describe, expect, it, onTestFinished, vi } from 'vitest';
 import { formatCount } from '../../src/base/text/units.js';
-import { startProgress, type Progress } from '../../src/cli/io/progress.js';
+import { Progress, startProgress } from '../../src/cli/io/progress.js';
 
 interface Watched {
   progress: Progress;
@@ -40,6 +41,26 @@ async function watch(options: {
     },
   };
 }
+
+describe('Progress on a terminal', () => {
+  it('shows the total that the work reports, and its clock runs between two reports', () => {
+    vi.useFakeTimers();
+    onTestFinished(() => void vi.useRealTimers());
+    const spinner = { text: '', stop: () => undefined };
+    const options = {
+      label: 'Backing up',
+      format: formatCount,
+      isQuiet: false,
+      nowMs: () => Date.now(),
+    };
+    const progress = new Progress(options, spinner as unknown as Ora);
+    progress.update(25, 100);
+    vi.advanceTimersByTime(2000);
+    expect(spinner.text).toBe('Backing up: 25 of 100, 25%, 2.0 s, 6.0 s left');
+    progress.stop();
+    expect(vi.getTimerCount()).toBe(0);
+  });
+});
 
 describe('Progress on a terminal without a width', () => {
   it('prints lines, because it cannot redraw there', async () => {

@@ -8,6 +8,7 @@ import type { MemFs } from '../../src/sim/env/mem-fs.js';
 import type { SimEnv } from '../../src/sim/env/sim-env.js';
 import { encodeNumberRow, TIME_OFFSET_KEY } from '../../src/raftstore/region/store-rows.js';
 import { systemPut } from '../../src/raftstore/system-rows.js';
+import { adoptClusterId } from '../../src/migrate/init.js';
 import { rollBackWorkdir } from '../../src/migrate/migrate-workdir.js';
 import {
   again,
@@ -93,6 +94,23 @@ describe('a migration that is killed', () => {
     await work(env);
     return disks;
   }
+
+  it('takes the id of its PD from any point, but only in place of a drawn id that was never served', async () => {
+    const adopt = (env: SimEnv): Promise<void> =>
+      during(env, adoptClusterId(again(env), WORKDIR, 'test'));
+    const [drawn, chosen] = [await standalone(5), await standalone(5)];
+    await migrate(chosen, { ...MEMBER, clusterId: 'chosen' });
+    await expect(adopt(chosen)).rejects.toMatchObject({ code: 'NOKV_REFUSED' });
+    await migrate(drawn, { ...MEMBER, clusterId: 'drawn', isIdDrawn: true });
+    const content = await contentIn(again(drawn));
+    for (const [i, disk] of (await disksOf(drawn, adopt)).entries()) {
+      const env = again(drawn, disk);
+      if (readMode(env.fs, WORKDIR).clusterId !== 'test') await adopt(env);
+      expect(await contentIn(again(env)), `disk ${i}`).toEqual(content);
+      await during(env, (await serve(again(env))).close());
+      await expect(adopt(env)).rejects.toMatchObject({ code: 'NOKV_MODE' });
+    }
+  });
 
   it('can be resumed or rolled back from any point', async () => {
     const before = await standalone(3);

@@ -2,6 +2,7 @@
 import type { Prng } from '../../src/base/prng.js';
 import { type Db, openDb } from '../../src/engine/db.js';
 import type { FamilyName } from '../../src/engine/options.js';
+import type { ReplicaIds } from '../../src/migrate/init.js';
 import { initWorkdir, rollBackWorkdir } from '../../src/migrate/migrate-workdir.js';
 import type { MemFs } from '../../src/sim/env/mem-fs.js';
 import { SimClock } from '../../src/sim/env/sim-clock.js';
@@ -136,7 +137,7 @@ export async function put(
 export const again = (env: SimEnv, fs: MemFs = env.fs): SimEnv => envOn(7, fs, env.clock);
 
 /** Migrates as the command line does, with a new environment for each open. */
-export function migrate(env: SimEnv, member = MEMBER): Promise<boolean> {
+export function migrate(env: SimEnv, member: ReplicaIds = MEMBER): Promise<boolean> {
   const migrating = initWorkdir(() => again(env), WORKDIR, member, ENGINE);
   return during(env, migrating);
 }

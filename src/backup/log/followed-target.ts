@@ -31,7 +31,7 @@ export class FollowedTarget extends ForwardingStore {
       'NOKV_NOT_FOUND',
       `Cannot continue the change log in ${this.location}: the log is no longer there, so this may be another disk or bucket`,
       {
-        hint: 'Mount the disk again, and the follower continues. To start a new log in this place, restart the follower',
+        hint: 'Mount the disk again, and a running follower continues. To start a new log in this place, restart the follower',
         retryable: true,
         details: { directory: this.location },
       },

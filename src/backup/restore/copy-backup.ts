@@ -25,7 +25,7 @@ export async function copyBackup(
   const directories = new Set([workdir]);
   meter.expect([...files.values()].reduce((sum, { bytes }) => sum + bytes, 0));
   for (const [name, stored] of files) {
-    const { kind, fileNumber, start, bytes } = stored;
+    const { kind, fileNumber, start } = stored;
     const path =
       kind === 'sst'
         ? fs.join(workdir, tableName(fileNumber))
@@ -36,6 +36,7 @@ export async function copyBackup(
     const file = fs.open(path, start === 0 ? 'create' : 'update');
     const take = (piece: Uint8Array, offset: number): Promise<void> => {
       writeWhole(file, piece, 0, piece.length, start + offset);
+      meter.add(piece.length);
       return meter.pace(piece.length);
     };
     try {
@@ -44,7 +45,6 @@ export async function copyBackup(
     } finally {
       file.close();
     }
-    meter.add(bytes);
   }
   for (const directory of directories) fs.syncDirectory(directory);
   if (version.valueLog.size > 0) fs.syncDirectory(fs.join(workdir, VALUE_LOG_DIRECTORY));

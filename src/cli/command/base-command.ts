@@ -172,12 +172,12 @@ export abstract class BaseCommand<T extends typeof Command> extends Command {
   /** Shows progress while `work` runs. By default, `work` reports bytes, and --quiet hides the progress. */
   protected async withProgress<R>(
     options: Pick<ProgressOptions, 'label'> & Partial<ProgressOptions>,
-    work: (onProgress: (done: number) => void) => Promise<R>,
+    work: (onProgress: (done: number, total?: number) => void) => Promise<R>,
   ): Promise<R> {
     const isQuiet = this.flags.quiet;
     const progress = await startProgress({ format: formatBytes, isQuiet, ...options });
     try {
-      return await work((done) => progress.update(done));
+      return await work((done, total) => progress.update(done, total));
     } finally {
       progress.stop();
     }

@@ -12,6 +12,7 @@ import {
   type Details,
   type NokvErrorCode,
 } from '../../base/errors.js';
+import { oneStatement } from '../../base/text/one-statement.js';
 import { EXIT_CORRUPTION, EXIT_FAILED, EXIT_SIGINT, exitStatusOf } from './exit-status.js';
 import { redactDetails, redactText } from './redaction.js';
 
@@ -105,10 +106,23 @@ function nokvErrorOf(error: unknown): NokvError | undefined {
   return undefined;
 }
 
+/** The library's general hints address a program that keeps running. These replace them for a command, which has ended. */
+const COMMAND_HINTS: Readonly<Partial<Record<NokvErrorCode, string>>> = {
+  NOKV_NO_SPACE: 'Free space on the file system, and run the command again',
+  NOKV_IO: 'Check the disk and the permissions of the named path, and run the command again',
+  NOKV_BUSY: 'Wait a moment, and run the command again',
+  NOKV_CLOSED: 'Run the command again',
+  NOKV_EPOCH: 'The regions have changed meanwhile; run the command again',
+  NOKV_KEY_LOCKED: 'A transaction holds the key; run the command again',
+  NOKV_NOT_LEADER: 'Run the command again; if there is still no leader, run "nokv doctor"',
+};
+
 function failureOfNokvError(error: NokvError, outermost: unknown): Failure {
   // Corruption anywhere in the chain determines the status, so that a script never mistakes it for a transient failure.
   const isCorruption = hasCode(outermost, 'NOKV_CORRUPTION');
-  const { code, message, hint, details } = error;
+  const { code, details } = error;
+  const message = oneStatement(error.message);
+  const hint = (hasDefaultHint(error) ? COMMAND_HINTS[code] : undefined) ?? error.hint;
   const exit = isCorruption ? EXIT_CORRUPTION : exitStatusOf(code);
   return { code, message, hint, details, exit, isBug: false };
 }
@@ -126,10 +140,7 @@ function systemFailure(error: Error): Failure | undefined {
   const code = CODE_OF_ERRNO[errno] ?? 'NOKV_IO';
   return classify(
     new NokvError(code, `Cannot ${syscall}${path === undefined ? '' : ` ${path}`}: ${errno}`, {
-      hint:
-        code === 'NOKV_NO_SPACE'
-          ? 'Free space on the file system, and run the command again'
-          : 'Check the path and its permissions',
+      ...(code === 'NOKV_NO_SPACE' ? {} : { hint: 'Check the path and its permissions' }),
       details: { errno, op: syscall, path: path ?? null },
     }),
   );

@@ -1,6 +1,7 @@
 /** Flags that take a time: an ISO date, milliseconds since 1970, or an offset from now. */
 import { custom } from '@oclif/core/flags';
 import { NokvError } from '../../base/errors.js';
+import { parseIsoTime } from '../../base/text/time-text.js';
 import { parseDuration } from '../../base/text/units.js';
 
 /** A time of day must have a zone. Otherwise its meaning would depend on the machine. */
@@ -12,12 +13,21 @@ const ISO = /^\d{4}-\d\d-\d\d(T\d\d:\d\d(:\d\d(\.\d+)?)?(Z|[+-]\d\d:\d\d))?$/;
  */
 export function parseTime(text: string, nowMs: number): number {
   const ms = ISO.test(text)
-    ? Date.parse(text)
+    ? dateIn(text)
     : /^\d+$/.test(text)
       ? Number(text)
       : Math.round(nowMs + (text.startsWith('-') ? -1 : 1) * durationIn(text));
   if (Number.isSafeInteger(ms) && ms > 0) return ms;
   throw invalid(text);
+}
+
+function dateIn(text: string): number {
+  const ms = parseIsoTime(text);
+  if (!Number.isNaN(ms)) return ms;
+  throw new NokvError('NOKV_INVALID', `Cannot read time "${text}": there is no such date or time`, {
+    details: { text },
+    hint: 'Check the month, the day and the time of day. The order is year-month-day',
+  });
 }
 
 function durationIn(text: string): number {

@@ -41,6 +41,10 @@ export class Progress {
   readonly #startMs: number;
   #lastMs: number;
   #lastStep = 0;
+  #done = 0;
+  /** The total that the spinner shows. */
+  #total: number | undefined;
+  readonly #redraws: NodeJS.Timeout | undefined;
 
   constructor(options: ProgressOptions, spinner: Ora | undefined) {
     this.#options = options;
@@ -49,31 +53,43 @@ export class Progress {
     this.#nowMs = options.nowMs ?? (() => performance.now());
     this.#startMs = this.#nowMs();
     this.#lastMs = this.#startMs;
+    this.#total = options.total;
+    if (spinner === undefined) return;
+    // A timer redraws the line, so that its clock also runs during a long step that reports nothing.
+    this.#redraws = setInterval(() => this.#redraw(), REDRAW_MS).unref();
   }
 
-  /** Reports the total done so far. It is cheap enough to call for every file or batch. */
-  update(done: number): void {
+  /**
+   * Reports the amount done so far. It is cheap enough to call for every file or batch. `foundTotal` is a total that the work has
+   * learned while it runs. Only a terminal shows it, so that a short run from cron still prints nothing.
+   */
+  update(done: number, foundTotal?: number): void {
     const nowMs = this.#nowMs();
     const { total, isQuiet } = this.#options;
-    if (this.#spinner !== undefined) {
-      if (nowMs - this.#lastMs < REDRAW_MS) return;
-      this.#spinner.text = this.#line(done, nowMs);
-    } else {
-      const step = total === undefined ? 0 : Math.floor((100 * done) / total / STEP_PERCENT);
-      if (step <= this.#lastStep && nowMs - this.#lastMs < INTERVAL_MS) return;
-      this.#lastStep = step;
-      if (!isQuiet) this.#stream.write(`${this.#line(done, nowMs)}\n`);
-    }
+    this.#done = done;
+    // Work that does not know how much is left reports a total that equals `done`.
+    this.#total = total ?? (foundTotal !== undefined && foundTotal > done ? foundTotal : undefined);
+    if (this.#spinner !== undefined) return;
+    const step = total === undefined ? 0 : Math.floor((100 * done) / total / STEP_PERCENT);
+    if (step <= this.#lastStep && nowMs - this.#lastMs < INTERVAL_MS) return;
+    this.#lastStep = step;
     this.#lastMs = nowMs;
+    if (!isQuiet) this.#stream.write(`${this.#line(total, nowMs)}\n`);
   }
 
   /** Stops the display without printing a result, which is the command's job. */
   stop(): void {
+    clearInterval(this.#redraws);
     this.#spinner?.stop();
   }
 
-  #line(done: number, nowMs: number): string {
-    const { label, total, format, detail } = this.#options;
+  #redraw(): void {
+    if (this.#spinner !== undefined) this.#spinner.text = this.#line(this.#total, this.#nowMs());
+  }
+
+  #line(total: number | undefined, nowMs: number): string {
+    const { label, format, detail } = this.#options;
+    const done = this.#done;
     const elapsedMs = nowMs - this.#startMs;
     const more = detail === undefined ? '' : `, ${detail(done, elapsedMs)}`;
     if (total === undefined) {
@@ -82,6 +98,9 @@ export class Progress {
     // A source may grow while it is read.
     const leftMs = Math.max(0, (elapsedMs / done) * (total - done));
     const left = done === 0 ? '' : `, ${formatDuration(leftMs)} left`;
-    return `${label}: ${format(done)} of ${format(total)}, ${formatPercent(done, total)}${more}${left}`;
+    // A line with a detail has no room for the elapsed time.
+    const hasClock = this.#spinner !== undefined && detail === undefined;
+    const clock = hasClock ? `, ${formatDuration(elapsedMs)}` : '';
+    return `${label}: ${format(done)} of ${format(total)}, ${formatPercent(done, total)}${more}${clock}${left}`;
   }
 }

@@ -25,6 +25,7 @@ import {
   type Outcome,
   TimeoutError,
 } from '../../base/errors.js';
+import { causeClause } from '../../base/text/one-statement.js';
 import { MIB } from '../../base/limits.js';
 import { backoffMs, withJitter } from '../../base/time/backoff.js';
 import type { Call, Failure, Result, RpcResponse } from '../../rpc/messages/calls.js';
@@ -412,7 +413,7 @@ export class CallQueue implements CallOwner {
     if (connection !== undefined) this.#cancelAttempt(pending, connection);
     this.#settle(pending);
     const cause = this.#nodes?.refusal ?? lastFailure ?? this.#nodes?.lastFailure;
-    const why = cause === undefined ? 'no answer' : cause.message;
+    const why = cause === undefined ? 'no answer' : causeClause(cause.message);
     const message = `Cannot ${name} within ${this.timeoutMs} ms: ${why}`;
     const details = { call: name, timeoutMs: this.timeoutMs };
     pending.reject(new TimeoutError(message, { outcome: outcomeOf(pending), cause, details }));

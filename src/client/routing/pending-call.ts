@@ -1,5 +1,6 @@
 /** The state of an unsettled call: its request, the request id of a write, and the results of its earlier attempts. */
 import { NokvError, TimeoutError } from '../../base/errors.js';
+import { oneStatement } from '../../base/text/one-statement.js';
 import {
   type Call,
   type Failure,
@@ -59,9 +60,8 @@ export class WriteAttempts {
   failure(error: unknown): unknown {
     if (!this.isInDoubt || !(error instanceof NokvError) || isOutOfOrder(error)) return error;
     if (error.outcome === 'unknown' && error.code === 'NOKV_TIMEOUT') return error;
-    return new TimeoutError(`Cannot say whether it is written: ${error.message}`, {
-      outcome: 'unknown',
-    });
+    const message = `${oneStatement(error.message)}; the write may or may not have been applied`;
+    return new TimeoutError(message, { outcome: 'unknown' });
   }
 }
 

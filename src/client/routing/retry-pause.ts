@@ -1,6 +1,7 @@
 /** The pause between two attempts of a client call. Every retry loop goes through it, so that none can outlive its deadline. */
 import type { Env } from '../../base/env.js';
 import { TimeoutError } from '../../base/errors.js';
+import { causeClause } from '../../base/text/one-statement.js';
 import { backoffMs } from '../../base/time/backoff.js';
 import { Poller } from '../../base/time/poll.js';
 
@@ -31,7 +32,7 @@ export class RetryPause extends Poller {
 
   /** Returns the error of `mustHaveTime`. */
   timeout(cause: Error): TimeoutError {
-    const message = `Cannot ${this.#name} in time: ${cause.message}`;
+    const message = `Cannot ${this.#name} in time: ${causeClause(cause.message)}`;
     return new TimeoutError(message, { outcome: 'none', cause });
   }
 

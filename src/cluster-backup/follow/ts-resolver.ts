@@ -3,6 +3,7 @@
  * range is not resolved, so a store that is down delays nothing that has a quorum without it. See docs/internals/backups.md.
  */
 import { NokvError } from '../../base/errors.js';
+import { causeClause } from '../../base/text/one-statement.js';
 import type { AdminSession } from '../../client/admin/admin-session.js';
 import type { ClusterCalls } from '../../client/routing/cluster-calls.js';
 import type { ResolveTsResult } from '../../rpc/messages/follow.js';
@@ -106,8 +107,10 @@ function unresolved(key: Uint8Array | undefined, cause: unknown): NokvError {
     key === undefined
       ? 'the first region'
       : `the region at key 0x${Buffer.from(key).toString('hex')}`;
-  const last = cause instanceof Error ? `. The last failed request: ${cause.message}` : '';
+  const last =
+    cause instanceof Error ? `. The last failed request: ${causeClause(cause.message)}` : '';
   const message = `Cannot follow the cluster: ${where} has no leader, no contact with PD, or an open transaction${last}`;
-  const hint = 'Run "nokv doctor". The log continues by itself when the region is back';
+  const hint =
+    'Run "nokv doctor". Once the region is back, a running follower continues, and a stopped one can be started again';
   return new NokvError('NOKV_TIMEOUT', message, { retryable: true, cause, hint });
 }

@@ -1,4 +1,5 @@
 import { boolean, integer, string } from '@oclif/core/flags';
+import { shellWord } from '../../base/text/shell-word.js';
 import { BaseCommand } from '../../cli/command/base-command.js';
 import { optionsFlag, workdirFlag } from '../../cli/flags/common-flags.js';
 import { recoverFlag } from '../../cli/flags/migrate-flags.js';
@@ -12,14 +13,15 @@ interface Result {
   readonly peer_id: number;
   /** False if the workdir had already been converted. */
   readonly changed: boolean;
+  readonly next_steps: readonly string[];
 }
 
 export default class MigrateInit extends BaseCommand<typeof MigrateInit> {
   static override summary = 'Convert a database in place into the first replica of a cluster.';
   static override description =
     'Stop the application first. No rows are copied, so this takes about as long as opening the database. If it is interrupted, ' +
-    'run it again. Afterwards, start the workdir with `nokv serve`, or undo the conversion with `nokv migrate rollback`. See ' +
-    'docs/operations/migration.md.';
+    'run it again. Afterwards, continue with `nokv migrate run`, start the workdir with `nokv serve`, or undo the conversion with ' +
+    '`nokv migrate rollback`. See docs/operations/migration.md.';
   static override examples = [
     '<%= config.bin %> migrate init --workdir ./data',
     '<%= config.bin %> migrate init --workdir ./data --store 1 --region 1 --peer 101 --json',
@@ -42,7 +44,8 @@ export default class MigrateInit extends BaseCommand<typeof MigrateInit> {
       min: 1,
     }),
     'cluster-id': string({
-      description: 'id that distinguishes this cluster from others (default: random)',
+      description:
+        'id that distinguishes this cluster from others (default: a random id, which `nokv migrate run --pd-nodes` replaces with that of PD)',
       env: 'NOKV_CLUSTER_ID',
     }),
     recover: recoverFlag,
@@ -57,6 +60,7 @@ export default class MigrateInit extends BaseCommand<typeof MigrateInit> {
 
   override async run(): Promise<Result> {
     const { beginMigration } = await import('../../migrate/begin.js');
+    const { nextSteps } = await import('../../migrate/next-steps.js');
     const { flags } = this;
     const begun = await beginMigration({
       workdir: flags.workdir,
@@ -75,6 +79,11 @@ export default class MigrateInit extends BaseCommand<typeof MigrateInit> {
     this.log(`Store    ${storeId}`);
     this.log(`Region   ${regionId}`);
     this.log(`Peer     ${peerId}`);
+    const { steps } = nextSteps(workdir, begun);
+    if (process.stdout.isTTY) {
+      for (const step of steps) this.log(`Next     ${step}`);
+      this.log(`Or       nokv migrate run --workdir ${shellWord(workdir)} --pd 1 --detach`);
+    }
     return {
       workdir,
       mode,
@@ -83,6 +92,7 @@ export default class MigrateInit extends BaseCommand<typeof MigrateInit> {
       region_id: regionId,
       peer_id: peerId,
       changed: isNew,
+      next_steps: steps,
     };
   }
 }

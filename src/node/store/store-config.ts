@@ -1,9 +1,12 @@
-/** Reads the settings of one store from a topology file. */
+/** Reads the settings of one store from a topology file, or from its workdir. */
 import { parseBytes } from '../../base/text/byte-size.js';
 import { NokvError } from '../../base/errors.js';
 import type { InitialRegion } from '../../raftstore/region/initial-regions.js';
 import { regionsOf, resolvePd, resolveStore, type Scope } from '../../config/topology.js';
 import { readTopology } from '../../config/topology-file.js';
+import { readMode } from '../../engine/files/mode-file.js';
+import { createNodeEnv } from '../../env/node-env.js';
+import { isPdStore } from '../../rpc/pd-region.js';
 import type { ServeOptions } from './serve.js';
 
 export type StoreConfig = Pick<
@@ -48,4 +51,10 @@ export function readStoreConfig(
     regionBytes: size === undefined ? undefined : parseBytes(size),
     redis: own.redis,
   };
+}
+
+/** Returns the store id that a workdir records, or undefined if it is not the workdir of a store. @throws as `readMode` */
+export function storeIdIn(workdir: string): number | undefined {
+  const { storeId } = readMode(createNodeEnv().fs, workdir);
+  return storeId === undefined || isPdStore(storeId) ? undefined : storeId;
 }

@@ -37,3 +37,9 @@ export function clockText(wallMs: number): string {
   const two = (value: number): string => String(value).padStart(2, '0');
   return `${two(date.getHours())}:${two(date.getMinutes())}`;
 }
+
+/**
+ * Formats a size that a store has reported. A size of 0 means unknown: PD has no report yet, or the samples from which the leader
+ * estimates the size have missed the region.
+ */
+export const sizeText = (bytes: number): string => (bytes === 0 ? '-' : bytesText(bytes));

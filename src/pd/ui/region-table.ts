@@ -1,6 +1,6 @@
 /** The region table, with search, sorting and paging, because a cluster may have ten thousand regions. */
 import { byId, element } from './element.js';
-import { bytesText, countText } from './format.js';
+import { countText, sizeText } from './format.js';
 import type { Region } from './region.js';
 
 const PAGE_ROWS = 50;
@@ -57,7 +57,7 @@ const COLUMNS: readonly Column[] = [
     compare: (a, b) => a.stores.length - b.stores.length,
     cell: (region) => element('td', '', region.stores.join(', ')),
   },
-  number('Size', 'bytes', bytesText),
+  number('Size', 'bytes', sizeText),
   number('Written/s', 'writes'),
   number('Read/s', 'reads'),
   {

@@ -1,7 +1,7 @@
 /** The tables of stores and of operators. */
 import type { ClusterView, ReportedOperator, ReportedStore } from '../dashboard/view-types.js';
 import { byId, element, meter } from './element.js';
-import { bytesText, countText, durationText } from './format.js';
+import { countText, durationText, sizeText } from './format.js';
 
 const COLUMNS = ['Store', 'Address', 'Machine', 'State', 'Replicas', 'Leaders', 'Size', 'Free'];
 const NUMBERS = ['Replicas', 'Leaders', 'Free'];
@@ -33,7 +33,7 @@ function rowOf(store: ReportedStore, largest: number): HTMLTableRowElement {
   const since = isUp ? '' : ` for ${durationText(silentMs)}`;
   const isSilent = state === 'silent' || state === 'dead';
   const color = isUp ? 'good' : isSilent ? 'bad-text' : 'warn-text';
-  const size = bytesText(bytes);
+  const size = sizeText(bytes);
   return element(
     'tr',
     '',
@@ -44,7 +44,7 @@ function rowOf(store: ReportedStore, largest: number): HTMLTableRowElement {
     element('td', 'number', countText(replicas)),
     element('td', 'number', countText(leaders)),
     element('td', '', meter(bytes / largest, size), size),
-    element('td', 'number', freeBytes === 0 ? '-' : bytesText(freeBytes)),
+    element('td', 'number', sizeText(freeBytes)),
   );
 }
 

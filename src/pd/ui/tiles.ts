@@ -1,7 +1,7 @@
 /** The summary tiles for the cluster. The tile that counts regions with problems is a button that lists them. */
 import type { ClusterView, NodesView, ReportedStore } from '../dashboard/view-types.js';
 import { byId, element } from './element.js';
-import { bytesText, countText, durationText } from './format.js';
+import { countText, durationText, sizeText } from './format.js';
 import type { Region } from './region.js';
 
 class Tile {
@@ -57,7 +57,7 @@ export class Tiles {
     const up = stores.filter(({ state }) => state !== 'silent' && state !== 'dead').length;
     const sum = (at: 'bytes' | 'writes' | 'reads'): string => {
       const all = regions.reduce((so, region) => so + region[at], unlisted?.[at] ?? 0);
-      return at === 'bytes' ? bytesText(all) : countText(all);
+      return at === 'bytes' ? sizeText(all) : countText(all);
     };
     const bad = regions.filter(({ problem }) => problem !== '').length + (unlisted?.problems ?? 0);
     const isLess = up < stores.length;
@@ -68,6 +68,10 @@ export class Tiles {
     this.#bytes.show(sum('bytes'), 'of data, each copy');
     this.#writes.show(sum('writes'), 'rows written a second');
     this.#reads.show(sum('reads'), 'rows read a second');
-    this.#bad.show(countText(bad), bad === 1 ? 'has a problem' : 'have a problem', bad > 0);
+    this.#bad.show(
+      countText(bad),
+      bad === 1 ? 'region has a problem' : 'regions have a problem',
+      bad > 0,
+    );
   }
 }

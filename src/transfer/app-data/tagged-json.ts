@@ -9,10 +9,11 @@
  */
 import { asBuffer } from '../../base/bytes/bytes.js';
 import { jsonErrorReason } from '../../base/text/secrets.js';
+import { parseIsoTime } from '../../base/text/time-text.js';
 import { decodeMsgpack, encodeMsgpack } from '../../encoding/msgpack.js';
 import { numbersIn } from '../lines/json-text.js';
 
-const ISO_TIME = /^([+-]?\d{4,6}-\d\d-\d\d)(T\d\d:\d\d(:\d\d(\.\d{1,3})?)?(Z|[+-]\d\d:\d\d))?$/;
+const ISO_TIME = /^[+-]?\d{4,6}-\d\d-\d\d(T\d\d:\d\d(:\d\d(\.\d{1,3})?)?(Z|[+-]\d\d:\d\d))?$/;
 const NUMBER_NAMES: readonly unknown[] = ['NaN', 'Infinity', '-Infinity', '-0'];
 /** The number of characters of a number that an error shows. */
 const SHOWN_DIGITS = 40;
@@ -156,13 +157,9 @@ function mapFields(fields: Fields, convert: (value: unknown) => unknown): Fields
 }
 
 function readDate(given: unknown): [unknown] | undefined {
-  const [text, day] = (typeof given === 'string' ? ISO_TIME.exec(given) : null) ?? [];
-  if (text === undefined || day === undefined) return undefined;
+  const ms = typeof given === 'string' && ISO_TIME.test(given) ? parseIsoTime(given) : NaN;
   // eslint-disable-next-line no-restricted-globals -- a date of the user, not the current time
-  const [date, midnight] = [new Date(text), new Date(day)];
-  // V8 reads February 30 as a day in March.
-  const isValid = !Number.isNaN(+date + +midnight) && midnight.toISOString().startsWith(day);
-  return isValid ? [date] : undefined;
+  return Number.isNaN(ms) ? undefined : [new Date(ms)];
 }
 
 function readBytes(given: unknown): [Uint8Array] | undefined {

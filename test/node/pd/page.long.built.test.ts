@@ -178,9 +178,11 @@ describe.runIf(has('Chromium', executablePath !== undefined))('the page in a bro
     // On a busy machine the first report is stale by now, which would be a problem of every region.
     await expect
       .poll(() => report().then(() => textOf('#tiles button')), { interval: 1000 })
-      .toBe('1has a problem');
+      .toBe('1region has a problem');
     await page.locator('#tiles button').first().press('Enter');
     expect(await textOf('#regions tbody tr td')).toBe('42');
+    // The reports carry no size, which is not the same as 0 B.
+    expect(await textOf('#regions tbody tr td:nth-child(6)')).toBe('-');
     expect(await textOf('#regions tbody tr td:last-child')).toBe('store 3 away');
   });
 

@@ -1,0 +1,45 @@
+/** The commands that lead from the present state of a workdir to a replicated cluster. Words in capitals are for the operator to fill in. */
+import { shellWord } from '../base/text/shell-word.js';
+import { REPLICAS } from '../config/topology-file.js';
+import { CLUSTER, type Mode, PREPARING, SEEDED, STANDALONE } from '../engine/files/mode-file.js';
+
+/** What is known about the store of a workdir. */
+export interface StoreState {
+  /** True if a node has the workdir open. */
+  readonly isServed: boolean;
+  /** The address of that node, if the operator gave it. */
+  readonly address: string | undefined;
+  readonly regions: number;
+  /** The number of replicas of the first region. */
+  readonly replicas: number;
+}
+
+const UNSERVED: StoreState = { isServed: false, address: undefined, regions: 1, replicas: 1 };
+
+/** This command runs on another machine, so nothing in the workdir shows whether it has been run. */
+const JOIN = 'nokv serve --workdir NEW_DIR --store STORE --addr STORE_HOST:PORT --join';
+
+/** Returns all remaining `steps` in order, and the `next` one for this workdir. Both are empty for an unknown mode. */
+export function nextSteps(
+  workdir: string,
+  { mode, storeId = 1 }: Pick<Mode, 'mode' | 'storeId'>,
+  { isServed, address = 'HOST:PORT', regions, replicas }: StoreState = UNSERVED,
+): { steps: readonly string[]; next: string } {
+  const place = `--workdir ${shellWord(workdir)}`;
+  // A store with several regions cannot work without PD, which also adds the missing replicas.
+  const hasPd = regions > 1;
+  const serve = `nokv serve ${place} --store ${storeId} --addr HOST:PORT${hasPd ? ' --pd PD_HOST:PORT' : ''}`;
+  const expand = `nokv migrate expand --cluster ${address} --store STORE@STORE_HOST:PORT ${place}`;
+  const replicate =
+    hasPd || replicas >= REPLICAS ? [`nokv regions --cluster ${address}`] : [JOIN, expand];
+  const fromSeed = isServed ? replicate : [serve, ...replicate];
+  const fromInit = [`nokv migrate init ${place}`, serve, JOIN, expand];
+  const byMode = new Map([
+    [STANDALONE, [`nokv migrate plan ${place}`, ...fromInit]],
+    [PREPARING, fromInit],
+    [SEEDED, [serve, JOIN, expand]],
+    [CLUSTER, fromSeed],
+  ]);
+  const steps = byMode.get(mode) ?? [];
+  return { steps, next: steps.find((step) => step !== JOIN) ?? '' };
+}

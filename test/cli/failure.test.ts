@@ -1,0 +1,44 @@
+/** What a user reads when a call or a command fails. */
+import { expect, it } from 'vitest';
+import { IoError, NokvError } from '../../src/base/errors.js';
+import { failureOf } from '../../src/cli/command/failure.js';
+import { WriteAttempts } from '../../src/client/routing/pending-call.js';
+import { RetryPause } from '../../src/client/routing/retry-pause.js';
+import { SimClock } from '../../src/sim/env/sim-clock.js';
+
+it('a write in doubt fails with one statement', () => {
+  const refusal = new NokvError('NOKV_NOT_LEADER', 'Cannot answer: the region has no leader');
+  const timeout = new RetryPause({ clock: new SimClock() }, 'commit', 0).timeout(refusal);
+  const write = Object.assign(new WriteAttempts(), { isInDoubt: true });
+  expect(write.failure(timeout)).toMatchObject({
+    code: 'NOKV_TIMEOUT',
+    outcome: 'unknown',
+    message:
+      'Cannot commit in time: the region has no leader; the write may or may not have been applied',
+  });
+});
+
+it.each([
+  [
+    'Cannot get in time: Cannot get within 10 ms: Cannot answer in time: no quorum responded',
+    'Cannot get in time: no quorum responded',
+  ],
+  [
+    'Cannot get a timestamp: Cannot ask the control plane: Cannot connect to a:1: ECONNREFUSED',
+    'Cannot get a timestamp: failed to connect to a:1 (ECONNREFUSED)',
+  ],
+  [
+    'Cannot use "a: Cannot answer: b": it is too long',
+    'Cannot use "a: Cannot answer: b": it is too long',
+  ],
+])('a command reports %s as one statement', (chain, message) => {
+  expect(failureOf(new NokvError('NOKV_TIMEOUT', chain)).message).toBe(message);
+});
+
+it('a command that has ended does not promise that writes resume', () => {
+  const full = { op: 'write', path: '/db/1.wal', errno: 'ENOSPC' };
+  expect(failureOf(new IoError(full)).hint).toBe(
+    'Free space on the file system, and run the command again',
+  );
+  expect(failureOf(new IoError(full, { hint: 'Prune' })).hint).toBe('Prune');
+});
