@@ -135,7 +135,6 @@ export default class Regions extends InspectingCommand<typeof Regions> {
   }
 
   async #showRegions(regions: readonly ReportedRegion[]): Promise<void> {
-    const { 'key-format': format } = this.flags;
     const [first] = regions;
     if (first === undefined && this.flags.problem !== undefined) {
       await this.text('No region that is known has such a problem');
@@ -143,14 +142,29 @@ export default class Regions extends InspectingCommand<typeof Regions> {
     // A sole region that covers all keys needs no table of ranges. For any other region, show its range.
     const isWhole = first?.start === undefined && first?.end === undefined;
     if (regions.length > 1 || !isWhole) {
-      await this.table(
-        REGION_COLUMNS,
-        regions.map((region) => rowOf(region, format)),
-      );
+      await this.#showRanges(regions);
     }
     if (regions.length !== 1 || first === undefined) return;
     if (!isWhole) await this.text('');
     await this.#showReplicas(first);
+  }
+
+  /** A terminal has no room for a column of problems, so they follow the table, and the leader is named by its store id. */
+  async #showRanges(regions: readonly ReportedRegion[]): Promise<void> {
+    const { isTTY } = process.stdout;
+    const rows = regions.map((region) => rowOf(region, this.flags['key-format'], isTTY));
+    if (!isTTY) return this.table(REGION_COLUMNS, rows);
+    await this.table(
+      REGION_COLUMNS.slice(0, -1),
+      rows.map((row) => row.slice(0, -1)),
+    );
+    const problems = rows.flatMap((row) =>
+      row.at(-1) === '-' ? [] : [[row[0] ?? '', row.at(-1) ?? '']],
+    );
+    // The table of a single region's replicas has its problems.
+    if (problems.length === 0 || rows.length === 1) return;
+    await this.text('');
+    await this.table(['REGION', 'PROBLEM'], problems);
   }
 
   async #showGaps(gaps: readonly UserRange[]): Promise<void> {
@@ -184,7 +198,7 @@ const REGION_COLUMNS = [
   ...['SIZE', 'READS/S', 'WRITES/S', 'BEHIND', 'PROBLEM'],
 ];
 
-function rowOf(region: ReportedRegion, format: KeyFormat): Row {
+function rowOf(region: ReportedRegion, format: KeyFormat, isTerminal: boolean): Row {
   const { id, start, end, leader, members, replicas, bytes, traffic } = region;
   // Ignore replicas on stores that are still waiting to be added to the region.
   const isMember = (store: number): boolean => members.some((one) => one.storeId === store);
@@ -198,9 +212,10 @@ function rowOf(region: ReportedRegion, format: KeyFormat): Row {
     id,
     regionBound(start, format),
     regionBound(end, format),
-    leader ?? '-',
+    (isTerminal ? replicas.find(({ node }) => node === leader)?.store_id : leader) ?? '-',
     listed(members.map(({ storeId }) => storeId)),
-    formatBytes(bytes),
+    // A size of 0 is unknown: there is no leader, or its samples have missed the region.
+    isTerminal && bytes === 0 ? '-' : formatBytes(bytes),
     traffic.reads,
     traffic.writes,
     Math.max(...own.map(({ behind }) => behind)),

@@ -1,4 +1,5 @@
 /** Builds the summary of a cluster for `nokv doctor` and `nokv top`, from the node statuses and PD's report. Pure. */
+import { oneStatement } from '../base/text/one-statement.js';
 import { groupBy } from '../base/group-by.js';
 import { readableKey } from '../base/text/escaped-text.js';
 import { LEAD_MS_MAX } from '../raftstore/time/node-clocks.js';
@@ -96,7 +97,7 @@ export function clusterSurvey(
     unchecked:
       examination === undefined ? [] : uncheckedOf(nodes, examination, controlPlaneMembers),
     controlPlane: answer === undefined ? 'none' : controlPlane,
-    controlPlaneError: answer instanceof Error ? answer.message : '',
+    controlPlaneError: answer instanceof Error ? oneStatement(answer.message) : '',
     controlPlaneMembers,
     clocks: clockSurvey(statuses),
     blockedMoves: operators

@@ -121,6 +121,10 @@ async function add(
       (error) => hasCode(error, 'NOKV_NOT_LEADER'),
     );
   } catch (error) {
+    if (error instanceof IoError && error.errno === 'ECONNREFUSED' && error.path === address) {
+      const hint = `Start the store first: nokv serve --workdir NEW_DIR --store ${storeId} --addr ${address} --join`;
+      throw Object.assign(error, { hint });
+    }
     // With a wait of 0, the caller did not want to wait for the completion.
     if (wait !== 0 || !hasCode(error, 'NOKV_TIMEOUT')) throw error;
   }

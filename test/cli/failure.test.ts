@@ -2,6 +2,7 @@
 import { expect, it } from 'vitest';
 import { IoError, NokvError } from '../../src/base/errors.js';
 import { failureOf } from '../../src/cli/command/failure.js';
+import { failureText } from '../../src/cli/command/message-text.js';
 import { WriteAttempts } from '../../src/client/routing/pending-call.js';
 import { RetryPause } from '../../src/client/routing/retry-pause.js';
 import { SimClock } from '../../src/sim/env/sim-clock.js';
@@ -41,4 +42,21 @@ it('a command that has ended does not promise that writes resume', () => {
     'Free space on the file system, and run the command again',
   );
   expect(failureOf(new IoError(full, { hint: 'Prune' })).hint).toBe('Prune');
+});
+
+it('a terminal gets an error wrapped between words, but never inside a command', () => {
+  const failure = {
+    message: 'No node waits at this address',
+    code: 'NOKV_INVALID',
+    hint: 'Start a new one there: nokv serve --store 2 --join',
+  } as const;
+  expect(failureText(failure, 40).split('\n')).toEqual([
+    'Error: No node waits at this address',
+    '  [NOKV_INVALID]',
+    '  hint: Start a new one there:',
+    '        nokv serve --store 2 --join',
+  ]);
+  expect(failureText(failure, 0)).toBe(
+    `Error: ${failure.message} [NOKV_INVALID]\n  hint: ${failure.hint}`,
+  );
 });

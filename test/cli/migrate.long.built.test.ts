@@ -107,6 +107,9 @@ describe('nokv migrate', () => {
     done('put', 'a', 'old', '--create', '-w', path);
     await follow(nextOf('plan'));
     await follow(nextOf('status'));
+    expect(nokv(nextOf('status', 2)[0] ?? []).stderr).toContain(
+      `--store 2 --addr ${addresses[1]} --join`,
+    );
     for (const store of [2, 3]) await follow(nextOf('report', store));
     expect(servers).toHaveLength(3);
     expect(done('get', 'a', '--cluster', third)).toBe('old');

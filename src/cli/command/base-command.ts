@@ -26,6 +26,7 @@ import { inGroup, toggle } from '../flags/flag-builders.js';
 import { isTruthy, JSON_SCHEMA } from '../format/envelope.js';
 import { type ProgressOptions, startProgress } from '../io/progress.js';
 import { failureOf, usageErrorOf, type Failure } from './failure.js';
+import { failureText, messageText } from './message-text.js';
 import { InterruptSource } from './interrupt.js';
 import { type Served, serveUntilFailure } from './server-failure.js';
 import { Output } from '../io/output.js';
@@ -200,12 +201,19 @@ export abstract class BaseCommand<T extends typeof Command> extends Command {
 
   /** Prints a note on standard error, unless --quiet is set. */
   protected note(text: string): void {
-    if (!this.flags.quiet) process.stderr.write(`${harmless(text)}\n`);
+    if (!this.flags.quiet) this.#printMessage(messageText(text, errorWidth()));
   }
 
   /** Prints a warning on standard error, also with --quiet. */
   protected caution(text: string): void {
-    process.stderr.write(`warning: ${harmless(text)}\n`);
+    this.#printMessage(messageText(`warning: ${text}`, errorWidth(), 2));
+  }
+
+  /** A terminal shows both streams, so the lines that are still buffered go first. */
+  #printMessage(text: string): void {
+    // The write begins at once. Its only error is the reason of the signal, which the command handles itself.
+    if (process.stdout.isTTY) this.#output?.flush().catch(() => undefined);
+    process.stderr.write(`${text}\n`);
   }
 
   /**
@@ -215,7 +223,7 @@ export abstract class BaseCommand<T extends typeof Command> extends Command {
   protected failWith(error: NokvError): void {
     this.#failure = failureOf(error);
     process.exitCode = this.#failure.exit;
-    if (!this.jsonEnabled()) printFailure(this.#failure);
+    if (!this.jsonEnabled()) this.#printMessage(failureText(this.#failure, errorWidth()));
   }
 
   /**
@@ -318,9 +326,11 @@ function exitOnStdoutError(cause: NodeJS.ErrnoException): void {
   process.exit(failure.exit);
 }
 
-function printFailure({ message, code, hint }: Failure): void {
-  const text = harmless(`${message} [${code}]\n  hint: ${hint}`);
-  process.stderr.write(`Error: ${text}\n`);
+/** The width of the terminal on standard error, or 0 if there is none. */
+const errorWidth = (): number => (process.stderr.isTTY ? process.stderr.columns : 0);
+
+function printFailure(failure: Failure): void {
+  process.stderr.write(`${failureText(failure, errorWidth())}\n`);
 }
 
 function* harmlessPieces(pieces: Iterable<string>): Iterable<string> {

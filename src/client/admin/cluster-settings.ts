@@ -1,5 +1,6 @@
 /** Reads and changes the cluster record on all nodes of a cluster, for `nokv cluster info`, `upgrade`, `isolation` and `history`. */
 import { hasCode, NokvError } from '../../base/errors.js';
+import { causeClause } from '../../base/text/one-statement.js';
 import { isPdStore, pdMemberOf, pdStoreId } from '../../rpc/pd-region.js';
 import {
   BLANK_RECORD,
@@ -83,7 +84,8 @@ export async function raiseVersion(session: AdminSession): Promise<VersionChange
   const before = await readWithIdentity(session, ({ nodes, pdProblem }) => {
     const blockers = nodes.filter(({ versionMax }) => versionMax < CLUSTER_VERSION_MAX);
     const reasons = blockers.map(reasonOf);
-    if (pdProblem !== '') reasons.push(`the control plane cannot be asked (${pdProblem})`);
+    if (pdProblem !== '')
+      reasons.push(`the control plane cannot be asked: ${causeClause(pdProblem)}`);
     if (reasons.length === 0) return;
     throw new NokvError('NOKV_REFUSED', `Cannot ${what}: ${reasons.join('; ')}`, {
       hint: 'Upgrade and start these nodes. If a store is permanently lost, run "nokv stores remove". See docs/operations/upgrading.md',
@@ -212,7 +214,9 @@ function hasMajority(nodes: readonly NodeVersion[]): boolean {
 
 function reasonOf({ name, address, problem }: NodeVersion): string {
   const node = address === '' ? name : `${name} at ${address}`;
-  return problem === '' ? `${node} runs an older version` : `${node} cannot be asked (${problem})`;
+  return problem === ''
+    ? `${node} runs an older version`
+    : `${node} cannot be asked: ${causeClause(problem)}`;
 }
 
 function merged(nodes: readonly NodeVersion[]): Pick<ClusterSettings, 'record' | 'nodes'> {

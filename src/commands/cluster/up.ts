@@ -1,4 +1,5 @@
 import { integer, option } from '@oclif/core/flags';
+import { shellWord } from '../../base/text/shell-word.js';
 import { BaseCommand } from '../../cli/command/base-command.js';
 import { cacheFlags } from '../../cli/flags/cache-flags.js';
 import {
@@ -121,8 +122,8 @@ export default class ClusterUp extends BaseCommand<typeof ClusterUp> {
       ?.redis?.split(':')
       .at(-1);
     if (redis !== undefined) await this.output.line(`  redis  redis-cli -p ${redis} get hello`);
-    await this.output.line(`  disk   ${bin} stats --workdir ${nodes[0]?.workdir ?? ''}`);
-    const where = this.flags.home === DEFAULT_HOME ? '' : ` --home ${home}`;
+    await this.output.line(`  disk   ${bin} stats --workdir ${shellWord(nodes[0]?.workdir ?? '')}`);
+    const where = this.flags.home === DEFAULT_HOME ? '' : ` --home ${shellWord(home)}`;
     const end = this.flags.detach ? `${bin} cluster stop${where}` : 'Ctrl-C';
     await this.output.line(`  stop   ${end}`);
   }

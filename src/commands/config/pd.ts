@@ -30,7 +30,11 @@ export default class ConfigPd extends InspectingCommand<typeof ConfigPd> {
     const { resolvePd } = await import('../../config/topology.js');
     const { scope, field, config, id } = this.flags;
     const all = resolvePd(readTopology(config), scope);
-    if (all.length === 0) throw new NokvError('NOKV_NOT_FOUND', `${config} has no "pd"`);
+    if (all.length === 0) {
+      throw new NokvError('NOKV_NOT_FOUND', `${config} has no "pd"`, {
+        hint: 'Add "pd" to the file, or write a new file with "nokv config init --pd 1"',
+      });
+    }
     const wanted = id === undefined ? all : all.filter((one) => one.id === id);
     if (wanted.length === 0) {
       throw new NokvError('NOKV_NOT_FOUND', `${config} has no process ${id} of "pd"`, {
@@ -41,7 +45,9 @@ export default class ConfigPd extends InspectingCommand<typeof ConfigPd> {
       ({ address, workdir, http }) => ({ addr: address, workdir, http })[field],
     );
     if (values.includes(undefined)) {
-      throw new NokvError('NOKV_NOT_FOUND', `${config} names no ${field} of "pd" for ${scope}`);
+      throw new NokvError('NOKV_NOT_FOUND', `${config} names no ${field} of "pd" for ${scope}`, {
+        hint: 'Add it to the file, or choose another --field or --scope',
+      });
     }
     const value = values.join(',');
     await this.text(value);

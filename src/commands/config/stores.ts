@@ -14,23 +14,26 @@ export default class ConfigStores extends InspectingCommand<typeof ConfigStores>
     const { readTopology } = await import('../../config/topology-file.js');
     const { resolveStore } = await import('../../config/topology.js');
     const topology = readTopology(this.flags.config);
-    await this.table(
-      ['ID', 'ADDRESS', 'LISTENS', 'WORKDIR', 'IN CONTAINERS', 'LISTENS', 'WORKDIR'],
-      topology.stores.map((store) => {
-        const [host, docker] = (['host', 'docker'] as const).map((scope) =>
-          resolveStore(topology, store, scope),
-        );
-        return [
-          store.store_id,
-          host?.address ?? '-',
-          host?.listen ?? '-',
-          host?.workdir ?? '-',
-          docker?.address ?? '-',
-          docker?.listen ?? '-',
-          docker?.workdir ?? '-',
-        ];
+    const rows = topology.stores.map((store) => [
+      store.store_id,
+      ...(['host', 'docker'] as const).flatMap((scope) => {
+        const { address, listen, workdir = '-' } = resolveStore(topology, store, scope);
+        return [address, listen, workdir];
       }),
-    );
+    ]);
+    const head = ['ID', 'ADDRESS', 'LISTENS', 'WORKDIR', 'IN CONTAINERS', 'LISTENS', 'WORKDIR'];
+    // The two scopes are too wide to stand side by side on a terminal.
+    const parts = process.stdout.isTTY
+      ? [
+          [0, 1, 2, 3],
+          [0, 4, 5, 6],
+        ]
+      : [[...head.keys()]];
+    for (const [i, part] of parts.entries()) {
+      const pick = <T>(cells: readonly T[]): T[] => cells.filter((_, at) => part.includes(at));
+      if (i > 0) await this.text('');
+      await this.table(pick(head), rows.map(pick));
+    }
     return { stores: topology.stores };
   }
 }

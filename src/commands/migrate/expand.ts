@@ -33,9 +33,14 @@ export default class MigrateExpand extends InspectingCommand<typeof MigrateExpan
     const { expandTo, parseTarget } = await import('../../migrate/replicas.js');
     const { flags } = this;
     const { cluster, region, wait: waitMs } = flags;
+    const isTerminal = process.stdout.isTTY;
     await this.text(`Cluster  ${cluster}, region ${region}`);
     const results = await expandTo({ ...flags, waitMs }, flags.store.map(parseTarget), (end) => {
-      if ('failure' in end) this.note(`store=${end.store_id} has no copy`);
+      if ('failure' in end) this.note(`store${isTerminal ? ' ' : '='}${end.store_id} has no copy`);
+      else if (isTerminal)
+        this.note(
+          `store ${end.store_id} ${end.target_hosted ? 'has' : 'is receiving'} its replica`,
+        );
       else {
         const { store_id: store, peer_id: peer, target_hosted: hosted } = end;
         this.note(
@@ -43,7 +48,7 @@ export default class MigrateExpand extends InspectingCommand<typeof MigrateExpan
         );
       }
     });
-    for (const [i, step] of results.entries()) {
+    for (const [i, step] of isTerminal ? [] : results.entries()) {
       await this.text(
         `Step[${i}]  store=${step.store_id} peer=${step.peer_id} hosted=${step.target_hosted} applied=${step.target_applied_index}`,
       );

@@ -35,7 +35,11 @@ export default class MigratePlan extends InspectingCommand<typeof MigratePlan> {
     for (const warning of plan.warnings) await this.text(`Warning   ${warning}`);
     if (plan.next !== '') await this.text(`Next      ${plan.next}`);
     if (!plan.eligible) {
-      this.failWith(new NokvError('NOKV_UNHEALTHY', 'The directory cannot be migrated yet'));
+      this.failWith(
+        new NokvError('NOKV_UNHEALTHY', 'The directory cannot be migrated yet', {
+          hint: 'Fix each blocker, and run the command again',
+        }),
+      );
     }
     return plan;
   }

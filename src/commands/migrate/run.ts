@@ -2,6 +2,7 @@ import { integer, option, string } from '@oclif/core/flags';
 import { NokvError } from '../../base/errors.js';
 import { shellWord } from '../../base/text/shell-word.js';
 import { BaseCommand } from '../../cli/command/base-command.js';
+import { accessArguments, type AccessFlags } from '../../base/text/access-arguments.js';
 import { homeFlag, PD_COUNTS } from '../../cli/flags/cluster-flags.js';
 import { durationFlag, workdirFlag } from '../../cli/flags/common-flags.js';
 import { formatDuration } from '../../base/text/units.js';
@@ -115,7 +116,8 @@ export default class MigrateRun extends BaseCommand<typeof MigrateRun> {
       const [first] = migrated.stores;
       const place = `--workdir ${shellWord(migrated.workdir)} --store ${first?.store_id} --addr ${flags.addr}`;
       const pd = options.pdNodes === undefined ? '' : ` --pd ${options.pdNodes.join(',')}`;
-      const start = `${bin} serve ${place}${pd}${accessArguments(flags)}`;
+      const open = flags['let-everybody-in'] ? ' --let-everybody-in' : '';
+      const start = `${bin} serve ${place}${pd}${accessArguments(flags)}${open}`;
       return this.#serveUntilSignal(migrated, start, () => node.stop());
     }
     const { migrated, cluster } = await runHere(
@@ -167,9 +169,11 @@ export default class MigrateRun extends BaseCommand<typeof MigrateRun> {
     const [first] = stores;
     await this.output.line('');
     await this.output.line(
-      `  connect  import { connect } from 'nokv/client'; await connect('${first?.addr}')`,
+      `  connect  import { connect } from 'nokv/client'; await connect('${first?.addr}'${connectOptions(this.flags)})`,
     );
-    await this.output.line(`  look     ${bin} regions --cluster ${first?.addr}`);
+    await this.output.line(
+      `  look     ${bin} regions --cluster ${first?.addr}${accessArguments(this.flags)}`,
+    );
     await this.output.line(`  start    ${start}`);
     await this.output.line(`  stop     ${end}`);
   }
@@ -180,25 +184,26 @@ const STOP_MS = 10_000;
 const listOf = (text: string | undefined): string[] | undefined =>
   text?.split(',').map((one) => one.trim());
 
-type AccessFiles = Readonly<
-  Record<'secret-file' | 'tls-ca' | 'tls-cert' | 'tls-key', string | undefined>
->;
-
 /** The nodes of a local cluster run without a secret, so the migration would fail after it has converted the workdir. */
-function refuseSecret(flags: AccessFiles & { readonly secret: string | undefined }): void {
+function refuseSecret(flags: AccessFlags & { readonly secret: string | undefined }): void {
   if ((flags.secret ?? flags['secret-file']) === undefined) return;
   throw new NokvError('NOKV_INVALID', 'Cannot use a secret for a cluster on this machine', {
     hint: 'Omit --secret, --secret-file and their variables, or migrate to running nodes with --nodes',
   });
 }
 
-/** Returns the access flags for the printed start command. Without them, the node would start unprotected or refuse to start. */
-function accessArguments(flags: AccessFiles & { readonly 'let-everybody-in': boolean }): string {
-  const files = (['secret-file', 'tls-cert', 'tls-key', 'tls-ca'] as const).flatMap((name) => {
-    const file = flags[name];
-    return file === undefined ? [] : [` --${name} ${shellWord(file)}`];
+/** Returns the options of the printed `connect` call. */
+function connectOptions(flags: AccessFlags): string {
+  const file = flags['secret-file'];
+  const pems = (['ca', 'cert', 'key'] as const).flatMap((name) => {
+    const path = flags[`tls-${name}`];
+    return path === undefined ? [] : [`${name}: fs.readFileSync(${JSON.stringify(path)}, 'utf8')`];
   });
-  return files.join('') + (flags['let-everybody-in'] ? ' --let-everybody-in' : '');
+  const options = [
+    ...(file === undefined ? [] : [`secretFile: ${JSON.stringify(file)}`]),
+    ...(pems.length === 0 ? [] : [`tls: { ${pems.join(', ')} }`]),
+  ];
+  return options.length === 0 ? '' : `, { ${options.join(', ')} }`;
 }
 
 /** @throws NokvError NOKV_UNHEALTHY if a store did not get its replica */

@@ -1,5 +1,7 @@
 import { parse, resolve } from 'node:path';
 import { custom, string } from '@oclif/core/flags';
+import { shellWord } from '../../base/text/shell-word.js';
+import { accessArguments } from '../../base/text/access-arguments.js';
 import { formatTime } from '../../base/text/time-text.js';
 import { toggle } from '../../cli/flags/flag-builders.js';
 import type { PlannedRange, RecoveryPlan } from '../../client/admin/recover/plan.js';
@@ -95,7 +97,7 @@ export default class RecoverPlan extends InspectingCommand<typeof RecoverPlan> {
     );
     const allow = empty > 0 ? ' --allow-empty-ranges' : '';
     await this.text(
-      `  ${this.config.bin} recover apply ${this.flags.out} --cluster ${this.flags.cluster} --yes${allow}`,
+      `  ${this.config.bin} recover apply ${shellWord(this.flags.out)} --cluster ${this.flags.cluster} --yes${allow}${accessArguments(this.flags)}`,
     );
   }
 }

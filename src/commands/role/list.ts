@@ -31,7 +31,9 @@ export default class RoleList extends InspectingCommand<typeof RoleList> {
         ? [[name, '-', '-']]
         : grants.map(({ access, prefix }) => [name, access, prefix ?? '(all keys)']),
     );
-    await this.table(['ROLE', 'ACCESS', 'PREFIX'], rows);
+    if (rows.length === 0 && isTerminal)
+      await this.text('There are only the built-in roles. Add one with "nokv role add".');
+    else await this.table(['ROLE', 'ACCESS', 'PREFIX'], rows);
     return { revision: catalog.revision, roles };
   }
 }

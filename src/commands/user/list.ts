@@ -22,6 +22,10 @@ export default class UserList extends InspectingCommand<typeof UserList> {
         return { name, passwords: passwords.length, roles, is_off: isDisabled(user) };
       })
       .sort((a, b) => (a.name < b.name ? -1 : 1));
+    if (users.length === 0 && process.stdout.isTTY) {
+      await this.text('There are no users. Add one with "nokv user add".');
+      return { revision: catalog.revision, users };
+    }
     await this.table(
       ['USER', right('PASSWORDS'), 'ROLES'],
       users.map(({ name, passwords, roles, is_off: isOff }) => [

@@ -2,6 +2,7 @@
  * Derives the doctor's findings from a cluster survey, without I/O. Regions with the same problem share one finding, which
  * explains the first of them.
  */
+import { accessArguments, type AccessFlags } from '../../base/text/access-arguments.js';
 import { shellWord } from '../../base/text/shell-word.js';
 import type { ClusterSurvey, RegionTrouble } from '../survey.js';
 import { formatCountOf, formatDuration } from '../../base/text/units.js';
@@ -10,16 +11,7 @@ import { type Candidate, type Diagnosis, diagnosisOf, type Finding } from './dia
 import { checkDisk } from './disk-check.js';
 import { checkExposure } from './exposure-check.js';
 
-/** Suggested commands repeat these flags. They never repeat --secret or --password. */
-const FILE_FLAGS = [
-  'user',
-  'password-file',
-  'secret-file',
-  'tls-ca',
-  'tls-cert',
-  'tls-key',
-] as const;
-type ClusterFlags = Partial<Record<'cluster' | (typeof FILE_FLAGS)[number], string | undefined>>;
+type ClusterFlags = AccessFlags & { readonly cluster?: string | undefined };
 
 const REGION_IDS_MAX = 12;
 const LOCAL_START = 'For a local cluster, run "nokv cluster start".';
@@ -101,10 +93,7 @@ const REGION_RULES: readonly RegionRule[] = [
 export function diagnoseCluster(survey: ClusterSurvey, flags: ClusterFlags): Diagnosis {
   const { stores, regions, controlPlane } = survey;
   const target = flags.cluster ?? '';
-  const files = FILE_FLAGS.flatMap((name) =>
-    flags[name] === undefined ? [] : [`--${name}`, flags[name]],
-  );
-  const cluster = [target, ...files].map(shellWord).join(' ');
+  const cluster = shellWord(target) + accessArguments(flags);
   const overview = `${formatCountOf(stores.length, 'store')}, ${formatCountOf(regions.length, 'region')}, control plane: ${controlPlane}`;
   // The alarm names the reserve of the store, which is larger than that of its engine.
   const fullNodes = new Set(
