@@ -1,4 +1,4 @@
-/** The commands that lead from the present state of a workdir to a replicated cluster. Words in capitals are for the operator to fill in. */
+/** The commands that lead from the present state of a workdir to a replicated cluster. The operator fills in the words in capitals. */
 import { shellWord } from '../base/text/shell-word.js';
 import { REPLICAS } from '../config/topology-file.js';
 import { CLUSTER, type Mode, PREPARING, SEEDED, STANDALONE } from '../engine/files/mode-file.js';

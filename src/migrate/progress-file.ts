@@ -84,7 +84,7 @@ export function resumeHint({
 }
 
 /**
- * True if the cluster id of a workdir binds nobody yet: `migrate init` drew it, and the workdir has never been served, so no other
+ * True if the cluster id of a workdir may still change: `migrate init` drew it, and the workdir has never been served, so no other
  * node has exchanged data under that id. @throws IoError
  */
 export function hasProvisionalId(

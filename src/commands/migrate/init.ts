@@ -45,7 +45,7 @@ export default class MigrateInit extends BaseCommand<typeof MigrateInit> {
     }),
     'cluster-id': string({
       description:
-        'id that distinguishes this cluster from others (default: a random id, which `nokv migrate run --pd-nodes` replaces with that of PD)',
+        'id that distinguishes this cluster from others (default: random, until `nokv migrate run --pd-nodes` takes that of PD)',
       env: 'NOKV_CLUSTER_ID',
     }),
     recover: recoverFlag,

@@ -95,9 +95,9 @@ export default class RecoverPlan extends InspectingCommand<typeof RecoverPlan> {
     await this.text(
       `The recovery bans these stores for good: ${lostStores.join(', ')}. To carry it out:`,
     );
-    const allow = empty > 0 ? ' --allow-empty-ranges' : '';
+    const more = (empty > 0 ? ' --allow-empty-ranges' : '') + accessArguments(this.flags);
     await this.text(
-      `  ${this.config.bin} recover apply ${shellWord(this.flags.out)} --cluster ${this.flags.cluster} --yes${allow}${accessArguments(this.flags)}`,
+      `  ${this.config.bin} recover apply ${shellWord(this.flags.out)} --cluster ${this.flags.cluster} --yes${more}`,
     );
   }
 }
