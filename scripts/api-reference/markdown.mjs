@@ -202,7 +202,7 @@ class Page {
   /** In the text of `Db.del`, the name `put` links to `Db.put`. */
   prose(text, title = '') {
     const token =
-      /`([^`]+)`|\b(?:NokvError )?(NOKV_[A-Z_]+)|\b(docs\/[\w/-]+\.md(?:#[\w-]+)?)|\b([A-Z]\w+Error)\b|[<*]/g;
+      /`([^`]+)`|\b(?:NokvError )?(NOKV_[A-Z_]+)|\b(docs\/[\w/-]+\.md(?:#[\w-]+)?)|\b([A-Z]\w+Error)\b|\*\*|[<*]/g;
     return text.replaceAll(token, (all, code, errorCode, path, errorClass) => {
       const name = code ?? errorCode ?? errorClass;
       if (this.errorCodes.includes(name))
@@ -212,6 +212,7 @@ class Page {
         const target = this.headings.has(sibling) ? sibling : name;
         return target === title ? `\`${name}\`` : this.link(target, name);
       }
+      if (all === '**') return all;
       if (path === undefined) return `\\${all}`;
       return `[${posix.basename(path)}](${posix.relative('docs/reference/api', path)})`;
     });

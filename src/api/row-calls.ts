@@ -71,7 +71,7 @@ interface Reads<K, V, R, Past extends string = never> extends KeyReads<
    * whole column family.
    *
    * `for...of` blocks the thread. In a server, use `for await` for a long scan, because it yields to the event loop. Leaving either loop
-   * closes the scan. If you read with `next` or `take` and stop before the end, call `close`.
+   * closes the scan. If you read with `next` or `take` and stop before the end, call `Scan.close`.
    * @example
    * ```ts
    * await db.put('user:1', 'Ada');

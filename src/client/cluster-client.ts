@@ -225,7 +225,7 @@ export class ClusterClient {
 
   /**
    * Returns the rows of a range in bytewise key order, from one snapshot. All given bounds apply, and a scan without bounds covers the
-   * whole column family. Iterate with `for await`, or call `next` or `take` and then `close`.
+   * whole column family. Iterate with `for await`, or call `next` or `take` and then `ClusterScan.close`.
    * @example
    * ```ts
    * await db.put('user:1', 'Ada');
@@ -288,7 +288,8 @@ export class ClusterClient {
 
   /**
    * Streams the committed changes to a range, starting now or after the token `after`. Each change is delivered exactly once, also when
-   * nodes fail and when regions split, merge or move. See docs/guides/watch.md.
+   * nodes fail and when regions split, merge or move. Concurrent writes of one key can arrive as one change, the last of them.
+   * See docs/guides/watch.md.
    * @example
    * ```ts
    * const watch = db.watch({ prefix: 'user:' });
