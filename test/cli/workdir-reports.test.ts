@@ -149,6 +149,24 @@ describe('on a terminal', () => {
   });
 });
 
+it('space says how much garbage the change history keeps', async () => {
+  const db = await open(workdir, { compression: 'none' });
+  const watch = db.watch();
+  for (let i = 0; i < 11; i++) await db.put('photo', new Uint8Array(102_400));
+  await db.compact();
+  await watch.return();
+  await db.close();
+  const text = await shown(Space);
+  expect(text).toMatch(/change history of watchers keeps 1000 KiB of the value log garbage/);
+  expect(text).not.toContain('no space to reclaim');
+  expect((await piped(Space)).stdout).not.toContain('of watchers keeps');
+
+  const reopened = await open(workdir, { changeHistoryMs: 0 });
+  await reopened.compact();
+  await reopened.close();
+  expect(await shown(Space)).not.toMatch(/of watchers keeps|value log garbage/);
+});
+
 it('regions says that an embedded database has none', async () => {
   useSample();
   const { status, stderr } = await piped(Regions);

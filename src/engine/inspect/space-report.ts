@@ -10,6 +10,7 @@
  */
 import type { History } from '../read/snapshot.js';
 import { VALUE_LOG_HEADER_BYTES } from '../vlog/format.js';
+import type { SegmentReport } from '../vlog/gc-picker.js';
 import { unusedFiles } from './check-workdir.js';
 import { type JudgedEntries, judgeEntries } from './entry-judge.js';
 import type { Finding } from './findings.js';
@@ -38,6 +39,8 @@ export interface SpaceReport {
   }[];
   /** Only for a node: the part of `old_versions`, `tombstones` and `value_log_garbage` that the history window keeps. */
   readonly history_bytes?: number;
+  /** Only if it is above 0: the part of `value_log_garbage` that no action returns, because the change history refers to its segments. */
+  readonly watched_garbage_bytes?: number;
   readonly findings: readonly Finding[];
 }
 
@@ -48,6 +51,10 @@ export function spaceReport(inspection: Inspection, ratio: number, kept?: Histor
   const unused = new Set(unusedFiles(inspection));
   for (const file of inspection.files) countFile(inspection, judged, file, unused.has(file), sums);
   divideData(judged, sums);
+  const segments = segmentReports(inspection, ratio);
+  const watched = segments
+    .filter(({ verdict }) => verdict === 'watched')
+    .reduce((sum, { fileNumber }) => sum + (sums.garbage.get(fileNumber) ?? 0), 0);
   return {
     workdir: inspection.workdir,
     total_bytes: inspection.files.reduce((sum, file) => sum + file.bytes, 0),
@@ -59,8 +66,9 @@ export function spaceReport(inspection: Inspection, ratio: number, kept?: Histor
         note: noteOf(category, inspection),
       }))
       .filter(({ category, bytes }) => !OF_SOME.has(category) || bytes > 0),
-    actions: actionsOf(inspection, judged, sums, ratio),
+    actions: actionsOf(inspection, judged, sums, segments, ratio),
     ...(kept === undefined ? {} : { history_bytes: sums.history }),
+    ...(watched === 0 ? {} : { watched_garbage_bytes: watched }),
     findings: inspection.findings.all,
   };
 }
@@ -108,6 +116,8 @@ class Sums {
   /** Data blocks of readable tables, not yet divided. */
   data = 0;
   history = 0;
+  /** The garbage of each value-log segment, by file number. */
+  readonly garbage = new Map<number, number>();
 
   add(category: SpaceCategory, bytes: number): void {
     this.#bytes.set(category, this.of(category) + bytes);
@@ -182,6 +192,7 @@ function countSegment(
   sums.add('value_log_overhead', overhead);
   sums.add('live_values', live);
   sums.add('value_log_garbage', file.bytes - overhead - live);
+  sums.garbage.set(file.fileNumber, file.bytes - overhead - live);
 }
 
 function liveValueBytes({ wals }: Inspection, judged: JudgedEntries, fileNumber: number): number {
@@ -208,9 +219,9 @@ function actionsOf(
   inspection: Inspection,
   judged: JudgedEntries,
   sums: Sums,
+  segments: readonly SegmentReport[],
   ratio: number,
 ): SpaceReport['actions'] {
-  const segments = segmentReports(inspection, ratio);
   const afterCompaction = segments.reduce((sum, { fileNumber, bytes, verdict }) => {
     if (verdict === 'watched') return sum;
     const live = liveValueBytes(inspection, judged, fileNumber);
