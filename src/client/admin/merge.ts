@@ -97,8 +97,18 @@ function choosePair(cluster: ClusterStatus, region: number, into: number): Merge
   if (storeList(target) === sourceStores) return { source, target };
   const message = `Cannot merge: region ${region} is on stores ${sourceStores}, region ${neighbour.regionId} on ${storeList(target)}`;
   throw new NokvError('NOKV_REFUSED', message, {
-    hint: `First move them to the same stores: nokv regions replace-peer --region ${region}`,
+    hint: `First move them to the same stores: nokv regions ${nextMove(source, target)}`,
   });
+}
+
+/** Returns the subcommand that brings two regions on different stores one step closer. It never lowers a number of replicas. */
+function nextMove(source: ObservedReplica, target: ObservedReplica): string {
+  const onlyIn = (one: ObservedReplica, other: ObservedReplica): number | undefined =>
+    storeIds(one).find((id) => !storeIds(other).includes(id));
+  const [from, to] = [onlyIn(source, target), onlyIn(target, source)];
+  if (to === undefined) return `add-peer --region ${target.status.regionId} --store ${from}`;
+  if (from === undefined) return `add-peer --region ${source.status.regionId} --store ${to}`;
+  return `replace-peer --region ${source.status.regionId} --store ${from} --new-store ${to}`;
 }
 
 function requireLeader(cluster: ClusterStatus, regionId: number): ObservedReplica {
@@ -109,12 +119,11 @@ function requireLeader(cluster: ClusterStatus, regionId: number): ObservedReplic
   });
 }
 
+const storeIds = ({ status }: ObservedReplica): number[] =>
+  status.members.map(({ storeId }) => storeId).sort((a, b) => a - b);
+
 /** The region's store ids as text, such as "1, 2, 3". */
-const storeList = ({ status }: ObservedReplica): string =>
-  status.members
-    .map(({ storeId }) => storeId)
-    .sort((a, b) => a - b)
-    .join(', ');
+const storeList = (replica: ObservedReplica): string => storeIds(replica).join(', ');
 
 /**
  * Probes every store of the regions, and then sends the merge to the source's leader. The probe is a merge without a target, which
@@ -127,14 +136,17 @@ async function submitMerge(
 ): Promise<void> {
   const { regionId, rangeVersion, members } = source.status;
   const probes = members.map(async ({ storeId }) => {
+    const store = cluster.store(storeId);
     try {
-      const store = cluster.store(storeId);
       if (store === undefined) throw new Error('it does not answer');
       await session.command(store.address, { kind: 'merge', into: 0 }, { regionId });
     } catch (cause) {
       throw new NokvError('NOKV_IO', `Cannot merge: store ${storeId} does not take part`, {
         cause,
-        hint: 'All stores of both regions must run a version that supports merges',
+        hint:
+          store === undefined
+            ? `Store ${storeId} does not answer. Start it: a merge needs all stores of both regions`
+            : 'All stores of both regions must be running, in a version that supports merges',
       });
     }
   });
