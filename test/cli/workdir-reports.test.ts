@@ -129,6 +129,16 @@ describe('on a terminal', () => {
     `);
   });
 
+  it('vlog gc does not call unflushed values garbage, and says why it returned nothing', async () => {
+    const db = await open(workdir);
+    await db.put(Buffer.from('key'), Buffer.alloc(100_000, 1));
+    await db.close();
+    const text = await shown(VlogGc);
+    expect(text).toMatch(/^\d+\.vlog .* 0 B +0% +keep$/m);
+    expect(text).toContain('"nokv compact"');
+    expect((await piped(VlogGc)).stdout).not.toContain('nokv compact');
+  });
+
   it('an empty listing says so, and stays empty in a pipe', async () => {
     await (await open(workdir)).close();
     for (const command of [Vlog, VlogGc, SstInspect, WalDump, RaftDump])

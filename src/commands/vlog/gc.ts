@@ -9,9 +9,12 @@ import {
   segmentRow,
   segmentSections,
 } from '../../cli/reports/segment-table.js';
-import { collectValueLog, planCollection } from '../../diagnose/inspect/workdir.js';
+import { collectValueLog, planCollection, readValueLog } from '../../diagnose/inspect/workdir.js';
 
 type Collection = Awaited<ReturnType<typeof collectValueLog>>;
+
+const COMPACT_FIRST =
+  'An overwritten or deleted value becomes garbage only in a compaction. To force one, run "nokv compact".';
 
 export default class VlogGc extends InspectingCommand<typeof VlogGc> {
   static override summary = 'Run garbage collection on the value log.';
@@ -46,8 +49,7 @@ export default class VlogGc extends InspectingCommand<typeof VlogGc> {
 
   async #print(result: Collection): Promise<void> {
     const { segments, bytes_before: before, bytes_after: after } = result;
-    if (this.isTerminal)
-      await this.sections(segmentSections(segments.map(withOutcome), result.ratio));
+    if (this.isTerminal) await this.sections(segmentSections(this.#outcomes(result), result.ratio));
     else {
       const rows = segments.map((segment) => [segment.bucket, ...segmentRow(segment)]);
       await this.table([right('BUCKET'), ...SEGMENT_COLUMNS], rows);
@@ -57,11 +59,22 @@ export default class VlogGc extends InspectingCommand<typeof VlogGc> {
       `${result.is_dry_run ? 'would return' : 'returned'} ${formatBytes(Math.max(0, before - after))}: ` +
         `${formatBytes(before)} before, ${formatBytes(after)} after`,
     );
+    if (this.isTerminal && after >= before && result.findings.length === 0)
+      await this.paragraph(COMPACT_FIRST, 0);
   }
-}
 
-/** The verdicts date from before the collection, which flushes first and can then also free a segment that was "in-memory". */
-function withOutcome(segment: Collection['segments'][number]): Collection['segments'][number] {
-  if (segment.is_kept) return segment;
-  return { ...segment, verdict: segment.live_bytes === 0 ? 'remove' : 'collect' };
+  /**
+   * The result describes the segments before the collection flushed, when values that only a memtable pointed to counted as garbage.
+   * So a segment that remains is shown as it is now, and one that is gone gets the verdict that freed it.
+   */
+  #outcomes({ segments, ratio, is_dry_run: isDryRun }: Collection): Collection['segments'] {
+    if (isDryRun) return segments;
+    const now = readValueLog(this.flags.workdir, ratio).buckets.flatMap((one) => one.segments);
+    const remaining = new Map(now.map((segment) => [segment.fid, segment]));
+    return segments.map((segment) =>
+      segment.is_kept
+        ? { ...segment, ...remaining.get(segment.fid) }
+        : { ...segment, verdict: segment.live_bytes === 0 ? 'remove' : 'collect' },
+    );
+  }
 }
