@@ -4,6 +4,7 @@ import { parseBytes } from '../../src/base/text/byte-size.js';
 import { NokvError } from '../../src/base/errors.js';
 import { formatTime } from '../../src/base/text/time-text.js';
 import {
+  durationArgument,
   formatBytes,
   formatCount,
   formatDuration,
@@ -109,4 +110,16 @@ describe('parseDuration', () => {
   it.each(['', '250', 'ms', '-1s', '1w'])('refuses "%s", also a number without unit', (text) => {
     expect(() => parseDuration(text)).toThrow(/250ms/);
   });
+});
+
+it.each([
+  [0, '0'],
+  [0.5, '0.5ms'],
+  [200, '200ms'],
+  [90_000, '90s'],
+  [60_000, '1m'],
+  [3_600_000, '1h'],
+])('the help shows a default of %d ms as %s, which the flag accepts', (ms, text) => {
+  expect(durationArgument(ms)).toBe(text);
+  expect(parseDuration(text)).toBe(ms);
 });

@@ -55,6 +55,13 @@ export function formatDuration(ms: number): string {
   return `${Math.floor(hours / 24)} d ${hours % 24} h`;
 }
 
+/** Formats milliseconds exactly, and as `parseDuration` reads them: "200ms", "90s", "1h". */
+export function durationArgument(ms: number): string {
+  if (ms === 0) return '0';
+  const unit = Object.entries(MS_OF_UNIT).findLast(([, size]) => size >= 1 && ms % size === 0);
+  return unit === undefined ? `${ms}ms` : `${ms / unit[1]}${unit[0]}`;
+}
+
 /** Formats `part` of `whole` as "31%", or as "-" if `whole` is 0. */
 export function formatPercent(part: number, whole: number): string {
   return whole === 0 ? '-' : `${((100 * part) / whole).toFixed(0)}%`;

@@ -2,7 +2,7 @@
 import { custom, integer, option, string } from '@oclif/core/flags';
 import { parseBytes } from '../../base/text/byte-size.js';
 import { NokvError } from '../../base/errors.js';
-import { formatBytes, formatDuration, parseDuration } from '../../base/text/units.js';
+import { formatBytes, durationArgument, parseDuration } from '../../base/text/units.js';
 import { KEY_FORMATS } from '../format/key-format.js';
 import { inGroup, toggle } from './flag-builders.js';
 
@@ -160,7 +160,7 @@ export const bytesFlag = custom<number>({
 export const durationFlag = custom<number>({
   helpValue: 'DURATION',
   parse: (text) => Promise.resolve(parseDuration(text)),
-  defaultHelp: ({ options }) => Promise.resolve(defaultText(options.default, formatDuration)),
+  defaultHelp: ({ options }) => Promise.resolve(defaultText(options.default, durationArgument)),
 });
 
 /** The flags of the `regions` commands that add or remove a replica. */
