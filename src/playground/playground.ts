@@ -347,7 +347,7 @@ export class Playground {
 
   /** Returns the error that a command reports for `problem`. */
   unhealthy(problem: string): NokvError {
-    const where = `--home ${this.home}`;
+    const where = `--home ${shellWord(this.home)}`;
     const hint = problem.includes('EADDRINUSE')
       ? `Another program uses the port: stop it, or change the port in ${fs.join(this.home, TOPOLOGY_NAME)}`
       : `"nokv cluster start ${where}" starts the stopped nodes, and "nokv cluster logs ${where}" shows their logs`;
