@@ -183,20 +183,27 @@ export default class Regions extends InspectingCommand<typeof Regions> {
     }
   }
 
-  async #showReplicas({ replicas }: ReportedRegion): Promise<void> {
+  async #showReplicas(region: ReportedRegion): Promise<void> {
+    const { sparesOf } = await import('../diagnose/region-report.js');
+    const spares = this.isTerminal ? sparesOf(region) : [];
     await this.table(
       ['REGION', 'NODE', 'ROLE', 'TERM', 'APPLIED', 'LOG', 'BEHIND', 'PROBLEM'],
-      replicas.map((row) => [
-        row.region,
-        row.node,
-        row.role,
-        row.term,
-        row.applied,
-        row.last_index,
-        row.behind,
-        row.problem === '' ? '-' : row.problem,
-      ]),
+      region.replicas
+        .filter((row) => !spares.includes(row))
+        .map((row) => [
+          row.region,
+          row.node,
+          row.role,
+          row.term,
+          row.applied,
+          row.last_index,
+          row.behind,
+          row.problem === '' ? '-' : row.problem,
+        ]),
     );
+    if (spares.length > 0) await this.text('');
+    for (const { store_id: id, node } of spares)
+      await this.paragraph(`Store ${id} at ${node} waits for its first replica.`, 0);
   }
 }
 

@@ -1,5 +1,6 @@
 /** Builds the output of `nokv regions --cluster`: each region, with the state of each of its replicas. Pure. */
 import type { UserRange } from '../base/key-range.js';
+import { WAITS_TO_BE_ADDED } from '../raftstore/region/bootstrap-agreement.js';
 import type { RegionStatus, Traffic } from '../rpc/messages/status.js';
 import {
   addressesOf,
@@ -129,4 +130,13 @@ function withLag(rows: readonly ReportedReplica[]): readonly ReportedReplica[] {
       isLost && row.problem === '' ? 'behind the truncated Raft log: needs a snapshot' : '';
     return { ...row, behind, problem: row.problem || problem };
   });
+}
+
+/** Returns the placeholders that stores without any replica report for this region. They are not members, and have no fault. */
+export function sparesOf({ replicas, members }: ReportedRegion): ReportedReplica[] {
+  if (members.length === 0) return [];
+  return replicas.filter(
+    ({ problem, store_id: id }) =>
+      problem === WAITS_TO_BE_ADDED && !members.some(({ storeId }) => storeId === id),
+  );
 }

@@ -3,6 +3,7 @@ import { integer, string } from '@oclif/core/flags';
 import type { BackupInfo } from '../../backup/list-backups.js';
 import type { LogCoverage } from '../../backup/log/coverage.js';
 import { formatBytes, formatCount, formatDuration } from '../../base/text/units.js';
+import { foldOnTerminal } from '../format/fold.js';
 import { type Column, right } from '../format/table.js';
 
 /** `--from TARGET` for the commands that read existing backups. */
@@ -100,5 +101,5 @@ export function logLines({ windows, lag_ms, end_reason, problems }: ReportedLog)
       : `change log lag: ${formatDuration(lag_ms)}`,
     ...(end_reason === null ? [] : [`change log has ended: ${end_reason}`]),
     ...problems.map((problem) => `change log is damaged: ${problem}`),
-  ];
+  ].flatMap((line) => foldOnTerminal(line, 2));
 }

@@ -10,6 +10,7 @@ import { clusterFlags, durationFlag } from '../../cli/flags/common-flags.js';
 import { parseListenAddress } from '../../cli/flags/listen-address.js';
 import { rateLimitFlag } from '../../cli/flags/rate-flag.js';
 import { logLevelFlag } from '../../cli/flags/serve-flags.js';
+import { foldOnTerminal } from '../../cli/format/fold.js';
 import { formatBytes, formatCountOf } from '../../base/text/units.js';
 import type { FollowerNode } from '../../node/backup/follower-node.js';
 
@@ -105,7 +106,9 @@ export default class BackupFollow extends BaseCommand<typeof BackupFollow> {
 
   async #print(json: object, lines: readonly string[]): Promise<void> {
     if (this.jsonEnabled()) await this.jsonLine(json);
-    else for (const line of lines) await this.output.line(line);
+    else
+      for (const line of lines.flatMap((one) => foldOnTerminal(one, 2)))
+        await this.output.line(line);
     await this.output.flush();
   }
 }

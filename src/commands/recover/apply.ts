@@ -93,15 +93,18 @@ export default class RecoverApply extends InspectingCommand<typeof RecoverApply>
       return [String(startTs), primaryKey, commitTs === 0 ? 'rolled back' : 'committed'];
     });
     if (transactions.length > 0) await this.table(TRANSACTION_COLUMNS, transactionRows);
-    await this.text(
+    await this.paragraph(
       `Rebuilt ${formatCountOf(regions.length, 'region')}. Every key has a region with a leader.`,
+      0,
     );
     if (mayHaveLost)
-      await this.text(
+      await this.paragraph(
         'Transactions from the time of the loss may lack some of their keys, whether they are listed or not.',
+        0,
       );
-    await this.text(
+    await this.paragraph(
       `Banned stores: ${bannedStores.join(', ')}. Wipe their workdirs before those machines run again.`,
+      0,
     );
     await this.text('To restore the redundancy, start stores with --join and new store ids.');
   }

@@ -73,27 +73,34 @@ export default class RecoverPlan extends InspectingCommand<typeof RecoverPlan> {
       await this.text('Every region still has its majority, so no write is lost.');
     else {
       await this.table(COLUMNS, ranges.map(rangeRow));
-      await this.text(
-        `\n${formatCountOf(ranges.length, 'range')} without a majority. The recovery can lose acknowledged writes there.`,
+      await this.text('');
+      await this.paragraph(
+        `${formatCountOf(ranges.length, 'range')} without a majority. The recovery can lose acknowledged writes there.`,
+        0,
       );
-      await this.text(
+      await this.paragraph(
         'A transaction of that time that wrote to several ranges can lose only some of its keys.',
+        0,
       );
-      await this.text(
+      await this.paragraph(
         'No command can list such transactions, so check the keys that depend on each other afterwards.',
+        0,
       );
     }
     if (empty > 0) {
-      await this.text(
+      await this.paragraph(
         `No store that answered has ${empty} of the ranges. If another store survives, add its address to --cluster.`,
+        0,
       );
     }
     if (clusterVersion === 1)
-      await this.text(
+      await this.paragraph(
         'The recovery raises the cluster version to 2, after which no node can go back to an older release.',
+        0,
       );
-    await this.text(
+    await this.paragraph(
       `The recovery bans these stores for good: ${lostStores.join(', ')}. To carry it out:`,
+      0,
     );
     const more = (empty > 0 ? ' --allow-empty-ranges' : '') + accessArguments(this.flags);
     await this.text(

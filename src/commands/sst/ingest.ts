@@ -175,7 +175,11 @@ export default class SstIngest extends BaseCommand<typeof SstIngest> {
       formatCount(table.entries),
       table.column_family,
     ]);
-    for await (const line of tableLines(COLUMNS, rows)) this.log(line);
+    // A cluster reports no file number and no level, so a terminal leaves those two columns out.
+    const isShort = process.stdout.isTTY && this.flags.workdir === undefined;
+    const shown = <T>(cells: readonly T[]): readonly T[] =>
+      isShort ? cells.toSpliced(1, 2) : cells;
+    for await (const line of tableLines(shown(COLUMNS), rows.map(shown))) this.log(line);
     for (const file of left_behind) this.note(`could not be removed: ${file}`);
     this.note(
       `${formatCountOf(entries, 'entry', 'entries')}, ${formatBytes(bytes)}, ${formatDuration(elapsed_ms)}`,
