@@ -36,7 +36,7 @@ import { clearDirectory } from '../raftstore/snapshot/clear-directory.js';
 import { recordPut, storePut } from '../raftstore/lifecycle/initial-metadata.js';
 import { type ClusterRecord, newClusterRecord } from '../rpc/messages/cluster-record.js';
 import { migratedAt } from '../rpc/messages/restore-state.js';
-import { hasProvisionalId, type Progress, writeProgress } from './progress-file.js';
+import { hasProvisionalId, type Progress, readProgress, writeProgress } from './progress-file.js';
 
 /** The ids that the workdir gets in the cluster. */
 export interface ReplicaIds {
@@ -96,6 +96,7 @@ export async function initMember(
     const keepsHistory = isNew && (options.keepsHistory ?? hasHistory(db));
     // This process holds the directory lock now, and the new mode keeps the application from opening the workdir afterwards.
     writeMode(env.fs, workdir, { mode: PREPARING, ...member });
+    if (found.mode === PREPARING) await replaceDrawnId(env, db, workdir, member.clusterId);
     note('mode-preparing-written');
     if (isNew) {
       // An earlier rollback may have left Raft log files behind.
@@ -122,8 +123,8 @@ export async function initMember(
 }
 
 /**
- * Replaces the provisional cluster id of a seeded workdir; see `hasProvisionalId`. The mode file changes last, so that the id is
- * still provisional after a crash, and a second call completes the change.
+ * Replaces the provisional cluster id of a seeded workdir; see `hasProvisionalId`. The workdir is "preparing" while the mode file and the
+ * store row differ. After a crash, no store starts on it, and `initMember` completes the change or a rollback undoes it.
  * @throws NokvError NOKV_REFUSED if the id is not provisional; ModeError unless the workdir is seeded; as `initMember`
  */
 export async function adoptClusterId(env: Env, workdir: string, clusterId: string): Promise<void> {
@@ -131,17 +132,31 @@ export async function adoptClusterId(env: Env, workdir: string, clusterId: strin
   try {
     // This process holds the directory lock now, so no store can begin to serve the workdir.
     const found = readMode(env.fs, workdir);
-    const row = db.reader.get(FAMILY_SYSTEM, STORE_KEY, 1);
-    if (row === undefined || found.mode !== SEEDED || !hasProvisionalId(env.fs, workdir, found)) {
+    if (found.mode !== SEEDED || !hasProvisionalId(env.fs, workdir, found)) {
       const message = `Cannot migrate: the workdir belongs to cluster ${found.clusterId}, not to ${clusterId}`;
       throw new NokvError('NOKV_REFUSED', message, { details: { workdir } });
     }
-    const cluster = new ClusterState(db, env.log, decodeStoreRow(row, workdir));
-    await cluster.saveStore({ ...cluster.store, clusterId });
+    writeMode(env.fs, workdir, { ...found, mode: PREPARING, clusterId });
+    await replaceDrawnId(env, db, workdir, clusterId);
     writeMode(env.fs, workdir, { ...found, clusterId });
   } finally {
     await db.db.close();
   }
+}
+
+/** Gives the store row of a preparing workdir the id `clusterId`, but only in place of an id that `migrate init` drew. */
+async function replaceDrawnId(
+  env: Env,
+  db: ClusterDb,
+  workdir: string,
+  clusterId: string,
+): Promise<void> {
+  const row = db.reader.get(FAMILY_SYSTEM, STORE_KEY, 1);
+  if (row === undefined) return;
+  const store = decodeStoreRow(row, workdir);
+  const isDrawn = store.clusterId === readProgress(env.fs, workdir)?.drawn_cluster_id;
+  if (isDrawn && store.clusterId !== clusterId)
+    await new ClusterState(db, env.log, store).saveStore({ ...store, clusterId });
 }
 
 function mustBeSame(workdir: string, found: Mode, member: ReplicaIds): void {

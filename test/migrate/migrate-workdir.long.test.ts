@@ -104,8 +104,15 @@ describe('a migration that is killed', () => {
     await migrate(drawn, { ...MEMBER, clusterId: 'drawn', isIdDrawn: true });
     const content = await contentIn(again(drawn));
     for (const [i, disk] of (await disksOf(drawn, adopt)).entries()) {
+      const back = again(drawn, disk.killClone());
+      await rollBack(back);
+      expect(await contentIn(again(back)), `disk ${i}`).toEqual(content);
+
+      // `migrate init` finishes under the id in the mode file, and the store must start under that id.
       const env = again(drawn, disk);
-      if (readMode(env.fs, WORKDIR).clusterId !== 'test') await adopt(env);
+      const { clusterId = '' } = readMode(env.fs, WORKDIR);
+      await migrate(env, { ...MEMBER, clusterId });
+      if (clusterId !== 'test') await adopt(env);
       expect(await contentIn(again(env)), `disk ${i}`).toEqual(content);
       await during(env, (await serve(again(env))).close());
       await expect(adopt(env)).rejects.toMatchObject({ code: 'NOKV_MODE' });
