@@ -29,7 +29,7 @@ export function nextSteps(
   // A store with several regions cannot work without PD, which also adds the missing replicas.
   const hasPd = regions > 1;
   const serve = `nokv serve ${place} --store ${storeId} --addr HOST:PORT${hasPd ? ' --pd PD_HOST:PORT' : ''}`;
-  const expand = `nokv migrate expand --cluster ${address} --store STORE@STORE_HOST:PORT ${place}`;
+  const expand = `nokv migrate expand --cluster ${address} --store STORE@HOST:PORT ${place}`;
   const replicate =
     hasPd || replicas >= REPLICAS ? [`nokv regions --cluster ${address}`] : [JOIN, expand];
   const fromSeed = isServed ? replicate : [serve, ...replicate];

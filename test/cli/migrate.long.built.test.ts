@@ -92,7 +92,7 @@ describe('nokv migrate', () => {
         ([, line = '']) =>
           line
             .replace('NEW_DIR', join(base, `followed-${store}`))
-            .replace('STORE_HOST:PORT', addresses[store - 1] ?? '')
+            .replace(/STORE_HOST:PORT|(?<=STORE@)HOST:PORT/, addresses[store - 1] ?? '')
             .replace('HOST:PORT', first)
             .replace('STORE', String(store))
             .split(' '),
@@ -107,6 +107,8 @@ describe('nokv migrate', () => {
     done('put', 'a', 'old', '--create', '-w', path);
     await follow(nextOf('plan'));
     await follow(nextOf('status'));
+    // Scripts fill in this released placeholder.
+    expect(done('migrate', 'status', '-w', path)).toContain(' --store STORE@HOST:PORT ');
     expect(nokv(nextOf('status', 2)[0] ?? []).stderr).toContain(
       `--store 2 --addr ${addresses[1]} --join`,
     );
