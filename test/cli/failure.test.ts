@@ -44,6 +44,16 @@ it('a command that has ended does not promise that writes resume', () => {
   expect(failureOf(new IoError(full, { hint: 'Prune' })).hint).toBe('Prune');
 });
 
+it('a command whose write may have been applied does not simply suggest another run', () => {
+  const failed = new IoError(
+    { op: 'sync', path: '/db/1.wal', errno: 'EIO' },
+    { outcome: 'unknown' },
+  );
+  expect(failureOf(failed).hint).toMatch(
+    /^The write may have been applied, so check that first\. /,
+  );
+});
+
 it('a terminal gets an error wrapped between words, but never inside a command', () => {
   const failure = {
     message: 'No node waits at this address',

@@ -122,9 +122,16 @@ function failureOfNokvError(error: NokvError, outermost: unknown): Failure {
   const isCorruption = hasCode(outermost, 'NOKV_CORRUPTION');
   const { code, details } = error;
   const message = oneStatement(error.message);
-  const hint = (hasDefaultHint(error) ? COMMAND_HINTS[code] : undefined) ?? error.hint;
   const exit = isCorruption ? EXIT_CORRUPTION : exitStatusOf(code);
-  return { code, message, hint, details, exit, isBug: false };
+  return { code, message, hint: commandHint(error), details, exit, isBug: false };
+}
+
+function commandHint(error: NokvError): string {
+  const hint = hasDefaultHint(error) ? COMMAND_HINTS[error.code] : undefined;
+  if (hint === undefined) return error.hint;
+  return error.outcome === 'unknown'
+    ? `The write may have been applied, so check that first. ${hint}`
+    : hint;
 }
 
 /** Handles the error that oclif's `this.error()` throws, which carries its own exit status. */
