@@ -81,9 +81,9 @@ export class ClusterSurveyor {
     return clusterSurvey(statuses, answer, this.#env.clock.nowMs(), members);
   }
 
-  /** Waits at most `waitMs` until the cluster is healthy. Returns its problem, or ''. @throws as `awaitHealth` */
-  untilHealthy(waitMs: number): Promise<string> {
-    return awaitHealth(() => this.survey(), this.#env.clock, waitMs);
+  /** Waits at most `waitMs` until `problemOf` finds nothing in a survey. Returns the last problem, or ''. @throws as `awaitHealth` */
+  untilHealthy(waitMs: number, problemOf: (survey: ClusterSurvey) => string): Promise<string> {
+    return awaitHealth(() => this.survey().then(problemOf), this.#env.clock, waitMs);
   }
 
   /** Like `survey`, but also probes every region and PD, and asks the PD members for their alarms. @throws as `survey` */

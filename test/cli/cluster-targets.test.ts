@@ -35,8 +35,10 @@ it('a cluster of which no node answers is not healthy', async () => {
   const { status, stderr } = await runInProcess(ClusterHealth, [
     '--cluster',
     await unusedAddress(),
+    ...['--user', 'ops', '--password', 'hidden'],
   ]);
   expect(status).toBe(4);
+  expect(stderr).toMatch(/"nokv doctor --cluster \S+ --user ops" explains/);
   expect(stderr).toContain('no node answers');
 });
 

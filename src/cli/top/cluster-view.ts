@@ -1,8 +1,8 @@
 /** The `nokv top` view of a cluster: its stores, and the unhealthy or busiest regions. */
-import { surveyProblem } from '../../diagnose/cluster-health.js';
 import type { ClusterSurvey, RegionSurvey, StoreSurvey } from '../../diagnose/survey.js';
 import { formatBytes } from '../../base/text/units.js';
 import { bytes } from '../reports/stats-text.js';
+import { surveyProblem } from '../reports/survey-problem.js';
 import { right, shortened, type Table } from '../format/table.js';
 import { type Metric, section, type View } from './view.js';
 

@@ -11,6 +11,7 @@ import { familyOf, rangeOf } from '../../engine/requests.js';
 import { sumOfBytes } from '../../engine/table-meta.js';
 import { sightLock } from '../../env/lock/lock-sighting.js';
 import { createNodeEnv } from '../../env/node-env.js';
+import { FORMAT_VERSION } from '../../log/format-version.js';
 import type { WorkdirSurvey } from '../survey.js';
 
 export interface RowCount {
@@ -26,6 +27,8 @@ export interface WorkdirOverview extends Pick<WorkdirSurvey, 'state' | 'holder' 
   readonly rows: RowCount | undefined;
   /** Undefined if the header of the manifest cannot be read. */
   readonly format: number | undefined;
+  /** The newest format that this release writes. */
+  readonly newestFormat: number;
   /** Undefined if the mode file cannot be read. */
   readonly mode: Mode | undefined;
 }
@@ -52,6 +55,7 @@ export async function readOverview(workdir: string): Promise<WorkdirOverview> {
       ...ownerOf(inspection),
       totalBytes: sumOfBytes(inspection.files),
       format: inspection.manifest.header?.formatVersion,
+      newestFormat: FORMAT_VERSION,
       mode,
       rows: mode?.mode === STANDALONE ? await rowsOf(env, workdir) : undefined,
     };
