@@ -130,7 +130,6 @@ const isolationRules = [
     'cli/',
     [
       'base/',
-      'engine/files/file-names\\.ts$',
       'metrics/stats-fields\\.ts$',
       'diagnose/checks/diagnosis\\.ts$',
       'raftstore/scrub/sweep-limits\\.ts$',

@@ -1,13 +1,20 @@
 /** Formats the state of a manifest: as tables for a terminal, and as `name=value` lines for scripts. */
 import { formatBytes, formatCount, formatCountOf } from '../../base/text/units.js';
-import { manifestName, valueLogName, walName } from '../../engine/files/file-names.js';
 import type { ManifestReport } from '../../engine/inspect/manifest-report.js';
 import { fieldLines } from '../format/fields.js';
 import { right, type Table } from '../format/table.js';
 import { bytes } from './stats-text.js';
 
+/** The engine's functions that give the name of a file from its number. */
+type FileNames = Readonly<
+  Record<'manifestName' | 'valueLogName' | 'walName', (fileNumber: number) => string>
+>;
+
 /** Returns the fields and the tables that a terminal shows. */
-export function manifestSections(report: ManifestReport): (string[] | Table)[] {
+export function manifestSections(
+  report: ManifestReport,
+  { manifestName, valueLogName, walName }: FileNames,
+): (string[] | Table)[] {
   const { file_number: fileNumber, edits, bytes: size } = report.manifest;
   const stateOf = (isSealed: boolean, isReadable: boolean): string =>
     isReadable ? (isSealed ? 'sealed' : 'open') : 'unreadable';

@@ -1,6 +1,5 @@
 /** Formats value-log segments: as one table with a legend for a terminal, and as rows with a reason each for scripts. */
 import { formatBytes, formatPercent } from '../../base/text/units.js';
-import { valueLogName } from '../../engine/files/file-names.js';
 import type { ReportedSegment } from '../../engine/inspect/value-log-report.js';
 import { fieldLines } from '../format/fields.js';
 import { type Column, right, type Table } from '../format/table.js';
@@ -33,6 +32,7 @@ export const NO_SEGMENTS = 'The value log has no segments. It holds only large v
 export function segmentSections(
   segments: readonly (ReportedSegment & { readonly bucket: number })[],
   ratio: number,
+  valueLogName: (fileNumber: number) => string,
 ): (string[] | Table)[] {
   const sum = (field: 'bytes' | 'live_bytes' | 'garbage_bytes'): number =>
     segments.reduce((total, segment) => total + segment[field], 0);

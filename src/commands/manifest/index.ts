@@ -3,6 +3,7 @@ import { InspectingCommand } from '../../cli/command/inspecting-command.js';
 import { lacksManifest } from '../../cli/reports/findings-text.js';
 import { manifestLines, manifestSections } from '../../cli/reports/manifest-text.js';
 import { readManifestState } from '../../diagnose/inspect/workdir.js';
+import { manifestName, valueLogName, walName } from '../../engine/files/file-names.js';
 
 type Report = ReturnType<typeof readManifestState>;
 
@@ -20,7 +21,8 @@ export default class Manifest extends InspectingCommand<typeof Manifest> {
   override async run(): Promise<Report> {
     const report = readManifestState(this.flags.workdir);
     if (!this.isTerminal) await this.sections([manifestLines(report)]);
-    else if (!lacksManifest(report.findings)) await this.sections(manifestSections(report));
+    else if (!lacksManifest(report.findings))
+      await this.sections(manifestSections(report, { manifestName, valueLogName, walName }));
     await this.showFindings(report.findings);
     return report;
   }

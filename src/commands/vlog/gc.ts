@@ -10,6 +10,7 @@ import {
   segmentSections,
 } from '../../cli/reports/segment-table.js';
 import { collectValueLog, planCollection, readValueLog } from '../../diagnose/inspect/workdir.js';
+import { valueLogName } from '../../engine/files/file-names.js';
 
 type Collection = Awaited<ReturnType<typeof collectValueLog>>;
 
@@ -49,7 +50,8 @@ export default class VlogGc extends InspectingCommand<typeof VlogGc> {
 
   async #print(result: Collection): Promise<void> {
     const { segments, bytes_before: before, bytes_after: after } = result;
-    if (this.isTerminal) await this.sections(segmentSections(this.#outcomes(result), result.ratio));
+    if (this.isTerminal)
+      await this.sections(segmentSections(this.#outcomes(result), result.ratio, valueLogName));
     else {
       const rows = segments.map((segment) => [segment.bucket, ...segmentRow(segment)]);
       await this.table([right('BUCKET'), ...SEGMENT_COLUMNS], rows);

@@ -8,6 +8,7 @@ import {
   segmentSections,
 } from '../../cli/reports/segment-table.js';
 import { readValueLog } from '../../diagnose/inspect/workdir.js';
+import { valueLogName } from '../../engine/files/file-names.js';
 
 type Report = ReturnType<typeof readValueLog>;
 
@@ -29,7 +30,7 @@ export default class Vlog extends InspectingCommand<typeof Vlog> {
     );
     if (!this.isTerminal) await this.#printBuckets(report);
     else if (segments.length === 0) await this.explainEmpty(NO_SEGMENTS, report.findings);
-    else await this.sections(segmentSections(segments, report.ratio));
+    else await this.sections(segmentSections(segments, report.ratio, valueLogName));
     await this.showFindings(report.findings);
     return report;
   }
