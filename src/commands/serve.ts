@@ -70,7 +70,7 @@ export default class Serve extends BaseCommand<typeof Serve> {
       }),
       'cluster-id': string({
         description:
-          'id that distinguishes this cluster from others (default: the id in the workdir, or nokv for a new one)',
+          'id that distinguishes this cluster from others (default: nokv with --init, otherwise the id in the workdir)',
         env: 'NOKV_CLUSTER_ID',
       }),
     }),

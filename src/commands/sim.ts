@@ -2,8 +2,9 @@ import { availableParallelism } from 'node:os';
 import { custom, integer, string } from '@oclif/core/flags';
 import { NokvError } from '../base/errors.js';
 import { BaseCommand } from '../cli/command/base-command.js';
-import { formatCount } from '../base/text/units.js';
+import { formatCount, formatCountOf } from '../base/text/units.js';
 import { toggle } from '../cli/flags/flag-builders.js';
+import { foldOnTerminal } from '../cli/format/fold.js';
 import { startProgress } from '../cli/io/progress.js';
 import { FAULT_KINDS, type FaultKind } from '../sim/plan.js';
 import { perMinuteOf, plainCounts, plainReport } from '../sim/report-json.js';
@@ -117,15 +118,17 @@ export default class Sim extends BaseCommand<typeof Sim> {
   }
 
   async #text(line: string): Promise<void> {
-    if (!this.jsonEnabled()) await this.output.line(line);
+    if (this.jsonEnabled()) return;
+    for (const part of foldOnTerminal(line, 2)) await this.output.line(part);
   }
 
   async #show(report: SimReport): Promise<void> {
     const { seeds, counts, branches, cpuSeconds, hash, failure, quiet } = report;
     const perMinute = perMinuteOf(cpuSeconds);
     const { operations, unknown, failed, elections, copies, faults } = counts;
+    const ran = process.stdout.isTTY ? formatCountOf(seeds, 'seed') : `${formatCount(seeds)} seeds`;
     await this.#text(
-      `${formatCount(seeds)} seeds, ${formatCount(counts.simulatedSeconds)} s simulated in ${cpuSeconds} s of CPU`,
+      `${ran}, ${formatCount(counts.simulatedSeconds)} s simulated in ${cpuSeconds} s of CPU`,
     );
     const pace = `${formatCount(perMinute(operations))} per CPU minute`;
     await this.#text(

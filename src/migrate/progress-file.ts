@@ -72,12 +72,14 @@ export function readProgress(
   return found !== undefined && Object.hasOwn(RESUME_HINTS, found.stage) ? found : undefined;
 }
 
-/** Returns the advice for a migration that stopped at this point. */
-export function resumeHint({
-  stage,
-  completed_targets: done,
-  total_targets: all,
-}: Progress): string {
+/** Returns the advice for a migration that stopped at this point, and left the workdir in `mode`. */
+export function resumeHint(
+  { stage, completed_targets: done, total_targets: all }: Progress,
+  { mode }: Mode,
+): string {
+  // `adoptClusterId` was interrupted. It records no stage of its own.
+  if (mode === PREPARING && stage === 'seeded-finalized')
+    return 'run "nokv migrate run" again, or "nokv migrate init": it only has to finish';
   if (all === undefined) return RESUME_HINTS[stage];
   if (done === all) return 'nothing to resume: all stores have their copies';
   return `${RESUME_HINTS[stage]} (${done ?? 0} of ${all} stores are done)`;

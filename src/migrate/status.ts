@@ -118,7 +118,7 @@ async function survey(
     peer_id: mode.peerId ?? null,
     local_catalog_regions: replicas.length,
     next,
-    resume_hint: checkpoint === undefined ? '' : resumeHint(checkpoint),
+    resume_hint: checkpoint === undefined ? '' : resumeHint(checkpoint, mode),
     warnings,
     checkpoint: checkpoint ?? null,
     runtime,

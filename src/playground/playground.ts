@@ -110,6 +110,7 @@ export class Playground {
   readonly #known: readonly KnownNode[];
   /** The nodes that this instance has started, each with the size of its log before the start. */
   readonly #started = new Map<string, number>();
+  #silentNodes: readonly string[] = [];
 
   private constructor(home: string, topology: Topology) {
     this.home = home;
@@ -254,7 +255,9 @@ export class Playground {
   }
 
   #hasLostPort(): boolean {
-    return this.#exitedNodes().some((node) => this.#lastError(node).includes('EADDRINUSE'));
+    return this.#exitedNodes().some((node) =>
+      this.#lastLogged(node, ERROR_PREFIX).includes('EADDRINUSE'),
+    );
   }
 
   nodes(): PlaygroundNode[] {
@@ -338,6 +341,7 @@ export class Playground {
     for (; ; await poller.sleep()) {
       const statuses = await this.statuses();
       this.#markBootstrapped(statuses);
+      this.#silentNodes = [...statuses.keys()].filter((node) => statuses.get(node) === undefined);
       const ended = this.#exitProblem();
       const problem = ended === '' ? healthProblem(statuses, name) : ended;
       const isOver = poller.isOver || signal?.aborted === true;
@@ -345,19 +349,33 @@ export class Playground {
     }
   }
 
+  /** The names of the nodes that did not answer in the last check of `untilHealthy`. */
+  get silentNodes(): readonly string[] {
+    return this.#silentNodes;
+  }
+
   /** Returns the error that a command reports for `problem`. */
   unhealthy(problem: string): NokvError {
-    const where = `--home ${shellWord(this.home)}`;
-    const hint = problem.includes('EADDRINUSE')
-      ? `Another program uses the port: stop it, or change the port in ${fs.join(this.home, TOPOLOGY_NAME)}`
-      : `"nokv cluster start ${where}" starts the stopped nodes, and "nokv cluster logs ${where}" shows their logs`;
+    const hint = this.#hintFor(problem);
     return new NokvError('NOKV_UNHEALTHY', `The cluster is not healthy: ${problem}`, { hint });
+  }
+
+  #hintFor(problem: string): string {
+    if (problem.includes('EADDRINUSE'))
+      return `Another program uses the port: stop it, or change the port in ${fs.join(this.home, TOPOLOGY_NAME)}`;
+    const where = `--home ${shellWord(this.home)}`;
+    const [ended] = this.#exitedNodes();
+    // A node that has refused to start would refuse again, so its own advice comes first.
+    const advice = ended === undefined ? '' : this.#lastLogged(ended, HINT_PREFIX);
+    return advice === ''
+      ? `"nokv cluster start ${where}" starts the stopped nodes, and "nokv cluster logs ${where}" shows their logs`
+      : `${advice}. "nokv cluster logs ${where}" shows the logs`;
   }
 
   #exitProblem(): string {
     const [ended] = this.#exitedNodes();
     if (ended === undefined) return '';
-    const reason = this.#lastError(ended);
+    const reason = this.#lastLogged(ended, ERROR_PREFIX);
     return `${ended.name} has ended${reason === '' ? '' : ': '}${reason}`;
   }
 
@@ -366,11 +384,11 @@ export class Playground {
     return this.nodes().filter(({ state, name }) => state === 'dead' && this.#started.has(name));
   }
 
-  /** Returns the last error that a node has logged since this instance started it, or ''. */
-  #lastError({ name }: PlaygroundNode): string {
+  /** Returns the rest of the last line with `prefix` that a node has logged since this instance started it, or ''. */
+  #lastLogged({ name }: PlaygroundNode, prefix: string): string {
     const tail = new LogTail(name, this.logFile(name), Infinity, this.#started.get(name));
-    const last = tail.read().findLast((line) => line.startsWith(ERROR_PREFIX)) ?? '';
-    return last.slice(ERROR_PREFIX.length);
+    const last = tail.read().findLast((line) => line.startsWith(prefix)) ?? '';
+    return last.slice(prefix.length);
   }
 
   #markBootstrapped(statuses: Statuses): void {
@@ -453,6 +471,7 @@ export class Playground {
 }
 
 const ERROR_PREFIX = 'Error: ';
+const HINT_PREFIX = '  hint: ';
 
 const storeName = (storeId: number): string => `node-${storeId}`;
 

@@ -70,3 +70,10 @@ it('a terminal gets an error wrapped between words, but never inside a command',
     `Error: ${failure.message} [NOKV_INVALID]\n  hint: ${failure.hint}`,
   );
 });
+
+it('a terminal gets one code if the message quotes the error of another process', () => {
+  const message = 'node-2 has ended: Cannot start [NOKV_REFUSED]';
+  const failure = { message, code: 'NOKV_UNHEALTHY', hint: '' } as const;
+  expect(failureText(failure, 80)).toContain('Cannot start [NOKV_UNHEALTHY]');
+  expect(failureText(failure, 0)).toContain(`${message} [NOKV_UNHEALTHY]`);
+});

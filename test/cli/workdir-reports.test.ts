@@ -237,3 +237,10 @@ it('the files of a corrupt manifest are not called orphans', async () => {
     expect(stdout).not.toMatch(/^orphan/m);
   }
 });
+
+it('stats says that the rows of a corrupt table cannot be counted', async () => {
+  useSample();
+  const table = readFileSync(join(workdir, '00017.sst'));
+  writeFileSync(join(workdir, '00017.sst'), table.fill(0xff, 100, 110));
+  expect(await shown(Stats)).toMatch(/^rows +cannot be counted.*"nokv check"/);
+});

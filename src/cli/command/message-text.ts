@@ -7,6 +7,8 @@ import type { Failure } from './failure.js';
 const COPYABLE = /"[^"]*"|(?<=: |^ *)nokv .*/g;
 /** `harmless` escapes this character, so it can stand for a space that must not break. */
 const FIXED_SPACE = '\0';
+/** Matches the code at the end of a message that quotes the error of another process. A terminal shows only the command's own code. */
+const QUOTED_CODE = / \[NOKV_[A-Z_]+\]$/;
 
 /** Escapes control characters, and wraps the text to `width`. A width of 0 means no wrapping. */
 export function messageText(text: string, width: number, indent = 0): string {
@@ -23,5 +25,6 @@ export function failureText(
   { message, code, hint }: Pick<Failure, 'message' | 'code' | 'hint'>,
   width: number,
 ): string {
-  return `${messageText(`Error: ${message} [${code}]`, width, 2)}\n${messageText(`  hint: ${hint}`, width, 8)}`;
+  const shown = width === 0 ? message : message.replace(QUOTED_CODE, '');
+  return `${messageText(`Error: ${shown} [${code}]`, width, 2)}\n${messageText(`  hint: ${hint}`, width, 8)}`;
 }

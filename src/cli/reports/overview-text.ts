@@ -17,7 +17,9 @@ export function overviewLines(overview: WorkdirOverview, freeBytes: number | nul
   ]);
 }
 
-function rowsText({ count, isExact }: RowCount): string {
+function rowsText(rows: RowCount | 'corrupt'): string {
+  if (rows === 'corrupt') return 'cannot be counted, because a file is corrupt; run "nokv check"';
+  const { count, isExact } = rows;
   return isExact ? formatCount(count) : `about ${formatCount(count)} ("nokv count" is exact)`;
 }
 

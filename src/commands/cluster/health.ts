@@ -38,7 +38,9 @@ export default class ClusterHealth extends InspectingCommand<typeof ClusterHealt
     } else {
       const local = Playground.open(home);
       problem = await local.untilHealthy(this.flags.wait);
-      if (problem !== '') this.failWith(local.unhealthy(problem));
+      const silent = this.isTerminal ? local.silentNodes : [];
+      const shown = silent.length > 1 ? `${silent.join(', ')} do not answer` : problem;
+      if (problem !== '') this.failWith(local.unhealthy(shown));
     }
     if (problem === '') await this.text('healthy');
     return { is_healthy: problem === '', problem };

@@ -21,10 +21,10 @@ export interface RowCount {
 
 export interface WorkdirOverview extends Pick<WorkdirSurvey, 'state' | 'holder' | 'totalBytes'> {
   /**
-   * The rows of the default column family. Undefined if they cannot be read, and for a cluster node, whose files also hold old versions
-   * and transaction records.
+   * The rows of the default column family. 'corrupt' if a corrupt file prevents the count. Undefined if they cannot be read for another
+   * reason, and for a cluster node, whose files also hold old versions and transaction records.
    */
-  readonly rows: RowCount | undefined;
+  readonly rows: RowCount | 'corrupt' | undefined;
   /** Undefined if the header of the manifest cannot be read. */
   readonly format: number | undefined;
   /** The newest format that this release writes. */
@@ -74,8 +74,8 @@ export function ownerOf(inspection: Inspection): Pick<WorkdirSurvey, 'state' | '
   return { state: version.isCleanClose ? 'stopped' : 'crashed', holder: '' };
 }
 
-/** Returns undefined if the database cannot be read, because the other figures of a corrupt workdir are still useful. */
-async function rowsOf(env: Env, workdir: string): Promise<RowCount | undefined> {
+/** Does not fail if the database cannot be read, because the other figures of a corrupt workdir are still useful. */
+async function rowsOf(env: Env, workdir: string): Promise<WorkdirOverview['rows']> {
   try {
     const db = await openDb(env, workdir, { readOnly: true });
     try {
@@ -84,7 +84,7 @@ async function rowsOf(env: Env, workdir: string): Promise<RowCount | undefined> 
       await db.close();
     }
   } catch (error) {
-    if (error instanceof NokvError) return undefined;
+    if (error instanceof NokvError) return error.code === 'NOKV_CORRUPTION' ? 'corrupt' : undefined;
     throw error;
   }
 }
