@@ -185,7 +185,7 @@ export interface RowMethods<
    * @throws NOKV_IO if the disk has failed to write or sync.
    * @throws NOKV_READ_ONLY if the database was opened read-only, or became so after a failed sync.
    * @throws NOKV_CLOSED if the database is closed.
-   * @throws NOKV_TIMEOUT, only on a cluster, if the write was not acknowledged within `timeoutMs`.
+   * @throws NOKV_TIMEOUT, only on a cluster, if the write was not acknowledged within the `timeoutMs` of `connect`.
    */
   put<KE extends Asked = undefined, VE extends Asked = undefined>(
     key: Given<As<K, KE>>,

@@ -147,7 +147,7 @@ export class ClusterClient {
    * console.log((await db.get('user:42')).name); // Ada
    * console.log(await db.get('user:43')); // undefined
    * ```
-   * @throws NOKV_TIMEOUT if the read does not finish within `timeoutMs`.
+   * @throws NOKV_TIMEOUT if the read does not finish within the `timeoutMs` of `connect`.
    * @throws NOKV_BUSY if too many calls are waiting.
    * @throws NOKV_ENCODING if the stored value does not match the encoding of the read.
    * @throws NOKV_CHANGED or NOKV_HISTORY_GONE if the cluster can no longer serve the past state that the read names.
@@ -336,7 +336,8 @@ export class ClusterClient {
    * }
    * ```
    * @throws NOKV_CONFLICT if `ifAbsent`, `ifValue` or `ifVersion` does not hold. Nothing was written.
-   * @throws NOKV_TIMEOUT if the write was not acknowledged within `timeoutMs`. Check `error.outcome` before you write again.
+   * @throws NOKV_TIMEOUT if the write was not acknowledged within the `timeoutMs` of `connect`. Check `error.outcome` before you
+   * write again.
    * @throws NOKV_INVALID if the key exceeds 65,535 bytes, the write exceeds 16 MiB, the key or value cannot be encoded, or an option is
    * invalid.
    * @throws NOKV_BUSY if the client or the region is overloaded. Retry after `error.details.backoffMs`.

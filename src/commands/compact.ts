@@ -5,6 +5,8 @@ import { formatBytes, formatCount, formatCountOf, formatDuration } from '../base
 import { toggle } from '../cli/flags/flag-builders.js';
 import { startProgress } from '../cli/io/progress.js';
 import { type Column, right, tableLines } from '../cli/format/table.js';
+import { foldOnTerminal } from '../cli/format/fold.js';
+import { watchedGarbageText } from '../cli/reports/segment-table.js';
 import { rewriteFiles } from '../engine/background/rewrite-files.js';
 import type { Db } from '../engine/db.js';
 import type { Stats } from '../engine/stats.js';
@@ -63,9 +65,14 @@ export default class Compact extends BaseCommand<typeof Compact> {
     try {
       const startMs = performance.now();
       const start = db.stats();
+      await db.flush();
+      // The stats count only the values of tables as live, so they know the garbage only after the flush.
+      const garbage = start.value_log.bytes - keptValueBytes(db.stats());
       await this.#compact(db);
       const summary = summaryOf(start, db.stats(), performance.now() - startMs);
+      summary.before.value_log_garbage_bytes = garbage;
       await this.#print(summary);
+      if (process.stdout.isTTY) await this.#explainGarbage(db);
       return summary;
     } finally {
       await db.close();
@@ -86,6 +93,13 @@ export default class Compact extends BaseCommand<typeof Compact> {
       clearInterval(poll);
       progress.stop();
     }
+  }
+
+  async #explainGarbage(db: Db): Promise<void> {
+    const segments = await db.collectValueLog({ dryRun: true });
+    const watched = segments.filter(({ verdict }) => verdict === 'watched');
+    const bytes = watched.reduce((sum, { garbageBytes }) => sum + garbageBytes, 0);
+    if (bytes > 0) for (const line of foldOnTerminal(watchedGarbageText(bytes), 0)) this.log(line);
   }
 
   async #print({ before, after, dropped, ...work }: CompactSummary): Promise<void> {
@@ -109,6 +123,9 @@ export default class Compact extends BaseCommand<typeof Compact> {
     );
   }
 }
+
+/** Returns the bytes of the value log that are not garbage. */
+const keptValueBytes = ({ value_log }: Stats): number => value_log.bytes - value_log.garbage_bytes;
 
 function treeSizeOf({ lsm, entries, value_log }: Stats): TreeSize {
   const sum = (of: (level: Stats['lsm']['levels'][number]) => number): number =>

@@ -2,6 +2,7 @@ import { workdirFlag } from '../cli/flags/common-flags.js';
 import { formatBytes, formatDuration, formatPercent } from '../base/text/units.js';
 import { InspectingCommand } from '../cli/command/inspecting-command.js';
 import { right } from '../cli/format/table.js';
+import { watchedGarbageText } from '../cli/reports/segment-table.js';
 import { keptHistoryOf } from '../diagnose/inspect/kept-history.js';
 import { readSpace } from '../diagnose/inspect/workdir.js';
 
@@ -56,11 +57,7 @@ export default class Space extends InspectingCommand<typeof Space> {
     const { actions, findings, watched_garbage_bytes: watched } = report;
     await this.text('');
     if (watched !== undefined && this.isTerminal) {
-      const reason = `The change history of watchers keeps ${formatBytes(watched)} of the value log garbage.`;
-      await this.paragraph(
-        `${reason} To keep less, lower changeHistoryMs or changeHistoryBytes.`,
-        0,
-      );
+      await this.paragraph(watchedGarbageText(watched), 0);
       if (actions.every(({ returns_bytes: bytes }) => bytes === 0)) return;
       await this.text('');
     }

@@ -59,8 +59,8 @@ export interface GetOptions extends ReadOptions {
 /** The options that every write takes. */
 export interface WriteOptions {
   /**
-   * `os` survives a crash of the process, and `disk` also a power loss. Default: the `durability` of `open`, which is `os` unless set. It
-   * has no effect on a cluster, which syncs every write.
+   * A cluster ignores this option, because it syncs every write. In an embedded database, `os` survives a crash of the process, and
+   * `disk` also a power loss. Default: the `durability` of `open`, which is `os` unless set.
    */
   readonly durability?: Durability;
 }

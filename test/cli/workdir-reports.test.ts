@@ -5,6 +5,7 @@ import { beforeEach, describe, expect, it, vi } from 'vitest';
 import { crc32 } from '../../src/base/bytes/crc32.js';
 import { fold } from '../../src/cli/format/fold.js';
 import Check from '../../src/commands/check.js';
+import Compact from '../../src/commands/compact.js';
 import Doctor from '../../src/commands/doctor.js';
 import Export from '../../src/commands/export.js';
 import Find from '../../src/commands/find.js';
@@ -159,17 +160,30 @@ describe('on a terminal', () => {
   });
 });
 
-it('space says how much garbage the change history keeps', async () => {
-  const db = await open(workdir, { compression: 'none' });
-  const watch = db.watch();
+/** Writes one value of 100 KiB eleven times, and leaves the writes in the WAL. */
+async function overwritePhoto(isWatched: boolean): Promise<void> {
+  await using db = await open(workdir, { compression: 'none' });
+  if (isWatched) db.watch();
   for (let i = 0; i < 11; i++) await db.put('photo', new Uint8Array(102_400));
-  await db.compact();
-  await watch.return();
-  await db.close();
+}
+
+it('space and compact tell live values from garbage before a flush', async () => {
+  await overwritePhoto(false);
   const text = await shown(Space);
-  expect(text).toMatch(/change history of watchers keeps 1000 KiB of the value log garbage/);
-  expect(text).not.toContain('no space to reclaim');
-  expect((await piped(Space)).stdout).not.toContain('of watchers keeps');
+  expect(text).toMatch(/^live values +100 KiB/m);
+  expect(text).toMatch(/^value log garbage +1000 KiB/m);
+  expect(text).toMatch(/^compact +1000 KiB/m);
+  expect(await shown(Compact)).toMatch(/^garbage in it +1000 KiB +0 B$/m);
+});
+
+it('compact, vlog gc and space say how much garbage the change history keeps', async () => {
+  await overwritePhoto(true);
+  for (const command of [Compact, VlogGc, Space]) {
+    const text = await shown(command);
+    expect(text).toMatch(/change history of watchers keeps 1000 KiB of the value log garbage/);
+    expect(text).not.toMatch(/no space to reclaim|nokv compact/);
+    expect((await piped(command)).stdout).not.toContain('of watchers keeps');
+  }
 
   const reopened = await open(workdir, { changeHistoryMs: 0 });
   await reopened.compact();

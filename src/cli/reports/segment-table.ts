@@ -28,6 +28,12 @@ export function segmentRow(segment: ReportedSegment): (string | number)[] {
 
 export const NO_SEGMENTS = 'The value log has no segments. It holds only large values.';
 
+/** Explains why `bytes` of garbage stay in the value log. */
+export function watchedGarbageText(bytes: number): string {
+  const reason = `The change history of watchers keeps ${formatBytes(bytes)} of the value log garbage.`;
+  return `${reason} To keep less, lower changeHistoryMs or changeHistoryBytes.`;
+}
+
 /** Returns the table of all segments and the meaning of its verdicts. `ratio` is the share of garbage at which a segment is collected. */
 export function segmentSections(
   segments: readonly (ReportedSegment & { readonly bucket: number })[],

@@ -38,7 +38,7 @@ type OptionsOf<M extends 'transaction' | 'update' | 'view'> = Parameters<Cluster
  * Reads are linearizable unless they name a past state. A write resolves when a majority of the replicas has synced it, and is applied only
  * once, however often the client has to send it. The client retries each call through elections and region changes until `timeoutMs` has
  * passed. See docs/reference/guarantees.md.
- * @throws NOKV_TIMEOUT from every call that does not finish within `timeoutMs`.
+ * @throws NOKV_TIMEOUT from every call that does not finish within the `timeoutMs` of `connect`.
  * @throws NOKV_BUSY from every call, if too many calls are waiting.
  * @throws NOKV_DENIED from every call for which the user lacks a permission.
  * @throws NOKV_CLOSED from every call after `close`.

@@ -8,6 +8,7 @@ import {
   SEGMENT_COLUMNS,
   segmentRow,
   segmentSections,
+  watchedGarbageText,
 } from '../../cli/reports/segment-table.js';
 import { collectValueLog, planCollection, readValueLog } from '../../diagnose/inspect/workdir.js';
 import { valueLogName } from '../../engine/files/file-names.js';
@@ -50,8 +51,8 @@ export default class VlogGc extends InspectingCommand<typeof VlogGc> {
 
   async #print(result: Collection): Promise<void> {
     const { segments, bytes_before: before, bytes_after: after } = result;
-    if (this.isTerminal)
-      await this.sections(segmentSections(this.#outcomes(result), result.ratio, valueLogName));
+    const outcomes = this.isTerminal ? this.#outcomes(result) : [];
+    if (this.isTerminal) await this.sections(segmentSections(outcomes, result.ratio, valueLogName));
     else {
       const rows = segments.map((segment) => [segment.bucket, ...segmentRow(segment)]);
       await this.table([right('BUCKET'), ...SEGMENT_COLUMNS], rows);
@@ -61,7 +62,11 @@ export default class VlogGc extends InspectingCommand<typeof VlogGc> {
       `${result.is_dry_run ? 'would return' : 'returned'} ${formatBytes(Math.max(0, before - after))}: ` +
         `${formatBytes(before)} before, ${formatBytes(after)} after`,
     );
-    if (this.isTerminal && after >= before && result.findings.length === 0)
+    const watched = outcomes
+      .filter(({ verdict }) => verdict === 'watched')
+      .reduce((sum, { garbage_bytes: bytes }) => sum + bytes, 0);
+    if (watched > 0) await this.paragraph(watchedGarbageText(watched), 0);
+    else if (this.isTerminal && after >= before && result.findings.length === 0)
       await this.paragraph(COMPACT_FIRST, 0);
   }
 

@@ -1,7 +1,7 @@
 /**
  * Classifies every table entry of a workdir as live, old or a tombstone, as a compaction without open snapshots would. WAL
- * entries take part because they shadow older entries, but are not counted. They are recognized by their sequence numbers, which
- * are above those of every table.
+ * entries take part because they shadow older entries. Their own bytes are not counted, but their values in the value log are. They
+ * are recognized by their sequence numbers, which are above those of every table.
  */
 import { compareBytes, equalBytes } from '../../base/bytes/bytes.js';
 import { CorruptionError } from '../../base/errors.js';
@@ -149,8 +149,7 @@ class EntryJudge {
     if (!isShadowed) this.#key = keyBytes.slice(keyStart, keyStart + keyLength);
     const isReachable = !isShadowed || !this.#isSettled;
     this.#isSettled = !isReachable || version === seq || version <= (this.#kept?.version ?? 0);
-    if (seq >= this.#firstLogged) return;
-    const bytes = keyLength + entry.valueLength;
+    const bytes = seq >= this.#firstLogged ? 0 : keyLength + entry.valueLength;
     const isHidden =
       isShadowed ||
       (expiresAt !== NO_EXPIRY && expiresAt <= this.#nowMs) ||

@@ -3,8 +3,8 @@
  * byte: the categories add up to the size of the directory.
  *
  * Data blocks of tables are divided by the key and value bytes of the entries in them (entry-judge.ts). Of the
- * value log a record is live when a live entry of a table, or any entry of a log, points to it. Logs are
- * counted whole: a flush will judge what is in them.
+ * value log a record is live when a live entry of a table or of a log points to it. The logs themselves are
+ * counted whole.
  *
  * Cost: reads all keys and inline values of all tables once.
  */
@@ -66,7 +66,7 @@ export function spaceReport(inspection: Inspection, ratio: number, kept?: Histor
         note: noteOf(category, inspection),
       }))
       .filter(({ category, bytes }) => !OF_SOME.has(category) || bytes > 0),
-    actions: actionsOf(inspection, judged, sums, segments, ratio),
+    actions: actionsOf(judged, sums, segments, ratio),
     ...(kept === undefined ? {} : { history_bytes: sums.history }),
     ...(watched === 0 ? {} : { watched_garbage_bytes: watched }),
     findings: inspection.findings.all,
@@ -188,16 +188,11 @@ function countSegment(
     return;
   }
   const overhead = Math.min(file.bytes, VALUE_LOG_HEADER_BYTES);
-  const live = Math.min(file.bytes - overhead, liveValueBytes(inspection, judged, file.fileNumber));
+  const live = Math.min(file.bytes - overhead, judged.liveValues.get(file.fileNumber) ?? 0);
   sums.add('value_log_overhead', overhead);
   sums.add('live_values', live);
   sums.add('value_log_garbage', file.bytes - overhead - live);
   sums.garbage.set(file.fileNumber, file.bytes - overhead - live);
-}
-
-function liveValueBytes({ wals }: Inspection, judged: JudgedEntries, fileNumber: number): number {
-  const logged = wals.reduce((sum, wal) => sum + (wal.valueLogs.get(fileNumber) ?? 0), 0);
-  return logged + (judged.liveValues.get(fileNumber) ?? 0);
 }
 
 /** Divides the data block bytes in proportion to the entry bytes. The rounding remainder counts as live. */
@@ -216,7 +211,6 @@ function divideData(
 
 /** An estimate of each action by itself. */
 function actionsOf(
-  inspection: Inspection,
   judged: JudgedEntries,
   sums: Sums,
   segments: readonly SegmentReport[],
@@ -224,7 +218,7 @@ function actionsOf(
 ): SpaceReport['actions'] {
   const afterCompaction = segments.reduce((sum, { fileNumber, bytes, verdict }) => {
     if (verdict === 'watched') return sum;
-    const live = liveValueBytes(inspection, judged, fileNumber);
+    const live = judged.liveValues.get(fileNumber) ?? 0;
     const records = Math.max(0, bytes - VALUE_LOG_HEADER_BYTES);
     if (live === 0) return sum + bytes;
     return (records - live) / records >= ratio ? sum + records - live : sum;
