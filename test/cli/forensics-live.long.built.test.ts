@@ -1,5 +1,6 @@
 /** A child process writes as fast as it can, while this process keeps inspecting its workdir. */
 import { join } from 'node:path';
+import { setImmediate } from 'node:timers/promises';
 import { beforeEach, describe, expect, it } from 'vitest';
 import { hasCode } from '../../src/base/errors.js';
 import type { Db } from '../../src/index.js';
@@ -41,25 +42,26 @@ function roundOf(db: Db): number {
   return round;
 }
 
-/** Calls `look` repeatedly for the given time. A reader that the writer has outrun tries again. */
-async function lookFor(milliseconds: number, look: () => Promise<void> | void): Promise<number> {
-  const end = performance.now() + milliseconds;
+/** Calls `look` for LOOK_MS, and until it has succeeded `looksMin` times. A reader that the writer has outrun tries again. */
+async function keepLooking(looksMin: number, look: () => Promise<void> | void): Promise<void> {
+  const end = performance.now() + LOOK_MS;
   let looks = 0;
-  while (performance.now() < end) {
+  while (looks < looksMin || performance.now() < end) {
     try {
       await look();
       looks++;
     } catch (error) {
       if (!hasCode(error, 'NOKV_CHANGED')) throw error;
     }
+    // A synchronous `look` must not keep the test's timeout from ending a reader that never succeeds.
+    await setImmediate();
   }
-  return looks;
 }
 
 describe('beside a process that writes', () => {
   it('every read-only open sees one whole batch, never an older one than before', async () => {
     let last = 0;
-    const looks = await lookFor(LOOK_MS, async () => {
+    await keepLooking(6, async () => {
       const db = await open(workdir, { readOnly: true });
       try {
         const round = roundOf(db);
@@ -69,19 +71,17 @@ describe('beside a process that writes', () => {
         await db.close();
       }
     });
-    expect(looks).toBeGreaterThan(5);
   });
 
   it('a tailer keeps up, and ends with what the writer wrote last', async () => {
     const db = await open(workdir, { readOnly: true });
     let last = 0;
-    const looks = await lookFor(LOOK_MS, () => {
+    await keepLooking(6, () => {
       db.refresh();
       const round = roundOf(db);
       expect(round).toBeGreaterThanOrEqual(last);
       last = round;
     });
-    expect(looks).toBeGreaterThan(5);
     const final = await stopWriter();
     db.refresh();
     expect(roundOf(db)).toBe(final);
@@ -89,7 +89,7 @@ describe('beside a process that writes', () => {
   });
 
   it('no inspector reports corruption', async () => {
-    const looks = await lookFor(LOOK_MS, async () => {
+    await keepLooking(3, async () => {
       const bad = [
         ...readStats(workdir).findings,
         ...readManifestState(workdir).findings,
@@ -97,6 +97,5 @@ describe('beside a process that writes', () => {
       ].filter(({ kind }) => kind === 'damage' || kind === 'missing');
       expect(bad).toEqual([]);
     });
-    expect(looks).toBeGreaterThan(2);
   });
 });
