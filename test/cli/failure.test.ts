@@ -26,7 +26,7 @@ it.each([
   ],
   [
     'Cannot get a timestamp: Cannot ask the control plane: Cannot connect to a:1: ECONNREFUSED',
-    'Cannot get a timestamp: failed to connect to a:1 (ECONNREFUSED)',
+    'Cannot get a timestamp: failed to ask the control plane (failed to connect to a:1: ECONNREFUSED)',
   ],
   [
     'Cannot use "a: Cannot answer: b": it is too long',

@@ -7,7 +7,7 @@
 const LINK = /^Cannot ((?:"[^"]*"|[^"])+?): /;
 
 /** The steps whose name adds nothing to their reason: a node's refusal, and a timeout that the outer message reports already. */
-const EMPTY_STEP = /^(answer|ask the control plane)$| (in time|within \d+ ms)$/;
+const EMPTY_STEP = /^answer$| (in time|within \d+ ms)$/;
 
 /** Returns the message of a cause as a clause that can follow "Cannot do X: ". */
 export function causeClause(message: string): string {
