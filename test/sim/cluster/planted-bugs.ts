@@ -82,12 +82,13 @@ export const PLANTED_BUGS: readonly PlantedBug[] = [
   },
   {
     name: 'commit records are forgotten',
-    seed: 9,
+    seed: 11,
     faults: ['pd', 'kill'],
     plant: () => switchOff(/^the mark of a rollback/),
   },
   {
     name: 'a scan passes by locks',
+    seed: 10,
     faults: ['pd'],
     plant: () => switchOff(/^a scan does not pass by/),
   },
@@ -208,7 +209,7 @@ export const PLANTED_BUGS: readonly PlantedBug[] = [
   {
     name: "a waiter is answered with another entry's result",
     faults: ['cut', 'freeze'],
-    seed: 186,
+    seed: 187,
     plant: () =>
       patch(
         Proposals.prototype,
