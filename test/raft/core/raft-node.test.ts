@@ -317,3 +317,19 @@ describe('Status', () => {
     });
   });
 });
+
+it('waits with a campaign if the log was truncated within a batch that is not acknowledged yet', () => {
+  const { raft, storage } = newNode(2, [1, 2, 3]);
+  const entries = [3, 4].map((index) => new Entry(ENTRY_NORMAL, 1, index, utf8('x')));
+  const fields = { from: 1, term: 1, index: 2, logTerm: 1, commit: 4, entries };
+  raft.step(Object.assign(new Message(MSG_APP, 2), fields));
+  const ready = raft.ready();
+  expect(ready.committedEntries).toHaveLength(2);
+  storage.append(ready.entries);
+  storage.compact(3);
+  raft.campaign();
+  expect(raft.basicStatus().softState.raftState).toBe(STATE_FOLLOWER);
+  raft.advance();
+  raft.campaign();
+  expect(raft.basicStatus().softState.raftState).not.toBe(STATE_FOLLOWER);
+});
