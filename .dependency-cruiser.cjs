@@ -14,6 +14,7 @@ const LAYERS = [
   'env', // Env on the real machine
   'metrics', // the HTTP endpoint, Prometheus text, the profiler
   'backup', // backup targets and formats, the change log and restore
+  'members', // one embedded database that several processes share
   'api', // `open`, its views and the public types
   'index.ts', // what `import 'nokv'` exports
   'raft', // consensus and the Raft log

@@ -3,6 +3,7 @@
  *
  *   dist/*.js, dist/types              the library for bundlers, and its types (build/library.mjs, build/types.mjs)
  *   dist/env/worker-entry.js           its worker thread, which it also carries as text (build/worker.mjs)
+ *   dist/env/owner-entry.js            the thread that owns a database for several processes, likewise
  *   dist/node, dist/bundle             the library and the command line as Node runs them (build/node.mjs)
  *   dist/chunks.json                   the source files in each file of dist/node; not published
  *   dist/page.json                     the page of the control plane, which it also carries (build/page.mjs)
@@ -31,7 +32,7 @@ import { buildPage, embedPage } from './build/page.mjs';
 import { buildS3, embedS3 } from './build/s3.mjs';
 import { buildTypes } from './build/types.mjs';
 import { writeWasmModule } from './build/wasm.mjs';
-import { buildWorker, embedWorker } from './build/worker.mjs';
+import { buildOwner, buildWorker, embedOwner, embedWorker } from './build/worker.mjs';
 import { answerHelp } from './lib/usage.mjs';
 
 answerHelp(import.meta.url);
@@ -70,22 +71,44 @@ async function buildAll() {
   const worker = await buildWorker(root, EXTERNAL);
   mkdirSync(join(dist, 'env'));
   writeFileSync(join(dist, 'env', 'worker-entry.js'), worker.code);
+  const owner = await buildOwner(root, EXTERNAL, worker.code);
+  writeFileSync(join(dist, 'env', 'owner-entry.js'), owner.code);
   const page = await buildPage(root);
   writeFileSync(join(dist, 'page.json'), JSON.stringify(page.files));
   const s3 = await buildS3(root);
-  const plugins = [embedWorker(worker.code), embedPage(page.files), embedLua, embedS3(s3.code)];
+  const plugins = [
+    embedWorker(worker.code),
+    embedOwner(owner.code),
+    embedPage(page.files),
+    embedLua,
+    embedS3(s3.code),
+  ];
   const options = { external: EXTERNAL, plugins };
   const library = await buildLibrary(root, pjson, options);
   const forNode = await buildForNode(root, pjson, options, library);
-  writeNotices(root, [worker.metafile, page.metafile, s3.metafile, library, forNode]);
+  writeNotices(root, [
+    worker.metafile,
+    owner.metafile,
+    page.metafile,
+    s3.metafile,
+    library,
+    forNode,
+  ]);
 }
 
 async function buildForDevelopment() {
   rmSync(join(dist, 'bundle'), { recursive: true, force: true });
   const { code } = await buildWorker(root, EXTERNAL);
+  const owner = await buildOwner(root, EXTERNAL, code);
   const { files } = await buildPage(root);
   const s3 = await buildS3(root);
-  const plugins = [embedWorker(code), embedPage(files), embedLua, embedS3(s3.code)];
+  const plugins = [
+    embedWorker(code),
+    embedOwner(owner.code),
+    embedPage(files),
+    embedLua,
+    embedS3(s3.code),
+  ];
   const options = { external: EXTERNAL, plugins };
   await buildCommandLine(root, options);
 }

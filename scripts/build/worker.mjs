@@ -1,6 +1,6 @@
 /**
- * Bundles src/env/workers/worker-entry.ts and its dependencies into one string. That code runs as a script or a module, from a file or from
- * memory. It replaces src/env/workers/worker-code.ts in every bundle that contains the executor.
+ * Bundles the entry point of a thread and its dependencies into one string. That code runs as a script or a module, from a file or from
+ * memory. It replaces the module that provides it, such as src/env/workers/worker-code.ts, in every bundle that contains that module.
  */
 import { build } from 'esbuild';
 
@@ -16,12 +16,23 @@ export const builtinsOfProcess = {
   },
 };
 
-/** Returns the worker's code, and esbuild's metadata about its inputs. */
-export async function buildWorker(root, external) {
+/** Returns the code of the job threads, and esbuild's metadata about its inputs. */
+export function buildWorker(root, external) {
+  return buildThread(root, external, 'src/env/workers/worker-entry.ts', 'worker', []);
+}
+
+/** Like `buildWorker`, for the thread that owns a database for several processes. It starts job threads of its own. */
+export function buildOwner(root, external, workerCode) {
+  return buildThread(root, external, 'src/members/owner-entry.ts', 'owner', [
+    embedWorker(workerCode),
+  ]);
+}
+
+async function buildThread(root, external, entry, name, plugins) {
   const { outputFiles, metafile } = await build({
     absWorkingDir: root,
-    entryPoints: ['src/env/workers/worker-entry.ts'],
-    outfile: 'worker-entry.js',
+    entryPoints: [entry],
+    outfile: `${name}-entry.js`,
     write: false,
     metafile: true,
     bundle: true,
@@ -34,19 +45,27 @@ export async function buildWorker(root, external) {
     legalComments: 'none',
     external,
     define: { 'import.meta.url': 'undefined' },
-    plugins: [builtinsOfProcess],
+    plugins: [builtinsOfProcess, ...plugins],
     logLevel: 'warning',
   });
-  return { code: `${outputFiles[0].text}//# sourceURL=nokv-worker.js\n`, metafile };
+  return { code: `${outputFiles[0].text}//# sourceURL=nokv-${name}.js\n`, metafile };
 }
 
 /** Returns a plugin that embeds the worker's code in every bundle that contains the executor. */
 export function embedWorker(code) {
-  const contents = `const CODE = ${JSON.stringify(code)};\nexport const workerCode = () => CODE;\n`;
+  return embed(/[\\/]src[\\/]env[\\/]workers[\\/]worker-code\.ts$/, 'workerCode', code);
+}
+
+/** Like `embedWorker`, for the owner's code. */
+export function embedOwner(code) {
+  return embed(/[\\/]src[\\/]env[\\/]members[\\/]owner-code\.ts$/, 'ownerCode', code);
+}
+
+function embed(filter, name, code) {
+  const contents = `const CODE = ${JSON.stringify(code)};\nexport const ${name} = () => CODE;\n`;
   return {
-    name: 'embed-worker',
+    name: `embed-${name}`,
     setup(builder) {
-      const filter = /[\\/]src[\\/]env[\\/]workers[\\/]worker-code\.ts$/;
       builder.onLoad({ filter }, () => ({ contents }));
     },
   };

@@ -28,7 +28,7 @@ export async function clear(
   options: ClearOptions = {},
 ): Promise<void> {
   const { parts } = db;
-  const queue = parts.mustWrite('clear');
+  const queue = parts.writer('clear');
   checkNames(options, NAMES);
   mustBeMeant(range);
   const { lower, upper } = rangeToClear(storedRange(format, range));

@@ -233,6 +233,7 @@ function* decodedVersions(
 
 /** Approximates the size of a range without reading rows. `format` encodes its bounds. @throws TypeError, RangeError, ClosedError */
 function estimate(db: EngineDb, format: RowFormat, given: object = {}): RangeEstimate {
+  db.parts.core.member?.catchUp();
   const state = db.parts.state();
   if (state === undefined) throw new ClosedError('estimate');
   const range = storedRange(format, given);

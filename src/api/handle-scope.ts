@@ -62,7 +62,10 @@ export class HandleScope {
     for (const hold of [...shared.parts.holds]) if (this.#holds.has(hold)) hold.release();
     return runAll('Cannot close cleanly: see errors', [
       // A program may exit after `close`, while the handles of replaced modules keep the database open.
-      () => (shared.options.readOnly ? undefined : shared.sync()),
+      () =>
+        shared.options.readOnly
+          ? undefined
+          : (shared.parts.core.member?.syncOwn() ?? shared.sync()),
       () => this.#stopFollower(),
     ]);
   }
@@ -77,12 +80,14 @@ export class HandleScope {
   #properties(): Omit<Db, OfHandle | Guarded> {
     const shared = this.#shared;
     const isClosed = (): boolean => this.#isClosed;
+    const refuse = (call: string): never => {
+      throw new ClosedError(call);
+    };
     const closedParts: DbParts = {
       ...shared.parts,
       state: () => undefined,
-      mustWrite: (call) => {
-        throw new ClosedError(call);
-      },
+      writer: refuse,
+      mustWrite: refuse,
     };
     return {
       workdir: shared.workdir,

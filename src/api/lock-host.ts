@@ -2,6 +2,7 @@
 import { writeRenewal } from '../engine/atomic-writes.js';
 import type { Db as EngineDb } from '../engine/db.js';
 import type { Transaction } from '../engine/txn/transaction.js';
+import { watch } from '../engine/watch/watch.js';
 import type { LockHost } from '../locks/host.js';
 import type { LocalEvents } from '../locks/local-events.js';
 
@@ -17,6 +18,7 @@ export function lockHostOf<Txn>(
     events: (db as EngineDb & { readonly lockEvents: LocalEvents }).lockEvents,
     store: db,
     writeRenewal: (writes) => writeRenewal(db.parts, writes),
+    watch: db.parts.core.member && ((options) => watch(db.parts, options, true)),
     prefix,
     transaction: (fn, options) => db.transaction((rows) => fn(rows, viewOf(rows)), options),
   };

@@ -12,5 +12,5 @@ export function inMemory(env: Env, workdir: string): Env {
   const { clock, log } = env;
   const fs = new MemoryFs(workdir, env.fs, clock);
   const executor = new InlineExecutor(startJob, { clock, fs, log }, SHORT_SLICES);
-  return { ...env, fs, executor, threads: undefined, memory: undefined };
+  return { ...env, fs, executor, threads: undefined, memory: undefined, memberSite: undefined };
 }

@@ -11,6 +11,13 @@ const ALREADY_OPEN =
   'This process has the database open already. Reuse or close it; if a development server loads your module twice, ' +
   'pass { shared: true } to open; in a worker thread, use attach';
 
+const HELD =
+  'Stop the process that holds the workdir, or open it read-only; to write from several processes, ' +
+  'pass { multiProcess: true } to open in each of them';
+
+const HELD_BY_MEMBERS =
+  'Several processes share this database. Pass { multiProcess: true } to open here too, or stop all of them';
+
 /**
  * True if `workdir` asks for a database in memory. Release 880dfc0 took the name for a path, so a directory or link of that name may
  * hold data, and is opened as before.
@@ -25,6 +32,8 @@ export async function openBytes(given: Env, workdir: string, options: OpenOption
     ? (await import('./memory-env.js')).inMemory(given, workdir)
     : given;
   try {
+    if (options.multiProcess === true)
+      return await (await import('./member-db.js')).openMember(env, workdir, options);
     return await openFor(
       env,
       workdir,
@@ -32,7 +41,9 @@ export async function openBytes(given: Env, workdir: string, options: OpenOption
       (core) => new Db(env, core.workdir, core.options, core),
     );
   } catch (error) {
-    const isOwn = error instanceof LockedError && error.details['isThisProcess'] === true;
-    throw isOwn ? refineHint(error, 'NOKV_LOCKED', ALREADY_OPEN) : error;
+    if (!(error instanceof LockedError)) throw error;
+    const { isThisProcess, multiProcess } = error.details;
+    const hint = isThisProcess === true ? ALREADY_OPEN : HELD;
+    throw refineHint(error, 'NOKV_LOCKED', multiProcess === true ? HELD_BY_MEMBERS : hint);
   }
 }

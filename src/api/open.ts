@@ -66,7 +66,8 @@ export async function openDb(
   }
   const format = isEncoded(given) ? BYTE_ROWS.with(given) : BYTE_ROWS;
   const options = plainOptions(given) as OpenOptions;
-  if (resolveOptions(options).shared === true) return openHandle(env, workdir, options, given);
+  const { shared, multiProcess } = resolveOptions(options);
+  if (shared === true || multiProcess === true) return openHandle(env, workdir, options, given);
   const db = await openBytes(env, workdir, options);
   return format.isPlain ? db : new TypedDb(db, format);
 }

@@ -84,7 +84,7 @@ export class FileTaker {
     this.#cancel = cancel;
     const limiter = new RateLimiter(parts.env.clock, bytesPerSecond);
     this.#transfer = {
-      isReader: parts.options.readOnly,
+      isReader: parts.core.options.readOnly,
       runWith: (job, execute) => {
         pinned.mustBeHeld();
         return parts.tree.runJob(() => execute({ ...job, cancel: cancel.buffer }));
@@ -275,7 +275,7 @@ export class FileTaker {
   async #run(job: BackupFileJob, fileNumber?: number): Promise<BackupFileResult> {
     this.#pinned.mustBeHeld();
     try {
-      const { tree, options } = this.#parts;
+      const { tree, options } = this.#parts.core;
       const { executor, fs } = this.#env;
       if (!options.readOnly) {
         return (await tree.runJob(() => executor.run(BACKUP_LANE, job))) as BackupFileResult;

@@ -6,6 +6,7 @@
 import type { MemorySize } from './memory-size.js';
 import type { Failpoints } from './failpoints.js';
 import type { Hashes } from './hashes.js';
+import type { OwnerNotice, OwnerStart, OwnerThread } from './member-site.js';
 import type { ObjectStore, S3Options } from './object-store.js';
 import type { SimulationHooks } from './simulation.js';
 
@@ -227,6 +228,8 @@ export interface Host {
   readonly poolThreads?: number | undefined;
   /** The memory that the process may use. If it is absent, the database assumes that memory is ample. */
   readonly memory?: MemorySize | undefined;
+  /** True in the thread that owns a database for several processes. Its lock tells other processes that they can join. @internal */
+  readonly isOwner?: boolean;
 }
 
 /** The address on which to listen: `{ host, port }`, where port 0 picks a free one, or `{ path }` for a Unix socket or a named pipe. */
@@ -304,6 +307,8 @@ export interface Connection {
   end(): void;
   /** Closes immediately and discards unsent data. */
   destroy(): void;
+  /** Lets the process exit although the connection is open. @internal */
+  unref?(): void;
 }
 
 /** Receives the events of a connection. Its methods are never called synchronously from a method of the connection. */
@@ -398,6 +403,35 @@ export interface AsyncContext {
   tags(): readonly object[];
 }
 
+/** A shared workdir, as one of its members reaches it (member-site.ts). Only `keepAlive` keeps the process alive. @internal */
+export interface MemberSite {
+  /** Connects to the owner, like `Net.dial`. @throws (rejects) IoError; ENOENT or ECONNREFUSED prove that no owner listens */
+  dial(open: (connection: Connection) => ConnectionHandler): Promise<void>;
+  /** Opens the head file for reading. Returns undefined if there is none. @throws IoError */
+  openHead(): FsFile | undefined;
+  /** Shows other processes that a member lives, until the result is closed or the thread ends. @throws (rejects) IoError */
+  announce(): Promise<Pick<Listener, 'close'>>;
+  /** Describes the announced members that are not proven to be dead. @throws (rejects) IoError */
+  livingMembers(): Promise<string[]>;
+  /** Describes the process that holds the workdir's lock. Returns undefined if none is known to. */
+  holder(): string | undefined;
+  /** Starts a thread that competes for the workdir. `onNotice` is never called synchronously. */
+  startOwner(start: OwnerStart, onNotice: (notice: OwnerNotice) => void): OwnerThread;
+  keepAlive(isOn: boolean): void;
+  /** Frees the site itself. The caller has closed what the other methods returned. */
+  close(): void;
+}
+
+/** A shared workdir, as its owner reaches it. The caller must hold the workdir's lock. @internal */
+export interface OwnerSite {
+  /** Listens for members. The socket replaces that of an earlier owner. @throws (rejects) IoError */
+  listen(accept: (connection: Connection) => ConnectionHandler): Promise<Pick<Listener, 'close'>>;
+  /** Opens the head file for writing, and creates it if necessary. @throws IoError */
+  createHead(): FsFile;
+  /** Removes the files of dead members. It never rejects. */
+  sweep(): Promise<void>;
+}
+
 /** Everything that a database takes from its surroundings. `createNodeEnv` returns the real one, and `openWithEnv` accepts it. */
 export interface Env {
   /** The time and timers. */
@@ -422,6 +456,11 @@ export interface Env {
   readonly openS3?: ((url: string, options: S3Options) => Promise<ObjectStore>) | undefined;
   /** Absent if no other thread reads the database. */
   readonly threads?: Threads | undefined;
+  /**
+   * Returns the site of a shared workdir. `user` is the Env through which the caller reaches the files. Absent in an environment without
+   * other processes. @throws (rejects) NokvError NOKV_INVALID if the workdir cannot be shared @internal
+   */
+  readonly memberSite?: ((workdir: string, user: Env) => Promise<MemberSite>) | undefined;
   /** If it is absent, a transaction whose function awaits a stalled write holds up other writes for its whole lease. */
   readonly asyncContext?: AsyncContext | undefined;
   /** Receives RECOVERY_METRIC lines during open. Absent unless tracing was requested. */

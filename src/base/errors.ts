@@ -258,12 +258,18 @@ export class ModeError extends NokvError {
 /**
  * NOKV_LOCKED: another process holds the workdir lock, or may hold it. `details.holder` identifies that process as far as possible.
  * `details.retryMs` means that the holder may be dead and that a retry after this delay will tell. `open` retries by itself.
- * `details.isThisProcess` is set if the holder is the calling process.
+ * `details.isThisProcess` is set if the holder is the calling process, and `details.multiProcess` if it shares the database with others.
  */
 export class LockedError extends NokvError {
   override readonly name = 'LockedError';
   constructor(
-    details: { workdir: string; holder: string; retryMs?: number; isThisProcess?: true },
+    details: {
+      workdir: string;
+      holder: string;
+      retryMs?: number;
+      isThisProcess?: true;
+      multiProcess?: true;
+    },
     init: Omit<NokvErrorInit, 'details'> = {},
   ) {
     const { workdir, holder } = details;

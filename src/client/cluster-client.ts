@@ -620,10 +620,8 @@ export class ClusterClient {
       events: this.#lockEvents,
       store: this,
       prefix,
-      cluster: {
-        watch: (options) => this.watch(options),
-        isRefused: () => this.#nodes.lastingRefusal !== undefined,
-      },
+      watch: (options) => this.watch(options),
+      cluster: { isRefused: () => this.#nodes.lastingRefusal !== undefined },
       transaction: (fn, options) => this.transaction((rows) => fn(rows, viewOf(rows)), options),
     };
   }

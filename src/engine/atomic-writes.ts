@@ -1,4 +1,5 @@
 /** The writes of `Db` that depend on the newest rows: those with a condition, and those with an update (base/rows/row-update.ts). */
+import { EMPTY_BYTES } from '../base/bytes/bytes.js';
 import type { AtomicOperator, NumberUpdate } from '../base/rows/row-update.js';
 import { decodeNumber } from '../base/rows/stored-number.js';
 import type { BatchOperation } from './batch.js';
@@ -17,7 +18,7 @@ import {
 import { resolveBatch } from './write/resolve-batch.js';
 
 /**
- * Writes a batch, and resolves to the plain operations that were stored.
+ * Writes a batch. If its first operation updates a number, the promise resolves to the value that was stored.
  *
  * The cause of a refusal may be a write that is not visible yet. The refusal therefore waits for the earlier writes, so that the caller
  * can read the row that it has lost to. If those writes fail, the refusal may be groundless, and the caller gets their error instead.
@@ -28,14 +29,15 @@ export async function writeResolved(
   call: string,
   operations: readonly BatchOperation[],
   durability: Durability,
-  reservationAge?: number,
-): Promise<readonly BatchOperation[]> {
+  isRenewal = false,
+): Promise<Uint8Array> {
+  const queue = parts.writer(call);
+  if (queue.isRemote) return queue.writeResolved(operations, durability, isRenewal);
   let stored = operations;
   let earlierWrites: Promise<void> | undefined;
-  const queue = parts.mustWrite(call);
   try {
     await queue.writeBatch(operations, parts.key, durability, {
-      reservationAge,
+      reservationAge: isRenewal ? 0 : undefined,
       resolve: (given, pending, nowMs) => {
         try {
           return (stored = resolveBatch(parts, given, pending, nowMs));
@@ -50,7 +52,7 @@ export async function writeResolved(
     await queue.emptyCalls.spend();
     throw error;
   }
-  return stored;
+  return stored[0]?.value ?? EMPTY_BYTES;
 }
 
 /**
@@ -59,7 +61,7 @@ export async function writeResolved(
  */
 export async function writeRenewal(parts: DbParts, writes: readonly BatchInput[]): Promise<void> {
   const operations = checkOperations(writes, parts.env.clock.nowMs());
-  await writeResolved(parts, 'batch', operations, parts.options.durability, 0);
+  await writeResolved(parts, 'batch', operations, parts.options.durability, true);
 }
 
 /** Implements `Db.add`, `Db.min` and `Db.max`. */
@@ -73,7 +75,7 @@ export async function writeAtomic(
   checkNames(options, NAMES.atomic);
   const operation = atomicOperation(type, key, value, options, parts.env.clock.nowMs());
   const durability = durabilityOf(options, parts.options.durability);
-  const [stored] = await writeResolved(parts, type, [operation], durability);
+  const stored = await writeResolved(parts, type, [operation], durability);
   const { format } = operation.update as NumberUpdate;
-  return decodeNumber((stored as BatchOperation).value, format) as number;
+  return decodeNumber(stored, format) as number;
 }

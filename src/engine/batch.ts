@@ -99,6 +99,8 @@ export interface PendingGroups<Group> {
 export interface BatchGuard<Group> {
   /** If set, the batch goes ahead of the stalled writes, and waits only for reservations that are older than this (write-waiters.ts). */
   readonly reservationAge?: number | undefined;
+  /** If true, the batch may use the disk space that is reserved for deletes, although it has puts. */
+  readonly isDelete?: boolean | undefined;
   /** No other write is encoded between the last call of this and the batch. @throws the error with which the batch is rejected */
   validate?(): void;
   /**

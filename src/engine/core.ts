@@ -15,6 +15,7 @@ import { FIRST_RECORD_AT, LoggedMemtable } from './write/logged-memtable.js';
 import type { VersionEdit } from './manifest/version-edit.js';
 import { ArenaPool } from './memtable/arena-pool.js';
 import { indexBytesFor, Memtable } from './memtable/memtable.js';
+import type { MemberLink } from './member-link.js';
 import type { Options } from './options.js';
 import type { RecoveryReport } from './recovery/recovery-report.js';
 import { nothingWritten } from './write/nothing-written.js';
@@ -64,6 +65,17 @@ export interface Tailer {
    * @throws CorruptionError, ChangedError, IoError. The previous state then stays in use.
    */
   refresh(mayStop: boolean): TailedState | undefined;
+  /** The highest sequence number that has been read. */
+  readonly lastSeq: number;
+  /**
+   * Reads the WAL segment `log` up to `end`, which must be the end of a record, and passes the result of `Memtable.insert` for each new
+   * entry to `onKey`. The manifest must not have changed since the last `refresh`. Returns false if only `refresh` can get there.
+   * @throws CorruptionError, IoError
+   */
+  readTo(log: number, end: number, onKey: (hash: number) => void): boolean;
+  /** True if the last `refresh` has found writes of a process that opened the workdir after the one whose newest segment was `log`. */
+  hasLaterWriter(log: number): boolean;
+  close(): void;
 }
 
 /** Whether `createMemtable` syncs the manifest edit that names the new segment, or leaves that sync to its caller. */
@@ -79,6 +91,8 @@ export class Core {
   isStoreReader = false;
   /** The follower that writes the change log to a backup target, if there is one. It has no stats while it starts. */
   logFollower: { stats(): FollowerStats | undefined; stop(): Promise<void> } | undefined;
+  /** Set before the database is built if it is a member of one that several processes share. */
+  member: MemberLink | undefined = undefined;
   readonly env: Env;
   readonly workdir: string;
   readonly options: Options;
@@ -309,6 +323,7 @@ export class Core {
       () => {
         this.history.close();
       },
+      () => this.tailer?.close(),
       () => this.#nextSegment.close(),
       () => (isWriter ? this.#closeClean(lastSeq) : undefined),
       () => {

@@ -43,6 +43,7 @@ import type { EntryCursor } from './iterators/entry-cursor.js';
 import type { RowQuery } from './iterators/flat-cursor.js';
 import { MergingCursor } from './iterators/merging.js';
 import { FAMILY_DEFAULT, KeyBuffer } from './key.js';
+import type { MemberLink } from './member-link.js';
 import type { LoggedMemtable } from './write/logged-memtable.js';
 import { LocksInDoubt } from './read/locks-in-doubt.js';
 import { narrowScan } from './read/narrow-scan.js';
@@ -91,6 +92,7 @@ import type { LookupResult } from './sst/lookup-result.js';
 import { collectStats, type Stats } from './stats.js';
 import { type BeginOptions, Oracle } from './txn/oracle.js';
 import { runTransaction, runView, type TransactionOptions, type UpdateOptions } from './txn/run.js';
+import type { RemoteWriter } from './txn/remote-writer.js';
 import type { Transaction } from './txn/transaction.js';
 import { type KeyVersion, openVersions, type VersionsOptions } from './txn/versions.js';
 import { ValuePlacement } from './write/value-placement.js';
@@ -108,6 +110,7 @@ export class Db {
   readonly #env: Env;
   readonly #core: Core;
   readonly #queue: WriteQueue | undefined;
+  readonly #member: MemberLink | undefined;
   readonly #background: Background | undefined;
   readonly #compaction: CompactionRunner | undefined;
   readonly #placement: ValuePlacement;
@@ -143,6 +146,7 @@ export class Db {
     this.recovery = core.report;
     this.#env = env;
     this.#core = core;
+    this.#member = core.member;
     this.#placement = new ValuePlacement(options);
     this.#snapshots = core.snapshots;
     this.#rows = core.blockCache.rows;
@@ -155,7 +159,7 @@ export class Db {
     core.tree.onChange = () => this.#refreshState();
     this.parts = this.#makeParts();
     this.#oracle = new Oracle(this.parts);
-    if (options.readOnly) {
+    if (core.options.readOnly) {
       this.#queue = undefined;
       this.#background = undefined;
       this.#compaction = undefined;
@@ -201,7 +205,7 @@ export class Db {
    * @throws CorruptionError, ClosedError; TypeError or RangeError for a bad key
    */
   get(key: Key, options?: GetOptions): Uint8Array | undefined {
-    const state = this.#state;
+    const state = this.#newestState(options);
     if (state === undefined) throw new ClosedError('get');
     const buffer = this.#readKey;
     if (options === undefined) {
@@ -217,7 +221,7 @@ export class Db {
 
   /** Like `get`, but the value is valid only until the next call into the database, and must not be modified. @internal */
   borrow(key: Key, options?: GetOptions): LookupResult | undefined {
-    const state = this.#state;
+    const state = this.#newestState(options);
     if (state === undefined) throw new ClosedError('get');
     const buffer = this.#readKey;
     if (options === undefined) {
@@ -239,7 +243,7 @@ export class Db {
   getMany(keys: readonly Key[], options: ReadOptions = {}): (Uint8Array | undefined)[] {
     const checked = checkKeys(keys);
     if (checked.length === 0) return [];
-    const state = this.#state;
+    const state = this.#newestState(options);
     if (state === undefined) throw new ClosedError('get');
     const family = familyOf(options, NAMES.read);
     const at = limitsOf(options, this.#snapshots, this.#visibleSeq());
@@ -264,7 +268,7 @@ export class Db {
 
   /** Returns true if the key exists. Does not read the value log. */
   has(key: Key, options: ReadOptions = {}): boolean {
-    const state = this.#state;
+    const state = this.#newestState(options);
     if (state === undefined) throw new ClosedError('has');
     this.#readKey.encode(familyOf(options, NAMES.read), key);
     const at = limitsOf(options, this.#snapshots, this.#visibleSeq());
@@ -275,7 +279,7 @@ export class Db {
   entryReader(): EntryReader {
     const open: CursorSource = (options, atMs) =>
       this.#openCursor('walk', openVisible, options, atMs);
-    const host = { ...this.parts, key: new KeyBuffer() };
+    const host = { ...this.parts, key: new KeyBuffer(), state: () => this.#newestState() };
     return new EntryReader(host, () => this.#visibleSeq(), open);
   }
 
@@ -292,7 +296,7 @@ export class Db {
   /** Like `batch`, for the higher layers of this package. The caller has already validated the operations. @hidden */
   commit(operations: readonly BatchOperation[], durability: Durability): Promise<void> {
     try {
-      return this.#mustWrite('commit').writeBatch(operations, this.#writeKey, durability);
+      return this.#writer('commit').writeBatch(operations, this.#writeKey, durability);
     } catch (error) {
       return this.#refused(error);
     }
@@ -306,7 +310,7 @@ export class Db {
    */
   put(key: Key, value: Value, options?: PutOptions): Promise<void> {
     try {
-      const queue = this.#mustWrite('put');
+      const queue = this.#writer('put');
       const buffer = this.#writeKey;
       const family = options === undefined ? FAMILY_DEFAULT : familyOf(options, NAMES.put);
       buffer.encode(family, key);
@@ -355,7 +359,7 @@ export class Db {
   /** Deletes a key. Deleting a key that does not exist is not an error. */
   del(key: Key, options: DeleteOptions = {}): Promise<void> {
     try {
-      const queue = this.#mustWrite('del');
+      const queue = this.#writer('del');
       const buffer = this.#writeKey;
       const family = familyOf(options, NAMES.delete);
       if (isConditional(options)) return this.batch(...asBatch({ type: 'del', key }, options));
@@ -380,7 +384,7 @@ export class Db {
    */
   batch(operations: readonly BatchInput[], options: WriteOptions = {}): Promise<void> {
     try {
-      const queue = this.#mustWrite('batch');
+      const queue = this.#writer('batch');
       checkNames(options, NAMES.write);
       const checked = checkOperations(operations, this.#env.clock.nowMs());
       const durability = durabilityOf(options, this.options.durability);
@@ -426,7 +430,7 @@ export class Db {
    * memtables and tables until it finishes or `return()` is called.
    */
   storedEntries(): Generator<StoredEntry, void, void> {
-    const state = this.#state;
+    const state = this.#newestState();
     if (state === undefined) throw new ClosedError('storedEntries');
     const cursor = new MergingCursor(openSources(state));
     return storedEntries(cursor, this.#core.tree.valueLog, new Hold(state, cursor, this.#holds));
@@ -438,10 +442,11 @@ export class Db {
     options: ScanOptions,
     atMs?: number,
   ): { readonly cursor: C; readonly hold: Hold } {
-    if (this.#state === undefined) throw new ClosedError(call);
+    const newest = this.#newestState(options);
+    if (newest === undefined) throw new ClosedError(call);
     const { snapshot } = options;
     this.#snapshots.check(snapshot);
-    const state = snapshot?.state ?? this.#state;
+    const state = snapshot?.state ?? newest;
     const nowMs = atMs ?? snapshot?.createdMs ?? this.#env.clock.nowMs();
     const cursor = open(state, rowQueryOf(options, snapshot?.seq ?? this.#visibleSeq(), nowMs));
     return { cursor, hold: new Hold(state, cursor, this.#holds) };
@@ -453,8 +458,9 @@ export class Db {
    * or `return()` is called.
    */
   versions(key: Key, options: VersionsOptions = {}): Generator<KeyVersion, void, void> {
-    if (this.#state === undefined) throw new ClosedError('versions');
-    const source = { ...this.parts, state: this.#state };
+    const state = this.#newestState();
+    if (state === undefined) throw new ClosedError('versions');
+    const source = { ...this.parts, state };
     return openVersions(source, source.valueLog, this.#visibleSeq(), key, options);
   }
 
@@ -500,8 +506,9 @@ export class Db {
 
   /** Takes a snapshot of the current state. Reads that use it see the same data until it is closed. */
   snapshot(): Snapshot {
-    if (this.#state === undefined) throw new ClosedError('snapshot');
-    const pinned = this.#core.tailer === undefined ? undefined : this.#state;
+    const state = this.#newestState();
+    if (state === undefined) throw new ClosedError('snapshot');
+    const pinned = this.#core.tailer === undefined ? undefined : state;
     return this.#snapshots.create(this.#visibleSeq(), this.#env.clock.nowMs(), pinned);
   }
 
@@ -528,8 +535,9 @@ export class Db {
     directory: string,
     options: ExportTablesOptions = {},
   ): Promise<BuiltTable[]> {
-    if (this.#state === undefined) throw new ClosedError('exportTables');
-    const source = { ...this.parts, state: this.#state, seqMax: this.#visibleSeq() };
+    const state = this.#newestState();
+    if (state === undefined) throw new ClosedError('exportTables');
+    const source = { ...this.parts, state, seqMax: this.#visibleSeq() };
     return exportTables(source, range, directory, options);
   }
 
@@ -551,6 +559,10 @@ export class Db {
    * @throws NOKV_CORRUPTION or NOKV_IO if a file cannot be read.
    */
   refresh(): boolean {
+    return this.#refresh();
+  }
+
+  #refresh(): boolean {
     if (this.#state === undefined) throw new ClosedError('refresh');
     const { tailer } = this.#core;
     if (tailer === undefined) {
@@ -603,7 +615,7 @@ export class Db {
    */
   sync(): Promise<void> {
     try {
-      return this.#mustWrite('sync').sync();
+      return this.#writer('sync').sync();
     } catch (error) {
       return rejectedWith(error);
     }
@@ -697,10 +709,11 @@ export class Db {
    * ```
    */
   stats(): Stats {
-    if (this.#state === undefined) throw new ClosedError('stats');
+    const state = this.#newestState();
+    if (state === undefined) throw new ClosedError('stats');
     return collectStats({
       core: this.#core,
-      state: this.#state,
+      state,
       queue: this.#queue,
       background: this.#background,
       compaction: this.#compaction,
@@ -741,8 +754,9 @@ export class Db {
     this.#oracle.closeAll();
     return runAll('Cannot close cleanly: see errors', [
       () => this.#ingester?.drained(),
-      () => this.#queue?.drain(),
+      () => (this.#queue ?? this.#member)?.drain(),
       () => this.#core.logFollower?.stop(),
+      () => this.#member?.close(),
       () => this.#flushForClose().catch(passFullDisk),
       () => this.#background?.close(),
       () => this.parts.asyncReader.drain(),
@@ -766,13 +780,25 @@ export class Db {
     else await this.#mustBackground().flushed();
   }
 
+  /** Returns the state for a new read. A member first follows the owner, unless the read has a snapshot. */
+  #newestState(options?: ReadOptions): ReadState | undefined {
+    if (this.#member !== undefined && options?.snapshot === undefined) this.#member.catchUp();
+    return this.#state;
+  }
+
   #visibleSeq(): number {
     return this.#queue === undefined ? this.#followedSeq : this.#queue.visibleSeq;
   }
 
   /** Returns the rejected promise of a write. A program that repeats a refused write must not starve what would end the refusal. */
   #refused(error: unknown): Promise<never> {
-    return this.#queue?.emptyCalls.spend()?.then(() => rejectedWith(error)) ?? rejectedWith(error);
+    const budget = (this.#queue ?? this.#member?.writer)?.emptyCalls;
+    return budget?.spend()?.then(() => rejectedWith(error)) ?? rejectedWith(error);
+  }
+
+  #writer(call: string): WriteQueue | RemoteWriter {
+    const remote = this.#member?.writer;
+    return remote !== undefined && this.#closing === undefined ? remote : this.#mustWrite(call);
   }
 
   #mustWrite(call: string): WriteQueue {
@@ -803,6 +829,7 @@ export class Db {
         reader: this.#reader,
         snapshots: this.#snapshots,
         state: () => this.#state,
+        newestState: (options) => this.#newestState(options),
         visibleSeq: () => this.#visibleSeq(),
       }),
       valueLog: this.#core.tree.valueLog,
@@ -812,7 +839,10 @@ export class Db {
       failure: () => this.#failure(),
       visibleSeq: () => this.#visibleSeq(),
       snapshot: () => this.snapshot(),
+      writer: (call) => this.#writer(call),
       mustWrite: (call) => this.#mustWrite(call),
+      refresh: () => this.#refresh(),
+      showUpTo: (seq) => void (this.#followedSeq = seq),
       untilUnstalled: () => this.#queue?.untilPassed(),
       background: () => this.#mustBackground(),
       flush: () => this.#flushAll(this.#queue ?? this.#mustWrite('flush')),

@@ -72,11 +72,16 @@ export interface OpenOptions {
    * copy of the library. The database closes when all of them have called `close`. See docs/guides/development.md. Default false.
    */
   readonly shared?: boolean;
+  /**
+   * Lets several processes and threads write to the workdir at the same time. Each of them must set this option, which implies `shared`.
+   * See docs/guides/several-processes.md. Default false.
+   */
+  readonly multiProcess?: boolean;
   /** What a write must survive before it is acknowledged. Each write can override it. Default `os`. */
   readonly durability?: Durability;
   /** The data structure of the memtables: an adaptive radix tree or a skiplist. Default `art`. */
   readonly memtable?: MemtableKind;
-  /** Size of one memtable and of its WAL segment, in bytes. Default 64 MiB. */
+  /** Size of one memtable and of its WAL segment, in bytes. Default 64 MiB, or 16 MiB with `multiProcess`. */
   readonly memtableBytes?: number;
   /** Maximum number of memtables, including the active one. Writes stall when all are full. Default 4. */
   readonly memtableCount?: number;
@@ -153,7 +158,7 @@ export interface OpenOptions {
 }
 
 /** These options are optional in `Options`, so that a program's literals of that type keep compiling. */
-type LaterOptions = 'upgradeFormat' | 'lockTimeoutMs' | 'shared';
+type LaterOptions = 'upgradeFormat' | 'lockTimeoutMs' | 'shared' | 'multiProcess';
 
 /** The `OpenOptions` of an open database, with the defaults filled in. */
 export type Options = Required<Omit<OpenOptions, LaterOptions>> & Pick<OpenOptions, LaterOptions>;
@@ -209,6 +214,9 @@ const choice = (initial: string, ...others: string[]): ChoiceRule => ({
   choices: [initial, ...others],
 });
 
+/** Every member of a shared database holds its own copy of the memtables, and a takeover replays them. */
+const MEMBER_MEMTABLE_BYTES = 16 * MIB;
+
 /** 365 days. */
 export const CHANGE_HISTORY_MS_MAX = 31_536_000_000;
 
@@ -219,6 +227,7 @@ export const OPTION_RULES: { readonly [Name in keyof Required<OpenOptions>]: Rul
   upgradeFormat: flag(false),
   lockTimeoutMs: count(0, 0, 2 ** 31 - 1),
   shared: flag(false),
+  multiProcess: flag(false),
   durability: choice('os', 'disk'),
   memtable: choice('art', 'skiplist'),
   memtableBytes: bytes(64 * MIB, 64 * KIB, GIB),
@@ -279,6 +288,8 @@ export function resolveOptions(given: OpenOptions): Options {
     const value = given[name as keyof OpenOptions];
     resolved[name] = value === undefined ? rule.initial : checkOption(name, rule, value);
   }
+  if (given.multiProcess === true)
+    resolved['memtableBytes'] = given.memtableBytes ?? MEMBER_MEMTABLE_BYTES;
   const options = resolved as unknown as Options;
   checkTriggers(options);
   return options;

@@ -8,6 +8,7 @@ import type { OracleHost } from './txn/oracle.js';
 import type { Hold } from './read/read-view.js';
 import type { SnapshotRegistry } from './read/snapshot.js';
 import type { ScanOptions } from './requests.js';
+import type { RemoteWriter } from './txn/remote-writer.js';
 import type { Tree } from './tree.js';
 import type { WriteQueue } from './write/write-queue.js';
 import type { DecidedLocks } from './region/stored-locks.js';
@@ -23,8 +24,14 @@ export interface DbParts extends OracleHost {
   visibleSeq(): number;
   /** The error, such as a failed sync, after which the database takes no writes until it is opened again. Undefined if there was none. */
   failure(): Error | undefined;
-  /** @throws ClosedError, ReadOnlyError */
+  /** Returns the destination of writes. @throws ClosedError, ReadOnlyError */
+  writer(call: string): WriteQueue | RemoteWriter;
+  /** Like `writer`, for work that only the holder of the workdir's lock can do. @throws ClosedError, ReadOnlyError */
   mustWrite(call: string): WriteQueue;
+  /** Reads what the writing process has added, and returns false if there was nothing. It is for a read-only engine. */
+  refresh(): boolean;
+  /** Sets the visible sequence number of a read-only engine. */
+  showUpTo(seq: number): void;
   /** Resolves when the writes that are now stalled have left the queue. Returns undefined if there are none. It never rejects. */
   untilUnstalled(): Promise<void> | undefined;
   /** @throws ReadOnlyError */

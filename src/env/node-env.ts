@@ -1,8 +1,7 @@
 /** The environment of a real process. */
-import { randomFillSync } from 'node:crypto';
 import { resolve } from 'node:path';
 import { parseBoolean } from '../base/text/boolean-text.js';
-import type { DirectoryThreads, Env, Log, LogLevel, Random } from '../base/env.js';
+import type { DirectoryThreads, Env, Log, LogLevel } from '../base/env.js';
 import { NodeAsyncContext } from './node-async-context.js';
 import { NodeClock } from './node-clock.js';
 import { packagePlaces } from './optional-package.js';
@@ -14,11 +13,10 @@ import { NODE_HASHES } from './node-hashes.js';
 import { createNodeHost } from './node-host.js';
 import { NodeLog } from './node-log.js';
 import { NodeMemory } from './node-memory.js';
+import { NodeRandom } from './node-random.js';
 import { LazyNet } from './net/lazy-net.js';
 import { openS3 } from './s3/open-s3.js';
 import { NodeThreads } from './workers/node-threads.js';
-
-const BLOCK_WORDS = 256;
 
 /** The options of `createNodeEnv`. */
 export interface NodeEnvOptions {
@@ -31,8 +29,8 @@ export interface NodeEnvOptions {
   /** If true, reads leave the access times of files unchanged, where the system allows that. Default: false. */
   readonly keepAccessTimes?: boolean;
   /**
-   * The URL of a copy of `nokv/dist/env/worker-entry.js`, for a runtime that forbids evaluating text. Default: worker threads run the code
-   * that the library embeds.
+   * The URL of a copy of `nokv/dist/env/worker-entry.js`, for a runtime that forbids evaluating text. With `multiProcess`, a copy of
+   * `owner-entry.js` must lie beside it. Default: worker threads run the code that the library embeds.
    */
   readonly workerUrl?: URL;
 }
@@ -60,10 +58,11 @@ export function createNodeEnv(options: NodeEnvOptions = {}): Env {
       startWorker('directory', { logLevel, program }, options.workerUrl),
     );
   };
+  const fs = new NodeFs({ host, openThreads, keepAccessTimes: options.keepAccessTimes ?? false });
   return {
     clock,
     random,
-    fs: new NodeFs({ host, openThreads, keepAccessTimes: options.keepAccessTimes ?? false }),
+    fs,
     executor: new NodeExecutor({ log, logLevel, ...workerUrl }),
     log,
     host,
@@ -72,6 +71,10 @@ export function createNodeEnv(options: NodeEnvOptions = {}): Env {
     hashes: NODE_HASHES,
     openS3: (url, s3) => openS3({ clock, random, log, host }, url, s3),
     threads: new NodeThreads(),
+    memberSite: async (workdir, user) => {
+      const { openMemberSite } = await import('./members/node-member-site.js');
+      return openMemberSite(workdir, user, { fs, logLevel, ...workerUrl });
+    },
     asyncContext: new NodeAsyncContext(),
     raftDebugLog:
       options.raftDebugLog === true ? (options.log ?? new NodeLog({ level: 'debug' })) : undefined,
@@ -82,18 +85,4 @@ export function createNodeEnv(options: NodeEnvOptions = {}): Env {
 
 function traceToStderr(line: string): void {
   process.stderr.write(`${line}\n`);
-}
-
-/** Randomness of the operating system, fetched in blocks: a call costs nanoseconds. */
-export class NodeRandom implements Random {
-  readonly #words = new Uint32Array(BLOCK_WORDS);
-  #next: number = BLOCK_WORDS;
-
-  u32(): number {
-    if (this.#next === BLOCK_WORDS) {
-      randomFillSync(this.#words);
-      this.#next = 0;
-    }
-    return this.#words[this.#next++] as number;
-  }
 }

@@ -40,9 +40,10 @@ export interface LockHost<Txn = unknown> {
   readonly writeRenewal?: LockStore['batch'];
   /** The key prefix of the collection that contains the locks. It is empty for the database itself. */
   readonly prefix: Uint8Array;
-  /** It is absent for an embedded database, whose only writer is this process. */
+  /** It is absent if this thread is the only writer. */
+  readonly watch?: ((options: KeyBounds) => Watch) | undefined;
+  /** It is absent for an embedded database. */
   readonly cluster?: {
-    watch(options: KeyBounds): Watch;
     /** True if the nodes refuse this client's login, or belong to another cluster. Calls then time out, but waiting does not help. */
     isRefused(): boolean;
   };

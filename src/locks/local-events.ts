@@ -1,6 +1,6 @@
 /**
  * Events within one process, for the locks of one database or client: a write to the rows of a lock, and the start of `close`. An embedded
- * database has no other writers, so its waiters need no watch. A watch would make it keep its change history.
+ * database without `multiProcess` has no other writers, so its waiters need no watch.
  */
 
 /** The topic of the start of `close`. Every other topic is the id of a lock, or the signal of a waiting call. */

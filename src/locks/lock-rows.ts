@@ -176,9 +176,9 @@ export class LockRows<Txn = unknown> {
     ]);
   }
 
-  /** Watches one row. Returns undefined for an embedded database. */
+  /** Watches one row. Returns undefined if the database has no other writers. */
   watch(key: Uint8Array): Watch | undefined {
-    return this.host.cluster?.watch({ gte: key, lte: key, ...FAMILY });
+    return this.host.watch?.({ gte: key, lte: key, ...FAMILY });
   }
 
   /** True for an error of an unavailable or overloaded cluster, after which a waiter or an observer polls again. */

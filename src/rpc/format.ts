@@ -40,8 +40,7 @@ export const VERSION_OF_RUNS = 6;
 export const NONCE_BYTES = 16;
 export const PROOF_BYTES = 32;
 
-/** A frame header holds the length and the checksum. */
-export const FRAME_HEADER_BYTES = 8;
+export { FRAME_HEADER_BYTES } from '../base/bytes/frame-reader.js';
 /** A message header holds the length and the kind. */
 export const MESSAGE_HEADER_BYTES = 5;
 

@@ -24,6 +24,8 @@ export interface AsyncPointReaderHost {
   readonly snapshots: SnapshotRegistry;
   /** Undefined once the database is closed. */
   state(): ReadState | undefined;
+  /** Like `state`, at the start of a read. A member of a shared database first follows the owner. */
+  newestState(options: ReadOptions): ReadState | undefined;
   visibleSeq(): number;
 }
 
@@ -93,7 +95,7 @@ export class AsyncPointReader {
 
   #viewOf(call: string, options: ReadOptions): View {
     const host = this.#host;
-    const state = host.state();
+    const state = host.newestState(options);
     if (state === undefined) throw new ClosedError(call);
     const family = familyOf(options, NAMES.read);
     const at = limitsOf(options, host.snapshots, host.visibleSeq());

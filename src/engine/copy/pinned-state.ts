@@ -171,7 +171,7 @@ export async function pinState(
   refresh: () => void,
   onEnd: () => void,
 ): Promise<PinnedState> {
-  if (parts.options.readOnly) refresh();
+  if (parts.core.options.readOnly) refresh();
   else await settleInTables(parts);
   const state = parts.state();
   if (state === undefined) throw new ClosedError('back up');

@@ -21,7 +21,7 @@
  * The manifest is read before the WALs, which keep growing. Data flushed in between is still in a WAL that is held open. Ingested
  * data is in no WAL, and later writes must not appear without it, so an ingest in between restarts the load.
  */
-import type { Env } from '../../base/env.js';
+import type { Env, FsFile } from '../../base/env.js';
 import { ChangedError, CorruptionError, IoError, NokvError } from '../../base/errors.js';
 import { isError } from '../../base/realms.js';
 import { DiskReads } from '../async/disk-reads.js';
@@ -111,6 +111,8 @@ class WorkdirTailer implements Tailer {
   /** By segment number. */
   #logs = new Map<number, TailedLog>();
   #lastSeq = 0;
+  /** The segment that `readTo` reads. It stays open until the next load. */
+  #growing: { readonly log: number; readonly file: FsFile } | undefined = undefined;
 
   constructor(env: Env, fs: ReadOnlyFs, workdir: string, options: Options, pool: ArenaPool) {
     this.#env = env;
@@ -150,6 +152,41 @@ class WorkdirTailer implements Tailer {
   refresh(mayStop: boolean): TailedState | undefined {
     if (this.#stampNow() === this.#stamp && !this.#haveLogsGrown()) return undefined;
     return this.#load((loaded) => this.#takeOver(loaded), mayStop);
+  }
+
+  get lastSeq(): number {
+    return this.#lastSeq;
+  }
+
+  readTo(log: number, end: number, onKey: (hash: number) => void): boolean {
+    const tailed = this.#logs.get(log);
+    if (tailed === undefined) return false;
+    if (this.#growing?.log !== log) {
+      this.close();
+      const path = this.#walPath(log);
+      if (!this.#fs.pin(path)) return false;
+      this.#growing = { log, file: this.#fs.open(path, 'read') };
+    }
+    if (!tailed.readTo(this.#growing.file, end, onKey)) return false;
+    this.#lastSeq = Math.max(this.#lastSeq, tailed.maxSeq);
+    return true;
+  }
+
+  hasLaterWriter(log: number): boolean {
+    const { wals } = (this.#tree as Tree).current.version;
+    if (!wals.has(log)) return true;
+    // Each segment of a process names its predecessor, except the first one.
+    let last = log;
+    for (const wal of [...wals.values()].sort((a, b) => a.fileNumber - b.fileNumber)) {
+      if (wal.previous === last) last = wal.fileNumber;
+      else if (wal.fileNumber > last && this.#logs.get(wal.fileNumber)?.memtable) return true;
+    }
+    return false;
+  }
+
+  close(): void {
+    this.#growing?.file.close();
+    this.#growing = undefined;
   }
 
   /** Installs a later state; the memtables of segments that were not read as a whole stay. */
@@ -201,6 +238,7 @@ class WorkdirTailer implements Tailer {
 
   /** Retries until a load completes without the files changing under it. */
   #load<T>(install: (loaded: Loaded) => T, mayStop = false): T {
+    this.close();
     let failure: unknown;
     for (let attempt = 0; attempt < ATTEMPTS_MAX; attempt++) {
       const before = this.#stampNow();

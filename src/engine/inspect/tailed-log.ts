@@ -7,12 +7,22 @@
  */
 import { readU32 } from '../../base/bytes/codec.js';
 import type { Fs, FsFile } from '../../base/env.js';
-import { entryKind, entrySeq, entryValueStart, KIND_VALUE_POINTER } from '../entry.js';
+import {
+  entryKeyLength,
+  entryKeyStart,
+  entryKind,
+  entrySeq,
+  entryValueStart,
+  KIND_VALUE_POINTER,
+} from '../entry.js';
+import { isReceiptKey } from '../receipt-keys.js';
 import type { LoggedMemtable } from '../write/logged-memtable.js';
 import { crashOf } from '../../log/record-log-tail.js';
 import { type LogHeader, type RecordScanner, scanRecordsFrom } from '../../log/record-log.js';
 import { BatchScanner, WAL_BATCH } from '../wal/format.js';
 import type { ReplayedSegment } from '../recovery/wal-recovery.js';
+
+const NOTHING = (): void => undefined;
 
 export class TailedLog {
   /** undefined while the segment holds no entry. */
@@ -22,8 +32,9 @@ export class TailedLog {
   maxSeq: number;
   /** Value-log files that its entries point to. */
   readonly valueLogs: Set<number>;
-  /** Undefined if the segment cannot be tailed. */
+  /** Undefined if the segment has no header or is lost. */
   readonly #header: LogHeader | undefined;
+  readonly #isOfThisBoot: boolean;
   /** The offset after the last complete record. */
   #end: number;
   #chain: number;
@@ -40,8 +51,8 @@ export class TailedLog {
     this.bytes = segment.bytes + segment.tornBytes;
     this.maxSeq = segment.maxSeq;
     this.valueLogs = new Set(segment.valueLogs.keys());
-    const isOfThisBoot = header !== undefined && crashOf(header.bootId, bootId) === 'process';
-    this.#header = isOfThisBoot ? header : undefined;
+    this.#isOfThisBoot = header !== undefined && crashOf(header.bootId, bootId) === 'process';
+    this.#header = header;
     this.#end = segment.bytes;
     this.#chain = segment.chain;
     this.#chainAt = header === undefined ? undefined : segment.chainAt;
@@ -64,15 +75,36 @@ export class TailedLog {
    */
   readOn(fs: Fs, path: string, expected: { bytes: number; chain: number } | undefined): boolean {
     const { memtable } = this;
-    const header = this.#header;
-    if (memtable === undefined || header === undefined) return false;
+    if (memtable === undefined || !this.#isOfThisBoot) return false;
     const length = this.#load(fs, path, memtable.data);
-    if (length === undefined) return false;
+    return length !== undefined && this.#index(memtable, path, length, expected, NOTHING);
+  }
+
+  /** Like `readOn`, up to an offset that a live writer has published as the end of a record. It takes one read. */
+  readTo(file: FsFile, end: number, onKey: (hash: number) => void): boolean {
+    const { memtable } = this;
+    const start = this.#end;
+    if (end <= start) return true;
+    if (memtable === undefined || end > memtable.data.length) return false;
+    if (file.read(memtable.data, start, end - start, start) < end - start) return false;
+    return this.#index(memtable, file.path, end, undefined, onKey) && this.#end === end;
+  }
+
+  /** Inserts the entries that lie in the arena between the last record and `length`. */
+  #index(
+    memtable: LoggedMemtable,
+    path: string,
+    length: number,
+    expected: { bytes: number; chain: number } | undefined,
+    onKey: (hash: number) => void,
+  ): boolean {
+    const header = this.#header;
+    if (header === undefined) return false;
     const scanner = scanRecordsFrom(memtable.data, this.#end, length, this.#chain, header);
     const found = entriesOf(scanner, path);
     if (found === undefined || !isEnd(scanner, expected)) return false;
     if (!memtable.memtable.hasRoomFor(found.length)) return false;
-    for (const at of found) this.#insert(memtable, at);
+    for (const at of found) this.#insert(memtable, at, onKey);
     if (scanner.end > this.#end) this.#chainAt = scanner.recordStart;
     this.#end = scanner.end;
     this.#chain = scanner.chain;
@@ -96,8 +128,14 @@ export class TailedLog {
     }
   }
 
-  #insert({ memtable, view }: LoggedMemtable, at: number): void {
-    memtable.insert(at);
+  #insert(
+    { memtable, data, view }: LoggedMemtable,
+    at: number,
+    onKey: (hash: number) => void,
+  ): void {
+    // Only the owner reads receipts, and they can be half of all entries.
+    if (!isReceiptKey(data, entryKeyStart(view, at), entryKeyLength(view, at)))
+      onKey(memtable.insert(at));
     this.maxSeq = Math.max(this.maxSeq, entrySeq(view, at));
     if (entryKind(view, at) === KIND_VALUE_POINTER) {
       this.valueLogs.add(view.getUint32(entryValueStart(view, at), true));

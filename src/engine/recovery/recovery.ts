@@ -120,7 +120,7 @@ async function openCore(
   const frugal = new FrugalFs(env.fs, { openFilesMax: env.host.openFilesMax });
   try {
     // The holder that this call has waited for may have migrated the workdir to a cluster.
-    if (lockTimeoutMs > 0) checkMode(env, workdir, false, modes);
+    if (lockTimeoutMs > 0 || options.multiProcess === true) checkMode(env, workdir, false, modes);
     const retention = loadRetention(env.fs, workdir, given);
     const parts = { workdir, options: { ...options, ...retention.settings }, lock, retention };
     const core = await openLocked({ ...env, fs: frugal }, frugal, parts, newFormat);

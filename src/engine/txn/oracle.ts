@@ -28,9 +28,17 @@
  *
  * Plain reads pay nothing for this. A write pays one branch while no read-write transaction is open, and a copy of its key
  * otherwise.
+ *
+ * In a member of a shared database, the owner does the validation, by the same rules (members/owner/validation.ts).
  */
 import { shownValue } from '../../base/arguments.js';
-import { NokvError, rangeError, type TransactionEnd, typeError } from '../../base/errors.js';
+import {
+  ConflictError,
+  NokvError,
+  rangeError,
+  type TransactionEnd,
+  typeError,
+} from '../../base/errors.js';
 import type { Timer } from '../../base/env.js';
 import type { TurnBudget } from '../../base/time/turn-budget.js';
 import type { BatchGuard, BatchOperation } from '../batch.js';
@@ -43,6 +51,7 @@ import type { WriteGroup, WriteTracker } from '../write/write-group.js';
 import type { ReservedKeys } from '../write/write-waiters.js';
 import { findConflict, findNewerVersion, findYield, wantContendedKeys } from './conflicts.js';
 import { RecentWrites } from './recent-writes.js';
+import type { RemoteWriter } from './remote-writer.js';
 import type { Reservation } from './reservation.js';
 import {
   type Isolation,
@@ -78,6 +87,7 @@ export interface TransactionCounters {
 
 /** The part of the write queue (write-queue.ts) that commits use. */
 export interface CommitQueue {
+  readonly isRemote: false;
   readonly emptyCalls: TurnBudget;
   writeBatch(
     operations: readonly BatchOperation[],
@@ -94,7 +104,7 @@ export interface CommitQueue {
 /** What the database does for the oracle. */
 export interface OracleHost extends TransactionParts {
   /** @throws ClosedError, ReadOnlyError */
-  mustWrite(call: string): CommitQueue;
+  writer(call: string): CommitQueue | RemoteWriter;
   /** Takes a snapshot of the current state. @throws ClosedError */
   snapshot(): Snapshot;
   /** Stops the tracking of writes. */
@@ -131,7 +141,7 @@ export class Oracle implements TransactionHost {
   readonly #watching = new Set<Transaction>();
   readonly #recent: RecentWrites;
   /** The reservations that have been requested and not released, each with the queue that enforces it. */
-  readonly #reserved = new Map<Reservation, CommitQueue>();
+  readonly #reserved = new Map<Reservation, CommitQueue | RemoteWriter>();
 
   constructor(host: OracleHost) {
     this.lines = new WaitLines(host.env.clock);
@@ -144,11 +154,11 @@ export class Oracle implements TransactionHost {
     checkNames(options, BEGIN_NAMES);
     const settings = settingsOf(options);
     const timeoutMs = timeoutOf(options.timeoutMs ?? this.#host.options.transactionTimeoutMs);
-    const queue = settings.isReadOnly ? undefined : this.#host.mustWrite('begin');
+    const queue = settings.isReadOnly ? undefined : this.#host.writer('begin');
     const snapshot = this.#host.snapshot();
     const { transactionClass: Begun = Transaction } = this.#host;
     const transaction = new Begun(this.#host, this, snapshot, settings);
-    if (queue !== undefined && settings.detectsConflicts) {
+    if (queue?.isRemote === false && settings.detectsConflicts) {
       if (this.#watching.size === 0) queue.track(this.#recent);
       this.#watching.add(transaction);
     }
@@ -162,10 +172,11 @@ export class Oracle implements TransactionHost {
   }
 
   write(transaction: Transaction, version: number, durability: Durability): Promise<void> {
-    const queue = this.#host.mustWrite('commit');
+    const queue = this.#host.writer('commit');
     const { reservation } = transaction;
     const isReserved = reservation?.attempt === transaction;
     reservation?.measure(this.lines.clock.monotonicMs());
+    if (queue.isRemote) return this.#writeRemotely(queue, transaction, version, durability);
     const written = queue.writeBatch(transaction.operations(version), this.#host.key, durability, {
       reservationAge: isReserved ? reservation.age : undefined,
       validate: () => this.validate(transaction),
@@ -178,18 +189,57 @@ export class Oracle implements TransactionHost {
       },
     });
     // The commit is now ahead of every write that the reservation has stalled, so those writes can share its group.
-    if (isReserved) this.#release(reservation);
+    if (isReserved) this.release(reservation);
     return written;
+  }
+
+  async #writeRemotely(
+    writer: RemoteWriter,
+    transaction: Transaction,
+    version: number,
+    durability: Durability,
+  ): Promise<void> {
+    const { settings, snapshot, reservation, ticket } = transaction;
+    try {
+      const newer = this.#findNewerVersion(transaction);
+      if (newer !== undefined) throw newer;
+      const committed = writer.commit({
+        operations: transaction.operations(version),
+        durability,
+        sinceSeq: snapshot.seq,
+        footprint: settings.detectsConflicts ? transaction : undefined,
+        reservation,
+        mayRetry: ticket?.mayRetry === true,
+      });
+      transaction.placed(await committed);
+    } catch (error) {
+      if (!(error instanceof ConflictError)) throw error;
+      const conflict = this.#noteConflict(
+        transaction,
+        error,
+        error.details['reason'] !== 'version',
+      );
+      // The owner has combined the conflict of an attempt without a reservation with the reservation for its retry.
+      if (reservation !== undefined && writer.holds(reservation))
+        this.#reserved.set(reservation, writer);
+      throw conflict;
+    }
   }
 
   /** See WriteQueue.emptyCalls. @throws ClosedError, ReadOnlyError */
   get emptyCalls(): TurnBudget {
-    return this.#host.mustWrite('begin').emptyCalls;
+    return this.#host.writer('begin').emptyCalls;
   }
 
-  /** Resolves when everything written so far is visible. @throws ClosedError, ReadOnlyError */
-  untilVisible(): Promise<void> {
-    return this.#host.mustWrite('transaction').untilVisible();
+  /** Resolves when the write that has caused a conflict is visible. An owner reports a conflict only then. @throws like `emptyCalls` */
+  untilVisible(): Promise<void> | undefined {
+    const queue = this.#host.writer('transaction');
+    return queue.isRemote ? undefined : queue.untilVisible();
+  }
+
+  /** True if the reservation has been requested or granted, and not released. */
+  isReserved(reservation: Reservation): boolean {
+    return this.#reserved.has(reservation);
   }
 
   /**
@@ -197,14 +247,14 @@ export class Oracle implements TransactionHost {
    * then call `beginAttempt`. The reservation ends with that attempt.
    */
   async reserve(reservation: Reservation): Promise<void> {
-    const queue = this.#host.mustWrite('transaction');
+    const queue = this.#host.writer('transaction');
     reservation.age ||= this.lines.nextAge();
     this.#reserved.set(reservation, queue);
     try {
       await queue.reserve(reservation);
-      await queue.untilVisible();
+      if (!queue.isRemote) await queue.untilVisible();
     } catch (error) {
-      this.#release(reservation);
+      this.release(reservation);
       throw error;
     }
   }
@@ -218,13 +268,13 @@ export class Oracle implements TransactionHost {
       reservation.begin(transaction, isInForce, this.lines.clock.monotonicMs());
       return transaction;
     } catch (error) {
-      this.#release(reservation);
+      this.release(reservation);
       throw error;
     }
   }
 
   /** Ends a reservation. Does nothing if it is not in force. */
-  #release(reservation: Reservation): void {
+  release(reservation: Reservation): void {
     const queue = this.#reserved.get(reservation);
     if (queue === undefined) return;
     this.#reserved.delete(reservation);
@@ -236,18 +286,31 @@ export class Oracle implements TransactionHost {
   validate(transaction: Transaction): void {
     const { settings, snapshot, writes, reads, ticket } = transaction;
     if (!settings.detectsConflicts) return;
-    const { readVersion } = settings;
-    const state = this.#host.state();
     let conflict = findConflict(this.#recent, snapshot.seq, writes, reads);
     const hasLost = conflict !== undefined;
-    if (conflict === undefined && readVersion !== undefined && state !== undefined)
-      conflict = findNewerVersion(state, snapshot.seq, readVersion, writes, reads);
+    conflict ??= this.#findNewerVersion(transaction);
     conflict ??= findYield(ticket, snapshot.seq, transaction);
     if (conflict === undefined) return;
     if (ticket !== undefined) wantContendedKeys(ticket, this.#recent, snapshot.seq, transaction);
+    throw this.#noteConflict(transaction, conflict, hasLost);
+  }
+
+  #findNewerVersion({ settings, snapshot, writes, reads }: Transaction): ConflictError | undefined {
+    const { readVersion, detectsConflicts } = settings;
+    if (readVersion === undefined || !detectsConflicts) return undefined;
+    const state = snapshot.state ?? this.#host.state();
+    return state && findNewerVersion(state, snapshot.seq, readVersion, writes, reads);
+  }
+
+  /** `hasLost` is true if a concurrent write has caused the conflict. */
+  #noteConflict(
+    transaction: Transaction,
+    conflict: ConflictError,
+    hasLost: boolean,
+  ): ConflictError {
     transaction.reservation?.remember(transaction, hasLost, this.lines.clock.monotonicMs());
     this.counters.conflicts++;
-    throw Object.assign(conflict, { hint: transaction.reservation?.hint ?? conflict.hint });
+    return Object.assign(conflict, { hint: transaction.reservation?.hint ?? conflict.hint });
   }
 
   unpin(transaction: Transaction): void {
@@ -265,7 +328,7 @@ export class Oracle implements TransactionHost {
   ended(transaction: Transaction, end: TransactionEnd): void {
     this.#open.get(transaction)?.cancel();
     this.#open.delete(transaction);
-    if (transaction.reservation?.attempt === transaction) this.#release(transaction.reservation);
+    if (transaction.reservation?.attempt === transaction) this.release(transaction.reservation);
     if (end === 'committed') this.counters.committed++;
     else if (end === 'failed') this.counters.failed++;
     else if (end === 'expired') this.counters.expired++;

@@ -27,9 +27,9 @@ import { keyText, type WriteSet } from './write-set.js';
 /** A reservation remembers at most this many keys of failed attempts, and as many ranges. */
 const REMEMBERED_MAX = 100_000;
 /** The longest lease, which bounds the time for which a write can wait for a reservation. */
-const LEASE_MS_MAX = 5000;
+export const LEASE_MS_MAX = 5000;
 /** The time for which a write of the function waits before the reservation yields. */
-const GRACE_MS = 50;
+export const GRACE_MS = 50;
 /** The write queue may notice the end of a lease this much later. */
 const LEASE_LAG_MS = 100;
 
@@ -83,6 +83,21 @@ export class Reservation implements ReservedKeys {
     return this.#slowAttempts >= 2;
   }
 
+  /** The length of the next lease. */
+  get leaseMs(): number {
+    return Math.min(leaseMsFor(this.#longestMs), LEASE_MS_MAX);
+  }
+
+  /** True during the commit of a first attempt that was so short that a reservation for its retry would hardly stall other writes. */
+  get isFirstAndQuick(): boolean {
+    return this.#keys === undefined && this.#longestMs <= GRACE_MS;
+  }
+
+  /** What the failed attempts have read and written. The keys are encoded keys as latin-1 strings. */
+  get remembered(): { readonly keys: Iterable<string>; readonly spans: readonly EncodedRange[] } {
+    return { keys: this.#keys ?? [], spans: this.#spans };
+  }
+
   /** Explains why the reservation has not protected the latest attempt. Undefined if the function is not the cause. */
   get hint(): string | undefined {
     if (this.#ownWrite !== 'free') return OWN_WRITE_HINT;
@@ -95,7 +110,7 @@ export class Reservation implements ReservedKeys {
     if (!isInForce) return;
     this.attempt = attempt;
     this.#ownWrite = 'free';
-    this.untilMs = nowMs + Math.min(leaseMsFor(this.#longestMs), LEASE_MS_MAX);
+    this.untilMs = nowMs + this.leaseMs;
   }
 
   /** Called when an attempt begins to commit. The reservation is not needed after that, so a stalled commit does not count as slow. */

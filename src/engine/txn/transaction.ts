@@ -223,15 +223,10 @@ export class Transaction {
     this.reads?.addPoint(buffer);
     const { reader } = this.#parts;
     const { seq, createdMs, state: pinned } = this.snapshot;
-    if (pinned !== undefined) return reader.getPinned(this.snapshot, buffer, this.#versionMax);
-    const value = reader.get(
-      this.#readState('get'),
-      buffer,
-      seq,
-      this.#versionMax,
-      createdMs,
-      false,
-    );
+    const value =
+      pinned === undefined
+        ? reader.get(this.#readState('get'), buffer, seq, this.#versionMax, createdMs, false)
+        : reader.getPinned(this.snapshot, buffer, this.#versionMax);
     if (value !== undefined) this.#noteExpiry(buffer, reader.foundExpiresAt);
     return value;
   }

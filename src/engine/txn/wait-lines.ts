@@ -22,7 +22,7 @@ const POLL_MS = 50;
 /** Returns the lease of a function that has taken `attemptMs` in an earlier attempt. */
 export const leaseMsFor = (attemptMs: number): number => LEASE_MS_MIN + LEASE_FACTOR * attemptMs;
 
-interface Turn {
+export interface Turn {
   readonly age: number;
   readonly keys: readonly string[];
   /** Ends the wait. */
@@ -141,6 +141,11 @@ export class Ticket {
 
   constructor(lines: WaitLines) {
     this.#lines = lines;
+  }
+
+  /** False for the last attempt. */
+  get mayRetry(): boolean {
+    return this.#mayRetry;
   }
 
   /** False if `mustYield` is false for every key, which is the common case. The last attempt never yields. */

@@ -12,11 +12,15 @@
  * that segment, a process that kept no history has used the workdir, and the history starts over.
  *
  * An ingest is positioned at the start of a segment, before its first record. Its tables are hard-linked too.
+ *
+ * The owner of a shared database always keeps a short history. A member takes the position of a new watch at the call, and the owner may
+ * learn of that watch only after a flush or a takeover.
  */
 import type { Env } from '../../base/env.js';
 import { IoError, NokvError } from '../../base/errors.js';
 import { replaceText } from '../../base/files/replace-file.js';
 import type { EncodedRange } from '../../base/key-range.js';
+import { MIB } from '../../base/limits.js';
 import { LOG_HEADER_BYTES } from '../../log/record-log.js';
 import { CHANGES_DIRECTORY, isOwnFileName, walName } from '../files/file-names.js';
 import { freeBytes } from '../write/free-bytes.js';
@@ -37,6 +41,10 @@ import {
   type KeptIngest,
   type KeptLog,
 } from './index-file.js';
+
+/** The history that the owner of a shared database keeps without watchers. */
+const STANDBY_MS = 30_000;
+const STANDBY_BYTES = 128 * MIB;
 
 /** A WAL segment that recovery has read. */
 export interface RecoveredLog {
@@ -76,7 +84,10 @@ export interface Audience {
 export interface HistoryParts {
   readonly env: Env;
   readonly workdir: string;
-  readonly options: Pick<Options, 'changeHistoryMs' | 'changeHistoryBytes' | 'readOnly'>;
+  readonly options: Pick<
+    Options,
+    'changeHistoryMs' | 'changeHistoryBytes' | 'readOnly' | 'multiProcess'
+  >;
   readonly retention?: LoadedRetention;
   /** Returns the segments that the manifest names, and the end positions of the sealed ones. */
   logs(): {
@@ -96,6 +107,9 @@ export class ChangeHistory {
   #watchers = 0;
   /** The limits in force: the options, or cautious ones while the settings of the application are unknown. */
   #limits: RetentionSettings;
+  /** The settings of the application. */
+  #settings: RetentionSettings;
+  readonly #isStandingBy: boolean;
   /** True while the options have yet to be stored, which happens before the next index is written. */
   #mustStoreLimits: boolean;
   /** True if an index file exists. */
@@ -110,7 +124,8 @@ export class ChangeHistory {
   constructor(parts: HistoryParts) {
     this.#parts = parts;
     this.#directory = parts.env.fs.join(parts.workdir, CHANGES_DIRECTORY);
-    this.#limits = parts.options;
+    this.#limits = this.#settings = parts.options;
+    this.#isStandingBy = parts.options.multiProcess === true && !parts.options.readOnly;
     this.#mustStoreLimits = parts.retention?.source !== 'stored';
   }
 
@@ -121,7 +136,7 @@ export class ChangeHistory {
     this.#try(() => {
       const { env, options, retention } = this.#parts;
       if (retention?.source === 'given') this.#storeLimits();
-      if (env.fs.stat(this.#directory) === undefined) return;
+      if (!this.#isStandingBy && env.fs.stat(this.#directory) === undefined) return;
       const index = this.#read();
       if (options.readOnly) {
         this.#logs = [...(index?.logs ?? [])];
@@ -185,6 +200,10 @@ export class ChangeHistory {
 
   /** True if segments are currently being retained. */
   get isOn(): boolean {
+    return this.#isStandingBy || this.#isWatched;
+  }
+
+  get #isWatched(): boolean {
     if (this.#watchers > 0) return true;
     const nowMs = this.#parts.env.clock.nowMs();
     return this.#watchedMs + this.#limits.changeHistoryMs > nowMs && this.#watchedMs > 0;
@@ -223,12 +242,39 @@ export class ChangeHistory {
   watchBegan(): void {
     this.#watchers++;
     // A process that watches is the application, so its options replace the cautious limits.
-    this.#mustStoreLimits ||= this.#limits !== this.#parts.options;
-    this.#limits = this.#parts.options;
+    this.#mustStoreLimits ||= this.#limits !== this.#settings;
+    this.#limits = this.#settings;
     if (this.#isWatchNoted) return;
     this.#try(() => {
       this.#settle();
     });
+  }
+
+  /** Replaces some settings, as an `open` with these options does. */
+  configure(given: Partial<RetentionSettings>): void {
+    const { changeHistoryMs, changeHistoryBytes } = this.#settings;
+    const settings = { changeHistoryMs, changeHistoryBytes, ...given };
+    if (JSON.stringify(settings) === JSON.stringify({ changeHistoryMs, changeHistoryBytes }))
+      return;
+    this.#limits = this.#settings = settings;
+    this.#mustStoreLimits = true;
+    this.#try(() => this.#storeLimits());
+  }
+
+  /** Drops the segments that have become too old. With `isUrgent`, a database without watchers also drops its short history. */
+  expire(isUrgent: boolean): void {
+    const [first] = this.#logs;
+    const oldestMs = isUrgent && !this.#isWatched ? Infinity : this.#oldestMs();
+    if (first === undefined || first.keptMs >= oldestMs) return;
+    if (first.log < (this.audience?.neededLog ?? Infinity))
+      this.#try(() => this.#settle(0, oldestMs));
+  }
+
+  /** Segments that were retained before this wall time are no longer wanted. */
+  #oldestMs(): number {
+    const standbyMs = this.#isStandingBy ? STANDBY_MS : 0;
+    const keptMs = this.#isWatched ? Math.max(this.#limits.changeHistoryMs, standbyMs) : standbyMs;
+    return this.#parts.env.clock.nowMs() - keptMs;
   }
 
   watchEnded(): void {
@@ -319,22 +365,25 @@ export class ChangeHistory {
    * Drops the segments that exceed the limits and saves the index. `flushed` is a segment that is about to leave the manifest.
    * @throws IoError
    */
-  #settle(flushed = 0): void {
+  #settle(flushed = 0, oldestMs = this.#oldestMs()): void {
     if (!this.isOn) {
       this.#forgetAll();
       return;
     }
-    const gone = this.#trim();
+    const gone = this.#trim(oldestMs);
     this.#save(flushed);
     this.#remove(gone);
   }
 
-  #trim(): string[] {
+  #trim(oldestMs: number): string[] {
     const { env, workdir } = this.#parts;
-    const oldestMs = env.clock.nowMs() - this.#limits.changeHistoryMs;
     const needed = this.audience?.neededLog ?? Number.POSITIVE_INFINITY;
     let { bytes } = this;
-    const bytesMax = Math.min(this.#limits.changeHistoryBytes, freeBytes(env, workdir));
+    const bytesMax = Math.min(
+      this.#limits.changeHistoryBytes,
+      this.#isWatched ? Infinity : STANDBY_BYTES,
+      freeBytes(env, workdir),
+    );
     const gone: string[] = [];
     for (let first = this.#logs[0]; first !== undefined; first = this.#logs[0]) {
       const isOld = first.keptMs < oldestMs && first.log < needed;

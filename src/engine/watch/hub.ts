@@ -37,6 +37,8 @@ export interface Listener extends EncodedRange {
   push(record: LogRecord, at: number): void;
   /** Announces changes that `push` does not cover. The listener must read the log itself from its current position. */
   readOn(): void;
+  /** If true, the listener does not make the database keep its change history. */
+  readonly isTransient?: boolean;
   /** The oldest WAL segment that the listener still needs. */
   readonly neededLog: number;
   /** Ends the watch. Without an error, the consumer's loop simply finishes. */
@@ -95,7 +97,7 @@ export class WatchHub implements Audience {
       };
     }
     this.#listeners.add(listener);
-    core.history.watchBegan();
+    if (listener.isTransient !== true) core.history.watchBegan();
   }
 
   /** Idempotent. */
@@ -103,7 +105,7 @@ export class WatchHub implements Audience {
     const before = this.#listeners.size;
     this.#listeners.delete(listener);
     if (this.#listeners.size === before) return;
-    this.#parts.core.history.watchEnded();
+    if (listener.isTransient !== true) this.#parts.core.history.watchEnded();
     if (this.#listeners.size > 0) return;
     this.#visible = undefined;
     if (this.#queue !== undefined) this.#queue.onVisible = undefined;

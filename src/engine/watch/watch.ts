@@ -1,6 +1,7 @@
 /** Implements `db.watch()`, which streams the changes to a key range from now on or after a token. */
 import { typeError } from '../../base/errors.js';
 import type { WatchOptions } from '../../base/rows/change.js';
+import type { OpenWatch } from '../member-link.js';
 import type { FamilyName } from '../options.js';
 import type { DbParts } from '../parts.js';
 import { checkNames, familyOf, type Key, rangeOf } from '../requests.js';
@@ -9,13 +10,20 @@ import { Watcher } from './watcher.js';
 
 const NAMES = new Set(['prefix', 'gte', 'gt', 'lte', 'lt', 'columnFamily', 'after', 'signal']);
 
-/** @throws TypeError, RangeError for bad options; ClosedError, ReadOnlyError, IoError */
-export function watch(parts: DbParts, options: WatchOptions<Key, FamilyName> = {}): Watcher {
+/** `isTransient` is that of `WatchStart`. @throws TypeError, RangeError for bad options; ClosedError, ReadOnlyError, IoError */
+export function watch(
+  parts: DbParts,
+  options: WatchOptions<Key, FamilyName> = {},
+  isTransient = false,
+): OpenWatch {
   checkNames(options, NAMES);
   const { after, signal, ...range } = options;
   if (after !== undefined && typeof after !== 'string')
     throw typeError('Cannot watch: after must be the token of a change');
   if (signal !== undefined && !(signal instanceof AbortSignal))
     throw typeError('Cannot watch: signal must be an AbortSignal');
-  return new Watcher(parts, hubOf(parts), rangeOf(familyOf(options), range), after, signal);
+  const bounds = rangeOf(familyOf(options), range);
+  const start = { after, signal, isTransient };
+  const member = parts.writer('watch').isRemote ? parts.core.member : undefined;
+  return member?.watch(bounds, start) ?? new Watcher(parts, hubOf(parts), bounds, start);
 }

@@ -17,6 +17,7 @@ import {
   KIND_RANGE_DELETE,
   KIND_VALUE_POINTER,
 } from '../entry.js';
+import type { WatchStart } from '../member-link.js';
 import type { DbParts } from '../parts.js';
 import { pointerFileNumber, pointerRawLength } from '../vlog/value-pointer.js';
 import { changeOf } from './change-of.js';
@@ -58,6 +59,7 @@ const ROW_BYTES = 64;
 export class Watcher implements Watch, Listener {
   readonly lower: Uint8Array;
   readonly upper: Uint8Array;
+  readonly isTransient: boolean;
   readonly #parts: DbParts;
   readonly #hub: WatchHub;
   readonly #reader: LogReader;
@@ -87,9 +89,9 @@ export class Watcher implements Watch, Listener {
     parts: DbParts,
     hub: WatchHub,
     { lower, upper }: EncodedRange,
-    after: string | undefined,
-    signal: AbortSignal | undefined,
+    { after, signal, isTransient }: WatchStart,
   ) {
+    this.isTransient = isTransient;
     this.lower = lower;
     this.upper = upper;
     this.#parts = parts;

@@ -3,8 +3,9 @@
  * threshold.
  */
 import { compareBytes } from '../../base/bytes/bytes.js';
-import { FAMILY_DEFAULT, FAMILY_LOCK, FAMILY_WRITE, KeyBuffer } from '../key.js';
+import { FAMILY_DEFAULT, FAMILY_LOCK, FAMILY_SYSTEM, FAMILY_WRITE, KeyBuffer } from '../key.js';
 import type { FamilyName, Options, ValuePolicy } from '../options.js';
+import { isReceiptKey } from '../receipt-keys.js';
 
 interface Rule {
   /** 0: every family. */
@@ -36,6 +37,7 @@ export class ValuePlacement {
 
   /** True if the value goes to the value log. This is a hot path, called for every write. */
   isSeparated(family: number, key: KeyBuffer, valueLength: number): boolean {
+    if (family === FAMILY_SYSTEM && isReceiptKey(key.bytes, 0, key.length)) return false;
     const rules = this.#rules;
     if (rules.length === 0) return valueLength >= this.#threshold;
     for (let i = 0; i < rules.length; i++) {

@@ -5,6 +5,7 @@ import type { KeyBuffer } from '../key.js';
 import type { LoggedMemtable } from './logged-memtable.js';
 import type { LogPosition } from '../../log/record-log.js';
 import type { Tree } from '../tree.js';
+import type { WriteGroup } from './write-group.js';
 
 /** The log segments that are not durable yet, the active one included. */
 export interface SyncedLogs {
@@ -42,6 +43,16 @@ export interface WriteQueueHost {
   readonly format: Pick<FormatGate, 'admitKey' | 'admitBatch'>;
   /** Milliseconds by which the acknowledgement of `bytes` is held back (write slowdown). */
   delayMs(bytes: number): number;
+}
+
+/** Tells other processes how far they may read. The queue calls it before any watcher or writer learns of a write. No method throws. */
+export interface WritePublisher {
+  /** A group with entries has become visible. */
+  shown(group: WriteGroup): void;
+  /** An ingest has become visible. */
+  ingested(): void;
+  /** Another memtable has become the active one. */
+  rotated(): void;
 }
 
 /** A stalled write. It owns copies of its keys and values. */

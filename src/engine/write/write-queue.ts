@@ -62,7 +62,12 @@ import { pointerSizeMax } from '../vlog/writer.js';
 import { WAL_BATCH } from '../wal/format.js';
 import type { WalWriter } from '../wal/writer.js';
 import { BATCH_HEADER_BYTES, WriteGroup, type WriteTracker } from './write-group.js';
-import { newWriteCounters, type WriteCounters, type WriteQueueHost } from './write-queue-host.js';
+import {
+  newWriteCounters,
+  type WriteCounters,
+  type WritePublisher,
+  type WriteQueueHost,
+} from './write-queue-host.js';
 import { type ReservedKeys, type WaitersEnv, WriteWaiters } from './write-waiters.js';
 
 /** A group is written as soon as it holds this much. */
@@ -78,6 +83,7 @@ interface BatchSize {
 }
 
 export class WriteQueue {
+  readonly isRemote = false;
   /** Highest sequence number given out. */
   lastSeq: number;
   /** Highest sequence number that reads see. */
@@ -85,6 +91,8 @@ export class WriteQueue {
   active: LoggedMemtable;
   /** Publishes writes to readers in other threads. Undefined if reads are not shared. */
   shared: WriteControl | undefined = undefined;
+  /** Publishes writes to other processes. Undefined unless this is the owner of a shared database. */
+  publisher: WritePublisher | undefined = undefined;
   /** Called with each group that has become visible. Undefined if there are no watchers. */
   onVisible: ((group: WriteGroup) => void) | undefined = undefined;
   readonly counters: WriteCounters = newWriteCounters();
@@ -147,6 +155,11 @@ export class WriteQueue {
 
   get waitingBytes(): number {
     return this.#waiters.bytes;
+  }
+
+  /** True if every record in the WAL is visible, and no ingest is about to take its place before the next one. */
+  get isAtVisibleEnd(): boolean {
+    return !this.isFailed && !this.#waiters.isHeld && this.#written.length === 0;
   }
 
   /**
@@ -295,6 +308,7 @@ export class WriteQueue {
     this.#rows.clear();
     this.shared?.clearRows();
     this.shared?.show(seq);
+    this.publisher?.ingested();
   }
 
   get isFailed(): boolean {
@@ -337,6 +351,7 @@ export class WriteQueue {
     const next = this.#host.nextMemtable(0, 0);
     if (next === undefined) return false;
     this.active = next;
+    this.publisher?.rotated();
     return true;
   }
 
@@ -436,7 +451,7 @@ export class WriteQueue {
   ): Promise<void> | undefined {
     if (this.#waiters.hasReservations && this.#blocksBatch(operations, key, guard))
       return undefined;
-    const isDelete = operations.every(({ kind }) => kind !== KIND_PUT);
+    const isDelete = guard?.isDelete ?? operations.every(({ kind }) => kind !== KIND_PUT);
     try {
       this.#hot?.admitAll(operations, key);
       if (!this.#host.hasDiskFor(logBytes, valueBytes, isDelete)) return undefined;
@@ -602,6 +617,7 @@ export class WriteQueue {
     }
     if (next === undefined) return false;
     this.active = next;
+    this.publisher?.rotated();
     this.#naming = this.#commitWhenNamed(next, this.#naming);
     // The new memtable is likely to fill up too, so its successor gets the longest possible lead.
     this.#host.logs.prepareNextLog();
@@ -766,6 +782,7 @@ export class WriteQueue {
     if (group.entries > 0) {
       this.visibleSeq = group.lastSeq;
       shared?.show(group.lastSeq);
+      this.publisher?.shown(group);
     }
     memtable.shown(group.entries);
     if (memtable.memtable.rangeTombstones.length > rangeDeletes) this.#host.onRangeDelete();

@@ -82,6 +82,11 @@ export class WriteWaiters {
     return this.#reserved.size > 0;
   }
 
+  /** True while an ingest holds the queue. */
+  get isHeld(): boolean {
+    return this.#isHeld;
+  }
+
   /** True if the first waiter waits for a reservation. */
   get isBlocked(): boolean {
     return this.#blocker !== undefined;

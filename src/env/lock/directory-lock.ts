@@ -251,7 +251,7 @@ function removeStray(path: string, name: string, workdir: string, site: LockSite
  * cover only this machine. Every file system that is not known to be local counts as shared, such as network disks, FUSE and folders
  * shared with a VM host. Outside Linux the type is unavailable, and the result is false.
  */
-function isSharedDisk(directory: string): boolean {
+export function isSharedDisk(directory: string): boolean {
   if (process.platform !== 'linux') return false;
   try {
     // Some platforms extend the sign of 32 bits.

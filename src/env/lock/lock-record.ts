@@ -36,6 +36,8 @@ export interface LockRecord {
   readonly beatMs: number;
   /** Ten digits, so that the file keeps its length. */
   readonly beat: string;
+  /** Present if the holder owns the database for several processes. */
+  readonly multiProcess?: true;
 }
 
 /** The signs, besides its pid, by which other processes can detect a living holder. */
@@ -61,6 +63,7 @@ export function ownLockRecord(host: Host, signs: Partial<LifeSigns> = {}): LockR
     inode: '',
     socket: '',
     beatMs: 0,
+    ...(host.isOwner === true && { multiProcess: true }),
     ...signs,
     beat: beatOf(0),
   };
@@ -108,7 +111,13 @@ export function describeHolder(record: LockRecord | undefined): string {
 export function heldBy(workdir: string, record: LockRecord | undefined, host: Host): LockedError {
   const holder = describeHolder(record);
   const isThisProcess = record?.pid === host.pid && holderState(record, host) === 'alive';
-  return new LockedError(isThisProcess ? { workdir, holder, isThisProcess } : { workdir, holder });
+  const multiProcess = record?.multiProcess === true;
+  return new LockedError({
+    workdir,
+    holder,
+    ...(isThisProcess && { isThisProcess }),
+    ...(multiProcess && { multiProcess }),
+  });
 }
 
 export type HolderState = 'alive' | 'dead' | 'unknown';

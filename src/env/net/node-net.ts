@@ -451,4 +451,8 @@ class NodeConnection implements Connection {
   destroy(): void {
     this.#socket.destroy();
   }
+
+  unref(): void {
+    this.#socket.unref();
+  }
 }

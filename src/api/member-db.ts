@@ -1,0 +1,107 @@
+/**
+ * The database that `open` returns with the option `multiProcess`. It is a read-only engine that follows the owner (src/members), and this
+ * class sends the owner the calls that need the workdir's lock. Programs without the option never load this file.
+ */
+import type { Env } from '../base/env.js';
+import { ClosedError, NokvError } from '../base/errors.js';
+import type { Core } from '../engine/core.js';
+import { settledPath } from '../engine/files/settled-path.js';
+import { type OpenOptions, resolveOptions } from '../engine/options.js';
+import { openFor } from '../engine/recovery/recovery.js';
+import { checkNames, NAMES } from '../engine/requests.js';
+import type { DbHandle } from '../engine/shared/messages.js';
+import { checkRatio, type CollectOptions, type SegmentReport } from '../engine/vlog/gc-picker.js';
+import { Member } from '../members/member/member.js';
+import type { RequestWriter } from '../members/member/request-writer.js';
+import { Db } from './db.js';
+
+class MemberDb extends Db {
+  readonly #member: Member;
+
+  constructor(env: Env, core: Core, member: Member, isReadOnly: boolean) {
+    core.member = member;
+    super(env, core.workdir, { ...core.options, readOnly: isReadOnly }, core);
+    this.#member = member;
+  }
+
+  override get handle(): DbHandle {
+    throw new NokvError(
+      'NOKV_INVALID',
+      'Cannot share reads: the database is open with multiProcess',
+      {
+        hint: 'Open the workdir with multiProcess in the worker thread too',
+      },
+    );
+  }
+
+  /** Every read does this by itself. */
+  override refresh(): boolean {
+    if (this.isClosed) throw new ClosedError('refresh');
+    const before = this.parts.visibleSeq();
+    this.#member.catchUpWithAll();
+    return this.parts.visibleSeq() > before;
+  }
+
+  override async flush(): Promise<void> {
+    await this.#writer('flush').call('flush', undefined);
+  }
+
+  override async compact(): Promise<void> {
+    await this.#writer('compact').call('compact', undefined);
+  }
+
+  override async collectValueLog(options: CollectOptions = {}): Promise<SegmentReport[]> {
+    checkNames(options, NAMES.collect);
+    const { ratio = this.options.valueLogGcRatio, dryRun } = options;
+    checkRatio(ratio);
+    return this.#writer('collectValueLog').call('collectValueLog', {
+      ratio,
+      dryRun: dryRun === true,
+    });
+  }
+
+  override async settle(): Promise<void> {
+    if (!this.isClosed) await this.#member.writer?.call('settle', undefined);
+  }
+
+  override async untilUnthrottled(): Promise<void> {
+    if (!this.isClosed) await this.#member.writer?.call('untilUnthrottled', undefined);
+  }
+
+  /** @throws ClosedError, ReadOnlyError */
+  #writer(call: string): RequestWriter {
+    return this.parts.writer(call) as RequestWriter;
+  }
+}
+
+/** @throws the errors of `open` */
+export async function openMember(env: Env, given: string, options: OpenOptions): Promise<Db> {
+  const { readOnly } = resolveOptions(options);
+  const workdir = settledPath(env.fs, given);
+  if (env.memberSite === undefined) {
+    throw new NokvError(
+      'NOKV_INVALID',
+      `Cannot open ${given} with multiProcess: no other process can reach it`,
+      {
+        details: { workdir: given, option: 'multiProcess' },
+        hint: 'Leave out the option for a database in memory',
+      },
+    );
+  }
+  const member = new Member(env, await env.memberSite(workdir, env), workdir, options);
+  let db: Db | undefined;
+  try {
+    db = await openFor(
+      env,
+      workdir,
+      await member.join(),
+      (core) => new MemberDb(env, core, member, readOnly),
+    );
+    await member.attach(db.parts);
+    return db;
+  } catch (error) {
+    // A failure to close is only a consequence of the original error, so it is not reported.
+    await (db ?? member).close().catch(() => undefined);
+    throw error;
+  }
+}

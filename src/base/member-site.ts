@@ -1,0 +1,32 @@
+/**
+ * The part of Env for a database that several processes share (src/members): the sockets and the head file in its workdir, and the thread
+ * of its owner. See docs/internals/members.md.
+ */
+import type { PlainError } from './errors.js';
+
+/** The names of the files that members keep in a workdir. */
+export const OWNER_SOCKET_NAME = 'LOCK.owner';
+export const HEAD_NAME = 'LOCK.head';
+
+/** What a member passes to the thread that competes for the workdir. It is plain data. */
+export interface OwnerStart {
+  readonly workdir: string;
+  /** The options of `open`. */
+  readonly options: object;
+  /** The id of the member that has started the thread. */
+  readonly host: string;
+}
+
+/** What that thread reports to its member. It is plain data. */
+export type OwnerNotice =
+  /** The thread is the owner, and listens. */
+  | { readonly type: 'ready' }
+  /** An attempt has found the workdir locked, and the thread keeps trying. `error` is the LockedError. */
+  | { readonly type: 'locked'; readonly error: PlainError }
+  /** The thread has ended, and has released the workdir. This is its last notice. */
+  | { readonly type: 'ended'; readonly error: PlainError | undefined };
+
+export interface OwnerThread {
+  /** Makes the thread close the database, or stop competing for it. The notice `ended` follows. */
+  stop(): void;
+}

@@ -1,0 +1,35 @@
+/**
+ * What the engine needs from a member of a database that several processes share (src/members). A member's engine is a read-only one. It
+ * follows the owner before each read, and hands its writes to a `RemoteWriter` instead of a write queue.
+ */
+import type { EncodedRange } from '../base/key-range.js';
+import type { Watch } from '../base/rows/change.js';
+import type { RemoteWriter } from './txn/remote-writer.js';
+
+/** A watch that the database or a shared handle can end. */
+export interface OpenWatch extends Watch {
+  readonly isOpen: boolean;
+  end(): void;
+}
+
+export interface WatchStart {
+  readonly after: string | undefined;
+  readonly signal: AbortSignal | undefined;
+  /** If true, the watch does not make the database keep its change history. */
+  readonly isTransient: boolean;
+}
+
+export interface MemberLink {
+  /** Undefined in a read-only member. */
+  readonly writer: RemoteWriter | undefined;
+  /** Makes every acknowledged write visible. It never waits for another process. @throws the errors of `Db.refresh` */
+  catchUp(): void;
+  /** Requires a writer. @throws BusyError */
+  watch(range: EncodedRange, start: WatchStart): OpenWatch;
+  /** Syncs the member's own writes, if any of them may not be durable yet. */
+  syncOwn(): Promise<void>;
+  /** Resolves when the pending writes have finished. */
+  drain(): Promise<void>;
+  /** Leaves the database. If this member runs the owner, that closes too. */
+  close(): Promise<void>;
+}

@@ -1,0 +1,63 @@
+/** The two destinations of a database's writes: its own write queue, or the owner of a shared database in another thread or process. */
+import type { TurnBudget } from '../../base/time/turn-budget.js';
+import type { BatchOperation } from '../batch.js';
+import type { KeyBuffer } from '../key.js';
+import type { Durability } from '../options.js';
+import type { Footprint, Reservation } from './reservation.js';
+
+/** The unconditional writes, as the write queue (write/write-queue.ts) defines them. */
+export interface PlainWriter {
+  readonly emptyCalls: TurnBudget;
+  write(
+    kind: number,
+    key: KeyBuffer,
+    family: number,
+    value: Uint8Array,
+    expiresAt: number,
+    version: number,
+    durability: Durability,
+    ttlMs?: number,
+  ): Promise<void>;
+  writeBatch(
+    operations: readonly BatchOperation[],
+    key: KeyBuffer,
+    durability: Durability,
+  ): Promise<void>;
+  sync(): Promise<void>;
+}
+
+/** The commit of a transaction that the owner validates. */
+export interface RemoteCommit {
+  readonly operations: readonly BatchOperation[];
+  readonly durability: Durability;
+  /** The sequence number of the transaction's snapshot. */
+  readonly sinceSeq: number;
+  /** Undefined if the commit needs no validation. */
+  readonly footprint: Footprint | undefined;
+  /** Undefined unless the transaction is managed. */
+  readonly reservation: Reservation | undefined;
+  /** True if a retry follows a conflict, so that the commit may yield to a transaction that has waited for its keys. */
+  readonly mayRetry: boolean;
+}
+
+export interface RemoteWriter extends PlainWriter {
+  readonly isRemote: true;
+  /**
+   * Writes a batch with conditions or updates. If its first operation updates a number, the promise resolves to the stored value. A
+   * renewal of a lock passes stalled writes and reservations.
+   */
+  writeResolved(
+    operations: readonly BatchOperation[],
+    durability: Durability,
+    isRenewal: boolean,
+  ): Promise<Uint8Array>;
+  /**
+   * Resolves to the sequence number of the last write. The commit ends the reservation that is in force. A conflict may come with a new
+   * reservation for the retry (`holds`), which the caller must use or release.
+   */
+  commit(commit: RemoteCommit): Promise<number>;
+  /** Resolves once the reservation is in force and all writes that precede it are visible. */
+  reserve(reservation: Reservation): Promise<void>;
+  holds(reservation: Reservation): boolean;
+  release(reservation: Reservation): void;
+}

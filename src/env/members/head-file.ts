@@ -1,0 +1,83 @@
+/**
+ * Opens the head file of a shared workdir (members/head.ts). Members keep it open across takeovers, so it is never deleted, and replaced
+ * only if it is unusable. No symbolic link is followed.
+ */
+import { randomUUID } from 'node:crypto';
+import {
+  closeSync,
+  constants,
+  fchmodSync,
+  fchownSync,
+  fstatSync,
+  lstatSync,
+  openSync,
+  renameSync,
+  rmSync,
+} from 'node:fs';
+import { join } from 'node:path';
+import type { FsFile } from '../../base/env.js';
+import { HEAD_NAME } from '../../base/member-site.js';
+import { NodeFile } from '../node-file.js';
+import { errnoOf, toIoError } from '../system-error.js';
+import { admitWriters } from './writer-access.js';
+
+const SAFELY = constants.O_NOFOLLOW | constants.O_NONBLOCK;
+
+/** Implements `MemberSite.openHead`. */
+export function openHead(workdir: string): FsFile | undefined {
+  const path = join(workdir, HEAD_NAME);
+  try {
+    // A read-only member asks before each read while there is no head, and a failed `open` would cost an exception.
+    if (lstatSync(path, { throwIfNoEntry: false })?.isFile() !== true) return undefined;
+    return new NodeFile(path, openSync(path, constants.O_RDONLY | SAFELY));
+  } catch (error) {
+    throw toIoError('open', path, error);
+  }
+}
+
+/** Implements `OwnerSite.createHead`. */
+export function createHead(workdir: string): FsFile {
+  const path = join(workdir, HEAD_NAME);
+  try {
+    return new NodeFile(path, openExisting(path) ?? replace(workdir, path));
+  } catch (error) {
+    throw toIoError('open', path, error);
+  }
+}
+
+function openExisting(path: string): number | undefined {
+  let descriptor: number;
+  try {
+    descriptor = openSync(path, constants.O_RDWR | SAFELY);
+  } catch (error) {
+    if (/^(ENOENT|ELOOP|EMLINK|ENXIO|EACCES)$/.test(errnoOf(error) ?? '')) return undefined;
+    throw error;
+  }
+  const found = fstatSync(descriptor);
+  // A file with a second name may be the head of a hard-linked copy of the workdir, or any file of root.
+  if (found.isFile() && found.nlink === 1) return descriptor;
+  closeSync(descriptor);
+  return undefined;
+}
+
+function replace(workdir: string, path: string): number {
+  const draft = join(workdir, `LOCK.new-${randomUUID().slice(0, 8)}`);
+  const descriptor = openSync(
+    draft,
+    constants.O_RDWR | constants.O_CREAT | constants.O_EXCL,
+    0o600,
+  );
+  try {
+    // The head reveals no data, and read-only members of other users need it.
+    fchmodSync(
+      descriptor,
+      0o444 | admitWriters(workdir, (uid, gid) => fchownSync(descriptor, uid, gid)),
+    );
+    renameSync(draft, path);
+    return descriptor;
+  } catch (error) {
+    closeSync(descriptor);
+    rmSync(draft, { force: true });
+    throw error;
+  }
+}

@@ -1,0 +1,75 @@
+/** The environment inside the thread that owner-thread.ts starts. It has only what the owner needs, which keeps that thread's code small. */
+import { parentPort, workerData } from 'node:worker_threads';
+import { assert } from '../../base/assert.js';
+import type { Env, OwnerSite } from '../../base/env.js';
+import type { PlainError } from '../../base/errors.js';
+import { OWNER_SOCKET_NAME, type OwnerNotice, type OwnerStart } from '../../base/member-site.js';
+import { NodeNet } from '../net/node-net.js';
+import { NodeClock } from '../node-clock.js';
+import { NodeFs } from '../node-fs.js';
+import { createNodeHost } from '../node-host.js';
+import { NodeMemory } from '../node-memory.js';
+import { NodeRandom } from '../node-random.js';
+import { inheritPackagePlaces } from '../optional-package.js';
+import { forwardingLog } from '../workers/job-channel.js';
+import { NodeExecutor } from '../workers/node-executor.js';
+import { createHead } from './head-file.js';
+import type { OwnerThreadData } from './owner-thread.js';
+import { sweep } from './presence.js';
+import { publishSocket } from './workdir-sockets.js';
+
+export interface OwnerThreadParts {
+  readonly env: Env;
+  readonly site: OwnerSite;
+  readonly start: OwnerStart;
+  readonly notify: (notice: OwnerNotice) => void;
+  /** Aborts when the member stops the thread. */
+  readonly stop: AbortSignal;
+  /** Reports that the workdir is released. The member then ends the thread. */
+  readonly exit: (error: PlainError | undefined) => void;
+}
+
+export function enterOwnerThread(): OwnerThreadParts {
+  const port = parentPort;
+  assert(port !== null, 'owner: started outside a worker thread');
+  const { start, logLevel, workerUrl, argv, packagePlaces } = workerData as OwnerThreadData;
+  process.argv = argv;
+  inheritPackagePlaces(packagePlaces);
+  const log = forwardingLog(port, logLevel);
+  const host = { ...createNodeHost(), isOwner: true };
+  const executor = new NodeExecutor({
+    log,
+    logLevel,
+    ...(workerUrl === undefined ? {} : { workerUrl: new URL(workerUrl) }),
+  });
+  const env = {
+    clock: new NodeClock(),
+    random: new NodeRandom(),
+    fs: new NodeFs({ host }),
+    executor,
+    log,
+    host,
+    memory: new NodeMemory(),
+  };
+  const { workdir } = start;
+  const site: OwnerSite = {
+    listen: (accept) =>
+      publishSocket(workdir, OWNER_SOCKET_NAME, (path) =>
+        new NodeNet(log).listen({ path }, undefined, accept),
+      ),
+    createHead: () => createHead(workdir),
+    sweep: () => sweep(workdir),
+  };
+  const stopping = new AbortController();
+  // The listener also keeps the thread alive.
+  port.on('message', () => stopping.abort());
+  const notify = (notice: OwnerNotice): void => port.postMessage(notice);
+  return {
+    env,
+    site,
+    start,
+    notify,
+    stop: stopping.signal,
+    exit: (error) => notify({ type: 'ended', error }),
+  };
+}

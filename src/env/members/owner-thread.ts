@@ -1,0 +1,71 @@
+/** Starts the thread that competes for a shared workdir, and relays its notices and its log. The thread does not keep the process alive. */
+import { Worker } from 'node:worker_threads';
+import type { Log, LogLevel } from '../../base/env.js';
+import { errorToPlain, NokvError, type PlainError } from '../../base/errors.js';
+import type { OwnerNotice, OwnerStart, OwnerThread } from '../../base/member-site.js';
+import { packagePlaces } from '../optional-package.js';
+import type { JobLogLine } from '../workers/job-channel.js';
+import { ownerCode } from './owner-code.js';
+
+/** The owner's objects live for one request, so a small young generation costs no time and saves memory. */
+const YOUNG_GENERATION_MIB = 12;
+
+export interface ThreadSettings {
+  readonly logLevel: LogLevel;
+  readonly workerUrl?: URL | undefined;
+}
+
+export interface OwnerThreadData {
+  readonly start: OwnerStart;
+  readonly logLevel: LogLevel;
+  readonly workerUrl: string | undefined;
+  /** The lock names the command, and loads an optional package. */
+  readonly argv: string[];
+  readonly packagePlaces: readonly (string | undefined)[];
+}
+
+export function startOwnerThread(
+  start: OwnerStart,
+  { logLevel, workerUrl }: ThreadSettings,
+  log: Log,
+  onNotice: (notice: OwnerNotice) => void,
+): OwnerThread {
+  const workerData: OwnerThreadData = {
+    start,
+    logLevel,
+    workerUrl: workerUrl?.href,
+    argv: process.argv,
+    packagePlaces: packagePlaces(),
+  };
+  const worker = new Worker(
+    workerUrl === undefined ? ownerCode() : new URL('owner-entry.js', workerUrl),
+    {
+      eval: workerUrl === undefined,
+      workerData,
+      name: 'nokv-owner',
+      execArgv: [],
+      resourceLimits: { maxYoungGenerationSizeMb: YOUNG_GENERATION_MIB },
+    },
+  );
+  let error: PlainError | undefined = errorToPlain(threadEnded(undefined));
+  worker.on('message', (message: OwnerNotice | JobLogLine) => {
+    if ('kind' in message) log.write(message.level, message.event, message.fields);
+    else if (message.type !== 'ended') onNotice(message);
+    else {
+      ({ error } = message);
+      // Idle job threads and timers would keep the thread for some time.
+      void worker.terminate();
+    }
+  });
+  worker.on('error', (cause) => (error = errorToPlain(threadEnded(cause))));
+  worker.on('exit', () => onNotice({ type: 'ended', error }));
+  worker.unref();
+  return { stop: () => worker.postMessage('stop') };
+}
+
+function threadEnded(cause: unknown): NokvError {
+  return new NokvError('NOKV_IO', 'Cannot own the database: its thread has ended unexpectedly', {
+    hint: 'See the cause of this error. The process may lack memory or file descriptors',
+    cause,
+  });
+}

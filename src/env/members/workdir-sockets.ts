@@ -1,0 +1,147 @@
+/**
+ * The Unix sockets in a shared workdir.
+ *
+ * A thread cannot set the umask, which decides the permissions of a new socket. A socket is therefore bound in a private directory, gets
+ * its owner and its permissions there, and only then moves to its name. Node does not know that name, so it leaves the file behind when the
+ * process exits. A refused connection then proves that the listener is dead.
+ *
+ * The path of a socket has about 100 bytes at most. A longer one is reached through an open descriptor of its directory on Linux, and
+ * through a temporary symbolic link elsewhere.
+ */
+import {
+  chmodSync,
+  closeSync,
+  constants,
+  existsSync,
+  fchmodSync,
+  fstatSync,
+  lchownSync,
+  lstatSync,
+  mkdtempSync,
+  openSync,
+  renameSync,
+  rmdirSync,
+  symlinkSync,
+} from 'node:fs';
+import { basename, join } from 'node:path';
+import type { Listener } from '../../base/env.js';
+import { IoError } from '../../base/errors.js';
+import { removeIfThere } from '../lock/workdir-socket.js';
+import { errnoOf, toIoError } from '../system-error.js';
+import { admitWriters } from './writer-access.js';
+
+/** The limit of macOS, which is the lower one. */
+const PATH_BYTES_MAX = 103;
+export const DRAFT_PREFIX = 'LOCK.draft-';
+
+type Closable = Pick<Listener, 'close'>;
+
+/** Calls `listen` with a path to bind, and publishes that socket under `name`. It replaces a socket of that name. @throws (rejects) IoError */
+export async function publishSocket(
+  workdir: string,
+  name: string,
+  listen: (path: string) => Promise<Closable>,
+): Promise<Closable> {
+  const path = join(workdir, name);
+  let draft: string | undefined;
+  let listener: Closable | undefined;
+  try {
+    draft = mkdtempSync(join(workdir, DRAFT_PREFIX));
+    // Node removes the bound path when the listener closes, so the name must be one that no other directory has.
+    const bound = `${basename(draft)}.socket`;
+    await inDirectory(draft, async (directory, descriptor) => {
+      mustBeOwn(descriptor, path);
+      const socket = join(directory, bound);
+      listener = await listen(socket);
+      chmodSync(
+        socket,
+        admitWriters(workdir, (uid, gid) => lchownSync(socket, uid, gid)),
+      );
+      renameSync(socket, path);
+    });
+  } catch (error) {
+    await listener?.close();
+    throw toIoError('listen', path, error);
+  } finally {
+    if (draft !== undefined) removeDraft(draft);
+  }
+  const { ino } = lstatSync(path, { throwIfNoEntry: false }) ?? {};
+  return {
+    close: async () => {
+      // The workdir may have been replaced, and the name may then be the socket of another database.
+      if (lstatSync(path, { throwIfNoEntry: false })?.ino === ino) removeIfThere(path);
+      await listener?.close();
+    },
+  };
+}
+
+/** The workdir's owner may have replaced the private directory with one of its own. */
+function mustBeOwn(descriptor: number, path: string): void {
+  if (fstatSync(descriptor).uid !== process.geteuid?.())
+    throw new IoError({ op: 'listen', path, errno: 'EPERM' });
+  // The umask may have taken away even the owner's permissions.
+  fchmodSync(descriptor, 0o700);
+}
+
+function removeDraft(draft: string): void {
+  try {
+    rmdirSync(draft);
+  } catch (error) {
+    // The owner removes it later (presence.ts).
+    if (errnoOf(error) === undefined) throw error;
+  }
+}
+
+/** Calls `connect` with a short path of the socket `name`. @throws (rejects) IoError; ENOENT if the name is no socket, such as a link */
+export async function atSocket<T>(
+  workdir: string,
+  name: string,
+  connect: (path: string) => Promise<T>,
+): Promise<T> {
+  const path = join(workdir, name);
+  try {
+    if (lstatSync(path, { throwIfNoEntry: false })?.isSocket() !== true)
+      throw new IoError({ op: 'connect', path, errno: 'ENOENT' });
+    if (Buffer.byteLength(path) <= PATH_BYTES_MAX) return await connect(path);
+    return await inDirectory(workdir, (directory) => connect(join(directory, name)));
+  } catch (error) {
+    throw error instanceof IoError
+      ? new IoError({ op: 'connect', path, errno: error.errno })
+      : toIoError('connect', path, error);
+  }
+}
+
+/** Calls `use` with a short path of the directory. On Linux, no other process can redirect that path. */
+async function inDirectory<T>(
+  directory: string,
+  use: (short: string, descriptor: number) => Promise<T>,
+): Promise<T> {
+  const descriptor = openSync(
+    directory,
+    constants.O_RDONLY | constants.O_DIRECTORY | constants.O_NOFOLLOW,
+  );
+  try {
+    const byDescriptor = `/proc/self/fd/${descriptor}`;
+    return await (existsSync(byDescriptor)
+      ? use(byDescriptor, descriptor)
+      : throughLink(directory, (short) => use(short, descriptor)));
+  } finally {
+    closeSync(descriptor);
+  }
+}
+
+/** The temporary directory of a macOS user has a long path, so the link lies in /tmp. */
+export async function throughLink<T>(
+  directory: string,
+  use: (short: string) => Promise<T>,
+): Promise<T> {
+  const place = mkdtempSync('/tmp/nokv-');
+  const link = join(place, 'd');
+  try {
+    symlinkSync(directory, link);
+    return await use(link);
+  } finally {
+    removeIfThere(link);
+    rmdirSync(place);
+  }
+}

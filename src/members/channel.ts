@@ -1,0 +1,131 @@
+/**
+ * One end of the connection between a member and the owner. The messages of one microtask run share a frame, and so one system call.
+ * A malformed frame or message closes the connection.
+ */
+import { ByteReader } from '../base/bytes/byte-reader.js';
+import { ByteWriter } from '../base/bytes/byte-writer.js';
+import { writeU32 } from '../base/bytes/codec.js';
+import { crc32 } from '../base/bytes/crc32.js';
+import { FRAME_HEADER_BYTES, FrameReader } from '../base/bytes/frame-reader.js';
+import type { Connection, ConnectionHandler } from '../base/env.js';
+import { KIB, MIB } from '../base/limits.js';
+import { runSoon } from '../base/time/microtask.js';
+import { REQUEST_BYTES_MAX, violation } from './protocol.js';
+
+/** Once a frame has reached this size, the next message starts a new frame. */
+const FRAME_BYTES_FULL = 256 * KIB;
+export const FRAME_BYTES_MAX = REQUEST_BYTES_MAX + MIB;
+const BUFFER_BYTES = 4 * KIB;
+
+export interface ChannelUser {
+  /** Must consume the message. An error, or a reader that is no longer `ok`, closes the connection. */
+  onMessage(kind: number, reader: ByteReader): void;
+  /** Called when `isCongested` has become false. */
+  onDrain(): void;
+  /** Called once, unless the user has closed the channel. `reason` is set if the other side has sent something malformed. */
+  onClose(reason: unknown): void;
+}
+
+export class Channel implements ConnectionHandler {
+  /** True while the other side does not take what was sent. */
+  isCongested = false;
+  isClosed = false;
+  readonly frames: FrameReader;
+  readonly #connection: Connection;
+  readonly #user: ChannelUser;
+  #out = newFrame();
+  #isScheduled = false;
+
+  constructor(connection: Connection, user: ChannelUser, frameBytesMax: number) {
+    this.#connection = connection;
+    this.#user = user;
+    this.frames = new FrameReader(1, frameBytesMax, violation);
+  }
+
+  /** Begins a message. The caller must write all its fields at once. */
+  begin(kind: number): ByteWriter {
+    if (this.#out.length >= FRAME_BYTES_FULL) this.flush();
+    if (!this.#isScheduled) {
+      this.#isScheduled = true;
+      runSoon(this.#flushLater);
+    }
+    this.#out.u8(kind);
+    return this.#out;
+  }
+
+  readonly #flushLater = (): void => {
+    this.#isScheduled = false;
+    this.flush();
+  };
+
+  flush(): void {
+    const { bytes, length } = this.#out;
+    if (length === FRAME_HEADER_BYTES) return;
+    if (!this.isClosed) {
+      const content = length - FRAME_HEADER_BYTES;
+      writeU32(bytes, writeU32(bytes, 0, content), crc32(bytes, FRAME_HEADER_BYTES, content));
+      if (!this.#connection.write(bytes.subarray(0, length))) this.isCongested = true;
+    }
+    const isReusable = this.#connection.bufferedBytes === 0 && bytes.length <= 2 * FRAME_BYTES_FULL;
+    if (isReusable) this.#out.reset(FRAME_HEADER_BYTES);
+    else this.#out = newFrame();
+  }
+
+  /** Closes the connection at once. The other side may not receive the last messages. */
+  close(): void {
+    this.flush();
+    this.isClosed = true;
+    this.#connection.destroy();
+  }
+
+  /** Sends the last messages, and ignores all further input. The other side then closes the connection. */
+  end(): void {
+    this.flush();
+    this.isClosed = true;
+    this.#connection.end();
+  }
+
+  onData(bytes: Uint8Array): void {
+    if (this.isClosed) return;
+    const { frames } = this;
+    try {
+      frames.add(bytes);
+      while (frames.next()) {
+        const reader = new ByteReader(frames.bytes, frames.start, frames.end);
+        while (reader.at < reader.end) {
+          this.#user.onMessage(reader.u8(), reader);
+          if (this.isClosed) return;
+          if (!reader.ok) throw violation('a malformed message');
+        }
+      }
+    } catch (error) {
+      this.#fail(error);
+    }
+  }
+
+  onDrain(): void {
+    this.isCongested = false;
+    if (!this.isClosed) this.#user.onDrain();
+  }
+
+  onEnd(): void {
+    this.#fail(undefined);
+  }
+
+  onClose(): void {
+    this.#fail(undefined);
+  }
+
+  #fail(reason: unknown): void {
+    const wasOpen = !this.isClosed;
+    this.isClosed = true;
+    this.#connection.destroy();
+    if (wasOpen) this.#user.onClose(reason);
+  }
+}
+
+function newFrame(): ByteWriter {
+  const writer = new ByteWriter(BUFFER_BYTES);
+  writer.reset(FRAME_HEADER_BYTES);
+  return writer;
+}

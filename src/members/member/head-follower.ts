@@ -1,0 +1,126 @@
+/**
+ * Keeps a member's read-only engine at the position that the owner has published (head.ts). If only the WAL has grown, that takes one read
+ * of the new records. After any change of the manifest, it takes a refresh.
+ *
+ * The files may hold more than the head shows, such as a write that waits for its sync. Those entries are loaded, but stay invisible. They
+ * also stay invisible after the owner's death, until the next owner publishes them, so that all members see them at the same time.
+ */
+import type { FsFile, MemberSite } from '../../base/env.js';
+import type { Tailer } from '../../engine/core.js';
+import { NO_KEY } from '../../engine/memtable/memtable.js';
+import type { DbParts } from '../../engine/parts.js';
+import { tokenOf } from '../../engine/watch/place.js';
+import { Head } from '../head.js';
+
+export class HeadFollower {
+  readonly #parts: DbParts;
+  readonly #tailer: Tailer;
+  readonly #site: MemberSite;
+  readonly #head = new Head();
+  /** Undefined while the workdir has no head. */
+  #file: FsFile | undefined;
+  /** The manifest that the head named before the last refresh. */
+  #manifest = 0;
+  #manifestBytes = 0;
+  /** True if the engine has yet to reach the head that was last read. */
+  #isBehind = true;
+  /** The highest sequence number that was loaded when the visible one was last set. */
+  #loadedSeq = 0;
+  #isStopped = false;
+  /** Counts the changes of the head. */
+  changes = 0;
+
+  /** `isOwnerless` is true if there is proof that no owner has run since the engine was opened. The head may then be stale. */
+  constructor(parts: DbParts, site: MemberSite, isOwnerless: boolean) {
+    this.#parts = parts;
+    this.#tailer = parts.core.tailer as Tailer;
+    this.#site = site;
+    if (!isOwnerless) parts.showUpTo(0);
+  }
+
+  /** The token of the end of the visible WAL, as of the last `catchUp`. */
+  get token(): string {
+    const { log, end, chain } = this.#head;
+    return tokenOf({ log, bytes: end, chain, skip: 0 });
+  }
+
+  /** @throws the errors of `Db.refresh`. The engine then shows a consistent state, which may be stale. */
+  catchUp(): void {
+    if (this.#isStopped) return;
+    this.#readHead();
+    if (!this.#isBehind) return;
+    const head = this.#head;
+    const isSameTree =
+      head.isValid &&
+      head.manifest === this.#manifest &&
+      head.manifestBytes === this.#manifestBytes;
+    if (isSameTree && this.#tailer.readTo(head.log, head.end, this.#evict)) {
+      this.#isBehind = false;
+      this.#show(head.seq);
+    } else {
+      this.#refresh(false);
+    }
+  }
+
+  /** Like `catchUp`, but also shows the writes of a program that has opened the workdir without being a member. */
+  catchUpWithAll(): void {
+    if (this.#isStopped) return;
+    this.#readHead();
+    this.#refresh(true);
+  }
+
+  /** Makes the next read open the head file again, because a new owner may have replaced it. */
+  reopen(): void {
+    this.#file?.close();
+    this.#file = undefined;
+  }
+
+  /** Keeps the engine at its position for good. */
+  stop(): void {
+    this.#isStopped = true;
+    this.reopen();
+  }
+
+  #readHead(): void {
+    this.#file ??= this.#site.openHead();
+    if (this.#file === undefined || !this.#head.read(this.#file)) return;
+    this.#isBehind = true;
+    this.changes++;
+  }
+
+  #refresh(includesOthers: boolean): void {
+    const head = this.#head;
+    const { manifest, manifestBytes } = head;
+    const seq = this.#parts.visibleSeq();
+    this.#manifest = 0;
+    try {
+      this.#parts.refresh();
+      [this.#manifest, this.#manifestBytes] = [manifest, manifestBytes];
+      this.#isBehind = false;
+    } finally {
+      this.#parts.showUpTo(seq);
+      // A new table may lack the versions that the head had shown before the refresh, so only a later head is safe.
+      this.#readHead();
+      const isOutdated =
+        !head.isValid || (includesOthers && this.#tailer.hasLaterWriter(head.activeLog));
+      this.#show(isOutdated ? Infinity : head.seq);
+    }
+  }
+
+  /** Raises the visible sequence number, as far as the entries are loaded. */
+  #show(seq: number): void {
+    const parts = this.#parts;
+    const before = parts.visibleSeq();
+    const shown = Math.max(before, Math.min(seq, this.#tailer.lastSeq));
+    // While entries were loaded but invisible, reads may have cached the rows that they replace.
+    if (shown > before && this.#loadedSeq > before) parts.core.blockCache.rows.clear();
+    parts.showUpTo(shown);
+    this.#loadedSeq = this.#tailer.lastSeq;
+  }
+
+  readonly #evict = (hash: number): void => {
+    const { rows } = this.#parts.core.blockCache;
+    if (hash === NO_KEY) rows.clear();
+    else if (!rows.isEmpty) rows.remove(hash);
+  };
+}

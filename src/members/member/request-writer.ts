@@ -1,0 +1,322 @@
+/**
+ * Turns the writes and calls of a member into requests. The unconditional writes of one microtask run share a request, as they share a
+ * group in the write queue. Every other write has its own, because it has its own result.
+ */
+import { ByteWriter } from '../../base/bytes/byte-writer.js';
+import { copyBytes } from '../../base/bytes/bytes.js';
+import type { Env } from '../../base/env.js';
+import { rangeError, TransactionTooLargeError } from '../../base/errors.js';
+import { KIB } from '../../base/limits.js';
+import { runSoon } from '../../base/time/microtask.js';
+import { TurnBudget } from '../../base/time/turn-budget.js';
+import type { BatchOperation } from '../../engine/batch.js';
+import { KeyBuffer } from '../../engine/key.js';
+import type { Durability } from '../../engine/options.js';
+import type { RemoteCommit, RemoteWriter } from '../../engine/txn/remote-writer.js';
+import type { Footprint, Reservation } from '../../engine/txn/reservation.js';
+import { CONTENDED_KEYS_MAX } from '../../engine/txn/wait-lines.js';
+import { type ArgumentOf, type CallName, CALLS, type CallType, type ResultOf } from '../calls.js';
+import {
+  endOperations,
+  itemsOf,
+  type KeySets,
+  writeKeySets,
+  writeOperation,
+} from '../operations.js';
+import {
+  FLAG_DISK,
+  FLAG_MAY_RETRY,
+  FLAG_RENEWAL,
+  FLAG_URGENT,
+  FLAG_VALIDATED,
+  KIND_CALL,
+  KIND_RESERVE,
+  KIND_WRITE,
+  REQUEST_BYTES_MAX,
+  REQUEST_ITEMS_MAX,
+  violation,
+} from '../protocol.js';
+import { type Priority, Request, type Requests, resultOf } from './requests.js';
+import { Turns } from './turns.js';
+
+/** A shared request takes no more writes once it has this size. */
+const SHARED_BYTES_MAX = 64 * KIB;
+const SHARED_BATCH_OPERATIONS_MAX = 64;
+const SCRATCH_BYTES = 4 * SHARED_BYTES_MAX;
+const EMPTY_CALLS_PER_TURN = 32;
+const NO_TURN = 0;
+
+const flagOf = (durability: Durability): number => (durability === 'disk' ? FLAG_DISK : 0);
+
+export class RequestWriter implements RemoteWriter {
+  readonly isRemote = true;
+  readonly emptyCalls: TurnBudget;
+  readonly turns: Turns;
+  /** False while the owner may refuse one key and accept another. A refusal of a shared request would fail all its writes. */
+  mayShare = true;
+  /** Set when the member can no longer reach its database. Every later request fails with it. */
+  failure: Error | undefined = undefined;
+  /** True if a write may have been acknowledged without a sync. */
+  hasUnsynced = false;
+  readonly #requests: Requests;
+  readonly #key = new KeyBuffer();
+  /** Holds the body of the request that is being written. */
+  #body = new ByteWriter();
+  /** The request that takes the unconditional writes of this microtask run. */
+  #shared: Request | undefined = undefined;
+  /** The first keys that the latest commit of each reservation has written. They name its wait lines. */
+  readonly #lines = new WeakMap<Reservation, readonly string[]>();
+
+  constructor(env: Env, requests: Requests) {
+    this.#requests = requests;
+    this.emptyCalls = new TurnBudget(env.clock, EMPTY_CALLS_PER_TURN);
+    this.turns = new Turns(env, requests);
+  }
+
+  write(
+    kind: number,
+    key: KeyBuffer,
+    _family: number,
+    value: Uint8Array,
+    expiresAt: number,
+    version: number,
+    durability: Durability,
+    ttlMs?: number,
+  ): Promise<void> {
+    const request = this.#shared ?? this.#openShared(value.length);
+    writeOperation(this.#body, key, { kind, value, expiresAt, ttlMs, version });
+    return this.#joined(request, durability);
+  }
+
+  writeBatch(
+    operations: readonly BatchOperation[],
+    _key: KeyBuffer,
+    durability: Durability,
+  ): Promise<void> {
+    if (operations.length === 0) return this.#writeNothing(durability);
+    const isSmall =
+      operations.length <= SHARED_BATCH_OPERATIONS_MAX && bytesOf(operations) <= SHARED_BYTES_MAX;
+    const shared = isSmall ? this.#shared : undefined;
+    if (shared === undefined) {
+      this.#begin(operations).varint(NO_TURN);
+      return this.turns.guard(this.#addWrite(operations, flagOf(durability)).promise);
+    }
+    const { length } = this.#body;
+    try {
+      this.#writeOperations(operations);
+    } catch (error) {
+      this.#body.reset(length);
+      throw error;
+    }
+    return this.#joined(shared, durability);
+  }
+
+  /** Durability `disk` also covers all earlier writes, so even an empty batch must sync. */
+  #writeNothing(durability: Durability): Promise<void> {
+    return durability === 'disk' ? this.sync() : Promise.resolve(this.emptyCalls.spend());
+  }
+
+  #openShared(bytes: number): Request {
+    this.#mustTake(bytes);
+    this.#body.reset();
+    this.#body.varint(NO_TURN);
+    runSoon(this.seal);
+    return (this.#shared = new Request(KIND_WRITE, 'ordered'));
+  }
+
+  #joined(request: Request, durability: Durability): Promise<void> {
+    request.flags |= flagOf(durability);
+    if (!this.mayShare || this.#body.length >= SHARED_BYTES_MAX) this.seal();
+    return this.turns.guard(request.promise);
+  }
+
+  /** Ends the shared request, if there is one. */
+  readonly seal = (): void => {
+    const request = this.#shared;
+    if (request === undefined) return;
+    this.#shared = undefined;
+    endOperations(this.#body);
+    this.#add(request);
+  };
+
+  async writeResolved(
+    operations: readonly BatchOperation[],
+    durability: Durability,
+    isRenewal: boolean,
+  ): Promise<Uint8Array> {
+    let request: Request;
+    try {
+      this.#begin(operations).varint(NO_TURN);
+      request = this.#addWrite(
+        operations,
+        flagOf(durability) | (isRenewal ? FLAG_URGENT | FLAG_RENEWAL : 0),
+      );
+    } catch (error) {
+      await this.emptyCalls.spend();
+      throw error;
+    }
+    await this.turns.guard(request.promise);
+    return request.value;
+  }
+
+  async commit({
+    operations,
+    durability,
+    sinceSeq,
+    footprint,
+    reservation,
+    mayRetry,
+  }: RemoteCommit): Promise<number> {
+    if (operations.length === 0) return this.#writeNothing(durability).then(() => 0);
+    const sets = footprint && keySetsOf(footprint);
+    const items = operations.length + (sets === undefined ? 0 : itemsOf(sets));
+    if (items > REQUEST_ITEMS_MAX)
+      throw new TransactionTooLargeError({ items, itemsMax: REQUEST_ITEMS_MAX });
+    const body = this.#begin(operations);
+    const turn = this.turns.take(reservation);
+    body.varint(turn);
+    let flags = flagOf(durability) | (turn === NO_TURN ? 0 : FLAG_URGENT);
+    if (sets !== undefined) {
+      flags |= FLAG_VALIDATED | (mayRetry ? FLAG_MAY_RETRY : 0);
+      body.varint(sinceSeq);
+      // A lease asks the owner to answer a conflict with a turn, which saves the retry a round trip.
+      body.varint(
+        mayRetry && reservation?.isFirstAndQuick === true ? Math.ceil(reservation.leaseMs) : 0,
+      );
+      writeKeySets(body, sets);
+    }
+    const request = this.#addWrite(operations, flags);
+    try {
+      await this.turns.guard(request.promise);
+    } catch (error) {
+      if (reservation !== undefined) {
+        this.#lines.set(reservation, sets?.written.slice(0, CONTENDED_KEYS_MAX) ?? []);
+        if (request.hasTurn) this.turns.add(reservation, request.id);
+      }
+      throw error;
+    }
+    return request.seq;
+  }
+
+  async reserve(reservation: Reservation): Promise<void> {
+    if (this.turns.has(reservation)) return;
+    const { keys, spans } = reservation.remembered;
+    const body = this.#begin([]);
+    body.varint(Math.ceil(reservation.leaseMs));
+    body.bool(reservation.coversAll);
+    writeKeySets(body, {
+      written: this.#lines.get(reservation) ?? [],
+      deleted: [],
+      read: [...keys],
+      scanned: spans,
+    });
+    const request = this.#add(new Request(KIND_RESERVE, 'ordered'));
+    await request.promise;
+    this.turns.add(reservation, request.id);
+  }
+
+  holds(reservation: Reservation): boolean {
+    return this.turns.has(reservation);
+  }
+
+  release(reservation: Reservation): void {
+    this.turns.release(reservation);
+  }
+
+  sync(): Promise<void> {
+    const synced = this.call('sync', undefined);
+    this.hasUnsynced = false;
+    return this.turns.guard(synced);
+  }
+
+  /** Calls the owner. After a takeover the call is repeated, so it must be idempotent. */
+  async call<Name extends CallName>(
+    name: Name,
+    argument: ArgumentOf<Name>,
+    priority?: Priority,
+  ): Promise<ResultOf<Name>> {
+    const type = CALLS[name] as unknown as CallType<ArgumentOf<Name>, ResultOf<Name>>;
+    const body = this.#begin([]);
+    body.text(name);
+    type.argument.write(body, argument);
+    const request = this.#add(
+      new Request(KIND_CALL, priority ?? (type.isOrdered ? 'ordered' : 'urgent')),
+    );
+    request.delaysClose = name === 'sync' || name === 'flush';
+    await request.promise;
+    const reader = resultOf(request);
+    const result = type.result.read(reader);
+    if (!reader.isDone) throw violation(`a malformed result of ${name}`);
+    return result;
+  }
+
+  /** Starts the body of a request that is not shared. @throws RangeError, BusyError */
+  #begin(operations: readonly BatchOperation[]): ByteWriter {
+    this.seal();
+    const bytes = bytesOf(operations);
+    if (bytes > REQUEST_BYTES_MAX || operations.length > REQUEST_ITEMS_MAX)
+      throw tooLarge(operations.length, bytes);
+    this.#mustTake(bytes);
+    this.#body.reset();
+    return this.#body;
+  }
+
+  #mustTake(bytes: number): void {
+    if (this.failure !== undefined) throw this.failure;
+    this.#requests.mustHaveRoom(bytes);
+  }
+
+  #addWrite(operations: readonly BatchOperation[], flags: number): Request {
+    this.#writeOperations(operations);
+    endOperations(this.#body);
+    if (this.#body.length > REQUEST_BYTES_MAX) throw tooLarge(operations.length, this.#body.length);
+    const request = new Request(KIND_WRITE, flags & FLAG_URGENT ? 'urgent' : 'ordered');
+    request.flags = flags;
+    return this.#add(request);
+  }
+
+  /** @throws TypeError, RangeError for a bad key */
+  #writeOperations(operations: readonly BatchOperation[]): void {
+    for (const operation of operations) {
+      this.#key.encode(operation.family, operation.key);
+      writeOperation(this.#body, this.#key, operation);
+    }
+  }
+
+  /** Gives the request the body that has just been written, and sends it. */
+  #add(request: Request): Request {
+    const { bytes, length } = this.#body;
+    if (bytes.length > SCRATCH_BYTES) {
+      request.body = bytes.subarray(0, length);
+      this.#body = new ByteWriter();
+    } else {
+      request.body = Buffer.allocUnsafe(length);
+      copyBytes(bytes, 0, request.body, 0, length);
+    }
+    this.hasUnsynced ||= request.kind === KIND_WRITE && (request.flags & FLAG_DISK) === 0;
+    this.#requests.add(request);
+    return request;
+  }
+}
+
+function bytesOf(operations: readonly BatchOperation[]): number {
+  let bytes = 0;
+  for (const { value } of operations) bytes += value.length;
+  return bytes;
+}
+
+function keySetsOf({ writes, reads }: Footprint): KeySets<string> {
+  const written: string[] = [];
+  for (const write of writes.points()) if (writes.isExclusive(write)) written.push(write.text);
+  const read: string[] = [];
+  for (const [text] of reads?.points() ?? []) {
+    const own = writes.get(text);
+    if (own === undefined || !writes.isExclusive(own)) read.push(text);
+  }
+  return { written, deleted: writes.deleted, read, scanned: reads?.spans() ?? [] };
+}
+
+function tooLarge(operations: number, bytes: number): RangeError {
+  const limits = `${REQUEST_ITEMS_MAX} or ${REQUEST_BYTES_MAX}, the limits with multiProcess`;
+  return rangeError(`Cannot write batch: ${operations} entries, ${bytes} bytes exceed ${limits}`);
+}

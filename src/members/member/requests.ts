@@ -1,0 +1,287 @@
+/**
+ * The unanswered requests of a member. They are sent in order, within a window that bounds their share of the owner's memory. A request
+ * outlives its connection: after a takeover, a write is answered from its receipt (receipts.ts) or sent again, and any other request is
+ * sent again.
+ */
+import { ByteReader } from '../../base/bytes/byte-reader.js';
+import { EMPTY_BYTES } from '../../base/bytes/bytes.js';
+import type { Clock } from '../../base/env.js';
+import { BusyError, NokvError, type Outcome } from '../../base/errors.js';
+import { Fifo } from '../../base/fifo.js';
+import { GIB, MIB } from '../../base/limits.js';
+import { conflictOn } from '../../engine/shown-key.js';
+import type { Channel } from '../channel.js';
+import {
+  FLAG_VALIDATED,
+  KIND_WRITE,
+  readFailure,
+  SILENCE_MS_MAX,
+  SLOTS_MAX,
+  type StoredReceipt,
+} from '../protocol.js';
+import { PROOF_MS, readReceipt } from '../receipts.js';
+import type { KeepAlive } from './keep-alive.js';
+
+/** The ordered requests that may be in flight. A single request may be larger. */
+const WINDOW_REQUESTS = 256;
+const WINDOW_BYTES = 4 * MIB;
+/** The limit on the memory of all unanswered requests, which equals that of the stalled writes in the write queue. */
+const BACKLOG_BYTES_MAX = GIB;
+const REQUEST_OVERHEAD_BYTES = 400;
+
+/** `ordered`: in the order of the calls. `urgent`: ahead of those. `background`: like `urgent`, but it waits for an owner without limit. */
+export type Priority = 'ordered' | 'urgent' | 'background';
+
+export class Request {
+  readonly kind: number;
+  readonly priority: Priority;
+  /** The flags of a write. */
+  flags = 0;
+  /** The message without its kind, id, slot and flags. */
+  body: Uint8Array = EMPTY_BYTES;
+  /** If true, `close` waits for the response. */
+  delaysClose: boolean;
+  id = 0;
+  slot = 0;
+  /** The wall time at which the request was first sent, or 0. */
+  sentMs = 0;
+  isInFlight = false;
+  /** True once the promise has settled. A write that has timed out keeps its slot until the owner responds. */
+  isSettled = false;
+  /** The value of the member's waiting time when the request was made. */
+  madeAtMs = 0;
+  /** The response: the sequence number of a write's last operation, and a result. */
+  seq = 0;
+  value: Uint8Array = EMPTY_BYTES;
+  /** True if a conflict has come with a reservation, which has the id of this request. */
+  hasTurn = false;
+  readonly promise: Promise<void>;
+  resolve!: () => void;
+  reject!: (error: unknown) => void;
+
+  constructor(kind: number, priority: Priority) {
+    this.kind = kind;
+    this.priority = priority;
+    this.delaysClose = kind === KIND_WRITE;
+    this.promise = new Promise<void>((resolve, reject) => {
+      this.resolve = resolve;
+      this.reject = reject;
+    });
+  }
+}
+
+export class Requests {
+  /** Undefined while there is no owner. */
+  channel: Channel | undefined = undefined;
+  readonly #clock: Clock;
+  readonly #alive: KeepAlive;
+  /** By id, and so in the order in which they were made. */
+  readonly #open = new Map<number, Request>();
+  #unsent = new Fifo<Request>();
+  readonly #freeSlots: number[] = [];
+  #slots = 0;
+  #lastId = 0;
+  #inFlight = 0;
+  #bytesInFlight = 0;
+  #backlogBytes = 0;
+  /** The time for which this thread has been able to receive, and its value at the last message of an owner. */
+  #waitedMs = 0;
+  #heardAtMs = 0;
+
+  constructor(clock: Clock, alive: KeepAlive) {
+    this.#clock = clock;
+    this.#alive = alive;
+  }
+
+  /** @throws BusyError if the member has too many unanswered requests */
+  mustHaveRoom(bytes: number): void {
+    if (this.#backlogBytes + bytes <= BACKLOG_BYTES_MAX || this.#open.size === 0) return;
+    const details = { queue: 'writes', limit: BACKLOG_BYTES_MAX, backoffMs: 100 };
+    throw new BusyError(
+      'Cannot write: too many writes wait for the owner of the database',
+      details,
+    );
+  }
+
+  add(request: Request): void {
+    request.id = ++this.#lastId;
+    request.madeAtMs = this.#waitedMs;
+    this.#open.set(request.id, request);
+    this.#backlogBytes += request.body.length + REQUEST_OVERHEAD_BYTES;
+    if (request.priority !== 'background') this.#alive.begin();
+    this.#enqueue(request);
+    this.#sendOrdered();
+  }
+
+  #enqueue(request: Request): void {
+    // The ordered writes must always find slots, so surplus urgent writes wait in line with them.
+    const hasSlot =
+      request.kind !== KIND_WRITE ||
+      this.#slots - this.#freeSlots.length < SLOTS_MAX - WINDOW_REQUESTS;
+    if (request.priority === 'ordered' || !hasSlot) this.#unsent.push(request);
+    else if (this.channel !== undefined) this.#send(this.channel, request);
+  }
+
+  #sendOrdered(): void {
+    const { channel } = this;
+    if (channel === undefined) return;
+    for (let next = this.#unsent.first; next !== undefined; next = this.#unsent.first) {
+      if (this.#inFlight >= WINDOW_REQUESTS || this.#bytesInFlight >= WINDOW_BYTES) return;
+      if (this.#slots - this.#freeSlots.length >= SLOTS_MAX) return;
+      this.#unsent.shift();
+      if (!next.isSettled) this.#send(channel, next);
+    }
+  }
+
+  #send(channel: Channel, request: Request): void {
+    const writer = channel.begin(request.kind);
+    writer.varint(request.id);
+    if (request.kind === KIND_WRITE) {
+      request.slot = this.#freeSlots.pop() ?? this.#slots++;
+      request.sentMs ||= this.#clock.nowMs();
+      writer.varint(request.slot);
+      writer.u8(request.flags);
+    }
+    writer.raw(request.body);
+    request.isInFlight = true;
+    if (request.priority !== 'ordered') return;
+    this.#inFlight++;
+    this.#bytesInFlight += request.body.length;
+  }
+
+  /** Undoes `#send`. */
+  #land(request: Request): void {
+    if (!request.isInFlight) return;
+    request.isInFlight = false;
+    if (request.kind === KIND_WRITE) this.#freeSlots.push(request.slot);
+    if (request.priority !== 'ordered') return;
+    this.#inFlight--;
+    this.#bytesInFlight -= request.body.length;
+  }
+
+  /** Notes a message of the owner, which proves that it runs. */
+  heard(): void {
+    this.#heardAtMs = this.#waitedMs;
+  }
+
+  succeed(id: number, seq: number, value: Uint8Array): void {
+    const request = this.#take(id);
+    if (request === undefined) return;
+    request.seq = seq;
+    request.value = value;
+    request.resolve();
+  }
+
+  fail(id: number, error: unknown, hasTurn = false): void {
+    const request = this.#take(id);
+    if (request === undefined) return;
+    request.hasTurn = hasTurn;
+    request.reject(error);
+  }
+
+  /** Removes a request. Returns it unless it has settled already. */
+  #take(id: number): Request | undefined {
+    const request = this.#open.get(id);
+    if (request === undefined) return undefined;
+    this.#open.delete(id);
+    this.#backlogBytes -= request.body.length + REQUEST_OVERHEAD_BYTES;
+    this.#land(request);
+    const isNew = this.#markSettled(request);
+    this.#sendOrdered();
+    return isNew ? request : undefined;
+  }
+
+  #markSettled(request: Request): boolean {
+    if (request.isSettled) return false;
+    request.isSettled = true;
+    if (request.priority !== 'background') this.#alive.end();
+    return true;
+  }
+
+  disconnect(): void {
+    this.channel = undefined;
+    for (const request of this.#open.values()) {
+      this.#land(request);
+      if (request.isSettled) this.#take(request.id);
+    }
+  }
+
+  /** Settles the writes whose fate the receipts show, and sends all other requests to the new owner. */
+  connect(channel: Channel, stored: readonly StoredReceipt[]): void {
+    let lastOrdered = 0;
+    for (const { seq, value } of stored) {
+      const { id, isRefusal, rest, ...receipt } = readReceipt(value);
+      lastOrdered = Math.max(lastOrdered, receipt.lastOrdered);
+      if (!this.#open.has(id)) continue;
+      if (isRefusal) this.fail(id, readFailure(rest));
+      else this.succeed(id, seq - 1, value.subarray(rest.at));
+    }
+    const nowMs = this.#clock.nowMs();
+    for (const request of this.#open.values()) {
+      if (request.kind !== KIND_WRITE || request.sentMs === 0) continue;
+      if (nowMs - request.sentMs > PROOF_MS) this.fail(request.id, forgotten());
+      else if (request.priority === 'ordered' && request.id <= lastOrdered)
+        this.fail(request.id, passed(request));
+    }
+    this.channel = channel;
+    this.heard();
+    this.#unsent = new Fifo();
+    for (const request of this.#open.values()) this.#enqueue(request);
+    this.#sendOrdered();
+  }
+
+  /** Lets `ms` of waiting pass, and fails the requests for which no owner has been heard for too long. */
+  wait(ms: number, timeout: (outcome: Outcome) => Error): void {
+    this.#waitedMs += ms;
+    const overdueMs = this.#waitedMs - SILENCE_MS_MAX;
+    if (this.#heardAtMs > overdueMs) return;
+    this.abandon(
+      (request) => request.priority !== 'background' && request.madeAtMs <= overdueMs,
+      timeout,
+    );
+  }
+
+  /** Fails the chosen requests without a response. A write that has been sent may still apply, but only before any later one. */
+  abandon(isChosen: (request: Request) => boolean, errorOf: (outcome: Outcome) => Error): void {
+    for (const request of this.#open.values()) {
+      if (!isChosen(request) || !this.#markSettled(request)) continue;
+      request.reject(errorOf(request.sentMs === 0 ? 'none' : 'unknown'));
+      if (!request.isInFlight) this.#take(request.id);
+    }
+  }
+
+  /** Resolves when the chosen requests have settled. */
+  async settled(isChosen: (request: Request) => boolean): Promise<void> {
+    await Promise.allSettled(
+      [...this.#open.values()].filter(isChosen).map(({ promise }) => promise),
+    );
+  }
+}
+
+/** Returns a reader of a call's result. */
+export const resultOf = ({ value }: Request): ByteReader => new ByteReader(value, 0, value.length);
+
+function forgotten(): NokvError {
+  return new NokvError(
+    'NOKV_TIMEOUT',
+    'Cannot tell whether a write has happened: it has waited too long for an owner',
+    {
+      outcome: 'unknown',
+      hint: 'This process was suspended for a long time. Read the rows to see whether they were written',
+    },
+  );
+}
+
+/** Returns the error of a write that an earlier owner has refused without leaving the reason. */
+function passed({ flags }: Request): NokvError {
+  if (flags & FLAG_VALIDATED)
+    return conflictOn(undefined, { reason: 'history', startTs: 0, conflictTs: 0 });
+  return new NokvError(
+    'NOKV_CHANGED',
+    'Cannot write: the write failed, and its owner ended before it had reported why',
+    {
+      retryable: true,
+      hint: 'Nothing was written: try again',
+    },
+  );
+}

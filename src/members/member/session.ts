@@ -1,0 +1,235 @@
+/** The part of a member that writes. It joins the database, and carries the member's requests from one owner to the next. */
+import type { ByteReader } from '../../base/bytes/byte-reader.js';
+import type { Env, Listener, MemberSite } from '../../base/env.js';
+import {
+  ClosedError,
+  hasCode,
+  IoError,
+  NokvError,
+  type NokvErrorCode,
+  type Outcome,
+  TimeoutError,
+} from '../../base/errors.js';
+import { runAll } from '../../base/run-all.js';
+import { newIdentity } from '../../engine/files/unique-identity.js';
+import type { OpenOptions } from '../../engine/options.js';
+import type { Channel } from '../channel.js';
+import {
+  KIND_BLOCKING,
+  KIND_FAILURE,
+  KIND_HEARTBEAT,
+  KIND_RESULT,
+  readFailure,
+  SILENCE_MS_MAX,
+  violation,
+  type Welcome,
+} from '../protocol.js';
+import { KeepAlive } from './keep-alive.js';
+import { ownerOptionsOf, settingsOf, warnOfDifferences } from './member-options.js';
+import { type LinkUser, OwnerLink } from './owner-link.js';
+import { RequestWriter } from './request-writer.js';
+import { Requests } from './requests.js';
+
+/** The lock names its holder a moment after it was taken, so `open` believes only after this time that the holder is no member. */
+const STRANGER_MS = 500;
+/** No later attempt and no other member can get past these errors. */
+const FINAL_CODES: readonly NokvErrorCode[] = ['NOKV_MODE', 'NOKV_NOT_FOUND'];
+
+interface Joining {
+  readonly resolve: (welcome: Welcome) => void;
+  readonly reject: (error: unknown) => void;
+  waitedMs: number;
+  /** The monotonic time since which a process that is no member has held the lock. */
+  strangerSinceMs: number | undefined;
+}
+
+export class Session implements LinkUser {
+  readonly writer: RequestWriter;
+  readonly alive: KeepAlive;
+  /** The highest sequence number that the member has seen, and what to do when an owner has welcomed it again. */
+  seenSeq: () => number = () => 0;
+  onRejoin: (isSameDatabase: boolean) => void = () => undefined;
+  readonly #env: Env;
+  readonly #site: MemberSite;
+  readonly #workdir: string;
+  readonly #given: OpenOptions;
+  readonly #id: string;
+  readonly #link: OwnerLink;
+  readonly #requests: Requests;
+  #joining: Joining | undefined = undefined;
+  #presence: Pick<Listener, 'close'> | undefined = undefined;
+  #seqAtLoss = 0;
+  /** The last error with which the member's thread has found the workdir locked. */
+  #locked: Error | undefined = undefined;
+
+  constructor(env: Env, site: MemberSite, workdir: string, given: OpenOptions) {
+    this.#env = env;
+    this.#site = site;
+    this.#workdir = workdir;
+    this.#given = given;
+    this.#id = newIdentity(env.random);
+    this.alive = new KeepAlive(site);
+    this.#requests = new Requests(env.clock, this.alive);
+    this.writer = new RequestWriter(env, this.#requests);
+    const hello = { member: this.#id, sinceMs: env.clock.nowMs(), settings: settingsOf(given) };
+    this.#link = new OwnerLink(env, site, workdir, hello, this);
+  }
+
+  get isConnected(): boolean {
+    return this.#link.isConnected;
+  }
+
+  /** Resolves with the first welcome. The caller must call `close` whatever the result is. @throws (rejects) the errors of `open` */
+  async join(): Promise<Welcome> {
+    const welcome = await new Promise<Welcome>((resolve, reject) => {
+      this.#joining = { resolve, reject, waitedMs: 0, strangerSinceMs: undefined };
+      this.#link.start();
+    }).finally(() => (this.#joining = undefined));
+    if (this.#given.errorIfExists === true && welcome.host !== this.#id) {
+      throw new NokvError('NOKV_INVALID', 'Cannot create: there is a database already', {
+        details: { workdir: this.#workdir },
+      });
+    }
+    this.#presence = await this.#site.announce();
+    return welcome;
+  }
+
+  /** Lets `ms` of waiting pass. */
+  wait(ms: number): void {
+    this.#requests.wait(ms, (outcome) => this.#timeout('reach the database', outcome));
+    const joining = this.#joining;
+    if (joining === undefined) return;
+    joining.waitedMs += ms;
+    if (!this.#link.isCompeting) this.#endIfOverdue(joining);
+  }
+
+  /** Resolves when the pending writes have finished. Calls that can be repeated later do not delay it. */
+  drain(): Promise<void> {
+    this.writer.seal();
+    return this.#requests.settled(({ delaysClose }) => delaysClose);
+  }
+
+  close(): Promise<void> {
+    this.#refuse(new ClosedError('reach the database'));
+    return this.alive.during(
+      runAll('Cannot close cleanly: see errors', [
+        () => this.#link.close(),
+        () => this.#presence?.close(),
+      ]),
+    );
+  }
+
+  ownerOptions(): OpenOptions {
+    return ownerOptionsOf(this.#given, this.#link.welcome !== undefined);
+  }
+
+  onWelcome(welcome: Welcome, channel: Channel): void {
+    const before = this.#link.welcome;
+    const isSame =
+      before === undefined ||
+      (before.identity === welcome.identity && welcome.seq >= this.#seqAtLoss);
+    this.onRejoin(isSame);
+    if (!isSame) {
+      const message =
+        'Cannot reach the database: its workdir was deleted or replaced while it was open';
+      throw new NokvError('NOKV_NOT_FOUND', message, {
+        details: { workdir: this.#workdir },
+        hint: 'Open the database again',
+      });
+    }
+    warnOfDifferences(this.#env.log, this.#workdir, this.#given, welcome);
+    this.writer.mayShare = welcome.options['hotKeyWriteLimit'] === '0';
+    this.#locked = undefined;
+    this.#requests.connect(channel, welcome.receipts);
+    this.#joining?.resolve(welcome);
+  }
+
+  onMessage(kind: number, reader: ByteReader): void {
+    const requests = this.#requests;
+    requests.heard();
+    if (kind === KIND_RESULT) {
+      const [id, seq, value] = [reader.read(), reader.read(), reader.sized()];
+      if (reader.ok) requests.succeed(id, seq, value);
+    } else if (kind === KIND_FAILURE) {
+      const [id, hasTurn] = [reader.read(), reader.bool()];
+      requests.fail(id, readFailure(reader), hasTurn);
+    } else if (kind === KIND_BLOCKING) this.writer.turns.onBlocking(reader.read());
+    else if (kind !== KIND_HEARTBEAT) throw violation('an unknown message');
+  }
+
+  onLoss(): void {
+    this.#seqAtLoss = this.seenSeq();
+    this.#requests.disconnect();
+  }
+
+  onLocked(error: Error): void {
+    this.#locked = error;
+    const joining = this.#joining;
+    if (joining === undefined) return;
+    const { obstacle } = this.#link;
+    const nowMs = this.#env.clock.monotonicMs();
+    if (error instanceof NokvError && error.details['multiProcess'] === true) {
+      joining.strangerSinceMs = undefined;
+      if (obstacle instanceof IoError && obstacle.errno === 'EACCES') joining.reject(obstacle);
+      this.#endIfOverdue(joining);
+      return;
+    }
+    joining.strangerSinceMs ??= nowMs;
+    if (nowMs - joining.strangerSinceMs >= Math.max(STRANGER_MS, this.#given.lockTimeoutMs ?? 0))
+      joining.reject(error);
+  }
+
+  onFailure(error: Error): void {
+    if (this.#joining !== undefined) {
+      this.#joining.reject(error);
+      return;
+    }
+    this.#env.log.write('warn', 'cannot take over or join the database', {
+      workdir: this.#workdir,
+      message: error.message,
+    });
+    if (!FINAL_CODES.some((code) => hasCode(error, code))) return;
+    this.#refuse(error);
+    void this.#link.close().catch(() => undefined);
+  }
+
+  #endIfOverdue(joining: Joining): void {
+    if (joining.waitedMs < Math.max(SILENCE_MS_MAX, this.#given.lockTimeoutMs ?? 0)) return;
+    joining.reject(this.#timeout('open the database', 'none'));
+  }
+
+  /** Fails all requests, now and from now on. */
+  #refuse(error: Error): void {
+    this.writer.seal();
+    this.writer.failure ??= error;
+    const unknown = new NokvError(
+      error instanceof NokvError ? error.code : 'NOKV_IO',
+      error.message,
+      { outcome: 'unknown', cause: error },
+    );
+    this.#requests.channel = undefined;
+    this.#requests.abandon(
+      () => true,
+      (outcome) => (outcome === 'none' ? error : unknown),
+    );
+  }
+
+  #timeout(action: string, outcome: Outcome): TimeoutError {
+    const link = this.#link;
+    const owner = this.#site.holder();
+    const reason =
+      owner === undefined
+        ? 'no process has taken it over'
+        : `${owner} holds it, and does not respond`;
+    return new TimeoutError(`Cannot ${action}: ${reason}`, {
+      outcome,
+      retryable: outcome === 'none',
+      details: { workdir: this.#workdir, holder: owner ?? null, timeoutMs: SILENCE_MS_MAX },
+      hint:
+        owner === undefined
+          ? 'See the cause of this error, and the log'
+          : 'Continue or end that process; another one then takes over',
+      cause: link.obstacle ?? this.#locked,
+    });
+  }
+}

@@ -1,0 +1,116 @@
+/** Executes the calls of one member (calls.ts), and holds what they have left open. */
+import type { ByteReader } from '../../base/bytes/byte-reader.js';
+import { ByteWriter } from '../../base/bytes/byte-writer.js';
+import type { Db } from '../../engine/db.js';
+import {
+  type ArgumentOf,
+  type CallName,
+  CALLS,
+  type CallType,
+  type Pull,
+  type Pulled,
+  type ResultOf,
+} from '../calls.js';
+import { violation, WATCHES_MAX } from '../protocol.js';
+import { Feed } from './feed.js';
+import type { Asked, Peer } from './peer.js';
+import type { Writes } from './writes.js';
+
+/** The limit on the open calls of a member: a pull and an end for each watch, and the window of ordered requests. */
+const CALLS_MAX = 4 * WATCHES_MAX;
+
+type Handlers = {
+  readonly [Name in CallName]: (
+    argument: ArgumentOf<Name>,
+  ) => ResultOf<Name> | Promise<ResultOf<Name> | void> | void;
+};
+
+export class CallServer {
+  readonly #db: Db;
+  readonly #writes: Writes;
+  readonly #peer: Peer;
+  readonly #feeds = new Map<number, Feed>();
+  #calls = 0;
+
+  readonly #handlers: Handlers = {
+    sync: () => this.#db.sync(),
+    flush: () => this.#db.flush(),
+    compact: () => this.#db.compact(),
+    settle: () => this.#db.settle(),
+    untilUnthrottled: () => this.#db.untilUnthrottled(),
+    collectValueLog: async (options) => {
+      if (options.dryRun !== true) await this.#dropShortHistory();
+      return this.#db.collectValueLog(options);
+    },
+    pull: (pull) => this.#pull(pull),
+    unwatch: (id) => {
+      this.#feeds.get(id)?.end();
+      this.#feeds.delete(id);
+    },
+  };
+
+  constructor(db: Db, writes: Writes, peer: Peer) {
+    this.#db = db;
+    this.#writes = writes;
+    this.#peer = peer;
+  }
+
+  /** @throws NokvError NOKV_REFUSED if the call is malformed */
+  onCall(reader: ByteReader): void {
+    const start = reader.at;
+    const [id, name] = [reader.read(), reader.text()];
+    if (!Object.hasOwn(CALLS, name) || ++this.#calls > CALLS_MAX)
+      throw violation('an unknown call, or too many calls');
+    const type = CALLS[name as CallName] as CallType<unknown, unknown>;
+    const argument = type.argument.read(reader);
+    if (!reader.ok) throw violation('a malformed call');
+    const asked = this.#peer.open(id, reader.at - start, 0);
+    const run = (): boolean => {
+      void this.#execute(asked, name as CallName, argument);
+      return true;
+    };
+    if (type.isOrdered) this.#writes.scheduler.add(this.#peer, { run }, false);
+    else run();
+  }
+
+  /** See `Feed.poke`. */
+  poke(): void {
+    for (const feed of this.#feeds.values()) feed.poke();
+  }
+
+  close(): void {
+    for (const feed of this.#feeds.values()) feed.end();
+    this.#feeds.clear();
+  }
+
+  async #execute(asked: Asked, name: CallName, argument: unknown): Promise<void> {
+    const type = CALLS[name] as CallType<unknown, unknown>;
+    try {
+      const result = await (this.#handlers[name] as (argument: unknown) => unknown)(argument);
+      // The member's next read must see the files that the call has left.
+      if (type.isOrdered) this.#writes.publisher.refresh();
+      const writer = new ByteWriter();
+      type.result.write(writer, result);
+      this.#peer.succeed(asked, 0, writer.bytes.subarray(0, writer.length));
+    } catch (error) {
+      this.#peer.fail(asked, error);
+    }
+    this.#calls--;
+  }
+
+  #pull(pull: Pull): Promise<Pulled | undefined> {
+    let feed = this.#feeds.get(pull.watch);
+    if (feed === undefined) {
+      if (this.#feeds.size >= WATCHES_MAX) throw violation('too many watches');
+      this.#feeds.set(pull.watch, (feed = new Feed(this.#db.parts, this.#peer, pull)));
+    }
+    return feed.pull();
+  }
+
+  /** The history that the owner keeps without watchers would pin the newest segments of the value log. */
+  async #dropShortHistory(): Promise<void> {
+    await this.#db.flush();
+    this.#writes.publisher.refresh();
+    this.#db.parts.core.history.expire(true);
+  }
+}

@@ -1,0 +1,240 @@
+/** Accepts the members of an open database, and passes their requests on. A malformed message closes only its own connection. */
+import type { ByteReader } from '../../base/bytes/byte-reader.js';
+import type { Connection, ConnectionHandler, OwnerSite, Timer } from '../../base/env.js';
+import { FormatError } from '../../base/errors.js';
+import { KIB } from '../../base/limits.js';
+import { OWNER_SOCKET_NAME } from '../../base/member-site.js';
+import type { Db } from '../../engine/db.js';
+import { resolveOptions } from '../../engine/options.js';
+import { SYSTEM_FAMILY } from '../../engine/requests.js';
+import { Channel, FRAME_BYTES_MAX } from '../channel.js';
+import {
+  HEARTBEAT_MS,
+  HELLO,
+  type Hello,
+  KIND_CALL,
+  KIND_HEARTBEAT,
+  KIND_HELLO,
+  KIND_RANK,
+  KIND_REFUSAL,
+  KIND_RELEASE,
+  KIND_RESERVE,
+  KIND_WELCOME,
+  KIND_WRITE,
+  optionText,
+  type StoredReceipt,
+  VERSION_MAX,
+  VERSION_MIN,
+  violation,
+  WELCOME,
+  writeFailure,
+} from '../protocol.js';
+import { receiptPrefixOf } from '../receipts.js';
+import { CallServer } from './call-server.js';
+import { Peer } from './peer.js';
+import type { Publisher } from './publisher.js';
+import { Writes } from './writes.js';
+
+const HELLO_BYTES_MAX = 4 * KIB;
+/** The interval at which changes of the files, and the progress of idle watches, reach the members. */
+const TICK_MS = 250;
+const MEMBER_ID = /^[0-9a-f]{16}$/;
+
+interface Joined {
+  readonly peer: Peer;
+  readonly calls: CallServer;
+  isWelcomed: boolean;
+}
+
+export class MemberServer {
+  readonly #db: Db;
+  readonly #site: OwnerSite;
+  readonly #host: string;
+  readonly #writes: Writes;
+  readonly #channels = new Set<Channel>();
+  /** By member id. */
+  readonly #members = new Map<string, Joined>();
+  #timer: Timer;
+  #ticks = 0;
+
+  /** `host` is the id of the member that has started this owner. */
+  constructor(db: Db, site: OwnerSite, publisher: Publisher, host: string) {
+    this.#db = db;
+    this.#site = site;
+    this.#host = host;
+    this.#writes = new Writes(db.parts, db.parts.mustWrite('share'), publisher);
+    this.#timer = db.parts.env.clock.setTimer(TICK_MS, this.#tick);
+  }
+
+  readonly accept = (connection: Connection): ConnectionHandler => {
+    let joined: Joined | undefined;
+    const user = {
+      onMessage: (kind: number, reader: ByteReader): void => {
+        if (joined === undefined) joined = this.#onHello(channel, connection, kind, reader);
+        else this.#onRequest(joined, kind, reader);
+      },
+      onDrain: (): void => {
+        joined?.peer.regulate();
+        joined?.calls.poke();
+      },
+      onClose: (reason: unknown): void => {
+        if (reason !== undefined)
+          this.#db.parts.env.log.write('warn', 'member disconnected after a bad request', {
+            message: String(reason),
+          });
+        this.#channels.delete(channel);
+        if (joined !== undefined) this.#onLeft(joined);
+      },
+    };
+    const channel: Channel = new Channel(connection, user, HELLO_BYTES_MAX);
+    this.#channels.add(channel);
+    return channel;
+  };
+
+  /** Closes all connections. The members learn from the next owner what has become of their open requests. */
+  close(): void {
+    this.#timer.cancel();
+    for (const channel of this.#channels) channel.close();
+    for (const joined of this.#members.values()) this.#writes.scheduler.remove(joined.peer);
+    for (const joined of this.#members.values()) this.#forget(joined);
+  }
+
+  #onHello(
+    channel: Channel,
+    connection: Connection,
+    kind: number,
+    reader: ByteReader,
+  ): Joined | undefined {
+    const [min, max] = [reader.read(), reader.read()];
+    if (kind !== KIND_HELLO || !reader.ok) throw violation('a malformed greeting');
+    const version = Math.min(max, VERSION_MAX);
+    if (version < Math.max(min, VERSION_MIN)) {
+      this.#refuse(channel, otherVersion(this.#db, min, max));
+      return undefined;
+    }
+    const hello = HELLO.read(reader);
+    if (!reader.ok || !MEMBER_ID.test(hello.member)) throw violation('a malformed greeting');
+    const earlier = this.#members.get(hello.member);
+    if (earlier !== undefined) this.#forget(earlier);
+    const peer = new Peer(channel, connection, hello.member, hello.sinceMs);
+    const joined = { peer, calls: new CallServer(this.#db, this.#writes, peer), isWelcomed: false };
+    this.#members.set(hello.member, joined);
+    this.#welcome(joined, version, hello).catch((error: unknown) => {
+      this.#refuse(channel, error);
+      this.#onLeft(joined);
+    });
+    return joined;
+  }
+
+  async #welcome(joined: Joined, version: number, { member, settings }: Hello): Promise<void> {
+    const { parts, options } = this.#db;
+    const { queue, publisher } = this.#writes;
+    const { channel } = joined.peer;
+    // The writes of the member's earlier connection must be visible, or their receipts would be missed.
+    await queue.untilVisible().catch(() => undefined);
+    if (channel.isClosed) return;
+    this.#apply(settings);
+    publisher.refresh();
+    // After a failure, the WAL may hold a write of this member that never becomes visible here. The next owner knows its outcome.
+    const receipts = this.#receiptsOf(member);
+    channel.frames.bytesMax = FRAME_BYTES_MAX;
+    WELCOME.write(channel.begin(KIND_WELCOME), {
+      version,
+      pid: parts.env.host.pid,
+      host: this.#host,
+      identity: parts.tree.manifest.identity,
+      seq: queue.visibleSeq,
+      options: Object.fromEntries(
+        Object.entries(options).map(([name, value]) => [name, optionText(value)]),
+      ),
+      receipts,
+    });
+    joined.isWelcomed = true;
+    this.#sendRanks();
+  }
+
+  /** @throws NokvError NOKV_INVALID; IoError */
+  #apply(settings: Hello['settings']): void {
+    const { upgradeFormat, ...retention } = settings;
+    resolveOptions(settings as object);
+    const { tree, core } = this.#db.parts;
+    if (upgradeFormat === true) tree.upgradeFormat();
+    core.history.configure(retention as object);
+  }
+
+  #receiptsOf(member: string): StoredReceipt[] {
+    const inFamily = { columnFamily: SYSTEM_FAMILY };
+    return [...this.#db.scan({ prefix: receiptPrefixOf(member), ...inFamily })].flatMap(
+      ({ key }) => {
+        const entry = this.#db.getEntry(key, inFamily);
+        return entry === undefined ? [] : [{ seq: entry.version, value: entry.value }];
+      },
+    );
+  }
+
+  #refuse(channel: Channel, error: unknown): void {
+    writeFailure(channel.begin(KIND_REFUSAL), error);
+    this.#channels.delete(channel);
+    channel.end();
+  }
+
+  #onRequest({ peer, calls, isWelcomed }: Joined, kind: number, reader: ByteReader): void {
+    const writes = this.#writes;
+    if (!isWelcomed) throw violation('a request before the welcome');
+    if (kind === KIND_WRITE) writes.onWrite(peer, reader);
+    else if (kind === KIND_RESERVE) writes.onReserve(peer, reader);
+    else if (kind === KIND_RELEASE) writes.turns.end(writes.turns.find(peer, reader.read()));
+    else if (kind === KIND_CALL) calls.onCall(reader);
+    else throw violation('an unknown message');
+  }
+
+  #onLeft(joined: Joined): void {
+    if (this.#members.get(joined.peer.member) !== joined) return;
+    this.#forget(joined);
+    this.#sendRanks();
+    void this.#site.sweep();
+  }
+
+  #forget({ peer, calls }: Joined): void {
+    if (!peer.isClosed) peer.channel.close();
+    this.#channels.delete(peer.channel);
+    this.#members.delete(peer.member);
+    this.#writes.scheduler.remove(peer);
+    this.#writes.turns.endAllOf(peer);
+    calls.close();
+  }
+
+  /** The member that has run longest is likely to stay, so it takes over first. The host comes last, as it usually ends with the owner. */
+  #sendRanks(): void {
+    const peers = [...this.#members.values()]
+      .filter(({ isWelcomed }) => isWelcomed)
+      .map(({ peer }) => peer);
+    const orderOf = ({ member, sinceMs }: Peer): number =>
+      member === this.#host ? Number.MAX_SAFE_INTEGER : sinceMs;
+    peers.sort((a, b) => orderOf(a) - orderOf(b));
+    for (const [rank, { channel }] of peers.entries())
+      if (!channel.isCongested) channel.begin(KIND_RANK).varint(rank);
+  }
+
+  readonly #tick = (): void => {
+    const { env, core } = this.#db.parts;
+    this.#timer = env.clock.setTimer(TICK_MS, this.#tick);
+    this.#writes.publisher.refresh();
+    core.history.expire(false);
+    const isBeat = ++this.#ticks % (HEARTBEAT_MS / TICK_MS) === 0;
+    for (const { peer, calls, isWelcomed } of this.#members.values()) {
+      calls.poke();
+      if (isBeat && isWelcomed && !peer.channel.isCongested) peer.channel.begin(KIND_HEARTBEAT);
+    }
+  };
+}
+
+function otherVersion({ workdir, parts }: Db, min: number, max: number): FormatError {
+  const message = `Cannot join ${workdir}: its owner, process ${parts.env.host.pid}, runs an incompatible release of nokv`;
+  const file = parts.env.fs.join(workdir, OWNER_SOCKET_NAME);
+  return new FormatError(message, {
+    file,
+    found: `${VERSION_MIN} to ${VERSION_MAX}`,
+    supported: `${min} to ${max}`,
+  });
+}

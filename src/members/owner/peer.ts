@@ -1,0 +1,122 @@
+/**
+ * A connected member, as the owner sees it: the requests that it has open, and the responses to them. The owner stops reading from a member
+ * whose requests take too much memory, or that does not read its responses.
+ */
+import type { ByteWriter } from '../../base/bytes/byte-writer.js';
+import { EMPTY_BYTES } from '../../base/bytes/bytes.js';
+import type { Connection } from '../../base/env.js';
+import { Fifo } from '../../base/fifo.js';
+import { MIB } from '../../base/limits.js';
+import type { BatchOperation } from '../../engine/batch.js';
+import type { Channel } from '../channel.js';
+import {
+  type Conflict,
+  KIND_FAILURE,
+  KIND_RESULT,
+  REQUEST_BYTES_MAX,
+  REQUEST_ITEMS_MAX,
+  violation,
+  writeConflict,
+  writeFailure,
+} from '../protocol.js';
+import { receiptPrefixOf } from '../receipts.js';
+
+/** The estimated memory of a request beside its bytes, and of each decoded operation, key or range in it. */
+const REQUEST_BYTES = 512;
+const ITEM_BYTES = 384;
+const PAUSE_BYTES = 32 * MIB;
+/** A member that keeps to the protocol can add only one request of the largest size to that. */
+const OPEN_BYTES_MAX = 2 * PAUSE_BYTES + REQUEST_BYTES_MAX + ITEM_BYTES * REQUEST_ITEMS_MAX;
+
+/** An open request. */
+export interface Asked {
+  readonly id: number;
+  /** Its estimated memory. */
+  readonly bytes: number;
+}
+
+/** A request that waits for its place in the member's order. */
+export interface Step {
+  /** Returns false if the step has to wait for a reservation. */
+  run(): boolean;
+}
+
+export class Peer {
+  readonly channel: Channel;
+  readonly member: string;
+  readonly sinceMs: number;
+  readonly ordered = new Fifo<Step>();
+  urgent: Step[] = [];
+  /** The id of the last ordered write that was evaluated. */
+  lastOrdered = 0;
+  /** The receipts of refused writes, by slot. The next write stores them. */
+  readonly refusals = new Map<number, BatchOperation>();
+  readonly #connection: Connection;
+  readonly #receiptKeys: Uint8Array[] = [];
+  #openBytes = 0;
+  #isPaused = false;
+
+  constructor(channel: Channel, connection: Connection, member: string, sinceMs: number) {
+    this.channel = channel;
+    this.#connection = connection;
+    this.member = member;
+    this.sinceMs = sinceMs;
+  }
+
+  get isClosed(): boolean {
+    return this.channel.isClosed;
+  }
+
+  receiptKey(slot: number): Uint8Array {
+    return (this.#receiptKeys[slot] ??= Buffer.from(
+      receiptPrefixOf(this.member) + slot.toString(36),
+    ));
+  }
+
+  /** Accounts for a request until it is answered. @throws NokvError NOKV_REFUSED if the member exceeds its limits */
+  open(id: number, messageBytes: number, items: number): Asked {
+    const asked = { id, bytes: REQUEST_BYTES + messageBytes + ITEM_BYTES * items };
+    this.charge(asked.bytes);
+    if (this.#openBytes > OPEN_BYTES_MAX) throw violation('too many open requests');
+    return asked;
+  }
+
+  /** Adds to the memory that the member takes, or subtracts from it. */
+  charge(bytes: number): void {
+    this.#openBytes += bytes;
+    this.regulate();
+  }
+
+  regulate(): void {
+    const mustPause = this.#openBytes > PAUSE_BYTES || this.channel.isCongested;
+    if (mustPause === this.#isPaused) return;
+    this.#isPaused = mustPause;
+    if (mustPause) this.#connection.pause();
+    else this.#connection.resume();
+  }
+
+  succeed({ id, bytes }: Asked, seq = 0, value: Uint8Array = EMPTY_BYTES): void {
+    const writer = this.channel.begin(KIND_RESULT);
+    writer.varint(id);
+    writer.varint(seq);
+    writer.sized(value);
+    this.charge(-bytes);
+  }
+
+  fail(asked: Asked, error: unknown): void {
+    writeFailure(this.#beginFailure(asked, false), error);
+  }
+
+  /** With `hasTurn`, the member now holds a reservation that has the id of the request. */
+  failWithConflict(asked: Asked, conflict: Conflict, hasTurn: boolean): void {
+    writeConflict(this.#beginFailure(asked, hasTurn), conflict);
+  }
+
+  #beginFailure({ id, bytes }: Asked, hasTurn: boolean): ByteWriter {
+    this.charge(-bytes);
+    const writer = this.channel.begin(KIND_FAILURE);
+    writer.varint(id);
+    writer.bool(hasTurn);
+    return writer;
+  }
+}

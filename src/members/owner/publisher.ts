@@ -1,0 +1,79 @@
+/** Writes the head (head.ts) whenever more of the database has become visible, or its files have changed. */
+import type { FsFile } from '../../base/env.js';
+import { runSoon } from '../../base/time/microtask.js';
+import type { DbParts } from '../../engine/parts.js';
+import type { WriteGroup } from '../../engine/write/write-group.js';
+import type { WritePublisher } from '../../engine/write/write-queue-host.js';
+import type { WriteQueue } from '../../engine/write/write-queue.js';
+import { RECORD_HEADER_BYTES } from '../../log/record-log.js';
+import { Head } from '../head.js';
+
+export class Publisher implements WritePublisher {
+  /** Set once the head could not be written. Members may then miss visible writes, so the owner must not acknowledge any. */
+  failure: unknown = undefined;
+  readonly #parts: DbParts;
+  readonly #queue: WriteQueue;
+  readonly #file: FsFile;
+  readonly #head = new Head();
+
+  /** Publishes the recovered state. @throws IoError */
+  constructor(parts: DbParts, queue: WriteQueue, file: FsFile) {
+    this.#parts = parts;
+    this.#queue = queue;
+    this.#file = file;
+    this.refresh();
+    if (this.failure !== undefined) throw this.failure;
+    queue.publisher = this;
+  }
+
+  shown({ memtable: { logNumber, view }, recordStart }: WriteGroup): void {
+    const head = this.#head;
+    head.log = logNumber;
+    head.end = recordStart + RECORD_HEADER_BYTES + view.getUint32(recordStart + 4, true);
+    head.chain = view.getUint32(recordStart, true);
+    this.#write();
+  }
+
+  ingested(): void {
+    this.#moveToActiveLog();
+    this.#write();
+  }
+
+  rotated(): void {
+    this.#write();
+  }
+
+  /** Publishes what flushes and compactions have changed, so that the members close obsolete files. */
+  refresh(): void {
+    if (this.#queue.isAtVisibleEnd) this.#moveToActiveLog();
+    this.#write();
+  }
+
+  #moveToActiveLog(): void {
+    // A database that was opened on a full disk has no WAL segment yet.
+    const position = this.#queue.active.wal?.position;
+    if (position === undefined) return;
+    [this.#head.log, this.#head.end, this.#head.chain] = [
+      position.fileNumber,
+      position.bytes,
+      position.chain,
+    ];
+  }
+
+  #write(): void {
+    if (this.failure !== undefined) return;
+    const head = this.#head;
+    const { manifest } = this.#parts.tree;
+    head.seq = this.#queue.visibleSeq;
+    head.manifest = manifest.fileNumber;
+    head.manifestBytes = manifest.bytes;
+    head.activeLog = this.#queue.active.logNumber;
+    try {
+      head.write(this.#file);
+    } catch (error) {
+      this.failure = error;
+      // The queue is in the middle of a step, so it fails only after that step.
+      runSoon(() => this.#queue.fail(error));
+    }
+  }
+}

@@ -1,0 +1,289 @@
+/**
+ * Executes the writes and reservations of members. A write enters the write queue as one batch together with its receipt (receipts.ts).
+ * Its conditions, its TTLs and the validation of a commit are evaluated at that instant, as in a database with one process.
+ */
+import type { ByteReader } from '../../base/bytes/byte-reader.js';
+import { ByteWriter } from '../../base/bytes/byte-writer.js';
+import { EMPTY_BYTES } from '../../base/bytes/bytes.js';
+import { ClosedError, ReadOnlyError } from '../../base/errors.js';
+import { isNumberUpdate } from '../../base/rows/row-update.js';
+import { NUMBER_BYTES_MAX } from '../../base/rows/stored-number.js';
+import {
+  type BatchGuard,
+  type BatchOperation,
+  type PendingGroups,
+  readsRow,
+} from '../../engine/batch.js';
+import { KIND_PUT } from '../../engine/entry.js';
+import type { DbParts } from '../../engine/parts.js';
+import { conflictOn } from '../../engine/shown-key.js';
+import { RecentWrites } from '../../engine/txn/recent-writes.js';
+import { LEASE_MS_MAX } from '../../engine/txn/reservation.js';
+import { nothingWritten } from '../../engine/write/nothing-written.js';
+import { resolveBatch } from '../../engine/write/resolve-batch.js';
+import type { WriteGroup } from '../../engine/write/write-group.js';
+import type { WriteQueue } from '../../engine/write/write-queue.js';
+import { itemsOf, type KeySets, readKeySets, readOperations } from '../operations.js';
+import {
+  type Conflict,
+  FLAG_DISK,
+  FLAG_MAY_RETRY,
+  FLAG_RENEWAL,
+  FLAG_URGENT,
+  FLAG_VALIDATED,
+  FLAGS_END,
+  KIND_BLOCKING,
+  REQUEST_ITEMS_MAX,
+  SLOTS_MAX,
+  violation,
+  writeFailure,
+} from '../protocol.js';
+import { beginReceipt, receiptPut } from '../receipts.js';
+import type { Asked, Peer, Step } from './peer.js';
+import type { Publisher } from './publisher.js';
+import { Scheduler } from './scheduler.js';
+import { type Turn, type TurnRequest, Turns } from './turns.js';
+import { conflictWith, findConflict } from './validation.js';
+
+/** Stands in for the value of a receipt while the write queue makes room for it. */
+const RECEIPT_ROOM = new Uint8Array(17 + NUMBER_BYTES_MAX);
+
+interface Validation {
+  readonly sinceSeq: number;
+  /** The lease of the turn with which the member wants a conflict answered, or 0. */
+  readonly leaseMs: number;
+  readonly sets: KeySets;
+}
+
+export class Writes {
+  readonly parts: DbParts;
+  readonly queue: WriteQueue;
+  readonly publisher: Publisher;
+  readonly scheduler: Scheduler;
+  readonly turns: Turns;
+  /** The owner does not know when the members' transactions began, so it tracks all writes. */
+  readonly recent: RecentWrites;
+  readonly receipt = new ByteWriter();
+
+  constructor(parts: DbParts, queue: WriteQueue, publisher: Publisher) {
+    this.parts = parts;
+    this.queue = queue;
+    this.publisher = publisher;
+    this.scheduler = new Scheduler(queue);
+    this.turns = new Turns(parts.env.clock, () => this.scheduler.run());
+    this.recent = new RecentWrites(parts.options.transactionHistoryBytes);
+    this.recent.floor = queue.lastSeq;
+    queue.track(this.recent);
+  }
+
+  onWrite(peer: Peer, reader: ByteReader): void {
+    const write = new Write(this, peer, reader);
+    this.scheduler.add(peer, write, write.isUrgent);
+  }
+
+  onReserve(peer: Peer, reader: ByteReader): void {
+    const start = reader.at;
+    const [id, leaseMs, coversAll, sets] = [
+      reader.read(),
+      reader.read(),
+      reader.bool(),
+      readKeySets(reader),
+    ];
+    if (!reader.ok) throw violation('a malformed reservation');
+    const asked = peer.open(id, reader.at - start, itemsOf(sets));
+    const run = (): boolean => {
+      this.requestTurn({ peer, asked, sets, coversAll, leaseMs }, () => peer.succeed(asked));
+      return true;
+    };
+    this.scheduler.add(peer, { run }, false);
+  }
+
+  /** Calls `respond` when the turn has begun, and all writes before it are visible. */
+  requestTurn(request: TurnRequest, respond: () => void): void {
+    const leaseMs = Math.min(request.leaseMs, LEASE_MS_MAX);
+    this.turns.request({ ...request, leaseMs }, () =>
+      this.afterEarlierWrites(request.peer, request.asked, respond),
+    );
+  }
+
+  /** A refusal may rest on writes that are not visible yet. If those fail, it may be groundless, and the member gets their error. */
+  afterEarlierWrites(peer: Peer, asked: Asked, respond: () => void): void {
+    const { queue } = this;
+    if (queue.visibleSeq === queue.lastSeq && queue.waiting === 0) respond();
+    else {
+      const visible = queue.untilPassed()?.then(() => queue.untilVisible()) ?? queue.untilVisible();
+      visible.then(respond, (error: unknown) => peer.fail(asked, nothingWritten(error)));
+    }
+  }
+}
+
+/** One write of a member, from its arrival to its response. */
+class Write implements Step, BatchGuard<WriteGroup> {
+  readonly isDelete: boolean;
+  readonly #writes: Writes;
+  readonly #peer: Peer;
+  readonly #asked: Asked;
+  readonly #slot: number;
+  readonly #flags: number;
+  readonly #turn: Turn | undefined;
+  readonly #validation: Validation | undefined;
+  readonly #operations: readonly BatchOperation[];
+  /** The write waits only for the turns that are older than this. */
+  #age = Infinity;
+  /** True if the write has had to wait inside the write queue. */
+  #hasStalled = false;
+  #refusals = 0;
+  #seq = 0;
+  #stored: Uint8Array = EMPTY_BYTES;
+
+  /** @throws NokvError NOKV_REFUSED if the request is malformed */
+  constructor(writes: Writes, peer: Peer, reader: ByteReader) {
+    const start = reader.at;
+    const id = reader.read();
+    this.#slot = reader.read();
+    this.#flags = reader.u8();
+    const turn = reader.read();
+    this.#validation =
+      this.#flags & FLAG_VALIDATED
+        ? { sinceSeq: reader.read(), leaseMs: reader.read(), sets: readKeySets(reader) }
+        : undefined;
+    const keys = this.#validation === undefined ? 0 : itemsOf(this.#validation.sets);
+    this.#operations = readOperations(reader, REQUEST_ITEMS_MAX - keys);
+    if (!reader.ok || this.#slot >= SLOTS_MAX || this.#flags >= FLAGS_END)
+      throw violation('a malformed write');
+    this.#writes = writes;
+    this.#peer = peer;
+    this.#asked = peer.open(id, reader.at - start, keys + this.#operations.length);
+    this.#turn = turn === 0 ? undefined : writes.turns.find(peer, turn);
+    this.isDelete = this.#operations.every(({ kind }) => kind !== KIND_PUT);
+  }
+
+  get isUrgent(): boolean {
+    return (this.#flags & FLAG_URGENT) !== 0;
+  }
+
+  run(): boolean {
+    const conflict = this.#findConflict() ?? this.#findYield();
+    if (conflict === undefined && this.#mustWait()) return false;
+    if (!this.isUrgent) this.#peer.lastOrdered = this.#asked.id;
+    if (conflict === undefined) this.#submit();
+    else this.#onConflict(conflict);
+    this.#writes.turns.end(this.#turn);
+    return true;
+  }
+
+  #findConflict(): Conflict | undefined {
+    const { recent, queue } = this.#writes;
+    const validation = this.#validation;
+    return validation && findConflict(recent, queue.lastSeq, validation.sinceSeq, validation.sets);
+  }
+
+  #findYield(): Conflict | undefined {
+    const validation = this.#validation;
+    if (
+      validation === undefined ||
+      (this.#flags & FLAG_MAY_RETRY) === 0 ||
+      this.#turn !== undefined
+    )
+      return undefined;
+    const key = this.#writes.turns.findHeld(validation.sets);
+    return key && conflictWith('write', validation.sinceSeq, { key, seq: 0 });
+  }
+
+  #mustWait(): boolean {
+    if (this.#flags & FLAG_RENEWAL) return false;
+    const { turns } = this.#writes;
+    this.#age = Math.min(this.#age, this.#turn?.age ?? turns.nextAge);
+    const blocker = turns.findBlocker(this.#operations, this.#age);
+    if (blocker?.peer === this.#peer && !blocker.isReported) {
+      blocker.isReported = true;
+      this.#peer.channel.begin(KIND_BLOCKING).varint(blocker.id);
+    }
+    return blocker !== undefined;
+  }
+
+  #onConflict(conflict: Conflict): void {
+    const [peer, asked] = [this.#peer, this.#asked];
+    const { sets, leaseMs } = this.#validation as Validation;
+    const respond = (): void => peer.failWithConflict(asked, conflict, leaseMs > 0);
+    if (leaseMs === 0) this.#writes.afterEarlierWrites(peer, asked, respond);
+    else this.#writes.requestTurn({ peer, asked, sets, coversAll: false, leaseMs }, respond);
+  }
+
+  #submit(): void {
+    const { queue, parts } = this.#writes;
+    const { refusals } = this.#peer;
+    refusals.delete(this.#slot);
+    this.#refusals = refusals.size;
+    const receipt = receiptPut(this.#peer.receiptKey(this.#slot), RECEIPT_ROOM);
+    const batch =
+      refusals.size === 0
+        ? [...this.#operations, receipt]
+        : [...refusals.values(), ...this.#operations, receipt];
+    try {
+      const written = queue.writeBatch(
+        batch,
+        parts.key,
+        this.#flags & FLAG_DISK ? 'disk' : 'os',
+        this,
+      );
+      this.#hasStalled = queue.waiting > 0;
+      written.then(this.#onWritten, this.#onFailure);
+    } catch (error) {
+      this.#onFailure(error);
+    }
+  }
+
+  /** The receipt comes last, so that its sequence number reveals that of the last operation. */
+  resolve(
+    batch: readonly BatchOperation[],
+    pending: PendingGroups<WriteGroup>,
+    nowMs: number,
+  ): readonly BatchOperation[] {
+    const { parts, receipt } = this.#writes;
+    const peer = this.#peer;
+    // The member may have connected again, and found no receipt.
+    if (peer.isClosed) throw new ClosedError('write');
+    const conflict = this.#hasStalled ? this.#findConflict() : undefined;
+    if (conflict !== undefined) throw conflictOn(conflict.key, conflict);
+    const resolved = this.#operations.some(readsRow)
+      ? resolveBatch(parts, batch, pending, nowMs)
+      : batch;
+    if (isNumberUpdate(this.#operations[0]?.update))
+      this.#stored = (resolved[this.#refusals] as BatchOperation).value;
+    beginReceipt(receipt, this.#asked.id, peer.lastOrdered, false);
+    receipt.raw(this.#stored);
+    // The write queue encodes the batch at once, so the receipt need not own its value.
+    return resolved.with(
+      -1,
+      receiptPut(peer.receiptKey(this.#slot), receipt.bytes.subarray(0, receipt.length)),
+    );
+  }
+
+  placed(lastSeq: number): void {
+    this.#seq = lastSeq - 1;
+    this.#peer.refusals.clear();
+  }
+
+  readonly #onWritten = (): void => {
+    const { failure } = this.#writes.publisher;
+    if (failure === undefined) this.#peer.succeed(this.#asked, this.#seq, this.#stored);
+    else {
+      const message = 'Cannot write: the database is read-only after a failure';
+      this.#peer.fail(
+        this.#asked,
+        new ReadOnlyError(message, { cause: failure, outcome: 'unknown' }),
+      );
+    }
+  };
+
+  readonly #onFailure = (error: unknown): void => {
+    const [peer, asked] = [this.#peer, this.#asked];
+    const { receipt } = this.#writes;
+    beginReceipt(receipt, asked.id, peer.lastOrdered, true);
+    writeFailure(receipt, error);
+    peer.refusals.set(this.#slot, receiptPut(peer.receiptKey(this.#slot), receipt.copy()));
+    if (this.#seq > 0) peer.fail(asked, error);
+    else this.#writes.afterEarlierWrites(peer, asked, () => peer.fail(asked, error));
+  };
+}
