@@ -55,11 +55,10 @@ export function hup(r: Raft, campaignType: CampaignType): void {
 
 /** True if a committed conf change is not applied yet. The node then does not know its own quorum, and must not campaign. */
 function hasUnappliedConfChanges(r: Raft): boolean {
-  // The application may truncate the entries that it has applied before it acknowledges their batch, for example while a later entry
-  // of the batch waits for an ingest. They may include a conf change, so the node waits for that acknowledgement.
-  const truncated = r.log.firstIndex() - 1;
-  if (r.log.applied < truncated && truncated <= r.log.applying) return true;
-  for (let lo = r.log.applied + 1; lo <= r.log.committed;) {
+  // The application may truncate the applied part of a batch before it acknowledges the batch, and the conf changes of that part are in
+  // force. The node must not wait for the acknowledgement, because the rest of the batch may need a leader, as an unreadable ingest does.
+  const truncated = Math.min(r.log.firstIndex() - 1, r.log.applying);
+  for (let lo = Math.max(r.log.applied, truncated) + 1; lo <= r.log.committed;) {
     // Scan in pages, because the unapplied tail may be long.
     const page = r.log.slice(lo, r.log.committed + 1, r.log.applyingBytesMax);
     if (page === undefined || page.length === 0) {

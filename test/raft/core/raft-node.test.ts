@@ -13,9 +13,11 @@ import {
   MSG_READ_INDEX_RESP,
   RaftNode,
   READ_ONLY_LEASE_BASED,
+  STATE_CANDIDATE,
   STATE_FOLLOWER,
   STATE_LEADER,
   Entry,
+  ENTRY_CONF_CHANGE_V2,
   ENTRY_NORMAL,
 } from '../../../src/raft/core/index.js';
 import { utf8 } from '../../utf8.js';
@@ -318,9 +320,12 @@ describe('Status', () => {
   });
 });
 
-it('waits with a campaign if the log was truncated within a batch that is not acknowledged yet', () => {
+it.each([
+  ['campaigns', ENTRY_NORMAL, STATE_CANDIDATE],
+  ['waits for a later conf change', ENTRY_CONF_CHANGE_V2, STATE_FOLLOWER],
+] as const)('%s if the log was truncated within an unacknowledged batch', (_, type, state) => {
   const { raft, storage } = newNode(2, [1, 2, 3]);
-  const entries = [3, 4].map((index) => new Entry(ENTRY_NORMAL, 1, index, utf8('x')));
+  const entries = [new Entry(ENTRY_NORMAL, 1, 3, utf8('x')), new Entry(type, 1, 4, utf8(''))];
   const fields = { from: 1, term: 1, index: 2, logTerm: 1, commit: 4, entries };
   raft.step(Object.assign(new Message(MSG_APP, 2), fields));
   const ready = raft.ready();
@@ -328,8 +333,5 @@ it('waits with a campaign if the log was truncated within a batch that is not ac
   storage.append(ready.entries);
   storage.compact(3);
   raft.campaign();
-  expect(raft.basicStatus().softState.raftState).toBe(STATE_FOLLOWER);
-  raft.advance();
-  raft.campaign();
-  expect(raft.basicStatus().softState.raftState).not.toBe(STATE_FOLLOWER);
+  expect(raft.basicStatus().softState.raftState).toBe(state);
 });

@@ -169,19 +169,26 @@ describe('a large value whose pieces cannot be read', () => {
     return { cancel: () => void world.corrupt(id, path, offset) };
   }
 
+  /** Stores a piece on all stores. Returns the step that asks store 1 to assemble the value. */
+  async function storePiece(world: CorruptGroup) {
+    const { group } = world;
+    const key = utf8('big');
+    const { result } = await group.do({ kind: 'piece', key, bytes: utf8(VALUE) }, group.name());
+    const pieces = result?.kind === 'piece' ? [result.version] : [];
+    await group.pass(500);
+    const call = { kind: 'assemble', family: FAMILY_DEFAULT, key, pieces, expiresAt: 0 } as const;
+    return () => group.ask(world.store(1), call, group.name());
+  }
+
   /** Stores a piece in the value log, makes the segments of these stores unreadable, and asks the leader to assemble the value. */
   async function assembleOn(failing: readonly number[], strike = failReads) {
     const limits = { keptBytes: 2000, keptBytesMax: 4000 };
     const world = await new CorruptGroup(7, { engine: { valueThreshold: 400 }, limits }).start();
     onTestFinished(() => world.close());
     const { group } = world;
-    const key = utf8('big');
-    const { result } = await group.do({ kind: 'piece', key, bytes: utf8(VALUE) }, group.name());
-    const pieces = result?.kind === 'piece' ? [result.version] : [];
-    await group.pass(500);
+    const assemble = await storePiece(world);
     const faults = failing.map((id) => strike(world, id));
-    const call = { kind: 'assemble', family: FAMILY_DEFAULT, key, pieces, expiresAt: 0 } as const;
-    void group.ask(world.store(1), call, group.name());
+    void assemble();
     await group.until(() => failing.every((id) => world.store(id).db.salvager.files.size > 0));
     return { world, faults };
   }
@@ -260,6 +267,37 @@ describe('a large value whose pieces cannot be read', () => {
     await group.until(() => world.peerOn(2, 3) !== undefined, 900);
     await world.untilRepaired(600);
     expect(world.store(2).db.reader.get(FAMILY_DEFAULT, utf8('big'), 0)).toHaveLength(VALUE.length);
+  });
+
+  it('lets the replica with the longest log campaign after a truncation within the waiting batch', async () => {
+    const limitsOf = new Map([[2, { keptBytes: 2000, keptBytesMax: 4000 }]]);
+    const engine = { valueThreshold: 400 };
+    const world = await new CorruptGroup(7, { engine, limitsOf }).start();
+    // A store that still waits for the piece closes only while time passes.
+    onTestFinished(() => world.finish(world.close()));
+    const { group } = world;
+    const assemble = await storePiece(world);
+    flipByte(world, 2);
+    // Store 2 gets the writes and the ingest in one batch, and applies only the writes.
+    group.cutOff.add(2);
+    for (let i = 0; i < 30; i++) expect(await world.write('a', '.'.repeat(300))).toBe('done');
+    await group.settled(assemble());
+    await group.pass(500);
+    group.isLost = ({ kind }) => kind === 'repair';
+    group.cutOff.clear();
+    await group.until(() => world.corruptRegions(2).length > 0);
+    // Store 3 misses an entry, so only store 2 can succeed store 1.
+    group.cutOff.add(3);
+    expect(await world.write('b', 'last')).toBe('done');
+    await group.pass(500);
+    const { log, node } = world.peerOn(2, 1)!;
+    expect(log.offset).toBeGreaterThan(node.basicStatus().applied);
+    group.kill(1);
+    group.isLost = () => false;
+    group.cutOff.clear();
+    await group.until(() => [2, 3].some((id) => world.peerOn(id, 1)?.isLeader));
+    expect([await world.readAtLeader('big'), await world.read('b')]).toEqual([VALUE, 'last']);
+    await group.until(() => world.count(2, 'snapshot installed') === 1);
   });
 
   it('is served by another replica at once, and comes with the snapshot of that replica', async () => {
