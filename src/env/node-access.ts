@@ -6,6 +6,7 @@ import {
   fchownSync,
   fstatSync,
   openSync,
+  type Stats,
   statSync,
 } from 'node:fs';
 import { dirname } from 'node:path';
@@ -44,27 +45,41 @@ export function creationMode(path: string, mode: number, limit: FileAccess | und
  */
 export function setAccess(path: string, access: FileAccess): void {
   if (accessOf(path) === undefined) return;
-  const descriptor = openSync(
-    path,
-    constants.O_RDONLY | constants.O_NOFOLLOW | constants.O_NONBLOCK,
-  );
-  try {
-    const found = fstatSync(descriptor);
+  withEntry(path, constants.O_RDONLY, (descriptor, found) => {
     // A file with a second name may be a hard link to any file of root.
     if (process.geteuid?.() === 0 && found.uid !== access.uid && found.isFile() && found.nlink > 1)
       throw new IoError({ op: 'chown', path, errno: 'EMLINK' });
-    const hasOwner = found.uid === access.uid && found.gid === access.gid;
-    // Only root may give a file away, but its owner may choose among its own groups.
-    const hasGroup =
-      hasOwner ||
-      tryChown(descriptor, access.uid, access.gid) ||
-      tryChown(descriptor, -1, access.gid);
-    const mode = limitedMode(access.mode, hasGroup ? access.gid : found.gid, access);
+    applyAccess(descriptor, found, access);
+  });
+}
+
+/** Opens an entry for the duration of `work`. It follows no symbolic link in the last component, and does not wait for a pipe. */
+export function withEntry(
+  path: string,
+  flags: number,
+  work: (descriptor: number, found: Stats) => void,
+): void {
+  const descriptor = openSync(path, flags | constants.O_NOFOLLOW | constants.O_NONBLOCK);
+  try {
+    work(descriptor, fstatSync(descriptor));
+  } finally {
+    closeSync(descriptor);
+  }
+}
+
+/** Like `setAccess`, for an open file that `found` describes. */
+export function applyAccess(descriptor: number, found: Stats, access: FileAccess): void {
+  const hasOwner = found.uid === access.uid && found.gid === access.gid;
+  // Only root may give a file away, but its owner may choose among its own groups.
+  const hasGroup =
+    hasOwner ||
+    tryChown(descriptor, access.uid, access.gid) ||
+    tryChown(descriptor, -1, access.gid);
+  const mode = limitedMode(access.mode, hasGroup ? access.gid : found.gid, access);
+  try {
     if (mode !== (found.mode & 0o7777)) fchmodSync(descriptor, mode);
   } catch (error) {
     if (!UNSUPPORTED.has(errnoOf(error) ?? '')) throw error;
-  } finally {
-    closeSync(descriptor);
   }
 }
 

@@ -11,7 +11,6 @@ import {
   fsyncSync,
   linkSync,
   lstatSync,
-  mkdirSync,
   openSync,
   readdirSync,
   renameSync,
@@ -33,7 +32,7 @@ import type {
   OpenMode,
 } from '../base/env.js';
 import { IoError } from '../base/errors.js';
-import { handOver, handOverNew, handOverNewDirectory } from './hand-over.js';
+import { createDirectory, createFile, handOver, isForeignLink } from './hand-over.js';
 import { type DirectoryLockOptions, takeDirectoryLock } from './lock/directory-lock.js';
 import { isFileAt } from './lock/lock-file.js';
 import { LeasedFile, type LockLease } from './lock/lock-lease.js';
@@ -63,7 +62,11 @@ const DIRECTORY_MODE = 0o777;
  */
 function mkdirWithParents(directory: string, limit?: FileAccess, isParent = false): void {
   const create = (): void =>
-    mkdirSync(directory, creationMode(directory, DIRECTORY_MODE, isParent ? undefined : limit));
+    createDirectory(
+      directory,
+      creationMode(directory, DIRECTORY_MODE, isParent ? undefined : limit),
+      limit,
+    );
   try {
     create();
   } catch (error) {
@@ -74,7 +77,6 @@ function mkdirWithParents(directory: string, limit?: FileAccess, isParent = fals
     mkdirWithParents(parent, limit, true);
     create();
   }
-  handOverNewDirectory(directory, limit);
 }
 
 /** Swallows the errors with which some file systems refuse to sync a directory. @throws IoError for any other error */
@@ -115,13 +117,10 @@ export class NodeFs implements Fs {
       this.#mustLeadTo(path, 'open');
       if (mode === 'read' && this.#readFlag !== 0) return this.#openQuietly(path);
       const lease = mode === 'read' ? undefined : this.#mustHold(path);
-      const descriptor = openSync(path, OPEN_FLAGS[mode], creationMode(path, FILE_MODE, limit));
-      try {
-        if (mode === 'create') handOverNew(descriptor, path, limit);
-      } catch (error) {
-        closeSync(descriptor);
-        throw error;
-      }
+      const descriptor =
+        mode === 'create'
+          ? createFile(path, OPEN_FLAGS.create, creationMode(path, FILE_MODE, limit), limit)
+          : openSync(path, OPEN_FLAGS[mode]);
       if (lease !== undefined) return new LeasedFile(path, descriptor, lease);
       return new NodeFile(path, descriptor);
     } catch (error) {
@@ -220,9 +219,11 @@ export class NodeFs implements Fs {
     this.#mustLeadTo(to, 'link');
     this.#mustHold(to);
     try {
+      const source = lstatSync(from);
       // On Linux the second name would be one of the symlink, and end with the file that it points to.
-      if (lstatSync(from).isSymbolicLink())
-        throw new IoError({ op: 'link', path: from, errno: 'ENOTSUP' });
+      if (source.isSymbolicLink()) throw new IoError({ op: 'link', path: from, errno: 'ENOTSUP' });
+      if (isForeignLink(from, source, to))
+        throw new IoError({ op: 'link', path: from, errno: 'EPERM' });
       linkSync(from, to);
     } catch (error) {
       throw toIoError('link', from, error);

@@ -3,10 +3,9 @@
 import type { Fs } from '../../base/env.js';
 import { RAFT_DIRECTORY, segmentNumber } from '../../log/raft-log-files.js';
 
-export { BACKUPS_NAME, CURRENT_NAME } from '../../base/files/marker-names.js';
+export { BACKUPS_NAME, CURRENT_NAME, LOCK_NAME } from '../../base/files/marker-names.js';
 
 export const CURRENT_TEMP_NAME = 'CURRENT.tmp';
-export const LOCK_NAME = 'LOCK';
 export const MODE_NAME = 'MODE.json';
 /** Records the progress of a migration. */
 export const PROGRESS_NAME = 'MIGRATION_PROGRESS.json';

@@ -12,11 +12,12 @@
  * All of them end with the process, even after kill -9. Manual cleanup is needed only if 3 to 6 cannot tell whether the holder is
  * alive. The lock is then refused with an error that says so.
  */
-import { readdirSync, realpathSync, statfsSync, statSync } from 'node:fs';
+import { readdirSync, realpathSync, rmdirSync, statfsSync, statSync, unlinkSync } from 'node:fs';
 import type { Server } from 'node:net';
 import { dirname, join } from 'node:path';
 import { LockedError, NokvError } from '../../base/errors.js';
 import type { DirectoryLock, Host, Timer } from '../../base/env.js';
+import { LOCK_NAME } from '../../base/files/marker-names.js';
 import { HolderWitness } from './holder-witness.js';
 import { isAbandoned, type LockSite, readLockRecord, takeLockFile } from './lock-file.js';
 import type { LockFile } from './lock-file.js';
@@ -27,9 +28,6 @@ import { trySocketLock } from './socket-lock.js';
 import type { SocketLock } from './socket-lock.js';
 import { errnoOf, toIoError } from '../system-error.js';
 import { isSocketName, removeIfThere, WorkdirSocket } from './workdir-socket.js';
-
-/** The name under which engine/files/file-names.ts knows it. */
-const LOCK_NAME = 'LOCK';
 
 /** The heartbeat interval. Another process may take over the lock after DEAD_BEATS missed heartbeats. */
 const BEAT_MS = 2000;
@@ -214,7 +212,7 @@ function removeLeftOvers(
     const path = join(directory, name);
     try {
       if (name.includes('.new-')) {
-        if (isAbandoned(path, site.host)) removeIfThere(path);
+        if (isAbandoned(path, site.host)) removeDraft(path);
       } else if (name.endsWith('.takeover')) {
         takeLockFile(path, lockPath, site).release();
       } else if (isSocketName(name)) removeStray(path, name, workdir, site);
@@ -223,6 +221,17 @@ function removeLeftOvers(
       // The file belongs to a competing process or cannot be removed. Both cases are harmless.
       if (isHeld || !(error instanceof NokvError || errnoOf(error) !== undefined)) throw error;
     }
+  }
+}
+
+/** A draft is an empty directory if root was killed while it created one (hand-over.ts). */
+function removeDraft(path: string): void {
+  try {
+    unlinkSync(path);
+  } catch (error) {
+    // macOS reports a directory with EPERM.
+    if (!/^(EISDIR|EPERM)$/.test(errnoOf(error) ?? '')) throw error;
+    rmdirSync(path);
   }
 }
 

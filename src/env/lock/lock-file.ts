@@ -41,6 +41,7 @@ import {
   seesAllPids,
 } from './lock-record.js';
 import type { LockRecord } from './lock-record.js';
+import { handOverToDirectory } from '../hand-over.js';
 import { FILE_MODE } from '../node-file.js';
 import { errnoOf } from '../system-error.js';
 import { isSocketName, removeIfThere } from './workdir-socket.js';
@@ -228,6 +229,7 @@ function writeDraft(path: string, { host, isShared, beatMs, listen }: LockSite):
   const flags = constants.O_RDWR | constants.O_CREAT | constants.O_EXCL;
   const descriptor = system(path, () => openSync(draftPath, flags, FILE_MODE));
   try {
+    system(path, () => handOverToDirectory(descriptor, draftPath));
     const kernelLock = system(path, () => takeKernelLock(draftPath, descriptor));
     const socket = kernelLock ? '' : listen();
     const inode = inodeOf(descriptor);
@@ -290,7 +292,12 @@ function publish(draft: Draft, path: string): boolean {
  */
 function reserveAndRename(draft: Draft, path: string): boolean {
   try {
-    closeSync(openSync(path, 'wx'));
+    const descriptor = openSync(path, 'wx');
+    try {
+      handOverToDirectory(descriptor, path);
+    } finally {
+      closeSync(descriptor);
+    }
   } catch (error) {
     if (errnoOf(error) === 'EEXIST') return false;
     throw lockIoError(path, error);

@@ -12,6 +12,8 @@ import { randomUUID } from 'node:crypto';
 import { closeSync, constants, openSync, renameSync, unlinkSync } from 'node:fs';
 import { connect, type Server, type Socket } from 'node:net';
 import { join } from 'node:path';
+import { DRAFT_PREFIX } from '../../base/files/marker-names.js';
+import { handOverSocket } from '../hand-over.js';
 import { bindSocket } from './socket-lock.js';
 import { errnoOf } from '../system-error.js';
 
@@ -39,11 +41,13 @@ export class WorkdirSocket {
   static open(directory: string): WorkdirSocket | undefined {
     const id = randomUUID().slice(0, 8);
     const name = `LOCK.socket-${id}`;
-    const draft = `LOCK.new-${id}`;
+    const draft = DRAFT_PREFIX + id;
     let server: Server | undefined;
     try {
       server = atShortPath(directory, draft, bindSocket);
       if (server === undefined) return undefined;
+      // Only a user who may write the socket can probe it.
+      handOverSocket(join(directory, draft));
       renameSync(join(directory, draft), join(directory, name));
       return new WorkdirSocket(directory, name, server);
     } catch {
