@@ -1,4 +1,5 @@
 /** Wraps the byte-level scans and iterators to decode each row. */
+import { EMPTY_BYTES } from '../base/bytes/bytes.js';
 import type { RowFormat } from '../encoding/row-format.js';
 import { decodeUserKey } from '../engine/key.js';
 import type { DbIterator } from '../engine/read/db-iterator.js';
@@ -32,7 +33,8 @@ class DecodedRows implements RowMaker<AnyRow> {
     if (keyLength > this.#key.length) this.#key = new Uint8Array(2 * keyLength);
     const length = decodeUserKey(keyBytes, keyStart, keyLength, this.#key, 0);
     const key = format.keyFromPart(this.#key, length);
-    if (this.#isKeysOnly) return { key, value: undefined };
+    // A shared handle without encodings returns what the byte-level database does.
+    if (this.#isKeysOnly) return { key, value: format.isPlain ? EMPTY_BYTES : undefined };
     if (value !== undefined) return { key, value: format.valueFrom(value, key) };
     return { key, value: format.valueFromPart(valueBytes, valueStart, valueLength, key) };
   }

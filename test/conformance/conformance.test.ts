@@ -378,7 +378,8 @@ describe.each(MACHINES)('on %s', (_name, makeMachine) => {
 
   describe('open and close', () => {
     it('a second open of the workdir is refused until the first has closed', async () => {
-      await expect(machine.open()).rejects.toMatchObject({ code: 'NOKV_LOCKED' });
+      const second = machine.open({ multiProcess: false });
+      await expect(second).rejects.toMatchObject({ code: 'NOKV_LOCKED' });
       await reopen();
     });
 

@@ -8,6 +8,7 @@ import { InlineExecutor } from '../../src/sim/env/inline-executor.js';
 import { createNodeEnv } from '../../src/env/node-env.js';
 import { createDbEnv } from '../engine/db-fixture.js';
 import { temporaryDirectory } from '../env/temp-directory.js';
+import { LocalMachine } from '../members/local-machine.js';
 
 /** One workdir on one machine. */
 export interface Machine {
@@ -21,6 +22,7 @@ export interface Machine {
 export const MACHINES: readonly (readonly [string, () => Machine])[] = [
   ['the simulated machine', simulatedMachine],
   ['the real disk', realMachine],
+  ['a member of a shared database', sharedMachine],
 ];
 
 function simulatedMachine(): Machine {
@@ -30,6 +32,16 @@ function simulatedMachine(): Machine {
     open: (options, directory = '/db') => openDb(createDbEnv(1, fs, { clock }), directory, options),
     advance: (ms) => clock.advance(ms),
     nowMs: () => clock.nowMs(),
+  };
+}
+
+function sharedMachine(): Machine {
+  const machine = new LocalMachine();
+  return {
+    open: async (options, directory) =>
+      (await machine.settled(machine.open(options, directory), 0)).db,
+    advance: (ms) => machine.clock.advance(ms),
+    nowMs: () => machine.clock.nowMs(),
   };
 }
 

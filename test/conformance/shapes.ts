@@ -1,9 +1,10 @@
-/** The three shapes on which the `Database` interface must behave alike. The assignments here also check that their types satisfy it. */
+/** The shapes on which the `Database` interface must behave alike. The assignments here also check that their types satisfy it. */
 import type { Database } from '../../src/api/database.js';
 import { openDb } from '../../src/api/open.js';
 import { connectWithEnv } from '../../src/client/index.js';
 import { collectionPrefix } from '../../src/encoding/collection-prefix.js';
 import { newEnv } from '../api/fixture.js';
+import { LocalMachine } from '../members/local-machine.js';
 import { startCluster, timesOf } from '../simulated-cluster.js';
 
 /** The tests of a shape share its databases, which are emptied before each test. The two may or may not have the same rows. */
@@ -23,11 +24,11 @@ const CUTS = [
   Buffer.concat([collectionPrefix(new Uint8Array(0), 'jobs'), Buffer.from('m')]),
 ];
 
-async function embedded(): Promise<Shape> {
-  const env = newEnv();
+async function embedded(multiProcess: boolean): Promise<Shape> {
+  const env = multiProcess ? new LocalMachine().start().env : newEnv();
   return {
-    bytes: await openDb(env, '/bytes'),
-    db: await openDb<string, number>(env, '/typed', ENCODINGS),
+    bytes: await openDb(env, '/bytes', { multiProcess }),
+    db: await openDb<string, number>(env, '/typed', { multiProcess, ...ENCODINGS }),
     advance: (ms) => Promise.resolve(env.clock.advance(ms)),
     settled: async (promise) => {
       let isSettled = false;
@@ -56,7 +57,8 @@ async function cluster(cuts: readonly Uint8Array[]): Promise<Shape> {
 }
 
 export const SHAPES: readonly (readonly [string, () => Promise<Shape>])[] = [
-  ['an embedded database', embedded],
+  ['an embedded database', () => embedded(false)],
+  ['a member of a shared database', () => embedded(true)],
   ['a cluster with one region', () => cluster([])],
   ['a cluster with several regions', () => cluster(CUTS)],
 ];
