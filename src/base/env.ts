@@ -428,6 +428,8 @@ export interface OwnerSite {
   listen(accept: (connection: Connection) => ConnectionHandler): Promise<Pick<Listener, 'close'>>;
   /** Opens the head file for writing, and creates it if necessary. @throws IoError */
   createHead(): FsFile;
+  /** Blocks the thread for a fraction of a millisecond. If it is absent, the owner grants no leases on its head (members/head.ts). */
+  readonly block?: (ms: number) => void;
   /** Removes the files of dead members. It never rejects. */
   sweep(): Promise<void>;
 }

@@ -2,12 +2,19 @@
  * The head: the file in which the owner publishes how far the members may read. The owner overwrites it before it acknowledges a write,
  * and a member reads it before each read of the database. It is never synced, because no member survives a power loss.
  *
+ * That read costs as much as a lookup, so an owner without writes marks the head as *idle*. A member may rely on an idle head for LEASE_MS
+ * from the start of its read. Before the owner shows the next write, it clears the mark and waits for that time.
+ *
  * The file has ten u32 words in the machine's byte order. The checksum detects a read that overlaps a write.
  */
 import type { FsFile } from '../base/env.js';
 import { IoError } from '../base/errors.js';
 
+/** It is long enough for a dozen lookups, and shorter than the round trip of a write. */
+export const LEASE_MS = 0.05;
+
 const VERSION = 1;
+const IDLE = 0x1_0000;
 const WORDS = 10;
 const BYTES = 4 * WORDS;
 const TWO_32 = 2 ** 32;
@@ -26,6 +33,7 @@ export class Head {
   chain = 0;
   /** The owner's newest segment. */
   activeLog = 0;
+  isIdle = false;
   /** False if the last read found no head, as after a power loss. The other fields are then meaningless. */
   isValid = false;
   readonly #words = new Uint32Array(WORDS);
@@ -36,7 +44,7 @@ export class Head {
   /** Writes the fields, unless they are unchanged. @throws IoError */
   write(file: FsFile): void {
     const words = this.#words;
-    words[0] = VERSION;
+    words[0] = this.isIdle ? VERSION | IDLE : VERSION;
     words[1] = this.seq;
     words[2] = this.seq / TWO_32;
     words[3] = this.manifest;
@@ -58,10 +66,11 @@ export class Head {
     for (let reads = 1; ; reads++) {
       if (file.read(this.#bytes, 0, BYTES, 0) < BYTES) words.fill(0);
       if (this.#isKnown()) return false;
-      this.isValid = words[0] === VERSION && words[9] === this.#checksum();
+      this.isValid = ((words[0] as number) & ~IDLE) === VERSION && words[9] === this.#checksum();
       if (this.isValid || reads === READS_MAX) break;
     }
     this.#known.set(words);
+    this.isIdle = this.isValid && words[0] !== VERSION;
     this.seq = (words[2] as number) * TWO_32 + (words[1] as number);
     this.manifest = words[3] as number;
     this.manifestBytes = words[4] as number;

@@ -90,6 +90,8 @@ export class LocalMachine {
   readonly fs: MemFs;
   /** The environment of each thread that has competed for a workdir. */
   readonly owners: SimEnv[] = [];
+  /** A test that sets this before the first `open` gets owners that grant leases on an idle head. */
+  block: OwnerSite['block'];
   readonly #options: SimEnvOptions;
   readonly #listeners = new Map<string, Accept>();
   readonly #announced = new Set<object>();
@@ -182,6 +184,7 @@ export class LocalMachine {
       },
       createHead: () => this.fs.open(head, this.fs.stat(head) === undefined ? 'create' : 'update'),
       sweep: async () => undefined,
+      ...(this.block && { block: this.block }),
     };
   }
 }

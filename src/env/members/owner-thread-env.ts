@@ -58,6 +58,10 @@ export function enterOwnerThread(): OwnerThreadParts {
         new NodeNet(log).listen({ path }, undefined, accept),
       ),
     createHead: () => createHead(workdir),
+    // Putting the thread to sleep and waking it would take longer.
+    block: (ms) => {
+      for (const endMs = env.clock.monotonicMs() + ms; env.clock.monotonicMs() < endMs;);
+    },
     sweep: () => sweep(workdir),
   };
   const stopping = new AbortController();

@@ -5,18 +5,21 @@
  * The files may hold more than the head shows, such as a write that waits for its sync. Those entries are loaded, but stay invisible. They
  * also stay invisible after the owner's death, until the next owner publishes them, so that all members see them at the same time.
  */
-import type { FsFile, MemberSite } from '../../base/env.js';
+import type { Clock, FsFile, MemberSite } from '../../base/env.js';
 import type { Tailer } from '../../engine/core.js';
 import { NO_KEY } from '../../engine/memtable/memtable.js';
 import type { DbParts } from '../../engine/parts.js';
 import { tokenOf } from '../../engine/watch/place.js';
-import { Head } from '../head.js';
+import { Head, LEASE_MS } from '../head.js';
 
 export class HeadFollower {
   readonly #parts: DbParts;
   readonly #tailer: Tailer;
   readonly #site: MemberSite;
+  readonly #clock: Clock;
   readonly #head = new Head();
+  /** The start of the lease on an idle head, on the monotonic clock. */
+  #leasedAtMs = -Infinity;
   /** Undefined while the workdir has no head. */
   #file: FsFile | undefined;
   /** The manifest that the head named before the last refresh. */
@@ -35,6 +38,7 @@ export class HeadFollower {
     this.#parts = parts;
     this.#tailer = parts.core.tailer as Tailer;
     this.#site = site;
+    this.#clock = parts.env.clock;
     if (!isOwnerless) parts.showUpTo(0);
   }
 
@@ -46,9 +50,16 @@ export class HeadFollower {
 
   /** @throws the errors of `Db.refresh`. The engine then shows a consistent state, which may be stale. */
   catchUp(): void {
+    const nowMs = this.#head.isIdle ? this.#clock.monotonicMs() : -Infinity;
+    // A clock that has not moved is too coarse for the lease, or the application's tests have frozen it.
+    if (nowMs > this.#leasedAtMs && nowMs < this.#leasedAtMs + LEASE_MS) return;
     if (this.#isStopped) return;
     this.#readHead();
-    if (!this.#isBehind) return;
+    if (this.#isBehind) this.#advance();
+    else this.#leasedAtMs = nowMs;
+  }
+
+  #advance(): void {
     const head = this.#head;
     const isSameTree =
       head.isValid &&
@@ -85,6 +96,7 @@ export class HeadFollower {
     this.#file ??= this.#site.openHead();
     if (this.#file === undefined || !this.#head.read(this.#file)) return;
     this.#isBehind = true;
+    this.#leasedAtMs = -Infinity;
     this.changes++;
   }
 

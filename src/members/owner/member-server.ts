@@ -219,7 +219,7 @@ export class MemberServer {
   readonly #tick = (): void => {
     const { env, core } = this.#db.parts;
     this.#timer = env.clock.setTimer(TICK_MS, this.#tick);
-    this.#writes.publisher.refresh();
+    this.#writes.publisher.tick();
     core.history.expire(false);
     const isBeat = ++this.#ticks % (HEARTBEAT_MS / TICK_MS) === 0;
     for (const { peer, calls, isWelcomed } of this.#members.values()) {

@@ -32,7 +32,12 @@ export async function runOwner(
   let listener: Pick<Listener, 'close'> | undefined;
   const serve = async (): Promise<void> => {
     head = site.createHead();
-    server = new MemberServer(db, site, new Publisher(db.parts, queue, head), start.host);
+    server = new MemberServer(
+      db,
+      site,
+      new Publisher(db.parts, queue, head, site.block),
+      start.host,
+    );
     listener = await site.listen(server.accept);
     notify({ type: 'ready' });
     void site.sweep();

@@ -1,12 +1,12 @@
 /** Writes the head (head.ts) whenever more of the database has become visible, or its files have changed. */
-import type { FsFile } from '../../base/env.js';
+import type { FsFile, OwnerSite } from '../../base/env.js';
 import { runSoon } from '../../base/time/microtask.js';
 import type { DbParts } from '../../engine/parts.js';
 import type { WriteGroup } from '../../engine/write/write-group.js';
 import type { WritePublisher } from '../../engine/write/write-queue-host.js';
 import type { WriteQueue } from '../../engine/write/write-queue.js';
 import { RECORD_HEADER_BYTES } from '../../log/record-log.js';
-import { Head } from '../head.js';
+import { Head, LEASE_MS } from '../head.js';
 
 export class Publisher implements WritePublisher {
   /** Set once the head could not be written. Members may then miss visible writes, so the owner must not acknowledge any. */
@@ -14,13 +14,20 @@ export class Publisher implements WritePublisher {
   readonly #parts: DbParts;
   readonly #queue: WriteQueue;
   readonly #file: FsFile;
+  readonly #block: OwnerSite['block'];
   readonly #head = new Head();
+  /** The visible sequence number at the last tick. */
+  #tickedSeq = -1;
 
   /** Publishes the recovered state. @throws IoError */
-  constructor(parts: DbParts, queue: WriteQueue, file: FsFile) {
+  constructor(parts: DbParts, queue: WriteQueue, file: FsFile, block: OwnerSite['block']) {
     this.#parts = parts;
     this.#queue = queue;
     this.#file = file;
+    this.#block = block;
+    // The members may hold leases from the previous owner.
+    this.#head.read(file);
+    this.#endIdle();
     this.refresh();
     if (this.failure !== undefined) throw this.failure;
     queue.publisher = this;
@@ -28,6 +35,7 @@ export class Publisher implements WritePublisher {
 
   shown({ memtable: { logNumber, view }, recordStart }: WriteGroup): void {
     const head = this.#head;
+    this.#endIdle();
     head.log = logNumber;
     head.end = recordStart + RECORD_HEADER_BYTES + view.getUint32(recordStart + 4, true);
     head.chain = view.getUint32(recordStart, true);
@@ -35,6 +43,7 @@ export class Publisher implements WritePublisher {
   }
 
   ingested(): void {
+    this.#endIdle();
     this.#moveToActiveLog();
     this.#write();
   }
@@ -49,6 +58,22 @@ export class Publisher implements WritePublisher {
     this.#write();
   }
 
+  /** Like `refresh`, and marks the head as idle if nothing has been written since the last tick. */
+  tick(): void {
+    const { visibleSeq } = this.#queue;
+    this.#head.isIdle = this.#block !== undefined && visibleSeq === this.#tickedSeq;
+    this.#tickedSeq = visibleSeq;
+    this.refresh();
+  }
+
+  /** Ends the members' leases on an idle head. */
+  #endIdle(): void {
+    if (!this.#head.isIdle) return;
+    this.#head.isIdle = false;
+    this.#store();
+    this.#block?.(LEASE_MS);
+  }
+
   #moveToActiveLog(): void {
     // A database that was opened on a full disk has no WAL segment yet.
     const position = this.#queue.active.wal?.position;
@@ -61,15 +86,19 @@ export class Publisher implements WritePublisher {
   }
 
   #write(): void {
-    if (this.failure !== undefined) return;
     const head = this.#head;
     const { manifest } = this.#parts.tree;
     head.seq = this.#queue.visibleSeq;
     head.manifest = manifest.fileNumber;
     head.manifestBytes = manifest.bytes;
     head.activeLog = this.#queue.active.logNumber;
+    this.#store();
+  }
+
+  #store(): void {
+    if (this.failure !== undefined) return;
     try {
-      head.write(this.#file);
+      this.#head.write(this.#file);
     } catch (error) {
       this.failure = error;
       // The queue is in the middle of a step, so it fails only after that step.

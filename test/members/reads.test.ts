@@ -1,0 +1,118 @@
+import { describe, expect, test, vi } from 'vitest';
+import { openBytes } from '../../src/api/open-bytes.js';
+import { LEASE_MS } from '../../src/members/head.js';
+import { createDbEnv, rowsOf, text, TINY } from '../engine/db-fixture.js';
+import { LocalMachine } from './local-machine.js';
+
+describe('the reads of a member', () => {
+  test('see each acknowledged write at once, across flushes and compactions', async () => {
+    const machine = new LocalMachine();
+    const writer = await machine.open(TINY);
+    const readers = [await machine.open(TINY), await machine.open({ readOnly: true })];
+    for (let i = 0; i < 300; i++) {
+      const value = `${i}`.padEnd(i % 7 === 0 ? 5000 : 700, '.');
+      await writer.db.put(`key${i % 20}`, value);
+      if (i % 100 === 99) await machine.settled(writer.db.compact());
+      for (const { db } of readers) expect(text(db.get(`key${i % 20}`))).toBe(value);
+    }
+    for (const { db } of [...readers, writer]) await machine.settled(db.close());
+  });
+
+  test('do not wait for an owner that the member cannot hear', async () => {
+    const machine = new LocalMachine();
+    const [first, second] = [await machine.open(), await machine.open()];
+    second.end!.isDeaf = true;
+    await first.db.put('a', '1');
+    expect(rowsOf(second.db.scan())).toEqual(['a=1']);
+  });
+
+  test('a read-only member opens without an owner, starts none, and follows the later ones', async () => {
+    const machine = new LocalMachine();
+    const first = await machine.open();
+    await first.db.put('a', '1');
+    await machine.settled(first.db.close());
+    const { db } = await machine.open({ readOnly: true });
+    await machine.clock.run(5000);
+    expect([machine.owners.length, rowsOf(db.scan())]).toEqual([1, ['a=1']]);
+
+    const second = await machine.open();
+    await second.db.del('a');
+    expect(db.get('a')).toBeUndefined();
+  });
+
+  test('a read-only member finds the writes of a program without the option', async () => {
+    const machine = new LocalMachine();
+    await machine.settled((await machine.open()).db.close());
+    const { db } = await machine.open({ readOnly: true });
+    await using plain = await openBytes(createDbEnv(9, machine.fs), '/db', {});
+    await plain.put('a', '1');
+    await machine.clock.run(300);
+    expect(rowsOf(db.scan())).toEqual(['a=1']);
+  });
+});
+
+describe('the lease on an idle head', () => {
+  async function idle() {
+    const machine = new LocalMachine();
+    const blocks: number[] = [];
+    let onBlock = (): void => undefined;
+    machine.block = (ms) => {
+      blocks.push(ms);
+      onBlock();
+    };
+    const [writer, reader] = [await machine.open(), await machine.open()];
+    await writer.db.put('a', 'old');
+    const head = machine.fs.open('/db/LOCK.head', 'read');
+    const reads = vi.spyOn(Object.getPrototypeOf(head), 'read');
+    await machine.clock.run(1000);
+    reader.db.get('a');
+    const readsOf = (run: () => void): number => {
+      reads.mockClear();
+      run();
+      return reads.mock.calls.length;
+    };
+    return {
+      machine,
+      writer,
+      reader,
+      blocks,
+      readsOf,
+      during: (run: () => void) => (onBlock = run),
+    };
+  }
+
+  test('saves the reads of the head until it ends', async () => {
+    const { machine, reader, readsOf } = await idle();
+    machine.clock.advance(LEASE_MS / 2);
+    expect(readsOf(() => reader.db.get('a'))).toBe(0);
+    machine.clock.advance(LEASE_MS);
+    expect(readsOf(() => reader.db.get('a'))).toBe(1);
+  });
+
+  test('is not used while the clock stands still', async () => {
+    const { writer, reader } = await idle();
+    await writer.db.put('a', 'new');
+    expect(text(reader.db.get('a'))).toBe('new');
+  });
+
+  test('has ended before any member sees the next write, and later writes do not wait', async () => {
+    const { machine, writer, reader, blocks, during } = await idle();
+    let seen: string | undefined;
+    during(() => {
+      seen = text(writer.db.get('a'));
+      machine.clock.advance(LEASE_MS);
+    });
+    machine.clock.advance(LEASE_MS / 10);
+    await writer.db.put('a', 'new');
+    expect([seen, text(reader.db.get('a'))]).toEqual(['old', 'new']);
+    await writer.db.put('a', 'newer');
+    expect([blocks, text(reader.db.get('a'))]).toEqual([[LEASE_MS], 'newer']);
+  });
+
+  test('is also waited for by the next owner', async () => {
+    const { machine, writer, reader, blocks } = await idle();
+    await machine.settled(writer.db.close());
+    await machine.settled(reader.db.flush());
+    expect(blocks).toEqual([LEASE_MS]);
+  });
+});
