@@ -2,26 +2,45 @@
  * The database that `open` returns with the option `multiProcess`. It is a read-only engine that follows the owner (src/members), and this
  * class sends the owner the calls that need the workdir's lock. Programs without the option never load this file.
  */
+import {
+  type BackUp,
+  type BackupFollower,
+  type FollowBackupOptions,
+  followSource,
+} from '../backup/log/follow-database.js';
 import type { Env } from '../base/env.js';
 import { ClosedError, NokvError } from '../base/errors.js';
 import type { Core } from '../engine/core.js';
+import type { IngestOptions, IngestResult } from '../engine/external/ingest.js';
 import { settledPath } from '../engine/files/settled-path.js';
 import { type OpenOptions, resolveOptions } from '../engine/options.js';
 import { openFor } from '../engine/recovery/recovery.js';
 import { checkNames, NAMES } from '../engine/requests.js';
 import type { DbHandle } from '../engine/shared/messages.js';
+import type { Stats } from '../engine/stats.js';
 import { checkRatio, type CollectOptions, type SegmentReport } from '../engine/vlog/gc-picker.js';
 import { Member } from '../members/member/member.js';
+import { OwnerStats } from '../members/member/owner-stats.js';
+import { RemoteIngester } from '../members/member/remote-ingest.js';
+import { RemoteSource } from '../members/member/remote-source.js';
 import type { RequestWriter } from '../members/member/request-writer.js';
 import { Db } from './db.js';
 
 class MemberDb extends Db {
   readonly #member: Member;
+  /** These two are undefined in a read-only member. */
+  readonly #ingester: RemoteIngester | undefined;
+  readonly #ownerStats: OwnerStats | undefined;
+  #followers = 0;
 
   constructor(env: Env, core: Core, member: Member, isReadOnly: boolean) {
     core.member = member;
+    core.report.isNew = member.hasCreated;
     super(env, core.workdir, { ...core.options, readOnly: isReadOnly }, core);
     this.#member = member;
+    const { id, writer } = member;
+    this.#ingester = id === undefined ? undefined : new RemoteIngester(this.parts, id);
+    this.#ownerStats = writer && new OwnerStats(env.clock, writer);
   }
 
   override get handle(): DbHandle {
@@ -58,6 +77,28 @@ class MemberDb extends Db {
       ratio,
       dryRun: dryRun === true,
     });
+  }
+
+  override async ingest(paths: readonly string[], options: IngestOptions = {}): Promise<IngestResult> {
+    if (this.#ingester === undefined) return super.ingest(paths, options);
+    const { tasks } = this.#member;
+    const running = this.#ingester.ingest(paths, options);
+    tasks.add(running);
+    return running.finally(() => tasks.delete(running));
+  }
+
+  override async followBackup(target: string, options?: FollowBackupOptions): Promise<BackupFollower> {
+    let source: RemoteSource | undefined;
+    const openSource = (backUp: BackUp): RemoteSource =>
+      (source = new RemoteSource(this.parts, this.#writer('follow'), ++this.#followers, backUp));
+    const follower = await followSource(this.parts, openSource, target, options);
+    (source as RemoteSource).priority = 'background';
+    return follower;
+  }
+
+  override stats(): Stats {
+    const own = super.stats();
+    return this.#ownerStats?.addTo(own) ?? own;
   }
 
   override async settle(): Promise<void> {

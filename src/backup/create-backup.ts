@@ -77,12 +77,13 @@ export async function createBackup(
   );
 }
 
-/** Like `createBackup`, for an open target. */
+/** Like `createBackup`, for an open target. `runOf` returns the run of the follower that logs the present state (log/run-note.ts). */
 export async function backupToStore(
   parts: DbParts,
   refresh: () => void,
   store: ObjectStore,
   options: BackupOptions = {},
+  runOf = (): string | undefined => readRunNote(parts.env.fs, parts.workdir),
 ): Promise<BackupResult> {
   if (parts.state() === undefined) throw new ClosedError('back up');
   options.signal?.throwIfAborted();
@@ -102,7 +103,7 @@ export async function backupToStore(
       ? ObjectDestination.claim(env, store, signal)
       : BackupDirectory.claim(env, store, ending.signal));
     run = new BackupRun(parts, backups, options, ending);
-    return await run.run(refresh);
+    return await run.run(refresh, runOf);
   } finally {
     signal?.removeEventListener('abort', onAbort);
     run?.end();
@@ -147,9 +148,9 @@ class BackupRun {
     options.signal?.addEventListener('abort', this.#onAbort, { once: true });
   }
 
-  async run(refresh: () => void): Promise<BackupResult> {
+  async run(refresh: () => void, runOf: () => string | undefined): Promise<BackupResult> {
     try {
-      return await this.#run(refresh);
+      return await this.#run(refresh, runOf);
     } catch (error) {
       // Keep the complete files for the next backup, unless the target is full.
       if (hasCode(error, 'NOKV_NO_SPACE')) await this.#backups.undo();
@@ -164,10 +165,10 @@ class BackupRun {
     this.#pinned?.release();
   }
 
-  async #run(refresh: () => void): Promise<BackupResult> {
+  async #run(refresh: () => void, runOf: () => string | undefined): Promise<BackupResult> {
     const pinned = await pinState(this.#parts, refresh, this.#onAbort);
     this.#pinned = pinned;
-    const follower = readRunNote(this.#env.fs, this.#parts.workdir);
+    const follower = runOf();
     const { link, quick, bytesPerSecond, signal } = this.#options;
     signal?.throwIfAborted();
     const options = { mayLink: link !== false, isQuick: quick === true, bytesPerSecond, signal };

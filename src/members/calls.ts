@@ -2,6 +2,7 @@
 import {
   bool,
   bytes,
+  checked,
   type Codec,
   int,
   list,
@@ -14,7 +15,9 @@ import {
 } from '../base/bytes/schema.js';
 import type { EncodedRange } from '../base/key-range.js';
 import type { Change, DeleteChange, DeleteRangeChange, PutChange } from '../base/rows/change.js';
+import type { Stats } from '../engine/stats.js';
 import type { CollectOptions, SegmentReport } from '../engine/vlog/gc-picker.js';
+import { LOG_READ, LOG_REPLY, LOG_START } from './log-calls.js';
 import { readRange } from './operations.js';
 import { json } from './protocol.js';
 
@@ -47,6 +50,38 @@ export interface Pulled {
   /** The token of the position after these changes. */
   readonly token: string;
 }
+
+/** The limit on the files of one ingest. */
+export const STAGED_FILES_MAX = 100_000;
+
+/** Asks the owner to ingest the tables that the member has staged in the workdir. */
+export interface Ingest {
+  /** The arguments of `stagedPrefix`. After that prefix, each file has its index and `.sst`. */
+  readonly stagedMs: number;
+  readonly number: number;
+  readonly files: number;
+  /** If true, the owner verifies the copy that it makes of a file that it cannot link. */
+  readonly verify: boolean;
+  /** The wall time of the call. */
+  readonly sentMs: number;
+}
+
+export interface Ingested {
+  /** The tables have consecutive file numbers from this one on. */
+  readonly firstNumber: number;
+  /** The number that was added to the sequence numbers in the files. */
+  readonly seqBase: number;
+  readonly levels: readonly number[];
+}
+
+const INGEST = struct<Ingest>({
+  stagedMs: int,
+  number: int,
+  files: checked(int, (files) => files > 0 && files <= STAGED_FILES_MAX),
+  verify: bool,
+  sentMs: int,
+});
+const INGESTED = struct<Ingested>({ firstNumber: int, seqBase: int, levels: list(int, STAGED_FILES_MAX) });
 
 const RANGE: Codec<EncodedRange> = {
   write(writer, { lower, upper }) {
@@ -88,6 +123,13 @@ export const CALLS = {
     false,
   ),
   unwatch: call(int, NONE, false),
+  ingest: call(INGEST, optional(INGESTED), true),
+  stats: call(NONE, json<Stats>(), false),
+  claimLog: call(int, int, false),
+  keepLog: call(int, NONE, false),
+  startLog: call(LOG_START, LOG_REPLY, false),
+  readLog: call(LOG_READ, LOG_REPLY, false),
+  releaseLog: call(int, NONE, false),
 };
 
 export type CallName = keyof typeof CALLS;

@@ -123,6 +123,8 @@ export interface Welcome {
   readonly pid: number;
   /** The id of the member that has started the owner. */
   readonly host: string;
+  /** True if the owner has created the database. */
+  readonly isNew: boolean;
   /** The identity of the database, and its visible sequence number. */
   readonly identity: string;
   readonly seq: number;
@@ -135,6 +137,7 @@ export const WELCOME = struct<Welcome>({
   version: int,
   pid: int,
   host: text,
+  isNew: bool,
   identity: text,
   seq: int,
   options: json(),

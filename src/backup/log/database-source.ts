@@ -42,13 +42,15 @@ interface TimeMark {
 
 export class DatabaseSource implements ChangeSource, Listener {
   readonly identity: SourceIdentity;
-  readonly run: string;
+  run: string;
   readonly lower = NO_KEYS;
   readonly upper = NO_KEYS;
   /** The segment of the last point that the target has. */
   neededLog = 0;
   /** Writes raise it too, because the clock may go ahead and back between two batches. */
   latestMs = 0;
+  /** A batch ends at this size, however far the follower is behind. */
+  batchBytesMax = CATCH_UP_BYTES_MAX;
   readonly #parts: DbParts;
   readonly #hub: WatchHub;
   readonly #backUp: (signal: AbortSignal) => Promise<unknown>;
@@ -192,7 +194,7 @@ export class DatabaseSource implements ChangeSource, Listener {
     const wasInTransaction = changes.isInTransaction;
     return (bytes) => {
       const mayEnd = bytes >= TURN_BYTES || (wasInTransaction && !changes.isInTransaction);
-      return bytes >= CATCH_UP_BYTES_MAX || (mayEnd && changes.sequence >= goal);
+      return bytes >= this.batchBytesMax || (mayEnd && changes.sequence >= goal);
     };
   }
 
@@ -236,6 +238,12 @@ export class DatabaseSource implements ChangeSource, Listener {
       if (!hasCode(error, 'NOKV_NO_SPACE')) throw error;
     }
   }
+}
+
+export function alreadyFollowed(): NokvError {
+  return new NokvError('NOKV_INVALID', 'Cannot follow: the database already has a follower', {
+    hint: 'Stop that follower first',
+  });
 }
 
 function promised<T>(work: () => T): Promise<T> {

@@ -8,7 +8,8 @@ import {
   tieToWorkdir,
 } from '../create-backup.js';
 import { checkTargetOptions, openTarget, type TransferOptions } from '../target/target.js';
-import { DatabaseSource } from './database-source.js';
+import type { ChangeSource } from './change-source.js';
+import { alreadyFollowed, DatabaseSource } from './database-source.js';
 import { FollowedTarget } from './followed-target.js';
 import {
   type FollowerOptions,
@@ -33,9 +34,42 @@ export type BackupFollower = Pick<LogFollower, 'stats' | 'checkpoint' | 'stop'>;
 const OPTION_NAMES = new Set(['fullBackupEveryMs', 's3', 'bytesPerSecond', 'link', 'quick']);
 const FULL_BACKUP_EVERY_MS_MIN = 1000;
 
-/** `outlastsOutage` is the option of `startFollower`. @throws (rejects) the errors of `Db.followBackup` */
-export async function followBackup(
+/** The change source of an open database, with the lifetime of its follower. */
+export interface OpenSource extends ChangeSource {
+  /** Makes this the only follower, if other processes share the database. @throws (rejects) NokvError NOKV_INVALID */
+  claim?(): Promise<void>;
+  /** It never rejects. */
+  end(): void | Promise<void>;
+}
+
+/** Takes a full backup into the follower's target. The arguments are those of `backupToStore`. */
+export type BackUp = (
+  signal: AbortSignal,
   parts: DbParts,
+  refresh: () => void,
+  runOf?: () => string,
+) => Promise<unknown>;
+
+/** `outlastsOutage` is the option of `startFollower`. @throws (rejects) the errors of `Db.followBackup` */
+export function followBackup(
+  parts: DbParts,
+  target: string,
+  options: FollowBackupOptions = {},
+  outlastsOutage = false,
+): Promise<BackupFollower> {
+  const openSource = (backUp: BackUp): OpenSource => {
+    const queue = parts.mustWrite('follow');
+    // `close` waits for a first full backup, which must therefore be able to start while the database is closing.
+    const whileClosing = { ...parts, mustWrite: () => queue };
+    return new DatabaseSource(parts, (signal) => backUp(signal, whileClosing, () => undefined));
+  };
+  return followSource(parts, openSource, target, options, outlastsOutage);
+}
+
+/** Like `followBackup`, with the source that `openSource` returns. */
+export async function followSource(
+  parts: DbParts,
+  openSource: (backUp: BackUp) => OpenSource,
   target: string,
   options: FollowBackupOptions = {},
   outlastsOutage = false,
@@ -44,18 +78,12 @@ export async function followBackup(
   const { fullBackupEveryMs, ...backupOptions } = options;
   checkInterval(fullBackupEveryMs);
   const { core, env, workdir } = parts;
-  const queue = parts.mustWrite('follow');
+  parts.writer('follow');
   mustBeStandalone(env.fs, workdir);
-  if (core.logFollower !== undefined) {
-    throw new NokvError('NOKV_INVALID', 'Cannot follow: the database already has a follower', {
-      hint: 'Stop that follower first',
-    });
-  }
-  // `close` waits for a first full backup, which must therefore be able to start while the database is closing.
-  const whileClosing = { ...parts, mustWrite: () => queue };
+  if (core.logFollower !== undefined) throw alreadyFollowed();
   const opening = openTarget(env, target, backupOptions).then((store) => new FollowedTarget(store));
-  const source = new DatabaseSource(parts, async (signal) =>
-    backupToStore(whileClosing, () => undefined, await opening, { ...backupOptions, signal }),
+  const source = openSource(async (signal, from, refresh, runOf) =>
+    backupToStore(from, refresh, await opening, { ...backupOptions, signal }, runOf),
   );
   const abort = new AbortController();
   const loop = { fullBackupEveryMs, outlastsOutage, keepsAlive: false, signal: abort.signal };
@@ -74,22 +102,24 @@ export async function followBackup(
 async function start(
   { core, env, workdir }: DbParts,
   opening: Promise<FollowedTarget>,
-  source: DatabaseSource,
+  source: OpenSource,
   loop: FollowerOptions,
 ): Promise<BackupFollower> {
   let store: FollowedTarget | undefined;
-  const release = (): void => {
-    source.end();
+  const release = (): void | Promise<void> => {
+    const ending = source.end();
     store?.close();
     core.logFollower = undefined;
+    return ending;
   };
   let follower: LogFollower;
   try {
     store = await opening;
     tieToWorkdir({ env, workdir }, store);
+    if (source.claim !== undefined) await source.claim();
     follower = await startFollower(env, store, source, loop);
   } catch (error) {
-    release();
+    await release();
     throw error;
   }
   // After an unexpected error the follower stays registered, so that its lag keeps growing in the metrics.

@@ -414,6 +414,7 @@ class Follower implements LogFollower {
     const reached = new Promise<number>((resolve) => {
       this.#waiters.add((waiter = { timeMs, needsBase, resolve }));
     });
+    if (this.#source.fetchLatestMs !== undefined) void this.#raiseToLatest(waiter as Waiter);
     this.#polls = 0;
     this.#pause.wake();
     void this.#keepAlive();
@@ -425,6 +426,16 @@ class Follower implements LogFollower {
       // Settling the promise removes the abort listeners.
       waiter?.resolve(timeMs);
     }
+  }
+
+  /** Holds a waiter back until the source has reported its latest time. A new chain sets the waiter's time itself. */
+  async #raiseToLatest(waiter: Waiter): Promise<void> {
+    const { timeMs } = waiter;
+    waiter.timeMs = Infinity;
+    // The follow loop meets the same error, and reports it.
+    const latestMs = await this.#source.fetchLatestMs?.(this.#abort.signal).catch(() => undefined);
+    if (waiter.timeMs === Infinity) waiter.timeMs = Math.max(timeMs, latestMs ?? 0);
+    this.#publish();
   }
 
   /** True if a waiter needs a checkpoint that the target lacks, and that is at most `checkpointMs`. */

@@ -22,6 +22,8 @@ export interface IngestSource {
   readonly path: string;
   /** Where in the workdir it goes. */
   readonly target: string;
+  /** Allows system rows in this source, like `IngestJob.mayBeSystem`. */
+  readonly mayBeSystem?: boolean;
 }
 
 export interface IngestJob {
@@ -32,6 +34,8 @@ export interface IngestJob {
   readonly isLinked: boolean;
   /** Every checksum and the order of all entries; else footer and properties only. */
   readonly isVerified: boolean;
+  /** If true, the sources have been verified already, and `isVerified` applies only to copies. */
+  readonly trustsSources?: boolean;
   /** Allows system rows, as in the tables that a store of a cluster makes. Default false. */
   readonly mayBeSystem?: boolean;
   /** One Int32; not zero asks the job to stop. It ends with ClosedError. */
@@ -113,9 +117,9 @@ function checkSource(source: IngestSource, job: IngestJob, env: JobEnv): PlacedT
     if (meta.valueLog.length > 0) throw refused(path, 'it points into a value log', propertiesAt);
     const isOfUsers =
       (meta.lower[0] as number) >= FAMILY_DEFAULT && (meta.upper[0] as number) < FAMILY_SYSTEM;
-    if ((!isOfUsers && job.mayBeSystem !== true) || meta.minSeq < 1)
+    if ((!isOfUsers && (source.mayBeSystem ?? job.mayBeSystem) !== true) || meta.minSeq < 1)
       throw refused(path, 'it has keys or numbers of no user', propertiesAt);
-    if (job.isVerified) verify(reader, job);
+    if (job.isVerified && job.trustsSources !== true) verify(reader, job);
     return { ...source, meta, facts: external };
   } finally {
     reader.close();

@@ -20,17 +20,14 @@
  */
 import { compareBytes } from '../../base/bytes/bytes.js';
 import type { Env } from '../../base/env.js';
-import { ClosedError, NokvError, typeError } from '../../base/errors.js';
+import { ClosedError, NokvError } from '../../base/errors.js';
 import type { EncodedRange } from '../../base/key-range.js';
 import type { CompactionRunner } from '../background/compaction-runner.js';
 import { rangesMeet } from '../encoded-ranges.js';
-import { tableName } from '../files/file-names.js';
 import type { FormatGate } from '../write/format-gate.js';
 import type { LoggedMemtable } from '../write/logged-memtable.js';
-import type { FamilyName } from '../options.js';
 import { hasNewerEntry } from '../read/newer-entries.js';
 import type { ReadState } from '../read/read-view.js';
-import { checkNames } from '../requests.js';
 import { settledFile } from '../files/settled-path.js';
 import {
   type CutSalvage,
@@ -41,51 +38,21 @@ import {
 } from '../region/range-cut.js';
 import type { TableMeta } from '../table-meta.js';
 import type { Tree } from '../tree.js';
-import { builtTableOf } from './built-table.js';
-import { type IngestJob, type PlacedTable, removeTables } from './ingest-job.js';
+import { type IngestSource, type PlacedTable, removeTables } from './ingest-job.js';
 import { type IngestPlan, planIngest } from './ingest-plan.js';
+import {
+  checkForeign,
+  checkRequest,
+  INGEST_LANE,
+  ingestedTableOf,
+  type IngestOptions,
+  type IngestResult,
+  placeSources,
+  removeSources,
+} from './ingest-sources.js';
 import type { StampJob } from './stamp-job.js';
 
-/** The options of `Db.ingest`. */
-export interface IngestOptions {
-  /**
-   * Moves the files instead of copying them: they are hard-linked if possible, and the sources are removed at the end. Of a
-   * symbolic link, only the link is removed. Default false.
-   */
-  readonly move?: boolean;
-  /** Checks every checksum and the order of all entries first. Default true. */
-  readonly verify?: boolean;
-  /** Aborts the ingest with the signal's reason, changing nothing. It has an effect only while the files are verified and copied. */
-  readonly signal?: AbortSignal | undefined;
-}
-
-/** A file that `Db.ingest` has added. */
-export interface IngestedTable {
-  /** The path as the caller passed it. */
-  readonly file: string;
-  /** The table's file number in the workdir. */
-  readonly fileNumber: number;
-  /** The level of the tree in which the table was placed. */
-  readonly level: number;
-  /** The size of the file. */
-  readonly bytes: number;
-  /** The column family of its rows. */
-  readonly columnFamily: FamilyName;
-  /** The number of rows and deletes. */
-  readonly entries: number;
-  /** The number of range deletes. */
-  readonly rangeDeletes: number;
-}
-
-/** The result of `Db.ingest`. */
-export interface IngestResult {
-  /** The ingested tables, in the order of the paths. */
-  readonly tables: readonly IngestedTable[];
-  /** The highest sequence number of the ingested rows. Snapshots with at least this number see them. */
-  readonly seq: number;
-  /** The source files that `move` could not remove. */
-  readonly leftBehind: readonly string[];
-}
+export { INGEST_LANE, type IngestedTable, type IngestOptions, type IngestResult } from './ingest-sources.js';
 
 /** The part of the write queue (write-queue.ts) that an ingest needs. */
 export interface IngestQueue {
@@ -131,9 +98,6 @@ export interface IngestHost {
   /** Flushes every memtable, also while the queue is held. */
   flush(): Promise<void>;
 }
-
-export const INGEST_LANE = 'ingest';
-const OPTION_NAMES = new Set(['move', 'verify', 'signal']);
 
 export class Ingester {
   readonly #host: IngestHost;
@@ -196,6 +160,33 @@ export class Ingester {
     this.#host.background().kick();
   }
 
+  /**
+   * Ingests files that have been verified already, and leaves them in place. Their targets must be the tables with consecutive reserved
+   * numbers from `firstNumber` on. @throws as Db.ingest
+   */
+  ingestChecked(
+    sources: readonly IngestSource[],
+    firstNumber: number,
+    verifiesCopies: boolean,
+  ): Promise<IngestPlan> {
+    const job = { sources, isLinked: true, isVerified: verifiesCopies, trustsSources: true };
+    const run = async (): Promise<IngestPlan> => {
+      this.#host.mustWrite();
+      const placed = await placeSources(this.#host, job, undefined);
+      let plan: IngestPlan;
+      try {
+        this.#admit(placed);
+        plan = await this.#install(placed, firstNumber);
+      } catch (error) {
+        this.#abandon(placed);
+        throw error;
+      }
+      this.#host.background().kick();
+      return plan;
+    };
+    return this.#track(run());
+  }
+
   /** Resolves when none runs. */
   async drained(): Promise<void> {
     while (this.#running.size > 0) await Promise.all(this.#running);
@@ -216,77 +207,50 @@ export class Ingester {
     // The paths are resolved now, but reported as the caller spelled them.
     const given = [...paths];
     const firstNumber = tree.reserveFileNumbers(given.length);
-    const job: IngestJob = {
-      kind: 'ingest',
-      directory: tree.workdir,
+    const job = {
       sources: given.map((path, i) => ({
         path: settledFile(env.fs, path),
-        target: env.fs.join(tree.workdir, tableName(firstNumber + i)),
+        target: tree.tablePath(firstNumber + i),
       })),
       isLinked: move,
       isVerified: verify,
       mayBeSystem: replaced.length > 0,
-      cancel: new SharedArrayBuffer(4),
     };
-    const placed = await this.#place(job, signal);
+    const placed = await placeSources(this.#host, job, signal);
     let plan: IngestPlan;
     try {
       signal?.throwIfAborted();
-      for (const table of placed) this.#checkForeign(table);
-      for (const { meta } of placed) this.#host.core.format.admitTable(meta);
+      this.#admit(placed);
       plan =
         replaced.length === 0
           ? await this.#install(placed, firstNumber)
           : await this.#replaceNext(() => this.#replace(placed, firstNumber, replaced, salvage));
     } catch (error) {
-      // If the manifest is latched, the edit may be durable. Leave the tables for the next open to keep or remove.
-      if (tree.manifest.failure === undefined)
-        removeTables(
-          env,
-          placed.map(({ target }) => target),
-        );
+      this.#abandon(placed);
       throw error;
     }
-    const leftBehind = move ? await this.#removeSources(placed, given) : [];
+    const leftBehind = move ? await removeSources(env, placed, given) : [];
     this.#host.background().kick();
     return {
-      tables: placed.map(({ meta }, i) => resultOf({ path: given[i] as string, meta }, plan, i)),
+      tables: plan.addTables.map(({ level, meta }, i) =>
+        ingestedTableOf(given[i] as string, (placed[i] as PlacedTable).meta, meta.fileNumber, level),
+      ),
       seq: plan.lastSeq,
       leftBehind,
     };
   }
 
-  /** Runs the job; the signal asks it to stop. */
-  async #place(job: IngestJob, signal: AbortSignal | undefined): Promise<PlacedTable[]> {
-    const cancel = (): void => {
-      if (job.cancel !== undefined) Atomics.store(new Int32Array(job.cancel), 0, 1);
-    };
-    signal?.addEventListener('abort', cancel);
-    try {
-      const { env, tree } = this.#host;
-      return (await tree.runJob(() => env.executor.run(INGEST_LANE, job))) as PlacedTable[];
-    } catch (error) {
-      signal?.throwIfAborted();
-      throw error;
-    } finally {
-      signal?.removeEventListener('abort', cancel);
-    }
+  /** @throws NokvError NOKV_INVALID, FormatError */
+  #admit(placed: readonly PlacedTable[]): void {
+    for (const table of placed) checkForeign(this.#host.tree, table);
+    for (const { meta } of placed) this.#host.core.format.admitTable(meta);
   }
 
-  /**
-   * Rejects a source that is a live table of this workdir, under any path, because `move` would delete it.
-   * @throws NokvError NOKV_INVALID
-   */
-  #checkForeign({ path, meta }: PlacedTable): void {
-    const name = path.split(/[\\/]/).at(-1);
-    const isOwn = this.#host.tree.manifest.version.levels.some((metas) =>
-      metas.some((own) => own.identity === meta.identity && tableName(own.fileNumber) === name),
-    );
-    if (!isOwn) return;
-    throw new NokvError('NOKV_INVALID', `Cannot ingest ${path}: it is a table of this database`, {
-      hint: 'Export the rows with exportTables, and ingest the files that it makes',
-      details: { file: path, offset: 0 },
-    });
+  /** If the manifest is latched, the edit may be durable. The tables then stay for the next open to keep or remove. */
+  #abandon(placed: readonly PlacedTable[]): void {
+    const { env, tree } = this.#host;
+    const targets = placed.map(({ target }) => target);
+    if (tree.manifest.failure === undefined) removeTables(env, targets);
   }
 
   async #install(placed: readonly PlacedTable[], firstNumber: number): Promise<IngestPlan> {
@@ -424,39 +388,6 @@ export class Ingester {
     const memtables: LoggedMemtable[] = [state.active, ...state.sealed];
     return memtables.some((memtable) => ranges.some((range) => hasKeyIn(memtable, range)));
   }
-
-  /** Removes the source files, which have been linked or copied by now. */
-  async #removeSources(
-    placed: readonly PlacedTable[],
-    given: readonly string[],
-  ): Promise<string[]> {
-    const { fs, log } = this.#host.env;
-    const leftBehind: string[] = [];
-    for (const [i, { path }] of placed.entries()) {
-      try {
-        await fs.removeLater(path);
-      } catch (error) {
-        leftBehind.push(given[i] as string);
-        log.write('warn', 'ingested file not removed', { path, error: String(error) });
-      }
-    }
-    return leftBehind;
-  }
-}
-
-function checkRequest(paths: readonly string[], options: IngestOptions): IngestOptions {
-  checkNames(options, OPTION_NAMES);
-  const isList =
-    Array.isArray(paths) && paths.every((path) => typeof path === 'string' && path !== '');
-  if (!isList) throw typeError('Cannot ingest: the paths must be an array of strings');
-  const { move, verify, signal } = options;
-  for (const flag of [move, verify]) {
-    if (flag !== undefined && typeof flag !== 'boolean')
-      throw typeError('Cannot ingest: move and verify must be true or false');
-  }
-  if (signal !== undefined && !(signal instanceof AbortSignal))
-    throw typeError('Cannot ingest: signal must be an AbortSignal');
-  return options;
 }
 
 /** A key that was deleted counts, too. Entries that are not visible yet are not looked at. */
@@ -475,22 +406,4 @@ function hasKeyIn(logged: LoggedMemtable, { lower, upper }: EncodedRange): boole
   } finally {
     cursor.close();
   }
-}
-
-function resultOf(
-  { path, meta }: Pick<PlacedTable, 'path' | 'meta'>,
-  plan: IngestPlan,
-  i: number,
-): IngestedTable {
-  const { columnFamily, entries, rangeDeletes, bytes } = builtTableOf({ path, meta });
-  const { level, meta: placed } = plan.addTables[i] as IngestPlan['addTables'][number];
-  return {
-    file: path,
-    fileNumber: placed.fileNumber,
-    level,
-    bytes,
-    columnFamily,
-    entries,
-    rangeDeletes,
-  };
 }

@@ -1,8 +1,8 @@
-/** Writes the system rows of a Raft snapshot to a table of their own, so that the same manifest edit installs them with the data. */
+/** Writes system rows to a table of their own, so that one manifest edit installs them with a Raft snapshot or a member's ingest. */
 import { compareArrays } from '../../base/bytes/bytes.js';
 import type { Env } from '../../base/env.js';
 import type { BatchOperation } from '../batch.js';
-import { KIND_PUT, NO_EXPIRY } from '../entry.js';
+import { KIND_PUT } from '../entry.js';
 import { encodeKey } from '../key.js';
 import { ExternalOutputs, type OutputPlan } from './external-outputs.js';
 import { ROW_SEQ } from './table-writer.js';
@@ -14,13 +14,13 @@ export async function writeSystemRows(
   rows: readonly BatchOperation[],
 ): Promise<readonly string[]> {
   const outputs = new ExternalOutputs(env, plan);
-  const encoded = rows.map(({ family, key, value }) => ({ key: encodeKey(family, key), value }));
+  const encoded = rows.map(({ family, key, value, expiresAt }) => ({ key: encodeKey(family, key), value, expiresAt }));
   encoded.sort((a, b) => compareArrays(a.key, b.key));
   try {
-    for (const { key, value } of encoded) {
+    for (const { key, value, expiresAt } of encoded) {
       const { length } = key;
       const numbers = [ROW_SEQ, ROW_SEQ] as const;
-      outputs.add(key, 0, length, ...numbers, KIND_PUT, NO_EXPIRY, value, 0, value.length);
+      outputs.add(key, 0, length, ...numbers, KIND_PUT, expiresAt, value, 0, value.length);
     }
     return (await outputs.finish()).map(({ path }) => path);
   } catch (error) {

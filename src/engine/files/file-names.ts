@@ -44,6 +44,26 @@ export function isOwnFileName(directory: string, name: string): boolean {
   return OWN_FILE_NAMES.get(directory)?.test(name) === true;
 }
 
+/** A table that a member has put into a shared workdir for the owner to ingest (members/member/remote-ingest.ts). */
+export interface StagedName {
+  /** The id of the member. */
+  readonly member: string;
+  /** The wall time at which the member began to stage it. */
+  readonly stagedMs: number;
+}
+
+const STAGED_PATTERN = /^staged-([0-9a-f]{16})-(\d+)-\d+-(?:receipt-)?\d+\.sst$/;
+
+/** Returns the start of the names of one ingest's staged tables. `number` counts the ingests of the member. */
+export function stagedPrefix({ member, stagedMs }: StagedName, number: number): string {
+  return `staged-${member}-${stagedMs}-${number}-`;
+}
+
+export function parseStagedName(name: string): StagedName | undefined {
+  const match = STAGED_PATTERN.exec(name);
+  return match === null ? undefined : { member: match[1] as string, stagedMs: Number(match[2]) };
+}
+
 export function manifestName(fileNumber: number): string {
   return `MANIFEST-${String(fileNumber).padStart(6, '0')}`;
 }

@@ -14,6 +14,7 @@ import {
   MODE_NAME,
   parseBucketName,
   parseFileName,
+  parseStagedName,
   PROGRESS_NAME,
   RESTORING_NAME,
   VALUE_LOG_DIRECTORY,
@@ -152,6 +153,7 @@ function classify(
     if (name === CURRENT_NAME) return { kind: 'current', fileNumber: 0 };
     if (name === CURRENT_TEMP_NAME || name === RESTORING_NAME)
       return { kind: 'temporary', fileNumber: 0 };
+    if (isFile && parseStagedName(name) !== undefined) return { kind: 'temporary', fileNumber: 0 };
     if (name === MODE_NAME || name === PROGRESS_NAME) return { kind: 'mode', fileNumber: 0 };
     if (name === LOCK_NAME || name.startsWith(`${LOCK_NAME}.`)) {
       return { kind: 'lock', fileNumber: 0 };

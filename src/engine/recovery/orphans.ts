@@ -8,6 +8,7 @@
  * - the output of a flush or compaction of this workdir with no write beyond the recovered ones. Its inputs still hold its rows, because
  *   recovery has found every file that the manifest names;
  * - a table of a Raft snapshot whose source is still in INCOMING_DIRECTORY. An installation removes its sources before it is acknowledged;
+ * - a table of a member's ingest whose staged file is still in the workdir, which the owner likewise removes before it responds;
  * - a segment, unless a table that may point into it is set aside. Recovery has already refused a WAL that points into it.
  *
  * Any other file is set aside under a name that later opens ignore. That includes the table of an interrupted ingest, which looks exactly
@@ -20,6 +21,7 @@ import {
   type FileName,
   INCOMING_DIRECTORY,
   isOwnFileName,
+  parseStagedName,
   SET_ASIDE_SUFFIX,
 } from '../files/file-names.js';
 import type { LoadedManifest } from '../manifest/manifest-reader.js';
@@ -76,13 +78,18 @@ function isLeftOver(
   return meta.fileNumber === fileNumber && meta.maxSeq <= lastSeq;
 }
 
-/** Returns the identities of the readable tables that a store has received for a Raft snapshot. */
+/** Returns the identities of the readable tables that a store has received for a Raft snapshot, or that a member has staged. */
 function incomingIdentities(fs: Fs, workdir: string): Set<string> {
   const directory = fs.join(workdir, INCOMING_DIRECTORY);
   const names = fs.stat(directory)?.isDirectory === true ? fs.list(directory) : [];
-  const tables = names
+  const received = names
     .filter((name) => isOwnFileName(INCOMING_DIRECTORY, name))
-    .map((name) => propertiesOf(fs, fs.join(directory, name)));
+    .map((name) => fs.join(directory, name));
+  const staged = fs.list(workdir)
+    .filter((name) => parseStagedName(name) !== undefined)
+    .map((name) => fs.join(workdir, name))
+    .filter((path) => fs.lstat(path)?.isFile === true);
+  const tables = [...received, ...staged].map((path) => propertiesOf(fs, path));
   return new Set(tables.flatMap((one) => (one instanceof NokvError ? [] : [one.meta.identity])));
 }
 

@@ -24,6 +24,10 @@ const REOPEN_TICKS = 10;
 
 export class Member implements MemberLink {
   readonly writer: RequestWriter | undefined;
+  /** True if this member's `open` has created the database. */
+  hasCreated = false;
+  /** The running calls that `drain` waits for, although they may have no open request. */
+  readonly tasks = new Set<Promise<unknown>>();
   readonly #env: Env;
   readonly #site: MemberSite;
   readonly #given: OpenOptions;
@@ -53,9 +57,14 @@ export class Member implements MemberLink {
    */
   async join(): Promise<OpenOptions> {
     const session = this.#session;
-    if (session !== undefined)
-      return readerOptionsOf(this.#given, await session.alive.during(session.join()));
-    return readerOptionsOf(this.#given, undefined);
+    const welcome = await session?.alive.during(session.join());
+    this.hasCreated = welcome?.isNew === true && welcome.host === this.id;
+    return readerOptionsOf(this.#given, welcome);
+  }
+
+  /** Undefined in a read-only member. */
+  get id(): string | undefined {
+    return this.#session?.id;
   }
 
   /** Starts to follow the owner with the member's engine. @throws (rejects) the errors of `Db.refresh` */
@@ -131,7 +140,7 @@ export class Member implements MemberLink {
   }
 
   async drain(): Promise<void> {
-    await this.#session?.drain();
+    await Promise.allSettled([this.#session?.drain(), ...this.tasks]);
   }
 
   close(): Promise<void> {

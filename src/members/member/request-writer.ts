@@ -239,9 +239,9 @@ export class RequestWriter implements RemoteWriter {
     const body = this.#begin([]);
     body.text(name);
     type.argument.write(body, argument);
-    const request = this.#add(
-      new Request(KIND_CALL, priority ?? (type.isOrdered ? 'ordered' : 'urgent')),
-    );
+    const request = new Request(KIND_CALL, priority ?? (type.isOrdered ? 'ordered' : 'urgent'));
+    request.changesRows = name === 'ingest';
+    this.#add(request);
     request.delaysClose = name === 'sync' || name === 'flush';
     await request.promise;
     const reader = resultOf(request);

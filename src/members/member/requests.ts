@@ -41,6 +41,8 @@ export class Request {
   body: Uint8Array = EMPTY_BYTES;
   /** If true, `close` waits for the response. */
   delaysClose: boolean;
+  /** If true, the request changes rows, so its outcome is unknown if it is abandoned after it was sent. */
+  changesRows: boolean;
   id = 0;
   slot = 0;
   /** The wall time at which the request was first sent, or 0. */
@@ -62,7 +64,7 @@ export class Request {
   constructor(kind: number, priority: Priority) {
     this.kind = kind;
     this.priority = priority;
-    this.delaysClose = kind === KIND_WRITE;
+    this.delaysClose = this.changesRows = kind === KIND_WRITE;
     this.promise = new Promise<void>((resolve, reject) => {
       this.resolve = resolve;
       this.reject = reject;
@@ -138,10 +140,10 @@ export class Requests {
     writer.varint(request.id);
     if (request.kind === KIND_WRITE) {
       request.slot = this.#freeSlots.pop() ?? this.#slots++;
-      request.sentMs ||= this.#clock.nowMs();
       writer.varint(request.slot);
       writer.u8(request.flags);
     }
+    if (request.changesRows) request.sentMs ||= this.#clock.nowMs();
     writer.raw(request.body);
     request.isInFlight = true;
     if (request.priority !== 'ordered') return;

@@ -75,6 +75,10 @@ export class Session implements LinkUser {
     this.#link = new OwnerLink(env, site, workdir, hello, this);
   }
 
+  get id(): string {
+    return this.#id;
+  }
+
   get isConnected(): boolean {
     return this.#link.isConnected;
   }

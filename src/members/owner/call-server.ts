@@ -13,6 +13,8 @@ import {
 } from '../calls.js';
 import { violation, WATCHES_MAX } from '../protocol.js';
 import { Feed } from './feed.js';
+import type { IngestServer } from './ingest-server.js';
+import type { LogServer } from './log-server.js';
 import type { Asked, Peer } from './peer.js';
 import type { Writes } from './writes.js';
 
@@ -25,10 +27,17 @@ type Handlers = {
   ) => ResultOf<Name> | Promise<ResultOf<Name> | void> | void;
 };
 
+/** The parts of the owner that serve the calls of all members. */
+export interface SharedServers {
+  readonly ingests: IngestServer;
+  readonly log: LogServer;
+}
+
 export class CallServer {
   readonly #db: Db;
   readonly #writes: Writes;
   readonly #peer: Peer;
+  readonly #shared: SharedServers;
   readonly #feeds = new Map<number, Feed>();
   #calls = 0;
 
@@ -47,9 +56,17 @@ export class CallServer {
       this.#feeds.get(id)?.end();
       this.#feeds.delete(id);
     },
+    ingest: (request) => this.#shared.ingests.ingest(this.#peer.member, request),
+    stats: () => this.#db.stats(),
+    claimLog: (follower) => this.#shared.log.claim(this.#peer, follower),
+    keepLog: (follower) => this.#shared.log.keep(this.#peer, follower),
+    startLog: (request) => this.#shared.log.start(this.#peer, request),
+    readLog: (request) => this.#shared.log.read(this.#peer, request),
+    releaseLog: (follower) => this.#shared.log.release(this.#peer, follower),
   };
 
-  constructor(db: Db, writes: Writes, peer: Peer) {
+  constructor(db: Db, writes: Writes, peer: Peer, shared: SharedServers) {
+    this.#shared = shared;
     this.#db = db;
     this.#writes = writes;
     this.#peer = peer;
@@ -81,6 +98,7 @@ export class CallServer {
   close(): void {
     for (const feed of this.#feeds.values()) feed.end();
     this.#feeds.clear();
+    this.#shared.log.release(this.#peer);
   }
 
   async #execute(asked: Asked, name: CallName, argument: unknown): Promise<void> {

@@ -30,7 +30,9 @@ import {
   writeFailure,
 } from '../protocol.js';
 import { receiptPrefixOf } from '../receipts.js';
-import { CallServer } from './call-server.js';
+import { CallServer, type SharedServers } from './call-server.js';
+import { IngestServer } from './ingest-server.js';
+import { LogServer } from './log-server.js';
 import { Peer } from './peer.js';
 import type { Publisher } from './publisher.js';
 import { Writes } from './writes.js';
@@ -38,6 +40,7 @@ import { Writes } from './writes.js';
 const HELLO_BYTES_MAX = 4 * KIB;
 /** The interval at which changes of the files, and the progress of idle watches, reach the members. */
 const TICK_MS = 250;
+const SWEEP_TICKS = 240;
 const MEMBER_ID = /^[0-9a-f]{16}$/;
 
 interface Joined {
@@ -51,6 +54,7 @@ export class MemberServer {
   readonly #site: OwnerSite;
   readonly #host: string;
   readonly #writes: Writes;
+  readonly #shared: SharedServers;
   readonly #channels = new Set<Channel>();
   /** By member id. */
   readonly #members = new Map<string, Joined>();
@@ -63,6 +67,8 @@ export class MemberServer {
     this.#site = site;
     this.#host = host;
     this.#writes = new Writes(db.parts, db.parts.mustWrite('share'), publisher);
+    this.#shared = { ingests: new IngestServer(db), log: new LogServer(db.parts) };
+    this.#sweepStaged();
     this.#timer = db.parts.env.clock.setTimer(TICK_MS, this.#tick);
   }
 
@@ -117,7 +123,7 @@ export class MemberServer {
     const earlier = this.#members.get(hello.member);
     if (earlier !== undefined) this.#forget(earlier);
     const peer = new Peer(channel, connection, hello.member, hello.sinceMs);
-    const joined = { peer, calls: new CallServer(this.#db, this.#writes, peer), isWelcomed: false };
+    const joined = { peer, calls: new CallServer(this.#db, this.#writes, peer, this.#shared), isWelcomed: false };
     this.#members.set(hello.member, joined);
     this.#welcome(joined, version, hello).catch((error: unknown) => {
       this.#refuse(channel, error);
@@ -142,6 +148,7 @@ export class MemberServer {
       version,
       pid: parts.env.host.pid,
       host: this.#host,
+      isNew: this.#db.recovery.isNew,
       identity: parts.tree.manifest.identity,
       seq: queue.visibleSeq,
       options: Object.fromEntries(
@@ -193,6 +200,11 @@ export class MemberServer {
     this.#forget(joined);
     this.#sendRanks();
     void this.#site.sweep();
+    this.#sweepStaged(joined.peer.member);
+  }
+
+  #sweepStaged(left?: string): void {
+    this.#shared.ingests.sweep((member) => this.#members.has(member), left);
   }
 
   #forget({ peer, calls }: Joined): void {
@@ -222,6 +234,7 @@ export class MemberServer {
     this.#writes.publisher.refresh();
     core.history.expire(false);
     const isBeat = ++this.#ticks % (HEARTBEAT_MS / TICK_MS) === 0;
+    if (this.#ticks % SWEEP_TICKS === 0) this.#sweepStaged();
     for (const { peer, calls, isWelcomed } of this.#members.values()) {
       calls.poke();
       if (isBeat && isWelcomed && !peer.channel.isCongested) peer.channel.begin(KIND_HEARTBEAT);

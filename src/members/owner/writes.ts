@@ -132,6 +132,8 @@ class Write implements Step, BatchGuard<WriteGroup> {
   #age = Infinity;
   /** True if the write has had to wait inside the write queue. */
   #hasStalled = false;
+  /** The monotonic time since which the write has waited for a turn. */
+  #blockedSinceMs: number | undefined;
   #refusals = 0;
   #seq = 0;
   #stored: Uint8Array = EMPTY_BYTES;
@@ -164,7 +166,9 @@ class Write implements Step, BatchGuard<WriteGroup> {
 
   run(): boolean {
     const conflict = this.#findConflict() ?? this.#findYield();
-    if (conflict === undefined && this.#mustWait()) return false;
+    const mustWait = conflict === undefined && this.#mustWait();
+    if (mustWait || this.#blockedSinceMs !== undefined) this.#countStall();
+    if (mustWait) return false;
     if (!this.isUrgent) this.#peer.lastOrdered = this.#asked.id;
     if (conflict === undefined) this.#submit();
     else this.#onConflict(conflict);
@@ -200,6 +204,20 @@ class Write implements Step, BatchGuard<WriteGroup> {
       this.#peer.channel.begin(KIND_BLOCKING).varint(blocker.id);
     }
     return blocker !== undefined;
+  }
+
+  /** Counts a wait for a turn when it begins, and adds its duration each time that the write runs again. */
+  #countStall(): void {
+    const { counters } = this.#writes.queue;
+    const nowMs = this.#writes.parts.env.clock.monotonicMs();
+    if (this.#blockedSinceMs === undefined) {
+      counters.stalls++;
+      counters.reservationStalls++;
+    } else {
+      counters.stallMs += nowMs - this.#blockedSinceMs;
+      counters.reservationStallMs += nowMs - this.#blockedSinceMs;
+    }
+    this.#blockedSinceMs = nowMs;
   }
 
   #onConflict(conflict: Conflict): void {
