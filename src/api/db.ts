@@ -51,7 +51,7 @@ export class Db extends EncodedDb {
    * console.log(follower.stats().gaps); // 0
    * await follower.stop();
    * ```
-   * @throws NOKV_INVALID if this database already has a follower.
+   * @throws NOKV_INVALID if this database already has a follower, with `multiProcess` also in another process.
    * @throws NOKV_LOCKED if the target has another follower.
    * @throws NOKV_IO if the target cannot be written at the start.
    * @throws NOKV_READ_ONLY if the database is read-only.

@@ -79,7 +79,10 @@ class MemberDb extends Db {
     });
   }
 
-  override async ingest(paths: readonly string[], options: IngestOptions = {}): Promise<IngestResult> {
+  override async ingest(
+    paths: readonly string[],
+    options: IngestOptions = {},
+  ): Promise<IngestResult> {
     if (this.#ingester === undefined) return super.ingest(paths, options);
     const { tasks } = this.#member;
     const running = this.#ingester.ingest(paths, options);
@@ -87,7 +90,10 @@ class MemberDb extends Db {
     return running.finally(() => tasks.delete(running));
   }
 
-  override async followBackup(target: string, options?: FollowBackupOptions): Promise<BackupFollower> {
+  override async followBackup(
+    target: string,
+    options?: FollowBackupOptions,
+  ): Promise<BackupFollower> {
     let source: RemoteSource | undefined;
     const openSource = (backUp: BackUp): RemoteSource =>
       (source = new RemoteSource(this.parts, this.#writer('follow'), ++this.#followers, backUp));

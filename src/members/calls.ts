@@ -81,7 +81,11 @@ const INGEST = struct<Ingest>({
   verify: bool,
   sentMs: int,
 });
-const INGESTED = struct<Ingested>({ firstNumber: int, seqBase: int, levels: list(int, STAGED_FILES_MAX) });
+const INGESTED = struct<Ingested>({
+  firstNumber: int,
+  seqBase: int,
+  levels: list(int, STAGED_FILES_MAX),
+});
 
 const RANGE: Codec<EncodedRange> = {
   write(writer, { lower, upper }) {

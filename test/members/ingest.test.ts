@@ -19,7 +19,8 @@ async function twoMembers() {
   const machine = new LocalMachine();
   const host = await machine.settled(machine.open());
   const guest = await machine.settled(machine.open());
-  const leftOver = (): string[] => machine.fs.list('/db').filter((name) => /staged|set-aside/.test(name));
+  const leftOver = (): string[] =>
+    machine.fs.list('/db').filter((name) => /staged|set-aside/.test(name));
   const untilStaged = async (): Promise<void> => {
     while (leftOver().length === 0) await machine.clock.nextTurn();
     await machine.quiet();
@@ -35,7 +36,10 @@ describe('the ingest of a member', () => {
     const result = await guest.db.ingest(paths, { move: true });
     expect(rowsOf(host.db.scan())).toEqual(['a=in', 'b=in', 'x=in']);
     expect(result).toMatchObject({
-      tables: [{ file: paths[0], entries: 1 }, { file: paths[1], entries: 2, level: 0 }],
+      tables: [
+        { file: paths[0], entries: 1 },
+        { file: paths[1], entries: 2, level: 0 },
+      ],
       seq: host.db.getEntry('a')?.version,
       leftBehind: [],
     });
@@ -86,7 +90,10 @@ describe('the ingest of a member', () => {
       expect(result.seq).toBe(guest.db.getEntry('a')?.version);
       await machine.settled(guest.db.put('b', 'later'), 50);
       const seen = [(await watch.next()).value, (await machine.settled(watch.next())).value];
-      expect(seen.map((change) => change?.type === 'put' && text(change.value))).toEqual(['in', 'later']);
+      expect(seen.map((change) => change?.type === 'put' && text(change.value))).toEqual([
+        'in',
+        'later',
+      ]);
       expect(leftOver()).toEqual([]);
     }
   });
@@ -117,7 +124,9 @@ describe('the ingest of a member', () => {
     const { machine, guest, leftOver } = await twoMembers();
     guest.end!.isDeaf = guest.end!.other.isDeaf = true;
     const path = await build(guest.env, '/in', 'a');
-    await expect(machine.settled(guest.db.ingest([path], { move: true }), 500)).rejects.toMatchObject({
+    await expect(
+      machine.settled(guest.db.ingest([path], { move: true }), 500),
+    ).rejects.toMatchObject({
       code: 'NOKV_TIMEOUT',
       outcome: 'unknown',
     });

@@ -14,5 +14,5 @@ export async function killOwner(
   for (const { end } of members) end?.destroy();
   host.stopOwner?.();
   await machine.quiet();
-  fault.remove();
+  fault.cancel();
 }

@@ -52,7 +52,12 @@ import {
 } from './ingest-sources.js';
 import type { StampJob } from './stamp-job.js';
 
-export { INGEST_LANE, type IngestedTable, type IngestOptions, type IngestResult } from './ingest-sources.js';
+export {
+  INGEST_LANE,
+  type IngestedTable,
+  type IngestOptions,
+  type IngestResult,
+} from './ingest-sources.js';
 
 /** The part of the write queue (write-queue.ts) that an ingest needs. */
 export interface IngestQueue {
@@ -233,7 +238,12 @@ export class Ingester {
     this.#host.background().kick();
     return {
       tables: plan.addTables.map(({ level, meta }, i) =>
-        ingestedTableOf(given[i] as string, (placed[i] as PlacedTable).meta, meta.fileNumber, level),
+        ingestedTableOf(
+          given[i] as string,
+          (placed[i] as PlacedTable).meta,
+          meta.fileNumber,
+          level,
+        ),
       ),
       seq: plan.lastSeq,
       leftBehind,

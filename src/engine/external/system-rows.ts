@@ -14,7 +14,11 @@ export async function writeSystemRows(
   rows: readonly BatchOperation[],
 ): Promise<readonly string[]> {
   const outputs = new ExternalOutputs(env, plan);
-  const encoded = rows.map(({ family, key, value, expiresAt }) => ({ key: encodeKey(family, key), value, expiresAt }));
+  const encoded = rows.map(({ family, key, value, expiresAt }) => ({
+    key: encodeKey(family, key),
+    value,
+    expiresAt,
+  }));
   encoded.sort((a, b) => compareArrays(a.key, b.key));
   try {
     for (const { key, value, expiresAt } of encoded) {

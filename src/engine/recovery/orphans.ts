@@ -85,7 +85,8 @@ function incomingIdentities(fs: Fs, workdir: string): Set<string> {
   const received = names
     .filter((name) => isOwnFileName(INCOMING_DIRECTORY, name))
     .map((name) => fs.join(directory, name));
-  const staged = fs.list(workdir)
+  const staged = fs
+    .list(workdir)
     .filter((name) => parseStagedName(name) !== undefined)
     .map((name) => fs.join(workdir, name))
     .filter((path) => fs.lstat(path)?.isFile === true);

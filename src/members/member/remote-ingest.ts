@@ -44,7 +44,9 @@ export class RemoteIngester {
     parts.core.member?.catchUp();
     if (paths.length === 0) return { tables: [], seq: parts.visibleSeq(), leftBehind: [] };
     if (paths.length > STAGED_FILES_MAX)
-      throw rangeError(`Cannot ingest more than ${STAGED_FILES_MAX} files at once with multiProcess`);
+      throw rangeError(
+        `Cannot ingest more than ${STAGED_FILES_MAX} files at once with multiProcess`,
+      );
     // The paths are resolved now, but reported as the caller spelled them.
     const given = [...paths];
     const sources = given.map((path) => settledFile(parts.env.fs, path));
@@ -71,8 +73,15 @@ export class RemoteIngester {
     const { env, workdir } = parts;
     const [stagedMs, number] = [env.clock.nowMs(), ++this.#ingests];
     const prefix = stagedPrefix({ member: this.#member, stagedMs }, number);
-    const sources = paths.map((path, i) => ({ path, target: env.fs.join(workdir, `${prefix}${i}.sst`) }));
-    const placed = await placeSources(parts, { sources, isLinked: move, isVerified: verify }, signal);
+    const sources = paths.map((path, i) => ({
+      path,
+      target: env.fs.join(workdir, `${prefix}${i}.sst`),
+    }));
+    const placed = await placeSources(
+      parts,
+      { sources, isLinked: move, isVerified: verify },
+      signal,
+    );
     try {
       signal?.throwIfAborted();
       const writer = parts.writer('ingest') as RequestWriter;
@@ -82,7 +91,10 @@ export class RemoteIngester {
       return [placed, await writer.call('ingest', request)];
     } catch (error) {
       const targets = placed.map(({ target }) => target);
-      removeTables(env, targets.filter((path) => env.fs.lstat(path) !== undefined));
+      removeTables(
+        env,
+        targets.filter((path) => env.fs.lstat(path) !== undefined),
+      );
       throw error;
     }
   }

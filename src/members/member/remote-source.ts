@@ -66,7 +66,11 @@ export class RemoteSource implements OpenSource {
 
   async #start(run: string, point: LogPoint | undefined, signal: AbortSignal): Promise<LogPoint> {
     signal.throwIfAborted();
-    const reply = this.#writer.call('startLog', { follower: this.#follower, run, point }, this.priority);
+    const reply = this.#writer.call(
+      'startLog',
+      { follower: this.#follower, run, point },
+      this.priority,
+    );
     this.#stored = this.#take(await unlessAborted(reply, signal)).point;
     return this.#stored as LogPoint;
   }
@@ -76,7 +80,9 @@ export class RemoteSource implements OpenSource {
     // A new owner takes its latest time from the point, and thereby notices a clock that was set back.
     const point = this.#point && { ...this.#point, checkpointMs: this.latestMs };
     const request = { follower: this.#follower, run: this.run, point, stored: this.#stored };
-    return this.#take(await unlessAborted(this.#writer.call('readLog', request, 'background'), signal));
+    return this.#take(
+      await unlessAborted(this.#writer.call('readLog', request, 'background'), signal),
+    );
   }
 
   #take({ batch, latestMs, workdirFormat }: LogReply): ChangeBatch {

@@ -75,14 +75,17 @@ export class IngestServer {
     const levels = Array.from({ length: files }, () => 0);
     for (const [level, metas] of tree.manifest.version.levels.entries()) {
       for (const { fileNumber } of metas)
-        if (levels[fileNumber - firstNumber] !== undefined) levels[fileNumber - firstNumber] = level;
+        if (levels[fileNumber - firstNumber] !== undefined)
+          levels[fileNumber - firstNumber] = level;
     }
     return { firstNumber, seqBase: receipt.version - ROW_SEQ, levels };
   }
 
   async #ingest(prefix: string, { files, verify }: Ingest): Promise<Ingested | undefined> {
     const { env, tree, workdir } = this.#db.parts;
-    const paths = Array.from({ length: files }, (_, i) => env.fs.join(workdir, `${prefix}${i}.sst`));
+    const paths = Array.from({ length: files }, (_, i) =>
+      env.fs.join(workdir, `${prefix}${i}.sst`),
+    );
     for (const path of paths) {
       const found = env.fs.lstat(path);
       if (found === undefined) return undefined;
@@ -120,7 +123,10 @@ export class IngestServer {
   #remove(isChosen: (name: string) => boolean): void {
     const { env, workdir } = this.#db.parts;
     try {
-      const paths = env.fs.list(workdir).filter(isChosen).map((name) => env.fs.join(workdir, name));
+      const paths = env.fs
+        .list(workdir)
+        .filter(isChosen)
+        .map((name) => env.fs.join(workdir, name));
       if (paths.length === 0) return;
       removeTables(env, paths);
       env.fs.syncDirectory(workdir);

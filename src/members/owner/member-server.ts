@@ -123,7 +123,11 @@ export class MemberServer {
     const earlier = this.#members.get(hello.member);
     if (earlier !== undefined) this.#forget(earlier);
     const peer = new Peer(channel, connection, hello.member, hello.sinceMs);
-    const joined = { peer, calls: new CallServer(this.#db, this.#writes, peer, this.#shared), isWelcomed: false };
+    const joined = {
+      peer,
+      calls: new CallServer(this.#db, this.#writes, peer, this.#shared),
+      isWelcomed: false,
+    };
     this.#members.set(hello.member, joined);
     this.#welcome(joined, version, hello).catch((error: unknown) => {
       this.#refuse(channel, error);
