@@ -35,8 +35,13 @@ export interface LogRead extends LogStart {
   readonly stored: LogPoint | undefined;
 }
 
+/** The fields of a `ChangeBatch` that the source of a database uses. */
+interface Batch extends Pick<ChangeBatch, 'transactions' | 'point' | 'hasMore'> {
+  readonly unknown: Stretch | undefined;
+}
+
 export interface LogReply {
-  readonly batch: ChangeBatch;
+  readonly batch: Batch;
   /** The properties of the owner's `ChangeSource`. */
   readonly latestMs: number;
   readonly workdirFormat: number;
@@ -61,7 +66,7 @@ const START = { follower: int, run: text, point: POINT };
 export const LOG_START = struct<LogStart>(START);
 export const LOG_READ = struct<LogRead>({ ...START, stored: POINT });
 export const LOG_REPLY = struct<LogReply>({
-  batch: struct<ChangeBatch>({
+  batch: struct<Batch>({
     transactions: list(TRANSACTION, ITEMS_MAX),
     point: POINT,
     hasMore: bool,

@@ -26,7 +26,7 @@ export function envOn(fs?: MemFs, seed = 1, policy?: StepPolicy): SimEnv {
 }
 
 /** Returns all rows as strings that distinguish any two states. */
-export function rowsOf(db: Db): string[] {
+export function rowsOf(db: { scan(): Iterable<{ key: Uint8Array; value: Uint8Array }> }): string[] {
   return Array.from(db.scan(), ({ key, value }) => {
     const bytes = Buffer.from(value);
     return `${Buffer.from(key).toString()}=${bytes.length}:${bytes.subarray(0, 24).toString()}`;

@@ -73,7 +73,7 @@ export class PinnedState {
 
   /** `onEnd` is called if the database closes while the state is pinned. */
   constructor(parts: DbParts, state: ReadState, onEnd: () => void) {
-    this.seq = seqOf(parts, state);
+    this.seq = parts.visibleSeq();
     this.createdMs = parts.env.clock.nowMs();
     this.levels = state.tree.version.levels;
     this.#parts = parts;
@@ -163,15 +163,6 @@ export class PinnedState {
       return 0;
     }
   }
-}
-
-/**
- * A member may have loaded tables that the owner has not published yet, as during an ingest. The state must include their sequence numbers,
- * or a database that is restored from it would use those numbers again.
- */
-function seqOf(parts: DbParts, { tree }: ReadState): number {
-  const tables = parts.core.member === undefined ? [] : tree.version.levels.flat();
-  return tables.reduce((seq, { maxSeq }) => Math.max(seq, maxSeq), parts.visibleSeq());
 }
 
 /** Flushes if possible, then pins the current state. A read-only database is brought up to date with `refresh` instead. */

@@ -2,6 +2,7 @@
  * The owner's side of `followBackup`. It reads the database's changes for the one member that follows them (member/remote-source.ts), and
  * knows nothing of the target. It holds one batch at a time, and the times of the writes that the target lacks.
  */
+import type { ChangeBatch } from '../../backup/log/change-source.js';
 import { alreadyFollowed, DatabaseSource } from '../../backup/log/database-source.js';
 import { ClosedError, NokvError } from '../../base/errors.js';
 import { MIB } from '../../base/limits.js';
@@ -98,8 +99,8 @@ export class LogServer {
   }
 }
 
-function replyOf({ latestMs, workdirFormat }: DatabaseSource, batch: LogReply['batch']): LogReply {
-  return { batch, latestMs, workdirFormat };
+function replyOf({ latestMs, workdirFormat }: DatabaseSource, batch: ChangeBatch): LogReply {
+  return { batch: { unknown: undefined, ...batch }, latestMs, workdirFormat };
 }
 
 /** The follower then resumes from what the target has, as after any error. */
