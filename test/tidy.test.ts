@@ -19,6 +19,7 @@ const LONG_FUNCTIONS: Readonly<Record<string, number>> = {};
 /** The files that are in use although nothing in src imports them. */
 const ROOTS = [
   /^src\/env\/workers\/worker-entry\.ts$/, // the build bundles the worker from it
+  /^src\/members\/owner-entry\.ts$/, // and the owner's thread from this one
   /^src\/cli\/(run|help\/(command-not-found|help))\.ts$/, // entries of the bundle
   /^src\/commands\//,
   /^src\/sim\/env\//, // the simulated machine, which tests use too

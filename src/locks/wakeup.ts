@@ -1,6 +1,7 @@
 /**
- * Lets a waiter or an observer sleep until a lock changes. It listens for the writes of this process, and if other processes write too, it also
- * watches one row. The caller polls as well, because expiry produces no change. Polling covers a watch that fails, so its errors are ignored.
+ * Lets a waiter or an observer sleep until a lock changes. It listens for the writes of this process, and if other processes write too,
+ * it also watches one row. The caller polls as well, because expiry produces no change. Polling covers a watch that fails, so its errors
+ * are ignored.
  */
 import { compareArrays } from '../base/bytes/bytes.js';
 import type { Watch } from '../base/rows/change.js';

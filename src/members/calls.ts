@@ -97,7 +97,7 @@ const RANGE: Codec<EncodedRange> = {
 
 /** 0 stands for an absent version or expiry time. */
 const ABSENT_AS_ZERO: Codec<number> = {
-  write: (writer, value = 0) => writer.varint(value),
+  write: (writer, value: number | undefined) => writer.varint(value ?? 0),
   read: int.read,
 };
 const ORIGIN = { token: text, isWhole: bool, version: ABSENT_AS_ZERO };

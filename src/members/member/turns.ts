@@ -1,5 +1,6 @@
 /**
- * The reservations that the owner has granted to a member's transactions (owner/turns.ts). A turn has the id of the request that obtained it.
+ * The reservations that the owner has granted to a member's transactions (owner/turns.ts). A turn has the id of the request that
+ * obtained it.
  *
  * A transaction's function may await a write of its own that the turn stalls. The turn then yields, by the rules of
  * engine/txn/reservation.ts: the member releases it, and withholds the result of that write until the lease would have ended.

@@ -1,7 +1,7 @@
 /** Accepts the members of an open database, and passes their requests on. A malformed message closes only its own connection. */
 import type { ByteReader } from '../../base/bytes/byte-reader.js';
 import type { Connection, ConnectionHandler, OwnerSite, Timer } from '../../base/env.js';
-import { FormatError } from '../../base/errors.js';
+import { errorToPlain, FormatError } from '../../base/errors.js';
 import { KIB } from '../../base/limits.js';
 import { OWNER_SOCKET_NAME } from '../../base/member-site.js';
 import type { Db } from '../../engine/db.js';
@@ -86,7 +86,7 @@ export class MemberServer {
       onClose: (reason: unknown): void => {
         if (reason !== undefined)
           this.#db.parts.env.log.write('warn', 'member disconnected after a bad request', {
-            message: String(reason),
+            message: errorToPlain(reason).message,
           });
         this.#channels.delete(channel);
         if (joined !== undefined) this.#onLeft(joined);
