@@ -1,6 +1,10 @@
-/** Opens a workdir for commands that write. A command's own options override those of an options file. */
-import type { Fs } from '../base/env.js';
-import { hasCode, NokvError } from '../base/errors.js';
+/**
+ * Opens a workdir for commands that write, either as one of the processes that share it or alone. A command's own options override those
+ * of an options file.
+ */
+import type { Env, Fs } from '../base/env.js';
+import { hasCode, LockedError, NokvError } from '../base/errors.js';
+import { hasHadMembers, isUnsharable, mustHaveNoMembers } from '../base/files/living-members.js';
 import { type Db, openDb } from '../engine/db.js';
 import { CURRENT_NAME } from '../engine/files/file-names.js';
 import { foreignNameIn, lostCurrent } from '../engine/inspect/workdir-files.js';
@@ -21,6 +25,8 @@ export async function loadOptions(path: string): Promise<OpenOptions> {
 export interface OwnOptions extends OpenOptions {
   /** Allows creating a database in a directory that holds other files. Default false. */
   readonly amongFiles?: boolean;
+  /** Refuses a database that members share, instead of joining them. Default false. */
+  readonly alone?: boolean;
 }
 
 /**
@@ -30,16 +36,54 @@ export interface OwnOptions extends OpenOptions {
 export async function openWorkdir(
   workdir: string,
   optionsFile: string | undefined,
-  { amongFiles = false, ...own }: OwnOptions = {},
+  { amongFiles = false, alone = false, ...own }: OwnOptions = {},
 ): Promise<Db> {
   const given = optionsFile === undefined ? {} : await loadOptions(optionsFile);
   const options = { ...given, ...own };
   const env = createNodeEnv();
   if (options.createIfMissing !== false && !amongFiles) mustHaveRoom(env.fs, workdir);
   try {
-    return await openDb(env, workdir, options);
+    return await (alone ? openAlone : joinOrOpen)(env, workdir, options);
   } catch (error) {
     throw hasCode(error, 'NOKV_NOT_FOUND') ? notFound(env.fs, workdir, error) : error;
+  }
+}
+
+/**
+ * Opens the database as a member if members have ever used it, even if none lives now. A command that held the lock as an ordinary writer
+ * would keep the application from starting, or from taking over.
+ */
+async function joinOrOpen(env: Env, workdir: string, options: OpenOptions): Promise<Db> {
+  if (options.multiProcess !== true && !hasHadMembers(env.fs, settledPath(env.fs, workdir))) {
+    try {
+      return await openDb(env, workdir, options);
+    } catch (error) {
+      // The first owner of a workdir holds the lock for a while before it creates the head file.
+      if (!(error instanceof LockedError) || error.details['multiProcess'] !== true) throw error;
+    }
+  }
+  const { openMember } = await import('./member-db.js');
+  try {
+    return await openMember(env, workdir, { ...options, multiProcess: true });
+  } catch (error) {
+    if (!isUnsharable(error)) throw error;
+    return openAlone(env, workdir, options);
+  }
+}
+
+/**
+ * Opens the database for this process only, whatever the option `multiProcess` says.
+ * @throws the errors of `open`; LockedError also while members live between two owners
+ */
+export async function openAlone(env: Env, workdir: string, options: OpenOptions): Promise<Db> {
+  const db = await openDb(env, workdir, { ...options, multiProcess: false });
+  try {
+    if (!db.options.readOnly) await mustHaveNoMembers(env, db.workdir);
+    return db;
+  } catch (error) {
+    // A failure to close is only a consequence of the original error, so it is not reported.
+    await db.close().catch(() => undefined);
+    throw error;
   }
 }
 

@@ -44,7 +44,8 @@ export default class Compact extends BaseCommand<typeof Compact> {
     'rows. It removes value-log segments that are no longer referenced, and prints the sizes before and after. It is safe to ' +
     'interrupt, because each compaction is installed atomically.\n\n' +
     'Files without garbage are left alone. --rewrite replaces them too, for example to compress existing data after `nokv upgrade`. ' +
-    'Values that are already compressed stay so. Pass the options of your program with --options, because they shape the new files.';
+    'Values that are already compressed stay so. Pass the options of your program with --options, because they shape the new files.\n\n' +
+    'The command joins a database that several processes share. With --rewrite, it needs the workdir alone.';
   static override examples = [
     '<%= config.bin %> compact --workdir ./data',
     '<%= config.bin %> compact --workdir ./data --rewrite',
@@ -60,15 +61,15 @@ export default class Compact extends BaseCommand<typeof Compact> {
   };
 
   override async run(): Promise<CompactSummary> {
-    const { workdir, options } = this.flags;
-    const db = await openWorkdir(workdir, options, { createIfMissing: false });
+    const { workdir, options, rewrite } = this.flags;
+    const db = await openWorkdir(workdir, options, { createIfMissing: false, alone: rewrite });
     try {
       const startMs = performance.now();
       const start = db.stats();
-      await db.flush();
+      await Promise.race([db.flush(), aborted(this.signal)]);
       // The stats count only the values of tables as live, so they know the garbage only after the flush.
       const garbage = start.value_log.bytes - keptValueBytes(db.stats());
-      await this.#compact(db);
+      await this.#compact(db, start);
       const summary = summaryOf(start, db.stats(), performance.now() - startMs);
       summary.before.value_log_garbage_bytes = garbage;
       await this.#print(summary);
@@ -79,14 +80,17 @@ export default class Compact extends BaseCommand<typeof Compact> {
     }
   }
 
-  async #compact(db: Db): Promise<void> {
+  async #compact(db: Db, start: Stats): Promise<void> {
     const { signal } = this;
     const progress = await startProgress({
       label: 'Compacting',
       format: (bytes) => `${formatBytes(bytes)} read`,
       isQuiet: this.flags.quiet,
     });
-    const poll = setInterval(() => progress.update(db.stats().compaction.bytes_read), POLL_MS);
+    const poll = setInterval(
+      () => progress.update(workSince(start, db.stats(), 'bytes_read')),
+      POLL_MS,
+    );
     try {
       await Promise.race([this.flags.rewrite ? rewriteFiles(db) : db.compact(), aborted(signal)]);
     } finally {
@@ -140,19 +144,25 @@ function treeSizeOf({ lsm, entries, value_log }: Stats): TreeSize {
   };
 }
 
+type Counter = `bytes_${'read' | 'written'}` | `dropped_${keyof CompactSummary['dropped']}`;
+
+/** In a shared database, the counters are those of the owner, so they start again at 0 after a takeover. */
+function workSince(start: Stats, end: Stats, counter: Counter): number {
+  const [early, done] = [start.compaction[counter], end.compaction[counter]];
+  return done < early ? done : done - early;
+}
+
 function summaryOf(start: Stats, end: Stats, elapsedMs: number): CompactSummary {
-  const done = end.compaction;
-  const early = start.compaction;
   return {
     before: treeSizeOf(start),
     after: treeSizeOf(end),
-    bytes_read: done.bytes_read - early.bytes_read,
-    bytes_written: done.bytes_written - early.bytes_written,
+    bytes_read: workSince(start, end, 'bytes_read'),
+    bytes_written: workSince(start, end, 'bytes_written'),
     dropped: {
-      shadowed: done.dropped_shadowed - early.dropped_shadowed,
-      covered: done.dropped_covered - early.dropped_covered,
-      expired: done.dropped_expired - early.dropped_expired,
-      tombstones: done.dropped_tombstones - early.dropped_tombstones,
+      shadowed: workSince(start, end, 'dropped_shadowed'),
+      covered: workSince(start, end, 'dropped_covered'),
+      expired: workSince(start, end, 'dropped_expired'),
+      tombstones: workSince(start, end, 'dropped_tombstones'),
     },
     elapsed_ms: Math.round(elapsedMs),
   };

@@ -30,8 +30,8 @@ export default class Shell extends BaseCommand<typeof Shell> {
   static override description =
     'The shell has get, put, del, scan, count, collections, begin, commit and rollback; .help lists all commands. Tab completes ' +
     'commands and keys. Piped input runs as a script, which stops at the first error and reports its line.\n\n' +
-    'The shell locks the workdir unless you give --read-only. If another process holds the lock, the shell only reads. See ' +
-    'docs/reference/cli.md.';
+    'The shell locks the workdir unless you give --read-only. If another process holds the lock, the shell only reads. It ' +
+    'joins a database that several processes share, and can write to it. See docs/reference/cli.md.';
   static override examples = [
     '<%= config.bin %> shell --workdir ./data',
     "<%= config.bin %> shell --cluster 127.0.0.1:20170 --exec 'get user:42'",

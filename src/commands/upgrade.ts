@@ -23,7 +23,7 @@ export default class Upgrade extends BaseCommand<typeof Upgrade> {
 
   override async run(): Promise<Report> {
     const { workdir, options } = this.flags;
-    const own = { createIfMissing: false, upgradeFormat: false };
+    const own = { createIfMissing: false, upgradeFormat: false, alone: true };
     const db = await openWorkdir(workdir, options, own);
     try {
       const { tree } = db.parts;

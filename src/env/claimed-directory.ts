@@ -18,11 +18,11 @@ import {
 import { join } from 'node:path';
 import { type DirectoryLock, SILENT_LOG } from '../base/env.js';
 import { NokvError } from '../base/errors.js';
+import { mustHaveNoMembers } from '../base/files/living-members.js';
 import { lockPatiently } from '../base/files/patient-lock.js';
 import { BACKUPS_NAME, CURRENT_NAME } from '../base/files/marker-names.js';
 import { takeDirectoryLock } from './lock/directory-lock.js';
-import { NodeClock } from './node-clock.js';
-import { createNodeHost } from './node-host.js';
+import { createNodeEnv } from './node-env.js';
 import { realPathOf } from './real-path.js';
 import { isStrayName } from '../base/files/stray-names.js';
 
@@ -104,9 +104,16 @@ async function takeDirectory(directory: string, isOverwriting: boolean): Promise
   }
 }
 
-function lockOf(path: string): Promise<DirectoryLock> {
-  const host = createNodeHost();
-  return lockPatiently(() => takeDirectoryLock(path, host), new NodeClock(), SILENT_LOG);
+async function lockOf(path: string): Promise<DirectoryLock> {
+  const env = createNodeEnv();
+  const lock = await lockPatiently(() => takeDirectoryLock(path, env.host), env.clock, SILENT_LOG);
+  try {
+    await mustHaveNoMembers(env, path);
+    return lock;
+  } catch (error) {
+    lock.release();
+    throw error;
+  }
 }
 
 /** The name is no proof, because a user may have saved a report under it. */

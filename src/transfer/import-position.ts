@@ -17,10 +17,10 @@
  * beyond such a batch, because b may have been overwritten by b + POSITION_SLOTS. Only position 0 is certain to be a b. Without
  * it, the import restarts at the first byte, which writes some rows twice but omits none.
  *
- * On a cluster, another process may import a source of the same name concurrently. Positions from different runs cannot be
- * combined, so such an import also restarts at the first byte.
+ * On a cluster or in a shared database, another process may import a source of the same name concurrently. Positions from different runs
+ * cannot be combined, so such an import also restarts at the first byte.
  *
- * The positions are stored as JSON in the system family, or in the internal family on a cluster. Only a cluster stores "run":
+ * The positions are stored as JSON in the system family, or in the internal family on a cluster. Only a cluster and a member store "run":
  *
  *   import/COLUMN FAMILY/SLOT/SOURCE   {"format":1,"ordinal":7,"offset":..,"line":..,"rows":..,"bad":..,"expired":..,"crc":..,"run":..}
  *

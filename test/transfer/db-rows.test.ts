@@ -4,7 +4,15 @@ import { openDb } from '../../src/engine/db.js';
 import { DbRows } from '../../src/transfer/rows/db-rows.js';
 import type { RowStore, StoredRow } from '../../src/transfer/rows/row-store.js';
 import { createDbEnv } from '../engine/db-fixture.js';
+import { LocalMachine } from '../members/local-machine.js';
 import { rowStoreCases } from './row-store-cases.js';
+
+describe('DbRows of a member', () => {
+  rowStoreCases(async () => {
+    const { db, env } = await new LocalMachine().open();
+    return { store: new DbRows(db), nowMs: () => env.clock.nowMs() };
+  });
+});
 
 describe('DbRows', () => {
   rowStoreCases(async () => {

@@ -9,6 +9,7 @@ import {
   START,
 } from '../../src/transfer/import-position.js';
 import { createDbEnv } from '../engine/db-fixture.js';
+import { LocalMachine } from '../members/local-machine.js';
 
 const at = (ordinal: number): ImportPosition => ({
   ordinal,
@@ -32,6 +33,18 @@ async function loadedAfter(ordinals: readonly number[]): Promise<ImportPosition 
 }
 
 describe('ImportPositionStore', () => {
+  it('does not combine the positions of two members that import sources of one name', async () => {
+    const machine = new LocalMachine();
+    await using first = (await machine.open()).db;
+    await using second = (await machine.open()).db;
+    const one = new ImportPositionStore(new DbRows(first).notes, 'rows', 'default');
+    const other = new ImportPositionStore(new DbRows(second).notes, 'rows', 'default');
+    await first.batch([...one.reset(START), one.put(at(1))]);
+    expect(await other.load()).toEqual(at(1));
+    await second.batch([other.put(at(2))]);
+    expect(await other.load()).toEqual(START);
+  });
+
   it.each([
     ['at the start, when there is no batch', [], 0],
     ['behind the last batch', [1, 2], 2],

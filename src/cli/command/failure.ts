@@ -126,7 +126,12 @@ function failureOfNokvError(error: NokvError, outermost: unknown): Failure {
   return { code, message, hint: commandHint(error), details, exit, isBug: false };
 }
 
+/** A command that can join the members of a database never meets their lock. */
+const SHARED_HINT =
+  'Several processes share this database, and this command needs it alone. Stop all of them, and run the command again';
+
 function commandHint(error: NokvError): string {
+  if (error.code === 'NOKV_LOCKED' && error.details['multiProcess'] === true) return SHARED_HINT;
   const hint = hasDefaultHint(error) ? COMMAND_HINTS[error.code] : undefined;
   if (hint === undefined) return error.hint;
   return error.outcome === 'unknown'

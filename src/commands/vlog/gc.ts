@@ -21,8 +21,8 @@ const COMPACT_FIRST =
 export default class VlogGc extends InspectingCommand<typeof VlogGc> {
   static override summary = 'Run garbage collection on the value log.';
   static override description =
-    'The command reports for each segment what it did, or why it did nothing. It locks the workdir; a running database collects ' +
-    'garbage automatically. It is safe to interrupt.';
+    'The command reports for each segment what it did, or why it did nothing. It locks the workdir, or joins a database that ' +
+    'several processes share. A running database collects garbage automatically. It is safe to interrupt.';
   static override examples = [
     '<%= config.bin %> vlog gc --workdir ./data --dry-run',
     '<%= config.bin %> vlog gc --workdir ./data --ratio 0.2',

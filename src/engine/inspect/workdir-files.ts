@@ -157,6 +157,9 @@ function classify(
       return { kind: 'lock', fileNumber: 0 };
     }
     if (parsed !== undefined && parsed.kind !== 'valueLog') return parsed;
+  } else if (parts.length === 1 && name.startsWith(`${LOCK_NAME}.`) && name === `${first}.socket`) {
+    // A member prepares its socket in a private directory, which stays behind for a while if the process is killed.
+    return { kind: 'lock', fileNumber: 0 };
   } else if (parts.length === 1 && first === RAFT_DIRECTORY && isFile) {
     const fileNumber = segmentNumber(name);
     if (fileNumber !== undefined) return { kind: 'raftLog', fileNumber };

@@ -1,6 +1,6 @@
 /** The users and roles that the flags of `nokv user` and `nokv role` name: those of a cluster, or those of a workdir. */
 import type { Catalog } from '../../auth/catalog.js';
-import { hasCode, NokvError } from '../../base/errors.js';
+import { LockedError, NokvError } from '../../base/errors.js';
 import { ClusterAdmin } from '../../client/admin/cluster-admin.js';
 import type { CatalogChange, CatalogEdit } from '../../client/admin/users.js';
 import type { ClusterFlags } from '../../client/connect-to.js';
@@ -35,20 +35,22 @@ async function withUsers<T>(
 ): Promise<T> {
   const { openWorkdir } = await import('../../api/open-workdir.js');
   const { WorkdirUsers } = await import('./workdir-users.js');
-  const db = await openWorkdir(workdir, undefined, { readOnly, createIfMissing: false }).catch(
-    (error: unknown) => {
-      if (!hasCode(error, 'NOKV_LOCKED')) throw error;
-      throw new NokvError(
-        'NOKV_LOCKED',
-        'Cannot change the users: another process has opened the workdir',
-        {
-          hint: 'Stop that process first. While "nokv redis" runs, use ACL SETUSER and ACL DELUSER',
-          details: { workdir },
-          cause: error,
-        },
-      );
-    },
-  );
+  const db = await openWorkdir(workdir, undefined, {
+    readOnly,
+    createIfMissing: false,
+    alone: true,
+  }).catch((error: unknown) => {
+    if (!(error instanceof LockedError)) throw error;
+    throw new NokvError(
+      'NOKV_LOCKED',
+      `Cannot change the users: another process has opened the workdir: ${String(error.details['holder'])}`,
+      {
+        hint: 'Stop that process first. While "nokv redis" runs, use ACL SETUSER and ACL DELUSER',
+        details: { ...error.details, workdir },
+        cause: error,
+      },
+    );
+  });
   try {
     return await use(new WorkdirUsers(db));
   } finally {

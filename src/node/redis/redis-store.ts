@@ -3,7 +3,7 @@ import type { Env } from '../../base/env.js';
 import { NokvError } from '../../base/errors.js';
 import { type ConnectOptions, reachCluster } from '../../client/routing/reach-cluster.js';
 import type { FollowBackupOptions } from '../../backup/log/follow-database.js';
-import { type Db, openDb } from '../../engine/db.js';
+import type { Db } from '../../engine/db.js';
 import type { OpenOptions } from '../../engine/options.js';
 import type { Backend } from '../../redis/backend.js';
 import type { GatewayConfig } from '../../redis/config.js';
@@ -13,7 +13,7 @@ import { GatewayLink } from '../../redis/backend/relay/gateway-link.js';
 import type { GroupOptions } from '../../redis/group/gateway-group.js';
 import { type ClusterFlags, credentialsOf, seedAddressesOf } from '../../client/connect-to.js';
 import { openEmbeddedBackend } from '../../redis/backend/embedded/embedded-backend.js';
-import { loadOptions } from '../../api/open-workdir.js';
+import { loadOptions, openAlone } from '../../api/open-workdir.js';
 import type { UserStore } from '../../redis/acl/user-store.js';
 import { WorkdirUsers } from '../access/workdir-users.js';
 import type { LocalCatalog } from './cluster-users.js';
@@ -56,14 +56,14 @@ export interface BackupSettings extends FollowBackupOptions {
   readonly target: string;
 }
 
-/** @throws what `open` and `followBackup` throw */
+/** The gateway keeps its key count and its pending writes in memory, so it must be the only writer. @throws as `open` and `followBackup` */
 export async function openDatabaseStore(
   env: Env,
   workdir: string,
   options: OpenOptions,
   backup?: BackupSettings,
 ): Promise<RedisStore> {
-  const db = await openDb(env, workdir, options);
+  const db = await openAlone(env, workdir, options);
   try {
     if (backup !== undefined) {
       // The follower starts before the backend, because the times of earlier writes would be unknown.

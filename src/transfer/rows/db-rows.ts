@@ -28,7 +28,7 @@ export class DbRows implements RowStore {
     this.#db = db;
     this.notes = {
       columnFamily: SYSTEM_FAMILY,
-      run: 0,
+      run: db.options.multiProcess === true ? db.parts.env.random.u32() + 1 : 0,
       read: (keys) => {
         const found = db.getMany(keys, { columnFamily: SYSTEM_FAMILY });
         return Promise.resolve(found.filter((value) => value !== undefined));

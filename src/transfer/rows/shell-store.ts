@@ -1,6 +1,6 @@
 /**
- * The store behind `nokv shell`: a database or a cluster. If another process has the database open, the shell opens it read-only
- * and refreshes it before each read.
+ * The store behind `nokv shell`: a database or a cluster. If another process has the database open and does not share it, the shell
+ * opens it read-only and refreshes it before each read.
  */
 import { ChangedError, LockedError, ModeError } from '../../base/errors.js';
 import { type Db, openDb } from '../../engine/db.js';

@@ -107,6 +107,14 @@ describe.runIf(hasPosix())('a link in a workdir', () => {
   });
 });
 
+it('the socket that a killed member was preparing is not foreign', async () => {
+  const workdir = await makeWorkdir();
+  mkdirSync(join(workdir, 'LOCK.draft-x'));
+  for (const name of ['LOCK.draft-x.socket', 'notes'])
+    writeFileSync(join(workdir, 'LOCK.draft-x', name), '');
+  expect(await foreignIn(workdir)).toEqual(['LOCK.draft-x/notes']);
+});
+
 describe('a foreign directory that cannot be read', () => {
   class UnreadableFs extends NodeFs {
     constructor(
