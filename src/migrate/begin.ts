@@ -43,7 +43,7 @@ export async function beginMigration(begin: InitRequest): Promise<InitResult> {
   const workdir = settledPath(env.fs, begin.workdir);
   const found = readMode(env.fs, workdir);
   // For a workdir that is already a replica, initMember gives the more precise answer.
-  if (!MEMBER_MODES.includes(found.mode)) mustBeEligible(workdir, begin.recovers);
+  if (!MEMBER_MODES.includes(found.mode)) await mustBeEligible(workdir, begin.recovers);
   const member = {
     clusterId: begin.clusterId ?? found.clusterId ?? newClusterId(env.random),
     storeId: begin.storeId ?? found.storeId ?? 1,
@@ -77,8 +77,12 @@ function otherRegion(regionId: number): NokvError {
  * With `recovers`, a torn log is no blocker. With `lacksSecret`, users are one, because their store would refuse to start.
  * @throws NokvError NOKV_REFUSED with the list of blockers
  */
-export function mustBeEligible(workdir: string, recovers: boolean, lacksSecret = false): void {
-  const plan = planWorkdir(workdir);
+export async function mustBeEligible(
+  workdir: string,
+  recovers: boolean,
+  lacksSecret = false,
+): Promise<void> {
+  const plan = await planWorkdir(workdir);
   const blockers = plan.blockers.filter((blocker) => !(recovers && blocker.startsWith(TORN_LOG)));
   if (lacksSecret && plan.warnings.includes(HAS_USERS)) blockers.push(HAS_USERS);
   if (blockers.length === 0) return;

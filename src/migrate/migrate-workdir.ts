@@ -9,6 +9,7 @@ import { PREPARING } from '../engine/files/mode-file.js';
 import { FAMILY_REPLICATED_SYSTEM, FAMILY_SYSTEM } from '../engine/key.js';
 import type { OpenOptions } from '../engine/options.js';
 import { settledPath } from '../engine/files/settled-path.js';
+import { RECEIPT_END, RECEIPT_PREFIX } from '../engine/receipt-keys.js';
 import type { ClusterDb } from '../engine/region/cluster-db.js';
 import { REPLICATED_SYSTEM_FAMILY, SYSTEM_FAMILY } from '../engine/requests.js';
 import { CATALOG_COPY_KEY } from '../raftstore/region/store-rows.js';
@@ -128,7 +129,15 @@ function toNotes(db: ClusterDb): BatchOperation[] {
     rangeDeleteOf(FAMILY_SYSTEM, EXPIRY_PREFIX, EXPIRY_END),
     ...moved(db, FAMILY_SYSTEM, FAMILY_REPLICATED_SYSTEM),
     ...copiedUsers(db),
+    ...deletedReceipts(db),
   ];
+}
+
+/** A database that several processes have shared, or a copy of one, may have receipts. No member is left to ask for them. */
+function deletedReceipts({ db }: ClusterDb): BatchOperation[] {
+  const [first] = db.scan({ columnFamily: SYSTEM_FAMILY, prefix: RECEIPT_PREFIX, limit: 1 });
+  if (first === undefined) return [];
+  return [rangeDeleteOf(FAMILY_SYSTEM, Buffer.from(RECEIPT_PREFIX), Buffer.from(RECEIPT_END))];
 }
 
 /** The store gets its own copy too, so that it enforces the users from its first start. The workdir's row stays for a rollback. */

@@ -45,6 +45,8 @@ export interface Plan {
 export interface PlanFacts {
   /** The process that has the workdir open, if any. */
   readonly holder: string | undefined;
+  /** The processes that share the database. They may live while none of them is the holder. Default: none. */
+  readonly members?: readonly string[];
   /** Why this process cannot write to the workdir, if it cannot. */
   readonly obstacle: IoError | undefined;
   /** The user id of the workdir's owner, if new files would get a different owner. */
@@ -111,7 +113,12 @@ class Planning {
     if (!hasMode(fs, this.#workdir) && hasRaftLog(fs, this.#workdir))
       this.#blockers.push(`it is a node that has lost its mode file. ${MODE_HINT}`);
     // A replica is held by its own store, which the operator should not be told to stop.
-    if (holder !== undefined && !isMember) {
+    const { members = [] } = this.#facts;
+    if (members.length > 0 && !isMember) {
+      this.#blockers.push(
+        `shared by ${members.join(', ')}: stop each of these processes, and run this again`,
+      );
+    } else if (holder !== undefined && !isMember) {
       this.#blockers.push(`held by ${holder}: stop that process, and run this again`);
     }
     if (obstacle !== undefined) this.#blockers.push(describeObstacle(obstacle));

@@ -113,13 +113,16 @@ class Steps {
  * Returns the path and the mode of the workdir. With a running PD, the result omits a provisional cluster id, so that the workdir
  * takes PD's id after the same checks as an embedded database. @throws as `mustBeEligible`, unless the workdir is a replica already
  */
-function checkWorkdir(options: RunOptions): { workdir: string; found: Mode; isMember: boolean } {
+async function checkWorkdir(
+  options: RunOptions,
+): Promise<{ workdir: string; found: Mode; isMember: boolean }> {
   const { fs } = createNodeEnv();
   const workdir = settledPath(fs, options.workdir);
   const found = readMode(fs, workdir);
   const isMember = MEMBER_MODES.includes(found.mode);
   const { recovers } = options;
-  if (!isMember) mustBeEligible(workdir, recovers, credentialsOf(options).secret === undefined);
+  if (!isMember)
+    await mustBeEligible(workdir, recovers, credentialsOf(options).secret === undefined);
   const takesPdId = options.pdNodes !== undefined && hasProvisionalId(fs, workdir, found);
   return { workdir, found: takesPdId ? { ...found, clusterId: undefined } : found, isMember };
 }
@@ -132,7 +135,7 @@ export async function dryRun(
   nodes: number,
   home: string,
 ): Promise<readonly string[]> {
-  const { workdir, found, isMember } = checkWorkdir(options);
+  const { workdir, found, isMember } = await checkWorkdir(options);
   const { clusterId, storeId = 1 } = found;
   if (addresses.length === 0)
     Playground.toContinue(home, { workdir, clusterId, storeId, isMember });
@@ -164,7 +167,7 @@ export async function runHere(
   nodes: number,
   pd = 0,
 ): Promise<{ migrated: Migrated; cluster: Playground }> {
-  const { workdir, found, isMember } = checkWorkdir(options);
+  const { workdir, found, isMember } = await checkWorkdir(options);
   const steps = new Steps(options);
   const adopted = { workdir, isMember, clusterId: found.clusterId, storeId: found.storeId ?? 1 };
   const cluster = await Playground.adopt(home, adopted, nodes, pd);
@@ -205,7 +208,7 @@ export async function runOnto(
   addresses: readonly string[],
   allowEverybody: boolean,
 ): Promise<{ migrated: Migrated; node: ServedNode }> {
-  const { workdir, found } = checkWorkdir(options);
+  const { workdir, found } = await checkWorkdir(options);
   const steps = new Steps(options);
   const storeId = found.storeId ?? 1;
   const own = { storeId, peerId: 0, address: addr };

@@ -3,6 +3,7 @@
  * and `report`.
  */
 import { NokvError } from '../base/errors.js';
+import { livingMembersOf } from '../base/files/living-members.js';
 import { CLUSTER, PREPARING, readMode, SEEDED, STANDALONE } from '../engine/files/mode-file.js';
 import type { Finding } from '../engine/inspect/findings.js';
 import { settledPath } from '../engine/files/settled-path.js';
@@ -77,12 +78,13 @@ export interface MigrationReport {
 }
 
 /** `findings` are the results of a full check of the files, if one was run. @throws IoError if the directory is unreadable */
-export function planWorkdir(workdir: string, findings?: readonly Finding[]): Plan {
+export async function planWorkdir(workdir: string, findings?: readonly Finding[]): Promise<Plan> {
   const env = createNodeEnv({ keepAccessTimes: true });
   const path = settledPath(env.fs, workdir);
   const [holder, obstacle] = [holderOf(path, env.host), writeObstacle(path)];
   const owner = obstacle === undefined ? foreignOwner(path) : undefined;
-  return planMigration(env, path, { holder, obstacle, owner, findings });
+  const members = await livingMembersOf(env, path);
+  return planMigration(env, path, { holder, members, obstacle, owner, findings });
 }
 
 /** A node that does not answer is reported in `runtime_error`, and is no error. @throws CorruptionError, IoError */
@@ -194,7 +196,7 @@ const SUMMARIES = {
 export async function reportOf(workdir: string, node: NodeQuery): Promise<MigrationReport> {
   const { status, steps } = await survey(workdir, node);
   const isBegun = status.mode !== STANDALONE && status.mode !== PREPARING;
-  const plan = isBegun ? null : planWorkdir(workdir);
+  const plan = isBegun ? null : await planWorkdir(workdir);
   const stage = stageOf(status.mode, plan);
   return {
     workdir: status.workdir,

@@ -25,9 +25,9 @@ export default class MigratePlan extends InspectingCommand<typeof MigratePlan> {
   override async run(): Promise<object> {
     const { planWorkdir } = await import('../../migrate/status.js');
     const { workdir } = this.flags;
-    let plan = planWorkdir(workdir);
+    let plan = await planWorkdir(workdir);
     // Check the data only if the plan has no blockers. A running writer, for example, would change the files during the check.
-    if (this.flags.full && plan.eligible) plan = planWorkdir(workdir, await this.#check());
+    if (this.flags.full && plan.eligible) plan = await planWorkdir(workdir, await this.#check());
     await this.text(`Workdir   ${plan.workdir}`);
     await this.text(`Mode      ${plan.mode}`);
     await this.text(`Eligible  ${plan.eligible ? 'yes' : 'no'}`);

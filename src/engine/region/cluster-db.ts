@@ -420,7 +420,8 @@ export async function openClusterDb(
     core.tree.readForecasts();
     return new ClusterDb(new DbWithSystemRows(env, workdir, core.options, core), core);
   };
-  return openFor(env, workdir, given, make, modes);
+  // A migrated application's options file may still set `multiProcess`, but a replica has no members.
+  return openFor(env, workdir, { ...given, multiProcess: false }, make, modes);
 }
 
 /**
