@@ -7,6 +7,11 @@ import type { PlainError } from './errors.js';
 /** The names of the files that members keep in a workdir. */
 export const OWNER_SOCKET_NAME = 'LOCK.owner';
 export const HEAD_NAME = 'LOCK.head';
+const MEMBER_SOCKET_PREFIX = 'LOCK.member-';
+
+export function isMemberFileName(name: string): boolean {
+  return name === OWNER_SOCKET_NAME || name === HEAD_NAME || name.startsWith(MEMBER_SOCKET_PREFIX);
+}
 
 /** What a member passes to the thread that competes for the workdir. It is plain data. */
 export interface OwnerStart {

@@ -5,7 +5,7 @@
 import { TextDecoder } from 'node:util';
 import { deserialize, serialize } from 'node:v8';
 import type { DatabaseOperation, DatabaseRows } from '../api/database.js';
-import { type Db, openShared } from '../api/open.js';
+import type { Db } from '../api/open.js';
 import { ClosedError, typeError } from '../base/errors.js';
 import { isUtf8Text } from '../base/text/utf8.js';
 import type { ConnectOptions } from '../client/routing/reach-cluster.js';
@@ -13,7 +13,7 @@ import type { Key } from '../engine/requests.js';
 import type { OpenOptions } from '../engine/options.js';
 import { createNodeEnv } from '../env/node-env.js';
 import { isClusterRows, reachPlace } from '../level/cluster-place.js';
-import { refuseLevelDb } from '../level/location.js';
+import { openForAdapter, refuseLevelDb } from '../level/location.js';
 import { clusterStore, embeddedStore, type KeyStore } from './key-store.js';
 
 /** An entry of `setMany`. */
@@ -339,7 +339,7 @@ async function openPlace(
   }
   const env = createNodeEnv();
   refuseLevelDb(env.fs, place);
-  const { db, close } = await openShared(env, place, options as OpenOptions);
+  const { db, close } = await openForAdapter(env, place, options as OpenOptions, true);
   return { store: embeddedStore(db), close };
 }
 

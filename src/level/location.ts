@@ -2,6 +2,8 @@
 import { type Db, openDb, openShared } from '../api/open.js';
 import type { Env, Fs } from '../base/env.js';
 import { hasCode, typeError } from '../base/errors.js';
+import { hasHadMembers, mustHaveNoMembers } from '../base/files/living-members.js';
+import { isMemberFileName } from '../base/member-site.js';
 import {
   bucketName,
   CHANGES_DIRECTORY,
@@ -16,6 +18,7 @@ import {
 } from '../engine/files/file-names.js';
 import { hasDatabase } from '../engine/files/mode-file.js';
 import { settledPath } from '../engine/files/settled-path.js';
+import type { OpenOptions } from '../engine/options.js';
 import { createNodeEnv } from '../env/node-env.js';
 import { LevelError } from './errors.js';
 import { type LevelOpenOptions, openOptionsOf } from './options.js';
@@ -34,9 +37,7 @@ export async function openAt(
   refuseLevelDb(env.fs, location);
   const options = openOptionsOf(given);
   try {
-    if (given.multithreading === true) return await openShared(env, location, options);
-    const db = await openDb(env, location, options);
-    return { db, close: () => db.close() };
+    return await openForAdapter(env, location, options, given.multithreading === true);
   } catch (error) {
     if (hasCode(error, 'NOKV_NOT_FOUND')) {
       // Programs look for these words of LevelDB.
@@ -51,6 +52,21 @@ export async function openAt(
     }
     throw error;
   }
+}
+
+/**
+ * With `isShared`, an adapter takes the database that its thread has open, whatever its options are. With `multiProcess` it gets an error
+ * instead if the options differ, because it would otherwise lose that option in silence. @throws the errors of `open`
+ */
+export async function openForAdapter(
+  env: Env,
+  location: string,
+  options: OpenOptions,
+  isShared: boolean,
+): Promise<OpenLocation> {
+  if (isShared && options.multiProcess !== true) return openShared(env, location, options);
+  const db = await openDb(env, location, options);
+  return { db, close: () => db.close() };
 }
 
 /**
@@ -69,13 +85,15 @@ export function refuseLevelDb(fs: Fs, location: string): void {
 }
 
 /** @throws LockedError while it is open, IoError */
-export function destroyAt(location: string): void {
+export async function destroyAt(location: string): Promise<void> {
   mustBePath(location);
   const env = createNodeEnv();
   if (env.fs.stat(location)?.isDirectory !== true) return;
   refuseLevelDb(env.fs, location);
   const lock = env.fs.lockDirectory(location);
   try {
+    if (hasHadMembers(env.fs, location))
+      await mustHaveNoMembers(env, settledPath(env.fs, location));
     removeFiles(env, location);
   } finally {
     lock.release();
@@ -99,6 +117,7 @@ function removeFiles({ fs }: Env, location: string): void {
   }
   removeIfEmpty(fs, changes);
   removeDataFiles(fs, location);
+  for (const name of fs.list(location).filter(isMemberFileName)) fs.remove(fs.join(location, name));
   // Remove these files last, so that an interrupted removal still leaves a recognizable database directory.
   for (const name of [CURRENT_TEMP_NAME, MODE_NAME, CURRENT_NAME]) {
     const path = fs.join(location, name);
@@ -123,12 +142,14 @@ function removeIfEmpty(fs: Fs, directory: string): void {
   }
 }
 
-/** Repairs the database at a location. @throws the errors of `nokv repair` */
+/** Repairs the database at a location. @throws the errors of `nokv repair`; LockedError while members use it */
 export async function repairAt(given: string): Promise<void> {
   mustBePath(given);
-  const { fs } = createNodeEnv();
+  const env = createNodeEnv();
+  const { fs } = env;
   const location = settledPath(fs, given);
   refuseLevelDb(fs, location);
+  await mustHaveNoMembers(env, location);
   const repaired = unusedPath(fs, `${location}.repaired`);
   const { repairWorkdir } = await import('../transfer/salvage.js');
   await repairWorkdir(location, repaired, {

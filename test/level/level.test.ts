@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { expect, it } from 'vitest';
 import { Level } from '../../src/level/index.js';
 import { temporaryDirectory } from '../env/temp-directory.js';
-import { SimLevel } from './sim-level.js';
+import { machine, MemberLevel, SimLevel } from './sim-level.js';
 
 it.each([
   [{}, []],
@@ -21,6 +21,22 @@ it.each([
   const keys = await db.keys().all();
   await db.close();
   expect(keys).toEqual(left);
+});
+
+it('shares its location with another process', async () => {
+  const db = new MemberLevel('/shared');
+  await db.put('a', '1');
+  const other = await machine.open({}, '/shared');
+  await other.db.put('b', '2');
+  expect(await db.getMany(['a', 'b'])).toEqual(['1', '2']);
+  await db.batch().put('c', '3').write();
+  await db.batch([{ type: 'put', key: 'd', value: '4' }]);
+  await other.db.del('c');
+  await db.clear({ limit: 1 });
+  expect(await db.keys().all()).toEqual(['b', 'd']);
+  expect(await other.db.count()).toBe(2);
+  await other.db.close();
+  await db.close();
 });
 
 it('a chained batch copies a buffer that the caller uses again', async () => {

@@ -1,8 +1,9 @@
 /** A `Level` on an in-memory disk, which persists for the next instance with the same location. */
 import type { Env } from '../../src/base/env.js';
 import type { MemFs } from '../../src/sim/env/mem-fs.js';
-import { Level } from '../../src/level/index.js';
+import { Level, type LevelOpenOptions } from '../../src/level/index.js';
 import { createDbEnv } from '../engine/db-fixture.js';
+import { LocalMachine } from '../members/local-machine.js';
 
 const disks = new Map<string, MemFs>();
 let processes = 0;
@@ -12,5 +13,19 @@ export class SimLevel<K = string, V = string> extends Level<K, V> {
     const env = createDbEnv(++processes, disks.get(this.location));
     disks.set(this.location, env.fs);
     return env;
+  }
+}
+
+/** The machine of all instances of `MemberLevel`. */
+export const machine = new LocalMachine();
+
+/** A `Level` with the option `multiProcess`. Its hooks do not see the option, because the suite of abstract-level compares theirs. */
+export class MemberLevel<K = string, V = string> extends Level<K, V> {
+  override _open(options: LevelOpenOptions): Promise<void> {
+    return super._open({ ...options, multiProcess: true });
+  }
+
+  protected override createEnv(): Env {
+    return machine.start().env;
   }
 }

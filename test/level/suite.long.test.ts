@@ -4,7 +4,7 @@ import tape from 'tape';
 import { describe, expect, it } from 'vitest';
 import { ClusterLevel, type LevelOptions } from '../../src/level/index.js';
 import { startCluster, timesOf } from '../simulated-cluster.js';
-import { SimLevel } from './sim-level.js';
+import { MemberLevel, SimLevel } from './sim-level.js';
 
 /** Runs one test with its subtests in a tape harness of its own, and returns the TAP report. */
 function runWithTape(name: string, body: tape.TestCase): Promise<string> {
@@ -24,6 +24,11 @@ function expectPassed(report: string): void {
   expect(report, report).not.toMatch(/^not ok /m);
 }
 
+/** Adds a test to `names`. The suite ends by repeating itself on a sublevel, which would only test abstract-level's own code again. */
+function isRepetition(names: string[], name: string): boolean {
+  return names.push(name) > 1 && names.includes(names[0] as string, 1);
+}
+
 let count = 0;
 
 describe('abstract-level', () => {
@@ -35,6 +40,17 @@ describe('abstract-level', () => {
   });
 });
 
+describe('abstract-level through a member', () => {
+  const names: string[] = [];
+  suite({
+    test: (name, body) => {
+      if (isRepetition(names, name)) return;
+      it(name, async () => expectPassed(await runWithTape(name, body)));
+    },
+    factory: (options?: LevelOptions<string, string>) => new MemberLevel(`/db${count++}`, options),
+  });
+});
+
 describe('abstract-level on a cluster', async () => {
   const times = timesOf(500);
   const world = await startCluster({ cuts: ['n'], stores: [1], times });
@@ -42,8 +58,7 @@ describe('abstract-level on a cluster', async () => {
   const names: string[] = [];
   suite({
     test: (name, body) => {
-      // The suite ends by repeating itself on a sublevel, which would only test abstract-level's own code again.
-      if (names.push(name) > 1 && names.includes(names[0] as string, 1)) return;
+      if (isRepetition(names, name)) return;
       it(name, async () => {
         let report: string | undefined;
         void runWithTape(name, body).then((text) => (report = text));
