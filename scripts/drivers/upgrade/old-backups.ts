@@ -10,14 +10,14 @@ import { checkEqual, padded, range } from '../chaos/run.js';
 import type { Testbed } from '../chaos/testbed.js';
 
 const PREFIX = 'old/backed-up/';
-const TEXT = { keyEncoding: 'utf8', valueEncoding: 'utf8' } as const;
+export const TEXT = { keyEncoding: 'utf8', valueEncoding: 'utf8' } as const;
 
 interface Row {
   readonly key: string;
   readonly value: string;
 }
 
-const embeddedOf = (build: string): typeof Library =>
+export const embeddedOf = (build: string): typeof Library =>
   createRequire(import.meta.url)(join(build, 'entry/index.cjs')) as typeof Library;
 /** The rows of one stage. Stages sort in order, and the larger values go to the value log. */
 const rowsOf = (stage: number): Row[] =>

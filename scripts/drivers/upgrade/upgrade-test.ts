@@ -16,6 +16,7 @@ import { checkEmbedded, ClusterTarget } from './old-backups.js';
 import { DATA_CUT, OldData } from './old-data.js';
 import { checkRaisingIsRefused, operate } from './operator.js';
 import { RedisData } from './redis-data.js';
+import { checkSharedWorkdir } from './shared-workdir.js';
 
 const TIMEOUT_MS = 30_000;
 /** This row compresses well, and its value goes to the value log. */
@@ -89,6 +90,11 @@ class UpgradeTest {
         this.#follow(target, 'old'),
       );
     }
+    if (!this.#isFromVersion1)
+      await this.#step(
+        'the old release uses a workdir after its members, but not beside them',
+        () => checkSharedWorkdir(this.#bed.run.home, this.#builds.old),
+      );
     await this.#step('the old release writes rows, TTL rows, Redis data and locks', () =>
       this.#writeOldData(),
     );
