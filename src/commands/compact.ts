@@ -1,4 +1,4 @@
-import { aborted } from '../base/time/aborted.js';
+import { unlessAborted } from '../base/time/aborted.js';
 import { BaseCommand } from '../cli/command/base-command.js';
 import { optionsFlag, workdirFlag } from '../cli/flags/common-flags.js';
 import { formatBytes, formatCount, formatCountOf, formatDuration } from '../base/text/units.js';
@@ -10,6 +10,7 @@ import { watchedGarbageText } from '../cli/reports/segment-table.js';
 import { rewriteFiles } from '../engine/background/rewrite-files.js';
 import type { Db } from '../engine/db.js';
 import type { Stats } from '../engine/stats.js';
+import type { RequestWriter } from '../members/member/request-writer.js';
 import { openWorkdir } from '../api/open-workdir.js';
 
 /** The interval between progress updates. */
@@ -65,12 +66,12 @@ export default class Compact extends BaseCommand<typeof Compact> {
     const db = await openWorkdir(workdir, options, { createIfMissing: false, alone: rewrite });
     try {
       const startMs = performance.now();
-      const start = db.stats();
-      await Promise.race([db.flush(), aborted(this.signal)]);
+      const start = await this.#stats(db);
+      await unlessAborted(db.flush(), this.signal);
       // The stats count only the values of tables as live, so they know the garbage only after the flush.
-      const garbage = start.value_log.bytes - keptValueBytes(db.stats());
+      const garbage = start.value_log.bytes - keptValueBytes(await this.#stats(db));
       await this.#compact(db, start);
-      const summary = summaryOf(start, db.stats(), performance.now() - startMs);
+      const summary = summaryOf(start, await this.#stats(db), performance.now() - startMs);
       summary.before.value_log_garbage_bytes = garbage;
       await this.#print(summary);
       if (process.stdout.isTTY) await this.#explainGarbage(db);
@@ -78,6 +79,13 @@ export default class Compact extends BaseCommand<typeof Compact> {
     } finally {
       await db.close();
     }
+  }
+
+  /** The `stats` of a member have the owner's metrics only with a delay, so a member asks the owner for them. */
+  async #stats(db: Db): Promise<Stats> {
+    if (db.options.multiProcess !== true) return db.stats();
+    const writer = db.parts.writer('compact') as RequestWriter;
+    return unlessAborted(writer.call('stats', undefined), this.signal);
   }
 
   async #compact(db: Db, start: Stats): Promise<void> {
@@ -92,7 +100,7 @@ export default class Compact extends BaseCommand<typeof Compact> {
       POLL_MS,
     );
     try {
-      await Promise.race([this.flags.rewrite ? rewriteFiles(db) : db.compact(), aborted(signal)]);
+      await unlessAborted(this.flags.rewrite ? rewriteFiles(db) : db.compact(), signal);
     } finally {
       clearInterval(poll);
       progress.stop();

@@ -1,6 +1,6 @@
 /** The command line on a database that several processes share. This process is the application. */
 import { existsSync, readdirSync, writeFileSync } from 'node:fs';
-import { join } from 'node:path';
+import { join, relative } from 'node:path';
 import { describe, expect, it, onTestFinished } from 'vitest';
 import { claimDirectory, emptyDirectory } from '../../src/env/claimed-directory.js';
 import { createNodeEnv } from '../../src/env/node-env.js';
@@ -61,6 +61,23 @@ describe('beside a running application', () => {
     run('vlog', 'gc');
     expect(run('export')).toBe('{"key":"b","value":"2"}\n{"key":"c","value":"3"}\n');
     expect(nokvData('check', '--workdir', workdir)).toMatchObject({ is_sound: true, findings: [] });
+  });
+
+  it('compact reports its own work, and sst ingest adds rows', async () => {
+    const home = temporaryDirectory();
+    const db = await startApplication(join(home, 'db'));
+    for (const value of ['1', '2', '3']) {
+      await db.put('a', value);
+      await (value === '3' ? db.flush() : db.compact());
+    }
+    const compact = (): unknown => nokvData('compact', '--workdir', db.workdir);
+    expect(compact()).toMatchObject({ before: { tables: 2 }, after: { tables: 1 } });
+    expect(compact()).toMatchObject({ bytes_read: 0, dropped: { shadowed: 0 } });
+    const [table] = await db.exportTables({}, join(home, 'tables'));
+    await db.del('a');
+    const ingest = ['sst', 'ingest', relative(home, table!.file), '--workdir', 'db'];
+    outputOf(nokv(ingest, {}, { cwd: home }));
+    expect(db.get('a')).toBe('3');
   });
 
   it('a command that needs the workdir alone names the holder', async () => {
