@@ -6,7 +6,7 @@
 import { drawIdentity } from '../base/cluster-ids.js';
 import type { Env } from '../base/env.js';
 import { NokvError } from '../base/errors.js';
-import { mustHaveNoMembers } from '../base/files/living-members.js';
+import { hasHadMembers, mustHaveNoMembers } from '../base/files/living-members.js';
 import type { BatchOperation } from '../engine/batch.js';
 import { type ClusterDb, openClusterDb } from '../engine/region/cluster-db.js';
 import { FAMILY_SYSTEM } from '../engine/key.js';
@@ -92,7 +92,7 @@ export async function initMember(
     PREPARING,
   ]);
   try {
-    await mustHaveNoMembers(env, workdir);
+    if (hasHadMembers(env.fs, workdir)) await mustHaveNoMembers(env, workdir);
     mustBePast(db.highestVersion, env.clock.nowMs());
     const isNew = db.reader.get(FAMILY_SYSTEM, STORE_KEY, 1) === undefined;
     const keepsHistory = isNew && (options.keepsHistory ?? hasHistory(db));
