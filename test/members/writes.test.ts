@@ -3,7 +3,7 @@ import type { Db } from '../../src/api/db.js';
 import { SILENCE_MS_MAX } from '../../src/members/protocol.js';
 import { PROOF_MS } from '../../src/members/receipts.js';
 import { LOSE_UNSYNCED } from '../../src/sim/env/mem-crash.js';
-import { rowsOf, text } from '../engine/db-fixture.js';
+import { filesBelow, rowsOf, text, TINY } from '../engine/db-fixture.js';
 import { LocalMachine } from './local-machine.js';
 
 async function members(count: number) {
@@ -180,4 +180,14 @@ describe('members whose options disagree', () => {
       { option: 'blockBytes', wanted: '4096', used: '8192' },
     ]);
   });
+});
+
+test('compact frees the values of deleted rows, although the owner keeps a short history', async () => {
+  const machine = new LocalMachine();
+  const { db, env } = await machine.open(TINY);
+  for (let i = 0; i < 40; i++) await db.put(`key${i}`, Buffer.alloc(20_000, i));
+  await db.clear();
+  await machine.settled(db.compact());
+  const segments = filesBelow(env.fs, '/db').filter((path) => path.endsWith('.vlog'));
+  expect(segments.length).toBeLessThanOrEqual(1);
 });

@@ -44,7 +44,10 @@ export class CallServer {
   readonly #handlers: Handlers = {
     sync: () => this.#db.sync(),
     flush: () => this.#db.flush(),
-    compact: () => this.#db.compact(),
+    compact: async () => {
+      await this.#dropShortHistory();
+      await this.#db.compact();
+    },
     settle: () => this.#db.settle(),
     untilUnthrottled: () => this.#db.untilUnthrottled(),
     collectValueLog: async (options) => {
