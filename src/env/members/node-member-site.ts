@@ -3,14 +3,13 @@ import { existsSync } from 'node:fs';
 import { dirname } from 'node:path';
 import type { Env, Fs, MemberSite } from '../../base/env.js';
 import { NokvError } from '../../base/errors.js';
-import { OWNER_SOCKET_NAME } from '../../base/member-site.js';
 import { holderOf, isSharedDisk } from '../lock/directory-lock.js';
 import { NodeNet } from '../net/node-net.js';
 import { clearTimeout, setTimeout } from '../real-timers.js';
 import { openHead } from './head-file.js';
+import { atOwnerSocket } from './owner-socket.js';
 import { startOwnerThread, type ThreadSettings } from './owner-thread.js';
 import { announce, livingMembers } from './presence.js';
-import { atSocket } from './workdir-sockets.js';
 
 /** A local connection is accepted or refused at once, so this only bounds a thread that is blocked. */
 const DIAL_MS = 60_000;
@@ -35,7 +34,7 @@ export function openMemberSite(workdir: string, user: Env, settings: SiteSetting
   const anchor: NodeJS.Timeout = setTimeout(() => anchor.refresh(), FOREVER_MS).unref();
   return {
     dial: (open) =>
-      atSocket(workdir, OWNER_SOCKET_NAME, (path) =>
+      atOwnerSocket(workdir, (path) =>
         net.dial({ path }, undefined, DIAL_MS, (connection) => {
           connection.unref?.();
           return open(connection);
@@ -46,7 +45,10 @@ export function openMemberSite(workdir: string, user: Env, settings: SiteSetting
     livingMembers: () => livingMembers(workdir),
     holder: () => holderOf(workdir, user.host),
     startOwner: (start, onNotice) => startOwnerThread(start, settings, user.log, onNotice),
-    keepAlive: (isOn) => void (isOn ? anchor.ref() : anchor.unref()),
+    keepAlive: (isOn) => {
+      if (isOn) anchor.ref();
+      else anchor.unref();
+    },
     close: () => clearTimeout(anchor),
   };
 }

@@ -3,7 +3,7 @@ import { parentPort, workerData } from 'node:worker_threads';
 import { assert } from '../../base/assert.js';
 import type { Env, OwnerSite } from '../../base/env.js';
 import type { PlainError } from '../../base/errors.js';
-import { OWNER_SOCKET_NAME, type OwnerNotice, type OwnerStart } from '../../base/member-site.js';
+import type { OwnerNotice, OwnerStart } from '../../base/member-site.js';
 import { NodeNet } from '../net/node-net.js';
 import { NodeClock } from '../node-clock.js';
 import { NodeFs } from '../node-fs.js';
@@ -14,9 +14,9 @@ import { inheritPackagePlaces } from '../optional-package.js';
 import { forwardingLog } from '../workers/job-channel.js';
 import { NodeExecutor } from '../workers/node-executor.js';
 import { createHead } from './head-file.js';
+import { publishOwnerSocket } from './owner-socket.js';
 import type { OwnerThreadData } from './owner-thread.js';
 import { sweep } from './presence.js';
-import { publishSocket } from './workdir-sockets.js';
 
 export interface OwnerThreadParts {
   readonly env: Env;
@@ -54,7 +54,7 @@ export function enterOwnerThread(): OwnerThreadParts {
   const { workdir } = start;
   const site: OwnerSite = {
     listen: (accept) =>
-      publishSocket(workdir, OWNER_SOCKET_NAME, (path) =>
+      publishOwnerSocket(workdir, log, (path) =>
         new NodeNet(log).listen({ path }, undefined, accept),
       ),
     createHead: () => createHead(workdir),

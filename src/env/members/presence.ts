@@ -11,7 +11,7 @@ import { IoError } from '../../base/errors.js';
 import { bindSocket } from '../lock/socket-lock.js';
 import { removeIfThere } from '../lock/workdir-socket.js';
 import { errnoOf, toIoError } from '../system-error.js';
-import { atSocket, DRAFT_PREFIX, publishSocket } from './workdir-sockets.js';
+import { atSocket, SOCKET_DRAFT_PREFIX, publishSocket } from './workdir-sockets.js';
 
 const NAME = /^LOCK\.member-(\d+)-[0-9a-f]{8}$/;
 /** Publishing a socket takes milliseconds. A process that has been stopped for this long in the middle of it gets an error. */
@@ -46,7 +46,7 @@ export async function sweep(workdir: string): Promise<void> {
   try {
     for (const name of namesIn(workdir)) {
       if (NAME.test(name) && (await isDead(workdir, name))) removeIfThere(join(workdir, name));
-      else if (name.startsWith(DRAFT_PREFIX)) removeOldDraft(join(workdir, name), name);
+      else if (name.startsWith(SOCKET_DRAFT_PREFIX)) removeOldDraft(join(workdir, name), name);
     }
   } catch (error) {
     // The files are harmless, and the next sweep tries again.

@@ -32,9 +32,10 @@ import { admitWriters } from './writer-access.js';
 
 /** The limit of macOS, which is the lower one. */
 const PATH_BYTES_MAX = 103;
-export const DRAFT_PREFIX = 'LOCK.draft-';
+/** The lock removes its own drafts after seconds, so the private directories have another prefix. */
+export const SOCKET_DRAFT_PREFIX = 'LOCK.draft-';
 
-type Closable = Pick<Listener, 'close'>;
+export type Closable = Pick<Listener, 'close'>;
 
 /** Calls `listen` with a path to bind, and publishes that socket under `name`. It replaces a socket of that name. @throws (rejects) IoError */
 export async function publishSocket(
@@ -46,7 +47,7 @@ export async function publishSocket(
   let draft: string | undefined;
   let listener: Closable | undefined;
   try {
-    draft = mkdtempSync(join(workdir, DRAFT_PREFIX));
+    draft = mkdtempSync(join(workdir, SOCKET_DRAFT_PREFIX));
     // Node removes the bound path when the listener closes, so the name must be one that no other directory has.
     const bound = `${basename(draft)}.socket`;
     await inDirectory(draft, async (directory, descriptor) => {
@@ -68,9 +69,11 @@ export async function publishSocket(
   const { ino } = lstatSync(path, { throwIfNoEntry: false }) ?? {};
   return {
     close: async () => {
+      // The listener stops first, so that a hard link never becomes the only name of a live socket (owner-socket.ts).
+      const closing = listener?.close();
       // The workdir may have been replaced, and the name may then be the socket of another database.
       if (lstatSync(path, { throwIfNoEntry: false })?.ino === ino) removeIfThere(path);
-      await listener?.close();
+      await closing;
     },
   };
 }
