@@ -70,11 +70,7 @@ export function withEntry(
 /** Like `setAccess`, for an open file that `found` describes. */
 export function applyAccess(descriptor: number, found: Stats, access: FileAccess): void {
   const hasOwner = found.uid === access.uid && found.gid === access.gid;
-  // Only root may give a file away, but its owner may choose among its own groups.
-  const hasGroup =
-    hasOwner ||
-    tryChown(descriptor, access.uid, access.gid) ||
-    tryChown(descriptor, -1, access.gid);
+  const hasGroup = hasOwner || giveTo(access, (uid, gid) => fchownSync(descriptor, uid, gid));
   const mode = limitedMode(access.mode, hasGroup ? access.gid : found.gid, access);
   try {
     if (mode !== (found.mode & 0o7777)) fchmodSync(descriptor, mode);
@@ -83,12 +79,19 @@ export function applyAccess(descriptor: number, found: Stats, access: FileAccess
   }
 }
 
-function tryChown(descriptor: number, uid: number, gid: number): boolean {
-  try {
-    fchownSync(descriptor, uid, gid);
-    return true;
-  } catch (error) {
-    if (errnoOf(error) === undefined) throw error;
-    return false;
-  }
+/** Uses `chown` to give a file an owner and a group, as far as this process may. Returns true if the file now has that group. */
+export function giveTo(
+  { uid, gid }: FileAccess,
+  chown: (uid: number, gid: number) => void,
+): boolean {
+  // Only root may give a file away, but its owner may choose among its own groups.
+  return [uid, -1].some((user) => {
+    try {
+      chown(user, gid);
+      return true;
+    } catch (error) {
+      if (errnoOf(error) === undefined) throw error;
+      return false;
+    }
+  });
 }

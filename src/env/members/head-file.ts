@@ -12,11 +12,12 @@ import {
   lstatSync,
   openSync,
   renameSync,
-  rmSync,
 } from 'node:fs';
 import { join } from 'node:path';
 import type { FsFile } from '../../base/env.js';
+import { DRAFT_PREFIX } from '../../base/files/marker-names.js';
 import { HEAD_NAME } from '../../base/member-site.js';
+import { removeIfThere } from '../lock/workdir-socket.js';
 import { NodeFile } from '../node-file.js';
 import { errnoOf, toIoError } from '../system-error.js';
 import { admitWriters } from './writer-access.js';
@@ -61,7 +62,7 @@ function openExisting(path: string): number | undefined {
 }
 
 function replace(workdir: string, path: string): number {
-  const draft = join(workdir, `LOCK.new-${randomUUID().slice(0, 8)}`);
+  const draft = join(workdir, DRAFT_PREFIX + randomUUID());
   const descriptor = openSync(
     draft,
     constants.O_RDWR | constants.O_CREAT | constants.O_EXCL,
@@ -77,7 +78,7 @@ function replace(workdir: string, path: string): number {
     return descriptor;
   } catch (error) {
     closeSync(descriptor);
-    rmSync(draft, { force: true });
+    removeIfThere(draft);
     throw error;
   }
 }
