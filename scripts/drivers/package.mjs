@@ -78,6 +78,11 @@ function tryTools(project) {
     // Run the file in an empty directory, so that it cannot use anything from the project.
     cpSync(join(project, file), join(alone, file));
     run(`${file} runs alone`, alone, process.execPath, [file, `data-${file}`]);
+    // Webpack puts the code that is loaded on demand into files such as 123.webpack.cjs.
+    for (const chunk of readdirSync(project).filter((name) => name.endsWith(`.${file}`)))
+      cpSync(join(project, chunk), join(alone, chunk));
+    const args = [file, `data-${file}`, 'multiProcess'];
+    run(`${file} runs with multiProcess`, alone, process.execPath, args);
   }
   const test = readFileSync(join(project, 'store.test.cjs'), 'utf8');
   const asModule = test.replaceAll(/const (.*) = require\((.*)\);/g, 'import $1 from $2;');

@@ -6,14 +6,16 @@ import { build as buildWithVite } from 'vite';
 import { describe, expect, it } from 'vitest';
 import { Project } from './project.js';
 
-/** Writes more than a memtable holds, so that workers flush, and closes, which flushes, too. */
+/** Writes more than a memtable holds, so that workers flush, and closes, which flushes, too. The second open starts an owner's thread. */
 const APPLICATION = `
 import { open, NokvError } from 'nokv';
 async function main(workdir) {
   const db = await open(workdir, { memtableBytes: 1024 * 1024 });
   for (let i = 0; i < 3000; i++) await db.put('row' + i, 'x'.repeat(1000));
   await db.close();
-  const again = await open(workdir);
+  const again = await open(workdir, { multiProcess: true });
+  await again.put('row0', 'y');
+  await again.flush();
   console.log(again.get('row7').length);
   await again.close();
   console.log(await open('', { unheardOf: 1 }).catch((error) => error instanceof NokvError));

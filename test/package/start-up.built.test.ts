@@ -81,6 +81,17 @@ describe('the library', () => {
     expect(loadedBy(script, temporaryDirectory()).sources).toContain('src/encoding/msgpack.ts');
   });
 
+  it('loads the code of `multiProcess` only with that option', () => {
+    const membersIn = (script: string): string[] =>
+      loadedBy(script, temporaryDirectory()).sources.filter((path) =>
+        /^src\/(members\/|env\/members\/|api\/member-db)/.test(path),
+      );
+    expect(membersIn(USE)).toEqual([]);
+    expect(membersIn(USE.replace('{ value', '{ multiProcess: true, value'))).toContain(
+      'src/env/members/owner-code.ts',
+    );
+  });
+
   it('starts no thread for `open` and `get`', () => {
     const script = `require('./entry/index.cjs').open(process.argv[1]).then((db) => db.get('key') ?? db.close())`;
     expect(loadedBy(script, temporaryDirectory()).threads).toBe(0);
