@@ -1,0 +1,31 @@
+/**
+ * Runs a bank, counters and a watch in four processes that share one database, and kills or stops one of them every few seconds.
+ * It needs Linux, for /proc.
+ *
+ *   npm run test:members -- --seconds 600
+ *
+ * Each process notes in a journal what it has started, what was acknowledged, and what its watch has delivered. The run fails if:
+ *
+ *   - a call fails, or a process ends by itself;
+ *   - a write is lost, applied twice, or out of order, also one of a process that was killed;
+ *   - a snapshot has the wrong total, or a final balance differs from the one that the stored transfers give;
+ *   - a read misses a write that another process has had acknowledged;
+ *   - a watch skips or repeats a change, also when it resumes in the successor of a killed process;
+ *   - memory or descriptors still grow, by the limits of test:memory. A run below 300 seconds only reports them.
+ *
+ * A killed process cannot show a leak, so the run has two parts. In the first two thirds, owners are killed, and one process survives:
+ * if it is the owner, it only reopens the database. In the last third, the owner survives while the other processes are killed.
+ * The table of pauses has the longest wait for a write, in the other processes, after each fault.
+ *
+ *   --seconds N   default 600
+ *   --rate N      writes per second of each process, default 100
+ *   --every N     seconds between the faults, default 3
+ */
+import { integer, runDriver, settingsOf } from './chaos/flags.mjs';
+
+const settings = settingsOf(import.meta.url, {
+  seconds: integer(600, 1),
+  rate: integer(100, 1),
+  every: integer(3, 1),
+});
+await runDriver('members/test.ts', settings);
