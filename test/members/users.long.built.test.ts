@@ -15,6 +15,9 @@ import {
 const [SERVICE, COLLEAGUE, STRANGER, APP] = [1234, 2345, 3456, 4567];
 const UNSHARE = ['--pid', '--net', '--ipc', '--mount', '--fork', '--kill-child', '--mount-proc'];
 
+const hasNamespaces = (): boolean =>
+  hasOptional('namespaces', spawnSync('unshare', [...UNSHARE, 'true']).status === 0);
+
 function workdirOf(uid: number, gid: number, mode: number): string {
   const base = temporaryDirectory();
   chmodSync(base, 0o755);
@@ -118,9 +121,7 @@ describe.runIf(hasLinux() && hasOptional('root', process.geteuid?.() === 0))('me
     expect(await member.run('open().then(() => modes)')).toEqual([0o700]);
   });
 
-  describe.runIf(
-    hasOptional('namespaces', spawnSync('unshare', [...UNSHARE, 'true']).status === 0),
-  )('in containers', () => {
+  describe.runIf(hasNamespaces())('in containers', () => {
     /** `setup` is a shell command that runs in the container first. */
     const contained = (options: Installation, setup = 'true'): ProcessOptions => ({
       ...options,

@@ -1,4 +1,4 @@
-/** The environment inside the thread that owner-thread.ts starts. It has only what the owner needs, which keeps that thread's code small. */
+/** The environment inside the thread that owner-thread.ts starts. It has only what the owner needs, which keeps its code small. */
 import { parentPort, workerData } from 'node:worker_threads';
 import { assert } from '../../base/assert.js';
 import type { Env, OwnerSite } from '../../base/env.js';

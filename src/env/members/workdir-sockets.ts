@@ -37,7 +37,10 @@ export const SOCKET_DRAFT_PREFIX = 'LOCK.draft-';
 
 export type Closable = Pick<Listener, 'close'>;
 
-/** Calls `listen` with a path to bind, and publishes that socket under `name`. It replaces a socket of that name. @throws (rejects) IoError */
+/**
+ * Calls `listen` with a path to bind, and publishes that socket under `name`. It replaces a socket of that name.
+ * @throws (rejects) IoError
+ */
 export async function publishSocket(
   workdir: string,
   name: string,
