@@ -28,6 +28,8 @@ export class Counts {
   /** Seeds that drew their own constants and timeouts. */
   knobSeeds = 0;
   elections = 0;
+  /** Threads that became the owner of a database with `multiProcess`. */
+  owners = 0;
   /** Raft snapshots that lagging replicas installed. */
   copies = 0;
   /** The operator's commands: replica removals, additions and leader transfers. */

@@ -6,6 +6,7 @@ import { BACKUP } from './backup/backup.js';
 import { ROLLBACK } from './backup/rollback.js';
 import { CLUSTER } from './cluster.js';
 import { LOCKS } from './locks/locks.js';
+import { MEMBERS } from './members/members.js';
 import { ORDER } from './order.js';
 import { PROGRESS } from './progress/progress.js';
 import { RECOVER } from './recover.js';
@@ -21,6 +22,7 @@ export const SCENARIOS: ReadonlyMap<string, Scenario> = new Map([
   ['atomic', ATOMIC],
   ['backup', BACKUP],
   ['locks', LOCKS],
+  ['members', MEMBERS],
   ['order', ORDER],
   ['progress', PROGRESS],
   ['recover', RECOVER],

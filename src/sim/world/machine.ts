@@ -263,7 +263,7 @@ export class Machine implements NetHost {
 }
 
 /** Writes a program's log lines into the trace. */
-class StoryLog implements Log {
+export class StoryLog implements Log {
   readonly #world: World;
   readonly #name: string;
 
