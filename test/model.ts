@@ -154,6 +154,11 @@ export class Model {
     }
   }
 
+  /** Leaves the sequence numbers up to `seq` unused. */
+  skipTo(seq: number): void {
+    this.#seq = seq;
+  }
+
   /** Ingests ordinary writes. The range deletes share the next sequence number, and the rows share the one after it. */
   ingest(...writes: readonly ModelWrite[]): void {
     const base = this.#seq;

@@ -2,6 +2,7 @@
  * Random programs under many option sets, compared with a model (test/metamorphic):
  *
  *   npm run test:meta -- --programs 200 --operations 10000 --options 10 --seed 1
+ *   npm run test:meta -- --member      opens the database with multiProcess
  *
  * Invariant checks are on unless NOKV_INVARIANTS=0. Harness and engine are bundled first: a loader's helpers around
  * every function would cost a tenth of the time.

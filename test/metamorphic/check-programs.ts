@@ -19,6 +19,8 @@ export interface MetaSettings {
   readonly firstOption: number;
   /** Runs spent on making a failing program smaller. */
   readonly shrinkAttempts: number;
+  /** If true, the programs open their database with `multiProcess`. */
+  readonly isMember?: boolean;
 }
 
 /** Steps shown of a failing program that is still long. */
@@ -36,7 +38,7 @@ export async function checkPrograms(
   for (let i = 0; i < settings.programs; i++) {
     const program = generateProgram(settings.seed + i, settings.operations);
     for (let run = settings.firstOption; run < settings.firstOption + settings.options; run++) {
-      const failure = await runProgram(program, run, (step) => onStep(program.seed, run, step));
+      const failure = await runProgram(program, run, (step) => onStep(program.seed, run, step), settings.isMember);
       if (failure === undefined) continue;
       return describeFailure(settings, program.seed, program.steps, run, failure, onStep);
     }
@@ -55,7 +57,7 @@ async function describeFailure(
 ): Promise<string> {
   const fails = (candidate: readonly Step[]): Promise<Failure | undefined> => {
     const program = { seed, steps: candidate };
-    return runProgram(program, run, (step) => onStep(seed, run, step));
+    return runProgram(program, run, (step) => onStep(seed, run, step), settings.isMember);
   };
   const small = await shrink(steps, failure, fails, settings.shrinkAttempts);
   const first = Math.max(0, small.steps.length - LAST_STEPS);
@@ -70,7 +72,7 @@ async function describeFailure(
     `Options: ${JSON.stringify(small.failure.options)}`,
     'Repeat it with:',
     `  npm run test:meta -- --seed ${seed} --programs 1 --operations ${settings.operations}` +
-      ` --first-option ${run} --options 1`,
+      ` --first-option ${run} --options 1${settings.isMember === true ? ' --member' : ''}`,
   ].join('\n');
 }
 

@@ -11,6 +11,7 @@ import { type Db, openDb } from '../../src/engine/db.js';
 import { type BatchInput, type ReadOptions } from '../../src/engine/requests.js';
 import { TableWriter } from '../../src/engine/external/table-writer.js';
 import { startJob } from '../../src/engine/jobs.js';
+import { FAMILY_SYSTEM } from '../../src/engine/key.js';
 import type { Durability, OpenOptions } from '../../src/engine/options.js';
 import type { DbIterator } from '../../src/engine/read/db-iterator.js';
 import { OwnedRows, type Row } from '../../src/engine/read/row.js';
@@ -33,6 +34,7 @@ import {
   valueText,
   type WriteSpec,
 } from './program.js';
+import { MemberProcess } from './through-member.js';
 import { isTransactionStep } from './transaction-steps.js';
 
 const WORKDIR = '/db';
@@ -63,13 +65,17 @@ class ProgramClock extends SimClock {
   }
 }
 
-/** Runs the program with option set `run`, and calls `onStep` before each step. Returns undefined if all results were as expected. */
+/**
+ * Runs the program with option set `run`, and calls `onStep` before each step. With `isMember`, it opens the database with `multiProcess`.
+ * Returns undefined if all results were as expected.
+ */
 export async function runProgram(
   program: Program,
   run: number,
   onStep: (step: number) => void = () => undefined,
+  isMember = false,
 ): Promise<Failure | undefined> {
-  const model = new ModelRun();
+  const model = new ModelRun(isMember);
   const dbRun = new DbRun(program.seed, run, model);
   let stepIndex = 0;
   try {
@@ -77,6 +83,7 @@ export async function runProgram(
     for (; stepIndex < program.steps.length; stepIndex++) {
       onStep(stepIndex);
       const step = program.steps[stepIndex] as Step;
+      if (isMember && step.op === 'ingest') continue;
       const answer = await dbRun.answer(step);
       const difference = model.judge(step)(answer);
       if (difference !== undefined) return dbRun.failure(stepIndex, difference);
@@ -99,6 +106,7 @@ class DbRun {
   #options: OpenOptions;
   #env!: SimEnv;
   #db!: Db;
+  #member: MemberProcess | undefined;
   readonly #snapshots: Map<number, Snapshot>;
   readonly #scans: Map<number, Scan>;
   readonly #iterators: Map<number, DbIterator>;
@@ -156,6 +164,7 @@ class DbRun {
   abandon(): void {
     this.#env.fs.halt();
     this.#env.executor.abandon();
+    this.#member?.abandon();
   }
 
   async answer(step: Step): Promise<Answer> {
@@ -280,7 +289,9 @@ class DbRun {
         return iterator && step.moves.flatMap((one) => moved(iterator, one));
       }
       case 'storedEntries':
-        return [...db.storedEntries()].flatMap(textOfStored);
+        return [...db.storedEntries()]
+          .filter(({ family }) => !this.#model.isMember || family !== FAMILY_SYSTEM)
+          .flatMap(textOfStored);
       case 'checkAll':
         return everything(db);
       default: {
@@ -576,12 +587,13 @@ class DbRun {
   async #open(disk: MemFs | undefined): Promise<void> {
     const clock = new ProgramClock(() => this.#nowMs);
     const seed = this.#random.u32();
-    this.#env = createSimEnv(seed, disk, {
-      startJob,
-      clock,
-      policy: randomSteps(seed, 1 + this.#random.below(8)),
-    });
-    this.#db = await this.#settle(openDb(this.#env, WORKDIR, this.#options), 'open');
+    const options = { startJob, clock, policy: randomSteps(seed, 1 + this.#random.below(8)) };
+    const { isMember, receipts } = this.#model;
+    this.#member = isMember ? new MemberProcess(disk, options, receipts) : undefined;
+    this.#env = this.#member?.env ?? createSimEnv(seed, disk, options);
+    const opened =
+      this.#member?.open(WORKDIR, this.#options) ?? openDb(this.#env, WORKDIR, this.#options);
+    this.#db = await this.#settle(opened, 'open');
   }
 
   async #settlePending(): Promise<void> {

@@ -40,7 +40,7 @@ const SPIN_SECONDS = 60;
 const WATCHDOG = `
   const { workerData } = require('node:worker_threads');
   const { writeSync } = require('node:fs');
-  const { shared, seconds, operations } = workerData;
+  const { shared, seconds, operations, flags } = workerData;
   let before = -1;
   setInterval(() => {
     const count = Atomics.load(shared, 3);
@@ -50,7 +50,7 @@ const WATCHDOG = `
     }
     writeSync(2, 'Program ' + shared[0] + ' spins under option set ' + shared[1] + ', at step ' + shared[2] +
       '. Repeat it with:\\n  npm run test:meta -- --seed ' + shared[0] + ' --programs 1 --operations ' +
-      operations + ' --first-option ' + shared[1] + ' --options 1\\n');
+      operations + ' --first-option ' + shared[1] + ' --options 1' + flags + '\\n');
     process.kill(process.pid, 'SIGKILL');
   }, seconds * 1000);
 `;
@@ -62,7 +62,7 @@ function startWatchdog(settings: MetaSettings): {
   const shared = new Int32Array(new SharedArrayBuffer(16));
   const worker = new Worker(WATCHDOG, {
     eval: true,
-    workerData: { shared, seconds: SPIN_SECONDS, operations: settings.operations },
+    workerData: { shared, seconds: SPIN_SECONDS, operations: settings.operations, flags: settings.isMember === true ? ' --member' : '' },
   });
   worker.unref();
   return {
@@ -81,9 +81,10 @@ export function readSettings(args: string[]): MetaSettings {
   const names = Object.keys(INITIAL) as (keyof typeof INITIAL)[];
   const { values } = parseArgs({
     args,
-    options: Object.fromEntries(
-      names.map((name) => [name, { type: 'string' as const, default: INITIAL[name] }]),
-    ),
+    options: Object.fromEntries<{ type: 'string' | 'boolean'; default?: string }>([
+      ...names.map((name) => [name, { type: 'string', default: INITIAL[name] }] as const),
+      ['member', { type: 'boolean' }],
+    ]),
   });
   const numberOf = (name: keyof typeof INITIAL): number => {
     const number = Number(values[name]);
@@ -97,5 +98,6 @@ export function readSettings(args: string[]): MetaSettings {
     options: numberOf('options'),
     firstOption: numberOf('first-option'),
     shrinkAttempts: numberOf('shrink-attempts'),
+    isMember: values['member'] === true,
   };
 }

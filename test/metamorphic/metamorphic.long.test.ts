@@ -13,4 +13,17 @@ describe('random programs', () => {
     });
     expect(failure).toBeUndefined();
   });
+
+  it.each([7, 8, 9])('repeat it through a member, seed %i', async (seed) => {
+    const failure = await checkPrograms({
+      seed: seed * 100,
+      programs: 1,
+      operations: 300,
+      options: 2,
+      firstOption: 0,
+      shrinkAttempts: 300,
+      isMember: true,
+    });
+    expect(failure).toBeUndefined();
+  });
 });

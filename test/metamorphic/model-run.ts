@@ -37,7 +37,12 @@ export class ModelRun {
   /** The sequence number up to which the read-only process sees, or undefined if there is no such process. */
   #readerSeq: number | undefined;
 
-  constructor() {
+  /** Through a member, the sequence numbers that receipts have taken since the last open. The database's run adds them. */
+  readonly receipts = new Set<number>();
+  readonly isMember: boolean;
+
+  constructor(isMember = false) {
+    this.isMember = isMember;
     this.#model = new Model(SIM_START_MS);
     this.#snapshots = new Map();
     this.#scans = new Map();
@@ -59,7 +64,13 @@ export class ModelRun {
 
   /** Returns the last sequence number after these writes. */
   seqAfter(writes: readonly { readonly version: number }[]): number {
-    return writes.reduce(nextSeq, this.#model.seq);
+    const after = (seq: number, write: { readonly version: number }): number =>
+      this.#afterReceipts(nextSeq(seq, write));
+    return writes.reduce(after, this.#afterReceipts(this.#model.seq));
+  }
+
+  #afterReceipts(seq: number): number {
+    return this.receipts.has(seq + 1) ? this.#afterReceipts(seq + 1) : seq;
   }
 
   /** Predicts the outcome of committing a transaction now. */
@@ -236,6 +247,7 @@ export class ModelRun {
       const wrong = order ? this.#transactions.commitBlindly(commit, order) : undefined;
       if (wrong !== undefined) return wrong;
       for (const writes of calls) this.#write(writes);
+      this.receipts.clear();
       this.#transactions.clear();
       this.#snapshots.clear();
       this.#scans.clear();
@@ -278,7 +290,8 @@ export class ModelRun {
       stored.add(`${family} ${seq} ${key}`);
     }
     const open = [...this.#snapshots.values(), ...this.#transactions.snapshots()];
-    for (const snapshot of [model.snapshot(), ...open]) {
+    // The snapshot of a member keeps its own files open, so the newest files need not have its entries.
+    for (const snapshot of [model.snapshot(), ...(this.isMember ? [] : open)]) {
       for (const family of MODEL_FAMILIES) {
         for (const { key, seq } of model.visibleEntries(family, snapshot)) {
           if (stored.has(`${family} ${seq} ${key}`)) continue;
@@ -294,10 +307,15 @@ export class ModelRun {
     return undefined;
   }
 
-  /** Applies the writes of one call. */
-  #apply(writes: readonly ModelWrite[]): void {
-    this.#model.write(...writes);
-    this.#ends.add(this.#model.seq);
+  /** Applies the writes of one call, and returns the sequence number of the last one. */
+  #apply(writes: readonly ModelWrite[]): number {
+    const model = this.#model;
+    model.skipTo(this.#afterReceipts(model.seq));
+    model.write(...writes);
+    const { seq } = model;
+    model.skipTo(this.#afterReceipts(seq));
+    this.#ends.add(model.seq);
+    return seq;
   }
 
   #scan(spec: ScanSpec): ModelRow[] | undefined {

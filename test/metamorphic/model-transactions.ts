@@ -14,8 +14,8 @@ type StepOf<Op extends TransactionStep['op']> = Extract<TransactionStep, { op: O
 export interface TransactionsHost {
   readonly model: Model;
   modelWrite(write: WriteSpec): ModelWrite;
-  /** Applies the writes of one call. */
-  write(writes: readonly ModelWrite[]): void;
+  /** Applies the writes of one call, and returns the sequence number of the last one. */
+  write(writes: readonly ModelWrite[]): number;
   /** True if `seq` belongs to the last write of a call. */
   isEnd(seq: number): boolean;
 }
@@ -166,8 +166,7 @@ export class ModelTransactions {
     const batch = inOrder(transaction.batch(), order);
     if (typeof batch === 'string') return batch;
     if (batch.length === 0) return seq === 0 ? undefined : `its number is ${seq} without a write`;
-    this.#host.write(batch);
-    const expected = this.#host.model.seq;
+    const expected = this.#host.write(batch);
     return seq === expected ? undefined : `its number is ${seq}, expected ${expected}`;
   }
 

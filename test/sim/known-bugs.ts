@@ -1,6 +1,7 @@
 /** Bugs that releases have had, each as the edits that put it back. `npm run test:sim-bugs` requires that the simulator finds them. */
 import type { Guarantee } from '../../src/sim/violation.js';
 import { LEADER_RULES } from './leader-rules.js';
+import { MEMBER_BUGS } from './member-bugs.js';
 import { ROUND_RULES } from './round-rules.js';
 import { STARVATION_BUGS } from './starvation-bugs.js';
 
@@ -72,6 +73,7 @@ const TRUST_PD = edit(
 
 export const KNOWN_BUGS: readonly KnownBug[] = [
   ...LEADER_RULES,
+  ...MEMBER_BUGS,
   ...ROUND_RULES,
   ...STARVATION_BUGS,
   {

@@ -28,10 +28,15 @@ import { MachineClock } from './machine-clock.js';
 import type { SimProcess } from './process.js';
 import { type World, WORLD_START_MS } from './world.js';
 
+const THREAD_KILLED = 'Cannot own the database: its thread was killed';
 const DIAL_MS = 60_000;
 /** A thread takes up to this long to start, and its messages to and from its process take up to NOTICE_US. */
 const START_US_MAX = 40_000;
 const NOTICE_US = 100;
+
+/** True for the error with which `killOwner` ends a thread. The `open` or `close` of that process may fail with it. */
+export const isThreadKilled = (error: unknown): boolean =>
+  error instanceof NokvError && error.message === THREAD_KILLED;
 
 export interface Thread {
   readonly process: SimProcess;
@@ -100,7 +105,7 @@ export class SharedMachine implements NetHost {
 
   /** Ends only the owner's thread of a process, as a lack of memory does. */
   killOwner({ owner }: Program): void {
-    owner?.end(new NokvError('NOKV_IO', 'Cannot own the database: its thread was killed'));
+    owner?.end(new NokvError('NOKV_IO', THREAD_KILLED));
   }
 
   /** Kills all processes. The next ones find what `policy` leaves of the unsynced data. */

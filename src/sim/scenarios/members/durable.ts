@@ -2,6 +2,7 @@
 import type { Db } from '../../../engine/db.js';
 import { pick } from '../../pick.js';
 import { Violation } from '../../violation.js';
+import { isThreadKilled } from '../../world/shared-machine.js';
 import { call, numberOf, type User, type Workload } from './user.js';
 
 /** `look` reads the rows that were written last. */
@@ -36,7 +37,8 @@ export class DurableRows implements Workload {
     const key = `durable/close/${name}`;
     const written = call(user, () => db.put(key, '1', { durability: 'os' }));
     user.isLeaving = true;
-    const results = await Promise.all([written, call(user, () => db.close())]);
+    const closed = call(user, () => db.close(), isThreadKilled);
+    const results = await Promise.all([written, closed]);
     if (results.every(({ outcome }) => outcome === 'done')) this.#raise(key, 1);
   }
 

@@ -16,12 +16,12 @@ import { createSimEnv } from '../../env/sim-env.js';
 import type { SimRun } from '../../run.js';
 import { type Guarantee, violationOf } from '../../violation.js';
 import { EVENT_KINDS } from '../../world/event-kind.js';
-import { type Program, SharedMachine } from '../../world/shared-machine.js';
+import { isThreadKilled, type Program, SharedMachine } from '../../world/shared-machine.js';
 import { SharedCounter } from './counter.js';
 import { Bulk, DurableRows } from './durable.js';
 import { Pipelines, Registers } from './registers.js';
 import { Bank, Locks, Recorded } from './transactions.js';
-import type { Excuses, User, Workload } from './user.js';
+import { type Excuses, isOfClose, type User, type Workload } from './user.js';
 
 const WORKDIR = '/shared';
 /** The time in which a healthy group must finish its calls. It covers a timeout, and the pauses after failures. */
@@ -105,10 +105,10 @@ export class Group {
     return endMs;
   }
 
-  kill(program: Program): void {
+  kill(program: Program, restartMs = this.#plan.restartMs()): void {
     this.disturb(`${program.process.name} ends`);
     this.machine.kill(program);
-    for (const life of this.lives) if (life.program === program) this.#replace(life);
+    for (const life of this.lives) if (life.program === program) this.#replace(life, restartMs);
   }
 
   cutPower(policy: CrashPolicy): void {
@@ -119,7 +119,7 @@ export class Group {
       this.#epoch = this.#newEpoch();
     }
     this.machine.cutPower(policy);
-    for (const life of this.lives) this.#replace(life);
+    for (const life of this.lives) this.#replace(life, this.#plan.restartMs());
   }
 
   /** Closes a member in the middle of its calls. Its process then exits. */
@@ -172,9 +172,9 @@ export class Group {
     return { counter, workloads };
   }
 
-  #replace(life: Life): void {
+  #replace(life: Life, afterMs: number): void {
     this.lives.delete(life);
-    this.start(life.slot, this.#plan.restartMs());
+    this.start(life.slot, afterMs);
   }
 
   async #live(life: Life): Promise<void> {
@@ -188,6 +188,7 @@ export class Group {
     world.note(`${name} has opened the database`);
     const { counter, workloads } = this.#epoch;
     this.#durable.audit(db);
+    this.look(100);
     if (!readOnly) {
       this.#guard(life, counter.watch(user), 'watch');
       await this.#plan.work(user, workloads, () => this.#isOver || user.isLeaving);
@@ -204,7 +205,7 @@ export class Group {
       } catch (error) {
         const isTooEarly = readOnly && hasCode(error, 'NOKV_NOT_FOUND');
         const isSilent = hasCode(error, 'NOKV_TIMEOUT') && this.excuses.silentMs >= beganMs;
-        if (!isTooEarly && !isSilent) throw error;
+        if (!isTooEarly && !isSilent && !isThreadKilled(error)) throw error;
       }
       await env.clock.sleep(20);
     }
@@ -214,7 +215,7 @@ export class Group {
   #guard(life: Life, work: Promise<unknown>, promise: Guarantee = 'typed-errors'): void {
     const { process } = life.program;
     work.catch((error: unknown) => {
-      const isClosed = life.user?.isLeaving === true && hasCode(error, 'NOKV_CLOSED');
+      const isClosed = life.user?.isLeaving === true && isOfClose(error);
       if (!process.isDead && !isClosed) this.#fail(error, promise, process.name);
     });
   }

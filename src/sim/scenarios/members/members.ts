@@ -161,6 +161,9 @@ class Storm {
         group.disturb(`the owner's thread of ${host.process.name} ends`);
         group.machine.killOwner(host);
       } else kill(host);
+      // Another process opens the database before the next owner has recovered it.
+      const other = pick<Life | undefined>(random, undefined, ...group.lives);
+      if (other !== undefined && random.chance(1, 3)) group.kill(other.program, random.below(30));
       // The next steps are those of the recovery.
       if (random.chance(1, 3)) this.#aim(kill);
     });

@@ -1,7 +1,7 @@
 /** A member as the workloads of the scenario `members` see it, and the rules for the errors that its calls may end with. */
 import type { Db } from '../../../api/db.js';
 import type { Clock } from '../../../base/env.js';
-import { hasCode, NokvError } from '../../../base/errors.js';
+import { hasCode, NokvError, TransactionDoneError } from '../../../base/errors.js';
 import type { Prng } from '../../../base/prng.js';
 import type { Db as EngineDb } from '../../../engine/db.js';
 import { SILENCE_MS_MAX } from '../../../members/protocol.js';
@@ -55,6 +55,10 @@ export const numberOf = (bytes: Uint8Array | undefined): number => Number(textOf
 export const isRefusal = (error: unknown): boolean =>
   hasCode(error, 'NOKV_CONFLICT') || hasCode(error, 'NOKV_CHANGED');
 
+/** True for the errors of the calls that `close` ends. */
+export const isOfClose = (error: unknown): boolean =>
+  hasCode(error, 'NOKV_CLOSED') || error instanceof TransactionDoneError;
+
 /**
  * Makes a call, and returns its outcome. `isAllowed` accepts the errors that belong to the call itself, which must have the outcome "none".
  * A takeover is no reason for any error. @throws (rejects) Violation for an error that no fault explains
@@ -76,7 +80,7 @@ export async function call<T>(
     const tookMs = clock.nowMs() - beganMs;
     const isExplained =
       (error.code === 'NOKV_TIMEOUT' && tookMs >= SILENCE_MS_MAX - 1000 && excuses.silentMs >= beganMs) ||
-      (outcome === 'none' && error.code === 'NOKV_CLOSED' && user.isLeaving) ||
+      (outcome === 'none' && isOfClose(error) && user.isLeaving) ||
       (outcome === 'none' && isAllowed(error, excuses.disturbedMs >= beganMs));
     counts.tally(outcome);
     if (isExplained) return { outcome, error };

@@ -1,0 +1,56 @@
+/** A small fixed program of the simulator's scenario `members`, in which the owner dies at a chosen step. */
+import { LOSE_UNSYNCED } from '../../src/sim/env/mem-crash.js';
+import { ENGINE } from '../../src/sim/nodes/workdir.js';
+import { runSeed, type SimRun } from '../../src/sim/run.js';
+import { CALM_MS, Group, type Life } from '../../src/sim/scenarios/members/group.js';
+import { MEMBERS } from '../../src/sim/scenarios/members/members.js';
+import type { Violation } from '../../src/sim/violation.js';
+
+export type Death = 'kill' | 'power';
+
+const WRITERS = 2;
+
+/**
+ * The first member creates the database and becomes the host. The second runs every workload once, and then again while the host closes,
+ * so the steps include a clean close and a recovery. Returns the step that the owner did not live to take, if the program has that many.
+ */
+export async function dieAtStep(
+  step: number,
+  death: Death,
+): Promise<{ before: string | undefined; violation: Violation | undefined }> {
+  let [left, before] = [step, undefined as string | undefined];
+  const script = async (run: SimRun): Promise<void> => {
+    let hasClosed = false;
+    const group: Group = new Group(run, {
+      writers: WRITERS,
+      options: { ...ENGINE, durability: death === 'power' ? 'disk' : 'os' },
+      restartMs: () => 10,
+      async work(user, workloads) {
+        if (user.slot === 0) return;
+        await Promise.all(workloads.map((workload) => workload.step(user)));
+        if (hasClosed) return;
+        hasClosed = true;
+        const calls = Promise.all(workloads.map((workload) => workload.step(user)));
+        const first = [...group.lives].find(({ slot }: Life) => slot === 0);
+        if (first !== undefined) group.leave(first);
+        await calls;
+      },
+    });
+    group.machine.onStep = (host, what) => {
+      if (--left !== 0) return;
+      before = what;
+      group.look(100);
+      if (death === 'power') group.cutPower(LOSE_UNSYNCED);
+      else group.kill(host);
+      group.look(100);
+      // A read-only member opens the database before the next owner has recovered it.
+      for (const { slot, program } of group.lives) if (slot === WRITERS) group.kill(program, 0);
+    };
+    for (let slot = 0; slot <= WRITERS; slot++) group.start(slot, 100 * Math.sign(slot));
+    await run.until('the program does not end', CALM_MS, () => hasClosed && group.isIdle);
+    left = 0;
+    await group.finish();
+  };
+  const { violation } = await runSeed({ ...MEMBERS, run: script }, 1, { faults: [], stormMs: 0 });
+  return { before, violation };
+}

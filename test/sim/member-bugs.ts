@@ -1,0 +1,65 @@
+/** The rules that keep a database with `multiProcess` correct (src/members), each as the edit that removes it. */
+import type { Guarantee } from '../../src/sim/violation.js';
+import type { KnownBug } from './known-bugs.js';
+
+const WRONG_RESULTS: readonly Guarantee[] = [
+  'linearizable',
+  'transactions',
+  'outcomes',
+  'fresh-reads',
+  'client-order',
+];
+
+function bug(
+  name: string,
+  [file, search, replace]: readonly [file: string, search: string, replace: string],
+  breaks = WRONG_RESULTS,
+): KnownBug {
+  const edits = [{ file: `src/members/${file}`, search, replace }];
+  return { name: `members: ${name}`, scenario: 'members', breaks, edits };
+}
+
+export const MEMBER_BUGS: readonly KnownBug[] = [
+  bug('receipts are disabled', ['member/session.ts', 'channel, welcome.receipts)', 'channel, [])']),
+  bug('a refused write is evaluated again after later writes', [
+    'member/requests.ts',
+    'if (!this.#open.has(id)) continue;',
+    'lastOrdered = 0; if (isRefusal || !this.#open.has(id)) continue;',
+  ]),
+  bug('the owner welcomes a member before its earlier writes are visible', [
+    'owner/member-server.ts',
+    'await queue.untilVisible().catch(() => undefined);',
+    '',
+  ]),
+  bug('the owner acknowledges a write before it has published the head', [
+    'owner/publisher.ts',
+    'head.chain = view.getUint32(recordStart, true);',
+    'head.chain = view.getUint32(recordStart, true); return;',
+  ]),
+  bug('a member shows all that it has loaded', [
+    'member/head-follower.ts',
+    'isOutdated ? Infinity : head.seq',
+    'Infinity',
+  ]),
+  bug('the owner ignores the durability of a write', [
+    'owner/writes.ts',
+    "FLAG_DISK ? 'disk' : 'os'",
+    "FLAG_DISK ? 'os' : 'os'",
+  ]),
+  bug('a member closes without a sync', ['member/member.ts', '() => this.syncOwn(),', '']),
+  bug('a new owner validates a commit whose snapshot precedes its history', [
+    'owner/validation.ts',
+    'sinceSeq < recent.floor || ',
+    '',
+  ]),
+  bug(
+    'a watch continues from its start after a takeover',
+    ['member/remote-watch.ts', 'this.#pull = { ...this.#pull, after, skipped };', ''],
+    ['watch'],
+  ),
+  bug(
+    'a transaction gets no turn on a hot key',
+    ['owner/writes.ts', 'return blocker !== undefined;', 'return false;'],
+    ['progress'],
+  ),
+];
