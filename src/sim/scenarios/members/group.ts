@@ -188,6 +188,8 @@ export class Group {
     world.note(`${name} has opened the database`);
     const { counter, workloads } = this.#epoch;
     this.#durable.audit(db);
+    // The others must not read older rows than the newcomer has just read.
+    for (const workload of workloads) workload.look?.(user);
     this.look(100);
     if (!readOnly) {
       this.#guard(life, counter.watch(user), 'watch');
