@@ -337,6 +337,9 @@ function replayLogs(
     kind: options.memtable,
     pool,
     checkHeader: (header) => checkManifestContinues(loaded, header),
+    // The watches of the members may stand in an empty segment. A flush adds it to the change history before the manifest drops it. The
+    // recovery edit would drop it first, and a crash right after that edit would leave a gap.
+    keepsEmpty: options.multiProcess === true,
   });
   for (const { valueLogs } of replayed) {
     for (const fileNumber of valueLogs.keys()) checkNamed(loaded, fileNumber);

@@ -27,7 +27,7 @@ import { type LoadedWal, loadWal, replayWal, type WalContext } from '../wal/read
 export interface ReplayedSegment {
   readonly fileNumber: number;
   readonly path: string;
-  /** undefined when the segment holds no entry. */
+  /** undefined when the segment holds no entry, unless `keepsEmpty` is set. */
   readonly memtable: Memtable | undefined;
   /** Undefined if the segment has no header or is lost. */
   readonly header: LogHeader | undefined;
@@ -59,6 +59,8 @@ export interface ReplayContext {
   readonly checkHeader: (header: LogHeader) => void;
   /** Set if the last segment may still grow. If it needs a larger arena than usual, it then gets 50% headroom. */
   readonly isGrowing?: boolean;
+  /** If true, a segment that has a header but no entries gets a memtable too, so that only a flush removes it. */
+  readonly keepsEmpty?: boolean;
   /** Read no more segments than this. Default: all. */
   readonly segmentsMax?: number;
 }
@@ -151,7 +153,7 @@ function replayOne(
     }
     const memtable = Memtable.create(context.kind, arena, env.random);
     for (const at of found.entries) memtable.insert(at);
-    const isEmpty = found.entries.length === 0;
+    const isEmpty = length === 0 && (context.keepsEmpty !== true || loaded.header === undefined);
     if (isEmpty) pool.release(arena);
     return {
       fileNumber: wal.fileNumber,
