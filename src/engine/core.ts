@@ -75,6 +75,8 @@ export interface Tailer {
   readTo(log: number, end: number, onKey: (hash: number) => void): boolean;
   /** True if the last `refresh` has found writes of a process that opened the workdir after the one whose newest segment was `log`. */
   hasLaterWriter(log: number): boolean;
+  /** True if the segment is loaded, and was created since the machine has booted. */
+  isOfThisBoot(log: number): boolean;
   close(): void;
 }
 

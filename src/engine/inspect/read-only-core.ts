@@ -184,6 +184,10 @@ class WorkdirTailer implements Tailer {
     return false;
   }
 
+  isOfThisBoot(log: number): boolean {
+    return this.#logs.get(log)?.isOfThisBoot === true;
+  }
+
   close(): void {
     this.#growing?.file.close();
     this.#growing = undefined;

@@ -34,7 +34,7 @@ export class TailedLog {
   readonly valueLogs: Set<number>;
   /** Undefined if the segment has no header or is lost. */
   readonly #header: LogHeader | undefined;
-  readonly #isOfThisBoot: boolean;
+  readonly isOfThisBoot: boolean;
   /** The offset after the last complete record. */
   #end: number;
   #chain: number;
@@ -51,7 +51,7 @@ export class TailedLog {
     this.bytes = segment.bytes + segment.tornBytes;
     this.maxSeq = segment.maxSeq;
     this.valueLogs = new Set(segment.valueLogs.keys());
-    this.#isOfThisBoot = header !== undefined && crashOf(header.bootId, bootId) === 'process';
+    this.isOfThisBoot = header !== undefined && crashOf(header.bootId, bootId) === 'process';
     this.#header = header;
     this.#end = segment.bytes;
     this.#chain = segment.chain;
@@ -75,7 +75,7 @@ export class TailedLog {
    */
   readOn(fs: Fs, path: string, expected: { bytes: number; chain: number } | undefined): boolean {
     const { memtable } = this;
-    if (memtable === undefined || !this.#isOfThisBoot) return false;
+    if (memtable === undefined || !this.isOfThisBoot) return false;
     const length = this.#load(fs, path, memtable.data);
     return length !== undefined && this.#index(memtable, path, length, expected, NOTHING);
   }

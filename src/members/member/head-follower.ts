@@ -33,13 +33,21 @@ export class HeadFollower {
   /** Counts the changes of the head. */
   changes = 0;
 
-  /** `isOwnerless` is true if there is proof that no owner has run since the engine was opened. The head may then be stale. */
-  constructor(parts: DbParts, site: MemberSite, isOwnerless: boolean) {
+  constructor(parts: DbParts, site: MemberSite) {
     this.#parts = parts;
     this.#tailer = parts.core.tailer as Tailer;
     this.#site = site;
     this.#clock = parts.env.clock;
-    if (!isOwnerless) parts.showUpTo(0);
+  }
+
+  /**
+   * Hides what the engine has loaded, until the head shows it. `isOwnerless` is true if there is proof that no owner has run since the
+   * engine was opened. A head from before the last boot may then lack durable writes, so all that is loaded stays visible. @throws IoError
+   */
+  start(isOwnerless: boolean): void {
+    this.#readHead();
+    const isCurrent = this.#head.isValid && this.#tailer.isOfThisBoot(this.#head.activeLog);
+    if (!isOwnerless || isCurrent) this.#parts.showUpTo(0);
   }
 
   /** The token of the end of the visible WAL, as of the last `catchUp`. */

@@ -62,8 +62,9 @@ export class Member implements MemberLink {
   async attach(parts: DbParts): Promise<void> {
     const session = this.#session;
     const isOwnerless = session === undefined && (await this.#isProvenOwnerless());
-    const follower = new HeadFollower(parts, this.#site, isOwnerless);
+    const follower = new HeadFollower(parts, this.#site);
     this.#follower = follower;
+    follower.start(isOwnerless);
     if (session === undefined) {
       follower.catchUpWithAll();
       return;
