@@ -40,7 +40,11 @@ export const isThreadKilled = (error: unknown): boolean =>
 
 export interface Thread {
   readonly process: SimProcess;
-  readonly env: Env & { readonly fs: ProcessFs; readonly executor: InlineExecutor; readonly net: Net };
+  readonly env: Env & {
+    readonly fs: ProcessFs;
+    readonly executor: InlineExecutor;
+    readonly net: Net;
+  };
 }
 
 /** A process. `owner` is the thread that it has started to compete for the workdir. */
@@ -83,7 +87,9 @@ export class SharedMachine implements NetHost {
 
   /** The process whose thread holds the workdir's lock. */
   get host(): Program | undefined {
-    return [...this.programs].find(({ owner }) => owner !== undefined && owner.env.fs.locks.size > 0);
+    return [...this.programs].find(
+      ({ owner }) => owner !== undefined && owner.env.fs.locks.size > 0,
+    );
   }
 
   /** Starts a process whose Env can open a workdir with `multiProcess`. */
@@ -92,7 +98,11 @@ export class SharedMachine implements NetHost {
     const memberSite = (workdir: string): Promise<MemberSite> =>
       Promise.resolve(this.#memberSite(program, workdir));
     const asyncContext = new NodeAsyncContext();
-    const program: Program = { process, env: { memberSite, asyncContext, ...env }, owner: undefined };
+    const program: Program = {
+      process,
+      env: { memberSite, asyncContext, ...env },
+      owner: undefined,
+    };
     this.programs.add(program);
     return program;
   }
@@ -179,7 +189,8 @@ export class SharedMachine implements NetHost {
     const thread = this.#newThread(`${program.process.name}/owner`);
     const { process, env } = thread;
     const notify = (notice: OwnerNotice): void => {
-      if (!process.isDead) program.process.post(NOTICE_US, EVENT_KINDS.data, () => onNotice(notice));
+      if (!process.isDead)
+        program.process.post(NOTICE_US, EVENT_KINDS.data, () => onNotice(notice));
     };
     const end = (error: unknown): void => {
       notify({ type: 'ended', error: error === undefined ? undefined : errorToPlain(error) });
@@ -219,6 +230,7 @@ export class SharedMachine implements NetHost {
         return net.listen({ path }, undefined, (connection) => accept(stepped(connection)));
       },
       createHead: () => fs.open(head, fs.stat(head) === undefined ? 'create' : 'update'),
+      block: (ms) => this.#world.spin(Math.ceil(1000 * ms)),
       sweep: () => Promise.resolve(),
     };
   }

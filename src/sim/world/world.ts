@@ -66,7 +66,12 @@ export class World implements Schedule {
       isStopped = isDone?.() ?? false;
       return !isStopped && this.#step(endUs);
     });
-    if (!isStopped) this.#nowUs = endUs;
+    if (!isStopped) this.#nowUs = Math.max(this.#nowUs, endUs);
+  }
+
+  /** Lets time pass within the running event, as a busy wait does. The events that become due meanwhile run late. */
+  spin(us: number): void {
+    this.#nowUs += us;
   }
 
   /** Runs the next event. Returns false if none is due by `endUs`. */
@@ -74,7 +79,7 @@ export class World implements Schedule {
     for (;;) {
       const event = this.#queue.take(endUs);
       if (event === undefined) return false;
-      this.#nowUs = event.atUs;
+      this.#nowUs = Math.max(this.#nowUs, event.atUs);
       const { process, callback } = event;
       if (process !== undefined) {
         if (process.isDead) continue;
