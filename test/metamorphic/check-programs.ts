@@ -38,7 +38,12 @@ export async function checkPrograms(
   for (let i = 0; i < settings.programs; i++) {
     const program = generateProgram(settings.seed + i, settings.operations);
     for (let run = settings.firstOption; run < settings.firstOption + settings.options; run++) {
-      const failure = await runProgram(program, run, (step) => onStep(program.seed, run, step), settings.isMember);
+      const failure = await runProgram(
+        program,
+        run,
+        (step) => onStep(program.seed, run, step),
+        settings.isMember,
+      );
       if (failure === undefined) continue;
       return describeFailure(settings, program.seed, program.steps, run, failure, onStep);
     }

@@ -62,7 +62,12 @@ function startWatchdog(settings: MetaSettings): {
   const shared = new Int32Array(new SharedArrayBuffer(16));
   const worker = new Worker(WATCHDOG, {
     eval: true,
-    workerData: { shared, seconds: SPIN_SECONDS, operations: settings.operations, flags: settings.isMember === true ? ' --member' : '' },
+    workerData: {
+      shared,
+      seconds: SPIN_SECONDS,
+      operations: settings.operations,
+      flags: settings.isMember === true ? ' --member' : '',
+    },
   });
   worker.unref();
   return {

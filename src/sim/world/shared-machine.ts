@@ -230,7 +230,8 @@ export class SharedMachine implements NetHost {
         return net.listen({ path }, undefined, (connection) => accept(stepped(connection)));
       },
       createHead: () => fs.open(head, fs.stat(head) === undefined ? 'create' : 'update'),
-      block: (ms) => this.#world.spin(Math.ceil(1000 * ms)),
+      // A real wait ends a little late. An exact one would leave the end of a lease to rounding.
+      block: (ms) => this.#world.spin(Math.ceil(1000 * ms) + 1),
       sweep: () => Promise.resolve(),
     };
   }

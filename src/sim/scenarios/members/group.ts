@@ -90,7 +90,8 @@ export class Group {
     for (const { user, program } of this.lives) {
       if (user === undefined || user.isLeaving || program.process.isBusy) continue;
       try {
-        for (const one of this.#epoch.workloads) if (user.random.chance(percent, 100)) one.look?.(user);
+        for (const one of this.#epoch.workloads)
+          if (user.random.chance(percent, 100)) one.look?.(user);
       } catch (error) {
         this.#fail(error, 'fresh-reads', `a read of ${user.name}`);
       }
@@ -130,7 +131,10 @@ export class Group {
       this.disturb(`${user.name} closes`);
       const closed = slot < this.#plan.writers ? this.#durable.close(user) : user.db.close();
       user.isLeaving = true;
-      this.#guard(life, closed.then(() => this.kill(program)));
+      this.#guard(
+        life,
+        closed.then(() => this.kill(program)),
+      );
     });
   }
 
@@ -146,7 +150,9 @@ export class Group {
     this.#isOver = true;
     await run.until('the members do not finish their calls', CALM_MS, () => this.isIdle);
     await run.until('a watch does not deliver the last change', CALM_MS, () =>
-      [...this.lives].every(({ slot }) => slot === writers || this.#epoch.counter.hasDelivered(slot)),
+      [...this.lives].every(
+        ({ slot }) => slot === writers || this.#epoch.counter.hasDelivered(slot),
+      ),
     );
     this.look(100);
     await run.pass(0);

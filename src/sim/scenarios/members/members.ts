@@ -94,7 +94,7 @@ class Storm {
     const [run, random, { machine }] = [this.#run, this.#random, this.#group];
     const { faults, faultEveryMs, stormMs } = run.plan;
     const { syncUsMax } = machine;
-    for (let leftMs = stormMs; leftMs > 0; ) {
+    for (let leftMs = stormMs; leftMs > 0;) {
       const pauseMs = 1 + random.below(2 * faultEveryMs);
       await run.pass(pauseMs);
       leftMs -= pauseMs;
@@ -186,13 +186,16 @@ class Storm {
     const [group, random] = [this.#group, this.#random];
     const isLong = this.#maySilence && random.chance(1, 4);
     this.#maySilence &&= !isLong;
-    const ms = isLong ? SILENCE_MS_MAX + random.below(5000) : random.below(pick(random, 50, 1500, 6000));
+    const ms = isLong
+      ? SILENCE_MS_MAX + random.below(5000)
+      : random.below(pick(random, 50, 1500, 6000));
     const threads = random.chance(2, 3) ? [program, program.owner ?? program] : [program];
     for (const { process } of new Set(threads)) process.stall(1000 * ms);
     // Freezes of one process add up.
     const forMs = (program.process.busyUntilUs - this.#run.world.nowUs) / 1000;
     const endMs = group.disturb(`${program.process.name} freezes for ${forMs} ms`, forMs);
-    if (forMs >= SILENCE_MS_MAX - 5000) group.excuses.silentMs = Math.max(group.excuses.silentMs, endMs);
+    if (forMs >= SILENCE_MS_MAX - 5000)
+      group.excuses.silentMs = Math.max(group.excuses.silentMs, endMs);
     this.#run.counts.freezes++;
   }
 }

@@ -29,7 +29,11 @@ export class Bank implements Workload {
     if (random.chance(1, 15)) return this.#holdSnapshot(user);
     const [from, to] = pickAccounts(random, ACCOUNTS);
     const amount = 1 + random.below(50);
-    const changes = new Map([[from, -amount - 1], [to, amount], [FEES, 1]]);
+    const changes = new Map([
+      [from, -amount - 1],
+      [to, amount],
+      [FEES, 1],
+    ]);
     const waitMs = pick(random, 0, 0, 0, 3);
     const transfer = async (txn: Transaction): Promise<void> => {
       for (const [key, change] of changes)

@@ -79,7 +79,9 @@ export async function call<T>(
     const outcome = error.outcome === 'none' ? 'none' : 'unknown';
     const tookMs = clock.nowMs() - beganMs;
     const isExplained =
-      (error.code === 'NOKV_TIMEOUT' && tookMs >= SILENCE_MS_MAX - 1000 && excuses.silentMs >= beganMs) ||
+      (error.code === 'NOKV_TIMEOUT' &&
+        tookMs >= SILENCE_MS_MAX - 1000 &&
+        excuses.silentMs >= beganMs) ||
       (outcome === 'none' && isOfClose(error) && user.isLeaving) ||
       (outcome === 'none' && isAllowed(error, excuses.disturbedMs >= beganMs));
     counts.tally(outcome);
