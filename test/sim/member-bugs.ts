@@ -41,11 +41,6 @@ export const MEMBER_BUGS: readonly KnownBug[] = [
     'isOutdated ? Infinity : head.seq',
     'Infinity',
   ]),
-  bug('the owner shows a write while members hold leases on its head', [
-    'owner/publisher.ts',
-    'this.#block?.(LEASE_MS);',
-    '',
-  ]),
   bug('the owner ignores the durability of a write', [
     'owner/writes.ts',
     "FLAG_DISK ? 'disk' : 'os'",

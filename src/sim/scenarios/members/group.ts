@@ -123,18 +123,15 @@ export class Group {
     for (const life of this.lives) this.#replace(life, this.#plan.restartMs());
   }
 
-  /** Closes a member in the middle of its calls. Its process then exits. */
-  leave(life: Life): void {
+  /** Closes a member in the middle of its calls. Its process then exits, and `onExit` is called. */
+  leave(life: Life, onExit?: () => void): void {
     const { user, program, slot } = life;
     program.process.post(0, EVENT_KINDS.client, () => {
       if (user === undefined || user.isLeaving) return;
       this.disturb(`${user.name} closes`);
       const closed = slot < this.#plan.writers ? this.#durable.close(user) : user.db.close();
       user.isLeaving = true;
-      this.#guard(
-        life,
-        closed.then(() => this.kill(program)),
-      );
+      this.#guard(life, closed.then(() => this.kill(program)).then(onExit));
     });
   }
 

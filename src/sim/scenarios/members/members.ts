@@ -11,7 +11,7 @@ import { pick, pickSome } from '../../pick.js';
 import { drawPlan, type FaultKind, type Plan, type StrikeKind } from '../../plan.js';
 import type { Scenario, SeedOptions, SimRun } from '../../run.js';
 import type { Program } from '../../world/shared-machine.js';
-import { Group, type GroupPlan, type Life } from './group.js';
+import { CALM_MS, Group, type GroupPlan, type Life } from './group.js';
 
 const KINDS: readonly FaultKind[] = ['kill', 'power', 'freeze', 'reset', 'slow'];
 const LOOPS_PER_MEMBER = 2;
@@ -109,6 +109,18 @@ class Storm {
     }
     this.#aimed = [];
     machine.syncUsMax = syncUsMax;
+    if (faults.includes('power') && random.chance(1, 2)) await this.#cutPowerAfterClose();
+  }
+
+  /** The power fails before the sync of another member can cover what the `close` should have synced. */
+  async #cutPowerAfterClose(): Promise<void> {
+    const { lives, machine } = this.#group;
+    const life = [...lives].find(
+      ({ program, user }) => user?.isLeaving === false && program !== machine.host,
+    );
+    if (life === undefined) return;
+    this.#group.leave(life, () => this.#cutPower());
+    await this.#run.until('a member does not close', CALM_MS, () => !lives.has(life));
   }
 
   #onStep(host: Program, what: string): void {
@@ -125,7 +137,7 @@ class Storm {
     this.#aimed.push({ steps: 1 + this.#random.below(pick(this.#random, 6, 40)), strike });
   }
 
-  /** Some members die while they close, or the power fails just after that. */
+  /** Some members die while they close, or the power fails meanwhile. */
   #close(life: Life): void {
     const { faults } = this.#run.plan;
     this.#group.leave(life);
