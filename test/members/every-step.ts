@@ -4,6 +4,7 @@ import { ENGINE } from '../../src/sim/nodes/workdir.js';
 import { runSeed, type SimRun } from '../../src/sim/run.js';
 import { CALM_MS, Group, type Life } from '../../src/sim/scenarios/members/group.js';
 import { MEMBERS } from '../../src/sim/scenarios/members/members.js';
+import { Bank } from '../../src/sim/scenarios/members/transactions.js';
 import type { Violation } from '../../src/sim/violation.js';
 
 export type Death = 'kill' | 'power';
@@ -27,7 +28,9 @@ export async function dieAtStep(
       restartMs: () => 10,
       async work(user, workloads) {
         if (user.slot === 0) return;
-        await Promise.all(workloads.map((workload) => workload.step(user)));
+        // These transfers share a snapshot, so a new owner must not accept one whose rival the previous owner has committed.
+        const rivals = [new Bank(), new Bank()];
+        await Promise.all([...workloads, ...rivals].map((workload) => workload.step(user)));
         if (hasClosed) return;
         hasClosed = true;
         const calls = Promise.all(workloads.map((workload) => workload.step(user)));

@@ -20,7 +20,9 @@ test('a watch resumes from an empty WAL segment, at whichever step the next owne
   await first.close();
 
   const left: MemFs[] = [];
-  disk.onOperation = (_operation, when) => void (when === 'before' && left.push(disk.killClone()));
+  disk.onOperation = (_operation, when) => {
+    if (when === 'before') left.push(disk.killClone());
+  };
   await (await openOwner(disk)).close();
   expect(left.length).toBeGreaterThan(10);
 

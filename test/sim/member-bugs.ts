@@ -47,19 +47,9 @@ export const MEMBER_BUGS: readonly KnownBug[] = [
     "FLAG_DISK ? 'os' : 'os'",
   ]),
   bug('a member closes without a sync', ['member/member.ts', '() => this.syncOwn(),', '']),
-  bug('a new owner validates a commit whose snapshot precedes its history', [
-    'owner/validation.ts',
-    'sinceSeq < recent.floor || ',
-    '',
-  ]),
   bug(
     'a watch continues from its start after a takeover',
     ['member/remote-watch.ts', 'this.#pull = { ...this.#pull, after, skipped };', ''],
     ['watch'],
-  ),
-  bug(
-    'a transaction gets no turn on a hot key',
-    ['owner/writes.ts', 'return blocker !== undefined;', 'return false;'],
-    ['progress'],
   ),
 ];

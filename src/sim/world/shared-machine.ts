@@ -43,7 +43,7 @@ export interface Thread {
   readonly env: Env & {
     readonly fs: ProcessFs;
     readonly executor: InlineExecutor;
-    readonly net: Net;
+    readonly net: Required<Net>;
   };
 }
 

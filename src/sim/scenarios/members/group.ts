@@ -65,7 +65,7 @@ export class Group {
     this.#run = run;
     this.#plan = plan;
     this.machine = new SharedMachine(run.world, run.cluster.net, 4 * run.plan.syncUs);
-    this.machine.onOwner = () => void run.counts.owners++;
+    this.machine.onOwner = () => run.counts.owners++;
     this.machine.onFailure = (error) => this.#fail(error, 'store-runs', 'an owner');
     // A thread that is killed in a disk call still unwinds its stack.
     run.world.onUncaught = (process, error) => {
