@@ -231,8 +231,8 @@ export const KNOWN_BUGS: readonly KnownBug[] = [
     edits: [
       edit(
         'engine/txn/oracle.ts',
-        'transaction.operations(version)',
-        'transaction.writes.operations(version)',
+        'writeBatch(transaction.operations(version)',
+        'writeBatch(transaction.writes.operations(version)',
       ),
     ],
   },
