@@ -4,6 +4,7 @@
  *
  * A *step* of an owner is a change of the disk, or a message that it sends. `onStep` is called before each, and may kill the owner there.
  */
+import { unreachable } from '../../base/assert.js';
 import type { Connection, Env, MemberSite, Net, OwnerSite } from '../../base/env.js';
 import { errorToPlain, NokvError } from '../../base/errors.js';
 import {
@@ -43,7 +44,7 @@ export interface Thread {
   readonly env: Env & {
     readonly fs: ProcessFs;
     readonly executor: InlineExecutor;
-    readonly net: Required<Net>;
+    readonly net: Net;
   };
 }
 
@@ -165,7 +166,8 @@ export class SharedMachine implements NetHost {
     const { fs, net } = program.env;
     const [head, path] = [fs.join(workdir, HEAD_NAME), fs.join(workdir, OWNER_SOCKET_NAME)];
     return {
-      dial: (open) => net.dial({ path }, undefined, DIAL_MS, open),
+      dial: (open) =>
+        net.dial?.({ path }, undefined, DIAL_MS, open) ?? unreachable('sim: the network dials'),
       openHead: () => (fs.stat(head) === undefined ? undefined : fs.open(head, 'read')),
       announce: () => {
         this.#announced.add(program.process);
