@@ -83,7 +83,6 @@ export async function runProgram(
     for (; stepIndex < program.steps.length; stepIndex++) {
       onStep(stepIndex);
       const step = program.steps[stepIndex] as Step;
-      if (isMember && step.op === 'ingest') continue;
       const answer = await dbRun.answer(step);
       const difference = model.judge(step)(answer);
       if (difference !== undefined) return dbRun.failure(stepIndex, difference);
