@@ -25,7 +25,7 @@ import { receiptPrefixOf } from '../receipts.js';
 const REQUEST_BYTES = 512;
 const ITEM_BYTES = 384;
 const PAUSE_BYTES = 32 * MIB;
-/** A member that keeps to the protocol can add only one request of the largest size to that. */
+/** The limit that also holds during a turn. It leaves room for one request of the largest size. */
 const OPEN_BYTES_MAX = 2 * PAUSE_BYTES + REQUEST_BYTES_MAX + ITEM_BYTES * REQUEST_ITEMS_MAX;
 
 /** An open request. */
@@ -54,6 +54,8 @@ export class Peer {
   readonly #connection: Connection;
   readonly #receiptKeys: Uint8Array[] = [];
   #openBytes = 0;
+  /** The member's turns that have begun and not ended. */
+  #turns = 0;
   #isPaused = false;
 
   constructor(channel: Channel, connection: Connection, member: string, sinceMs: number) {
@@ -76,19 +78,32 @@ export class Peer {
   /** Accounts for a request until it is answered. @throws NokvError NOKV_REFUSED if the member exceeds its limits */
   open(id: number, messageBytes: number, items: number): Asked {
     const asked = { id, bytes: REQUEST_BYTES + messageBytes + ITEM_BYTES * items };
-    this.charge(asked.bytes);
+    this.#charge(asked.bytes);
     if (this.#openBytes > OPEN_BYTES_MAX) throw violation('too many open requests');
     return asked;
   }
 
+  /** Accounts for a turn, which takes `bytes` of memory, until `endTurn`. */
+  beginTurn(bytes: number): void {
+    this.#turns++;
+    this.#charge(bytes);
+  }
+
+  endTurn(bytes: number): void {
+    this.#turns--;
+    this.#charge(-bytes);
+  }
+
   /** Adds to the memory that the member takes, or subtracts from it. */
-  charge(bytes: number): void {
+  #charge(bytes: number): void {
     this.#openBytes += bytes;
     this.regulate();
   }
 
   regulate(): void {
-    const mustPause = this.#openBytes > PAUSE_BYTES || this.channel.isCongested;
+    // The commit that ends a turn must get through, or the turn would stall other writes for its whole lease and protect nothing.
+    const isFull = this.#openBytes > PAUSE_BYTES && this.#turns === 0;
+    const mustPause = isFull || this.channel.isCongested;
     if (mustPause === this.#isPaused) return;
     this.#isPaused = mustPause;
     if (mustPause) this.#connection.pause();
@@ -100,7 +115,7 @@ export class Peer {
     writer.varint(id);
     writer.varint(seq);
     writer.sized(value);
-    this.charge(-bytes);
+    this.#charge(-bytes);
   }
 
   fail(asked: Asked, error: unknown): void {
@@ -113,7 +128,7 @@ export class Peer {
   }
 
   #beginFailure({ id, bytes }: Asked, hasTurn: boolean): ByteWriter {
-    this.charge(-bytes);
+    this.#charge(-bytes);
     const writer = this.channel.begin(KIND_FAILURE);
     writer.varint(id);
     writer.bool(hasTurn);

@@ -108,7 +108,7 @@ export class Turns {
       turn.age = this.nextAge++;
       turn.timer = this.#clock.setTimer(request.leaseMs, () => this.end(turn));
       this.#current.add(turn);
-      request.peer.charge(turn.bytes);
+      request.peer.beginTurn(turn.bytes);
       onBegin();
     };
     // The turn begins in a microtask, after the scheduler has run the writes that waited for the previous turn.
@@ -124,7 +124,7 @@ export class Turns {
   end(turn: Turn | undefined): void {
     if (turn === undefined || !this.#current.delete(turn)) return;
     turn.timer?.cancel();
-    turn.peer.charge(-turn.bytes);
+    turn.peer.endTurn(turn.bytes);
     this.#onEnd();
     this.#lines.release(turn.place);
   }

@@ -1,0 +1,22 @@
+import { describe, expect, test } from 'vitest';
+import { MIB } from '../../src/base/limits.js';
+import { text } from '../engine/db-fixture.js';
+import { LocalMachine } from './local-machine.js';
+
+describe('a transaction that takes more memory than the owner grants its member', () => {
+  test('commits during its turn, without waiting for the lease to end', async () => {
+    const machine = new LocalMachine();
+    const [{ db }, { db: rival }] = [await machine.open(), await machine.open()];
+    let attempts = 0;
+    let isDone = false;
+    const done = db.transaction(async (txn) => {
+      txn.put('hot', 'txn');
+      if (++attempts > 1) return;
+      txn.put('large', new Uint8Array(33 * MIB));
+      await rival.put('hot', 'rival');
+    });
+    void done.then(() => (isDone = true));
+    await machine.quiet();
+    expect([attempts, isDone, text(rival.get('hot'))]).toEqual([2, true, 'txn']);
+  });
+});
