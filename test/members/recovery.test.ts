@@ -1,6 +1,7 @@
 import { describe, expect, test } from 'vitest';
+import { openBytes } from '../../src/api/open-bytes.js';
 import { MIB } from '../../src/base/limits.js';
-import { text } from '../engine/db-fixture.js';
+import { createDbEnv, rowsOf, text } from '../engine/db-fixture.js';
 import { LocalMachine } from './local-machine.js';
 
 describe('a transaction that takes more memory than the owner grants its member', () => {
@@ -18,5 +19,21 @@ describe('a transaction that takes more memory than the owner grants its member'
     void done.then(() => (isDone = true));
     await machine.quiet();
     expect([attempts, isDone, text(rival.get('hot'))]).toEqual([2, true, 'txn']);
+  });
+});
+
+describe('a read-only member that has fallen behind the head', () => {
+  test('keeps the rows that a program without the option has overwritten and compacted', async () => {
+    const machine = new LocalMachine();
+    const writer = await machine.open();
+    const { db } = await machine.open({ readOnly: true });
+    await writer.db.put('a', 'old');
+    const closed = writer.db.close();
+    await machine.quiet();
+    await closed;
+    await using plain = await openBytes(createDbEnv(9, machine.fs), '/db', {});
+    await plain.put('a', 'new');
+    await plain.compact();
+    expect(rowsOf(db.scan())).toEqual(['a=new']);
   });
 });

@@ -69,15 +69,15 @@ export class HeadFollower {
       this.#isBehind = false;
       this.#show(head.seq);
     } else {
-      this.#refresh(false);
+      this.#refresh();
     }
   }
 
-  /** Like `catchUp`, but also shows the writes of a program that has opened the workdir without being a member. */
+  /** Like `catchUp`, but refreshes even if the head is unchanged. That finds the writes of a program that is no member. */
   catchUpWithAll(): void {
     if (this.#isStopped) return;
     this.#readHead();
-    this.#refresh(true);
+    this.#refresh();
   }
 
   /** Makes the next read open the head file again, because a new owner may have replaced it. */
@@ -100,7 +100,7 @@ export class HeadFollower {
     this.changes++;
   }
 
-  #refresh(includesOthers: boolean): void {
+  #refresh(): void {
     const head = this.#head;
     const { manifest, manifestBytes } = head;
     const seq = this.#parts.visibleSeq();
@@ -113,8 +113,9 @@ export class HeadFollower {
       this.#parts.showUpTo(seq);
       // A new table may lack the versions that the head had shown before the refresh, so only a later head is safe.
       this.#readHead();
+      // A program that is no member may have compacted those versions away. If the head has just moved, an owner runs instead.
       const isOutdated =
-        !head.isValid || (includesOthers && this.#tailer.hasLaterWriter(head.activeLog));
+        !head.isValid || (!this.#isBehind && this.#tailer.hasLaterWriter(head.activeLog));
       this.#show(isOutdated ? Infinity : head.seq);
     }
   }
