@@ -37,3 +37,22 @@ describe('a read-only member that has fallen behind the head', () => {
     expect(rowsOf(db.scan())).toEqual(['a=new']);
   });
 });
+
+describe('a read-only member whose workdir was created again', () => {
+  test('keeps later writes out of a snapshot, although the sequence numbers have started over', async () => {
+    const machine = new LocalMachine();
+    const first = await machine.open();
+    for (let i = 0; i < 20; i++) await first.db.put('old', '1');
+    const { db } = await machine.open({ readOnly: true });
+    await machine.settled(first.db.close());
+    for (const path of machine.fs.paths())
+      if (machine.fs.stat(path)?.isFile === true) machine.fs.remove(path);
+
+    const second = await machine.open();
+    await second.db.put('a', '1');
+    await machine.clock.run(2000);
+    using snapshot = db.snapshot();
+    await second.db.put('b', '1');
+    expect([rowsOf(db.scan()), rowsOf(db.scan({ snapshot }))]).toEqual([['a=1', 'b=1'], ['a=1']]);
+  });
+});

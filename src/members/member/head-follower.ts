@@ -120,11 +120,11 @@ export class HeadFollower {
     }
   }
 
-  /** Raises the visible sequence number, as far as the entries are loaded. */
+  /** Raises the visible sequence number, as far as the entries are loaded. It falls only if another database has replaced this one. */
   #show(seq: number): void {
     const parts = this.#parts;
     const before = parts.visibleSeq();
-    const shown = Math.max(before, Math.min(seq, this.#tailer.lastSeq));
+    const shown = Math.min(Math.max(before, seq), this.#tailer.lastSeq);
     // While entries were loaded but invisible, reads may have cached the rows that they replace.
     if (shown > before && this.#loadedSeq > before) parts.core.blockCache.rows.clear();
     parts.showUpTo(shown);
