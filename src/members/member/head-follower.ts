@@ -77,15 +77,15 @@ export class HeadFollower {
       this.#isBehind = false;
       this.#show(head.seq);
     } else {
-      this.#refresh(false);
+      this.#refresh();
     }
   }
 
-  /** Like `catchUp`, but also shows the writes of a program that has opened the workdir without being a member. */
+  /** Like `catchUp`, but refreshes even if the head is unchanged. That finds the writes of a program that is no member. */
   catchUpWithAll(): void {
     if (this.#isStopped) return;
     this.#readHead();
-    this.#refresh(true);
+    this.#refresh();
   }
 
   /** Makes the next read open the head file again, because a new owner may have replaced it. */
@@ -108,7 +108,7 @@ export class HeadFollower {
     this.changes++;
   }
 
-  #refresh(includesOthers: boolean): void {
+  #refresh(): void {
     const head = this.#head;
     const { manifest, manifestBytes } = head;
     const seq = this.#parts.visibleSeq();
@@ -121,17 +121,18 @@ export class HeadFollower {
       this.#parts.showUpTo(seq);
       // A new table may lack the versions that the head had shown before the refresh, so only a later head is safe.
       this.#readHead();
+      // A program that is no member may have compacted those versions away. If the head has just moved, an owner runs instead.
       const isOutdated =
-        !head.isValid || (includesOthers && this.#tailer.hasLaterWriter(head.activeLog));
+        !head.isValid || (!this.#isBehind && this.#tailer.hasLaterWriter(head.activeLog));
       this.#show(isOutdated ? Infinity : head.seq);
     }
   }
 
-  /** Raises the visible sequence number, as far as the entries are loaded. */
+  /** Raises the visible sequence number, as far as the entries are loaded. It falls only if another database has replaced this one. */
   #show(seq: number): void {
     const parts = this.#parts;
     const before = parts.visibleSeq();
-    const shown = Math.max(before, Math.min(seq, this.#tailer.lastSeq));
+    const shown = Math.min(Math.max(before, seq), this.#tailer.lastSeq);
     // While entries were loaded but invisible, reads may have cached the rows that they replace.
     if (shown > before && this.#loadedSeq > before) parts.core.blockCache.rows.clear();
     parts.showUpTo(shown);
