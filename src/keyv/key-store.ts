@@ -22,7 +22,7 @@ export function embeddedStore(db: Db): KeyStore {
     get: (key) => (isSlow() ? db.getAsync(key) : db.get(key)),
     getMany: (keys) => (isSlow() ? db.getManyAsync(keys) : db.getMany(keys)),
     hasMany: (keys) =>
-      isSlow() ? db.parts.asyncReader.hasMany(keys) : keys.map((key) => db.has(key)),
+      isSlow() ? db.parts.asyncReader.hasMany(keys) : db.parts.asyncReader.hasManyNow(keys),
     batch: (operations) => rows.batch(operations),
     clear: (prefix) => db.clear({ prefix }),
     scan: (prefix) => db.scan({ prefix }),

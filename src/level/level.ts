@@ -239,7 +239,7 @@ export class Level<K = string, V = string> extends AbstractLevel<Data, K, V> {
     try {
       const [db, pinned] = [this.nokv, pinnedBy(options.snapshot)];
       const { asyncReader } = db.parts;
-      if (!asyncReader.isDiskSlow) return keys.map((key) => db.has(key, pinned));
+      if (!asyncReader.isDiskSlow) return asyncReader.hasManyNow(keys, pinned);
       return Promise.resolve(asyncReader.hasMany(keys, pinned)).catch(rethrow);
     } catch (error) {
       throw levelError(error);

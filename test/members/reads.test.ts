@@ -1,5 +1,6 @@
 import { describe, expect, test, vi } from 'vitest';
 import { openBytes } from '../../src/api/open-bytes.js';
+import { embeddedStore } from '../../src/keyv/key-store.js';
 import { LEASE_MS } from '../../src/members/head.js';
 import { createDbEnv, rowsOf, text, TINY } from '../engine/db-fixture.js';
 import { LocalMachine } from './local-machine.js';
@@ -24,6 +25,15 @@ describe('the reads of a member', () => {
     second.end!.isDeaf = true;
     await first.db.put('a', '1');
     expect(rowsOf(second.db.scan())).toEqual(['a=1']);
+  });
+
+  test("of several keys in an adapter's hasMany use one position of the owner", async () => {
+    const machine = new LocalMachine();
+    const { db } = await machine.open();
+    await db.put('a', '1');
+    const catchUp = vi.spyOn(db.parts.core.member!, 'catchUp');
+    expect(embeddedStore(db).hasMany(['a', 'b', 'a'])).toEqual([true, false, true]);
+    expect(catchUp).toHaveBeenCalledTimes(1);
   });
 
   test('a read-only member opens without an owner, starts none, and follows the later ones', async () => {
