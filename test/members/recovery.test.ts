@@ -22,6 +22,25 @@ describe('a transaction that takes more memory than the owner grants its member'
   });
 });
 
+test('an owner whose sync has failed makes way when any process opens the database again', async () => {
+  const machine = new LocalMachine();
+  const [host, other] = [await machine.open(), await machine.open()];
+  await other.db.put('before', '1', { durability: 'disk' });
+  machine.fs.injectFault({ op: 'sync', path: '.wal', errno: 'EIO' });
+  await expect(other.db.put('doubt', '1', { durability: 'disk' })).rejects.toThrow();
+  await machine.clock.run(5000);
+  await expect(host.db.put('refused', '1')).rejects.toMatchObject({ code: 'NOKV_READ_ONLY' });
+
+  await machine.settled(other.db.close().catch(() => undefined));
+  const { db } = await machine.settled(machine.open());
+  await machine.settled(Promise.all([db.put('reopened', '1'), host.db.put('host', '1')]));
+  expect(rowsOf(host.db.scan()).filter((row) => row !== 'doubt=1')).toEqual([
+    'before=1',
+    'host=1',
+    'reopened=1',
+  ]);
+});
+
 describe('a read-only member that has fallen behind the head', () => {
   test('keeps the rows that a program without the option has overwritten and compacted', async () => {
     const machine = new LocalMachine();

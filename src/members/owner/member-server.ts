@@ -58,11 +58,14 @@ export class MemberServer {
   readonly #channels = new Set<Channel>();
   /** By member id. */
   readonly #members = new Map<string, Joined>();
+  readonly #startedMs: number;
+  readonly #retirement = new AbortController();
   #timer: Timer;
   #ticks = 0;
 
   /** `host` is the id of the member that has started this owner. */
   constructor(db: Db, site: OwnerSite, publisher: Publisher, host: string) {
+    this.#startedMs = db.parts.env.clock.nowMs();
     this.#db = db;
     this.#site = site;
     this.#host = host;
@@ -70,6 +73,14 @@ export class MemberServer {
     this.#shared = { ingests: new IngestServer(db), log: new LogServer(db.parts) };
     this.#sweepStaged();
     this.#timer = db.parts.env.clock.setTimer(TICK_MS, this.#tick);
+  }
+
+  /**
+   * Aborts when the owner must make way for another. After a permanent failure, only a recovery lets writes continue. As in a single
+   * process, the application asks for it by opening the database again, and it may do that in any process.
+   */
+  get retired(): AbortSignal {
+    return this.#retirement.signal;
   }
 
   readonly accept = (connection: Connection): ConnectionHandler => {
@@ -136,13 +147,15 @@ export class MemberServer {
     return joined;
   }
 
-  async #welcome(joined: Joined, version: number, { member, settings }: Hello): Promise<void> {
+  async #welcome(joined: Joined, version: number, hello: Hello): Promise<void> {
+    const { member, sinceMs, settings } = hello;
     const { parts, options } = this.#db;
     const { queue, publisher } = this.#writes;
     const { channel } = joined.peer;
     // The writes of the member's earlier connection must be visible, or their receipts would be missed.
     await queue.untilVisible().catch(() => undefined);
-    if (channel.isClosed) return;
+    if (sinceMs >= this.#startedMs && parts.failure() !== undefined) this.#retirement.abort();
+    if (channel.isClosed || this.retired.aborted) return;
     this.#apply(settings);
     publisher.refresh();
     // After a failure, the WAL may hold a write of this member that never becomes visible here. The next owner knows its outcome.

@@ -6,7 +6,7 @@ import type { Env, FsFile, Listener, OwnerSite } from '../../base/env.js';
 import { errorToPlain, LockedError } from '../../base/errors.js';
 import type { OwnerNotice, OwnerStart } from '../../base/member-site.js';
 import { runAll } from '../../base/run-all.js';
-import { aborted, sleepUntilAborted } from '../../base/time/aborted.js';
+import { aborted, sleepUntilAborted, unlessAborted } from '../../base/time/aborted.js';
 import { type Db, openDb } from '../../engine/db.js';
 import { MemberServer } from './member-server.js';
 import { Publisher } from './publisher.js';
@@ -14,8 +14,8 @@ import { Publisher } from './publisher.js';
 const LOCK_POLL_MS = 20;
 
 /**
- * Competes for the workdir, and serves its members until `stop` aborts. The caller sends the notice `ended`, and must keep the thread alive
- * until then. @throws (rejects) the errors of `open` and `Db.close`
+ * Competes for the workdir, and serves its members until `stop` aborts or the owner retires. The caller sends the notice `ended`, and must
+ * keep the thread alive until then. @throws (rejects) the errors of `open` and `Db.close`
  */
 export async function runOwner(
   env: Env,
@@ -41,7 +41,7 @@ export async function runOwner(
     listener = await site.listen(server.accept);
     notify({ type: 'ready' });
     void site.sweep();
-    await aborted(stop).catch(() => undefined);
+    await unlessAborted(aborted(server.retired), stop).catch(() => undefined);
   };
   await runAll('Cannot close cleanly: see errors', [
     serve,
