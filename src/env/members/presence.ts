@@ -57,7 +57,9 @@ export async function sweep(workdir: string): Promise<void> {
 function removeOldDraft(path: string, name: string): void {
   try {
     const found = lstatSync(path);
-    if (!found.isDirectory() || Date.now() - found.mtimeMs < DRAFT_AGE_MS) return;
+    if (Date.now() - found.mtimeMs < DRAFT_AGE_MS) return;
+    if (found.isSocket()) removeIfThere(path);
+    if (!found.isDirectory()) return;
     removeIfThere(join(path, `${name}.socket`));
     rmdirSync(path);
   } catch (error) {

@@ -8,6 +8,7 @@
  * The path of a socket has about 100 bytes at most. A longer one is reached through an open descriptor of its directory on Linux, and
  * through a temporary symbolic link elsewhere.
  */
+import { randomUUID } from 'node:crypto';
 import {
   chmodSync,
   closeSync,
@@ -25,7 +26,7 @@ import {
 } from 'node:fs';
 import { basename, join } from 'node:path';
 import type { Listener } from '../../base/env.js';
-import { IoError } from '../../base/errors.js';
+import { hasCode, IoError } from '../../base/errors.js';
 import { removeIfThere } from '../lock/workdir-socket.js';
 import { errnoOf, toIoError } from '../system-error.js';
 import { admitWriters } from './writer-access.js';
@@ -34,6 +35,8 @@ import { admitWriters } from './writer-access.js';
 const PATH_BYTES_MAX = 103;
 /** The lock removes its own drafts after seconds, so the private directories have another prefix. */
 export const SOCKET_DRAFT_PREFIX = 'LOCK.draft-';
+
+const OTHER_WRITERS = 0o022;
 
 export type Closable = Pick<Listener, 'close'>;
 
@@ -47,27 +50,23 @@ export async function publishSocket(
   listen: (path: string) => Promise<Closable>,
 ): Promise<Closable> {
   const path = join(workdir, name);
-  let draft: string | undefined;
   let listener: Closable | undefined;
   try {
-    draft = mkdtempSync(join(workdir, SOCKET_DRAFT_PREFIX));
-    // Node removes the bound path when the listener closes, so the name must be one that no other directory has.
-    const bound = `${basename(draft)}.socket`;
-    await inDirectory(draft, async (directory, descriptor) => {
-      mustBeOwn(descriptor, path);
-      const socket = join(directory, bound);
+    await atDraft(workdir, async (socket, refusal) => {
       listener = await listen(socket);
-      chmodSync(
-        socket,
-        admitWriters(workdir, (uid, gid) => lchownSync(socket, uid, gid)),
-      );
-      renameSync(socket, path);
+      try {
+        // No connection has been accepted yet, because that takes a turn of the event loop.
+        if (refusal !== undefined && (lstatSync(socket).mode & OTHER_WRITERS) !== 0) throw refusal;
+        const mode = admitWriters(workdir, (uid, gid) => lchownSync(socket, uid, gid));
+        chmodSync(socket, mode);
+        renameSync(socket, path);
+      } catch (error) {
+        await listener.close();
+        throw error;
+      }
     });
   } catch (error) {
-    await listener?.close();
     throw toIoError('listen', path, error);
-  } finally {
-    if (draft !== undefined) removeDraft(draft);
   }
   const { ino } = lstatSync(path, { throwIfNoEntry: false }) ?? {};
   return {
@@ -79,6 +78,38 @@ export async function publishSocket(
       await closing;
     },
   };
+}
+
+/**
+ * Calls `use` with a path in a private directory. A full disk has no block for that directory, although a socket needs none, and the database
+ * must still open. If no other user can write the workdir, the path then lies in the workdir itself, and `use` must throw
+ * `refusal` if the umask admits other users to the socket.
+ */
+async function atDraft(
+  workdir: string,
+  use: (socket: string, refusal: Error | undefined) => Promise<void>,
+): Promise<void> {
+  let draft: string;
+  try {
+    draft = mkdtempSync(join(workdir, SOCKET_DRAFT_PREFIX));
+  } catch (error) {
+    const refusal = toIoError('listen', workdir, error);
+    return inDirectory(workdir, (directory, descriptor) => {
+      const { uid, mode } = fstatSync(descriptor);
+      const isPrivate = uid === process.geteuid?.() && (mode & OTHER_WRITERS) === 0;
+      if (!hasCode(refusal, 'NOKV_NO_SPACE') || !isPrivate) throw refusal;
+      return use(join(directory, SOCKET_DRAFT_PREFIX + randomUUID()), refusal);
+    });
+  }
+  try {
+    await inDirectory(draft, (directory, descriptor) => {
+      mustBeOwn(descriptor, draft);
+      // Node removes the bound path when the listener closes, so the name must be one that no other directory has.
+      return use(join(directory, `${basename(draft)}.socket`), undefined);
+    });
+  } finally {
+    removeDraft(draft);
+  }
 }
 
 /** The workdir's owner may have replaced the private directory with one of its own. */
