@@ -19,7 +19,7 @@
  *   --better-sqlite3 PATH   the directory of that package, which is left out by default because it may need a compiler
  *   --workloads LIST        default all
  *   --engines LIST          default all
- *   --seconds N             for each workload, default 2
+ *   --seconds N             for each workload, default 5
  *   --rounds N              default 3
  *   --json                  prints the table as one line of JSON
  */
@@ -39,7 +39,7 @@ const flags = flagsOf(import.meta.url, {
   'better-sqlite3': { type: 'string' },
   workloads: { type: 'string', default: WORKLOADS.join() },
   engines: { type: 'string' },
-  seconds: { type: 'string', default: '2' },
+  seconds: { type: 'string', default: '5' },
   rounds: { type: 'string', default: '3' },
   json: { type: 'boolean', default: false },
 });

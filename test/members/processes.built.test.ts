@@ -53,6 +53,15 @@ describe.runIf(hasPosix())('members in real processes', () => {
     expect(script.stderr + writer.stderr + watcher.stderr).toBe('');
   });
 
+  it('leave no socket behind when they end without close', async () => {
+    const workdir = temporaryDirectory();
+    const owner = await MemberProcess.open(workdir);
+    await owner.run(`db.put('a', 1)`);
+    expect(await owner.finish()).toBe(0);
+    const entries = readdirSync(workdir, { withFileTypes: true });
+    expect(entries.filter((entry) => entry.isSocket()).map(({ name }) => name)).toEqual([]);
+  });
+
   it('lose only the connection that has sent garbage', async () => {
     const workdir = temporaryDirectory();
     const owner = await MemberProcess.open(workdir);

@@ -3,14 +3,13 @@
  * store their writes in the wrong database. Members therefore refuse a socket with a second name. The real owner replaces such a socket,
  * so that its own members can still join.
  */
-import { lstatSync, type Stats } from 'node:fs';
+import { lstatSync } from 'node:fs';
 import { join } from 'node:path';
 import type { Log } from '../../base/env.js';
 import { IoError } from '../../base/errors.js';
 import { OWNER_SOCKET_NAME } from '../../base/member-site.js';
 import { clearTimeout, setTimeout } from '../real-timers.js';
-import { errnoOf } from '../system-error.js';
-import { atSocket, type Closable, publishSocket } from './workdir-sockets.js';
+import { atSocket, type Closable, publishSocket, statOf } from './workdir-sockets.js';
 
 const CHECK_MS = 1000;
 
@@ -58,13 +57,4 @@ export async function publishOwnerSocket(
       await listener?.close();
     },
   };
-}
-
-function statOf(path: string): Stats | undefined {
-  try {
-    return lstatSync(path);
-  } catch (error) {
-    if (errnoOf(error) === undefined) throw error;
-    return undefined;
-  }
 }

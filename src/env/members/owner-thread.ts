@@ -1,10 +1,17 @@
 /** Starts the thread that competes for a shared workdir, and relays its notices and its log. The thread does not keep the process alive. */
+import { join } from 'node:path';
 import { Worker } from 'node:worker_threads';
 import type { Log, LogLevel } from '../../base/env.js';
 import { errorToPlain, NokvError, type PlainError } from '../../base/errors.js';
-import type { OwnerNotice, OwnerStart, OwnerThread } from '../../base/member-site.js';
+import {
+  OWNER_SOCKET_NAME,
+  type OwnerNotice,
+  type OwnerStart,
+  type OwnerThread,
+} from '../../base/member-site.js';
 import { packagePlaces } from '../optional-package.js';
 import type { JobLogLine } from '../workers/job-channel.js';
+import { removeAtExit } from './exit-cleanup.js';
 import { ownerCode } from './owner-code.js';
 
 /** The owner's objects live for one request, so a small young generation costs no time and saves memory. */
@@ -48,24 +55,38 @@ export function startOwnerThread(
     },
   );
   let error: PlainError | undefined = errorToPlain(threadEnded(undefined));
+  // The thread runs no code when its process exits, so this thread removes its socket.
+  let keepSocket: (() => void) | undefined;
   worker.on('message', (message: OwnerNotice | JobLogLine) => {
     if ('kind' in message) log.write(message.level, message.event, message.fields);
-    else if (message.type !== 'ended') onNotice(message);
-    else {
+    else if (message.type !== 'ended') {
+      if (message.type === 'ready')
+        keepSocket = removeAtExit(join(start.workdir, OWNER_SOCKET_NAME));
+      onNotice(message);
+    } else {
+      keepSocket?.();
       ({ error } = message);
       // Idle job threads and timers would keep the thread for some time.
       void worker.terminate();
     }
   });
   worker.on('error', (cause) => (error = errorToPlain(threadEnded(cause))));
-  worker.on('exit', () => onNotice({ type: 'ended', error }));
+  worker.on('exit', () => {
+    keepSocket?.();
+    onNotice({ type: 'ended', error });
+  });
   worker.unref();
   return { stop: () => worker.postMessage('stop') };
 }
 
 function threadEnded(cause: unknown): NokvError {
-  return new NokvError('NOKV_IO', 'Cannot own the database: its thread has ended unexpectedly', {
-    hint: 'See the cause of this error. The process may lack memory or file descriptors',
-    cause,
-  });
+  const reason = cause === undefined ? '' : ` (${errorToPlain(cause).message})`;
+  return new NokvError(
+    'NOKV_IO',
+    `Cannot own the database: its thread has ended unexpectedly${reason}`,
+    {
+      hint: 'See the cause of this error. The process may lack memory or file descriptors',
+      cause,
+    },
+  );
 }

@@ -11,6 +11,7 @@ import { IoError } from '../../base/errors.js';
 import { bindSocket } from '../lock/socket-lock.js';
 import { removeIfThere } from '../lock/workdir-socket.js';
 import { errnoOf, toIoError } from '../system-error.js';
+import { removeAtExit } from './exit-cleanup.js';
 import { atSocket, SOCKET_DRAFT_PREFIX, publishSocket } from './workdir-sockets.js';
 
 const NAME = /^LOCK\.member-(\d+)-[0-9a-f]{8}$/;
@@ -18,17 +19,21 @@ const NAME = /^LOCK\.member-(\d+)-[0-9a-f]{8}$/;
 const DRAFT_AGE_MS = 3_600_000;
 
 /** Implements `MemberSite.announce`. */
-export function announce(workdir: string): Promise<Pick<Listener, 'close'>> {
-  return publishSocket(
-    workdir,
-    `LOCK.member-${process.pid}-${randomUUID().slice(0, 8)}`,
-    (path) => {
-      const server = bindSocket(path);
-      if (server === undefined)
-        return Promise.reject(new IoError({ op: 'listen', path: workdir, errno: 'ENOTSUP' }));
-      return Promise.resolve({ close: () => Promise.resolve(void server.close()) });
+export async function announce(workdir: string): Promise<Pick<Listener, 'close'>> {
+  const name = `LOCK.member-${process.pid}-${randomUUID().slice(0, 8)}`;
+  const listener = await publishSocket(workdir, name, (path) => {
+    const server = bindSocket(path);
+    if (server === undefined)
+      return Promise.reject(new IoError({ op: 'listen', path: workdir, errno: 'ENOTSUP' }));
+    return Promise.resolve({ close: () => Promise.resolve(void server.close()) });
+  });
+  const keepSocket = removeAtExit(join(workdir, name));
+  return {
+    close: () => {
+      keepSocket();
+      return listener.close();
     },
-  );
+  };
 }
 
 /** Implements `MemberSite.livingMembers`. */

@@ -22,6 +22,7 @@ import {
   openSync,
   renameSync,
   rmdirSync,
+  type Stats,
   symlinkSync,
 } from 'node:fs';
 import { basename, join } from 'node:path';
@@ -180,5 +181,15 @@ export async function throughLink<T>(
   } finally {
     removeIfThere(link);
     rmdirSync(place);
+  }
+}
+
+/** Returns undefined after any system error. It follows no link. */
+export function statOf(path: string): Stats | undefined {
+  try {
+    return lstatSync(path);
+  } catch (error) {
+    if (errnoOf(error) === undefined) throw error;
+    return undefined;
   }
 }

@@ -32,6 +32,8 @@ import { Requests } from './requests.js';
 
 /** The lock names its holder a moment after it was taken, so `open` believes only after this time that the holder is no member. */
 const STRANGER_MS = 500;
+const UNNAMED_HINT =
+  'If the workdir was deleted or moved, stop the processes that still have the earlier one open';
 /** No later attempt and no other member can get past these errors. */
 const FINAL_CODES: readonly NokvErrorCode[] = ['NOKV_MODE', 'NOKV_NOT_FOUND'];
 
@@ -180,7 +182,9 @@ export class Session implements LinkUser {
     }
     joining.strangerSinceMs ??= nowMs;
     if (nowMs - joining.strangerSinceMs >= Math.max(STRANGER_MS, this.#given.lockTimeoutMs ?? 0))
-      joining.reject(error);
+      joining.reject(
+        this.#site.holder() === undefined ? Object.assign(error, { hint: UNNAMED_HINT }) : error,
+      );
   }
 
   onFailure(error: Error): void {
