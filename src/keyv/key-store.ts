@@ -18,11 +18,15 @@ export interface KeyStore {
 export function embeddedStore(db: Db): KeyStore {
   const rows: DatabaseRows = db;
   const isSlow = (): boolean => db.parts.asyncReader.isDiskSlow;
+  // With multiProcess, separate calls of `has` could see a part of another process's batch.
+  const hasEach = (keys: readonly Key[]): boolean[] =>
+    db.options.multiProcess === true
+      ? db.view((view) => keys.map((key) => view.has(key)))
+      : keys.map((key) => db.has(key));
   return {
     get: (key) => (isSlow() ? db.getAsync(key) : db.get(key)),
     getMany: (keys) => (isSlow() ? db.getManyAsync(keys) : db.getMany(keys)),
-    hasMany: (keys) =>
-      isSlow() ? db.parts.asyncReader.hasMany(keys) : db.parts.asyncReader.hasManyNow(keys),
+    hasMany: (keys) => (isSlow() ? db.parts.asyncReader.hasMany(keys) : hasEach(keys)),
     batch: (operations) => rows.batch(operations),
     clear: (prefix) => db.clear({ prefix }),
     scan: (prefix) => db.scan({ prefix }),

@@ -239,7 +239,9 @@ export class Level<K = string, V = string> extends AbstractLevel<Data, K, V> {
     try {
       const [db, pinned] = [this.nokv, pinnedBy(options.snapshot)];
       const { asyncReader } = db.parts;
-      if (!asyncReader.isDiskSlow) return asyncReader.hasManyNow(keys, pinned);
+      // With multiProcess, separate calls of `has` could see a part of another process's batch.
+      if (!asyncReader.isDiskSlow && db.options.multiProcess !== true)
+        return keys.map((key) => db.has(key, pinned));
       return Promise.resolve(asyncReader.hasMany(keys, pinned)).catch(rethrow);
     } catch (error) {
       throw levelError(error);

@@ -117,3 +117,13 @@ it.each([Number.MAX_SAFE_INTEGER, Number.MAX_VALUE, Infinity])(
     expect(await store.get('k')).toBe('v');
   },
 );
+
+it('refuses `has` once its shared handle is closed, although another handle is open', async () => {
+  const env = newEnv();
+  const closed = await openDb(env, '/db', { shared: true });
+  await using other = await openDb(env, '/db', { shared: true });
+  const store = new KeyvNokv(closed);
+  await other.put('a', '1');
+  await closed.close();
+  await expect(store.has('a')).rejects.toMatchObject({ code: 'NOKV_CLOSED' });
+});

@@ -85,13 +85,6 @@ export class AsyncPointReader {
     return this.#readEach('has', keys, options, this.#has);
   }
 
-  /** Like `hasMany`, but blocks for the disk. Unlike repeated calls of `Db.has`, it sees no part of another process's batch. */
-  hasManyNow(keys: readonly Key[], options: ReadOptions = {}): boolean[] {
-    if (keys.length === 0) return [];
-    const view = this.#viewOf('has', options);
-    return keys.map((key) => this.#has(view, key));
-  }
-
   /** Resolves when no call waits for the disk. Later calls block, so that they cannot hold off the closing of the database. */
   drain(): Promise<void> {
     return new Promise((resolve) => {
