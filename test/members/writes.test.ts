@@ -182,12 +182,36 @@ describe('members whose options disagree', () => {
   });
 });
 
-test('compact frees the values of deleted rows, although the owner keeps a short history', async () => {
+test.each([
+  [0, 0],
+  [1, 31_000],
+])(
+  'beside %i other members, the values of deleted rows can be freed after %i ms',
+  async (others, ms) => {
+    const machine = new LocalMachine();
+    const { db, env } = await machine.open(TINY);
+    if (others > 0) await machine.open(TINY);
+    for (let i = 0; i < 40; i++) await db.put(`key${i}`, Buffer.alloc(20_000, i));
+    await db.clear();
+    await machine.settled(db.compact());
+    await machine.clock.run(ms);
+    if (ms > 0) await machine.settled(db.collectValueLog());
+    const segments = filesBelow(env.fs, '/db').filter((path) => path.endsWith('.vlog'));
+    expect(segments.length).toBeLessThanOrEqual(1);
+  },
+);
+
+test("compact leaves the history for another member's new watch", async () => {
   const machine = new LocalMachine();
-  const { db, env } = await machine.open(TINY);
+  const [{ db }, other] = [await machine.open(TINY), await machine.open(TINY)];
+  other.end!.other.isDeaf = true;
+  const watch = other.db.watch();
   for (let i = 0; i < 40; i++) await db.put(`key${i}`, Buffer.alloc(20_000, i));
   await db.clear();
   await machine.settled(db.compact());
-  const segments = filesBelow(env.fs, '/db').filter((path) => path.endsWith('.vlog'));
-  expect(segments.length).toBeLessThanOrEqual(1);
+  other.end!.other.isDeaf = false;
+  other.end!.other.deliverSoon();
+  expect((await machine.settled(watch.next())).value).toMatchObject({
+    key: new TextEncoder().encode('key0'),
+  });
 });

@@ -31,6 +31,8 @@ type Handlers = {
 export interface SharedServers {
   readonly ingests: IngestServer;
   readonly log: LogServer;
+  /** Returns the number of connected members. */
+  readonly members: () => number;
 }
 
 export class CallServer {
@@ -128,10 +130,13 @@ export class CallServer {
     return feed.pull();
   }
 
-  /** The history that the owner keeps without watchers would pin the newest segments of the value log. */
+  /**
+   * The history that the owner keeps without watchers would pin the newest segments of the value log. Another member may need it for a
+   * watch whose first pull has not arrived, while the caller's pulls precede its call.
+   */
   async #dropShortHistory(): Promise<void> {
     await this.#db.flush();
     this.#writes.publisher.refresh();
-    this.#db.parts.core.history.expire(true);
+    this.#db.parts.core.history.expire(this.#shared.members() === 1);
   }
 }

@@ -70,7 +70,11 @@ export class MemberServer {
     this.#site = site;
     this.#host = host;
     this.#writes = new Writes(db.parts, db.parts.mustWrite('share'), publisher);
-    this.#shared = { ingests: new IngestServer(db), log: new LogServer(db.parts) };
+    this.#shared = {
+      ingests: new IngestServer(db),
+      log: new LogServer(db.parts),
+      members: () => this.#members.size,
+    };
     this.#sweepStaged();
     this.#timer = db.parts.env.clock.setTimer(TICK_MS, this.#tick);
   }
