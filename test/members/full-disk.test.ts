@@ -4,6 +4,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { describe, expect, onTestFinished, test, vi } from 'vitest';
 import { publishSocket } from '../../src/env/members/workdir-sockets.js';
+import { hasLinux } from '../requires.js';
 
 // On ext4, a directory takes a block, and a socket takes none.
 vi.mock('node:fs', async (importOriginal) => ({
@@ -27,7 +28,7 @@ const listenWith = (mode: number) => async (path: string) => {
   return { close: async () => void server.close() };
 };
 
-describe.runIf(process.platform === 'linux')('a socket on a full disk', () => {
+describe.runIf(hasLinux())('a socket on a full disk', () => {
   test("is published by the workdir's only writer, so that the database still opens", async () => {
     const workdir = fullWorkdir(0o755);
     const listener = await publishSocket(workdir, 'LOCK.owner', listenWith(0o755));

@@ -109,6 +109,14 @@ describe.runIf(hasLinux())('members in real processes', () => {
     );
   });
 
+  it('join an owner whose socket has been deleted', async () => {
+    const workdir = temporaryDirectory();
+    const owner = await MemberProcess.open(workdir);
+    await owner.run(`require('node:fs').rmSync(workdir + '/LOCK.owner')`);
+    const member = await MemberProcess.open(workdir);
+    expect([await member.run(`db.add('n', 1)`), ownerPid(workdir)]).toEqual([1, owner.child.pid]);
+  });
+
   it('leave alone the files to which links lead', async () => {
     for (const link of [symlinkSync, linkSync]) {
       const base = temporaryDirectory();

@@ -25,7 +25,10 @@ export function atOwnerSocket<T>(
   );
 }
 
-/** Like `publishSocket`, and publishes a new socket whenever the current one has a second name. Open connections stay. */
+/**
+ * Like `publishSocket`, and publishes a new socket whenever the current one has lost its name or gained a second one.
+ * Open connections stay.
+ */
 export async function publishOwnerSocket(
   workdir: string,
   log: Log,
@@ -35,13 +38,17 @@ export async function publishOwnerSocket(
   const path = join(workdir, OWNER_SOCKET_NAME);
   let listener: Closable | undefined = await publish();
   const directory = statOf(workdir)?.ino;
+  let misses = 0;
   const check = async (): Promise<void> => {
-    // This owner must not listen in a directory that has replaced its workdir.
-    if (statOf(workdir)?.ino !== directory) return;
-    if (listener !== undefined && (statOf(path)?.nlink ?? 1) === 1) return;
+    const isInPlace = statOf(workdir)?.ino === directory;
+    const names = statOf(path)?.nlink ?? 0;
+    // A new socket would disturb a removal of the workdir that is in progress, so the name must be missing twice in a row.
+    misses = names === 0 ? misses + 1 : 0;
+    if (isInPlace && listener !== undefined && (names === 1 || misses === 1)) return;
     await listener?.close();
     listener = undefined;
-    listener = await publish();
+    // This owner must not listen in a directory that has replaced its workdir.
+    if (isInPlace) listener = await publish();
   };
   let checking = Promise.resolve();
   const timer: NodeJS.Timeout = setTimeout(() => {

@@ -82,8 +82,8 @@ export async function publishSocket(
 }
 
 /**
- * Calls `use` with a path in a private directory. A full disk has no block for that directory, although a socket needs none, and the database
- * must still open. If no other user can write the workdir, the path then lies in the workdir itself, and `use` must throw
+ * Calls `use` with a path in a private directory. A full disk has no block for that directory, although a socket needs none, and the
+ * database must still open. If no other user can write the workdir, the path then lies in the workdir itself, and `use` must throw
  * `refusal` if the umask admits other users to the socket.
  */
 async function atDraft(
