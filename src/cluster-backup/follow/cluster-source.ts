@@ -116,6 +116,8 @@ export class ClusterSource implements ChangeSource {
   #marker: HistoryMarker | undefined;
   /** Undefined from the first round on, because the cluster may be rolled back while the follower runs. */
   #lastBackupMs: number | undefined;
+  /** The calls of `fetchLatestMs` that wait for a round. */
+  readonly #latestWaiters = new Set<(latestMs: number) => void>();
 
   constructor(parts: ClusterSourceParts) {
     this.identity = parts.identity;
@@ -164,6 +166,11 @@ export class ClusterSource implements ChangeSource {
 
   mayHaveLost(createdMs: number): boolean {
     return createdMs !== this.#lastBackupMs;
+  }
+
+  /** The follower's own clock may be behind the cluster's. The first round that begins after this call therefore gives the time. */
+  fetchLatestMs(): Promise<number> {
+    return new Promise((resolve) => this.#latestWaiters.add(resolve));
   }
 
   async next(signal: AbortSignal): Promise<ChangeBatch> {
@@ -263,8 +270,13 @@ export class ClusterSource implements ChangeSource {
   /** Raises the marker if the leaders report writes that it does not prove yet, and returns the goal to read. */
   async #markedGoal(cursor: Cursor, signal: AbortSignal): Promise<Goal> {
     const { era, marker, point, quietFrom } = cursor;
+    const earlierWaiters = [...this.#latestWaiters];
     const goal = await this.#nextGoal(cursor, signal);
     this.#held?.setTime(goal.timeMs - era.offsetMs);
+    for (const resolve of earlierWaiters) {
+      this.#latestWaiters.delete(resolve);
+      resolve(lastWriteMsOf(goal) - era.offsetMs);
+    }
     const isProven = goal.resolved.ranges.every(
       (range) =>
         marker.isLastWriteOf(range) ||
@@ -405,6 +417,10 @@ async function* unordered(
     yield { transactions, point: undefined, hasMore: true, unknown };
   }
 }
+
+/** The cluster time of the last write up to a goal. The versions of a migrated database may lie beyond every time. */
+const lastWriteMsOf = ({ resolved, version, timeMs }: Goal): number =>
+  Math.min(timeMs, wallMsOf(quietFromOf(resolved.ranges, version)));
 
 /** The last millisecond whose versions are all at most `sequence`. */
 const checkpointOf = (sequence: number, era: Era): number =>
