@@ -140,7 +140,8 @@ export class Operator {
    * then puts all nodes back to one copy.
    *
    * Stores with disks of different times may serve a torn state, with which no receipts agree. One teller therefore records each state
-   * that they serve, and a restore may also equal one of those.
+   * that they serve, and a restore may also equal one of those. If a node fails before the teller has read anything, the full backups
+   * of that time are the only record.
    *
    * The copy is one that the log has passed. Writes that are lost before the log has read them leave no evidence
    * (docs/internals/backups.md).
@@ -159,6 +160,7 @@ export class Operator {
     cluster.rollBack(copy, [...stores, ...draw(cluster.pdMembers)]);
     cluster.startAll();
     host.start();
+    const mixedMs = this.#receipts.nowMs;
     const teller = this.#newMachine('teller');
     run.start(teller, (env) => this.#receipts.work(env, run.world.random(teller.name), true));
     try {
@@ -170,6 +172,7 @@ export class Operator {
     this.#stopClients();
     cluster.rollBack(pick(random, ...this.#copies));
     cluster.startAll();
+    if (!this.#receipts.hasRecorded) await this.#audit.recordBackupsAfter(mixedMs);
     await this.#audit.restoreIfAccepted({ at: 'latest' });
   }
 

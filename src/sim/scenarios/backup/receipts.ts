@@ -58,6 +58,15 @@ export class Receipts {
     return WORLD_START_MS + this.#run.world.nowUs / 1000;
   }
 
+  get hasRecorded(): boolean {
+    return this.#served.size > 0;
+  }
+
+  /** Records a state that the cluster has served, which `audit` then accepts. */
+  record(rows: Rows): void {
+    this.#served.add(nameOf(rows));
+  }
+
   /** Transfers money until the process dies. A teller that `records` must be the only one, so that it sees every state. */
   async work(env: Env, random: Prng, records = false): Promise<never> {
     let client: ClusterClient | undefined;
@@ -65,7 +74,7 @@ export class Receipts {
       try {
         client ??= await connectWithEnv(env, this.#run.cluster.addresses);
         const before = records ? await readSnapshot(client) : undefined;
-        if (before !== undefined) this.#served.add(nameOf(before));
+        if (before !== undefined) this.record(before);
         await this.#transfer(client, random, before);
       } catch (error) {
         if (!isExpected(error)) throw error;
@@ -90,8 +99,7 @@ export class Receipts {
       txn.put(`${from}.${had - amount}`, encodeValue('ticket'), { columnFamily: 'lock' });
       txn.put(`${to}.${has + amount}`, encodeValue('ticket'), { columnFamily: 'lock' });
       txn.put(`${receiptOf(id)}${FLEETING}`, encodeValue('x'), { ttlMs: 1 + random.below(20_000) });
-      if (before !== undefined)
-        this.#served.add(nameOf(withTransfer(before, id, transfer, [had, has])));
+      if (before !== undefined) this.record(withTransfer(before, id, transfer, [had, has]));
     });
     transfer.acknowledgedMs = this.nowMs;
     this.#run.counts.transfers++;

@@ -16,7 +16,7 @@ import { pick } from '../../pick.js';
 import type { SimRun } from '../../run.js';
 import { Violation } from '../../violation.js';
 import type { Machine } from '../../world/machine.js';
-import { type BackupHost, TARGET } from './backup-host.js';
+import { type BackupHost, CLOCK_SLACK_MS, TARGET } from './backup-host.js';
 import type { Receipts, Rows } from './receipts.js';
 import { restoreWorkdir, STEP_MS_MAX } from './restores.js';
 
@@ -76,6 +76,16 @@ export class RestoreAudit {
   async restore(choice: RestoreChoice): Promise<Rows> {
     this.#copyDisk();
     return this.#restore(choice);
+  }
+
+  /** Records the rows of the full backups whose snapshots are certainly later than a time of the world. @throws Violation */
+  async recordBackupsAfter(timeMs: number): Promise<void> {
+    this.#copyDisk();
+    const { backups } = await this.#call((env) => describeWith(env, TARGET));
+    for (const backup of backups) {
+      if (!('createdMs' in backup) || backup.createdMs < timeMs + CLOCK_SLACK_MS) continue;
+      this.#receipts.record(await restoreWorkdir(this.#run, this.#machine, { id: backup.id }));
+    }
   }
 
   /** @throws Violation */
