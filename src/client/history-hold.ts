@@ -111,7 +111,11 @@ const snapshotAt = (version: number): ReadSnapshot => {
   return { version, timeMs: wallMsOf(version), regionId: 0 };
 };
 
-async function readNothing(calls: ClusterCalls, at: ReadSnapshot | undefined): Promise<GetResult> {
+/** Without `at`, the leader responds only after it has applied all acknowledged writes. */
+export async function readNothing(
+  calls: ClusterCalls,
+  at: ReadSnapshot | undefined,
+): Promise<GetResult> {
   const call = { kind: 'get', family: FAMILY_DEFAULT, keys: [], bytesMax: 0, at } as const;
   return resultOf('get', await calls.run(NAME, call, 0));
 }

@@ -1,9 +1,10 @@
 /** A checkpoint of a cluster's follower has every write that was acknowledged before the call. */
 import { expect, it, onTestFinished } from 'vitest';
+import { startJob } from '../../src/engine/jobs.js';
 import { Applier } from '../../src/raftstore/applier.js';
 import { intercept } from '../client/intercept.js';
 import { wrapMethod } from '../patch.js';
-import { FollowedWorld } from './followed-world.js';
+import { FollowedWorld, STORE } from './followed-world.js';
 
 const FOLLOWER = '10.0.3.1';
 const LAYOUTS = [[[]], [['n']]];
@@ -47,5 +48,49 @@ it.each(LAYOUTS)('has a write during a round, if its clock is behind (cuts: %j)'
   });
   await world.until(() => checkpoint !== undefined);
   const timeMs = await world.settled(checkpoint as Promise<number>);
+  expect([...(await world.rowsAt(timeMs)).keys()]).toEqual(['a']);
+});
+
+it('stops with a complete log while writes keep arriving at a slow disk', async () => {
+  const world = new FollowedWorld({ stores: [1] });
+  const machine = { startJob, syncUs: 500 };
+  world.machineAt(STORE, machine);
+  await world.start();
+  const db = await world.connect();
+  const follower = await world.follow();
+  await world.settled(follower.checkpoint());
+  machine.syncUs = 300_000;
+  for (let i = 0; i < 600; i++)
+    void world.nap(20 * i).then(() => db.put(`k${i}`, 'v').catch(() => undefined));
+  await world.pass(1_000);
+  await expect(world.settled(follower.stop())).resolves.toBeUndefined();
+});
+
+it('has a write of the successor of a frozen leader', async () => {
+  const world = await new FollowedWorld({ stores: [1, 2, 3] }).start();
+  const follower = await world.follow();
+  await world.settled(follower.checkpoint());
+  await world.pass(30_000);
+  // An idle log gets a new head in every third round. The leader freezes just before such a round,
+  // in which the others still report its term.
+  const { checkpointMs } = follower.stats();
+  await world.until(() => follower.stats().checkpointMs !== checkpointMs);
+  await world.pass(
+    (follower.stats().checkpointMs as number) + 2_995 - world.followerEnv.clock.nowMs(),
+  );
+  const deposed = world.leader();
+  let isFrozen = true;
+  void (async () => {
+    for (; isFrozen; await world.nap(2)) world.machine(deposed).process?.stall(2_000);
+  })();
+  world.machine(deposed).process?.stall(3_000);
+  const successor = (): number | undefined => world.leaders().find((id) => id !== deposed);
+  await world.until(() => successor() !== undefined);
+  const db = await world.connect({}, [world.address(successor() as number)]);
+  await world.settled(db.put('a', 'acknowledged'));
+  const stopping = follower.stop();
+  isFrozen = false;
+  await world.settled(stopping);
+  const timeMs = follower.stats().checkpointMs as number;
   expect([...(await world.rowsAt(timeMs)).keys()]).toEqual(['a']);
 });

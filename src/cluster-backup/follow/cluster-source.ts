@@ -8,7 +8,7 @@ import type { Env } from '../../base/env.js';
 import { hasCode, NokvError } from '../../base/errors.js';
 import { MIB } from '../../base/limits.js';
 import type { AdminSession } from '../../client/admin/admin-session.js';
-import { type HistoryHold, holdHistory } from '../../client/history-hold.js';
+import { type HistoryHold, holdHistory, readNothing } from '../../client/history-hold.js';
 import type { ReachedCluster } from '../../client/routing/reach-cluster.js';
 import {
   BATCH_BYTES,
@@ -168,7 +168,10 @@ export class ClusterSource implements ChangeSource {
     return createdMs !== this.#lastBackupMs;
   }
 
-  /** The follower's own clock may be behind the cluster's. The first round that begins after this call therefore gives the time. */
+  /**
+   * The follower's own clock may be behind the cluster's, so the first round that begins after this call gives the time. That time is
+   * also above the last checkpoint, because a write that the log has missed so far gets the first millisecond after it.
+   */
   fetchLatestMs(): Promise<number> {
     return new Promise((resolve) => this.#latestWaiters.add(resolve));
   }
@@ -251,15 +254,18 @@ export class ClusterSource implements ChangeSource {
     const { env, calls } = this.#parts;
     if (!this.#usesPd) {
       const timestamp = this.#snapshot;
+      const startMs = env.clock.monotonicMs();
       const resolved = await this.#resolveTs(cursor, timestamp, signal);
       const { maxVersion = 0, ownTimeMs = 0 } = resolved.ranges[0] ?? {};
+      // The other replicas may have reported their terms earlier, so they prove the leadership only for the start of the survey.
+      const timeMs = ownTimeMs - Math.floor(env.clock.monotonicMs() - startMs);
       const version = Math.max(point.sequence, timestamp, maxVersion);
       if (ownTimeMs - wallMsOf(version) > POSITION_AGE_MS_MAX) {
         const present = await holdHistory(env, calls);
         present.release();
         this.#snapshot = Math.max(this.#snapshot, present.at.version);
       }
-      if (!this.#usesPd) return { resolved, timestamp, version, timeMs: ownTimeMs };
+      if (!this.#usesPd) return { resolved, timestamp, version, timeMs };
     }
     const endMs = env.clock.monotonicMs() + TIMESTAMP_MS;
     const timestamp = await calls.timestamps.next(point.sequence, endMs);
@@ -271,11 +277,14 @@ export class ClusterSource implements ChangeSource {
   async #markedGoal(cursor: Cursor, signal: AbortSignal): Promise<Goal> {
     const { era, marker, point, quietFrom } = cursor;
     const earlierWaiters = [...this.#latestWaiters];
+    // A survey without a timestamp does not wait for the apply of acknowledged writes.
+    if (earlierWaiters.length > 0 && !this.#usesPd)
+      await unlessAborted(readNothing(this.#parts.calls, undefined), signal);
     const goal = await this.#nextGoal(cursor, signal);
     this.#held?.setTime(goal.timeMs - era.offsetMs);
     for (const resolve of earlierWaiters) {
       this.#latestWaiters.delete(resolve);
-      resolve(lastWriteMsOf(goal) - era.offsetMs);
+      resolve(Math.max(lastWriteMsOf(goal) - era.offsetMs, point.checkpointMs + 1));
     }
     const isProven = goal.resolved.ranges.every(
       (range) =>
@@ -326,7 +335,8 @@ export class ClusterSource implements ChangeSource {
     const end = pointAt(upTo, cursor);
     const hasMore = upTo < goal.version;
     // A single region is idle since its last version, so its checkpoint is the time of the request.
-    const checkpointMs = Math.max(end.checkpointMs, hasMore ? 0 : goal.timeMs - 1 - era.offsetMs);
+    const idleUntilMs = hasMore ? 0 : goal.timeMs - 1 - era.offsetMs;
+    const checkpointMs = Math.max(point.checkpointMs, end.checkpointMs, idleUntilMs);
     yield {
       transactions: [],
       point: { ...end, checkpointMs },
@@ -418,9 +428,9 @@ async function* unordered(
   }
 }
 
-/** The cluster time of the last write up to a goal. The versions of a migrated database may lie beyond every time. */
-const lastWriteMsOf = ({ resolved, version, timeMs }: Goal): number =>
-  Math.min(timeMs, wallMsOf(quietFromOf(resolved.ranges, version)));
+/** The cluster time of the last write up to a goal. */
+const lastWriteMsOf = ({ resolved, version }: Goal): number =>
+  wallMsOf(quietFromOf(resolved.ranges, version));
 
 /** The last millisecond whose versions are all at most `sequence`. */
 const checkpointOf = (sequence: number, era: Era): number =>

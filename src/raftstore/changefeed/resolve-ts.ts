@@ -8,7 +8,6 @@
  */
 import type { Clock } from '../../base/env.js';
 import { Poller } from '../../base/time/poll.js';
-import { timestampOf } from '../../base/time/timestamp.js';
 import type { LostRanges } from '../../engine/region/lost-ranges.js';
 import type { BlockingLock, ResolvedRegion, ResolveTsCall } from '../../rpc/messages/follow.js';
 import type { AddressBook } from '../cluster/address-book.js';
@@ -37,18 +36,15 @@ export async function resolveTs(host: ResolveTsHost, { timestamp }: ResolveTsCal
   const poller = new Poller(clock, { timeoutMs: WAIT_MS, delayMs: RECHECK_MS });
   const resolved: ResolvedRegion[] = [];
   let waiting = [...regions.peers.values()]
-    .filter((peer) => peer.isLeader && (peer.clock.isSet || !assignsOwnTimestamps(peer.region)))
-    .map((peer) => ({ peer, isPassed: peer.requests.writeBarrier(), atMs: peer.clock.nowMs() }));
+    .filter((peer) => peer.isLeader)
+    .map((peer) => ({ peer, isPassed: peer.requests.writeBarrier() }));
   for (; ; await poller.sleep()) {
     const leaders = waiting.filter(({ peer }) => peer.isLeader && regions.isCurrent(peer));
     waiting = [];
     for (const leader of leaders) {
-      const { peer, isPassed, atMs } = leader;
-      // A region that assigns its own versions also vouches for its own time, so it must have applied the writes before that time.
-      const ownTimeMs = assignsOwnTimestamps(peer.region) ? atMs : 0;
-      const goal = Math.max(timestamp, timestampOf(ownTimeMs));
-      const isApplied = peer.region.maxVersion >= goal || isPassed();
-      if (isApplied && isResolved(host, peer, timestamp)) resolved.push(describe(peer, ownTimeMs));
+      const { peer, isPassed } = leader;
+      const isApplied = peer.region.maxVersion >= timestamp || isPassed();
+      if (isApplied && isResolved(host, peer, timestamp)) resolved.push(describe(peer));
       else waiting.push(leader);
     }
     if (waiting.length === 0 || poller.isOver) break;
@@ -84,19 +80,19 @@ function isResolved({ lost }: ResolveTsHost, leader: Peer, timestamp: number): b
   // The target of a merge may already be writing the keys of its prepared source.
   if (!leader.leadsWithWholeLog || region.dependsOn !== undefined) return false;
   if (lost.errorIn(region) !== undefined) return false;
-  if (assignsOwnTimestamps(region) && !locks.isEmpty) return false;
+  if (assignsOwnTimestamps(region) && !(locks.isEmpty && leader.clock.isSet)) return false;
   if (refused.from > 0 && refused.to === 0) return false;
   return locks.isEmpty || locks.oldest > timestamp;
 }
 
-function describe({ region, term, safePoint, requests }: Peer, ownTimeMs: number): ResolvedRegion {
+function describe({ region, term, safePoint, requests, clock }: Peer): ResolvedRegion {
   const { regionId, rangeVersion, start, end, maxVersion, members } = region;
   return {
     ...{ regionId, rangeVersion, term, start, end, maxVersion, safePoint },
     voters: members.voters,
     votersOutgoing: members.votersOutgoing,
     unordered: requests.refused,
-    ownTimeMs,
+    ownTimeMs: assignsOwnTimestamps(region) ? clock.nowMs() : 0,
   };
 }
 

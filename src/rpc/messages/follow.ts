@@ -33,7 +33,7 @@ export interface ResolvedRegion extends UserRange {
   readonly maxVersion: number;
   readonly safePoint: number;
   readonly unordered: UnorderedInterval;
-  /** If the region assigns its own versions, a cluster time in milliseconds before which all writes are applied. Otherwise 0. */
+  /** The leader's cluster time in milliseconds if the region assigns its own versions, and otherwise 0. */
   readonly ownTimeMs: number;
 }
 
