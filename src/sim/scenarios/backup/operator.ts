@@ -172,8 +172,7 @@ export class Operator {
     this.#stopClients();
     cluster.rollBack(pick(random, ...this.#copies));
     cluster.startAll();
-    if (!this.#receipts.hasRecorded) await this.#audit.recordBackupsAfter(mixedMs);
-    await this.#audit.restoreIfAccepted({ at: 'latest' });
+    await this.#audit.restoreMixed(mixedMs);
   }
 
   #copy(cluster: Cluster): void {

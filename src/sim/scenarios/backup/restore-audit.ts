@@ -63,11 +63,6 @@ export class RestoreAudit {
     }
     const { id } = pick(random, ...target.backups);
     const choice = pick<RestoreChoice>(random, { at: 'latest' }, { id, at: 'latest' }, { id });
-    await this.restoreIfAccepted(choice);
-  }
-
-  /** @throws Violation */
-  async restoreIfAccepted(choice: RestoreChoice): Promise<void> {
     this.#copyDisk();
     if ((await this.#baseOf(choice)) !== undefined) await this.#restore(choice);
   }
@@ -78,9 +73,16 @@ export class RestoreAudit {
     return this.#restore(choice);
   }
 
-  /** Records the rows of the full backups whose snapshots are certainly later than a time of the world. @throws Violation */
-  async recordBackupsAfter(timeMs: number): Promise<void> {
+  /** Restores the end of a log whose cluster has had mixed disks since a time of the world. @throws Violation */
+  async restoreMixed(sinceMs: number): Promise<void> {
+    const choice = { at: 'latest' } as const;
     this.#copyDisk();
+    if (!this.#receipts.hasRecorded) await this.#recordBackupsAfter(sinceMs);
+    if ((await this.#baseOf(choice)) !== undefined) await this.#restore(choice);
+  }
+
+  /** Records the rows of the full backups whose snapshots are certainly later than a time of the world. */
+  async #recordBackupsAfter(timeMs: number): Promise<void> {
     const { backups } = await this.#call((env) => describeWith(env, TARGET));
     for (const backup of backups) {
       if (!('createdMs' in backup) || backup.createdMs < timeMs + CLOCK_SLACK_MS) continue;
