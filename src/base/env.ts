@@ -430,6 +430,8 @@ export interface OwnerSite {
   createHead(): FsFile;
   /** Blocks the thread for a fraction of a millisecond. If it is absent, the owner grants no leases on its head (members/head.ts). */
   readonly block?: (ms: number) => void;
+  /** Equals `MemberSite.livingMembers`. */
+  livingMembers(): Promise<string[]>;
   /** Removes the files of dead members. It never rejects. */
   sweep(): Promise<void>;
 }

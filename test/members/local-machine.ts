@@ -183,6 +183,7 @@ export class LocalMachine {
         return { close: async () => void this.#listeners.delete(workdir) };
       },
       createHead: () => this.fs.open(head, this.fs.stat(head) === undefined ? 'create' : 'update'),
+      livingMembers: async () => [...this.#announced].map(() => 'a simulated member'),
       sweep: async () => undefined,
       ...(this.block && { block: this.block }),
     };

@@ -201,17 +201,25 @@ test.each([
   },
 );
 
-test("compact leaves the history for another member's new watch", async () => {
-  const machine = new LocalMachine();
-  const [{ db }, other] = [await machine.open(TINY), await machine.open(TINY)];
-  other.end!.other.isDeaf = true;
-  const watch = other.db.watch();
-  for (let i = 0; i < 40; i++) await db.put(`key${i}`, Buffer.alloc(20_000, i));
-  await db.clear();
-  await machine.settled(db.compact());
-  other.end!.other.isDeaf = false;
-  other.end!.other.deliverSoon();
-  expect((await machine.settled(watch.next())).value).toMatchObject({
-    key: new TextEncoder().encode('key0'),
-  });
-});
+test.each([false, true])(
+  'compact keeps the history for a new watch (takeover: %s)',
+  async (isNew) => {
+    const machine = new LocalMachine();
+    const host = await machine.open(TINY);
+    const [{ db }, other] = [await machine.open(TINY), await machine.open(TINY)];
+    const ends = [other.end!, other.end!.other];
+    for (const end of ends) end.isDeaf = true;
+    const watch = other.db.watch();
+    if (isNew) await machine.settled(host.db.close().then(() => db.sync()));
+    for (let i = 0; i < 40; i++) await db.put(`key${i}`, Buffer.alloc(20_000, i));
+    await db.clear();
+    await machine.settled(db.compact());
+    for (const end of ends) {
+      end.isDeaf = false;
+      end.deliverSoon();
+    }
+    expect((await machine.settled(watch.next())).value).toMatchObject({
+      key: new TextEncoder().encode('key0'),
+    });
+  },
+);

@@ -16,7 +16,7 @@ import { NodeExecutor } from '../workers/node-executor.js';
 import { createHead } from './head-file.js';
 import { publishOwnerSocket } from './owner-socket.js';
 import type { OwnerThreadData } from './owner-thread.js';
-import { sweep } from './presence.js';
+import { livingMembers, sweep } from './presence.js';
 
 export interface OwnerThreadParts {
   readonly env: Env;
@@ -62,6 +62,7 @@ export function enterOwnerThread(): OwnerThreadParts {
     block: (ms) => {
       for (const endMs = env.clock.monotonicMs() + ms; env.clock.monotonicMs() < endMs;);
     },
+    livingMembers: () => livingMembers(workdir),
     sweep: () => sweep(workdir),
   };
   const stopping = new AbortController();

@@ -31,8 +31,8 @@ type Handlers = {
 export interface SharedServers {
   readonly ingests: IngestServer;
   readonly log: LogServer;
-  /** Returns the number of connected members. */
-  readonly members: () => number;
+  /** Resolves to true if there is proof that the database has only one member that writes. */
+  readonly hasOneMember: () => Promise<boolean>;
 }
 
 export class CallServer {
@@ -136,7 +136,8 @@ export class CallServer {
    */
   async #dropShortHistory(): Promise<void> {
     await this.#db.flush();
+    const isAlone = await this.#shared.hasOneMember();
     this.#writes.publisher.refresh();
-    this.#db.parts.core.history.expire(this.#shared.members() === 1);
+    this.#db.parts.core.history.expire(isAlone);
   }
 }

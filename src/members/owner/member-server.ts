@@ -73,7 +73,9 @@ export class MemberServer {
     this.#shared = {
       ingests: new IngestServer(db),
       log: new LogServer(db.parts),
-      members: () => this.#members.size,
+      // A member of the previous owner may not have connected yet, and a new member announces itself only after its welcome.
+      hasOneMember: async () =>
+        (await site.livingMembers()).length === 1 && this.#members.size === 1,
     };
     this.#sweepStaged();
     this.#timer = db.parts.env.clock.setTimer(TICK_MS, this.#tick);

@@ -234,6 +234,7 @@ export class SharedMachine implements NetHost {
       createHead: () => fs.open(head, fs.stat(head) === undefined ? 'create' : 'update'),
       // A real wait ends a little late. An exact one would leave the end of a lease to rounding.
       block: (ms) => this.#world.spin(Math.ceil(1000 * ms) + 1),
+      livingMembers: () => Promise.resolve([...this.#announced].map(({ name }) => name)),
       sweep: () => Promise.resolve(),
     };
   }
