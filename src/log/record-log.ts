@@ -287,11 +287,12 @@ export class RecordScanner {
     tag: number,
     checksumType: number,
     base = 0,
+    view = viewOf(bytes),
   ) {
     assert(limit <= bytes.length, 'record log: limit within the buffer');
     assert(start <= limit, 'record log: start within the limit');
     this.bytes = bytes;
-    this.view = viewOf(bytes);
+    this.view = view;
     this.limit = limit;
     this.tag = tag;
     this.checksumType = checksumType;
@@ -342,8 +343,10 @@ export function scanRecordsFrom(
   limit: number,
   chain: number,
   header: LogHeader,
+  view = viewOf(bytes),
 ): RecordScanner {
-  return new RecordScanner(bytes, start, limit, chain, tagOf(header.chain), header.checksumType);
+  const tag = tagOf(header.chain);
+  return new RecordScanner(bytes, start, limit, chain, tag, header.checksumType, 0, view);
 }
 
 /** Returns the header if it has the number in the name of its file. @throws CorruptionError */

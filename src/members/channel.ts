@@ -1,11 +1,11 @@
 /**
  * One end of the connection between a member and the owner. The messages of one microtask run share a frame, and so one system call.
- * A malformed frame or message closes the connection.
+ * A malformed frame or message closes the connection. The frames never leave the machine's memory, so they have no checksums.
  */
 import { ByteReader } from '../base/bytes/byte-reader.js';
 import { ByteWriter } from '../base/bytes/byte-writer.js';
+import { EMPTY_BYTES } from '../base/bytes/bytes.js';
 import { writeU32 } from '../base/bytes/codec.js';
-import { crc32 } from '../base/bytes/crc32.js';
 import { FRAME_HEADER_BYTES, FrameReader } from '../base/bytes/frame-reader.js';
 import type { Connection, ConnectionHandler } from '../base/env.js';
 import { KIB, MIB } from '../base/limits.js';
@@ -33,13 +33,14 @@ export class Channel implements ConnectionHandler {
   readonly frames: FrameReader;
   readonly #connection: Connection;
   readonly #user: ChannelUser;
+  readonly #reader = new ByteReader(EMPTY_BYTES, 0, 0);
   #out = newFrame();
   #isScheduled = false;
 
   constructor(connection: Connection, user: ChannelUser, frameBytesMax: number) {
     this.#connection = connection;
     this.#user = user;
-    this.frames = new FrameReader(1, frameBytesMax, violation);
+    this.frames = new FrameReader(1, frameBytesMax, violation, false);
   }
 
   /** Begins a message. The caller must write all its fields at once. */
@@ -62,8 +63,7 @@ export class Channel implements ConnectionHandler {
     const { bytes, length } = this.#out;
     if (length === FRAME_HEADER_BYTES) return;
     if (!this.isClosed) {
-      const content = length - FRAME_HEADER_BYTES;
-      writeU32(bytes, writeU32(bytes, 0, content), crc32(bytes, FRAME_HEADER_BYTES, content));
+      writeU32(bytes, 0, length - FRAME_HEADER_BYTES);
       if (!this.#connection.write(bytes.subarray(0, length))) this.isCongested = true;
     }
     const isReusable = this.#connection.bufferedBytes === 0 && bytes.length <= 2 * FRAME_BYTES_FULL;
@@ -88,10 +88,13 @@ export class Channel implements ConnectionHandler {
   onData(bytes: Uint8Array): void {
     if (this.isClosed) return;
     const { frames } = this;
+    const reader = this.#reader;
     try {
       frames.add(bytes);
       while (frames.next()) {
-        const reader = new ByteReader(frames.bytes, frames.start, frames.end);
+        reader.bytes = frames.bytes;
+        reader.at = frames.start;
+        reader.end = frames.end;
         while (reader.at < reader.end) {
           this.#user.onMessage(reader.u8(), reader);
           if (this.isClosed) return;
@@ -100,6 +103,8 @@ export class Channel implements ConnectionHandler {
       }
     } catch (error) {
       this.#fail(error);
+    } finally {
+      reader.bytes = EMPTY_BYTES;
     }
   }
 

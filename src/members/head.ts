@@ -15,6 +15,7 @@ export const LEASE_MS = 0.05;
 
 const VERSION = 1;
 const IDLE = 0x1_0000;
+const FLUSHING = 0x2_0000;
 const WORDS = 10;
 const BYTES = 4 * WORDS;
 const TWO_32 = 2 ** 32;
@@ -34,6 +35,8 @@ export class Head {
   /** The owner's newest segment. */
   activeLog = 0;
   isIdle = false;
+  /** True while a full memtable waits for its flush. */
+  isFlushing = false;
   /** False if the last read found no head, as after a power loss. The other fields are then meaningless. */
   isValid = false;
   readonly #words = new Uint32Array(WORDS);
@@ -44,7 +47,7 @@ export class Head {
   /** Writes the fields, unless they are unchanged. @throws IoError */
   write(file: FsFile): void {
     const words = this.#words;
-    words[0] = this.isIdle ? VERSION | IDLE : VERSION;
+    words[0] = VERSION | (this.isIdle ? IDLE : 0) | (this.isFlushing ? FLUSHING : 0);
     words[1] = this.seq;
     words[2] = this.seq / TWO_32;
     words[3] = this.manifest;
@@ -66,11 +69,13 @@ export class Head {
     for (let reads = 1; ; reads++) {
       if (file.read(this.#bytes, 0, BYTES, 0) < BYTES) words.fill(0);
       if (this.#isKnown()) return false;
-      this.isValid = ((words[0] as number) & ~IDLE) === VERSION && words[9] === this.#checksum();
+      this.isValid =
+        ((words[0] as number) & ~(IDLE | FLUSHING)) === VERSION && words[9] === this.#checksum();
       if (this.isValid || reads === READS_MAX) break;
     }
     this.#known.set(words);
-    this.isIdle = this.isValid && words[0] !== VERSION;
+    this.isIdle = this.isValid && ((words[0] as number) & IDLE) !== 0;
+    this.isFlushing = ((words[0] as number) & FLUSHING) !== 0;
     this.seq = (words[2] as number) * TWO_32 + (words[1] as number);
     this.manifest = words[3] as number;
     this.manifestBytes = words[4] as number;

@@ -168,36 +168,46 @@ export const itemsOf = ({ written, deleted, read, scanned }: KeySets<unknown>): 
 
 /** The keys are latin-1 strings, as a transaction keeps them. */
 export function writeKeySets(writer: ByteWriter, sets: KeySets<string>): void {
-  for (const keys of [sets.written, sets.read]) {
-    writer.varint(keys.length);
-    for (const key of keys) {
-      writer.varint(key.length);
-      writer.reserve(key.length);
-      for (let i = 0; i < key.length; i++) writer.bytes[writer.length++] = key.charCodeAt(i);
-    }
+  writeKeys(writer, sets.written);
+  writeKeys(writer, sets.read);
+  writeRanges(writer, sets.deleted);
+  writeRanges(writer, sets.scanned);
+}
+
+function writeKeys(writer: ByteWriter, keys: readonly string[]): void {
+  writer.varint(keys.length);
+  for (const key of keys) {
+    writer.varint(key.length);
+    writer.reserve(key.length);
+    const { bytes, length: start } = writer;
+    for (let i = 0; i < key.length; i++) bytes[start + i] = key.charCodeAt(i);
+    writer.length += key.length;
   }
-  for (const ranges of [sets.deleted, sets.scanned]) {
-    writer.varint(ranges.length);
-    for (const { lower, upper } of ranges) {
-      writer.sized(lower);
-      writer.sized(upper);
-    }
+}
+
+function writeRanges(writer: ByteWriter, ranges: readonly EncodedRange[]): void {
+  writer.varint(ranges.length);
+  for (const { lower, upper } of ranges) {
+    writer.sized(lower);
+    writer.sized(upper);
   }
 }
 
 export function readKeySets(reader: ByteReader): KeySets {
-  let left = REQUEST_ITEMS_MAX;
-  const readList = <T>(readItem: (from: ByteReader) => T): T[] => {
-    const length = reader.listLength();
-    left -= length;
-    if (left < 0) reader.ok = false;
-    const items: T[] = [];
-    while (items.length < length && reader.ok) items.push(readItem(reader));
-    return items;
-  };
-  const [written, read] = [readList(readBound), readList(readBound)];
-  const [deleted, scanned] = [readList(readRange), readList(readRange)];
+  const written = readList(reader, readBound, 0);
+  const read = readList(reader, readBound, written.length);
+  const deleted = readList(reader, readRange, written.length + read.length);
+  const scanned = readList(reader, readRange, written.length + read.length + deleted.length);
   return { written, read, deleted: merged(deleted), scanned: merged(scanned) };
+}
+
+/** `before` is the number of items that the request's earlier lists have. */
+function readList<T>(reader: ByteReader, readItem: (from: ByteReader) => T, before: number): T[] {
+  const length = reader.listLength();
+  if (before + length > REQUEST_ITEMS_MAX) reader.ok = false;
+  const items: T[] = [];
+  while (items.length < length && reader.ok) items.push(readItem(reader));
+  return items;
 }
 
 const merged = (ranges: EncodedRange[]): EncodedRange[] =>

@@ -128,3 +128,50 @@ describe('the lease on an idle head', () => {
     expect(blocks).toEqual([LEASE_MS]);
   });
 });
+
+describe('a member that only writes', () => {
+  /** Writes 600 rows in each of 35 ticks. `lag` compares the writer with an idle member. */
+  async function bulkWriter() {
+    const machine = new LocalMachine();
+    const [{ db }, idle] = [await machine.open(), await machine.open()];
+    let round = 0;
+    const write = async (ticks = 1) => {
+      for (const last = round + ticks; round < last; await machine.clock.run(100)) {
+        const value = `${++round}`;
+        await Promise.all(Array.from({ length: 600 }, (_, i) => db.put(`key${i}`, value)));
+      }
+    };
+    await write(35);
+    const lag = () => idle.db.parts.visibleSeq() - db.parts.visibleSeq();
+    return { machine, db, write, lag };
+  }
+
+  test('skips the writes until it reads, and then sees them all', async () => {
+    const { db, write, lag } = await bulkWriter();
+    expect(lag()).toBeGreaterThan(2000);
+    expect(text(db.get('key599'))).toBe('35');
+    await write(3);
+    expect(lag()).toBe(0);
+  });
+
+  test('follows the owner after a flush', async () => {
+    const { machine, db, write, lag } = await bulkWriter();
+    await db.flush();
+    await write();
+    expect(lag()).toBe(0);
+    await write(2);
+    expect(lag()).toBeGreaterThan(1000);
+    await machine.clock.run(100);
+    expect(lag()).toBe(0);
+  });
+});
+
+test('the writes that reach the owner in one turn share a WAL record', async () => {
+  const machine = new LocalMachine();
+  const members = [await machine.open(), await machine.open(), await machine.open()];
+  const groups = async () =>
+    (await members[0]!.db.parts.core.member!.writer!.call('stats')).write.batches_total;
+  const before = await groups();
+  await Promise.all(members.map(({ db }, i) => db.put(`key${i}`, 'v')));
+  expect((await groups()) - before).toBe(1);
+});

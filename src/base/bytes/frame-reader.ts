@@ -32,10 +32,17 @@ export class FrameReader {
   #held = EMPTY_BYTES;
   #heldBytes = 0;
   readonly #bytesMin: number;
+  readonly #hasChecksums: boolean;
   readonly #violation: (reason: string) => Error;
 
-  /** `violation` creates the error for a malformed frame. */
-  constructor(bytesMin: number, bytesMax: number, violation: (reason: string) => Error) {
+  /** `violation` creates the error for a malformed frame. Without `hasChecksums`, the checksum of each frame must be 0. */
+  constructor(
+    bytesMin: number,
+    bytesMax: number,
+    violation: (reason: string) => Error,
+    hasChecksums = true,
+  ) {
+    this.#hasChecksums = hasChecksums;
     this.#bytesMin = bytesMin;
     this.bytesMax = bytesMax;
     this.#violation = violation;
@@ -139,7 +146,7 @@ export class FrameReader {
     this.bytes = bytes;
     this.start = at + FRAME_HEADER_BYTES;
     this.end = at + total;
-    const sum = crc32(bytes, this.start, this.end - this.start);
+    const sum = this.#hasChecksums ? crc32(bytes, this.start, this.end - this.start) : 0;
     if (sum !== readU32(bytes, at + 4)) throw this.#violation('a frame with a wrong checksum');
   }
 }

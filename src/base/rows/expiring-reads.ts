@@ -17,8 +17,8 @@ const BYTES_MAX = 8 * MIB;
 const KEY_BYTES = 112;
 
 export class ExpiringReads {
-  /** Maps the name of a row, which is any string that identifies it, to its expiry time. */
-  readonly #expiries = new Map<string, number>();
+  /** Maps the name of a row, which is any string that identifies it, to its expiry time. Undefined while it would be empty. */
+  #expiries: Map<string, number> | undefined = undefined;
   #bytes = 0;
 
   /** True if `add` records no more rows, so that a caller need not compute their names. */
@@ -28,18 +28,18 @@ export class ExpiringReads {
 
   /** Records a row that was read. `expiresAt` is in wall milliseconds or EXPIRY_UNKNOWN, but not 0. */
   add(name: string, expiresAt: number): void {
-    if (this.isFull || this.#expiries.has(name)) return;
-    this.#expiries.set(name, expiresAt);
+    if (this.isFull || this.#expiries?.has(name) === true) return;
+    (this.#expiries ??= new Map()).set(name, expiresAt);
     this.#bytes += KEY_BYTES + name.length;
   }
 
   /** Returns the expiry time with which a row was read, EXPIRY_UNKNOWN, or 0 if no expiring row of this name was read. */
   expiryOf(name: string): number {
-    return this.#expiries.get(name) ?? (this.isFull ? EXPIRY_UNKNOWN : 0);
+    return this.#expiries?.get(name) ?? (this.isFull ? EXPIRY_UNKNOWN : 0);
   }
 
   clear(): void {
-    this.#expiries.clear();
+    this.#expiries = undefined;
     this.#bytes = 0;
   }
 }

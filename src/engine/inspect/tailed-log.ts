@@ -100,7 +100,8 @@ export class TailedLog {
   ): boolean {
     const header = this.#header;
     if (header === undefined) return false;
-    const scanner = scanRecordsFrom(memtable.data, this.#end, length, this.#chain, header);
+    const { data, view } = memtable;
+    const scanner = scanRecordsFrom(data, this.#end, length, this.#chain, header, view);
     const found = entriesOf(scanner, path);
     if (found === undefined || !isEnd(scanner, expected)) return false;
     if (!memtable.memtable.hasRoomFor(found.length)) return false;

@@ -152,6 +152,10 @@ export class Oracle implements TransactionHost {
   /** @throws ClosedError, ReadOnlyError, TypeError, RangeError */
   begin(options: BeginOptions = {}): Transaction {
     checkNames(options, BEGIN_NAMES);
+    return this.#begin(options);
+  }
+
+  #begin(options: BeginOptions): Transaction {
     const settings = settingsOf(options);
     const timeoutMs = timeoutOf(options.timeoutMs ?? this.#host.options.transactionTimeoutMs);
     const queue = settings.isReadOnly ? undefined : this.#host.writer('begin');
@@ -262,7 +266,7 @@ export class Oracle implements TransactionHost {
   /** Begins an attempt of a managed transaction. @throws like `begin` */
   beginAttempt(options: BeginOptions, reservation: Reservation): Transaction {
     try {
-      const transaction = this.begin(options);
+      const transaction = this.#begin(options);
       transaction.reservation = reservation;
       const isInForce = reservation.age > 0 && this.#reserved.has(reservation);
       reservation.begin(transaction, isInForce, this.lines.clock.monotonicMs());

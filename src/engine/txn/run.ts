@@ -63,7 +63,8 @@ export async function runTransaction<T>(
 ): Promise<T> {
   checkBody(fn);
   checkNames(options, RUN_NAMES);
-  const { retries, durability, ...begin } = options;
+  const { retries, durability, isolation, timeoutMs, readVersion, detectConflicts } = options;
+  const begin = { isolation, timeoutMs, readVersion, detectConflicts } as BeginOptions;
   const plan = {
     retries: retriesOf(retries),
     commit: durability === undefined ? {} : { durability },

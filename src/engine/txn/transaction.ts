@@ -171,7 +171,8 @@ export class Transaction {
   readonly #versionMax: number;
   /** Undefined if the transaction is read-only. */
   readonly #expiringReads: ExpiringReads | undefined;
-  readonly #holds = new Set<Hold>();
+  /** Undefined until the first scan or iterator, which most transactions never open. */
+  #holds: Set<Hold> | undefined = undefined;
   readonly #onCommit: ((seq: number) => void)[] = [];
   readonly #onRollback: ((reason: RollbackReason) => void)[] = [];
   #state: 'open' | 'committing' | TransactionEnd = 'open';
@@ -211,7 +212,7 @@ export class Transaction {
 
   /** The number of open scans and iterators. @hidden */
   get openScans(): number {
-    return this.#holds.size;
+    return this.#holds?.size ?? 0;
   }
 
   /** Like `Db.get`, but reads the transaction's own writes first and then its snapshot. @throws TransactionDoneError */
@@ -328,10 +329,15 @@ export class Transaction {
    * @throws TransactionDoneError, ReadOnlyError, TransactionTooLargeError, TypeError, RangeError. The transaction is unchanged
    * then.
    */
-  put(key: Key, value: Value, options: TxnPutOptions = {}): void {
+  put(key: Key, value: Value, options?: TxnPutOptions): void {
     this.#mustWrite('put');
-    checkNames(options, NAMES.laterPut);
     const buffer = this.#parts.key;
+    if (options === undefined) {
+      buffer.encode(FAMILY_DEFAULT, key);
+      this.writes.put(buffer, valueBytes(value), NO_EXPIRY, 0);
+      return;
+    }
+    checkNames(options, NAMES.laterPut);
     buffer.encode(familyOf(options), key);
     const expiresAt = expiryOf(options, this.#parts.env.clock.nowMs());
     const version = this.#checkVersion(options.version);
@@ -543,8 +549,11 @@ export class Transaction {
    * For the retry loop: commits if open. Resolves if the transaction committed or was rolled back explicitly, else rejects like `commit`.
    * @hidden
    */
-  async conclude(options: CommitOptions): Promise<void> {
-    if (this.#state === 'open') return this.commit(options);
+  conclude(options: CommitOptions): Promise<void> {
+    return this.#state === 'open' ? this.commit(options) : this.#ended();
+  }
+
+  async #ended(): Promise<void> {
     if (this.#state === 'rolled back') return;
     if (this.#outcome === undefined) this.#mustBeOpen('commit');
     await this.#outcome;
@@ -609,6 +618,7 @@ export class Transaction {
   }
 
   #closeCursors(end: TransactionEnd | 'committing'): void {
+    if (this.#holds === undefined) return;
     for (const hold of [...this.#holds])
       hold.release((call) => new TransactionDoneError(call, end));
   }
@@ -630,7 +640,7 @@ export class Transaction {
       scanned: this.ticket === undefined ? undefined : this.scanned,
       expiringReads: this.#expiringReads,
     });
-    return { cursor, hold: new Hold(state, cursor, this.#holds) };
+    return { cursor, hold: new Hold(state, cursor, (this.#holds ??= new Set())) };
   }
 
   #openRows(

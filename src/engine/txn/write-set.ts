@@ -13,7 +13,8 @@
  *
  * Invariant: if #sorted is defined, it holds exactly the writes of #points, in key order.
  */
-import { compareArrays, detach, EMPTY_BYTES } from '../../base/bytes/bytes.js';
+import { compareArrays, EMPTY_BYTES } from '../../base/bytes/bytes.js';
+import { pooledArray } from '../../base/bytes/pooled-bytes.js';
 import { TransactionTooLargeError } from '../../base/errors.js';
 import type { EncodedRange } from '../../base/key-range.js';
 import { BATCH_BYTES_MAX, BATCH_ENTRIES_MAX } from '../../base/limits.js';
@@ -57,6 +58,9 @@ const OPERATION_BYTES = 600;
 const UNDO_BYTES = 64;
 const SAVEPOINT_BYTES = 96;
 
+/** A pooled value keeps other memory alive, which the byte limit does not count. Only the first values are therefore pooled. */
+const POOLED_VALUES_MAX = 8;
+
 /** If a rollback undoes more changes than this, the sorted list is rebuilt instead of updated. */
 const PLACED_MAX = 64;
 
@@ -71,8 +75,15 @@ interface Mark {
   readonly undoLength: number;
 }
 
+/** Copying a short key here is cheaper than creating a Buffer over it. */
+const TEXT_SCRATCH = Buffer.allocUnsafeSlow(128);
+
 /** The encoded key as a string: one character per byte. */
 export function keyText(bytes: Uint8Array, start: number, length: number): string {
+  if (length <= TEXT_SCRATCH.length) {
+    for (let i = 0; i < length; i++) TEXT_SCRATCH[i] = bytes[start + i] as number;
+    return TEXT_SCRATCH.toString('latin1', 0, length);
+  }
   return Buffer.from(bytes.buffer, bytes.byteOffset + start, length).toString('latin1');
 }
 
@@ -89,17 +100,18 @@ export class WriteSet {
   /** True if #deleted has been handed out, so the next change must copy it. */
   #isDeletedShared = false;
   /** The range deletes as they were requested, in order. */
-  readonly #ranges: RangeDelete[] = [];
+  #ranges: RangeDelete[] = [];
   #sorted: PendingWrite[] | undefined = undefined;
   /** True if #sorted has been handed out, so the next change must copy it. */
   #isSortedShared = false;
   /** The memory of the writes, without the undo log. */
   #bytes = 0;
   /** The undo log since the first savepoint, empty if there is none. It has only the first change of a key after each savepoint. */
-  readonly #undo: Undo[] = [];
+  #undo: Undo[] = [];
   #undoBytes = 0;
-  readonly #marks: Mark[] = [];
+  #marks: Mark[] = [];
   #savepoints = 0;
+  #puts = 0;
 
   /** The default limits are those of a batch; this set counts more bytes than the batch will need. Only tests override them. */
   constructor(entriesMax = BATCH_ENTRIES_MAX, bytesMax = BATCH_BYTES_MAX) {
@@ -170,7 +182,9 @@ export class WriteSet {
     version: number,
     update?: RowUpdate,
   ): void {
-    const own = detach(value, 0, value.length);
+    const { length } = value;
+    const own = this.#puts++ < POOLED_VALUES_MAX ? pooledArray(length) : new Uint8Array(length);
+    own.set(value);
     this.#set(pendingOf(key, false, own, expiresAt, version, this.#savepoint, update));
     if (update !== undefined) this.hasUpdates = true;
   }
@@ -248,11 +262,11 @@ export class WriteSet {
   clear(): void {
     this.#points.clear();
     this.#deleted = [];
-    this.#ranges.length = 0;
+    this.#ranges = [];
     this.#sorted = undefined;
-    this.#undo.length = 0;
+    this.#undo = [];
     this.#undoBytes = 0;
-    this.#marks.length = 0;
+    this.#marks = [];
     this.#bytes = 0;
   }
 

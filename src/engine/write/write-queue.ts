@@ -207,7 +207,8 @@ export class WriteQueue {
       return durability === 'disk' ? this.sync() : Promise.resolve(this.emptyCalls.spend());
     let size = this.#batchSize(operations, key);
     if (guard?.resolve !== undefined) {
-      const growth = UPDATE_GROWTH_BYTES * operations.filter(hasUpdate).length;
+      let growth = 0;
+      for (const operation of operations) if (hasUpdate(operation)) growth += UPDATE_GROWTH_BYTES;
       size = { logBytes: size.logBytes + growth, valueBytes: size.valueBytes };
     }
     if (this.#waiters.count === 0) {
@@ -662,11 +663,12 @@ export class WriteQueue {
     const group = new WriteGroup(this.active, this.#valueLog.mark());
     this.active.cursor += RECORD_HEADER_BYTES + BATCH_HEADER_BYTES;
     this.#group = group;
-    if (this.#groupsThisTurn < GROUPS_PER_TURN) {
+    if (this.#groupsThisTurn < GROUPS_PER_TURN && this.publisher === undefined) {
       this.#groupsThisTurn++;
       runSoon(this.#commitSoon);
     } else {
-      // A loop of writers that only ever await microtasks would starve timers and worker messages.
+      // A loop of writers that only ever await microtasks would starve timers and worker messages. The owner of a shared database reads
+      // each member's socket in a callback of its own, so their writes can share a group only at the end of the turn.
       this.#groupsThisTurn = 0;
       void this.#clock.nextTurn().then(this.#commitSoon);
     }

@@ -12,6 +12,11 @@ import type { DbParts } from '../../engine/parts.js';
 import { tokenOf } from '../../engine/watch/place.js';
 import { Head, LEASE_MS } from '../head.js';
 
+/** The WAL grows fast if it gets this many entries between two calls of `catchUpLazily`. */
+const FAST_ENTRIES_MIN = 500;
+/** `catchUpLazily` does nothing at most this often in a row, because the member keeps deleted files open meanwhile. */
+const SKIPS_MAX = 300;
+
 export class HeadFollower {
   readonly #parts: DbParts;
   readonly #tailer: Tailer;
@@ -25,6 +30,11 @@ export class HeadFollower {
   /** The manifest that the head named before the last refresh. */
   #manifest = 0;
   #manifestBytes = 0;
+  /** The owner's newest segment before the last refresh. */
+  #activeLog = 0;
+  /** The sequence number that the last `catchUpLazily` has seen, and the number of such calls since the engine last advanced. */
+  #lazySeq = 0;
+  #skips = 0;
   /** True if the engine has yet to reach the head that was last read. */
   #isBehind = true;
   /** The highest sequence number that was loaded when the visible one was last set. */
@@ -50,6 +60,11 @@ export class HeadFollower {
     if (!isOwnerless || isCurrent) this.#parts.showUpTo(0);
   }
 
+  /** The highest sequence number that an owner is known to have published. */
+  get seenSeq(): number {
+    return Math.max(this.#parts.visibleSeq(), this.#lazySeq);
+  }
+
   /** The token of the end of the visible WAL, as of the last `catchUp`. */
   get token(): string {
     const { log, end, chain } = this.#head;
@@ -67,7 +82,22 @@ export class HeadFollower {
     else this.#leasedAtMs = nowMs;
   }
 
+  /**
+   * Like `catchUp`, for a member that does not read. While the WAL grows fast, this waits until the owner has flushed the memtable, so that
+   * most entries never have to be indexed.
+   */
+  catchUpLazily(): void {
+    if (this.#isStopped) return;
+    this.#readHead();
+    const { seq, activeLog, isFlushing, isValid } = this.#head;
+    const isFast = isValid && seq - this.#lazySeq >= FAST_ENTRIES_MIN;
+    if (isValid) this.#lazySeq = seq;
+    const isFlushed = activeLog !== this.#activeLog && !isFlushing;
+    if (!isFast || isFlushed || this.#skips++ >= SKIPS_MAX) this.catchUp();
+  }
+
   #advance(): void {
+    this.#skips = 0;
     const head = this.#head;
     const isSameTree =
       head.isValid &&
@@ -111,6 +141,7 @@ export class HeadFollower {
   #refresh(): void {
     const head = this.#head;
     const { manifest, manifestBytes } = head;
+    this.#activeLog = head.activeLog;
     const seq = this.#parts.visibleSeq();
     this.#manifest = 0;
     try {

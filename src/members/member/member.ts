@@ -21,6 +21,8 @@ import { Session } from './session.js';
 const TICK_MS = 100;
 /** A member without an owner opens the head file again after this many ticks, in case the file has been replaced. */
 const REOPEN_TICKS = 10;
+/** A member that keeps writing follows lazily once it has not read for this many ticks. */
+const UNREAD_TICKS = 30;
 
 export class Member implements MemberLink {
   readonly writer: RequestWriter | undefined;
@@ -38,8 +40,10 @@ export class Member implements MemberLink {
   #timer: Timer;
   #ticks = 0;
   #tickedMs: number;
-  /** The follower's count of changes at the last tick. */
+  #ticksSinceRead = 0;
+  /** The follower's count of changes and the writer's count of writes at the last tick. */
   #changes = 0;
+  #writeCount = 0;
 
   constructor(env: Env, site: MemberSite, workdir: string, given: OpenOptions) {
     this.#env = env;
@@ -78,7 +82,7 @@ export class Member implements MemberLink {
       follower.catchUpWithAll();
       return;
     }
-    session.seenSeq = () => parts.visibleSeq();
+    session.seenSeq = () => follower.seenSeq;
     session.onRejoin = (isSameDatabase) => (isSameDatabase ? follower.reopen() : follower.stop());
     follower.catchUp();
   }
@@ -101,6 +105,7 @@ export class Member implements MemberLink {
   }
 
   catchUp(): void {
+    this.#ticksSinceRead = 0;
     this.#follower?.catchUp();
   }
 
@@ -178,7 +183,11 @@ export class Member implements MemberLink {
   #follow(): void {
     const follower = this.#follower;
     if (follower === undefined) return;
-    follower.catchUp();
+    const writes = this.writer?.writeCount ?? 0;
+    const onlyWrites = ++this.#ticksSinceRead > UNREAD_TICKS && writes > this.#writeCount;
+    this.#writeCount = writes;
+    if (onlyWrites) follower.catchUpLazily();
+    else follower.catchUp();
     const isQuiet = follower.changes === this.#changes;
     this.#changes = follower.changes;
     if (!isQuiet || this.#session?.isConnected === true) return;

@@ -3,7 +3,7 @@
  * group in the write queue. Every other write has its own, because it has its own result.
  */
 import { ByteWriter } from '../../base/bytes/byte-writer.js';
-import { copyBytes } from '../../base/bytes/bytes.js';
+import { pooledCopy } from '../../base/bytes/pooled-bytes.js';
 import type { Env } from '../../base/env.js';
 import { rangeError, TransactionTooLargeError } from '../../base/errors.js';
 import { KIB } from '../../base/limits.js';
@@ -58,6 +58,8 @@ export class RequestWriter implements RemoteWriter {
   failure: Error | undefined = undefined;
   /** True if a write may have been acknowledged without a sync. */
   hasUnsynced = false;
+  /** The number of write requests so far. */
+  writeCount = 0;
   readonly #requests: Requests;
   readonly #key = new KeyBuffer();
   /** Holds the body of the request that is being written. */
@@ -290,10 +292,12 @@ export class RequestWriter implements RemoteWriter {
       request.body = bytes.subarray(0, length);
       this.#body = new ByteWriter();
     } else {
-      request.body = Buffer.allocUnsafe(length);
-      copyBytes(bytes, 0, request.body, 0, length);
+      request.body = pooledCopy(bytes, 0, length);
     }
-    this.hasUnsynced ||= request.kind === KIND_WRITE && (request.flags & FLAG_DISK) === 0;
+    if (request.kind === KIND_WRITE) {
+      this.writeCount++;
+      this.hasUnsynced ||= (request.flags & FLAG_DISK) === 0;
+    }
     this.#requests.add(request);
     return request;
   }

@@ -1,5 +1,6 @@
 /** The part of a member that writes. It joins the database, and carries the member's requests from one owner to the next. */
 import type { ByteReader } from '../../base/bytes/byte-reader.js';
+import { EMPTY_BYTES } from '../../base/bytes/bytes.js';
 import type { Env, Listener, MemberSite } from '../../base/env.js';
 import {
   ClosedError,
@@ -154,7 +155,10 @@ export class Session implements LinkUser {
     const requests = this.#requests;
     requests.heard();
     if (kind === KIND_RESULT) {
-      const [id, seq, value] = [reader.read(), reader.read(), reader.sized()];
+      const id = reader.read();
+      const seq = reader.read();
+      const length = reader.read();
+      const value = length === 0 ? EMPTY_BYTES : reader.raw(length);
       if (reader.ok) requests.succeed(id, seq, value);
     } else if (kind === KIND_FAILURE) {
       const [id, hasTurn] = [reader.read(), reader.bool()];

@@ -92,6 +92,7 @@ export class Publisher implements WritePublisher {
     head.manifest = manifest.fileNumber;
     head.manifestBytes = manifest.bytes;
     head.activeLog = this.#queue.active.logNumber;
+    head.isFlushing = (this.#parts.state()?.sealed.length ?? 0) > 0;
     this.#store();
   }
 

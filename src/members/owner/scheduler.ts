@@ -20,6 +20,7 @@ export class Scheduler {
   }
 
   add(peer: Peer, step: Step, isUrgent: boolean): void {
+    if (this.#waiting.size === 0 && this.#mayRun() && step.run()) return;
     const isBlocked = peer.ordered.first !== undefined && !isUrgent;
     if (isUrgent) peer.urgent.push(step);
     else peer.ordered.push(step);

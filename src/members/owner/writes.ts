@@ -231,13 +231,12 @@ class Write implements Step, BatchGuard<WriteGroup> {
   #submit(): void {
     const { queue, parts } = this.#writes;
     const { refusals } = this.#peer;
-    refusals.delete(this.#slot);
+    if (refusals.size > 0) refusals.delete(this.#slot);
     this.#refusals = refusals.size;
     const receipt = receiptPut(this.#peer.receiptKey(this.#slot), RECEIPT_ROOM);
     const batch =
-      refusals.size === 0
-        ? [...this.#operations, receipt]
-        : [...refusals.values(), ...this.#operations, receipt];
+      refusals.size === 0 ? this.#operations.slice() : [...refusals.values(), ...this.#operations];
+    batch.push(receipt);
     try {
       const written = queue.writeBatch(
         batch,
@@ -270,17 +269,15 @@ class Write implements Step, BatchGuard<WriteGroup> {
     if (isNumberUpdate(this.#operations[0]?.update))
       this.#stored = (resolved[this.#refusals] as BatchOperation).value;
     beginReceipt(receipt, this.#asked.id, peer.lastOrdered, false);
-    receipt.raw(this.#stored);
-    // The write queue encodes the batch at once, so the receipt need not own its value.
-    return resolved.with(
-      -1,
-      receiptPut(peer.receiptKey(this.#slot), receipt.bytes.subarray(0, receipt.length)),
-    );
+    if (this.#stored.length > 0) receipt.raw(this.#stored);
+    const complete = resolved.slice();
+    complete[complete.length - 1] = receiptPut(peer.receiptKey(this.#slot), receipt.copy());
+    return complete;
   }
 
   placed(lastSeq: number): void {
     this.#seq = lastSeq - 1;
-    this.#peer.refusals.clear();
+    if (this.#refusals > 0) this.#peer.refusals.clear();
   }
 
   readonly #onWritten = (): void => {
