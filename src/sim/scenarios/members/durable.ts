@@ -69,7 +69,11 @@ export class Bulk implements Workload {
       const key = `bulk/${random.below(BULK_KEYS)};`;
       return { type: 'put', key, value: key.repeat(pick(random, 25, 25, 100)) } as const;
     });
-    await call(user, () => db.batch(rows));
+    await call(user, async () => {
+      await db.batch(rows);
+      const lost = rows.find(({ key }) => db.get(key) === undefined);
+      if (lost !== undefined) throw new Violation('fresh-reads', `${lost.key} is missing`);
+    });
     if (random.chance(1, 20)) await call(user, () => db.flush());
     if (random.chance(1, 40)) await call(user, () => db.collectValueLog({ ratio: 0.1 }));
   }
