@@ -2,7 +2,7 @@
 import { expect, it, onTestFinished } from 'vitest';
 import { startJob } from '../../src/engine/jobs.js';
 import { Applier } from '../../src/raftstore/applier.js';
-import { intercept } from '../client/intercept.js';
+import { intercept, refusal } from '../client/intercept.js';
 import { wrapMethod } from '../patch.js';
 import { FollowedWorld, STORE } from './followed-world.js';
 
@@ -93,4 +93,21 @@ it('has a write of the successor of a frozen leader', async () => {
   await world.settled(stopping);
   const timeMs = follower.stats().checkpointMs as number;
   expect([...(await world.rowsAt(timeMs)).keys()]).toEqual(['a']);
+});
+
+it('continues the log after an aborted checkpoint whose read fails', async () => {
+  const world = await new FollowedWorld({ stores: [1] }).start();
+  const follower = await world.follow();
+  const beforeMs = await world.settled(follower.checkpoint());
+  intercept((call, handle) =>
+    call.kind === 'get' && call.keys.length === 0 && call.at === undefined
+      ? refusal('NOKV_REFUSED')
+      : handle(),
+  );
+  const ending = new AbortController();
+  const checkpoint = follower.checkpoint({ signal: ending.signal });
+  ending.abort();
+  await expect(checkpoint).rejects.toThrow();
+  await world.pass(30_000);
+  expect(follower.stats().checkpointMs).toBeGreaterThan(beforeMs + 20_000);
 });

@@ -414,7 +414,9 @@ class Follower implements LogFollower {
     const reached = new Promise<number>((resolve) => {
       this.#waiters.add((waiter = { timeMs, needsBase, resolve }));
     });
-    if (this.#source.fetchLatestMs !== undefined) void this.#raiseToLatest(waiter as Waiter);
+    const over = new AbortController();
+    if (this.#source.fetchLatestMs !== undefined)
+      void this.#raiseToLatest(waiter as Waiter, over.signal);
     this.#polls = 0;
     this.#pause.wake();
     void this.#keepAlive();
@@ -422,6 +424,7 @@ class Follower implements LogFollower {
       const wait = unlessAborted(reached, this.#abort.signal);
       return await (signal === undefined ? wait : unlessAborted(wait, signal));
     } finally {
+      over.abort();
       this.#waiters.delete(waiter as Waiter);
       // Settling the promise removes the abort listeners.
       waiter?.resolve(timeMs);
@@ -429,11 +432,11 @@ class Follower implements LogFollower {
   }
 
   /** Holds a waiter back until the source has reported its latest time. A new chain sets the waiter's time itself. */
-  async #raiseToLatest(waiter: Waiter): Promise<void> {
+  async #raiseToLatest(waiter: Waiter, signal: AbortSignal): Promise<void> {
     const { timeMs } = waiter;
     waiter.timeMs = Infinity;
     // The follow loop meets the same error, and reports it.
-    const latestMs = await this.#source.fetchLatestMs?.(this.#abort.signal).catch(() => undefined);
+    const latestMs = await this.#source.fetchLatestMs?.(signal).catch(() => undefined);
     if (waiter.timeMs === Infinity) waiter.timeMs = Math.max(timeMs, latestMs ?? 0);
     this.#publish();
   }

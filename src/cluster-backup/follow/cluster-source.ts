@@ -172,8 +172,11 @@ export class ClusterSource implements ChangeSource {
    * The follower's own clock may be behind the cluster's, so the first round that begins after this call gives the time. That time is
    * also above the last checkpoint, because a write that the log has missed so far gets the first millisecond after it.
    */
-  fetchLatestMs(): Promise<number> {
-    return new Promise((resolve) => this.#latestWaiters.add(resolve));
+  fetchLatestMs(signal: AbortSignal): Promise<number> {
+    return new Promise((resolve) => {
+      this.#latestWaiters.add(resolve);
+      signal.addEventListener('abort', () => this.#latestWaiters.delete(resolve));
+    });
   }
 
   async next(signal: AbortSignal): Promise<ChangeBatch> {
