@@ -63,8 +63,8 @@ export async function runTransaction<T>(
 ): Promise<T> {
   checkBody(fn);
   checkNames(options, RUN_NAMES);
-  const { retries, durability, isolation, timeoutMs, readVersion, detectConflicts } = options;
-  const begin = { isolation, timeoutMs, readVersion, detectConflicts } as BeginOptions;
+  const { retries, durability } = options;
+  const begin = { ...options };
   const plan = {
     retries: retriesOf(retries),
     commit: durability === undefined ? {} : { durability },

@@ -471,7 +471,7 @@ export class WriteQueue {
     this.#host.format.admitBatch(operations);
     const group = this.#group ?? this.#openGroup();
     const { cursor, separatedBytes } = group.memtable;
-    const { entries } = group;
+    const { entries, lastSeq } = group;
     const mark = this.#valueLog.mark();
     try {
       for (const operation of resolved) this.#encodeOperation(group, operation, key, nowMs);
@@ -479,6 +479,7 @@ export class WriteQueue {
       group.memtable.cursor = cursor;
       group.memtable.separatedBytes = separatedBytes;
       group.entries = entries;
+      group.lastSeq = lastSeq;
       this.#valueLog.rewind(mark);
       throw error;
     }

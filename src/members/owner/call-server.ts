@@ -137,6 +137,8 @@ export class CallServer {
   async #dropShortHistory(): Promise<void> {
     await this.#db.flush();
     const isAlone = await this.#shared.hasOneMember();
+    // The owner may have closed the database meanwhile, and must then delete nothing.
+    this.#db.parts.mustWrite('compact');
     this.#writes.publisher.refresh();
     this.#db.parts.core.history.expire(isAlone);
   }
