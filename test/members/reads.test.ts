@@ -2,6 +2,7 @@ import { describe, expect, test, vi } from 'vitest';
 import { openBytes } from '../../src/api/open-bytes.js';
 import { embeddedStore } from '../../src/keyv/key-store.js';
 import { LEASE_MS } from '../../src/members/head.js';
+import type { RequestWriter } from '../../src/members/member/request-writer.js';
 import { createDbEnv, rowsOf, text, TINY } from '../engine/db-fixture.js';
 import { LocalMachine } from './local-machine.js';
 
@@ -169,8 +170,8 @@ describe('a member that only writes', () => {
 test('the writes that reach the owner in one turn share a WAL record', async () => {
   const machine = new LocalMachine();
   const members = [await machine.open(), await machine.open(), await machine.open()];
-  const groups = async () =>
-    (await members[0]!.db.parts.core.member!.writer!.call('stats')).write.batches_total;
+  const writer = members[0]!.db.parts.core.member!.writer as RequestWriter;
+  const groups = async () => (await writer.call('stats', undefined)).write.batches_total;
   const before = await groups();
   await Promise.all(members.map(({ db }, i) => db.put(`key${i}`, 'v')));
   expect((await groups()) - before).toBe(1);
