@@ -16,11 +16,14 @@
  * A class without free memory steals a chunk from another class if it has no chunk yet, or if that chunk is empty or has fewer
  * hits than its own (sampled once per chunk's worth of evictions). The row cache competes in the same way.
  *
- * Admission: a point read caches its row, so the block is admitted only on a second request soon afterwards (`reserveAgain`). The
- * same applies to scans once memory is full, because most blocks are not worth the copy and the eviction. A *dense* block holds
- * pointers to values many times its size. It is admitted at once and its hits count DENSE_WORTH times, because the row cache
- * would need that much more memory for the same hits. The blocks of resident tables (residency.ts) and the pages of their hash
- * indexes get the same preference. They take ordinary slots, so the budget covers them, and they are evicted once they are no longer read.
+ * Admission: a point read admits a block only on a second request soon afterwards (`reserveAgain`). The same applies to scans once
+ * memory is full, because most blocks are not worth the copy and the eviction. A read that caches its row must then even return to the
+ * block at once, as reads of neighbouring keys do. Blocks would otherwise displace the hot rows.
+ *
+ * A *dense* block holds pointers to values many times its size. It is admitted at once and its hits count DENSE_WORTH times, because the
+ * row cache would need that much more memory for the same hits. The blocks of resident tables (residency.ts) and the pages of their hash
+ * indexes get the same preference. They take ordinary slots, so the budget covers them, and they are evicted once they are no longer
+ * read.
  *
  * The cache is synchronous and belongs to one thread. There is no pinning: the bytes of a slot are *borrowed* until the next
  * reserve, drop or row insertion, and a caller that needs them longer must copy them.
@@ -38,6 +41,8 @@ import { SizeClasses, SLOT_BYTES_MIN } from './size-classes.js';
 import { type ChunkLender, RowCache, rowIndexBytes } from './row-cache.js';
 
 const NONE = -1;
+/** The number of requests within which a read that caches its row must return to a block. */
+const LATEST_REQUESTS = 16;
 const CHUNK_BYTES_MAX = MIB;
 const CHUNK_BYTES_MIN = 64 * KIB;
 /** The chunk size is halved until the budget holds at least this many chunks. */
@@ -131,6 +136,7 @@ export class BlockCache implements ChunkLender {
   #next: Int32Array = new Int32Array(0);
   #previous: Int32Array;
   readonly #ghosts: GhostList;
+  readonly #latest = new GhostList(LATEST_REQUESTS);
   readonly #owners: (BlockOwner | undefined)[] = [];
   readonly #freeIds: number[] = [];
   /** Per level class. */
@@ -250,12 +256,16 @@ export class BlockCache implements ChunkLender {
     state.free = slot;
   }
 
-  /** Like `reserve`, but also returns -1 unless the block was requested recently. Point reads and scans use it. */
-  reserveAgain(owner: BlockOwner, block: number, length: number): number {
+  /**
+   * Like `reserve`, but also returns -1 unless the block was requested recently. Point reads and scans use it. With `isForRow`, the row
+   * cache gets the requested row, and only the last few requests count once the memory is full.
+   */
+  reserveAgain(owner: BlockOwner, block: number, length: number, isForRow = false): number {
     if (owner.isDense || owner.isResident) return this.reserve(owner, block, length);
     const print = fingerprint(owner.id, block);
-    if (!this.#ghosts.take(print)) {
-      this.#ghosts.add(print);
+    const requested = isForRow && !this.hasRoom ? this.#latest : this.#ghosts;
+    if (!requested.take(print)) {
+      requested.add(print);
       return NONE;
     }
     if (length <= this.#classes.bytesMax && this.chunksMax > 0 && !this.#mayStart(length))
