@@ -40,7 +40,7 @@ const FEATURES = Object.entries({
   'read-only': /^src\/engine\/inspect\/read-only-core\.ts/,
   threads: /^src\/engine\/shared\/(reader|shared-reads)\.ts/,
   locks: /^src\/locks\/(lock|election)\.ts/,
-  msgpack: /^src\/encoding\/msgpack\.ts/,
+  msgpack: /^src\/encoding\/(msgpack|shaped\/shaped-msgpack)\.ts/,
 });
 
 /** These commands run for a long time, during which the package may be upgraded. They load all features at their start. */

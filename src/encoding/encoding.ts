@@ -17,6 +17,7 @@ import { isUtf8Text } from '../base/text/utf8.js';
 import { checkJsonSize, endangeredHeapBytes } from './decoded-size.js';
 import { MSGPACK_CODER } from './msgpack.js';
 import { decodeOrdered, encodeOrdered, type OrderedKey } from './ordered.js';
+import { shapedJson } from './shaped/shaped-json.js';
 import { decodeUtf8 } from './utf8.js';
 
 /** The name of a built-in encoding. See docs/guides/encodings.md. */
@@ -93,6 +94,8 @@ function jsonOf(value: unknown): string {
 }
 
 function decodeJson(source: Uint8Array, start = 0, length = source.length): unknown {
+  const shaped = shapedJson(source, start, length);
+  if (shaped !== undefined) return shaped;
   const heapBytes = endangeredHeapBytes(length);
   if (heapBytes === undefined) return JSON.parse(decodeUtf8(source, start, length));
   const bytes = source.subarray(start, start + length);

@@ -24,6 +24,7 @@ import { isBytes, isError } from '../base/realms.js';
 import { isUtf8Text } from '../base/text/utf8.js';
 import { checkMsgpackSize, endangeredHeapBytes } from './decoded-size.js';
 import { checkArrayLengths } from './msgpack-lengths.js';
+import { shapedMsgpack } from './shaped/shaped-msgpack.js';
 
 /** The msgpackr entry point without native code and streams. It has no type declarations, hence the cast. */
 const { addExtension, Packr } = pack as unknown as typeof Msgpackr;
@@ -91,6 +92,12 @@ export function encodeMsgpack(value: unknown): Uint8Array {
  * @throws Error if the bytes are not valid MessagePack; RangeError if the value cannot fit into the heap
  */
 export function decodeMsgpack(bytes: Uint8Array, start = 0, length = bytes.length): unknown {
+  const shaped = shapedMsgpack(bytes, start, length);
+  return shaped ?? unpackMsgpack(bytes, start, length);
+}
+
+/** Like `decodeMsgpack`, but always with msgpackr. */
+export function unpackMsgpack(bytes: Uint8Array, start: number, length: number): unknown {
   if (length === 1 && bytes[start] === NEVER_USED) throw new Error('it is no MessagePack');
   // Decoded byte arrays get the class of the input, so pass a plain Uint8Array.
   const plain = new Uint8Array(bytes.buffer, bytes.byteOffset + start, length);
