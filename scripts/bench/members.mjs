@@ -24,9 +24,9 @@
  *   --json                  prints the table as one line of JSON
  */
 import { fork } from 'node:child_process';
-import { once } from 'node:events';
 import { readFileSync } from 'node:fs';
 import { join, resolve } from 'node:path';
+import { ask, killAll } from '../lib/children.mjs';
 import { ROOT } from '../lib/nokv.mjs';
 import { alternate, inTemporaryDirectory, mapValues, printTable } from '../lib/rounds.mjs';
 import { flagsOf, integerOf, orUsage } from '../lib/usage.mjs';
@@ -58,18 +58,6 @@ const settings = orUsage(import.meta.url, () => {
   ];
   return { workloads, engines, seconds, rounds, sqlite: resolve(sqlite ?? '.') };
 });
-
-/** Sends a process a command, and resolves to its result. */
-async function ask(child, command) {
-  const ending = new AbortController();
-  const died = once(child, 'exit', ending).then(() =>
-    Promise.reject(new Error('A process of the benchmark has ended')),
-  );
-  died.catch(() => undefined);
-  child.send(command);
-  const [result] = await Promise.race([once(child, 'message'), died]).finally(() => ending.abort());
-  return result;
-}
 
 const sum = (results, name) => results.reduce((total, result) => total + result[name], 0);
 
@@ -124,8 +112,7 @@ async function runEngine(engine, directory) {
       figures.pause = await measurePause(children, directory);
     return figures;
   } finally {
-    const living = children.filter((child) => child.exitCode === null && child.signalCode === null);
-    await Promise.all(living.map((child) => child.kill('SIGKILL') && once(child, 'exit')));
+    await killAll(children);
   }
 }
 

@@ -1,0 +1,136 @@
+/**
+ * Measures the reads that applications make, of objects under string keys, in NoKV, lmdb, classic-level and better-sqlite3. Needs a build.
+ *
+ *   npm run bench:app-reads
+ *   npm run bench:app-reads -- --cache-mb 64 --better-sqlite3 ../other/node_modules/better-sqlite3
+ *
+ * Each data set is about twice as large as the cache, and lmdb's memory map has no limit. The rows are loaded in scattered order and
+ * compacted, and 2 % of them are written again. Each engine has a process of its own, and the engines take turns at the same operations.
+ * A figure is the median CPU time of all threads, in microseconds per row. A ratio is the median of lmdb's time divided by NoKV's, with
+ * the faster of lmdb's JSON and default encodings, so NoKV is faster above 1. "lmdb shared" uses msgpackr's shared structures.
+ *
+ *   logins     flat objects of about 160 bytes
+ *   orders     nested objects of 350 to 2,000 bytes, with optional fields, and some text that is escaped or not ASCII
+ *
+ *   hot        gets with a zipfian distribution
+ *   uniform    gets of any row
+ *   page       20 to 100 rows from a zipfian start
+ *   scan       all rows in key order
+ *
+ *   --data LIST             logins, orders, or the path of a file with one JSON object per line; default logins,orders
+ *   --better-sqlite3 PATH   the directory of that package, which is left out by default because it may need a compiler
+ *   --baseline PATH         another built checkout of NoKV, which then takes part too
+ *   --engines LIST          default all
+ *   --cache-mb N            default 16
+ *   --rounds N              default 7
+ *   --json                  prints each table as one line of JSON
+ */
+import { fork } from 'node:child_process';
+import { existsSync, readdirSync, rmSync, statSync } from 'node:fs';
+import { join, resolve } from 'node:path';
+import { ask, killAll } from '../lib/children.mjs';
+import { ROOT } from '../lib/nokv.mjs';
+import { inTemporaryDirectory, median, printTable } from '../lib/rounds.mjs';
+import { flagsOf, integerOf, orUsage } from '../lib/usage.mjs';
+import { mustBeBuilt } from '../lib/ycsb.mjs';
+import { ENGINES } from './app-reads/engines.mjs';
+
+/** The unmeasured rounds of each workload, which fill the caches and compile the code. */
+const WARM_ROUNDS = { hot: 8, uniform: 3, page: 3, scan: 1 };
+const RIVALS = ['lmdb json', 'lmdb default'];
+
+const flags = flagsOf(import.meta.url, {
+  data: { type: 'string', default: 'logins,orders' },
+  'better-sqlite3': { type: 'string' },
+  baseline: { type: 'string' },
+  engines: { type: 'string' },
+  'cache-mb': { type: 'string', default: '16' },
+  rounds: { type: 'string', default: '7' },
+  json: { type: 'boolean', default: false },
+});
+const settings = orUsage(import.meta.url, () => {
+  const sqlite = flags['better-sqlite3'];
+  const known = Object.keys(ENGINES).filter(
+    (name) => name !== 'better-sqlite3' || sqlite !== undefined,
+  );
+  const [dataSets, engines] = [flags.data.split(','), flags.engines?.split(',') ?? known];
+  if (!engines.every((name) => known.includes(name)))
+    throw new RangeError(`--engines takes ${known.join(', ')}`);
+  if (!dataSets.every((name) => ['logins', 'orders'].includes(name) || existsSync(name)))
+    throw new RangeError('--data takes logins, orders, or the path of a file');
+  mustBeBuilt(ROOT);
+  if (flags.baseline !== undefined) mustBeBuilt(resolve(flags.baseline));
+  const [cacheMib, rounds] = [
+    integerOf(flags, 'cache-mb', 1, 4096),
+    integerOf(flags, 'rounds', 1, 1000),
+  ];
+  return { dataSets, engines, cacheMib, rounds, sqlite: resolve(sqlite ?? '.') };
+});
+
+const contenders = settings.engines.flatMap((engine) => [
+  { name: engine, engine, checkout: ROOT },
+  ...(engine.startsWith('NoKV') && flags.baseline !== undefined
+    ? [{ name: `${engine}, baseline`, engine, checkout: resolve(flags.baseline) }]
+    : []),
+]);
+
+function diskBytesOf(directory) {
+  const names = readdirSync(directory, { recursive: true });
+  return names.reduce((sum, name) => sum + 512 * statSync(join(directory, name)).blocks, 0);
+}
+
+/** Returns the times of each contender's measured rounds. */
+async function measure(readers, workload) {
+  const times = new Map(contenders.map(({ name }) => [name, []]));
+  for (let round = 0; round < WARM_ROUNDS[workload] + settings.rounds; round++) {
+    const sums = new Set();
+    for (const [name, child] of round % 2 === 0 ? readers : [...readers].reverse()) {
+      const { sum, us } = await ask(child, { workload, round });
+      if (round >= WARM_ROUNDS[workload]) times.get(name).push(us);
+      sums.add(sum);
+    }
+    if (sums.size > 1) throw new Error(`The engines have read different rows in "${workload}"`);
+  }
+  return times;
+}
+
+function addFigures(table, workload, times) {
+  for (const [name, own] of times) table[name][workload] = median(own);
+  const rivals = RIVALS.filter((name) => times.has(name)).map((name) => times.get(name));
+  const [best] = rivals.sort((a, b) => median(a) - median(b));
+  for (const [name, own] of times) {
+    if (best === undefined || !name.startsWith('NoKV')) continue;
+    (table[`lmdb / ${name}`] ??= {})[workload] = median(own.map((us, i) => best[i] / us));
+  }
+}
+
+async function compare(data, base) {
+  const [children, readers, table] = [[], new Map(), {}];
+  const start = async (given) => {
+    const child = fork(join(ROOT, 'scripts/bench/app-reads/process.mjs'), [JSON.stringify(given)]);
+    children.push(child);
+    await ask(child);
+    return child;
+  };
+  try {
+    for (const [i, contender] of contenders.entries()) {
+      const given = { ...settings, ...contender, data, directory: join(base, String(i)) };
+      const writer = await start(given);
+      await ask(writer, { fill: true });
+      await killAll([writer]);
+      table[contender.name] = { 'disk MB': diskBytesOf(given.directory) / 1e6 };
+      readers.set(contender.name, await start(given));
+      await ask(readers.get(contender.name), { workload: 'short pages', round: 0 });
+    }
+    for (const workload of Object.keys(WARM_ROUNDS))
+      addFigures(table, workload, await measure(readers, workload));
+    printTable(`${data}: microseconds of CPU per row`, table, flags.json);
+  } finally {
+    await killAll(children);
+    for (const name of readdirSync(base)) rmSync(join(base, name), { recursive: true });
+  }
+}
+
+await inTemporaryDirectory(async (base) => {
+  for (const data of settings.dataSets) await compare(data, base);
+});

@@ -1,0 +1,115 @@
+/** The engines of bench:app-reads behind one interface. `range` returns the sum of the lengths of the keys and the weights of the rows. */
+import { mkdirSync } from 'node:fs';
+import { createRequire } from 'node:module';
+import { join } from 'node:path';
+
+export const MIB = 2 ** 20;
+
+const require = createRequire(import.meta.url);
+const putsOf = (rows) => rows.map(([key, value]) => ({ type: 'put', key, value }));
+
+function sumOf(rows, weigh) {
+  let sum = 0;
+  for (const { key, value } of rows) sum += key.length + weigh(value);
+  return sum;
+}
+
+async function openNokv({ directory, cacheMib, checkout }, valueEncoding) {
+  const options = { keyEncoding: 'utf8', valueEncoding, cacheBytes: cacheMib * MIB };
+  const db = await require(join(checkout, 'entry/index.cjs')).open(directory, options);
+  return {
+    write: (rows) => db.batch(putsOf(rows)),
+    compact: () => db.compact(),
+    get: (key) => db.get(key),
+    range: (gte, limit, weigh) => sumOf(db.scan({ gte, limit }), weigh),
+    close: () => db.close(),
+  };
+}
+
+function openLmdb({ directory }, options) {
+  const db = require('lmdb').open({
+    path: directory,
+    noSubdir: false,
+    noSync: true,
+    overlappingSync: false,
+    ...options,
+  });
+  return {
+    write: (rows) =>
+      db.transactionSync(() => rows.forEach(([key, value]) => db.putSync(key, value))),
+    compact: () => undefined,
+    get: (key) => db.get(key),
+    range: (start, limit, weigh) => sumOf(db.getRange({ start, limit }), weigh),
+    close: () => db.close(),
+  };
+}
+
+async function openLevel({ directory, cacheMib }) {
+  const { ClassicLevel } = require('classic-level');
+  const db = new ClassicLevel(directory, {
+    valueEncoding: 'json',
+    cacheSize: cacheMib * MIB,
+    writeBufferSize: 64 * MIB,
+  });
+  await db.open();
+  async function range(gte, limit, weigh) {
+    const iterator = db.iterator({ gte, limit, highWaterMarkBytes: MIB });
+    let sum = 0;
+    for (let left = limit; left > 0;) {
+      const rows = await iterator.nextv(Math.min(left, 200));
+      for (const [key, value] of rows) sum += key.length + weigh(value);
+      left = rows.length === 0 ? 0 : left - rows.length;
+    }
+    await iterator.close();
+    return sum;
+  }
+  return {
+    write: (rows) => db.batch(putsOf(rows)),
+    compact: () => db.compactRange('\x00', '\x7f'),
+    get: (key) => db.getSync(key),
+    range,
+    close: () => db.close(),
+  };
+}
+
+function openSqlite({ directory, cacheMib, sqlite }) {
+  mkdirSync(directory, { recursive: true });
+  const db = new (require(sqlite))(join(directory, 'rows.db'));
+  db.exec(
+    `PRAGMA journal_mode = WAL; PRAGMA synchronous = OFF; PRAGMA cache_size = -${1024 * cacheMib}`,
+  );
+  db.exec('CREATE TABLE IF NOT EXISTS rows (key TEXT PRIMARY KEY, value TEXT)');
+  const upsert = db.prepare('INSERT OR REPLACE INTO rows VALUES (?, ?)');
+  const select = db.prepare('SELECT value FROM rows WHERE key = ?').pluck();
+  const page = db.prepare('SELECT key, value FROM rows WHERE key >= ? ORDER BY key LIMIT ?').raw();
+  function range(gte, limit, weigh) {
+    let sum = 0;
+    for (const row of limit <= 100 ? page.all(gte, limit) : page.iterate(gte, limit))
+      sum += row[0].length + weigh(JSON.parse(row[1]));
+    return sum;
+  }
+  return {
+    write: db.transaction((rows) =>
+      rows.forEach(([key, value]) => upsert.run(key, JSON.stringify(value))),
+    ),
+    // This puts the rows into key order, as a compaction does.
+    compact: () =>
+      db.exec(
+        'CREATE TEMP TABLE t AS SELECT * FROM rows ORDER BY key; DELETE FROM rows; INSERT INTO rows SELECT * FROM t; DROP TABLE t',
+      ),
+    get: (key) => JSON.parse(select.get(key)),
+    range,
+    close: () => db.close(),
+  };
+}
+
+export const ENGINES = {
+  'NoKV json': (settings) => openNokv(settings, 'json'),
+  'NoKV msgpack': (settings) => openNokv(settings, 'msgpack'),
+  'lmdb json': (settings) => openLmdb(settings, { encoding: 'json' }),
+  'lmdb default': (settings) => openLmdb(settings, {}),
+  'lmdb shared': (settings) =>
+    openLmdb(settings, { sharedStructuresKey: Symbol.for('structures') }),
+  'classic-level': openLevel,
+  'better-sqlite3': openSqlite,
+};
