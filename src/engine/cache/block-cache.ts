@@ -17,8 +17,8 @@
  * hits than its own (sampled once per chunk's worth of evictions). The row cache competes in the same way.
  *
  * Admission: a point read admits a block only on a second request soon afterwards (`reserveAgain`). The same applies to scans once
- * memory is full, because most blocks are not worth the copy and the eviction. A read that caches its row must then even return to the
- * block at once, as reads of neighbouring keys do. Blocks would otherwise displace the hot rows.
+ * memory is full, because most blocks are not worth the copy and the eviction. If the first read has cached its row, the second must
+ * then even follow at once, as reads of neighbouring keys do (`onRow`). Blocks would otherwise displace the hot rows.
  *
  * A *dense* block holds pointers to values many times its size. It is admitted at once and its hits count DENSE_WORTH times, because the
  * row cache would need that much more memory for the same hits. The blocks of resident tables (residency.ts) and the pages of their hash
@@ -41,8 +41,7 @@ import { SizeClasses, SLOT_BYTES_MIN } from './size-classes.js';
 import { type ChunkLender, RowCache, rowIndexBytes } from './row-cache.js';
 
 const NONE = -1;
-/** The number of requests within which a read that caches its row must return to a block. */
-const LATEST_REQUESTS = 16;
+const BLOCKS_OF_ROWS_MAX = 16;
 const CHUNK_BYTES_MAX = MIB;
 const CHUNK_BYTES_MIN = 64 * KIB;
 /** The chunk size is halved until the budget holds at least this many chunks. */
@@ -136,7 +135,10 @@ export class BlockCache implements ChunkLender {
   #next: Int32Array = new Int32Array(0);
   #previous: Int32Array;
   readonly #ghosts: GhostList;
-  readonly #latest = new GhostList(LATEST_REQUESTS);
+  /** The blocks from which the latest rows have come. */
+  readonly #blocksOfRows = new GhostList(BLOCKS_OF_ROWS_MAX);
+  /** The fingerprint of the block that `reserveAgain` has just refused, or 0. */
+  #refused = 0;
   readonly #owners: (BlockOwner | undefined)[] = [];
   readonly #freeIds: number[] = [];
   /** Per level class. */
@@ -256,21 +258,26 @@ export class BlockCache implements ChunkLender {
     state.free = slot;
   }
 
-  /**
-   * Like `reserve`, but also returns -1 unless the block was requested recently. Point reads and scans use it. With `isForRow`, the row
-   * cache gets the requested row, and only the last few requests count once the memory is full.
-   */
-  reserveAgain(owner: BlockOwner, block: number, length: number, isForRow = false): number {
+  /** Like `reserve`, but also returns -1 unless the block was requested recently. Point reads and scans use it. */
+  reserveAgain(owner: BlockOwner, block: number, length: number): number {
     if (owner.isDense || owner.isResident) return this.reserve(owner, block, length);
     const print = fingerprint(owner.id, block);
-    const requested = isForRow && !this.hasRoom ? this.#latest : this.#ghosts;
-    if (!requested.take(print)) {
-      requested.add(print);
+    this.#refused = 0;
+    if (!this.#ghosts.take(print) && !this.#blocksOfRows.take(print)) {
+      this.#ghosts.add(print);
+      this.#refused = print;
       return NONE;
     }
     if (length <= this.#classes.bytesMax && this.chunksMax > 0 && !this.#mayStart(length))
       return NONE;
     return this.reserve(owner, block, length);
+  }
+
+  /** The row most likely comes from the block that was just refused. That request then counts only for the next few reads. */
+  onRow(): void {
+    if (this.#refused === 0 || this.hasRoom) return;
+    if (this.#ghosts.take(this.#refused)) this.#blocksOfRows.add(this.#refused);
+    this.#refused = 0;
   }
 
   /** The size of the largest block that can be cached. */

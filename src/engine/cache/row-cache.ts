@@ -41,6 +41,8 @@ export interface ChunkLender {
   lend(use: number): number;
   /** The memory of a lent chunk. */
   bytesOfChunk(chunk: number): Uint8Array;
+  /** Called for each new row. */
+  onRow?(): void;
 }
 
 /** An encoded key with its hash. */
@@ -237,6 +239,7 @@ export class RowCache {
     (this.#live[chunk] as number)++;
     this.#inserts++;
     this.#point(key.hash, placeOf(chunk, at));
+    this.#lender.onRow?.();
   }
 
   /** Removes the row of the key with this hash, and of every other key with it. */

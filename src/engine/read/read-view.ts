@@ -352,7 +352,7 @@ export class PointReader {
       this.#isCacheable = false;
       return this.#isExpired(row, atMs) ? undefined : row;
     }
-    const entry = this.#search(state, key, seqMax, versionMax, atMs, isNewest);
+    const entry = this.#search(state, key, seqMax, versionMax, atMs);
     this.#isCacheable = isNewest && entry !== undefined && this.#isWorthCaching(entry);
     return entry;
   }
@@ -401,10 +401,9 @@ export class PointReader {
     seqMax: number,
     versionMax: number,
     atMs: number,
-    isForRowCache = false,
   ): LookupResult | undefined {
     state.inDoubt?.checkKey(key);
-    if (!this.#find(state, key, seqMax, versionMax, isForRowCache)) return undefined;
+    if (!this.#find(state, key, seqMax, versionMax)) return undefined;
     const entry = this.#best;
     if (entry.kind === KIND_DELETE || this.#isExpired(entry, atMs)) return undefined;
     return isCovered(state, key, entry, seqMax, versionMax) ? undefined : entry;
@@ -431,7 +430,7 @@ export class PointReader {
 
   /** Returns the version of a key's newest entry, including deletes, or 0 if it has none. */
   newestVersion(state: ReadState, key: KeyBuffer, seqMax: number): number {
-    return this.#find(state, key, seqMax, SEQ_MAX, false) ? this.#best.version : 0;
+    return this.#find(state, key, seqMax, SEQ_MAX) ? this.#best.version : 0;
   }
 
   /** The expiry time (wall-clock milliseconds, or NO_EXPIRY) of the entry that the last `get` or `has` found, if it found one. */
@@ -462,14 +461,7 @@ export class PointReader {
   }
 
   /** Sets #best to the newest entry of the key; false when there is none. */
-  #find(
-    state: ReadState,
-    key: KeyBuffer,
-    seqMax: number,
-    versionMax: number,
-    isForRowCache: boolean,
-  ): boolean {
-    this.#best.isForRowCache = this.#candidate.isForRowCache = isForRowCache;
+  #find(state: ReadState, key: KeyBuffer, seqMax: number, versionMax: number): boolean {
     let found = this.#findInMemtable(state.active, key, seqMax, versionMax, false);
     for (const memtable of state.sealed) {
       found = this.#findInMemtable(memtable, key, seqMax, versionMax, found);

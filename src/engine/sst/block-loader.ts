@@ -49,17 +49,14 @@ export class BlockLoader {
     return true;
   }
 
-  /**
-   * Makes a block current. With `wantsExtent`, its neighbours enter the cache too. `isForRow` says that the row cache gets the result.
-   * @throws CorruptionError, IoError, FormatError
-   */
-  load(index: BlockIndex, block: number, wantsExtent: boolean, isForRow: boolean): void {
+  /** Makes a block current. With `wantsExtent`, its neighbours enter the cache too. @throws CorruptionError, IoError, FormatError */
+  load(index: BlockIndex, block: number, wantsExtent: boolean): void {
     if (this.loadCached(block)) return;
     const owner = this.#owner;
     if (wantsExtent) this.#cacheExtent(index, block);
     const slot = owner.slots[block] as number;
     if (slot >= 0) this.#showSlot(slot);
-    else this.#decode(index, block, this.#read(index, block, block + 1), 0, isForRow);
+    else this.#decode(index, block, this.#read(index, block, block + 1), 0);
     this.#cache.countMiss(owner.levelClass);
   }
 
@@ -91,7 +88,7 @@ export class BlockLoader {
     for (let other = first; other < end; other++) {
       if ((this.#owner.slots[other] as number) >= 0) continue;
       const at = (offsets[other] as number) - (offsets[first] as number);
-      unlessFaulty(() => this.#decode(index, other, stored, at, false));
+      unlessFaulty(() => this.#decode(index, other, stored, at));
     }
   }
 
@@ -108,13 +105,7 @@ export class BlockLoader {
   }
 
   /** Verifies the stored block at `stored[at]`, offers it to the cache, and makes it current. */
-  #decode(
-    { offsets }: BlockIndex,
-    block: number,
-    stored: Uint8Array,
-    at: number,
-    isForRow: boolean,
-  ): void {
+  #decode({ offsets }: BlockIndex, block: number, stored: Uint8Array, at: number): void {
     const file = this.#file;
     const cache = this.#cache;
     const offset = offsets[block] as number;
@@ -123,7 +114,7 @@ export class BlockLoader {
     if (codec !== CODEC_NONE && !this.#isCompressed)
       throw file.corruption('data block is malformed', offset);
     const length = file.payloadLength(codec, stored, at, size, offset);
-    const slot = cache.reserveAgain(this.#owner, block, length, isForRow);
+    const slot = cache.reserveAgain(this.#owner, block, length);
     if (slot >= 0) this.#showSlot(slot);
     else if (this.#isCompressed) this.#show(cache.buffers.scratch(1, length), 0, length);
     else this.#show(stored, at, length);

@@ -18,8 +18,6 @@ export class LookupResult {
   length = 0;
   /** True if `bytes` is exactly the value and nothing else refers to it, so the receiver may keep it. */
   isOwned = false;
-  /** Set by the caller of a lookup if the row cache will get the entry. Its block is then rarely worth caching too. */
-  isForRowCache = false;
 
   /** Points the result at another copy of its value. */
   setValue(bytes: Uint8Array, start: number, length: number, isOwned: boolean): void {

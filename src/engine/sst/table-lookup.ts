@@ -119,7 +119,7 @@ export class TableLookup implements ResidencyCandidate {
     const loader = this.#loader;
     const first = blocks.find(key.bytes, 0, key.length);
     for (let block = first; block < blocks.count; block++) {
-      loader.load(blocks, block, this.isResident, out.isForRowCache);
+      loader.load(blocks, block, this.isResident);
       const { bytes, start, length } = loader;
       const at = findRestart(bytes, start, length, key.bytes, 0, key.length);
       const answer = searchBlock(loader, at, true, key, seqMax, versionMax, out, this.#seqBase);
