@@ -60,6 +60,12 @@ it('bench:json measures rows and documents of a package list', DRIVER_TIMEOUT, a
   expect(tables.map((rows) => Object.keys(rows))).toEqual([names, decoded, names, decoded]);
 });
 
+it('bench:app-reads reads the same rows from NoKV and lmdb', DRIVER_TIMEOUT, async () => {
+  const engines = ['--engines', 'NoKV json,lmdb json'];
+  const [rows = {}] = await tablesOf('app-reads --data orders --cache-mb 1', ...engines);
+  expect(Object.keys(rows['lmdb / NoKV json'] ?? {})).toEqual(['hot', 'uniform', 'page', 'scan']);
+});
+
 it('bench:start-up measures both loaders and the command line', DRIVER_TIMEOUT, async () => {
   const [rows = {}] = await tablesOf('start-up');
   expect(rows['nokv, import']?.['ratio to lmdb']).toBeGreaterThan(0);

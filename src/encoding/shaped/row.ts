@@ -7,6 +7,9 @@ export const ROW_BYTES_MAX = 32 * KIB;
 const PADDING_BYTES = 256;
 /** Up to this length, `String.fromCharCode` is faster than a call into Node. */
 const SHORT_TEXT_MAX = 32;
+/** The table of shared strings has 2^SHARED_BITS slots, for strings of up to three words. */
+const SHARED_BITS = 9;
+const SHARED_TEXT_MAX = 12;
 
 /** A copy of the row, followed by a zero byte, which is valid nowhere in JSON. */
 export const BYTES = new Uint8Array(ROW_BYTES_MAX + PADDING_BYTES);
@@ -24,7 +27,10 @@ export const CURSOR = {
 type TextMaker = (bytes: Uint8Array, start: number) => string;
 
 /** By length. */
-const TEXT_MAKERS = Array.from<TextMaker | undefined>({ length: SHORT_TEXT_MAX + 1 });
+const TEXT_MAKERS = new Array<TextMaker | undefined>(SHORT_TEXT_MAX + 1).fill(undefined);
+
+const SHARED_TEXTS = new Array<string>(2 ** SHARED_BITS).fill('');
+const SHARED_WORDS = new Int32Array(3 * SHARED_TEXTS.length);
 
 /** The methods behind `Buffer.toString`. They accept any Uint8Array. */
 const { latin1Slice, utf8Slice } = Buffer.prototype as unknown as Record<
@@ -46,12 +52,45 @@ export function compile<F>(parameters: string, result: string): F {
   return new Function(parameters, `return ${result}`) as F;
 }
 
-/** Each string has its own memory. A slice of one string of the whole row would be faster, but would keep that row alive. */
+/** No string refers to other memory. A slice of one string of the whole row would be faster, but would keep that row alive. */
 export function asciiText(start: number, end: number): string {
   const length = end - start;
-  if (length <= SHORT_TEXT_MAX) return (TEXT_MAKERS[length] ?? textMaker(length))(BYTES, start);
+  if (length <= SHARED_TEXT_MAX) return sharedText(start, length);
+  if (length <= SHORT_TEXT_MAX) return shortText(start, length);
   CURSOR.calls++;
   return latin1Slice.call(BYTES, start, end);
+}
+
+/** Returns the same string for a value that recurs, such as a status, as `JSON.parse` does. That saves the memory of kept rows. */
+function sharedText(start: number, length: number): string {
+  const first = wordOf(start, length);
+  const second = wordOf(start + 4, length - 4);
+  const third = wordOf(start + 8, length - 8);
+  const hash = Math.imul(
+    Math.imul(first ^ Math.imul(second, 0x85eb_ca6b), 0xc2b2_ae35) ^ third,
+    0x9e37_79b1,
+  );
+  const slot = hash >>> (32 - SHARED_BITS);
+  const known = SHARED_TEXTS[slot] as string;
+  const at = 3 * slot;
+  const isSame =
+    SHARED_WORDS[at] === first && SHARED_WORDS[at + 1] === second && SHARED_WORDS[at + 2] === third;
+  if (isSame && known.length === length) return known;
+  const text = shortText(start, length);
+  SHARED_WORDS[at] = first;
+  SHARED_WORDS[at + 1] = second;
+  SHARED_WORDS[at + 2] = third;
+  return (SHARED_TEXTS[slot] = text);
+}
+
+/** Returns the word at an offset, with zeros after its first `length` bytes. */
+function wordOf(at: number, length: number): number {
+  const word = VIEW.getInt32(at, true);
+  return length >= 4 ? word : length <= 0 ? 0 : word & ((1 << (8 * length)) - 1);
+}
+
+function shortText(start: number, length: number): string {
+  return (TEXT_MAKERS[length] ?? textMaker(length))(BYTES, start);
 }
 
 function textMaker(length: number): TextMaker {

@@ -6,6 +6,7 @@
  * A shaped decoder never reports an error. It returns undefined for everything that is malformed, unusual or not compiled yet, and the
  * general decoder then gives the result. See docs/internals/decoding.md.
  */
+import { MIB } from '../../base/limits.js';
 import { compile, CURSOR, loadRow, ROW_BYTES_MAX, VIEW } from './row.js';
 
 export const DEPTH_MAX = 32;
@@ -17,9 +18,13 @@ const SUCCESSORS_MAX = 24;
 /** A shape is compiled at this use. */
 const USES_MIN = 8;
 
-/** All shapes are dropped when they have reached this size, which is about 3 MiB. A name counts as 1. */
-export const SIZE_MAX = 16_384;
-const COMPILED_SIZE = 12;
+/** All shapes are dropped when their estimated memory reaches this size. */
+export const SIZE_MAX = 4 * MIB;
+/** The estimates for a name with its inner shape, for each of its bytes, for a compiled literal, and for each field of that. */
+const NAME_SIZE = 320;
+const NAME_BYTE_SIZE = 4;
+const LITERAL_SIZE = 2048;
+const FIELD_SIZE = 128;
 
 /** The decoder learns one name and compiles one shape in this many rows. It can save up for a burst of BURST_ROWS. */
 const ROWS_PER_NAME = 16;
@@ -183,13 +188,14 @@ export class Shapes {
 
   /** Adds a successor whose name is stored at [at, end) of the row. Returns undefined if the general decoder must read that name. */
   learn(shape: Shape, name: string, at: number, end: number): Shape | undefined {
-    // A literal would take "__proto__" for the prototype, and msgpackr assigns properties, which inherited ones can intercept.
-    if (end - at > NAME_BYTES_MAX || shape.fields === FIELDS_MAX || name in Object.prototype)
-      return undefined;
+    if (end - at > NAME_BYTES_MAX || shape.fields === FIELDS_MAX) return undefined;
+    // A literal takes "__proto__" for the prototype, even where Object.prototype lacks that property. msgpackr assigns properties, which
+    // inherited ones can intercept.
+    if (name === '__proto__' || name in Object.prototype) return undefined;
     this.#learnRows -= ROWS_PER_NAME;
     const successor = new Shape(shape, name, at, end - at);
     shape.add(successor);
-    this.#grow(1);
+    this.#grow(NAME_SIZE + NAME_BYTE_SIZE * (end - at));
     return successor;
   }
 
@@ -202,7 +208,7 @@ export class Shapes {
     for (let field = shape; field.parent !== undefined; field = field.parent)
       fields.unshift(`${JSON.stringify(field.name)}:v[${field.fields - 1}]`);
     shape.make = compile<ObjectMaker>('v', `{${fields.join()}}`);
-    this.#grow(COMPILED_SIZE + (fields.length >> 1));
+    this.#grow(LITERAL_SIZE + FIELD_SIZE * fields.length);
     return shape.make(values);
   }
 

@@ -41,7 +41,16 @@ const NAMES = [
   ...['__proto__', 'constructor', 'toString', 'length', 'then'],
 ];
 const TEXTS = [
-  ...['', 'x', 'abc', 'twelve chars', 'a text that has more than 32 characters', 'y'.repeat(300)],
+  ...[
+    '',
+    'x',
+    'abc',
+    'abc\0',
+    'twelve chars',
+    'twelve charS',
+    'a text that has more than 32 characters',
+    'y'.repeat(300),
+  ],
   ...[
     'Zürich',
     '東京',

@@ -61,7 +61,7 @@ describe.each<Format>(['json', 'msgpack'])('the shaped decoder of %s', (format) 
   it('bounds its memory under ever new names, and drops them', async () => {
     const { shapes, read } = await start();
     let drops = 0;
-    for (let i = 0; i < SIZE_MAX / 4; i++) {
+    for (let i = 0; i < 2000; i++) {
       const before = shapes.size;
       shapes.resume();
       read(bytesOf(Object.fromEntries([...'abcdefgh'].map((name) => [name + i, 1]))));
@@ -94,6 +94,17 @@ describe.each<Format>(['json', 'msgpack'])('the shaped decoder of %s', (format) 
     const attempts = attemptsFor(ORDER, FIRST_PAUSE_ROWS + 1000);
     vi.unstubAllGlobals();
     expect([attempts, refuse.mock.calls.length]).toEqual([Infinity, 1]);
+  });
+
+  it('takes no stored property for the prototype, also under --disable-proto=delete', async () => {
+    const { shapes, read } = await start();
+    const bytes = Buffer.from(bytesOf({ id: 1, __other__: { admin: true } }));
+    bytes.write('__proto__', bytes.indexOf('__other__'));
+    const accessor = Object.getOwnPropertyDescriptor(Object.prototype, '__proto__')!;
+    Reflect.deleteProperty(Object.prototype, '__proto__');
+    const rows = Array.from({ length: 50 }, () => (shapes.resume(), read(bytes)));
+    Object.defineProperty(Object.prototype, '__proto__', accessor);
+    expect(new Set(rows)).toEqual(new Set([undefined]));
   });
 
   it('returns strings that do not keep their row in memory', async () => {
