@@ -155,14 +155,15 @@ describe('a member that only writes', () => {
     expect(lag()).toBe(0);
   });
 
-  test('follows the owner after a flush', async () => {
+  test('follows the owner after a flush, and two seconds after its last write', async () => {
     const { machine, db, write, lag } = await bulkWriter();
     await db.flush();
     await write();
     expect(lag()).toBe(0);
     await write(2);
+    await machine.clock.run(1000);
     expect(lag()).toBeGreaterThan(1000);
-    await machine.clock.run(100);
+    await machine.clock.run(1000);
     expect(lag()).toBe(0);
   });
 });

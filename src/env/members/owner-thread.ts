@@ -22,7 +22,13 @@ export interface ThreadSettings {
   readonly workerUrl?: URL | undefined;
 }
 
+/** Node parses the code that it is given for a thread several times, which would add a seventh of a second to each takeover. */
+const RUN_CODE =
+  "process.getBuiltinModule('node:vm').runInThisContext(process.getBuiltinModule('node:worker_threads').workerData.code)";
+
 export interface OwnerThreadData {
+  /** The code that RUN_CODE runs. */
+  readonly code: string | undefined;
   readonly start: OwnerStart;
   readonly logLevel: LogLevel;
   readonly workerUrl: string | undefined;
@@ -38,6 +44,7 @@ export function startOwnerThread(
   onNotice: (notice: OwnerNotice) => void,
 ): OwnerThread {
   const workerData: OwnerThreadData = {
+    code: workerUrl === undefined ? ownerCode() : undefined,
     start,
     logLevel,
     workerUrl: workerUrl?.href,
@@ -45,7 +52,7 @@ export function startOwnerThread(
     packagePlaces: packagePlaces(),
   };
   const worker = new Worker(
-    workerUrl === undefined ? ownerCode() : new URL('owner-entry.js', workerUrl),
+    workerUrl === undefined ? RUN_CODE : new URL('owner-entry.js', workerUrl),
     {
       eval: workerUrl === undefined,
       workerData,

@@ -12,9 +12,11 @@ import type { DbParts } from '../../engine/parts.js';
 import { tokenOf } from '../../engine/watch/place.js';
 import { Head, LEASE_MS } from '../head.js';
 
-/** The WAL grows fast if it gets this many entries between two calls of `catchUpLazily`. */
+/** The WAL grows fast if it gets this many entries between two ticks. */
 const FAST_ENTRIES_MIN = 500;
-/** `catchUpLazily` does nothing at most this often in a row, because the member keeps deleted files open meanwhile. */
+/** A member stays lazy for this many ticks after the last fast one. Its indexing would otherwise compete with a takeover for the CPU. */
+const LAZY_TICKS = 20;
+/** A member skips at most this many ticks in a row, because it keeps deleted files open meanwhile. */
 const SKIPS_MAX = 300;
 
 export class HeadFollower {
@@ -32,8 +34,10 @@ export class HeadFollower {
   #manifestBytes = 0;
   /** The owner's newest segment before the last refresh. */
   #activeLog = 0;
-  /** The sequence number that the last `catchUpLazily` has seen, and the number of such calls since the engine last advanced. */
+  /** The sequence number that `skipsTick` has last seen. */
   #lazySeq = 0;
+  /** The ticks for which the member stays lazy, and those that it has skipped since the engine last advanced. */
+  #lazyTicks = 0;
   #skips = 0;
   /** True if the engine has yet to reach the head that was last read. */
   #isBehind = true;
@@ -83,17 +87,19 @@ export class HeadFollower {
   }
 
   /**
-   * Like `catchUp`, for a member that does not read. While the WAL grows fast, this waits until the owner has flushed the memtable, so that
-   * most entries never have to be indexed.
+   * Returns true if a member that does not read should skip the `catchUp` of this tick. While it writes and the WAL grows fast, it waits
+   * until the owner has flushed the memtable, so that most entries never have to be indexed. @throws IoError
    */
-  catchUpLazily(): void {
-    if (this.#isStopped) return;
+  skipsTick(hasWritten: boolean): boolean {
+    if (this.#isStopped || (!hasWritten && this.#lazyTicks === 0)) return false;
     this.#readHead();
     const { seq, activeLog, isFlushing, isValid } = this.#head;
-    const isFast = isValid && seq - this.#lazySeq >= FAST_ENTRIES_MIN;
-    if (isValid) this.#lazySeq = seq;
+    if (!isValid) return false;
+    const isFast = hasWritten && seq - this.#lazySeq >= FAST_ENTRIES_MIN;
+    this.#lazySeq = seq;
+    this.#lazyTicks = isFast ? LAZY_TICKS : Math.max(0, this.#lazyTicks - 1);
     const isFlushed = activeLog !== this.#activeLog && !isFlushing;
-    if (!isFast || isFlushed || this.#skips++ >= SKIPS_MAX) this.catchUp();
+    return this.#lazyTicks > 0 && !isFlushed && this.#skips++ < SKIPS_MAX;
   }
 
   #advance(): void {

@@ -184,10 +184,10 @@ export class Member implements MemberLink {
     const follower = this.#follower;
     if (follower === undefined) return;
     const writes = this.writer?.writeCount ?? 0;
-    const onlyWrites = ++this.#ticksSinceRead > UNREAD_TICKS && writes > this.#writeCount;
+    const hasWritten = writes > this.#writeCount;
     this.#writeCount = writes;
-    if (onlyWrites) follower.catchUpLazily();
-    else follower.catchUp();
+    if (++this.#ticksSinceRead > UNREAD_TICKS && follower.skipsTick(hasWritten)) return;
+    follower.catchUp();
     const isQuiet = follower.changes === this.#changes;
     this.#changes = follower.changes;
     if (!isQuiet || this.#session?.isConnected === true) return;
