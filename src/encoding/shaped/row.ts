@@ -47,9 +47,9 @@ export function loadRow(source: Uint8Array, start: number, length: number): void
 }
 
 /** Compiles a function. @throws EvalError if the process forbids that */
-export function compile<F>(parameters: string, result: string): F {
+export function compile(parameters: string, result: string): unknown {
   // eslint-disable-next-line @typescript-eslint/no-implied-eval -- the only data in the code are names that JSON.stringify has quoted
-  return new Function(parameters, `return ${result}`) as F;
+  return new Function(parameters, `return ${result}`);
 }
 
 /** No string refers to other memory. A slice of one string of the whole row would be faster, but would keep that row alive. */
@@ -95,7 +95,10 @@ function shortText(start: number, length: number): string {
 
 function textMaker(length: number): TextMaker {
   const codes = Array.from({ length }, (_, i) => `b[s+${i}]`);
-  return (TEXT_MAKERS[length] = compile<TextMaker>('b,s', `String.fromCharCode(${codes.join()})`));
+  return (TEXT_MAKERS[length] = compile(
+    'b,s',
+    `String.fromCharCode(${codes.join()})`,
+  ) as TextMaker);
 }
 
 /** Returns undefined if the bytes are not valid UTF-8. */

@@ -207,7 +207,7 @@ export class Shapes {
     const fields: string[] = [];
     for (let field = shape; field.parent !== undefined; field = field.parent)
       fields.unshift(`${JSON.stringify(field.name)}:v[${field.fields - 1}]`);
-    shape.make = compile<ObjectMaker>('v', `{${fields.join()}}`);
+    shape.make = compile('v', `{${fields.join()}}`) as ObjectMaker;
     this.#grow(LITERAL_SIZE + FIELD_SIZE * fields.length);
     return shape.make(values);
   }

@@ -64,7 +64,7 @@ describe.each<Format>(['json', 'msgpack'])('the shaped decoder of %s', (format) 
     for (let i = 0; i < 2000; i++) {
       const before = shapes.size;
       shapes.resume();
-      read(bytesOf(Object.fromEntries([...'abcdefgh'].map((name) => [name + i, 1]))));
+      read(bytesOf(Object.fromEntries(Array.from({ length: 8 }, (_, j) => [`${j}of${i}`, 1]))));
       expect(shapes.size).toBeLessThan(SIZE_MAX);
       if (shapes.size < before) drops++;
     }
