@@ -100,7 +100,10 @@ export interface ChangeSource {
   readonly reportsNonces?: boolean;
   /** The latest wall time that the source has seen. After its clock was set back, writes carry this time instead of the present one. */
   readonly latestMs?: number;
-  /** Returns the present `latestMs`, for a source whose writes get their times in another process. The signal ends the interest in it. */
+  /**
+   * Returns the present `latestMs`, for a source whose writes get their times in another process. After the signal has aborted, the
+   * promise need not settle.
+   */
   fetchLatestMs?(signal: AbortSignal): Promise<number>;
   /** The format version of a database. Its changes may have layouts that an older format, as of its last full backup, does not allow. */
   readonly workdirFormat?: number;

@@ -212,7 +212,7 @@ export class Shapes {
     return shape.make(values);
   }
 
-  /** The shapes that are still in use come back within a few hundred rows after they have been dropped. */
+  /** Adds to the estimated memory, and drops all shapes at the limit. The decoder then learns again those that are still in use. */
   #grow(size: number): void {
     this.size += size;
     if (this.size < SIZE_MAX) return;

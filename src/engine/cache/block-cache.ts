@@ -41,6 +41,7 @@ import { SizeClasses, SLOT_BYTES_MIN } from './size-classes.js';
 import { type ChunkLender, RowCache, rowIndexBytes } from './row-cache.js';
 
 const NONE = -1;
+/** The cache remembers this many of the blocks from which the latest rows have come. */
 const BLOCKS_OF_ROWS_MAX = 16;
 const CHUNK_BYTES_MAX = MIB;
 const CHUNK_BYTES_MIN = 64 * KIB;
@@ -273,7 +274,10 @@ export class BlockCache implements ChunkLender {
     return this.reserve(owner, block, length);
   }
 
-  /** The row most likely comes from the block that was just refused. That request then counts only for the next few reads. */
+  /**
+   * The row cache calls this after it has stored a row, which most likely comes from the block that `reserveAgain` has just refused.
+   * That block moves from the ghost list to a much shorter list, so that only an immediate second request admits it.
+   */
   onRow(): void {
     if (this.#refused === 0 || this.hasRoom) return;
     if (this.#ghosts.take(this.#refused)) this.#blocksOfRows.add(this.#refused);

@@ -1,7 +1,7 @@
 /**
  * Group commit. Concurrent writers share one group. Their entries are encoded straight into the active memtable's data arena,
  * after space reserved for a WAL record header, so each value is copied only once. A group is committed at the end of the current
- * microtask run, in these steps:
+ * microtask run, or at the end of the event loop's turn in the owner of a shared database. A commit has these steps:
  *
  *   1. The value log is written.
  *   2. One WAL record is written from the arena.
