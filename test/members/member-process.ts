@@ -4,7 +4,9 @@ import { once } from 'node:events';
 import { cpSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { createInterface } from 'node:readline';
+import { setImmediate } from 'node:timers/promises';
 import { onTestFinished } from 'vitest';
+import { isStopped } from '../../scripts/lib/stopped.js';
 import { cleanEnv, ROOT } from '../cli/spawn.js';
 import { suiteDirectory } from '../env/temp-directory.js';
 
@@ -83,6 +85,12 @@ export class MemberProcess {
     ]);
     if (error !== undefined) throw Object.assign(new Error(error.message), error);
     return value;
+  }
+
+  /** Sends SIGSTOP. On Linux, where threads stop one by one, it then waits for all of them. */
+  async stop(): Promise<void> {
+    this.child.kill('SIGSTOP');
+    while (process.platform === 'linux' && !isStopped(this.child.pid!)) await setImmediate();
   }
 
   async kill(): Promise<void> {

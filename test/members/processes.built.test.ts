@@ -16,7 +16,7 @@ describe.runIf(hasPosix())('members in real processes', () => {
     await member.run(`void (globalThis.watch = db.watch())`);
     await owner.run(`db.add('n', 1)`);
 
-    owner.child.kill('SIGSTOP');
+    await owner.stop();
     await member.run(startAdds(20));
     expect(await member.run(`db.get('n')`)).toBe(1);
     expect(ownerPid(workdir)).toBe(owner.child.pid);

@@ -1,6 +1,5 @@
 /** The faults of the chaos test. */
-import { readdirSync, readFileSync } from 'node:fs';
-import type { Node } from '../../lib/cluster.js';
+import { isStopped } from '../../lib/stopped.js';
 import { ACCOUNTS } from './bank.js';
 import { COUNTER_CUT } from './counters.js';
 import type { DiskImages } from './disk-images.js';
@@ -145,7 +144,9 @@ export class Faults {
     const { cluster, run } = this.#bed;
     await this.#pause(0, 1000);
     for (const node of cluster.all) node.process!.kill('SIGSTOP');
-    await run.until('all processes have stopped', () => cluster.all.every(isStopped));
+    await run.until('all processes have stopped', () =>
+      cluster.all.every((node) => isStopped(node.process!.pid!)),
+    );
     await disks.copy(run);
     await Promise.all(cluster.all.map((node) => cluster.end(node, 'SIGKILL')));
     disks.restore();
@@ -178,12 +179,4 @@ export class Faults {
     for (const pd of this.#random.shuffled(cluster.pds)) await this.#bed.start(pd);
     return hasLost;
   }
-}
-
-/** True if SIGSTOP has stopped every thread of the node. A thread finishes its disk call first. */
-function isStopped(node: Node): boolean {
-  const tasks = `/proc/${node.process!.pid}/task`;
-  return readdirSync(tasks).every((task) =>
-    readFileSync(`${tasks}/${task}/stat`, 'utf8').includes(') T '),
-  );
 }
