@@ -275,7 +275,9 @@
 
   ;; Returns 1 if the source is a well-formed block of exactly $targetLength bytes, and 0 otherwise. The source may hold any bytes.
   ;;
-  ;; Copies move 16 bytes at a time and may overshoot, but only while both ranges have that much room; later copies overwrite the excess.
+  ;; Copies move at least 16 bytes at a time and may overshoot, but only while both ranges have that much room; later copies overwrite
+  ;; the excess. The first inner loop decodes the usual sequences with few branches, because text has too little pattern to predict them.
+  ;; It leaves every other sequence, including a malformed one, to the general code after it, which decodes that sequence from its token on.
   ;; A length cannot overflow: it is at most 255 times the length of the source, and the memory is smaller than 16 MiB.
   (func (export "decompress") (param $at i32) (param $sourceLength i32) (param $target i32) (param $targetLength i32) (result i32)
     (local $end i32)       ;; The end of the source.
@@ -287,11 +289,60 @@
     (local $offset i32)
     (local $from i32)
     (local $stop i32)      ;; The end of the current copy in the target.
+    (local $isLong i32)    ;; 1 if a length has a further byte, and 0 otherwise.
+    (local $next i32)      ;; The end of the literals in the source.
     (local.set $end (i32.add (local.get $at) (local.get $sourceLength)))
     (local.set $out (local.get $target))
     (local.set $limit (i32.add (local.get $target) (local.get $targetLength)))
     (block $malformed
       (loop $sequence
+        ;; A usual sequence has at most 64 literals and a match of at most 64 bytes, so it reads at most 69 bytes and writes at most 128.
+        (block $unusual
+          (loop $usual
+            (br_if $unusual (i32.ge_u (i32.add (local.get $at) (i32.const 69)) (local.get $end)))
+            (br_if $unusual (i32.gt_u (i32.add (local.get $out) (i32.const 128)) (local.get $limit)))
+            (local.set $token (i32.load8_u (local.get $at)))
+            (local.set $isLong (i32.shr_u (i32.add (local.get $token) (i32.const 16)) (i32.const 8)))
+            (local.set $length (i32.add (i32.shr_u (local.get $token) (i32.const 4))
+              (i32.and (i32.load8_u offset=1 (local.get $at)) (i32.sub (i32.const 0) (local.get $isLong)))))
+            (local.set $from (i32.add (i32.add (local.get $at) (i32.const 1)) (local.get $isLong)))
+            (i64.store (local.get $out) (i64.load (local.get $from)))
+            (i64.store offset=8 (local.get $out) (i64.load offset=8 (local.get $from)))
+            (if (i32.gt_u (local.get $length) (i32.const 16))
+              (then
+                (br_if $unusual (i32.gt_u (local.get $length) (i32.const 64)))
+                (i64.store offset=16 (local.get $out) (i64.load offset=16 (local.get $from)))
+                (i64.store offset=24 (local.get $out) (i64.load offset=24 (local.get $from)))
+                (i64.store offset=32 (local.get $out) (i64.load offset=32 (local.get $from)))
+                (i64.store offset=40 (local.get $out) (i64.load offset=40 (local.get $from)))
+                (i64.store offset=48 (local.get $out) (i64.load offset=48 (local.get $from)))
+                (i64.store offset=56 (local.get $out) (i64.load offset=56 (local.get $from)))))
+            (local.set $next (i32.add (local.get $from) (local.get $length)))
+            (local.set $stop (i32.add (local.get $out) (local.get $length)))
+
+            (local.set $offset (i32.load16_u (local.get $next)))
+            (local.set $from (i32.sub (local.get $stop) (local.get $offset)))
+            (br_if $unusual (i32.lt_u (local.get $offset) (i32.const 8)))
+            (br_if $unusual (i32.lt_s (local.get $from) (local.get $target)))
+            (local.set $length (i32.and (local.get $token) (i32.const 15)))
+            (local.set $isLong (i32.shr_u (i32.add (local.get $length) (i32.const 1)) (i32.const 4)))
+            (local.set $length (i32.add (local.get $length)
+              (i32.and (i32.load8_u offset=2 (local.get $next)) (i32.sub (i32.const 0) (local.get $isLong)))))
+            (i64.store (local.get $stop) (i64.load (local.get $from)))
+            (i64.store offset=8 (local.get $stop) (i64.load offset=8 (local.get $from)))
+            (i64.store offset=16 (local.get $stop) (i64.load offset=16 (local.get $from)))
+            (i64.store offset=24 (local.get $stop) (i64.load offset=24 (local.get $from)))
+            (if (i32.gt_u (local.get $length) (i32.const 28))
+              (then
+                (br_if $unusual (i32.gt_u (local.get $length) (i32.const 60)))
+                (i64.store offset=32 (local.get $stop) (i64.load offset=32 (local.get $from)))
+                (i64.store offset=40 (local.get $stop) (i64.load offset=40 (local.get $from)))
+                (i64.store offset=48 (local.get $stop) (i64.load offset=48 (local.get $from)))
+                (i64.store offset=56 (local.get $stop) (i64.load offset=56 (local.get $from)))))
+            (local.set $at (i32.add (i32.add (local.get $next) (i32.const 2)) (local.get $isLong)))
+            (local.set $out (i32.add (i32.add (local.get $stop) (i32.const 4)) (local.get $length)))
+            (br $usual)))
+
         (br_if $malformed (i32.ge_u (local.get $at) (local.get $end)))
         (local.set $token (i32.load8_u (local.get $at)))
         (local.set $at (i32.add (local.get $at) (i32.const 1)))

@@ -388,8 +388,9 @@ export class PointReader {
   #lend(key: KeyBuffer, entry: LookupResult): LookupResult {
     entry.isOwned = false;
     if (entry.kind === KIND_VALUE_POINTER) this.#valueLog.borrow(entry.bytes, entry.start, entry);
-    // Adding a row to the cache may evict blocks, so a value that lies in a cached block must be copied first.
-    else if (this.#isCacheable && this.#isBorrowed) this.#scratch.hold(entry);
+    // Adding a row to the cache may evict blocks, so a value in a cached block, which has a view, must be copied first.
+    else if (this.#isCacheable && this.#isBorrowed && entry.view !== undefined)
+      this.#scratch.hold(entry);
     if (this.#isCacheable) this.#rows.put(key, entry, entry.bytes, entry.start, entry.length);
     return entry;
   }

@@ -2,9 +2,13 @@
  * Supplies the point lookups of one table with data blocks, from the block cache or the file. These are the only disk reads of a lookup,
  * apart from the index. A block is verified and decompressed before it becomes current or enters the cache.
  *
+ * An uncached block is read into the input area of the WebAssembly module, and is verified and decompressed without a copy. The next
+ * checksum of any database in this thread overwrites it, so the lookup must call `keepValue` for the entry that it finds.
+ *
  * Nothing changes before a read has returned, so the caller can repeat a call after any exception.
  */
 import { copyBytes } from '../../base/bytes/bytes.js';
+import { OUTPUT_START, STAGING_BYTES, WASM } from '../../base/bytes/wasm.js';
 import { NokvError } from '../../base/errors.js';
 import { KIB } from '../../base/limits.js';
 import type { BlockCache } from '../cache/block-cache.js';
@@ -13,6 +17,7 @@ import type { BlockIndex } from './block-index.js';
 import { isDataBlock } from './block-search.js';
 import { CODEC_NONE } from './codec.js';
 import type { Footer } from './format.js';
+import type { LookupResult } from './lookup-result.js';
 import type { TableFile } from './table-file.js';
 
 /** An extent consists of the blocks that start within one aligned range of this size. Loading it delays one lookup, so it is small. */
@@ -60,6 +65,15 @@ export class BlockLoader {
     this.#cache.countMiss(owner.levelClass);
   }
 
+  /** Moves a value that was found in the current block out of the module's memory. It is then borrowed until the next lookup. */
+  keepValue(found: LookupResult): void {
+    const { bytes, start, length } = found;
+    if (bytes !== WASM?.bytes) return;
+    const kept = this.#cache.buffers.scratch(1, length);
+    copyBytes(bytes, start, kept, 0, length);
+    found.setValue(kept, 0, length, false);
+  }
+
   /** Drops the current block. A large uncached block has memory of its own, which every table would otherwise keep alive. */
   forget(): void {
     this.#show(EMPTY, 0, 0);
@@ -93,13 +107,16 @@ export class BlockLoader {
   }
 
   /**
-   * Reads the stored blocks [first, end) to the start of a scratch buffer. An uncached payload must end up in buffer 1, because loading the
-   * range tombstones overwrites buffer 0 before the lookup's value is copied.
+   * Reads the stored blocks [first, end) to the start of the input area, or else of a scratch buffer. A found value must end up in
+   * buffer 1, because loading the range tombstones overwrites buffer 0 before that value is copied.
    */
   #read({ offsets }: BlockIndex, first: number, end: number): Uint8Array {
     const offset = offsets[first] as number;
     const size = (offsets[end] as number) - offset;
-    const stored = this.#cache.buffers.scratch(this.#isCompressed ? 0 : 1, size);
+    const stored =
+      WASM !== undefined && size <= STAGING_BYTES
+        ? WASM.bytes
+        : this.#cache.buffers.scratch(this.#isCompressed ? 0 : 1, size);
     this.#file.read(stored, 0, size, offset);
     return stored;
   }
@@ -116,8 +133,11 @@ export class BlockLoader {
     const length = file.payloadLength(codec, stored, at, size, offset);
     const slot = cache.reserveAgain(this.#owner, block, length);
     if (slot >= 0) this.#showSlot(slot);
-    else if (this.#isCompressed) this.#show(cache.buffers.scratch(1, length), 0, length);
-    else this.#show(stored, at, length);
+    else if (codec === CODEC_NONE && (stored === WASM?.bytes || !this.#isCompressed))
+      this.#show(stored, at, length);
+    else if (WASM !== undefined && length <= STAGING_BYTES)
+      this.#show(WASM.bytes, OUTPUT_START, length);
+    else this.#show(cache.buffers.scratch(1, length), 0, length);
     const { bytes, start } = this;
     try {
       if (codec !== CODEC_NONE) file.restore(codec, stored, at, size, offset, bytes, start, length);

@@ -125,6 +125,7 @@ export class TableLookup implements ResidencyCandidate {
       const answer = searchBlock(loader, at, true, key, seqMax, versionMax, out, this.#seqBase);
       loader.forget();
       if (answer === SEARCH_FOUND) {
+        loader.keepValue(out);
         if (block === first)
           this.#hashIndex?.add(
             key.hash,

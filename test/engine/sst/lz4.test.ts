@@ -21,6 +21,18 @@ function sample(random: Prng, length: number): Uint8Array {
   return bytes;
 }
 
+/** Returns literals and matches of up to 70 bytes in turn, which is just beyond what the decoder's fast loop takes. */
+function shortSequences(random: Prng, length: number): Uint8Array {
+  const bytes = [0];
+  while (bytes.length < length) {
+    for (let n = random.below(71); n > 0; n--) bytes.push(random.below(256));
+    const offset =
+      1 + random.below(random.chance(1, 4) ? Math.min(16, bytes.length) : bytes.length);
+    for (let n = random.below(71); n > 0; n--) bytes.push(bytes.at(-offset)!);
+  }
+  return Uint8Array.from(bytes.slice(0, length));
+}
+
 function roundTrip(bytes: Uint8Array): { size: number; restored: Uint8Array } {
   const packed = new Uint8Array(bytes.length + 1000).fill(0xaa);
   const size = compressLz4(bytes, 0, bytes.length, packed, 7, packed.length - 7);
@@ -89,6 +101,13 @@ describe('LZ4', () => {
     }
   });
 
+  it('restores short sequences of every length', () => {
+    for (let seed = 1; seed <= 200; seed++) {
+      const bytes = shortSequences(new Prng(seed), 2000);
+      expect(Buffer.compare(roundTrip(bytes).restored, bytes), `seed ${seed}`).toBe(0);
+    }
+  });
+
   it('restores a block that is larger than the staging area', () => {
     const bytes = Buffer.alloc(1_200_000, 'a large block ');
     expect(Buffer.compare(roundTrip(bytes).restored, bytes)).toBe(0);
@@ -141,13 +160,14 @@ describe('LZ4 in the memory of the module', () => {
   });
 
   it('judges corrupt input as the JavaScript decoder does, and both stay within their ranges', () => {
-    for (let seed = 1; seed <= 3000; seed++) {
+    for (let seed = 1; seed <= 6000; seed++) {
       const random = new Prng(seed);
       const packed = new Uint8Array(1000);
-      const size = compressLz4(sample(random, 200), 0, 200, packed, 0, 1000);
+      const bytes = seed % 2 === 0 ? sample(random, 200) : shortSequences(random, 800);
+      const size = compressLz4(bytes, 0, bytes.length, packed, 0, 1000);
       packed[random.below(size)] = random.chance(1, 4) ? 255 : random.u32();
       const source = packed.subarray(0, random.chance(2, 3) ? size : random.below(size));
-      const length = random.chance(2, 3) ? 200 : random.below(220);
+      const length = random.chance(2, 3) ? bytes.length : random.below(bytes.length + 20);
       const [inWasm, inJs] = [decompressLz4, decompressLz4InJs].map((decompress) => {
         const isWhole = decompress(
           memory,
