@@ -17,8 +17,10 @@
  * hits than its own (sampled once per chunk's worth of evictions). The row cache competes in the same way.
  *
  * Admission: a point read admits a block only on a second request soon afterwards (`reserveAgain`). The same applies to scans once
- * memory is full, because most blocks are not worth the copy and the eviction. If the first read has cached its row, the second must
- * then even follow at once, as reads of neighbouring keys do (`onRow`). Blocks would otherwise displace the hot rows.
+ * memory is full, because most blocks are not worth the copy and the eviction.
+ *
+ * A block looks busy even if each hit needs only one cold row of it, so blocks would displace the hot rows. While rows are the better use
+ * of memory (row-preference.ts), a lookup that caches a row therefore does not count as a use of its block (`onRow`).
  *
  * A *dense* block holds pointers to values many times its size. It is admitted at once and its hits count DENSE_WORTH times, because the
  * row cache would need that much more memory for the same hits. The blocks of resident tables (residency.ts) and the pages of their hash
@@ -37,6 +39,7 @@ import { BufferPool } from './buffer-pool.js';
 import { ChunkSource } from './chunk-source.js';
 import { fingerprint, GhostList } from './ghost-list.js';
 import { Residency, type ResidencyStats } from './residency.js';
+import { RowPreference } from './row-preference.js';
 import { SizeClasses, SLOT_BYTES_MIN } from './size-classes.js';
 import { type ChunkLender, RowCache, rowIndexBytes } from './row-cache.js';
 
@@ -140,6 +143,9 @@ export class BlockCache implements ChunkLender {
   readonly #blocksOfRows = new GhostList(BLOCKS_OF_ROWS_MAX);
   /** The fingerprint of the block that `reserveAgain` has just refused, or 0. */
   #refused = 0;
+  /** The slot that has just been touched, or NONE. */
+  #touched = NONE;
+  readonly #preference = new RowPreference();
   readonly #owners: (BlockOwner | undefined)[] = [];
   readonly #freeIds: number[] = [];
   /** Per level class. */
@@ -202,6 +208,8 @@ export class BlockCache implements ChunkLender {
 
   /** Counts a hit on a slot of this level class and keeps the block longer. */
   touch(slot: number, levelClass: number): void {
+    this.#touched = slot;
+    this.#refused = 0;
     this.keep(slot);
     (this.#hits[levelClass] as number)++;
   }
@@ -261,9 +269,10 @@ export class BlockCache implements ChunkLender {
 
   /** Like `reserve`, but also returns -1 unless the block was requested recently. Point reads and scans use it. */
   reserveAgain(owner: BlockOwner, block: number, length: number): number {
+    this.#touched = NONE;
+    this.#refused = 0;
     if (owner.isDense || owner.isResident) return this.reserve(owner, block, length);
     const print = fingerprint(owner.id, block);
-    this.#refused = 0;
     if (!this.#ghosts.take(print) && !this.#blocksOfRows.take(print)) {
       this.#ghosts.add(print);
       this.#refused = print;
@@ -275,13 +284,25 @@ export class BlockCache implements ChunkLender {
   }
 
   /**
-   * The row cache calls this after it has stored a row, which most likely comes from the block that `reserveAgain` has just refused.
-   * That block moves from the ghost list to a much shorter list, so that only an immediate second request admits it.
+   * The row cache calls this after it has stored a row, which most likely comes from the block that was just touched or refused.
+   * While rows are preferred, that lookup does not count as a use of the block. A touched block loses the hit again. A refused block
+   * moves from the ghost list to a much shorter list, so that only an immediate second request admits it.
    */
   onRow(): void {
-    if (this.#refused === 0 || this.hasRoom) return;
-    if (this.#ghosts.take(this.#refused)) this.#blocksOfRows.add(this.#refused);
+    const touched = this.#touched;
+    const refused = this.#refused;
+    if (touched === NONE && refused === 0) return;
+    this.#touched = NONE;
     this.#refused = 0;
+    const isPreferred = this.#preference.count(touched !== NONE, this.rows, this.#chunks.length);
+    if (!isPreferred || this.hasRoom) return;
+    if (touched === NONE) {
+      if (this.#ghosts.take(refused)) this.#blocksOfRows.add(refused);
+      return;
+    }
+    // The block has no hits left if the row has evicted it.
+    const state = this.#state[touched] as number;
+    if ((state & HITS) !== 0 && (state & DENSE) === 0) this.#state[touched] = state - 1;
   }
 
   /** The size of the largest block that can be cached. */

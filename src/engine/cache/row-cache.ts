@@ -98,6 +98,8 @@ export function rowIndexBytes(budgetBytes: number): number {
 }
 
 export class RowCache {
+  /** The number of hits on rows that had fewer than HITS_MAX. The hottest rows add few, so it shows what further rows would gain. */
+  earlyHits = 0;
   readonly #lender: ChunkLender;
   /** Until the first row arrives, this is a single empty bucket. */
   #index: Uint32Array = new Uint32Array(BUCKET_WORDS);
@@ -157,6 +159,10 @@ export class RowCache {
     return this.#count === 0;
   }
 
+  get chunkCount(): number {
+    return this.#order.length;
+  }
+
   /** True if the cache can grow without an eviction. */
   get hasRoom(): boolean {
     return this.#lender.hasRoom;
@@ -207,6 +213,7 @@ export class RowCache {
     const hits = hitsAndLength >>> 16;
     if (hits < HITS_MAX) {
       bytes[start + HITS_AT] = hits + 1;
+      this.earlyHits++;
       (this.#use[chunk] as number) += rowBytes(length, out.length);
     }
     return true;
@@ -432,8 +439,7 @@ export class RowCache {
       }
     }
     if (free < 0) {
-      this.#hand = (this.#hand + 1) & (WAYS - 1);
-      free = start + 2 * this.#hand;
+      free = this.#victimIn(start);
       this.#countDead(free);
       this.#evictions++;
     } else {
@@ -441,6 +447,17 @@ export class RowCache {
     }
     index[free] = hash;
     index[free + 1] = place;
+  }
+
+  /** Returns the pair to replace in a full bucket. It prefers a row without hits. */
+  #victimIn(bucket: number): number {
+    for (let step = 1; ; step++) {
+      this.#hand = (this.#hand + 1) & (WAYS - 1);
+      const pair = bucket + 2 * this.#hand;
+      const place = (this.#index[pair + 1] as number) - 1;
+      const bytes = this.#bytes[place >>> OFFSET_BITS] as Uint8Array;
+      if (step > WAYS || bytes[((place & OFFSET_MASK) << GRAIN_BITS) + HITS_AT] === 0) return pair;
+    }
   }
 }
 

@@ -1,50 +1,70 @@
-/** Which reads bring blocks into a full cache. */
+/** How point reads divide a full cache between rows and blocks. */
 import { expect, it } from 'vitest';
 import { MIB } from '../../../src/base/limits.js';
 import { Prng } from '../../../src/base/prng.js';
-import type { Db } from '../../../src/engine/db.js';
 import { openSim } from '../db-fixture.js';
 
-const ROWS = 8000;
 const EXPIRED_EVERY = 200;
 const keyOf = (i: number): string => `key${100_000 + i}`;
 
-/** Returns the blocks that these reads admit, after random gets have filled the cache. */
-async function blocksAdmittedBy(read: (db: Db, random: Prng) => void): Promise<number> {
+/** Returns a database whose cache holds about 2,100 of its rows. */
+async function filled(rows: number) {
   const { db, env } = await openSim({ cacheBytes: MIB, memtableBytes: 8 * MIB });
   const value = 'v'.repeat(400);
-  await db.batch(Array.from({ length: ROWS }, (_, i) => ({ type: 'put', key: keyOf(i), value })));
-  for (let i = 0; i < ROWS; i += EXPIRED_EVERY) await db.put(keyOf(i), value, { ttlMs: 1000 });
+  await db.batch(Array.from({ length: rows }, (_, i) => ({ type: 'put', key: keyOf(i), value })));
+  for (let i = 0; i < rows; i += EXPIRED_EVERY) await db.put(keyOf(i), value, { ttlMs: 1000 });
   await db.flush();
   env.clock.advance(2000);
   const random = new Prng(1);
-  for (let i = 0; i < 3000; i++) db.get(keyOf(random.below(ROWS)));
-  const before = db.stats().cache.block.inserts;
-  read(db, random);
-  return db.stats().cache.block.inserts - before;
+  /** Returns the share of these gets that read a block from the file. */
+  const missRateOf = (gets: number, rowOf: (i: number) => number): number => {
+    const misses = (): number => db.stats().cache.block.missesL0;
+    const before = misses();
+    for (let i = 0; i < gets; i++) db.get(keyOf(rowOf(i)));
+    return (misses() - before) / gets;
+  };
+  const uniform = (): number => random.below(rows);
+  // The rank has a zipfian distribution, and the prime scatters the hot rows over all blocks.
+  const skewed = (): number => (Math.floor(rows ** random.fraction()) * 7919) % rows;
+  return { db, missRateOf, uniform, skewed };
 }
 
-it('admits few blocks for random gets, and more for those that cache no rows', async () => {
-  const plain = await blocksAdmittedBy((db, random) => {
-    for (let i = 0; i < 3000; i++) db.get(keyOf(random.below(ROWS)));
-  });
-  const atSnapshot = await blocksAdmittedBy((db, random) => {
-    using snapshot = db.snapshot();
-    for (let i = 0; i < 3000; i++) db.get(keyOf(random.below(ROWS)), { snapshot });
-  });
-  expect(plain).toBeLessThan(atSnapshot / 3);
+it('gives the memory to the rows under skewed gets, even if blocks have filled it before', async () => {
+  const { db, missRateOf, uniform, skewed } = await filled(5000);
+  missRateOf(5000, uniform);
+  expect(db.stats().cache.rows.bytes).toBeLessThan(MIB / 4);
+  missRateOf(20_000, skewed);
+  expect(db.stats().cache.rows.bytes).toBeGreaterThan(MIB / 2);
+});
+
+it('keeps all blocks under uniform gets if they fit, although their rows would not', async () => {
+  const { missRateOf, uniform } = await filled(1800);
+  missRateOf(20_000, uniform);
+  expect(missRateOf(5000, uniform)).toBeLessThan(0.05);
 });
 
 it('admits the blocks of hot keys that have no row', async () => {
-  const admitted = await blocksAdmittedBy((db) => {
-    for (let i = 0; i < 4000; i++) expect(db.get(keyOf(EXPIRED_EVERY * (i % 40)))).toBeUndefined();
-  });
-  expect(admitted).toBeGreaterThan(20);
+  const { missRateOf, uniform, skewed } = await filled(8000);
+  missRateOf(10_000, skewed);
+  expect(missRateOf(8000, () => EXPIRED_EVERY * (uniform() % 40))).toBeLessThan(0.25);
 });
 
 it('admits the blocks of gets of neighbouring keys', async () => {
-  const admitted = await blocksAdmittedBy((db) => {
-    for (let i = 0; i < ROWS; i++) db.get(keyOf(i));
-  });
-  expect(admitted).toBeGreaterThan(ROWS / 40);
+  const { missRateOf, skewed } = await filled(8000);
+  missRateOf(10_000, skewed);
+  expect(missRateOf(8000, (i) => i)).toBeLessThan(0.25);
+});
+
+it('keeps a borrowed value of an uncached block while another database reads', async () => {
+  const [first, second] = [await openSim({ cacheBytes: 0 }), await openSim({ cacheBytes: 0 })];
+  for (const [{ db }, letter] of [
+    [first, 'a'],
+    [second, 'b'],
+  ] as const) {
+    await db.put('key', letter.repeat(300));
+    await db.flush();
+  }
+  const found = first.db.borrow('key')!;
+  second.db.get('key');
+  expect(Buffer.from(found.toEntry().value).toString()).toBe('a'.repeat(300));
 });

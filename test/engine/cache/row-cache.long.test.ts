@@ -248,3 +248,14 @@ describe('RowCache', () => {
     expect(rows.stats().bytes).toBeGreaterThan(65_000 * 512);
   });
 });
+
+it('evicts a row without hits from a full bucket of the index', () => {
+  const rows = new RowCache(new Chunks(1), rowIndexBytes(0));
+  const stamp = { seq: 1, version: 1, expiresAt: 0 };
+  for (let i = 0; i < 100; i++) {
+    key.encode(FAMILY_DEFAULT, `key${i}`);
+    rows.put(key, stamp, Uint8Array.of(i), 0, 1);
+    expect(get(rows, 'key0')).toEqual({ seq: 1, value: [0] });
+  }
+  expect(rows.stats().rows).toBe(8);
+});
