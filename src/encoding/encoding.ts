@@ -18,6 +18,7 @@ import { checkJsonSize, endangeredHeapBytes } from './decoded-size.js';
 import { MSGPACK_CODER } from './msgpack.js';
 import { decodeOrdered, encodeOrdered, type OrderedKey } from './ordered.js';
 import { shapedJson } from './shaped/shaped-json.js';
+import { shortAscii } from './shaped/short-text.js';
 import { decodeUtf8 } from './utf8.js';
 
 /** The name of a built-in encoding. See docs/guides/encodings.md. */
@@ -120,7 +121,8 @@ const CODERS: Readonly<Record<EncodingName, Coder>> = {
     numbers: 'text',
     encode: textOf,
     decode: decodeUtf8,
-    decodePart: decodeUtf8,
+    decodePart: (bytes, start, length) =>
+      shortAscii(bytes, start, length) ?? decodeUtf8(bytes, start, length),
     prefixOf: textOf,
   },
   json: {

@@ -24,13 +24,19 @@ export const CURSOR = {
   calls: 0,
 };
 
-type TextMaker = (bytes: Uint8Array, start: number) => string;
+type TextMaker = (start: number) => string;
 
 /** By length. */
 const TEXT_MAKERS = new Array<TextMaker | undefined>(SHORT_TEXT_MAX + 1).fill(undefined);
 
 const SHARED_TEXTS = new Array<string>(2 ** SHARED_BITS).fill('');
-const SHARED_WORDS = new Int32Array(3 * SHARED_TEXTS.length);
+/** For each slot, the three words of the string that was seen last, and its length plus STORED if SHARED_TEXTS has that string. */
+const SHARED_WORDS = new Int32Array(4 * SHARED_TEXTS.length);
+const STORED = 0x100;
+/** The mask at index `n + 8` keeps the first `n` bytes of a word, for `n` from -8 to SHARED_TEXT_MAX. */
+const MASKS = Int32Array.from({ length: 9 + SHARED_TEXT_MAX }, (_, i) =>
+  i >= 12 ? -1 : 2 ** (8 * Math.max(0, i - 8)) - 1,
+);
 
 /** The methods behind `Buffer.toString`. They accept any Uint8Array. */
 const { latin1Slice, utf8Slice } = Buffer.prototype as unknown as Record<
@@ -47,9 +53,9 @@ export function loadRow(source: Uint8Array, start: number, length: number): void
 }
 
 /** Compiles a function. @throws EvalError if the process forbids that */
-export function compile(parameters: string, result: string): unknown {
+export function compile(parameters: string, body: string): unknown {
   // eslint-disable-next-line @typescript-eslint/no-implied-eval -- the only data in the code are names that JSON.stringify has quoted
-  return new Function(parameters, `return ${result}`);
+  return new Function(parameters, body);
 }
 
 /** No string refers to other memory. A slice of one string of the whole row would be faster, but would keep that row alive. */
@@ -63,42 +69,40 @@ export function asciiText(start: number, end: number): string {
 
 /** Returns the same string for a value that recurs, such as a status, as `JSON.parse` does. That saves the memory of kept rows. */
 function sharedText(start: number, length: number): string {
-  const first = wordOf(start, length);
-  const second = wordOf(start + 4, length - 4);
-  const third = wordOf(start + 8, length - 8);
+  const first = VIEW.getInt32(start, true) & (MASKS[length + 8] as number);
+  const second = VIEW.getInt32(start + 4, true) & (MASKS[length + 4] as number);
+  const third = VIEW.getInt32(start + 8, true) & (MASKS[length] as number);
   const hash = Math.imul(
     Math.imul(first ^ Math.imul(second, 0x85eb_ca6b), 0xc2b2_ae35) ^ third,
     0x9e37_79b1,
   );
   const slot = hash >>> (32 - SHARED_BITS);
-  const known = SHARED_TEXTS[slot] as string;
-  const at = 3 * slot;
+  const at = 4 * slot;
   const isSame =
     SHARED_WORDS[at] === first && SHARED_WORDS[at + 1] === second && SHARED_WORDS[at + 2] === third;
-  if (isSame && known.length === length) return known;
+  if (isSame && SHARED_WORDS[at + 3] === STORED + length) return SHARED_TEXTS[slot] as string;
   const text = shortText(start, length);
+  // Only a string that has recurred is stored, because each stored string makes work for the garbage collector.
+  if (isSame) SHARED_TEXTS[slot] = text;
   SHARED_WORDS[at] = first;
   SHARED_WORDS[at + 1] = second;
   SHARED_WORDS[at + 2] = third;
-  return (SHARED_TEXTS[slot] = text);
+  SHARED_WORDS[at + 3] = isSame ? STORED + length : length;
+  return text;
 }
 
-/** Returns the word at an offset, with zeros after its first `length` bytes. */
-function wordOf(at: number, length: number): number {
-  const word = VIEW.getInt32(at, true);
-  return length >= 4 ? word : length <= 0 ? 0 : word & ((1 << (8 * length)) - 1);
-}
-
-function shortText(start: number, length: number): string {
-  return (TEXT_MAKERS[length] ?? textMaker(length))(BYTES, start);
+/** Requires a length of at most SHORT_TEXT_MAX. @throws EvalError if the process forbids code generation */
+export function shortText(start: number, length: number): string {
+  return (TEXT_MAKERS[length] ?? textMaker(length))(start);
 }
 
 function textMaker(length: number): TextMaker {
   const codes = Array.from({ length }, (_, i) => `b[s+${i}]`);
-  return (TEXT_MAKERS[length] = compile(
-    'b,s',
-    `String.fromCharCode(${codes.join()})`,
-  ) as TextMaker);
+  // V8 saves most checks if the array is a constant, and if the mask tells it the range of the offset.
+  const code = `const b = bytes; return (s) => (s &= 0xffff, String.fromCharCode(${codes.join()}))`;
+  return (TEXT_MAKERS[length] = (compile('bytes', code) as (bytes: Uint8Array) => TextMaker)(
+    BYTES,
+  ));
 }
 
 /** Returns undefined if the bytes are not valid UTF-8. */

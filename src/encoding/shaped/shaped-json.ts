@@ -1,6 +1,7 @@
 /** The shaped decoder (shapes.ts) of JSON without white space, as `JSON.stringify` writes it. */
 import { asciiText, BYTES, CURSOR, utf8Text, VIEW } from './row.js';
-import { DEPTH_MAX, Shape, Shapes } from './shapes.js';
+import { Shape } from './shape.js';
+import { DEPTH_MAX, FIELDS_MAX, Shapes } from './shapes.js';
 
 const QUOTE = 0x22;
 const PLUS = 0x2b;
@@ -27,7 +28,10 @@ const POWERS = [1, 1e1, 1e2, 1e3, 1e4, 1e5, 1e6, 1e7, 1e8, 1e9, 1e10, 1e11, 1e12
 /** `JSON.parse` stores the numbers of an array without boxes, which matters for a long one. */
 const NUMBERS_MAX = 32;
 
-export const JSON_SHAPES = new Shapes(readValue, true);
+export const JSON_SHAPES = new Shapes(
+  { readValue, readString, readNumber, passUndefined: () => false, passEnd, readFields },
+  true,
+);
 
 /** Decodes source[start, start + length). Returns undefined if `JSON.parse` has to do it. */
 export function shapedJson(source: Uint8Array, start: number, length: number): unknown {
@@ -39,9 +43,9 @@ export function shapedJson(source: Uint8Array, start: number, length: number): u
 function readValue(at: number, place: Shape, depth: number): unknown {
   const first = BYTES[at] as number;
   if (first === QUOTE) return readText(at + 1);
-  if (first <= NINE) return readNumber(at);
+  if (first <= NINE) return readDigits(at);
   if (depth === DEPTH_MAX) return undefined;
-  if (first === OPEN_OBJECT) return readObject(at + 1, (place.inner ??= new Shape()), depth + 1);
+  if (first === OPEN_OBJECT) return readObject(at, (place.inner ??= new Shape()), depth + 1);
   if (first === OPEN_ARRAY) return readArray(at + 1, place, depth + 1);
   const word = VIEW.getInt32(at, true);
   CURSOR.at = at + (word === FALSE ? 5 : 4);
@@ -49,32 +53,52 @@ function readValue(at: number, place: Shape, depth: number): unknown {
   return word === TRUE ? true : word === NULL ? null : undefined;
 }
 
-function readObject(start: number, empty: Shape, depth: number): object | undefined {
-  CURSOR.at = start + 1;
-  if (BYTES[start] === CLOSE_OBJECT) return {};
-  const values = new Array<unknown>(empty.expected);
-  let shape = empty;
-  let at = start;
-  do {
+function readString(at: number, place: Shape, depth: number): unknown {
+  return BYTES[at] === QUOTE ? readText(at + 1) : readValue(at, place, depth);
+}
+
+function readNumber(at: number, place: Shape, depth: number): unknown {
+  return readDigits(at) ?? readValue(at, place, depth);
+}
+
+/** `at` is the offset of the opening brace. */
+function readObject(at: number, empty: Shape, depth: number): object | undefined {
+  if (passEnd(at + 1)) return {};
+  if (empty.trace !== undefined) return empty.trace(at, undefined, depth, FIELDS_MAX);
+  return readFields(at, empty, new Array<unknown>(empty.expected), depth);
+}
+
+function readFields(
+  start: number,
+  from: Shape,
+  values: unknown[],
+  depth: number,
+): object | undefined {
+  let shape = from;
+  for (let at = start; !passEnd(at); at = CURSOR.at) {
+    if (shape !== from && shape.trace !== undefined)
+      return shape.trace(at, values, depth, FIELDS_MAX);
     const next: Shape | undefined = shape.successorAt(at) ?? learnName(shape, at);
     if (next === undefined) return undefined;
     CURSOR.names++;
-    at += next.length;
-    const value = BYTES[at] === QUOTE ? readText(at + 1) : readValue(at, next, depth);
+    const value = readString(at + next.length, next, depth);
     if (value === undefined) return undefined;
     values[shape.fields] = value;
     shape = next;
-    at = CURSOR.at + 1;
-  } while (BYTES[at - 1] === COMMA);
-  if (BYTES[at - 1] !== CLOSE_OBJECT) return undefined;
-  CURSOR.at = at;
-  if (shape.fields > empty.expected) empty.expected = shape.fields;
-  return shape.make === undefined ? JSON_SHAPES.makeFirst(shape, values) : shape.make(values);
+  }
+  return JSON_SHAPES.objectOf(shape, values, from);
 }
 
-/** The stored form of a name includes its colon. */
+function passEnd(at: number): boolean {
+  CURSOR.at = at + 1;
+  return BYTES[at] === CLOSE_OBJECT;
+}
+
+/** The stored form of a name includes the brace or comma before it, and its colon. */
 function learnName(shape: Shape, at: number): Shape | undefined {
-  const name = JSON_SHAPES.mayLearn && BYTES[at] === QUOTE ? readText(at + 1) : undefined;
+  const isName =
+    BYTES[at] === (shape.fields === 0 ? OPEN_OBJECT : COMMA) && BYTES[at + 1] === QUOTE;
+  const name = isName && JSON_SHAPES.mayLearn ? readText(at + 2) : undefined;
   if (name === undefined || BYTES[CURSOR.at] !== COLON) return undefined;
   return JSON_SHAPES.learn(shape, name, at, CURSOR.at + 1);
 }
@@ -134,7 +158,7 @@ function readOtherText(start: number, from: number): string | undefined {
   }
 }
 
-function readNumber(start: number): number | undefined {
+function readDigits(start: number): number | undefined {
   const first = BYTES[start] === MINUS ? start + 1 : start;
   let at = first;
   let value = 0;

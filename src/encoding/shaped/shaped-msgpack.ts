@@ -1,6 +1,7 @@
 /** The shaped decoder (shapes.ts) of MessagePack. It reads the types that JSON has, dates, and properties that are undefined. */
 import { asciiText, BYTES, CURSOR, utf8Text, VIEW } from './row.js';
-import { DEPTH_MAX, FIELDS_MAX, Shape, Shapes } from './shapes.js';
+import { Shape } from './shape.js';
+import { DEPTH_MAX, FIELDS_MAX, Shapes } from './shapes.js';
 
 const FIXMAP = 0x80;
 const FIXARRAY = 0x90;
@@ -18,7 +19,10 @@ const BYTE_ORDER_MARK = 0xef_bb_bf;
 /** msgpackr stores the numbers of an array without boxes, which matters for a long one. */
 const NUMBERS_MAX = 32;
 
-export const MSGPACK_SHAPES = new Shapes(readValue, false);
+export const MSGPACK_SHAPES = new Shapes(
+  { readValue, readString, readNumber: readValue, passUndefined, passEnd, readFields },
+  false,
+);
 
 /** Decodes source[start, start + length). Returns undefined if msgpackr has to do it. */
 export function shapedMsgpack(source: Uint8Array, start: number, length: number): unknown {
@@ -40,6 +44,13 @@ function readValue(start: number, place: Shape, depth: number): unknown {
   if (type === MAP_16) return readObject(at + 2, VIEW.getUint16(at), place, depth);
   if (type === ARRAY_16) return readArray(at + 2, VIEW.getUint16(at), place, depth);
   return readScalar(type, at);
+}
+
+function readString(at: number, place: Shape, depth: number): unknown {
+  const type = BYTES[at] as number;
+  return type >= FIXSTR && type < NIL
+    ? readText(at + 1, type - FIXSTR)
+    : readValue(at, place, depth);
 }
 
 function readScalar(type: number, at: number): unknown {
@@ -121,19 +132,35 @@ function readObject(start: number, count: number, place: Shape, depth: number): 
   if (depth === DEPTH_MAX || count > FIELDS_MAX) return undefined;
   CURSOR.at = start;
   if (count === 0) return {};
-  const values = new Array<unknown>(count);
-  let shape = (place.inner ??= new Shape());
-  for (let i = 0; i < count; i++) {
-    const { at } = CURSOR;
+  const empty = (place.inner ??= new Shape());
+  if (empty.trace !== undefined) return empty.trace(start, undefined, depth + 1, count);
+  return readFields(start, empty, new Array<unknown>(count), depth + 1, count);
+}
+
+function readFields(
+  start: number,
+  from: Shape,
+  values: unknown[],
+  depth: number,
+  count: number,
+): object | undefined {
+  let shape = from;
+  for (let at = start; !passEnd(at, shape.fields, count); at = CURSOR.at) {
+    if (shape !== from && shape.trace !== undefined) return shape.trace(at, values, depth, count);
     const next: Shape | undefined = shape.successorAt(at) ?? learnName(shape, at);
     if (next === undefined) return undefined;
     CURSOR.names++;
-    const value = readValue(at + next.length, next, depth + 1);
+    const value = readValue(at + next.length, next, depth);
     if (value === undefined && !passUndefined(at + next.length)) return undefined;
-    values[i] = value;
+    values[shape.fields] = value;
     shape = next;
   }
-  return shape.make === undefined ? MSGPACK_SHAPES.makeFirst(shape, values) : shape.make(values);
+  return MSGPACK_SHAPES.objectOf(shape, values, from);
+}
+
+function passEnd(at: number, fields: number, count: number): boolean {
+  CURSOR.at = at;
+  return fields === count;
 }
 
 function passUndefined(at: number): boolean {

@@ -8,6 +8,7 @@ import { Prng } from '../../../src/base/prng.js';
 import { encodeMsgpack, unpackMsgpack } from '../../../src/encoding/msgpack.js';
 import { JSON_SHAPES, shapedJson } from '../../../src/encoding/shaped/shaped-json.js';
 import { MSGPACK_SHAPES, shapedMsgpack } from '../../../src/encoding/shaped/shaped-msgpack.js';
+import { TRACE_USES } from '../../../src/encoding/shaped/shapes.js';
 import { decodeUtf8 } from '../../../src/encoding/utf8.js';
 import { pick } from '../../../src/sim/pick.js';
 
@@ -122,7 +123,7 @@ function scalarOf(random: Prng, format: Format): unknown {
   return pick<unknown>(random, new Date(ms), new Date(ms), undefined, 7n, Uint8Array.of(1));
 }
 
-/** Returns a function that writes rows of one structure, with other values each time. */
+/** Returns a function that writes rows of one structure, with other values each time. Some of their fields are optional. */
 function templateOf(random: Prng, format: Format, depth: number): () => Uint8Array {
   const join = (...parts: (string | Uint8Array | number[])[]) =>
     Buffer.concat(parts.map((part) => Buffer.from(part as string)));
@@ -137,15 +138,16 @@ function templateOf(random: Prng, format: Format, depth: number): () => Uint8Arr
     return () => (hasTokens ? join(pick(random, ...TOKENS)) : pack(scalarOf(random, format)));
   }
   const isObject = random.chance(2, 3);
-  const items = Array.from({ length: pick(random, 0, 1, 2, 3, 4, depth === 1 ? 17 : 5) }, () => {
+  const all = Array.from({ length: pick(random, 0, 1, 2, 3, 4, depth === 1 ? 17 : 5) }, () => {
     // The names may repeat within an object.
     const name = isObject ? join(pack(pick(random, ...NAMES)), format === 'json' ? ':' : '') : '';
-    return [name, templateOf(random, format, depth + 1)] as const;
+    return [name, templateOf(random, format, depth + 1), random.chance(1, 6)] as const;
   });
-  const { length } = items;
-  const header =
-    length < 16 ? [(isObject ? 0x80 : 0x90) + length] : [isObject ? 0xde : 0xdc, 0, length];
   return () => {
+    const items = all.filter(([, , isOptional]) => !isOptional || random.chance(2, 3));
+    const { length } = items;
+    const header =
+      length < 16 ? [(isObject ? 0x80 : 0x90) + length] : [isObject ? 0xde : 0xdc, 0, length];
     if (format === 'msgpack')
       return join(header, ...items.flatMap(([name, item]) => [name, item()]));
     const parts = items.flatMap(([name, item], i) => [i === 0 ? '' : ',', name, item()]);
@@ -189,10 +191,18 @@ export function compareDecoders(format: Format, seed: number, rows: number) {
       throw new Error(`The decoders differ on ${Buffer.from(row).toString('hex')}`, { cause });
     }
   };
+  const heat = (row: Uint8Array): void => {
+    for (let i = 0; i < TRACE_USES + 100; i++) {
+      shapes.resume();
+      if (decode(row, 0, row.length) === undefined && i > 50) return;
+    }
+  };
   for (let done = 0; done < rows; done += 100) {
     const template = templateOf(random, format, 0);
     for (let i = 0; i < 100; i++) {
       const row = template();
+      // The first rows walk the tree. The later ones meet the traces of two of them.
+      if (i === 30 || i === 60) heat(row);
       check(row, 'whole');
       for (let copies = 0; copies < 3; copies++) check(damaged(random, row), 'damaged');
     }

@@ -3,7 +3,12 @@ import { getHeapStatistics, setFlagsFromString } from 'node:v8';
 import { runInNewContext } from 'node:vm';
 import { describe, expect, it, onTestFinished, vi } from 'vitest';
 import { coderOf } from '../../../src/encoding/encoding.js';
-import { FIRST_PAUSE_ROWS, PAUSE_ROWS_MAX, SIZE_MAX } from '../../../src/encoding/shaped/shapes.js';
+import {
+  FIRST_PAUSE_ROWS,
+  PAUSE_ROWS_MAX,
+  SIZE_MAX,
+  TRACE_USES,
+} from '../../../src/encoding/shaped/shapes.js';
 import type { Format } from './differential.js';
 
 const ORDER = { id: 7, price: 1.5, items: [{ sku: 'a' }, { sku: 'é' }], paid: true, note: null };
@@ -56,6 +61,35 @@ describe.each<Format>(['json', 'msgpack'])('the shaped decoder of %s', (format) 
       (fresh.decode(bytes) as typeof ORDER).items.pop();
     expect(shapes.size).toBeGreaterThan(0);
     expect(fresh.decode(bytes)).toEqual(ORDER);
+  });
+
+  it('compiles a trace for each frequent shape, and reads the rows that leave it', async () => {
+    const { shapes, read, attemptsFor } = await start();
+    const frequent = [
+      { id: 1, user: 'ann', seen: 2.5, ok: true },
+      { id: 2, total: 3, city: 'Bern', tags: ['a'] },
+    ];
+    for (const row of frequent) {
+      attemptsFor(row, FIRST_PAUSE_ROWS + 20);
+      const [before, bytes] = [shapes.size, bytesOf(row)];
+      for (let i = 0; i < TRACE_USES; i++) read(bytes);
+      expect(shapes.size).toBeGreaterThan(before);
+      const traced = shapes.size;
+      for (let i = 0; i < TRACE_USES; i++) read(bytes);
+      expect(shapes.size).toBe(traced);
+    }
+    const others = frequent.flatMap((row) => {
+      const fields = Object.entries(row);
+      return fields.flatMap(([name], i) => [
+        Object.fromEntries(fields.slice(0, i + 1)),
+        Object.fromEntries([...fields.slice(0, i + 1), ['more', 0], ...fields.slice(i + 1)]),
+        ...[null, 'text', -0.5, { id: 1 }].map((value) => ({ ...row, [name]: value })),
+      ]);
+    });
+    for (const row of others) {
+      expect(attemptsFor(row, 50)).toBeLessThan(Infinity);
+      expect(JSON.stringify(read(bytesOf(row)))).toBe(JSON.stringify(row));
+    }
   });
 
   it('bounds its memory under ever new names, and drops them', async () => {

@@ -1,0 +1,92 @@
+/** A node in the tree of property names that a shaped decoder (shapes.ts) remembers. */
+import { VIEW } from './row.js';
+
+/** A shape has at most this many successors. A further one replaces the last of them. */
+const SUCCESSORS_MAX = 24;
+
+export type ObjectMaker = (values: unknown[]) => object;
+
+/**
+ * Reads the rest of an object, from the stored name at offset `at` on, and leaves the cursor after it. `values` holds the fields that
+ * precede that name. `count` is the number of all fields, or an upper limit if the encoding does not store it.
+ */
+export type Trace = (
+  at: number,
+  values: unknown[] | undefined,
+  depth: number,
+  count: number,
+) => object | undefined;
+
+/** The names with which an object begins. */
+export class Shape {
+  readonly parent: Shape | undefined;
+  /** The last name. */
+  readonly name: string;
+  readonly fields: number;
+  /** The stored form of that name: its length, its first bytes under a mask, and its other words, of which the last may overlap. */
+  readonly length: number;
+  readonly mask: number;
+  readonly head: number;
+  readonly words: number[] = [];
+  /** The first successor, and the next successor of the same parent. Frequent ones move to the front. */
+  first: Shape | undefined = undefined;
+  next: Shape | undefined = undefined;
+  /** The empty shape of the objects within the value of the last name. */
+  inner: Shape | undefined = undefined;
+  /** In an empty shape, the most fields that one of the shapes after it has. */
+  expected = 0;
+  make: ObjectMaker | undefined = undefined;
+  /** The compiled code for the most frequent way in which an object continues after this shape (trace.ts). */
+  trace: Trace | undefined = undefined;
+  /** The number of objects that have ended with this shape outside of a trace. */
+  uses = 0;
+
+  constructor(parent?: Shape, name = '', at = 0, length = 0) {
+    this.parent = parent;
+    this.name = name;
+    this.fields = parent === undefined ? 0 : parent.fields + 1;
+    this.length = length;
+    this.mask = length >= 4 ? -1 : (1 << (8 * length)) - 1;
+    this.head = VIEW.getInt32(at, true) & this.mask;
+    for (let i = 4; i < length; i += 4)
+      this.words.push(VIEW.getInt32(at + Math.min(i, length - 4), true));
+  }
+
+  /** Returns the shapes from the empty one to this one, so that the index of each is its number of fields. */
+  path(): Shape[] {
+    return [...(this.parent?.path() ?? []), this];
+  }
+
+  /** Returns the successor whose name is stored at this offset of the row. */
+  successorAt(at: number): Shape | undefined {
+    const head = VIEW.getInt32(at, true);
+    let before: Shape | undefined;
+    for (let shape = this.first; shape !== undefined; before = shape, shape = shape.next) {
+      if ((head & shape.mask) !== shape.head || !shape.#hasWordsAt(at)) continue;
+      if (before !== undefined && before !== this.first) {
+        before.next = shape.next;
+        shape.next = this.first;
+        this.first = shape;
+      }
+      return shape;
+    }
+    return undefined;
+  }
+
+  #hasWordsAt(at: number): boolean {
+    const { words, length } = this;
+    const last = words.length - 1;
+    for (let i = 0; i < last; i++)
+      if (VIEW.getInt32(at + 4 + 4 * i, true) !== words[i]) return false;
+    return last < 0 || VIEW.getInt32(at + length - 4, true) === words[last];
+  }
+
+  /** Adds a successor at the end, where a name that never returns is the next to be replaced. */
+  add(successor: Shape): void {
+    let last = this.first;
+    for (let count = 2; last?.next !== undefined && count < SUCCESSORS_MAX; count++)
+      last = last.next;
+    if (last === undefined) this.first = successor;
+    else last.next = successor;
+  }
+}

@@ -1,0 +1,27 @@
+/** Decodes short ASCII strings, such as most keys, faster than a call into Node. */
+import { BYTES, shortText } from './row.js';
+import { FIRST_PAUSE_ROWS } from './shapes.js';
+
+/** The copy makes longer strings as slow as that call. */
+const LENGTH_MAX = 24;
+
+/** The calls that are still to be declined. It is infinite if the process forbids code generation. */
+let pause = FIRST_PAUSE_ROWS;
+
+/** Decodes source[start, start + length). Returns undefined if the caller has to do it. */
+export function shortAscii(source: Uint8Array, start: number, length: number): string | undefined {
+  if (length > LENGTH_MAX) return undefined;
+  if (pause > 0) {
+    pause--;
+    return undefined;
+  }
+  let bits = 0;
+  for (let i = 0; i < length; i++) bits |= BYTES[i] = source[start + i] as number;
+  if (bits >= 0x80) return undefined;
+  try {
+    return shortText(0, length);
+  } catch (error) {
+    if (!(error instanceof RangeError)) pause = Number.POSITIVE_INFINITY;
+    return undefined;
+  }
+}
