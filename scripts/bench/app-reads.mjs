@@ -1,5 +1,5 @@
 /**
- * Measures the reads that applications make, of objects under string keys, in NoKV, lmdb, classic-level and better-sqlite3. Needs a build.
+ * Measures how applications read and write objects under string keys, in NoKV, lmdb, classic-level and better-sqlite3. Needs a build.
  *
  *   npm run bench:app-reads
  *   npm run bench:app-reads -- --cache-mb 64 --better-sqlite3 ../other/node_modules/better-sqlite3
@@ -9,6 +9,10 @@
  * A figure is the median CPU time of all threads, in microseconds per row. A ratio is the median of lmdb's time divided by NoKV's, with
  * the faster of lmdb's JSON and default encodings, so NoKV is faster above 1. "lmdb shared" uses msgpackr's shared structures.
  *
+ * The writes follow the reads and replace random rows. Every engine hands a write to the operating system before it reports success, and
+ * none waits for the disk. lmdb uses its synchronous calls, which take less CPU time than its asynchronous ones. The figures of NoKV and
+ * classic-level include flushing the written rows to a table, but not the compactions that a longer run would cause.
+ *
  *   logins     flat objects of about 160 bytes
  *   orders     nested objects of 350 to 2,000 bytes, with optional fields, and some text that is escaped or not ASCII
  *
@@ -16,11 +20,14 @@
  *   uniform    gets of any row
  *   page       20 to 100 rows from a zipfian start
  *   scan       all rows in key order
+ *   put        one row per call, and each call is awaited
+ *   batch      100 rows per atomic call, and each call is awaited
  *
  *   --data LIST             logins, orders, or the path of a file with one JSON object per line; default logins,orders
  *   --better-sqlite3 PATH   the directory of that package, which is left out by default because it may need a compiler
  *   --baseline PATH         another built checkout of NoKV, which then takes part too
  *   --engines LIST          default all
+ *   --workloads LIST        default all; they always run in the order above
  *   --cache-mb N            default 16
  *   --rounds N              default 7
  *   --json                  prints each table as one line of JSON
@@ -36,7 +43,8 @@ import { mustBeBuilt } from '../lib/ycsb.mjs';
 import { ENGINES } from './app-reads/engines.mjs';
 
 /** The unmeasured rounds of each workload, which fill the caches and compile the code. */
-const WARM_ROUNDS = { hot: 8, uniform: 3, page: 3, scan: 1 };
+const WARM_ROUNDS = { hot: 8, uniform: 3, page: 3, scan: 1, put: 4, batch: 3 };
+const WRITES = ['put', 'batch'];
 const RIVALS = ['lmdb json', 'lmdb default'];
 
 const flags = flagsOf(import.meta.url, {
@@ -44,6 +52,7 @@ const flags = flagsOf(import.meta.url, {
   'better-sqlite3': { type: 'string' },
   baseline: { type: 'string' },
   engines: { type: 'string' },
+  workloads: { type: 'string' },
   'cache-mb': { type: 'string', default: '16' },
   rounds: { type: 'string', default: '7' },
   json: { type: 'boolean', default: false },
@@ -58,13 +67,18 @@ const settings = orUsage(import.meta.url, () => {
     throw new RangeError(`--engines takes ${known.join(', ')}`);
   if (!dataSets.every((name) => ['logins', 'orders'].includes(name) || existsSync(name)))
     throw new RangeError('--data takes logins, orders, or the path of a file');
+  const all = Object.keys(WARM_ROUNDS);
+  const chosen = flags.workloads?.split(',') ?? all;
+  if (!chosen.every((name) => all.includes(name)))
+    throw new RangeError(`--workloads takes ${all.join(', ')}`);
+  const workloads = all.filter((name) => chosen.includes(name));
   mustBeBuilt(ROOT);
   if (flags.baseline !== undefined) mustBeBuilt(resolve(flags.baseline));
   const [cacheMib, rounds] = [
     integerOf(flags, 'cache-mb', 1, 4096),
     integerOf(flags, 'rounds', 1, 1000),
   ];
-  return { dataSets, engines, cacheMib, rounds, sqlite: resolve(sqlite ?? '.') };
+  return { dataSets, engines, workloads, cacheMib, rounds, sqlite: resolve(sqlite ?? '.') };
 });
 
 const contenders = settings.engines.flatMap((engine) => [
@@ -80,16 +94,25 @@ function diskBytesOf(directory) {
 }
 
 /** Returns the times of each contender's measured rounds. */
-async function measure(readers, workload) {
+async function measure(processes, workload) {
   const times = new Map(contenders.map(({ name }) => [name, []]));
   for (let round = 0; round < WARM_ROUNDS[workload] + settings.rounds; round++) {
     const sums = new Set();
-    for (const [name, child] of round % 2 === 0 ? readers : [...readers].reverse()) {
+    for (const [name, child] of round % 2 === 0 ? processes : [...processes].reverse()) {
       const { sum, us } = await ask(child, { workload, round });
       if (round >= WARM_ROUNDS[workload]) times.get(name).push(us);
       sums.add(sum);
     }
     if (sums.size > 1) throw new Error(`The engines have read different rows in "${workload}"`);
+  }
+  if (!WRITES.includes(workload)) return times;
+  // A median of rounds would miss the flush, so each round is charged its share.
+  for (const [name, child] of processes) {
+    const { us } = await ask(child, { flush: true });
+    times.set(
+      name,
+      times.get(name).map((own) => own + us),
+    );
   }
   return times;
 }
@@ -105,7 +128,7 @@ function addFigures(table, workload, times) {
 }
 
 async function compare(data, base) {
-  const [children, readers, table] = [[], new Map(), {}];
+  const [children, processes, table] = [[], new Map(), {}];
   const start = async (given) => {
     const child = fork(join(ROOT, 'scripts/bench/app-reads/process.mjs'), [JSON.stringify(given)]);
     children.push(child);
@@ -119,11 +142,12 @@ async function compare(data, base) {
       await ask(writer, { fill: true });
       await killAll([writer]);
       table[contender.name] = { 'disk MB': diskBytesOf(given.directory) / 1e6 };
-      readers.set(contender.name, await start(given));
-      await ask(readers.get(contender.name), { workload: 'short pages', round: 0 });
+      processes.set(contender.name, await start(given));
+      if (!settings.workloads.every((name) => WRITES.includes(name)))
+        await ask(processes.get(contender.name), { workload: 'short pages', round: 0 });
     }
-    for (const workload of Object.keys(WARM_ROUNDS))
-      addFigures(table, workload, await measure(readers, workload));
+    for (const workload of settings.workloads)
+      addFigures(table, workload, await measure(processes, workload));
     printTable(`${data}: microseconds of CPU per row`, table, flags.json);
   } finally {
     await killAll(children);

@@ -60,10 +60,17 @@ it('bench:json measures rows and documents of a package list', DRIVER_TIMEOUT, a
   expect(tables.map((rows) => Object.keys(rows))).toEqual([names, decoded, names, decoded]);
 });
 
-it('bench:app-reads reads the same rows from NoKV and lmdb', DRIVER_TIMEOUT, async () => {
+it('bench:app-reads reads and writes the same rows in NoKV and lmdb', DRIVER_TIMEOUT, async () => {
   const engines = ['--engines', 'NoKV json,lmdb json'];
   const [rows = {}] = await tablesOf('app-reads --data orders --cache-mb 1', ...engines);
-  expect(Object.keys(rows['lmdb / NoKV json'] ?? {})).toEqual(['hot', 'uniform', 'page', 'scan']);
+  const workloads = ['hot', 'uniform', 'page', 'scan', 'put', 'batch'];
+  expect(Object.keys(rows['lmdb / NoKV json'] ?? {})).toEqual(workloads);
+});
+
+it('bench:app-reads runs only the chosen workloads, reads first', DRIVER_TIMEOUT, async () => {
+  const line = 'app-reads --data orders --cache-mb 1 --engines classic-level --workloads put,scan';
+  const [rows = {}] = await tablesOf(line);
+  expect(Object.keys(rows['classic-level'] ?? {})).toEqual(['disk MB', 'scan', 'put']);
 });
 
 it('bench:start-up measures both loaders and the command line', DRIVER_TIMEOUT, async () => {

@@ -1,4 +1,7 @@
-/** The engines of bench:app-reads behind one interface. `range` returns the sum of the lengths of the keys and the weights of the rows. */
+/**
+ * The engines of bench:app-reads behind one interface. `range` returns the sum of the lengths of the keys and the weights of the rows.
+ * `flush` writes the memtable to a table, in the engines that have one.
+ */
 import { mkdirSync } from 'node:fs';
 import { createRequire } from 'node:module';
 import { join } from 'node:path';
@@ -19,6 +22,8 @@ async function openNokv({ directory, cacheMib, checkout }, valueEncoding) {
   const db = await require(join(checkout, 'entry/index.cjs')).open(directory, options);
   return {
     write: (rows) => db.batch(putsOf(rows)),
+    put: (key, value) => db.put(key, value),
+    flush: () => db.flush(),
     compact: () => db.compact(),
     get: (key) => db.get(key),
     range: (gte, limit, weigh) => sumOf(db.scan({ gte, limit }), weigh),
@@ -37,6 +42,8 @@ function openLmdb({ directory }, options) {
   return {
     write: (rows) =>
       db.transactionSync(() => rows.forEach(([key, value]) => db.putSync(key, value))),
+    put: (key, value) => db.putSync(key, value),
+    flush: () => undefined,
     compact: () => undefined,
     get: (key) => db.get(key),
     range: (start, limit, weigh) => sumOf(db.getRange({ start, limit }), weigh),
@@ -65,6 +72,9 @@ async function openLevel({ directory, cacheMib }) {
   }
   return {
     write: (rows) => db.batch(putsOf(rows)),
+    put: (key, value) => db.put(key, value),
+    // LevelDB flushes before it compacts a range, and this range has no rows.
+    flush: () => db.compactRange('\x00', '\x01'),
     compact: () => db.compactRange('\x00', '\x7f'),
     get: (key) => db.getSync(key),
     range,
@@ -79,7 +89,10 @@ function openSqlite({ directory, cacheMib, sqlite }) {
     `PRAGMA journal_mode = WAL; PRAGMA synchronous = OFF; PRAGMA cache_size = -${1024 * cacheMib}`,
   );
   db.exec('CREATE TABLE IF NOT EXISTS rows (key TEXT PRIMARY KEY, value TEXT)');
-  const upsert = db.prepare('INSERT OR REPLACE INTO rows VALUES (?, ?)');
+  const upsert = db.prepare(
+    'INSERT INTO rows VALUES (?, ?) ON CONFLICT (key) DO UPDATE SET value = excluded.value',
+  );
+  const put = (key, value) => upsert.run(key, JSON.stringify(value));
   const select = db.prepare('SELECT value FROM rows WHERE key = ?').pluck();
   const page = db.prepare('SELECT key, value FROM rows WHERE key >= ? ORDER BY key LIMIT ?').raw();
   function range(gte, limit, weigh) {
@@ -89,9 +102,9 @@ function openSqlite({ directory, cacheMib, sqlite }) {
     return sum;
   }
   return {
-    write: db.transaction((rows) =>
-      rows.forEach(([key, value]) => upsert.run(key, JSON.stringify(value))),
-    ),
+    write: db.transaction((rows) => rows.forEach(([key, value]) => put(key, value))),
+    put,
+    flush: () => undefined,
     // This puts the rows into key order, as a compaction does.
     compact: () =>
       db.exec(

@@ -3,8 +3,10 @@ import { setImmediate as nextTurn } from 'node:timers/promises';
 import { below, dataSetOf, randomOf, zipfianOf } from './data-sets.mjs';
 import { ENGINES } from './engines.mjs';
 
-const BATCH_ROWS = 10_000;
+const FILL_BATCH_ROWS = 10_000;
+const BATCH_ROWS = 100;
 const GETS_PER_TURN = 200;
+const WRITTEN_ROWS_PER_TURN = 200;
 /** A full scan is measured in this many consecutive parts. */
 const SCAN_PARTS = 7;
 
@@ -18,9 +20,9 @@ const keyOf = (i) => JSON.parse(`"row:${String(i).padStart(11, '0')}"`);
 
 /** Writes every `stride`-th row. The stride is a prime, so the order is scattered and no row repeats. */
 async function write(rows, stride) {
-  for (let at = 0; at < rows; at += BATCH_ROWS) {
+  for (let at = 0; at < rows; at += FILL_BATCH_ROWS) {
     const numbers = Array.from(
-      { length: Math.min(BATCH_ROWS, rows - at) },
+      { length: Math.min(FILL_BATCH_ROWS, rows - at) },
       (_, i) => ((at + i) * stride) % count,
     );
     await db.write(numbers.map((i) => [keyOf(i), rowOf(i)]));
@@ -70,6 +72,25 @@ const pagesOf = (random, pages, limitOf) =>
   ranges(Array.from({ length: pages }, () => [Math.min(zipfian(random), count - 100), limitOf()]));
 const partRows = Math.floor(count / SCAN_PARTS);
 
+let unflushedRows = 0;
+
+/** Replaces a share of the rows with the values of other rows. `call` receives `rowsPerCall` pairs of a key and a value. */
+function writes(random, share, rowsPerCall, call) {
+  const rowAt = () => [keyOf(below(random, count)), rowOf(below(random, count))];
+  const calls = Array.from({ length: Math.ceil((share * count) / rowsPerCall) }, () =>
+    Array.from({ length: rowsPerCall }, rowAt),
+  );
+  const run = async () => {
+    for (const rows of calls) {
+      await call(rows);
+      unflushedRows += rowsPerCall;
+      if (unflushedRows % WRITTEN_ROWS_PER_TURN === 0) await nextTurn();
+    }
+  };
+  const readBack = () => calls.reduce((sum, [[key]]) => sum + weigh(db.get(key)), 0);
+  return { run, rows: calls.length * rowsPerCall, readBack };
+}
+
 const WORKLOADS = {
   // V8 optimizes the code that opens a scan only after thousands of calls.
   'short pages': (random) => pagesOf(random, 8000, () => 3),
@@ -77,17 +98,30 @@ const WORKLOADS = {
   uniform: (random) => gets(() => below(random, count)),
   page: (random) => pagesOf(random, 400 * work, () => 20 + below(random, 81)),
   scan: (_, round) => ranges([[(round % SCAN_PARTS) * partRows, partRows]]),
+  put: (random) => writes(random, 1 / 32, 1, (rows) => db.put(rows[0][0], rows[0][1])),
+  batch: (random) => writes(random, 1 / 16, BATCH_ROWS, db.write),
 };
 
-async function measure({ workload, round }) {
-  const { run, rows } = WORKLOADS[workload](randomOf(7_000_000 + round), round);
+/** Returns the CPU time per row, and a sum over the rows on which all engines must agree. */
+async function measure({ run, rows, readBack }) {
   const before = process.cpuUsage();
   const sum = await run();
   const { user, system } = process.cpuUsage(before);
-  return { sum, us: (user + system) / rows };
+  return { sum: readBack?.() ?? sum, us: (user + system) / rows };
 }
 
-process.on('message', async (command) =>
-  process.send(await (command.fill ? fill() : measure(command))),
-);
+function flush() {
+  const rows = unflushedRows;
+  unflushedRows = 0;
+  return measure({ run: async () => void (await db.flush()), rows });
+}
+
+function execute(command) {
+  if (command.fill) return fill();
+  if (command.flush) return flush();
+  const { workload, round } = command;
+  return measure(WORKLOADS[workload](randomOf(7_000_000 + round), round));
+}
+
+process.on('message', async (command) => process.send(await execute(command)));
 process.send({});
