@@ -6,12 +6,12 @@ import { BATCH_BYTES_MAX, BATCH_ENTRIES_MAX, KEY_BYTES_MAX } from '../base/limit
 import { isBytes } from '../base/realms.js';
 import type { RowUpdate } from '../base/rows/row-update.js';
 import { NUMBER_BYTES_MAX } from '../base/rows/stored-number.js';
+import { UTF8_BYTES_MAX } from '../base/text/utf8.js';
 import { entrySize } from './entry.js';
 import { VALUE_POINTER_SIZE } from './vlog/value-pointer.js';
 
 /** The overhead of an encoded key: the family byte and the terminator. */
 const KEY_ENDS_BYTES = 2;
-const UTF8_BYTES_MAX = 3;
 /** Resolving an update adds at most a number and an expiry time to its entry. */
 export const UPDATE_GROWTH_BYTES = NUMBER_BYTES_MAX + 8;
 

@@ -79,7 +79,6 @@ import {
   type ScanOptions,
   SYSTEM_FAMILY,
   type Value,
-  valueBytes,
   type WriteOptions,
 } from './requests.js';
 import { RetentionSource } from './background/retention.js';
@@ -95,6 +94,7 @@ import { runTransaction, runView, type TransactionOptions, type UpdateOptions } 
 import type { RemoteWriter } from './txn/remote-writer.js';
 import type { Transaction } from './txn/transaction.js';
 import { type KeyVersion, openVersions, type VersionsOptions } from './txn/versions.js';
+import { ValueBuffer } from './write/value-buffer.js';
 import { ValuePlacement } from './write/value-placement.js';
 import { ROW_BALLAST_WORDS, ValueMemory } from './read/value-memory.js';
 import { checkRatio, type CollectOptions, type SegmentReport } from './vlog/gc-picker.js';
@@ -119,6 +119,7 @@ export class Db {
   readonly #reader: PointReader;
   readonly #readKey = new KeyBuffer();
   readonly #writeKey = new KeyBuffer();
+  readonly #writeValue = new ValueBuffer();
   /** Allocates the rows that scans return. All scans share it. */
   readonly #rowMemory = new ValueMemory(ROW_BALLAST_WORDS);
   /** The resources held by open scans and iterators. */
@@ -314,7 +315,7 @@ export class Db {
       const buffer = this.#writeKey;
       const family = options === undefined ? FAMILY_DEFAULT : familyOf(options, NAMES.put);
       buffer.encode(family, key);
-      const bytes = valueBytes(value);
+      const bytes = this.#writeValue.encode(value);
       if (options === undefined) {
         return queue.write(KIND_PUT, buffer, family, bytes, NO_EXPIRY, 0, this.options.durability);
       }

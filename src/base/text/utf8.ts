@@ -1,6 +1,9 @@
 /** Checks that a string can be encoded as UTF-8. */
 import { typeError } from '../errors.js';
 
+/** A UTF-16 code unit takes at most this many bytes in UTF-8. */
+export const UTF8_BYTES_MAX = 3;
+
 /** `isWellFormed` came with ES2024; Node 20 has it. */
 type Text = string & { isWellFormed(): boolean };
 
