@@ -133,17 +133,12 @@ function errorOf(fields: unknown): Error {
 
 /** Converts the parts of a value that msgpackr would alter or drop into forms that it preserves. Copies only if something changes. */
 function packable(value: unknown): unknown {
-  switch (typeof value) {
-    case 'string':
-      return packableText(value);
-    case 'function':
-    case 'symbol':
-      throw new TypeError(`it has a ${typeof value} in it`);
-    case 'object':
-      return value === null ? null : packableObject(value);
-    default:
-      return value;
-  }
+  // V8 compiles these comparisons to type checks, whereas a switch would compute the name of the type.
+  if (typeof value === 'string') return packableText(value);
+  if (typeof value === 'object') return value === null ? null : packableObject(value);
+  if (typeof value === 'function' || typeof value === 'symbol')
+    throw new TypeError(`it has a ${typeof value} in it`);
+  return value;
 }
 
 function wholeText(text: string): string {
@@ -212,7 +207,9 @@ function packableItems(items: readonly unknown[]): readonly unknown[] {
 
 function packableFields(fields: Readonly<Record<string, unknown>>): object {
   let changed: Record<string, unknown> | undefined;
-  for (const name of Object.keys(fields)) {
+  // In this form of loop, V8 reads each property by its position, and does not look up its name.
+  for (const name in fields) {
+    if (!Object.prototype.hasOwnProperty.call(fields, name)) continue;
     // Decoders rename this property to prevent prototype pollution, so it would not round-trip.
     if (name === '__proto__') throw new TypeError('it has a property __proto__ in it');
     if (packableText(name) !== name) {

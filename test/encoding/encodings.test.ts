@@ -101,6 +101,13 @@ describe('msgpack', () => {
     expect(own).toEqual(Uint8Array.of(7));
   });
 
+  it('ignores inherited properties, and checks own ones in an object without a prototype', () => {
+    const heir = Object.assign(Object.create({ method: () => 1 }) as object, { a: 1 });
+    expect(roundTrip('msgpack', heir)).toEqual({ a: 1 });
+    const bare = Object.assign(Object.create(null) as object, { a: () => 1 });
+    expect(() => roundTrip('msgpack', bare)).toThrow('a function in it');
+  });
+
   it.each([
     [() => 1, 'a function in it'],
     [{ a: [Symbol('x')] }, 'a symbol in it'],
