@@ -100,11 +100,16 @@ export function storedOperations(
   // `map` would pass over holes.
   return Array.from(operations, (operation: unknown) => {
     if (typeof operation !== 'object' || operation === null) return operation;
-    const { in: place, keyEncoding, valueEncoding, ...stored } = operation as Operation;
-    const format = (place === undefined ? own : formatIn(place)).with({
-      keyEncoding,
-      valueEncoding,
-    });
+    let format = own;
+    let stored: { -readonly [name in keyof Operation]: Operation[name] };
+    if (isPlaced(operation)) {
+      const { in: place, keyEncoding, valueEncoding, ...rest } = operation as Operation;
+      format = (place === undefined ? own : formatIn(place)).with({ keyEncoding, valueEncoding });
+      stored = rest;
+    } else {
+      // Copying all properties takes a fraction of the time of copying all but some.
+      stored = { ...operation };
+    }
     used?.add(format);
     const { key, value, start, end, ifValue } = operation as Operation;
     if ('key' in operation) stored.key = format.keyOf(key);

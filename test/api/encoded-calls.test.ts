@@ -62,6 +62,17 @@ describe('a database of bytes', () => {
   });
 });
 
+describe('a batch with encodings', () => {
+  it('leaves its operations unchanged, and still refuses their unknown fields', async () => {
+    await using db = await openTexts();
+    const put = Object.freeze({ type: 'put', key: 'a', value: { n: 1 } } as const);
+    await db.batch([put]);
+    expect(db.get('a')).toEqual({ n: 1 });
+    const misspelled = { ttl: 1, ...put };
+    await expect(db.batch([misspelled])).rejects.toThrow('unknown name "ttl"');
+  });
+});
+
 describe('custom encodings', () => {
   it('apply to keys and values', async () => {
     await using db = await openDb(newEnv(), '/db', { keyEncoding: UPPER, valueEncoding: UPPER });
