@@ -11,7 +11,7 @@
  *
  * The writes follow the reads and replace random rows. Every engine hands a write to the operating system before it reports success, and
  * none waits for the disk. lmdb uses its synchronous calls, which take less CPU time than its asynchronous ones. The figures of NoKV and
- * classic-level include flushing the written rows to a table, but not the compactions that a longer run would cause.
+ * classic-level include the time to flush a row to a table, but not the compactions that a longer run would cause.
  *
  *   logins     flat objects of about 160 bytes
  *   orders     nested objects of 350 to 2,000 bytes, with optional fields, and some text that is escaped or not ASCII
@@ -43,7 +43,7 @@ import { mustBeBuilt } from '../lib/ycsb.mjs';
 import { ENGINES } from './app-reads/engines.mjs';
 
 /** The unmeasured rounds of each workload, which fill the caches and compile the code. */
-const WARM_ROUNDS = { hot: 8, uniform: 3, page: 3, scan: 1, put: 4, batch: 3 };
+const WARM_ROUNDS = { hot: 8, uniform: 3, page: 3, scan: 1, put: 5, batch: 3 };
 const WRITES = ['put', 'batch'];
 const RIVALS = ['lmdb json', 'lmdb default'];
 
@@ -93,26 +93,24 @@ function diskBytesOf(directory) {
   return names.reduce((sum, name) => sum + 512 * statSync(join(directory, name)).blocks, 0);
 }
 
-/** Returns the times of each contender's measured rounds. */
-async function measure(processes, workload) {
+/** Returns each contender's time to flush a row. The rounds are too short to fill a memtable, so this is measured separately. */
+async function measureFlushes(processes) {
+  const times = new Map();
+  for (const [name, child] of processes) times.set(name, (await ask(child, { flush: true })).us);
+  return times;
+}
+
+/** Returns the times of each contender's measured rounds. For a write workload, they include `flushTimes`. */
+async function measure(processes, workload, flushTimes) {
   const times = new Map(contenders.map(({ name }) => [name, []]));
   for (let round = 0; round < WARM_ROUNDS[workload] + settings.rounds; round++) {
     const sums = new Set();
     for (const [name, child] of round % 2 === 0 ? processes : [...processes].reverse()) {
       const { sum, us } = await ask(child, { workload, round });
-      if (round >= WARM_ROUNDS[workload]) times.get(name).push(us);
+      if (round >= WARM_ROUNDS[workload]) times.get(name).push(us + (flushTimes?.get(name) ?? 0));
       sums.add(sum);
     }
     if (sums.size > 1) throw new Error(`The engines have read different rows in "${workload}"`);
-  }
-  if (!WRITES.includes(workload)) return times;
-  // A median of rounds would miss the flush, so each round is charged its share.
-  for (const [name, child] of processes) {
-    const { us } = await ask(child, { flush: true });
-    times.set(
-      name,
-      times.get(name).map((own) => own + us),
-    );
   }
   return times;
 }
@@ -146,8 +144,11 @@ async function compare(data, base) {
       if (!settings.workloads.every((name) => WRITES.includes(name)))
         await ask(processes.get(contender.name), { workload: 'short pages', round: 0 });
     }
-    for (const workload of settings.workloads)
-      addFigures(table, workload, await measure(processes, workload));
+    let flushTimes;
+    for (const workload of settings.workloads) {
+      if (WRITES.includes(workload)) flushTimes ??= await measureFlushes(processes);
+      addFigures(table, workload, await measure(processes, workload, flushTimes));
+    }
     printTable(`${data}: microseconds of CPU per row`, table, flags.json);
   } finally {
     await killAll(children);

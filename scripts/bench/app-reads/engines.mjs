@@ -1,6 +1,6 @@
 /**
  * The engines of bench:app-reads behind one interface. `range` returns the sum of the lengths of the keys and the weights of the rows.
- * `flush` writes the memtable to a table, in the engines that have one.
+ * `flush` writes the memtable to a table, and `settle` waits for background work. Only some engines have these two methods.
  */
 import { mkdirSync } from 'node:fs';
 import { createRequire } from 'node:module';
@@ -24,6 +24,7 @@ async function openNokv({ directory, cacheMib, checkout }, valueEncoding) {
     write: (rows) => db.batch(putsOf(rows)),
     put: (key, value) => db.put(key, value),
     flush: () => db.flush(),
+    settle: () => db.settle(),
     compact: () => db.compact(),
     get: (key) => db.get(key),
     range: (gte, limit, weigh) => sumOf(db.scan({ gte, limit }), weigh),
@@ -43,7 +44,6 @@ function openLmdb({ directory }, options) {
     write: (rows) =>
       db.transactionSync(() => rows.forEach(([key, value]) => db.putSync(key, value))),
     put: (key, value) => db.putSync(key, value),
-    flush: () => undefined,
     compact: () => undefined,
     get: (key) => db.get(key),
     range: (start, limit, weigh) => sumOf(db.getRange({ start, limit }), weigh),
@@ -104,7 +104,6 @@ function openSqlite({ directory, cacheMib, sqlite }) {
   return {
     write: db.transaction((rows) => rows.forEach(([key, value]) => put(key, value))),
     put,
-    flush: () => undefined,
     // This puts the rows into key order, as a compaction does.
     compact: () =>
       db.exec(

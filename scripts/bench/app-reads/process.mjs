@@ -7,6 +7,8 @@ const FILL_BATCH_ROWS = 10_000;
 const BATCH_ROWS = 100;
 const GETS_PER_TURN = 200;
 const WRITTEN_ROWS_PER_TURN = 200;
+/** With fewer rows in a round, V8 would still be compiling after the warm-up. This matters for data sets of a few large rows. */
+const WRITTEN_ROWS_MIN = 500;
 /** A full scan is measured in this many consecutive parts. */
 const SCAN_PARTS = 7;
 
@@ -72,19 +74,17 @@ const pagesOf = (random, pages, limitOf) =>
   ranges(Array.from({ length: pages }, () => [Math.min(zipfian(random), count - 100), limitOf()]));
 const partRows = Math.floor(count / SCAN_PARTS);
 
-let unflushedRows = 0;
-
 /** Replaces a share of the rows with the values of other rows. `call` receives `rowsPerCall` pairs of a key and a value. */
 function writes(random, share, rowsPerCall, call) {
   const rowAt = () => [keyOf(below(random, count)), rowOf(below(random, count))];
-  const calls = Array.from({ length: Math.ceil((share * count) / rowsPerCall) }, () =>
-    Array.from({ length: rowsPerCall }, rowAt),
+  const calls = Array.from(
+    { length: Math.ceil(Math.max(WRITTEN_ROWS_MIN, share * count) / rowsPerCall) },
+    () => Array.from({ length: rowsPerCall }, rowAt),
   );
   const run = async () => {
-    for (const rows of calls) {
-      await call(rows);
-      unflushedRows += rowsPerCall;
-      if (unflushedRows % WRITTEN_ROWS_PER_TURN === 0) await nextTurn();
+    for (let i = 0; i < calls.length; i++) {
+      await call(calls[i]);
+      if (((i + 1) * rowsPerCall) % WRITTEN_ROWS_PER_TURN === 0) await nextTurn();
     }
   };
   const readBack = () => calls.reduce((sum, [[key]]) => sum + weigh(db.get(key)), 0);
@@ -98,8 +98,8 @@ const WORKLOADS = {
   uniform: (random) => gets(() => below(random, count)),
   page: (random) => pagesOf(random, 400 * work, () => 20 + below(random, 81)),
   scan: (_, round) => ranges([[(round % SCAN_PARTS) * partRows, partRows]]),
-  put: (random) => writes(random, 1 / 32, 1, (rows) => db.put(rows[0][0], rows[0][1])),
-  batch: (random) => writes(random, 1 / 16, BATCH_ROWS, db.write),
+  put: (random) => writes(random, 1 / 80, 1, (rows) => db.put(rows[0][0], rows[0][1])),
+  batch: (random) => writes(random, 1 / 50, BATCH_ROWS, db.write),
 };
 
 /** Returns the CPU time per row, and a sum over the rows on which all engines must agree. */
@@ -110,10 +110,20 @@ async function measure({ run, rows, readBack }) {
   return { sum: readBack?.() ?? sum, us: (user + system) / rows };
 }
 
-function flush() {
-  const rows = unflushedRows;
-  unflushedRows = 0;
-  return measure({ run: async () => void (await db.flush()), rows });
+/**
+ * Measures the second of two flushes, because the first also starts a thread and compiles its code. A compaction must not overlap with a
+ * measurement, so this function replaces few rows and waits for background work.
+ */
+async function flush() {
+  if (db.flush === undefined) return { us: 0 };
+  await write(Math.ceil(count / 32), 32_452_843);
+  await db.flush();
+  await db.settle?.();
+  const rows = Math.ceil(count / 6);
+  await write(rows, 49_979_687);
+  const result = await measure({ run: db.flush, rows });
+  await db.settle?.();
+  return result;
 }
 
 function execute(command) {
