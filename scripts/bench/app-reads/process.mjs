@@ -9,6 +9,7 @@ const GETS_PER_TURN = 200;
 const WRITTEN_ROWS_PER_TURN = 200;
 /** With fewer rows in a round, V8 would still be compiling after the warm-up. This matters for data sets of a few large rows. */
 const WRITTEN_ROWS_MIN = 500;
+const FLUSHES = 6;
 /** A full scan is measured in this many consecutive parts. */
 const SCAN_PARTS = 7;
 
@@ -110,20 +111,17 @@ async function measure({ run, rows, readBack }) {
   return { sum: readBack?.() ?? sum, us: (user + system) / rows };
 }
 
-/**
- * Measures the second of two flushes, because the first also starts a thread and compiles its code. A compaction must not overlap with a
- * measurement, so this function replaces few rows and waits for background work.
- */
+/** Returns the fastest of several flushes. The first ones also start a thread and compile its code, and others overlap a compaction. */
 async function flush() {
   if (db.flush === undefined) return { us: 0 };
-  await write(Math.ceil(count / 32), 32_452_843);
-  await db.flush();
-  await db.settle?.();
-  const rows = Math.ceil(count / 6);
-  await write(rows, 49_979_687);
-  const result = await measure({ run: db.flush, rows });
-  await db.settle?.();
-  return result;
+  const rows = Math.ceil(count / 10);
+  let us = Infinity;
+  for (let i = 0; i < FLUSHES; i++) {
+    await write(rows, 32_452_843);
+    us = Math.min(us, (await measure({ run: db.flush, rows })).us);
+    await db.settle?.();
+  }
+  return { us };
 }
 
 function execute(command) {
