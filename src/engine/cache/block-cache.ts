@@ -141,11 +141,12 @@ export class BlockCache implements ChunkLender {
   readonly #ghosts: GhostList;
   /** The blocks from which the latest rows have come. */
   readonly #blocksOfRows = new GhostList(BLOCKS_OF_ROWS_MAX);
-  /** The fingerprint of the block that `reserveAgain` has just refused, or 0. */
-  #refused = 0;
-  /** The slot that has just been touched, or NONE. */
+  /** The slot of the block that the latest request has hit, or NONE. */
   #touched = NONE;
-  readonly #preference = new RowPreference();
+  /** The fingerprint of the block that the latest request has missed, or 0, and its size. */
+  #missed = 0;
+  #missedBytes = 0;
+  readonly #preference: RowPreference;
   readonly #owners: (BlockOwner | undefined)[] = [];
   readonly #freeIds: number[] = [];
   /** Per level class. */
@@ -186,6 +187,7 @@ export class BlockCache implements ChunkLender {
     this.#previous = this.#next;
     this.#ghosts = new GhostList(Math.ceil((this.chunksMax * this.#slotsPerChunk) / 4));
     this.rows = new RowCache(this, indexBytes);
+    this.#preference = new RowPreference(this.rows, budgetBytes, chunkBytes);
     this.residency = new Residency(Math.max(0, this.chunksMax - 2) * chunkBytes * RESIDENT_SHARE);
   }
 
@@ -209,7 +211,7 @@ export class BlockCache implements ChunkLender {
   /** Counts a hit on a slot of this level class and keeps the block longer. */
   touch(slot: number, levelClass: number): void {
     this.#touched = slot;
-    this.#refused = 0;
+    this.#missed = 0;
     this.keep(slot);
     (this.#hits[levelClass] as number)++;
   }
@@ -270,12 +272,13 @@ export class BlockCache implements ChunkLender {
   /** Like `reserve`, but also returns -1 unless the block was requested recently. Point reads and scans use it. */
   reserveAgain(owner: BlockOwner, block: number, length: number): number {
     this.#touched = NONE;
-    this.#refused = 0;
+    this.#missed = 0;
     if (owner.isDense || owner.isResident) return this.reserve(owner, block, length);
     const print = fingerprint(owner.id, block);
+    this.#missed = print;
+    this.#missedBytes = length;
     if (!this.#ghosts.take(print) && !this.#blocksOfRows.take(print)) {
       this.#ghosts.add(print);
-      this.#refused = print;
       return NONE;
     }
     if (length <= this.#classes.bytesMax && this.chunksMax > 0 && !this.#mayStart(length))
@@ -284,20 +287,22 @@ export class BlockCache implements ChunkLender {
   }
 
   /**
-   * The row cache calls this after it has stored a row, which most likely comes from the block that was just touched or refused.
-   * While rows are preferred, that lookup does not count as a use of the block. A touched block loses the hit again. A refused block
+   * The row cache calls this after it has stored a row, which most likely comes from the block of the latest request.
+   * While rows are preferred, that request does not count as a use of the block. A cached block loses the hit again. A refused block
    * moves from the ghost list to a much shorter list, so that only an immediate second request admits it.
    */
   onRow(): void {
+    const preference = this.#preference;
     const touched = this.#touched;
-    const refused = this.#refused;
-    if (touched === NONE && refused === 0) return;
+    const missed = this.#missed;
     this.#touched = NONE;
-    this.#refused = 0;
-    const isPreferred = this.#preference.count(touched !== NONE, this.rows, this.#chunks.length);
-    if (!isPreferred || this.hasRoom) return;
+    this.#missed = 0;
+    if (touched !== NONE) preference.countHit(this.#chunks.length);
+    else if (missed !== 0) preference.countMiss(this.#chunks.length, missed, this.#missedBytes);
+    else return;
+    if (!preference.prefersRows || this.hasRoom) return;
     if (touched === NONE) {
-      if (this.#ghosts.take(refused)) this.#blocksOfRows.add(refused);
+      if (this.#ghosts.take(missed)) this.#blocksOfRows.add(missed);
       return;
     }
     // The block has no hits left if the row has evicted it.
@@ -323,7 +328,8 @@ export class BlockCache implements ChunkLender {
       return this.#chunks.length - 1;
     }
     let victim = this.#findEmpty(ROWS);
-    if (victim === NONE && use > 0) victim = this.#findLessUsed(ROWS, use);
+    if (victim === NONE && use > 0 && !this.#preference.needsBlocks)
+      victim = this.#findLessUsed(ROWS, use);
     if (victim === NONE) return NONE;
     this.#empty(victim);
     this.#chunkClass[victim] = ROWS;
@@ -381,7 +387,7 @@ export class BlockCache implements ChunkLender {
   #mayStart(length: number): boolean {
     const index = this.#classes.classOf(length);
     const state = this.#states[index] as ClassState;
-    if (state.slots > 0 || this.hasRoom) return true;
+    if (state.slots > 0 || this.hasRoom || this.#preference.needsBlocks) return true;
     const perChunk = Math.floor(this.chunkBytes / (this.#classes.sizes[index] as number));
     if (++state.pressure < START_CHUNKS * perChunk) return false;
     state.pressure = 0;
@@ -454,7 +460,7 @@ export class BlockCache implements ChunkLender {
   /**
    * Steals a chunk of another class if this class has none, or if that chunk is empty or has fewer hits than this class's own.
    * Sampling a chunk also ages it, because a class without inserts never ages its own blocks. A class without hits, as during a
-   * scan, neither steals nor ages chunks.
+   * scan, neither steals nor ages chunks, unless point reads have shown that more memory would bring it hits.
    */
   #maybeSteal(index: number, state: ClassState): void {
     const perChunk = Math.floor(this.chunkBytes / (this.#classes.sizes[index] as number));
@@ -462,7 +468,8 @@ export class BlockCache implements ChunkLender {
     state.pressure = 0;
     let victim = this.#findEmpty(index);
     if (victim === NONE) {
-      const ownUse = state.slots === 0 ? Number.MAX_SAFE_INTEGER : this.#useOfClass(index);
+      const mustGrow = state.slots === 0 || this.#preference.grantChunk();
+      const ownUse = mustGrow ? Number.MAX_SAFE_INTEGER : this.#useOfClass(index);
       if (ownUse > 0) victim = this.#findLessUsed(index, ownUse);
     }
     if (victim === NONE) return;

@@ -17,6 +17,11 @@ export class GhostList {
     this.#buckets = buckets;
   }
 
+  /** The number of fingerprints that the list can hold. */
+  get capacity(): number {
+    return this.#buckets * WAYS;
+  }
+
   /** Memory held, bytes. */
   get bytes(): number {
     return this.#prints.length * 4;

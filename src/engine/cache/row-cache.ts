@@ -98,7 +98,7 @@ export function rowIndexBytes(budgetBytes: number): number {
 }
 
 export class RowCache {
-  /** The number of hits on rows that had fewer than HITS_MAX. The hottest rows add few, so it shows what further rows would gain. */
+  /** Counts only the first HITS_MAX hits of each row. Unlike all hits, which a few hot rows dominate, this shows what more rows gain. */
   earlyHits = 0;
   readonly #lender: ChunkLender;
   /** Until the first row arrives, this is a single empty bucket. */
