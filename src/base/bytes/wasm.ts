@@ -5,6 +5,7 @@
  *   0               STAGING_BYTES  input: a copy of the source of the current call
  *   OUTPUT_START    STAGING_BYTES  output: the result of the current call, before it is copied to its target
  *   TABLE_START     64 KiB         the hash table of the LZ4 encoder
+ *   BLOCK_START     BLOCK_BYTES    the stored blocks of a point read
  *   WINDOWS_START   WINDOWS_BYTES  windows of scan cursors; the module touches only the ranges that a caller names
  *
  * The memory never grows, because growing would detach all views of it. A page takes no physical memory before its first use.
@@ -21,8 +22,10 @@ import { WASM_MODULE_BASE64 } from './wasm-module.js';
 export const STAGING_BYTES = MIB + WASM_PAGE_BYTES;
 export const OUTPUT_START = STAGING_BYTES;
 export const TABLE_START = OUTPUT_START + STAGING_BYTES;
+export const BLOCK_START = TABLE_START + WASM_PAGE_BYTES;
+export const BLOCK_BYTES = 2 * WASM_PAGE_BYTES;
 /** All databases of a thread share the windows, so one allocator per thread must divide them. */
-export const WINDOWS_START = TABLE_START + WASM_PAGE_BYTES;
+export const WINDOWS_START = BLOCK_START + BLOCK_BYTES;
 export const WINDOWS_BYTES = 4 * MIB;
 /** The LZ4 decoder relies on a memory of less than 16 MiB. */
 const MEMORY_BYTES = WINDOWS_START + WINDOWS_BYTES;

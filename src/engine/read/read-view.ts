@@ -388,7 +388,7 @@ export class PointReader {
   #lend(key: KeyBuffer, entry: LookupResult): LookupResult {
     entry.isOwned = false;
     if (entry.kind === KIND_VALUE_POINTER) this.#valueLog.borrow(entry.bytes, entry.start, entry);
-    // Adding a row to the cache may evict blocks, so a value in a cached block, which has a view, must be copied first.
+    // Adding a row to the cache may evict blocks, so a value in a cached block must be copied first. Only such a block has a view.
     else if (this.#isCacheable && this.#isBorrowed && entry.view !== undefined)
       this.#scratch.hold(entry);
     if (this.#isCacheable) this.#rows.put(key, entry, entry.bytes, entry.start, entry.length);

@@ -2,13 +2,19 @@
  * Supplies the point lookups of one table with data blocks, from the block cache or the file. These are the only disk reads of a lookup,
  * apart from the index. A block is verified and decompressed before it becomes current or enters the cache.
  *
- * An uncached block is read into the input area of the WebAssembly module, and is verified and decompressed without a copy. The next
- * checksum of any database in this thread overwrites it, so the lookup must call `keepValue` for the entry that it finds.
+ * An uncached block is read into the memory of the WebAssembly module, and is verified and decompressed without a copy. All databases of
+ * the thread share that memory, so the lookup must call `keepValue` for the entry that it finds.
  *
  * Nothing changes before a read has returned, so the caller can repeat a call after any exception.
  */
 import { copyBytes } from '../../base/bytes/bytes.js';
-import { OUTPUT_START, STAGING_BYTES, WASM } from '../../base/bytes/wasm.js';
+import {
+  BLOCK_BYTES,
+  BLOCK_START,
+  OUTPUT_START,
+  STAGING_BYTES,
+  WASM,
+} from '../../base/bytes/wasm.js';
 import { NokvError } from '../../base/errors.js';
 import { KIB } from '../../base/limits.js';
 import type { BlockCache } from '../cache/block-cache.js';
@@ -23,6 +29,9 @@ import type { TableFile } from './table-file.js';
 /** An extent consists of the blocks that start within one aligned range of this size. Loading it delays one lookup, so it is small. */
 const EXTENT_BYTES = 64 * KIB;
 const EMPTY: Uint8Array = new Uint8Array(0);
+
+/** True while a file is filling the module's memory. The `read` of a custom file system may itself read from another database. */
+let isFilling = false;
 
 export class BlockLoader {
   /** The payload of the current block is bytes[start, start + length). It is borrowed until the next operation of the block cache. */
@@ -61,7 +70,10 @@ export class BlockLoader {
     if (wantsExtent) this.#cacheExtent(index, block);
     const slot = owner.slots[block] as number;
     if (slot >= 0) this.#showSlot(slot);
-    else this.#decode(index, block, this.#read(index, block, block + 1), 0);
+    else {
+      const stored = this.#read(index, block, block + 1);
+      this.#decode(index, block, stored, startIn(stored));
+    }
     this.#cache.countMiss(owner.levelClass);
   }
 
@@ -101,24 +113,30 @@ export class BlockLoader {
     if (stored === undefined) return;
     for (let other = first; other < end; other++) {
       if ((this.#owner.slots[other] as number) >= 0) continue;
-      const at = (offsets[other] as number) - (offsets[first] as number);
+      const at = startIn(stored) + (offsets[other] as number) - (offsets[first] as number);
       unlessFaulty(() => this.#decode(index, other, stored, at));
     }
   }
 
   /**
-   * Reads the stored blocks [first, end) to the start of the input area, or else of a scratch buffer. A found value must end up in
+   * Reads the stored blocks [first, end) into the module's memory, or else into a scratch buffer. A found value must end up in
    * buffer 1, because loading the range tombstones overwrites buffer 0 before that value is copied.
    */
   #read({ offsets }: BlockIndex, first: number, end: number): Uint8Array {
     const offset = offsets[first] as number;
     const size = (offsets[end] as number) - offset;
-    const stored =
-      WASM !== undefined && size <= STAGING_BYTES
-        ? WASM.bytes
-        : this.#cache.buffers.scratch(this.#isCompressed ? 0 : 1, size);
-    this.#file.read(stored, 0, size, offset);
-    return stored;
+    if (WASM === undefined || size > BLOCK_BYTES || isFilling) {
+      const stored = this.#cache.buffers.scratch(this.#isCompressed ? 0 : 1, size);
+      this.#file.read(stored, 0, size, offset);
+      return stored;
+    }
+    isFilling = true;
+    try {
+      this.#file.read(WASM.bytes, BLOCK_START, size, offset);
+    } finally {
+      isFilling = false;
+    }
+    return WASM.bytes;
   }
 
   /** Verifies the stored block at `stored[at]`, offers it to the cache, and makes it current. */
@@ -164,6 +182,11 @@ export class BlockLoader {
     this.start = start;
     this.length = length;
   }
+}
+
+/** Returns the offset at which `#read` has put the blocks. */
+function startIn(stored: Uint8Array): number {
+  return stored === WASM?.bytes ? BLOCK_START : 0;
 }
 
 /** Returns undefined if `step` meets corruption or an I/O error. */
