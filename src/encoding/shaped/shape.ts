@@ -23,7 +23,10 @@ export class Shape {
   /** The last name. */
   readonly name: string;
   readonly fields: number;
-  /** The stored form of that name: its length, its first bytes under a mask, and its other words, of which the last may overlap. */
+  /**
+   * The stored bytes of that name, as words of four bytes. `head` is the first word, and `mask` removes its excess if `length` is below 4.
+   * `words` has the others. The last of them ends with the name, so it may overlap the one before.
+   */
   readonly length: number;
   readonly mask: number;
   readonly head: number;

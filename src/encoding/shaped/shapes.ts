@@ -30,7 +30,7 @@ const FIELD_SIZE = 128;
 const TRACE_SIZE = 4096;
 const TRACE_FIELD_SIZE = 1024;
 
-/** The decoder learns one name, compiles one literal and compiles one trace in this many rows. It can save up for a burst of BURST_ROWS. */
+/** The decoder learns one name, compiles one literal and compiles one trace in this many rows. Each has a token bucket of BURST_ROWS. */
 const ROWS_PER_NAME = 16;
 const ROWS_PER_COMPILE = 512;
 const ROWS_PER_TRACE = 4096;
@@ -38,7 +38,7 @@ const BURST_ROWS = 32_768;
 
 /** A program that reads fewer rows would lose more to the JIT compiler than it gains. */
 export const FIRST_PAUSE_ROWS = 2000;
-/** When `#balance` falls below the negative of this, the decoder pauses. Each pause in a row is twice as long as the one before. */
+/** When `#balance` falls below the negative of this, the decoder pauses. Each further pause is twice as long as the last. */
 const BALANCE_MAX = 1024;
 const PAUSE_ROWS_MIN = 256;
 export const PAUSE_ROWS_MAX = 16_384;
@@ -56,7 +56,7 @@ export class Shapes {
   readonly #syntax: Syntax;
   readonly #isGeneralFast: boolean;
   #top = new Shape();
-  /** The rows that the decoder has saved up for learning and for compiling. */
+  /** The token buckets for learning and compiling. Each decoded row adds one token. */
   #learnRows = BURST_ROWS;
   #compileRows = BURST_ROWS;
   #traceRows = BURST_ROWS;
@@ -85,7 +85,8 @@ export class Shapes {
     loadRow(source, start, length);
     const value = this.#read();
     const isWhole = value !== undefined && CURSOR.at === length;
-    const cost = CALL_COST * CURSOR.calls + ((length * BYTES_COST) | 0);
+    const scanned = Math.min(CURSOR.at, length);
+    const cost = CALL_COST * CURSOR.calls + ((scanned * BYTES_COST) | 0);
     const gain = this.#isGeneralFast ? CURSOR.names - cost : SLOW_NAME_GAIN * CURSOR.names;
     this.#account(isWhole ? gain : -FAILURE_COST - CURSOR.names - cost);
     return isWhole ? value : undefined;
@@ -124,7 +125,7 @@ export class Shapes {
     return this.#learnRows >= ROWS_PER_NAME;
   }
 
-  /** Adds a successor whose name is stored at [at, end) of the row. Returns undefined if the general decoder must read that name. */
+  /** Adds a successor whose name is stored at [at, end) of the row. Returns undefined if the general decoder must read the row. */
   learn(shape: Shape, name: string, at: number, end: number): Shape | undefined {
     if (end - at > NAME_BYTES_MAX || shape.fields === FIELDS_MAX) return undefined;
     // A literal takes "__proto__" for the prototype, even where Object.prototype lacks that property. msgpackr assigns properties, which
@@ -132,11 +133,13 @@ export class Shapes {
     if (name === '__proto__' || name in Object.prototype) return undefined;
     this.#learnRows -= ROWS_PER_NAME;
     const successor = new Shape(shape, name, at, end - at);
+    const isBranch = shape.first !== undefined;
     shape.add(successor);
     const empty = successor.path()[0] as Shape;
     empty.expected = Math.max(empty.expected, successor.fields);
     this.#grow(NAME_SIZE + NAME_BYTE_SIZE * (end - at));
-    return successor;
+    // A name where another has stood may be data, such as an id. The rest of the row is worth learning only if that name returns.
+    return isBranch ? undefined : successor;
   }
 
   /**

@@ -98,7 +98,12 @@ describe.each<Format>(['json', 'msgpack'])('the shaped decoder of %s', (format) 
     for (let i = 0; i < 2000; i++) {
       const before = shapes.size;
       shapes.resume();
-      read(bytesOf(Object.fromEntries(Array.from({ length: 8 }, (_, j) => [`${j}of${i}`, 1]))));
+      const row = bytesOf(
+        Object.fromEntries(Array.from({ length: 8 }, (_, j) => [`${j}of${i}`, 1])),
+      );
+      // The first read learns only the first name.
+      read(row);
+      read(row);
       expect(shapes.size).toBeLessThan(SIZE_MAX);
       if (shapes.size < before) drops++;
     }
@@ -112,7 +117,7 @@ describe.each<Format>(['json', 'msgpack'])('the shaped decoder of %s', (format) 
     const order = bytesOf(ORDER);
     let accepted = 0;
     for (let i = 0; i < 10_000; i++) {
-      read(bytesOf({ [`guest${i}`]: i }));
+      read(bytesOf({ [`guest${i}`]: i, text: 'x'.repeat(2000) }));
       if (read(order) !== undefined) accepted++;
     }
     expect(accepted).toBe(10_000);
