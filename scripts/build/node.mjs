@@ -6,7 +6,7 @@
  *   dist/node/ENTRY.js       the entry points of the library, which entry/*.cjs load
  *   dist/bundle/**.js        the entry points of the command line, as the ES modules that oclif expects
  *
- * Whitespace and comments are removed. Names are kept, so that stack traces and profiles stay readable.
+ * Whitespace and comments are removed, and the syntax is shortened. Names are kept, so that stack traces and profiles stay readable.
  */
 import { createHash } from 'node:crypto';
 import { mkdirSync, writeFileSync } from 'node:fs';
@@ -164,6 +164,12 @@ async function bundleAll(common, entries) {
 
 /** Lines stay short, because Node prints the whole line of an uncaught error. */
 async function compact(code) {
-  return (await transform(code, { minifyWhitespace: true, lineLimit: 120, target: 'node20.19' }))
-    .code;
+  return (
+    await transform(code, {
+      minifyWhitespace: true,
+      minifySyntax: true,
+      lineLimit: 120,
+      target: 'node20.19',
+    })
+  ).code;
 }

@@ -5,7 +5,6 @@
  * A scan adds up the sizes of the objects that the decoder must create, as 64-bit V8 lays them out. The sum is a lower bound, and it is
  * compared with the limit of the whole heap, so a value that the process can decode is never refused. Short values are not scanned.
  */
-import { getHeapStatistics } from 'node:v8';
 import { KIB, MIB } from '../base/limits.js';
 import { FIRST_SIZED, LAYOUTS } from './msgpack-lengths.js';
 
@@ -39,7 +38,7 @@ const FIRST_BEYOND_LATIN_1 = 0xc4;
 /** Returns the heap limit in bytes if a value of this length might exceed it, and otherwise undefined. */
 export function endangeredHeapBytes(length: number): number | undefined {
   if (length <= SHORT_BYTES) return undefined;
-  const heapBytes = getHeapStatistics().heap_size_limit;
+  const heapBytes = process.getBuiltinModule('node:v8').getHeapStatistics().heap_size_limit;
   return length * EXPANSION_MAX > heapBytes ? heapBytes : undefined;
 }
 

@@ -1,18 +1,21 @@
 /** The machine and this process, read once. */
 import { readFileSync } from 'node:fs';
 import { hostname, totalmem } from 'node:os';
-import { getHeapStatistics } from 'node:v8';
 import type { Host } from '../base/env.js';
 import type { MemorySize } from '../base/memory-size.js';
 
 export function createNodeHost(): Host {
+  let memory: MemorySize | undefined;
   return {
     bootId: readBootId(),
     pid: process.pid,
     name: hostname(),
     openFilesMax: readOpenFilesMax(),
     poolThreads: poolThreads(),
-    memory: memorySize(),
+    // Only servers need this, and loading `node:v8` would delay every `open`.
+    get memory() {
+      return (memory ??= memorySize());
+    },
   };
 }
 
@@ -61,5 +64,11 @@ export function availableMemory(): number {
 
 export function memorySize(): MemorySize {
   const totalBytes = availableMemory();
-  return { heapBytes: Math.min(getHeapStatistics().heap_size_limit, totalBytes), totalBytes };
+  return {
+    heapBytes: Math.min(
+      process.getBuiltinModule('node:v8').getHeapStatistics().heap_size_limit,
+      totalBytes,
+    ),
+    totalBytes,
+  };
 }

@@ -1,7 +1,6 @@
 /** Information about this process, for the metrics server and the Redis gateway's INFO command. */
 // The library uses only a part of this file. With named imports, rollup would warn every application about the unused ones.
 import * as os from 'node:os';
-import { getHeapStatistics } from 'node:v8';
 import { findSecrets, type FoundSecret, hideSecrets } from '../base/text/secrets.js';
 import { availableMemory, readOpenFilesMax } from './node-host.js';
 
@@ -35,7 +34,7 @@ export function memoryFigures(): MemoryFigures {
 
 /** The used share of the heap, plus the share of all memory that buffers take. */
 export function usedMemoryShare(): number {
-  const heap = getHeapStatistics();
+  const heap = process.getBuiltinModule('node:v8').getHeapStatistics();
   return heap.used_heap_size / heap.heap_size_limit + heap.external_memory / availableMemory();
 }
 

@@ -1,12 +1,14 @@
 /** A value whose objects cannot fit into the heap gives an error, and any other value is decoded. */
-import { getHeapStatistics } from 'node:v8';
-import { describe, expect, it, vi } from 'vitest';
+import v8 from 'node:v8';
+import { afterAll, describe, expect, it, vi } from 'vitest';
 import { MIB } from '../../src/base/limits.js';
 import { BYTE_ROWS } from '../../src/encoding/call-options.js';
 import { checkJsonSize, checkMsgpackSize } from '../../src/encoding/decoded-size.js';
 import { encodeMsgpack } from '../../src/encoding/msgpack.js';
 
-vi.mock('node:v8', () => ({ getHeapStatistics: vi.fn(() => ({ heap_size_limit: 8 * MIB })) }));
+const getHeapStatistics = vi.spyOn(v8, 'getHeapStatistics');
+getHeapStatistics.mockReturnValue({ heap_size_limit: 8 * MIB } as v8.HeapInfo);
+afterAll(() => getHeapStatistics.mockRestore());
 
 const COUNT = 1000;
 const listOf = (item: (i: number) => unknown, length = COUNT): unknown[] =>

@@ -14,7 +14,7 @@ import { Head, LEASE_MS } from '../head.js';
 
 /** The WAL grows fast if it gets this many entries between two ticks. */
 const FAST_ENTRIES_MIN = 500;
-/** A member stays lazy for this many ticks after the last fast one. Its indexing would otherwise compete with a takeover for the CPU. */
+/** A member stays lazy for this many ticks after the WAL last grew fast, so that it leaves the CPU to a takeover. */
 const LAZY_TICKS = 20;
 /** A member skips at most this many ticks in a row, because it keeps deleted files open meanwhile. */
 const SKIPS_MAX = 300;
