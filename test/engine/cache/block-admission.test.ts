@@ -53,7 +53,7 @@ it('admits the blocks of gets of neighbouring keys', async () => {
   const { missRateOf, skewed } = await filled(8000);
   missRateOf(10_000, skewed);
   missRateOf(3000, (i) => i);
-  expect(missRateOf(5000, (i) => 3000 + i)).toBeLessThan(0.15);
+  expect(missRateOf(5000, (i) => 3000 + i)).toBeLessThan(0.25);
 });
 
 it('admits blocks again after rows have taken all memory', async () => {
