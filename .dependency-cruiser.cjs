@@ -10,6 +10,7 @@ const LAYERS = [
   'log', // framing of record logs
   'encoding', // key and value encodings
   'engine', // the LSM engine
+  'paging', // the cursors of `page`, for the embedded database and the client
   'locks', // locks and leader election, for the embedded database and the client
   'env', // Env on the real machine
   'metrics', // the HTTP endpoint, Prometheus text, the profiler

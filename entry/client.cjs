@@ -12,6 +12,7 @@
     TransactionTooLargeError,
     connect,
     connectWithEnv,
+    endOf,
     hasCode,
   });
 

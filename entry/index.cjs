@@ -21,6 +21,7 @@
     attach,
     createNodeEnv,
     describeBackups,
+    endOf,
     hasCode,
     listBackups,
     loadOptions,

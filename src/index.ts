@@ -220,11 +220,14 @@ export type {
   DeleteOptions,
   KeyRange,
   KeyVersion,
+  PageOptions,
   PutOptions,
   Row,
   Scan,
   ScanOptions,
 } from './api/types.js';
+export { endOf, type PrefixEnd, type TupleEnd } from './base/prefix-end.js';
+export type { Page } from './paging/types.js';
 export type { Codec, Encoding, EncodingName } from './encoding/encoding.js';
 export type { OrderedKey } from './encoding/ordered.js';
 export type { CollectOptions, SegmentReport } from './engine/vlog/gc-picker.js';

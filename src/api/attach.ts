@@ -24,8 +24,9 @@ import {
   type Reader as EngineReader,
 } from '../engine/shared/reader.js';
 import type { Snapshot } from '../engine/read/snapshot.js';
+import type { Page } from '../paging/types.js';
 import { ReadingView } from './row-view.js';
-import type { Scan, ScanOptions } from './types.js';
+import type { PageOptions, Scan, ScanOptions } from './types.js';
 
 /** The read methods of a database or collection in a worker thread. They behave like the same methods of `Db`. */
 export interface ReaderRows<K = Uint8Array, V = Uint8Array> {
@@ -33,6 +34,7 @@ export interface ReaderRows<K = Uint8Array, V = Uint8Array> {
   getMany(keys: readonly Given<K>[], options?: ReadOptions): (V | undefined)[];
   has(key: Given<K>, options?: ReadOptions): boolean;
   scan(options?: ScanOptions<K>): Scan<K, V>;
+  page(options?: PageOptions<K>): Page<K, V>;
   snapshot(): Snapshot;
   collection<KE extends Asked = undefined, VE extends Asked = undefined>(
     name: string,
@@ -87,5 +89,9 @@ export function attachReader(
   const format = callFormat(BYTE_ROWS, options);
   const reader = attachWith(env, handle, plainOptions(options));
   const view = new TypedReader(reader, format);
-  return format.isPlain ? Object.assign(reader, { collection: view.collection.bind(view) }) : view;
+  if (!format.isPlain) return view;
+  return Object.assign(reader, {
+    page: view.page.bind(view),
+    collection: view.collection.bind(view),
+  });
 }

@@ -26,6 +26,7 @@ import type {
   WriteOptions,
 } from '../engine/requests.js';
 import type { LockCalls } from '../locks/types.js';
+import type { Page, Paged } from '../paging/types.js';
 import type { Awaitable, BufferedWrites, KeyReads, RowMethods } from './overloads.js';
 
 export type { Awaitable };
@@ -134,6 +135,11 @@ interface Reads<K, V, R> extends KeyReads<K, V, 'either', { get: R; read: R }> {
     options: R & ScanRange<As<K, KE>> & CallEncodings<KE, VE>,
   ): DatabaseScan<As<K, KE>, As<V, VE>>;
   scan(options?: R & ScanRange<K>): DatabaseScan<K, V>;
+  /** Returns one page of a range, and a cursor for the next page. See docs/guides/scans.md. */
+  page<KE extends Asked = undefined, VE extends Asked = undefined>(
+    options: R & Paged<ScanRange<As<K, KE>>> & CallEncodings<KE, VE>,
+  ): Awaitable<Page<As<K, KE>, As<V, VE>>>;
+  page(options?: R & Paged<ScanRange<K>>): Awaitable<Page<K, V>>;
 }
 
 interface BeginOptions {

@@ -29,6 +29,7 @@ import type { LockHost } from '../locks/host.js';
 import { LocalEvents } from '../locks/local-events.js';
 import { acquireLock, tryAcquireLock } from '../locks/lock.js';
 import type { Election, Lock, LockOptions } from '../locks/types.js';
+import type { Page } from '../paging/types.js';
 import type { ClearOptions } from './clear.js';
 import type { CountOptions } from './count.js';
 import { type CollectionView, DbView } from './db-view.js';
@@ -84,6 +85,10 @@ export class EncodedDb extends EngineDb {
   override scan(options?: ScanOptions): Scan {
     if (options === undefined || !isEncoded(options)) return super.scan(options);
     return this.#view.scan(options) as unknown as Scan;
+  }
+
+  page(options?: object): Page<unknown, unknown> {
+    return this.#view.page(options);
   }
 
   clear(range?: object, options?: ClearOptions): Promise<void> {

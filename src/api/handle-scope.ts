@@ -27,7 +27,7 @@ const THROWING = [
 
 /** The members that a handle implements itself. The compiler checks that the stand-in has all others. */
 type OfHandle =
-  | ('clear' | 'count' | 'estimate' | 'collection' | 'collections')
+  | ('page' | 'clear' | 'count' | 'estimate' | 'collection' | 'collections')
   | ('lock' | 'tryLock' | 'election' | 'close' | typeof Symbol.asyncDispose);
 type Guarded = (typeof REJECTING)[number] | (typeof THROWING)[number];
 type Call = (...args: unknown[]) => unknown;

@@ -23,6 +23,7 @@ import type {
 } from '../engine/txn/transaction.js';
 import type { VersionsOptions } from '../engine/txn/versions.js';
 import type { LockCalls } from '../locks/types.js';
+import type { Page } from '../paging/types.js';
 import type { ClearOptions } from './clear.js';
 import type { CountOptions } from './count.js';
 import type { DeclaredOperation, OperationIn, OwnOperation } from './operations.js';
@@ -35,6 +36,7 @@ import type {
   IteratorOptions,
   KeyRange,
   KeyVersion,
+  PageOptions,
   Place,
   PutOptions,
   Scan,
@@ -88,6 +90,25 @@ interface Reads<K, V, R, Past extends string = never> extends KeyReads<
     options: Omit<ScanOptions<As<K, KE>>, Past> & CallEncodings<KE, VE>,
   ): Scan<As<K, KE>, As<V, VE>>;
   scan(options?: Omit<ScanOptions<K>, Past>): Scan<K, V>;
+
+  /**
+   * Returns one page of the rows that `scan` would return, and a cursor for the next page. The cursor is undefined after the last page.
+   * Pass it with the same range and direction. Each page reads its own snapshot. See docs/guides/scans.md.
+   * @example
+   * ```ts
+   * for (const name of ['ada', 'alan', 'grace']) await db.put(`user:${name}`, name);
+   * const first = db.page({ prefix: 'user:', limit: 2 });
+   * console.log(first.rows.map((row) => row.value)); // [ 'ada', 'alan' ]
+   * const { rows, cursor } = db.page({ prefix: 'user:', limit: 2, cursor: first.cursor });
+   * console.log(rows[0].value, cursor); // grace undefined
+   * ```
+   * @throws NOKV_INVALID if the cursor is malformed, or belongs to another collection, column family or direction.
+   * @throws the errors of `get`
+   */
+  page<KE extends Asked = undefined, VE extends Asked = undefined>(
+    options: Omit<PageOptions<As<K, KE>>, Past> & CallEncodings<KE, VE>,
+  ): Page<As<K, KE>, As<V, VE>>;
+  page(options?: Omit<PageOptions<K>, Past>): Page<K, V>;
 
   /**
    * Returns a cursor that moves in both directions over one snapshot of a range. It is not on a row until `first`, `last` or a seek is

@@ -22,6 +22,9 @@ import {
 } from '../engine/requests.js';
 import type { Scan } from '../engine/read/scan.js';
 import type { LookupResult } from '../engine/sst/lookup-result.js';
+import { encodeCursor } from '../paging/cursor.js';
+import { planPage } from '../paging/page-plan.js';
+import type { Page } from '../paging/types.js';
 import { DecodedIterator, DecodedScan } from './row-cursors.js';
 
 /** The byte-level methods that databases, transactions and the readers in other threads share. */
@@ -87,6 +90,19 @@ export class ReadingView<R extends ByteReads> {
     const format = this.formatOf(options);
     const scan = this.rows.scan(rangeOptions(format, options));
     return new DecodedScan(scan, format, (options as ScanOptions | undefined)?.keysOnly === true);
+  }
+
+  page(options?: CallOptions): Page<unknown, unknown> {
+    const format = this.formatOf(options);
+    const plan = planPage(format, options);
+    const scan = this.rows.scan(plan.scan);
+    try {
+      const rows = new DecodedScan(scan, format, plan.scan.keysOnly === true).take(plan.limit);
+      const last = scan.lastKeyUnlessFinished();
+      return { rows, cursor: last && encodeCursor(plan, last) };
+    } finally {
+      scan.close();
+    }
   }
 
   /** Returns the view's format, overridden by any encodings in the options of a call. @throws TypeError */

@@ -24,6 +24,7 @@ import {
   type TxnScanOptions,
 } from '../engine/txn/transaction.js';
 import type { Savepoint } from '../engine/txn/write-set.js';
+import type { Page } from '../paging/types.js';
 import { RowView } from './row-view.js';
 
 /** A key space of a database: a collection, or the database itself. */
@@ -96,6 +97,10 @@ export class ByteTransaction extends EngineTransaction {
   override scan(options?: TxnScanOptions): Scan {
     if (!isEncoded(options)) return super.scan(options);
     return this.#view.scan(options) as unknown as Scan;
+  }
+
+  page(options?: CallOptions): Page<unknown, unknown> {
+    return this.#view.page(options);
   }
 }
 

@@ -15,6 +15,7 @@ import type {
 import type { TxnPutOptions } from '../engine/txn/transaction.js';
 import type { Scan as ByteScan, ScanIterator } from '../engine/read/scan.js';
 import type { KeyVersion as ByteVersion } from '../engine/txn/versions.js';
+import type { Paged } from '../paging/types.js';
 
 /** A row of a scan. */
 export interface Row<K = Uint8Array, V = Uint8Array> {
@@ -30,6 +31,11 @@ type Plain<O> = Omit<O, keyof Range | 'ifValue'>;
  * @interface
  */
 export type ScanOptions<K = Uint8Array> = Plain<ByteScanOptions> & Range<K>;
+/**
+ * The range and the options of `page`.
+ * @interface
+ */
+export type PageOptions<K = Uint8Array> = Paged<ScanOptions<K>>;
 /**
  * A key range in a column family. All given bounds apply together. Without bounds, the range covers all keys.
  * @interface

@@ -22,6 +22,9 @@ export const KEY_TUPLES_DEPTH_MAX = 100;
 /** Name of a collection, bytes of its UTF-8. */
 export const COLLECTION_NAME_BYTES_MAX = 1024;
 
+/** The maximum `limit` of `page`, in rows. */
+export const PAGE_ROWS_MAX = 10_000;
+
 /** One value, bytes. */
 export const VALUE_BYTES_MAX = 512 * MIB;
 

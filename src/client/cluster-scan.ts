@@ -215,7 +215,9 @@ export class ClusterScan implements AsyncIterable<Row> {
   #fetchPage(range: UserRange): Promise<ScanResult> {
     const wanted = this.#left - (this.#rows.length - this.#at);
     const pageRows = this.#isFirstPage ? PAGE_ROWS_FIRST : PAGE_ROWS_MAX;
-    return this.#fetch(range, Math.min(wanted, pageRows, this.#pageRowsMax));
+    // A single remaining row is not worth another round trip. `ClusterClient.page` reads one row more than its limit.
+    const rows = wanted <= pageRows + 1 ? wanted : pageRows;
+    return this.#fetch(range, Math.min(rows, this.#pageRowsMax));
   }
 
   async #fetch({ start, end }: UserRange, rowsMax: number): Promise<ScanResult> {

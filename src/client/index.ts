@@ -89,7 +89,9 @@ export type {
   DatabaseTransaction,
 } from '../api/database.js';
 export type { ClusterCollection, TypedBatchInput, TypedClient } from './typed/typed-client.js';
-export type { TypedRow, TypedScan } from './typed/typed-scan.js';
+export type { ClusterPage, TypedRow, TypedScan } from './typed/typed-scan.js';
+export { endOf, type PrefixEnd, type TupleEnd } from '../base/prefix-end.js';
+export type { Page } from '../paging/types.js';
 export type { TypedTransaction } from './typed/typed-transaction.js';
 export type { ByteTransaction as ClusterTransaction } from './typed/encoded-transaction.js';
 export type { ClusterClient, ConnectOptions };
@@ -102,6 +104,7 @@ export type {
   ClusterDeleteOptions,
   ClusterDeleteRangeOptions,
   ClusterGetOptions,
+  ClusterPageOptions,
   ClusterPutOptions,
   ClusterRange,
   ClusterReadOptions,

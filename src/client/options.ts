@@ -13,6 +13,7 @@ import {
   type ReadOptions,
   type ScanOptions,
 } from '../engine/requests.js';
+import type { Paged } from '../paging/types.js';
 
 /** Options for reading a past state. At most one of them may be set. */
 export interface AsOf {
@@ -43,6 +44,11 @@ export type ClusterGetOptions = ClusterReadOptions & Pick<GetOptions, 'reuse'>;
  * @interface
  */
 export type ClusterScanOptions = Omit<ScanOptions, 'snapshot' | 'version'> & AsOf;
+/**
+ * The range and the options of `page`.
+ * @interface
+ */
+export type ClusterPageOptions = Paged<ClusterScanOptions>;
 /**
  * A key range in a column family. All given bounds apply. Without bounds, the range covers all keys.
  * @interface

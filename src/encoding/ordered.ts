@@ -14,6 +14,7 @@
  */
 import { isDate } from 'node:util/types';
 import { KEY_TUPLES_DEPTH_MAX } from '../base/limits.js';
+import { END_IS_NO_KEY, isPrefixEnd } from '../base/prefix-end.js';
 import { isBytes } from '../base/realms.js';
 import { isUtf8Text } from '../base/text/utf8.js';
 import { KeyReader } from './key-reader.js';
@@ -75,6 +76,7 @@ function writeObject(writer: KeyWriter, value: object | null, depth: number): vo
   if (Array.isArray(value)) writeTuple(writer, value, depth + 1);
   else if (isBytes(value)) writeBytes(writer, value, BYTES);
   else if (isDate(value)) return writeDate(writer, value);
+  else if (isPrefixEnd(value)) throw new TypeError(END_IS_NO_KEY);
   else throw new TypeError('it has an object in it that is no array, date or Uint8Array');
   writer.byte(END);
 }

@@ -6,7 +6,9 @@ import { inspect } from 'node:util';
 import { detach } from '../base/bytes/bytes.js';
 import { NokvError, rangeError, typeError } from '../base/errors.js';
 import { readableKey } from '../base/text/escaped-text.js';
+import { prefixEnd } from '../base/key-range.js';
 import { SHOWN_KEY_LENGTH_MAX } from '../base/limits.js';
+import { END_IS_NO_KEY, endOf, isPrefixEnd, prefixIn } from '../base/prefix-end.js';
 import { isBytes, isError } from '../base/realms.js';
 import type { NumberFormat } from '../base/rows/stored-number.js';
 import { COLLECTIONS_MARK, isCollectionKey } from './collection-prefix.js';
@@ -107,6 +109,7 @@ export class RowFormat {
 
   #encodeKey(key: unknown, encode: (coder: Coder) => Bytes): Bytes {
     try {
+      if (isPrefixEnd(key)) throw new TypeError(END_IS_NO_KEY);
       return encode(this.#key);
     } catch (error) {
       throw refusal(`Cannot use key ${shown(key)} as ${this.#key.label}`, error);
@@ -179,20 +182,31 @@ export class RowFormat {
   boundsOf(given: Bounds<unknown>): Bounds<Bytes> {
     const bounds: { -readonly [name in keyof Bounds<Bytes>]: Bytes } = {};
     for (const name of ['gte', 'gt', 'lte', 'lt'] as const) {
-      if (given[name] !== undefined) bounds[name] = this.keyOf(given[name]);
+      const bound = given[name];
+      if (bound === undefined) continue;
+      if (isPrefixEnd(bound)) bounds[name] = endOf(this.#prefixOf(prefixIn(bound)));
+      else bounds[name] = this.keyOf(bound);
     }
-    if (given.prefix !== undefined) bounds.prefix = this.#whole(this.#prefixOf(given.prefix));
+    if (given.prefix !== undefined) bounds.prefix = this.#prefixOf(given.prefix);
     else if (this.prefix.length > 0) bounds.prefix = this.prefix;
-    if (this.prefix.length === 0 && this.#key !== BYTES) bounds.lt ??= COLLECTIONS_MARK;
+    if (this.prefix.length > 0 || this.#key === BYTES) return bounds;
+    if (bounds.lt === undefined || isEndless(bounds.lt)) bounds.lt = COLLECTIONS_MARK;
     return bounds;
   }
 
+  /** Returns the stored form of a key prefix. */
   #prefixOf(prefix: unknown): Bytes {
-    return this.#encodeKey(prefix, (coder) => {
+    const own = this.#encodeKey(prefix, (coder) => {
       if (coder.prefixOf === undefined) throw new TypeError('such keys have no common prefixes');
       return coder.prefixOf(prefix);
     });
+    return this.#whole(own);
   }
+}
+
+/** True for a stored bound from `endOf` that no key follows, such as that of the empty prefix. */
+function isEndless(bound: Bytes): boolean {
+  return isPrefixEnd(bound) && prefixEnd(Buffer.from(prefixIn(bound) as Bytes)) === undefined;
 }
 
 function decodePart(coder: Coder, bytes: Uint8Array, start: number, length: number): unknown {

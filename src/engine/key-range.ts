@@ -9,7 +9,8 @@ import {
   type UserRange,
 } from '../base/key-range.js';
 import { KEY_BYTES_MAX } from '../base/limits.js';
-import { boundOf, familyOf, type Key, NAMES, type ScanOptions } from './requests.js';
+import { isPrefixEnd } from '../base/prefix-end.js';
+import { boundOf, familyOf, type Key, keyBehind, NAMES, type ScanOptions } from './requests.js';
 import { encodeKey } from './key.js';
 
 /** A range in one column family. All given bounds apply together. Without bounds, the range covers the whole family. */
@@ -42,12 +43,17 @@ export function keyRangeOf(options: Omit<ScanOptions, 'snapshot' | 'version'>): 
     raise(bytes);
     cut(prefixEnd(bytes));
   }
-  if (gte !== undefined) raise(bytesOf(gte));
-  if (gt !== undefined) raise(keyAfter(bytesOf(gt)));
-  if (lt !== undefined) cut(bytesOf(lt));
-  if (lte !== undefined) cut(keyAfter(bytesOf(lte)));
+  if (gte !== undefined) raise(firstKeyFrom(gte));
+  if (gt !== undefined) raise(firstKeyAfter(gt));
+  if (lt !== undefined) cut(firstKeyFrom(lt));
+  if (lte !== undefined) cut(firstKeyAfter(lte));
   return { start, end };
 }
+
+const firstKeyFrom = (bound: Key): Uint8Array | undefined =>
+  isPrefixEnd(bound) ? keyBehind(bound) : bytesOf(bound);
+const firstKeyAfter = (bound: Key): Uint8Array | undefined =>
+  isPrefixEnd(bound) ? keyBehind(bound) : keyAfter(bytesOf(bound));
 
 /** Converts a range to scan bounds. */
 export function boundsOf({ start, end }: UserRange): { gte?: Uint8Array; lt?: Uint8Array } {

@@ -13,6 +13,7 @@
 import { TextEncoder } from 'node:util';
 import { rangeError, typeError } from '../base/errors.js';
 import { ENCODED_KEY_BYTES_MAX, ENCODED_KEY_BYTES_MIN, KEY_BYTES_MAX } from '../base/limits.js';
+import { END_IS_NO_KEY, isPrefixEnd } from '../base/prefix-end.js';
 import { isBytes } from '../base/realms.js';
 import { requireUtf8 } from '../base/text/utf8.js';
 
@@ -116,6 +117,7 @@ export class KeyBuffer {
     } else if (isBytes(key)) {
       this.#encodeBytes(family, key);
     } else {
+      if (isPrefixEnd(key)) throw typeError(`Cannot use key: ${END_IS_NO_KEY}`);
       throw typeError('Cannot use key: it is neither a string nor a Uint8Array');
     }
   }

@@ -7,6 +7,8 @@ import { checkNumeric, checkObject, shownValue } from '../base/arguments.js';
 import { compareArrays, EMPTY_BYTES } from '../base/bytes/bytes.js';
 import { closestName } from '../base/text/closest-name.js';
 import { VALUE_BYTES_MAX } from '../base/limits.js';
+import { prefixEnd } from '../base/key-range.js';
+import { END_IS_NO_KEY, isPrefixEnd, type PrefixEnd, prefixIn } from '../base/prefix-end.js';
 import { isBytes, isError } from '../base/realms.js';
 import {
   type AtomicOperator,
@@ -528,11 +530,30 @@ export function rangeOf(
     raise(buffer.copy());
     cut(prefixSuccessor(buffer.copy()));
   }
-  if (options.gte !== undefined) raise(boundOf(family, options.gte));
-  if (options.gt !== undefined) raise(keySuccessor(boundOf(family, options.gt)));
-  if (options.lt !== undefined) cut(boundOf(family, options.lt));
-  if (options.lte !== undefined) cut(keySuccessor(boundOf(family, options.lte)));
+  if (options.gte !== undefined) raise(edgeOf(family, options.gte, false));
+  if (options.gt !== undefined) raise(edgeOf(family, options.gt, true));
+  if (options.lt !== undefined) cut(edgeOf(family, options.lt, false));
+  if (options.lte !== undefined) cut(edgeOf(family, options.lte, true));
+  // No key follows the lower bound. Callers take the family from `lower`, so the empty range must lie within this family.
+  if (lower === FAMILY_BOUNDS[family + 1]) return rangeOf(family, { lt: EMPTY_BYTES });
   return { lower, upper };
+}
+
+/** Returns the encoded position before a bound, or after it. The two are the same for a bound from `endOf`, which is no key. */
+function edgeOf(family: number, bound: Key, isAfter: boolean): Uint8Array {
+  if (isPrefixEnd(bound)) {
+    const key = keyBehind(bound);
+    return key === undefined ? (FAMILY_BOUNDS[family + 1] as Uint8Array) : encodeKey(family, key);
+  }
+  const encoded = boundOf(family, bound);
+  return isAfter ? keySuccessor(encoded) : encoded;
+}
+
+/** Returns the first key after a bound from `endOf`, or undefined if there is none. @throws TypeError, RangeError */
+export function keyBehind(bound: PrefixEnd): Uint8Array | undefined {
+  const prefix = prefixIn(bound) as Key;
+  boundOf(FAMILY_DEFAULT, prefix);
+  return prefixEnd(typeof prefix === 'string' ? Buffer.from(prefix) : prefix);
 }
 
 /** Validates and encodes a range bound, which follows the same rules as a key. @throws TypeError, RangeError */
@@ -543,6 +564,7 @@ export function boundOf(family: number, key: Key): Uint8Array {
 
 function checkKind(key: Key): void {
   if (typeof key === 'string' || isBytes(key)) return;
+  if (isPrefixEnd(key)) throw typeError(`Cannot use key: ${END_IS_NO_KEY}`);
   throw typeError('Cannot use bound: it is neither a string nor a Uint8Array');
 }
 

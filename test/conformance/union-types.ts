@@ -2,7 +2,8 @@
  * Programs that choose their shape at run time, and so call the methods of a union of an embedded database and a client. Only the type
  * check reads this file. It also covers the types of collections and batches on each shape.
  */
-import type { Database, DatabaseOperation, Db, Reader } from '../../src/index.js';
+import { endOf } from '../../src/index.js';
+import type { Database, DatabaseOperation, Db, KeyRange, Page, Reader } from '../../src/index.js';
 import type {
   ClusterClient,
   ClusterCollection,
@@ -46,6 +47,43 @@ export async function onTypedRows(
   const txn = db.begin();
   txn.put('a', (await txn.get('a')) ?? (await db.get('a')) ?? 0);
   return [db.getMany(['a']), db.has('a'), db.count(), db.estimate(), db.clear(), db.watch()];
+}
+
+export async function onPages(
+  bytes: Db | ClusterClient,
+  typed: Db<string, number> | TypedClient<string, number>,
+  cursor: string | null,
+): Promise<[Page, Page, Page<string, number>, Page<string, number>]> {
+  return [
+    await bytes.page({ prefix: 'a', cursor }),
+    await bytes.begin().page({ lte: endOf(Uint8Array.of(1)), gt: endOf('a') }),
+    await typed.page({ lte: endOf('a'), reverse: true, limit: 5, cursor }),
+    await typed.begin().page(),
+  ];
+}
+
+type Sale = [day: string, id: number, line: number];
+
+/** A bound from `endOf` has the type of a key, and the compiler checks the elements of its prefix. */
+export function onPrefixEnds(
+  db: Db<Sale, number>,
+  client: TypedClient<Readonly<Sale>, number>,
+  common: Database<[string, ...number[]], number>,
+  bytes: Db,
+  day: string,
+): unknown[] {
+  const end = endOf([day]);
+  const range: KeyRange<Sale> = { gt: endOf([day, 1]), lte: end };
+  // @ts-expect-error the first element is not a number
+  db.scan({ lte: endOf([1]) });
+  // @ts-expect-error the keys are not strings
+  db.scan({ lte: endOf(day) });
+  return [
+    [db.page(range), db.count({ lt: end }), db.watch({ gte: end }), db.exportTables(range, 'to')],
+    [client.page({ lte: end }), client.clear({ lte: end }), client.estimate({ lte: end })],
+    [common.page({ lte: end }), common.begin().scan({ gt: endOf([day, 1]) })],
+    bytes.page({ keyEncoding: 'ordered', lte: endOf([day, new Date(0)]) }),
+  ];
 }
 
 /** The common signatures must not change what a client alone returns. */

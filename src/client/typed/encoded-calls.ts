@@ -29,6 +29,7 @@ import type {
   ClusterDeleteOptions,
   ClusterDeleteRangeOptions,
   ClusterGetOptions,
+  ClusterPageOptions,
   ClusterPutOptions,
   ClusterRange,
   ClusterReadOptions,
@@ -36,7 +37,7 @@ import type {
 } from '../options.js';
 import type { TransactionPutOptions } from '../txn/transaction.js';
 import type { ClusterWatchOptions } from '../watch/cluster-watch.js';
-import type { TypedScan } from './typed-scan.js';
+import type { ClusterPage, TypedScan } from './typed-scan.js';
 
 export type RowChange<K, V> = PutChange<K, V> | DeleteChange<K>;
 
@@ -77,6 +78,25 @@ interface EncodedReads<K, V, X extends string, S> extends KeyReads<
     options: WithKeys<ClusterScanOptions, As<K, KE>> & SomeEncodings<KE, VE>,
   ): TypedScan<As<K, KE>, As<V, VE>>;
   scan(options?: WithKeys<Omit<ClusterScanOptions, X>, K>): S;
+
+  /**
+   * Returns one page of the rows that `scan` would return, and a cursor for the next page. The cursor is undefined after the last page.
+   * Pass it with the same range and direction. Each page reads its own snapshot. See docs/guides/scans.md.
+   * @example
+   * ```ts
+   * for (const name of ['ada', 'alan', 'grace']) await db.put(`user:${name}`, name);
+   * const first = await db.page({ prefix: 'user:', limit: 2 });
+   * console.log(first.rows.map((row) => row.value)); // [ 'ada', 'alan' ]
+   * const { rows, cursor } = await db.page({ prefix: 'user:', limit: 2, cursor: first.cursor });
+   * console.log(rows[0].value, cursor); // grace undefined
+   * ```
+   * @throws NOKV_INVALID if the cursor is malformed, or belongs to another collection, column family or direction.
+   * @throws the errors of `get`
+   */
+  page<KE extends Asked = undefined, VE extends Asked = undefined>(
+    options: WithKeys<ClusterPageOptions, As<K, KE>> & SomeEncodings<KE, VE>,
+  ): Promise<ClusterPage<As<K, KE>, As<V, VE>>>;
+  page(options?: WithKeys<Omit<ClusterPageOptions, X>, K>): Promise<ClusterPage<K, V>>;
 }
 
 /** `S` and `W` are the types of a scan and of a watch without encodings of their own. */

@@ -17,7 +17,7 @@ import type { BatchInput, Key, WriteOptions } from '../../engine/requests.js';
 import type { Election, Lock, LockOptions } from '../../locks/types.js';
 import { ClusterClient } from '../cluster-client.js';
 import type { ClusterScan } from '../cluster-scan.js';
-import type { ClusterReadOptions } from '../options.js';
+import type { ClusterPageOptions, ClusterReadOptions } from '../options.js';
 import type {
   ClusterBeginOptions,
   ClusterTransaction,
@@ -27,6 +27,7 @@ import type { ClusterWatch } from '../watch/cluster-watch.js';
 import type { EncodedRowCalls } from './encoded-calls.js';
 import { type ByteTransaction, EncodedTransaction } from './encoded-transaction.js';
 import { ClientView, type ClusterCollection } from './typed-client.js';
+import type { ClusterPage } from './typed-scan.js';
 
 type Body<T> = (transaction: ByteTransaction) => T | Promise<T>;
 type BaseBody<T> = (transaction: ClusterTransaction) => T | Promise<T>;
@@ -99,6 +100,11 @@ export class EncodedClient extends ClusterClient {
   override election(name: string): Election<ByteTransaction> {
     // eslint-disable-next-line @typescript-eslint/no-unsafe-class-instance-assignment -- see createTransaction
     return super.election(name) as Election<ByteTransaction>;
+  }
+
+  /** Returns one page of a range, and a cursor for the next page. See docs/guides/scans.md. */
+  page(options?: ClusterPageOptions): Promise<ClusterPage> {
+    return this.#view.page(options);
   }
 
   /** The same as `get`. */

@@ -4,7 +4,7 @@ import { overrideEncodedMethods } from '../../encoding/encoded-methods.js';
 import type { Place } from '../../encoding/types.js';
 import type { Key } from '../../engine/requests.js';
 import type { ClusterClient } from '../cluster-client.js';
-import type { ClusterReadOptions } from '../options.js';
+import type { ClusterPageOptions, ClusterReadOptions } from '../options.js';
 import {
   type ClusterBeginOptions,
   ClusterTransaction,
@@ -12,6 +12,7 @@ import {
 } from '../txn/transaction.js';
 import type { TransactionScan } from '../txn/transaction-scan.js';
 import type { EncodedTransactionCalls } from './encoded-calls.js';
+import type { ClusterPage } from './typed-scan.js';
 import { TransactionView, type TypedTransaction } from './typed-transaction.js';
 
 /**
@@ -41,6 +42,11 @@ export class EncodedTransaction extends ClusterTransaction {
   /** Returns a view of this transaction that reads and writes the rows of a collection. */
   in<CK, CV>(place: Place<CK, CV>): TypedTransaction<CK, CV> {
     return this.#view.in(place);
+  }
+
+  /** Returns one page of a range, and a cursor for the next page. See docs/guides/scans.md. */
+  page(options?: ClusterPageOptions): Promise<ClusterPage> {
+    return this.#view.page(options);
   }
 
   /** The same as `get`. */

@@ -3,12 +3,19 @@ import { rangeError, typeError } from '../../base/errors.js';
 import { callFormat, plainOptions, rangeOptions } from '../../encoding/call-options.js';
 import type { Given } from '../../encoding/encoding.js';
 import type { RowFormat } from '../../encoding/row-format.js';
-import type { Range } from '../../encoding/types.js';
+import type { Range, WithKeys } from '../../encoding/types.js';
 import { checkKeys, type Key, type RowEntry } from '../../engine/requests.js';
+import { encodeCursor } from '../../paging/cursor.js';
+import { planPage } from '../../paging/page-plan.js';
 import type { ClusterClient } from '../cluster-client.js';
-import type { ClusterGetOptions, ClusterReadOptions, ClusterScanOptions } from '../options.js';
+import type {
+  ClusterGetOptions,
+  ClusterPageOptions,
+  ClusterReadOptions,
+  ClusterScanOptions,
+} from '../options.js';
 import type { ClusterTransaction } from '../txn/transaction.js';
-import { DecodingScan, type TypedScan } from './typed-scan.js';
+import { type ClusterPage, decodeRow, DecodingScan, type TypedScan } from './typed-scan.js';
 
 export class TypedReads<K, V, R extends ClusterClient | ClusterTransaction> {
   protected readonly client: ClusterClient;
@@ -70,6 +77,21 @@ export class TypedReads<K, V, R extends ClusterClient | ClusterTransaction> {
     const format = this.formatOf(options);
     const scan = this.rows.scan(rangeOptions(format, options));
     return new DecodingScan(scan, format, options.keysOnly === true);
+  }
+
+  /** Returns one page of a range, and a cursor for the next page. See `ClusterClient.page`. */
+  async page(options?: WithKeys<ClusterPageOptions, K>): Promise<ClusterPage<K, V>> {
+    const format = this.formatOf(options);
+    const plan = planPage(format, options);
+    const scan = this.rows.scan(plan.scan);
+    const stored = await scan.take(plan.limit + 1).finally(() => scan.close());
+    const last = stored.length > plan.limit ? stored[plan.limit - 1] : undefined;
+    // The cursor comes first, because a custom decoder may modify the bytes that it is given.
+    const cursor = last && encodeCursor(plan, last.key);
+    // Without encodings, a keys-only row has an empty value, as in a scan of bytes.
+    const hasNoValue = plan.scan.keysOnly === true && !format.isPlain;
+    const rows = stored.slice(0, plan.limit).map((row) => decodeRow<K, V>(row, format, hasNoValue));
+    return { rows, cursor };
   }
 
   /** Returns the format of these rows, overridden by any encodings in the options of a call. @throws TypeError */

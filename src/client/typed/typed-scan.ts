@@ -1,6 +1,7 @@
 /** A scan that decodes the rows of a cluster scan or a transaction scan. */
 import type { Given } from '../../encoding/encoding.js';
 import type { RowFormat } from '../../encoding/row-format.js';
+import type { Page } from '../../paging/types.js';
 import type { ClusterScan, Row } from '../cluster-scan.js';
 
 export type ByteScan = Pick<ClusterScan, 'next' | 'take' | 'seek' | 'close'> & AsyncIterable<Row>;
@@ -11,6 +12,18 @@ export interface TypedRow<K, V> extends Pick<Row, 'expiresAt'> {
   readonly key: K;
   /** The decoded value, which is undefined in a keys-only scan. */
   readonly value: V;
+}
+
+/** The result of `page` on a cluster. */
+export interface ClusterPage<K = Uint8Array, V = Uint8Array> extends Page<K, V> {
+  /** The rows in scan order. Only the last page has fewer than `limit`. */
+  readonly rows: TypedRow<K, V>[];
+}
+
+/** Decodes a row of a byte-level scan. @throws NokvError NOKV_ENCODING */
+export function decodeRow<K, V>(row: Row, format: RowFormat, isKeysOnly: boolean): TypedRow<K, V> {
+  const key = format.keyFrom(row.key) as K;
+  return { ...row, key, value: (isKeysOnly ? undefined : format.valueFrom(row.value, key)) as V };
 }
 
 // This is an interface, so that a wrapper of a client may return a scan of bytes where a `TypedScan` of bytes is expected.
@@ -36,14 +49,7 @@ export class DecodingScan<K, V> implements TypedScan<K, V> {
   constructor(scan: ByteScan, format: RowFormat, isKeysOnly: boolean) {
     this.#scan = scan;
     this.#format = format;
-    this.#decode = (row) => {
-      const key = format.keyFrom(row.key) as K;
-      return {
-        ...row,
-        key,
-        value: (isKeysOnly ? undefined : format.valueFrom(row.value, key)) as V,
-      };
-    };
+    this.#decode = (row) => decodeRow(row, format, isKeysOnly);
   }
 
   async next(): Promise<TypedRow<K, V> | undefined> {

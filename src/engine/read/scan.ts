@@ -15,7 +15,7 @@ import type { DiskReads } from '../async/disk-reads.js';
 import { READ_DEFERRED } from '../async/read-gate.js';
 import { KIND_VALUE_POINTER } from '../entry.js';
 import type { EntryCursor } from '../iterators/entry-cursor.js';
-import { keySuccessor } from '../key.js';
+import { keySuccessor, userKeyOf } from '../key.js';
 import type { Hold } from './read-view.js';
 import { boundOf, familyOf, isLimit, type Key, type ScanOptions } from '../requests.js';
 import type { ReusedRows } from './reused-row.js';
@@ -203,6 +203,23 @@ export class Scan implements Iterable<Row>, AsyncIterable<Row> {
       rows.push(row);
     }
     return rows;
+  }
+
+  /**
+   * Returns the key of the last returned row if the range and the limit allow another row, whose value is not read. Requires that a row
+   * has been requested. The caller must close the scan afterwards. @throws CorruptionError, IoError @internal
+   */
+  lastKeyUnlessFinished(): Uint8Array | undefined {
+    if (this.#isClosed) return this.#afterEnd();
+    if (this.#hold.isReleased) throw this.#hold.refusal('scan on');
+    const { keyBytes, keyStart, keyLength } = this.#cursor;
+    const key = userKeyOf(keyBytes.subarray(keyStart, keyStart + keyLength));
+    try {
+      this.#step();
+    } catch (error) {
+      throw this.#hold.reasonOf('scan on', error);
+    }
+    return this.#cursor.valid ? key : undefined;
   }
 
   /**

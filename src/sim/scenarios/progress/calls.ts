@@ -37,7 +37,8 @@ type Call = (caller: Caller) => Promise<unknown>;
 /** These members of the client send no request for rows. */
 type Local = 'collection' | 'hasByteRows' | 'isClosed' | 'lockHost' | 'status' | 'sync';
 /** These methods send the same requests as `get`, `getMany`, `add`, `scan` or `update`. */
-type Alias = 'getAsync' | 'getEntry' | 'getManyAsync' | 'min' | 'max' | 'collections' | 'begin';
+type Alias =
+  'getAsync' | 'getEntry' | 'getManyAsync' | 'min' | 'max' | 'page' | 'collections' | 'begin';
 /** `close` has a drill of its own (drills.ts). */
 type Method = Exclude<keyof ClusterClient, Local | Alias | 'close' | symbol>;
 
