@@ -12,6 +12,7 @@ const LAYERS = [
   'engine', // the LSM engine
   'paging', // the cursors of `page`, for the embedded database and the client
   'locks', // locks and leader election, for the embedded database and the client
+  'indexes', // defined collections and their indexes, for the embedded database and the client
   'env', // Env on the real machine
   'metrics', // the HTTP endpoint, Prometheus text, the profiler
   'backup', // backup targets and formats, the change log and restore
@@ -84,6 +85,14 @@ const isolationRules = [
     ['base/', 'engine/(requests|options|txn/attempts)\\.ts$'],
     'Locks reach a database or a cluster only through LockHost.',
   ),
+  only(
+    'indexes/',
+    [
+      ...['base/', 'encoding/', 'paging/'],
+      'engine/(requests|options|key-range|shown-key|txn/attempts)\\.ts$',
+    ],
+    'Indexes reach a database or a cluster only through IndexHost.',
+  ),
   only('raft/core/', ['base/'], 'The Raft core has no engine, disk or network.'),
   only('raft/log/', ['base/', 'log/', 'raft/'], 'The Raft log does not use the engine.'),
   only(
@@ -104,9 +113,19 @@ const isolationRules = [
   only(
     'client/(?!admin/)',
     [
-      ...['base/', 'auth/', 'env/', 'encoding/', 'locks/', 'rpc/', 'raft/core/', 'config/'],
+      ...[
+        'base/',
+        'auth/',
+        'env/',
+        'encoding/',
+        'locks/',
+        'indexes/',
+        'rpc/',
+        'raft/core/',
+        'config/',
+      ],
       'engine/(requests|options|key|key-range|shown-key|txn/attempts|txn/wait-lines)\\.ts$',
-      'api/(database|overloads)\\.ts$',
+      'api/(database|defined|overloads)\\.ts$',
     ],
     'The client shares only the checks of input and the common interface with the embedded database.',
   ),

@@ -208,7 +208,28 @@ export type {
   DatabaseScan,
   DatabaseSnapshot,
   DatabaseTransaction,
+  DefinedCollection,
+  DefinedTransaction,
 } from './api/database.js';
+export type {
+  DefinedOperation,
+  Index,
+  IndexPageOptions,
+  IndexReads,
+  ReadTiming,
+} from './api/defined.js';
+export type {
+  CollectionCheck,
+  DefineOptions,
+  FieldPath,
+  FieldValues,
+  IndexCheck,
+  IndexInfo,
+  IndexOptions,
+  IndexState,
+  IndexValue,
+  StepOptions,
+} from './indexes/types.js';
 export type { ClearOptions } from './api/clear.js';
 export type { CountOptions } from './api/count.js';
 export type { RangeEstimate } from './engine/read/range-estimate.js';

@@ -31,7 +31,7 @@ const PRIMARY = [
 /**
  * The parts of the library that short commands load on first use, together with the modules that only they import. Loading fails if the
  * package has been replaced in the meantime or the process has run out of descriptors. Servers and applications may run for months, so they
- * load these parts at their start. MessagePack, and all that the source loads with `import()`, still load on first use.
+ * load these parts at their start. MessagePack, indexes, and all that the source loads with `import()`, still load on first use.
  */
 const FEATURES = Object.entries({
   backup: /^src\/backup\/(?!backups\.ts)/,
@@ -40,8 +40,12 @@ const FEATURES = Object.entries({
   'read-only': /^src\/engine\/inspect\/read-only-core\.ts/,
   threads: /^src\/engine\/shared\/(reader|shared-reads)\.ts/,
   locks: /^src\/locks\/(lock|election)\.ts/,
+  indexes: /^src\/indexes\/(?!(layout|open-collections)\.ts)/,
   msgpack: /^src\/encoding\/(msgpack|shaped\/shaped-msgpack)\.ts/,
 });
+
+/** The features that applications also load on first use. */
+const ON_FIRST_USE = ['msgpack', 'indexes'];
 
 /** These commands run for a long time, during which the package may be upgraded. They load all features at their start. */
 const SERVERS = /^commands\/(serve|pd|redis\/index|cluster\/up|backup\/follow)$/;
@@ -67,7 +71,7 @@ export async function buildForNode(root, pjson, options, library) {
     featureOf: (path) =>
       isOfLibrary(path) ? FEATURES.find(([, pattern]) => pattern.test(path))?.[0] : undefined,
     isLoadedBy: (feature, root) =>
-      libraryRoots.includes(root) ? feature !== 'msgpack' : feature === 'read-only',
+      libraryRoots.includes(root) ? !ON_FIRST_USE.includes(feature) : feature === 'read-only',
     isOfLibrary,
     version: createHash('sha256').update(text).digest('hex'),
   });
@@ -107,11 +111,11 @@ export async function buildForNode(root, pjson, options, library) {
   return metafile;
 }
 
-/** Returns the chunks of the features that an entry point can use, except MessagePack. */
+/** Returns the chunks of the features that an entry point can use, except those of ON_FIRST_USE. */
 function featuresOf(entry) {
   const reached = new Set([entry]);
   for (const { needs } of reached)
-    for (const chunk of needs) if (chunk.feature !== 'msgpack') reached.add(chunk);
+    for (const chunk of needs) if (!ON_FIRST_USE.includes(chunk.feature)) reached.add(chunk);
   return [...reached].filter(({ feature }) => feature);
 }
 

@@ -24,6 +24,7 @@ import {
   type Reader as EngineReader,
 } from '../engine/shared/reader.js';
 import type { Snapshot } from '../engine/read/snapshot.js';
+import { mustBePlain } from '../indexes/layout.js';
 import type { Page } from '../paging/types.js';
 import { ReadingView } from './row-view.js';
 import type { PageOptions, Scan, ScanOptions } from './types.js';
@@ -62,7 +63,9 @@ class ReaderView extends ReadingView<EngineReader> {
 
   collection(name: string, options: EncodingOptions = {}): ReaderView {
     checkNames(options, ENCODING_NAMES);
-    return new ReaderView(this.rows, collectionFormat(this.format, name, options));
+    const format = collectionFormat(this.format, name, options);
+    mustBePlain(this.rows, format.prefix, name);
+    return new ReaderView(this.rows, format);
   }
 }
 

@@ -5,7 +5,7 @@
  * This file has only types. overloads.ts explains the pairs of overloads, and declares most of them.
  */
 import type { Change, Watch, WatchOptions } from '../base/rows/change.js';
-import type { Encoding, Given } from '../encoding/encoding.js';
+import type { Decoded, Encoding, EncodingName, EncodingOf, Given } from '../encoding/encoding.js';
 import type {
   As,
   Asked,
@@ -25,8 +25,19 @@ import type {
   ScanOptions,
   WriteOptions,
 } from '../engine/requests.js';
+import type { DefineOptions } from '../indexes/types.js';
 import type { LockCalls } from '../locks/types.js';
 import type { Page, Paged } from '../paging/types.js';
+import type {
+  DefinedMethods,
+  DefinedRange,
+  DefinedReads,
+  DefinedWrites,
+  Index,
+  IndexReads,
+  ReadTiming,
+  Timed,
+} from './defined.js';
 import type { Awaitable, BufferedWrites, KeyReads, RowMethods } from './overloads.js';
 
 export type { Awaitable };
@@ -186,6 +197,7 @@ export interface DatabaseRows<K = Uint8Array, V = Uint8Array>
       RowOptions<K, V>
     >,
     LockCalls<DatabaseTransaction<K, V>>,
+    DefineCalls<ReadTiming>,
     Place<K, V> {
   /** Applies all operations atomically and in order. */
   batch<const P extends readonly unknown[]>(
@@ -250,4 +262,82 @@ export interface Database<K = Uint8Array, V = Uint8Array> extends DatabaseRows<K
   sync(): Promise<void>;
   close(): Promise<void>;
   [Symbol.asyncDispose](): Promise<void>;
+}
+
+/** The method `define` of databases, clients and collections. */
+export interface DefineCalls<T extends ReadTiming> {
+  /**
+   * Returns a defined collection, which stores its encodings and can have indexes. The first call creates it. Later calls write nothing, so
+   * they also work in a read-only database and with a read-only role. See docs/internals/indexes.md.
+   * @example
+   * ```ts
+   * const users = await db.define('users', { keyEncoding: 'utf8', valueEncoding: 'json' });
+   * const byEmail = await users.index('email', { fields: ['email'], unique: true });
+   * await users.put('u1', { name: 'Ada', email: 'ada@example.com' });
+   * console.log((await byEmail.get(['ada@example.com'])).key); // u1
+   * ```
+   * @throws NOKV_INVALID if the collection has other encodings, or if a plain collection of this name has rows and `adopt` is not set.
+   * @throws NOKV_ENCODING if a row to adopt does not have these encodings. Nothing was changed.
+   * @throws NOKV_FORMAT if a newer release has defined the collection in a format that this one does not know.
+   */
+  define<KE extends EncodingName>(
+    name: string,
+    options: DefineOptions<KE>,
+  ): Promise<DefinedCollection<Decoded<KE>, unknown, T>>;
+  define<DK, DV>(
+    name: string,
+    options: DefineOptions<Extract<EncodingOf<DK>, string>>,
+  ): Promise<DefinedCollection<DK, DV, T>>;
+}
+
+type DefinedScan<K, V, T extends ReadTiming> = DatabaseScan<K, V> &
+  { sync: Iterable<DatabaseRow<K, V>>; async: unknown }[T];
+type DefinedScanRange<K> = DefinedRange<K> & Pick<ScanOptions, 'limit'>;
+type DefinedReadOptions = Pick<AtSnapshot, 'snapshot'>;
+
+/**
+ * A collection with stored encodings and indexes. `define` returns it. Its reads are synchronous in an embedded database (`T` is `sync`).
+ * It has no `add`, `min`, `max` and `deleteRange`, and a plain transaction or batch refuses it.
+ */
+export interface DefinedCollection<K, V, T extends ReadTiming = ReadTiming>
+  extends DefinedMethods<K, V, T, DefinedReadOptions>, DefineCalls<T> {
+  /** Opens a scan over a range of keys. Close the scan if you do not read it to the end. */
+  scan(options?: DefinedReadOptions & DefinedScanRange<K>): DefinedScan<K, V, T>;
+  /** Takes a snapshot of the whole database. Reads of rows that name it see the same rows until it is closed. */
+  snapshot(): Timed<DatabaseSnapshot, T>;
+  /**
+   * Runs `fn` in a serializable transaction and commits it. `in` reaches other defined and plain collections. After a conflict, `fn` runs
+   * again, so it must have no other side effects.
+   * @throws the errors of `put`, NOKV_CONFLICT if the last retry has conflicted too, and whatever `fn` throws
+   */
+  transaction<R>(
+    fn: (transaction: DefinedTransaction<K, V, T>) => R | Promise<R>,
+    options?: Pick<UpdateOptions, 'timeoutMs' | 'durability'> & {
+      /** How often `fn` runs again after a conflict, from 0 to 1000. Default: 10. */
+      readonly retries?: number;
+    },
+  ): Promise<R>;
+  /** Runs `fn` in a read-only transaction, in which rows and indexes are read from one snapshot. */
+  view<R>(
+    fn: (transaction: DefinedTransaction<K, V, T>) => R,
+    options?: Pick<BeginOptions, 'timeoutMs'>,
+  ): { sync: R; async: Promise<Awaited<R>> }[T];
+  /** Returns a plain collection that is nested in this one. It inherits the encodings that `options` does not set. */
+  collection: DatabaseRows<K, V>['collection'];
+  /** Returns the sorted names of the non-empty collections that are nested in this one. */
+  collections(): Timed<string[], T>;
+}
+
+/** The view of a transaction on a defined collection. Its reads see one snapshot and the writes of the transaction. */
+export interface DefinedTransaction<K, V, T extends ReadTiming = ReadTiming>
+  extends DefinedReads<K, V, T, object>, DefinedWrites<K, V> {
+  /** Opens a scan over a range of keys. The scan ends with the transaction. */
+  scan(options?: DefinedScanRange<K>): DefinedScan<K, V, T>;
+  /** Returns a view of this transaction on a defined collection, an index, or a plain collection of the same database. */
+  in<CK, CV>(collection: DefinedMethods<CK, CV, ReadTiming, object>): DefinedTransaction<CK, CV, T>;
+  in<CK, CV, F extends readonly unknown[]>(index: Index<CK, CV, F>): IndexReads<CK, CV, F, T>;
+  in<CK, CV>(
+    collection: Place<CK, CV>,
+  ): DefinedReads<CK, CV, T, InFamily> &
+    Omit<DatabaseTransaction<CK, CV>, 'in' | 'commit' | 'savepoint' | 'rollbackTo'>;
 }

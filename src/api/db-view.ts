@@ -3,7 +3,7 @@
  * database, so batches and transactions that span several views are atomic.
  */
 import type { Watch } from '../base/rows/change.js';
-import { ClosedError, rangeError, typeError } from '../base/errors.js';
+import { ClosedError, rangeError } from '../base/errors.js';
 import { assert } from '../base/assert.js';
 import type { AtomicOperator } from '../base/rows/row-update.js';
 import {
@@ -37,12 +37,17 @@ import type { BeginOptions } from '../engine/txn/oracle.js';
 import type { TransactionOptions } from '../engine/txn/run.js';
 import type { Transaction, TransactionParts } from '../engine/txn/transaction.js';
 import type { KeyVersion } from '../engine/txn/versions.js';
+import { define } from '../indexes/define.js';
+import type { IndexHost } from '../indexes/host.js';
+import { listedNames, mustBePlain, notACollection } from '../indexes/layout.js';
+import type { DefineOptions } from '../indexes/types.js';
 import { LockElection } from '../locks/election.js';
 import type { LockHost } from '../locks/host.js';
 import { acquireLock, tryAcquireLock } from '../locks/lock.js';
 import type { Election, Lock, LockOptions } from '../locks/types.js';
 import { clear, type ClearOptions } from './clear.js';
 import { count, type CountOptions } from './count.js';
+import { indexHostOf } from './index-host.js';
 import { lockHostOf } from './lock-host.js';
 import { RowView } from './row-view.js';
 import { ByteTransaction, type Place, TransactionView } from './transaction.js';
@@ -104,8 +109,7 @@ export class DbView extends RowView<ViewedDb> implements Place {
   batch(operations: readonly unknown[], options?: WriteOptions & CallOptions): Promise<void> {
     return promised(() => {
       const formatIn = (place: unknown): RowFormat => {
-        if (!(place instanceof DbView))
-          throw typeError('Cannot use collection: the value is not a collection');
+        if (!(place instanceof DbView)) throw notACollection(place);
         place.mustBeOf(this.rows.parts);
         return place.format;
       };
@@ -175,7 +179,18 @@ export class DbView extends RowView<ViewedDb> implements Place {
 
   collection(name: string, options: EncodingOptions = {}): CollectionView {
     checkNames(options, ENCODING_NAMES);
-    return new CollectionView(this.rows, collectionFormat(this.format, name, options), name);
+    const format = collectionFormat(this.format, name, options);
+    mustBePlain(this.rows, format.prefix, name);
+    return new CollectionView(this.rows, format, name);
+  }
+
+  async define(name: string, options: DefineOptions): Promise<unknown> {
+    return define(this.indexHost, name, options);
+  }
+
+  /** @internal */
+  get indexHost(): IndexHost {
+    return indexHostOf(this.rows, this.format.prefix, (format) => new DbView(this.rows, format));
   }
 
   /** Returns the names of the non-empty collections directly inside this view. Reads one or two rows of each. */
@@ -193,7 +208,7 @@ export class DbView extends RowView<ViewedDb> implements Place {
     } finally {
       iterator.close();
     }
-    return names.sort();
+    return listedNames(this.format.prefix, names);
   }
 }
 

@@ -24,6 +24,9 @@ import type { RangeEstimate } from '../engine/read/range-estimate.js';
 import type { Scan } from '../engine/read/scan.js';
 import { watch } from '../engine/watch/watch.js';
 import type { Transaction } from '../engine/txn/transaction.js';
+import type { IndexHost } from '../indexes/host.js';
+import { OpenCollections } from '../indexes/open-collections.js';
+import type { DefineOptions } from '../indexes/types.js';
 import { LockElection } from '../locks/election.js';
 import type { LockHost } from '../locks/host.js';
 import { LocalEvents } from '../locks/local-events.js';
@@ -41,6 +44,8 @@ import { ByteTransaction } from './transaction.js';
 export class EncodedDb extends EngineDb {
   /** @internal */
   readonly lockEvents = new LocalEvents();
+  /** @internal */
+  readonly openCollections = new OpenCollections();
   readonly #view: DbView;
 
   static {
@@ -120,9 +125,13 @@ export class EncodedDb extends EngineDb {
     return new LockElection(this.#locks, name);
   }
 
+  override sync(): Promise<void> {
+    return this.openCollections.afterWrites(() => super.sync());
+  }
+
   override close(): Promise<void> {
     this.lockEvents.close();
-    return super.close();
+    return this.openCollections.close(() => super.close());
   }
 
   get #locks(): LockHost<Transaction> {
@@ -131,6 +140,15 @@ export class EncodedDb extends EngineDb {
 
   collection(name: string, options?: EncodingOptions): CollectionView {
     return this.#view.collection(name, options);
+  }
+
+  define(name: string, options: DefineOptions): Promise<unknown> {
+    return this.#view.define(name, options);
+  }
+
+  /** @internal */
+  get indexHost(): IndexHost {
+    return this.#view.indexHost;
   }
 
   collections(): string[] {

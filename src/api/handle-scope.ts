@@ -10,6 +10,7 @@ import type { Hold } from '../engine/read/read-view.js';
 import { rejectedWith } from '../engine/requests.js';
 import type { Transaction } from '../engine/txn/transaction.js';
 import { watch } from '../engine/watch/watch.js';
+import { OpenCollections } from '../indexes/open-collections.js';
 import { LocalEvents } from '../locks/local-events.js';
 import type { Db } from './db.js';
 
@@ -28,6 +29,7 @@ const THROWING = [
 /** The members that a handle implements itself. The compiler checks that the stand-in has all others. */
 type OfHandle =
   | ('page' | 'clear' | 'count' | 'estimate' | 'collection' | 'collections')
+  | ('define' | 'indexHost')
   | ('lock' | 'tryLock' | 'election' | 'close' | typeof Symbol.asyncDispose);
 type Guarded = (typeof REJECTING)[number] | (typeof THROWING)[number];
 type Call = (...args: unknown[]) => unknown;
@@ -54,8 +56,12 @@ export class HandleScope {
 
   /** Ends what the handle has left open, and syncs its writes. The shared database stays open. Call it once. */
   close(): Promise<void> {
-    const shared = this.#shared;
     this.db.lockEvents.close();
+    return this.db.openCollections.close(() => this.#close());
+  }
+
+  #close(): Promise<void> {
+    const shared = this.#shared;
     this.#isClosed = true;
     for (const end of this.#resources.values()) end();
     this.#resources.clear();
@@ -97,6 +103,7 @@ export class HandleScope {
         return shared.ingester;
       },
       lockEvents: new LocalEvents(shared.lockEvents),
+      openCollections: new OpenCollections(),
       settle: () => shared.settle(),
       untilUnthrottled: () => shared.untilUnthrottled(),
       get isClosed() {
@@ -130,7 +137,7 @@ export class HandleScope {
     return methods as Pick<Db, Guarded>;
   }
 
-  /** The methods that open something which `close` must end. */
+  /** The methods that open something which `close` must end, and `sync`, which waits for the queued writes of this handle. */
   #recordingMethods(): Partial<Db> {
     const db = this.#shared;
     return {
@@ -144,6 +151,7 @@ export class HandleScope {
       transaction: (fn, options) => db.transaction(this.#owningBody(fn), options),
       update: (fn, options) => db.update(this.#owningBody(fn), options),
       view: (fn, options) => db.view(this.#owningBody(fn), options),
+      sync: () => this.db.openCollections.afterWrites(() => db.sync()),
       followBackup: (target, options) => {
         const starting = db.followBackup(target, options);
         this.#followers.push(starting);

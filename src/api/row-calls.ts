@@ -26,6 +26,7 @@ import type { LockCalls } from '../locks/types.js';
 import type { Page } from '../paging/types.js';
 import type { ClearOptions } from './clear.js';
 import type { CountOptions } from './count.js';
+import type { DefineCalls } from './database.js';
 import type { DeclaredOperation, OperationIn, OwnOperation } from './operations.js';
 import type { BufferedWrites, KeyReads, RowMethods } from './overloads.js';
 import type {
@@ -135,6 +136,7 @@ export interface RowCalls<K, V>
     Reads<K, V, ReadOptions>,
     RowMethods<K, V, RangeEstimate, RowOptions<K, V>>,
     LockCalls<Transaction<K, V>>,
+    DefineCalls<'sync'>,
     Place<K, V> {
   /**
    * Applies all operations atomically and in order, so the last write of a key wins. The keys and values are copied before the call
@@ -299,7 +301,7 @@ export interface RowCalls<K, V>
    * console.log(emails.get('ada@example.com')); // u1
    * console.log(db.has('u1')); // false
    * ```
-   * @throws NOKV_INVALID if the name does not have 1 to 1,024 bytes, or an encoding is unknown.
+   * @throws NOKV_INVALID if the name does not have 1 to 1,024 bytes, if an encoding is unknown, or if `define` has created the collection.
    */
   collection<KE extends Asked = undefined, VE extends Asked = undefined>(
     name: string,

@@ -2,11 +2,11 @@
  * The transactions that programs use. `ByteTransaction` adds per-call encodings and collections to the engine's transaction.
  * `TransactionView` is a view of it with fixed encodings.
  */
-import { typeError } from '../base/errors.js';
 import { BYTE_ROWS, type CallOptions, isEncoded, storedRange } from '../encoding/call-options.js';
 import { noteFormat } from '../encoding/conflict-key.js';
 import { overrideEncodedMethods } from '../encoding/encoded-methods.js';
 import type { RowFormat } from '../encoding/row-format.js';
+import type { BatchOperation } from '../engine/batch.js';
 import { mustBeMeant } from '../engine/key-range.js';
 import type { Key, RowEntry, Value } from '../engine/requests.js';
 import type { Scan } from '../engine/read/scan.js';
@@ -24,6 +24,7 @@ import {
   type TxnScanOptions,
 } from '../engine/txn/transaction.js';
 import type { Savepoint } from '../engine/txn/write-set.js';
+import { notACollection } from '../indexes/layout.js';
 import type { Page } from '../paging/types.js';
 import { RowView } from './row-view.js';
 
@@ -37,6 +38,7 @@ export interface Place {
 /** A call without encodings goes straight to the engine's transaction. */
 export class ByteTransaction extends EngineTransaction {
   readonly #parts: TransactionParts;
+  #lateTtls: ReadonlyMap<string, number> | undefined = undefined;
 
   static {
     // The hottest methods are written out below. A shared override would add about 20 ns to each call.
@@ -59,10 +61,33 @@ export class ByteTransaction extends EngineTransaction {
 
   in(place: Place): TransactionView {
     if (typeof (place as Partial<Place> | undefined)?.mustBeOf !== 'function') {
-      throw typeError('Cannot use collection: the value is not a collection');
+      throw notACollection(place);
     }
     place.mustBeOf(this.#parts);
     return new TransactionView(this, place.format);
+  }
+
+  /** Like `getMany`, but with the version and the expiry time of each row. @internal */
+  getEntries(keys: readonly Key[]): (RowEntry | undefined)[] {
+    return keys.map((key) => super.getEntry(key));
+  }
+
+  /**
+   * Makes the TTLs of some puts start together when the commit is evaluated, as those of a batch do. `ttls` maps their keys, as Latin-1
+   * strings, to their `ttlMs`. The caller may change the map until the commit. @internal
+   */
+  startTtlsAtCommit(ttls: ReadonlyMap<string, number>): void {
+    this.#lateTtls = ttls;
+  }
+
+  /** @internal */
+  override operations(version: number): BatchOperation[] {
+    const [operations, ttls] = [super.operations(version), this.#lateTtls];
+    if (ttls === undefined) return operations;
+    return operations.map((operation) => {
+      const ttlMs = ttls.get(Buffer.from(operation.key).toString('latin1'));
+      return ttlMs === undefined ? operation : { ttlMs, ...operation };
+    });
   }
 
   override get(key: Key, options?: TxnReadOptions): Uint8Array | undefined {

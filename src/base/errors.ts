@@ -21,6 +21,7 @@ export type NokvErrorCode =
   | 'NOKV_TIMEOUT'
   | 'NOKV_NOT_FOUND'
   | 'NOKV_CONFLICT'
+  | 'NOKV_DUPLICATE'
   | 'NOKV_LOCK_LOST'
   | 'NOKV_TXN_DONE'
   | 'NOKV_TXN_EXPIRED'
@@ -91,6 +92,7 @@ const DEFAULT_HINTS: Readonly<Record<NokvErrorCode, string>> = {
   NOKV_TIMEOUT: 'Retry with a longer time limit; a write may have happened',
   NOKV_NOT_FOUND: 'Check the name or the key',
   NOKV_CONFLICT: 'Read again and retry the transaction',
+  NOKV_DUPLICATE: 'Use another value, or first change or delete the row that has it',
   NOKV_LOCK_LOST: 'Stop the work that the lock protects, and acquire the lock again',
   NOKV_TXN_DONE: 'Begin another transaction',
   NOKV_TXN_EXPIRED:

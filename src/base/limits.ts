@@ -25,6 +25,15 @@ export const COLLECTION_NAME_BYTES_MAX = 1024;
 /** The maximum `limit` of `page`, in rows. */
 export const PAGE_ROWS_MAX = 10_000;
 
+/** The maximum number of indexes of one defined collection. */
+export const INDEXES_MAX = 32;
+/** The maximum number of fields of one index. */
+export const INDEX_FIELDS_MAX = 16;
+/** The maximum length of the name of an index, in bytes of UTF-8. */
+export const INDEX_NAME_BYTES_MAX = 255;
+/** The maximum size of the encoded key of an index entry, without the prefix of its index. */
+export const INDEX_ENTRY_BYTES_MAX = 4 * KIB;
+
 /** One value, bytes. */
 export const VALUE_BYTES_MAX = 512 * MIB;
 

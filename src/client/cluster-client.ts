@@ -30,6 +30,8 @@ import {
   type Value,
   type WriteOptions,
 } from '../engine/requests.js';
+import type { IndexHost } from '../indexes/host.js';
+import { OpenCollections } from '../indexes/open-collections.js';
 import { LockElection } from '../locks/election.js';
 import type { LockHost } from '../locks/host.js';
 import { LocalEvents } from '../locks/local-events.js';
@@ -106,6 +108,7 @@ export class ClusterClient {
   readonly #host: TransactionHost;
   readonly #lines: WaitLines;
   readonly #lockEvents = new LocalEvents();
+  readonly #openCollections = new OpenCollections();
   #watchCalls: WatchCalls | undefined;
 
   /** Applications call `connect` instead of this constructor. */
@@ -626,10 +629,22 @@ export class ClusterClient {
     };
   }
 
+  /** The part of the host of defined collections that involves no encodings. @internal */
+  get byteIndexHost(): Pick<IndexHost, 'env' | 'isEmbedded' | 'open' | 'store' | 'database'> {
+    const store = this as unknown as IndexHost['store'];
+    return {
+      env: this.#env,
+      isEmbedded: false,
+      open: this.#openCollections,
+      store,
+      database: this,
+    };
+  }
+
   /** Resolves when the writes in flight have settled. A majority has synced each one that succeeded. @throws (rejects) ClosedError */
   async sync(): Promise<void> {
     if (this.#calls.isClosed) throw new ClosedError('sync', 'client');
-    await this.#calls.untilSettled();
+    await this.#openCollections.afterWrites(() => this.#calls.untilSettled());
   }
 
   /** Returns one node's view of itself, its regions and the other nodes. */
@@ -639,7 +654,7 @@ export class ClusterClient {
 
   /** True once `close` has been called. */
   get isClosed(): boolean {
-    return this.#calls.isClosed;
+    return this.#calls.isClosed || this.#openCollections.isClosed;
   }
 
   /**
@@ -653,6 +668,10 @@ export class ClusterClient {
    */
   async close(): Promise<void> {
     this.#lockEvents.close();
+    await this.#openCollections.close(() => this.#close());
+  }
+
+  async #close(): Promise<void> {
     const closing = this.#calls.close();
     this.#watchCalls?.close();
     await closing;

@@ -87,7 +87,28 @@ export type {
   DatabaseScan,
   DatabaseSnapshot,
   DatabaseTransaction,
+  DefinedCollection,
+  DefinedTransaction,
 } from '../api/database.js';
+export type {
+  DefinedOperation,
+  Index,
+  IndexPageOptions,
+  IndexReads,
+  ReadTiming,
+} from '../api/defined.js';
+export type {
+  CollectionCheck,
+  DefineOptions,
+  FieldPath,
+  FieldValues,
+  IndexCheck,
+  IndexInfo,
+  IndexOptions,
+  IndexState,
+  IndexValue,
+  StepOptions,
+} from '../indexes/types.js';
 export type { ClusterCollection, TypedBatchInput, TypedClient } from './typed/typed-client.js';
 export type { ClusterPage, TypedRow, TypedScan } from './typed/typed-scan.js';
 export { endOf, type PrefixEnd, type TupleEnd } from '../base/prefix-end.js';

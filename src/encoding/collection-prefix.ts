@@ -34,7 +34,12 @@ export function collectionPrefix(parent: Uint8Array, name: string): Uint8Array {
       `Cannot use collection: its name must have 1 to ${COLLECTION_NAME_BYTES_MAX} bytes`,
     );
   }
-  return Uint8Array.from([...innerPrefix(parent), ...bytes, OWN]);
+  const inner = innerPrefix(parent);
+  const prefix = new Uint8Array(inner.length + bytes.length + 1);
+  prefix.set(inner);
+  prefix.set(bytes, inner.length);
+  prefix[prefix.length - 1] = OWN;
+  return prefix;
 }
 
 /** The name that begins at `at` in a key; undefined when there is none. */

@@ -219,6 +219,11 @@ export class ClusterTransaction implements Attempted<object> {
     return entryOf((await this.#read(GET_ENTRY, [key], options))[0]);
   }
 
+  /** Like `getMany`, but with the version and the expiry time of each row. @internal */
+  async getEntries(keys: readonly Key[]): Promise<(RowEntry | undefined)[]> {
+    return (await this.#read(GET_ENTRY, keys, {})).map(entryOf);
+  }
+
   /** Returns true if the key exists. @throws (rejects) the errors of `get` */
   async has(key: Key, options: ClusterReadOptions = {}): Promise<boolean> {
     const [found] = await this.#read('has', [key], options);

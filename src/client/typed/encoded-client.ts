@@ -2,9 +2,10 @@
  * Adds collections and per-call encodings to the byte-level client, as api/encoded-db.ts does for the engine. A call without encodings
  * goes straight to the base class. The command line uses the base class alone, which saves it from loading the encodings.
  */
-import type { DatabaseOperation } from '../../api/database.js';
+import type { DatabaseOperation, DefinedCollection } from '../../api/database.js';
 import { BYTE_ROWS, isEncodedBatch } from '../../encoding/call-options.js';
 import { overrideEncodedMethods } from '../../encoding/encoded-methods.js';
+import type { Decoded, EncodingName, EncodingOf } from '../../encoding/encoding.js';
 import type { EncodingOptions } from '../../encoding/row-format.js';
 import type {
   As,
@@ -14,6 +15,8 @@ import type {
   TypedEncodings,
 } from '../../encoding/types.js';
 import type { BatchInput, Key, WriteOptions } from '../../engine/requests.js';
+import type { IndexHost } from '../../indexes/host.js';
+import type { DefineOptions } from '../../indexes/types.js';
 import type { Election, Lock, LockOptions } from '../../locks/types.js';
 import { ClusterClient } from '../cluster-client.js';
 import type { ClusterScan } from '../cluster-scan.js';
@@ -157,6 +160,30 @@ export class EncodedClient extends ClusterClient {
   collection<CK, CV>(name: string, options: TypedEncodings<CK, CV>): ClusterCollection<CK, CV>;
   collection(name: string, options?: EncodingOptions): unknown {
     return this.#view.collection(name, options);
+  }
+
+  /**
+   * Returns a defined collection, which stores its encodings and can have indexes. The first call creates it. Later calls write nothing, so
+   * they also work with a read-only role. See docs/internals/indexes.md.
+   * @throws NOKV_INVALID if the collection has other encodings, or if a plain collection of this name has rows and `adopt` is not set.
+   * @throws NOKV_ENCODING if a row to adopt does not have these encodings. Nothing was changed.
+   * @throws NOKV_FORMAT if a newer release has defined the collection in a format that this one does not know.
+   */
+  define<KE extends EncodingName>(
+    name: string,
+    options: DefineOptions<KE>,
+  ): Promise<DefinedCollection<Decoded<KE>, unknown, 'async'>>;
+  define<DK, DV>(
+    name: string,
+    options: DefineOptions<Extract<EncodingOf<DK>, string>>,
+  ): Promise<DefinedCollection<DK, DV, 'async'>>;
+  define(name: string, options: DefineOptions): Promise<unknown> {
+    return this.#view.define(name, options);
+  }
+
+  /** @internal */
+  get indexHost(): IndexHost {
+    return this.#view.indexHost;
   }
 
   /** Returns the sorted names of the non-empty collections, without their nested collections. */

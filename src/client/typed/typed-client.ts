@@ -2,7 +2,7 @@
  * The cluster client with key and value encodings, and its collections. Each method encodes its arguments and delegates to
  * ClusterClient. Rows are encoded exactly as in the embedded database, so a program can read its data after a migration.
  */
-import type { DatabaseOperation } from '../../api/database.js';
+import type { DatabaseOperation, DefinedCollection } from '../../api/database.js';
 import type { Watch } from '../../base/rows/change.js';
 import {
   atomicOptions,
@@ -17,13 +17,14 @@ import {
 import { behindName, innerPrefix, nameAt } from '../../encoding/collection-prefix.js';
 import { UsedFormats } from '../../encoding/conflict-key.js';
 import { DecodedWatch } from '../../encoding/decoded-watch.js';
-import type { Given } from '../../encoding/encoding.js';
+import type { Decoded, EncodingName, EncodingOf, Given } from '../../encoding/encoding.js';
 import type { EncodingOptions, RowFormat } from '../../encoding/row-format.js';
 import type {
   As,
   Asked,
   CallEncodings,
   CollectionEncodings,
+  Place,
   TypedEncodings,
   WithKeys,
   WithValue,
@@ -36,6 +37,10 @@ import {
   type WriteOptions,
 } from '../../engine/requests.js';
 import { checkBody } from '../../engine/txn/attempts.js';
+import { define } from '../../indexes/define.js';
+import type { DecodedReads, IndexHost, PlainView } from '../../indexes/host.js';
+import { listedNames } from '../../indexes/layout.js';
+import type { DefineOptions } from '../../indexes/types.js';
 import { LockElection } from '../../locks/election.js';
 import type { LockHost } from '../../locks/host.js';
 import { acquireLock, tryAcquireLock } from '../../locks/lock.js';
@@ -259,6 +264,37 @@ export class ClientView<K, V> extends TypedReads<K, V, ClusterClient> {
     return new ClientView(this.client, collectionFormat(this.format, name, options), name);
   }
 
+  /** Returns a defined collection, which stores its encodings and can have indexes. See `ClusterClient.define`. */
+  define<KE extends EncodingName>(
+    name: string,
+    options: DefineOptions<KE>,
+  ): Promise<DefinedCollection<Decoded<KE>, unknown, 'async'>>;
+  define<DK, DV>(
+    name: string,
+    options: DefineOptions<Extract<EncodingOf<DK>, string>>,
+  ): Promise<DefinedCollection<DK, DV, 'async'>>;
+  async define(name: string, options: DefineOptions): Promise<unknown> {
+    return define(this.indexHost, name, options);
+  }
+
+  /** @internal */
+  get indexHost(): IndexHost {
+    const { client, format } = this;
+    return {
+      prefix: format.prefix,
+      viewOf: (other) => new ClientView(client, other) as unknown as PlainView,
+      viewIn: (transaction, place) => {
+        const view = new TransactionView(
+          client,
+          transaction as unknown as ClusterTransaction,
+          format,
+        );
+        return view.in(place as Place<unknown, unknown>) as unknown as DecodedReads;
+      },
+      ...client.byteIndexHost,
+    };
+  }
+
   /** Returns the sorted names of the non-empty collections at this level. It sends at most one request for each of them. */
   async collections(): Promise<string[]> {
     const base = innerPrefix(this.format.prefix);
@@ -270,7 +306,7 @@ export class ClientView<K, V> extends TypedReads<K, V, ClusterClient> {
       names.push(name);
       scan.seek(behindName(base, name));
     }
-    return names.sort();
+    return listedNames(this.format.prefix, names);
   }
 }
 

@@ -1,10 +1,11 @@
 /** The read methods that typed clients and typed transactions share. Each encodes its keys and delegates to the byte-level method. */
-import { rangeError, typeError } from '../../base/errors.js';
+import { rangeError } from '../../base/errors.js';
 import { callFormat, plainOptions, rangeOptions } from '../../encoding/call-options.js';
 import type { Given } from '../../encoding/encoding.js';
 import type { RowFormat } from '../../encoding/row-format.js';
 import type { Range, WithKeys } from '../../encoding/types.js';
 import { checkKeys, type Key, type RowEntry } from '../../engine/requests.js';
+import { notACollection } from '../../indexes/layout.js';
 import { encodeCursor } from '../../paging/cursor.js';
 import { planPage } from '../../paging/page-plan.js';
 import type { ClusterClient } from '../cluster-client.js';
@@ -104,8 +105,7 @@ export class TypedReads<K, V, R extends ClusterClient | ClusterTransaction> {
    * client
    */
   protected formatIn(place: unknown): RowFormat {
-    if (!(place instanceof TypedReads))
-      throw typeError('Cannot use collection: the value is not a collection');
+    if (!(place instanceof TypedReads)) throw notACollection(place);
     if (place.client === this.client) return place.format;
     throw rangeError('Cannot use collection: it belongs to another client');
   }

@@ -35,10 +35,26 @@ export interface Caller {
 type Call = (caller: Caller) => Promise<unknown>;
 
 /** These members of the client send no request for rows. */
-type Local = 'collection' | 'hasByteRows' | 'isClosed' | 'lockHost' | 'status' | 'sync';
-/** These methods send the same requests as `get`, `getMany`, `add`, `scan` or `update`. */
+type Local =
+  | 'indexHost'
+  | 'byteIndexHost'
+  | 'collection'
+  | 'hasByteRows'
+  | 'isClosed'
+  | 'lockHost'
+  | 'status'
+  | 'sync';
+/** These methods send the same requests as `get`, `getMany`, `add`, `scan`, `clear`, `update` or `transaction`. */
 type Alias =
-  'getAsync' | 'getEntry' | 'getManyAsync' | 'min' | 'max' | 'page' | 'collections' | 'begin';
+  | 'getAsync'
+  | 'getEntry'
+  | 'getManyAsync'
+  | 'min'
+  | 'max'
+  | 'page'
+  | 'collections'
+  | 'begin'
+  | 'define';
 /** `close` has a drill of its own (drills.ts). */
 type Method = Exclude<keyof ClusterClient, Local | Alias | 'close' | symbol>;
 

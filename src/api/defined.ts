@@ -1,0 +1,208 @@
+/**
+ * The methods of defined collections and their indexes, on every form of database. database.ts completes them to `DefinedCollection` and
+ * `DefinedTransaction`. This file has only types.
+ */
+import type { Change, Watch, WatchOptions } from '../base/rows/change.js';
+import type { EncodingName, Given } from '../encoding/encoding.js';
+import type { PrefixOf, Range, WithValue } from '../encoding/types.js';
+import type {
+  PutOptions,
+  RowEntry,
+  ScanOptions,
+  WriteConditions,
+  WriteOptions,
+} from '../engine/requests.js';
+import type {
+  CollectionCheck,
+  FieldPath,
+  FieldValues,
+  IndexInfo,
+  IndexOptions,
+  StepOptions,
+} from '../indexes/types.js';
+import type { Page, PagePosition } from '../paging/types.js';
+
+/** `sync` for an embedded database, whose reads return their results directly, and `async` for a cluster. Both stand for either. */
+export type ReadTiming = 'sync' | 'async';
+export type Timed<R, T extends ReadTiming> = { sync: R; async: Promise<R> }[T];
+
+type ExpiryOptions = Pick<PutOptions, 'ttlMs' | 'expiresAt' | 'keepExpiry'>;
+type Conditions<V> = WithValue<WriteConditions, V>;
+export type DefinedRange<K> = Range<K> & Pick<ScanOptions, 'reverse' | 'keysOnly'>;
+
+/** An operation of `DefinedCollection.batch`. */
+export type DefinedOperation<K, V> =
+  | ({ readonly type: 'put'; readonly key: Given<K>; readonly value: V } & ExpiryOptions &
+      Conditions<V>)
+  | ({ readonly type: 'del'; readonly key: Given<K> } & Conditions<V>);
+
+/** The range and the options of `Index.page`. A bound has the values of the first fields, and `F` is the tuple of all of them. */
+export interface IndexPageOptions<F extends readonly unknown[]> extends PagePosition {
+  /** Only rows whose first fields have exactly these values. */
+  readonly prefix?: Readonly<PrefixOf<F>>;
+  /** Only rows whose first fields are greater than or equal to these values. */
+  readonly gte?: Readonly<PrefixOf<F>>;
+  /** Only rows whose first fields are greater than these values. */
+  readonly gt?: Readonly<PrefixOf<F>>;
+  /** Only rows whose first fields are less than or equal to these values. */
+  readonly lte?: Readonly<PrefixOf<F>>;
+  /** Only rows whose first fields are less than these values. */
+  readonly lt?: Readonly<PrefixOf<F>>;
+  /** Returns the rows in descending order. Default: false. */
+  readonly reverse?: boolean;
+}
+
+/** The reads of an index, outside or inside a transaction. */
+export interface IndexReads<K, V, F extends readonly unknown[], T extends ReadTiming = ReadTiming> {
+  /**
+   * Returns the row whose indexed fields have these values, or undefined. If several rows match, it returns the one with the first key.
+   * @throws NOKV_CHANGED if the backfill of the index has not finished.
+   * @throws NOKV_UNHEALTHY if the index needs a rebuild.
+   * @throws NOKV_NOT_FOUND if the index has been dropped.
+   * @throws NOKV_CORRUPTION if an entry contradicts its row.
+   */
+  get(fields: F): Timed<Page<K, V>['rows'][number] | undefined, T>;
+  /**
+   * Returns one page of rows in the order of their indexed fields, and a cursor for the next page. Each page reads its own snapshot.
+   * @throws NOKV_INVALID if the cursor is malformed, belongs to another index or direction, or is older than a rebuild.
+   * @throws the errors of `get`
+   */
+  page(options?: IndexPageOptions<F>): Timed<Page<K, V>, T>;
+}
+
+/** An index of a defined collection. `DefinedCollection.index` returns it. `F` is the tuple of the types of its fields. */
+export interface Index<
+  K,
+  V,
+  F extends readonly unknown[],
+  T extends ReadTiming = ReadTiming,
+> extends IndexReads<K, V, F, T> {
+  /** The name that was passed to `index`. */
+  readonly name: string;
+  /** The paths of the indexed fields. */
+  readonly fields: readonly string[];
+  /** True if the index refuses duplicates. */
+  readonly unique: boolean;
+}
+
+/** The reads of rows. They behave like those of a plain collection. `R` is the type of their options. */
+export interface DefinedReads<K, V, T extends ReadTiming, R> {
+  /** Returns the value of a key, or undefined if the key does not exist or has expired. */
+  get(key: Given<K>, options?: R): Timed<V | undefined, T>;
+  /** Like `get`, but also returns the version and the expiry time of the row. */
+  getEntry(key: Given<K>, options?: R): Timed<RowEntry<V> | undefined, T>;
+  /** Returns the values of several keys from one snapshot, in the order of `keys`. */
+  getMany(keys: readonly Given<K>[], options?: R): Timed<(V | undefined)[], T>;
+  /** Like `get`, but never blocks this thread. */
+  getAsync(key: Given<K>, options?: R): Promise<V | undefined>;
+  /** Like `getMany`, but never blocks this thread. */
+  getManyAsync(keys: readonly Given<K>[], options?: R): Promise<(V | undefined)[]>;
+  /** Returns true if the key exists. */
+  has(key: Given<K>, options?: R): Timed<boolean, T>;
+  /** Returns one page of a range of keys, and a cursor for the next page. */
+  page(options?: R & DefinedRange<K> & PagePosition): Timed<Page<K, V>, T>;
+}
+
+/** The calls of a transaction that concern one defined collection. */
+export interface DefinedWrites<K, V> {
+  /** True until the transaction starts to commit, is rolled back, or expires. */
+  readonly isOpen: boolean;
+  /**
+   * Buffers a write of a row and of its index entries. A duplicate, or a value that cannot be indexed, fails the whole transaction. An
+   * embedded database also throws that error from this call, and a cluster from the next read.
+   */
+  put(key: Given<K>, value: V, options?: ExpiryOptions): void;
+  /** Buffers a delete of a row and of its index entries. The key need not exist. */
+  del(key: Given<K>): void;
+  /** Registers a callback that is called once if the transaction commits. */
+  onCommit(callback: () => void): void;
+  /** Registers a callback that is called once if the transaction ends without a successful commit. */
+  onRollback(callback: (reason: { readonly end: string; readonly error: unknown }) => void): void;
+  /** Ends the transaction and discards its writes. */
+  rollback(): void;
+}
+
+/** The methods of a defined collection that involve no transaction of the caller. `R` is the type of the read options. */
+export interface DefinedMethods<K, V, T extends ReadTiming, R> extends DefinedReads<K, V, T, R> {
+  /** The name that was passed to `define`. */
+  readonly name: string;
+  /** The stored encoding of the keys. */
+  readonly keyEncoding: EncodingName;
+  /** The stored encoding of the values. */
+  readonly valueEncoding: 'json' | 'msgpack';
+  /** Makes the compiler refuse this collection in a plain transaction or batch. It is never set at run time. @hidden */
+  readonly rowTypes?: 'use the transaction of the defined collection';
+
+  /**
+   * Sets the value of a key, and updates all stored indexes atomically. Writes that are not awaited take effect in their order.
+   * @throws NOKV_DUPLICATE if another row has the same fields in a unique index. Nothing was written.
+   * @throws NOKV_ENCODING if an indexed field holds an object or an array. `details.field` names it.
+   * @throws NOKV_INVALID if an index entry would be too large. `details.field` names its longest field.
+   * @throws NOKV_CONFLICT if `ifAbsent`, `ifValue` or `ifVersion` does not hold. Nothing was written.
+   * @throws the errors of a plain `put`
+   */
+  put(
+    key: Given<K>,
+    value: V,
+    options?: WriteOptions & ExpiryOptions & Conditions<V>,
+  ): Promise<void>;
+  /** Deletes a row and its index entries. The key need not exist. @throws the errors of `put` */
+  del(key: Given<K>, options?: WriteOptions & Conditions<V>): Promise<void>;
+  /**
+   * Applies puts and deletes of this collection atomically. Conditions must hold before the batch, and unique indexes after it, so two rows
+   * can exchange their values.
+   * @throws the errors of `put`
+   */
+  batch(operations: readonly DefinedOperation<K, V>[], options?: WriteOptions): Promise<void>;
+  /**
+   * Deletes the rows of a range, or **all rows** if no range is given. It works in atomic steps, and keeps the indexes defined.
+   * @throws the errors of `put`. If a part of the range has been deleted, `error.outcome` is `unknown`, so call `clear` again.
+   */
+  clear(range?: Range<K>, options?: WriteOptions): Promise<void>;
+  /** Counts the rows of a range exactly, in one snapshot. */
+  count(range?: Range<K> & R, options?: { readonly signal?: AbortSignal }): Promise<number>;
+  /** Estimates the number of rows in a range and their size from metadata. The index entries do not count. */
+  estimate(range?: Range<K>): Timed<{ readonly rows: number; readonly bytes: number }, T>;
+  /** Streams the changes to the rows of a range. Of concurrent writes to one key, it may report only the last. See docs/guides/watch.md. */
+  watch(options?: Range<K> & Pick<WatchOptions, 'after' | 'signal'>): Watch<Change<K, V>>;
+
+  /**
+   * Returns the index with this name. If it does not exist, this call creates it and indexes the existing rows, while other programs
+   * continue to write. It also resumes a backfill that was interrupted. For a ready index, it writes nothing.
+   * @example
+   * ```ts
+   * const users = await db.define('users', { keyEncoding: 'utf8', valueEncoding: 'json' });
+   * const byCity = await users.index('city', { fields: ['address.city', 'joined'] });
+   * await users.put('u1', { address: { city: 'London' }, joined: 1843 });
+   * const { rows } = await byCity.page({ prefix: ['London'], limit: 50 });
+   * console.log(rows[0].key); // u1
+   * ```
+   * @throws NOKV_DUPLICATE if two existing rows have the same fields in a unique index. A new index is then dropped again.
+   * @throws NOKV_ENCODING if an existing row cannot be indexed. A new index is then dropped again.
+   * @throws NOKV_INVALID if the index exists with other options, or would exceed a limit (docs/reference/limits.md).
+   */
+  index<const F extends readonly [FieldPath<V>, ...FieldPath<V>[]]>(
+    name: string,
+    options: IndexOptions<F>,
+  ): Promise<Index<K, V, FieldValues<V, F>, T>>;
+  /** Lists the stored indexes with their states, and the progress of their backfills. */
+  indexes(): Promise<IndexInfo[]>;
+  /** Removes an index and deletes its entries, while other programs continue to write. Resolves to false if there was no such index. */
+  dropIndex(name: string): Promise<boolean>;
+  /**
+   * Compares all rows and index entries at one snapshot, in steps of bounded size. It writes nothing.
+   * @throws the reason of `options.signal`
+   */
+  check(options?: StepOptions): Promise<CollectionCheck>;
+  /**
+   * Builds the index that the option `index` names again, or all indexes. Writes continue, but an index cannot be read until it is done.
+   * @throws NOKV_DUPLICATE or NOKV_ENCODING if a row cannot be indexed. That index stays unreadable, so fix the row and call this again.
+   * @throws NOKV_NOT_FOUND if there is no index with that name.
+   */
+  rebuild(
+    options?: StepOptions & {
+      /** The name of the index to rebuild. Default: all indexes. */
+      readonly index?: string;
+    },
+  ): Promise<void>;
+}

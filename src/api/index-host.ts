@@ -1,0 +1,41 @@
+/** Connects defined collections (src/indexes) to an embedded database. */
+import { BYTE_ROWS } from '../encoding/call-options.js';
+import type { RowFormat } from '../encoding/row-format.js';
+import type { Db as EngineDb } from '../engine/db.js';
+import type { ByteStore, DecodedReads, IndexHost, PlainView } from '../indexes/host.js';
+import type { OpenCollections } from '../indexes/open-collections.js';
+import type { ByteTransaction, Place } from './transaction.js';
+
+/** `prefix` is that of a collection. `viewOf` returns a plain collection of `db`. */
+export function indexHostOf(
+  db: EngineDb,
+  prefix: Uint8Array,
+  viewOf: (format: RowFormat) => Place,
+): IndexHost {
+  const bytes = viewOf(BYTE_ROWS) as unknown as Pick<ByteStore, 'count' | 'clear'>;
+  // The stand-in of a shared handle has no `count` and `clear`, so these two come from a view.
+  const store = {
+    get: (key) => db.get(key),
+    getEntry: (key, options) => db.getEntry(key, options),
+    getMany: (keys) => db.getMany(keys),
+    scan: (options) => db.scan(options),
+    snapshot: () => db.snapshot(),
+    count: (range, options) => bytes.count(range, options),
+    clear: (range) => bytes.clear(range),
+    view: ((fn, options) =>
+      db.view((rows) => fn(rows as ByteTransaction), options)) as ByteStore['view'],
+    transaction: (fn, options) => db.transaction((rows) => fn(rows as ByteTransaction), options),
+  } satisfies ByteStore;
+  return {
+    env: db.parts.core.env,
+    isEmbedded: true,
+    // Every database of the API is an EncodedDb, which this file cannot import without a cycle.
+    open: (db as EngineDb & { readonly openCollections: OpenCollections }).openCollections,
+    store,
+    database: db.parts.core,
+    prefix,
+    viewOf: (format) => viewOf(format) as unknown as PlainView,
+    viewIn: (transaction, place) =>
+      (transaction as ByteTransaction).in(place as Place) as unknown as DecodedReads,
+  };
+}

@@ -1,0 +1,149 @@
+/** What the parts of this layer know about one defined collection: its host, its key prefixes, and its latest definition. */
+import { NokvError } from '../base/errors.js';
+import { BYTE_ROWS } from '../encoding/call-options.js';
+import { collectionPrefix } from '../encoding/collection-prefix.js';
+import type { RowFormat } from '../encoding/row-format.js';
+import type { Awaitable } from './awaitable.js';
+import {
+  decodeDefinition,
+  type Definition,
+  encodeDefinition,
+  type Encodings,
+  type StoredIndex,
+} from './definition.js';
+import type { ByteTransaction, IndexHost, RunOptions } from './host.js';
+import { definitionKeyOf, ENTRIES_NAME, META_NAME, ROWS_NAME } from './layout.js';
+
+/** A transaction of this layer may hold the calls of many callers, so it retries more often than the default. */
+const RETRIES = 100;
+
+/** A stored index, prepared for computing its entries. */
+export interface LiveIndex extends StoredIndex {
+  readonly paths: readonly (readonly string[])[];
+  /** The key prefix of the entries. */
+  readonly prefix: Uint8Array;
+  /** Encodes the bounds of a range of entries. */
+  readonly format: RowFormat;
+}
+
+/** Returns bytes as a string, for use as the key of a map. */
+export const idOf = (bytes: Uint8Array): string =>
+  (Buffer.isBuffer(bytes) ? bytes : Buffer.from(bytes)).toString('latin1');
+
+export class CollectionKeys {
+  readonly host: IndexHost;
+  readonly name: string;
+  readonly encodings: Encodings;
+  /** The prefix of the plain collection with the same name. */
+  readonly plainPrefix: Uint8Array;
+  readonly definitionKey: Uint8Array;
+  /** The prefix and the encodings of the rows. */
+  readonly format: RowFormat;
+  #definitionBytes: Uint8Array | undefined;
+  #indexes: readonly LiveIndex[] = [];
+
+  /** @throws TypeError, RangeError for a bad name */
+  constructor(host: IndexHost, name: string, { keyEncoding, valueEncoding }: Encodings) {
+    this.host = host;
+    this.name = name;
+    this.encodings = { keyEncoding, valueEncoding };
+    this.plainPrefix = collectionPrefix(host.prefix, name);
+    this.definitionKey = definitionKeyOf(this.plainPrefix);
+    this.format = BYTE_ROWS.with(this.encodings, collectionPrefix(this.plainPrefix, ROWS_NAME));
+  }
+
+  entriesPrefix(id: number): Uint8Array {
+    return collectionPrefix(this.plainPrefix, `${ENTRIES_NAME}${id}`);
+  }
+
+  positionKey(id: number): Uint8Array {
+    return Buffer.concat([collectionPrefix(this.plainPrefix, META_NAME), Buffer.from(`at${id}`)]);
+  }
+
+  /** Returns the stored key of a row. `own` is the encoded key without a prefix. */
+  rowKey(own: Uint8Array): Uint8Array {
+    return joined(this.format.prefix, own);
+  }
+
+  /** Returns the decoded key of a row as text, for errors. */
+  shownKey(stored: Uint8Array): string {
+    return this.format.nameOf(stored) ?? idOf(stored.subarray(this.format.prefix.length));
+  }
+
+  /** Decodes a stored definition, and checks that it still has the encodings of this handle. */
+  definitionOf(bytes: Uint8Array | undefined): Definition {
+    const what = `Cannot use collection "${this.name}"`;
+    const details = { collection: this.name };
+    if (bytes === undefined) {
+      throw new NokvError('NOKV_NOT_FOUND', `${what}: its definition has been deleted`, {
+        details,
+        hint: 'Call define and index again',
+      });
+    }
+    const definition = decodeDefinition(bytes, this.name);
+    const { keyEncoding, valueEncoding } = definition;
+    if (
+      keyEncoding === this.encodings.keyEncoding &&
+      valueEncoding === this.encodings.valueEncoding
+    )
+      return definition;
+    throw new NokvError('NOKV_INVALID', `${what}: it is defined with other encodings`, {
+      details: { keyEncoding, valueEncoding, ...details },
+      hint: `Pass keyEncoding "${keyEncoding}" and valueEncoding "${valueEncoding}" to define`,
+    });
+  }
+
+  /** Returns the indexes of a stored definition. It decodes the definition only if its bytes have changed. */
+  indexesOf(bytes: Uint8Array | undefined): readonly LiveIndex[] {
+    const known = this.#definitionBytes;
+    if (bytes !== undefined && known !== undefined && Buffer.compare(bytes, known) === 0)
+      return this.#indexes;
+    const definition = this.definitionOf(bytes);
+    if (definition.isAdopting) throw unfinishedAdoption(this.name);
+    this.#indexes = definition.indexes.map((index) => ({
+      paths: index.fields.map((field) => field.split('.')),
+      prefix: this.entriesPrefix(index.id),
+      format: BYTE_ROWS.with({ keyEncoding: 'ordered' }, this.entriesPrefix(index.id)),
+      ...index,
+    }));
+    this.#definitionBytes = bytes;
+    return this.#indexes;
+  }
+
+  /** Runs a serializable transaction. Under snapshot isolation, a writer would not notice that the definition has changed. */
+  transaction<T>(
+    fn: (transaction: ByteTransaction) => Awaitable<T>,
+    options?: RunOptions,
+  ): Promise<T> {
+    const settings = { retries: RETRIES, ...options, isolation: 'serializable' } as const;
+    return this.host.store.transaction(fn, settings);
+  }
+
+  /** Replaces the definition durably by the result of `change`, which may run several times. Returns the new definition. */
+  alter(change: (definition: Definition) => Definition): Promise<Definition> {
+    return this.transaction(
+      async (transaction) => {
+        const before = this.definitionOf(await transaction.get(this.definitionKey));
+        const after = change(before);
+        if (after !== before) transaction.put(this.definitionKey, encodeDefinition(after));
+        return after;
+      },
+      { durability: 'disk' },
+    );
+  }
+}
+
+export function joined(prefix: Uint8Array, rest: Uint8Array): Buffer {
+  const whole = Buffer.allocUnsafe(prefix.length + rest.length);
+  whole.set(prefix);
+  whole.set(rest, prefix.length);
+  return whole;
+}
+
+export function unfinishedAdoption(collection: string): NokvError {
+  return new NokvError(
+    'NOKV_INVALID',
+    `Cannot use collection "${collection}": its adoption has not finished`,
+    { details: { collection }, hint: 'Call define with adopt: true to finish it' },
+  );
+}

@@ -1,0 +1,161 @@
+/** Implements `define`: stores or verifies the definition of a collection, and adopts the rows of a plain collection. */
+import { shownValue } from '../base/arguments.js';
+import { NokvError, rangeError, typeError } from '../base/errors.js';
+import { KEY_BYTES_MAX } from '../base/limits.js';
+import { BYTE_ROWS } from '../encoding/call-options.js';
+import { resumeSweep } from './backfill.js';
+import { CollectionKeys, unfinishedAdoption } from './collection-keys.js';
+import { DefinedRows } from './defined-rows.js';
+import {
+  type Definition,
+  DEFINITION_FORMAT,
+  encodeDefinition,
+  KEY_ENCODINGS,
+  VALUE_ENCODINGS,
+} from './definition.js';
+import type { ByteReads, ByteTransaction, IndexHost } from './host.js';
+import { internalPrefixOf } from './layout.js';
+import { checkStepOptions, readStep, stepsOf } from './steps.js';
+import type { DefineOptions } from './types.js';
+import { fixedExpiry } from './writes.js';
+
+/** It writes nothing if the collection is already defined, so read-only databases and roles can call it. */
+export async function define(
+  host: IndexHost,
+  name: string,
+  options: DefineOptions,
+): Promise<DefinedRows> {
+  checkOptions(options);
+  const keys = new CollectionKeys(host, name, options);
+  const mayAdopt = options.adopt === true;
+  const found = await host.store.view((transaction) => inspect(keys, transaction, mayAdopt));
+  let { definition } = found;
+  if (!found.isStored) {
+    if (definition.isAdopting) await mustBeAdoptable(keys, options);
+    definition = await keys.transaction(
+      async (transaction) => {
+        const now = await inspect(keys, transaction, mayAdopt);
+        if (!now.isStored) transaction.put(keys.definitionKey, encodeDefinition(now.definition));
+        return now.definition;
+      },
+      { durability: 'disk' },
+    );
+  }
+  if (definition.isAdopting) await adopt(keys, options);
+  await resumeSweep(keys, definition);
+  return new DefinedRows(keys);
+}
+
+function checkOptions(options: DefineOptions): void {
+  checkStepOptions(options, 'keyEncoding', 'valueEncoding', 'adopt');
+  const { keyEncoding, valueEncoding, adopt: mayAdopt = false } = options;
+  if (!KEY_ENCODINGS.includes(keyEncoding)) {
+    throw typeError(
+      `Cannot define: keyEncoding must be one of ${KEY_ENCODINGS.join(', ')}, not ${shownValue(keyEncoding)}`,
+    );
+  }
+  if (!VALUE_ENCODINGS.includes(valueEncoding))
+    throw typeError(
+      `Cannot define: valueEncoding must be json or msgpack, not ${shownValue(valueEncoding)}`,
+    );
+  if (typeof mayAdopt !== 'boolean') throw typeError('Cannot define: adopt must be true or false');
+}
+
+/** Returns the stored definition, or the one to store. @throws NokvError NOKV_INVALID if `define` must refuse the collection */
+async function inspect(
+  keys: CollectionKeys,
+  reads: ByteReads,
+  mayAdopt: boolean,
+): Promise<{ readonly definition: Definition; readonly isStored: boolean }> {
+  const refusal = (reason: string, hint: string): NokvError =>
+    new NokvError('NOKV_INVALID', `Cannot define collection "${keys.name}": ${reason}`, {
+      details: { collection: keys.name },
+      hint,
+    });
+  const bytes = await reads.get(keys.definitionKey);
+  const hasPlainRows = await hasRows(reads, keys.plainPrefix);
+  if (bytes !== undefined) {
+    const definition = keys.definitionOf(bytes);
+    if (definition.isAdopting && !mayAdopt) throw unfinishedAdoption(keys.name);
+    if (definition.isAdopting || !hasPlainRows) return { definition, isStored: true };
+    throw refusal(
+      'a plain handle has written rows to it since it was defined',
+      'Stop the program that still calls collection with this name. Then save and delete its rows, as docs/internals/indexes.md describes',
+    );
+  }
+  if (hasPlainRows && !mayAdopt)
+    throw refusal(
+      'a plain collection of this name has rows',
+      'Stop its writers, and pass adopt: true',
+    );
+  if (await hasRows(reads, internalPrefixOf(keys.plainPrefix))) {
+    throw refusal(
+      'it has rows or index entries but no definition',
+      'Finish the import or the clear that was interrupted',
+    );
+  }
+  const empty = { nextId: 1, indexes: [], garbage: [], isAdopting: hasPlainRows };
+  return {
+    definition: { format: DEFINITION_FORMAT, ...keys.encodings, ...empty },
+    isStored: false,
+  };
+}
+
+async function hasRows(reads: ByteReads, prefix: Uint8Array): Promise<boolean> {
+  const scan = reads.scan({ prefix, limit: 1, keysOnly: true });
+  try {
+    return (await scan.next()) !== undefined;
+  } finally {
+    scan.close();
+  }
+}
+
+/** Decodes every plain row before the first one moves, because the stored encodings can never be changed. */
+async function mustBeAdoptable(keys: CollectionKeys, options: DefineOptions): Promise<void> {
+  const { plainPrefix: prefix } = keys;
+  const format = BYTE_ROWS.with(keys.encodings, prefix);
+  const keyBytesMax = KEY_BYTES_MAX - (keys.format.prefix.length - prefix.length);
+  for await (const rows of stepsOf(keys.host, { prefix }, options)) {
+    for (const { key, value } of rows) {
+      format.valueFrom(value, format.keyFrom(key));
+      if (key.length > keyBytesMax)
+        throw rangeError(
+          `Cannot adopt collection "${keys.name}": a stored key exceeds ${keyBytesMax} bytes`,
+        );
+    }
+  }
+}
+
+/** Moves the plain rows in atomic steps. The rows that remain are the position from which an interrupted adoption resumes. */
+async function adopt(keys: CollectionKeys, { signal, onProgress }: DefineOptions): Promise<void> {
+  let after: Uint8Array | undefined;
+  let rows = 0;
+  do {
+    signal?.throwIfAborted();
+    const step = await keys.transaction((transaction) => moveRows(keys, transaction, after));
+    after = step.last;
+    rows += step.count;
+    onProgress?.({ rows });
+    await keys.host.env.clock.nextTurn();
+  } while (after !== undefined);
+  await keys.alter((definition) =>
+    definition.isAdopting ? { ...definition, isAdopting: false } : definition,
+  );
+}
+
+async function moveRows(
+  keys: CollectionKeys,
+  transaction: ByteTransaction,
+  after: Uint8Array | undefined,
+): Promise<{ readonly count: number; readonly last: Uint8Array | undefined }> {
+  // Once another program has finished the adoption, it may have created indexes, which a move would bypass.
+  if (!keys.definitionOf(await transaction.get(keys.definitionKey)).isAdopting)
+    return { count: 0, last: undefined };
+  const { plainPrefix: prefix } = keys;
+  const { rows, last } = await readStep(transaction, { prefix }, after);
+  for (const { key, value, expiresAt } of rows) {
+    transaction.put(keys.rowKey(key.subarray(prefix.length)), value, fixedExpiry(expiresAt));
+    transaction.del(key);
+  }
+  return { count: rows.length, last };
+}

@@ -1,0 +1,224 @@
+/** A defined collection. Programs see it as `DefinedCollection` (api/database.ts). Reads of rows go straight to a plain view of them. */
+import { rangeError, typeError } from '../base/errors.js';
+import { INDEX_FIELDS_MAX, INDEX_NAME_BYTES_MAX } from '../base/limits.js';
+import { isUtf8Text } from '../base/text/utf8.js';
+import { BYTE_ROWS, storedRange } from '../encoding/call-options.js';
+import { mustBeMeant, rangeToClear } from '../engine/key-range.js';
+import {
+  checkNames,
+  durabilityOf,
+  NAMES,
+  type PutOptions,
+  rejectedWith,
+  type WriteOptions,
+} from '../engine/requests.js';
+import { checkBody, retriesOf } from '../engine/txn/attempts.js';
+import type { Awaitable } from './awaitable.js';
+import { drop, ensureIndex, listIndexes, rebuild } from './backfill.js';
+import { check } from './check.js';
+import { clearRows } from './clear.js';
+import type { CollectionKeys } from './collection-keys.js';
+import type { IndexShape } from './definition.js';
+import type { PlainView, RunOptions } from './host.js';
+import { IndexReader } from './index-reader.js';
+import { checkStepOptions } from './steps.js';
+import { type DefinedPlace, type DefinedTransactionView, runBody } from './transaction.js';
+import type { CollectionCheck, IndexInfo, IndexOptions, StepOptions } from './types.js';
+import { WriteQueue } from './write-queue.js';
+import { batchOf, DELETED, type Write, WRITE_NAMES, writeOf } from './writes.js';
+
+const RANGE_NAMES: ReadonlySet<string> = new Set(['prefix', 'gte', 'gt', 'lte', 'lt']);
+const TRANSACTION_NAMES: ReadonlySet<string> = new Set(['retries', 'timeoutMs', 'durability']);
+const VIEW_NAMES: ReadonlySet<string> = new Set(['timeoutMs']);
+
+type Body<T> = (transaction: DefinedTransactionView) => Awaitable<T>;
+
+export class DefinedRows implements DefinedPlace {
+  readonly isDefined = true;
+  readonly name: string;
+  readonly keyEncoding: string;
+  readonly valueEncoding: string;
+  readonly keys: CollectionKeys;
+  readonly rows: PlainView;
+  /** The plain collection with the same name, which contains the nested collections. */
+  readonly #parent: PlainView;
+  readonly #queue: WriteQueue;
+
+  constructor(keys: CollectionKeys) {
+    this.name = keys.name;
+    this.keyEncoding = keys.encodings.keyEncoding;
+    this.valueEncoding = keys.encodings.valueEncoding;
+    this.keys = keys;
+    this.rows = keys.host.viewOf(keys.format);
+    this.#parent = keys.host.viewOf(BYTE_ROWS.with(keys.encodings, keys.plainPrefix));
+    this.#queue = WriteQueue.of(keys);
+  }
+
+  get(key: unknown, options?: object): unknown {
+    return this.rows.get(key, options);
+  }
+
+  getEntry(key: unknown, options?: object): unknown {
+    return this.rows.getEntry(key, options);
+  }
+
+  getMany(keys: unknown, options?: object): unknown {
+    return this.rows.getMany(keys, options);
+  }
+
+  getAsync(key: unknown, options?: object): unknown {
+    return this.rows.getAsync(key, options);
+  }
+
+  getManyAsync(keys: unknown, options?: object): unknown {
+    return this.rows.getManyAsync(keys, options);
+  }
+
+  has(key: unknown, options?: object): unknown {
+    return this.rows.has(key, options);
+  }
+
+  count(range: unknown, options?: object): unknown {
+    return this.rows.count(range, options);
+  }
+
+  scan(options?: object): unknown {
+    return this.rows.scan(options);
+  }
+
+  page(options?: object): unknown {
+    return this.rows.page(options);
+  }
+
+  watch(options?: object): unknown {
+    return this.rows.watch(options);
+  }
+
+  estimate(options?: object): unknown {
+    return this.rows.estimate(options);
+  }
+
+  collection(name: string, options?: object): unknown {
+    return this.#parent.collection(name, options);
+  }
+
+  define(name: string, options?: object): unknown {
+    return this.#parent.define(name, options);
+  }
+
+  collections(): unknown {
+    return this.#parent.collections();
+  }
+
+  snapshot(): unknown {
+    return this.rows.snapshot();
+  }
+
+  put(key: unknown, value: unknown, options?: PutOptions): Promise<void> {
+    try {
+      return this.#write([writeOf(this.keys, key, value, options, WRITE_NAMES.put)], options);
+    } catch (error) {
+      return rejectedWith(error);
+    }
+  }
+
+  del(key: unknown, options?: PutOptions): Promise<void> {
+    try {
+      return this.#write([writeOf(this.keys, key, DELETED, options, WRITE_NAMES.del)], options);
+    } catch (error) {
+      return rejectedWith(error);
+    }
+  }
+
+  async batch(operations: readonly unknown[], options: WriteOptions = {}): Promise<void> {
+    checkNames(options, NAMES.write);
+    await this.#write(batchOf(this.keys, operations), options);
+  }
+
+  #write(writes: readonly Write[], options: WriteOptions | undefined): Promise<void> {
+    if (options !== undefined) durabilityOf(options, 'os');
+    return this.#queue.write(this.keys, writes, options?.durability);
+  }
+
+  async clear(range: object = {}, options: WriteOptions = {}): Promise<void> {
+    checkNames(range, RANGE_NAMES);
+    mustBeMeant(range);
+    checkNames(options, NAMES.write);
+    durabilityOf(options, 'os');
+    const [stored, own] = [storedRange(this.keys.format, range), { ...options }];
+    rangeToClear(stored);
+    await this.#queue.run(this.keys, () => clearRows(this.keys, stored, own));
+  }
+
+  async transaction<T>(fn: Body<T>, options: RunOptions = {}): Promise<T> {
+    checkBody(fn);
+    checkNames(options, TRANSACTION_NAMES);
+    const settings = { ...options, retries: retriesOf(options.retries) };
+    // The transaction must not overtake a write that was called before it but not awaited.
+    return this.keys.host.open.afterWrites(() =>
+      this.keys.transaction((transaction) => runBody(this, transaction, fn, false), settings),
+    );
+  }
+
+  view<T>(fn: Body<T>, options: RunOptions = {}): unknown {
+    checkBody(fn);
+    checkNames(options, VIEW_NAMES);
+    return this.keys.host.store.view(
+      (transaction) => runBody(this, transaction, fn, true),
+      options,
+    );
+  }
+
+  async index(name: string, options: IndexOptions): Promise<IndexReader> {
+    checkStepOptions(options, 'fields', 'unique');
+    const shape = shapeOf(name, options);
+    await ensureIndex(this.keys, shape, options);
+    return new IndexReader(this.keys, shape);
+  }
+
+  indexes(): Promise<IndexInfo[]> {
+    return listIndexes(this.keys);
+  }
+
+  async dropIndex(name: string): Promise<boolean> {
+    checkName(name);
+    return drop(this.keys, (index) => index.name === name);
+  }
+
+  async rebuild(options: StepOptions & { readonly index?: string } = {}): Promise<void> {
+    checkStepOptions(options, 'index');
+    if (options.index !== undefined) checkName(options.index);
+    await rebuild(this.keys, options.index, options);
+  }
+
+  async check(options: StepOptions = {}): Promise<CollectionCheck> {
+    checkStepOptions(options);
+    return check(this.keys, options);
+  }
+}
+
+function checkName(name: string): void {
+  if (typeof name !== 'string' || !isUtf8Text(name))
+    throw typeError('Cannot use index: its name must be a string');
+  if (name === '' || Buffer.byteLength(name) > INDEX_NAME_BYTES_MAX)
+    throw rangeError(`Cannot use index: its name must have 1 to ${INDEX_NAME_BYTES_MAX} bytes`);
+}
+
+/** @throws TypeError, RangeError */
+function shapeOf(name: string, { fields: given, unique = false }: IndexOptions): IndexShape {
+  checkName(name);
+  const what = `Cannot create index "${name}"`;
+  if (typeof unique !== 'boolean') throw typeError(`${what}: unique must be true or false`);
+  if (!Array.isArray(given)) throw typeError(`${what}: fields must be an array of paths`);
+  const fields = Array.from(given, (field: unknown) => {
+    if (typeof field === 'string' && !field.split('.').includes('')) return field;
+    throw typeError(`${what}: each field must be a path such as "email" or "address.city"`);
+  });
+  if (
+    fields.length === 0 ||
+    fields.length > INDEX_FIELDS_MAX ||
+    new Set(fields).size < fields.length
+  )
+    throw rangeError(`${what}: it must have 1 to ${INDEX_FIELDS_MAX} different fields`);
+  return { name, fields, unique };
+}

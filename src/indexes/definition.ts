@@ -1,0 +1,100 @@
+/** The stored definition of a collection: one JSON row with its encodings and indexes. docs/internals/indexes.md has the format. */
+import { NokvError } from '../base/errors.js';
+import type { EncodingName } from '../encoding/encoding.js';
+import type { IndexState } from './types.js';
+
+export const DEFINITION_FORMAT = 1;
+export const KEY_ENCODINGS: readonly unknown[] = ['bytes', 'utf8', 'ordered', 'json', 'msgpack'];
+export const VALUE_ENCODINGS: readonly unknown[] = ['json', 'msgpack'];
+const STATES: readonly unknown[] = ['building', 'ready', 'rebuilding', 'stale'];
+
+export interface Encodings {
+  readonly keyEncoding: EncodingName;
+  readonly valueEncoding: 'json' | 'msgpack';
+}
+
+export interface IndexShape {
+  readonly name: string;
+  readonly fields: readonly string[];
+  readonly unique: boolean;
+}
+
+export interface StoredIndex extends IndexShape {
+  /** Names the nested collection of the entries. A rebuild takes a new id, and no id is used twice. */
+  readonly id: number;
+  readonly state: IndexState;
+}
+
+export interface Definition extends Encodings {
+  readonly format: number;
+  readonly nextId: number;
+  readonly indexes: readonly StoredIndex[];
+  /** The ids whose entries have yet to be deleted. */
+  readonly garbage: readonly number[];
+  /** True while the rows of the plain collection are being moved. */
+  readonly isAdopting: boolean;
+}
+
+export const encodeDefinition = (definition: Definition): Uint8Array =>
+  Buffer.from(JSON.stringify(definition));
+
+/** `collection` is the name for errors. @throws NokvError NOKV_FORMAT, NOKV_CORRUPTION */
+export function decodeDefinition(bytes: Uint8Array, collection: string): Definition {
+  const found = parsed(bytes);
+  const details = { collection };
+  const what = `Cannot read the definition of collection "${collection}"`;
+  if (typeof found?.format === 'number' && found.format !== DEFINITION_FORMAT) {
+    throw new NokvError('NOKV_FORMAT', `${what}: it has an unknown format`, {
+      details: { format: found.format, ...details },
+      hint: 'Use the release of nokv that defined this collection, or a newer one',
+    });
+  }
+  if (found !== undefined && isWellFormed(found)) return found as Definition;
+  throw new NokvError('NOKV_CORRUPTION', `${what}: it is malformed`, {
+    details,
+    hint: 'A raw write has changed the definition; restore it from a backup',
+  });
+}
+
+function parsed(bytes: Uint8Array): Partial<Definition> | undefined {
+  try {
+    return (JSON.parse(Buffer.from(bytes).toString()) as Partial<Definition> | null) ?? undefined;
+  } catch {
+    return undefined;
+  }
+}
+
+function isWellFormed(found: Partial<Definition>): boolean {
+  return (
+    found.format === DEFINITION_FORMAT &&
+    KEY_ENCODINGS.includes(found.keyEncoding) &&
+    VALUE_ENCODINGS.includes(found.valueEncoding) &&
+    Number.isInteger(found.nextId) &&
+    isListOf(found.garbage, Number.isInteger) &&
+    isListOf(found.indexes, (index) => isIndex(index ?? {}))
+  );
+}
+
+function isIndex({ name, id, fields, unique, state }: Partial<StoredIndex>): boolean {
+  return (
+    typeof name === 'string' &&
+    Number.isInteger(id) &&
+    isListOf(fields, (field) => typeof field === 'string') &&
+    typeof unique === 'boolean' &&
+    STATES.includes(state)
+  );
+}
+
+const isListOf = (list: unknown, isItem: (item: unknown) => boolean): boolean =>
+  Array.isArray(list) && list.every(isItem);
+
+export function isSameShape(a: IndexShape, b: IndexShape): boolean {
+  return (
+    a.unique === b.unique &&
+    a.fields.length === b.fields.length &&
+    a.fields.every((field, i) => field === b.fields[i])
+  );
+}
+
+export const isBackfilling = ({ state }: StoredIndex): boolean =>
+  state === 'building' || state === 'rebuilding';

@@ -1,0 +1,129 @@
+/**
+ * Computes the index entries of a row. The value of every entry is the row's encoded key, and the key of an entry is an ordered tuple:
+ *
+ *   [...fields]            a claim: the entry of a unique index whose fields are all present
+ *   [...fields, row key]   any other entry
+ */
+import { isDate } from 'node:util/types';
+import { NokvError } from '../base/errors.js';
+import { INDEX_ENTRY_BYTES_MAX } from '../base/limits.js';
+import { isBytes, isError } from '../base/realms.js';
+import { encodeOrdered } from '../encoding/ordered.js';
+import { type CollectionKeys, joined, type LiveIndex } from './collection-keys.js';
+
+export interface Entry {
+  readonly key: Buffer;
+  /** The key as a string. See `idOf`. */
+  readonly id: string;
+  readonly isClaim: boolean;
+}
+
+/** Stands for the value of a row that cannot be decoded. Such a row has no entries. */
+const UNREADABLE = Symbol('unreadable');
+
+/** Returns the field at a path. A missing field counts as null. */
+function fieldAt(value: unknown, path: readonly string[]): unknown {
+  let field = value;
+  for (const part of path) {
+    if (typeof field !== 'object' || field === null || !Object.hasOwn(field, part)) return null;
+    field = (field as Record<string, unknown>)[part];
+  }
+  return field ?? null;
+}
+
+export const isIndexable = (field: unknown): boolean =>
+  typeof field !== 'object' || field === null || isDate(field) || isBytes(field);
+
+/** Returns the entry of a decoded row, or undefined if the row cannot be indexed. `own` is the encoded key without a prefix. */
+export function entryOf(index: LiveIndex, own: Uint8Array, value: unknown): Entry | undefined {
+  const key = entryKeyOf(index, own, value);
+  if (key === undefined) return undefined;
+  const isClaim = index.unique && index.paths.every((path) => fieldAt(value, path) !== null);
+  return { key, id: key.toString('latin1'), isClaim };
+}
+
+/** Like `entryOf`, but returns only the stored key of the entry. */
+export function entryKeyOf(index: LiveIndex, own: Uint8Array, value: unknown): Buffer | undefined {
+  if (value === UNREADABLE) return undefined;
+  const tuple: unknown[] = [];
+  let isClaim = index.unique;
+  for (const path of index.paths) {
+    const field = fieldAt(value, path);
+    if (!isIndexable(field)) return undefined;
+    if (field === null) isClaim = false;
+    tuple.push(field);
+  }
+  if (!isClaim) tuple.push(own);
+  let encoded: Uint8Array;
+  try {
+    encoded = encodeOrdered(tuple);
+  } catch {
+    return undefined;
+  }
+  return encoded.length > INDEX_ENTRY_BYTES_MAX ? undefined : joined(index.prefix, encoded);
+}
+
+/** Decodes a stored value for `entryOf`. It never throws, so that a row which a raw write has spoilt can still be replaced or deleted. */
+export function indexedValue({ format }: CollectionKeys, bytes: Uint8Array): unknown {
+  try {
+    return format.valueFrom(bytes, undefined);
+  } catch {
+    return UNREADABLE;
+  }
+}
+
+/** Returns the error that explains why `entryOf` has returned undefined. `stored` is the stored key of the row. */
+export function unindexable(
+  keys: CollectionKeys,
+  index: LiveIndex,
+  stored: Uint8Array,
+  value: unknown,
+): NokvError {
+  const key = keys.shownKey(stored);
+  const refusal = (
+    code: 'NOKV_ENCODING' | 'NOKV_INVALID',
+    at: number,
+    reason: string,
+  ): NokvError => {
+    const field = index.fields[at] as string;
+    return new NokvError(code, `Cannot index the field "${field}" of key ${key}: ${reason}`, {
+      details: { collection: keys.name, index: index.name, field, key },
+      hint: 'Store a short string, a number, a boolean or null in that field, or index another field',
+    });
+  };
+  if (value === UNREADABLE)
+    return refusal('NOKV_ENCODING', 0, `the value is not ${keys.encodings.valueEncoding}`);
+  const sizes: number[] = [];
+  for (const [at, path] of index.paths.entries()) {
+    const field = fieldAt(value, path);
+    if (!isIndexable(field))
+      return refusal(
+        'NOKV_ENCODING',
+        at,
+        `it holds ${Array.isArray(field) ? 'an array' : 'an object'}`,
+      );
+    try {
+      sizes.push(encodeOrdered(field).length);
+    } catch (error) {
+      if (error instanceof RangeError) sizes.push(Infinity);
+      else return refusal('NOKV_ENCODING', at, isError(error) ? error.message : String(error));
+    }
+  }
+  const reason = `its entry in the index "${index.name}" would exceed ${INDEX_ENTRY_BYTES_MAX} bytes`;
+  return refusal('NOKV_INVALID', sizes.indexOf(Math.max(...sizes)), reason);
+}
+
+/** Returns the error for a row whose claim belongs to another row. Both keys are stored keys. */
+export function duplicate(
+  keys: CollectionKeys,
+  index: LiveIndex,
+  stored: Uint8Array,
+  storedOwner: Uint8Array,
+): NokvError {
+  const [key, existingKey] = [keys.shownKey(stored), keys.shownKey(storedOwner)];
+  return new NokvError(
+    'NOKV_DUPLICATE',
+    `Cannot add key ${key} to the unique index "${index.name}": key ${existingKey} has the same ${index.fields.join(' and ')}`,
+    { details: { collection: keys.name, index: index.name, key, existingKey } },
+  );
+}

@@ -1,0 +1,27 @@
+/** The write queues of the defined collections that one database or client has opened. Every database loads this file. */
+
+export interface PendingWrites {
+  /** Resolves when the calls that are queued now have settled. Returns undefined if there are none. */
+  settled(): Promise<void> | undefined;
+}
+
+export class OpenCollections {
+  /** The queues by the key prefix of their collection. */
+  readonly queues = new Map<string, PendingWrites>();
+  /** True once the database has begun to close. The queues then refuse new calls. */
+  isClosed = false;
+  #closing: Promise<void> | undefined;
+
+  /** Calls `next` when the writes that are queued now have settled. If there are none, it calls `next` at once. */
+  afterWrites<T>(next: () => Promise<T>): Promise<T> {
+    if (this.queues.size === 0) return next();
+    const pending = [...this.queues.values()].flatMap((queue) => queue.settled() ?? []);
+    return pending.length === 0 ? next() : Promise.all(pending).then(next);
+  }
+
+  /** Refuses new writes, finishes the queued ones, and then calls `closeDatabase`. Later calls return the same promise. */
+  close(closeDatabase: () => Promise<void>): Promise<void> {
+    this.isClosed = true;
+    return (this.#closing ??= this.afterWrites(closeDatabase));
+  }
+}

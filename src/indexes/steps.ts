@@ -1,0 +1,66 @@
+/** Reads a key range in steps of bounded size, for adoptions, backfills, checks and `clear`. */
+import { checkCallbacks } from '../base/arguments.js';
+import { MIB } from '../base/limits.js';
+import { checkNames } from '../engine/requests.js';
+import type { ByteRange, ByteReads, ByteRow, IndexHost } from './host.js';
+import type { StepOptions } from './types.js';
+
+const STEP_ROWS = 200;
+/** A step exceeds this size only if it has a single row. */
+const STEP_BYTES = 2 * MIB;
+
+export type StepRow = Required<ByteRow>;
+
+export interface Step {
+  readonly rows: readonly StepRow[];
+  /** The key after which the next step starts. Undefined at the end of the range. */
+  readonly last: Uint8Array | undefined;
+}
+
+/** Reads the first rows of a range after the key `after`, with their expiry times. `at` may name a snapshot. */
+export async function readStep(
+  reads: ByteReads,
+  range: ByteRange,
+  after: Uint8Array | undefined,
+  at?: object,
+): Promise<Step> {
+  const scan = reads.scan({ limit: STEP_ROWS, ...range, ...(after && { gt: after }), ...at });
+  const rows: StepRow[] = [];
+  try {
+    for (let bytes = 0; rows.length < STEP_ROWS;) {
+      const row = await scan.next();
+      if (row === undefined) return { rows, last: undefined };
+      const { key, value } = row;
+      bytes += key.length + value.length;
+      if (bytes > STEP_BYTES && rows.length > 0) break;
+      const expiresAt = row.expiresAt ?? (await reads.getEntry(key, at))?.expiresAt;
+      // Without a snapshot, the row may have expired since the scan began.
+      rows.push({ key, value, expiresAt: expiresAt ?? 1 });
+    }
+    return { rows, last: rows.at(-1)?.key };
+  } finally {
+    scan.close();
+  }
+}
+
+/** Yields the rows of a range step by step, and lets the event loop run between the steps. */
+export async function* stepsOf(
+  host: IndexHost,
+  range: ByteRange,
+  { signal }: StepOptions,
+  at?: object,
+): AsyncGenerator<readonly StepRow[], void, void> {
+  for (let after: Uint8Array | undefined; ; await host.env.clock.nextTurn()) {
+    signal?.throwIfAborted();
+    const { rows, last } = await readStep(host.store, range, after, at);
+    yield rows;
+    if (last === undefined) return;
+    after = last;
+  }
+}
+
+/** Validates the options of a call that also accepts the options `others`. @throws TypeError */
+export function checkStepOptions(options: StepOptions, ...others: string[]): void {
+  checkNames(options, new Set(['signal', 'onProgress', ...others]));
+  checkCallbacks(options);
+}

@@ -1,0 +1,143 @@
+/**
+ * The queue of the writes to one defined collection of one database object. Calls that wait together share a transaction, and one group
+ * commits at a time, so the calls take effect in their order. Each call still has its own result.
+ */
+import { ClosedError, hasCode, type NokvError } from '../base/errors.js';
+import { Fifo } from '../base/fifo.js';
+import { MIB } from '../base/limits.js';
+import type { Durability } from '../engine/options.js';
+import { type CollectionKeys, idOf } from './collection-keys.js';
+import type { PendingWrites } from './open-collections.js';
+import { RowWriter } from './row-writer.js';
+import type { Write } from './writes.js';
+
+const GROUP_CALLS_MAX = 256;
+/** A group takes no further call once its values have this size. */
+const GROUP_BYTES_MAX = MIB;
+
+interface Call {
+  readonly keys: CollectionKeys;
+  readonly writes: readonly Write[];
+  readonly durability: Durability | undefined;
+  /** If set, the queue runs this function alone instead of the writes. */
+  readonly task: (() => Promise<void>) | undefined;
+  readonly resolve: () => void;
+  readonly reject: (error: unknown) => void;
+}
+
+export class WriteQueue implements PendingWrites {
+  readonly #calls = new Fifo<Call>();
+  /** The handle of the latest call. Undefined while the queue is idle. */
+  #busyWith: CollectionKeys | undefined;
+
+  /** Returns the queue that all handles of a collection share. */
+  static of({ host, plainPrefix }: CollectionKeys): WriteQueue {
+    const { queues } = host.open;
+    const id = idOf(plainPrefix);
+    if (!queues.has(id)) queues.set(id, new WriteQueue());
+    return queues.get(id) as WriteQueue;
+  }
+
+  /** Applies the writes atomically, after all earlier calls. @throws ClosedError */
+  write(keys: CollectionKeys, writes: readonly Write[], durability?: Durability): Promise<void> {
+    if (keys.host.open.isClosed) throw new ClosedError('write');
+    return this.#enqueue(keys, writes, durability, undefined);
+  }
+
+  /** Runs `task` after all earlier calls, and before all later ones. @throws ClosedError */
+  run(keys: CollectionKeys, task: () => Promise<void>): Promise<void> {
+    if (keys.host.open.isClosed) throw new ClosedError('write');
+    return this.#enqueue(keys, [], undefined, task);
+  }
+
+  settled(): Promise<void> | undefined {
+    return this.#busyWith && this.#enqueue(this.#busyWith, [], undefined, () => Promise.resolve());
+  }
+
+  #enqueue(
+    keys: CollectionKeys,
+    writes: readonly Write[],
+    durability: Durability | undefined,
+    task: Call['task'],
+  ): Promise<void> {
+    if (this.#busyWith === undefined) void this.#drain();
+    this.#busyWith = keys;
+    return new Promise((resolve, reject) => {
+      this.#calls.push({ keys, writes, durability, task, resolve, reject });
+    });
+  }
+
+  async #drain(): Promise<void> {
+    for (;;) {
+      // This pause lets the calls of the current turn, and the callers that the last group has resolved, join the next group.
+      await Promise.resolve();
+      const first = this.#calls.shift();
+      if (first === undefined) break;
+      if (first.task === undefined) await commit(this.#groupFrom(first));
+      else await first.task().then(first.resolve, first.reject);
+    }
+    this.#busyWith = undefined;
+  }
+
+  #groupFrom(first: Call): Call[] {
+    const group = [first];
+    for (let last = first, bytes = 0; group.length < GROUP_CALLS_MAX;) {
+      const next = this.#calls.first;
+      if (next === undefined || next.task !== undefined || !canShare(first, next)) break;
+      for (const { value } of last.writes) bytes += value?.length ?? 0;
+      if (bytes >= GROUP_BYTES_MAX || writesExpiredRow(last)) break;
+      group.push((last = this.#calls.shift() as Call));
+    }
+    return group;
+  }
+}
+
+/** Handles differ in their encodings only if the collection was deleted and defined again. The older handle must then fail alone. */
+function canShare({ keys: a }: Call, { keys: b }: Call): boolean {
+  return (
+    a === b ||
+    (a.encodings.keyEncoding === b.encodings.keyEncoding &&
+      a.encodings.valueEncoding === b.encodings.valueEncoding)
+  );
+}
+
+/** The later calls of a group would take such a row for present. Only the database can tell whether it has expired. */
+function writesExpiredRow({ keys, writes }: Call): boolean {
+  return writes.some(
+    ({ expiry }) =>
+      expiry?.expiresAt !== undefined && expiry.expiresAt <= keys.host.env.clock.nowMs(),
+  );
+}
+
+/** Commits a group and settles its calls. It never rejects. */
+async function commit(group: readonly Call[]): Promise<void> {
+  const { keys } = group[0] as Call;
+  const calls = group.map(({ writes }) => writes);
+  try {
+    const refusals = await keys.transaction(
+      (transaction) => new RowWriter(keys, transaction).apply(calls),
+      optionsOf(group),
+    );
+    group.forEach((call, i) =>
+      refusals[i] === undefined ? call.resolve() : call.reject(refusals[i]),
+    );
+  } catch (error) {
+    if (group.length === 1 || !mayBeTooLarge(error)) {
+      for (const call of group) call.reject(error);
+      return;
+    }
+    await commit(group.slice(0, group.length >> 1));
+    await commit(group.slice(group.length >> 1));
+  }
+}
+
+/** Returns the strongest durability of the calls. The default of the database may be stronger than `os`. */
+function optionsOf(group: readonly Call[]): { durability: Durability } | undefined {
+  if (group.some(({ durability }) => durability === 'disk')) return { durability: 'disk' };
+  return group.every(({ durability }) => durability === 'os') ? { durability: 'os' } : undefined;
+}
+
+function mayBeTooLarge(error: unknown): boolean {
+  const isRefused = hasCode(error, 'NOKV_INVALID') || hasCode(error, 'NOKV_TXN_TOO_LARGE');
+  return isRefused && (error as NokvError).outcome === 'none';
+}

@@ -1,0 +1,94 @@
+/** Validates and encodes a write when it is called, so that the caller may reuse its key and value at once. */
+import { rangeError, typeError } from '../base/errors.js';
+import { KEY_BYTES_MAX } from '../base/limits.js';
+import { writeOptions } from '../encoding/call-options.js';
+import {
+  checkNames,
+  conditionOf,
+  expiryOf,
+  keepsExpiry,
+  type PutOptions,
+  valueBytes,
+} from '../engine/requests.js';
+import type { CollectionKeys } from './collection-keys.js';
+import type { Expiry } from './host.js';
+
+export interface Write {
+  /** The stored key of the row. */
+  readonly key: Buffer;
+  /** The stored key as a string. See `idOf`. */
+  readonly id: string;
+  /** The encoded value, or undefined for a delete. */
+  readonly value: Uint8Array | undefined;
+  readonly expiry: Expiry | undefined;
+  readonly keepsExpiry: boolean;
+  readonly condition: ReturnType<typeof conditionOf>;
+}
+
+const namesOf = (text: string): ReadonlySet<string> => new Set(text.split(' '));
+const [EXPIRY, CONDITIONS] = ['ttlMs expiresAt keepExpiry', 'ifAbsent ifValue ifVersion'];
+
+export const WRITE_NAMES = {
+  put: namesOf(`durability ${EXPIRY} ${CONDITIONS}`),
+  del: namesOf(`durability ${CONDITIONS}`),
+  batchPut: namesOf(`type key value ${EXPIRY} ${CONDITIONS}`),
+  batchDel: namesOf(`type key ${CONDITIONS}`),
+  transactionPut: namesOf(EXPIRY),
+  transactionDel: new Set<string>(),
+};
+
+/** Stands for the value of a delete. A put may store `undefined` with the encoding `msgpack`. */
+export const DELETED = Symbol('deleted');
+
+/** `names` lists the options that the call accepts. @throws TypeError, RangeError */
+export function writeOf(
+  { format, host }: CollectionKeys,
+  key: unknown,
+  value: unknown,
+  options: PutOptions | undefined,
+  names: ReadonlySet<string>,
+): Write {
+  const stored = Buffer.from(format.keyOf(key));
+  if (stored.length > KEY_BYTES_MAX)
+    throw rangeError(`Cannot use key: with its collection, it exceeds ${KEY_BYTES_MAX} bytes`);
+  const bytes = value === DELETED ? undefined : valueBytes(Buffer.from(format.valueOf(value, key)));
+  if (options === undefined) return plainWrite(stored, bytes);
+  checkNames(options, names);
+  const expiresAt = expiryOf(options, host.env.clock.nowMs());
+  const { ttlMs } = options;
+  const condition = conditionOf(writeOptions(format, key, options) as PutOptions);
+  return {
+    key: stored,
+    id: stored.toString('latin1'),
+    value: bytes,
+    expiry: ttlMs === undefined ? fixedExpiry(expiresAt) : { ttlMs },
+    keepsExpiry: keepsExpiry(options),
+    condition: condition?.value === undefined ? condition : { value: Buffer.from(condition.value) },
+  };
+}
+
+/** Returns a write without options. */
+export function plainWrite(key: Buffer, value: Uint8Array | undefined): Write {
+  const id = key.toString('latin1');
+  return { key, id, value, expiry: undefined, keepsExpiry: false, condition: undefined };
+}
+
+export const fixedExpiry = (expiresAt: number): Expiry | undefined =>
+  expiresAt === 0 ? undefined : { expiresAt };
+
+type Operation = PutOptions & Partial<Record<'type' | 'key' | 'value' | 'in', unknown>>;
+
+/** @throws TypeError, RangeError */
+export function batchOf(keys: CollectionKeys, operations: readonly unknown[]): Write[] {
+  if (!Array.isArray(operations))
+    throw typeError('Cannot write batch: the operations must be an array');
+  return Array.from(operations, (given: unknown) => {
+    const operation = (given ?? {}) as Operation;
+    const { type, key, value } = operation;
+    if (operation.in !== undefined)
+      throw typeError('Cannot write batch: use transaction to write to several collections');
+    if (type === 'put') return writeOf(keys, key, value, operation, WRITE_NAMES.batchPut);
+    if (type === 'del') return writeOf(keys, key, DELETED, operation, WRITE_NAMES.batchDel);
+    throw typeError('Cannot write batch: a defined collection takes only put and del operations');
+  });
+}
