@@ -10,13 +10,13 @@ const callsOf = (type, names) => words(names).map((name) => `${type}.${name}`);
 
 /** The calls of a database or transaction appear in this order, and the others after them in the order of their declarations. */
 export const CALL_ORDER = words(`
-  constructor get getMany getEntry has getAsync getManyAsync put del batch add min max scan iterator count estimate deleteRange clear
+  constructor get getMany getEntry has getAsync getManyAsync put del batch add min max scan page iterator count estimate deleteRange clear
   transaction update view begin snapshot versions watch collection collections lock tryLock election backup followBackup commit rollback
   savepoint rollbackTo in sync close`);
 
 /** The rows of a table of options appear in this order, after those that it does not name. */
 export const OPTION_ORDER = words(`
-  prefix gte gt lte lt reverse limit keysOnly after ttlMs expiresAt keepExpiry ifAbsent ifValue ifVersion retries isolation readOnly
+  prefix gte gt lte lt reverse limit cursor keysOnly after ttlMs expiresAt keepExpiry ifAbsent ifValue ifVersion retries isolation readOnly
   timeoutMs durability snapshot asOf staleMs signal reuse detectConflicts columnFamily version readVersion`);
 
 /** The types whose members have their home elsewhere. Their comments say where. */
@@ -35,7 +35,7 @@ export const REFUSED_OPTIONS = {
   TransactionPutOptions: PAST_STATES,
 };
 
-const MAIN_CALLS = `get getMany getEntry put del batch add scan count deleteRange clear transaction begin snapshot watch collection lock
+const MAIN_CALLS = `get getMany getEntry put del batch add scan page count deleteRange clear transaction begin snapshot watch collection lock
   election close`;
 
 const COMMON_INTERFACE = (db, transaction, scan) => ({

@@ -135,7 +135,7 @@ interface Reads<K, V, R> extends KeyReads<K, V, 'either', { get: R; read: R }> {
     options: R & ScanRange<As<K, KE>> & CallEncodings<KE, VE>,
   ): DatabaseScan<As<K, KE>, As<V, VE>>;
   scan(options?: R & ScanRange<K>): DatabaseScan<K, V>;
-  /** Returns one page of a range, and a cursor for the next page. See docs/guides/scans.md. */
+  /** Returns one page of a range, and a cursor for the next page. See docs/guides/paging.md. */
   page<KE extends Asked = undefined, VE extends Asked = undefined>(
     options: R & Paged<ScanRange<As<K, KE>>> & CallEncodings<KE, VE>,
   ): Awaitable<Page<As<K, KE>, As<V, VE>>>;

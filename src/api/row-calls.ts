@@ -93,7 +93,7 @@ interface Reads<K, V, R, Past extends string = never> extends KeyReads<
 
   /**
    * Returns one page of the rows that `scan` would return, and a cursor for the next page. The cursor is undefined after the last page.
-   * Pass it with the same range and direction. Each page reads its own snapshot. See docs/guides/scans.md.
+   * Pass it with the same range and direction. Each page reads its own snapshot. See docs/guides/paging.md.
    * @example
    * ```ts
    * for (const name of ['ada', 'alan', 'grace']) await db.put(`user:${name}`, name);

@@ -4,6 +4,7 @@ import type { DatabaseRows, DatabaseScan, DatabaseTransaction } from '../../src/
 import { Prng } from '../../src/base/prng.js';
 import { testAtomicOperations } from './atomic-operations.js';
 import { describeAwaitedStore } from './awaited-store.js';
+import { testCursors, testPages, testPrefixEnds } from './paging.js';
 import { type Shape, SHAPES } from './shapes.js';
 
 type Test = (title: string, body: (shape: Shape) => Promise<void>) => void;
@@ -37,6 +38,9 @@ describe.each(SHAPES)('%s', (name, start) => {
   describeAwaitedStore(name, () => Promise.resolve({ ...shape, store: shape.bytes }));
   describe('encodings and collections', () => testEncodings(test));
   describe('seek', () => testSeek(test));
+  describe('page', () => testPages(test));
+  describe('cursors of page', () => testCursors(test));
+  describe('endOf', () => testPrefixEnds(test));
   describe('range deletes', () => testRangeDeletes(test));
   describe('range deletes in transactions', () => testBufferedRangeDeletes(test));
   describe('atomic operations and versions', () => testAtomicOperations(test));

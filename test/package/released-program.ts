@@ -22,6 +22,8 @@ export function sizeOf(operation: BatchInput): number {
   return key.length + (operation.type === 'put' ? operation.value.length : 0);
 }
 
+export const boundsOf = ({ gte, gt, lte, lt }: ScanOptions): (Key | undefined)[] => [gte, gt, lte, lt];
+
 // A database fits the interface that a program has written for it.
 interface Store {
   get(key: Key, options?: ReadOptions): Uint8Array | undefined;

@@ -10,7 +10,7 @@ const PROGRAM = `
 import assert from 'node:assert/strict';
 const [root, workdir] = process.argv.slice(1);
 for (const name of ['TextDecoder', 'TextEncoder', 'setImmediate', 'structuredClone']) delete globalThis[name];
-await import(root + 'entry/client.cjs');
+const client = await import(root + 'entry/client.cjs');
 const one = await import(root + 'dist/index.js');
 const two = await import(root + 'entry/index.cjs');
 assert.notEqual(one.open, two.open);
@@ -31,13 +31,18 @@ for (const { ConflictError, hasCode, IoError, NokvError } of [one, two]) {
   assert.ok([null, 'text', new Error(), { ...error }].every((value) => !(value instanceof NokvError)));
 }
 
+for (const { endOf } of [one, two, client]) {
+  assert.equal(first.collection('locks').page({ lte: endOf('k') }).rows.length, 1);
+  assert.equal(await first.count({ gt: endOf('k') }), 1);
+}
+
 await assert.rejects(two.open(workdir), { code: 'NOKV_LOCKED', hint: /^This process/ });
 await first.close();
 await second.close();
 await (await two.open(workdir)).close();
 `;
 
-it('shares databases and error classes between the copies', () => {
+it('shares databases, error classes and bounds between the copies', () => {
   const run = runNode(['--input-type=module', '--eval', PROGRAM, ROOT, temporaryDirectory()]);
   expect(run).toEqual({ status: 0, stdout: '', stderr: '' });
 });

@@ -102,7 +102,7 @@ export class EncodedClient extends ClusterClient {
     return super.election(name) as Election<ByteTransaction>;
   }
 
-  /** Returns one page of a range, and a cursor for the next page. See docs/guides/scans.md. */
+  /** Returns one page of a range, and a cursor for the next page. See docs/guides/paging.md. */
   page(options?: ClusterPageOptions): Promise<ClusterPage> {
     return this.#view.page(options);
   }

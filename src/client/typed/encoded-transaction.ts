@@ -44,7 +44,7 @@ export class EncodedTransaction extends ClusterTransaction {
     return this.#view.in(place);
   }
 
-  /** Returns one page of a range, and a cursor for the next page. See docs/guides/scans.md. */
+  /** Returns one page of a range, and a cursor for the next page. See docs/guides/paging.md. */
   page(options?: ClusterPageOptions): Promise<ClusterPage> {
     return this.#view.page(options);
   }
