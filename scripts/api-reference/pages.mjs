@@ -11,7 +11,7 @@ const callsOf = (type, names) => words(names).map((name) => `${type}.${name}`);
 /** The calls of a database or transaction appear in this order, and the others after them in the order of their declarations. */
 export const CALL_ORDER = words(`
   constructor get getMany getEntry has getAsync getManyAsync put del batch add min max scan page iterator count estimate deleteRange clear
-  transaction update view begin snapshot versions watch collection collections lock tryLock election backup followBackup commit rollback
+  transaction update view begin snapshot versions watch collection define collections lock tryLock election backup followBackup commit rollback
   savepoint rollbackTo in sync close`);
 
 /** The rows of a table of options appear in this order, after those that it does not name. */

@@ -11,6 +11,7 @@ import { type CollectionKeys, idOf, type LiveIndex } from './collection-keys.js'
 import {
   type Definition,
   encodeDefinition,
+  idsOf,
   type IndexShape,
   isBackfilling,
   isSameShape,
@@ -103,6 +104,7 @@ async function backfill(
     isDone = step.isDone;
     if (!isDone) await keys.host.env.clock.nextTurn();
   }
+  await sweep(keys, keys.definitionOf(await keys.host.store.get(keys.definitionKey)));
 }
 
 /** Indexes the next rows. Returns undefined if another program has finished the backfill. */
@@ -131,9 +133,10 @@ async function backfillStep(
   }
   const definition = keys.definitionOf(bytes);
   const indexes = definition.indexes.map((one): StoredIndex =>
-    one.id === index.id ? { ...one, state: 'ready' } : one,
+    one.id === index.id ? { ...one, state: 'ready', previousId: undefined } : one,
   );
-  transaction.put(keys.definitionKey, encodeDefinition({ ...definition, indexes }));
+  const garbage = [...definition.garbage, ...idsOf(index).slice(1)];
+  transaction.put(keys.definitionKey, encodeDefinition({ ...definition, indexes, garbage }));
   transaction.del(positionKey);
   return { rows, isDone: true };
 }
@@ -171,7 +174,7 @@ export async function drop(
 ): Promise<boolean> {
   let ids: number[] = [];
   const after = await keys.alter((definition) => {
-    ids = definition.indexes.filter(isSelected).map(({ id }) => id);
+    ids = definition.indexes.filter(isSelected).flatMap(idsOf);
     if (ids.length === 0) return definition;
     const indexes = definition.indexes.filter(({ id }) => !ids.includes(id));
     return { ...definition, indexes, garbage: [...definition.garbage, ...ids] };
@@ -203,13 +206,16 @@ export async function rebuild(
   options.signal?.throwIfAborted();
   const isSelected = (index: StoredIndex): boolean => name === undefined || index.name === name;
   const after = await keys.alter((definition) => {
-    const replaced = definition.indexes.filter(isSelected).map(({ id }) => id);
-    if (name !== undefined && replaced.length === 0) throw missingIndex(keys, name);
+    if (name !== undefined && !definition.indexes.some(isSelected)) throw missingIndex(keys, name);
     let { nextId } = definition;
-    const indexes = definition.indexes.map((index): StoredIndex =>
-      isSelected(index) ? { ...index, id: nextId++, state: 'rebuilding' } : index,
-    );
-    return { ...definition, nextId, indexes, garbage: [...definition.garbage, ...replaced] };
+    const garbage = [...definition.garbage];
+    const indexes = definition.indexes.map((index): StoredIndex => {
+      if (!isSelected(index)) return index;
+      const previousId = index.unique ? (index.previousId ?? index.id) : undefined;
+      if (previousId !== index.id) garbage.push(index.id);
+      return { ...index, id: nextId++, state: 'rebuilding', previousId };
+    });
+    return { ...definition, nextId, indexes, garbage };
   });
   await sweep(keys, after);
   const failures: unknown[] = [];

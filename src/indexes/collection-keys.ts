@@ -9,6 +9,7 @@ import {
   type Definition,
   encodeDefinition,
   type Encodings,
+  idsOf,
   type StoredIndex,
 } from './definition.js';
 import type { ByteTransaction, IndexHost, RunOptions } from './host.js';
@@ -41,6 +42,7 @@ export class CollectionKeys {
   readonly format: RowFormat;
   #definitionBytes: Uint8Array | undefined;
   #indexes: readonly LiveIndex[] = [];
+  #maintained: readonly LiveIndex[] = [];
 
   /** @throws TypeError, RangeError for a bad name */
   constructor(host: IndexHost, name: string, { keyEncoding, valueEncoding }: Encodings) {
@@ -100,14 +102,30 @@ export class CollectionKeys {
       return this.#indexes;
     const definition = this.definitionOf(bytes);
     if (definition.isAdopting) throw unfinishedAdoption(this.name);
-    this.#indexes = definition.indexes.map((index) => ({
-      paths: index.fields.map((field) => field.split('.')),
-      prefix: this.entriesPrefix(index.id),
-      format: BYTE_ROWS.with({ keyEncoding: 'ordered' }, this.entriesPrefix(index.id)),
-      ...index,
-    }));
+    this.#indexes = definition.indexes.map((index) => this.#prepare(index, index.id));
+    this.#maintained = definition.indexes.flatMap((index) =>
+      idsOf(index).map((id) => this.#prepare(index, id)),
+    );
     this.#definitionBytes = bytes;
     return this.#indexes;
+  }
+
+  /** Like `indexesOf`, but lists an index once for each id under which writers must maintain it. */
+  maintainedOf(bytes: Uint8Array | undefined): readonly LiveIndex[] {
+    this.indexesOf(bytes);
+    return this.#maintained;
+  }
+
+  #prepare(index: StoredIndex, id: number): LiveIndex {
+    const prefix = this.entriesPrefix(id);
+    const paths = index.fields.map((field) => field.split('.'));
+    return {
+      ...index,
+      id,
+      paths,
+      prefix,
+      format: BYTE_ROWS.with({ keyEncoding: 'ordered' }, prefix),
+    };
   }
 
   /** Runs a serializable transaction. Under snapshot isolation, a writer would not notice that the definition has changed. */

@@ -23,6 +23,11 @@ export interface StoredIndex extends IndexShape {
   /** Names the nested collection of the entries. A rebuild takes a new id, and no id is used twice. */
   readonly id: number;
   readonly state: IndexState;
+  /**
+   * The id that a unique index had before its unfinished rebuild. Writers maintain those entries too, because the new ones cannot refuse
+   * a duplicate of a row that the backfill has not reached.
+   */
+  readonly previousId?: number | undefined;
 }
 
 export interface Definition extends Encodings {
@@ -75,10 +80,17 @@ function isWellFormed(found: Partial<Definition>): boolean {
   );
 }
 
-function isIndex({ name, id, fields, unique, state }: Partial<StoredIndex>): boolean {
+function isIndex({
+  name,
+  id,
+  previousId = 0,
+  fields,
+  unique,
+  state,
+}: Partial<StoredIndex>): boolean {
   return (
     typeof name === 'string' &&
-    Number.isInteger(id) &&
+    [id, previousId].every(Number.isInteger) &&
     isListOf(fields, (field) => typeof field === 'string') &&
     typeof unique === 'boolean' &&
     STATES.includes(state)
@@ -95,6 +107,10 @@ export function isSameShape(a: IndexShape, b: IndexShape): boolean {
     a.fields.every((field, i) => field === b.fields[i])
   );
 }
+
+/** Returns the ids under which an index has entries. */
+export const idsOf = ({ id, previousId }: StoredIndex): number[] =>
+  previousId === undefined ? [id] : [id, previousId];
 
 export const isBackfilling = ({ state }: StoredIndex): boolean =>
   state === 'building' || state === 'rebuilding';

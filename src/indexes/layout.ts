@@ -66,7 +66,7 @@ export function notACollection(place: unknown): TypeError {
     (place as { readonly isDefined?: unknown } | null | undefined)?.isDefined === true;
   return typeError(
     isDefined
-      ? 'Cannot use a defined collection in a plain transaction or batch: call transaction on the defined collection, and reach the others with in'
+      ? 'Cannot use a defined collection in a plain transaction or batch: use its own transaction, which reaches the others with in'
       : 'Cannot use collection: the value is not a collection',
   );
 }

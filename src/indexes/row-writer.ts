@@ -67,7 +67,7 @@ export class RowWriter {
     }
     if (this.#indexes === undefined) wanted.push(this.#keys.definitionKey);
     return andThen(this.#transaction.getEntries(wanted), (found) => {
-      const indexes = (this.#indexes ??= this.#keys.indexesOf(found[unread.length]?.value));
+      const indexes = (this.#indexes ??= this.#keys.maintainedOf(found[unread.length]?.value));
       const claims = new Map<string, Uint8Array>();
       unread.forEach((write, i) => this.#noteStored(indexes, write, found[i], claims));
       const plans = calls.map((writes) => this.#plan(indexes, writes, claims));

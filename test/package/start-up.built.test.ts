@@ -81,6 +81,14 @@ describe('the library', () => {
     expect(loadedBy(script, temporaryDirectory()).sources).toContain('src/encoding/msgpack.ts');
   });
 
+  it('loads the code of indexes only in `define`', () => {
+    const hasIndexes = (script: string): boolean =>
+      loadedBy(script, temporaryDirectory()).sources.includes('src/indexes/row-writer.ts');
+    const define = `db.define('users', { keyEncoding: 'utf8', valueEncoding: 'json' })`;
+    const script = `require('./entry/index.cjs').open(process.argv[1]).then((db) => ${define}.then(() => db.close()))`;
+    expect([hasIndexes(USE), hasIndexes(script)]).toEqual([false, true]);
+  });
+
   it('loads the code of `multiProcess` only with that option', () => {
     const membersIn = (script: string): string[] =>
       loadedBy(script, temporaryDirectory()).sources.filter((path) =>
