@@ -106,6 +106,7 @@ const isolationRules = [
     [
       ...['base/', 'auth/', 'env/', 'encoding/', 'locks/', 'rpc/', 'raft/core/', 'config/'],
       'engine/(requests|options|key|key-range|shown-key|txn/attempts|txn/wait-lines)\\.ts$',
+      'paging/',
       'api/(database|overloads)\\.ts$',
     ],
     'The client shares only the checks of input and the common interface with the embedded database.',

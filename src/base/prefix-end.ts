@@ -11,6 +11,7 @@ export const END_IS_NO_KEY = 'the result of endOf is no key; pass it as lt, lte,
 
 /** The result of `endOf`. It is opaque, and valid only as a bound of a range. */
 export interface PrefixEnd {
+  /** The name that `Object.prototype.toString` shows. */
   readonly [Symbol.toStringTag]: 'PrefixEnd';
 }
 
@@ -84,5 +85,5 @@ export function isPrefixEnd(value: unknown): value is PrefixEnd {
 
 /** Returns the argument with which `endOf` was called. */
 export function prefixIn(bound: PrefixEnd): unknown {
-  return (bound as Bound)[PREFIX];
+  return Reflect.get(bound, PREFIX);
 }

@@ -14,7 +14,12 @@ export type Paged<O> = Omit<O, 'limit' | 'reuse'> & PagePosition;
 /** The result of `page`. */
 export interface Page<K = Uint8Array, V = Uint8Array> {
   /** The rows in scan order. Only the last page has fewer than `limit`. */
-  readonly rows: { readonly key: K; readonly value: V }[];
+  readonly rows: {
+    /** The key of the row. */
+    readonly key: K;
+    /** The value of the row. With `keysOnly`, it is empty, or undefined if the rows have an encoding. */
+    readonly value: V;
+  }[];
   /** An opaque, URL-safe string that asks for the next page. It is undefined if no row follows. */
   readonly cursor: string | undefined;
 }

@@ -8,7 +8,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { format } from 'node:util';
 import { describe, expect, it, onTestFinished } from 'vitest';
-import { connectWithEnv, hasCode } from '../../src/client/index.js';
+import { connectWithEnv, endOf, hasCode } from '../../src/client/index.js';
 import type * as nokv from '../../src/index.js';
 import { ClusterLevel } from '../../src/level/index.js';
 import { ROOT } from '../cli/spawn.js';
@@ -51,7 +51,9 @@ async function runOnCluster(code: string): Promise<string[]> {
       super(bytes, options);
     }
   }
-  return cluster.settled(run(code, db, () => ({ connect, hasCode, ClusterLevel: SimulatedLevel })));
+  return cluster.settled(
+    run(code, db, () => ({ connect, endOf, hasCode, ClusterLevel: SimulatedLevel })),
+  );
 }
 
 /** If one call prints several lines, its comment separates them with commas. */
