@@ -113,18 +113,9 @@ const isolationRules = [
   only(
     'client/(?!admin/)',
     [
-      ...[
-        'base/',
-        'auth/',
-        'env/',
-        'encoding/',
-        'locks/',
-        'indexes/',
-        'rpc/',
-        'raft/core/',
-        'config/',
-      ],
+      ...['base/', 'auth/', 'env/', 'encoding/', 'locks/', 'rpc/', 'raft/core/', 'config/'],
       'engine/(requests|options|key|key-range|shown-key|txn/attempts|txn/wait-lines)\\.ts$',
+      ...['paging/', 'indexes/'],
       'api/(database|defined|overloads)\\.ts$',
     ],
     'The client shares only the checks of input and the common interface with the embedded database.',

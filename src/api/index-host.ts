@@ -2,9 +2,18 @@
 import { BYTE_ROWS } from '../encoding/call-options.js';
 import type { RowFormat } from '../encoding/row-format.js';
 import type { Db as EngineDb } from '../engine/db.js';
-import type { ByteStore, DecodedReads, IndexHost, PlainView } from '../indexes/host.js';
+import type {
+  ByteStore,
+  ByteTransaction,
+  DecodedReads,
+  IndexHost,
+  PlainView,
+} from '../indexes/host.js';
 import type { OpenCollections } from '../indexes/open-collections.js';
-import type { ByteTransaction, Place } from './transaction.js';
+import type { Place } from './transaction.js';
+
+/** Every transaction of the API has these methods, because an EncodedDb begins those of transaction.ts. */
+type HostTransaction = ByteTransaction & { in(place: unknown): DecodedReads };
 
 /** `prefix` is that of a collection. `viewOf` returns a plain collection of `db`. */
 export function indexHostOf(
@@ -23,8 +32,9 @@ export function indexHostOf(
     count: (range, options) => bytes.count(range, options),
     clear: (range) => bytes.clear(range),
     view: ((fn, options) =>
-      db.view((rows) => fn(rows as ByteTransaction), options)) as ByteStore['view'],
-    transaction: (fn, options) => db.transaction((rows) => fn(rows as ByteTransaction), options),
+      db.view((rows) => fn(rows as unknown as HostTransaction), options)) as ByteStore['view'],
+    transaction: (fn, options) =>
+      db.transaction((rows) => fn(rows as unknown as HostTransaction), options),
   } satisfies ByteStore;
   return {
     env: db.parts.core.env,
@@ -35,7 +45,6 @@ export function indexHostOf(
     database: db.parts.core,
     prefix,
     viewOf: (format) => viewOf(format) as unknown as PlainView,
-    viewIn: (transaction, place) =>
-      (transaction as ByteTransaction).in(place as Place) as unknown as DecodedReads,
+    viewIn: (transaction, place) => (transaction as HostTransaction).in(place),
   };
 }

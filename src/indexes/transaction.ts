@@ -176,11 +176,11 @@ export class DefinedTransactionView {
   }
 
   async getAsync(key: unknown, options?: object): Promise<unknown> {
-    return andThen(this.#scope.flush(), () => this.#rows.getAsync(key, options));
+    return await andThen(this.#scope.flush(), () => this.#rows.getAsync(key, options));
   }
 
   async getManyAsync(keys: unknown, options?: object): Promise<unknown> {
-    return andThen(this.#scope.flush(), () => this.#rows.getManyAsync(keys, options));
+    return await andThen(this.#scope.flush(), () => this.#rows.getManyAsync(keys, options));
   }
 
   has(key: unknown, options?: object): unknown {
