@@ -208,7 +208,28 @@ export type {
   DatabaseScan,
   DatabaseSnapshot,
   DatabaseTransaction,
+  DefinedCollection,
+  DefinedTransaction,
 } from './api/database.js';
+export type {
+  DefinedOperation,
+  Index,
+  IndexPageOptions,
+  IndexReads,
+  ReadTiming,
+} from './api/defined.js';
+export type {
+  CollectionCheck,
+  DefineOptions,
+  FieldPath,
+  FieldValues,
+  IndexCheck,
+  IndexInfo,
+  IndexOptions,
+  IndexState,
+  IndexValue,
+  StepOptions,
+} from './indexes/types.js';
 export type { ClearOptions } from './api/clear.js';
 export type { CountOptions } from './api/count.js';
 export type { RangeEstimate } from './engine/read/range-estimate.js';
@@ -220,11 +241,14 @@ export type {
   DeleteOptions,
   KeyRange,
   KeyVersion,
+  PageOptions,
   PutOptions,
   Row,
   Scan,
   ScanOptions,
 } from './api/types.js';
+export { endOf, type PrefixEnd, type TupleEnd } from './base/prefix-end.js';
+export type { Page } from './paging/types.js';
 export type { Codec, Encoding, EncodingName } from './encoding/encoding.js';
 export type { OrderedKey } from './encoding/ordered.js';
 export type { CollectOptions, SegmentReport } from './engine/vlog/gc-picker.js';

@@ -24,11 +24,15 @@ import type { RangeEstimate } from '../engine/read/range-estimate.js';
 import type { Scan } from '../engine/read/scan.js';
 import { watch } from '../engine/watch/watch.js';
 import type { Transaction } from '../engine/txn/transaction.js';
+import type { IndexHost } from '../indexes/host.js';
+import { OpenCollections } from '../indexes/open-collections.js';
+import type { DefineOptions } from '../indexes/types.js';
 import { LockElection } from '../locks/election.js';
 import type { LockHost } from '../locks/host.js';
 import { LocalEvents } from '../locks/local-events.js';
 import { acquireLock, tryAcquireLock } from '../locks/lock.js';
 import type { Election, Lock, LockOptions } from '../locks/types.js';
+import type { Page } from '../paging/types.js';
 import type { ClearOptions } from './clear.js';
 import type { CountOptions } from './count.js';
 import { type CollectionView, DbView } from './db-view.js';
@@ -40,6 +44,8 @@ import { ByteTransaction } from './transaction.js';
 export class EncodedDb extends EngineDb {
   /** @internal */
   readonly lockEvents = new LocalEvents();
+  /** @internal */
+  readonly openCollections = new OpenCollections();
   readonly #view: DbView;
 
   static {
@@ -86,6 +92,10 @@ export class EncodedDb extends EngineDb {
     return this.#view.scan(options) as unknown as Scan;
   }
 
+  page(options?: object): Page<unknown, unknown> {
+    return this.#view.page(options);
+  }
+
   clear(range?: object, options?: ClearOptions): Promise<void> {
     return this.#view.clear(range, options);
   }
@@ -115,9 +125,13 @@ export class EncodedDb extends EngineDb {
     return new LockElection(this.#locks, name);
   }
 
+  override sync(): Promise<void> {
+    return this.openCollections.afterWrites(() => super.sync());
+  }
+
   override close(): Promise<void> {
     this.lockEvents.close();
-    return super.close();
+    return this.openCollections.close(() => super.close());
   }
 
   get #locks(): LockHost<Transaction> {
@@ -126,6 +140,15 @@ export class EncodedDb extends EngineDb {
 
   collection(name: string, options?: EncodingOptions): CollectionView {
     return this.#view.collection(name, options);
+  }
+
+  define(name: string, options: DefineOptions): Promise<unknown> {
+    return this.#view.define(name, options);
+  }
+
+  /** @internal */
+  get indexHost(): IndexHost {
+    return this.#view.indexHost;
   }
 
   collections(): string[] {

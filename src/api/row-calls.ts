@@ -23,8 +23,10 @@ import type {
 } from '../engine/txn/transaction.js';
 import type { VersionsOptions } from '../engine/txn/versions.js';
 import type { LockCalls } from '../locks/types.js';
+import type { Page } from '../paging/types.js';
 import type { ClearOptions } from './clear.js';
 import type { CountOptions } from './count.js';
+import type { DefineCalls } from './database.js';
 import type { DeclaredOperation, OperationIn, OwnOperation } from './operations.js';
 import type { BufferedWrites, KeyReads, RowMethods } from './overloads.js';
 import type {
@@ -35,6 +37,7 @@ import type {
   IteratorOptions,
   KeyRange,
   KeyVersion,
+  PageOptions,
   Place,
   PutOptions,
   Scan,
@@ -90,6 +93,25 @@ interface Reads<K, V, R, Past extends string = never> extends KeyReads<
   scan(options?: Omit<ScanOptions<K>, Past>): Scan<K, V>;
 
   /**
+   * Returns one page of the rows that `scan` would return, and a cursor for the next page. The cursor is undefined after the last page.
+   * Pass it with the same range and direction. Each page reads its own snapshot. See docs/guides/paging.md.
+   * @example
+   * ```ts
+   * for (const name of ['ada', 'alan', 'grace']) await db.put(`user:${name}`, name);
+   * const first = db.page({ prefix: 'user:', limit: 2 });
+   * console.log(first.rows.map((row) => row.value)); // [ 'ada', 'alan' ]
+   * const { rows, cursor } = db.page({ prefix: 'user:', limit: 2, cursor: first.cursor });
+   * console.log(rows[0].value, cursor); // grace undefined
+   * ```
+   * @throws NOKV_INVALID if the cursor is malformed, or belongs to another collection, column family or direction.
+   * @throws the errors of `get`
+   */
+  page<KE extends Asked = undefined, VE extends Asked = undefined>(
+    options: Omit<PageOptions<As<K, KE>>, Past> & CallEncodings<KE, VE>,
+  ): Page<As<K, KE>, As<V, VE>>;
+  page(options?: Omit<PageOptions<K>, Past>): Page<K, V>;
+
+  /**
    * Returns a cursor that moves in both directions over one snapshot of a range. It is not on a row until `first`, `last` or a seek is
    * called. Close it when you are done.
    * @example
@@ -114,6 +136,7 @@ export interface RowCalls<K, V>
     Reads<K, V, ReadOptions>,
     RowMethods<K, V, RangeEstimate, RowOptions<K, V>>,
     LockCalls<Transaction<K, V>>,
+    DefineCalls<'sync'>,
     Place<K, V> {
   /**
    * Applies all operations atomically and in order, so the last write of a key wins. The keys and values are copied before the call
@@ -278,7 +301,7 @@ export interface RowCalls<K, V>
    * console.log(emails.get('ada@example.com')); // u1
    * console.log(db.has('u1')); // false
    * ```
-   * @throws NOKV_INVALID if the name does not have 1 to 1,024 bytes, or an encoding is unknown.
+   * @throws NOKV_INVALID if the name does not have 1 to 1,024 bytes, if an encoding is unknown, or if `define` has created the collection.
    */
   collection<KE extends Asked = undefined, VE extends Asked = undefined>(
     name: string,

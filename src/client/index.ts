@@ -87,9 +87,32 @@ export type {
   DatabaseScan,
   DatabaseSnapshot,
   DatabaseTransaction,
+  DefinedCollection,
+  DefinedTransaction,
 } from '../api/database.js';
+export type {
+  DefinedOperation,
+  Index,
+  IndexPageOptions,
+  IndexReads,
+  ReadTiming,
+} from '../api/defined.js';
+export type {
+  CollectionCheck,
+  DefineOptions,
+  FieldPath,
+  FieldValues,
+  IndexCheck,
+  IndexInfo,
+  IndexOptions,
+  IndexState,
+  IndexValue,
+  StepOptions,
+} from '../indexes/types.js';
 export type { ClusterCollection, TypedBatchInput, TypedClient } from './typed/typed-client.js';
-export type { TypedRow, TypedScan } from './typed/typed-scan.js';
+export type { ClusterPage, TypedRow, TypedScan } from './typed/typed-scan.js';
+export { endOf, type PrefixEnd, type TupleEnd } from '../base/prefix-end.js';
+export type { Page } from '../paging/types.js';
 export type { TypedTransaction } from './typed/typed-transaction.js';
 export type { ByteTransaction as ClusterTransaction } from './typed/encoded-transaction.js';
 export type { ClusterClient, ConnectOptions };
@@ -102,6 +125,7 @@ export type {
   ClusterDeleteOptions,
   ClusterDeleteRangeOptions,
   ClusterGetOptions,
+  ClusterPageOptions,
   ClusterPutOptions,
   ClusterRange,
   ClusterReadOptions,
