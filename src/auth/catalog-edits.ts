@@ -125,20 +125,35 @@ export function removeRole(catalog: Catalog, name: string): Catalog {
   });
 }
 
-/** Replaces an earlier grant of the same prefix. */
-export function grantPrefix(catalog: Catalog, name: string, grant: Grant): Catalog {
+/** Replaces an earlier grant of the same prefix. The prefixes in `more` get the same access, in the same revision. */
+export function grantPrefix(
+  catalog: Catalog,
+  name: string,
+  grant: Grant,
+  ...more: Uint8Array[]
+): Catalog {
   const role = roleOf(catalog, name);
-  checkPrefix(grant.prefix);
-  const grants = [...grantsExcept(role, grant.prefix), grant];
+  const prefixes = [grant.prefix, ...more];
+  for (const prefix of prefixes) checkPrefix(prefix);
+  const grants = [
+    ...grantsExcept(role, prefixes),
+    ...prefixes.map((prefix) => ({ ...grant, prefix })),
+  ];
   grants.sort((a, b) => compareArrays(a.prefix, b.prefix));
   const access = grant.isWritable ? 'read-write' : 'read';
   const change = `grant ${access} access to ${keysText(grant.prefix)} to role ${name}`;
   return withRole(catalog, change, { name, grants });
 }
 
-export function revokePrefix(catalog: Catalog, name: string, prefix: Uint8Array): Catalog {
+/** Also revokes the prefixes in `more`, in the same revision. The role must have a grant of at least one of the prefixes. */
+export function revokePrefix(
+  catalog: Catalog,
+  name: string,
+  prefix: Uint8Array,
+  ...more: Uint8Array[]
+): Catalog {
   const role = roleOf(catalog, name);
-  const grants = grantsExcept(role, prefix);
+  const grants = grantsExcept(role, [prefix, ...more]);
   if (grants.length === role.grants.length) {
     const message = `Cannot revoke the access: role "${name}" has no grant of exactly this prefix`;
     throw new NokvError('NOKV_NOT_FOUND', message, { hint: 'See "nokv role list"' });
@@ -190,8 +205,8 @@ const withoutRole = (user: User, role: string): User => ({
   roles: user.roles.filter((other) => other !== role),
 });
 
-const grantsExcept = ({ grants }: Role, prefix: Uint8Array): Grant[] =>
-  grants.filter((grant) => compareArrays(grant.prefix, prefix) !== 0);
+const grantsExcept = ({ grants }: Role, prefixes: readonly Uint8Array[]): Grant[] =>
+  grants.filter((grant) => prefixes.every((prefix) => compareArrays(grant.prefix, prefix) !== 0));
 
 function userOf({ users }: Catalog, name: string): User {
   const user = users.find((one) => one.name === name);

@@ -66,6 +66,11 @@ it.runIf(hasPosix())('an operator adds users, and rotates the secret with SIGHUP
   const password = /password {2}(\w+)/.exec(run('user add app --role orders').stdout)?.[1] ?? '';
   const asApp = { NOKV_USER: 'app', NOKV_PASSWORD: password };
   expect(run('put orders/1 one', asApp).status).toBe(0);
+  expect(run('role grant orders --collection cart --access read-write').status).toBe(0);
+  expect(run('put tea 1 --collection cart --collection old', asApp).status).toBe(0);
+  expect(run('put rice 1 --collection cart --key-encoding ordered', asApp).status).toBe(0);
+  expect(run('put tea 1 --collection cart', asApp).stderr).toContain('--key-encoding ordered');
+  expect(run('put tea 1 --collection carts', asApp).stderr).toContain('NOKV_DENIED');
   const denied = run('user list', asApp);
   expect([denied.status, denied.stderr]).toEqual([
     10,

@@ -4,6 +4,7 @@ import { string as stringArgument } from '@oclif/core/args';
 import type { Command } from '@oclif/core/command';
 import { string } from '@oclif/core/flags';
 import { NokvError } from '../../base/errors.js';
+import type { NamedKeys } from '../../transfer/app-data/collection-grants.js';
 import { keyFormatFlag } from '../flags/common-flags.js';
 import { toggle } from '../flags/flag-builders.js';
 import { type KeyFormat, parseText } from '../format/key-format.js';
@@ -12,10 +13,19 @@ import { InspectingCommand } from './inspecting-command.js';
 export const userArgument = stringArgument({ description: 'name of the user', required: true });
 export const roleArgument = stringArgument({ description: 'name of the role', required: true });
 export const prefixArgument = stringArgument({
-  description: 'key prefix; omit it with --all-keys',
+  description: 'key prefix; omit it with --collection or --all-keys',
 });
 
 export const prefixFlags = {
+  // NOKV_COLLECTION does not apply, because a variable that was exported for the data commands must not change a grant.
+  collection: string({
+    description:
+      'a collection and all that is nested in it, instead of a prefix; repeat it to name a nested collection (default none)',
+    env: 'NOKV_ROLE_COLLECTION',
+    helpValue: 'NAME',
+    multiple: true,
+    multipleNonGreedy: true,
+  }),
   'all-keys': toggle({
     description: 'all keys instead of a prefix, including the data of Redis',
     env: 'NOKV_ALL_KEYS',
@@ -33,15 +43,26 @@ export const newPasswordFlag = string({
 export const generatePassword = (): string => randomBytes(24).toString('hex');
 
 /** An empty argument is refused, because an unset shell variable would otherwise grant all keys. @throws NokvError NOKV_INVALID */
-export function prefixOf(
+export function namedKeysOf(
   text: string | undefined,
-  flags: { readonly 'all-keys': boolean; readonly 'key-format': KeyFormat },
-): Uint8Array {
-  const prefix = parseText(text ?? '', flags['key-format']);
-  if (flags['all-keys'] ? text === undefined : prefix.length > 0) return prefix;
-  throw new NokvError('NOKV_INVALID', 'Give either a prefix that is not empty, or --all-keys', {
-    hint: 'Write it like: nokv role grant orders-rw orders/ --access read-write',
-  });
+  flags: {
+    readonly 'all-keys': boolean;
+    readonly collection: readonly string[] | undefined;
+    readonly 'key-format': KeyFormat;
+  },
+): NamedKeys {
+  const { collection, 'all-keys': isAll } = flags;
+  if (collection === undefined) {
+    const prefix = parseText(text ?? '', flags['key-format']);
+    if (isAll ? text === undefined : prefix.length > 0) return { prefix, text: text ?? 'all keys' };
+  } else if (text === undefined && !isAll) return { collection };
+  throw new NokvError(
+    'NOKV_INVALID',
+    'Give either a prefix that is not empty, or --collection, or --all-keys',
+    {
+      hint: 'Write it like: nokv role grant orders-rw orders/ --access read-write',
+    },
+  );
 }
 
 /** The JSON result of a change. */

@@ -2,19 +2,21 @@ import { option } from '@oclif/core/flags';
 import {
   CatalogCommand,
   type Changed,
+  namedKeysOf,
   prefixArgument,
   prefixFlags,
-  prefixOf,
   roleArgument,
 } from '../../cli/command/catalog-command.js';
 import { targetFlags } from '../../cli/flags/common-flags.js';
+import { grantedKeysOf } from '../../transfer/app-data/collection-grants.js';
 
 export default class RoleGrant extends CatalogCommand<typeof RoleGrant> {
-  static override summary = 'Give a role access to the keys with a prefix.';
+  static override summary = 'Give a role access to a collection, or to the keys with a prefix.';
   static override description =
     'The grant applies to all column families, and replaces an earlier grant of the same prefix. See docs/operations/security.md.';
   static override examples = [
     '<%= config.bin %> role grant orders-rw orders/ --access read-write --cluster 127.0.0.1:20170 --secret-file nokv.secret',
+    '<%= config.bin %> role grant shop --collection orders --access read-write',
     '<%= config.bin %> role grant backup --all-keys --access read',
   ];
   static override args = { role: roleArgument, prefix: prefixArgument };
@@ -32,11 +34,12 @@ export default class RoleGrant extends CatalogCommand<typeof RoleGrant> {
   override async run(): Promise<Changed> {
     const { usersAt } = await import('../../node/access/users-at.js');
     const { grantPrefix } = await import('../../auth/catalog-edits.js');
-    const [{ role, prefix: text }, { access }] = [this.args, this.flags];
-    const grant = { prefix: prefixOf(text, this.flags), isWritable: access === 'read-write' };
+    const [{ role }, { access }] = [this.args, this.flags];
+    const { prefix, more, text } = grantedKeysOf(namedKeysOf(this.args.prefix, this.flags));
+    const grant = { prefix, isWritable: access === 'read-write' };
     const change = await usersAt(this.flags).changeCatalog((catalog) =>
-      grantPrefix(catalog, role, grant),
+      grantPrefix(catalog, role, grant, ...more),
     );
-    return this.showChange(change, `role ${role} has ${access} access to ${text ?? 'all keys'}`);
+    return this.showChange(change, `role ${role} has ${access} access to ${text}`);
   }
 }

@@ -1,6 +1,7 @@
 import { formatKey } from '../../cli/format/key-format.js';
 import { InspectingCommand } from '../../cli/command/inspecting-command.js';
 import { targetFlags, keyFormatFlag } from '../../cli/flags/common-flags.js';
+import { type NamedGrant, namedGrants } from '../../transfer/app-data/collection-grants.js';
 
 export default class RoleList extends InspectingCommand<typeof RoleList> {
   static override summary = 'List the roles of a cluster or a workdir, and their grants.';
@@ -16,13 +17,16 @@ export default class RoleList extends InspectingCommand<typeof RoleList> {
     const { usersAt } = await import('../../node/access/users-at.js');
     const catalog = await usersAt(this.flags).catalog();
     const isTerminal = process.stdout.isTTY && !this.jsonEnabled();
+    const format = this.flags['key-format'];
+    const shown =
+      isTerminal && format === 'auto' ? namedGrants : (grants: readonly NamedGrant[]) => grants;
     const roles = catalog.roles
       .map(({ name, grants }) => ({
         name,
-        grants: grants.map(({ prefix, isWritable }) => ({
+        grants: shown(grants).map(({ prefix, isWritable, name: collection }) => ({
           access: isWritable ? 'read-write' : 'read',
           prefix:
-            prefix.length === 0 ? null : formatKey(prefix, this.flags['key-format'], isTerminal),
+            prefix.length === 0 ? null : (collection ?? formatKey(prefix, format, isTerminal)),
         })),
       }))
       .sort((a, b) => (a.name < b.name ? -1 : 1));
