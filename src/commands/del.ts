@@ -15,6 +15,7 @@ import {
 } from '../cli/flags/common-flags.js';
 import { formatCountOf } from '../base/text/units.js';
 import { formatKey, parseBound, parseKey } from '../cli/format/key-format.js';
+import { EncodingGuard } from '../transfer/app-data/encoding-guard.js';
 import { type KeyCodec, openKeyCodec } from '../transfer/app-data/open-view.js';
 import { openRowsToRead, openRowsToWrite } from '../transfer/rows/open-rows.js';
 import { deletePrefix } from '../transfer/delete-prefix.js';
@@ -69,11 +70,16 @@ export default class Del extends BaseCommand<typeof Del> {
     if (flags.prefix !== undefined)
       return this.#deletePrefix(codec, parseBound(flags.prefix, format));
     const keys = given.map((key) => parseKey(key, format));
-    const storedKeys = keys.map((key) => codec.storedKey(key));
     const columnFamily = flags['column-family'];
-    await this.#write((store) =>
-      store.batch(storedKeys.map((key) => ({ type: 'del' as const, key, columnFamily }))),
-    );
+    const deletes = keys.map((key) => ({
+      type: 'del' as const,
+      key: codec.storedKey(key),
+      columnFamily,
+    }));
+    await this.#write(async (store) => {
+      await new EncodingGuard(store, flags).check('delete', deletes);
+      await store.batch(deletes);
+    });
     return { keys: keys.map((key) => ({ key })) };
   }
 
@@ -101,6 +107,7 @@ export default class Del extends BaseCommand<typeof Del> {
   async #count(prefix: Uint8Array): Promise<number> {
     const store = await openRowsToRead(this.flags);
     try {
+      await new EncodingGuard(store, this.flags).check('delete', [{ key: prefix }]);
       let rows = 0;
       const range = { prefix, columnFamily: this.flags['column-family'], keysOnly: true };
       for await (const page of store.scan(range)) {

@@ -16,6 +16,7 @@ import { toggle } from '../cli/flags/flag-builders.js';
 import { startProgress, type Progress } from '../cli/io/progress.js';
 import { openSource, peeked, type Source } from '../cli/io/source.js';
 import { checkExport } from '../cli/io/export-checksum.js';
+import { EncodingGuard } from '../transfer/app-data/encoding-guard.js';
 import { openRowCodec } from '../transfer/app-data/open-view.js';
 import { type ImportInput, openImportInput } from '../transfer/app-data/import-input.js';
 import { checkRedisRows } from '../transfer/check-redis-rows.js';
@@ -144,6 +145,9 @@ export default class Import extends BaseCommand<typeof Import> {
   async #import(store: RowStore, source: Source, input: ImportInput): Promise<ImportResult> {
     const { flags } = this;
     const meter = new ImportMeter(source, input.sourceBytes, flags.quiet);
+    const guard = new EncodingGuard(store, flags);
+    // Only the first rows of the collection are checked, so that a refusal leaves it unchanged. A resumed import is past those rows.
+    let isChecked = false;
     try {
       return await importLines(store, input.lines, {
         ...input.options,
@@ -154,9 +158,13 @@ export default class Import extends BaseCommand<typeof Import> {
         isHoldingHeads: true,
         nowMs: () => Date.now(),
         signal: this.signal,
-        checkBatch: (operations) => checkRedisRows(store, operations),
+        checkBatch: async (operations) => {
+          isChecked ||= await guard.check('import', operations);
+          await checkRedisRows(store, operations);
+        },
         onStart: async (from) => {
           if (from.offset > 0) {
+            isChecked = true;
             const byte =
               input.sourceBytes === undefined ? `, byte ${formatCount(from.offset)}` : '';
             this.note(`resuming after line ${formatCount(from.line)}${byte}`);

@@ -19,6 +19,7 @@ import {
 import { toggle } from '../cli/flags/flag-builders.js';
 import { parseKey, parseText, type TextFormat } from '../cli/format/key-format.js';
 import { readWhole } from '../cli/io/source.js';
+import { EncodingGuard } from '../transfer/app-data/encoding-guard.js';
 import { openRowCodec } from '../transfer/app-data/open-view.js';
 import { openRowsToWrite } from '../transfer/rows/open-rows.js';
 
@@ -74,6 +75,7 @@ export default class Put extends BaseCommand<typeof Put> {
       ...durabilityOption(flags.durability),
     });
     try {
+      await new EncodingGuard(rows, flags).check('put', [{ key: storedKey, value }]);
       await rows.put(storedKey, value, {
         columnFamily: flags['column-family'],
         ...(ttlMs === undefined ? {} : { ttlMs }),

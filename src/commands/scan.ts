@@ -11,6 +11,7 @@ import { valuePieces } from '../cli/format/row-text.js';
 import { readTimeFlag } from '../cli/flags/time-flag.js';
 import type { ShownRow } from '../transfer/app-data/app-view.js';
 import { collectionNotes } from '../transfer/app-data/collection-notes.js';
+import { EncodingGuard } from '../transfer/app-data/encoding-guard.js';
 import { openAppView } from '../transfer/app-data/open-view.js';
 import { openRowsToRead } from '../transfer/rows/open-rows.js';
 import { encodeListedRow } from '../transfer/lines/row-line.js';
@@ -69,9 +70,21 @@ export default class Scan extends BaseCommand<typeof Scan> {
       if (this.jsonEnabled()) await this.jsonLine({ end: true, rows });
       await this.output.flush();
       for (const note of await collectionNotes(store, flags, range, rows > 0)) this.note(note);
+      if (this.#needsSample(rows)) {
+        for (const note of await new EncodingGuard(store, flags).notes(!range.keysOnly))
+          this.note(note);
+      }
     } finally {
       await store.close();
     }
+  }
+
+  /** A range outside collections that has rows may be all that the role can read, and a denied sample would go to the audit log. */
+  #needsSample(rows: number): boolean {
+    const { collection, prefix, from, to, quiet } = this.flags;
+    return (
+      !quiet && (collection !== undefined || rows === 0 || (prefix ?? from ?? to) === undefined)
+    );
   }
 
   /** Resolves to false once the reader has closed the pipe. */

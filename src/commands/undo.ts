@@ -14,7 +14,9 @@ import { formatCount, formatCountOf } from '../base/text/units.js';
 import { confirm } from '../cli/io/confirm.js';
 import { type Progress, startProgress } from '../cli/io/progress.js';
 import type { RowCodec, ShownRange } from '../transfer/app-data/app-view.js';
+import { EncodingGuard } from '../transfer/app-data/encoding-guard.js';
 import { checkRedisView, isRedisView, openRowCodec } from '../transfer/app-data/open-view.js';
+import { openRowsToRead } from '../transfer/rows/open-rows.js';
 
 export default class Undo extends InspectingCommand<typeof Undo> {
   static override summary = 'Put the keys of a prefix back as they were at an earlier time.';
@@ -112,6 +114,7 @@ export default class Undo extends InspectingCommand<typeof Undo> {
     const options = this.#options(codec);
     if (!codec.isPlain && this.flags.prefix === '' && options.database === undefined)
       this.#noteOmissions();
+    await this.#checkEncoding(options);
     const { undoRange } = await import('../cluster-backup/undo/undo.js');
     const { withClusterAt } = await import('../client/connect-to.js');
     const result = await withClusterAt(this.flags, async (env, cluster) => {
@@ -125,6 +128,19 @@ export default class Undo extends InspectingCommand<typeof Undo> {
     });
     await this.#print(result);
     return undefined;
+  }
+
+  /** An undo writes stored bytes, so it needs no encodings, except for a prefix: as text, that would select the wrong keys. */
+  async #checkEncoding({ prefix, database, isDryRun }: UndoOptions): Promise<void> {
+    const { flags } = this;
+    if (flags.prefix === '' || flags['key-encoding'] !== undefined) return;
+    if (database !== undefined || isDryRun === true) return;
+    const store = await openRowsToRead({ ...flags, workdir: undefined, 'as-of': undefined });
+    try {
+      await new EncodingGuard(store, flags).check('undo', [{ key: prefix }]);
+    } finally {
+      await store.close();
+    }
   }
 
   /** Unlike an export, an undo cannot list the collections that it leaves out, because they may exist only in the old state. */

@@ -44,6 +44,14 @@ describe.each([
     await db.close();
   });
 
+  it('the commands refuse to write without the encodings of the collection', async () => {
+    const undo = typeof place === 'string' ? '' : 'nokv undo $O --prefix ada --as-of -1s --yes';
+    const { stdout, stderr } = await run(`O='${target} --collection orders'
+      nokv put $O ada text; nokv shell $O -e begin -e 'del ada'; nokv count $O; ${undo}`);
+    expect(stdout).toBe('3\n');
+    expect(stderr.match(/Give --key-encoding ordered/g)).toHaveLength(undo === '' ? 2 : 3);
+  });
+
   it('the commands list collections, and name those that they leave out', async () => {
     const { stdout, stderr } = await run(`set -e; T='${target}'
       nokv put $T --collection orders --collection old k text --quiet

@@ -105,9 +105,7 @@ export class Shell {
         return this.#put(given);
       case 'del':
         checkArgumentCount(name, words, 1, Infinity);
-        this.#mustWrite(name);
-        await this.#rows.del(words.map((word) => this.#key(word)));
-        return true;
+        return this.#del(words);
       case 'scan':
         checkArgumentCount(name, words, 0, 1);
         return this.#scan(given, signal);
@@ -199,7 +197,22 @@ export class Shell {
       });
     }
     const { valueFormat } = this.#settings;
-    await this.#rows.put(this.#key(key), parseText(textOf(value, valueFormat), valueFormat), ttlMs);
+    const [keyBytes, valueBytes] = [
+      this.#key(key),
+      parseText(textOf(value, valueFormat), valueFormat),
+    ];
+    // The target is chosen before the wait, because after Ctrl-C the next line may begin or end a transaction meanwhile.
+    const rows = this.#rows;
+    await this.#store.checkEncodings('put', [keyBytes], valueBytes);
+    await rows.put(keyBytes, valueBytes, ttlMs);
+    return true;
+  }
+
+  async #del(words: readonly Argument[]): Promise<boolean> {
+    this.#mustWrite('del');
+    const [rows, keys] = [this.#rows, words.map((word) => this.#key(word))];
+    await this.#store.checkEncodings('del', keys);
+    await rows.del(keys);
     return true;
   }
 

@@ -20,6 +20,7 @@ import type {
 } from '../app-data/app-view.js';
 import { collectionNotes } from '../app-data/collection-notes.js';
 import { type CollectionPath, formatPath, listCollections } from '../app-data/collections.js';
+import { EncodingGuard } from '../app-data/encoding-guard.js';
 import { isRedisView, openAppView, openRowCodec } from '../app-data/open-view.js';
 import { type ReadingTransaction, readsOf } from './transaction-reads.js';
 import { type RowPlace, workdirOf } from './open-rows.js';
@@ -60,7 +61,13 @@ const REFRESHES_MAX = 5;
  */
 export async function openShellStore(place: ShellPlace): Promise<ShellRowStore> {
   const { columnFamily } = place;
-  const scope = { columnFamily, view: await openAppView(place), codec: await openRowCodec(place) };
+  const flags = { ...place, 'column-family': columnFamily };
+  const scope = {
+    columnFamily,
+    flags,
+    view: await openAppView(place),
+    codec: await openRowCodec(place),
+  };
   const refusal = isRedisView(place) ? REDIS_ONLY : place.isReadOnly ? READ_ONLY : undefined;
   if (place.cluster !== undefined) {
     const { connectTo } = await import('../../client/connect-to.js');
@@ -144,6 +151,7 @@ interface Opened {
 /** The rows that the shell works on. It reads them through `view`, and writes them through `codec`. */
 interface Scope {
   readonly columnFamily: FamilyName;
+  readonly flags: ViewFlags;
   readonly view: AppView;
   readonly codec: RowCodec;
 }
@@ -167,6 +175,7 @@ export class ShellRowStore {
   readonly refusal: Refusal | undefined;
   readonly view: AppView;
   readonly #opened: Opened;
+  readonly #guard: EncodingGuard;
   readonly #scope: Scope;
 
   constructor(opened: Opened, scope: Scope) {
@@ -174,6 +183,7 @@ export class ShellRowStore {
     this.refusal = opened.refusal;
     this.view = scope.view;
     this.#opened = opened;
+    this.#guard = new EncodingGuard(opened.rows, scope.flags);
     this.#scope = scope;
   }
 
@@ -185,6 +195,20 @@ export class ShellRowStore {
   scan(range: ShownRange): ShownPages {
     this.#opened.follow?.();
     return this.view.scan(this.#opened.rows, { ...range, columnFamily: this.#scope.columnFamily });
+  }
+
+  /** Call it before a put, or without `value` before a delete, also within a transaction. @throws (rejects) as `EncodingGuard.check` */
+  async checkEncodings(
+    verb: string,
+    keys: readonly Uint8Array[],
+    value?: Uint8Array,
+  ): Promise<void> {
+    const { codec } = this.#scope;
+    const writes = keys.map((key) => ({
+      key: codec.storedKey(key),
+      ...(value === undefined ? {} : { value: codec.storedValue(value, key) }),
+    }));
+    await this.#guard.check(verb, writes);
   }
 
   put(key: Uint8Array, value: Uint8Array, ttlMs: number): Promise<void> {
