@@ -328,8 +328,9 @@ export class BlockCache implements ChunkLender {
       return this.#chunks.length - 1;
     }
     let victim = this.#findEmpty(ROWS);
-    if (victim === NONE && use > 0 && !this.#preference.needsBlocks)
-      victim = this.#findLessUsed(ROWS, use);
+    // Only stored rows revise the preference, so it must not deny the rows their first chunk.
+    const maySteal = !this.#preference.needsBlocks || this.rows.chunkCount === 0;
+    if (victim === NONE && use > 0 && maySteal) victim = this.#findLessUsed(ROWS, use);
     if (victim === NONE) return NONE;
     this.#empty(victim);
     this.#chunkClass[victim] = ROWS;

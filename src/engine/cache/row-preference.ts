@@ -26,7 +26,7 @@ const BYTES_PER_GHOST = 16 * KIB;
 export class RowPreference {
   /** If true, a lookup that caches its row does not count as a use of its block. */
   prefersRows = false;
-  /** If true, rows must not take memory from blocks. */
+  /** If true, rows may take only their first chunk from blocks. */
   needsBlocks = false;
   #mayGrant = false;
   readonly #rows: Pick<RowCache, 'earlyHits' | 'chunkCount'>;

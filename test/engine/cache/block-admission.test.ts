@@ -68,6 +68,20 @@ it('admits blocks again after rows have taken all memory', async () => {
   expect(missRateOf(8000, mixed)).toBeLessThan(0.25);
 });
 
+it('caches rows again after scans have taken all memory', async () => {
+  const { db, missRateOf, skewed } = await filled(16_000);
+  const live = (row: number): number => (row % EXPIRED_EVERY === 0 ? row + 1 : row);
+  missRateOf(20_000, () => live(skewed()));
+  // These gets make the cache decide that blocks need more memory. Scans do not revise that decision.
+  missRateOf(2500, (i) => live(8000 + 130 * (i % 40) + Math.floor(i / 40)));
+  const random = new Prng(2);
+  for (let i = 0; i < 20_000 && db.stats().cache.rows.bytes > 0; i++)
+    db.scan({ gte: keyOf(random.below(3000)), limit: 1 }).take(1);
+  expect(db.stats().cache.rows.bytes).toBe(0);
+  missRateOf(20_000, () => live(skewed()));
+  expect(db.stats().cache.rows.bytes).toBeGreaterThan(MIB / 2);
+});
+
 it('keeps a borrowed value of an uncached block while another database reads', async () => {
   const [first, second] = [await openSim({ cacheBytes: 0 }), await openSim({ cacheBytes: 0 })];
   for (const [{ db }, letter] of [
