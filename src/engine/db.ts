@@ -313,27 +313,23 @@ export class Db {
     try {
       const queue = this.#writer('put');
       const buffer = this.#writeKey;
-      const family = options === undefined ? FAMILY_DEFAULT : familyOf(options, NAMES.put);
-      buffer.encode(family, key);
-      const bytes = this.#writeValue.encode(value);
       if (options === undefined) {
-        return queue.write(KIND_PUT, buffer, family, bytes, NO_EXPIRY, 0, this.options.durability);
+        const bytes = this.#encodePut(FAMILY_DEFAULT, key, value);
+        const { durability } = this.options;
+        return queue.write(KIND_PUT, buffer, FAMILY_DEFAULT, bytes, NO_EXPIRY, 0, durability);
       }
-      if (isConditional(options) || keepsExpiry(options))
+      const family = familyOf(options, NAMES.put);
+      if (isConditional(options) || keepsExpiry(options)) {
+        // A bad key or value gets the same error as in a plain put.
+        this.#encodePut(family, key, value);
         return this.batch(...asBatch({ type: 'put', key, value }, options));
+      }
       const expiresAt = expiryOf(options, this.#env.clock.nowMs());
       const version = checkVersion(options.version) ?? 0;
       const durability = durabilityOf(options, this.options.durability);
-      return queue.write(
-        KIND_PUT,
-        buffer,
-        family,
-        bytes,
-        expiresAt,
-        version,
-        durability,
-        options.ttlMs,
-      );
+      const { ttlMs } = options;
+      const bytes = this.#encodePut(family, key, value);
+      return queue.write(KIND_PUT, buffer, family, bytes, expiresAt, version, durability, ttlMs);
     } catch (error) {
       return this.#refused(error);
     }
@@ -364,9 +360,9 @@ export class Db {
       const buffer = this.#writeKey;
       const family = familyOf(options, NAMES.delete);
       if (isConditional(options)) return this.batch(...asBatch({ type: 'del', key }, options));
-      buffer.encode(family, key);
       const version = checkVersion(options.version) ?? 0;
       const durability = durabilityOf(options, this.options.durability);
+      buffer.encode(family, key);
       return queue.write(KIND_DELETE, buffer, family, EMPTY_BYTES, NO_EXPIRY, version, durability);
     } catch (error) {
       return this.#refused(error);
@@ -800,6 +796,12 @@ export class Db {
   #writer(call: string): WriteQueue | RemoteWriter {
     const remote = this.#member?.writer;
     return remote !== undefined && this.#closing === undefined ? remote : this.#mustWrite(call);
+  }
+
+  /** Fills the buffers that all writes share, and returns the value. Options must be read before, because their getters may write. */
+  #encodePut(family: number, key: Key, value: Value): Uint8Array {
+    this.#writeKey.encode(family, key);
+    return this.#writeValue.encode(value);
   }
 
   #mustWrite(call: string): WriteQueue {

@@ -38,3 +38,29 @@ it.each([false, true])('concurrent puts keep their own strings (stalled: %s)', a
   await patiently(env.clock, 'the puts', Promise.all(puts));
   expect(values.map((_, i) => text(db.get(`k${i}`)))).toEqual(values);
 });
+
+it('a put keeps its key and value if a getter of its options makes another put', async () => {
+  const { db, env } = await openSim();
+  const inner: Promise<void>[] = [];
+  const outer = db.put('outer', 'the outer value', {
+    get ttlMs() {
+      inner.push(db.put('inner', 'inner'));
+      return 60_000;
+    },
+  });
+  await patiently(env.clock, 'the puts', Promise.all([outer, ...inner]));
+  expect([text(db.get('outer')), text(db.get('inner'))]).toEqual(['the outer value', 'inner']);
+});
+
+it('a delete keeps its key if a getter of its options makes a put', async () => {
+  const { db, env } = await openSim();
+  const writes = [db.put('outer', 'outer')];
+  const deleted = db.del('outer', {
+    get durability() {
+      writes.push(db.put('inner', 'inner'));
+      return 'disk' as const;
+    },
+  });
+  await patiently(env.clock, 'the writes', Promise.all([deleted, ...writes]));
+  expect([db.has('outer'), db.has('inner')]).toEqual([false, true]);
+});
