@@ -11,6 +11,8 @@ export interface IngestFilesOptions {
   readonly verify: boolean;
   readonly signal?: AbortSignal | undefined;
   readonly bytesPerSecond?: number | undefined;
+  /** Awaited when all files have passed their checks, before the first row is sent. */
+  readonly beforeWrites?: (() => Promise<void>) | undefined;
   /** Receives the bytes of the files that are ingested so far. */
   readonly onProgress?: ((doneBytes: number) => void) | undefined;
 }
@@ -23,7 +25,7 @@ export async function ingestFilesIntoCluster(
   env: Pick<Env, 'fs' | 'clock' | 'random'>,
   calls: ClusterCalls,
   paths: readonly string[],
-  { verify, signal, bytesPerSecond, onProgress }: IngestFilesOptions,
+  { verify, signal, bytesPerSecond, beforeWrites, onProgress }: IngestFilesOptions,
 ): Promise<BuiltTable[]> {
   const tables: BuiltTable[] = [];
   for (const path of paths) {
@@ -39,6 +41,7 @@ export async function ingestFilesIntoCluster(
       table.close();
     }
   }
+  await beforeWrites?.();
   const limiter = new RateLimiter(env.clock, bytesPerSecond);
   let doneBytes = 0;
   const onPart = (bytes: number): void => {

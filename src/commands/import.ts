@@ -16,6 +16,8 @@ import { toggle } from '../cli/flags/flag-builders.js';
 import { startProgress, type Progress } from '../cli/io/progress.js';
 import { openSource, peeked, type Source } from '../cli/io/source.js';
 import { checkExport } from '../cli/io/export-checksum.js';
+import { markReporter } from '../cli/reports/marked-indexes.js';
+import type { DefinedImport } from '../transfer/defined/defined-import.js';
 import { EncodingGuard } from '../transfer/app-data/encoding-guard.js';
 import { openRowCodec } from '../transfer/app-data/open-view.js';
 import { type ImportInput, openImportInput } from '../transfer/app-data/import-input.js';
@@ -61,6 +63,8 @@ export default class Import extends BaseCommand<typeof Import> {
     'have been deleted or changed since, a resumed import writes the rest and then fails; --restart writes them again.\n\n' +
     'If FILE.checksum from `nokv export` is there, the command compares the file with it before it writes any row. A large Redis ' +
     'collection appears at the end of the import, and only if the file has all its elements. It replaces the key as a whole.\n\n' +
+    'An export of a whole database brings its defined collections along. Where the target defines one already, the rows update its ' +
+    'indexes. Duplicates are left out and listed, and the command then fails, unless you give --skip-bad.\n\n' +
     'For millions of rows, `nokv sst build` and `nokv sst ingest` are faster and need no compaction afterwards.';
   static override examples = [
     '<%= config.bin %> import rows.jsonl --workdir ./data',
@@ -94,6 +98,7 @@ export default class Import extends BaseCommand<typeof Import> {
   };
 
   #badLines = 0;
+  #defined: DefinedImport | undefined;
 
   override async run(): Promise<ImportSummary> {
     let source = await openSource('import', this.args.file, this.signal);
@@ -113,8 +118,10 @@ export default class Import extends BaseCommand<typeof Import> {
         const startMs = performance.now();
         const result = await this.#import(store, source, input);
         const summary = summaryOf(result, performance.now() - startMs);
-        refuseIfAllBad(summary, source.name);
+        const leftOut = flags['skip-bad'] ? 0 : (this.#defined?.leftOut ?? 0);
+        if (leftOut === 0) refuseIfAllBad(summary, source.name);
         this.#print(summary);
+        if (leftOut > 0) this.failWith(refusedByIndexes(source.name, leftOut));
         return summary;
       } finally {
         await store.close();
@@ -148,6 +155,7 @@ export default class Import extends BaseCommand<typeof Import> {
     const guard = new EncodingGuard(store, flags);
     // Only the first rows of the collection are checked, so that a refusal leaves it unchanged. A resumed import is past those rows.
     let isChecked = false;
+    this.#defined = await this.#openDefined(store, source.name);
     try {
       return await importLines(store, input.lines, {
         ...input.options,
@@ -156,6 +164,7 @@ export default class Import extends BaseCommand<typeof Import> {
         isRestart: flags.restart,
         isSkippingBad: flags['skip-bad'],
         isHoldingHeads: true,
+        defined: this.#defined,
         nowMs: () => Date.now(),
         signal: this.signal,
         checkBatch: async (operations) => {
@@ -178,6 +187,24 @@ export default class Import extends BaseCommand<typeof Import> {
     } finally {
       meter.stop();
     }
+  }
+
+  /** Only an import without --collection can name the stored keys of a defined collection. */
+  async #openDefined(store: RowStore, source: string): Promise<DefinedImport | undefined> {
+    const { flags } = this;
+    const openPlace = store.openPlace?.bind(store);
+    if (flags.collection !== undefined || flags['column-family'] !== 'default') return undefined;
+    if (openPlace === undefined) return undefined;
+    const { DefinedImport } = await import('../transfer/defined/defined-import.js');
+    return new DefinedImport({
+      openPlace,
+      source,
+      isSkippingBad: flags['skip-bad'],
+      signal: this.signal,
+      onLeftOut: (line, problem) => this.caution(`left out line ${line}: ${problem}`),
+      onMarked: markReporter((text) => this.caution(text)),
+      onWarning: (text) => this.caution(text),
+    });
   }
 
   #noteBadLine(line: number, problem: string): void {
@@ -259,6 +286,14 @@ function refuseIfAllBad({ total }: ImportSummary, source: string): void {
       details: { source, bad_lines: total.bad_lines },
     },
   );
+}
+
+function refusedByIndexes(source: string, rows: number): NokvError {
+  const message = `Cannot import all of ${source}: indexes have refused ${formatCountOf(rows, 'row')}`;
+  return new NokvError('NOKV_DUPLICATE', message, {
+    hint: 'All other rows are imported. Correct the listed rows or those that they duplicate, and import again',
+    details: { source, rows },
+  });
 }
 
 function summaryOf({ from, to, batches }: ImportResult, elapsedMs: number): ImportSummary {

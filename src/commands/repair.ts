@@ -6,6 +6,7 @@ import { keepDoubtfulFlag, keyFormatFlag, workdirFlag } from '../cli/flags/commo
 import { formatCountOf } from '../base/text/units.js';
 import { foldOnTerminal } from '../cli/format/fold.js';
 import { FINDING_INDENT } from '../cli/reports/findings-text.js';
+import { markReporter } from '../cli/reports/marked-indexes.js';
 import { salvageError, salvageLines } from '../cli/reports/salvage-text.js';
 import { type RepairReport, repairWorkdir } from '../transfer/salvage.js';
 import { hasNewLayout } from '../redis/backend/embedded/new-layouts.js';
@@ -21,7 +22,8 @@ export default class Repair extends BaseCommand<typeof Repair> {
     'record loses its value. A corrupt write-ahead log loses all later writes, so their rows keep their earlier values. A corrupt ' +
     'filter, manifest or CURRENT file loses no rows.\n\n' +
     'A lost block may have overwritten or deleted a row that an older table still has. Such rows are skipped and counted, unless ' +
-    'you give --keep-doubtful.';
+    'you give --keep-doubtful.\n\n' +
+    'If a defined collection may have lost keys, its indexes cannot be read until you run `nokv index rebuild` on the new database.';
   static override examples = [
     '<%= config.bin %> repair --workdir ./data --out ./repaired',
     '<%= config.bin %> repair --workdir ./data --out ./repaired --keep-doubtful --json',
@@ -44,8 +46,9 @@ export default class Repair extends BaseCommand<typeof Repair> {
     const keepDoubtful = this.flags['keep-doubtful'];
     mustBeApart(workdir, out);
     const format = (rows: number): string => formatCountOf(rows, 'row');
+    const onMarked = markReporter((text) => this.caution(text));
     const report = await this.withProgress({ label: 'Repairing', format }, (onProgress) =>
-      repairWorkdir(workdir, out, { keepDoubtful, hasNewLayout, signal: this.signal, onProgress }),
+      repairWorkdir(workdir, out, { keepDoubtful, hasNewLayout, signal: this.signal, onProgress, onMarked }),
     );
     const lines = salvageLines(report, keepDoubtful, this.flags['key-format']);
     this.log(`${format(report.rows)} written to ${out}`);

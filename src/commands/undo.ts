@@ -1,4 +1,5 @@
 import { integer, string } from '@oclif/core/flags';
+import { splitCollectionKey } from '../base/rows/collection-key.js';
 import { formatTime } from '../base/text/time-text.js';
 import { toggle } from '../cli/flags/flag-builders.js';
 import type { LeftKey, UndoCounts, UndoOptions, UndoResult } from '../cluster-backup/undo/undo.js';
@@ -11,6 +12,8 @@ import { rateLimitFlag } from '../cli/flags/rate-flag.js';
 import { timeFlag } from '../cli/flags/time-flag.js';
 import { formatKey, parseText } from '../cli/format/key-format.js';
 import { formatCount, formatCountOf } from '../base/text/units.js';
+import { markReporter } from '../cli/reports/marked-indexes.js';
+import type { Encodings } from '../indexes/definition.js';
 import { confirm } from '../cli/io/confirm.js';
 import { type Progress, startProgress } from '../cli/io/progress.js';
 import type { RowCodec, ShownRange } from '../transfer/app-data/app-view.js';
@@ -18,13 +21,22 @@ import { EncodingGuard } from '../transfer/app-data/encoding-guard.js';
 import { checkRedisView, isRedisView, openRowCodec } from '../transfer/app-data/open-view.js';
 import { openRowsToRead } from '../transfer/rows/open-rows.js';
 
+const REASONS: Record<LeftKey['reason'], string> = {
+  'written-later': 'written later',
+  'too-large': 'too large for one write',
+  duplicate: 'duplicate',
+  unindexable: 'cannot be indexed',
+  redefined: 'its collection was adopted or redefined',
+};
+
 export default class Undo extends InspectingCommand<typeof Undo> {
   static override summary = 'Put the keys of a prefix back as they were at an earlier time.';
   static override description =
     'The command restores deleted and changed keys of a cluster, Redis collections included, and deletes the keys that did not exist ' +
     'then. The time must lie within the history window (`nokv cluster history`), unless --from names backups of this cluster. ' +
     'Each key changes atomically, while clients go on. ' +
-    'Keys that were written after --until, or during the undo, are left alone and listed. Rows that have expired since stay gone.\n\n' +
+    'Keys that were written after --until, or during the undo, are left alone and listed. Rows that have expired since stay gone. ' +
+    'The indexes of a defined collection are kept up to date, and an old row that is a duplicate now is left alone and listed.\n\n' +
     'The command counts the changes and asks for confirmation. Without a terminal it needs --yes; otherwise it changes nothing and ' +
     'exits with status 2. After an interruption, run it again with the times that it has printed. With --json, it prints one line ' +
     'for each key that is left alone, and the counts in a last line, {"end":true,...}. See docs/operations/undo.md.';
@@ -106,6 +118,8 @@ export default class Undo extends InspectingCommand<typeof Undo> {
 
   #progress: Progress | undefined;
   #changed = 0;
+  /** The view of the selected collection, once it has turned out to be a defined one. */
+  #definedCodec: RowCodec | undefined;
 
   readonly #printed = new Set<string>();
 
@@ -176,6 +190,29 @@ export default class Undo extends InspectingCommand<typeof Undo> {
     return { prefix, end, database, columnFamily };
   }
 
+  /** Encodes the prefix with the stored encoding of a defined collection. @throws NokvError NOKV_INVALID if a flag contradicts it */
+  async #definedPrefix({ keyEncoding, valueEncoding }: Encodings): Promise<Uint8Array | undefined> {
+    const { flags } = this;
+    const stored = { 'key-encoding': keyEncoding, 'value-encoding': valueEncoding };
+    for (const name of ['key-encoding', 'value-encoding'] as const) {
+      if ((flags[name] ?? stored[name]) === stored[name]) continue;
+      const message = `Cannot undo: the collection is defined with --${name} ${stored[name]}`;
+      throw new NokvError('NOKV_INVALID', message, { hint: `Leave out --${name}` });
+    }
+    this.#definedCodec = await openRowCodec({ ...stored, collection: flags.collection });
+    if (flags.prefix === '') return undefined;
+    return splitCollectionKey(this.#selection(this.#definedCodec).prefix)?.key;
+  }
+
+  /** Moves the key of a defined row into the plain collection of the same name, where the view expects it. */
+  #shownKey(stored: Uint8Array, codec: RowCodec): ReturnType<typeof shownKey> {
+    const defined = this.#definedCodec;
+    if (defined === undefined) return shownKey(stored, codec);
+    const { prefix = new Uint8Array(0) } = defined.storedRange({});
+    const own = splitCollectionKey(stored)?.key ?? stored;
+    return shownKey(Buffer.concat([prefix, own]), defined);
+  }
+
   #backups(): UndoOptions['backups'] {
     const { flags } = this;
     if (flags.from === undefined) {
@@ -216,6 +253,11 @@ export default class Undo extends InspectingCommand<typeof Undo> {
     const { flags } = this;
     return {
       ...this.#selection(codec),
+      collection: flags.collection && {
+        path: flags.collection,
+        prefixOf: (encodings) => this.#definedPrefix(encodings),
+      },
+      onMarked: markReporter((text) => this.caution(text)),
       backups: this.#backups(),
       asOf: flags['as-of'],
       until: flags.until,
@@ -254,13 +296,14 @@ export default class Undo extends InspectingCommand<typeof Undo> {
     await this.#startProgress('Undoing');
   }
 
-  #list({ key: stored, database, reason }: LeftKey, codec: RowCodec): Promise<unknown> {
-    const { key, isKeyJson = false } = shownKey(stored, codec);
-    if (this.jsonEnabled()) return this.jsonLine({ key, database, reason });
-    const why = reason === 'too-large' ? 'too large for one write' : 'written later';
+  #list({ key: stored, database, reason, problem }: LeftKey, codec: RowCodec): Promise<unknown> {
+    const { key, isKeyJson = false } = this.#shownKey(stored, codec);
+    if (this.jsonEnabled()) return this.jsonLine({ key, database, reason, ...(problem && { problem }) });
+    const why = REASONS[reason];
     const where = database === 0 ? '' : ` in database ${database}`;
     return this.text(
-      `left alone, ${why}${where}: ${formatKey(key, isKeyJson ? 'json' : this.flags['key-format'], true)}`,
+      `left alone, ${why}${where}: ${formatKey(key, isKeyJson ? 'json' : this.flags['key-format'], true)}` +
+        (problem === undefined ? '' : ` (${problem})`),
     );
   }
 
@@ -270,6 +313,7 @@ export default class Undo extends InspectingCommand<typeof Undo> {
     deleted,
     writtenLater,
     tooLarge,
+    refused = 0,
     asOfMs,
     untilMs,
   }: UndoResult): Promise<void> {
@@ -281,6 +325,7 @@ export default class Undo extends InspectingCommand<typeof Undo> {
         deleted,
         written_later: writtenLater,
         too_large: tooLarge,
+        ...(refused > 0 && { refused }),
       };
       await this.jsonLine({
         end: true,
@@ -295,7 +340,7 @@ export default class Undo extends InspectingCommand<typeof Undo> {
         : ['restored', 'deleted', 'left'];
       await this.text(
         `${restore} ${formatCountOf(restored, 'key')}, ${remove} ${formatCount(deleted)}, ` +
-          `${leave} ${formatCount(writtenLater + tooLarge)} alone; ${formatCount(examined)} examined`,
+          `${leave} ${formatCount(writtenLater + tooLarge + refused)} alone; ${formatCount(examined)} examined`,
       );
     }
   }

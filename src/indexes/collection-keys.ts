@@ -7,12 +7,13 @@ import type { Awaitable } from './awaitable.js';
 import {
   decodeDefinition,
   type Definition,
+  definitionIfReadable,
   encodeDefinition,
   type Encodings,
   idsOf,
   type StoredIndex,
 } from './definition.js';
-import type { ByteTransaction, IndexHost, RunOptions } from './host.js';
+import type { ByteReads, ByteTransaction, IndexHost, RunOptions } from './host.js';
 import { definitionKeyOf, ENTRIES_NAME, META_NAME, ROWS_NAME } from './layout.js';
 
 /** A transaction of this layer may hold the calls of many callers, so it retries more often than the default. */
@@ -93,6 +94,11 @@ export class CollectionKeys {
       details: { keyEncoding, valueEncoding, ...details },
       hint: `Pass keyEncoding "${keyEncoding}" and valueEncoding "${valueEncoding}" to define`,
     });
+  }
+
+  /** Reads the definition, whatever its encodings. Returns undefined if it is absent or malformed. */
+  async readableDefinition(reads: ByteReads): Promise<Definition | undefined> {
+    return definitionIfReadable(await reads.get(this.definitionKey), this.name);
   }
 
   /** Returns the indexes of a stored definition. It decodes the definition only if its bytes have changed. */

@@ -1,5 +1,5 @@
 /** The stored definition of a collection: one JSON row with its encodings and indexes. docs/internals/indexes.md has the format. */
-import { NokvError } from '../base/errors.js';
+import { hasCode, NokvError } from '../base/errors.js';
 import type { EncodingName } from '../encoding/encoding.js';
 import type { IndexState } from './types.js';
 
@@ -61,6 +61,19 @@ export function decodeDefinition(bytes: Uint8Array, collection: string): Definit
   });
 }
 
+/** Like `decodeDefinition`, but takes a malformed definition for an absent one, because a command may be about to replace it. */
+export function definitionIfReadable(
+  bytes: Uint8Array | undefined,
+  collection: string,
+): Definition | undefined {
+  try {
+    return bytes && decodeDefinition(bytes, collection);
+  } catch (error) {
+    if (hasCode(error, 'NOKV_CORRUPTION')) return undefined;
+    throw error;
+  }
+}
+
 function parsed(bytes: Uint8Array): Partial<Definition> | undefined {
   try {
     return (JSON.parse(Buffer.from(bytes).toString()) as Partial<Definition> | null) ?? undefined;
@@ -107,6 +120,14 @@ export function isSameShape(a: IndexShape, b: IndexShape): boolean {
     a.fields.every((field, i) => field === b.fields[i])
   );
 }
+
+export const isSameEncodings = (a: Encodings, b: Encodings): boolean =>
+  a.keyEncoding === b.keyEncoding && a.valueEncoding === b.valueEncoding;
+
+export const withStaleIndexes = (definition: Definition): Definition => ({
+  ...definition,
+  indexes: definition.indexes.map((index): StoredIndex => ({ ...index, state: 'stale' })),
+});
 
 /** Returns the ids under which an index has entries. */
 export const idsOf = ({ id, previousId }: StoredIndex): number[] =>

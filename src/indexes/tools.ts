@@ -2,17 +2,18 @@
  * What commands need beyond the public API. A `place` is a database, a client or a plain collection, as `open`, `connect` and
  * `collection` return them. For a byte-level `ClusterClient`, pass `new ClientView(client, BYTE_ROWS)`.
  */
-import { overlaps, prefixEnd, type UserRange } from '../base/key-range.js';
+import { intersectRanges, isEmptyRange, overlaps, prefixEnd, type UserRange } from '../base/key-range.js';
 import { COLLECTIONS_MARK, splitCollectionKey } from '../base/rows/collection-key.js';
 import { collectionPrefix } from '../encoding/collection-prefix.js';
 import { CollectionKeys, idOf } from './collection-keys.js';
 import { DefinedRows } from './defined-rows.js';
-import { decodeDefinition, type StoredIndex } from './definition.js';
+import { decodeDefinition, definitionIfReadable, idsOf, withStaleIndexes } from './definition.js';
 import type { IndexHost } from './host.js';
 import { missingIndex } from './index-errors.js';
 import { IndexReader } from './index-reader.js';
 import {
   definitionKeyOf,
+  ENTRIES_NAME,
   internalPrefixOf,
   isInternalName,
   META_NAME,
@@ -42,9 +43,9 @@ export function classifyKey(stored: Uint8Array): DefinedKey | undefined {
   return { kind: part === ROWS_NAME ? 'row' : 'entry', path, key };
 }
 
-const hostOf = (place: object): IndexHost => (place as { readonly indexHost: IndexHost }).indexHost;
+export const hostOf = (place: object): IndexHost => (place as { readonly indexHost: IndexHost }).indexHost;
 
-const prefixOf = (parent: Uint8Array, path: readonly string[]): Uint8Array =>
+export const prefixOf = (parent: Uint8Array, path: readonly string[]): Uint8Array =>
   path.reduce(collectionPrefix, parent);
 
 async function keysOf(
@@ -79,19 +80,34 @@ export async function openIndex({ keys }: DefinedRows, name: string): Promise<In
   return new IndexReader(keys, index);
 }
 
-/** Returns the paths of all defined collections of the database, at every depth. It reads about one key of each collection. */
-export async function definedPaths(place: object): Promise<(readonly string[])[]> {
+/** No name begins with 0xff, so the keys from there on, such as those of Redis, belong to no collection. */
+const ALL_COLLECTIONS = { start: COLLECTIONS_MARK, end: Uint8Array.of(...COLLECTIONS_MARK, 0xff) };
+
+/** Returns the paths of all defined collections, at every depth, or of those with a definition `within` a range of stored keys. */
+export async function definedPaths(
+  place: object,
+  within?: UserRange,
+): Promise<(readonly string[])[]> {
   const paths: (readonly string[])[] = [];
-  const scan = hostOf(place).store.scan({ prefix: COLLECTIONS_MARK, keysOnly: true });
-  for await (const { key } of scan) {
+  for await (const key of firstKeys(hostOf(place), intersectRanges(ALL_COLLECTIONS, within))) {
     const found = classifyKey(key);
     if (found?.kind === 'definition') paths.push(found.path);
-    if (found?.kind === 'position') continue;
+  }
+  return paths;
+}
+
+/** Yields the first key of each collection in a bounded range, and all definitions and positions. */
+async function* firstKeys(host: IndexHost, range: UserRange): AsyncGenerator<Uint8Array> {
+  if (isEmptyRange(range)) return;
+  const bounds = { gte: range.start as Uint8Array, lt: range.end as Uint8Array };
+  const scan = host.store.scan({ ...bounds, keysOnly: true });
+  for await (const { key } of scan) {
+    yield key;
+    if (classifyKey(key)?.kind === 'position') continue;
     const own = splitCollectionKey(key)?.key;
     const end = own && prefixEnd(key.subarray(0, key.length - own.length));
     if (end !== undefined) scan.seek(end);
   }
-  return paths;
 }
 
 export interface MarkedIndexes {
@@ -102,26 +118,57 @@ export interface MarkedIndexes {
 /**
  * Gives the state `stale` to the indexes of every defined collection whose rows, entries or definition overlap one of the ranges of
  * stored keys. Reads of such an index fail with NOKV_UNHEALTHY until `rebuild`. The marks are on disk when the promise resolves, and the
- * result lists them. `place` is the database or client itself.
+ * result lists them. `place` is the database or client itself. `searched` limits the search for definitions to these ranges.
  */
 export async function markForRebuild(
   place: object,
   ranges: readonly UserRange[],
+  searched: readonly UserRange[] = [ALL_COLLECTIONS],
 ): Promise<MarkedIndexes[]> {
-  const host = hostOf(place);
   const marked: MarkedIndexes[] = [];
-  for (const path of await definedPaths(place)) {
-    const start = internalPrefixOf(prefixOf(host.prefix, path));
-    const own = { start, end: prefixEnd(start) };
-    const keys = ranges.some((range) => overlaps(range, own))
-      ? await keysOf(host, path)
-      : undefined;
-    const after = await keys?.alter((definition) => ({
-      ...definition,
-      indexes: definition.indexes.map((index): StoredIndex => ({ ...index, state: 'stale' })),
-    }));
-    if (after !== undefined && after.indexes.length > 0)
-      marked.push({ path, indexes: after.indexes.map(({ name }) => name) });
+  for (const within of searched) {
+    for (const path of await definedPaths(place, within)) {
+      const own = internalRangeOf(prefixOf(hostOf(place).prefix, path));
+      if (!ranges.some((range) => overlaps(range, own))) continue;
+      const indexes = await markCollection(place, path);
+      if (indexes.length > 0) marked.push({ path, indexes });
+    }
   }
   return marked;
+}
+
+function internalRangeOf(plainPrefix: Uint8Array): UserRange {
+  const start = internalPrefixOf(plainPrefix);
+  return { start, end: prefixEnd(start) };
+}
+
+/**
+ * Marks the indexes of one collection, and returns their names. A definition that has been replaced by an older one does not know all ids
+ * that have entries. Those ids become garbage, because a later index with such an id would inherit the entries.
+ */
+export async function markCollection(place: object, path: readonly string[]): Promise<string[]> {
+  const host = hostOf(place);
+  const [name, plainPrefix] = [path.at(-1) ?? '', prefixOf(host.prefix, path)];
+  // A malformed definition makes all reads of its indexes fail already.
+  const found = definitionIfReadable(await host.store.get(definitionKeyOf(plainPrefix)), name);
+  if (found === undefined) return [];
+  const stored = new Set<number>();
+  for await (const key of firstKeys(host, internalRangeOf(plainPrefix))) {
+    const part = classifyKey(key);
+    if (part?.path.length !== path.length) continue;
+    if (part.kind === 'position') stored.add(Number(idOf(part.key).slice('at'.length)));
+    if (part.kind === 'entry')
+      stored.add(Number(splitCollectionKey(key)?.names.at(-1)?.slice(ENTRIES_NAME.length)));
+  }
+  const prefix = prefixOf(host.prefix, path.slice(0, -1));
+  const after = await new CollectionKeys({ ...host, prefix }, name, found).alter((definition) => {
+    const known = [...definition.garbage, ...definition.indexes.flatMap(idsOf)];
+    const unknown = [...stored].filter((id) => Number.isSafeInteger(id) && !known.includes(id));
+    return {
+      ...withStaleIndexes(definition),
+      nextId: Math.max(definition.nextId, ...unknown.map((id) => id + 1)),
+      garbage: [...definition.garbage, ...unknown],
+    };
+  });
+  return after.indexes.map((index) => index.name);
 }

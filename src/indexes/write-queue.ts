@@ -137,7 +137,7 @@ function optionsOf(group: readonly Call[]): { durability: Durability } | undefin
   return group.every(({ durability }) => durability === 'os') ? { durability: 'os' } : undefined;
 }
 
-function mayBeTooLarge(error: unknown): boolean {
+export function mayBeTooLarge(error: unknown): boolean {
   const isRefused = hasCode(error, 'NOKV_INVALID') || hasCode(error, 'NOKV_TXN_TOO_LARGE');
   return isRefused && (error as NokvError).outcome === 'none';
 }

@@ -17,6 +17,7 @@ import { encodeKey, FAMILY_DEFAULT } from '../engine/key.js';
 import { shownKey } from '../engine/shown-key.js';
 import type { WriteOptions } from '../engine/requests.js';
 import type { Durability, FamilyName } from '../engine/options.js';
+import type { DefinedImport, DefinedLine } from './defined/defined-import.js';
 import { dueRowsOf, HeldHeads, type IdChooser, type Publication } from './held-heads.js';
 import {
   ImportPositionStore,
@@ -60,6 +61,8 @@ export interface ImportOptions {
   readonly isSkippingBad: boolean;
   /** Writes the key of a Redis collection only at the end, and only if the source has all its rows. */
   readonly isHoldingHeads?: boolean;
+  /** Takes the stored keys of defined collections. Without it, they are copied like any other key. */
+  readonly defined?: DefinedImport | undefined;
   /** Returns the wall time in milliseconds. Rows that have already expired are counted and skipped. */
   readonly nowMs: () => number;
   /** The size of input lines at which a batch is submitted. Default: 1 MiB. */
@@ -132,6 +135,8 @@ class ImportRun {
     storedIdOf(this.#store, collection, this.#salt, this.#write);
   /** The rows that the current batch has held back. */
   #heldNow: RowWrite[] = [];
+  /** The lines of defined collections in the current batch, or in the current chunk of the replay. */
+  readonly #definedNow: DefinedLine[] = [];
   /** Reads the part of the source that an earlier run has imported, to check its rows and to find the heads that it held. */
   readonly #replay = new LineReader(0, 0, 0);
   #reader = new LineReader(0, 0, 0);
@@ -197,7 +202,7 @@ class ImportRun {
         await this.#submit();
       }
       this.#takeLine(row);
-      if (this.#operationBytes >= batchBytes || this.#operations.length >= BATCH_ROWS) {
+      if (this.#operationBytes >= batchBytes || this.#operations.length + this.#definedNow.length >= BATCH_ROWS) {
         await this.#submit();
       }
     }
@@ -212,6 +217,10 @@ class ImportRun {
     await this.#settle();
     this.#throwIfFailed();
     if (this.#held !== undefined) await this.#publish(this.#held);
+    const { defined } = this.#options;
+    await defined?.finish();
+    const [{ rows, bad }, leftOut] = [this.#position, defined?.leftOut ?? 0];
+    this.#position = { ...this.#position, rows: rows - leftOut, bad: bad + leftOut };
   }
 
   /** Deletes the checkpoint of a complete import. An incomplete one keeps it, so that only a restart overwrites what has changed. */
@@ -305,6 +314,7 @@ class ImportRun {
     while (this.#replay.next()) this.#replayLine();
     if (this.#skipBytes === 0 && this.#replay.finish()) this.#replayLine();
     await this.#imported?.compare();
+    await this.#options.defined?.replay(this.#definedNow.splice(0));
     return chunk.subarray(length);
   }
 
@@ -316,7 +326,9 @@ class ImportRun {
     else if (this.#isExpired(row)) this.#imported?.add(row, line, false);
     else if (this.#problemOf(row) !== undefined) held?.skip(row.key);
     else {
-      const isHeld = held?.take(row, line, true) === true;
+      const defined = this.#options.defined?.lineOf(row, line);
+      if (defined !== undefined) this.#definedNow.push(defined);
+      const isHeld = defined ? defined.part.kind !== 'row' : held?.take(row, line, true) === true;
       this.#imported?.add(row, line, !isHeld);
     }
   }
@@ -352,8 +364,10 @@ class ImportRun {
       this.#skipLine(problem, row.key);
       return;
     }
-    const isHeld = this.#held?.take(row, this.#reader.line) === true;
-    (isHeld ? this.#heldNow : this.#operations).push(this.#writeOf(row));
+    const defined = this.#options.defined?.lineOf(row, this.#reader.line);
+    if (defined !== undefined) this.#definedNow.push(defined);
+    else if (this.#held?.take(row, this.#reader.line) === true) this.#heldNow.push(this.#writeOf(row));
+    else this.#operations.push(this.#writeOf(row));
     this.#operationBytes += this.#sizeOf(row);
     this.#rows++;
   }
@@ -433,15 +447,23 @@ class ImportRun {
 
   async #check(): Promise<void> {
     const heads = this.#heldNow.splice(0);
+    const lines = this.#definedNow.splice(0);
     await this.#options.checkBatch?.(this.#operations.concat(heads));
+    for (const row of (await this.#options.defined?.write(lines)) ?? [])
+      this.#operations.push(this.#writeOf(row));
     if (this.#held?.isEmpty !== false) return;
     this.#operations = await this.#held.withStoredIds(this.#operations, this.#chooseId);
+  }
+
+  /** Returns the write of the current position. The checkpoint stays before a row that an index has not accepted yet. */
+  #checkpoint(): RowWrite | undefined {
+    return this.#options.defined?.isBehind === true ? undefined : this.#positions?.put(this.#position);
   }
 
   /** Writes a batch together with its position. If a large row leaves no room for the position, it follows in a second write. */
   async #writeBatch(operations: RowWrite[], bytes: number): Promise<void> {
     const { batchBytesMax = Infinity } = this.#store;
-    const position = this.#positions?.put(this.#position);
+    const position = this.#checkpoint();
     const isLarge = bytes + POSITION_BYTES_MAX > batchBytesMax;
     if (position !== undefined && !isLarge) operations.push(position);
     await this.#store.batch(operations, this.#write);
@@ -450,7 +472,7 @@ class ImportRun {
 
   /** Writes a batch that need not be atomic. Its position follows when all its rows are durable. */
   async #loadBatch(load: NonNullable<RowStore['load']>, operations: RowWrite[]): Promise<void> {
-    const position = this.#positions?.put(this.#position);
+    const position = this.#checkpoint();
     await load(operations);
     if (position !== undefined) await load([position]);
   }

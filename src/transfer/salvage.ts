@@ -2,6 +2,7 @@
 import { CATALOG_KEY } from '../auth/catalog-codec.js';
 import type { Env } from '../base/env.js';
 import { IoError, NokvError } from '../base/errors.js';
+import type { UserRange } from '../base/key-range.js';
 import { MIB } from '../base/limits.js';
 import {
   BUILD_DIRECTORY,
@@ -31,6 +32,8 @@ import { FORMAT_REDIS_7_4 } from '../engine/write/format-gate.js';
 import { limitOfWorkdir } from '../engine/files/workdir-access.js';
 import { createNodeEnv } from '../env/node-env.js';
 import { FORMAT_VERSION_COMPATIBLE } from '../log/format-version.js';
+import type { MarkedIndexes } from '../indexes/tools.js';
+import { userRangeOf } from './defined/encoded-range.js';
 import { asRedisRow, coversEmptyKey } from './redis-empty-key.js';
 import type { RowRange, StoredRow } from './rows/row-store.js';
 import { isStrayName } from '../base/files/stray-names.js';
@@ -65,6 +68,8 @@ export interface RepairOptions {
   readonly keepDoubtful: boolean;
   readonly signal: AbortSignal;
   readonly onProgress: (rows: number) => void;
+  /** Called for each defined collection whose indexes the new database has marked for a rebuild. */
+  readonly onMarked?: (marked: MarkedIndexes) => void;
   /** Recognizes the Redis values that need format 5. A workdir that has lost its manifest shows its format only by them. */
   readonly hasNewLayout?: (value: Uint8Array) => boolean;
 }
@@ -113,19 +118,29 @@ export async function repairWorkdir(
   options: RepairOptions,
 ): Promise<RepairReport> {
   const env = createNodeEnv();
-  const { salvage, format, close } = openSalvage(workdir, options.keepDoubtful);
+  const lost: UserRange[] = [];
+  const onLoss: LossListener = (lower, upper) => void lost.push(...userRangeOf(lower, upper));
+  const { salvage, format, close } = openSalvage(workdir, options.keepDoubtful, onLoss);
+  let marked: readonly MarkedIndexes[] = [];
   try {
     mustBeEmpty(env, out);
     await restoreIntoDirectory(env, out, limitOfWorkdir(env.fs, workdir), async (directory) => {
       const build = env.fs.join(directory, BUILD_DIRECTORY);
       const make = (core: Core): Db => new Db(env, core.workdir, core.options, core);
       const db = await openFor(env, build, { errorIfExists: true }, make, [STANDALONE], format);
-      await writeRows(salvage, db, options).finally(() => db.close());
+      try {
+        await writeRows(salvage, db, options);
+        marked = await markLosses(db, salvage, lost);
+        await db.flush();
+      } finally {
+        await db.close();
+      }
       publishBuild(env.fs, directory);
     }).catch((error: unknown) => {
       removeIfEmpty(env, out);
       throw error;
     });
+    for (const one of marked) options.onMarked?.(one);
     return { workdir, out, rows: salvage.rows, ...reportOf(salvage) };
   } finally {
     close();
@@ -156,7 +171,16 @@ async function writeRows(
     db.parts.tree.requireFormat(FORMAT_REDIS_7_4, 'Redis users');
     await write([row], SYSTEM_FAMILY);
   }
-  await db.flush();
+}
+
+/** Marks the indexes in the ranges that have lost rows. A finding without a range, such as a corrupt manifest, may concern any key. */
+async function markLosses(db: Db, { findings }: Salvage, lost: readonly UserRange[]): Promise<MarkedIndexes[]> {
+  const isUnbounded = findings.some(({ kind, key_range }) => key_range === undefined && ['damage', 'missing', 'format'].includes(kind));
+  const ranges = isUnbounded ? [{ start: undefined, end: undefined }] : lost;
+  if (ranges.length === 0) return [];
+  const { bytePlaceOf } = await import('../api/byte-place.js');
+  const { markForRebuild } = await import('../indexes/tools.js');
+  return markForRebuild(bytePlaceOf(db), ranges);
 }
 
 function openSalvage(

@@ -2,6 +2,7 @@ import { spawnSync } from 'node:child_process';
 import { expect, it } from 'vitest';
 import { ROOT } from '../cli/spawn.js';
 import { hasOptional } from '../requires.js';
+import { expectReleaseToKeepIndexes } from './released-writers.js';
 import { DRIVER_TIMEOUT, runDriver } from './run-driver.js';
 
 // These are the oldest release with a cluster, and the latest one, which has the cluster version of this build.
@@ -14,5 +15,10 @@ for (const [commit, ...flags] of [['880dfc0'], ['435c568f', '--short']]) {
     async () => {
       expect(await runDriver(`upgrade --from ${commit}`, ...flags)).toContain('upgrade: passed');
     },
+  );
+  it.runIf(hasOptional(`commit ${commit}`, found.status === 0))(
+    `release ${commit} treats a defined collection as documented`,
+    DRIVER_TIMEOUT,
+    () => expectReleaseToKeepIndexes(commit),
   );
 }

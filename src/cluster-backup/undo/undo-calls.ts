@@ -140,6 +140,12 @@ export class UndoCalls {
     }
   }
 
+  /** Waits for the rate limit before a write that takes another way to the cluster. */
+  async pace(bytes: number): Promise<void> {
+    this.#signal?.throwIfAborted();
+    await this.#limiter.take(bytes, this.#signal);
+  }
+
   /** Writes atomically. Returns -1, or the index of the first condition or read that does not hold. */
   async write(write: Omit<WriteCall, 'kind'>): Promise<number> {
     const bytes = bytesOfAll(write.operations);

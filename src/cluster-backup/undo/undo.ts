@@ -17,12 +17,16 @@ import type { Env } from '../../base/env.js';
 import { hasCode, NokvError } from '../../base/errors.js';
 import { timeText } from '../../base/text/time-text.js';
 import type { RowRange } from '../../base/key-range.js';
+import { ClusterClient } from '../../client/cluster-client.js';
 import { type HistoryHold, holdHistory, isHistoryGone } from '../../client/history-hold.js';
 import type { ReachedCluster } from '../../client/routing/reach-cluster.js';
 import { atWallTime } from '../../client/scan-in-region.js';
+import { bytePlaceOf } from '../../client/typed/byte-place.js';
 import { FAMILY_DEFAULT, FAMILY_REPLICATED_SYSTEM } from '../../engine/key.js';
 import type { FamilyName } from '../../engine/options.js';
 import { familyOf } from '../../engine/requests.js';
+import type { Encodings } from '../../indexes/definition.js';
+import { classifyKey, type MarkedIndexes } from '../../indexes/tools.js';
 import { lastTimestampOf, TIMESTAMP_MIN } from '../../base/time/timestamp.js';
 import type { ClusterRecord } from '../../rpc/messages/cluster-record.js';
 import { historyMsOf } from '../../rpc/messages/history-window.js';
@@ -42,6 +46,7 @@ import {
   isSameContent,
   type KeyState,
 } from './collections.js';
+import { definedRanges, type DefinedReason, DefinedUndo } from './defined-collections.js';
 import { type Fix, FixWriter } from './fix-writer.js';
 import { RestoredState, type Restorer, type UndoBackups, withRestorer } from './restored-states.js';
 import { selectedRows } from './spans.js';
@@ -59,6 +64,16 @@ export interface UndoOptions {
   readonly prefix: Uint8Array;
   /** An exclusive upper bound of the rows. */
   readonly end?: Uint8Array | undefined;
+  /**
+   * The collection that `prefix` lies in. If it is or was defined, its rows are selected instead, by the result of `prefixOf`: an encoded
+   * key prefix, or undefined for the whole collection.
+   */
+  readonly collection?:
+    | {
+        readonly path: readonly string[];
+        readonly prefixOf: (encodings: Encodings) => Promise<Uint8Array | undefined>;
+      }
+    | undefined;
   /** The Redis database of the keys. By default the prefix selects rows, as in a scan. */
   readonly database?: number | undefined;
   readonly columnFamily?: FamilyName;
@@ -78,6 +93,8 @@ export interface UndoOptions {
   readonly onStart?: (untilMs: number, asOfMs: number) => void;
   /** Called for every key that is left alone although the mistake has changed it. The undo waits for the result. */
   readonly onLeftAlone?: (key: LeftKey) => Promise<unknown>;
+  /** Called when the undo has marked the indexes of a collection for a rebuild. */
+  readonly onMarked?: (marked: MarkedIndexes) => void;
   readonly onProgress?: (counts: UndoCounts) => void;
   readonly bytesPerSecond?: number | undefined;
   readonly signal?: AbortSignal;
@@ -88,7 +105,9 @@ export interface LeftKey {
   readonly key: Uint8Array;
   readonly database: number;
   /** The key was or may have been written after the mistake, or its old value, or one of its elements, does not fit into one write. */
-  readonly reason: 'written-later' | 'too-large';
+  readonly reason: 'too-large' | DefinedReason;
+  /** The message with which an index has refused the old row. */
+  readonly problem?: string | undefined;
 }
 
 /** Numbers of keys. A Redis collection is one key. */
@@ -100,6 +119,8 @@ export interface UndoCounts {
   deleted: number;
   writtenLater: number;
   tooLarge: number;
+  /** Rows that an index or the definition of their collection has refused. It is absent if there are none. */
+  refused?: number;
 }
 
 export interface UndoResult extends UndoCounts {
@@ -145,6 +166,8 @@ export async function undoRange(
   let hold: HistoryHold | undefined;
   try {
     const calls = new UndoCalls(env.clock, cluster, now.offsetMs, options);
+    // This client shares the connections of `cluster`, which the caller closes.
+    const place = bytePlaceOf(new ClusterClient(env, cluster.calls, cluster.nodes));
     checkUntil(asOf ?? 0, options.until, now.wallMs);
     const untilMs = Math.min(until, now.wallMs);
     const end =
@@ -154,7 +177,7 @@ export async function undoRange(
     const run = async (past: Omit<Snapshots, 'present'>, asOfMs: number): Promise<UndoResult> => {
       options.onStart?.(untilMs, asOfMs);
       return {
-        ...(await runPasses(env, calls, { ...past, present: now.at }, options)),
+        ...(await runPasses(env, place, calls, { ...past, present: now.at }, options)),
         untilMs,
         asOfMs,
       };
@@ -223,14 +246,20 @@ async function chooseEnd(
 /** Counts and confirms if the options require it, and then writes. */
 async function runPasses(
   env: Env,
+  place: object,
   calls: UndoCalls,
   snapshots: Snapshots,
   options: UndoOptions,
 ): Promise<UndoCounts> {
-  const { prefix, end, database, columnFamily = 'default', confirm } = options;
-  const ranges = selectedRows(familyOf({ columnFamily }), prefix, database, end);
+  const { prefix, end, database, columnFamily = 'default', collection, confirm } = options;
+  const { before } = snapshots;
+  const defined =
+    collection && columnFamily === 'default'
+      ? await definedRanges({ place, calls, before }, collection.path, collection.prefixOf).catch(explain)
+      : undefined;
+  const ranges = defined ?? selectedRows(familyOf({ columnFamily }), prefix, database, end);
   const pass = (more: Partial<UndoOptions>): Promise<UndoCounts> =>
-    new UndoPass(env, calls, snapshots, { ...options, ...more }).run(ranges).catch(explain);
+    new UndoPass(env, place, calls, snapshots, { ...options, ...more }).run(ranges).catch(explain);
   const isStrict = options.skipTooLarge !== true;
   if ((isStrict || confirm !== undefined) && options.isDryRun !== true) {
     const onLeftAlone = async (left: LeftKey): Promise<unknown> =>
@@ -298,6 +327,7 @@ class UndoPass {
   readonly #snapshots: Snapshots;
   readonly #options: UndoOptions;
   readonly #writer: FixWriter;
+  readonly #defined: DefinedUndo;
   readonly #counts: UndoCounts = {
     examined: 0,
     restored: 0,
@@ -309,12 +339,21 @@ class UndoPass {
   readonly #left: LeftKey[] = [];
   #lastLeft: Pick<Fix, 'family' | 'key'> | undefined;
 
-  constructor(env: Env, calls: UndoCalls, snapshots: Snapshots, options: UndoOptions) {
+  constructor(env: Env, place: object, calls: UndoCalls, snapshots: Snapshots, options: UndoOptions) {
     this.#env = env;
     this.#calls = calls;
     this.#snapshots = snapshots;
     this.#options = options;
     this.#writer = new FixWriter(calls, snapshots.since);
+    this.#defined = new DefinedUndo({
+      place,
+      calls,
+      before: snapshots.before,
+      since: snapshots.since,
+      onRestored: (isDeleted) => this.#counts[isDeleted ? 'deleted' : 'restored']++,
+      onLeft: (key, reason, problem) => this.#leave(FAMILY_DEFAULT, key, reason, problem),
+      onMarked: options.onMarked,
+    });
   }
 
   async run(ranges: readonly RowRange[]): Promise<UndoCounts> {
@@ -324,14 +363,15 @@ class UndoPass {
       const hasElements = (row: FoundValue | undefined): boolean =>
         isRedisFamily(range.family) && idIn(row) !== undefined;
       for await (const pairs of pairsOf(calls.pages(range, before), calls.pages(range, after))) {
-        await this.#undoPage(
-          range.family,
-          pairs.filter(({ first, second }) => !isSameRow(first, second) || hasElements(first)),
-        );
-        this.#counts.examined += pairs.length;
+        const isDefault = range.family === FAMILY_DEFAULT;
+        const changed = pairs.filter(({ first, second }) => !isSameRow(first, second) || hasElements(first));
+        await this.#undoPage(range.family, isDefault ? await this.#defined.begin(changed) : changed);
+        await this.#defined.write();
+        this.#counts.examined += (isDefault ? pairs.filter(isCounted) : pairs).length;
         await this.#report();
       }
     }
+    await this.#defined.finish();
     await this.#writer.flush();
     // Below the safe point every condition fails. This read reports a lapsed hold, which would otherwise look like later writes.
     const last = this.#lastLeft;
@@ -406,6 +446,7 @@ class UndoPass {
     replaced: FoundValue | undefined,
   ): Promise<void> {
     const { after, present } = this.#snapshots;
+    if (this.#defined.isRedefined(key)) return this.#leave(family, key, 'redefined');
     const operation: RowOperation =
       wanted === undefined
         ? { type: 'del', family, key }
@@ -430,6 +471,7 @@ class UndoPass {
         ? onEnd(true)
         : this.#writer.add({ family, key, operations: [], onEnd });
     }
+    if (this.#defined.take(key, wanted)) return;
     const fixOf = (operations: readonly RowOperation[]): Fix => {
       return { family, key, operations: [...operations, ...release()], onEnd };
     };
@@ -460,17 +502,23 @@ class UndoPass {
     }
   }
 
-  #leave(family: number, key: Uint8Array, reason: LeftKey['reason']): void {
-    this.#counts[reason === 'too-large' ? 'tooLarge' : 'writtenLater']++;
+  #leave(family: number, key: Uint8Array, reason: LeftKey['reason'], problem?: string): void {
+    const counts = this.#counts;
+    if (reason === 'too-large') counts.tooLarge++;
+    else if (reason === 'written-later') counts.writtenLater++;
+    else counts.refused = (counts.refused ?? 0) + 1;
     if (reason === 'written-later') this.#lastLeft = { family, key };
     const row = rowOf(family, key);
     this.#left.push(
       isRedisFamily(family)
-        ? { key: keyOfRow(row), database: databaseOf(row), reason }
+        ? { key: keyOfRow(row), database: databaseOf(row), reason, ...(problem !== undefined && { problem }) }
         : { key, database: 0, reason },
     );
   }
 }
+
+/** Index entries, definitions and the positions of backfills are not keys of the application. */
+const isCounted = ({ key }: RowPair): boolean => (classifyKey(key)?.kind ?? 'row') === 'row';
 
 /** Redis keys are in the default family, except for the empty key of database 0. */
 const isRedisFamily = (family: number): boolean =>

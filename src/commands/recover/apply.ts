@@ -4,6 +4,7 @@ import type { RecoveryReport } from '../../client/admin/recover/apply.js';
 import { NokvError } from '../../base/errors.js';
 import { InspectingCommand } from '../../cli/command/inspecting-command.js';
 import { clusterFlags, durationFlag } from '../../cli/flags/common-flags.js';
+import { markReporter } from '../../cli/reports/marked-indexes.js';
 import { formatCountOf } from '../../base/text/units.js';
 
 const REGION_COLUMNS = ['START', 'END', 'REGION', 'REBUILT FROM'];
@@ -13,7 +14,8 @@ export default class RecoverApply extends InspectingCommand<typeof RecoverApply>
   static override summary = 'Carry out a recovery plan. This can lose acknowledged writes.';
   static override description =
     'Bans the lost stores for good, and rebuilds each range without a majority from its most recent surviving copy. The other regions ' +
-    'keep serving. If the command is interrupted, run it again. See docs/operations/disasters.md.';
+    'keep serving. If the command is interrupted, run it again. The indexes of defined collections in those ranges cannot be read ' +
+    'until you run `nokv index rebuild`. See docs/operations/disasters.md.';
   static override examples = [
     '<%= config.bin %> recover apply plan.json --cluster 127.0.0.1:20170 --yes',
     '<%= config.bin %> recover apply plan.json --yes --allow-empty-ranges',
@@ -42,8 +44,8 @@ export default class RecoverApply extends InspectingCommand<typeof RecoverApply>
   };
 
   override async run(): Promise<object> {
-    const { applyRecoveryAt, readPlanFile } =
-      await import('../../client/admin/recover/recover-at.js');
+    const { readPlanFile } = await import('../../client/admin/recover/recover-at.js');
+    const { recoverAndMarkAt } = await import('../../transfer/defined/mark-recovered.js');
     const { flags, args, signal } = this;
     const plan = readPlanFile(args.file);
     if (!flags.yes) {
@@ -58,8 +60,14 @@ export default class RecoverApply extends InspectingCommand<typeof RecoverApply>
       allowEmptyRanges: flags['allow-empty-ranges'],
       waitMs: flags.wait,
       onProgress: (text: string) => this.note(text),
+      onMarked: markReporter((text) => this.caution(text)),
+      onUnmarked: ({ message }: NokvError) =>
+        this.caution(
+          `indexes in the rebuilt ranges may be wrong, and could not be marked (${message}). ` +
+            'If you use defined collections, run this command again, or "nokv index rebuild --collection NAME" for each of them',
+        ),
     };
-    const report = await this.keepAlive(applyRecoveryAt(flags, plan, options));
+    const report = await this.keepAlive(recoverAndMarkAt(flags, plan, options));
     await this.#show(report, plan.ranges.length > 0);
     return {
       banned_stores: report.bannedStores,

@@ -14,7 +14,9 @@ import type { Db } from '../../engine/db.js';
 import type { BuiltTable } from '../../engine/external/built-table.js';
 import type { IngestedTable } from '../../engine/external/ingest.js';
 import { FORMAT_REDIS_7_4 } from '../../engine/write/format-gate.js';
-import type { ClusterCalls } from '../../client/routing/cluster-calls.js';
+import type { ReachedCluster } from '../../client/routing/reach-cluster.js';
+import { markReporter } from '../../cli/reports/marked-indexes.js';
+import type { IngestMarks } from '../../transfer/defined/mark-ingested.js';
 import type { IngestResult } from '../../index.js';
 import { openWorkdir } from '../../api/open-workdir.js';
 
@@ -61,7 +63,8 @@ export default class SstIngest extends BaseCommand<typeof SstIngest> {
     'the database and the files unchanged.\n\n' +
     'A cluster ingests the files in the given order, in parts of a few MiB that are each atomic. After an interruption, run the ' +
     'command again. A cluster refuses tables with range deletes or custom versions before it writes anything. ' +
-    '--rate-limit applies only to a cluster.';
+    '--rate-limit applies only to a cluster.\n\n' +
+    'If the files have keys of a defined collection, its indexes cannot be read until you run `nokv index rebuild`.';
   static override examples = [
     '<%= config.bin %> sst ingest -w ./data ./tables/a-000001.sst ./tables/a-000002.sst',
     '<%= config.bin %> sst ingest --workdir ./data --move ./tables/*.sst --json',
@@ -120,8 +123,8 @@ export default class SstIngest extends BaseCommand<typeof SstIngest> {
     }
     const { withClusterAt } = await import('../../client/connect-to.js');
     const startMs = performance.now();
-    const ingested = await withClusterAt(flags, async (env, { calls }) => {
-      const tables = await this.#ingestIntoCluster(env, calls, files);
+    const ingested = await withClusterAt(flags, async (env, cluster) => {
+      const tables = await this.#ingestIntoCluster(env, cluster, files);
       const leftBehind: string[] = [];
       for (const file of flags.move ? new Set(files) : [])
         await env.fs.removeLater(file).catch(() => leftBehind.push(file));
@@ -134,16 +137,27 @@ export default class SstIngest extends BaseCommand<typeof SstIngest> {
 
   async #ingestIntoCluster(
     env: Env,
-    calls: ClusterCalls,
+    { calls, nodes }: ReachedCluster,
     files: readonly string[],
   ): Promise<BuiltTable[]> {
     const { ingestFilesIntoCluster } = await import('../../cluster-backup/ingest-files.js');
     const { flags, signal } = this;
     const total = files.reduce((sum, file) => sum + (env.fs.stat(file)?.bytes ?? 0), 0);
     const options = { verify: flags.verify, signal, bytesPerSecond: flags['rate-limit'] };
+    const marks = await this.#marks(async () => {
+      const { ClusterClient } = await import('../../client/cluster-client.js');
+      const { bytePlaceOf } = await import('../../client/typed/byte-place.js');
+      return bytePlaceOf(new ClusterClient(env, calls, nodes));
+    });
+    const beforeWrites = (): Promise<void> => marks.before(env.fs, files);
     return this.withProgress({ label: 'Ingesting', total }, (onProgress) =>
-      ingestFilesIntoCluster(env, calls, files, { ...options, onProgress }),
+      marks.after(ingestFilesIntoCluster(env, calls, files, { ...options, beforeWrites, onProgress })),
     );
+  }
+
+  async #marks(openPlace: () => Promise<object>): Promise<IngestMarks> {
+    const { IngestMarks } = await import('../../transfer/defined/mark-ingested.js');
+    return new IngestMarks(openPlace, markReporter((text) => this.caution(text)));
   }
 
   async #ingest(db: Db, files: readonly string[]): Promise<IngestResult> {
@@ -159,7 +173,9 @@ export default class SstIngest extends BaseCommand<typeof SstIngest> {
         const { refuseNewLayoutsIn } = await import('../../transfer/check-layouts.js');
         await refuseNewLayoutsIn(env, files, signal);
       }
-      return await db.ingest(files, { move, verify, signal });
+      const marks = await this.#marks(async () => (await import('../../api/byte-place.js')).bytePlaceOf(db));
+      await marks.before(env.fs, files);
+      return await marks.after(db.ingest(files, { move, verify, signal }));
     } finally {
       clearInterval(poll);
       progress.stop();

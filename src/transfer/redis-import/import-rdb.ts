@@ -4,6 +4,7 @@
  */
 import { NokvError } from '../../base/errors.js';
 import { KEY_BYTES_MAX, MIB } from '../../base/limits.js';
+import { classifyKey } from '../../indexes/tools.js';
 import type { Backend } from '../../redis/backend.js';
 import { STRING_BYTES_MAX } from '../../redis/commands/data-arguments.js';
 import { DATABASES, rowKeyOf } from '../../redis/keyspace/row-keys.js';
@@ -150,6 +151,9 @@ function problemOf(record: RdbRecord, isForCluster: boolean): string | undefined
       return record.what;
     case 'key':
       if (record.db >= DATABASES) return `a database above ${DATABASES - 1}`;
+      // A write through the gateway's backend would bypass the indexes of that collection.
+      if (record.db === 0 && classifyKey(record.key) !== undefined)
+        return 'a stored key of a defined collection';
       return rowKeyOf(record.db, record.key).length > KEY_BYTES_MAX
         ? `a name of ${record.key.length} bytes`
         : undefined;

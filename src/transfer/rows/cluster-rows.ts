@@ -110,6 +110,10 @@ export class ClusterRows implements RowStore {
     return written;
   }
 
+  async openPlace(): Promise<object> {
+    return (await import('../../client/typed/byte-place.js')).bytePlaceOf(this.#client);
+  }
+
   close(): Promise<void> {
     return this.#client.close();
   }

@@ -108,6 +108,10 @@ export class DbRows implements RowStore {
     return this.#db.deleteRange(start, end, options);
   }
 
+  async openPlace(): Promise<object> {
+    return (await import('../../api/byte-place.js')).bytePlaceOf(this.#db);
+  }
+
   close(): Promise<void> {
     return this.#db.close();
   }

@@ -34,6 +34,8 @@ export interface ApplyOptions extends RecoverOptions {
   readonly allowEmptyRanges?: boolean | undefined;
   /** How long the command waits for the next step to succeed, in milliseconds. Default: two minutes. */
   readonly waitMs?: number | undefined;
+  /** Awaited when the plan has been checked against the cluster, before anything is changed. */
+  readonly beforeChanges?: (() => Promise<void>) | undefined;
   /** Called with a sentence whenever the command has done something, or starts to wait for something else. */
   readonly onProgress?: ((text: string) => void) | undefined;
 }
@@ -91,6 +93,7 @@ export async function applyRecovery(
     const survivors = await findSurvivors(all, plan.lostStores, plan.survivors);
     checkSurvivors(survivors, plan);
     checkRanges(survivors, await surveyLoss(all, survivors, plan.lostStores, options.signal), plan);
+    await options.beforeChanges?.();
     return await new Rounds(all, survivors, plan, options).run();
   } finally {
     session.close();

@@ -1,9 +1,8 @@
-/** Runs the steps of a recovery for the command line, with the plan in a file. */
+/** Writes and reads the plan of a recovery as a file, for the command line. */
 import { replaceText } from '../../../base/files/replace-file.js';
 import { type ClusterFlags, clusterOf } from '../../connect-to.js';
 import { readInputFile } from '../../../env/input-file.js';
 import { createNodeEnv } from '../../../env/node-env.js';
-import { type ApplyOptions, applyRecovery, type RecoveryReport } from './apply.js';
 import { decodePlan, encodePlan } from './plan-file.js';
 import { type PlanOptions, planRecovery, type RecoveryPlan } from './plan.js';
 
@@ -23,13 +22,4 @@ export async function writePlanFile(
 /** @throws the errors of `decodePlan`; IoError */
 export function readPlanFile(file: string): RecoveryPlan {
   return decodePlan(readInputFile(createNodeEnv().fs, file), file);
-}
-
-/** @throws (rejects) the errors of `applyRecovery` */
-export function applyRecoveryAt(
-  flags: ClusterFlags,
-  plan: RecoveryPlan,
-  options: Omit<ApplyOptions, 'addresses'>,
-): Promise<RecoveryReport> {
-  return applyRecovery(createNodeEnv(), plan, { ...options, ...clusterOf(flags) });
 }

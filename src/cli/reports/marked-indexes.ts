@@ -1,0 +1,20 @@
+/** Tells the operator which indexes a command has marked as needing a rebuild. */
+import { readableKey } from '../../base/text/escaped-text.js';
+import type { MarkedIndexes } from '../../indexes/tools.js';
+
+/** Returns a listener that passes one warning for each collection to `caution`. */
+export function markReporter(caution: (text: string) => void): (marked: MarkedIndexes) => void {
+  const reported = new Set<string>();
+  return ({ path, indexes }) => {
+    const flags = path.map((name) => `--collection ${shellWord(name)}`).join(' ');
+    if (reported.has(flags)) return;
+    reported.add(flags);
+    const names = indexes.length === 0 ? '' : ` (${indexes.map(shellWord).join(', ')})`;
+    caution(`indexes${names} cannot be read until you run: nokv index rebuild ${flags}`);
+  };
+}
+
+function shellWord(name: string): string {
+  const text = readableKey(Buffer.from(name));
+  return /^[\w.:/-]+$/.test(text) ? text : `'${text.replaceAll("'", "'\\''")}'`;
+}
