@@ -48,7 +48,13 @@ export default class Repair extends BaseCommand<typeof Repair> {
     const format = (rows: number): string => formatCountOf(rows, 'row');
     const onMarked = markReporter((text) => this.caution(text));
     const report = await this.withProgress({ label: 'Repairing', format }, (onProgress) =>
-      repairWorkdir(workdir, out, { keepDoubtful, hasNewLayout, signal: this.signal, onProgress, onMarked }),
+      repairWorkdir(workdir, out, {
+        keepDoubtful,
+        hasNewLayout,
+        signal: this.signal,
+        onProgress,
+        onMarked,
+      }),
     );
     const lines = salvageLines(report, keepDoubtful, this.flags['key-format']);
     this.log(`${format(report.rows)} written to ${out}`);

@@ -298,7 +298,8 @@ export default class Undo extends InspectingCommand<typeof Undo> {
 
   #list({ key: stored, database, reason, problem }: LeftKey, codec: RowCodec): Promise<unknown> {
     const { key, isKeyJson = false } = this.#shownKey(stored, codec);
-    if (this.jsonEnabled()) return this.jsonLine({ key, database, reason, ...(problem && { problem }) });
+    if (this.jsonEnabled())
+      return this.jsonLine({ key, database, reason, ...(problem && { problem }) });
     const why = REASONS[reason];
     const where = database === 0 ? '' : ` in database ${database}`;
     return this.text(

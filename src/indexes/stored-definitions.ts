@@ -28,9 +28,7 @@ export async function storedDefinitions(
   if (paths.length === 0) return [];
   const { store, prefix } = hostOf(place);
   try {
-    return await store.getMany(
-      paths.map((path) => definitionKeyOf(prefixOf(prefix, path))),
-    );
+    return await store.getMany(paths.map((path) => definitionKeyOf(prefixOf(prefix, path))));
   } catch (error) {
     if (hasCode(error, 'NOKV_DENIED')) return [];
     throw error;

@@ -114,7 +114,10 @@ export class StoredWriter<C extends StoredChange> {
     }
   }
 
-  async #inSteps(groups: readonly Group<C>[], onEnd: StoredWriterOptions<C>['onEnd']): Promise<void> {
+  async #inSteps(
+    groups: readonly Group<C>[],
+    onEnd: StoredWriterOptions<C>['onEnd'],
+  ): Promise<void> {
     const apply: Apply<C> = async (transaction, step) =>
       new RowWriter(this.#keys, transaction).apply(step.map((group) => group.map(writeOf)));
     for (const step of stepsOfGroups(groups)) {
@@ -163,9 +166,14 @@ function writeOf({ key, value, expiresAt }: StoredChange): Write {
 }
 
 const bytesOf = (group: Group<StoredChange>): number =>
-  group.reduce((sum, { key, value }) => sum + key.length + (value?.length ?? 0) + BYTES_PER_DEFERRED, 0);
+  group.reduce(
+    (sum, { key, value }) => sum + key.length + (value?.length ?? 0) + BYTES_PER_DEFERRED,
+    0,
+  );
 
-function* stepsOfGroups<C extends StoredChange>(groups: readonly Group<C>[]): Generator<Group<C>[]> {
+function* stepsOfGroups<C extends StoredChange>(
+  groups: readonly Group<C>[],
+): Generator<Group<C>[]> {
   let step: Group<C>[] = [];
   let bytes = 0;
   for (const group of groups) {

@@ -2,7 +2,13 @@
  * What commands need beyond the public API. A `place` is a database, a client or a plain collection, as `open`, `connect` and
  * `collection` return them. For a byte-level `ClusterClient`, pass `new ClientView(client, BYTE_ROWS)`.
  */
-import { intersectRanges, isEmptyRange, overlaps, prefixEnd, type UserRange } from '../base/key-range.js';
+import {
+  intersectRanges,
+  isEmptyRange,
+  overlaps,
+  prefixEnd,
+  type UserRange,
+} from '../base/key-range.js';
 import { COLLECTIONS_MARK, splitCollectionKey } from '../base/rows/collection-key.js';
 import { collectionPrefix } from '../encoding/collection-prefix.js';
 import { CollectionKeys, idOf } from './collection-keys.js';
@@ -43,7 +49,8 @@ export function classifyKey(stored: Uint8Array): DefinedKey | undefined {
   return { kind: part === ROWS_NAME ? 'row' : 'entry', path, key };
 }
 
-export const hostOf = (place: object): IndexHost => (place as { readonly indexHost: IndexHost }).indexHost;
+export const hostOf = (place: object): IndexHost =>
+  (place as { readonly indexHost: IndexHost }).indexHost;
 
 export const prefixOf = (parent: Uint8Array, path: readonly string[]): Uint8Array =>
   path.reduce(collectionPrefix, parent);

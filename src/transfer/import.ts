@@ -202,7 +202,10 @@ class ImportRun {
         await this.#submit();
       }
       this.#takeLine(row);
-      if (this.#operationBytes >= batchBytes || this.#operations.length + this.#definedNow.length >= BATCH_ROWS) {
+      if (
+        this.#operationBytes >= batchBytes ||
+        this.#operations.length + this.#definedNow.length >= BATCH_ROWS
+      ) {
         await this.#submit();
       }
     }
@@ -366,7 +369,8 @@ class ImportRun {
     }
     const defined = this.#options.defined?.lineOf(row, this.#reader.line);
     if (defined !== undefined) this.#definedNow.push(defined);
-    else if (this.#held?.take(row, this.#reader.line) === true) this.#heldNow.push(this.#writeOf(row));
+    else if (this.#held?.take(row, this.#reader.line) === true)
+      this.#heldNow.push(this.#writeOf(row));
     else this.#operations.push(this.#writeOf(row));
     this.#operationBytes += this.#sizeOf(row);
     this.#rows++;
@@ -457,7 +461,9 @@ class ImportRun {
 
   /** Returns the write of the current position. The checkpoint stays before a row that an index has not accepted yet. */
   #checkpoint(): RowWrite | undefined {
-    return this.#options.defined?.isBehind === true ? undefined : this.#positions?.put(this.#position);
+    return this.#options.defined?.isBehind === true
+      ? undefined
+      : this.#positions?.put(this.#position);
   }
 
   /** Writes a batch together with its position. If a large row leaves no room for the position, it follows in a second write. */

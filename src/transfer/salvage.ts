@@ -174,8 +174,15 @@ async function writeRows(
 }
 
 /** Marks the indexes in the ranges that have lost rows. A finding without a range, such as a corrupt manifest, may concern any key. */
-async function markLosses(db: Db, { findings }: Salvage, lost: readonly UserRange[]): Promise<MarkedIndexes[]> {
-  const isUnbounded = findings.some(({ kind, key_range }) => key_range === undefined && ['damage', 'missing', 'format'].includes(kind));
+async function markLosses(
+  db: Db,
+  { findings }: Salvage,
+  lost: readonly UserRange[],
+): Promise<MarkedIndexes[]> {
+  const isUnbounded = findings.some(
+    ({ kind, key_range }) =>
+      key_range === undefined && ['damage', 'missing', 'format'].includes(kind),
+  );
   const ranges = isUnbounded ? [{ start: undefined, end: undefined }] : lost;
   if (ranges.length === 0) return [];
   const { bytePlaceOf } = await import('../api/byte-place.js');

@@ -19,7 +19,17 @@ import { importLines } from '../../src/transfer/import.js';
 import { openRowsToWrite, type RowPlace } from '../../src/transfer/rows/open-rows.js';
 import type { RowStore } from '../../src/transfer/rows/row-store.js';
 import { temporaryDirectory } from '../env/temp-directory.js';
-import { CITY, defineUsers, EMAIL, ENCODINGS, expectIndexesToMatch, keyAt, putUsers, userAt, type Users } from '../indexes/fixture.js';
+import {
+  CITY,
+  defineUsers,
+  EMAIL,
+  ENCODINGS,
+  expectIndexesToMatch,
+  keyAt,
+  putUsers,
+  userAt,
+  type Users,
+} from '../indexes/fixture.js';
 import { startThreeStores } from '../node/loopback-stores.js';
 import { runInProcess as run } from './in-process.js';
 
@@ -56,7 +66,11 @@ async function expectMarks(users: Users): Promise<void> {
 /** Creates a database with `count` users, and its export. */
 async function stage(count = 10) {
   const home = temporaryDirectory();
-  const [source, target, file] = [join(home, 'source'), join(home, 'target'), join(home, 'all.jsonl')];
+  const [source, target, file] = [
+    join(home, 'source'),
+    join(home, 'target'),
+    join(home, 'all.jsonl'),
+  ];
   await withUsers(source, async (users) => {
     await fill(users, count);
     await users.put(keyAt(2), userAt(2), { ttlMs: 3_600_000 });
@@ -66,15 +80,30 @@ async function stage(count = 10) {
 }
 
 /** Imports one line in each batch. `change` may replace methods of the store. */
-async function importSlowly(workdir: string, lines: readonly string[], change?: (store: RowStore) => void) {
+async function importSlowly(
+  workdir: string,
+  lines: readonly string[],
+  change?: (store: RowStore) => void,
+) {
   const store = await openRowsToWrite({ workdir } as RowPlace, undefined);
   change?.(store);
   const fail = (what: unknown): never => expect.fail(JSON.stringify(what));
   const common = { source: 'lines', isSkippingBad: false };
   const openPlace = () => store.openPlace!();
-  const defined = new DefinedImport({ ...common, openPlace, onLeftOut: fail, onMarked: fail, onWarning: fail });
+  const defined = new DefinedImport({
+    ...common,
+    openPlace,
+    onLeftOut: fail,
+    onMarked: fail,
+    onWarning: fail,
+  });
   const input = ReadableStream.from(lines.map((line) => Buffer.from(line)));
-  const options = { columnFamily: 'default', isRestart: false, batchBytes: 1, nowMs: Date.now } as const;
+  const options = {
+    columnFamily: 'default',
+    isRestart: false,
+    batchBytes: 1,
+    nowMs: Date.now,
+  } as const;
   return importLines(store, input, { ...common, ...options, defined }).finally(() => store.close());
 }
 
@@ -85,7 +114,8 @@ describe('an import of a whole database', () => {
     // The last row fails, while the batch of the definition is already under way.
     const failing = (store: RowStore): void => {
       const batch = store.batch.bind(store);
-      store.batch = (...args) => (batches++ === lines.length - 1 ? Promise.reject(new Error('full')) : batch(...args));
+      store.batch = (...args) =>
+        batches++ === lines.length - 1 ? Promise.reject(new Error('full')) : batch(...args);
     };
     await expect(importSlowly(target, lines, failing)).rejects.toThrow('full');
     await expect(using(target, defineUsers)).rejects.toThrow('no definition');
@@ -99,7 +129,10 @@ describe('an import of a whole database', () => {
     const { home, target, lines } = await stage();
     writeFileSync(join(home, 'cut.jsonl'), lines.slice(1).join(''));
     const answer = await run(Import, [join(home, 'cut.jsonl'), '--workdir', target]);
-    expect(answer).toMatchObject({ status: 0, stderr: expect.stringContaining(REBUILD) as unknown });
+    expect(answer).toMatchObject({
+      status: 0,
+      stderr: expect.stringContaining(REBUILD) as unknown,
+    });
     await withUsers(target, expectMarks);
   });
 
@@ -108,9 +141,12 @@ describe('an import of a whole database', () => {
     await withUsers(target, async (users) => {
       await fill(users, 0);
       // The first five rows form a cycle, and the others a chain.
-      for (const [i, email] of [4, 0, 1, 2, 3, 99, 5, 6, 7, 8].entries()) await users.put(keyAt(i), userAt(email));
+      for (const [i, email] of [4, 0, 1, 2, 3, 99, 5, 6, 7, 8].entries())
+        await users.put(keyAt(i), userAt(email));
     });
-    await expect(importSlowly(target, [...lines.slice(0, -3), 'bad\n'])).rejects.toThrow('Cannot import line');
+    await expect(importSlowly(target, [...lines.slice(0, -3), 'bad\n'])).rejects.toThrow(
+      'Cannot import line',
+    );
     await withUsers(target, expectIndexesToMatch);
     await importSlowly(target, lines);
     await withUsers(target, async (users) => {
@@ -127,7 +163,10 @@ describe('an import of a whole database', () => {
     });
     const { status, stdout, stderr } = await run(Import, [file, '--workdir', target, '--json']);
     expect(status).not.toBe(0);
-    expect(JSON.parse(stdout)).toMatchObject({ error: { code: 'NOKV_DUPLICATE' }, data: { bad_lines: 1 } });
+    expect(JSON.parse(stdout)).toMatchObject({
+      error: { code: 'NOKV_DUPLICATE' },
+      data: { bad_lines: 1 },
+    });
     expect(stderr).toMatch(/left out line \d+: .*u0009.*other/);
     expect(stderr).toContain('the index "city" of the source is not imported');
     expect((await run(Import, [file, '--workdir', target, '--skip-bad'])).status).toBe(0);
@@ -136,19 +175,28 @@ describe('an import of a whole database', () => {
 
   it('refuses other encodings, and plain rows of a defined name', async () => {
     const { home, target, file } = await stage();
-    const count = () => using(target, async (db) => (await db.define('users', { ...ENCODINGS, valueEncoding: 'msgpack' })).count());
+    const count = () =>
+      using(target, async (db) =>
+        (await db.define('users', { ...ENCODINGS, valueEncoding: 'msgpack' })).count(),
+      );
     await count();
-    expect((await run(Import, [file, '--workdir', target])).stderr).toContain('has other encodings');
+    expect((await run(Import, [file, '--workdir', target])).stderr).toContain(
+      'has other encodings',
+    );
     await using(join(home, 'plain'), (db) => db.collection('users').put('k', '{}'));
     await run(Export, ['--workdir', join(home, 'plain'), '--out', `${file}2`]);
-    expect((await run(Import, [`${file}2`, '--workdir', target])).stderr).toContain('is plain in the source');
+    expect((await run(Import, [`${file}2`, '--workdir', target])).stderr).toContain(
+      'is plain in the source',
+    );
     expect(await count()).toBe(0);
   });
 });
 
 async function tablesOf(workdir: string, out: string): Promise<string[]> {
   await run(SstExport, ['--workdir', workdir, '--out', out]);
-  return readdirSync(out).filter((name) => name.endsWith('.sst')).map((name) => join(out, name));
+  return readdirSync(out)
+    .filter((name) => name.endsWith('.sst'))
+    .map((name) => join(out, name));
 }
 
 describe('an ingest', () => {
@@ -176,7 +224,11 @@ describe('an ingest', () => {
     await using(target, async (db) => {
       for (const name of ['a', 'z']) await db.collection(name).put('k', 'v');
     });
-    const answer = await run(SstIngest, [...(await tablesOf(target, join(home, 'tables'))), '--workdir', source]);
+    const answer = await run(SstIngest, [
+      ...(await tablesOf(target, join(home, 'tables'))),
+      '--workdir',
+      source,
+    ]);
     expect(answer.status).toBe(0);
     await withUsers(source, (users) => expectRows(users, 10));
   });
@@ -186,7 +238,10 @@ it('a repair marks the indexes only if it has lost keys', async () => {
   const { home, source, target } = await stage(600);
   const db = await open(source);
   await db.flush().finally(() => db.close());
-  expect(await run(Repair, ['--workdir', source, '--out', join(home, 'whole')])).toMatchObject({ status: 0, stderr: '' });
+  expect(await run(Repair, ['--workdir', source, '--out', join(home, 'whole')])).toMatchObject({
+    status: 0,
+    stderr: '',
+  });
   await withUsers(join(home, 'whole'), (users) => expectRows(users, 600));
   const table = join(source, readdirSync(source).find((name) => name.endsWith('.sst')) ?? '');
   const bytes = readFileSync(table);
@@ -204,7 +259,9 @@ it('a backup is restored into both shapes, and a cluster takes an undo, an impor
 
   const { addresses } = await startThreeStores();
   const at = ['--cluster', addresses.join(',')];
-  expect(await run(BackupRestore, ['--from', backups, '--staging-dir', home, ...at])).toMatchObject({ status: 0 });
+  expect(await run(BackupRestore, ['--from', backups, '--staging-dir', home, ...at])).toMatchObject(
+    { status: 0 },
+  );
   const client = await connect(addresses);
   onTestFinished(() => client.close());
   const users = await defineUsers(client);
@@ -212,12 +269,27 @@ it('a backup is restored into both shapes, and a cluster takes an undo, an impor
 
   await users.batch([8, 9].map((i) => ({ type: 'del', key: keyAt(i) })));
   await users.put('other', userAt(9));
-  const undone = await run(Undo, ['--collection', 'users', '--prefix', 'u', '--from', backups, '--staging-dir', home, '--yes', ...at]);
-  expect(undone.stdout).toMatch(/^left alone, duplicate: u0009 \(.*\)\nrestored 1 key, deleted 0, left 1 alone; 10 examined\n$/);
+  const undone = await run(Undo, [
+    '--collection',
+    'users',
+    '--prefix',
+    'u',
+    '--from',
+    backups,
+    '--staging-dir',
+    home,
+    '--yes',
+    ...at,
+  ]);
+  expect(undone.stdout).toMatch(
+    /^left alone, duplicate: u0009 \(.*\)\nrestored 1 key, deleted 0, left 1 alone; 10 examined\n$/,
+  );
   await users.del('other');
   expect(await run(Import, [file, ...at])).toMatchObject({ status: 0 });
   await expectRows(users, 10);
 
-  expect((await run(SstIngest, [...(await tablesOf(source, join(home, 'tables'))), ...at])).stderr).toContain(REBUILD);
+  expect(
+    (await run(SstIngest, [...(await tablesOf(source, join(home, 'tables'))), ...at])).stderr,
+  ).toContain(REBUILD);
   await expectMarks(users);
 });

@@ -4,7 +4,18 @@ import { reachCluster } from '../../src/client/routing/reach-cluster.js';
 import { type LeftKey, type UndoOptions, undoRange } from '../../src/cluster-backup/undo/undo.js';
 import { classifyKey, type MarkedIndexes } from '../../src/indexes/tools.js';
 import { text } from '../utf8.js';
-import { CITY, cluster, defineUsers, EMAIL, ENCODINGS, expectIndexesToMatch, keyAt, putUsers, storedKey, userAt } from './fixture.js';
+import {
+  CITY,
+  cluster,
+  defineUsers,
+  EMAIL,
+  ENCODINGS,
+  expectIndexesToMatch,
+  keyAt,
+  putUsers,
+  storedKey,
+  userAt,
+} from './fixture.js';
 
 async function stage() {
   const { world, db, settled } = await cluster();
@@ -15,7 +26,11 @@ async function stage() {
     db,
     settled,
     marked,
-    left: () => left.splice(0).map(({ key, reason }) => `${text(classifyKey(key)?.key ?? key.subarray(-1))} ${reason}`).sort(),
+    left: () =>
+      left
+        .splice(0)
+        .map(({ key, reason }) => `${text(classifyKey(key)?.key ?? key.subarray(-1))} ${reason}`)
+        .sort(),
     undo: (options: Partial<UndoOptions>) =>
       undoRange(env, reached, {
         prefix: new Uint8Array(0),
@@ -38,35 +53,38 @@ const USERS = { path: ['users'], prefixOf: () => Promise.resolve(undefined) };
 it.each([
   ['the database', {}],
   ['a collection', { prefix: storedKey(['users']), collection: USERS }],
-])('an undo of %s swaps claims back, keeps expiry times and lists duplicates', async (_, selection) => {
-  const { db, settled, undo, now, left, marked } = await stage();
-  const scenario = async (): Promise<void> => {
-    const users = await defineUsers(db);
-    await users.index('email', EMAIL);
-    await putUsers(users, 8);
-    await users.put(keyAt(2), userAt(2), { ttlMs: 3_600_000 });
-    const asOf = await now();
-    await users.batch([
-      { type: 'put', key: keyAt(0), value: userAt(1) },
-      { type: 'put', key: keyAt(1), value: userAt(0) },
-      ...[2, 3, 4, 5].map((i) => ({ type: 'del' as const, key: keyAt(i) })),
-      { type: 'put', key: 'z', value: userAt(3) },
-    ]);
-    await users.index('city', CITY);
-    const until = await now();
-    await users.put('later', userAt(4));
-    await users.put(keyAt(5), {});
-    await users.del(keyAt(5));
-    const counts = { restored: 4, deleted: 1, writtenLater: 1, refused: 1, examined: 9 };
-    expect(await undo({ ...selection, asOf, until })).toMatchObject(counts);
-    expect(left()).toEqual(['u0004 duplicate', 'u0005 written-later']);
-    expect(await users.getMany([0, 1, 2, 3].map(keyAt))).toEqual([0, 1, 2, 3].map(userAt));
-    expect((await users.getEntry(keyAt(2)))?.expiresAt).toBeGreaterThan(0);
-    await expectIndexesToMatch(users);
-    expect(marked).toEqual([]);
-  };
-  await settled(scenario());
-});
+])(
+  'an undo of %s swaps claims back, keeps expiry times and lists duplicates',
+  async (_, selection) => {
+    const { db, settled, undo, now, left, marked } = await stage();
+    const scenario = async (): Promise<void> => {
+      const users = await defineUsers(db);
+      await users.index('email', EMAIL);
+      await putUsers(users, 8);
+      await users.put(keyAt(2), userAt(2), { ttlMs: 3_600_000 });
+      const asOf = await now();
+      await users.batch([
+        { type: 'put', key: keyAt(0), value: userAt(1) },
+        { type: 'put', key: keyAt(1), value: userAt(0) },
+        ...[2, 3, 4, 5].map((i) => ({ type: 'del' as const, key: keyAt(i) })),
+        { type: 'put', key: 'z', value: userAt(3) },
+      ]);
+      await users.index('city', CITY);
+      const until = await now();
+      await users.put('later', userAt(4));
+      await users.put(keyAt(5), {});
+      await users.del(keyAt(5));
+      const counts = { restored: 4, deleted: 1, writtenLater: 1, refused: 1, examined: 9 };
+      expect(await undo({ ...selection, asOf, until })).toMatchObject(counts);
+      expect(left()).toEqual(['u0004 duplicate', 'u0005 written-later']);
+      expect(await users.getMany([0, 1, 2, 3].map(keyAt))).toEqual([0, 1, 2, 3].map(userAt));
+      expect((await users.getEntry(keyAt(2)))?.expiresAt).toBeGreaterThan(0);
+      await expectIndexesToMatch(users);
+      expect(marked).toEqual([]);
+    };
+    await settled(scenario());
+  },
+);
 
 it('restores a deleted definition with marked indexes, and leaves an adopted collection alone', async () => {
   const { db, settled, undo, now, left, marked } = await stage();

@@ -20,7 +20,9 @@ export async function expectReleaseToKeepIndexes(commit: string): Promise<void> 
     execFileSync(process.execPath, args, { cwd: build, encoding: 'utf8', stdio: 'pipe' });
   const withUsers = async (path: string, work: (users: Users) => Promise<void>): Promise<void> => {
     const db = await open(path);
-    await defineUsers(db).then(work).finally(() => db.close());
+    await defineUsers(db)
+      .then(work)
+      .finally(() => db.close());
   };
   await withUsers(workdir, async (users) => {
     await users.index('email', EMAIL);
@@ -51,5 +53,7 @@ export async function expectReleaseToKeepIndexes(commit: string): Promise<void> 
     await users.put('stray', '{}');
     await db.close();`;
   expect(node('--input-type=module', '-e', program, workdir)).toBe('0\n');
-  await expect(withUsers(workdir, () => Promise.resolve())).rejects.toThrow('a plain handle has written');
+  await expect(withUsers(workdir, () => Promise.resolve())).rejects.toThrow(
+    'a plain handle has written',
+  );
 }

@@ -56,7 +56,11 @@ const rangeOf = (prefix: Uint8Array): RowRange => {
   return { family: FAMILY_DEFAULT, start: prefix, end: prefixEnd(prefix) };
 };
 
-async function firstIn(calls: UndoCalls, range: RowRange, at: State): Promise<FoundValue | undefined> {
+async function firstIn(
+  calls: UndoCalls,
+  range: RowRange,
+  at: State,
+): Promise<FoundValue | undefined> {
   for await (const [row] of calls.pages(range, at)) return row;
   return undefined;
 }
@@ -236,7 +240,9 @@ export class DefinedUndo {
   /** A version in a transaction would not show that an absent row has been put and deleted since, so the stores test the keys. */
   async #areUnchanged(changes: readonly StoredChange[]): Promise<boolean[]> {
     const { calls, since } = this.#options;
-    await calls.pace(changes.reduce((sum, { key, value }) => sum + key.length + (value?.length ?? 0), 0));
+    await calls.pace(
+      changes.reduce((sum, { key, value }) => sum + key.length + (value?.length ?? 0), 0),
+    );
     const results: boolean[] = [];
     const writer = new FixWriter(calls, since);
     for (const [i, { key }] of changes.entries()) {
@@ -251,6 +257,11 @@ export class DefinedUndo {
     const { onRestored, onLeft } = this.#options;
     if (outcome === 'written') onRestored(value === undefined);
     else if (outcome === 'changed') onLeft(key, 'written-later');
-    else onLeft(key, hasCode(outcome, 'NOKV_DUPLICATE') ? 'duplicate' : 'unindexable', outcome.message);
+    else
+      onLeft(
+        key,
+        hasCode(outcome, 'NOKV_DUPLICATE') ? 'duplicate' : 'unindexable',
+        outcome.message,
+      );
   }
 }

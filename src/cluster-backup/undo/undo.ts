@@ -255,7 +255,9 @@ async function runPasses(
   const { before } = snapshots;
   const defined =
     collection && columnFamily === 'default'
-      ? await definedRanges({ place, calls, before }, collection.path, collection.prefixOf).catch(explain)
+      ? await definedRanges({ place, calls, before }, collection.path, collection.prefixOf).catch(
+          explain,
+        )
       : undefined;
   const ranges = defined ?? selectedRows(familyOf({ columnFamily }), prefix, database, end);
   const pass = (more: Partial<UndoOptions>): Promise<UndoCounts> =>
@@ -339,7 +341,13 @@ class UndoPass {
   readonly #left: LeftKey[] = [];
   #lastLeft: Pick<Fix, 'family' | 'key'> | undefined;
 
-  constructor(env: Env, place: object, calls: UndoCalls, snapshots: Snapshots, options: UndoOptions) {
+  constructor(
+    env: Env,
+    place: object,
+    calls: UndoCalls,
+    snapshots: Snapshots,
+    options: UndoOptions,
+  ) {
     this.#env = env;
     this.#calls = calls;
     this.#snapshots = snapshots;
@@ -364,8 +372,13 @@ class UndoPass {
         isRedisFamily(range.family) && idIn(row) !== undefined;
       for await (const pairs of pairsOf(calls.pages(range, before), calls.pages(range, after))) {
         const isDefault = range.family === FAMILY_DEFAULT;
-        const changed = pairs.filter(({ first, second }) => !isSameRow(first, second) || hasElements(first));
-        await this.#undoPage(range.family, isDefault ? await this.#defined.begin(changed) : changed);
+        const changed = pairs.filter(
+          ({ first, second }) => !isSameRow(first, second) || hasElements(first),
+        );
+        await this.#undoPage(
+          range.family,
+          isDefault ? await this.#defined.begin(changed) : changed,
+        );
         await this.#defined.write();
         this.#counts.examined += (isDefault ? pairs.filter(isCounted) : pairs).length;
         await this.#report();
@@ -511,7 +524,12 @@ class UndoPass {
     const row = rowOf(family, key);
     this.#left.push(
       isRedisFamily(family)
-        ? { key: keyOfRow(row), database: databaseOf(row), reason, ...(problem !== undefined && { problem }) }
+        ? {
+            key: keyOfRow(row),
+            database: databaseOf(row),
+            reason,
+            ...(problem !== undefined && { problem }),
+          }
         : { key, database: 0, reason },
     );
   }

@@ -151,13 +151,18 @@ export default class SstIngest extends BaseCommand<typeof SstIngest> {
     });
     const beforeWrites = (): Promise<void> => marks.before(env.fs, files);
     return this.withProgress({ label: 'Ingesting', total }, (onProgress) =>
-      marks.after(ingestFilesIntoCluster(env, calls, files, { ...options, beforeWrites, onProgress })),
+      marks.after(
+        ingestFilesIntoCluster(env, calls, files, { ...options, beforeWrites, onProgress }),
+      ),
     );
   }
 
   async #marks(openPlace: () => Promise<object>): Promise<IngestMarks> {
     const { IngestMarks } = await import('../../transfer/defined/mark-ingested.js');
-    return new IngestMarks(openPlace, markReporter((text) => this.caution(text)));
+    return new IngestMarks(
+      openPlace,
+      markReporter((text) => this.caution(text)),
+    );
   }
 
   async #ingest(db: Db, files: readonly string[]): Promise<IngestResult> {
@@ -173,7 +178,9 @@ export default class SstIngest extends BaseCommand<typeof SstIngest> {
         const { refuseNewLayoutsIn } = await import('../../transfer/check-layouts.js');
         await refuseNewLayoutsIn(env, files, signal);
       }
-      const marks = await this.#marks(async () => (await import('../../api/byte-place.js')).bytePlaceOf(db));
+      const marks = await this.#marks(async () =>
+        (await import('../../api/byte-place.js')).bytePlaceOf(db),
+      );
       await marks.before(env.fs, files);
       return await marks.after(db.ingest(files, { move, verify, signal }));
     } finally {

@@ -20,7 +20,12 @@ import {
 } from '../../indexes/definition.js';
 import { keysAt, storedDefinitions } from '../../indexes/stored-definitions.js';
 import { type StoredChange, StoredWriter } from '../../indexes/stored-writer.js';
-import { classifyKey, type DefinedKey, markCollection, type MarkedIndexes } from '../../indexes/tools.js';
+import {
+  classifyKey,
+  type DefinedKey,
+  markCollection,
+  type MarkedIndexes,
+} from '../../indexes/tools.js';
 import { fixedExpiry } from '../../indexes/writes.js';
 import { formatPath } from '../app-data/collections.js';
 import { fieldBytes, type ParsedRow } from '../lines/row-line.js';
@@ -76,10 +81,15 @@ export class DefinedImport {
     const { key, expiresAt } = row;
     if (typeof key === 'string' || !isCollectionKey(key)) return undefined;
     const known = this.#plainPrefix;
-    if (known !== undefined && key.length >= known.length && known.compare(key, 0, known.length) === 0)
+    if (
+      known !== undefined &&
+      key.length >= known.length &&
+      known.compare(key, 0, known.length) === 0
+    )
       return undefined;
     const part = classifyKey(key);
-    if (part !== undefined) return { key, value: fieldBytes(row.value), expiresAt, line, part, row };
+    if (part !== undefined)
+      return { key, value: fieldBytes(row.value), expiresAt, line, part, row };
     const split = splitCollectionKey(key);
     if (split === undefined) return undefined;
     this.#plainPrefix = Buffer.from(key.subarray(0, key.length - split.key.length));
@@ -139,10 +149,17 @@ export class DefinedImport {
     const plain = [...this.#plain.values()];
     if (plain.length === 0) return;
     this.#plain.clear();
-    const found = await storedDefinitions(await this.#openPlace(), plain.map(({ path }) => path));
+    const found = await storedDefinitions(
+      await this.#openPlace(),
+      plain.map(({ path }) => path),
+    );
     const stray = plain.find((_, i) => found[i] !== undefined);
     if (stray === undefined) return;
-    throw this.#refusal(stray.line, stray.path, 'is plain in the source, but defined in the target');
+    throw this.#refusal(
+      stray.line,
+      stray.path,
+      'is plain in the source, but defined in the target',
+    );
   }
 
   /**
@@ -167,7 +184,8 @@ export class DefinedImport {
       onEnd: (one, outcome) => {
         if (typeof outcome === 'object') this.#leaveOut(one.line, outcome.message);
       },
-      onBypass: () => this.#options.onMarked({ path, indexes: target?.indexes.map(({ name }) => name) ?? [] }),
+      onBypass: () =>
+        this.#options.onMarked({ path, indexes: target?.indexes.map(({ name }) => name) ?? [] }),
     });
     const collection = { path, keys, target, writer };
     this.#collections.set(id, collection);
@@ -177,7 +195,11 @@ export class DefinedImport {
   #hold(collection: Collection, { value, line }: DefinedLine): void {
     const { keys, path, target } = collection;
     collection.source = decodeDefinition(value, keys.name);
-    if (target !== undefined && !isSameEncodings(target, collection.source) && !this.#options.isSkippingBad)
+    if (
+      target !== undefined &&
+      !isSameEncodings(target, collection.source) &&
+      !this.#options.isSkippingBad
+    )
       throw this.#refusal(line, path, 'has other encodings in the target');
   }
 
@@ -212,7 +234,8 @@ export class DefinedImport {
 
   #noteDifferences({ path, source }: Collection, target: Definition): void {
     for (const index of source?.indexes ?? []) {
-      if (target.indexes.some((one) => one.name === index.name && isSameShape(one, index))) continue;
+      if (target.indexes.some((one) => one.name === index.name && isSameShape(one, index)))
+        continue;
       this.#options.onWarning(
         `the collection ${formatPath(path)} keeps its own indexes, so the index "${index.name}" of the source is not imported`,
       );
@@ -231,14 +254,19 @@ export class DefinedImport {
     if (isTaken) {
       await markCollection(place, path);
     } else if (source === undefined) {
-      onWarning(`the source lacks the definition of the collection ${formatPath(path)}, so define refuses it until that is imported`);
+      onWarning(
+        `the source lacks the definition of the collection ${formatPath(path)}, so define refuses it until that is imported`,
+      );
     } else if (source.indexes.length > 0) {
       const keys = keysAt(place, path, source);
       // Entries under an id that the definition does not know change it here, so that its indexes stay marked.
       await markCollection(place, path);
       const { indexes } = await check(keys, signal ? { signal } : {});
       const isSound = indexes.every(({ missing, extra }) => missing + extra === 0);
-      if (isSound) await keys.alter((now) => (Buffer.from(marked ?? []).equals(encodeDefinition(now)) ? source : now));
+      if (isSound)
+        await keys.alter((now) =>
+          Buffer.from(marked ?? []).equals(encodeDefinition(now)) ? source : now,
+        );
     }
   }
 }

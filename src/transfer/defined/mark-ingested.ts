@@ -36,10 +36,14 @@ export class IngestMarks {
       throw error;
     });
     await this.#mark().catch((cause: unknown) => {
-      throw new NokvError('NOKV_UNHEALTHY', 'The tables are ingested, but their indexes could not be marked for a rebuild', {
-        hint: 'Run "nokv index rebuild --collection NAME" for each defined collection in the tables',
-        cause,
-      });
+      throw new NokvError(
+        'NOKV_UNHEALTHY',
+        'The tables are ingested, but their indexes could not be marked for a rebuild',
+        {
+          hint: 'Run "nokv index rebuild --collection NAME" for each defined collection in the tables',
+          cause,
+        },
+      );
     });
     return result;
   }
@@ -56,8 +60,10 @@ function definedRangesIn(fs: Fs, path: string): UserRange[] {
   const reader = TableReader.openAlone(fs, path, new BlockCache(0));
   const row = reader.newCursor();
   try {
-    const ranges = reader.rangeTombstones().flatMap(({ lower, upper }) => userRangeOf(lower, upper));
-    for (let from: Uint8Array | undefined = COLLECTIONS_MARK; from !== undefined; ) {
+    const ranges = reader
+      .rangeTombstones()
+      .flatMap(({ lower, upper }) => userRangeOf(lower, upper));
+    for (let from: Uint8Array | undefined = COLLECTIONS_MARK; from !== undefined;) {
       const target = encodeKey(FAMILY_DEFAULT, from);
       row.seek(target, 0, target.length);
       if (!row.valid || row.keyBytes[row.keyStart] !== FAMILY_DEFAULT) break;
@@ -66,7 +72,8 @@ function definedRangesIn(fs: Fs, path: string): UserRange[] {
       // No name begins with 0xff, so the keys from there on, such as those of Redis, belong to no collection.
       if (key[COLLECTIONS_MARK.length] === 0xff) break;
       const own = splitCollectionKey(key)?.key;
-      from = own === undefined ? successorOf(key) : prefixEnd(key.subarray(0, key.length - own.length));
+      from =
+        own === undefined ? successorOf(key) : prefixEnd(key.subarray(0, key.length - own.length));
     }
     return ranges;
   } finally {

@@ -4,7 +4,11 @@ import { NokvError } from '../../base/errors.js';
 import { gapsBetween, overlaps, type UserRange } from '../../base/key-range.js';
 import { COLLECTIONS_MARK } from '../../base/rows/collection-key.js';
 import { unescapeText } from '../../base/text/escaped-text.js';
-import { type ApplyOptions, applyRecovery, type RecoveryReport } from '../../client/admin/recover/apply.js';
+import {
+  type ApplyOptions,
+  applyRecovery,
+  type RecoveryReport,
+} from '../../client/admin/recover/apply.js';
 import type { RecoveryPlan, ShownSpan } from '../../client/admin/recover/plan.js';
 import { type ClusterFlags, clusterOf } from '../../client/connect-to.js';
 import type { Credentials } from '../../client/credentials.js';
@@ -17,7 +21,10 @@ import { type MarkedIndexes, markForRebuild } from '../../indexes/tools.js';
 /** The time limit of each call before the recovery, when PD may be lost too. */
 const EARLY_TIMEOUT_MS = 2000;
 
-export interface MarkingOptions extends Pick<ApplyOptions, 'signal' | 'allowEmptyRanges' | 'waitMs' | 'onProgress'> {
+export interface MarkingOptions extends Pick<
+  ApplyOptions,
+  'signal' | 'allowEmptyRanges' | 'waitMs' | 'onProgress'
+> {
   readonly onMarked: (marked: MarkedIndexes) => void;
   /** Called if the recovery has succeeded, but the marks have not. */
   readonly onUnmarked: (error: NokvError) => void;
@@ -39,7 +46,8 @@ export async function recoverAndMark(
   const { addresses: given, ...credentials } = connection;
   const addresses = plan.survivors.map(({ address }) => address);
   const mark = async (ranges: readonly UserRange[], isEarly: boolean): Promise<void> => {
-    if (!ranges.some((range) => overlaps(range, { start: COLLECTIONS_MARK, end: undefined }))) return;
+    if (!ranges.some((range) => overlaps(range, { start: COLLECTIONS_MARK, end: undefined })))
+      return;
     const settings = { ...credentials, ...(isEarly && { timeoutMs: EARLY_TIMEOUT_MS }) };
     const { calls, nodes } = await reachCluster(env, [...given, ...addresses], settings);
     const client = new ClusterClient(env, calls, nodes);
@@ -64,7 +72,11 @@ export async function recoverAndMark(
 }
 
 /** Calls `recoverAndMark` on this machine. */
-export function recoverAndMarkAt(flags: ClusterFlags, plan: RecoveryPlan, options: MarkingOptions): Promise<RecoveryReport> {
+export function recoverAndMarkAt(
+  flags: ClusterFlags,
+  plan: RecoveryPlan,
+  options: MarkingOptions,
+): Promise<RecoveryReport> {
   return recoverAndMark(createNodeEnv(), plan, clusterOf(flags), options);
 }
 

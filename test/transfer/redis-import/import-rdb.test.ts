@@ -110,6 +110,15 @@ describe('an import', () => {
     expect(await contentsOf(askBackend(backend, 15))).toEqual({ b: 'list 2147483647000 ["x"]' });
   });
 
+  it('leaves out the stored keys of a defined collection', async () => {
+    const { backend } = await serve();
+    const file = fileOf(bytesOf("00 08 ffff 75 fe 0072 ff 6b 02'{}'"));
+    expect(await importFile(backend, file)).toMatchObject({
+      added: 0,
+      leftOut: [expect.stringContaining('a stored key of a defined collection')],
+    });
+  });
+
   it('keeps or replaces keys that exist', async () => {
     const { backend } = await serve();
     const ask = askBackend(backend);

@@ -21,6 +21,8 @@ import type { Machine } from '../../../../src/sim/world/machine.js';
 import { ClusterSurveyor } from '../../../../src/diagnose/cluster-surveyor.js';
 import { reachCluster } from '../../../../src/client/routing/reach-cluster.js';
 import { ClusterBackend } from '../../../../src/redis/backend/cluster/cluster-backend.js';
+import { recoverAndMark } from '../../../../src/transfer/defined/mark-recovered.js';
+import { defineUsers, EMAIL, putUsers } from '../../../indexes/fixture.js';
 import { run as runRedis } from '../../../redis/keyspace/keyspace-fixture.js';
 
 const OPERATOR = '10.0.4.1';
@@ -154,6 +156,33 @@ it('keeps the elements of a large Redis collection', async () => {
     await stage.run.pass(21_000);
     await stage.call(async (env) => stage.apply(env, await stage.plan(env, [2, 3])));
     expect(await redis('HSTRLEN', 'z', 'field')).toBe('2000');
+  });
+});
+
+it('marks the indexes in the rebuilt ranges, also in the run after an interrupted one', async () => {
+  await onStage({ pdMembers: 1, cuts: ['m'] }, async (stage) => {
+    const addresses = [stage.address(1)];
+    const usersOf = async (env: Env) => defineUsers(await connectWithEnv(env, addresses));
+    await stage.call(async (env) => {
+      const users = await usersOf(env);
+      await users.index('email', EMAIL);
+      await putUsers(users, 3);
+    });
+    await stage.run.pass(1000);
+    stage.lose(2, 3);
+    await stage.run.pass(21_000);
+    const plan = await stage.call((env) => stage.plan(env, [2, 3]));
+    for (let run = 0; run < 2; run++) {
+      await stage.call(async (env) => {
+        const reports: unknown[] = [];
+        const note = (report: unknown): void => void reports.push(report);
+        await recoverAndMark(env, plan, { addresses }, { onMarked: note, onUnmarked: note });
+        expect(reports).toEqual([{ path: ['users'], indexes: ['email'] }]);
+        const users = await usersOf(env);
+        expect(await users.indexes()).toMatchObject([{ state: 'stale' }]);
+        await users.rebuild();
+      });
+    }
   });
 });
 
