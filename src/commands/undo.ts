@@ -208,7 +208,7 @@ export default class Undo extends InspectingCommand<typeof Undo> {
   #shownKey(stored: Uint8Array, codec: RowCodec): ReturnType<typeof shownKey> {
     const defined = this.#definedCodec;
     if (defined === undefined) return shownKey(stored, codec);
-    const { prefix = new Uint8Array(0) } = defined.storedRange({});
+    const { prefix = new Uint8Array(0) } = defined.storedRange<ShownRange>({});
     const own = splitCollectionKey(stored)?.key ?? stored;
     return shownKey(Buffer.concat([prefix, own]), defined);
   }
