@@ -1,12 +1,22 @@
 /** A defined collection stays consistent when its database becomes a store of a cluster, and when it comes back. */
 import { expect, it } from 'vitest';
 import { openDb } from '../../src/api/open.js';
-import { CITY, defineUsers, EMAIL, expectIndexesToMatch, putUsers, type Users } from '../indexes/fixture.js';
+import {
+  CITY,
+  defineUsers,
+  EMAIL,
+  expectIndexesToMatch,
+  putUsers,
+  type Users,
+} from '../indexes/fixture.js';
 import { again, during, ENGINE, envOn, migrate, rollBack, WORKDIR } from './standalone-db.js';
 
 it('keeps the rows, the entries and the definition', async () => {
   const env = envOn(1);
-  const withUsers = async (readOnly: boolean, work: (users: Users) => Promise<void>): Promise<void> => {
+  const withUsers = async (
+    readOnly: boolean,
+    work: (users: Users) => Promise<void>,
+  ): Promise<void> => {
     const db = await openDb(again(env), WORKDIR, { ...ENGINE, readOnly });
     await work(await defineUsers(db));
     await db.close();
@@ -17,7 +27,10 @@ it('keeps the rows, the entries and the definition', async () => {
     await putUsers(users, 20);
   };
   const verify = async (users: Users): Promise<void> => {
-    expect(await users.check()).toMatchObject({ rows: 20, indexes: [{ entries: 20 }, { entries: 20 }] });
+    expect(await users.check()).toMatchObject({
+      rows: 20,
+      indexes: [{ entries: 20 }, { entries: 20 }],
+    });
     await expectIndexesToMatch(users);
   };
   await during(env, withUsers(false, fill));
