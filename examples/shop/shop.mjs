@@ -1,77 +1,57 @@
-/** A small shop: stock, orders with two indexes, and a queue of orders to ship. It uses only calls that `open` and `connect` share. */
+/** A small shop: customers with unique addresses, stock, and orders with two indexes. It uses only calls that `open` and `connect` share. */
 
 export class OutOfStock extends Error {}
 
-export class Shop {
-  /** @param {import('nokv').Database<string, unknown>} db a database with the encodings `utf8` and `json` */
-  constructor(db) {
-    const ordered = { keyEncoding: 'ordered' };
-    this.db = db;
-    this.stock = db.collection('stock'); // item -> quantity
-    this.orders = db.collection('orders', ordered); // id -> order
-    this.byCustomer = db.collection('orders-by-customer', ordered); // [customer, id] -> true
-    this.byStatus = db.collection('orders-by-status', ordered); // [status, id] -> true
-    this.queue = db.collection('to-ship', ordered); // id -> true
-  }
+/** @param {import('nokv').Database<string, unknown>} db a database with the encodings `utf8` and `json` */
+export async function openShop(db) {
+  const stock = db.collection('stock'); // item -> quantity
+  const customers = await db.define('customers', { keyEncoding: 'utf8', valueEncoding: 'json' });
+  const orders = await db.define('orders', { keyEncoding: 'ordered', valueEncoding: 'json' });
+  const byEmail = await customers.index('email', { fields: ['email'], unique: true });
+  // Rows with equal fields sort by their key, so both indexes list the oldest order first.
+  const byCustomer = await orders.index('customer', { fields: ['customer'] });
+  const byStatus = await orders.index('status', { fields: ['status'] });
 
-  restock(item, quantity) {
-    return this.stock.transaction(async (stock) => {
-      stock.put(item, ((await stock.get(item)) ?? 0) + quantity);
-    });
-  }
+  return {
+    restock: (item, quantity) => stock.add(item, quantity),
 
-  /** Takes the items from the stock and records the order, or does neither. Resolves to the id of the order. */
-  placeOrder(customer, item, quantity) {
-    return this.db.transaction(async (txn) => {
-      const available = (await txn.in(this.stock).get(item)) ?? 0;
-      if (available < quantity) throw new OutOfStock(`Only ${available} of ${item} are left`);
-      const id = ((await txn.get('last-order')) ?? 0) + 1;
-      txn.put('last-order', id);
-      txn.in(this.stock).put(item, available - quantity);
-      txn.in(this.orders).put(id, { id, customer, item, quantity, status: 'placed' });
-      txn.in(this.byCustomer).put([customer, id], true);
-      txn.in(this.byStatus).put(['placed', id], true);
-      txn.in(this.queue).put(id, true);
-      return id;
-    });
-  }
+    /** Fails with NOKV_DUPLICATE if another customer has this address. */
+    signUp: (email) => customers.put(crypto.randomUUID(), { email }),
 
-  /** Ships the oldest order in the queue and resolves to it, or to undefined if there is none. Workers may call this concurrently. */
-  shipNext() {
-    return this.db.transaction(async (txn) => {
-      const next = await txn.in(this.queue).scan({ limit: 1 }).next();
-      if (next === undefined) return undefined;
-      const order = { ...(await txn.in(this.orders).get(next.key)), status: 'shipped' };
-      txn.in(this.queue).del(order.id);
-      txn.in(this.orders).put(order.id, order);
-      txn.in(this.byStatus).del(['placed', order.id]);
-      txn.in(this.byStatus).put(['shipped', order.id], true);
-      return order;
-    });
-  }
+    /** Resolves to the id of the customer with this address, or to undefined. */
+    findCustomer: async (email) => (await byEmail.get([email]))?.key,
 
-  /** Reads the index and the orders in one read-only transaction, so that they match. */
-  ordersOf(customer) {
-    return this.db.view(async (txn) => {
-      const ids = [];
-      for await (const { key } of txn.in(this.byCustomer).scan({ prefix: [customer] })) {
-        ids.push(key[1]);
-      }
-      return txn.in(this.orders).getMany(ids);
-    });
-  }
+    /** Takes the items from the stock and records the order, or does neither. Resolves to the id of the order. */
+    placeOrder: (customer, item, quantity) =>
+      orders.transaction(async (txn) => {
+        const available = (await txn.in(stock).get(item)) ?? 0;
+        if (available < quantity) throw new OutOfStock(`Only ${available} of ${item} are left`);
+        const id = ((await txn.in(db).get('last-order')) ?? 0) + 1;
+        txn.in(db).put('last-order', id);
+        txn.in(stock).put(item, available - quantity);
+        txn.put(id, { customer, item, quantity, status: 'placed' });
+        return id;
+      }),
 
-  /** Returns the figures of one instant, while other clients keep ordering. */
-  async report(item) {
-    const snapshot = await this.db.snapshot();
-    try {
-      return {
-        placed: await this.byStatus.count({ prefix: ['placed'], snapshot }),
-        shipped: await this.byStatus.count({ prefix: ['shipped'], snapshot }),
-        inStock: await this.stock.get(item, { snapshot }),
-      };
-    } finally {
-      snapshot.close();
-    }
-  }
+    /** Ships the oldest waiting order and resolves to its id, or to undefined if there is none. Workers may call this concurrently. */
+    shipNext: () =>
+      orders.transaction(async (txn) => {
+        const next = await txn.in(byStatus).get(['placed']);
+        if (next === undefined) return undefined;
+        txn.put(next.key, { ...next.value, status: 'shipped' });
+        txn.in(db).add('shipped', 1);
+        return next.key;
+      }),
+
+    /** Returns a page of a customer's orders, newest first, and the cursor of the next page. */
+    ordersOf: (customer, cursor) =>
+      byCustomer.page({ prefix: [customer], reverse: true, limit: 4, cursor }),
+
+    /** Returns the totals of one instant, while other clients keep ordering. */
+    report: (item) =>
+      db.view(async (txn) => {
+        const [all = 0, shipped = 0] = await txn.getMany(['last-order', 'shipped']);
+        return { shipped, waiting: all - shipped, inStock: await txn.in(stock).get(item) };
+      }),
+  };
 }

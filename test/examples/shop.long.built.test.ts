@@ -1,9 +1,9 @@
-/** Follows examples/shop/README.md: the shop runs embedded, is migrated, and runs again with one changed line. */
+/** Follows examples/shop/README.md: the shop runs embedded, is migrated, and runs again unchanged. Its backups restore into the other shape. */
 import { cpSync, mkdirSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, it } from 'vitest';
 import { playgroundAt } from '../cli/playground.js';
-import { nokv, ROOT, runNode } from '../cli/spawn.js';
+import { nokv, nokvData, ROOT, runNode } from '../cli/spawn.js';
 import { suiteDirectory } from '../env/temp-directory.js';
 import { reserveDefaultPorts } from '../ports.js';
 
@@ -13,39 +13,77 @@ const page = readFileSync(join(ROOT, 'examples/shop/README.md'), 'utf8').replace
 
 reserveDefaultPorts();
 
-function run(file: string, code: string): string {
-  writeFileSync(join(project, file), code);
-  const { status, stdout, stderr } = runNode([file], {}, { cwd: project, timeout: 120_000 });
+function run(file: string, ...args: string[]): string {
+  const options = { cwd: project, timeout: 120_000 };
+  const { status, stdout, stderr } = runNode([file, ...args], {}, options);
   expect({ status, stderr }).toEqual({ status: 0, stderr: '' });
   return stdout;
 }
 
-it('runs embedded, is migrated, and runs again with one changed line', () => {
+function runCode(code: string, ...args: string[]): string {
+  writeFileSync(join(project, 'program.mjs'), code);
+  return run('program.mjs', ...args);
+}
+
+/** Returns what the shop reads in a workdir or a cluster. It checks the stored indexes first, because `openShop` would build missing ones. */
+function stateOf(place: string): unknown {
+  const code = `import { open } from 'nokv';
+    import { connect } from 'nokv/client';
+    import { openShop } from './shop.mjs';
+    const place = process.argv[2];
+    const db = await (place.startsWith('127.') ? connect : open)(place, { keyEncoding: 'utf8', valueEncoding: 'json' });
+    const checks = [];
+    for (const [name, keyEncoding] of [['customers', 'utf8'], ['orders', 'ordered']])
+      checks.push(await (await db.define(name, { keyEncoding, valueEncoding: 'json' })).check());
+    const shop = await openShop(db);
+    const page = await shop.ordersOf(await shop.findCustomer('ada@example.com'));
+    const refusal = await shop.signUp('ada@example.com').catch(({ code }) => code);
+    console.log(JSON.stringify({ checks, page, refusal, report: await shop.report('teapot') }));
+    await db.close();`;
+  return JSON.parse(runCode(code, place));
+}
+
+function stateAfter(days: number): object {
+  const sound = (rows: number, ...names: string[]): object => ({
+    isConsistent: true,
+    indexes: names.map((name) => ({ name, state: 'ready', entries: rows })),
+  });
+  return {
+    checks: [sound(5, 'email'), sound(45 * days, 'customer', 'status')],
+    page: { rows: [5, 4, 3, 2].map((id) => ({ key: 45 * (days - 1) + id })) },
+    refusal: 'NOKV_DUPLICATE',
+    report: { shipped: 40 * days, waiting: 5 * days, inStock: 0 },
+  };
+}
+
+it('runs embedded, is migrated, runs again unchanged, and is restored into both shapes', () => {
   cpSync(join(ROOT, 'examples/shop'), project, { recursive: true });
   mkdirSync(join(project, 'node_modules'));
   symlinkSync(ROOT, join(project, 'node_modules', 'nokv'));
   const [firstDay, secondDay] = [...page.matchAll(/^```text\n(.*?)^```$/gms)].map(
     ([, text]) => text,
   );
-  const [, before = '', after = ''] = /^-(.*)\n\+(.*)$/m.exec(page) ?? [];
-  const main = readFileSync(join(project, 'main.mjs'), 'utf8');
-  expect(run('main.mjs', main)).toBe(firstDay);
+  const [workdir, restored] = [join(project, 'demo', 'shop'), join(project, 'restored')];
+  const [firstBackup, secondBackup] = [join(project, 'backup-1'), join(project, 'backup-2')];
+  expect(run('main.mjs')).toBe(firstDay);
+  nokvData('backup', 'create', '--workdir', workdir, '--to', firstBackup);
   // The Level adapter stores an entry beside the shop's rows, which both adapters read through their own connections below.
-  run(
-    'level.mjs',
+  runCode(
     `import { Level } from 'nokv/level';
     const db = new Level('./demo/shop');
     await db.put('greeting', 'hello');
     await db.close();`,
   );
 
-  const workdir = join(project, 'demo', 'shop');
   const migrated = nokv(['migrate', 'run', '-w', workdir, '--home', home, '--detach', '--json']);
   expect(migrated.status, migrated.stderr).toBe(0);
   const { data } = JSON.parse(migrated.stdout) as { data: { stores: { addr: string }[] } };
   const address = data.stores[0]?.addr ?? '';
-  const changed = main.replace(before, after.replace('127.0.0.1:20170', address));
-  expect(run('main.mjs', changed)).toBe(secondDay);
+  expect(run('main.mjs', address)).toBe(secondDay);
+
+  nokvData('backup', 'create', '--cluster', address, '--to', secondBackup);
+  nokvData('backup', 'restore', '--from', secondBackup, '--to', restored);
+  expect(stateOf(restored)).toMatchObject(stateAfter(2));
 
   const adapters = `import { ClusterLevel } from 'nokv/level';
     import { KeyvNokv } from 'nokv/keyv';
@@ -54,5 +92,13 @@ it('runs embedded, is migrated, and runs again with one changed line', () => {
     await db.nokv.deleteRange('g', 'h');
     console.log(await db.keys({ lt: 'm' }).all());
     await Promise.all([db.close(), store.disconnect()]);`;
-  expect(run('adapters.mjs', adapters)).toBe("hello hello\n[ 'last-order' ]\n");
+  expect(runCode(adapters)).toBe("hello hello\n[ 'last-order' ]\n");
+
+  // A restore needs an empty cluster, and clearing this one is faster than starting another.
+  runCode(`import { connect } from 'nokv/client';
+    const db = await connect('${address}');
+    await db.clear();
+    await db.close();`);
+  nokvData('backup', 'restore', '--from', firstBackup, '--cluster', address);
+  expect(stateOf(address)).toMatchObject(stateAfter(1));
 });
