@@ -21,6 +21,7 @@ import { blocksOf, patternOf, read } from './markdown.js';
 const ON_BOTH_SHAPES = [
   'docs/guides/coming-from/better-sqlite3.md',
   'docs/guides/expiry.md',
+  'docs/guides/indexes.md',
   'docs/guides/locks.md',
   'docs/guides/scans.md',
   'docs/guides/transactions.md',
