@@ -35,7 +35,7 @@
 import { fork } from 'node:child_process';
 import { existsSync, readdirSync, rmSync, statSync } from 'node:fs';
 import { join, resolve } from 'node:path';
-import { ask, killAll } from '../lib/children.mjs';
+import { ask, killAll, takeTurns } from '../lib/children.mjs';
 import { ROOT } from '../lib/nokv.mjs';
 import { inTemporaryDirectory, median, printTable } from '../lib/rounds.mjs';
 import { flagsOf, integerOf, orUsage } from '../lib/usage.mjs';
@@ -102,17 +102,9 @@ async function measureFlushes(processes) {
 
 /** Returns the times of each contender's measured rounds. For a write workload, they include `flushTimes`. */
 async function measure(processes, workload, flushTimes) {
-  const times = new Map(contenders.map(({ name }) => [name, []]));
-  for (let round = 0; round < WARM_ROUNDS[workload] + settings.rounds; round++) {
-    const sums = new Set();
-    for (const [name, child] of round % 2 === 0 ? processes : [...processes].reverse()) {
-      const { sum, us } = await ask(child, { workload, round });
-      if (round >= WARM_ROUNDS[workload]) times.get(name).push(us + (flushTimes?.get(name) ?? 0));
-      sums.add(sum);
-    }
-    if (sums.size > 1) throw new Error(`The engines have read different rows in "${workload}"`);
-  }
-  return times;
+  const times = await takeTurns(processes, workload, WARM_ROUNDS[workload], settings.rounds);
+  const withFlush = ([name, own]) => [name, own.map((us) => us + (flushTimes?.get(name) ?? 0))];
+  return new Map(Array.from(times, withFlush));
 }
 
 function addFigures(table, workload, times) {

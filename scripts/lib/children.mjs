@@ -13,6 +13,32 @@ export async function ask(child, command) {
   return result;
 }
 
+/**
+ * Lets the named processes take turns at the rounds of a workload, in an order that alternates. Returns the times of each, without those
+ * of the first `warmRounds`. @throws Error if their sums over the rows differ
+ */
+export async function takeTurns(processes, workload, warmRounds, rounds) {
+  const times = new Map(Array.from(processes, ([name]) => [name, []]));
+  for (let round = 0; round < warmRounds + rounds; round++) {
+    const sums = new Set();
+    for (const [name, child] of round % 2 === 0 ? processes : [...processes].reverse()) {
+      const { sum, us } = await ask(child, { workload, round });
+      if (round >= warmRounds) times.get(name).push(us);
+      sums.add(sum);
+    }
+    if (sums.size > 1) throw new Error(`The engines have read different rows in "${workload}"`);
+  }
+  return times;
+}
+
+/** Measures a round for `takeTurns`. Returns the CPU time of all threads per row, and a sum over the rows on which all engines must agree. */
+export async function measure({ run, rows, readBack }) {
+  const before = process.cpuUsage();
+  const sum = await run();
+  const { user, system } = process.cpuUsage(before);
+  return { sum: readBack?.() ?? sum, us: (user + system) / rows };
+}
+
 /** Kills the processes that still run, and waits for their end. */
 export async function killAll(children) {
   const living = children.filter((child) => child.exitCode === null && child.signalCode === null);

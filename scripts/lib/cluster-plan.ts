@@ -30,7 +30,7 @@ export interface ClusterOptions {
   /** The number of regions, with even shares of the key space. Default 1. */
   readonly regions?: number;
   /** Instead of `regions`: the first keys of all regions but the first. */
-  readonly splitKeys?: readonly string[];
+  readonly splitKeys?: readonly (string | Uint8Array)[];
   /** The size at which a region splits. */
   readonly regionBytes?: number;
   /** The nodes that advertise the address of a proxy, which can inject network faults. */

@@ -73,6 +73,12 @@ it('bench:app-reads runs only the chosen workloads, reads first', DRIVER_TIMEOUT
   expect(Object.keys(rows['classic-level'] ?? {})).toEqual(['disk MB', 'scan', 'put']);
 });
 
+it('bench:indexes measures lookups, pages and both kinds of put', DRIVER_TIMEOUT, async () => {
+  const [rows = {}] = await tablesOf('indexes --rows 200');
+  const workloads = ['lookup', 'page', 'put', 'put 64', 'plain put', 'plain put 64'];
+  expect(Object.keys(rows['NoKV'] ?? {})).toEqual(workloads);
+});
+
 it('bench:start-up measures both loaders and the command line', DRIVER_TIMEOUT, async () => {
   const [rows = {}] = await tablesOf('start-up');
   expect(rows['nokv, import']?.['ratio to lmdb']).toBeGreaterThan(0);

@@ -82,12 +82,18 @@ async function openLevel({ directory, cacheMib }) {
   };
 }
 
-function openSqlite({ directory, cacheMib, sqlite }) {
+/** Opens an SQLite database that hands each commit to the operating system, and does not wait for the disk. */
+export function sqliteAt({ directory, cacheMib, sqlite }) {
   mkdirSync(directory, { recursive: true });
   const db = new (require(sqlite))(join(directory, 'rows.db'));
   db.exec(
     `PRAGMA journal_mode = WAL; PRAGMA synchronous = OFF; PRAGMA cache_size = -${1024 * cacheMib}`,
   );
+  return db;
+}
+
+function openSqlite(settings) {
+  const db = sqliteAt(settings);
   db.exec('CREATE TABLE IF NOT EXISTS rows (key TEXT PRIMARY KEY, value TEXT)');
   const upsert = db.prepare(
     'INSERT INTO rows VALUES (?, ?) ON CONFLICT (key) DO UPDATE SET value = excluded.value',

@@ -1,5 +1,6 @@
 /** One engine of bench:app-reads. It executes the commands that its parent sends, and responds to each. */
 import { setImmediate as nextTurn } from 'node:timers/promises';
+import { measure } from '../../lib/children.mjs';
 import { below, dataSetOf, randomOf, zipfianOf } from './data-sets.mjs';
 import { ENGINES } from './engines.mjs';
 
@@ -102,14 +103,6 @@ const WORKLOADS = {
   put: (random) => writes(random, 1 / 80, 1, (rows) => db.put(rows[0][0], rows[0][1])),
   batch: (random) => writes(random, 1 / 50, BATCH_ROWS, db.write),
 };
-
-/** Returns the CPU time per row, and a sum over the rows on which all engines must agree. */
-async function measure({ run, rows, readBack }) {
-  const before = process.cpuUsage();
-  const sum = await run();
-  const { user, system } = process.cpuUsage(before);
-  return { sum: readBack?.() ?? sum, us: (user + system) / rows };
-}
 
 /** Returns the fastest of several flushes. The first ones also start a thread and compile its code, and others overlap a compaction. */
 async function flush() {

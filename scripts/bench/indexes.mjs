@@ -1,0 +1,110 @@
+/**
+ * Measures a defined collection with a unique and a compound index, beside better-sqlite3 with the same indexes. Needs a build.
+ *
+ *   npm run bench:indexes -- --better-sqlite3 ../other/node_modules/better-sqlite3
+ *   npm run bench:indexes -- --cluster
+ *
+ * The rows are users of about 170 bytes of JSON, with the indexes (email) and (address.city, joined). SQLite has these fields in columns
+ * of their own, beside the JSON. The rows are loaded in scattered order, and they fit into the cache of 64 MiB. NoKV compacts them.
+ * Each engine has a process of its own, and the engines take turns at the same operations. A figure is the median CPU time of all
+ * threads, in microseconds per call. A ratio is the median of NoKV's time divided by SQLite's, so NoKV is faster below 1.
+ *
+ * Every put replaces a random row, and changes its entries in both indexes. Neither engine waits for the disk. NoKV's figures include the
+ * time to flush a row and its entries to a table, but not the compactions that a longer run would cause.
+ *
+ *   lookup         a row by its e-mail address
+ *   page           20 rows of a city, from a random date
+ *   put            each call is awaited
+ *   put 64         64 calls are awaited together; SQLite runs them in one transaction
+ *   plain put      like put, into a plain collection or a table without indexes
+ *   plain put 64   like put 64, without indexes
+ *
+ *   --better-sqlite3 PATH   the directory of that package, which is left out by default because it may need a compiler
+ *   --rows N                default 50000
+ *   --rounds N              default 7, and 3 with --cluster
+ *   --json                  prints the table as one line of JSON
+ *
+ * With --cluster, it measures puts per second on three local stores instead, with and without the indexes, and counts the calls that
+ * fail. 64 writers share one client or four. Each writer has 10 keys of its own, or all compete for 100 hot keys.
+ *
+ *   --regions N   4 or 1; by default, each index, the rows and the definition have a region of their own
+ *   --seconds N   the length of a round; default 2
+ *   --port N      the first port that the cluster may take
+ */
+import { fork } from 'node:child_process';
+import { join, resolve } from 'node:path';
+import { ask, killAll, takeTurns } from '../lib/children.mjs';
+import { ROOT } from '../lib/nokv.mjs';
+import { inTemporaryDirectory, median, printTable } from '../lib/rounds.mjs';
+import { flagsOf, integerOf, orUsage } from '../lib/usage.mjs';
+import { mustBeBuilt } from '../lib/ycsb.mjs';
+
+const WORKLOADS = ['lookup', 'page', 'put', 'put 64', 'plain put', 'plain put 64'];
+/** The unmeasured rounds of each workload, which fill the caches and compile the code. */
+const WARM_ROUNDS = 5;
+const SQLITE = 'better-sqlite3';
+
+const flags = flagsOf(import.meta.url, {
+  'better-sqlite3': { type: 'string' },
+  rows: { type: 'string', default: '50000' },
+  rounds: { type: 'string' },
+  cluster: { type: 'boolean', default: false },
+  regions: { type: 'string', default: '4' },
+  seconds: { type: 'string', default: '2' },
+  port: { type: 'string' },
+  json: { type: 'boolean', default: false },
+});
+const settings = orUsage(import.meta.url, () => {
+  if (flags.cluster && flags[SQLITE] !== undefined)
+    throw new RangeError('--better-sqlite3 does not apply to --cluster');
+  if (!['1', '4'].includes(flags.regions)) throw new RangeError('--regions must be 1 or 4');
+  mustBeBuilt(ROOT);
+  return {
+    count: integerOf(flags, 'rows', 200, 10_000_000),
+    rounds: integerOf({ rounds: flags.cluster ? '3' : '7', ...flags }, 'rounds', 1, 1000),
+    regions: Number(flags.regions),
+    seconds: integerOf(flags, 'seconds', 1, 3600),
+    port: flags.port === undefined ? undefined : integerOf(flags, 'port', 1024, 65_000),
+    sqlite: flags[SQLITE] && resolve(flags[SQLITE]),
+  };
+});
+
+async function measure(processes) {
+  const table = {};
+  let flushTimes;
+  for (const workload of WORKLOADS) {
+    let flushTime = 0;
+    if (workload.includes('put')) {
+      flushTimes ??= await ask(processes.get('NoKV'), { flush: true });
+      flushTime = flushTimes[workload.startsWith('plain') ? 'plain' : 'indexed'];
+    }
+    const times = await takeTurns(processes, workload, WARM_ROUNDS, settings.rounds);
+    const [ours, theirs] = [times.get('NoKV').map((us) => us + flushTime), times.get(SQLITE)];
+    (table.NoKV ??= {})[workload] = median(ours);
+    if (theirs === undefined) continue;
+    (table[SQLITE] ??= {})[workload] = median(theirs);
+    (table[`NoKV / ${SQLITE}`] ??= {})[workload] = median(ours.map((us, i) => us / theirs[i]));
+  }
+  return table;
+}
+
+async function compare(base) {
+  const processes = new Map();
+  try {
+    for (const engine of settings.sqlite ? ['NoKV', SQLITE] : ['NoKV']) {
+      const given = JSON.stringify({ ...settings, engine, directory: join(base, engine) });
+      processes.set(engine, fork(join(ROOT, 'scripts/bench/indexes/process.mjs'), [given]));
+      await ask(processes.get(engine));
+    }
+    const title = `${settings.count} users: microseconds of CPU per call`;
+    printTable(title, await measure(processes), flags.json);
+  } finally {
+    await killAll([...processes.values()]);
+  }
+}
+
+if (flags.cluster) {
+  const { measureCluster } = await import('./indexes/cluster.mjs');
+  const title = `64 writers, 3 stores, ${settings.regions === 1 ? '1 region' : '4 regions'}`;
+  printTable(title, await measureCluster(settings), flags.json);
+} else await inTemporaryDirectory(compare);

@@ -1,0 +1,62 @@
+/**
+ * The engines of bench:indexes behind one interface. The tables `indexed` and `plain` have `get`, `put` and `putAll`, which takes pairs
+ * of a key and a value. `lookup` returns a row with its key and decoded value, and `page` returns a list of such rows.
+ */
+import { open } from '../../../dist/index.js';
+import { MIB, sqliteAt } from '../app-reads/engines.mjs';
+import { collectionsOf, PAGE_ROWS } from './users.mjs';
+
+const CACHE_MIB = 64;
+
+async function openNokv({ directory }) {
+  const db = await open(directory, { cacheBytes: CACHE_MIB * MIB });
+  const { indexed, plain, byEmail, byCity } = await collectionsOf(db);
+  const tableOf = (collection) => ({
+    get: (key) => collection.get(key),
+    put: (key, value) => collection.put(key, value),
+    putAll: (rows) => Promise.all(rows.map(([key, value]) => collection.put(key, value))),
+  });
+  return {
+    indexed: tableOf(indexed),
+    plain: tableOf(plain),
+    lookup: (email) => byEmail.get([email]),
+    page: (city, from) => byCity.page({ gte: [city, from], lte: [city], limit: PAGE_ROWS }).rows,
+    flush: () => db.flush(),
+    settle: () => db.settle(),
+    compact: () => db.compact(),
+  };
+}
+
+function openSqlite(settings) {
+  const db = sqliteAt({ ...settings, cacheMib: CACHE_MIB });
+  db.exec(`
+    CREATE TABLE plain (key TEXT PRIMARY KEY, value TEXT);
+    CREATE TABLE users (key TEXT PRIMARY KEY, value TEXT, email TEXT, city TEXT, joined INTEGER);
+    CREATE UNIQUE INDEX by_email ON users (email);
+    CREATE INDEX by_city ON users (city, joined)`);
+  const putPlain = db.prepare(
+    'INSERT INTO plain VALUES (?, ?) ON CONFLICT (key) DO UPDATE SET value = excluded.value',
+  );
+  const putUser = db.prepare(`
+    INSERT INTO users VALUES (?, ?, ?, ?, ?) ON CONFLICT (key) DO UPDATE
+    SET value = excluded.value, email = excluded.email, city = excluded.city, joined = excluded.joined`);
+  function tableOf(name, put) {
+    const select = db.prepare(`SELECT value FROM ${name} WHERE key = ?`).pluck();
+    const putAll = db.transaction((rows) => rows.forEach(([key, value]) => put(key, value)));
+    return { get: (key) => JSON.parse(select.get(key)), put, putAll };
+  }
+  const query = (rest) => db.prepare(`SELECT key, value FROM users WHERE ${rest}`).raw();
+  const byEmail = query('email = ?');
+  const byCity = query(`city = ? AND joined >= ? ORDER BY joined LIMIT ${PAGE_ROWS}`);
+  const rowOf = (row) => ({ key: row[0], value: JSON.parse(row[1]) });
+  return {
+    indexed: tableOf('users', (key, user) =>
+      putUser.run(key, JSON.stringify(user), user.email, user.address.city, user.joined),
+    ),
+    plain: tableOf('plain', (key, user) => putPlain.run(key, JSON.stringify(user))),
+    lookup: (email) => rowOf(byEmail.get(email)),
+    page: (city, from) => byCity.all(city, from).map(rowOf),
+  };
+}
+
+export const ENGINES = { NoKV: openNokv, 'better-sqlite3': openSqlite };

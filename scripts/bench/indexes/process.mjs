@@ -1,0 +1,99 @@
+/** One engine of bench:indexes. It loads the rows, and then executes the commands that its parent sends, and responds to each. */
+import { setImmediate as nextTurn } from 'node:timers/promises';
+import { measure } from '../../lib/children.mjs';
+import { below, randomOf } from '../app-reads/data-sets.mjs';
+import { ENGINES } from './engines.mjs';
+import { keyOf, userOf } from './users.mjs';
+
+const CONCURRENT_PUTS = 64;
+const FILL_ROWS = 1000;
+const ROWS_PER_TURN = 256;
+const FLUSHES = 4;
+
+const settings = JSON.parse(process.argv[2]);
+const { count } = settings;
+const db = await ENGINES[settings.engine](settings);
+/** The number of the next new value. The loaded rows have the numbers below `count`. */
+let serial = count;
+
+const listOf = (length, make) => Array.from({ length: Math.ceil(length) }, make);
+const weigh = ({ key, value }) => key.length + value.visits;
+
+/** Writes the first `rows` rows of a scattered order, with the values that they are loaded with, plus `offset`. The stride is a prime. */
+async function fill(table, rows, offset = 0) {
+  for (let at = 0; at < rows; at += FILL_ROWS) {
+    const numbers = listOf(
+      Math.min(FILL_ROWS, rows - at),
+      (_, i) => ((at + i) * 100_000_007) % count,
+    );
+    await table.putAll(numbers.map((i) => [keyOf(i), userOf(offset + i)]));
+  }
+}
+
+/** Calls `read` with the fields of loaded rows, so the reads must precede all writes. `read` returns a sum over what it has found. */
+function reads(random, calls, callsPerTurn, read) {
+  const users = listOf(calls, () => userOf(below(random, count)));
+  const run = async () => {
+    let sum = 0;
+    for (let i = 0; i < users.length; i++) {
+      sum += read(users[i]);
+      if ((i + 1) % callsPerTurn === 0) await nextTurn();
+    }
+    return sum;
+  };
+  return { run, rows: users.length };
+}
+
+function puts(random, table, atOnce) {
+  const groups = listOf(count / 25 / atOnce, () =>
+    listOf(atOnce, () => [keyOf(below(random, count)), userOf(serial++)]),
+  );
+  const run = async () => {
+    for (let i = 0; i < groups.length; i++) {
+      const rows = groups[i];
+      await (atOnce === 1 ? table.put(rows[0][0], rows[0][1]) : table.putAll(rows));
+      if (((i + 1) * atOnce) % ROWS_PER_TURN === 0) await nextTurn();
+    }
+  };
+  const readBack = () => groups.reduce((sum, [[key]]) => sum + table.get(key).visits, 0);
+  return { run, rows: groups.length * atOnce, readBack };
+}
+
+const WORKLOADS = {
+  lookup: (random) => reads(random, count / 2, 200, ({ email }) => weigh(db.lookup(email))),
+  page: (random) =>
+    reads(random, count / 25, 10, ({ address, joined }) =>
+      db.page(address.city, joined).reduce((sum, row) => sum + weigh(row), 0),
+    ),
+  put: (random) => puts(random, db.indexed, 1),
+  'put 64': (random) => puts(random, db.indexed, CONCURRENT_PUTS),
+  'plain put': (random) => puts(random, db.plain, 1),
+  'plain put 64': (random) => puts(random, db.plain, CONCURRENT_PUTS),
+};
+
+/**
+ * Returns the time per row of the fastest of several flushes, because the rounds are too short to fill a memtable. The values have
+ * negative numbers, which no round uses.
+ */
+async function flushTimeOf(table) {
+  const rows = Math.ceil(count / 5);
+  let us = Infinity;
+  for (let i = 1; i <= FLUSHES; i++) {
+    await fill(table, rows, -i * count);
+    us = Math.min(us, (await measure({ run: db.flush, rows })).us);
+    await db.settle();
+  }
+  return us;
+}
+
+async function execute({ flush, workload, round }) {
+  if (flush) return { indexed: await flushTimeOf(db.indexed), plain: await flushTimeOf(db.plain) };
+  const seed = 1_000_000 * Object.keys(WORKLOADS).indexOf(workload) + round;
+  return measure(WORKLOADS[workload](randomOf(seed)));
+}
+
+await fill(db.indexed, count);
+await fill(db.plain, count);
+await db.compact?.();
+process.on('message', async (command) => process.send(await execute(command)));
+process.send({});
