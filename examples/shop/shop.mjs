@@ -1,4 +1,4 @@
-/** A small shop: customers with unique addresses, stock, and orders with two indexes. It uses only calls that `open` and `connect` share. */
+/** A small shop: customers, stock and orders, with three indexes. It uses only calls that `open` and `connect` share. */
 
 export class OutOfStock extends Error {}
 

@@ -31,7 +31,7 @@ export async function takeTurns(processes, workload, warmRounds, rounds) {
   return times;
 }
 
-/** Measures a round for `takeTurns`. Returns the CPU time of all threads per row, and a sum over the rows on which all engines must agree. */
+/** Measures a round for `takeTurns`. Returns the CPU time per row, and a sum over the rows on which all engines must agree. */
 export async function measure({ run, rows, readBack }) {
   const before = process.cpuUsage();
   const sum = await run();

@@ -1,4 +1,4 @@
-/** Follows examples/shop/README.md: the shop runs embedded, is migrated, and runs again unchanged. Its backups restore into the other shape. */
+/** Follows examples/shop/README.md: the shop runs before and after a migration. The backup of each shape is restored into the other. */
 import { cpSync, mkdirSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, it } from 'vitest';
@@ -25,7 +25,7 @@ function runCode(code: string, ...args: string[]): string {
   return run('program.mjs', ...args);
 }
 
-/** Returns what the shop reads in a workdir or a cluster. It checks the stored indexes first, because `openShop` would build missing ones. */
+/** Returns what the shop reads in a workdir or a cluster. It checks the indexes first, because `openShop` would build missing ones. */
 function stateOf(place: string): unknown {
   const code = `import { open } from 'nokv';
     import { connect } from 'nokv/client';
