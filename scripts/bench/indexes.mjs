@@ -20,7 +20,7 @@
  *   plain put 64   like put 64, without indexes
  *
  *   --better-sqlite3 PATH   the directory of that package, which is left out by default because it may need a compiler
- *   --rows N                default 50000
+ *   --rows N                default 20000
  *   --rounds N              default 7, and 3 with --cluster
  *   --json                  prints the table as one line of JSON
  *
@@ -46,7 +46,7 @@ const SQLITE = 'better-sqlite3';
 
 const flags = flagsOf(import.meta.url, {
   'better-sqlite3': { type: 'string' },
-  rows: { type: 'string', default: '50000' },
+  rows: { type: 'string', default: '20000' },
   rounds: { type: 'string' },
   cluster: { type: 'boolean', default: false },
   regions: { type: 'string', default: '4' },
