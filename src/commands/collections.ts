@@ -5,10 +5,11 @@ import { formatPath, listCollections } from '../transfer/app-data/collections.js
 import { openRowsToRead } from '../transfer/rows/open-rows.js';
 
 export default class Collections extends BaseCommand<typeof Collections> {
-  static override summary = 'List the collections that have rows.';
+  static override summary = 'List the collections that have rows or are defined.';
   static override description =
-    'Each line has the name of a collection. A nested collection is printed as "outer > inner". With --json, each line is ' +
-    '{"collection":["outer","inner"]}, and the last line is {"end":true,...}. A workdir is opened read-only, so it may be in use.';
+    'Each line has the name of a collection. A nested collection is printed as "outer > inner". On a terminal, "(defined)" follows ' +
+    'the name of a defined collection. With --json, each line is {"collection":["outer","inner"]}, with "defined":true for a defined ' +
+    'collection, and the last line is {"end":true,...}. A workdir is opened read-only, so it may be in use.';
   static override examples = [
     '<%= config.bin %> collections --workdir ./data',
     '<%= config.bin %> collections --cluster 127.0.0.1:20170 --json',
@@ -24,10 +25,11 @@ export default class Collections extends BaseCommand<typeof Collections> {
     try {
       const paths = await listCollections(store, this.flags['column-family'], this.signal);
       const isJson = this.jsonEnabled();
-      for (const collection of paths) {
+      for (const { path, isDefined } of paths) {
+        const mark = isDefined && process.stdout.isTTY ? '  (defined)' : '';
         const printed = isJson
-          ? this.jsonLine({ collection })
-          : this.output.line(formatPath(collection));
+          ? this.jsonLine({ collection: path, ...(isDefined && { defined: true }) })
+          : this.output.line(formatPath(path) + mark);
         if (!(await printed)) return;
       }
       if (isJson) await this.jsonLine({ end: true, collections: paths.length });

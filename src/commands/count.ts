@@ -5,6 +5,7 @@ import { formatCountOf } from '../base/text/units.js';
 import { keyRangeOf, rangeFlags } from '../cli/flags/range-flags.js';
 import { readTimeFlag } from '../cli/flags/time-flag.js';
 import { collectionNotes } from '../transfer/app-data/collection-notes.js';
+import { withDefinition } from '../transfer/app-data/definitions.js';
 import { openAppView } from '../transfer/app-data/open-view.js';
 import { openRowsToRead } from '../transfer/rows/open-rows.js';
 
@@ -19,12 +20,14 @@ export default class Count extends BaseCommand<typeof Count> {
   static override flags = { ...targetFlags, 'as-of': readTimeFlag, ...rangeFlags, ...viewFlags };
 
   override async run(): Promise<{ rows: number }> {
-    const { flags } = this;
-    const view = await openAppView(flags);
-    const store = await openRowsToRead(flags);
+    // Bad flags are reported before the target is opened.
+    await openAppView(this.flags);
+    const store = await openRowsToRead(this.flags);
     const format = (count: number): string => formatCountOf(count, 'row');
     let rows = 0;
     try {
+      const flags = await withDefinition(store, this.flags);
+      const view = await openAppView(flags);
       const range = keyRangeOf(flags, formatFor('key', flags['key-format'], view.isKeyJson));
       await this.withProgress({ label: 'Counting', format }, async (update) => {
         for await (const page of view.scan(store, { ...range, keysOnly: true })) {

@@ -15,8 +15,16 @@ import {
 } from '../cli/flags/common-flags.js';
 import { formatCountOf } from '../base/text/units.js';
 import { formatKey, parseBound, parseKey } from '../cli/format/key-format.js';
+import type { ViewFlags } from '../transfer/app-data/app-view.js';
+import { formatPath } from '../transfer/app-data/collections.js';
+import {
+  definedWriterOf,
+  definitionChanged,
+  withDefinition,
+} from '../transfer/app-data/definitions.js';
 import { EncodingGuard } from '../transfer/app-data/encoding-guard.js';
-import { type KeyCodec, openKeyCodec } from '../transfer/app-data/open-view.js';
+import { openKeyCodec } from '../transfer/app-data/open-view.js';
+import { type KeyOwner, ownerOfRawKey, refuseRawWrites } from '../transfer/app-data/raw-writes.js';
 import { openRowsToRead, openRowsToWrite } from '../transfer/rows/open-rows.js';
 import { deletePrefix } from '../transfer/delete-prefix.js';
 import type { RowStore } from '../transfer/rows/row-store.js';
@@ -24,11 +32,28 @@ import type { RowStore } from '../transfer/rows/row-store.js';
 /** The result, as --json prints it. */
 type DelResult = { keys: { key: Uint8Array }[] } | { prefix: Uint8Array; rows: number };
 
+type DelFlags = Del['flags'] & ViewFlags;
+
+/** The keys or the prefix, as the user has given them and as they are stored. */
+interface Selection {
+  readonly keys: readonly Uint8Array[];
+  readonly stored: readonly Uint8Array[];
+  readonly isKeyJson: boolean;
+}
+
+/** The rows under a prefix. `dropped` lists the defined collections that the prefix covers as a whole. */
+interface Counted {
+  readonly flags: DelFlags;
+  readonly rows: number;
+  readonly dropped: readonly KeyOwner[];
+}
+
 export default class Del extends BaseCommand<typeof Del> {
   static override summary = 'Delete keys atomically, by name or by prefix.';
   static override description =
     'Deleting a missing key is not an error. With --prefix, the command counts the matching rows, asks for confirmation, and ' +
-    'deletes them atomically. Without a terminal it needs --yes; otherwise it deletes nothing and exits with status 2.';
+    'deletes them atomically. Without a terminal it needs --yes; otherwise it deletes nothing and exits with status 2. In a defined ' +
+    'collection, --prefix deletes the rows and their index entries in atomic steps.';
   static override examples = [
     '<%= config.bin %> del user:42 --workdir ./data',
     '<%= config.bin %> del user:42 user:43 --durability disk --workdir ./data',
@@ -65,69 +90,100 @@ export default class Del extends BaseCommand<typeof Del> {
         hint: 'See --help',
       });
     }
-    const codec = await openKeyCodec(flags);
-    const format = formatFor('key', flags['key-format'], codec.isKeyJson);
-    if (flags.prefix !== undefined)
-      return this.#deletePrefix(codec, parseBound(flags.prefix, format));
-    const keys = given.map((key) => parseKey(key, format));
-    const columnFamily = flags['column-family'];
-    const deletes = keys.map((key) => ({
-      type: 'del' as const,
-      key: codec.storedKey(key),
-      columnFamily,
-    }));
-    await this.#write(async (store) => {
-      await new EncodingGuard(store, flags).check('delete', deletes);
-      await store.batch(deletes);
+    // Bad input is reported before the target is opened.
+    await this.#selection(flags);
+    if (flags.prefix !== undefined) return this.#deletePrefix(await this.#count());
+    return this.#write(async (store) => {
+      const known = await withDefinition(store, flags);
+      const { keys, stored } = await this.#selection(known);
+      const columnFamily = flags['column-family'];
+      const deletes = stored.map((key) => ({ type: 'del' as const, key, columnFamily }));
+      await refuseRawWrites(store, known, 'delete', stored);
+      await new EncodingGuard(store, known).check('delete', deletes);
+      await ((await definedWriterOf(store, known)) ?? store).batch(deletes);
+      return { keys: keys.map((key) => ({ key })) };
     });
-    return { keys: keys.map((key) => ({ key })) };
   }
 
-  async #deletePrefix(codec: KeyCodec, prefix: Uint8Array): Promise<DelResult> {
-    const { flags } = this;
-    const stored = codec.storedRange({ prefix }).prefix;
-    const columnFamily = flags['column-family'];
-    const rows = await this.#count(stored);
-    if (rows > 0) {
-      const start =
-        codec.isKeyJson === true
-          ? formatKey(prefix, 'json', true)
-          : `"${formatKey(prefix, 'auto', true)}"`;
-      const place =
-        flags.collection === undefined ? '' : ` of the collection ${flags.collection.join(' > ')}`;
-      const database = flags['redis-db'] ? ` of Redis database ${flags['redis-db']}` : '';
-      const what = `${formatCountOf(rows, 'row')}${place}${database} whose keys begin with ${start}`;
-      if (!flags.yes) await confirm(`Delete ${what}`, this.signal);
-      await this.#write((store) => deletePrefix(store, stored, columnFamily));
-      this.note(`deleted ${what}`);
-    } else this.note('there are no such rows');
+  async #selection(flags: DelFlags): Promise<Selection> {
+    const codec = await openKeyCodec(flags);
+    const isKeyJson = codec.isKeyJson === true;
+    const format = formatFor('key', flags['key-format'], isKeyJson);
+    if (flags.prefix !== undefined) {
+      const prefix = parseBound(flags.prefix, format);
+      return { keys: [prefix], stored: [codec.storedRange({ prefix }).prefix], isKeyJson };
+    }
+    const keys = (this.args.keys ?? []).map((key) => parseKey(key, format));
+    return { keys, stored: keys.map((key) => codec.storedKey(key)), isKeyJson };
+  }
+
+  async #deletePrefix({ flags, rows, dropped }: Counted): Promise<DelResult> {
+    const selection = await this.#selection(flags);
+    const [prefix, stored] = [...selection.keys, ...selection.stored] as [Uint8Array, Uint8Array];
+    if (rows === 0) {
+      this.note('there are no such rows');
+      return { prefix, rows };
+    }
+    const start = selection.isKeyJson
+      ? formatKey(prefix, 'json', true)
+      : `"${formatKey(prefix, 'auto', true)}"`;
+    const place =
+      flags.collection === undefined ? '' : ` of the collection ${flags.collection.join(' > ')}`;
+    const database = flags['redis-db'] ? ` of Redis database ${flags['redis-db']}` : '';
+    const what = `${formatCountOf(rows, 'row')}${place}${database} whose keys begin with ${start}`;
+    for (const { path } of dropped)
+      this.caution(
+        `the prefix covers the defined collection ${formatPath(path)}, with its definition and indexes`,
+      );
+    if (!flags.yes) await confirm(`Delete ${what}`, this.signal);
+    await this.#write(async (store) => {
+      // A program may have adopted the collection while the command waited for the confirmation.
+      if ((await withDefinition(store, flags)).isDefined === true && flags.isDefined !== true)
+        throw definitionChanged(flags);
+      const writer = await definedWriterOf(store, flags);
+      if (writer !== undefined) return writer.deletePrefix(stored);
+      const definitions = dropped.map(({ definitionKey }) => definitionKey);
+      return deletePrefix(store, stored, flags['column-family'], definitions);
+    });
+    this.note(`deleted ${what}`);
     return { prefix, rows };
   }
 
-  async #count(prefix: Uint8Array): Promise<number> {
+  async #count(): Promise<Counted> {
     const store = await openRowsToRead(this.flags);
     try {
-      await new EncodingGuard(store, this.flags).check('delete', [{ key: prefix }]);
+      const flags = await withDefinition(store, this.flags);
+      const [prefix] = (await this.#selection(flags)).stored as [Uint8Array];
+      await new EncodingGuard(store, flags).check('delete', [{ key: prefix }]);
       let rows = 0;
-      const range = { prefix, columnFamily: this.flags['column-family'], keysOnly: true };
+      const dropped: KeyOwner[] = [];
+      const range = { prefix, columnFamily: flags['column-family'], keysOnly: true };
       for await (const page of store.scan(range)) {
         await this.checkInterrupt();
-        rows += page.length;
+        for (const { key } of page) {
+          const isFirst = rows++ === 0;
+          const owner = ownerOfRawKey(flags, key);
+          if (owner === undefined) continue;
+          // A longer prefix selects only a part of one collection, so its first key stands for all of them.
+          if (isFirst && prefix.length > owner.internalBytes)
+            await refuseRawWrites(store, flags, 'delete', [key]);
+          if (Buffer.compare(key, owner.definitionKey) === 0) dropped.push(owner);
+        }
       }
-      return rows;
+      return { flags, rows, dropped };
     } finally {
       await store.close();
     }
   }
 
-  async #write(write: (store: RowStore) => Promise<void>): Promise<void> {
+  async #write<T>(write: (store: RowStore) => Promise<T>): Promise<T> {
     const { flags } = this;
     const store = await openRowsToWrite(flags, flags.options, {
       createIfMissing: false,
       ...durabilityOption(flags.durability),
     });
     try {
-      await write(store);
+      return await write(store);
     } finally {
       await store.close();
     }

@@ -12,9 +12,10 @@ import { rateLimitFlag } from '../cli/flags/rate-flag.js';
 import { commitExport } from '../cli/io/export-checksum.js';
 import { gapFields, gapLines } from '../cli/reports/store-gaps.js';
 import { createExportFile } from '../transfer/export-file.js';
-import { type AppView, shownPages } from '../transfer/app-data/app-view.js';
+import { type AppView, shownPages, type ViewFlags } from '../transfer/app-data/app-view.js';
 import { collectionNotes, exportOmissions } from '../transfer/app-data/collection-notes.js';
 import type { ScanSource } from '../transfer/app-data/collections.js';
+import { withDefinition } from '../transfer/app-data/definitions.js';
 import {
   isRedisView,
   openAppView,
@@ -28,7 +29,7 @@ import { type ExportSource, openSnapshot } from '../transfer/open-snapshot.js';
 import { salvageRows, type SalvageReport } from '../transfer/salvage.js';
 import { exportedPages } from '../transfer/redis-empty-key.js';
 import { encodeRow } from '../transfer/lines/row-line.js';
-import type { RowPages, RowRange } from '../transfer/rows/row-store.js';
+import type { RowPages, RowRange, StoredRow } from '../transfer/rows/row-store.js';
 
 /** The result with --out, as --json prints it. */
 interface ExportSummary extends Partial<SalvageReport> {
@@ -86,21 +87,18 @@ export default class Export extends BaseCommand<typeof Export> {
   };
 
   #view: AppView = PLAIN_VIEW;
+  /** The flags, with the stored encodings once the definition of the collection has been read. */
+  #known!: Export['flags'] & ViewFlags;
 
   override async run(): Promise<ExportSummary | undefined> {
     const out = this.#outFile();
-    const view = (this.#view = await openAppView(this.flags));
-    const range = keyRangeOf(
-      this.flags,
-      formatFor('key', this.flags['key-format'], view.isKeyJson),
-    );
-    if (this.flags['skip-damaged']) return this.#salvage(out, range);
-    // The rows of a Redis key may lie anywhere.
-    const stored = isRedisView(this.flags)
-      ? {}
-      : (await openRowCodec(this.flags)).storedRange(range);
+    // Bad flags are reported before the target is opened.
+    await this.#select(this.flags);
+    if (this.flags['skip-damaged']) return this.#salvage(out);
     const source = await openSnapshot(this.flags);
     try {
+      const { range, stored } = await this.#select(await withDefinition(source, this.flags));
+      const view = this.#view;
       if (source.isHeld === false)
         this.note(
           'the cluster does not hold the snapshot, so the export must end within the history window',
@@ -115,6 +113,16 @@ export default class Export extends BaseCommand<typeof Export> {
     } finally {
       await source.close();
     }
+  }
+
+  /** Chooses the view, and returns the range of the export as it is shown and as it is stored. */
+  async #select(flags: Export['flags']): Promise<{ range: KeyRange; stored: RowRange }> {
+    this.#known = flags;
+    this.#view = await openAppView(flags);
+    const range = keyRangeOf(flags, formatFor('key', flags['key-format'], this.#view.isKeyJson));
+    // The rows of a Redis key may lie anywhere.
+    const stored = isRedisView(flags) ? {} : (await openRowCodec(flags)).storedRange(range);
+    return { range, stored };
   }
 
   #completed(pages: RowPages, source: Pick<ExportSource, 'scan'>): RowPages {
@@ -143,7 +151,7 @@ export default class Export extends BaseCommand<typeof Export> {
 
   /** Warns of the collections that the flags leave out, and returns them as fields for --json. */
   async #reportOmissions(source: ScanSource, range: KeyRange, rows: number): Promise<object> {
-    const { flags } = this;
+    const flags = this.#known;
     if (flags.collection !== undefined)
       for (const note of await collectionNotes(source, flags, range, rows > 0)) this.caution(note);
     const { warnings, fields } = await exportOmissions(source, flags, range);
@@ -162,22 +170,31 @@ export default class Export extends BaseCommand<typeof Export> {
     }
   }
 
-  async #salvage(out: string | undefined, range: KeyRange): Promise<ExportSummary | undefined> {
-    const { flags } = this;
-    if (isRedisView(flags)) {
+  /** Reads the definition of the collection from a salvage of its own, for the same reason. */
+  async #salvagedFlags(): Promise<Export['flags']> {
+    const get = (key: Uint8Array): Promise<StoredRow | undefined> => {
+      const salvaged = salvageRows(workdirOf(this.flags), { gte: key, lte: key }, true);
+      try {
+        return Promise.resolve([...salvaged.pages][0]?.[0]);
+      } finally {
+        salvaged.close();
+      }
+    };
+    return withDefinition({ get }, this.flags);
+  }
+
+  async #salvage(out: string | undefined): Promise<ExportSummary | undefined> {
+    if (isRedisView(this.flags)) {
       throw new NokvError('NOKV_INVALID', 'Cannot show Redis keys with --skip-damaged', {
         hint: 'Run "nokv repair" first, and export the repaired database',
       });
     }
+    const flags = await this.#salvagedFlags();
+    const { range, stored } = await this.#select(flags);
     const codec = await openRowCodec(flags);
     const isKeeping = flags['keep-doubtful'];
     const damaged = new DamagedCollections();
-    const salvaged = salvageRows(
-      workdirOf(flags),
-      codec.storedRange(range),
-      isKeeping,
-      damaged.onLoss,
-    );
+    const salvaged = salvageRows(workdirOf(flags), stored, isKeeping, damaged.onLoss);
     try {
       const pages = codec.isPlain
         ? damaged.filter(this.#completed(salvaged.pages, salvaged), isKeeping)
@@ -227,7 +244,7 @@ export default class Export extends BaseCommand<typeof Export> {
     const file = await createExportFile(path, cluster === undefined ? workdir : undefined);
     try {
       const rows = (await this.#write(pages, (line) => file.line(line))) ?? 0;
-      await commitExport(file, path, rows, jsonEncodingsOf(this.flags, this.#view));
+      await commitExport(file, path, rows, jsonEncodingsOf(this.#known, this.#view));
       this.note(`${formatCountOf(rows, 'row')}, ${formatBytes(file.bytes)}`);
       return { rows, bytes: file.bytes };
     } finally {

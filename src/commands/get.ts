@@ -17,8 +17,9 @@ import {
   type TextFormat,
 } from '../cli/format/key-format.js';
 import { readTimeFlag } from '../cli/flags/time-flag.js';
-import type { ShownRow } from '../transfer/app-data/app-view.js';
+import type { AppView, ShownRow } from '../transfer/app-data/app-view.js';
 import { collectionNotes } from '../transfer/app-data/collection-notes.js';
+import { withDefinition } from '../transfer/app-data/definitions.js';
 import { openAppView } from '../transfer/app-data/open-view.js';
 import { openRowsToRead } from '../transfer/rows/open-rows.js';
 import { keyField, valueFields } from '../transfer/lines/row-line.js';
@@ -64,13 +65,12 @@ export default class Get extends BaseCommand<typeof Get> {
   };
 
   override async run(): Promise<GetResult> {
-    const { flags } = this;
-    const view = await openAppView(flags);
-    const key = parseKey(this.args.key, formatFor('key', flags['key-format'], view.isKeyJson));
-    const format = formatFor('value', flags['value-format'], view.isValueJson);
-    if (format === 'raw') this.#checkRaw();
-    const rows = await openRowsToRead(flags);
+    // Bad input is reported before the target is opened.
+    await this.#request(this.flags);
+    const rows = await openRowsToRead(this.flags);
     try {
+      const flags = await withDefinition(rows, this.flags);
+      const { view, key, format } = await this.#request(flags);
       const row = await view.get(rows, key, flags['column-family']);
       if (row === undefined) {
         const range = { prefix: key, columnFamily: flags['column-family'] };
@@ -92,6 +92,16 @@ export default class Get extends BaseCommand<typeof Get> {
     } finally {
       await rows.close();
     }
+  }
+
+  async #request(
+    flags: Get['flags'],
+  ): Promise<{ view: AppView; key: Uint8Array; format: TextFormat | 'raw' | undefined }> {
+    const view = await openAppView(flags);
+    const key = parseKey(this.args.key, formatFor('key', flags['key-format'], view.isKeyJson));
+    const format = formatFor('value', flags['value-format'], view.isValueJson);
+    if (format === 'raw') this.#checkRaw();
+    return { view, key, format };
   }
 
   /** @throws NokvError NOKV_INVALID if the output is JSON or a terminal, which cannot take raw bytes */

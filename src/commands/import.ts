@@ -16,6 +16,8 @@ import { toggle } from '../cli/flags/flag-builders.js';
 import { startProgress, type Progress } from '../cli/io/progress.js';
 import { openSource, peeked, type Source } from '../cli/io/source.js';
 import { checkExport } from '../cli/io/export-checksum.js';
+import type { ViewFlags } from '../transfer/app-data/app-view.js';
+import { definedImportOptions, flagsOfImport } from '../transfer/app-data/defined-import.js';
 import { EncodingGuard } from '../transfer/app-data/encoding-guard.js';
 import { openRowCodec } from '../transfer/app-data/open-view.js';
 import { type ImportInput, openImportInput } from '../transfer/app-data/import-input.js';
@@ -48,6 +50,8 @@ interface ImportSummary {
   total: { rows: number; bytes: number; lines: number; bad_lines: number; expired_rows: number };
 }
 
+type ImportFlags = Import['flags'] & ViewFlags;
+
 export default class Import extends BaseCommand<typeof Import> {
   static override summary = 'Import rows from a JSON Lines or CSV file.';
   static override description =
@@ -61,6 +65,8 @@ export default class Import extends BaseCommand<typeof Import> {
     'have been deleted or changed since, a resumed import writes the rest and then fails; --restart writes them again.\n\n' +
     'If FILE.checksum from `nokv export` is there, the command compares the file with it before it writes any row. A large Redis ' +
     'collection appears at the end of the import, and only if the file has all its elements. It replaces the key as a whole.\n\n' +
+    'An import into a defined collection maintains its indexes. A duplicate in a unique index stops it with status 9 and its line ' +
+    'number, unless --skip-bad leaves out the line.\n\n' +
     'For millions of rows, `nokv sst build` and `nokv sst ingest` are faster and need no compaction afterwards.';
   static override examples = [
     '<%= config.bin %> import rows.jsonl --workdir ./data',
@@ -104,14 +110,15 @@ export default class Import extends BaseCommand<typeof Import> {
       // Only these flags leave the format open. Other imports create their database before they wait for a pipe.
       if ((flags['key-column'] ?? flags['value-column']) !== undefined)
         [head, source] = await peeked(source, FORMAT_HEAD_BYTES);
-      input = await this.#openInput(source, head);
+      const known = await flagsOfImport(flags);
+      input = await this.#openInput(source, head, known);
       const store = await openRowsToWrite(flags, flags.options, {
         amongFiles: flags['among-files'],
         ...durabilityOption(flags.durability),
       });
       try {
         const startMs = performance.now();
-        const result = await this.#import(store, source, input);
+        const result = await this.#import(store, source, input, known);
         const summary = summaryOf(result, performance.now() - startMs);
         refuseIfAllBad(summary, source.name);
         this.#print(summary);
@@ -126,8 +133,7 @@ export default class Import extends BaseCommand<typeof Import> {
   }
 
   /** Checks what can be checked before a database is created: the flags, and the checksum of an export or the header of a CSV file. */
-  async #openInput(source: Source, head: Buffer): Promise<ImportInput> {
-    const { flags } = this;
+  async #openInput(source: Source, head: Buffer, flags: ImportFlags): Promise<ImportInput> {
     const codec = await openRowCodec(flags);
     const format = await importFormatOf(flags, source, head);
     if (format === undefined && !flags['ignore-checksum']) {
@@ -142,8 +148,12 @@ export default class Import extends BaseCommand<typeof Import> {
     return openImportInput(source, flags, codec, format, (text) => this.caution(text));
   }
 
-  async #import(store: RowStore, source: Source, input: ImportInput): Promise<ImportResult> {
-    const { flags } = this;
+  async #import(
+    store: RowStore,
+    source: Source,
+    input: ImportInput,
+    flags: ImportFlags,
+  ): Promise<ImportResult> {
     const meter = new ImportMeter(source, input.sourceBytes, flags.quiet);
     const guard = new EncodingGuard(store, flags);
     // Only the first rows of the collection are checked, so that a refusal leaves it unchanged. A resumed import is past those rows.
@@ -174,6 +184,7 @@ export default class Import extends BaseCommand<typeof Import> {
         onProgress: (position) => meter.update(position),
         onBadLine: (line, problem) => this.#noteBadLine(line, problem),
         onElementsLeft: () => this.note(ELEMENTS_LEFT),
+        ...(await definedImportOptions(store, flags)),
       });
     } finally {
       meter.stop();

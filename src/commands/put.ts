@@ -19,8 +19,10 @@ import {
 import { toggle } from '../cli/flags/flag-builders.js';
 import { parseKey, parseText, type TextFormat } from '../cli/format/key-format.js';
 import { readWhole } from '../cli/io/source.js';
+import { definedWriterOf, withDefinition } from '../transfer/app-data/definitions.js';
 import { EncodingGuard } from '../transfer/app-data/encoding-guard.js';
 import { openRowCodec } from '../transfer/app-data/open-view.js';
+import { refuseRawWrites } from '../transfer/app-data/raw-writes.js';
 import { openRowsToWrite } from '../transfer/rows/open-rows.js';
 
 const DAY_MS = 24 * 60 * 60 * 1000;
@@ -61,13 +63,13 @@ export default class Put extends BaseCommand<typeof Put> {
     ...encodingFlags,
   };
 
+  /** The content of --value-file. Standard input can be read only once. */
+  #file: Uint8Array | undefined;
+
   override async run(): Promise<{ key: Uint8Array; bytes: number }> {
     const { flags } = this;
-    const codec = await openRowCodec(flags);
-    const key = parseKey(this.args.key, formatFor('key', flags['key-format'], codec.isKeyJson));
-    const storedKey = codec.storedKey(key);
-    const given = await this.#value(formatFor('value', flags['value-format'], codec.isValueJson));
-    const value = codec.storedValue(given, key);
+    // Bad input is reported before a database is created.
+    const plain = await this.#row(flags);
     const ttlMs = flags.ttl === undefined ? undefined : checkedTtl(flags.ttl);
     const rows = await openRowsToWrite(flags, flags.options, {
       createIfMissing: flags.create,
@@ -75,15 +77,29 @@ export default class Put extends BaseCommand<typeof Put> {
       ...durabilityOption(flags.durability),
     });
     try {
-      await new EncodingGuard(rows, flags).check('put', [{ key: storedKey, value }]);
-      await rows.put(storedKey, value, {
+      const known = await withDefinition(rows, flags);
+      const { key, storedKey, value } = known.isDefined === true ? await this.#row(known) : plain;
+      await refuseRawWrites(rows, known, 'put', [storedKey]);
+      await new EncodingGuard(rows, known).check('put', [{ key: storedKey, value }]);
+      const options = {
         columnFamily: flags['column-family'],
         ...(ttlMs === undefined ? {} : { ttlMs }),
-      });
+      };
+      const writer = await definedWriterOf(rows, known);
+      if (writer === undefined) await rows.put(storedKey, value, options);
+      else await writer.batch([{ type: 'put', key: storedKey, value, ...options }]);
+      return { key, bytes: value.length };
     } finally {
       await rows.close();
     }
-    return { key, bytes: value.length };
+  }
+
+  async #row(flags: Put['flags']): Promise<Record<'key' | 'storedKey' | 'value', Uint8Array>> {
+    const codec = await openRowCodec(flags);
+    const key = parseKey(this.args.key, formatFor('key', flags['key-format'], codec.isKeyJson));
+    const storedKey = codec.storedKey(key);
+    const given = await this.#value(formatFor('value', flags['value-format'], codec.isValueJson));
+    return { key, storedKey, value: codec.storedValue(given, key) };
   }
 
   /** Returns the value from the argument or from --value-file. @throws NokvError NOKV_INVALID; a system error for the file */
@@ -105,7 +121,7 @@ export default class Put extends BaseCommand<typeof Put> {
         },
       );
     }
-    const bytes = await readWhole('put', file, this.signal, VALUE_BYTES_MAX);
+    const bytes = (this.#file ??= await readWhole('put', file, this.signal, VALUE_BYTES_MAX));
     return format === 'json' ? Buffer.from(decodeText(bytes, file)) : bytes;
   }
 }

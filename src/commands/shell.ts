@@ -76,7 +76,7 @@ export default class Shell extends BaseCommand<typeof Shell> {
       const { refusal } = store;
       if (refusal !== undefined && !flags['read-only'])
         this.note(`only reading: ${refusal.reason}`);
-      for (const note of await store.notes(flags)) this.note(note);
+      for (const note of await store.notes()) this.note(note);
       if (flags.exec !== undefined || !process.stdin.isTTY) await this.#runScript(store);
       else await this.#prompt(store);
     } finally {

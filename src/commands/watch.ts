@@ -4,7 +4,7 @@ import { EMPTY_BYTES } from '../base/bytes/bytes.js';
 import type { Change } from '../base/rows/change.js';
 import { formatTime } from '../base/text/time-text.js';
 import { BaseCommand } from '../cli/command/base-command.js';
-import { encodingFlags, formatFor } from '../cli/flags/app-flags.js';
+import { encodingFlags, formatsFor } from '../cli/flags/app-flags.js';
 import {
   clusterFlags,
   columnFamilyFlag,
@@ -14,6 +14,7 @@ import {
 import { formatKey, formatPieces, parseText, type TextFormat } from '../cli/format/key-format.js';
 import { connectTo, seedAddressesOf } from '../client/connect-to.js';
 import type { RowCodec, ShownRow } from '../transfer/app-data/app-view.js';
+import { withDefinition } from '../transfer/app-data/definitions.js';
 import { openRowCodec } from '../transfer/app-data/open-view.js';
 import { encodeListedRow } from '../transfer/lines/row-line.js';
 
@@ -61,11 +62,13 @@ export default class Watch extends BaseCommand<typeof Watch> {
     this.reloadTlsOnHangup();
     const { after, limit = Infinity } = flags;
     const prefix = this.args.prefix;
-    const codec = await openRowCodec(flags);
-    const keyFormat = formatFor('key', flags['key-format'], codec.isKeyJson);
-    const valueFormat = formatFor('value', flags['value-format'], codec.isValueJson);
+    // Bad flags are reported before the cluster is contacted.
+    await displayOf(flags);
     const db = await connectTo(flags);
     try {
+      const source = { get: (key: Uint8Array) => db.getEntry(key) };
+      const display = await displayOf(await withDefinition(source, flags));
+      const { codec, keyFormat } = display;
       const watch = db.watch({
         ...codec.storedRange(prefix === undefined ? {} : { prefix: parseText(prefix, keyFormat) }),
         ...(after === undefined ? {} : { after }),
@@ -77,7 +80,7 @@ export default class Watch extends BaseCommand<typeof Watch> {
       let changes = 0;
       let token = watch.token;
       for await (const change of watch) {
-        if (!(await this.#print(change, { codec, keyFormat, valueFormat }))) return;
+        if (!(await this.#print(change, display))) return;
         token = change.token;
         if (++changes >= limit) break;
       }
@@ -118,6 +121,12 @@ export default class Watch extends BaseCommand<typeof Watch> {
     yield* formatPieces(change.value, valueFormat, isTerminal);
     if (change.expiresAt !== undefined) yield `\texpires ${formatTime(change.expiresAt)}`;
   }
+}
+
+async function displayOf(flags: Watch['flags']): Promise<Display> {
+  const codec = await openRowCodec(flags);
+  const { key, value } = formatsFor(flags, codec);
+  return { codec, keyFormat: key, valueFormat: value };
 }
 
 /** Decodes the key and value of a change. The bounds of a range delete stay as they are stored, because they need not be keys. */

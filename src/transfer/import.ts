@@ -43,6 +43,8 @@ const POSITION_BYTES_MAX = 8 * 1024;
 const FLUSH_BYTES_MIN = MIB;
 /** The most Redis collections that one write publishes. A head has at most 8 KiB, and its key occurs twice with at most 64 KiB. */
 const PUBLISH_COLLECTIONS = 100;
+const BAD_LINE_HINT =
+  'Correct the line and run the import again, which continues there; or give --skip-bad';
 
 export interface ImportOptions {
   /** The name of the source. An interrupted import of the same name is resumed. */
@@ -70,6 +72,14 @@ export interface ImportOptions {
   readonly onStart?: (from: ImportPosition) => Promise<void>;
   /** Awaited before each batch is written, with its rows and held heads. If it throws, the import ends without that batch. */
   readonly checkBatch?: (operations: readonly RowWrite[]) => Promise<void>;
+  /**
+   * Writes the rows of each batch in place of the store, which then gets only the checkpoints. It resolves to the errors of the rows that
+   * it has refused, by their positions. Unless `isSkipping`, it writes no row after a refused one. A refused row is an invalid line.
+   */
+  readonly writeRows?: (
+    rows: readonly RowWrite[],
+    isSkipping: boolean,
+  ) => Promise<ReadonlyMap<number, NokvError>>;
   /** Called periodically with the position after the lines that have been read. */
   readonly onProgress?: (position: ImportPosition) => void;
   /** Called for every skipped line. `problem` is a clause that describes what is wrong with it. */
@@ -112,12 +122,18 @@ export async function importLines(
     await run.stop();
     // If the signal has destroyed the input stream, the signal's reason is clearer than the stream's error.
     options.signal?.throwIfAborted();
-    throw error;
+    throw run.refusal ?? error;
   }
   return run.end();
 }
 
 class ImportRun {
+  /** The error of the row that `writeRows` has refused. Its line precedes that of any other error. */
+  refusal: NokvError | undefined;
+  /** With `writeRows`, the line of each row of the current batch, and the position before it. */
+  #origins: { readonly line: number; readonly before: ImportPosition }[] = [];
+  /** The number of lines before the checkpoint that are invalid by themselves. */
+  #replayedBad = 0;
   readonly #store: ImportStore;
   readonly #options: ImportOptions;
   readonly #write: WriteOptions;
@@ -216,7 +232,9 @@ class ImportRun {
 
   /** Deletes the checkpoint of a complete import. An incomplete one keeps it, so that only a restart overwrites what has changed. */
   async end(): Promise<ImportResult> {
-    this.#imported?.checkComplete(this.#options.source);
+    // The checkpoint counts the rows that `writeRows` has refused, but does not name them. The target may lack that many rows.
+    const refused = this.#options.writeRows === undefined ? 0 : this.#from.bad - this.#replayedBad;
+    this.#imported?.checkComplete(this.#options.source, refused);
     await this.#forget();
     const { ordinal } = this.#position;
     return { from: this.#from, to: this.#position, batches: ordinal - this.#from.ordinal };
@@ -265,7 +283,7 @@ class ImportRun {
       );
   }
 
-  /** Counts a head that has been held as a bad line instead of a row. */
+  /** Counts a held head, or a row that has been refused, as a bad line instead of a row. */
   #leaveOut(line: number, problem: string): void {
     const { rows, bad } = this.#position;
     this.#position = { ...this.#position, rows: rows - 1, bad: bad + 1 };
@@ -312,6 +330,8 @@ class ImportRun {
     const [held, { line }] = [this.#held, this.#replay];
     const row = this.#parse(this.#replay);
     if (typeof row !== 'object') return;
+    if ('problem' in row || (!this.#isExpired(row) && this.#problemOf(row) !== undefined))
+      this.#replayedBad++;
     if ('problem' in row) held?.skip(undefined);
     else if (this.#isExpired(row)) this.#imported?.add(row, line, false);
     else if (this.#problemOf(row) !== undefined) held?.skip(row.key);
@@ -354,6 +374,8 @@ class ImportRun {
     }
     const isHeld = this.#held?.take(row, this.#reader.line) === true;
     (isHeld ? this.#heldNow : this.#operations).push(this.#writeOf(row));
+    if (this.#options.writeRows !== undefined)
+      this.#origins.push({ line: this.#reader.line, before: this.#position });
     this.#operationBytes += this.#sizeOf(row);
     this.#rows++;
   }
@@ -395,7 +417,7 @@ class ImportRun {
     const { line } = this.#reader;
     if (!isSkippingBad) {
       throw new NokvError('NOKV_INVALID', `Cannot import line ${line} of ${source}: ${problem}`, {
-        hint: 'Correct the line and run the import again, which continues there; or give --skip-bad',
+        hint: BAD_LINE_HINT,
         details: { source, line, offset: this.#position.offset },
       });
     }
@@ -408,9 +430,11 @@ class ImportRun {
   async #submit(): Promise<void> {
     if (this.#linesOpen === 0) return;
     const bytes = this.#operationBytes;
-    await this.#check().catch((error: unknown) => {
-      this.#failure ??= { error };
-    });
+    await this.#check()
+      .then(() => this.#writeRows())
+      .catch((error: unknown) => {
+        this.#failure ??= { error };
+      });
     // `load` is neither atomic nor ordered with `batch`, so a batch that depends on earlier rows runs alone, after they have succeeded.
     const isAlone = this.#store.load !== undefined && this.#operations.some(dependsOnOtherRows);
     await (isAlone ? this.#settle() : this.#makeRoom(bytes));
@@ -429,6 +453,33 @@ class ImportRun {
     this.#inFlight.push({ bytes, done });
     this.#inFlightBytes += bytes;
     if (isAlone) await this.#settle();
+    if (this.refusal !== undefined) throw this.refusal;
+  }
+
+  /** Passes the rows of the batch to `writeRows`, if there is one. The position then ends before the row that stops the import. */
+  async #writeRows(): Promise<void> {
+    const { writeRows, isSkippingBad, source } = this.#options;
+    if (writeRows === undefined) return;
+    this.#throwIfFailed();
+    const origins = this.#origins.splice(0);
+    const refusals = await writeRows(this.#operations.splice(0), isSkippingBad);
+    for (const [i, { line, before }] of origins.entries()) {
+      const cause = refusals.get(i);
+      if (cause === undefined) continue;
+      const problem = cause.message.replace(/^Cannot/, 'cannot');
+      if (isSkippingBad) {
+        this.#rows--;
+        this.#bad++;
+        this.#leaveOut(line, problem);
+        continue;
+      }
+      this.#position = before;
+      const code = cause.code === 'NOKV_DUPLICATE' ? cause.code : 'NOKV_INVALID';
+      this.refusal = new NokvError(code, `Cannot import line ${line} of ${source}: ${problem}`, {
+        hint: BAD_LINE_HINT,
+        details: { ...cause.details, source, line, offset: before.offset },
+      });
+    }
   }
 
   async #check(): Promise<void> {

@@ -88,11 +88,11 @@ export class ImportedRows {
     if (this.#suspects.delete(name)) this.#suspectBytes -= name.length + BYTES_PER_SUSPECT;
   }
 
-  /** Call this at the end of the source. @throws NokvError NOKV_CONFLICT if the target lacks a row */
-  checkComplete(source: string): void {
+  /** Call this at the end of the source. @throws NokvError NOKV_CONFLICT if the target lacks more than `excused` rows */
+  checkComplete(source: string, excused = 0): void {
     const [line] = this.#suspects.values();
-    if (line === undefined) return;
-    const rows = this.#suspects.size;
+    const rows = this.#suspects.size - excused;
+    if (line === undefined || rows <= 0) return;
     const count = `${this.#isIncomplete ? 'at least ' : ''}${formatCountOf(rows, 'row')}`;
     throw new NokvError(
       'NOKV_CONFLICT',

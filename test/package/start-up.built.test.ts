@@ -128,6 +128,30 @@ describe('the command line', () => {
     expect([files.length < 35, kibOf(files) < 1550, threads]).toEqual([true, true, 0]);
   });
 
+  it('loads the code of indexes only for a defined collection', () => {
+    const workdir = temporaryDirectory();
+    const define = `db.define('users', { keyEncoding: 'utf8', valueEncoding: 'json' })`;
+    loadedBy(
+      `require('./entry/index.cjs').open(process.argv[1]).then((db) => ${define}.then(() => db.close()))`,
+      workdir,
+    );
+    const hasIndexes = (name: string, ...command: string[]): boolean =>
+      loadedBy(
+        `import('./bin/run.js')`,
+        'nokv',
+        ...command,
+        '--collection',
+        name,
+        '--workdir',
+        workdir,
+      ).sources.includes('src/indexes/row-writer.ts');
+    expect([
+      hasIndexes('plain', 'put', 'k', '1'),
+      hasIndexes('plain', 'get', 'k'),
+      hasIndexes('users', 'put', 'k', '1'),
+    ]).toEqual([false, false, true]);
+  });
+
   it('loads TOML and the AWS SDK only on demand', () => {
     const commands = ['put', 'compact', 'bench/ycsb', 'backup/list'];
     const { sources } = loadedBy(

@@ -130,7 +130,19 @@ function failureOfNokvError(error: NokvError, outermost: unknown): Failure {
 const SHARED_HINT =
   'Several processes share this database, and this command needs it alone. Stop all of them, and run the command again';
 
+const REBUILD_HINT = 'Run "nokv index rebuild" with the --collection of the index';
+/** The hints for an error that names an index. Those of the library name its calls. */
+const INDEX_HINTS: Partial<Record<NokvError['code'], string>> = {
+  NOKV_NOT_FOUND: '"nokv index list" lists the indexes',
+  NOKV_UNHEALTHY: REBUILD_HINT,
+  NOKV_CORRUPTION: `A write has bypassed the index. ${REBUILD_HINT}`,
+  NOKV_CHANGED:
+    '"nokv index list" shows the progress of the backfill. If it has stopped, run "nokv index rebuild"',
+};
+
 function commandHint(error: NokvError): string {
+  const ofIndex = 'collection' in error.details && 'index' in error.details;
+  if (ofIndex && error.code in INDEX_HINTS) return INDEX_HINTS[error.code] as string;
   if (error.code === 'NOKV_LOCKED' && error.details['multiProcess'] === true) return SHARED_HINT;
   const hint = hasDefaultHint(error) ? COMMAND_HINTS[error.code] : undefined;
   if (hint === undefined) return error.hint;

@@ -1,5 +1,5 @@
 /** The flags that make a data command see the rows as an application does. */
-import { integer, option, string } from '@oclif/core/flags';
+import { custom, integer, option, string } from '@oclif/core/flags';
 import { NokvError } from '../../base/errors.js';
 import type { TextFormat } from '../format/key-format.js';
 import type { JsonEncodings } from '../io/export-checksum.js';
@@ -18,17 +18,28 @@ export const encodingFlags = inGroup(GROUP, {
   }),
   'key-encoding': option({
     description:
-      'key encoding of the application; json, msgpack and ordered keys are written as JSON (default bytes)',
+      'key encoding of the application; json, msgpack and ordered keys are written as JSON (default: that of a defined collection, or bytes)',
     env: 'NOKV_KEY_ENCODING',
     options: ENCODINGS,
   })(),
   'value-encoding': option({
     description:
-      'value encoding of the application; json, msgpack and ordered values are written as JSON (default bytes)',
+      'value encoding of the application; json, msgpack and ordered values are written as JSON (default: that of a defined collection, or bytes)',
     env: 'NOKV_VALUE_ENCODING',
     options: ENCODINGS,
   })(),
 });
+
+/** `--collection` of the `index` commands. `fallback` describes the default, if the flag is optional. */
+export function definedCollectionFlag(fallback?: string) {
+  return custom<string>({
+    description: `defined collection; repeat it for a nested collection${fallback === undefined ? '' : ` (default: ${fallback})`}`,
+    env: 'NOKV_COLLECTION',
+    helpValue: 'NAME',
+    multiple: true,
+    multipleNonGreedy: true,
+  });
+}
 
 /** For the commands that read. */
 export const viewFlags = {
@@ -74,6 +85,17 @@ export function formatFor<F extends string | undefined>(
       hint: `Omit --${part}-format, or omit --${part}-encoding to work with the stored bytes`,
     },
   );
+}
+
+/** Returns `formatFor` of the keys and of the values. */
+export function formatsFor(
+  flags: { readonly 'key-format': TextFormat; readonly 'value-format': TextFormat },
+  view: { readonly isKeyJson?: boolean; readonly isValueJson?: boolean },
+): { key: TextFormat; value: TextFormat } {
+  return {
+    key: formatFor('key', flags['key-format'], view.isKeyJson),
+    value: formatFor('value', flags['value-format'], view.isValueJson),
+  };
 }
 
 /** Returns the encodings that are written as JSON, for the checksum file of an export. */

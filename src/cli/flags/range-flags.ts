@@ -1,6 +1,7 @@
 /** The flags that select a key range, and their conversion to scan options. */
 import { integer, string } from '@oclif/core/flags';
 import { columnFamilyFlag, keyFormatFlag } from './common-flags.js';
+import { toggle } from './flag-builders.js';
 import { parseBound, parseKey, parseText, type TextFormat } from '../format/key-format.js';
 
 export const rangeFlags = {
@@ -23,6 +24,12 @@ export const rangeFlags = {
   }),
   'key-format': keyFormatFlag(),
   'column-family': columnFamilyFlag(),
+};
+
+/** For the commands that print one row per line. */
+export const listingFlags = {
+  reverse: toggle({ description: 'scan in descending order', env: 'NOKV_REVERSE' }),
+  'keys-only': toggle({ description: 'do not read or print values', env: 'NOKV_KEYS_ONLY' }),
 };
 
 interface RangeFlagValues {

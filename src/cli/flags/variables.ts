@@ -39,6 +39,8 @@ const SELECTING: ReadonlySet<string> = new Set([
   'NOKV_DELETE_PREFIX',
   'NOKV_DUMP_LIMIT',
   'NOKV_FROM_KEY',
+  'NOKV_INDEX_FROM',
+  'NOKV_INDEX_TO',
   'NOKV_KEY_PREFIX',
   'NOKV_LAST',
   'NOKV_READ_AS_OF',

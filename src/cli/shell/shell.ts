@@ -203,7 +203,7 @@ export class Shell {
     ];
     // The target is chosen before the wait, because after Ctrl-C the next line may begin or end a transaction meanwhile.
     const rows = this.#rows;
-    await this.#store.checkEncodings('put', [keyBytes], valueBytes);
+    await this.#store.checkWrite('put', [keyBytes], valueBytes);
     await rows.put(keyBytes, valueBytes, ttlMs);
     return true;
   }
@@ -211,7 +211,7 @@ export class Shell {
   async #del(words: readonly Argument[]): Promise<boolean> {
     this.#mustWrite('del');
     const [rows, keys] = [this.#rows, words.map((word) => this.#key(word))];
-    await this.#store.checkEncodings('del', keys);
+    await this.#store.checkWrite('del', keys);
     await rows.del(keys);
     return true;
   }
@@ -292,8 +292,11 @@ export class Shell {
 
   async #collections(signal: AbortSignal): Promise<boolean> {
     const isJson = this.#settings.mode === 'json';
-    for (const { path, text } of await this.#rows.collections(signal)) {
-      const line = isJson ? JSON.stringify({ collection: path }) : text;
+    for (const { path, text, isDefined } of await this.#rows.collections(signal)) {
+      const mark = isDefined && this.#settings.mode === 'table' ? '  (defined)' : '';
+      const line = isJson
+        ? JSON.stringify({ collection: path, ...(isDefined && { defined: true }) })
+        : text + mark;
       if (!(await this.#sink.line([line]))) return false;
     }
     return true;

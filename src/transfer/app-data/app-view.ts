@@ -13,6 +13,8 @@ export interface EncodingFlags {
   readonly collection?: readonly string[] | undefined;
   readonly 'key-encoding'?: EncodingName | undefined;
   readonly 'value-encoding'?: EncodingName | undefined;
+  /** True if the collection is defined. It is not a flag: `withDefinition` sets it, together with the stored encodings. */
+  readonly isDefined?: boolean;
 }
 
 export interface ViewFlags extends EncodingFlags {

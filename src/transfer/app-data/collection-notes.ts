@@ -12,6 +12,7 @@ import {
   firstRows,
   formatPath,
   isOpenEnded,
+  ownerOf,
   prefixOfPath,
   type ScanSource,
 } from './collections.js';
@@ -48,7 +49,9 @@ export async function collectionNotes(
   const { columnFamily = 'default' } = range;
   try {
     if (collection.length > 0)
-      return hasRows ? [] : await ifEmpty(source, collection, columnFamily);
+      return hasRows || flags.isDefined === true
+        ? []
+        : await ifEmpty(source, collection, columnFamily);
     if (isPlain(flags) || !isOpenEnded(range)) return [];
     const omitted = described(await find(source, [], columnFamily));
     if (omitted === '') return [];
@@ -99,11 +102,14 @@ async function find(
 ): Promise<Found> {
   const paths: CollectionPath[] = [];
   let [hasMore, hasStrays] = [false, false];
-  for await (const path of collectionsIn(source, parent, columnFamily)) {
-    hasStrays ||= path === undefined;
-    hasMore = path !== undefined && paths.length === NAMED_MAX;
+  for await (const stored of collectionsIn(source, parent, columnFamily)) {
+    hasStrays ||= stored === undefined;
+    const path = stored && ownerOf(stored);
+    if (path === undefined || [parent, ...paths].some((seen) => comparePaths(seen, path) === 0))
+      continue;
+    hasMore = paths.length === NAMED_MAX;
     if (hasMore) break;
-    if (path !== undefined) paths.push(path);
+    paths.push(path);
   }
   return { paths: paths.sort(comparePaths), hasMore, hasStrays };
 }

@@ -11,7 +11,8 @@ import {
 } from '../../encoding/collection-prefix.js';
 import type { FamilyName } from '../../engine/options.js';
 import { createNodeEnv } from '../../env/node-env.js';
-import type { RowSource, ShownRange } from './app-view.js';
+import { isInternalName, META_NAME, ROWS_NAME } from '../../indexes/layout.js';
+import type { EncodingFlags, RowSource, ShownRange } from './app-view.js';
 
 /** The names of a collection and its ancestors, outermost first. The empty path is the database itself. */
 export type CollectionPath = readonly string[];
@@ -23,6 +24,16 @@ const STRAY_PAGE_ROWS = 1024;
 /** Returns the key prefix of the collection's own rows. @throws TypeError, RangeError for a bad name */
 export function prefixOfPath(path: CollectionPath): Uint8Array {
   return path.reduce<Uint8Array>(collectionPrefix, new Uint8Array(0));
+}
+
+/** Returns the key prefix of the rows that the flags select. @throws as `prefixOfPath` */
+export function prefixOfRows({ collection = [], isDefined }: EncodingFlags): Uint8Array {
+  return prefixOfPath(isDefined === true ? [...collection, ROWS_NAME] : collection);
+}
+
+/** A defined collection is stored as nested collections. For the path of such a part, this returns that of the defined collection. */
+export function ownerOf(path: CollectionPath): CollectionPath {
+  return path.length > 1 && isInternalName(path.at(-1) as string) ? path.slice(0, -1) : path;
 }
 
 export function formatPath(path: CollectionPath): string {
@@ -78,21 +89,31 @@ function pathOf(key: Uint8Array): CollectionPath | undefined {
   return isValid === true ? path : undefined;
 }
 
-/** Returns all collections that have rows of their own, sorted by their names, with each collection before those nested in it. */
+export interface ListedCollection {
+  readonly path: CollectionPath;
+  readonly isDefined: boolean;
+}
+
+/** Returns all collections that are defined or have rows of their own, sorted by their names, and each before those nested in it. */
 export async function listCollections(
   source: ScanSource,
   columnFamily: FamilyName,
   signal: AbortSignal,
-): Promise<CollectionPath[]> {
+): Promise<ListedCollection[]> {
   const { clock } = createNodeEnv();
-  const paths: CollectionPath[] = [];
-  for await (const path of collectionsIn(source, [], columnFamily)) {
-    if (path !== undefined) paths.push(path);
+  const listed = new Map<string, ListedCollection>();
+  for await (const stored of collectionsIn(source, [], columnFamily)) {
+    if (stored !== undefined) {
+      const path = ownerOf(stored);
+      const id = JSON.stringify(path);
+      const isDefined = stored[path.length] === META_NAME;
+      if (isDefined || !listed.has(id)) listed.set(id, { path, isDefined });
+    }
     // An embedded database answers without I/O, so Ctrl-C could not arrive otherwise.
     await clock.nextTurn();
     signal.throwIfAborted();
   }
-  return paths.sort(comparePaths);
+  return [...listed.values()].sort((a, b) => comparePaths(a.path, b.path));
 }
 
 export function comparePaths(a: CollectionPath, b: CollectionPath): number {

@@ -19,7 +19,7 @@ import {
   type ShownRange,
   type ShownRow,
 } from './app-view.js';
-import { isOpenEnded, prefixOfPath } from './collections.js';
+import { isOpenEnded, prefixOfRows } from './collections.js';
 import { formatTaggedJson, parseExactJson, parseJson, parseTaggedJson } from './tagged-json.js';
 
 /** The number of bytes of a key that an error shows. */
@@ -38,7 +38,7 @@ export class EncodedView implements RowCodec {
   constructor(flags: EncodingFlags) {
     const { 'key-encoding': keyEncoding = 'bytes', 'value-encoding': valueEncoding = 'bytes' } =
       flags;
-    const prefix = orInvalid(() => prefixOfPath(flags.collection ?? []));
+    const prefix = orInvalid(() => prefixOfRows(flags));
     this.#format = new RowFormat(prefix, BYTES, BYTES).with({ keyEncoding, valueEncoding });
     this.#keyEncoding = keyEncoding;
     this.#valueEncoding = valueEncoding;

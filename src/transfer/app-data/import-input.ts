@@ -90,6 +90,7 @@ function variantOf(flags: EncodingFlags, codec: RowCodec): string {
     flags.collection ?? [],
     flags['key-encoding'] ?? 'bytes',
     flags['value-encoding'] ?? 'bytes',
+    ...(flags.isDefined === true ? ['defined'] : []),
   ];
   return `#${checksumOf(target)}`;
 }

@@ -61,6 +61,10 @@ export class ClusterRows implements RowStore {
     };
   }
 
+  get handle(): ClusterClient {
+    return this.#client;
+  }
+
   get hasOldFormat(): boolean {
     return this.#version() < CLUSTER_VERSION_OF_PROTOCOL_4;
   }

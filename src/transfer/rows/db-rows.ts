@@ -38,6 +38,10 @@ export class DbRows implements RowStore {
     };
   }
 
+  get handle(): Db {
+    return this.#db;
+  }
+
   get hasOldFormat(): boolean {
     return this.#db.parts.tree.formatVersion < FORMAT_REDIS_7_4;
   }

@@ -73,6 +73,9 @@ export interface RowStore {
   /** True while the workdir's format or the cluster version allows only the Redis layouts that release 880dfc0 knows. */
   readonly hasOldFormat?: boolean;
 
+  /** The database or the client under this store, for the index layer. */
+  readonly handle?: object;
+
   /** Where an import records its progress. Without it, an interrupted import restarts at its first line. */
   readonly notes?: ImportNotes;
 

@@ -8,7 +8,7 @@ import type { FamilyName } from '../../engine/options.js';
 import { createNodeEnv } from '../../env/node-env.js';
 import { DbRows } from './db-rows.js';
 import { keyCandidates } from './key-candidates.js';
-import type { RowStore } from './row-store.js';
+import type { RowStore, RowWrite } from './row-store.js';
 import type {
   AppView,
   RowCodec,
@@ -19,11 +19,14 @@ import type {
   ViewFlags,
 } from '../app-data/app-view.js';
 import { collectionNotes } from '../app-data/collection-notes.js';
-import { type CollectionPath, formatPath, listCollections } from '../app-data/collections.js';
+import { formatPath, listCollections, type ListedCollection } from '../app-data/collections.js';
+import type { DefinedWriter } from '../app-data/defined-writer.js';
+import { definedWriterOf, withDefinition } from '../app-data/definitions.js';
 import { EncodingGuard } from '../app-data/encoding-guard.js';
 import { isRedisView, openAppView, openRowCodec } from '../app-data/open-view.js';
+import { refuseRawWrites } from '../app-data/raw-writes.js';
 import { type ReadingTransaction, readsOf } from './transaction-reads.js';
-import { type RowPlace, workdirOf } from './open-rows.js';
+import { openerFor, type RowPlace, workdirOf } from './open-rows.js';
 import { openWorkdir, type OwnOptions } from '../../api/open-workdir.js';
 
 export interface ShellPlace extends RowPlace, ViewFlags {
@@ -60,36 +63,52 @@ const REFRESHES_MAX = 5;
  * @throws the other errors of `open` and `connect`
  */
 export async function openShellStore(place: ShellPlace): Promise<ShellRowStore> {
-  const { columnFamily } = place;
-  const flags = { ...place, 'column-family': columnFamily };
-  const scope = {
-    columnFamily,
-    flags,
-    view: await openAppView(place),
-    codec: await openRowCodec(place),
-  };
+  const given = { ...place, 'column-family': place.columnFamily };
+  // Bad flags are reported before a database is created.
+  await openAppView(given);
+  const opened = await openPlace(place);
+  try {
+    const flags = await withDefinition(opened.rows, given);
+    return new ShellRowStore(opened, {
+      columnFamily: place.columnFamily,
+      flags,
+      view: await openAppView(flags),
+      codec: await openRowCodec(flags),
+      writer: opened.refusal === undefined ? await definedWriterOf(opened.rows, flags) : undefined,
+    });
+  } catch (error) {
+    await opened.rows.close();
+    throw error;
+  }
+}
+
+async function openPlace(place: ShellPlace): Promise<Opened> {
   const refusal = isRedisView(place) ? REDIS_ONLY : place.isReadOnly ? READ_ONLY : undefined;
   if (place.cluster !== undefined) {
     const { connectTo } = await import('../../client/connect-to.js');
     const { ClusterRows } = await import('./cluster-rows.js');
     const client = await connectTo(place);
     const rows = new ClusterRows(client, 1);
-    const begin = (): TransactionRows => client.begin();
-    return new ShellRowStore({ rows, begin, name: place.cluster, refusal }, scope);
+    return { rows, begin: (options) => client.begin(options), name: place.cluster, refusal };
   }
   const workdir = workdirOf(place);
   if (refusal === undefined) {
     try {
-      const db = await openWorkdir(workdir, place.optionsFile, place.own);
-      const begin = (): TransactionRows => db.begin();
-      return new ShellRowStore({ rows: new DbRows(db), begin, name: workdir, refusal }, scope);
+      const own = { open: await openerFor(place), ...place.own };
+      const db = await openWorkdir(workdir, place.optionsFile, own);
+      return {
+        rows: new DbRows(db),
+        begin: (options) => db.begin(options),
+        name: workdir,
+        refusal,
+      };
     } catch (error) {
       const found = refusalOf(error);
       if (found === undefined) throw error;
-      return followed(scope, workdir, found);
+      return followed(workdir, found);
     }
   }
-  return followed(scope, workdir, refusal);
+  return followed(workdir, refusal);
 }
 
 const READ_ONLY: Refusal = {
@@ -120,11 +139,11 @@ function refusalOf(error: unknown): Refusal | undefined {
   return undefined;
 }
 
-async function followed(scope: Scope, workdir: string, refusal: Refusal): Promise<ShellRowStore> {
+async function followed(workdir: string, refusal: Refusal): Promise<Opened> {
   const db = await openDb(createNodeEnv(), workdir, { readOnly: true });
   const begin = (): TransactionRows => db.begin({ readOnly: true });
   const follow = (): void => refresh(db);
-  return new ShellRowStore({ rows: new DbRows(db), begin, follow, name: workdir, refusal }, scope);
+  return { rows: new DbRows(db), begin, follow, name: workdir, refusal };
 }
 
 /** Catches up with the writing process, and tries again if the files change during the refresh. */
@@ -141,7 +160,7 @@ function refresh(db: Db): void {
 
 interface Opened {
   readonly rows: RowStore;
-  readonly begin: () => TransactionRows;
+  readonly begin: (options: { isolation?: 'serializable' }) => TransactionRows;
   /** Catches up with the writer of a database that was opened read-only. */
   readonly follow?: () => void;
   readonly name: string;
@@ -154,20 +173,19 @@ interface Scope {
   readonly flags: ViewFlags;
   readonly view: AppView;
   readonly codec: RowCodec;
+  /** Only a shell that can write to a defined collection has this writer. */
+  readonly writer: DefinedWriter | undefined;
 }
 
-interface ListedCollection {
-  readonly path: CollectionPath;
-  readonly text: string;
-}
+type NamedCollection = ListedCollection & { readonly text: string };
 
 async function listed(
   source: RowSource,
   { columnFamily }: Scope,
   signal: AbortSignal,
-): Promise<ListedCollection[]> {
+): Promise<NamedCollection[]> {
   const paths = await listCollections(source, columnFamily, signal);
-  return paths.map((path) => ({ path, text: formatPath(path) }));
+  return paths.map((one) => ({ ...one, text: formatPath(one.path) }));
 }
 
 export class ShellRowStore {
@@ -197,47 +215,48 @@ export class ShellRowStore {
     return this.view.scan(this.#opened.rows, { ...range, columnFamily: this.#scope.columnFamily });
   }
 
-  /** Call it before a put, or without `value` before a delete, also within a transaction. @throws (rejects) as `EncodingGuard.check` */
-  async checkEncodings(
-    verb: string,
-    keys: readonly Uint8Array[],
-    value?: Uint8Array,
-  ): Promise<void> {
-    const { codec } = this.#scope;
+  /** Call it before a put, or without `value` before a delete, also within a transaction. @throws (rejects) NokvError NOKV_INVALID */
+  async checkWrite(verb: string, keys: readonly Uint8Array[], value?: Uint8Array): Promise<void> {
+    const { codec, flags } = this.#scope;
     const writes = keys.map((key) => ({
       key: codec.storedKey(key),
       ...(value === undefined ? {} : { value: codec.storedValue(value, key) }),
     }));
+    const stored = writes.map(({ key }) => key);
+    await refuseRawWrites(this.#opened.rows, flags, value === undefined ? 'delete' : 'put', stored);
     await this.#guard.check(verb, writes);
   }
 
   put(key: Uint8Array, value: Uint8Array, ttlMs: number): Promise<void> {
-    const { columnFamily, codec } = this.#scope;
+    const { columnFamily, codec, writer } = this.#scope;
     const options = { columnFamily, ...(ttlMs > 0 ? { ttlMs } : {}) };
-    return this.#opened.rows.put(codec.storedKey(key), codec.storedValue(value, key), options);
+    const row = { key: codec.storedKey(key), value: codec.storedValue(value, key) };
+    if (writer !== undefined) return writer.batch([{ type: 'put', ...row, ...options }]);
+    return this.#opened.rows.put(row.key, row.value, options);
   }
 
   del(keys: readonly Uint8Array[]): Promise<void> {
-    const { columnFamily, codec } = this.#scope;
-    return this.#opened.rows.batch(
+    const { columnFamily, codec, writer } = this.#scope;
+    return (writer ?? this.#opened.rows).batch(
       keys.map((key) => ({ type: 'del' as const, key: codec.storedKey(key), columnFamily })),
     );
   }
 
-  collections(signal: AbortSignal): Promise<ListedCollection[]> {
+  collections(signal: AbortSignal): Promise<NamedCollection[]> {
     this.#opened.follow?.();
     return listed(this.#opened.rows, this.#scope, signal);
   }
 
   /** Returns the notes about the rows that the shell's flags hide. */
-  notes(flags: ViewFlags): Promise<string[]> {
-    const { columnFamily } = this.#scope;
+  notes(): Promise<string[]> {
+    const { columnFamily, flags } = this.#scope;
     return collectionNotes(this.#opened.rows, flags, { columnFamily }, false);
   }
 
   begin(): ShellRowTransaction {
     this.#opened.follow?.();
-    const transaction = this.#opened.begin();
+    // Under snapshot isolation, a commit would not notice a new index, or a claim that another writer has made.
+    const transaction = this.#opened.begin(this.#scope.writer ? { isolation: 'serializable' } : {});
     return new ShellRowTransaction(
       transaction,
       readsOf(transaction, this.#opened.rows.notes),
@@ -262,10 +281,14 @@ export class ShellRowTransaction {
   readonly #transaction: TransactionRows;
   readonly #reads: RowSource;
   readonly #scope: Scope;
+  readonly #writeDefined: ReturnType<DefinedWriter['writerIn']> | undefined;
+  /** The last write to a defined collection, which may outlast its line after Ctrl-C. If it has failed, so do all later ones and the commit. */
+  #lastWrite: Promise<unknown> = Promise.resolve();
 
   constructor(transaction: TransactionRows, reads: RowSource, scope: Scope) {
     this.#transaction = transaction;
     this.#reads = reads;
+    this.#writeDefined = scope.writer?.writerIn(transaction);
     this.#scope = scope;
   }
 
@@ -281,23 +304,44 @@ export class ShellRowTransaction {
   put(key: Uint8Array, value: Uint8Array, ttlMs: number): Promise<void> {
     const { columnFamily, codec } = this.#scope;
     const options = { columnFamily, ...(ttlMs > 0 ? { ttlMs } : {}) };
-    this.#transaction.put(codec.storedKey(key), codec.storedValue(value, key), options);
+    const row = { key: codec.storedKey(key), value: codec.storedValue(value, key) };
+    if (this.#writeDefined !== undefined)
+      return this.#inTurn(this.#writeDefined, [{ type: 'put', ...row, ...options }]);
+    this.#transaction.put(row.key, row.value, options);
     return Promise.resolve();
   }
 
   del(keys: readonly Uint8Array[]): Promise<void> {
     const { columnFamily, codec } = this.#scope;
     // All keys are encoded first, so that an invalid one deletes nothing.
-    for (const key of keys.map((one) => codec.storedKey(one)))
-      this.#transaction.del(key, { columnFamily });
+    const deletes = keys.map((key) => ({ type: 'del' as const, key: codec.storedKey(key) }));
+    if (this.#writeDefined !== undefined) return this.#inTurn(this.#writeDefined, deletes);
+    for (const { key } of deletes) this.#transaction.del(key, { columnFamily });
     return Promise.resolve();
   }
 
-  collections(signal: AbortSignal): Promise<ListedCollection[]> {
+  /** A refused write, such as a duplicate, buffers nothing and leaves the transaction usable. */
+  async #inTurn(
+    write: ReturnType<DefinedWriter['writerIn']>,
+    operations: readonly RowWrite[],
+  ): Promise<void> {
+    const written = this.#lastWrite.then(() => write(operations));
+    this.#lastWrite = written;
+    const refusal = await written;
+    if (refusal !== undefined) throw refusal;
+  }
+
+  collections(signal: AbortSignal): Promise<NamedCollection[]> {
     return listed(this.#reads, this.#scope, signal);
   }
 
-  commit(): Promise<void> {
+  async commit(): Promise<void> {
+    try {
+      await this.#lastWrite;
+    } catch (error) {
+      this.#transaction.rollback();
+      throw error;
+    }
     return this.#transaction.commit();
   }
 

@@ -111,7 +111,9 @@ it('lists collections, and names the rows that an encoding leaves out', async ()
       await rows.put(Buffer.concat([prefixOfPath(path), bytes(key)]), bytes('text'));
   const strays = [[], [0x61], [0x62, 0xfe], [...bytes('n'.repeat(2000)), 0xff], [0xff]];
   for (const rest of strays) await rows.put(Uint8Array.of(0xff, 0xff, ...rest), bytes('2'));
-  expect(await listCollections(rows, 'default', new AbortController().signal)).toEqual(paths);
+  expect(await listCollections(rows, 'default', new AbortController().signal)).toEqual(
+    paths.map((path) => ({ path, isDefined: false })),
+  );
 
   for (const flags of [json, { 'key-encoding': 'utf8' } as const]) {
     expect(await listed(rows, flags)).toHaveLength(1);

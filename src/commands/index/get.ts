@@ -1,0 +1,91 @@
+import { string } from '@oclif/core/args';
+import { string as stringFlag } from '@oclif/core/flags';
+import { NokvError } from '../../base/errors.js';
+import { ListingCommand } from '../../cli/command/listing-command.js';
+import { definedCollectionFlag, formatsFor } from '../../cli/flags/app-flags.js';
+import { targetFlags } from '../../cli/flags/common-flags.js';
+import { listingFlags, rangeFlags } from '../../cli/flags/range-flags.js';
+import { parseBound, parseText } from '../../cli/format/key-format.js';
+import { shownPages } from '../../transfer/app-data/app-view.js';
+import { withDefinition } from '../../transfer/app-data/definitions.js';
+import { type IndexQuery, openCollection, queryIndex } from '../../transfer/app-data/index-rows.js';
+import { openRowCodec } from '../../transfer/app-data/open-view.js';
+import { encodeListedRow } from '../../transfer/lines/row-line.js';
+import { openRowsWithIndexes } from '../../transfer/rows/open-rows.js';
+
+export default class IndexGet extends ListingCommand<typeof IndexGet> {
+  static override summary = 'Look up rows by an index, or list a range of it.';
+  static override description =
+    'The command prints the rows whose first indexed fields have the given values, in the order of the index and in the format of ' +
+    '`nokv scan`. Values are written as JSON, and a word that is not JSON is a string. null finds the rows that lack a field. If ' +
+    'every field has a value and no row matches, the command exits with status 3.\n\n' +
+    '--from and --to take a JSON array with the values of the first fields, or the value of the first field. A long listing reads ' +
+    'several snapshots. A workdir is opened read-only, so it may be in use.';
+  static override examples = [
+    '<%= config.bin %> index get email ada@example.com --collection users --workdir ./data',
+    '<%= config.bin %> index get city London --reverse --limit 10 --collection users --workdir ./data',
+    `<%= config.bin %> index get city --from '["London",1840]' --to '["London",1850]' --collection users --workdir ./data`,
+  ];
+  static override args = {
+    index: string({ description: 'the name of the index', required: true }),
+    values: string({
+      description: 'the values of the first fields (default: all rows)',
+      multiple: true,
+    }),
+  };
+  static override flags = {
+    ...targetFlags,
+    collection: definedCollectionFlag()({ required: true }),
+    from: stringFlag({
+      description: 'start of the range of the index, inclusive (default: the first row)',
+      env: 'NOKV_INDEX_FROM',
+    }),
+    to: stringFlag({
+      description: 'end of the range of the index, exclusive (default: no end)',
+      env: 'NOKV_INDEX_TO',
+    }),
+    limit: rangeFlags.limit,
+    ...listingFlags,
+    'key-format': rangeFlags['key-format'],
+  };
+
+  override async run(): Promise<void> {
+    const query = this.#query();
+    const store = await openRowsWithIndexes(this.flags);
+    try {
+      const collection = await openCollection(store, this.flags.collection);
+      const flags = await withDefinition(store, this.flags);
+      const codec = await openRowCodec(flags);
+      const { fields, pages } = await queryIndex(collection, query);
+      const isKeyOnly = flags['keys-only'];
+      const rows = await this.printRows(shownPages(codec, pages, isKeyOnly), {
+        ...formatsFor({ ...flags, 'value-format': 'auto' }, codec),
+        isKeyOnly,
+        decodedJson: encodeListedRow,
+      });
+      if (rows === 0 && query.limit > 0 && query.values.length === fields.length) {
+        throw new NokvError(
+          'NOKV_NOT_FOUND',
+          `Cannot get row: no row has this ${fields.join(' and ')}`,
+          { hint: `Check the types of the values: 7 is a number, and '"7"' is a string` },
+        );
+      }
+      if (rows !== undefined && this.jsonEnabled()) await this.jsonLine({ end: true, rows });
+    } finally {
+      await store.close();
+    }
+  }
+
+  #query(): IndexQuery {
+    const { from, to, limit = Infinity, reverse } = this.flags;
+    const textOf = (bytes: Uint8Array): string => Buffer.from(bytes).toString();
+    return {
+      index: this.args.index,
+      values: (this.args.values ?? []).map((value) => textOf(parseText(value, 'json'))),
+      from: from === undefined ? undefined : textOf(parseText(from, 'json')),
+      to: to === undefined ? undefined : textOf(parseBound(to, 'json')),
+      limit,
+      reverse,
+    };
+  }
+}

@@ -1,0 +1,72 @@
+import { formatCount } from '../../base/text/units.js';
+import { InspectingCommand } from '../../cli/command/inspecting-command.js';
+import { definedCollectionFlag } from '../../cli/flags/app-flags.js';
+import { targetFlags } from '../../cli/flags/common-flags.js';
+import { right } from '../../cli/format/table.js';
+import type { IndexInfo } from '../../indexes/types.js';
+import { type CollectionPath, formatPath } from '../../transfer/app-data/collections.js';
+import { openCollections } from '../../transfer/app-data/index-rows.js';
+import { openRowsWithIndexes } from '../../transfer/rows/open-rows.js';
+
+/** A defined collection, as --json prints it. */
+interface ListedCollection {
+  collection: CollectionPath;
+  key_encoding: string;
+  value_encoding: string;
+  indexes: (Omit<IndexInfo, 'backfilledRows'> & { backfilled_rows: number | null })[];
+}
+
+const COLUMNS = ['COLLECTION', 'INDEX', 'UNIQUE', 'STATE', right('BACKFILLED'), 'FIELDS'];
+
+export default class IndexList extends InspectingCommand<typeof IndexList> {
+  static override summary = 'List the indexes of defined collections, and their states.';
+  static override description =
+    'Only an index in the state ready can be read. An index that is building or rebuilding shows how many rows its backfill has ' +
+    'indexed. A stale index needs `nokv index rebuild`. With --json, the result also has the stored encodings. A workdir is opened ' +
+    'read-only, so it may be in use.';
+  static override examples = [
+    '<%= config.bin %> index list --workdir ./data',
+    '<%= config.bin %> index list --collection users --cluster 127.0.0.1:20170 --json',
+  ];
+  static override flags = { ...targetFlags, collection: definedCollectionFlag('all')() };
+
+  override async run(): Promise<{ collections: ListedCollection[] }> {
+    const collections = await this.#list();
+    const rows = collections.flatMap(({ collection, indexes }) =>
+      indexes.length === 0
+        ? [[formatPath(collection), '-', '-', '-', '-', '-']]
+        : indexes.map(({ name, unique, state, backfilled_rows: done, fields }) => [
+            formatPath(collection),
+            name,
+            unique ? 'yes' : 'no',
+            state,
+            done === null ? '-' : this.isTerminal ? formatCount(done) : done,
+            fields.join(','),
+          ]),
+    );
+    if (rows.length === 0 && this.isTerminal) await this.text('There are no defined collections.');
+    else await this.table(COLUMNS, rows);
+    return { collections };
+  }
+
+  async #list(): Promise<ListedCollection[]> {
+    const store = await openRowsWithIndexes(this.flags);
+    try {
+      const listed: ListedCollection[] = [];
+      for (const { path, rows } of await openCollections(store, this.flags.collection)) {
+        listed.push({
+          collection: path,
+          key_encoding: rows.keyEncoding,
+          value_encoding: rows.valueEncoding,
+          indexes: (await rows.indexes()).map(({ backfilledRows, ...index }) => ({
+            ...index,
+            backfilled_rows: backfilledRows ?? null,
+          })),
+        });
+      }
+      return listed;
+    } finally {
+      await store.close();
+    }
+  }
+}

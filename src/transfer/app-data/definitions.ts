@@ -1,0 +1,107 @@
+/**
+ * Finds out whether the `--collection` of a command is a defined collection (docs/internals/indexes.md). That costs one point read. The
+ * index layer loads only after a definition has been found.
+ */
+import { hasCode, NokvError } from '../../base/errors.js';
+import { unfinishedAdoption } from '../../indexes/collection-keys.js';
+import { decodeDefinition, type Encodings } from '../../indexes/definition.js';
+import { definitionKeyOf } from '../../indexes/layout.js';
+import type { RowStore } from '../rows/row-store.js';
+import type { ViewFlags } from './app-view.js';
+import { formatPath, prefixOfPath } from './collections.js';
+import type { DefinedWriter } from './defined-writer.js';
+
+export interface DefinitionSource {
+  get(key: Uint8Array): Promise<{ readonly value: Uint8Array } | undefined>;
+}
+
+interface FormatFlags extends ViewFlags {
+  readonly 'key-format'?: string | undefined;
+  readonly 'value-format'?: string | undefined;
+}
+
+/**
+ * Returns the flags with `isDefined` and the stored encodings if they name a defined collection, and otherwise unchanged. The name of the
+ * collection must be valid.
+ * @throws (rejects) NokvError NOKV_INVALID for flags that contradict the definition, and during an adoption; as `decodeDefinition`
+ */
+export async function withDefinition<F extends FormatFlags>(
+  source: DefinitionSource,
+  flags: F,
+): Promise<F & Pick<ViewFlags, 'isDefined'>> {
+  const { collection = [] } = flags;
+  if (collection.length === 0) return flags;
+  const bytes = await readDefinition(source, definitionKeyOf(prefixOfPath(collection)));
+  if (bytes === undefined) return flags;
+  const name = formatPath(collection);
+  const definition = decodeDefinition(bytes, name);
+  if (definition.isAdopting) throw unfinishedAdoption(name);
+  checkFlags(name, flags, definition);
+  const { keyEncoding, valueEncoding } = definition;
+  return {
+    ...flags,
+    'key-encoding': keyEncoding,
+    'value-encoding': valueEncoding,
+    isDefined: true,
+  };
+}
+
+/** A role may have a grant of only the rows of a plain collection. It cannot read a definition, so every collection is plain for it. */
+export async function readDefinition(
+  source: DefinitionSource,
+  key: Uint8Array,
+): Promise<Uint8Array | undefined> {
+  try {
+    return (await source.get(key))?.value;
+  } catch (error) {
+    if (hasCode(error, 'NOKV_DENIED')) return undefined;
+    throw error;
+  }
+}
+
+/** Returns the writer that maintains the indexes, or undefined for plain rows. `flags` come from `withDefinition`. */
+export async function definedWriterOf(
+  store: RowStore,
+  flags: ViewFlags,
+): Promise<DefinedWriter | undefined> {
+  if (flags.isDefined !== true) return undefined;
+  const { DefinedWriter } = await import('./defined-writer.js');
+  return DefinedWriter.open(store, flags);
+}
+
+/** Returns the error for a collection that a program has defined, or defined again, since the command has read its flags. */
+export function definitionChanged({ collection = [] }: ViewFlags): NokvError {
+  const name = formatPath(collection);
+  return new NokvError(
+    'NOKV_CHANGED',
+    `Cannot write to the collection ${name}: its definition has just changed`,
+    { hint: 'Nothing was written. Run the command again', details: { collection: name } },
+  );
+}
+
+function checkFlags(collection: string, flags: FormatFlags, stored: Encodings): void {
+  const refuse = (flag: keyof FormatFlags, reason: string): never => {
+    throw new NokvError(
+      'NOKV_INVALID',
+      `Cannot use --${flag} ${String(flags[flag])}: the collection ${collection} is defined${reason}`,
+      {
+        hint: `Omit --${flag}, and unset NOKV_${flag.toUpperCase().replace('-', '_')}`,
+        details: {
+          collection,
+          key_encoding: stored.keyEncoding,
+          value_encoding: stored.valueEncoding,
+        },
+      },
+    );
+  };
+  if ((flags['column-family'] ?? 'default') !== 'default')
+    refuse('column-family', ', so all its rows are in the default family');
+  for (const part of ['key', 'value'] as const) {
+    const encoding = stored[`${part}Encoding`];
+    const reason = ` with ${encoding} ${part}s`;
+    if ((flags[`${part}-encoding`] ?? encoding) !== encoding) refuse(`${part}-encoding`, reason);
+    const isJson = encoding !== 'bytes' && encoding !== 'utf8';
+    if (isJson && (flags[`${part}-format`] ?? 'auto') !== 'auto')
+      refuse(`${part}-format`, `${reason}, which are written as JSON`);
+  }
+}

@@ -1,0 +1,122 @@
+/** Opens the defined collections of the `nokv index` commands, and reads rows in the order of an index. */
+import { assert } from '../../base/assert.js';
+import { NokvError } from '../../base/errors.js';
+import type { DefinedRows } from '../../indexes/defined-rows.js';
+import { definedPaths, openDefined, openIndex } from '../../indexes/tools.js';
+import { fieldBytes } from '../lines/row-line.js';
+import type { RowStore, StoredRow } from '../rows/row-store.js';
+import { grantedKeysOf } from './collection-grants.js';
+import { type CollectionPath, comparePaths, formatPath } from './collections.js';
+import { layerPlaceOf } from './layer-place.js';
+import { parseTaggedJson } from './tagged-json.js';
+
+const PAGE_ROWS = 256;
+
+export interface OpenedCollection {
+  readonly path: CollectionPath;
+  readonly rows: DefinedRows;
+}
+
+/** The rows to read. Each value and bound is JSON text. A bound is an array with the values of the first fields, or the first value. */
+export interface IndexQuery {
+  readonly index: string;
+  readonly values: readonly string[];
+  readonly from: string | undefined;
+  readonly to: string | undefined;
+  readonly limit: number;
+  readonly reverse: boolean;
+}
+
+/** @throws (rejects) NokvError NOKV_INVALID for a bad name; NOKV_NOT_FOUND if the collection is not defined; as `openDefined` */
+export async function openCollection(store: RowStore, path: CollectionPath): Promise<DefinedRows> {
+  const { text } = grantedKeysOf({ collection: path });
+  const rows = await openDefined(await layerPlaceOf(store), path);
+  if (rows !== undefined) return rows;
+  throw new NokvError('NOKV_NOT_FOUND', `Cannot use indexes: ${text} is not defined`, {
+    hint: '"nokv index list" without --collection lists the indexes of all defined collections',
+    details: { collection: formatPath(path) },
+  });
+}
+
+/** Opens the named collection, or without a name all defined collections, sorted by their names. @throws as `openCollection` */
+export async function openCollections(
+  store: RowStore,
+  named: CollectionPath | undefined,
+): Promise<OpenedCollection[]> {
+  const paths = named ? [named] : await definedPaths(await layerPlaceOf(store));
+  const opened: OpenedCollection[] = [];
+  for (const path of paths.sort(comparePaths))
+    opened.push({ path, rows: await openCollection(store, path) });
+  return opened;
+}
+
+/**
+ * Returns the fields of the index, and the stored rows that match the query in non-empty pages. Each page has its own snapshot.
+ * @throws (rejects) NokvError NOKV_INVALID for a value that no row can have; the errors of `Index.page`
+ */
+export async function queryIndex(
+  rows: DefinedRows,
+  query: IndexQuery,
+): Promise<{ fields: readonly string[]; pages: AsyncIterable<readonly StoredRow[]> }> {
+  const reader = await openIndex(rows, query.index);
+  const { fields } = reader;
+  const { format, host } = rows.keys;
+  const range = rangeOf(query, fields);
+  async function* pages(): AsyncGenerator<readonly StoredRow[], void, void> {
+    let cursor: string | undefined;
+    for (let left = query.limit; left > 0;) {
+      const options = { ...range, cursor, limit: Math.min(left, PAGE_ROWS) };
+      const page = await host.store.view(async (transaction) => {
+        const found = await orInvalid(async () => reader.pageIn(transaction, options));
+        cursor = found.cursor;
+        // The stored rows have the expiry times, and JSON numbers with all their digits.
+        const keys = found.rows.map(({ key }) => fieldBytes(format.keyOf(key)));
+        return (await transaction.getEntries(keys)).map((entry, i): StoredRow => {
+          assert(entry !== undefined, 'index: a row is missing from its own snapshot');
+          return { key: keys[i] as Uint8Array, value: entry.value, expiresAt: entry.expiresAt };
+        });
+      });
+      if (page.length > 0) yield page;
+      left = cursor === undefined ? 0 : left - page.length;
+    }
+  }
+  return { fields, pages: pages() };
+}
+
+function rangeOf(
+  { index, values, from, to, reverse }: IndexQuery,
+  fields: readonly string[],
+): object {
+  const invalid = (reason: string, cause?: unknown): NokvError =>
+    new NokvError('NOKV_INVALID', `Cannot read index "${index}": ${reason}`, {
+      hint: `Give at most one value for each of its fields, in this order: ${fields.join(', ')}`,
+      cause,
+    });
+  const parsed = (json: string): unknown => {
+    try {
+      return parseTaggedJson(json);
+    } catch (cause) {
+      throw invalid(`a value is invalid: ${(cause as Error).message}`, cause);
+    }
+  };
+  const boundOf = (json: string | undefined): unknown[] | undefined =>
+    json === undefined ? undefined : [parsed(json)].flat();
+  const prefix = values.length === 0 ? undefined : values.map(parsed);
+  const bounds = Object.entries({ prefix, gte: boundOf(from), lt: boundOf(to) });
+  if (bounds.some(([, tuple = []]) => tuple.length > fields.length))
+    throw invalid('there are more values than fields');
+  return { reverse, ...Object.fromEntries(bounds.filter(([, tuple]) => tuple !== undefined)) };
+}
+
+/** Reports the TypeError or RangeError of a bad bound as wrong usage. */
+async function orInvalid<T>(read: () => Promise<T>): Promise<T> {
+  try {
+    return await read();
+  } catch (cause) {
+    if (!(cause instanceof TypeError || cause instanceof RangeError)) throw cause;
+    throw new NokvError('NOKV_INVALID', cause.message, {
+      hint: 'Give each value as its own argument. docs/reference/cli.md describes how values are written',
+      cause,
+    });
+  }
+}
