@@ -1,7 +1,7 @@
 /** The data commands and `nokv index` on a defined collection. */
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { describe, expect, it, onTestFinished } from 'vitest';
+import { describe, expect, it, onTestFinished, vi } from 'vitest';
 import type { Database } from '../../src/api/database.js';
 import { NokvError } from '../../src/base/errors.js';
 import { connect } from '../../src/client/index.js';
@@ -190,6 +190,9 @@ it('refuses flags that contradict the definition, and accepts those that repeat 
   }
   expectFailure(await run(Get, 'a --key-encoding bytes'), 2, 'defined with utf8 keys');
   expectFailure(await run(Get, 'a --value-format hex'), 2, 'which are written as JSON');
+  vi.stubEnv('NOKV_VALUE_ENCODING', 'msgpack');
+  onTestFinished(() => void vi.unstubAllEnvs());
+  expectFailure(await run(Put, 'a {}'), 2, 'unset NOKV_VALUE_ENCODING');
 });
 
 it.each<Shape>(['a workdir', 'a cluster'])('refuses the stored keys on %s', async (shape) => {
@@ -277,7 +280,7 @@ it('reads beside a program that holds the workdir', async () => {
     expectFailure(await run(IndexGet, 'email {}'), 2, 'is an array or an object');
     expectFailure(await run(IndexGet, 'name'), 3, 'nokv index list');
     expectFailure(await raw(IndexList, '--collection plain'), 3, 'plain is not defined');
-    expect(await out(Shell, '', '-e', 'begin', '-e', 'count')).toBe('300\n');
+    expect(await out(Shell, '', '-e', 'begin', '-e', 'count', '-e', 'rollback')).toBe('300\n');
     expect(JSON.parse(await out(IndexCheck, '--json'))).toMatchObject({
       data: { collections: [{ collection: ['users'], consistent: true, rows: 300 }] },
     });
