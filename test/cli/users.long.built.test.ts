@@ -71,6 +71,10 @@ it.runIf(hasPosix())('an operator adds users, and rotates the secret with SIGHUP
   expect(run('put rice 1 --collection cart --key-encoding ordered', asApp).status).toBe(0);
   expect(run('put tea 1 --collection cart', asApp).stderr).toContain('--key-encoding ordered');
   expect(run('put tea 1 --collection carts', asApp).stderr).toContain('NOKV_DENIED');
+  // This prefix covers the rows of the collection n, but not the key of its definition.
+  expect(run('role grant orders ffff6eff --key-format hex --access read-write').status).toBe(0);
+  expect(run('put tea 1 --collection n', asApp).status).toBe(0);
+  expect(run('get tea --collection n', asApp).stdout).toBe('1');
   const denied = run('user list', asApp);
   expect([denied.status, denied.stderr]).toEqual([
     10,

@@ -18,13 +18,13 @@ export const encodingFlags = inGroup(GROUP, {
   }),
   'key-encoding': option({
     description:
-      'key encoding of the application; json, msgpack and ordered keys are written as JSON (default: that of a defined collection, or bytes)',
+      'key encoding of the application; json, msgpack and ordered keys are written as JSON (default: as defined, or bytes)',
     env: 'NOKV_KEY_ENCODING',
     options: ENCODINGS,
   })(),
   'value-encoding': option({
     description:
-      'value encoding of the application; json, msgpack and ordered values are written as JSON (default: that of a defined collection, or bytes)',
+      'value encoding of the application; json, msgpack and ordered values are written as JSON (default: as defined, or bytes)',
     env: 'NOKV_VALUE_ENCODING',
     options: ENCODINGS,
   })(),
@@ -32,7 +32,7 @@ export const encodingFlags = inGroup(GROUP, {
 
 /** `--collection` of the `index` commands. `fallback` describes the default, if the flag is optional. */
 export function definedCollectionFlag(fallback?: string) {
-  return custom<string>({
+  return custom({
     description: `defined collection; repeat it for a nested collection${fallback === undefined ? '' : ` (default: ${fallback})`}`,
     env: 'NOKV_COLLECTION',
     helpValue: 'NAME',

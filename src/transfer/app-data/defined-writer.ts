@@ -14,7 +14,6 @@ import { fixedExpiry, plainWrite, type Write } from '../../indexes/writes.js';
 import { fieldBytes } from '../lines/row-line.js';
 import type { RowStore, RowWrite } from '../rows/row-store.js';
 import type { ViewFlags } from './app-view.js';
-import { definitionChanged } from './definitions.js';
 import { layerPlaceOf } from './layer-place.js';
 
 /** The number of imported rows that share a transaction. */
@@ -28,15 +27,15 @@ export class DefinedWriter {
     this.#keys = keys;
   }
 
-  /** `flags` have the stored encodings. @throws (rejects) NokvError NOKV_CHANGED if the definition no longer has them */
-  static async open(store: RowStore, flags: ViewFlags): Promise<DefinedWriter> {
+  /** `flags` have the stored encodings. Resolves to undefined if the definition no longer has them. */
+  static async open(store: RowStore, flags: ViewFlags): Promise<DefinedWriter | undefined> {
     const rows = await openDefined(await layerPlaceOf(store), flags.collection ?? []);
     if (
       rows === undefined ||
       rows.keyEncoding !== flags['key-encoding'] ||
       rows.valueEncoding !== flags['value-encoding']
     )
-      throw definitionChanged(flags);
+      return undefined;
     return new DefinedWriter(rows.keys);
   }
 

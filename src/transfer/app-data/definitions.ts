@@ -66,7 +66,9 @@ export async function definedWriterOf(
 ): Promise<DefinedWriter | undefined> {
   if (flags.isDefined !== true) return undefined;
   const { DefinedWriter } = await import('./defined-writer.js');
-  return DefinedWriter.open(store, flags);
+  const writer = await DefinedWriter.open(store, flags);
+  if (writer === undefined) throw definitionChanged(flags);
+  return writer;
 }
 
 /** Returns the error for a collection that a program has defined, or defined again, since the command has read its flags. */

@@ -282,7 +282,7 @@ export class ShellRowTransaction {
   readonly #reads: RowSource;
   readonly #scope: Scope;
   readonly #writeDefined: ReturnType<DefinedWriter['writerIn']> | undefined;
-  /** The last write to a defined collection, which may outlast its line after Ctrl-C. If it has failed, so do all later ones and the commit. */
+  /** The last write to a defined collection, which may outlast its line after Ctrl-C. If it fails, later writes and the commit fail. */
   #lastWrite: Promise<unknown> = Promise.resolve();
 
   constructor(transaction: TransactionRows, reads: RowSource, scope: Scope) {
