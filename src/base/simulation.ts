@@ -33,6 +33,8 @@ export type Knob =
   | 'admittedBytesMax'
   /** The rows that one write may clear in a region. */
   | 'clearRowsMax'
+  /** The rows that one step of a backfill indexes. */
+  | 'backfillRows'
   /** The rows that one entry prewrites or resolves for a large transaction. */
   | 'transactionStepRows'
   /** The rows from which a Redis command counts as large. */

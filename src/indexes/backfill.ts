@@ -20,7 +20,7 @@ import {
 import { duplicate, entryOf, indexedValue, unindexable } from './entries.js';
 import type { ByteTransaction } from './host.js';
 import { missingIndex, unreadableIndex } from './index-errors.js';
-import { readStep, type StepRow } from './steps.js';
+import { readStep, STEP_ROWS, type StepRow } from './steps.js';
 import type { IndexInfo, StepOptions } from './types.js';
 import { fixedExpiry } from './writes.js';
 
@@ -123,7 +123,8 @@ async function backfillStep(
   const position = positionOf(await transaction.get(positionKey));
   const { prefix } = keys.format;
   const after = position && keys.rowKey(Buffer.from(position.after, 'base64'));
-  const step = await readStep(transaction, { prefix }, after);
+  const limit = keys.host.env.simulation?.knob('backfillRows', STEP_ROWS);
+  const step = await readStep(transaction, { prefix }, after, undefined, limit);
   await putEntries(keys, index, step.rows, transaction);
   const rows = (position?.rows ?? 0) + step.rows.length;
   if (step.last !== undefined) {

@@ -82,7 +82,7 @@ export type PlainView = DecodedReads &
   >;
 
 export interface IndexHost {
-  readonly env: Pick<Env, 'clock'>;
+  readonly env: Pick<Env, 'clock' | 'simulation'>;
   /** True for an embedded database, whose reads return no promises. */
   readonly isEmbedded: boolean;
   /** All collections of a database or client share this object, and its `close` and `sync` wait for it. */

@@ -5,7 +5,7 @@ import { checkNames } from '../engine/requests.js';
 import type { ByteRange, ByteReads, ByteRow, IndexHost } from './host.js';
 import type { StepOptions } from './types.js';
 
-const STEP_ROWS = 200;
+export const STEP_ROWS = 200;
 /** A step exceeds this size only if it has a single row. */
 const STEP_BYTES = 2 * MIB;
 
@@ -23,11 +23,12 @@ export async function readStep(
   range: ByteRange,
   after: Uint8Array | undefined,
   at?: object,
+  limit = STEP_ROWS,
 ): Promise<Step> {
-  const scan = reads.scan({ limit: STEP_ROWS, ...range, ...(after && { gt: after }), ...at });
+  const scan = reads.scan({ limit, ...range, ...(after && { gt: after }), ...at });
   const rows: StepRow[] = [];
   try {
-    for (let bytes = 0; rows.length < STEP_ROWS;) {
+    for (let bytes = 0; rows.length < limit;) {
       const row = await scan.next();
       if (row === undefined) return { rows, last: undefined };
       const { key, value } = row;

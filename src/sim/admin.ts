@@ -69,7 +69,7 @@ export class SimAdmin {
   }
 
   /** Splits the region that contains `key` at that key. */
-  async split(key: string): Promise<void> {
+  async split(key: string | Uint8Array): Promise<void> {
     await this.#admin.split(Buffer.from(key));
   }
 

@@ -23,6 +23,12 @@ export class Counts {
   /** Acquisitions of locks, and those of them whose holder lost the lock before it could release it. */
   locks = 0;
   lostLocks = 0;
+  /** Writes that a unique index refused. */
+  duplicates = 0;
+  /** Calls of `index`, `rebuild` and `dropIndex` that succeeded. */
+  indexChanges = 0;
+  /** Comparisons of an index with a full scan. */
+  indexAudits = 0;
   /** Seeds that ran the API workloads. */
   apiSeeds = 0;
   /** Seeds that drew their own constants and timeouts. */

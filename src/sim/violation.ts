@@ -18,6 +18,8 @@ export type Guarantee =
   | 'watch'
   /** The fencing tokens of a lock increase, and no guarded write commits after a higher token has been issued. */
   | 'mutual-exclusion'
+  /** Each readable index equals a full scan of its collection, and no two rows have the same fields in a unique index. */
+  | 'indexes'
   /** Replicas with the same applied index hold the same rows. */
   | 'replicas-equal'
   /** A region has at most one leader per term. */

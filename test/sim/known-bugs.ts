@@ -1,5 +1,6 @@
 /** Bugs that releases have had, each as the edits that put it back. `npm run test:sim-bugs` requires that the simulator finds them. */
 import type { Guarantee } from '../../src/sim/violation.js';
+import { INDEX_BUGS } from './index-bugs.js';
 import { LEADER_RULES } from './leader-rules.js';
 import { MEMBER_BUGS } from './member-bugs.js';
 import { ROUND_RULES } from './round-rules.js';
@@ -72,6 +73,7 @@ const TRUST_PD = edit(
 );
 
 export const KNOWN_BUGS: readonly KnownBug[] = [
+  ...INDEX_BUGS,
   ...LEADER_RULES,
   ...MEMBER_BUGS,
   ...ROUND_RULES,

@@ -5,6 +5,7 @@ import { ATOMIC } from './atomic/atomic.js';
 import { BACKUP } from './backup/backup.js';
 import { ROLLBACK } from './backup/rollback.js';
 import { CLUSTER } from './cluster.js';
+import { INDEXES_SCENARIO } from './indexes/indexes.js';
 import { LOCKS } from './locks/locks.js';
 import { MEMBERS } from './members/members.js';
 import { ORDER } from './order.js';
@@ -21,6 +22,7 @@ export const SCENARIOS: ReadonlyMap<string, Scenario> = new Map([
   ['access', ACCESS],
   ['atomic', ATOMIC],
   ['backup', BACKUP],
+  ['indexes', INDEXES_SCENARIO],
   ['locks', LOCKS],
   ['members', MEMBERS],
   ['order', ORDER],

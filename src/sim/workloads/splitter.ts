@@ -1,22 +1,24 @@
 /** The workloads that split and merge regions during the storm. Splits fall on the clients' keys or between them. */
 import { NokvError } from '../../base/errors.js';
+import { readableKey } from '../../base/text/escaped-text.js';
 import type { SimAdmin } from '../admin.js';
 import { pick } from '../pick.js';
 import type { Actor, SimRun, Task } from '../run.js';
 import { ACCOUNTS, API_CUTS, COUNTER_CUT, QUIET_END, RECORDED, registerName } from './keys.js';
 
-/** Starts both workloads if the plan has splits. `suffix` ends the names of their machines. */
+/** Starts both workloads if the plan has splits. `suffix` ends the names of their machines, and `cuts` replaces the usual keys. */
 export function startReshaping(
   run: SimRun,
   isOver: () => boolean,
   suffix = '',
   addresses: readonly string[] = [],
+  cuts?: readonly Uint8Array[],
 ): Task[] {
   if (run.plan.splitEveryMs === 0) return [];
   return Object.entries({ splitter: splitRegions, merger: mergeRegions }).map(([name, work], i) =>
     run.startOperator(
       name + suffix,
-      (actor, admin) => work(run, actor, admin, isOver),
+      (actor, admin) => work(run, actor, admin, isOver, cuts),
       addresses[i],
     ),
   );
@@ -27,6 +29,7 @@ async function splitRegions(
   { random, sleep }: Actor,
   admin: SimAdmin,
   isOver: () => boolean,
+  cuts: readonly Uint8Array[] | undefined,
 ): Promise<void> {
   const registers = Array.from({ length: plan.keys }, (_, i) => registerName(i));
   const keys = plan.api === undefined ? [...registers, ...ACCOUNTS, ...RECORDED] : API_CUTS;
@@ -39,8 +42,9 @@ async function splitRegions(
     if (isOver()) return;
     const at = pick(random, ...keys);
     const drawn = random.chance(1, 3) ? `${at}.1` : at;
-    const key = firstCuts[0] ?? drawn;
-    world.note(`a region is split at ${key}`);
+    const key = cuts === undefined ? (firstCuts[0] ?? drawn) : pick(random, ...cuts);
+    const shown = typeof key === 'string' ? key : readableKey(key);
+    world.note(`a region is split at ${shown}`);
     try {
       await admin.split(key);
       counts.splits++;
@@ -49,7 +53,7 @@ async function splitRegions(
       if (!(error instanceof NokvError)) throw error;
       // A split that reported a failure may have happened, and could then never succeed.
       if (firstCuts.length > 0 && random.chance(1, 2)) firstCuts.shift();
-      world.note(`it is not split at ${key}: ${error.message}`);
+      world.note(`it is not split at ${shown}: ${error.message}`);
     }
   }
 }

@@ -1,0 +1,81 @@
+/**
+ * The oracle of the scenario `indexes`. It sorts a full scan by itself and compares each index with the result, so it shares no code with
+ * the entries of the layer or with its `check`.
+ */
+import { hasCode } from '../../../base/errors.js';
+import type { DefinedTransaction } from '../../../api/database.js';
+import type { Index } from '../../../api/defined.js';
+import type { DefinedRows } from '../../../indexes/defined-rows.js';
+import { IndexReader } from '../../../indexes/index-reader.js';
+import { Violation } from '../../violation.js';
+import type { CallHistory } from './call-history.js';
+import { EMAIL, INDEXES, type IndexPlan, type User, type Users } from './schema.js';
+
+interface Row {
+  readonly key: string;
+  readonly value: User;
+}
+export type Reader = Index<string, User, (string | null)[], 'async'>;
+type View = DefinedTransaction<string, User, 'async'>;
+
+/** Unlike `index`, this function neither creates the index nor waits for its backfill. */
+export const readerOf = (users: Users, index: IndexPlan): Reader =>
+  new IndexReader((users as unknown as DefinedRows).keys, index) as unknown as Reader;
+
+/** All fields are text without spaces, and an index sorts a missing field first. */
+const fieldsOf = ({ fields }: IndexPlan, { value }: Row): string =>
+  fields.map((field) => value[field] ?? '').join(' ');
+
+const shown = (index: IndexPlan, rows: readonly Row[]): string =>
+  rows.map((row) => `${fieldsOf(index, row)}=${row.key}#${row.value.call}`).join(', ');
+
+/** Compares every readable index with a scan of one snapshot. Returns the number of those indexes. @throws Violation */
+export function audit(users: Users, history: CallHistory, limit: number): Promise<number> {
+  return users.view(async (view) => {
+    const rows: Row[] = [];
+    for await (const row of view.scan()) rows.push(row);
+    for (const { value } of rows) history.see(value.call);
+    mustBeUnique(EMAIL, rows);
+    const found = await Promise.all(
+      INDEXES.map((index) => readIndex(view, readerOf(users, index), limit)),
+    );
+    INDEXES.forEach((index, i) => {
+      if (found[i] !== undefined) mustMatch(index, found[i], rows);
+    });
+    return found.filter(Boolean).length;
+  });
+}
+
+/** Returns all rows of an index, or undefined if it is absent or unfinished. */
+async function readIndex(view: View, reader: Reader, limit: number): Promise<Row[] | undefined> {
+  const rows: Row[] = [];
+  let cursor: string | undefined;
+  try {
+    do {
+      const page = await view.in(reader).page({ limit, cursor });
+      rows.push(...page.rows);
+      ({ cursor } = page);
+    } while (cursor !== undefined);
+    return rows;
+  } catch (error) {
+    if (hasCode(error, 'NOKV_CORRUPTION')) throw new Violation('indexes', String(error));
+    const isDropped = hasCode(error, 'NOKV_NOT_FOUND') && reader.name !== EMAIL.name;
+    if (isDropped || hasCode(error, 'NOKV_CHANGED')) return undefined;
+    throw error;
+  }
+}
+
+function mustMatch(index: IndexPlan, found: readonly Row[], rows: readonly Row[]): void {
+  if (index.unique) mustBeUnique(index, rows);
+  const sortKeyOf = (row: Row): string => `${fieldsOf(index, row)} ${row.key}`;
+  const sorted = [...rows].sort((a, b) => (sortKeyOf(a) < sortKeyOf(b) ? -1 : 1));
+  const [actual, expected] = [shown(index, found), shown(index, sorted)];
+  if (actual !== expected)
+    throw new Violation('indexes', `index ${index.name} has [${actual}] instead of [${expected}]`);
+}
+
+function mustBeUnique(index: IndexPlan, rows: readonly Row[]): void {
+  const claims = rows.map((row) => fieldsOf(index, row)).filter((claim) => claim !== '');
+  if (new Set(claims).size < claims.length)
+    throw new Violation('indexes', `index ${index.name} has a duplicate: ${shown(index, rows)}`);
+}

@@ -1,0 +1,69 @@
+/** The defined collection of the scenario `indexes`: its rows, its indexes, and the keys at which its regions are split. */
+import type { DefinedCollection } from '../../../api/database.js';
+import type { Env } from '../../../base/env.js';
+import { type ClusterClient, connectWithEnv } from '../../../client/index.js';
+import { collectionPrefix } from '../../../encoding/collection-prefix.js';
+import { ENTRIES_NAME, internalPrefixOf, META_NAME, ROWS_NAME } from '../../../indexes/layout.js';
+import { isExpected, retryOn } from '../../retry.js';
+import type { SimRun } from '../../run.js';
+
+export interface User {
+  /** Identifies the call that has written the row. */
+  readonly call: number;
+  readonly email?: string;
+  readonly handle?: string;
+  readonly city?: string;
+  readonly age?: string;
+}
+export type Users = DefinedCollection<string, User, 'async'>;
+
+export interface IndexPlan {
+  readonly name: string;
+  readonly fields: readonly [Field, ...Field[]];
+  readonly unique: boolean;
+}
+type Field = Exclude<keyof User, 'call'>;
+
+/** This index exists before the first write and is never dropped, so no snapshot may have two rows with one address. */
+export const EMAIL: IndexPlan = { name: 'email', fields: ['email'], unique: true };
+/** These indexes are created and dropped during the faults. */
+export const OPTIONAL_INDEXES: readonly IndexPlan[] = [
+  { name: 'handle', fields: ['handle'], unique: true },
+  { name: 'city', fields: ['city', 'age'], unique: false },
+];
+export const INDEXES = [EMAIL, ...OPTIONAL_INDEXES];
+
+export const ENCODINGS = { keyEncoding: 'utf8', valueEncoding: 'json' } as const;
+/** All writers compete for these rows. */
+export const SHARED_KEYS = Array.from({ length: 24 }, (_, i) => `u${String(i).padStart(2, '0')}`);
+
+const partOf = (name: string): Uint8Array =>
+  ['users', name].reduce(collectionPrefix, new Uint8Array(0));
+
+/** The common prefix of the entries, the rows and the definition. */
+export const ALL_PARTS = internalPrefixOf(collectionPrefix(new Uint8Array(0), 'users'));
+/** These keys separate the entries, the rows and the definition. */
+export const FIRST_CUTS = [ROWS_NAME, META_NAME].map(partOf);
+export const CUTS = [
+  ...FIRST_CUTS,
+  ...[2, 3, 4, 5, 6, 8].map((id) => partOf(`${ENTRIES_NAME}${id}`)),
+  ...['u06', 'u12', 'u18'].map((key) => Buffer.concat([partOf(ROWS_NAME), Buffer.from(key)])),
+];
+
+export interface Program {
+  readonly client: ClusterClient;
+  readonly users: Users;
+}
+
+const { insist } = retryOn(isExpected, 50);
+
+/** Connects and defines the collection, but declares no index. */
+export async function openProgram({ cluster, plan }: SimRun, env: Env): Promise<Program> {
+  const { timeoutMs } = plan;
+  const client = await insist(env, () => connectWithEnv(env, cluster.addresses, { timeoutMs }));
+  const users = await insist(env, () => client.define<string, User>('users', ENCODINGS));
+  return { client, users };
+}
+
+export const declareIndex = (users: Users, { name, ...options }: IndexPlan): Promise<unknown> =>
+  users.index(name, options);

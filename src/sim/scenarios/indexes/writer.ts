@@ -1,0 +1,127 @@
+/**
+ * A writer of the scenario `indexes`. It declares no index, like a program of an older version, so it learns of each new one only from the
+ * stored definition. It starts several calls at once, which then share a commit.
+ */
+import type { Env } from '../../../base/env.js';
+import { hasCode, type NokvError } from '../../../base/errors.js';
+import type { Prng } from '../../../base/prng.js';
+import { pick } from '../../pick.js';
+import { isExpected, retryOn } from '../../retry.js';
+import type { SimRun } from '../../run.js';
+import { Violation } from '../../violation.js';
+import { type Reader, readerOf } from './audit.js';
+import type { CallHistory } from './call-history.js';
+import { EMAIL, ENCODINGS, type Program, SHARED_KEYS, type User } from './schema.js';
+
+export const TTL_MS_MAX = 1500;
+const CALLS_MAX = 5;
+const THINK_MS_MAX = 300;
+const KINDS = ['put', 'put', 'put', 'del', 'insert', 'own', 'batch', 'transaction'] as const;
+
+const { attempt } = retryOn(isExpected, 50);
+
+export class Writer {
+  readonly #run: SimRun;
+  readonly #env: Env;
+  readonly #program: Program;
+  readonly #history: CallHistory;
+  readonly #random: Prng;
+  readonly #byEmail: Reader;
+  /** Only this writer uses this key, and the address with the same text. */
+  readonly #ownKey: string;
+  /** The last acknowledged write of `#ownKey`, or -1. */
+  #ownCall = -1;
+
+  constructor(run: SimRun, env: Env, program: Program, history: CallHistory, name: string) {
+    this.#run = run;
+    this.#env = env;
+    this.#program = program;
+    this.#history = history;
+    this.#random = run.world.random(name);
+    this.#byEmail = readerOf(program.users, EMAIL);
+    this.#ownKey = `${pick(this.#random, ...SHARED_KEYS)}/${name}`;
+  }
+
+  /** Makes some calls without awaiting each, and then looks up the writer's own row. @throws Violation */
+  async step(): Promise<void> {
+    const length = 1 + this.#random.below(CALLS_MAX);
+    await Promise.all(Array.from({ length }, () => this.#call()));
+    await attempt(this.#env, () => this.#lookUpOwnRow());
+  }
+
+  async #call(): Promise<void> {
+    const kind = pick(this.#random, ...KINDS);
+    const call = this.#history.begin(kind === 'transaction');
+    const { counts } = this.#run;
+    try {
+      await this.#write(kind, call);
+    } catch (error) {
+      const isDuplicate = hasCode(error, 'NOKV_DUPLICATE');
+      if (!isExpected(error) && !isDuplicate) throw error;
+      const { outcome, details } = error as NokvError;
+      // No other call writes these rows or claims, so such a refusal means that the call has met its own effect.
+      if ((kind === 'insert' || kind === 'own') && (isDuplicate || details.reason === 'condition'))
+        throw new Violation('outcomes', `call ${call} is refused: ${String(error)}`);
+      if (isDuplicate) counts.duplicates++;
+      return this.#history.settle(call, counts.tally(outcome));
+    }
+    this.#history.settle(call, counts.tally('done'));
+    if (kind === 'own') this.#ownCall = Math.max(this.#ownCall, call);
+  }
+
+  #write(kind: (typeof KINDS)[number], call: number): Promise<void> {
+    const { users } = this.#program;
+    const random = this.#random;
+    const [a, b] = [pick(random, ...SHARED_KEYS), pick(random, ...SHARED_KEYS)];
+    const ttlMs = 1 + random.below(TTL_MS_MAX);
+    const expiry = pick<object>(random, {}, {}, { ttlMs }, { keepExpiry: true });
+    switch (kind) {
+      case 'put':
+        return users.put(a, this.#user(call), expiry);
+      case 'del':
+        return random.chance(1, 8) ? users.clear({ gte: a, lte: a }) : users.del(a);
+      case 'insert':
+        return users.put(`${a}/${call}`, { call, email: `i${call}` }, { ifAbsent: true, ttlMs });
+      case 'own':
+        return users.put(this.#ownKey, { call, email: this.#ownKey });
+      case 'batch':
+        return users.batch([
+          { type: 'put', key: a, value: this.#user(call), ...expiry },
+          { type: 'put', key: b, value: this.#user(call) },
+        ]);
+      case 'transaction':
+        return this.#transact(a, this.#user(call), expiry);
+    }
+  }
+
+  /** The pause gives other programs the time to create or rebuild an index that this transaction has not seen. */
+  #transact(key: string, user: User, expiry: object): Promise<void> {
+    const { client, users } = this.#program;
+    return users.transaction(async (transaction) => {
+      transaction.put(key, user, expiry);
+      transaction.in(client.collection('counters', ENCODINGS)).add('transactions', 1);
+      await transaction.get(key);
+      await this.#env.clock.sleep(this.#random.below(THINK_MS_MAX));
+    });
+  }
+
+  /** Addresses collide often. Handles collide seldom, so that most backfills of their index succeed. */
+  #user(call: number): User {
+    const random = this.#random;
+    return {
+      call,
+      ...(random.chance(3, 4) && { email: `e${random.below(20)}` }),
+      ...(random.chance(1, 2) && { handle: `h${random.below(80)}` }),
+      ...(random.chance(3, 4) && { city: `c${random.below(3)}` }),
+      age: String(random.below(4)),
+    };
+  }
+
+  /** The row must be that of the last acknowledged write, unless a write with an unknown outcome has replaced it. */
+  async #lookUpOwnRow(): Promise<void> {
+    const call = (await this.#byEmail.get([this.#ownKey]))?.value.call ?? -1;
+    if (call === this.#ownCall || this.#history.outcomeOf(call) === 'unknown') return;
+    const what = `a lookup of ${this.#ownKey} shows call ${call} after call ${this.#ownCall}`;
+    throw new Violation('indexes', what);
+  }
+}

@@ -1,0 +1,34 @@
+/** The rules of defined collections (docs/internals/indexes.md), each as the edit that removes it. */
+import type { KnownBug } from './known-bugs.js';
+
+function bug(name: string, file: string, search: string, replace: string): KnownBug {
+  const edits = [{ file: `src/indexes/${file}`, search, replace }];
+  return { name: `indexes: ${name}`, scenario: 'indexes', breaks: ['indexes'], edits };
+}
+
+export const INDEX_BUGS: readonly KnownBug[] = [
+  bug(
+    'transactions have snapshot isolation',
+    'collection-keys.ts',
+    "isolation: 'serializable'",
+    "isolation: 'snapshot'",
+  ),
+  bug(
+    'a backfill skips its second step',
+    'backfill.ts',
+    'await putEntries(keys, index, step.rows, transaction);',
+    'if (position?.rows !== limit) await putEntries(keys, index, step.rows, transaction);',
+  ),
+  bug(
+    'the entries of a backfill never expire',
+    'backfill.ts',
+    'fixedExpiry(row.expiresAt)',
+    'undefined',
+  ),
+  bug(
+    'a rebuild does not keep the old claims',
+    'backfill.ts',
+    'index.unique ? (index.previousId ?? index.id) : undefined',
+    'undefined',
+  ),
+];
