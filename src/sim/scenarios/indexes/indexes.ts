@@ -4,7 +4,9 @@
  * compares the indexes with a full scan all the while.
  */
 import type { Env } from '../../../base/env.js';
+import { hasCode } from '../../../base/errors.js';
 import type { Prng } from '../../../base/prng.js';
+import { classifyKey } from '../../../indexes/tools.js';
 import { startCommitStorm } from '../../faults/commit-storm.js';
 import { Storm } from '../../faults/storm.js';
 import { pick } from '../../pick.js';
@@ -37,11 +39,17 @@ const MAINTAINERS = 2;
 const STRIKE_EVERY_MS = 2000;
 
 const { attempt, insist } = retryOn(isExpected, 50);
+/** The snapshot of `check` can be lost in a fault, like any other. */
+const { attempt: attemptCheck } = retryOn(
+  (error) => isExpected(error) || hasCode(error, 'NOKV_HISTORY_GONE'),
+  50,
+);
 /** The other maintainer may drop an index during its backfill, and a new unique index may meet duplicates. */
 const { attempt: attemptChange } = retryOn(
   (error) =>
     isExpected(error) ||
-    (isNokvError(error) && ['NOKV_NOT_FOUND', 'NOKV_DUPLICATE'].includes(error.code) &&
+    (isNokvError(error) &&
+      ['NOKV_NOT_FOUND', 'NOKV_DUPLICATE'].includes(error.code) &&
       OPTIONAL_INDEXES.some(({ name }) => name === error.details.index)),
   50,
 );
@@ -71,7 +79,14 @@ function drawIndexesPlan(random: Prng, { faults, stormMs }: SeedOptions): Plan {
     commitFaults: (['replies', 'blackout'] as const).filter(
       (kind) => faults.includes(kind) && random.chance(kind === 'replies' ? 3 : 1, 4),
     ),
-    link: { ...plan.link, lossPerMille: Math.min(plan.link.lossPerMille, 10) },
+    // A write takes many round trips, so a slow network or disk would leave few writes between two faults.
+    link: {
+      delayUs: 100,
+      jitterUs: pick(random, 200, 2000),
+      bytesPerUs: 100,
+      lossPerMille: pick(random, 0, 0, 1),
+    },
+    syncUs: pick(random, 50, 500),
     faultEveryMs: Math.max(plan.faultEveryMs, 2000),
     timeoutMs: pick(random, 1000, 2000, 5000),
     knobs: { backfillRows: pick(random, 3, 8, 20) },
@@ -187,13 +202,17 @@ async function maintain({ run, isOver }: Shared, env: Env, name: string): Promis
   }
 }
 
-async function keepAuditing({ run, history, isOver }: Shared, env: Env, name: string): Promise<void> {
+async function keepAuditing(
+  { run, history, isOver }: Shared,
+  env: Env,
+  name: string,
+): Promise<void> {
   const { users } = await openProgram(run, env);
   const random = run.world.random(name);
   while (!isOver()) {
     const indexes = await attempt(env, () => audit(users, history, pick(random, 10, 100)));
     run.counts.indexAudits += indexes ?? 0;
-    const report = random.chance(1, 8) ? await attempt(env, () => users.check()) : undefined;
+    const report = random.chance(1, 8) ? await attemptCheck(env, () => users.check()) : undefined;
     if (report?.isConsistent === false)
       throw new Violation('indexes', `check reports ${JSON.stringify(report)}`);
     await env.clock.sleep(random.below(300));
@@ -213,15 +232,13 @@ async function auditFinally(run: SimRun, env: Env, history: CallHistory): Promis
   if (readable !== kept.length)
     throw new Violation('indexes', `${readable} of ${kept.length} indexes can be read`);
   const counters = client.collection<string, number>('counters', ENCODINGS);
-  const [rows, stored, counter] = await insist(env, () =>
-    users.view(async (view) => [
-      (await view.scan().take(10_000)).length,
-      (await view.in(client).scan({ prefix: ALL_PARTS }).take(10_000)).length,
-      (await view.in(counters).get('transactions')) ?? 0,
-    ] as const),
-  );
-  history.checkCounter(counter);
+  history.checkCounter((await insist(env, () => counters.get('transactions'))) ?? 0);
+  const keys = await insist(env, () => client.scan({ prefix: ALL_PARTS }).take(10_000));
+  const rows = keys.filter(({ key }) => classifyKey(key)?.kind === 'row').length;
   // Each row has one entry in each index, and the definition is one more key.
-  if (stored !== rows * (1 + kept.length) + 1)
-    throw new Violation('indexes', `${rows} rows with ${kept.length} indexes take ${stored} keys`);
+  if (keys.length !== rows * (1 + kept.length) + 1)
+    throw new Violation(
+      'indexes',
+      `${rows} rows with ${kept.length} indexes take ${keys.length} keys`,
+    );
 }
