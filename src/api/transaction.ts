@@ -72,6 +72,12 @@ export class ByteTransaction extends EngineTransaction {
     return keys.map((key) => super.getEntry(key));
   }
 
+  /** Like `del`, but also deletes a row whose custom version is above the sequence numbers, which would hide a plain delete. @internal */
+  delAnyVersion(key: Key): void {
+    const version = super.getEntry(key)?.version ?? 0;
+    super.del(key, version > this.snapshot.seq ? { version } : undefined);
+  }
+
   /**
    * Makes the TTLs of some puts start together when the commit is evaluated, as those of a batch do. `ttls` maps their keys, as Latin-1
    * strings, to their `ttlMs`. The caller may change the map until the commit. @internal

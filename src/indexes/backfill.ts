@@ -91,6 +91,9 @@ function withIndex(keys: CollectionKeys, definition: Definition, shape: IndexSha
 const isCausedByRow = (error: unknown): boolean =>
   error instanceof NokvError && (error.code === 'NOKV_DUPLICATE' || 'field' in error.details);
 
+const isMissingIndex = (error: unknown): boolean =>
+  error instanceof NokvError && error.code === 'NOKV_NOT_FOUND' && 'index' in error.details;
+
 async function backfill(
   keys: CollectionKeys,
   index: StoredIndex,
@@ -222,6 +225,8 @@ export async function rebuild(
   const failures: unknown[] = [];
   for (const index of after.indexes.filter(isSelected)) {
     await backfill(keys, index, options).catch((error: unknown) => {
+      // Another program has dropped this index. The remaining ones cannot be read until their backfills have run.
+      if (name === undefined && isMissingIndex(error)) return;
       if (!isCausedByRow(error)) throw error;
       failures.push(error);
     });

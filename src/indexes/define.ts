@@ -155,7 +155,8 @@ async function moveRows(
   const { rows, last } = await readStep(transaction, { prefix }, after);
   for (const { key, value, expiresAt } of rows) {
     transaction.put(keys.rowKey(key.subarray(prefix.length)), value, fixedExpiry(expiresAt));
-    transaction.del(key);
+    if (transaction.delAnyVersion === undefined) transaction.del(key);
+    else transaction.delAnyVersion(key);
   }
   return { count: rows.length, last };
 }

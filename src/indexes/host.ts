@@ -41,6 +41,8 @@ export interface ByteTransaction extends ByteReads {
   getEntries(keys: readonly Uint8Array[]): Awaitable<(RowEntry | undefined)[]>;
   put(key: Uint8Array, value: Uint8Array, expiry?: Expiry): void;
   del(key: Uint8Array): void;
+  /** Only an embedded transaction has this method, because only its rows can have custom versions. */
+  delAnyVersion?(key: Uint8Array): void;
   /** Only an embedded transaction has this method. The TTLs of a cluster transaction always start at its commit. */
   startTtlsAtCommit?(ttls: ReadonlyMap<string, number>): void;
   onCommit(callback: () => void): void;

@@ -3,12 +3,13 @@ import { compareArrays } from '../base/bytes/bytes.js';
 import { typeError } from '../base/errors.js';
 import { endOf, isPrefixEnd, prefixIn } from '../base/prefix-end.js';
 import { encodeOrdered } from '../encoding/ordered.js';
-import { checkNames } from '../engine/requests.js';
+import { checkNames, type RowEntry } from '../engine/requests.js';
 import { encodeCursor } from '../paging/cursor.js';
 import { planPage } from '../paging/page-plan.js';
 import type { Page } from '../paging/types.js';
 import { andThen, type Awaitable } from './awaitable.js';
 import { type CollectionKeys, joined, type LiveIndex } from './collection-keys.js';
+import { copied } from './copied-argument.js';
 import { type IndexShape, isSameShape } from './definition.js';
 import { entryKeyOf, isIndexable } from './entries.js';
 import type { ByteRange, ByteReads, ByteRow } from './host.js';
@@ -39,7 +40,7 @@ export class IndexReader implements IndexShape {
   }
 
   async #getLater(fields: unknown): Promise<Row | undefined> {
-    return this.#get(fields);
+    return this.#get(copied(fields));
   }
 
   /**
@@ -52,7 +53,7 @@ export class IndexReader implements IndexShape {
     if (index?.unique !== true || fields.includes(null)) return this.#getAtSnapshot(fields);
     const { store, isEmbedded } = this.keys.host;
     const claim = joined(index.prefix, this.#encoded(fields));
-    if (!isEmbedded) return this.#getClaimLater(index, claim, [...fields]);
+    if (!isEmbedded) return this.#getClaimLater(index, claim, fields);
     const own = store.get(claim) as Uint8Array | undefined;
     const definition = store.get(this.keys.definitionKey) as Uint8Array | undefined;
     if (this.#ready(definition).id !== index.id) return this.#getAtSnapshot(fields);
@@ -89,12 +90,17 @@ export class IndexReader implements IndexShape {
   }
 
   page(options?: unknown): Awaitable<Page<unknown, unknown>> {
-    return this.keys.host.store.view((transaction) => this.pageIn(transaction, options));
+    const { store, isEmbedded } = this.keys.host;
+    const own = isEmbedded ? options : copied(options);
+    return store.view((transaction) => this.pageIn(transaction, own));
   }
 
-  getIn(reads: ByteReads, fields: unknown): Awaitable<Row | undefined> {
+  /** The page is empty but has a cursor if its only entry has outlived its row. */
+  getIn(reads: ByteReads, fields: unknown, after?: string): Awaitable<Row | undefined> {
     const prefix = this.#tupleOf(fields, true);
-    return andThen(this.pageIn(reads, { prefix, limit: 1 }), ({ rows }) => rows[0]);
+    return andThen(this.pageIn(reads, { prefix, limit: 1, cursor: after }), ({ rows, cursor }) =>
+      rows.length > 0 || cursor === undefined ? rows[0] : this.getIn(reads, fields, cursor),
+    );
   }
 
   pageIn(reads: ByteReads, given: unknown = {}): Awaitable<Page<unknown, unknown>> {
@@ -120,10 +126,9 @@ export class IndexReader implements IndexShape {
       const rows: Row[] = [];
       entries.forEach((entry, i) => {
         const row = this.#rowOf(index, entry, stored[i] as Uint8Array, values[i]);
-        // In a cluster, the region of a row may see it expire a moment before the region of its entry does.
-        const hasExpired = values[i] === undefined && (entry.expiresAt ?? 0) > 0;
         if (row !== undefined) rows.push(row);
-        else if (!hasExpired) throw contradiction(this.keys, this.name, stored[i] as Uint8Array);
+        else if (!mayOutliveRow(reads, entry))
+          throw contradiction(this.keys, this.name, stored[i] as Uint8Array);
       });
       return rows;
     });
@@ -204,6 +209,15 @@ export class IndexReader implements IndexShape {
       );
     }
   }
+}
+
+/**
+ * True for an entry with an expiry time. A writer that replaces an expired row does not delete its entries, and they can be visible again
+ * after the clock of an embedded database is set back. In a cluster, one region may see them expire later than another sees the row expire.
+ */
+function mayOutliveRow(reads: ByteReads, { key, expiresAt }: ByteRow): boolean {
+  // Only the rows of an embedded scan lack the expiry time, so this read is synchronous.
+  return (expiresAt ?? (reads.getEntry(key) as RowEntry | undefined)?.expiresAt ?? 0) > 0;
 }
 
 /** A lookup of a value that no row can hold would silently find nothing. */

@@ -7,6 +7,7 @@ import { rangeError, TransactionDoneError, typeError } from '../base/errors.js';
 import type { PutOptions } from '../engine/requests.js';
 import { andThen, type Awaitable } from './awaitable.js';
 import { type CollectionKeys, idOf } from './collection-keys.js';
+import { copied } from './copied-argument.js';
 import { DeferredScan } from './deferred-scan.js';
 import type { ByteTransaction, DecodedReads, IndexHost } from './host.js';
 import { IndexReader } from './index-reader.js';
@@ -87,12 +88,21 @@ class Scope {
     return result;
   }
 
+  /** Runs a read of rows after the writes so far. */
+  readRows<A extends unknown[], T>(read: (...args: A) => T, ...args: A): Awaitable<T> {
+    const flushed = this.flush();
+    if (!(flushed instanceof Promise)) return read(...args);
+    const own = copied(args);
+    return flushed.then(() => read(...own));
+  }
+
   /** Runs a read of an index after the writes so far. */
-  readIndex<T>(read: () => Awaitable<T>): Awaitable<T> {
+  readIndex<T>(read: (argument: unknown) => Awaitable<T>, argument: unknown): Awaitable<T> {
+    const own = this.host.isEmbedded ? argument : copied(argument);
     const flushed = this.flush();
     // The step below awaits this promise, but only in a later turn.
     if (flushed instanceof Promise) flushed.catch(() => undefined);
-    return this.inTurn(() => andThen(flushed, read));
+    return this.inTurn(() => andThen(flushed, () => read(own)));
   }
 
   /** Applies the last writes before the commit, unless the transaction has ended. */
@@ -111,8 +121,9 @@ class Scope {
     if (!(place instanceof IndexReader))
       return new DefinedTransactionView(this, place as DefinedPlace);
     return {
-      get: (fields: unknown) => this.readIndex(() => place.getIn(this.transaction, fields)),
-      page: (options: unknown) => this.readIndex(() => place.pageIn(this.transaction, options)),
+      get: (fields: unknown) => this.readIndex((own) => place.getIn(this.transaction, own), fields),
+      page: (options: unknown) =>
+        this.readIndex((own) => place.pageIn(this.transaction, own), options),
     };
   }
 
@@ -164,36 +175,40 @@ export class DefinedTransactionView {
   }
 
   get(key: unknown, options?: object): unknown {
-    return andThen(this.#scope.flush(), () => this.#rows.get(key, options));
+    return this.#read('get', key, options);
   }
 
   getEntry(key: unknown, options?: object): unknown {
-    return andThen(this.#scope.flush(), () => this.#rows.getEntry(key, options));
+    return this.#read('getEntry', key, options);
   }
 
   getMany(keys: unknown, options?: object): unknown {
-    return andThen(this.#scope.flush(), () => this.#rows.getMany(keys, options));
+    return this.#read('getMany', keys, options);
   }
 
   async getAsync(key: unknown, options?: object): Promise<unknown> {
-    return await andThen(this.#scope.flush(), () => this.#rows.getAsync(key, options));
+    return await this.#read('getAsync', key, options);
   }
 
   async getManyAsync(keys: unknown, options?: object): Promise<unknown> {
-    return await andThen(this.#scope.flush(), () => this.#rows.getManyAsync(keys, options));
+    return await this.#read('getManyAsync', keys, options);
   }
 
   has(key: unknown, options?: object): unknown {
-    return andThen(this.#scope.flush(), () => this.#rows.has(key, options));
+    return this.#read('has', key, options);
   }
 
   page(options: unknown): unknown {
-    return andThen(this.#scope.flush(), () => this.#rows.page(options));
+    return this.#read('page', options);
   }
 
   scan(options?: object): ReturnType<DecodedReads['scan']> {
-    const scan = andThen(this.#scope.flush(), () => this.#rows.scan(options));
+    const scan = this.#scope.readRows((own) => this.#rows.scan(own), options);
     return scan instanceof Promise ? new DeferredScan(scan) : scan;
+  }
+
+  #read(call: Exclude<keyof DecodedReads, 'scan'>, ...args: unknown[]): unknown {
+    return this.#scope.readRows((...own) => this.#rows[call](...own), ...args);
   }
 
   put(key: unknown, value: unknown, options?: PutOptions): void {

@@ -2,7 +2,7 @@
  * The queue of the writes to one defined collection of one database object. Calls that wait together share a transaction, and one group
  * commits at a time, so the calls take effect in their order. Each call still has its own result.
  */
-import { ClosedError, hasCode, type NokvError } from '../base/errors.js';
+import { ClosedError, hasCode, type NokvError, TimeoutError } from '../base/errors.js';
 import { Fifo } from '../base/fifo.js';
 import { MIB } from '../base/limits.js';
 import type { Durability } from '../engine/options.js';
@@ -15,7 +15,12 @@ const GROUP_CALLS_MAX = 256;
 /** A group takes no further call once its values have this size. */
 const GROUP_BYTES_MAX = MIB;
 
+/** The task of `settled`. */
+const BARRIER = (): Promise<void> => Promise.resolve();
+
 interface Call {
+  /** The position of the call among all calls of its queue. */
+  readonly number: number;
   readonly keys: CollectionKeys;
   readonly writes: readonly Write[];
   readonly durability: Durability | undefined;
@@ -29,6 +34,7 @@ export class WriteQueue implements PendingWrites {
   readonly #calls = new Fifo<Call>();
   /** The handle of the latest call. Undefined while the queue is idle. */
   #busyWith: CollectionKeys | undefined;
+  #lastNumber = 0;
 
   /** Returns the queue that all handles of a collection share. */
   static of({ host, plainPrefix }: CollectionKeys): WriteQueue {
@@ -51,7 +57,7 @@ export class WriteQueue implements PendingWrites {
   }
 
   settled(): Promise<void> | undefined {
-    return this.#busyWith && this.#enqueue(this.#busyWith, [], undefined, () => Promise.resolve());
+    return this.#busyWith && this.#enqueue(this.#busyWith, [], undefined, BARRIER);
   }
 
   #enqueue(
@@ -63,7 +69,15 @@ export class WriteQueue implements PendingWrites {
     if (this.#busyWith === undefined) void this.#drain();
     this.#busyWith = keys;
     return new Promise((resolve, reject) => {
-      this.#calls.push({ keys, writes, durability, task, resolve, reject });
+      this.#calls.push({
+        number: ++this.#lastNumber,
+        keys,
+        writes,
+        durability,
+        task,
+        resolve,
+        reject,
+      });
     });
   }
 
@@ -73,10 +87,33 @@ export class WriteQueue implements PendingWrites {
       await Promise.resolve();
       const first = this.#calls.shift();
       if (first === undefined) break;
-      if (first.task === undefined) await commit(this.#groupFrom(first));
-      else await first.task().then(first.resolve, first.reject);
+      const lastWaiting = this.#lastNumber;
+      const failure = await (first.task === undefined
+        ? commit(this.#groupFrom(first))
+        : runTask(first, first.task));
+      if (hasCode(failure, 'NOKV_TIMEOUT')) this.#timeOutThrough(lastWaiting, failure);
     }
     this.#busyWith = undefined;
+  }
+
+  /**
+   * Fails the calls that have waited throughout a commit that timed out, because their own time is over too. Otherwise each group would
+   * take another timeout during an outage, the queue would grow without bound, and its calls would take effect long after they were made.
+   */
+  #timeOutThrough(number: number, cause: unknown): void {
+    const error = new TimeoutError(
+      'Cannot write: an earlier write to the collection has timed out',
+      {
+        outcome: 'none',
+        retryable: true,
+        cause,
+      },
+    );
+    while ((this.#calls.first?.number ?? Infinity) <= number) {
+      const call = this.#calls.shift() as Call;
+      if (call.task === BARRIER) call.resolve();
+      else call.reject(error);
+    }
   }
 
   #groupFrom(first: Call): Call[] {
@@ -109,8 +146,16 @@ function writesExpiredRow({ keys, writes }: Call): boolean {
   );
 }
 
-/** Commits a group and settles its calls. It never rejects. */
-async function commit(group: readonly Call[]): Promise<void> {
+/** Runs a task and settles its call. Resolves to the error of the task, or to undefined. */
+function runTask(call: Call, task: () => Promise<void>): Promise<unknown> {
+  return task().then(call.resolve, (error: unknown) => {
+    call.reject(error);
+    return error;
+  });
+}
+
+/** Commits a group and settles its calls. Resolves to the error of the last commit, or to undefined. */
+async function commit(group: readonly Call[]): Promise<unknown> {
   const { keys } = group[0] as Call;
   const calls = group.map(({ writes }) => writes);
   try {
@@ -121,13 +166,14 @@ async function commit(group: readonly Call[]): Promise<void> {
     group.forEach((call, i) =>
       refusals[i] === undefined ? call.resolve() : call.reject(refusals[i]),
     );
+    return undefined;
   } catch (error) {
     if (group.length === 1 || !mayBeTooLarge(error)) {
       for (const call of group) call.reject(error);
-      return;
+      return error;
     }
     await commit(group.slice(0, group.length >> 1));
-    await commit(group.slice(group.length >> 1));
+    return commit(group.slice(group.length >> 1));
   }
 }
 
