@@ -140,7 +140,7 @@ describe('a cluster', () => {
     for (const call of calls) call.catch((error: unknown) => errors.push(error));
     let isClosed = false;
     void db.close().then(() => (isClosed = true));
-    await world.nap(2500);
+    await world.settled(world.nap(2500));
     expect([errors.length, isClosed]).toEqual([calls.length, true]);
     for (const error of errors)
       expect(error).toMatchObject({ code: 'NOKV_TIMEOUT', outcome: 'none' });

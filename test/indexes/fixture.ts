@@ -1,4 +1,5 @@
 /** The forms of database on which defined collections must behave alike, and the data that their tests share. */
+import { randomUUID } from 'node:crypto';
 import { expect } from 'vitest';
 import type { Database, DefinedCollection } from '../../src/api/database.js';
 import type { Index } from '../../src/api/defined.js';
@@ -44,7 +45,9 @@ async function embedded(kind: 'alone' | 'shared' | 'multiProcess'): Promise<Form
   const own = kind === 'multiProcess' ? undefined : newEnv();
   const clock = own?.clock ?? machine.clock;
   const options = kind === 'alone' ? {} : { [kind]: true };
-  const join = (): Promise<Database> => openDb(own ?? machine.start().env, `/${kind}`, options);
+  // Shared databases are registered by their path for the whole process, which runs several test files.
+  const path = `/${kind}-${randomUUID()}`;
+  const join = (): Promise<Database> => openDb(own ?? machine.start().env, path, options);
   const db = await join();
   return {
     db,
