@@ -17,6 +17,7 @@ function copyOf(value: unknown, depth: number): unknown {
   if (Array.isArray(value)) return value.map((element) => copyOf(element, depth + 1));
   // Unlike `Buffer.slice`, this call copies the bytes. It keeps the class, on which the encoding `json` depends.
   if (isBytes(value)) return Uint8Array.prototype.slice.call(value);
+  // eslint-disable-next-line no-restricted-globals -- this copies a date, and reads no clock
   if (isDate(value)) return new Date(value);
   if (isPrefixEnd(value)) return endOf(copyOf(prefixIn(value), depth + 1));
   if (Object.getPrototypeOf(value) !== Object.prototype) return value;

@@ -49,7 +49,7 @@ describe.each(FORMS)('on %s', (_name, start) => {
         txn.page(range),
         txn.in(byEmail).get(fields),
         txn.in(byEmail).page(bounds),
-      ];
+      ].map((read) => Promise.resolve(read));
       [key[0], fields[0]] = [2, 'y'];
       const row = { key: [1], value: { email: 'x' } };
       const page = { rows: [row] };
@@ -64,7 +64,7 @@ describe.each(FORMS)('on %s', (_name, start) => {
     await users.transaction(async (txn) => {
       const reads = [1, 2, 3].map((joined) => {
         txn.put('a', { joined });
-        return txn.get('a');
+        return Promise.resolve(txn.get('a'));
       });
       expect(await Promise.all(reads)).toEqual([1, 2, 3].map((joined) => ({ joined })));
     });
