@@ -20,7 +20,7 @@ import {
 import { duplicate, entryOf, indexedValue, unindexable } from './entries.js';
 import type { ByteTransaction } from './host.js';
 import { missingIndex, unreadableIndex } from './index-errors.js';
-import { readStep, type StepRow } from './steps.js';
+import { readStep, STEP_ROWS, type StepRow } from './steps.js';
 import type { IndexInfo, StepOptions } from './types.js';
 import { fixedExpiry } from './writes.js';
 
@@ -91,6 +91,9 @@ function withIndex(keys: CollectionKeys, definition: Definition, shape: IndexSha
 const isCausedByRow = (error: unknown): boolean =>
   error instanceof NokvError && (error.code === 'NOKV_DUPLICATE' || 'field' in error.details);
 
+const isMissingIndex = (error: unknown): boolean =>
+  error instanceof NokvError && error.code === 'NOKV_NOT_FOUND' && 'index' in error.details;
+
 async function backfill(
   keys: CollectionKeys,
   index: StoredIndex,
@@ -123,7 +126,8 @@ async function backfillStep(
   const position = positionOf(await transaction.get(positionKey));
   const { prefix } = keys.format;
   const after = position && keys.rowKey(Buffer.from(position.after, 'base64'));
-  const step = await readStep(transaction, { prefix }, after);
+  const limit = keys.host.env.simulation?.knob('backfillRows', STEP_ROWS);
+  const step = await readStep(transaction, { prefix }, after, undefined, limit);
   await putEntries(keys, index, step.rows, transaction);
   const rows = (position?.rows ?? 0) + step.rows.length;
   if (step.last !== undefined) {
@@ -221,6 +225,8 @@ export async function rebuild(
   const failures: unknown[] = [];
   for (const index of after.indexes.filter(isSelected)) {
     await backfill(keys, index, options).catch((error: unknown) => {
+      // Another program has dropped this index. The remaining ones cannot be read until their backfills have run.
+      if (name === undefined && isMissingIndex(error)) return;
       if (!isCausedByRow(error)) throw error;
       failures.push(error);
     });

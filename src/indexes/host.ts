@@ -41,6 +41,8 @@ export interface ByteTransaction extends ByteReads {
   getEntries(keys: readonly Uint8Array[]): Awaitable<(RowEntry | undefined)[]>;
   put(key: Uint8Array, value: Uint8Array, expiry?: Expiry): void;
   del(key: Uint8Array): void;
+  /** Only an embedded transaction has this method, because only its rows can have custom versions. */
+  delAnyVersion?(key: Uint8Array): void;
   /** Only an embedded transaction has this method. The TTLs of a cluster transaction always start at its commit. */
   startTtlsAtCommit?(ttls: ReadonlyMap<string, number>): void;
   onCommit(callback: () => void): void;
@@ -82,7 +84,7 @@ export type PlainView = DecodedReads &
   >;
 
 export interface IndexHost {
-  readonly env: Pick<Env, 'clock'>;
+  readonly env: Pick<Env, 'clock' | 'simulation'>;
   /** True for an embedded database, whose reads return no promises. */
   readonly isEmbedded: boolean;
   /** All collections of a database or client share this object, and its `close` and `sync` wait for it. */
