@@ -268,7 +268,7 @@ export interface Database<K = Uint8Array, V = Uint8Array> extends DatabaseRows<K
 export interface DefineCalls<T extends ReadTiming> {
   /**
    * Returns a defined collection, which stores its encodings and can have indexes. The first call creates it. Later calls write nothing, so
-   * they also work in a read-only database and with a read-only role. See docs/internals/indexes.md.
+   * they also work in a read-only database and with a read-only role. See docs/guides/indexes.md.
    * @example
    * ```ts
    * const users = await db.define('users', { keyEncoding: 'utf8', valueEncoding: 'json' });

@@ -54,6 +54,11 @@ export class DefinedRows implements DefinedPlace {
     this.#queue = WriteQueue.of(keys);
   }
 
+  /** Keeps a logger from walking into the memory of the database. */
+  toJSON(): object {
+    return { name: this.name, ...this.keys.encodings };
+  }
+
   get(key: unknown, options?: object): unknown {
     return this.rows.get(key, options);
   }

@@ -4,7 +4,7 @@
  *   [...fields]            a claim: the entry of a unique index whose fields are all present
  *   [...fields, row key]   any other entry
  */
-import { isDate } from 'node:util/types';
+import { isDate, isMap, isSet } from 'node:util/types';
 import { NokvError } from '../base/errors.js';
 import { INDEX_ENTRY_BYTES_MAX } from '../base/limits.js';
 import { isBytes, isError } from '../base/realms.js';
@@ -21,15 +21,23 @@ export interface Entry {
 /** Stands for the value of a row that cannot be decoded. Such a row has no entries. */
 const UNREADABLE = Symbol('unreadable');
 
-/** Returns the field at a path. A missing field counts as null. */
+/**
+ * Returns the field at a path. A missing field counts as null. If the path leads into the elements of a list or a map, the result is that
+ * container, which cannot be indexed. A null would hide the row from lookups, and exempt it from uniqueness.
+ */
 function fieldAt(value: unknown, path: readonly string[]): unknown {
   let field = value;
   for (const part of path) {
-    if (typeof field !== 'object' || field === null || !Object.hasOwn(field, part)) return null;
+    if (typeof field !== 'object' || field === null) return null;
+    if (!Object.hasOwn(field, part)) return hasElements(field, part) ? field : null;
     field = (field as Record<string, unknown>)[part];
   }
   return field ?? null;
 }
+
+/** A position after the end of an array is an ordinary missing field. */
+const hasElements = (field: object, part: string): boolean =>
+  Array.isArray(field) ? !/^\d+$/.test(part) : isMap(field) || isSet(field);
 
 export const isIndexable = (field: unknown): boolean =>
   typeof field !== 'object' || field === null || isDate(field) || isBytes(field);

@@ -35,6 +35,11 @@ export class IndexReader implements IndexShape {
     this.keys = keys;
   }
 
+  /** Keeps a logger from walking into the memory of the database. */
+  toJSON(): IndexShape {
+    return { name: this.name, fields: this.fields, unique: this.unique };
+  }
+
   get(fields: unknown): Awaitable<Row | undefined> {
     return this.keys.host.isEmbedded ? this.#get(fields) : this.#getLater(fields);
   }

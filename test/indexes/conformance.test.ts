@@ -45,6 +45,30 @@ describe.each(FORMS)('on %s', (_name, start) => {
     };
   };
 
+  test('refuses a path into the elements of an array, and indexes a position', async () => {
+    const users = await defineUsers(form.db);
+    const byFirst = await users.index('first', { fields: ['tags.0' as 'email'] });
+    const [tagged, untagged] = [{ tags: ['x'] } as User, { tags: [] } as User];
+    await Promise.all([users.put('a', tagged), users.put('b', untagged)]);
+    expect([await byFirst.get(['x']), await byFirst.get([null])]).toMatchObject([
+      { key: 'a' },
+      { key: 'b' },
+    ]);
+    const byName = users.index('name', { fields: ['tags.name' as 'email'], unique: true });
+    expect(await rejectionOf(byName)).toMatchObject({
+      code: 'NOKV_ENCODING',
+      details: { field: 'tags.name' },
+    });
+  });
+
+  test('gives a logger only the description of a collection and an index', async () => {
+    const { users, byEmail } = await withIndexes();
+    expect(JSON.parse(JSON.stringify([users, byEmail]))).toEqual([
+      { name: 'users', ...ENCODINGS },
+      { name: 'email', ...EMAIL },
+    ]);
+  });
+
   test('finds rows by a unique index, and pages through a compound one', async () => {
     const { users, byEmail, byCity } = await withIndexes();
     await putUsers(users, 9);

@@ -164,7 +164,7 @@ export class EncodedClient extends ClusterClient {
 
   /**
    * Returns a defined collection, which stores its encodings and can have indexes. The first call creates it. Later calls write nothing, so
-   * they also work with a read-only role. See docs/internals/indexes.md.
+   * they also work with a read-only role. See docs/guides/indexes.md.
    * @throws NOKV_INVALID if the collection has other encodings, or if a plain collection of this name has rows and `adopt` is not set.
    * @throws NOKV_ENCODING if a row to adopt does not have these encodings. Nothing was changed.
    * @throws NOKV_FORMAT if a newer release has defined the collection in a format that this one does not know.
