@@ -19,8 +19,10 @@ export const OPTION_ORDER = words(`
   prefix gte gt lte lt reverse limit cursor keysOnly after ttlMs expiresAt keepExpiry ifAbsent ifValue ifVersion retries isolation readOnly
   timeoutMs durability snapshot asOf staleMs signal reuse detectConflicts columnFamily version readVersion`);
 
-/** The types whose members have their home elsewhere. Their comments say where. */
-export const DESCRIBED_ELSEWHERE = words('Stats Options LevelOptions ClusterLevelOptions');
+/** The types whose members have their home elsewhere: where their comments say, or in the language's strings and arrays. */
+export const DESCRIBED_ELSEWHERE = words(
+  'Stats Options LevelOptions ClusterLevelOptions FieldPath FieldValues TupleEnd',
+);
 
 const CONDITIONS = words('ifAbsent ifValue ifVersion');
 const PAST_STATES = words('snapshot asOf staleMs');

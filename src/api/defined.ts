@@ -160,7 +160,13 @@ export interface DefinedMethods<K, V, T extends ReadTiming, R> extends DefinedRe
    */
   clear(range?: Range<K>, options?: WriteOptions): Promise<void>;
   /** Counts the rows of a range exactly, in one snapshot. */
-  count(range?: Range<K> & R, options?: { readonly signal?: AbortSignal }): Promise<number>;
+  count(
+    range?: Range<K> & R,
+    options?: {
+      /** Stops the count. */
+      readonly signal?: AbortSignal;
+    },
+  ): Promise<number>;
   /** Estimates the number of rows in a range and their size from metadata. The index entries do not count. */
   estimate(range?: Range<K>): Timed<{ readonly rows: number; readonly bytes: number }, T>;
   /** Streams the changes to the rows of a range. Of concurrent writes to one key, it may report only the last. See docs/guides/watch.md. */

@@ -40,7 +40,10 @@ export interface Range<K = Uint8Array> {
 export type WithKeys<O, K> = O extends unknown ? Omit<O, keyof Range> & Range<K> : never;
 /** The options `O` with an `ifValue` of type `V`. The condition has the same purpose as in `WithKeys`. */
 export type WithValue<O, V> = O extends unknown
-  ? Omit<O, 'ifValue'> & { readonly ifValue?: Given<V> | undefined }
+  ? Omit<O, 'ifValue'> & {
+      /** Writes only if the key has this value. An explicit `undefined` requires an absent key. */
+      readonly ifValue?: Given<V> | undefined;
+    }
   : never;
 
 /** Encodings for types that the caller names. */

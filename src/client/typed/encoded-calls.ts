@@ -79,20 +79,7 @@ interface EncodedReads<K, V, X extends string, S> extends KeyReads<
   ): TypedScan<As<K, KE>, As<V, VE>>;
   scan(options?: WithKeys<Omit<ClusterScanOptions, X>, K>): S;
 
-  /**
-   * Returns one page of the rows that `scan` would return, and a cursor for the next page. The cursor is undefined after the last page.
-   * Pass it with the same range and direction. Each page reads its own snapshot. See docs/guides/paging.md.
-   * @example
-   * ```ts
-   * for (const name of ['ada', 'alan', 'grace']) await db.put(`user:${name}`, name);
-   * const first = await db.page({ prefix: 'user:', limit: 2 });
-   * console.log(first.rows.map((row) => row.value)); // [ 'ada', 'alan' ]
-   * const { rows, cursor } = await db.page({ prefix: 'user:', limit: 2, cursor: first.cursor });
-   * console.log(rows[0].value, cursor); // grace undefined
-   * ```
-   * @throws NOKV_INVALID if the cursor is malformed, or belongs to another collection, column family or direction.
-   * @throws the errors of `get`
-   */
+  /** Returns one page of a range, and a cursor for the next page. See docs/guides/paging.md. */
   page<KE extends Asked = undefined, VE extends Asked = undefined>(
     options: WithKeys<ClusterPageOptions, As<K, KE>> & SomeEncodings<KE, VE>,
   ): Promise<ClusterPage<As<K, KE>, As<V, VE>>>;
