@@ -1,5 +1,5 @@
 /** Formats keys for error messages. */
-import { splitCollectionKey } from '../base/rows/collection-key.js';
+import { isInternalName, splitCollectionKey } from '../base/rows/collection-key.js';
 import { type ConflictDetails, ConflictError } from '../base/errors.js';
 import { asciiOrHex, hexOf, printableText } from '../base/text/escaped-text.js';
 import { SHOWN_KEY_LENGTH_MAX } from '../base/limits.js';
@@ -20,9 +20,10 @@ export function conflictOn(
   const split = splitCollectionKey(stored);
   const own = split?.key ?? stored;
   const userKey = printableText(own)?.slice(0, SHOWN_KEY_LENGTH_MAX) ?? hexOf(own);
+  const names = split?.names.filter((name, depth) => depth === 0 || !isInternalName(name));
   return new ConflictError(
     { reason, key: asciiOrHex(stored), ...rest },
-    { stored, userKey, collection: split?.names.join('/') },
+    { stored, userKey, collection: names?.join('/') },
   );
 }
 

@@ -47,6 +47,10 @@ export async function define(
 }
 
 function checkOptions(options: DefineOptions): void {
+  if ((options as DefineOptions | undefined) === undefined)
+    throw typeError(
+      'Cannot define: pass keyEncoding and valueEncoding, which the collection stores',
+    );
   checkStepOptions(options, 'keyEncoding', 'valueEncoding', 'adopt');
   const { keyEncoding, valueEncoding, adopt: mayAdopt = false } = options;
   if (!KEY_ENCODINGS.includes(keyEncoding)) {

@@ -8,7 +8,9 @@
  * The definition sorts last, so an import writes it last. Every database loads this file, so it holds only what plain collections need.
  */
 import { NokvError, typeError } from '../base/errors.js';
-import { INNER, OWN } from '../base/rows/collection-key.js';
+import { INNER, isInternalName, OWN } from '../base/rows/collection-key.js';
+
+export { isInternalName };
 
 export const ENTRIES_NAME = '\0i';
 export const ROWS_NAME = '\0r';
@@ -27,10 +29,6 @@ export function definitionKeyOf(prefix: Uint8Array): Uint8Array {
   key.set(prefix);
   key.set(DEFINITION_SUFFIX, prefix.length - 1);
   return key;
-}
-
-export function isInternalName(name: string): boolean {
-  return name.startsWith('\0') && /^(?:i\d+|r|z)$/.test(name.slice(1));
 }
 
 /** Returns the sorted names of the collections in the collection with this prefix, without the parts of a defined collection. */

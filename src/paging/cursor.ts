@@ -50,7 +50,9 @@ export function decodeCursor(scope: CursorScope, cursor: unknown): Uint8Array {
   if (!isText || bytes.readUInt32LE(end) !== crc32(bytes, 0, end)) throw refusal('it is malformed');
   if (bytes[0] !== VERSION) throw refusal('this release does not know its format');
   if (bytes.readUInt32LE(SCOPE_AT) !== hashOf(scope))
-    throw refusal('it belongs to another collection, index or column family');
+    throw refusal(
+      'it belongs to another collection, index or column family, or its index has been rebuilt',
+    );
   if (bytes[DIRECTION_AT] !== Number(scope.isReverse))
     throw refusal('it belongs to pages in the other direction');
   return Buffer.concat([scope.prefix, bytes.subarray(KEY_AT, end)]);

@@ -24,6 +24,19 @@ describe.each(FORMS)('on %s', (_name, start) => {
   const test = (name: string, body: (form: Form) => Promise<void>): void =>
     it(name, () => form.settled(form.db.clear().then(() => body(form))));
 
+  test('names the defined collection in a conflict', async ({ db }) => {
+    const users = await defineUsers(db);
+    await users.put('a', {});
+    const error = await rejectionOf(users.put('a', {}, { ifAbsent: true }));
+    expect(error).toMatchObject({ code: 'NOKV_CONFLICT', userKey: 'a', collection: 'users' });
+  });
+
+  test('names the encodings that define lacks', async ({ db }) => {
+    await expect(db.define('users', undefined as never)).rejects.toThrow(
+      'keyEncoding and valueEncoding',
+    );
+  });
+
   test('finishes a rebuild of all indexes although one is dropped', async ({ db, other }) => {
     const [users, rival] = [await defineUsers(db), await defineUsers(other)];
     await users.index('city', CITY);

@@ -30,3 +30,8 @@ export function splitCollectionKey(stored: Uint8Array): CollectionKey | undefine
     rest = rest.subarray(end + 1);
   }
 }
+
+/** True for the nested collections in which a defined collection keeps its rows, entries and definition (indexes/layout.ts). */
+export function isInternalName(name: string): boolean {
+  return name.startsWith('\0') && /^(?:i\d+|r|z)$/.test(name.slice(1));
+}
