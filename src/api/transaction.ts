@@ -67,6 +67,11 @@ export class ByteTransaction extends EngineTransaction {
     return new TransactionView(this, place.format);
   }
 
+  /** True if the time of the snapshot has reached `expiresAt`. @internal */
+  hasReached(expiresAt: number): boolean {
+    return expiresAt <= this.snapshot.createdMs;
+  }
+
   /** Like `getMany`, but with the version and the expiry time of each row. @internal */
   getEntries(keys: readonly Key[]): (RowEntry | undefined)[] {
     return keys.map((key) => super.getEntry(key));

@@ -39,6 +39,8 @@ export interface ByteTransaction extends ByteReads {
   readonly isOpen: boolean;
   /** Like `getMany`, but with the version and the expiry time of each row. */
   getEntries(keys: readonly Uint8Array[]): Awaitable<(RowEntry | undefined)[]>;
+  /** True if the time of the snapshot has reached `expiresAt`. Call it after a read. */
+  hasReached(expiresAt: number): boolean;
   put(key: Uint8Array, value: Uint8Array, expiry?: Expiry): void;
   del(key: Uint8Array): void;
   /** Only an embedded transaction has this method, because only its rows can have custom versions. */

@@ -220,15 +220,18 @@ export class RowWriter {
     }
     const expiry = write.keepsExpiry && old.value !== undefined ? old.expiry : write.expiry;
     this.#put(write, value, expiry);
+    // A row that has expired already is absent for the later calls, and holds no claim.
+    const isExpired =
+      expiry?.expiresAt !== undefined && this.#transaction.hasReached(expiry.expiresAt);
     const isLasting = expiry === undefined && old.expiry === undefined;
     for (let i = 0; i < entries.length; i++) {
       const entry = entries[i] as Entry;
       // Only a ready index is sure to have the old entry.
       if (isLasting && entry.id === old.entries[i]?.id && indexes[i]?.state === 'ready') continue;
       this.#put(entry, own, expiry);
-      if (entry.isClaim) this.#owners.set(entry.id, write.id);
+      if (entry.isClaim) this.#owners.set(entry.id, isExpired ? undefined : write.id);
     }
-    this.#rows.set(write.id, { value, version: 0, expiry, entries });
+    this.#rows.set(write.id, isExpired ? ABSENT : { value, version: 0, expiry, entries });
   }
 
   #put({ key, id }: Write | Entry, value: Uint8Array, expiry: Expiry | undefined): void {

@@ -58,6 +58,23 @@ describe.each(FORMS)('on %s', (_name, start) => {
     });
   });
 
+  test('frees the claim of a row that a transaction puts with a past expiry time', async ({
+    db,
+  }) => {
+    const users = await defineUsers(db);
+    const byEmail = await users.index('email', EMAIL);
+    await users.transaction((txn) => {
+      txn.put('a', { email: 'x' }, { expiresAt: 1 });
+      txn.put('b', { email: 'x' });
+      txn.put('a', { email: 'y' }, { keepExpiry: true });
+    });
+    expect([await byEmail.get(['x']), await byEmail.get(['y'])]).toMatchObject([
+      { key: 'b' },
+      { key: 'a' },
+    ]);
+    expect(await users.check()).toMatchObject({ isConsistent: true });
+  });
+
   test('shows a read in a transaction only the writes before it', async ({ db }) => {
     const users = await defineUsers(db);
     await users.index('email', EMAIL);

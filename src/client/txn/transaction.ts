@@ -219,6 +219,11 @@ export class ClusterTransaction implements Attempted<object> {
     return entryOf((await this.#read(GET_ENTRY, [key], options))[0]);
   }
 
+  /** True if the time of the snapshot has reached `expiresAt`. It is false before the first read. @internal */
+  hasReached(expiresAt: number): boolean {
+    return this.#at !== undefined && expiresAt <= this.#at.timeMs;
+  }
+
   /** Like `getMany`, but with the version and the expiry time of each row. @internal */
   async getEntries(keys: readonly Key[]): Promise<(RowEntry | undefined)[]> {
     return (await this.#read(GET_ENTRY, keys, {})).map(entryOf);
