@@ -39,7 +39,7 @@ export function indexHostOf(
   return {
     env: db.parts.core.env,
     isEmbedded: true,
-    // Every database of the API is an EncodedDb, which this file cannot import without a cycle.
+    // An EncodedDb has this property, and `bytePlaceOf` adds it to a database of the engine. Importing either would be a cycle.
     open: (db as EngineDb & { readonly openCollections: OpenCollections }).openCollections,
     store,
     database: db.parts.core,

@@ -27,8 +27,6 @@ export interface OwnOptions extends OpenOptions {
   readonly amongFiles?: boolean;
   /** Refuses a database that members share, instead of joining them. Default false. */
   readonly alone?: boolean;
-  /** Opens a database that no members share. Default: the engine's `openDb`, whose databases cannot run the index layer. */
-  readonly open?: typeof openDb;
 }
 
 /**
@@ -38,14 +36,14 @@ export interface OwnOptions extends OpenOptions {
 export async function openWorkdir(
   workdir: string,
   optionsFile: string | undefined,
-  { amongFiles = false, alone = false, open = openDb, ...own }: OwnOptions = {},
+  { amongFiles = false, alone = false, ...own }: OwnOptions = {},
 ): Promise<Db> {
   const given = optionsFile === undefined ? {} : await loadOptions(optionsFile);
   const options = { ...given, ...own };
   const env = createNodeEnv();
   if (options.createIfMissing !== false && !amongFiles) mustHaveRoom(env.fs, workdir);
   try {
-    return await (alone ? openAlone : joinOrOpen)(env, workdir, options, open);
+    return await (alone ? openAlone : joinOrOpen)(env, workdir, options);
   } catch (error) {
     throw hasCode(error, 'NOKV_NOT_FOUND') ? notFound(env.fs, workdir, error) : error;
   }
@@ -55,15 +53,10 @@ export async function openWorkdir(
  * Opens the database as a member if members have ever used it, even if none lives now. A command that held the lock as an ordinary writer
  * would keep the application from starting, or from taking over.
  */
-async function joinOrOpen(
-  env: Env,
-  workdir: string,
-  options: OpenOptions,
-  open: typeof openDb,
-): Promise<Db> {
+async function joinOrOpen(env: Env, workdir: string, options: OpenOptions): Promise<Db> {
   if (options.multiProcess !== true && !hasHadMembers(env.fs, settledPath(env.fs, workdir))) {
     try {
-      return await open(env, workdir, options);
+      return await openDb(env, workdir, options);
     } catch (error) {
       // The first owner of a workdir holds the lock for a while before it creates the head file.
       if (!(error instanceof LockedError) || error.details['multiProcess'] !== true) throw error;
@@ -74,7 +67,7 @@ async function joinOrOpen(
     return await openMember(env, workdir, { ...options, multiProcess: true });
   } catch (error) {
     if (!isUnsharable(error)) throw error;
-    return openAlone(env, workdir, options, open);
+    return openAlone(env, workdir, options);
   }
 }
 
@@ -82,13 +75,8 @@ async function joinOrOpen(
  * Opens the database for this process only, whatever the option `multiProcess` says.
  * @throws the errors of `open`; LockedError also while members live between two owners
  */
-export async function openAlone(
-  env: Env,
-  workdir: string,
-  options: OpenOptions,
-  open = openDb,
-): Promise<Db> {
-  const db = await open(env, workdir, { ...options, multiProcess: false });
+export async function openAlone(env: Env, workdir: string, options: OpenOptions): Promise<Db> {
+  const db = await openDb(env, workdir, { ...options, multiProcess: false });
   try {
     if (!db.options.readOnly) await mustHaveNoMembers(env, db.workdir);
     return db;

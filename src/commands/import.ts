@@ -17,9 +17,10 @@ import { startProgress, type Progress } from '../cli/io/progress.js';
 import { openSource, peeked, type Source } from '../cli/io/source.js';
 import { checkExport } from '../cli/io/export-checksum.js';
 import { markReporter } from '../cli/reports/marked-indexes.js';
-import type { DefinedImport } from '../transfer/defined/defined-import.js';
+import type { DefinedImport } from '../transfer/defined/stored-key-import.js';
 import type { ViewFlags } from '../transfer/app-data/app-view.js';
-import { definedImportOptions, flagsOfImport } from '../transfer/app-data/defined-import.js';
+import { definedImportOptions, flagsOfImport } from '../transfer/app-data/collection-import.js';
+import { plainCheckOf } from '../transfer/app-data/definitions.js';
 import { EncodingGuard } from '../transfer/app-data/encoding-guard.js';
 import { openRowCodec } from '../transfer/app-data/open-view.js';
 import { type ImportInput, openImportInput } from '../transfer/app-data/import-input.js';
@@ -163,6 +164,7 @@ export default class Import extends BaseCommand<typeof Import> {
   ): Promise<ImportResult> {
     const meter = new ImportMeter(source, input.sourceBytes, flags.quiet);
     const guard = new EncodingGuard(store, flags);
+    const mustStayPlain = plainCheckOf(store, flags);
     // Only the first rows of the collection are checked, so that a refusal leaves it unchanged. A resumed import is past those rows.
     let isChecked = false;
     this.#defined = await this.#openDefined(store, source.name);
@@ -180,6 +182,7 @@ export default class Import extends BaseCommand<typeof Import> {
         checkBatch: async (operations) => {
           isChecked ||= await guard.check('import', operations);
           await checkRedisRows(store, operations);
+          await mustStayPlain();
         },
         onStart: async (from) => {
           if (from.offset > 0) {
@@ -206,7 +209,7 @@ export default class Import extends BaseCommand<typeof Import> {
     const openPlace = store.openPlace?.bind(store);
     if (flags.collection !== undefined || flags['column-family'] !== 'default') return undefined;
     if (openPlace === undefined) return undefined;
-    const { DefinedImport } = await import('../transfer/defined/defined-import.js');
+    const { DefinedImport } = await import('../transfer/defined/stored-key-import.js');
     return new DefinedImport({
       openPlace,
       source,

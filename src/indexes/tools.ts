@@ -1,6 +1,6 @@
 /**
  * What commands need beyond the public API. A `place` is a database, a client or a plain collection, as `open`, `connect` and
- * `collection` return them. For a byte-level `ClusterClient`, pass `new ClientView(client, BYTE_ROWS)`.
+ * `collection` return them. `bytePlaceOf` returns the place of an engine's database or of a byte-level `ClusterClient`.
  */
 import {
   intersectRanges,

@@ -17,7 +17,7 @@ import { encodeKey, FAMILY_DEFAULT } from '../engine/key.js';
 import { shownKey } from '../engine/shown-key.js';
 import type { WriteOptions } from '../engine/requests.js';
 import type { Durability, FamilyName } from '../engine/options.js';
-import type { DefinedImport, DefinedLine } from './defined/defined-import.js';
+import type { DefinedImport, DefinedLine } from './defined/stored-key-import.js';
 import { dueRowsOf, HeldHeads, type IdChooser, type Publication } from './held-heads.js';
 import {
   ImportPositionStore,

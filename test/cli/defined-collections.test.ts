@@ -22,11 +22,14 @@ import Watch from '../../src/commands/watch.js';
 import { open } from '../../src/index.js';
 import { markForRebuild } from '../../src/indexes/tools.js';
 import { withDefinition } from '../../src/transfer/app-data/definitions.js';
+import { EncodingGuard } from '../../src/transfer/app-data/encoding-guard.js';
+import { openShellStore, type ShellPlace } from '../../src/transfer/rows/shell-store.js';
 import { temporaryDirectory } from '../env/temp-directory.js';
 import {
   CITY,
   defineUsers,
   EMAIL,
+  ENCODINGS,
   expectIndexesToMatch,
   keyAt,
   putUsers,
@@ -148,6 +151,36 @@ describe.each<Shape>(['a workdir', 'a workdir with a member', 'a cluster'])('on 
     await out(Del, 'x');
     expect(await out(IndexRebuild, 'email')).toBe('rebuilt email: 3 rows\n');
     await verify();
+  });
+});
+
+describe('a collection that a program defines while a command runs', () => {
+  it('gets no plain row from the shell', async () => {
+    const { target, program } = await shop('a workdir with a member');
+    const place = { workdir: target[1], collection: ['late'], columnFamily: 'default' };
+    const store = await openShellStore(place as unknown as ShellPlace);
+    onTestFinished(() => store.close());
+    const [key, value] = [Buffer.from('k'), Buffer.from('{}')];
+    const transaction = store.begin();
+    await transaction.put(key, value, 0);
+    await program((db) => db.define('late', ENCODINGS));
+    const changed = { code: 'NOKV_CHANGED' };
+    await expect(store.checkWrite('put', [key], value)).rejects.toMatchObject(changed);
+    await expect(transaction.commit()).rejects.toMatchObject(changed);
+    await program((db) => db.define('late', ENCODINGS));
+  });
+
+  it('gets no plain row from an import', async () => {
+    const { home, program, raw } = await shop('a workdir with a member');
+    const file = join(home, 'late.jsonl');
+    writeFileSync(file, lineAt(0));
+    // The guard runs when the first batch has been read.
+    vi.spyOn(EncodingGuard.prototype, 'check').mockImplementationOnce(() =>
+      program((db) => db.define('late', ENCODINGS)).then(() => true),
+    );
+    expectFailure(await raw(Import, '--collection late', file), 7, 'has just changed');
+    expect((await raw(Import, '--collection late', file)).status).toBe(0);
+    expect(await program(async (db) => (await db.define('late', ENCODINGS)).count())).toBe(1);
   });
 });
 

@@ -14,7 +14,7 @@ import SstIngest from '../../src/commands/sst/ingest.js';
 import Undo from '../../src/commands/undo.js';
 import { Db as EngineDb } from '../../src/engine/db.js';
 import { open } from '../../src/index.js';
-import { DefinedImport } from '../../src/transfer/defined/defined-import.js';
+import { DefinedImport } from '../../src/transfer/defined/stored-key-import.js';
 import { importLines } from '../../src/transfer/import.js';
 import { openRowsToWrite, type RowPlace } from '../../src/transfer/rows/open-rows.js';
 import type { RowStore } from '../../src/transfer/rows/row-store.js';

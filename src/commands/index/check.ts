@@ -11,7 +11,7 @@ import {
   prefixOfPath,
 } from '../../transfer/app-data/collections.js';
 import { openCollections, type OpenedCollection } from '../../transfer/app-data/index-rows.js';
-import { openRowsWithIndexes } from '../../transfer/rows/open-rows.js';
+import { openRowsToRead } from '../../transfer/rows/open-rows.js';
 
 /** The findings in one collection, as --json prints them. */
 interface CheckedCollection {
@@ -41,7 +41,7 @@ export default class IndexCheckCommand extends InspectingCommand<typeof IndexChe
 
   override async run(): Promise<{ collections: CheckedCollection[] }> {
     const collections: CheckedCollection[] = [];
-    const store = await openRowsWithIndexes(this.flags);
+    const store = await openRowsToRead(this.flags);
     try {
       for (const opened of await openCollections(store, this.flags.collection))
         collections.push(await this.#check(opened));

@@ -11,7 +11,7 @@ import { withDefinition } from '../../transfer/app-data/definitions.js';
 import { type IndexQuery, openCollection, queryIndex } from '../../transfer/app-data/index-rows.js';
 import { openRowCodec } from '../../transfer/app-data/open-view.js';
 import { encodeListedRow } from '../../transfer/lines/row-line.js';
-import { openRowsWithIndexes } from '../../transfer/rows/open-rows.js';
+import { openRowsToRead } from '../../transfer/rows/open-rows.js';
 
 export default class IndexGet extends ListingCommand<typeof IndexGet> {
   static override summary = 'Look up rows by an index, or list a range of it.';
@@ -51,7 +51,7 @@ export default class IndexGet extends ListingCommand<typeof IndexGet> {
 
   override async run(): Promise<void> {
     const query = this.#query();
-    const store = await openRowsWithIndexes(this.flags);
+    const store = await openRowsToRead(this.flags);
     try {
       const collection = await openCollection(store, this.flags.collection);
       const flags = await withDefinition(store, this.flags);

@@ -6,7 +6,7 @@ import { right } from '../../cli/format/table.js';
 import type { IndexInfo } from '../../indexes/types.js';
 import { type CollectionPath, formatPath } from '../../transfer/app-data/collections.js';
 import { openCollections } from '../../transfer/app-data/index-rows.js';
-import { openRowsWithIndexes } from '../../transfer/rows/open-rows.js';
+import { openRowsToRead } from '../../transfer/rows/open-rows.js';
 
 /** A defined collection, as --json prints it. */
 interface ListedCollection {
@@ -50,7 +50,7 @@ export default class IndexList extends InspectingCommand<typeof IndexList> {
   }
 
   async #list(): Promise<ListedCollection[]> {
-    const store = await openRowsWithIndexes(this.flags);
+    const store = await openRowsToRead(this.flags);
     try {
       const listed: ListedCollection[] = [];
       for (const { path, rows } of await openCollections(store, this.flags.collection)) {

@@ -12,9 +12,8 @@ import { openDefined } from '../../indexes/tools.js';
 import { WriteQueue } from '../../indexes/write-queue.js';
 import { fixedExpiry, plainWrite, type Write } from '../../indexes/writes.js';
 import { fieldBytes } from '../lines/row-line.js';
-import type { RowStore, RowWrite } from '../rows/row-store.js';
+import { placeOf, type RowStore, type RowWrite } from '../rows/row-store.js';
 import type { ViewFlags } from './app-view.js';
-import { layerPlaceOf } from './layer-place.js';
 
 /** The number of imported rows that share a transaction. */
 const STEP_ROWS = 256;
@@ -29,7 +28,7 @@ export class DefinedWriter {
 
   /** `flags` have the stored encodings. Resolves to undefined if the definition no longer has them. */
   static async open(store: RowStore, flags: ViewFlags): Promise<DefinedWriter | undefined> {
-    const rows = await openDefined(await layerPlaceOf(store), flags.collection ?? []);
+    const rows = await openDefined(await placeOf(store), flags.collection ?? []);
     if (
       rows === undefined ||
       rows.keyEncoding !== flags['key-encoding'] ||

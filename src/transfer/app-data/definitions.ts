@@ -59,6 +59,27 @@ export async function readDefinition(
   }
 }
 
+/**
+ * Returns a check for the commands that write to a plain collection long after `withDefinition`. A program may have defined the collection
+ * meanwhile, and a plain row would then make its next `define` fail. The check reads nothing more after a denial, because each one goes to
+ * the audit log. `flags` come from `withDefinition`. The check rejects with NokvError NOKV_CHANGED.
+ */
+export function plainCheckOf(source: DefinitionSource, flags: ViewFlags): () => Promise<void> {
+  const { collection = [] } = flags;
+  let isNeeded = collection.length > 0 && flags.isDefined !== true;
+  return async () => {
+    if (!isNeeded) return;
+    try {
+      if ((await source.get(definitionKeyOf(prefixOfPath(collection)))) === undefined) return;
+    } catch (error) {
+      if (!hasCode(error, 'NOKV_DENIED')) throw error;
+      isNeeded = false;
+      return;
+    }
+    throw definitionChanged(flags);
+  };
+}
+
 /** Returns the writer that maintains the indexes, or undefined for plain rows. `flags` come from `withDefinition`. */
 export async function definedWriterOf(
   store: RowStore,
@@ -77,7 +98,7 @@ export function definitionChanged({ collection = [] }: ViewFlags): NokvError {
   return new NokvError(
     'NOKV_CHANGED',
     `Cannot write to the collection ${name}: its definition has just changed`,
-    { hint: 'Nothing was written. Run the command again', details: { collection: name } },
+    { hint: 'This write was not applied. Run the command again', details: { collection: name } },
   );
 }
 

@@ -4,10 +4,9 @@ import { NokvError } from '../../base/errors.js';
 import type { DefinedRows } from '../../indexes/defined-rows.js';
 import { definedPaths, openDefined, openIndex } from '../../indexes/tools.js';
 import { fieldBytes } from '../lines/row-line.js';
-import type { RowStore, StoredRow } from '../rows/row-store.js';
+import { placeOf, type RowStore, type StoredRow } from '../rows/row-store.js';
 import { grantedKeysOf } from './collection-grants.js';
 import { type CollectionPath, comparePaths, formatPath } from './collections.js';
-import { layerPlaceOf } from './layer-place.js';
 import { parseTaggedJson } from './tagged-json.js';
 
 const PAGE_ROWS = 256;
@@ -30,7 +29,7 @@ export interface IndexQuery {
 /** @throws (rejects) NokvError NOKV_INVALID for a bad name; NOKV_NOT_FOUND if the collection is not defined; as `openDefined` */
 export async function openCollection(store: RowStore, path: CollectionPath): Promise<DefinedRows> {
   const { text } = grantedKeysOf({ collection: path });
-  const rows = await openDefined(await layerPlaceOf(store), path);
+  const rows = await openDefined(await placeOf(store), path);
   if (rows !== undefined) return rows;
   throw new NokvError('NOKV_NOT_FOUND', `Cannot use indexes: ${text} is not defined`, {
     hint: '"nokv index list" without --collection lists the indexes of all defined collections',
@@ -43,7 +42,7 @@ export async function openCollections(
   store: RowStore,
   named: CollectionPath | undefined,
 ): Promise<OpenedCollection[]> {
-  const paths = named ? [named] : await definedPaths(await layerPlaceOf(store));
+  const paths = named ? [named] : await definedPaths(await placeOf(store));
   const opened: OpenedCollection[] = [];
   for (const path of paths.sort(comparePaths))
     opened.push({ path, rows: await openCollection(store, path) });

@@ -61,10 +61,6 @@ export class ClusterRows implements RowStore {
     };
   }
 
-  get handle(): ClusterClient {
-    return this.#client;
-  }
-
   get hasOldFormat(): boolean {
     return this.#version() < CLUSTER_VERSION_OF_PROTOCOL_4;
   }

@@ -11,6 +11,7 @@ import {
   type WriteOptions,
 } from '../../engine/requests.js';
 import { FORMAT_REDIS_7_4 } from '../../engine/write/format-gate.js';
+import type { OpenCollections } from '../../indexes/open-collections.js';
 import type { ImportNotes, RowRange, RowStore, RowWrite, StoredRow } from './row-store.js';
 
 /** A page ends with the row that reaches either limit. */
@@ -22,6 +23,8 @@ const NOW = 0;
 export class DbRows implements RowStore {
   readonly notes: ImportNotes;
   readonly #db: Db;
+  /** The write queues of the index layer, which the engine's `close` does not wait for. */
+  #openCollections: OpenCollections | undefined;
 
   /** Takes ownership of `db`, and closes it in `close`. */
   constructor(db: Db) {
@@ -36,10 +39,6 @@ export class DbRows implements RowStore {
       valuesOf: (keys, columnFamily) => Promise.resolve(db.getMany(keys, { columnFamily })),
       flush: () => db.flush(),
     };
-  }
-
-  get handle(): Db {
-    return this.#db;
   }
 
   get hasOldFormat(): boolean {
@@ -113,11 +112,14 @@ export class DbRows implements RowStore {
   }
 
   async openPlace(): Promise<object> {
-    return (await import('../../api/byte-place.js')).bytePlaceOf(this.#db);
+    const place = (await import('../../api/byte-place.js')).bytePlaceOf(this.#db);
+    this.#openCollections = place.indexHost.open;
+    return place;
   }
 
   close(): Promise<void> {
-    return this.#db.close();
+    const close = (): Promise<void> => this.#db.close();
+    return this.#openCollections?.afterWrites(close) ?? close();
   }
 }
 

@@ -14,11 +14,10 @@ export interface RowPlace extends ClusterFlags {
   readonly workdir: string | undefined;
   /** For a cluster: reads the state at this wall time, in milliseconds. */
   readonly 'as-of'?: number | undefined;
-  readonly collection?: readonly string[] | undefined;
 }
 
 /** Opens the store read-only, which also works while another process has it open. @throws the errors of `open` and `connect` */
-export async function openRowsToRead(place: RowPlace, open = openDb): Promise<RowStore> {
+export async function openRowsToRead(place: RowPlace): Promise<RowStore> {
   if (place.cluster !== undefined) return openCluster(place);
   const workdir = workdirOf(place);
   if (place['as-of'] !== undefined) {
@@ -27,21 +26,7 @@ export async function openRowsToRead(place: RowPlace, open = openDb): Promise<Ro
       'Cannot read the past of a workdir: only a cluster keeps it',
     );
   }
-  return new DbRows(await open(createNodeEnv(), workdir, { readOnly: true }));
-}
-
-/** Like `openRowsToRead`, but the `handle` of the store can run the index layer. */
-export async function openRowsWithIndexes(place: RowPlace): Promise<RowStore> {
-  return openRowsToRead(place, await libraryOpener());
-}
-
-/** A collection may be defined, and then its writes need the library's database class. Other writes do not load that class. */
-export async function openerFor({ collection }: RowPlace): Promise<typeof openDb> {
-  return collection === undefined ? openDb : libraryOpener();
-}
-
-async function libraryOpener(): Promise<typeof openDb> {
-  return (await import('../../api/open-for-command.js')).openForCommand;
+  return new DbRows(await openDb(createNodeEnv(), workdir, { readOnly: true }));
 }
 
 /**
@@ -54,8 +39,7 @@ export async function openRowsToWrite(
   own: OwnOptions = {},
 ): Promise<RowStore> {
   if (place.cluster === undefined) {
-    const open = await openerFor(place);
-    return new DbRows(await openWorkdir(workdirOf(place), optionsFile, { open, ...own }));
+    return new DbRows(await openWorkdir(workdirOf(place), optionsFile, own));
   }
   if (optionsFile !== undefined || own.amongFiles === true || own.createIfMissing === true) {
     throw new NokvError('NOKV_INVALID', 'Cannot open a cluster with options of a workdir', {

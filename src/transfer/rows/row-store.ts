@@ -3,6 +3,7 @@
  * database that this process opened (db-rows.ts) or behind a client. To add a backend, implement `RowStore` and open it in
  * src/transfer/rows/open-rows.ts.
  */
+import { assert } from '../../base/assert.js';
 import type { Row } from '../../engine/read/row.js';
 import type { FamilyName } from '../../engine/options.js';
 import type {
@@ -73,9 +74,6 @@ export interface RowStore {
   /** True while the workdir's format or the cluster version allows only the Redis layouts that release 880dfc0 knows. */
   readonly hasOldFormat?: boolean;
 
-  /** The database or the client under this store, for the index layer. */
-  readonly handle?: object;
-
   /** Where an import records its progress. Without it, an interrupted import restarts at its first line. */
   readonly notes?: ImportNotes;
 
@@ -105,4 +103,10 @@ export interface ImportNotes {
   ): Promise<(Uint8Array | undefined)[]>;
   /** Flushes the imported data, so that the next open does not have to replay it from the WAL. */
   flush(): Promise<void>;
+}
+
+/** Returns the result of `openPlace`, which the stores of a workdir and of a cluster have. */
+export function placeOf(store: RowStore): Promise<object> {
+  assert(store.openPlace !== undefined, 'indexes: the store cannot run the index layer');
+  return store.openPlace();
 }

@@ -21,12 +21,12 @@ import type {
 import { collectionNotes } from '../app-data/collection-notes.js';
 import { formatPath, listCollections, type ListedCollection } from '../app-data/collections.js';
 import type { DefinedWriter } from '../app-data/defined-writer.js';
-import { definedWriterOf, withDefinition } from '../app-data/definitions.js';
+import { definedWriterOf, plainCheckOf, withDefinition } from '../app-data/definitions.js';
 import { EncodingGuard } from '../app-data/encoding-guard.js';
 import { isRedisView, openAppView, openRowCodec } from '../app-data/open-view.js';
 import { refuseRawWrites } from '../app-data/raw-writes.js';
 import { type ReadingTransaction, readsOf } from './transaction-reads.js';
-import { openerFor, type RowPlace, workdirOf } from './open-rows.js';
+import { type RowPlace, workdirOf } from './open-rows.js';
 import { openWorkdir, type OwnOptions } from '../../api/open-workdir.js';
 
 export interface ShellPlace extends RowPlace, ViewFlags {
@@ -66,7 +66,7 @@ export async function openShellStore(place: ShellPlace): Promise<ShellRowStore> 
   const given = { ...place, 'column-family': place.columnFamily };
   // Bad flags are reported before a database is created.
   await openAppView(given);
-  const opened = await openPlace(place);
+  const opened = await openTarget(place);
   try {
     const flags = await withDefinition(opened.rows, given);
     return new ShellRowStore(opened, {
@@ -75,6 +75,7 @@ export async function openShellStore(place: ShellPlace): Promise<ShellRowStore> 
       view: await openAppView(flags),
       codec: await openRowCodec(flags),
       writer: opened.refusal === undefined ? await definedWriterOf(opened.rows, flags) : undefined,
+      mustStayPlain: plainCheckOf(opened.rows, flags),
     });
   } catch (error) {
     await opened.rows.close();
@@ -82,7 +83,7 @@ export async function openShellStore(place: ShellPlace): Promise<ShellRowStore> 
   }
 }
 
-async function openPlace(place: ShellPlace): Promise<Opened> {
+async function openTarget(place: ShellPlace): Promise<Opened> {
   const refusal = isRedisView(place) ? REDIS_ONLY : place.isReadOnly ? READ_ONLY : undefined;
   if (place.cluster !== undefined) {
     const { connectTo } = await import('../../client/connect-to.js');
@@ -94,8 +95,7 @@ async function openPlace(place: ShellPlace): Promise<Opened> {
   const workdir = workdirOf(place);
   if (refusal === undefined) {
     try {
-      const own = { open: await openerFor(place), ...place.own };
-      const db = await openWorkdir(workdir, place.optionsFile, own);
+      const db = await openWorkdir(workdir, place.optionsFile, place.own);
       return {
         rows: new DbRows(db),
         begin: (options) => db.begin(options),
@@ -175,6 +175,7 @@ interface Scope {
   readonly codec: RowCodec;
   /** Only a shell that can write to a defined collection has this writer. */
   readonly writer: DefinedWriter | undefined;
+  readonly mustStayPlain: () => Promise<void>;
 }
 
 type NamedCollection = ListedCollection & { readonly text: string };
@@ -225,6 +226,7 @@ export class ShellRowStore {
     const stored = writes.map(({ key }) => key);
     await refuseRawWrites(this.#opened.rows, flags, value === undefined ? 'delete' : 'put', stored);
     await this.#guard.check(verb, writes);
+    await this.#scope.mustStayPlain();
   }
 
   put(key: Uint8Array, value: Uint8Array, ttlMs: number): Promise<void> {
@@ -284,6 +286,7 @@ export class ShellRowTransaction {
   readonly #writeDefined: ReturnType<DefinedWriter['writerIn']> | undefined;
   /** The last write to a defined collection, which may outlast its line after Ctrl-C. If it fails, later writes and the commit fail. */
   #lastWrite: Promise<unknown> = Promise.resolve();
+  #hasPlainWrites = false;
 
   constructor(transaction: TransactionRows, reads: RowSource, scope: Scope) {
     this.#transaction = transaction;
@@ -308,6 +311,7 @@ export class ShellRowTransaction {
     if (this.#writeDefined !== undefined)
       return this.#inTurn(this.#writeDefined, [{ type: 'put', ...row, ...options }]);
     this.#transaction.put(row.key, row.value, options);
+    this.#hasPlainWrites = true;
     return Promise.resolve();
   }
 
@@ -317,6 +321,7 @@ export class ShellRowTransaction {
     const deletes = keys.map((key) => ({ type: 'del' as const, key: codec.storedKey(key) }));
     if (this.#writeDefined !== undefined) return this.#inTurn(this.#writeDefined, deletes);
     for (const { key } of deletes) this.#transaction.del(key, { columnFamily });
+    this.#hasPlainWrites = true;
     return Promise.resolve();
   }
 
@@ -338,6 +343,7 @@ export class ShellRowTransaction {
   async commit(): Promise<void> {
     try {
       await this.#lastWrite;
+      if (this.#hasPlainWrites) await this.#scope.mustStayPlain();
     } catch (error) {
       this.#transaction.rollback();
       throw error;
