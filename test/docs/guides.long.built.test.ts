@@ -84,10 +84,15 @@ describe('the function `follow` of the watch guide', () => {
 for (const page of GUIDES.filter((name) => read(name).includes('```console'))) {
   it.runIf(hasPosix())(`${page} has terminal sessions that print what they show`, () => {
     const cwd = newDirectory();
+    let csv: string | undefined;
     for (const { language, code } of blocksOf(page)) {
-      if (language === 'csv')
-        writeFileSync(join(cwd, /\w+\.csv/.exec(read(page))?.[0] ?? ''), code);
+      if (language === 'csv') csv = code;
       if (language !== 'console') continue;
+      const file = /\w+\.csv/.exec(code)?.[0];
+      if (csv !== undefined && file !== undefined) {
+        writeFileSync(join(cwd, file), csv);
+        csv = undefined;
+      }
       const commands = Array.from(code.matchAll(/^\$ (.*)$/gm), ([, command]) => command);
       const script = ['nokv() { "$NODE" "$RUN_JS" "$@"; }', ...commands].join('\n');
       const env = cleanEnv({ NODE: process.execPath, RUN_JS });
