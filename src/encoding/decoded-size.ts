@@ -38,6 +38,7 @@ const FIRST_BEYOND_LATIN_1 = 0xc4;
 /** Returns the heap limit in bytes if a value of this length might exceed it, and otherwise undefined. */
 export function endangeredHeapBytes(length: number): number | undefined {
   if (length <= SHORT_BYTES) return undefined;
+  // eslint-disable-next-line no-restricted-globals -- an import of node:v8, which as a static one would delay every `open`
   const heapBytes = process.getBuiltinModule('node:v8').getHeapStatistics().heap_size_limit;
   return length * EXPANSION_MAX > heapBytes ? heapBytes : undefined;
 }

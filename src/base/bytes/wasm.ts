@@ -57,6 +57,8 @@ export interface Wasm extends WasmExports {
   readonly view: DataView;
   /** The same as `bytes.buffer`, whose getter is slow. */
   readonly buffer: ArrayBuffer;
+  /** True while a file is filling the block area. The `read` of a custom file system may itself read from another database. */
+  isFilling: boolean;
 }
 
 function instantiate(): Wasm | undefined {
@@ -69,7 +71,18 @@ function instantiate(): Wasm | undefined {
     const { digest, begin, stripes, finish, compress, decompress } = exports as WasmExports;
     const { buffer } = memory;
     const [bytes, view] = [new Uint8Array(buffer), new DataView(buffer)];
-    return { bytes, view, buffer, digest, begin, stripes, finish, compress, decompress };
+    return {
+      bytes,
+      view,
+      buffer,
+      isFilling: false,
+      digest,
+      begin,
+      stripes,
+      finish,
+      compress,
+      decompress,
+    };
   } catch {
     // The runtime may be unable to compile the module.
     return undefined;

@@ -5,14 +5,14 @@ import { FIRST_PAUSE_ROWS } from './shapes.js';
 /** The copy makes longer strings as slow as that call. */
 const LENGTH_MAX = 24;
 
-/** The calls that are still to be declined. It is infinite if the process forbids code generation. */
-let pause = FIRST_PAUSE_ROWS;
+/** The calls of this thread that are still to be declined. They are infinite if the process forbids code generation. */
+const PAUSE = { calls: FIRST_PAUSE_ROWS };
 
 /** Decodes source[start, start + length). Returns undefined if the caller has to do it. */
 export function shortAscii(source: Uint8Array, start: number, length: number): string | undefined {
   if (length > LENGTH_MAX) return undefined;
-  if (pause > 0) {
-    pause--;
+  if (PAUSE.calls > 0) {
+    PAUSE.calls--;
     return undefined;
   }
   let bits = 0;
@@ -21,7 +21,7 @@ export function shortAscii(source: Uint8Array, start: number, length: number): s
   try {
     return shortText(0, length);
   } catch (error) {
-    if (!(error instanceof RangeError)) pause = Number.POSITIVE_INFINITY;
+    if (!(error instanceof RangeError)) PAUSE.calls = Number.POSITIVE_INFINITY;
     return undefined;
   }
 }

@@ -30,9 +30,6 @@ import type { TableFile } from './table-file.js';
 const EXTENT_BYTES = 64 * KIB;
 const EMPTY: Uint8Array = new Uint8Array(0);
 
-/** True while a file is filling the module's memory. The `read` of a custom file system may itself read from another database. */
-let isFilling = false;
-
 export class BlockLoader {
   /** The payload of the current block is bytes[start, start + length). It is borrowed until the next operation of the block cache. */
   bytes: Uint8Array = EMPTY;
@@ -125,16 +122,16 @@ export class BlockLoader {
   #read({ offsets }: BlockIndex, first: number, end: number): Uint8Array {
     const offset = offsets[first] as number;
     const size = (offsets[end] as number) - offset;
-    if (WASM === undefined || size > BLOCK_BYTES || isFilling) {
+    if (WASM === undefined || size > BLOCK_BYTES || WASM.isFilling) {
       const stored = this.#cache.buffers.scratch(this.#isCompressed ? 0 : 1, size);
       this.#file.read(stored, 0, size, offset);
       return stored;
     }
-    isFilling = true;
+    WASM.isFilling = true;
     try {
       this.#file.read(WASM.bytes, BLOCK_START, size, offset);
     } finally {
-      isFilling = false;
+      WASM.isFilling = false;
     }
     return WASM.bytes;
   }
