@@ -146,6 +146,10 @@ interface Reads<K, V, R> extends KeyReads<K, V, 'either', { get: R; read: R }> {
     options: R & ScanRange<As<K, KE>> & CallEncodings<KE, VE>,
   ): DatabaseScan<As<K, KE>, As<V, VE>>;
   scan(options?: R & ScanRange<K>): DatabaseScan<K, V>;
+}
+
+/** The method `page`. `R` is the type of the read options. */
+interface Pages<K, V, R> {
   /** Returns one page of a range, and a cursor for the next page. See docs/guides/paging.md. */
   page<KE extends Asked = undefined, VE extends Asked = undefined>(
     options: R & Paged<ScanRange<As<K, KE>>> & CallEncodings<KE, VE>,
@@ -168,7 +172,7 @@ type Body<K, V, T> = (transaction: DatabaseTransaction<K, V>) => T | Promise<T>;
 
 /** A group of reads and writes that commits atomically. See docs/guides/transactions.md. */
 export interface DatabaseTransaction<K = Uint8Array, V = Uint8Array>
-  extends Reads<K, V, InFamily>, BufferedWrites<K, V, BufferedOptions<K>> {
+  extends Reads<K, V, InFamily>, Pages<K, V, InFamily>, BufferedWrites<K, V, BufferedOptions<K>> {
   readonly isOpen: boolean;
   /** Returns a view of this transaction on a collection. */
   in<CK, CV>(place: Place<CK, CV>): DatabaseTransaction<CK, CV>;
@@ -186,7 +190,10 @@ export interface DatabaseTransaction<K = Uint8Array, V = Uint8Array>
   [Symbol.dispose](): void;
 }
 
-/** The methods that a database and its collections share. */
+/**
+ * The methods that a database and its collections share, apart from `page` and `define`. The adapters take this type, so a program may
+ * implement it.
+ */
 export interface DatabaseRows<K = Uint8Array, V = Uint8Array>
   extends
     Reads<K, V, AtSnapshot>,
@@ -197,7 +204,6 @@ export interface DatabaseRows<K = Uint8Array, V = Uint8Array>
       RowOptions<K, V>
     >,
     LockCalls<DatabaseTransaction<K, V>>,
-    DefineCalls<ReadTiming>,
     Place<K, V> {
   /** Applies all operations atomically and in order. */
   batch<const P extends readonly unknown[]>(
@@ -247,7 +253,8 @@ export interface DatabaseRows<K = Uint8Array, V = Uint8Array>
 }
 
 /** A named key space of an embedded database or a cluster. */
-export interface DatabaseCollection<K = Uint8Array, V = Uint8Array> extends DatabaseRows<K, V> {
+export interface DatabaseCollection<K = Uint8Array, V = Uint8Array>
+  extends DatabaseRows<K, V>, Pages<K, V, AtSnapshot>, DefineCalls<ReadTiming> {
   /** The name that was passed to `collection`. */
   readonly name: string;
 }
@@ -256,7 +263,8 @@ export interface DatabaseCollection<K = Uint8Array, V = Uint8Array> extends Data
  * An embedded database or a cluster client, with keys of type `K` and values of type `V`. Both default to bytes. A program that uses this
  * interface and awaits every read runs on both. docs/reference/open-and-connect.md lists the options that it leaves out.
  */
-export interface Database<K = Uint8Array, V = Uint8Array> extends DatabaseRows<K, V> {
+export interface Database<K = Uint8Array, V = Uint8Array>
+  extends DatabaseRows<K, V>, Pages<K, V, AtSnapshot>, DefineCalls<ReadTiming> {
   readonly isClosed: boolean;
   /** Resolves when every earlier write that succeeds is on disk. */
   sync(): Promise<void>;

@@ -8,7 +8,12 @@
 import { AssertionError } from './assert.js';
 import { isError, matchAcrossCopies } from './realms.js';
 
-/** The `code` of a `NokvError`. docs/reference/errors.md says what each one means, and what to do. */
+/**
+ * The `code` of a `NokvError`. docs/reference/errors.md says what each one means, and what to do.
+ *
+ * Only a defined collection can also throw NOKV_DUPLICATE, which `hasCode` tests for. That code is not in this union, so that an exhaustive
+ * `switch` of a program without indexes needs no further case.
+ */
 export type NokvErrorCode =
   | 'NOKV_IO'
   | 'NOKV_NO_SPACE'
@@ -21,7 +26,6 @@ export type NokvErrorCode =
   | 'NOKV_TIMEOUT'
   | 'NOKV_NOT_FOUND'
   | 'NOKV_CONFLICT'
-  | 'NOKV_DUPLICATE'
   | 'NOKV_LOCK_LOST'
   | 'NOKV_TXN_DONE'
   | 'NOKV_TXN_EXPIRED'
@@ -70,9 +74,9 @@ export class NokvError extends Error {
   /** Plain data about the failure, such as a file, an offset or a limit. */
   readonly details: Details;
 
-  constructor(code: NokvErrorCode, message: string, init: NokvErrorInit = {}) {
+  constructor(code: NokvErrorCode | 'NOKV_DUPLICATE', message: string, init: NokvErrorInit = {}) {
     super(message, init.cause === undefined ? undefined : { cause: init.cause });
-    this.code = code;
+    this.code = code as NokvErrorCode;
     this.hint = init.hint ?? DEFAULT_HINTS[code];
     this.outcome = init.outcome ?? 'none';
     this.retryable = init.retryable ?? false;
@@ -80,7 +84,7 @@ export class NokvError extends Error {
   }
 }
 
-const DEFAULT_HINTS: Readonly<Record<NokvErrorCode, string>> = {
+const DEFAULT_HINTS: Readonly<Record<NokvErrorCode | 'NOKV_DUPLICATE', string>> = {
   NOKV_IO: 'Check the disk and the permissions of the named path; reopen the workdir afterwards',
   NOKV_NO_SPACE: 'Free space on the file system; writes resume by themselves when one succeeds',
   NOKV_CORRUPTION: 'Run "nokv check" for the full extent, "nokv repair" to save the rest',
@@ -515,7 +519,7 @@ matchAcrossCopies({
  * console.log(hasCode(error, 'NOKV_ENCODING')); // true
  * ```
  */
-export function hasCode(error: unknown, code: NokvErrorCode): boolean {
+export function hasCode(error: unknown, code: NokvErrorCode | 'NOKV_DUPLICATE'): boolean {
   let current: unknown = error;
   for (let depth = 0; depth < 8 && isError(current); depth++) {
     if ('code' in current && current.code === code) return true;

@@ -89,7 +89,7 @@ function withIndex(keys: CollectionKeys, definition: Definition, shape: IndexSha
 
 /** True if a row is a duplicate or cannot be indexed, so that another attempt would fail too. */
 const isCausedByRow = (error: unknown): boolean =>
-  error instanceof NokvError && (error.code === 'NOKV_DUPLICATE' || 'field' in error.details);
+  error instanceof NokvError && (hasCode(error, 'NOKV_DUPLICATE') || 'field' in error.details);
 
 const isMissingIndex = (error: unknown): boolean =>
   error instanceof NokvError && error.code === 'NOKV_NOT_FOUND' && 'index' in error.details;

@@ -9,7 +9,7 @@
  */
 import { assert } from '../base/assert.js';
 import { crc32Of } from '../base/bytes/crc32.js';
-import { NokvError } from '../base/errors.js';
+import { hasCode, NokvError } from '../base/errors.js';
 import { MIB } from '../base/limits.js';
 import { textChunks } from '../base/text/text.js';
 import { REDIS_EMPTY_KEY } from '../engine/digest/empty-key.js';
@@ -492,7 +492,7 @@ class ImportRun {
         continue;
       }
       this.#position = before;
-      const code = cause.code === 'NOKV_DUPLICATE' ? cause.code : 'NOKV_INVALID';
+      const code = hasCode(cause, 'NOKV_DUPLICATE') ? 'NOKV_DUPLICATE' : 'NOKV_INVALID';
       this.refusal = new NokvError(code, `Cannot import line ${line} of ${source}: ${problem}`, {
         hint: BAD_LINE_HINT,
         details: { ...cause.details, source, line, offset: before.offset },

@@ -19,7 +19,7 @@ export const EXIT_UNKNOWN_COMMAND = 127;
 export const EXIT_SIGINT = 130;
 export const EXIT_SIGTERM = 143;
 
-export const EXIT_STATUS: Readonly<Record<NokvErrorCode, number>> = {
+export const EXIT_STATUS: Readonly<Record<NokvErrorCode | 'NOKV_DUPLICATE', number>> = {
   NOKV_IO: EXIT_FAILED,
   NOKV_NO_SPACE: EXIT_NO_SPACE,
   NOKV_CORRUPTION: EXIT_CORRUPTION,
