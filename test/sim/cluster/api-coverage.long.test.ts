@@ -20,6 +20,12 @@ const INTERNAL = [
   'TransactionScan.abort',
   'ClusterWatch.stop',
 ];
+/** Only the index layer calls these internal members, and the scenario `indexes` runs that layer. */
+const OF_INDEXES = [
+  'ClusterClient.byteIndexHost',
+  'ClusterTransaction.getEntries',
+  'ClusterTransaction.hasReached',
+];
 /** The scenario `locks` calls these methods. */
 const IN_SCENARIO = ['ClusterClient.lock', 'ClusterClient.tryLock', 'ClusterClient.election'];
 const SEEDS_MAX = 12;
@@ -50,7 +56,8 @@ it('has a workload for every public call of the client', { timeout: 300_000 }, a
       .map((key) => spyOn(prototype, key, `${name}.${String(key)}`, unused)),
   );
   try {
-    expect([...INTERNAL, ...IN_SCENARIO].filter((name) => !unused.delete(name))).toEqual([]);
+    const exempt = [...INTERNAL, ...OF_INDEXES, ...IN_SCENARIO];
+    expect(exempt.filter((name) => !unused.delete(name))).toEqual([]);
     const atomic = await runSeed(ATOMIC, 1, { faults: [], stormMs: 3000 });
     expect(atomic.violation).toBeUndefined();
     for (let seed = 1; seed <= SEEDS_MAX && unused.size > 0; seed++) {
