@@ -138,7 +138,7 @@ function canShare({ keys: a }: Call, { keys: b }: Call): boolean {
   );
 }
 
-/** The later calls of a group would take such a row for present. Only the database can tell whether it has expired. */
+/** True if the call puts a row whose expiry time may have passed. Such a call ends its group, so that later calls read the stored row. */
 function writesExpiredRow({ keys, writes }: Call): boolean {
   return writes.some(
     ({ expiry }) =>

@@ -1,12 +1,12 @@
 /**
- * Compiles the most frequent shape of an object into straight-line code, which decodes about a quarter faster than a walk through the tree.
+ * Compiles the most frequent shape of an object into straight-line code, which takes about a fifth less time than a walk of the tree.
  * A trace compares each stored name with the one that it expects, and keeps the values in variables. At the first difference, it hands
- * the values that it has read to the walk, so no byte is read twice. This is the trace of {"id":7,"user":"ann"}:
+ * the values that it has read to the walk, so no value is decoded twice. This is the trace of {"id":7,"user":"ann"}:
  *
  *   (at, v, depth, count) => {
  *     let v0, v1, fields = 0;
  *     miss: {
- *       if (count <= 0 || VIEW.getInt32(at, true) !== c0 || VIEW.getInt32(at + 2, true) !== c1) break miss;
+ *       if (count < 1 || VIEW.getInt32(at, true) !== c0 || VIEW.getInt32(at + 2, true) !== c1) break miss;
  *       v0 = readNumber(at += 6, c2, depth); if (v0 === undefined && !passUndefined(at)) return undefined;
  *       at = CURSOR.at; fields = 1;
  *       // The same for "user".

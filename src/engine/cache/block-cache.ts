@@ -19,8 +19,8 @@
  * Admission: a point read admits a block only on a second request soon afterwards (`reserveAgain`). The same applies to scans once
  * memory is full, because most blocks are not worth the copy and the eviction.
  *
- * A block looks busy even if each hit needs only one cold row of it, so blocks would displace the hot rows. While rows are the better use
- * of memory (row-preference.ts), a lookup that caches a row therefore does not count as a use of its block (`onRow`).
+ * Lookups of many different cold rows give their block a high hit count, so such blocks would displace the hot rows. While the cache
+ * prefers rows (row-preference.ts), a lookup that caches its row therefore does not count as a hit on its block (`onRow`).
  *
  * A *dense* block holds pointers to values many times its size. It is admitted at once and its hits count DENSE_WORTH times, because the
  * row cache would need that much more memory for the same hits. The blocks of resident tables (residency.ts) and the pages of their hash
