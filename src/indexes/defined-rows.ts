@@ -175,6 +175,10 @@ export class DefinedRows implements DefinedPlace {
   }
 
   async index(name: string, options: IndexOptions): Promise<IndexReader> {
+    if (Array.isArray(options))
+      throw typeError(
+        "Cannot create index: pass its fields as an option, as in { fields: ['email'] }",
+      );
     checkStepOptions(options, 'fields', 'unique');
     const shape = shapeOf(name, options);
     await ensureIndex(this.keys, shape, options);

@@ -10,6 +10,7 @@ import { INDEX_ENTRY_BYTES_MAX } from '../base/limits.js';
 import { isBytes, isError } from '../base/realms.js';
 import { encodeOrdered } from '../encoding/ordered.js';
 import { type CollectionKeys, joined, type LiveIndex } from './collection-keys.js';
+import { keyDetail } from './index-errors.js';
 
 export interface Entry {
   readonly key: Buffer;
@@ -95,7 +96,7 @@ export function unindexable(
   ): NokvError => {
     const field = index.fields[at] as string;
     return new NokvError(code, `Cannot index the field "${field}" of key ${key}: ${reason}`, {
-      details: { collection: keys.name, index: index.name, field, key },
+      details: { collection: keys.name, index: index.name, field, key: keyDetail(keys, stored) },
       hint: 'Store a short string, a number, a boolean or null in that field, or index another field',
     });
   };
@@ -132,6 +133,13 @@ export function duplicate(
   return new NokvError(
     'NOKV_DUPLICATE',
     `Cannot add key ${key} to the unique index "${index.name}": key ${existingKey} has the same ${index.fields.join(' and ')}`,
-    { details: { collection: keys.name, index: index.name, key, existingKey } },
+    {
+      details: {
+        collection: keys.name,
+        index: index.name,
+        key: keyDetail(keys, stored),
+        existingKey: keyDetail(keys, storedOwner),
+      },
+    },
   );
 }

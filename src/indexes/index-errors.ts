@@ -1,4 +1,4 @@
-/** The errors of an index that cannot be read. */
+/** The errors of an index that cannot be read, and the form in which the errors of indexes give a key. */
 import { NokvError } from '../base/errors.js';
 import type { CollectionKeys } from './collection-keys.js';
 import type { StoredIndex } from './definition.js';
@@ -36,6 +36,13 @@ export function unreadableIndex(keys: CollectionKeys, { name, state }: StoredInd
   );
 }
 
+/** Returns the key of a row for `details`: the key itself if it is a string or a finite number, and otherwise its text in messages. */
+export function keyDetail(keys: CollectionKeys, stored: Uint8Array): string | number {
+  const key = keys.format.nameOf(stored) === undefined ? undefined : keys.format.keyFrom(stored);
+  const isPlain = typeof key === 'string' || Number.isFinite(key);
+  return isPlain ? (key as string | number) : keys.shownKey(stored);
+}
+
 /** `stored` is the stored key of the row that the entry names. */
 export function contradiction(keys: CollectionKeys, index: string, stored: Uint8Array): NokvError {
   const key = keys.shownKey(stored);
@@ -43,7 +50,7 @@ export function contradiction(keys: CollectionKeys, index: string, stored: Uint8
     'NOKV_CORRUPTION',
     `Cannot use index "${index}": an entry does not match key ${key}`,
     {
-      details: { collection: keys.name, index, key },
+      details: { collection: keys.name, index, key: keyDetail(keys, stored) },
       hint: `A write has bypassed the index. ${REBUILD}`,
     },
   );

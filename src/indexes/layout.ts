@@ -60,11 +60,16 @@ export function mustBePlain(
 
 /** Returns the error for a value that a plain transaction or batch cannot use as a collection. */
 export function notACollection(place: unknown): TypeError {
-  const isDefined =
-    (place as { readonly isDefined?: unknown } | null | undefined)?.isDefined === true;
+  const { isDefined, fields, unique } = (place ?? {}) as Record<string, unknown>;
+  if (isDefined === true) {
+    return typeError(
+      'Cannot use a defined collection in a plain transaction or batch, or in that of a lock: ' +
+        'use its own transaction, which reaches the others with in',
+    );
+  }
   return typeError(
-    isDefined
-      ? 'Cannot use a defined collection in a plain transaction or batch: use its own transaction, which reaches the others with in'
+    Array.isArray(fields) && typeof unique === 'boolean'
+      ? 'Cannot use an index in a plain transaction or view: use the transaction or view of its collection'
       : 'Cannot use collection: the value is not a collection',
   );
 }
