@@ -21,6 +21,7 @@ import { duplicate, entryOf, indexedValue, unindexable } from './entries.js';
 import type { ByteTransaction } from './host.js';
 import { missingIndex, unreadableIndex } from './index-errors.js';
 import { readStep, STEP_ROWS, type StepRow } from './steps.js';
+import { alterWithStoredIds } from './stored-ids.js';
 import type { IndexInfo, StepOptions } from './types.js';
 import { fixedExpiry } from './writes.js';
 
@@ -41,9 +42,10 @@ export async function ensureIndex(
   options: StepOptions,
 ): Promise<void> {
   const stored = keys.indexesOf(await keys.host.store.get(keys.definitionKey));
+  const add = (before: Definition): Definition => withIndex(keys, before, shape);
   const index =
     declaredIn(keys, stored, shape) ??
-    declaredIn(keys, (await keys.alter((before) => withIndex(keys, before, shape))).indexes, shape);
+    declaredIn(keys, (await alterWithStoredIds(keys, add)).indexes, shape);
   if (index === undefined || !isBackfilling(index)) return;
   try {
     await backfill(keys, index, options);
@@ -209,7 +211,7 @@ export async function rebuild(
 ): Promise<void> {
   options.signal?.throwIfAborted();
   const isSelected = (index: StoredIndex): boolean => name === undefined || index.name === name;
-  const after = await keys.alter((definition) => {
+  const after = await alterWithStoredIds(keys, (definition) => {
     if (name !== undefined && !definition.indexes.some(isSelected)) throw missingIndex(keys, name);
     let { nextId } = definition;
     const garbage = [...definition.garbage];

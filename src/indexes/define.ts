@@ -1,6 +1,6 @@
 /** Implements `define`: stores or verifies the definition of a collection, and adopts the rows of a plain collection. */
 import { shownValue } from '../base/arguments.js';
-import { NokvError, rangeError, typeError } from '../base/errors.js';
+import { hasCode, NokvError, rangeError, typeError } from '../base/errors.js';
 import { KEY_BYTES_MAX } from '../base/limits.js';
 import { BYTE_ROWS } from '../encoding/call-options.js';
 import { resumeSweep } from './backfill.js';
@@ -95,7 +95,8 @@ async function inspect(
   if (await hasRows(reads, internalPrefixOf(keys.plainPrefix))) {
     throw refusal(
       'it has rows or index entries but no definition',
-      'Finish the import or the clear that was interrupted',
+      'Finish the import, ingest or clear that was interrupted. ' +
+        'After a repair or a recovery, see "A lost definition" in docs/operations/disasters.md',
     );
   }
   const empty = { nextId: 1, indexes: [], garbage: [], isAdopting: hasPlainRows };
@@ -121,13 +122,26 @@ async function mustBeAdoptable(keys: CollectionKeys, options: DefineOptions): Pr
   const keyBytesMax = KEY_BYTES_MAX - (keys.format.prefix.length - prefix.length);
   for await (const rows of stepsOf(keys.host, { prefix }, options)) {
     for (const { key, value } of rows) {
-      format.valueFrom(value, format.keyFrom(key));
+      try {
+        format.valueFrom(value, format.keyFrom(key));
+      } catch (error) {
+        throw hasCode(error, 'NOKV_ENCODING') ? undecodable(keys, error as Error) : error;
+      }
       if (key.length > keyBytesMax)
         throw rangeError(
           `Cannot adopt collection "${keys.name}": a stored key exceeds ${keyBytesMax} bytes`,
         );
     }
   }
+}
+
+function undecodable({ name: collection }: CollectionKeys, cause: Error): NokvError {
+  const reason = cause.message.replace(/^Cannot/, 'cannot');
+  return new NokvError('NOKV_ENCODING', `Cannot adopt collection "${collection}": ${reason}`, {
+    details: { collection },
+    hint: 'No row has moved. Pass the encodings that the rows already have, or change or delete that row',
+    cause,
+  });
 }
 
 /** Moves the plain rows in atomic steps. The rows that remain are the position from which an interrupted adoption resumes. */

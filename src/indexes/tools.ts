@@ -2,29 +2,17 @@
  * What commands need beyond the public API. A `place` is a database, a client or a plain collection, as `open`, `connect` and
  * `collection` return them. `bytePlaceOf` returns the place of an engine's database or of a byte-level `ClusterClient`.
  */
-import {
-  intersectRanges,
-  isEmptyRange,
-  overlaps,
-  prefixEnd,
-  type UserRange,
-} from '../base/key-range.js';
+import { intersectRanges, overlaps, type UserRange } from '../base/key-range.js';
 import { COLLECTIONS_MARK, splitCollectionKey } from '../base/rows/collection-key.js';
 import { collectionPrefix } from '../encoding/collection-prefix.js';
 import { CollectionKeys, idOf } from './collection-keys.js';
 import { DefinedRows } from './defined-rows.js';
-import { decodeDefinition, definitionIfReadable, idsOf, withStaleIndexes } from './definition.js';
+import { decodeDefinition, definitionIfReadable, withStaleIndexes } from './definition.js';
 import type { IndexHost } from './host.js';
 import { missingIndex } from './index-errors.js';
 import { IndexReader } from './index-reader.js';
-import {
-  definitionKeyOf,
-  ENTRIES_NAME,
-  internalPrefixOf,
-  isInternalName,
-  META_NAME,
-  ROWS_NAME,
-} from './layout.js';
+import { definitionKeyOf, isInternalName, META_NAME, ROWS_NAME } from './layout.js';
+import { alterWithStoredIds, firstKeys, internalRangeOf } from './stored-ids.js';
 
 /** The part of a defined collection that a stored key belongs to. */
 export interface DefinedKey {
@@ -103,23 +91,11 @@ export async function definedPaths(
   return paths;
 }
 
-/** Yields the first key of each collection in a bounded range, and all definitions and positions. */
-async function* firstKeys(host: IndexHost, range: UserRange): AsyncGenerator<Uint8Array> {
-  if (isEmptyRange(range)) return;
-  const bounds = { gte: range.start as Uint8Array, lt: range.end as Uint8Array };
-  const scan = host.store.scan({ ...bounds, keysOnly: true });
-  for await (const { key } of scan) {
-    yield key;
-    if (classifyKey(key)?.kind === 'position') continue;
-    const own = splitCollectionKey(key)?.key;
-    const end = own && prefixEnd(key.subarray(0, key.length - own.length));
-    if (end !== undefined) scan.seek(end);
-  }
-}
-
 export interface MarkedIndexes {
   readonly path: readonly string[];
   readonly indexes: readonly string[];
+  /** True if the collection has rows or entries but no readable definition. It then has no indexes to mark. */
+  readonly lacksDefinition?: boolean;
 }
 
 /**
@@ -137,45 +113,46 @@ export async function markForRebuild(
     for (const path of await definedPaths(place, within)) {
       const own = internalRangeOf(prefixOf(hostOf(place).prefix, path));
       if (!ranges.some((range) => overlaps(range, own))) continue;
-      const indexes = await markCollection(place, path);
+      const indexes = (await markCollection(place, path)) ?? [];
       if (indexes.length > 0) marked.push({ path, indexes });
     }
   }
   return marked;
 }
 
-function internalRangeOf(plainPrefix: Uint8Array): UserRange {
-  const start = internalPrefixOf(plainPrefix);
-  return { start, end: prefixEnd(start) };
+/** Like `markForRebuild`, for a command that has finished its changes. It also lists the collections that are left without a definition. */
+export async function markAfterChanges(
+  place: object,
+  ranges: readonly UserRange[],
+): Promise<MarkedIndexes[]> {
+  const host = hostOf(place);
+  const paths = new Map<string, readonly string[]>();
+  for await (const key of firstKeys(host, ALL_COLLECTIONS)) {
+    const path = classifyKey(key)?.path;
+    if (path !== undefined) paths.set(JSON.stringify(path), path);
+  }
+  const marked: MarkedIndexes[] = [];
+  for (const path of paths.values()) {
+    const own = internalRangeOf(prefixOf(host.prefix, path));
+    if (!ranges.some((range) => overlaps(range, own))) continue;
+    const indexes = await markCollection(place, path);
+    if (indexes === undefined) marked.push({ path, indexes: [], lacksDefinition: true });
+    else if (indexes.length > 0) marked.push({ path, indexes });
+  }
+  return marked;
 }
 
-/**
- * Marks the indexes of one collection, and returns their names. A definition that has been replaced by an older one does not know all ids
- * that have entries. Those ids become garbage, because a later index with such an id would inherit the entries.
- */
-export async function markCollection(place: object, path: readonly string[]): Promise<string[]> {
+/** Marks the indexes of one collection, and returns their names. Returns undefined if the definition is absent or malformed. */
+export async function markCollection(
+  place: object,
+  path: readonly string[],
+): Promise<string[] | undefined> {
   const host = hostOf(place);
   const [name, plainPrefix] = [path.at(-1) ?? '', prefixOf(host.prefix, path)];
   // A malformed definition makes all reads of its indexes fail already.
   const found = definitionIfReadable(await host.store.get(definitionKeyOf(plainPrefix)), name);
-  if (found === undefined) return [];
-  const stored = new Set<number>();
-  for await (const key of firstKeys(host, internalRangeOf(plainPrefix))) {
-    const part = classifyKey(key);
-    if (part?.path.length !== path.length) continue;
-    if (part.kind === 'position') stored.add(Number(idOf(part.key).slice('at'.length)));
-    if (part.kind === 'entry')
-      stored.add(Number(splitCollectionKey(key)?.names.at(-1)?.slice(ENTRIES_NAME.length)));
-  }
+  if (found === undefined) return undefined;
   const prefix = prefixOf(host.prefix, path.slice(0, -1));
-  const after = await new CollectionKeys({ ...host, prefix }, name, found).alter((definition) => {
-    const known = [...definition.garbage, ...definition.indexes.flatMap(idsOf)];
-    const unknown = [...stored].filter((id) => Number.isSafeInteger(id) && !known.includes(id));
-    return {
-      ...withStaleIndexes(definition),
-      nextId: Math.max(definition.nextId, ...unknown.map((id) => id + 1)),
-      garbage: [...definition.garbage, ...unknown],
-    };
-  });
-  return after.indexes.map((index) => index.name);
+  const keys = new CollectionKeys({ ...host, prefix }, name, found);
+  return (await alterWithStoredIds(keys, withStaleIndexes)).indexes.map((index) => index.name);
 }

@@ -68,7 +68,7 @@ export interface RepairOptions {
   readonly keepDoubtful: boolean;
   readonly signal: AbortSignal;
   readonly onProgress: (rows: number) => void;
-  /** Called for each defined collection whose indexes the new database has marked for a rebuild. */
+  /** Called for each defined collection whose indexes the new database has marked for a rebuild, or whose definition is lost. */
   readonly onMarked?: (marked: MarkedIndexes) => void;
   /** Recognizes the Redis values that need format 5. A workdir that has lost its manifest shows its format only by them. */
   readonly hasNewLayout?: (value: Uint8Array) => boolean;
@@ -186,8 +186,8 @@ async function markLosses(
   const ranges = isUnbounded ? [{ start: undefined, end: undefined }] : lost;
   if (ranges.length === 0) return [];
   const { bytePlaceOf } = await import('../api/byte-place.js');
-  const { markForRebuild } = await import('../indexes/tools.js');
-  return markForRebuild(bytePlaceOf(db), ranges);
+  const { markAfterChanges } = await import('../indexes/tools.js');
+  return markAfterChanges(bytePlaceOf(db), ranges);
 }
 
 function openSalvage(

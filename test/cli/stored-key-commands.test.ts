@@ -1,5 +1,5 @@
 /** The commands that work on stored keys maintain the indexes of defined collections, or mark them for a rebuild. */
-import { readdirSync, readFileSync, writeFileSync } from 'node:fs';
+import { existsSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterEach, describe, expect, it, onTestFinished, vi } from 'vitest';
 import type { Database } from '../../src/api/database.js';
@@ -13,7 +13,8 @@ import SstExport from '../../src/commands/sst/export.js';
 import SstIngest from '../../src/commands/sst/ingest.js';
 import Undo from '../../src/commands/undo.js';
 import { Db as EngineDb } from '../../src/engine/db.js';
-import { open } from '../../src/index.js';
+import { open, openTableWriter } from '../../src/index.js';
+import { IngestMarks } from '../../src/transfer/defined/mark-ingested.js';
 import { DefinedImport } from '../../src/transfer/defined/stored-key-import.js';
 import { importLines } from '../../src/transfer/import.js';
 import { openRowsToWrite, type RowPlace } from '../../src/transfer/rows/open-rows.js';
@@ -27,10 +28,12 @@ import {
   expectIndexesToMatch,
   keyAt,
   putUsers,
+  storedKey,
   userAt,
   type Users,
 } from '../indexes/fixture.js';
 import { startThreeStores } from '../node/loopback-stores.js';
+import { text } from '../utf8.js';
 import { runInProcess as run } from './in-process.js';
 
 afterEach(() => void vi.unstubAllEnvs());
@@ -199,7 +202,54 @@ async function tablesOf(workdir: string, out: string): Promise<string[]> {
     .map((name) => join(out, name));
 }
 
+/** Ends the next ingest before its second mark, as a kill would. */
+function killAfterIngest(): void {
+  vi.spyOn(IngestMarks.prototype, 'after').mockImplementation((ingest) =>
+    ingest.then(() => Promise.reject(new Error('killed'))),
+  );
+}
+
 describe('an ingest', () => {
+  it('stores the definition of a table with marks, and a rebuild avoids the ids that it does not know', async () => {
+    const { home, source, target } = await stage();
+    const tables = await tablesOf(source, join(home, 'tables'));
+    await withUsers(target, async (users) => {
+      await users.index('joined', { fields: ['joined'] });
+      await fill(users, 12);
+    });
+    killAfterIngest();
+    await run(SstIngest, [...tables, '--workdir', target]);
+    await withUsers(target, expectMarks);
+  });
+
+  it('keeps the deletes and expiry times of a table with a definition, and moves the original', async () => {
+    const { home, source, target } = await stage();
+    const key = storedKey(['users', '\0z'], 'def');
+    const definition = await using(source, async (db) => (await db.get(key)) as Uint8Array);
+    const writer = openTableWriter(join(home, 'tables'));
+    const expiresAt = Date.now() + 3_600_000;
+    writer.deleteRange('a', 'c');
+    writer.put('b', 'new', { expiresAt });
+    writer.del('d');
+    writer.put(key, definition);
+    const file = (await writer.finish())[0]?.file as string;
+    await using(target, (db) =>
+      db.batch(['a', 'b', 'd', 'e'].map((one) => ({ type: 'put', key: one, value: 'old' }))),
+    );
+    const scratch = temporaryDirectory();
+    vi.stubEnv('TMPDIR', scratch);
+    const { stdout } = await run(SstIngest, [file, '--workdir', target, '--move', '--json']);
+    expect(JSON.parse(stdout)).toMatchObject({
+      data: { tables: [{ file, entries: 3, range_deletes: 1 }], left_behind: [] },
+    });
+    expect([existsSync(file), readdirSync(scratch)]).toEqual([false, []]);
+    await using(target, async (db) => {
+      const values = await db.getMany(['a', 'b', 'd', 'e']);
+      expect(values.map((one) => one && text(one))).toEqual([undefined, 'new', undefined, 'old']);
+      expect((await db.getEntry('b'))?.expiresAt).toBe(expiresAt);
+    });
+  });
+
   it('marks before it writes, and again when it has replaced the definition by an older one', async () => {
     const { home, source, target } = await stage();
     const tables = await tablesOf(source, join(home, 'tables'));
@@ -250,6 +300,32 @@ it('a repair marks the indexes only if it has lost keys', async () => {
   await withUsers(target, expectMarks);
 });
 
+it('a repair names a collection that has lost its definition, which an import puts back', async () => {
+  const { home, source, target } = await stage();
+  const key = storedKey(['users', '\0z'], 'def');
+  const tablesIn = (): string[] => readdirSync(source).filter((name) => name.endsWith('.sst'));
+  const db = await open(source);
+  await db.flush();
+  const before = tablesIn();
+  await db.put(key, db.get(key) as Uint8Array);
+  await db.flush().finally(() => db.close());
+  const table = join(source, tablesIn().find((name) => !before.includes(name)) ?? '');
+  writeFileSync(table, readFileSync(table).fill(0x55, 20, 30));
+  const { stderr } = await run(Repair, ['--workdir', source, '--out', target]);
+  expect(stderr).toContain('the collection users has no readable definition');
+  await expect(using(target, defineUsers)).rejects.toThrow('no definition');
+
+  // The new definition has no indexes, so it does not know the ids of the entries that are left.
+  const [empty, file] = [join(home, 'empty'), join(home, 'definition.jsonl')];
+  await withUsers(empty, () => Promise.resolve());
+  await run(Export, ['--workdir', empty, '--out', file]);
+  expect((await run(Import, [file, '--workdir', target])).status).toBe(0);
+  await withUsers(target, async (users) => {
+    await users.index('city', CITY);
+    await expectRows(users, 10);
+  });
+});
+
 it('a backup is restored into both shapes, and a cluster takes an undo, an import and an ingest', async () => {
   const { home, source, target, file } = await stage();
   const backups = join(home, 'backups');
@@ -288,6 +364,7 @@ it('a backup is restored into both shapes, and a cluster takes an undo, an impor
   expect(await run(Import, [file, ...at])).toMatchObject({ status: 0 });
   await expectRows(users, 10);
 
+  killAfterIngest();
   expect(
     (await run(SstIngest, [...(await tablesOf(source, join(home, 'tables'))), ...at])).stderr,
   ).toContain(REBUILD);

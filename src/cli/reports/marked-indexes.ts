@@ -1,11 +1,18 @@
-/** Tells the operator which indexes a command has marked as needing a rebuild. */
+/** Tells the operator which indexes a command has marked as needing a rebuild, and which collections it has left without a definition. */
 import { readableKey } from '../../base/text/escaped-text.js';
 import type { MarkedIndexes } from '../../indexes/tools.js';
 
 /** Returns a listener that passes one warning for each collection to `caution`. */
 export function markReporter(caution: (text: string) => void): (marked: MarkedIndexes) => void {
   const reported = new Set<string>();
-  return ({ path, indexes }) => {
+  return ({ path, indexes, lacksDefinition }) => {
+    if (lacksDefinition === true) {
+      caution(
+        `the collection ${path.map(shellWord).join(' > ')} has no readable definition, so define refuses it. ` +
+          'See "A lost definition" in docs/operations/disasters.md',
+      );
+      return;
+    }
     const flags = path.map((name) => `--collection ${shellWord(name)}`).join(' ');
     if (reported.has(flags)) return;
     reported.add(flags);

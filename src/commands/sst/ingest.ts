@@ -1,3 +1,6 @@
+import { mkdtemp, rm } from 'node:fs/promises';
+import { tmpdir } from 'node:os';
+import { basename, join } from 'node:path';
 import { string as stringArg } from '@oclif/core/args';
 import { boolean } from '@oclif/core/flags';
 import type { Env } from '../../base/env.js';
@@ -17,7 +20,6 @@ import { FORMAT_REDIS_7_4 } from '../../engine/write/format-gate.js';
 import type { ReachedCluster } from '../../client/routing/reach-cluster.js';
 import { markReporter } from '../../cli/reports/marked-indexes.js';
 import type { IngestMarks } from '../../transfer/defined/mark-ingested.js';
-import type { IngestResult } from '../../index.js';
 import { openWorkdir } from '../../api/open-workdir.js';
 
 /** The interval between progress updates. */
@@ -123,16 +125,52 @@ export default class SstIngest extends BaseCommand<typeof SstIngest> {
     }
     const { withClusterAt } = await import('../../client/connect-to.js');
     const startMs = performance.now();
-    const ingested = await withClusterAt(flags, async (env, cluster) => {
-      const tables = await this.#ingestIntoCluster(env, cluster, files);
-      const leftBehind: string[] = [];
-      for (const file of flags.move ? new Set(files) : [])
-        await env.fs.removeLater(file).catch(() => leftBehind.push(file));
-      return { tables, leftBehind };
-    });
+    const ingested = await withClusterAt(flags, (env, cluster) =>
+      this.#withMarkedTables(env, files, async (paths) => {
+        const tables = await this.#ingestIntoCluster(env, cluster, paths);
+        return { tables, leftBehind: await this.#moveAway(env, paths) };
+      }),
+    );
     const summary = summaryOf(ingested, performance.now() - startMs);
     await this.#print(summary);
     return summary;
+  }
+
+  /** Runs `ingest` on the files, with a marked copy in place of each that holds a definition. The result names the given files. */
+  async #withMarkedTables(
+    env: Env,
+    files: readonly string[],
+    ingest: (paths: readonly string[]) => Promise<Ingested>,
+  ): Promise<Ingested> {
+    const { markedTable } = await import('../../transfer/defined/marked-tables.js');
+    const directories: string[] = [];
+    try {
+      const paths: string[] = [];
+      for (const file of files) {
+        const newPath = async (): Promise<string> => {
+          directories.push(await mkdtemp(join(tmpdir(), 'nokv-ingest-')));
+          return join(directories.at(-1) as string, basename(file));
+        };
+        paths.push(await markedTable(env, file, newPath, this.signal));
+      }
+      const result = await ingest(paths);
+      const copied = files.filter((file, i) => file !== paths[i]);
+      return {
+        ...result,
+        tables: result.tables.map((table, i) => ({ ...table, file: files[i] as string })),
+        leftBehind: [...result.leftBehind, ...(await this.#moveAway(env, copied))],
+      };
+    } finally {
+      for (const directory of directories) await rm(directory, { recursive: true, force: true });
+    }
+  }
+
+  /** With --move, removes the files, and returns those that remain. */
+  async #moveAway({ fs }: Env, files: readonly string[]): Promise<string[]> {
+    const leftBehind: string[] = [];
+    for (const file of this.flags.move ? new Set(files) : [])
+      await fs.removeLater(file).catch(() => leftBehind.push(file));
+    return leftBehind;
   }
 
   async #ingestIntoCluster(
@@ -165,7 +203,7 @@ export default class SstIngest extends BaseCommand<typeof SstIngest> {
     );
   }
 
-  async #ingest(db: Db, files: readonly string[]): Promise<IngestResult> {
+  async #ingest(db: Db, files: readonly string[]): Promise<Ingested> {
     const { move, verify, quiet } = this.flags;
     const { signal } = this;
     const label = verify ? 'Checking and ingesting' : 'Ingesting';
@@ -181,8 +219,10 @@ export default class SstIngest extends BaseCommand<typeof SstIngest> {
       const marks = await this.#marks(async () =>
         (await import('../../api/byte-place.js')).bytePlaceOf(db),
       );
-      await marks.before(env.fs, files);
-      return await marks.after(db.ingest(files, { move, verify, signal }));
+      return await this.#withMarkedTables(env, files, async (paths) => {
+        await marks.before(env.fs, paths);
+        return marks.after(db.ingest(paths, { move, verify, signal }));
+      });
     } finally {
       clearInterval(poll);
       progress.stop();

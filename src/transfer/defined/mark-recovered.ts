@@ -16,9 +16,9 @@ import { createNodeEnv } from '../../env/node-env.js';
 import { ClusterClient } from '../../client/cluster-client.js';
 import { reachCluster } from '../../client/routing/reach-cluster.js';
 import { bytePlaceOf } from '../../client/typed/byte-place.js';
-import { type MarkedIndexes, markForRebuild } from '../../indexes/tools.js';
+import { markAfterChanges, type MarkedIndexes, markForRebuild } from '../../indexes/tools.js';
 
-/** The time limit of each call before the recovery, when PD may be lost too. */
+/** The time limit of each call while the cluster may lack regions or PD. */
 const EARLY_TIMEOUT_MS = 2000;
 
 export interface MarkingOptions extends Pick<
@@ -26,15 +26,15 @@ export interface MarkingOptions extends Pick<
   'signal' | 'allowEmptyRanges' | 'waitMs' | 'onProgress'
 > {
   readonly onMarked: (marked: MarkedIndexes) => void;
-  /** Called if the recovery has succeeded, but the marks have not. */
+  /** Called if the recovery has changed the cluster, but the marks have failed. */
   readonly onUnmarked: (error: NokvError) => void;
 }
 
 type Connection = Credentials & { readonly addresses: readonly string[] };
 
 /**
- * The definitions outside the lost ranges are marked first, if the cluster serves them. All are marked afterwards. The ranges come from
- * the plan, so a run that follows an interruption marks them too.
+ * The definitions outside the lost ranges are marked first, if the cluster serves them. All are marked afterwards, also after a failure or
+ * an abort, because the rebuilt regions may serve by then. The ranges come from the plan, so a run that follows a kill marks them too.
  * @throws (rejects) the errors of `applyRecovery`
  */
 export async function recoverAndMark(
@@ -45,29 +45,42 @@ export async function recoverAndMark(
 ): Promise<RecoveryReport> {
   const { addresses: given, ...credentials } = connection;
   const addresses = plan.survivors.map(({ address }) => address);
-  const mark = async (ranges: readonly UserRange[], isEarly: boolean): Promise<void> => {
+  const mark = async (
+    ranges: readonly UserRange[],
+    stage: 'before' | 'failed' | 'done',
+  ): Promise<void> => {
     if (!ranges.some((range) => overlaps(range, { start: COLLECTIONS_MARK, end: undefined })))
       return;
-    const settings = { ...credentials, ...(isEarly && { timeoutMs: EARLY_TIMEOUT_MS }) };
+    const settings = { ...credentials, ...(stage !== 'done' && { timeoutMs: EARLY_TIMEOUT_MS }) };
     const { calls, nodes } = await reachCluster(env, [...given, ...addresses], settings);
     const client = new ClusterClient(env, calls, nodes);
     try {
-      const searched = isEarly ? gapsBetween(ranges) : undefined;
-      for (const one of await markForRebuild(bytePlaceOf(client), ranges, searched)) onMarked(one);
+      const place = bytePlaceOf(client);
+      const marked = await (stage === 'before'
+        ? markForRebuild(place, ranges, gapsBetween(ranges))
+        : markAfterChanges(place, ranges));
+      for (const one of marked) onMarked(one);
     } finally {
       await client.close();
     }
   };
-  const planned = plan.ranges.map(rangeOf);
-  const report = await applyRecovery(env, plan, {
-    ...options,
-    ...connection,
-    beforeChanges: () => mark(planned, true).catch(onlyOperational),
-  });
-  await mark([...planned, ...report.regions.map(rangeOf)], false).catch((error: unknown) => {
+  const noteUnmarked = (error: unknown): void => {
     onlyOperational(error);
     onUnmarked(error as NokvError);
-  });
+  };
+  const planned = plan.ranges.map(rangeOf);
+  let hasBegun = false;
+  const beforeChanges = async (): Promise<void> => {
+    await mark(planned, 'before').catch(onlyOperational);
+    hasBegun = true;
+  };
+  const report = await applyRecovery(env, plan, { ...options, ...connection, beforeChanges }).catch(
+    async (error: unknown) => {
+      if (hasBegun) await mark(planned, 'failed').catch(noteUnmarked);
+      throw error;
+    },
+  );
+  await mark([...planned, ...report.regions.map(rangeOf)], 'done').catch(noteUnmarked);
   return report;
 }
 

@@ -159,7 +159,7 @@ it('keeps the elements of a large Redis collection', async () => {
   });
 });
 
-it('marks the indexes in the rebuilt ranges, also in the run after an interrupted one', async () => {
+it('marks the indexes in the rebuilt ranges, also in an interrupted run and in the next one', async () => {
   await onStage({ pdMembers: 1, cuts: ['m'] }, async (stage) => {
     const addresses = [stage.address(1)];
     const usersOf = async (env: Env) => defineUsers(await connectWithEnv(env, addresses));
@@ -176,7 +176,16 @@ it('marks the indexes in the rebuilt ranges, also in the run after an interrupte
       await stage.call(async (env) => {
         const reports: unknown[] = [];
         const note = (report: unknown): void => void reports.push(report);
-        await recoverAndMark(env, plan, { addresses }, { onMarked: note, onUnmarked: note });
+        const stop = new AbortController();
+        const onProgress = (text: string): void => {
+          if (run === 0 && text.startsWith('rebuilding')) stop.abort(new Error('interrupted'));
+        };
+        const options = { onMarked: note, onUnmarked: note, onProgress, signal: stop.signal };
+        const end = await recoverAndMark(env, plan, { addresses }, options).then(
+          () => 'done',
+          String,
+        );
+        expect(end).toBe(run === 0 ? 'Error: interrupted' : 'done');
         expect(reports).toEqual([{ path: ['users'], indexes: ['email'] }]);
         const users = await usersOf(env);
         expect(await users.indexes()).toMatchObject([{ state: 'stale' }]);
