@@ -20,6 +20,7 @@ import { formatPath } from '../transfer/app-data/collections.js';
 import {
   definedWriterOf,
   definitionChanged,
+  warnIfDenied,
   withDefinition,
 } from '../transfer/app-data/definitions.js';
 import { EncodingGuard } from '../transfer/app-data/encoding-guard.js';
@@ -95,6 +96,7 @@ export default class Del extends BaseCommand<typeof Del> {
     if (flags.prefix !== undefined) return this.#deletePrefix(await this.#count());
     return this.#write(async (store) => {
       const known = await withDefinition(store, flags);
+      warnIfDenied(known, (text) => this.caution(text));
       const { keys, stored } = await this.#selection(known);
       const columnFamily = flags['column-family'];
       const deletes = stored.map((key) => ({ type: 'del' as const, key, columnFamily }));
@@ -153,6 +155,7 @@ export default class Del extends BaseCommand<typeof Del> {
     const store = await openRowsToRead(this.flags);
     try {
       const flags = await withDefinition(store, this.flags);
+      warnIfDenied(flags, (text) => this.caution(text));
       const [prefix] = (await this.#selection(flags)).stored as [Uint8Array];
       await new EncodingGuard(store, flags).check('delete', [{ key: prefix }]);
       let rows = 0;

@@ -196,7 +196,7 @@ export default class Import extends BaseCommand<typeof Import> {
         onProgress: (position) => meter.update(position),
         onBadLine: (line, problem) => this.#noteBadLine(line, problem),
         onElementsLeft: () => this.note(ELEMENTS_LEFT),
-        ...(await definedImportOptions(store, flags)),
+        ...(await definedImportOptions(store, flags, (text) => this.caution(text))),
       });
     } finally {
       meter.stop();

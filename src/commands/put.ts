@@ -19,7 +19,7 @@ import {
 import { toggle } from '../cli/flags/flag-builders.js';
 import { parseKey, parseText, type TextFormat } from '../cli/format/key-format.js';
 import { readWhole } from '../cli/io/source.js';
-import { definedWriterOf, withDefinition } from '../transfer/app-data/definitions.js';
+import { definedWriterOf, warnIfDenied, withDefinition } from '../transfer/app-data/definitions.js';
 import { EncodingGuard } from '../transfer/app-data/encoding-guard.js';
 import { openRowCodec } from '../transfer/app-data/open-view.js';
 import { refuseRawWrites } from '../transfer/app-data/raw-writes.js';
@@ -78,6 +78,7 @@ export default class Put extends BaseCommand<typeof Put> {
     });
     try {
       const known = await withDefinition(rows, flags);
+      warnIfDenied(known, (text) => this.caution(text));
       const { key, storedKey, value } = known.isDefined === true ? await this.#row(known) : plain;
       await refuseRawWrites(rows, known, 'put', [storedKey]);
       await new EncodingGuard(rows, known).check('put', [{ key: storedKey, value }]);

@@ -65,13 +65,16 @@ export default class Shell extends BaseCommand<typeof Shell> {
 
   override async run(): Promise<void> {
     const { flags } = this;
-    const store = await openShellStore({
-      ...flags,
-      columnFamily: flags['column-family'],
-      isReadOnly: flags['read-only'],
-      optionsFile: flags.options,
-      own: { createIfMissing: flags.create, ...durabilityOption(flags.durability) },
-    });
+    const store = await openShellStore(
+      {
+        ...flags,
+        columnFamily: flags['column-family'],
+        isReadOnly: flags['read-only'],
+        optionsFile: flags.options,
+        own: { createIfMissing: flags.create, ...durabilityOption(flags.durability) },
+      },
+      (text) => this.caution(text),
+    );
     try {
       const { refusal } = store;
       if (refusal !== undefined && !flags['read-only'])

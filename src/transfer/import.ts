@@ -47,6 +47,9 @@ const PUBLISH_COLLECTIONS = 100;
 const BAD_LINE_HINT =
   'Correct the line and run the import again, which continues there; or give --skip-bad';
 
+/** Returns the write of the checkpoint after the first `count` rows of a batch, of which `refused` were left out. */
+export type CheckpointAfter = (count: number, refused: number) => RowWrite | undefined;
+
 export interface ImportOptions {
   /** The name of the source. An interrupted import of the same name is resumed. */
   readonly source: string;
@@ -78,10 +81,12 @@ export interface ImportOptions {
   /**
    * Writes the rows of each batch in place of the store, which then gets only the checkpoints. It resolves to the errors of the rows that
    * it has refused, by their positions. Unless `isSkipping`, it writes no row after a refused one. A refused row is an invalid line.
+   * It may write checkpoints within the batch, atomically with its rows.
    */
   readonly writeRows?: (
     rows: readonly RowWrite[],
     isSkipping: boolean,
+    checkpointAfter: CheckpointAfter,
   ) => Promise<ReadonlyMap<number, NokvError>>;
   /** Called periodically with the position after the lines that have been read. */
   readonly onProgress?: (position: ImportPosition) => void;
@@ -478,9 +483,21 @@ class ImportRun {
   async #writeRows(): Promise<void> {
     const { writeRows, isSkippingBad, source } = this.#options;
     if (writeRows === undefined) return;
+    // A checkpoint within this batch has the batch's ordinal, and counts only if the checkpoint of the previous batch is stored.
+    await this.#settle();
     this.#throwIfFailed();
     const origins = this.#origins.splice(0);
-    const refusals = await writeRows(this.#operations.splice(0), isSkippingBad);
+    const checkpointAfter: CheckpointAfter = (count, refused) => {
+      const at = origins[count]?.before ?? this.#position;
+      const ordinal = this.#position.ordinal + 1;
+      return this.#positions?.put({
+        ...at,
+        ordinal,
+        rows: at.rows - refused,
+        bad: at.bad + refused,
+      });
+    };
+    const refusals = await writeRows(this.#operations.splice(0), isSkippingBad, checkpointAfter);
     for (const [i, { line, before }] of origins.entries()) {
       const cause = refusals.get(i);
       if (cause === undefined) continue;

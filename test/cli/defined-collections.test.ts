@@ -21,8 +21,10 @@ import Shell from '../../src/commands/shell.js';
 import Watch from '../../src/commands/watch.js';
 import { open } from '../../src/index.js';
 import { markForRebuild } from '../../src/indexes/tools.js';
-import { withDefinition } from '../../src/transfer/app-data/definitions.js';
+import { DefinedWriter } from '../../src/transfer/app-data/defined-writer.js';
+import { plainCheckOf, withDefinition } from '../../src/transfer/app-data/definitions.js';
 import { EncodingGuard } from '../../src/transfer/app-data/encoding-guard.js';
+import { DbRows } from '../../src/transfer/rows/db-rows.js';
 import { openShellStore, type ShellPlace } from '../../src/transfer/rows/shell-store.js';
 import { temporaryDirectory } from '../env/temp-directory.js';
 import {
@@ -37,6 +39,7 @@ import {
   userAt,
 } from '../indexes/fixture.js';
 import { LoopbackStores } from '../node/loopback-stores.js';
+import { wrapMethod } from '../patch.js';
 import { type Answer, runInProcess, type Runnable } from './in-process.js';
 
 type Shape = 'a workdir' | 'a workdir with a member' | 'a cluster';
@@ -133,6 +136,25 @@ describe.each<Shape>(['a workdir', 'a workdir with a member', 'a cluster'])('on 
     writeFileSync(file, lines.join(''));
     expectFailure(await run(Import, '', file), 0, 'resuming after line 11');
     expect(await out(Count, '')).toBe('23\n');
+    await verify();
+  });
+
+  it('an import that is killed after its rows does not write them again', async () => {
+    const { home, run, out, verify } = await shop(shape);
+    const file = join(home, 'users.jsonl');
+    // The address of the first line belongs to another row at the end.
+    writeFileSync(file, lineAt(3, userAt(7)) + lineAt(3) + lineAt(4, userAt(7)));
+    onTestFinished(
+      wrapMethod(DefinedWriter.prototype, 'writeRows', async function (original, ...args) {
+        const refusals = await original.apply(this, args);
+        if (args[0].length > 0 && refusals.size === 0) throw new NokvError('NOKV_IO', 'killed');
+        return refusals;
+      }),
+    );
+    expect((await run(Import, '', file)).stderr).toContain('killed');
+    expect(JSON.parse(await out(Import, '--json', file))).toMatchObject({
+      data: { continued_from: { line: 3 }, total: { rows: 3, bad_lines: 0 } },
+    });
     await verify();
   });
 
@@ -295,6 +317,19 @@ it('an import with --skip-bad names the duplicates, and does not miss them when 
   await verify();
 });
 
+it('an import warns of a column that is named like the path of an index', async () => {
+  const { home, run } = await shop('a workdir');
+  const file = join(home, 'users.csv');
+  writeFileSync(file, 'id,address.city\na,Rome\nb,Oslo\n');
+  const { status, stderr } = await run(Import, '--key-column id', file);
+  expect([status, stderr.match(/warning: the index "city" .* "address.city"/g)?.length]).toEqual([
+    0, 1,
+  ]);
+  writeFileSync(file, 'id,address,a.b\na,"{""city"":""Rome""}",1\n');
+  const nested = await run(Import, '--key-column id --column-type address=json --quiet', file);
+  expect([nested.status, nested.stderr]).toEqual([0, '']);
+});
+
 it('reads beside a program that holds the workdir', async () => {
   const { target, program, raw, run, out } = await shop('a workdir');
   await program(async (db) => {
@@ -334,6 +369,26 @@ it('takes a collection for plain only if its definition is absent or denied', as
   const failing = (code: 'NOKV_DENIED' | 'NOKV_TIMEOUT') => ({
     get: () => Promise.reject(new NokvError(code, 'Cannot read')),
   });
-  expect(await withDefinition(failing('NOKV_DENIED'), flags)).toBe(flags);
+  const denied = await withDefinition(failing('NOKV_DENIED'), flags);
+  expect(denied).toEqual({ ...flags, isDefinitionDenied: true });
+  // Each further read would be another line in the audit log.
+  expect(await withDefinition(failing('NOKV_TIMEOUT'), denied)).toBe(denied);
+  await plainCheckOf(failing('NOKV_TIMEOUT'), denied)();
   await expect(withDefinition(failing('NOKV_TIMEOUT'), flags)).rejects.toThrow('Cannot read');
+});
+
+it('warns before it writes to a collection whose definition the user may not read', async () => {
+  const { raw } = await shop('a workdir');
+  for (const [command, line] of [
+    [Put, 'k v'],
+    [Del, 'k'],
+    [Put, 'k v'],
+    [Del, '--prefix k --yes'],
+    [Shell, '-e count'],
+  ] as const) {
+    const get = vi.spyOn(DbRows.prototype, 'get');
+    get.mockRejectedValueOnce(new NokvError('NOKV_DENIED', 'Permission denied'));
+    const answer = await raw(command, `${line} --collection plain`);
+    expectFailure(answer, 0, 'warning: you may not read whether the collection plain is defined');
+  }
 });

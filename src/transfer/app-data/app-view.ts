@@ -18,6 +18,8 @@ export interface EncodingFlags {
 }
 
 export interface ViewFlags extends EncodingFlags {
+  /** True if the user may not read the definition, so the collection counts as plain. `withDefinition` sets it. */
+  readonly isDefinitionDenied?: boolean;
   readonly redis?: boolean | undefined;
   readonly 'redis-db'?: number | undefined;
   readonly 'column-family'?: FamilyName;

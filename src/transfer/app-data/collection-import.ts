@@ -35,15 +35,32 @@ export async function flagsOfImport<F extends RowPlace & ViewFlags>(flags: F): P
 export async function definedImportOptions(
   store: RowStore,
   flags: ViewFlags,
+  onWarning: (text: string) => void,
 ): Promise<Partial<ImportOptions>> {
   const writer = await definedWriterOf(store, flags);
   if (writer !== undefined) {
+    let isFirst = true;
     return {
-      writeRows: (rows, isSkipping) => writer.writeRows(rows, isSkipping),
+      writeRows: async (rows, isSkipping, checkpointAfter) => {
+        // All rows of a CSV file have the same columns, so the first one stands for the others.
+        if (isFirst && rows[0] !== undefined) {
+          isFirst = false;
+          for (const one of await writer.flattenedFields(rows[0])) onWarning(flattenedText(one));
+        }
+        return writer.writeRows(rows, isSkipping, checkpointAfter);
+      },
       batchBytes: BATCH_BYTES,
       isHoldingHeads: false,
     };
   }
   if ((await withDefinition(store, flags)).isDefined === true) throw definitionChanged(flags);
   return {};
+}
+
+function flattenedText({ index, field }: { index: string; field: string }): string {
+  const [parent] = field.split('.');
+  return (
+    `the index "${index}" does not see the column "${field}", because a name with dots does not become a nested field. ` +
+    `Put the whole object into a column "${parent}", and for CSV give --column-type ${parent}=json`
+  );
 }

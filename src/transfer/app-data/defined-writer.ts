@@ -7,10 +7,12 @@ import { NokvError } from '../../base/errors.js';
 import { clearRows } from '../../indexes/clear.js';
 import type { CollectionKeys } from '../../indexes/collection-keys.js';
 import type { ByteTransaction } from '../../indexes/host.js';
+import { indexedValue } from '../../indexes/entries.js';
 import { RowWriter } from '../../indexes/row-writer.js';
 import { openDefined } from '../../indexes/tools.js';
 import { WriteQueue } from '../../indexes/write-queue.js';
 import { fixedExpiry, plainWrite, type Write } from '../../indexes/writes.js';
+import type { CheckpointAfter } from '../import.js';
 import { fieldBytes } from '../lines/row-line.js';
 import { placeOf, type RowStore, type RowWrite } from '../rows/row-store.js';
 import type { ViewFlags } from './app-view.js';
@@ -18,6 +20,11 @@ import type { ViewFlags } from './app-view.js';
 /** The number of imported rows that share a transaction. */
 const STEP_ROWS = 256;
 const ROW_FAULTS = ['NOKV_DUPLICATE', 'NOKV_ENCODING', 'NOKV_INVALID', 'NOKV_TXN_TOO_LARGE'];
+
+/** The transactions of both shapes can write to other column families, which the index layer itself never does. */
+interface FamilyWrites {
+  put(key: Uint8Array | string, value: Uint8Array | string, options: object): void;
+}
 
 export class DefinedWriter {
   readonly #keys: CollectionKeys;
@@ -50,45 +57,68 @@ export class DefinedWriter {
     return clearRows(this.#keys, { prefix }, {});
   }
 
-  /** Writes rows in order, and returns the errors of the refused ones by position. Unless `isSkipping`, it stops at the first of them. */
-  async writeRows(rows: readonly RowWrite[], isSkipping: boolean): Promise<Map<number, NokvError>> {
+  /**
+   * Writes imported rows in order, and returns the errors of the refused ones by position. Unless `isSkipping`, it stops at the first of
+   * them. Each transaction also writes its checkpoint. A row that was written a second time could find its unique value in a later row.
+   */
+  async writeRows(
+    rows: readonly RowWrite[],
+    isSkipping: boolean,
+    checkpointAfter: CheckpointAfter,
+  ): Promise<Map<number, NokvError>> {
     const refusals = new Map<number, NokvError>();
-    for (let at = 0; at < rows.length && (isSkipping || refusals.size === 0); at += STEP_ROWS) {
-      const step = rows.slice(at, at + STEP_ROWS);
-      if (isSkipping) {
-        // The queue commits these calls together, and leaves out those that it refuses.
-        const errors = await Promise.all(step.map((row) => this.#refusalOf([row])));
-        for (const [i, error] of errors.entries()) if (error) refusals.set(at + i, error);
-      } else await this.#writeUntilRefused(step, at, refusals);
-    }
+    const write = async (from: number, to: number): Promise<void> => {
+      if (!isSkipping && refusals.size > 0) return;
+      try {
+        const errors = await this.#commit(rows.slice(from, to), isSkipping, (refused) =>
+          checkpointAfter(to, refusals.size + refused),
+        );
+        for (const [i, error] of errors.entries()) if (error) refusals.set(from + i, error);
+      } catch (error) {
+        if (!isFaultOfRows(error)) throw error;
+        if (to - from === 1) return void refusals.set(from, error);
+        // Halving finds the refused row, or a size that fits into a transaction.
+        await write(from, (from + to) >> 1);
+        await write((from + to) >> 1, to);
+      }
+    };
+    for (let at = 0; at < rows.length; at += STEP_ROWS)
+      await write(at, Math.min(at + STEP_ROWS, rows.length));
     return refusals;
   }
 
-  /** Halves a refused batch until it finds the first refused row. `at` is the position of the first of `rows`. */
-  async #writeUntilRefused(
+  /** With `isSkipping`, it leaves out the refused rows and returns their errors. Otherwise a refused row fails all of them. */
+  #commit(
     rows: readonly RowWrite[],
-    at: number,
-    refusals: Map<number, NokvError>,
-  ): Promise<void> {
-    const error = await this.#refusalOf(rows);
-    if (error === undefined) return;
-    if (rows.length === 1) {
-      refusals.set(at, error);
-      return;
-    }
-    const half = rows.length >> 1;
-    await this.#writeUntilRefused(rows.slice(0, half), at, refusals);
-    if (refusals.size === 0) await this.#writeUntilRefused(rows.slice(half), at + half, refusals);
+    isSkipping: boolean,
+    checkpointOf: (refused: number) => RowWrite | undefined,
+  ): Promise<(NokvError | undefined)[]> {
+    const writes = rows.map(writeOf);
+    const calls = isSkipping ? writes.map((write) => [write]) : [writes];
+    return this.#keys.transaction(async (transaction) => {
+      const errors = await new RowWriter(this.#keys, transaction).apply(calls);
+      if (!isSkipping && errors[0] !== undefined) throw errors[0];
+      const checkpoint = checkpointOf(errors.filter(Boolean).length);
+      if (checkpoint?.type === 'put') {
+        const { key, value, columnFamily } = checkpoint;
+        (transaction as unknown as FamilyWrites).put(key, value, { columnFamily });
+      }
+      return errors as (NokvError | undefined)[];
+    });
   }
 
-  async #refusalOf(rows: readonly RowWrite[]): Promise<NokvError | undefined> {
-    try {
-      await this.batch(rows);
-      return undefined;
-    } catch (error) {
-      if (isFaultOfRows(error)) return error;
-      throw error;
-    }
+  /** Returns the indexed paths with dots that the value of a row has as plain property names. Their indexes see null instead. */
+  async flattenedFields(row: RowWrite): Promise<{ index: string; field: string }[]> {
+    const keys = this.#keys;
+    const value = row.type === 'put' ? indexedValue(keys, fieldBytes(row.value)) : undefined;
+    if (typeof value !== 'object' || value === null) return [];
+    const dotted = Object.keys(value).filter((name) => name.includes('.'));
+    if (dotted.length === 0) return [];
+    return keys
+      .indexesOf(await keys.host.store.get(keys.definitionKey))
+      .flatMap(({ name: index, fields }) =>
+        fields.filter((field) => dotted.includes(field)).map((field) => ({ index, field })),
+      );
   }
 
   /**

@@ -21,17 +21,18 @@ interface FormatFlags extends ViewFlags {
 }
 
 /**
- * Returns the flags with `isDefined` and the stored encodings if they name a defined collection, and otherwise unchanged. The name of the
- * collection must be valid.
+ * Returns the flags with `isDefined` and the stored encodings if they name a defined collection, and with `isDefinitionDenied` if the user
+ * may not find out. It does not repeat a denied read, because each one goes to the audit log. The name of the collection must be valid.
  * @throws (rejects) NokvError NOKV_INVALID for flags that contradict the definition, and during an adoption; as `decodeDefinition`
  */
 export async function withDefinition<F extends FormatFlags>(
   source: DefinitionSource,
   flags: F,
-): Promise<F & Pick<ViewFlags, 'isDefined'>> {
+): Promise<F & Pick<ViewFlags, 'isDefined' | 'isDefinitionDenied'>> {
   const { collection = [] } = flags;
-  if (collection.length === 0) return flags;
+  if (collection.length === 0 || flags.isDefinitionDenied === true) return flags;
   const bytes = await readDefinition(source, definitionKeyOf(prefixOfPath(collection)));
+  if (bytes === 'denied') return { ...flags, isDefinitionDenied: true };
   if (bytes === undefined) return flags;
   const name = formatPath(collection);
   const definition = decodeDefinition(bytes, name);
@@ -50,11 +51,11 @@ export async function withDefinition<F extends FormatFlags>(
 export async function readDefinition(
   source: DefinitionSource,
   key: Uint8Array,
-): Promise<Uint8Array | undefined> {
+): Promise<Uint8Array | 'denied' | undefined> {
   try {
     return (await source.get(key))?.value;
   } catch (error) {
-    if (hasCode(error, 'NOKV_DENIED')) return undefined;
+    if (hasCode(error, 'NOKV_DENIED')) return 'denied';
     throw error;
   }
 }
@@ -66,18 +67,26 @@ export async function readDefinition(
  */
 export function plainCheckOf(source: DefinitionSource, flags: ViewFlags): () => Promise<void> {
   const { collection = [] } = flags;
-  let isNeeded = collection.length > 0 && flags.isDefined !== true;
+  let isNeeded =
+    collection.length > 0 && flags.isDefined !== true && flags.isDefinitionDenied !== true;
   return async () => {
     if (!isNeeded) return;
-    try {
-      if ((await source.get(definitionKeyOf(prefixOfPath(collection)))) === undefined) return;
-    } catch (error) {
-      if (!hasCode(error, 'NOKV_DENIED')) throw error;
-      isNeeded = false;
-      return;
-    }
-    throw definitionChanged(flags);
+    const found = await readDefinition(source, definitionKeyOf(prefixOfPath(collection)));
+    if (found === 'denied') isNeeded = false;
+    else if (found !== undefined) throw definitionChanged(flags);
   };
+}
+
+/**
+ * Warns the user of a writing command who may not read the definition. The command cannot refuse, because such a role may write to a plain
+ * collection. `flags` come from `withDefinition`.
+ */
+export function warnIfDenied(flags: ViewFlags, onWarning: (text: string) => void): void {
+  if (flags.isDefinitionDenied !== true) return;
+  onWarning(
+    `you may not read whether the collection ${formatPath(flags.collection ?? [])} is defined, so it is treated as plain. ` +
+      'If it is defined, writes miss its rows, and a put makes its next define fail. Have it granted with "nokv role grant --collection"',
+  );
 }
 
 /** Returns the writer that maintains the indexes, or undefined for plain rows. `flags` come from `withDefinition`. */

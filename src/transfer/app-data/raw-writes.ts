@@ -44,7 +44,8 @@ export async function refuseRawWrites(
   for (const key of keys) {
     const owner = ownerOfRawKey(flags, key);
     if (owner === undefined || (verb === 'delete' && !owner.isInternal)) continue;
-    if ((await readDefinition(source, owner.definitionKey)) === undefined) continue;
+    const definition = await readDefinition(source, owner.definitionKey);
+    if (definition === undefined || definition === 'denied') continue;
     const collection = formatPath(owner.path);
     throw new NokvError(
       'NOKV_INVALID',

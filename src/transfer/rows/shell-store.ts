@@ -21,7 +21,12 @@ import type {
 import { collectionNotes } from '../app-data/collection-notes.js';
 import { formatPath, listCollections, type ListedCollection } from '../app-data/collections.js';
 import type { DefinedWriter } from '../app-data/defined-writer.js';
-import { definedWriterOf, plainCheckOf, withDefinition } from '../app-data/definitions.js';
+import {
+  definedWriterOf,
+  plainCheckOf,
+  warnIfDenied,
+  withDefinition,
+} from '../app-data/definitions.js';
 import { EncodingGuard } from '../app-data/encoding-guard.js';
 import { isRedisView, openAppView, openRowCodec } from '../app-data/open-view.js';
 import { refuseRawWrites } from '../app-data/raw-writes.js';
@@ -62,13 +67,17 @@ const REFRESHES_MAX = 5;
  * Opens the store. It falls back to read-only access if the database is in use or belongs to a cluster node.
  * @throws the other errors of `open` and `connect`
  */
-export async function openShellStore(place: ShellPlace): Promise<ShellRowStore> {
+export async function openShellStore(
+  place: ShellPlace,
+  onWarning?: (text: string) => void,
+): Promise<ShellRowStore> {
   const given = { ...place, 'column-family': place.columnFamily };
   // Bad flags are reported before a database is created.
   await openAppView(given);
   const opened = await openTarget(place);
   try {
     const flags = await withDefinition(opened.rows, given);
+    if (onWarning !== undefined && opened.refusal === undefined) warnIfDenied(flags, onWarning);
     return new ShellRowStore(opened, {
       columnFamily: place.columnFamily,
       flags,
