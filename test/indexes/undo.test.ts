@@ -75,8 +75,11 @@ it.each([
       await users.put(keyAt(5), {});
       await users.del(keyAt(5));
       const counts = { restored: 4, deleted: 1, writtenLater: 1, refused: 1, examined: 9 };
-      expect(await undo({ ...selection, asOf, until })).toMatchObject(counts);
-      expect(left()).toEqual(['u0004 duplicate', 'u0005 written-later']);
+      for (const isDryRun of [true, false]) {
+        expect(await users.get('z')).toEqual(userAt(3));
+        expect(await undo({ ...selection, asOf, until, isDryRun })).toMatchObject(counts);
+        expect(left()).toEqual(['u0004 duplicate', 'u0005 written-later']);
+      }
       expect(await users.getMany([0, 1, 2, 3].map(keyAt))).toEqual([0, 1, 2, 3].map(userAt));
       expect((await users.getEntry(keyAt(2)))?.expiresAt).toBeGreaterThan(0);
       await expectIndexesToMatch(users);

@@ -19,6 +19,7 @@ import {
   isSameEncodings,
   withStaleIndexes,
 } from '../../indexes/definition.js';
+import { DryRun } from '../../indexes/dry-run.js';
 import { internalPrefixOf } from '../../indexes/layout.js';
 import { keysAt, storedDefinitions } from '../../indexes/stored-definitions.js';
 import { type Outcome, type StoredChange, StoredWriter } from '../../indexes/stored-writer.js';
@@ -36,6 +37,8 @@ export interface DefinedUndoOptions {
   readonly calls: UndoCalls;
   readonly before: State;
   readonly since: number;
+  /** If set, nothing is written. Without `hasLaterWrites`, no row can have been written since the mistake. */
+  readonly dryRun: { readonly hasLaterWrites: boolean } | undefined;
   readonly onRestored: (isDeleted: boolean) => void;
   readonly onLeft: (key: Uint8Array, reason: DefinedReason, problem?: string) => void;
   readonly onMarked: ((marked: MarkedIndexes) => void) | undefined;
@@ -47,6 +50,7 @@ interface Collection {
   readonly present: Definition | undefined;
   readonly isRedefined: boolean;
   readonly writer: StoredWriter<StoredChange>;
+  readonly dry: DryRun | undefined;
   readonly changes: StoredChange[];
   /** The old definition, if the undo is to put it back. */
   restored?: Definition | undefined;
@@ -146,6 +150,8 @@ export class DefinedUndo {
   take(key: Uint8Array, wanted: FoundValue | undefined): boolean {
     const { collection, kind } = this.#parts.get(key) ?? {};
     if (collection === undefined) return false;
+    if (this.#options.dryRun !== undefined && (kind !== 'row' || collection.dry?.isFull !== false))
+      return false;
     if (kind === 'row') {
       collection.changes.push({ key, value: wanted?.value, expiresAt: wanted?.expiresAt ?? 0 });
       return true;
@@ -213,17 +219,23 @@ export class DefinedUndo {
     const id = JSON.stringify(path);
     const known = this.#open.get(id);
     if (known !== undefined) return known;
-    const { place } = this.#options;
+    const { place, dryRun } = this.#options;
     const bare = keysAt(place, path);
     const present = await bare.readableDefinition(bare.host.store);
     const keys = keysAt(place, path, present);
-    const writer = new StoredWriter<StoredChange>(keys, {
-      areUnchanged: (changes) => this.#areUnchanged(changes),
-      onEnd: (change, outcome) => this.#end(change, outcome),
+    const dry = dryRun && present && new DryRun(keys, present);
+    const writer = new StoredWriter<StoredChange>(dry?.keys ?? keys, {
+      ...(dryRun?.hasLaterWrites !== false && {
+        areUnchanged: (changes) => this.#areUnchanged(changes),
+      }),
+      onEnd: (change, outcome) => {
+        const isDoubtful = dry?.isFull === true && hasCode(outcome, 'NOKV_DUPLICATE');
+        this.#end(change, isDoubtful ? 'written' : outcome);
+      },
       onBypass: () => this.#noteMark(path, present),
     });
     const isRedefined = present !== undefined && !(await this.#fitsOldRows(keys, present));
-    const collection = { path, keys, present, isRedefined, writer, changes: [] };
+    const collection = { path, keys, present, isRedefined, writer, dry, changes: [] };
     this.#open.set(id, collection);
     return collection;
   }

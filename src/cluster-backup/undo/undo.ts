@@ -260,13 +260,13 @@ async function runPasses(
         )
       : undefined;
   const ranges = defined ?? selectedRows(familyOf({ columnFamily }), prefix, database, end);
-  const pass = (more: Partial<UndoOptions>): Promise<UndoCounts> =>
+  const pass = (more: Partial<PassOptions>): Promise<UndoCounts> =>
     new UndoPass(env, place, calls, snapshots, { ...options, ...more }).run(ranges).catch(explain);
   const isStrict = options.skipTooLarge !== true;
   if ((isStrict || confirm !== undefined) && options.isDryRun !== true) {
     const onLeftAlone = async (left: LeftKey): Promise<unknown> =>
       isStrict && left.reason === 'too-large' ? options.onLeftAlone?.(left) : undefined;
-    const planned = await pass({ isDryRun: true, onLeftAlone });
+    const planned = await pass({ isDryRun: true, skipsIndexes: true, onLeftAlone });
     if (isStrict && planned.tooLarge > 0) throw tooLarge(planned.tooLarge);
     if (planned.restored + planned.deleted > 0) await confirm?.(planned);
   }
@@ -322,12 +322,17 @@ function historyGone(cause?: unknown): NokvError {
   );
 }
 
+interface PassOptions extends UndoOptions {
+  /** For the dry run that precedes every undo: it does not test the rows against the indexes, which would double the reads. */
+  readonly skipsIndexes?: boolean;
+}
+
 /** One walk over the selected keys. */
 class UndoPass {
   readonly #env: Env;
   readonly #calls: UndoCalls;
   readonly #snapshots: Snapshots;
-  readonly #options: UndoOptions;
+  readonly #options: PassOptions;
   readonly #writer: FixWriter;
   readonly #defined: DefinedUndo;
   readonly #counts: UndoCounts = {
@@ -346,7 +351,7 @@ class UndoPass {
     place: object,
     calls: UndoCalls,
     snapshots: Snapshots,
-    options: UndoOptions,
+    options: PassOptions,
   ) {
     this.#env = env;
     this.#calls = calls;
@@ -358,6 +363,10 @@ class UndoPass {
       calls,
       before: snapshots.before,
       since: snapshots.since,
+      dryRun:
+        options.isDryRun === true
+          ? { hasLaterWrites: snapshots.after !== snapshots.present }
+          : undefined,
       onRestored: (isDeleted) => this.#counts[isDeleted ? 'deleted' : 'restored']++,
       onLeft: (key, reason, problem) => this.#leave(FAMILY_DEFAULT, key, reason, problem),
       onMarked: options.onMarked,
@@ -473,6 +482,7 @@ class UndoPass {
       if (isApplied) this.#counts[wanted === undefined ? 'deleted' : 'restored']++;
       else this.#leave(family, key, 'written-later');
     };
+    if (this.#options.skipsIndexes !== true && this.#defined.take(key, wanted)) return;
     if (this.#options.isDryRun === true) {
       if (
         wantedId !== undefined &&
@@ -484,7 +494,6 @@ class UndoPass {
         ? onEnd(true)
         : this.#writer.add({ family, key, operations: [], onEnd });
     }
-    if (this.#defined.take(key, wanted)) return;
     const fixOf = (operations: readonly RowOperation[]): Fix => {
       return { family, key, operations: [...operations, ...release()], onEnd };
     };

@@ -1,0 +1,68 @@
+/**
+ * Lets `StoredWriter` find out which rows the indexes would refuse, without a write. The changes of claims go into a map, from which later
+ * reads are answered. All other writes are dropped, which is enough if each row is written at most once.
+ */
+import { MIB } from '../base/limits.js';
+import { CollectionKeys, idOf } from './collection-keys.js';
+import { type Definition, idsOf } from './definition.js';
+import type { ByteReads, ByteStore, ByteTransaction } from './host.js';
+
+const CLAIM_BYTES_MAX = 64 * MIB;
+const BYTES_PER_CLAIM = 96;
+
+export class DryRun {
+  /** The keys of the same collection, whose transactions write nothing. */
+  readonly keys: CollectionKeys;
+  readonly #prefixes: readonly string[];
+  /** Maps a changed claim to its owner, or to undefined if it has been deleted. */
+  readonly #claims = new Map<string, string | undefined>();
+  #bytes = 0;
+
+  constructor(real: CollectionKeys, { indexes }: Definition) {
+    const { store } = real.host;
+    const ids = indexes.filter(({ unique }) => unique).flatMap(idsOf);
+    this.#prefixes = ids.map((id) => idOf(real.entriesPrefix(id)));
+    const dry: Pick<ByteStore, 'get' | 'getMany' | 'transaction'> = {
+      get: (key) => store.get(key),
+      getMany: (keys) => this.#getMany(store, keys),
+      transaction: async (fn) => store.view((reads) => fn(this.#transactionOver(reads))),
+    };
+    const host = { ...real.host, store: dry as ByteStore };
+    this.keys = new CollectionKeys(host, real.name, real.encodings);
+  }
+
+  /** True once the memory for claims is used up. A duplicate may then be an artefact of a change that was not recorded. */
+  get isFull(): boolean {
+    return this.#bytes >= CLAIM_BYTES_MAX;
+  }
+
+  #transactionOver(reads: ByteTransaction): ByteTransaction {
+    const transaction: Partial<ByteTransaction> = {
+      getEntries: (keys) => reads.getEntries(keys),
+      getMany: (keys) => this.#getMany(reads, keys),
+      hasReached: (expiresAt) => reads.hasReached(expiresAt),
+      put: (key, owner) => this.#write(key, owner),
+      del: (key) => this.#write(key, undefined),
+    };
+    return transaction as ByteTransaction;
+  }
+
+  async #getMany(
+    reads: ByteReads,
+    keys: readonly Uint8Array[],
+  ): Promise<(Uint8Array | undefined)[]> {
+    const stored = await reads.getMany(keys);
+    return keys.map(idOf).map((id, i) => {
+      if (!this.#claims.has(id)) return stored[i];
+      const owner = this.#claims.get(id);
+      return owner === undefined ? undefined : Buffer.from(owner, 'latin1');
+    });
+  }
+
+  #write(key: Uint8Array, owner: Uint8Array | undefined): void {
+    const id = idOf(key);
+    if (this.isFull || !this.#prefixes.some((prefix) => id.startsWith(prefix))) return;
+    this.#claims.set(id, owner && idOf(owner));
+    this.#bytes += key.length + (owner?.length ?? 0) + BYTES_PER_CLAIM;
+  }
+}
