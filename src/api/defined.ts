@@ -134,7 +134,8 @@ export interface DefinedMethods<K, V, T extends ReadTiming, R> extends DefinedRe
   readonly rowTypes?: 'use the transaction of the defined collection';
 
   /**
-   * Sets the value of a key, and updates all stored indexes atomically. Writes that are not awaited take effect in their order.
+   * Sets the value of a key, and updates all stored indexes atomically. Writes that are not awaited take effect in their order, except
+   * that one which fails with the outcome `unknown` may take effect after later writes of other keys.
    * @throws NOKV_DUPLICATE if another row has the same fields in a unique index. Nothing was written.
    * @throws NOKV_ENCODING if an indexed field holds an object or an array. `details.field` names it.
    * @throws NOKV_INVALID if an index entry would be too large. `details.field` names its longest field.

@@ -2,6 +2,7 @@
 import { beforeAll, describe, expect, it } from 'vitest';
 import { openDb } from '../../src/api/open.js';
 import { newEnv } from '../api/fixture.js';
+import { inDoubt, intercept } from '../client/intercept.js';
 import { rejectionOf } from '../outcomes.js';
 import {
   CITY,
@@ -29,6 +30,36 @@ describe.each(FORMS)('on %s', (_name, start) => {
     await users.put('a', {});
     const error = await rejectionOf(users.put('a', {}, { ifAbsent: true }));
     expect(error).toMatchObject({ code: 'NOKV_CONFLICT', userKey: 'a', collection: 'users' });
+  });
+
+  test('gives the keys of a duplicate as the program wrote them', async ({ db }) => {
+    const rows = await db.define<unknown, User>('rows', { ...ENCODINGS, keyEncoding: 'ordered' });
+    await rows.index('email', EMAIL);
+    await rows.put(7, { email: 'x' });
+    const key = 'k'.repeat(500);
+    expect(await rejectionOf(rows.put(key, { email: 'x' }))).toMatchObject({
+      details: { key, existingKey: 7 },
+    });
+  });
+
+  test('explains the usual mistakes', async ({ db }) => {
+    await db.collection('users').put('a', 'no JSON');
+    expect(await rejectionOf(defineUsers(db, { adopt: true }))).toMatchObject({
+      code: 'NOKV_ENCODING',
+      message: expect.stringMatching(/^Cannot adopt collection "users": .*key 'a'/) as unknown,
+      hint: expect.stringContaining('No row has moved') as unknown,
+    });
+    await db.collection('users').del('a');
+    const users = await defineUsers(db);
+    await expect(users.index('email', ['email'] as never)).rejects.toThrow('{ fields: [');
+    const byEmail = await users.index('email', EMAIL);
+    await expect(async () => db.view((txn) => txn.in(byEmail as never))).rejects.toThrow(
+      'Cannot use an index in a plain transaction or view',
+    );
+    await using lock = await db.lock('job');
+    await expect(lock.transaction((txn) => txn.in(users as never))).rejects.toThrow(
+      'that of a lock',
+    );
   });
 
   test('names the encodings that define lacks', async ({ db }) => {
@@ -155,6 +186,34 @@ describe('an embedded database', () => {
 });
 
 describe('a cluster', () => {
+  it('lets a write with an unknown outcome take effect late, but not over a later put or del', async () => {
+    const { world, db } = await cluster();
+    const users = await world.settled(defineUsers(db));
+    await world.settled(users.index('email', EMAIL));
+    const lateWrite = async (key: string, later: () => Promise<void>): Promise<unknown> => {
+      const held: (() => Promise<unknown>)[] = [];
+      const release = intercept((call, handle) => {
+        if (call.kind !== 'settle') return handle();
+        if (call.step.startsWith('commit')) held.push(handle);
+        return inDoubt();
+      });
+      const error = await rejectionOf(users.put(key, { email: key }));
+      expect(error).toMatchObject({ code: 'NOKV_TIMEOUT', outcome: 'unknown' });
+      release();
+      await later();
+      await (held[0] as () => Promise<unknown>)();
+      return users.get(key);
+    };
+    const run = async (): Promise<void> => {
+      expect(await lateWrite('a', () => users.put('a', {}))).toEqual({});
+      expect(await lateWrite('b', () => users.del('b'))).toBeUndefined();
+      expect(await lateWrite('c', () => users.put('d', { email: 'c' }))).toBeUndefined();
+      expect(await lateWrite('e', () => users.put('f', {}))).toEqual({ email: 'e' });
+      expect(await users.check()).toMatchObject({ isConsistent: true });
+    };
+    await world.settled(run());
+  });
+
   it('fails all queued writes within two timeouts of an outage', async () => {
     const { world, other } = await cluster();
     await world.settled(defineUsers(other));
