@@ -34,8 +34,9 @@ export class GhostList {
       this.#mask = this.#buckets - 1;
     }
     const at = this.#bucket(print);
-    this.#prints.copyWithin(at + 1, at, at + WAYS - 1);
-    this.#prints[at] = print;
+    const prints = this.#prints;
+    for (let i = at + WAYS - 1; i > at; i--) prints[i] = prints[i - 1] as number;
+    prints[at] = print;
   }
 
   /** Forgets a fingerprint; true when it was there. */

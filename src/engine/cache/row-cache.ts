@@ -6,12 +6,14 @@
  * Written rows do not enter the cache, because a load would then pay for touching new memory. A small row enters at its first
  * miss, because waiting for a second one lowers the hit rate.
  *
- *   index   buckets of 8 (hash, place) pairs, one cache line each; a full bucket evicts one of its rows
+ *   index   buckets of places (row-index.ts); a full bucket evicts one of its rows
  *   place   1 + chunk << 16 | offset / 16; 0 is none
  *   chunks  consecutive rows, in order of insertion:
  *
- *     0 hash u32 | 4 key length u16 | 6 hits u8 | 7 unused | 8 value length u32 | 12 epoch u32
- *     16 seq f64 | 24 version f64 | 32 expiresAt f64 | 40 key | value | to the next multiple of 16
+ *     0 hash u32 | 4 key length u16 | 6 hits u8 | 7 header length u8 | 8 value length u32 | 12 epoch u32
+ *     16 seq f64 | [24 version f64 | 32 expiresAt f64] | key | value | to the next multiple of 16
+ *
+ * The header is short if the row does not expire and its version equals its sequence number, as is usual in an embedded database.
  *
  * The memory consists of chunks that the block cache lends while they get more hits here (ChunkLender). Chunks are renumbered so
  * that they fit into a place: the lender's numbers are arbitrary, and rows use at most 65,535 chunks. If no chunk can be
@@ -26,9 +28,10 @@
 import { assert } from '../../base/assert.js';
 import { copyBytes, EMPTY_BYTES } from '../../base/bytes/bytes.js';
 import { viewOf } from '../../base/bytes/codec.js';
-import { KIND_PUT } from '../entry.js';
+import { KIND_PUT, NO_EXPIRY } from '../entry.js';
 import type { KeyBuffer } from '../key.js';
 import type { LookupResult } from '../sst/lookup-result.js';
+import { BUCKET_BYTES, NO_SLOT, RowIndex, WAYS } from './row-index.js';
 
 /** Where chunks come from. */
 export interface ChunkLender {
@@ -63,19 +66,16 @@ export interface RowCacheStats {
   readonly evictions: number;
 }
 
-const WAYS = 8;
-/** u32 words of a bucket. */
-const BUCKET_WORDS = 2 * WAYS;
-/** One pair of the index for this many bytes of memory: rows much smaller than it fill the index first. */
-const BYTES_PER_PAIR = 256;
-const PAIR_BYTES = 8;
+/** The index has at least one slot for this many bytes of the budget. Rows that are much smaller fill the index before the chunks. */
+const BYTES_PER_SLOT = 168;
 const GRAIN_BITS = 4;
 const OFFSET_BITS = 16;
 const OFFSET_MASK = 0xffff;
 /** One less than 16 bits can name: the last place, plus 1, must not become 0. */
 const CHUNKS_MAX = 0xffff;
 const NONE = -1;
-const HEADER_BYTES = 40;
+const SHORT_HEADER_BYTES = 24;
+const LONG_HEADER_BYTES = 40;
 /** The key length of a row has 16 bits; the next byte counts hits. */
 const KEY_BYTES_MAX = 0xffff;
 const HITS_AT = 6;
@@ -90,11 +90,9 @@ const SPARSE_SAMPLES = 32;
 const EMPTY_WORDS = new Uint32Array(0);
 const EMPTY_DOUBLES = new Float64Array(0);
 
-/** Bytes of the index of a cache of `budgetBytes`. */
+/** Returns the size of the index for a cache of `budgetBytes`. */
 export function rowIndexBytes(budgetBytes: number): number {
-  let buckets = 1;
-  while (2 * buckets * WAYS * BYTES_PER_PAIR <= budgetBytes) buckets *= 2;
-  return buckets * WAYS * PAIR_BYTES;
+  return BUCKET_BYTES * Math.max(1, Math.floor(budgetBytes / (WAYS * BYTES_PER_SLOT)));
 }
 
 export class RowCache {
@@ -102,8 +100,7 @@ export class RowCache {
   earlyHits = 0;
   readonly #lender: ChunkLender;
   /** Until the first row arrives, this is a single empty bucket. */
-  #index: Uint32Array = new Uint32Array(BUCKET_WORDS);
-  #bucketMask = 0;
+  #index = new RowIndex(BUCKET_BYTES);
   readonly #indexBytes: number;
   /** Maps the lender's chunk numbers to local ones; NONE for a chunk that is not held. */
   readonly #chunkOf: Int32Array;
@@ -170,16 +167,10 @@ export class RowCache {
 
   /** Fills `out` with the newest entry of the key, a KIND_PUT with its value; false when it is not cached. */
   get(key: KeyBuffer, out: LookupResult): boolean {
-    const index = this.#index;
-    const hash = key.hash;
-    let at = (hash & this.#bucketMask) * BUCKET_WORDS;
-    for (const end = at + BUCKET_WORDS; at < end; at += 2) {
-      if (index[at] !== hash) continue;
-      const place = index[at + 1] as number;
-      if (place !== 0 && this.#load(place, key, out)) {
-        this.#hits++;
-        return true;
-      }
+    const slot = this.#index.find(key.hash);
+    if (slot !== NO_SLOT && this.#load(this.#index.placeAt(slot), key, out)) {
+      this.#hits++;
+      return true;
     }
     this.#misses++;
     return false;
@@ -192,11 +183,12 @@ export class RowCache {
     const bytes = this.#bytes[chunk] as Uint8Array;
     const words = this.#words[chunk] as Uint32Array;
     const word = start >>> 2;
-    const hitsAndLength = words[word + 1] as number;
-    const length = hitsAndLength & 0xffff;
+    const lengths = words[word + 1] as number;
+    const length = lengths & 0xffff;
     if (length !== key.length || words[word + 3] !== this.#epoch) return false;
     const target = key.bytes;
-    const keyStart = start + HEADER_BYTES;
+    const headerBytes = lengths >>> 24;
+    const keyStart = start + headerBytes;
     for (let i = length - 1; i >= 0; i--) {
       if (bytes[keyStart + i] !== target[i]) return false;
     }
@@ -204,17 +196,18 @@ export class RowCache {
     const double = start >>> 3;
     out.kind = KIND_PUT;
     out.seq = doubles[double + 2] as number;
-    out.version = doubles[double + 3] as number;
-    out.expiresAt = doubles[double + 4] as number;
+    const isLong = headerBytes === LONG_HEADER_BYTES;
+    out.version = doubles[double + (isLong ? 3 : 2)] as number;
+    out.expiresAt = isLong ? (doubles[double + 4] as number) : NO_EXPIRY;
     out.bytes = bytes;
     out.view = this.#views[chunk];
     out.start = keyStart + length;
     out.length = words[word + 2] as number;
-    const hits = hitsAndLength >>> 16;
+    const hits = (lengths >>> 16) & 0xff;
     if (hits < HITS_MAX) {
       bytes[start + HITS_AT] = hits + 1;
       this.earlyHits++;
-      (this.#use[chunk] as number) += rowBytes(length, out.length);
+      (this.#use[chunk] as number) += rowBytes(headerBytes, length, out.length);
     }
     return true;
   }
@@ -224,7 +217,9 @@ export class RowCache {
    * `bytes[start, start + length)`, which must not be this cache's own. Replaces the key's row, if it has one.
    */
   put(key: RowKey, entry: RowStamp, bytes: Uint8Array, start: number, length: number): void {
-    const size = rowBytes(key.length, length);
+    const isLong = entry.version !== entry.seq || entry.expiresAt !== NO_EXPIRY;
+    const headerBytes = isLong ? LONG_HEADER_BYTES : SHORT_HEADER_BYTES;
+    const size = rowBytes(headerBytes, key.length, length);
     if (key.length > KEY_BYTES_MAX || size > this.#rowBytesMax || !this.#makeRoom(size)) return;
     const chunk = this.#order[this.#order.length - 1] as number;
     const at = this.#ends[chunk] as number;
@@ -233,14 +228,16 @@ export class RowCache {
     const target = this.#bytes[chunk] as Uint8Array;
     const word = at >>> 2;
     words[word] = key.hash;
-    words[word + 1] = key.length;
+    words[word + 1] = key.length | (headerBytes << 24);
     words[word + 2] = length;
     words[word + 3] = this.#epoch;
     doubles[(at >>> 3) + 2] = entry.seq;
-    doubles[(at >>> 3) + 3] = entry.version;
-    doubles[(at >>> 3) + 4] = entry.expiresAt;
-    copyBytes(key.bytes, 0, target, at + HEADER_BYTES, key.length);
-    copyBytes(bytes, start, target, at + HEADER_BYTES + key.length, length);
+    if (isLong) {
+      doubles[(at >>> 3) + 3] = entry.version;
+      doubles[(at >>> 3) + 4] = entry.expiresAt;
+    }
+    copyBytes(key.bytes, 0, target, at + headerBytes, key.length);
+    copyBytes(bytes, start, target, at + headerBytes + key.length, length);
     this.#ends[chunk] = at + size;
     (this.#stored[chunk] as number)++;
     (this.#live[chunk] as number)++;
@@ -249,16 +246,13 @@ export class RowCache {
     this.#lender.onRow?.();
   }
 
-  /** Removes the row of the key with this hash, and of every other key with it. */
+  /** Removes the row of the key with this hash. In rare cases, it removes the row of another key instead, if this key has none. */
   remove(hash: number): void {
-    const index = this.#index;
-    let at = (hash & this.#bucketMask) * BUCKET_WORDS;
-    for (const end = at + BUCKET_WORDS; at < end; at += 2) {
-      if (index[at] !== hash || index[at + 1] === 0) continue;
-      this.#countDead(at);
-      index[at + 1] = 0;
-      this.#count--;
-    }
+    const slot = this.#index.find(hash);
+    if (slot === NO_SLOT) return;
+    this.#countDead(slot);
+    this.#index.free(slot);
+    this.#count--;
   }
 
   /** Forgets all rows. */
@@ -266,7 +260,7 @@ export class RowCache {
     this.#epoch = (this.#epoch + 1) >>> 0;
     this.#live.fill(0);
     // A row of 2^32 clears ago must not come back.
-    if (this.#epoch === 0) this.#index.fill(0);
+    if (this.#epoch === 0) this.#index.clear();
   }
 
   /** Returns the hit score of a lent chunk, and halves it so that old hits decay. */
@@ -294,7 +288,7 @@ export class RowCache {
     return {
       rows: this.#count,
       bytes: this.#order.length * this.#lender.chunkBytes,
-      indexBytes: this.#lender.chunksMax === 0 ? 0 : this.#index.byteLength,
+      indexBytes: this.#lender.chunksMax === 0 ? 0 : this.#index.bytes,
       hits: this.#hits,
       misses: this.#misses,
       inserts: this.#inserts,
@@ -343,10 +337,7 @@ export class RowCache {
 
   /** Takes a lent chunk in, without any rows; returns its number here. */
   #hold(lent: number): number {
-    if (this.#index.byteLength < this.#indexBytes) {
-      this.#index = new Uint32Array(this.#indexBytes / 4);
-      this.#bucketMask = this.#index.length / BUCKET_WORDS - 1;
-    }
+    if (this.#index.bytes < this.#indexBytes) this.#index = new RowIndex(this.#indexBytes);
     // If no number is free, the numbers in use are exactly 0 to length - 1.
     const chunk = this.#free.pop() ?? this.#order.length;
     const bytes = this.#lender.bytesOfChunk(lent);
@@ -383,20 +374,23 @@ export class RowCache {
     let kept = 0;
     for (let at = 0; at < end;) {
       const word = at >>> 2;
-      const size = rowBytes((words[word + 1] as number) & 0xffff, words[word + 2] as number);
-      const pair = this.#find(words[word] as number, placeOf(chunk, at));
-      if (pair >= 0) {
+      const lengths = words[word + 1] as number;
+      const size = rowBytes(lengths >>> 24, lengths & 0xffff, words[word + 2] as number);
+      const hash = words[word] as number;
+      const slot = index.find(hash);
+      // The row is dead unless the index still points to it.
+      if (slot !== NO_SLOT && index.placeAt(slot) === placeOf(chunk, at)) {
         const hits = bytes[at + HITS_AT] as number;
         const isKept = hits >= cost && words[word + 3] === this.#epoch && to + size <= keptBytesMax;
         if (isKept) {
           bytes[at + HITS_AT] = hits - cost;
           use += (hits - cost) * size;
           kept++;
-          index[pair + 1] = placeOf(chunk, to);
+          index.set(slot, hash, placeOf(chunk, to));
           if (to !== at) bytes.copyWithin(to, at, at + size);
           to += size;
         } else {
-          index[pair + 1] = 0;
+          index.free(slot);
           this.#count--;
           this.#evictions++;
         }
@@ -409,54 +403,33 @@ export class RowCache {
     this.#live[chunk] = kept;
   }
 
-  /** Counts the row of an index pair as dead. The caller then clears or replaces the pair. */
-  #countDead(pair: number): void {
-    (this.#live[((this.#index[pair + 1] as number) - 1) >>> OFFSET_BITS] as number)--;
+  /** Counts the row of an index slot as dead. The caller then frees or overwrites the slot. */
+  #countDead(slot: number): void {
+    (this.#live[(this.#index.placeAt(slot) - 1) >>> OFFSET_BITS] as number)--;
   }
 
-  /** Where the index names this place, or -1: the row is dead. */
-  #find(hash: number, place: number): number {
-    const index = this.#index;
-    let at = (hash & this.#bucketMask) * BUCKET_WORDS;
-    for (const end = at + BUCKET_WORDS; at < end; at += 2) {
-      if (index[at + 1] === place) return at;
-    }
-    return -1;
-  }
-
-  /** Adds a place to the index. It replaces a row with the same hash, or else takes a free pair, or else evicts another row. */
+  /** Adds a place to the index. It replaces the key's old row, or else takes a free slot, or else evicts another row. */
   #point(hash: number, place: number): void {
     const index = this.#index;
-    const start = (hash & this.#bucketMask) * BUCKET_WORDS;
-    let free = -1;
-    for (let at = start; at < start + BUCKET_WORDS; at += 2) {
-      if (index[at + 1] === 0) {
-        if (free < 0) free = at;
-      } else if (index[at] === hash) {
-        this.#countDead(at);
-        index[at + 1] = place;
-        return;
-      }
-    }
-    if (free < 0) {
-      free = this.#victimIn(start);
-      this.#countDead(free);
+    let slot = index.find(hash);
+    if (slot === NO_SLOT) slot = index.findFree(hash);
+    if (slot === NO_SLOT) {
+      slot = this.#victimIn(index.firstSlot(hash));
       this.#evictions++;
-    } else {
-      this.#count++;
     }
-    index[free] = hash;
-    index[free + 1] = place;
+    if (index.placeAt(slot) === 0) this.#count++;
+    else this.#countDead(slot);
+    index.set(slot, hash, place);
   }
 
-  /** Returns the pair to replace in a full bucket. It prefers a row without hits. */
-  #victimIn(bucket: number): number {
+  /** Returns the slot to overwrite in a full bucket. It prefers a row without hits. */
+  #victimIn(firstSlot: number): number {
     for (let step = 1; ; step++) {
-      this.#hand = (this.#hand + 1) & (WAYS - 1);
-      const pair = bucket + 2 * this.#hand;
-      const place = (this.#index[pair + 1] as number) - 1;
+      this.#hand = (this.#hand + 1) % WAYS;
+      const slot = firstSlot + this.#hand;
+      const place = this.#index.placeAt(slot) - 1;
       const bytes = this.#bytes[place >>> OFFSET_BITS] as Uint8Array;
-      if (step > WAYS || bytes[((place & OFFSET_MASK) << GRAIN_BITS) + HITS_AT] === 0) return pair;
+      if (step > WAYS || bytes[((place & OFFSET_MASK) << GRAIN_BITS) + HITS_AT] === 0) return slot;
     }
   }
 }
@@ -465,6 +438,6 @@ function placeOf(chunk: number, at: number): number {
   return (((chunk << OFFSET_BITS) | (at >>> GRAIN_BITS)) >>> 0) + 1;
 }
 
-function rowBytes(keyLength: number, valueLength: number): number {
-  return (HEADER_BYTES + keyLength + valueLength + 15) & ~15;
+function rowBytes(headerBytes: number, keyLength: number, valueLength: number): number {
+  return (headerBytes + keyLength + valueLength + 15) & ~15;
 }

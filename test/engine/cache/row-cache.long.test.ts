@@ -1,6 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import { Prng } from '../../../src/base/prng.js';
 import { type ChunkLender, RowCache, rowIndexBytes } from '../../../src/engine/cache/row-cache.js';
+import { WAYS } from '../../../src/engine/cache/row-index.js';
 import { FAMILY_DEFAULT, KeyBuffer } from '../../../src/engine/key.js';
 import { LookupResult } from '../../../src/engine/sst/lookup-result.js';
 
@@ -74,6 +75,35 @@ describe('RowCache', () => {
     expect(get(rows, 'b')).toEqual({ seq: 2 ** 52, value: [] });
     expect(get(rows, 'ab')).toBeUndefined();
     expect(rows.stats()).toMatchObject({ rows: 2, hits: 2, misses: 1, inserts: 2 });
+  });
+
+  it('stores a row in 16 bytes less if it has no version of its own and does not expire', () => {
+    const stamps = [
+      { seq: 5, version: 5, expiresAt: 0 },
+      { seq: 5, version: 6, expiresAt: 0 },
+      { seq: 5, version: 5, expiresAt: 7 },
+    ];
+    const counts = stamps.map((stamp) => {
+      const rows = new RowCache(new Chunks(1), rowIndexBytes(100 * CHUNK_BYTES));
+      while (rows.stats().evictions === 0) {
+        key.encode(FAMILY_DEFAULT, `k${10_000 + rows.stats().inserts}`);
+        rows.put(key, stamp, new Uint8Array(80), 0, 80);
+      }
+      Object.assign(out, { version: 1, expiresAt: 1 });
+      expect(rows.get(key, out)).toBe(true);
+      expect(out).toMatchObject({ ...stamp, length: 80 });
+      return rows.stats().inserts - 1;
+    });
+    expect(counts).toEqual([112, 128, 128].map((bytes) => Math.floor(CHUNK_BYTES / bytes)));
+  });
+
+  it('has an index for nearly all the rows of 200 bytes that fit, whatever its size', () => {
+    for (const chunks of [32, 47, 63]) {
+      const rows = cacheOf(chunks);
+      const fitting = chunks * Math.floor(CHUNK_BYTES / 208);
+      for (let i = 0; i < fitting; i++) put(rows, `k${i}`, i, new Uint8Array(160));
+      expect(rows.stats().rows).toBeGreaterThan(0.92 * fitting);
+    }
   });
 
   it('drops one key on remove and all on clear, and caches them again', () => {
@@ -257,5 +287,5 @@ it('evicts a row without hits from a full bucket of the index', () => {
     rows.put(key, stamp, Uint8Array.of(i), 0, 1);
     expect(get(rows, 'key0')).toEqual({ seq: 1, value: [0] });
   }
-  expect(rows.stats().rows).toBe(8);
+  expect(rows.stats().rows).toBe(WAYS);
 });
