@@ -149,7 +149,11 @@
   ;;
   ;; $table is the address of 8,192 u16 slots. A slot holds the low 16 bits of the last position with its hash, so a candidate is never
   ;; more than 65,535 bytes away. The table is cleared first, so that the output depends only on the input.
-  (func (export "compress") (param $source i32) (param $length i32) (param $target i32) (param $room i32) (param $table i32) (result i32)
+  ;;
+  ;; The encoder leaves out matches that copy from before the offset $fence to after it, so that the end of the block can be decoded alone.
+  ;; It stops doing so when these matches would have saved more than a 64th of the output.
+  (func (export "compress")
+    (param $source i32) (param $length i32) (param $target i32) (param $room i32) (param $table i32) (param $fence i32) (result i32)
     (local $at i32)        ;; The next input byte.
     (local $anchor i32)    ;; The first input byte that is not encoded yet.
     (local $end i32)
@@ -165,7 +169,9 @@
     (local $literals i32)
     (local $extra i32)     ;; The length of the match, minus 4.
     (local $token i32)     ;; The address of the sequence's token.
+    (local $forgone i32)   ;; The bytes that the matches across the fence would have saved.
     (local $i i32)
+    (local.set $fence (i32.add (local.get $source) (local.get $fence)))
     (memory.fill (local.get $table) (i32.const 0) (i32.const 16384))
     (local.set $anchor (local.get $source))
     (local.set $at (i32.add (local.get $source) (i32.const 1)))
@@ -219,6 +225,16 @@
             (br_if $extended (i32.ne (i32.load8_u (local.get $i)) (i32.load8_u (i32.sub (local.get $i) (local.get $offset)))))
             (local.set $at (local.get $i))
             (br $one)))
+
+        (if (i32.gt_u (local.get $stop) (local.get $fence))
+          (then
+            (if (i32.lt_u (i32.sub (local.get $at) (local.get $offset)) (local.get $fence))
+              (then
+                (local.set $forgone (i32.add (local.get $forgone) (i32.sub (i32.sub (local.get $stop) (local.get $at)) (i32.const 3))))
+                (if (i32.le_u (local.get $forgone) (i32.shr_u (i32.sub (local.get $out) (local.get $target)) (i32.const 6)))
+                  (then
+                    (local.set $at (local.get $stop))
+                    (br $sequence)))))))
 
         ;; Besides its literals, the sequence needs at most a token, an offset, and two lengths of (1 + length / 255) bytes. The copy of
         ;; the literals may overshoot by 8 bytes.
@@ -274,15 +290,45 @@
     (i32.sub (i32.add (local.get $out) (local.get $literals)) (local.get $target)))
 
   ;; Returns 1 if the source is a well-formed block of exactly $targetLength bytes, and 0 otherwise. The source may hold any bytes.
+  (func (export "decompress") (param $source i32) (param $sourceLength i32) (param $target i32) (param $targetLength i32) (result i32)
+    (local $limit i32)
+    (local.set $limit (i32.add (local.get $target) (local.get $targetLength)))
+    (i32.ne
+      (i32.const 0)
+      (call $decode
+        (local.get $source) (i32.add (local.get $source) (local.get $sourceLength))
+        (local.get $target) (local.get $target) (i32.add (local.get $limit) (i32.const 1)) (local.get $limit))))
+
+  ;; Decodes a part of a block whose two lengths are below 65,536. A position is the start of a sequence: its offset in the target << 16 |
+  ;; its offset in the source. This decodes from the position $from until the target has $enough bytes or is complete, and returns the
+  ;; position that it has reached. It returns 0 for a malformed block. It may overwrite the rest of the target.
+  (func (export "decompressPart")
+    (param $source i32) (param $sourceLength i32) (param $target i32) (param $targetLength i32) (param $from i32) (param $enough i32)
+    (result i32)
+    (local $at i32)
+    (local.set $at
+      (call $decode
+        (i32.add (local.get $source) (i32.and (local.get $from) (i32.const 0xffff)))
+        (i32.add (local.get $source) (local.get $sourceLength))
+        (local.get $target)
+        (i32.add (local.get $target) (i32.shr_u (local.get $from) (i32.const 16)))
+        (i32.add (local.get $target) (local.get $enough))
+        (i32.add (local.get $target) (local.get $targetLength))))
+    (if (i32.eqz (local.get $at)) (then (return (i32.const 0))))
+    (i32.or (i32.shl (i32.sub (global.get $reached) (local.get $target)) (i32.const 16)) (i32.sub (local.get $at) (local.get $source))))
+
+  ;; The end of the output of the last $decode.
+  (global $reached (mut i32) (i32.const 0))
+
+  ;; Decodes the sequences in [$at, $end) to [$out, $limit). Matches may refer back to $target. It decodes at least one sequence, and stops
+  ;; early once the output has reached $enough. Returns the address of the next sequence, or 0 if the block is malformed.
   ;;
   ;; Copies move at least 16 bytes at a time and may overshoot, but only while both ranges have that much room; later copies overwrite
   ;; the excess. The first inner loop decodes the usual sequences with few branches, because text has too little pattern to predict them.
   ;; It leaves every other sequence, including a malformed one, to the general code after it, which decodes that sequence from its token on.
   ;; A length cannot overflow: it is at most 255 times the length of the source, and the memory is smaller than 16 MiB.
-  (func (export "decompress") (param $at i32) (param $sourceLength i32) (param $target i32) (param $targetLength i32) (result i32)
-    (local $end i32)       ;; The end of the source.
-    (local $out i32)
-    (local $limit i32)     ;; The end of the target.
+  (func $decode (param $at i32) (param $end i32) (param $target i32) (param $out i32) (param $enough i32) (param $limit i32) (result i32)
+    (local $usualEnd i32)  ;; The usual sequences begin before this address in the target.
     (local $token i32)
     (local $length i32)
     (local $byte i32)
@@ -291,16 +337,15 @@
     (local $stop i32)      ;; The end of the current copy in the target.
     (local $isLong i32)    ;; 1 if a length has a further byte, and 0 otherwise.
     (local $next i32)      ;; The end of the literals in the source.
-    (local.set $end (i32.add (local.get $at) (local.get $sourceLength)))
-    (local.set $out (local.get $target))
-    (local.set $limit (i32.add (local.get $target) (local.get $targetLength)))
+    (local.set $usualEnd (i32.sub (local.get $limit) (i32.const 127)))
+    (if (i32.lt_s (local.get $enough) (local.get $usualEnd)) (then (local.set $usualEnd (local.get $enough))))
     (block $malformed
       (loop $sequence
         ;; A usual sequence has at most 64 literals and a match of at most 64 bytes, so it reads at most 69 bytes and writes at most 128.
         (block $unusual
           (loop $usual
             (br_if $unusual (i32.ge_u (i32.add (local.get $at) (i32.const 69)) (local.get $end)))
-            (br_if $unusual (i32.gt_u (i32.add (local.get $out) (i32.const 128)) (local.get $limit)))
+            (br_if $unusual (i32.ge_s (local.get $out) (local.get $usualEnd)))
             (local.set $token (i32.load8_u (local.get $at)))
             (local.set $isLong (i32.shr_u (i32.add (local.get $token) (i32.const 16)) (i32.const 8)))
             (local.set $length (i32.add (i32.shr_u (local.get $token) (i32.const 4))
@@ -387,7 +432,11 @@
                 (local.set $out (i32.add (local.get $out) (i32.const 16)))
                 (br_if $sixteen (i32.lt_u (local.get $out) (local.get $stop))))))
           (local.set $out (local.get $stop))
-          (if (i32.eq (local.get $at) (local.get $end)) (then (return (i32.eq (local.get $out) (local.get $limit)))))
+          (if (i32.eq (local.get $at) (local.get $end))
+            (then
+              (br_if $malformed (i32.ne (local.get $out) (local.get $limit)))
+              (global.set $reached (local.get $out))
+              (return (local.get $at))))
           (br_if $malformed (i32.gt_u (i32.add (local.get $at) (i32.const 2)) (local.get $end))))
 
         ;; The subtraction turns an offset of 0 into the largest number, so one comparison checks both bounds.
@@ -429,5 +478,9 @@
             (local.set $out (i32.add (local.get $out) (i32.const 1)))
             (br_if $one (i32.lt_u (local.get $out) (local.get $stop)))))
         (local.set $out (local.get $stop))
-        (br $sequence)))
+        (br_if $sequence (i32.lt_s (local.get $out) (local.get $enough)))
+        ;; The last sequence has no match.
+        (br_if $malformed (i32.eq (local.get $at) (local.get $end)))
+        (global.set $reached (local.get $out))
+        (return (local.get $at))))
     (i32.const 0)))

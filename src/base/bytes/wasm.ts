@@ -42,12 +42,21 @@ interface WasmExports {
     target: number,
     room: number,
     table: number,
+    fence: number,
   ) => number;
   readonly decompress: (
     source: number,
     sourceLength: number,
     target: number,
     targetLength: number,
+  ) => number;
+  readonly decompressPart: (
+    source: number,
+    sourceLength: number,
+    target: number,
+    targetLength: number,
+    from: number,
+    enough: number,
   ) => number;
 }
 
@@ -68,9 +77,10 @@ function instantiate(): Wasm | undefined {
   try {
     const module = new api.Module(Buffer.from(WASM_MODULE_BASE64, 'base64'));
     const { exports } = new api.Instance(module, { host: { memory } });
-    const { digest, begin, stripes, finish, compress, decompress } = exports as WasmExports;
     const { buffer } = memory;
     const [bytes, view] = [new Uint8Array(buffer), new DataView(buffer)];
+    const { digest, begin, stripes, finish, compress, decompress, decompressPart } =
+      exports as WasmExports;
     return {
       bytes,
       view,
@@ -82,6 +92,7 @@ function instantiate(): Wasm | undefined {
       finish,
       compress,
       decompress,
+      decompressPart,
     };
   } catch {
     // The runtime may be unable to compile the module.

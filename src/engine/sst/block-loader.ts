@@ -2,8 +2,9 @@
  * Supplies the point lookups of one table with data blocks, from the block cache or the file. These are the only disk reads of a lookup,
  * apart from the index. A block is verified and decompressed before it becomes current or enters the cache.
  *
- * An uncached block is read into the memory of the WebAssembly module, and is verified and decompressed without a copy. All databases of
- * the thread share that memory, so the lookup must call `keepValue` for the entry that it finds.
+ * An uncached block is read into the memory of the WebAssembly module, and is verified and decompressed without a copy. If the block stays
+ * uncached, its values are decompressed only on demand (partial-decoder.ts). All databases of the thread share that memory. For both reasons,
+ * the lookup must call `keepValue` for the entry that it finds, as its last use of the block.
  *
  * Nothing changes before a read has returned, so the caller can repeat a call after any exception.
  */
@@ -14,6 +15,7 @@ import {
   OUTPUT_START,
   STAGING_BYTES,
   WASM,
+  type Wasm,
 } from '../../base/bytes/wasm.js';
 import { NokvError } from '../../base/errors.js';
 import { KIB } from '../../base/limits.js';
@@ -21,9 +23,10 @@ import type { BlockCache } from '../cache/block-cache.js';
 import type { BlockOwner } from '../cache/block-owner.js';
 import type { BlockIndex } from './block-index.js';
 import { isDataBlock } from './block-search.js';
-import { CODEC_NONE } from './codec.js';
-import type { Footer } from './format.js';
+import { CODEC_LZ4, CODEC_NONE } from './codec.js';
+import { BLOCK_TRAILER_BYTES, type Footer, RAW_LENGTH_BYTES } from './format.js';
 import type { LookupResult } from './lookup-result.js';
+import { PARTIAL_BYTES_MAX, PartialDecoder } from './partial-decoder.js';
 import type { TableFile } from './table-file.js';
 
 /** An extent consists of the blocks that start within one aligned range of this size. Loading it delays one lookup, so it is small. */
@@ -43,6 +46,9 @@ export class BlockLoader {
   readonly #isCompressed: boolean;
   /** 1 for each extent that has been read. An extent is read only once, so a crowded cache cannot multiply the disk reads. */
   #touched: Uint8Array = EMPTY;
+  #partial: PartialDecoder | undefined = undefined;
+  /** The file offset of the last block that was read, if `#partial` has decompressed it. */
+  #partialOffset: number | undefined = undefined;
 
   constructor(file: TableFile, footer: Footer, cache: BlockCache, owner: BlockOwner) {
     this.#file = file;
@@ -78,6 +84,9 @@ export class BlockLoader {
   keepValue(found: LookupResult): void {
     const { bytes, start, length } = found;
     if (bytes !== WASM?.bytes) return;
+    const offset = this.#partialOffset;
+    if (offset !== undefined && length > 0 && this.#partial?.decodeValues(start + length) !== true)
+      throw this.#file.corruption('compressed block is malformed', offset);
     const kept = this.#cache.buffers.scratch(1, length);
     copyBytes(bytes, start, kept, 0, length);
     found.setValue(kept, 0, length, false);
@@ -137,7 +146,8 @@ export class BlockLoader {
   }
 
   /** Verifies the stored block at `stored[at]`, offers it to the cache, and makes it current. */
-  #decode({ offsets }: BlockIndex, block: number, stored: Uint8Array, at: number): void {
+  #decode(index: BlockIndex, block: number, stored: Uint8Array, at: number): void {
+    const { offsets } = index;
     const file = this.#file;
     const cache = this.#cache;
     const offset = offsets[block] as number;
@@ -147,6 +157,12 @@ export class BlockLoader {
       throw file.corruption('data block is malformed', offset);
     const length = file.payloadLength(codec, stored, at, size, offset);
     const slot = cache.reserveAgain(this.#owner, block, length);
+    const isPartial =
+      slot < 0 &&
+      codec === CODEC_LZ4 &&
+      stored === WASM?.bytes &&
+      Math.max(size, length) <= PARTIAL_BYTES_MAX;
+    this.#partialOffset = isPartial ? offset : undefined;
     if (slot >= 0) this.#showSlot(slot);
     else if (codec === CODEC_NONE && (stored === WASM?.bytes || !this.#isCompressed))
       this.#show(stored, at, length);
@@ -155,7 +171,9 @@ export class BlockLoader {
     else this.#show(cache.buffers.scratch(1, length), 0, length);
     const { bytes, start } = this;
     try {
-      if (codec !== CODEC_NONE) file.restore(codec, stored, at, size, offset, bytes, start, length);
+      if (isPartial) this.#decodeEntries(index, block, at);
+      else if (codec !== CODEC_NONE)
+        file.restore(codec, stored, at, size, offset, bytes, start, length);
       else if (bytes !== stored) copyBytes(stored, at, bytes, start, length);
       if (!isDataBlock(bytes, start, length))
         throw file.corruption('data block is malformed', offset);
@@ -163,6 +181,15 @@ export class BlockLoader {
       if (slot >= 0) cache.release(slot);
       throw error;
     }
+  }
+
+  /** Decompresses the entries of the current block, which is stored at the address `at` of the module's memory. */
+  #decodeEntries({ offsets, count }: BlockIndex, block: number, at: number): void {
+    const offset = offsets[block] as number;
+    const size = (offsets[block + 1] as number) - offset - RAW_LENGTH_BYTES - BLOCK_TRAILER_BYTES;
+    this.#partial ??= new PartialDecoder(WASM as Wasm, count);
+    if (!this.#partial.decodeEntries(block, at + RAW_LENGTH_BYTES, size, this.length))
+      throw this.#file.corruption('compressed block is malformed', offset);
   }
 
   #showSlot(slot: number): void {

@@ -12,7 +12,10 @@ export const CODEC_LZ4 = 1;
 export interface Codec {
   readonly id: number;
   readonly name: string;
-  /** Compresses into at most `targetLength` bytes; returns the count written, or 0 when it does not fit. */
+  /**
+   * Compresses into at most `targetLength` bytes; returns the count written, or 0 when it does not fit. `fence` is a hint: readers may
+   * want to decompress the bytes after that offset of the source alone (partial-decoder.ts).
+   */
   compress(
     source: Uint8Array,
     sourceStart: number,
@@ -20,6 +23,7 @@ export interface Codec {
     target: Uint8Array,
     targetStart: number,
     targetLength: number,
+    fence?: number,
   ): number;
   /** Restores exactly `targetLength` bytes; false when the source is corrupt. Never throws on bad bytes. */
   decompress(

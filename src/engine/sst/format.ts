@@ -27,6 +27,9 @@ const FOOTER_CRC_AT = 68;
 /** Codec byte and checksum behind every block. */
 export const BLOCK_TRAILER_BYTES = 5; // on disk, frozen
 
+/** A compressed block begins with the length of its payload, a u32. */
+export const RAW_LENGTH_BYTES = 4; // on disk, frozen
+
 /** Offsets of a restart point's entry and value in the payload, two u32. */
 export const RESTART_BYTES = 8; // on disk, frozen
 

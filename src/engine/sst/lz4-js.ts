@@ -130,3 +130,31 @@ export function decompressLz4InJs(
   }
   return false;
 }
+
+/**
+ * Returns the position of the sequence that produces the byte at offset `wanted` of the output. A position is the sequence's offset in
+ * the output << 16 | its offset in the block. The search begins at the position `from`. Requires a well-formed block.
+ */
+export function sequenceAt(
+  source: Uint8Array,
+  sourceStart: number,
+  sourceLength: number,
+  from: number,
+  wanted: number,
+): number {
+  const end = sourceStart + sourceLength;
+  let at = sourceStart + (from & 0xffff);
+  for (let out = from >>> 16; ;) {
+    const position = (out << 16) | (at - sourceStart);
+    const token = source[at++] as number;
+    let literals = token >>> 4;
+    if (literals === 15)
+      for (let more = 255; more === 255;) literals += more = source[at++] as number;
+    at += literals + 2;
+    if (at > end) return position;
+    let length = token & 15;
+    if (length === 15) for (let more = 255; more === 255;) length += more = source[at++] as number;
+    out += literals + length + MATCH_MIN;
+    if (out > wanted) return position;
+  }
+}

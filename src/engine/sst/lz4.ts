@@ -14,6 +14,7 @@ export function compressLz4(
   target: Uint8Array,
   targetStart: number,
   targetLength: number,
+  fence: number = sourceLength,
 ): number {
   if (WASM === undefined || sourceLength > STAGING_BYTES || targetLength > STAGING_BYTES) {
     return compressLz4InJs(source, sourceStart, sourceLength, target, targetStart, targetLength);
@@ -22,7 +23,7 @@ export function compressLz4(
   if (source !== bytes) copyBytes(source, sourceStart, bytes, 0, sourceLength);
   const from = source === bytes ? sourceStart : 0;
   const to = target === bytes ? targetStart : OUTPUT_START;
-  const length = WASM.compress(from, sourceLength, to, targetLength, TABLE_START);
+  const length = WASM.compress(from, sourceLength, to, targetLength, TABLE_START, fence);
   if (target !== bytes) copyBytes(bytes, to, target, targetStart, length);
   return length;
 }

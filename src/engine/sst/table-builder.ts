@@ -38,6 +38,7 @@ import {
   FILTER_BITS_PER_KEY_DEFAULT,
   FOOTER_BYTES,
   identityLow,
+  RAW_LENGTH_BYTES,
   RESTART_INTERVAL,
   TABLE_BYTES_LIMIT,
 } from './format.js';
@@ -356,8 +357,9 @@ export class TableBuilder {
 
   #closeBlock(): void {
     const blocks = this.#blocks;
+    const valueBytes = blocks.at - blocks.start;
     blocks.finishPayload();
-    const codecId = this.#compress();
+    const codecId = this.#compress(valueBytes);
     this.#isLastBlockCompressed = codecId !== CODEC_NONE;
     if (codecId !== CODEC_NONE) this.#usedCodec = codecId;
     this.#pendingSize = this.#seal(codecId).size;
@@ -365,15 +367,23 @@ export class TableBuilder {
   }
 
   /** Replaces the payload by its compressed form when that saves an eighth; returns the codec id. */
-  #compress(): number {
+  #compress(valueBytes: number): number {
     const codec = this.#options.codec;
     if (codec === undefined || !this.#backoff.shouldTry()) return CODEC_NONE;
     const blocks = this.#blocks;
     const rawLength = blocks.at - blocks.start;
-    const room = compressedBytesMax(rawLength) - 4;
+    const room = compressedBytesMax(rawLength) - RAW_LENGTH_BYTES;
     if (room <= 0) return CODEC_NONE;
     if (this.#scratch.length < room) this.#scratch = new Uint8Array(room);
-    const length = codec.compress(blocks.bytes, blocks.start, rawLength, this.#scratch, 0, room);
+    const length = codec.compress(
+      blocks.bytes,
+      blocks.start,
+      rawLength,
+      this.#scratch,
+      0,
+      room,
+      valueBytes,
+    );
     this.#backoff.record(length !== 0);
     if (length === 0) return CODEC_NONE;
     blocks.at = blocks.start;

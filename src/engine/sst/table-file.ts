@@ -17,6 +17,7 @@ import {
   type Footer,
   FOOTER_BYTES,
   identityLow,
+  RAW_LENGTH_BYTES,
 } from './format.js';
 
 /** An upper bound for any valid payload: a block exceeds its target size by at most one entry. */
@@ -84,7 +85,8 @@ export class TableFile {
     offset: number,
   ): number {
     if (codecId === CODEC_NONE) return size - BLOCK_TRAILER_BYTES;
-    const length = size < BLOCK_TRAILER_BYTES + 4 ? PAYLOAD_BYTES_MAX : readU32(bytes, start);
+    const length =
+      size < BLOCK_TRAILER_BYTES + RAW_LENGTH_BYTES ? PAYLOAD_BYTES_MAX : readU32(bytes, start);
     if (length >= PAYLOAD_BYTES_MAX) throw this.corruption('compressed block is malformed', offset);
     return length;
   }
@@ -109,8 +111,10 @@ export class TableFile {
         supported,
       });
     }
-    const length = size - BLOCK_TRAILER_BYTES - 4;
-    if (!codec.decompress(bytes, start + 4, length, target, targetStart, targetLength)) {
+    const length = size - BLOCK_TRAILER_BYTES - RAW_LENGTH_BYTES;
+    if (
+      !codec.decompress(bytes, start + RAW_LENGTH_BYTES, length, target, targetStart, targetLength)
+    ) {
       throw this.corruption('compressed block is malformed', offset);
     }
   }

@@ -125,13 +125,13 @@ export class TableLookup implements ResidencyCandidate {
       const answer = searchBlock(loader, at, true, key, seqMax, versionMax, out, this.#seqBase);
       loader.forget();
       if (answer === SEARCH_FOUND) {
-        loader.keepValue(out);
         if (block === first)
           this.#hashIndex?.add(
             key.hash,
             block,
             (at - entriesEnd(bytes, start, length)) / RESTART_BYTES,
           );
+        loader.keepValue(out);
         return true;
       }
       if (answer === SEARCH_DAMAGED)

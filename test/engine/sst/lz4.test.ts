@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import { Prng } from '../../../src/base/prng.js';
 import { WASM, WINDOWS_BYTES, WINDOWS_START } from '../../../src/base/bytes/wasm.js';
-import { compressLz4InJs, decompressLz4InJs } from '../../../src/engine/sst/lz4-js.js';
+import { compressLz4InJs, decompressLz4InJs, sequenceAt } from '../../../src/engine/sst/lz4-js.js';
 import { compressLz4, decompressLz4 } from '../../../src/engine/sst/lz4.js';
 
 function sample(random: Prng, length: number): Uint8Array {
@@ -156,6 +156,28 @@ describe('LZ4 in the memory of the module', () => {
       const restored = new Uint8Array(bytes.length);
       decompressLz4(memory, TARGET, size, restored, 0, bytes.length);
       expect(Buffer.compare(restored, bytes), `seed ${seed}`).toBe(0);
+    }
+  });
+
+  it('decodes a block in steps, and stops at the starts of sequences', () => {
+    for (let seed = 1; seed <= 300; seed++) {
+      const random = new Prng(seed);
+      const bytes = seed % 2 === 0 ? sample(random, 2000) : shortSequences(random, 2000);
+      const packed = new Uint8Array(3000);
+      const size = compressLz4(bytes, 0, 2000, packed, 0, 3000, random.below(2001));
+      const at = place(packed.subarray(0, size), 2000);
+      for (let position = 0; (position & 0xffff) < size;) {
+        const enough = (position >>> 16) + random.below(300);
+        const from = position;
+        position = WASM!.decompressPart(at, size, TARGET, 2000, from, enough);
+        const reached = position >>> 16;
+        expect(reached, `seed ${seed}`).toBeGreaterThanOrEqual(Math.min(enough, 2000));
+        expect(
+          Buffer.compare(memory.subarray(TARGET, TARGET + reached), bytes.subarray(0, reached)),
+        ).toBe(0);
+        if (reached < 2000) expect(sequenceAt(memory, at, size, from, reached)).toBe(position);
+      }
+      expect(isGuard(TARGET - GUARD) && isGuard(TARGET + 2000), `seed ${seed}`).toBe(true);
     }
   });
 
