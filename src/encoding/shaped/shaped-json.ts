@@ -161,8 +161,12 @@ function readOtherText(start: number, from: number): string | undefined {
 function readDigits(start: number): number | undefined {
   const first = BYTES[start] === MINUS ? start + 1 : start;
   let at = first;
-  let value = 0;
   let byte = BYTES[at] as number;
+  // Integer arithmetic is several times as fast, but holds only nine digits.
+  let head = 0;
+  for (; byte >= ZERO && byte <= NINE && at - first < 9; byte = BYTES[++at] as number)
+    head = (Math.imul(head, 10) + byte - ZERO) | 0;
+  let value = head;
   for (; byte >= ZERO && byte <= NINE; byte = BYTES[++at] as number)
     value = 10 * value + (byte - ZERO);
   let digits = at - first;
