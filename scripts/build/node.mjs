@@ -6,7 +6,8 @@
  *   dist/node/ENTRY.js       the entry points of the library, which entry/*.cjs load
  *   dist/bundle/**.js        the entry points of the command line, as the ES modules that oclif expects
  *
- * Whitespace and comments are removed, and the syntax is shortened. Names are kept, so that stack traces and profiles stay readable.
+ * Whitespace and comments are removed, and the syntax is shortened. Functions, methods and classes keep their names, so that stack
+ * traces and profiles stay readable.
  */
 import { createHash } from 'node:crypto';
 import { mkdirSync, writeFileSync } from 'node:fs';
@@ -16,6 +17,7 @@ import { DYNAMIC, HELPERS, modulesOf } from './bundle-modules.mjs';
 import { FILE_URL, splitIntoChunks } from './chunks.mjs';
 import { commandLineEntries, commandLinePlugins } from './command-line.mjs';
 import { libraryEntries, libraryOptions } from './library.mjs';
+import { withShortLocals } from './short-locals.mjs';
 
 /** The entry points whose start-up time matters most. */
 const PRIMARY = [
@@ -82,7 +84,9 @@ export async function buildForNode(root, pjson, options, library) {
   const load = (from, { file }) =>
     `require("./${posix.relative(posix.dirname(from), `dist/node/${file}`)}")`;
   const namespace = (from, path) => `${load(from, chunkOf(nameOf(path)))}.${nameOf(path)}`;
-  for (const { file, code } of chunks) write(`dist/node/${file}`, await compact(code));
+  const isOwn = ({ path }) => path.startsWith('src/') && isOfLibrary(path);
+  for (const { file, code, modules } of chunks)
+    write(`dist/node/${file}`, await compact(modules.every(isOwn) ? withShortLocals(code) : code));
   write('dist/node/package.json', '{ "type": "commonjs" }\n');
   for (const [name, path] of ofLibrary) {
     const file = `dist/node/${name}.js`;

@@ -62,7 +62,8 @@ export function embedOwner(code) {
 }
 
 function embed(filter, name, code) {
-  const contents = `const CODE = ${JSON.stringify(code)};\nexport const ${name} = () => CODE;\n`;
+  // V8 only scans a string inside a function that has not run. It would also hash and copy a string at the top level.
+  const contents = `export function ${name}() { return ${JSON.stringify(code)}; }\n`;
   return {
     name: `embed-${name}`,
     setup(builder) {

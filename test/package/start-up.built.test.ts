@@ -105,6 +105,17 @@ describe('the library', () => {
     expect(loadedBy(script, temporaryDirectory()).threads).toBe(0);
   });
 
+  it('keeps the names of classes, functions and private methods for stack traces', () => {
+    const script = `require('./entry/index.cjs').open(process.argv[1]).then((db) => {
+      try { db.get('k'.repeat(70_000)); } catch (error) { console.log(error.stack); }
+      return db.close();
+    })`;
+    const { stdout } = runNode(['--eval', script, temporaryDirectory()], {}, { cwd: ROOT });
+    expect(stdout).toMatch(
+      /at checkKeyLength\d* .*\n.*#encodeString .*\n.*at \w*KeyBuffer\.encode /,
+    );
+  });
+
   it('has no code of the command line in any entry point', () => {
     const entries = ['index', 'client', 'config', 'keyv', 'level'];
     const { sources } = loadedBy(entries.map((name) => `require('./entry/${name}.cjs');`).join(''));

@@ -3,8 +3,9 @@
  * and results are plain data; shared memory is shared. The thread keeps the process alive
  * until it is terminated.
  */
-import { Worker } from 'node:worker_threads';
+import type { Worker } from 'node:worker_threads';
 import { errorFromPlain, NokvError, type PlainError } from '../../base/errors.js';
+import { workerThreads } from './worker-threads.js';
 
 const START = `import(process.getBuiltinModule('node:worker_threads').workerData).then((module) => module.serve());`;
 
@@ -26,7 +27,7 @@ export class ModuleThread {
   constructor(module: string | Worker, name = '') {
     this.#worker =
       typeof module === 'string'
-        ? new Worker(START, { eval: true, workerData: module, name })
+        ? new (workerThreads().Worker)(START, { eval: true, workerData: module, name })
         : module;
     this.#worker.on('message', (reply: Reply) => {
       const call = this.#calls.shift();

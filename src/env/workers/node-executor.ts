@@ -2,13 +2,14 @@
  * Background jobs in worker threads. A database has one job at a time in each lane; the threads are shared by all databases
  * of the process (job-threads.ts), and stay when one is closed.
  */
-import { Worker } from 'node:worker_threads';
+import type { Worker } from 'node:worker_threads';
 import type { Executor, Log, LogLevel } from '../../base/env.js';
 import { SILENT_LOG } from '../../base/env.js';
 import { ClosedError } from '../../base/errors.js';
 import type { JobWorkerData } from './job-channel.js';
 import { JobThreads, type Task } from './job-threads.js';
 import { workerCode } from './worker-code.js';
+import { workerThreads } from './worker-threads.js';
 
 /**
  * V8 lets the young generation of a thread grow to 48 MiB, and gives nothing back. Jobs work on buffers and make few
@@ -78,7 +79,7 @@ export function startWorker(
   workerUrl: URL | undefined,
 ): Worker {
   const code = workerUrl ?? workerCode();
-  return new Worker(code, {
+  return new (workerThreads().Worker)(code, {
     eval: typeof code === 'string',
     workerData,
     name: `nokv-${lane}`,

@@ -3,8 +3,8 @@
  * it was terminated; elsewhere every thread counts as alive.
  */
 import { existsSync, readlinkSync } from 'node:fs';
-import { BroadcastChannel, receiveMessageOnPort, threadId } from 'node:worker_threads';
 import type { ThreadChannel, Threads } from '../../base/env.js';
+import { workerThreads } from './worker-threads.js';
 
 const TASKS = '/proc/self/task';
 
@@ -21,7 +21,7 @@ export class NodeThreads implements Threads {
       this.#task = readTask();
       this.#isRead = true;
     }
-    return this.#task ?? threadId + 1;
+    return this.#task ?? workerThreads().threadId + 1;
   }
 
   isAlive(thread: number): boolean {
@@ -29,6 +29,7 @@ export class NodeThreads implements Threads {
   }
 
   join(name: string, hear: (message: unknown) => void): ThreadChannel {
+    const { BroadcastChannel, receiveMessageOnPort } = workerThreads();
     const channel = new BroadcastChannel(name);
     channel.onmessage = (event) => hear((event as { readonly data: unknown }).data);
     channel.unref();
@@ -53,6 +54,7 @@ export class NodeThreads implements Threads {
 
   /** Sends a message to this thread and tries to take it. Bun returns nothing, and Deno throws. */
   canTake(): boolean {
+    const { BroadcastChannel, receiveMessageOnPort, threadId } = workerThreads();
     const name = `nokv probe ${threadId}`;
     const [sender, receiver] = [new BroadcastChannel(name), new BroadcastChannel(name)];
     try {
