@@ -10,6 +10,7 @@ import type {
   PlainView,
 } from '../indexes/host.js';
 import type { OpenCollections } from '../indexes/open-collections.js';
+import { DirectBatch, DirectIndexReads, ReusedEntry } from './direct-rows.js';
 import type { Place } from './transaction.js';
 
 /** Every transaction of the API has these methods, because an EncodedDb begins those of transaction.ts. */
@@ -36,12 +37,17 @@ export function indexHostOf(
     transaction: (fn, options) =>
       db.transaction((rows) => fn(rows as unknown as HostTransaction), options),
   } satisfies ByteStore;
+  const entry = new ReusedEntry();
   return {
     env: db.parts.core.env,
     isEmbedded: true,
     // An EncodedDb has this property, and `bytePlaceOf` adds it to a database of the engine. Importing either would be a cycle.
     open: (db as EngineDb & { readonly openCollections: OpenCollections }).openCollections,
     store,
+    direct: {
+      read: () => new DirectIndexReads(db.parts, entry),
+      write: () => DirectBatch.begin(db.parts),
+    },
     database: db.parts.core,
     prefix,
     viewOf: (format) => viewOf(format) as unknown as PlainView,

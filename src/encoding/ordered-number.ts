@@ -47,6 +47,9 @@ const EXPONENT_BIAS = 1023;
 const NORMAL_MIN = 2 ** -1022;
 const SUBNORMAL_SHIFT = 54;
 
+/** Converts between a number and its bits. Creating a view costs more than encoding a whole key. */
+const BITS = new DataView(new ArrayBuffer(8));
+
 /** An absolute value: the exponent of its leading bit, and the remaining bits in groups of six, with the last group zero-padded. */
 interface Magnitude {
   readonly exponent: number;
@@ -83,10 +86,9 @@ export function writeBigint(writer: KeyWriter, value: bigint): void {
 /** Decomposes a finite positive number. */
 function magnitudeOf(size: number): Magnitude {
   const isSubnormal = size < NORMAL_MIN;
-  const view = new DataView(new ArrayBuffer(8));
-  view.setFloat64(0, isSubnormal ? size * 2 ** SUBNORMAL_SHIFT : size);
-  const high = view.getUint32(0);
-  const low = view.getUint32(4);
+  BITS.setFloat64(0, isSubnormal ? size * 2 ** SUBNORMAL_SHIFT : size);
+  const high = BITS.getUint32(0);
+  const low = BITS.getUint32(4);
   const exponent = (high >>> 20) - EXPONENT_BIAS - (isSubnormal ? SUBNORMAL_SHIFT : 0);
   const groups = [
     (high >>> 14) & GROUP_MAX,
@@ -205,10 +207,9 @@ function numberOf(reader: KeyReader, { exponent, groups }: Magnitude): number {
   if (!isNumber || exponent > EXPONENT_BIAS) throw reader.corruption();
   const isSubnormal = exponent <= -EXPONENT_BIAS;
   const shown = exponent + EXPONENT_BIAS + (isSubnormal ? SUBNORMAL_SHIFT : 0);
-  const view = new DataView(new ArrayBuffer(8));
-  view.setUint32(0, (shown << 20) | (a << 14) | (b << 8) | (c << 2) | (d >> 4));
-  view.setUint32(4, (d << 28) | (e << 22) | (f << 16) | (g << 10) | (h << 4) | (last >> 2));
-  const size = view.getFloat64(0);
+  BITS.setUint32(0, (shown << 20) | (a << 14) | (b << 8) | (c << 2) | (d >> 4));
+  BITS.setUint32(4, (d << 28) | (e << 22) | (f << 16) | (g << 10) | (h << 4) | (last >> 2));
+  const size = BITS.getFloat64(0);
   if (!isSubnormal) return size;
   const small = size * 2 ** -SUBNORMAL_SHIFT;
   if (small * 2 ** SUBNORMAL_SHIFT !== size) throw reader.corruption();

@@ -51,6 +51,27 @@ export function encodeOrdered(value: unknown): Uint8Array {
   return writer.end();
 }
 
+/** Begins a key that is a tuple, for a caller that has no array of its elements. The key needs no end. */
+export function beginTuple(writer: KeyWriter): void {
+  writer.byte(TUPLE);
+}
+
+/** Appends an element to the key that `beginTuple` has begun. @throws TypeError, RangeError */
+export function appendElement(writer: KeyWriter, value: unknown): void {
+  write(writer, value, 1);
+}
+
+/** Like `appendElement` for bytes[start, end). @throws RangeError */
+export function appendBytes(
+  writer: KeyWriter,
+  bytes: Uint8Array,
+  start: number,
+  end: number,
+): void {
+  writeBytes(writer, bytes, BYTES, start, end);
+  writer.byte(END);
+}
+
 function write(writer: KeyWriter, value: unknown, depth: number): void {
   switch (typeof value) {
     case 'number':
@@ -99,28 +120,42 @@ function writeTuple(writer: KeyWriter, elements: readonly unknown[], depth: numb
 
 /** Writes a string without its END byte. */
 function writeText(writer: KeyWriter, text: string): void {
+  const target = writer.reserve(1 + text.length);
+  let at = writer.length;
+  target[at++] = TEXT;
   for (let i = 0; i < text.length; i++) {
     const code = text.charCodeAt(i);
+    target[at++] = code;
     if (code > ESCAPE && code < ASCII_END) continue;
     if (!isUtf8Text(text))
       throw new TypeError('it has half of a surrogate pair, which has no UTF-8');
     return writeBytes(writer, Buffer.from(text), TEXT);
   }
-  writer.byte(TEXT);
-  for (let i = 0; i < text.length; i++) writer.byte(text.charCodeAt(i));
+  writer.endAt(at);
 }
 
-/** Writes escaped bytes without the END byte. */
-function writeBytes(writer: KeyWriter, bytes: Uint8Array, head: number): void {
-  writer.byte(head);
-  for (const byte of bytes) {
-    if (byte > ESCAPE) {
-      writer.byte(byte);
-      continue;
+/** Writes bytes[start, end) with escapes, but without the END byte. */
+function writeBytes(
+  writer: KeyWriter,
+  bytes: Uint8Array,
+  head: number,
+  start = 0,
+  end = bytes.length,
+): void {
+  let target = writer.reserve(1 + end - start);
+  let at = writer.length;
+  target[at++] = head;
+  for (let i = start; i < end; i++) {
+    let byte = bytes[i] as number;
+    if (byte <= ESCAPE) {
+      writer.endAt(at);
+      target = writer.reserve(1 + end - i);
+      target[at++] = ESCAPE;
+      byte += ESCAPED_BY;
     }
-    writer.byte(ESCAPE);
-    writer.byte(byte + ESCAPED_BY);
+    target[at++] = byte;
   }
+  writer.endAt(at);
 }
 
 /** The result does not refer to `bytes`. @throws Error with the reason if `encodeOrdered` cannot have produced these bytes */

@@ -1,4 +1,6 @@
 /** What the parts of this layer know about one defined collection: its host, its key prefixes, and its latest definition. */
+import { copyBytes } from '../base/bytes/bytes.js';
+import { pooledBytes } from '../base/bytes/pooled-bytes.js';
 import { NokvError } from '../base/errors.js';
 import { BYTE_ROWS } from '../encoding/call-options.js';
 import { collectionPrefix } from '../encoding/collection-prefix.js';
@@ -112,13 +114,18 @@ export class CollectionKeys {
     this.#maintained = definition.indexes.flatMap((index) =>
       idsOf(index).map((id) => this.#prepare(index, id)),
     );
-    this.#definitionBytes = bytes;
+    this.#definitionBytes = bytes && new Uint8Array(bytes);
     return this.#indexes;
   }
 
   /** Like `indexesOf`, but lists an index once for each id under which writers must maintain it. */
   maintainedOf(bytes: Uint8Array | undefined): readonly LiveIndex[] {
     this.indexesOf(bytes);
+    return this.#maintained;
+  }
+
+  /** The result of `maintainedOf` for the definition that this handle has read last. */
+  get lastMaintained(): readonly LiveIndex[] {
     return this.#maintained;
   }
 
@@ -157,10 +164,11 @@ export class CollectionKeys {
   }
 }
 
-export function joined(prefix: Uint8Array, rest: Uint8Array): Buffer {
-  const whole = Buffer.allocUnsafe(prefix.length + rest.length);
+/** Returns `prefix` followed by the first `length` bytes of `rest`, in pooled memory. */
+export function joined(prefix: Uint8Array, rest: Uint8Array, length = rest.length): Buffer {
+  const whole = pooledBytes(prefix.length + length);
   whole.set(prefix);
-  whole.set(rest, prefix.length);
+  copyBytes(rest, 0, whole, prefix.length, length);
   return whole;
 }
 

@@ -5,11 +5,14 @@
  *   [...fields, row key]   any other entry
  */
 import { isDate, isMap, isSet } from 'node:util/types';
+import { equalBytes } from '../base/bytes/bytes.js';
 import { NokvError } from '../base/errors.js';
 import { INDEX_ENTRY_BYTES_MAX } from '../base/limits.js';
 import { isBytes, isError } from '../base/realms.js';
-import { encodeOrdered } from '../encoding/ordered.js';
+import { KeyWriter } from '../encoding/key-writer.js';
+import { appendBytes, appendElement, beginTuple, encodeOrdered } from '../encoding/ordered.js';
 import { type CollectionKeys, joined, type LiveIndex } from './collection-keys.js';
+import type { JoinedEntry } from './host.js';
 
 export interface Entry {
   readonly key: Buffer;
@@ -20,6 +23,9 @@ export interface Entry {
 
 /** Stands for the value of a row that cannot be decoded. Such a row has no entries. */
 const UNREADABLE = Symbol('unreadable');
+
+/** Holds the tuple that was encoded last. */
+const TUPLE = new KeyWriter();
 
 /**
  * Returns the field at a path. A missing field counts as null. If the path leads into the elements of a list or a map, the result is that
@@ -44,31 +50,73 @@ export const isIndexable = (field: unknown): boolean =>
 
 /** Returns the entry of a decoded row, or undefined if the row cannot be indexed. `own` is the encoded key without a prefix. */
 export function entryOf(index: LiveIndex, own: Uint8Array, value: unknown): Entry | undefined {
-  const key = entryKeyOf(index, own, value);
-  if (key === undefined) return undefined;
-  const isClaim = index.unique && index.paths.every((path) => fieldAt(value, path) !== null);
-  return { key, id: key.toString('latin1'), isClaim };
+  const kind = encodeEntry(index, value, own, 0, own.length);
+  if (kind === undefined) return undefined;
+  const key = joined(index.prefix, TUPLE.bytes, TUPLE.length);
+  return { key, id: key.toString('latin1'), isClaim: kind === 'claim' };
 }
 
-/** Like `entryOf`, but returns only the stored key of the entry. */
-export function entryKeyOf(index: LiveIndex, own: Uint8Array, value: unknown): Buffer | undefined {
+/** True if a decoded row has this entry, which must have the prefix of the index. The row's encoded key begins at `ownAt` of its stored key. */
+export function hasEntry(
+  index: LiveIndex,
+  value: unknown,
+  entry: JoinedEntry,
+  ownAt: number,
+): boolean {
+  const start = index.prefix.length;
+  return (
+    encodeEntry(index, value, entry.rowKey, ownAt, entry.rowKeyLength) !== undefined &&
+    entry.keyLength === start + TUPLE.length &&
+    equalBytes(entry.key, start, TUPLE.bytes, 0, TUPLE.length)
+  );
+}
+
+/** True if the fields of a decoded row are identical to these. It is false for dates and bytes, which only `hasEntry` compares. */
+export function hasFields(index: LiveIndex, value: unknown, fields: readonly unknown[]): boolean {
+  return index.paths.every((path, i) => fieldAt(value, path) === fields[i]);
+}
+
+/** Replaces the contents of `writer` by the stored key of the claim for these fields. @throws TypeError, RangeError */
+export function writeClaim(
+  writer: KeyWriter,
+  { prefix }: LiveIndex,
+  fields: readonly unknown[],
+): void {
+  writer.endAt(0);
+  writer.reserve(prefix.length).set(prefix);
+  writer.endAt(prefix.length);
+  beginTuple(writer);
+  for (const field of fields) appendElement(writer, field);
+}
+
+/**
+ * Leaves the tuple of a row's entry in TUPLE, and returns its kind. Returns undefined if the row cannot be indexed. The encoded key of the
+ * row is `key[start, end)`.
+ */
+function encodeEntry(
+  index: LiveIndex,
+  value: unknown,
+  key: Uint8Array,
+  start: number,
+  end: number,
+): 'claim' | 'other' | undefined {
   if (value === UNREADABLE) return undefined;
-  const tuple: unknown[] = [];
   let isClaim = index.unique;
-  for (const path of index.paths) {
-    const field = fieldAt(value, path);
-    if (!isIndexable(field)) return undefined;
-    if (field === null) isClaim = false;
-    tuple.push(field);
-  }
-  if (!isClaim) tuple.push(own);
-  let encoded: Uint8Array;
+  TUPLE.endAt(0);
+  beginTuple(TUPLE);
   try {
-    encoded = encodeOrdered(tuple);
+    for (const path of index.paths) {
+      const field = fieldAt(value, path);
+      if (!isIndexable(field)) return undefined;
+      if (field === null) isClaim = false;
+      appendElement(TUPLE, field);
+    }
+    if (!isClaim) appendBytes(TUPLE, key, start, end);
   } catch {
     return undefined;
   }
-  return encoded.length > INDEX_ENTRY_BYTES_MAX ? undefined : joined(index.prefix, encoded);
+  if (TUPLE.length > INDEX_ENTRY_BYTES_MAX) return undefined;
+  return isClaim ? 'claim' : 'other';
 }
 
 /** Decodes a stored value for `entryOf`. It never throws, so that a row which a raw write has spoilt can still be replaced or deleted. */

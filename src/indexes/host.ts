@@ -2,6 +2,7 @@
 import type { Env } from '../base/env.js';
 import type { Bounds, RowFormat } from '../encoding/row-format.js';
 import type { RowEntry, WriteOptions } from '../engine/requests.js';
+import type { PagePlan } from '../paging/page-plan.js';
 import type { Awaitable } from './awaitable.js';
 import type { OpenCollections } from './open-collections.js';
 
@@ -29,6 +30,41 @@ export interface ByteReads {
   scan(options: ByteRange & { readonly limit?: number; readonly keysOnly?: boolean }): RowScan;
 }
 
+/** An index entry with the row that it names. The object and its bytes are valid only until the next read. */
+export interface JoinedEntry {
+  /** The stored key of the entry is `key[0, keyLength)`. */
+  readonly key: Uint8Array;
+  readonly keyLength: number;
+  /** The stored key of the row is `rowKey[0, rowKeyLength)`. */
+  readonly rowKey: Uint8Array;
+  readonly rowKeyLength: number;
+  /** The encoded value of the row, or undefined if the row is absent. */
+  readonly row:
+    { readonly bytes: Uint8Array; readonly start: number; readonly length: number } | undefined;
+  /** True if the entry has an expiry time. */
+  expires(): boolean;
+}
+
+/** The reads of an index, which all see one state. */
+export interface IndexReads {
+  /** Visits the entries of a page. `rowPrefix` is the key prefix of their rows. Returns the key of the last one if another entry follows. */
+  join(
+    plan: PagePlan,
+    rowPrefix: Uint8Array,
+    visit: (entry: JoinedEntry) => void,
+  ): Awaitable<Uint8Array | undefined>;
+}
+
+/** The synchronous reads of the newest state of an embedded database. */
+export interface DirectReads extends IndexReads {
+  /** Two objects with the same `state` and `seq` see the same writes. */
+  readonly state: object;
+  readonly seq: number;
+  get(key: Uint8Array): Uint8Array | undefined;
+  /** Returns the entry with the key `key[0, keyLength)`, if there is one. */
+  joinOne(key: Uint8Array, keyLength: number, rowPrefix: Uint8Array): JoinedEntry | undefined;
+}
+
 /** The expiry of a put. At most one property is set. */
 export interface Expiry {
   readonly ttlMs?: number;
@@ -50,6 +86,25 @@ export interface ByteTransaction extends ByteReads {
   onCommit(callback: () => void): void;
   onRollback(callback: (reason: object) => void): void;
   rollback(): void;
+}
+
+/** The calls with which a `RowWriter` reads and writes. */
+export type RowAccess = Pick<
+  ByteTransaction,
+  'getMany' | 'getEntries' | 'hasReached' | 'put' | 'del' | 'startTtlsAtCommit'
+>;
+
+/** A cheaper form of a serializable transaction. Its reads do not see its writes, and it must write a key only once. */
+export interface DirectWrite extends RowAccess {
+  /** Resolves to false if nothing was written because the writes need a transaction. */
+  commit(durability: WriteOptions['durability']): Promise<boolean>;
+}
+
+/** Synchronous access to the newest state of an embedded database. Use each result at once, and call no code of the application meanwhile. */
+export interface DirectAccess {
+  read(): DirectReads;
+  /** Returns undefined if a write needs a transaction now. */
+  write(): DirectWrite | undefined;
 }
 
 export interface RunOptions extends WriteOptions {
@@ -92,6 +147,8 @@ export interface IndexHost {
   /** All collections of a database or client share this object, and its `close` and `sync` wait for it. */
   readonly open: OpenCollections;
   readonly store: ByteStore;
+  /** Only an embedded database has this property. */
+  readonly direct?: DirectAccess;
   /** Identifies the database. The handles of a shared database have the same one. */
   readonly database: object;
   /** The key prefix of the collection that contains the defined collections. It is empty for the database itself. */

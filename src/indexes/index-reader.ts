@@ -1,19 +1,20 @@
 /** The reads of one index. Programs see it as `Index`. Every read checks the definition, and compares each entry with its row. */
-import { compareArrays } from '../base/bytes/bytes.js';
+import { detach } from '../base/bytes/bytes.js';
 import { typeError } from '../base/errors.js';
 import { endOf, isPrefixEnd, prefixIn } from '../base/prefix-end.js';
-import { encodeOrdered } from '../encoding/ordered.js';
-import { checkNames, type RowEntry } from '../engine/requests.js';
+import { KeyWriter } from '../encoding/key-writer.js';
+import { checkNames } from '../engine/requests.js';
 import { encodeCursor } from '../paging/cursor.js';
 import { planPage } from '../paging/page-plan.js';
 import type { Page } from '../paging/types.js';
 import { andThen, type Awaitable } from './awaitable.js';
-import { type CollectionKeys, joined, type LiveIndex } from './collection-keys.js';
+import type { CollectionKeys, LiveIndex } from './collection-keys.js';
 import { copied } from './copied-argument.js';
 import { type IndexShape, isSameShape } from './definition.js';
-import { entryKeyOf, isIndexable } from './entries.js';
-import type { ByteRange, ByteReads, ByteRow } from './host.js';
+import { hasEntry, hasFields, isIndexable, writeClaim } from './entries.js';
+import type { ByteReads, DirectReads, IndexReads, JoinedEntry } from './host.js';
 import { contradiction, missingIndex, unreadableIndex } from './index-errors.js';
+import { joinedEntry, readsOf } from './joined-reads.js';
 
 type Row = Page<unknown, unknown>['rows'][number];
 
@@ -27,6 +28,10 @@ export class IndexReader implements IndexShape {
   readonly keys: CollectionKeys;
   /** The stored index, as a read has last found it ready. */
   #known: LiveIndex | undefined;
+  /** The index that a direct read has found ready, by the state of that read. A weak map does not keep old memtables alive. */
+  readonly #readyIn = new WeakMap<object, { readonly seq: number; readonly index: LiveIndex }>();
+  /** Holds the claim of the latest lookup. */
+  readonly #claim = new KeyWriter();
 
   constructor(keys: CollectionKeys, { name, fields, unique }: IndexShape) {
     this.name = name;
@@ -40,43 +45,35 @@ export class IndexReader implements IndexShape {
     return { name: this.name, fields: this.fields, unique: this.unique };
   }
 
-  get(fields: unknown): Awaitable<Row | undefined> {
-    return this.keys.host.isEmbedded ? this.#get(fields) : this.#getLater(fields);
-  }
-
-  async #getLater(fields: unknown): Promise<Row | undefined> {
-    return this.#get(copied(fields));
+  get(given: unknown): Awaitable<Row | undefined> {
+    const { keys } = this;
+    const { direct } = keys.host;
+    if (direct === undefined) return this.#getLater(given);
+    const fields = this.#tupleOf(given, true);
+    const reads = direct.read();
+    const index = this.#readyNow(reads);
+    if (!index.unique || fields.includes(null)) return this.#first(reads, index, fields);
+    const claim = this.#claimOf(index, fields);
+    const entry = reads.joinOne(claim.bytes, claim.length, keys.format.prefix);
+    if (entry === undefined) return undefined;
+    const row = this.#decode(entry);
+    return row !== undefined && hasFields(index, row.value, fields)
+      ? row
+      : this.#verified(index, entry, row);
   }
 
   /**
    * A lookup of a claim needs no snapshot. A row that has the fields proves a hit. An absent claim proves a miss if the index was ready
    * under the same id before and after the read, because an index never becomes ready twice under one id.
    */
-  #get(given: unknown): Awaitable<Row | undefined> {
-    const fields = this.#tupleOf(given, true);
+  async #getLater(given: unknown): Promise<Row | undefined> {
+    const fields = this.#tupleOf(copied(given), true);
+    const { keys } = this;
     const index = this.#known;
     if (index?.unique !== true || fields.includes(null)) return this.#getAtSnapshot(fields);
-    const { store, isEmbedded } = this.keys.host;
-    const claim = joined(index.prefix, this.#encoded(fields));
-    if (!isEmbedded) return this.#getClaimLater(index, claim, fields);
-    const own = store.get(claim) as Uint8Array | undefined;
-    const definition = store.get(this.keys.definitionKey) as Uint8Array | undefined;
-    if (this.#ready(definition).id !== index.id) return this.#getAtSnapshot(fields);
-    if (own === undefined) return undefined;
-    const stored = this.keys.rowKey(own);
-    const value = store.get(stored) as Uint8Array | undefined;
-    return (
-      this.#rowOf(index, { key: claim, value: own }, stored, value) ?? this.#getAtSnapshot(fields)
-    );
-  }
-
-  async #getClaimLater(
-    index: LiveIndex,
-    claim: Uint8Array,
-    fields: unknown,
-  ): Promise<Row | undefined> {
-    const { keys } = this;
     const { store } = keys.host;
+    const { bytes, length } = this.#claimOf(index, fields);
+    const claim = detach(bytes, 0, length);
     const own = await store.get(claim);
     const stored = own && keys.rowKey(own);
     const [definition, value] = await Promise.all([
@@ -85,75 +82,96 @@ export class IndexReader implements IndexShape {
     ]);
     if (this.#ready(definition).id !== index.id) return this.#getAtSnapshot(fields);
     if (own === undefined || stored === undefined) return undefined;
-    return (
-      this.#rowOf(index, { key: claim, value: own }, stored, value) ?? this.#getAtSnapshot(fields)
-    );
+    const entry = joinedEntry(store, { key: claim }, stored, value);
+    const row = this.#decode(entry);
+    return this.#matches(index, entry, row) ? row : this.#getAtSnapshot(fields);
   }
 
   #getAtSnapshot(fields: unknown): Awaitable<Row | undefined> {
     return this.keys.host.store.view((transaction) => this.getIn(transaction, fields));
   }
 
-  page(options?: unknown): Awaitable<Page<unknown, unknown>> {
-    const { store, isEmbedded } = this.keys.host;
-    const own = isEmbedded ? options : copied(options);
-    return store.view((transaction) => this.pageIn(transaction, own));
+  page(given: unknown = {}): Awaitable<Page<unknown, unknown>> {
+    const { store, direct } = this.keys.host;
+    if (direct === undefined) {
+      const own = copied(given);
+      return store.view((transaction) => this.pageIn(transaction, own));
+    }
+    // The getters of the options may use the database, so they must run before the direct reads begin.
+    const options = this.#pageOptionsOf(given as object);
+    const reads = direct.read();
+    return this.#page(reads, this.#readyNow(reads), options);
   }
 
-  /** The page is empty but has a cursor if its only entry has outlived its row. */
-  getIn(reads: ByteReads, fields: unknown, after?: string): Awaitable<Row | undefined> {
-    const prefix = this.#tupleOf(fields, true);
-    return andThen(this.pageIn(reads, { prefix, limit: 1, cursor: after }), ({ rows, cursor }) =>
-      rows.length > 0 || cursor === undefined ? rows[0] : this.getIn(reads, fields, cursor),
+  getIn(transaction: ByteReads, given: unknown): Awaitable<Row | undefined> {
+    const fields = this.#tupleOf(given, true);
+    return andThen(transaction.get(this.keys.definitionKey), (definition) =>
+      this.#first(readsOf(transaction), this.#ready(definition), fields),
     );
   }
 
-  pageIn(reads: ByteReads, given: unknown = {}): Awaitable<Page<unknown, unknown>> {
+  pageIn(transaction: ByteReads, given: unknown = {}): Awaitable<Page<unknown, unknown>> {
     const options = this.#pageOptionsOf(given as object);
-    return andThen(reads.get(this.keys.definitionKey), (definition) => {
-      const index = this.#ready(definition);
-      const plan = planPage(index.format, options);
-      const scan = reads.scan(plan.scan as ByteRange);
-      // The end of the transaction closes the scan if this read fails.
-      return andThen(scan.take(plan.limit + 1), (found) => {
-        scan.close();
-        const entries = found.slice(0, plan.limit);
-        const last = found.length > plan.limit ? entries.at(-1) : undefined;
-        const cursor = last && encodeCursor(plan, last.key);
-        return andThen(this.#rowsOf(reads, index, entries), (rows) => ({ rows, cursor }));
-      });
-    });
+    return andThen(transaction.get(this.keys.definitionKey), (definition) =>
+      this.#page(readsOf(transaction), this.#ready(definition), options),
+    );
   }
 
-  #rowsOf(reads: ByteReads, index: LiveIndex, entries: readonly ByteRow[]): Awaitable<Row[]> {
-    const stored = entries.map(({ value }) => this.keys.rowKey(value));
-    return andThen(reads.getMany(stored), (values) => {
-      const rows: Row[] = [];
-      entries.forEach((entry, i) => {
-        const row = this.#rowOf(index, entry, stored[i] as Uint8Array, values[i]);
-        if (row !== undefined) rows.push(row);
-        else if (!mayOutliveRow(reads, entry))
-          throw contradiction(this.keys, this.name, stored[i] as Uint8Array);
-      });
-      return rows;
-    });
-  }
-
-  /** Decodes the row that an entry names. Returns undefined if the row is absent, or would have another entry. */
-  #rowOf(
+  /** A page is empty but has a cursor if its only entry has outlived its row. */
+  #first(
+    reads: IndexReads,
     index: LiveIndex,
-    entry: ByteRow,
-    stored: Uint8Array,
-    bytes: Uint8Array | undefined,
-  ): Row | undefined {
-    if (bytes === undefined) return undefined;
+    prefix: readonly unknown[],
+    after?: string,
+  ): Awaitable<Row | undefined> {
+    const page = this.#page(reads, index, { prefix, limit: 1, cursor: after });
+    return andThen(page, ({ rows, cursor }) =>
+      rows.length > 0 || cursor === undefined ? rows[0] : this.#first(reads, index, prefix, cursor),
+    );
+  }
+
+  #page(reads: IndexReads, index: LiveIndex, options: object): Awaitable<Page<unknown, unknown>> {
+    const plan = planPage(index.format, options);
+    const rows: Row[] = [];
+    const reading = reads.join(plan, this.keys.format.prefix, (entry) => {
+      const row = this.#verified(index, entry, this.#decode(entry));
+      if (row !== undefined) rows.push(row);
+    });
+    return andThen(reading, (last) => ({ rows, cursor: last && encodeCursor(plan, last) }));
+  }
+
+  /** Decodes the row that an entry names. Returns undefined if the row is absent. */
+  #decode({ rowKey, rowKeyLength, row }: JoinedEntry): Row | undefined {
+    if (row === undefined) return undefined;
     const { format } = this.keys;
-    const key = format.keyFromPart(stored, stored.length);
-    const value = format.valueFrom(bytes, key);
-    const expected = entryKeyOf(index, entry.value, value);
-    return expected !== undefined && compareArrays(expected, entry.key) === 0
-      ? { key, value }
-      : undefined;
+    const key = format.keyFromPart(rowKey, rowKeyLength);
+    return { key, value: format.valueFromPart(row.bytes, row.start, row.length, key) };
+  }
+
+  #matches(index: LiveIndex, entry: JoinedEntry, row: Row | undefined): boolean {
+    return row !== undefined && hasEntry(index, row.value, entry, this.keys.format.prefix.length);
+  }
+
+  /**
+   * Returns the row if it has the entry, which must come from the same state. An entry with an expiry time may outlive its row, and is then
+   * skipped. A writer that replaces an expired row does not delete its entries, and they can be visible again after the clock of an embedded
+   * database is set back. In a cluster, one region may see them expire later than another sees the row expire.
+   * @throws NokvError if any other entry contradicts its row
+   */
+  #verified(index: LiveIndex, entry: JoinedEntry, row: Row | undefined): Row | undefined {
+    if (this.#matches(index, entry, row)) return row;
+    if (entry.expires()) return undefined;
+    throw contradiction(this.keys, this.name, detach(entry.rowKey, 0, entry.rowKeyLength));
+  }
+
+  /** Like `#ready`, but reads the definition only if the database has changed since the last direct read. */
+  #readyNow(reads: DirectReads): LiveIndex {
+    const { state, seq } = reads;
+    const last = this.#readyIn.get(state);
+    if (last?.seq === seq) return last.index;
+    const index = this.#ready(reads.get(this.keys.definitionKey));
+    this.#readyIn.set(state, { seq, index });
+    return index;
   }
 
   /** @throws NokvError unless the definition has this index in the state `ready` */
@@ -174,13 +192,13 @@ export class IndexReader implements IndexShape {
       const bound = options[name];
       if (bound === undefined) continue;
       const isEnd = name !== 'prefix' && isPrefixEnd(bound);
-      const tuple = [...this.#tupleOf(isEnd ? prefixIn(bound) : bound, false)];
+      const tuple = this.#tupleOf(isEnd ? prefixIn(bound) : bound, false);
       options[name] = isEnd || name === 'lte' || name === 'gt' ? endOf(tuple) : tuple;
     }
     return options;
   }
 
-  /** Checks the values of a lookup, or those of a bound, which may omit the last fields. @throws TypeError */
+  /** Checks and copies the values of a lookup, or those of a bound, which may omit the last fields. @throws TypeError */
   #tupleOf(given: unknown, isWhole: boolean): readonly unknown[] {
     const { fields } = this;
     if (
@@ -194,19 +212,21 @@ export class IndexReader implements IndexShape {
       );
     }
     const isJson = this.keys.encodings.valueEncoding === 'json';
-    for (let i = 0; i < given.length; i++) {
-      const reason = whyNoFieldValue(given[i], isJson);
+    const tuple = [...(given as unknown[])];
+    for (let i = 0; i < tuple.length; i++) {
+      const reason = whyNoFieldValue(tuple[i], isJson);
       if (reason !== undefined)
         throw typeError(
           `Cannot read index "${this.name}": the value for "${fields[i] as string}" ${reason}`,
         );
     }
-    return given as unknown[];
+    return tuple;
   }
 
-  #encoded(fields: readonly unknown[]): Uint8Array {
+  #claimOf(index: LiveIndex, fields: readonly unknown[]): KeyWriter {
     try {
-      return encodeOrdered(fields);
+      writeClaim(this.#claim, index, fields);
+      return this.#claim;
     } catch (cause) {
       throw typeError(
         `Cannot read index "${this.name}" with this tuple: ${(cause as Error).message}`,
@@ -214,15 +234,6 @@ export class IndexReader implements IndexShape {
       );
     }
   }
-}
-
-/**
- * True for an entry with an expiry time. A writer that replaces an expired row does not delete its entries, and they can be visible again
- * after the clock of an embedded database is set back. In a cluster, one region may see them expire later than another sees the row expire.
- */
-function mayOutliveRow(reads: ByteReads, { key, expiresAt }: ByteRow): boolean {
-  // Only the rows of an embedded scan lack the expiry time, so this read is synchronous.
-  return (expiresAt ?? (reads.getEntry(key) as RowEntry | undefined)?.expiresAt ?? 0) > 0;
 }
 
 /** A lookup of a value that no row can hold would silently find nothing. */

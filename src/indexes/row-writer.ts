@@ -1,6 +1,7 @@
 /**
- * Buffers writes of rows, and the changes of their index entries, in one serializable transaction. Two rounds of reads serve any number
- * of calls: first the definition and the old rows, and then the claims in unique indexes. The commit validates all of these reads.
+ * Buffers writes of rows, and the changes of their index entries, in one serializable transaction. One round of reads usually serves any
+ * number of calls: it has the old rows, the definition, and the claims that the new rows need if the definition has not changed. A second
+ * round reads any other claims. The commit validates all of these reads.
  *
  * The writer remembers the rows and claims that it has read or written, so each call sees the calls before it. A refused call buffers
  * nothing.
@@ -12,7 +13,7 @@ import { unmetCondition } from '../engine/shown-key.js';
 import { andThen, type Awaitable } from './awaitable.js';
 import { type CollectionKeys, idOf, type LiveIndex } from './collection-keys.js';
 import { duplicate, type Entry, entryOf, indexedValue, unindexable } from './entries.js';
-import type { ByteTransaction, Expiry } from './host.js';
+import type { Expiry, RowAccess } from './host.js';
 import { fixedExpiry, type Write } from './writes.js';
 
 /** The entries of a row, in the order of the indexes. */
@@ -34,12 +35,22 @@ interface Change {
   readonly entries: Entries;
 }
 
+/** The last write of a stored key in the calls of one `apply`. */
+interface Outcome {
+  readonly key: Uint8Array;
+  /** Undefined for a delete. */
+  readonly value: Uint8Array | undefined;
+  readonly expiry: Expiry | undefined;
+}
+
+type Outcomes = Map<string, Outcome>;
+
 const NO_ENTRIES: Entries = [];
 const ABSENT: RowState = { value: undefined, version: 0, expiry: undefined, entries: NO_ENTRIES };
 
 export class RowWriter {
   readonly #keys: CollectionKeys;
-  readonly #transaction: ByteTransaction;
+  readonly #transaction: RowAccess;
   /** Undefined until the definition has been read. */
   #indexes: readonly LiveIndex[] | undefined;
   readonly #rows = new Map<string, RowState>();
@@ -48,7 +59,7 @@ export class RowWriter {
   /** The TTLs of the buffered puts by stored key. Undefined until there is one. */
   #ttls: Map<string, number> | undefined;
 
-  constructor(keys: CollectionKeys, transaction: ByteTransaction) {
+  constructor(keys: CollectionKeys, transaction: RowAccess) {
     this.#keys = keys;
     this.#transaction = transaction;
   }
@@ -66,17 +77,29 @@ export class RowWriter {
       }
     }
     if (this.#indexes === undefined) wanted.push(this.#keys.definitionKey);
+    const expected = this.#indexes ?? this.#keys.lastMaintained;
+    const needed = new Map<string, Uint8Array>();
+    let plans = calls.map((writes) => this.#plan(expected, writes, needed));
+    let at = wanted.length;
+    for (const key of needed.values()) wanted.push(key);
     return andThen(this.#transaction.getEntries(wanted), (found) => {
       const indexes = (this.#indexes ??= this.#keys.maintainedOf(found[unread.length]?.value));
       const claims = new Map<string, Uint8Array>();
       unread.forEach((write, i) => this.#noteStored(indexes, write, found[i], claims));
-      const plans = calls.map((writes) => this.#plan(indexes, writes, claims));
-      return andThen(this.#readOwners(claims), () =>
-        plans.map((plan, i) => {
+      for (const claim of needed.keys()) {
+        const own = found[at++]?.value;
+        if (claims.delete(claim) || !this.#owners.has(claim)) this.#noteOwner(claim, own);
+      }
+      if (indexes !== expected) plans = calls.map((writes) => this.#plan(indexes, writes, claims));
+      return andThen(this.#readOwners(claims), () => {
+        const outcomes: Outcomes = new Map();
+        const refusals = plans.map((plan, i) => {
           if (!Array.isArray(plan)) return plan;
-          return this.#applyCall(indexes, calls[i] as readonly Write[], plan);
-        }),
-      );
+          return this.#applyCall(indexes, calls[i] as readonly Write[], plan, outcomes);
+        });
+        outcomes.forEach((outcome, id) => this.#buffer(id, outcome));
+        return refusals;
+      });
     });
   }
 
@@ -131,23 +154,25 @@ export class RowWriter {
     if (claims.size === 0) return undefined;
     return andThen(this.#transaction.getMany([...claims.values()]), (found) => {
       let i = 0;
-      for (const claim of claims.keys()) {
-        const own = found[i++];
-        this.#owners.set(claim, own && idOf(this.#keys.rowKey(own)));
-      }
+      for (const claim of claims.keys()) this.#noteOwner(claim, found[i++]);
     });
+  }
+
+  #noteOwner(claim: string, own: Uint8Array | undefined): void {
+    this.#owners.set(claim, own && idOf(this.#keys.rowKey(own)));
   }
 
   #applyCall(
     indexes: readonly LiveIndex[],
     writes: readonly Write[],
     changes: readonly Change[],
+    outcomes: Outcomes,
   ): Error | undefined {
     const refusal = this.#unmetCondition(writes) ?? this.#duplicate(indexes, changes);
     if (refusal !== undefined) return refusal;
     // All old entries go first, so that the rows of a batch can exchange their claims.
-    for (const change of changes) this.#deleteOldEntries(change);
-    for (const change of changes) this.#writeRow(indexes, change);
+    for (const change of changes) this.#deleteOldEntries(change, outcomes);
+    for (const change of changes) this.#writeRow(indexes, change, outcomes);
     return undefined;
   }
 
@@ -195,7 +220,7 @@ export class RowWriter {
     return undefined;
   }
 
-  #deleteOldEntries({ write, entries }: Change): void {
+  #deleteOldEntries({ write, entries }: Change, outcomes: Outcomes): void {
     const before = this.#stateOf(write).entries;
     for (let i = 0; i < before.length; i++) {
       const old = before[i];
@@ -204,22 +229,24 @@ export class RowWriter {
         if (this.#owners.get(old.id) !== write.id) continue;
         this.#owners.set(old.id, undefined);
       }
-      this.#transaction.del(old.key);
-      this.#ttls?.delete(old.id);
+      outcomes.set(old.id, { key: old.key, value: undefined, expiry: undefined });
     }
   }
 
-  #writeRow(indexes: readonly LiveIndex[], { write, own, entries }: Change): void {
+  #writeRow(
+    indexes: readonly LiveIndex[],
+    { write, own, entries }: Change,
+    outcomes: Outcomes,
+  ): void {
     const old = this.#stateOf(write);
     const { value } = write;
     if (value === undefined) {
-      this.#transaction.del(write.key);
-      this.#ttls?.delete(write.id);
+      outcomes.set(write.id, { key: write.key, value, expiry: undefined });
       this.#rows.set(write.id, ABSENT);
       return;
     }
     const expiry = write.keepsExpiry && old.value !== undefined ? old.expiry : write.expiry;
-    this.#put(write, value, expiry);
+    outcomes.set(write.id, { key: write.key, value, expiry });
     // A row that has expired already is absent for the later calls, and holds no claim.
     const isExpired =
       expiry?.expiresAt !== undefined && this.#transaction.hasReached(expiry.expiresAt);
@@ -228,15 +255,16 @@ export class RowWriter {
       const entry = entries[i] as Entry;
       // Only a ready index is sure to have the old entry.
       if (isLasting && entry.id === old.entries[i]?.id && indexes[i]?.state === 'ready') continue;
-      this.#put(entry, own, expiry);
+      outcomes.set(entry.id, { key: entry.key, value: own, expiry });
       if (entry.isClaim) this.#owners.set(entry.id, isExpired ? undefined : write.id);
     }
     this.#rows.set(write.id, isExpired ? ABSENT : { value, version: 0, expiry, entries });
   }
 
-  #put({ key, id }: Write | Entry, value: Uint8Array, expiry: Expiry | undefined): void {
+  #buffer(id: string, { key, value, expiry }: Outcome): void {
     const transaction = this.#transaction;
-    transaction.put(key, value, expiry);
+    if (value === undefined) transaction.del(key);
+    else transaction.put(key, value, expiry);
     if (expiry?.ttlMs === undefined) {
       this.#ttls?.delete(id);
     } else if (transaction.startTtlsAtCommit !== undefined) {

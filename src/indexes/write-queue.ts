@@ -159,10 +159,15 @@ async function commit(group: readonly Call[]): Promise<unknown> {
   const { keys } = group[0] as Call;
   const calls = group.map(({ writes }) => writes);
   try {
-    const refusals = await keys.transaction(
-      (transaction) => new RowWriter(keys, transaction).apply(calls),
-      optionsOf(group),
-    );
+    const options = optionsOf(group);
+    const direct = keys.host.direct?.write();
+    let refusals = direct && (new RowWriter(keys, direct).apply(calls) as (Error | undefined)[]);
+    if (refusals === undefined || !(await direct?.commit(options?.durability))) {
+      refusals = await keys.transaction(
+        (transaction) => new RowWriter(keys, transaction).apply(calls),
+        options,
+      );
+    }
     group.forEach((call, i) =>
       refusals[i] === undefined ? call.resolve() : call.reject(refusals[i]),
     );
