@@ -13,14 +13,13 @@ import { type BatchOperation, expiryAt } from '../engine/batch.js';
 import { KIND_DELETE, KIND_PUT, KIND_VALUE_POINTER, NO_EXPIRY } from '../engine/entry.js';
 import type { EntryCursor } from '../engine/iterators/entry-cursor.js';
 import { decodeUserKey, FAMILY_DEFAULT } from '../engine/key.js';
-import type { Durability } from '../engine/options.js';
 import type { DbParts } from '../engine/parts.js';
 import { openFlat, openVisible, rowQueryOf } from '../engine/read/open-visible.js';
 import type { ReadState } from '../engine/read/read-view.js';
-import type { RowEntry } from '../engine/requests.js';
+import type { RowEntry, WriteOptions } from '../engine/requests.js';
 import type { LookupResult } from '../engine/sst/lookup-result.js';
-import type { WriteQueue } from '../engine/write/write-queue.js';
-import type { DirectReads, DirectWrite, Expiry, JoinedEntry } from '../indexes/host.js';
+import type { Awaitable } from '../indexes/awaitable.js';
+import type { DirectReads, Expiry, JoinedEntry, RowAccess } from '../indexes/host.js';
 import type { PagePlan } from '../paging/page-plan.js';
 
 /** A larger write is left to a transaction, so that the limits of a transaction apply to every write. */
@@ -153,24 +152,42 @@ export class DirectIndexReads extends NewestState implements DirectReads {
 
 /**
  * Reads rows and then writes a batch. The two are serializable without a read set if no other write has a sequence number between the
- * state that was read and the batch. The write begins only if all earlier writes are visible, and its commit checks the rest.
+ * state that was read and the batch. So this function declines while other writes are under way, and if one overtakes the batch. It also
+ * declines in a member of a shared database, which does not assign the sequence numbers. See `DirectAccess.write`.
  */
-export class DirectBatch extends NewestState implements DirectWrite {
-  readonly #queue: WriteQueue;
-  readonly #operations: BatchOperation[] = [];
-  #bytes = 0;
-
-  private constructor(parts: DbParts, queue: WriteQueue) {
-    super(parts);
-    this.#queue = queue;
+export async function writeDirectly<T>(
+  parts: DbParts,
+  fn: (rows: RowAccess) => Awaitable<T>,
+  options: WriteOptions | undefined,
+): Promise<T | undefined> {
+  const queue = parts.writer('begin');
+  if (queue.isRemote || queue.lastSeq !== queue.visibleSeq || queue.waiting > 0) return undefined;
+  const batch = new DirectBatch(parts);
+  // Only a batch that has had to wait, for room or for a reservation, can be overtaken.
+  const validate = (): void => {
+    if (queue.lastSeq !== batch.seq) throw OVERTAKEN;
+  };
+  try {
+    const result = fn(batch) as T;
+    const { operations, bytes } = batch;
+    if (bytes > WRITE_BYTES_MAX) return undefined;
+    // As in a transaction, a commit without writes syncs only on request.
+    const durability =
+      options?.durability ?? (operations.length > 0 ? parts.options.durability : 'os');
+    await queue.writeBatch(operations, parts.key, durability, { validate });
+    return result;
+  } catch (error) {
+    if (error === OVERTAKEN) return undefined;
+    // A program that repeats a refused write must not starve what would end the refusal.
+    await queue.emptyCalls.spend();
+    throw error;
   }
+}
 
-  /** Returns undefined in a member of a shared database, and while other writes are under way. @throws ClosedError, ReadOnlyError */
-  static begin(parts: DbParts): DirectBatch | undefined {
-    const queue = parts.writer('begin');
-    if (queue.isRemote || queue.lastSeq !== queue.visibleSeq || queue.waiting > 0) return undefined;
-    return new DirectBatch(parts, queue);
-  }
+class DirectBatch extends NewestState implements RowAccess {
+  readonly operations: BatchOperation[] = [];
+  /** An upper bound on the size that a transaction would count. */
+  bytes = 0;
 
   getMany(keys: readonly Uint8Array[]): (Uint8Array | undefined)[] {
     return keys.map((key) => this.read(key, false));
@@ -200,7 +217,7 @@ export class DirectBatch extends NewestState implements DirectWrite {
   #add(kind: number, key: Uint8Array, value: Uint8Array, expiry: Expiry | undefined): void {
     const ttlMs = expiry?.ttlMs;
     const expiresAt = expiryAt(expiry?.expiresAt ?? NO_EXPIRY, ttlMs, this.nowMs);
-    this.#operations.push({
+    this.operations.push({
       kind,
       family: FAMILY_DEFAULT,
       key,
@@ -210,24 +227,6 @@ export class DirectBatch extends NewestState implements DirectWrite {
       version: 0,
     });
     // Escaping at most doubles a key.
-    this.#bytes += OPERATION_BYTES + 2 * key.length + value.length;
-  }
-
-  async commit(asked: Durability | undefined): Promise<boolean> {
-    if (this.#bytes > WRITE_BYTES_MAX) return false;
-    const [queue, operations] = [this.#queue, this.#operations];
-    // As in a transaction, a commit without writes syncs only on request.
-    const durability = asked ?? (operations.length > 0 ? this.parts.options.durability : 'os');
-    // Only a batch that has had to wait, for room or for a reservation, can be overtaken.
-    const validate = (): void => {
-      if (queue.lastSeq !== this.seq) throw OVERTAKEN;
-    };
-    try {
-      await queue.writeBatch(operations, this.parts.key, durability, { validate });
-      return true;
-    } catch (error) {
-      if (error === OVERTAKEN) return false;
-      throw error;
-    }
+    this.bytes += OPERATION_BYTES + 2 * key.length + value.length;
   }
 }

@@ -10,7 +10,7 @@ import type {
   PlainView,
 } from '../indexes/host.js';
 import type { OpenCollections } from '../indexes/open-collections.js';
-import { DirectBatch, DirectIndexReads, ReusedEntry } from './direct-rows.js';
+import { DirectIndexReads, ReusedEntry, writeDirectly } from './direct-rows.js';
 import type { Place } from './transaction.js';
 
 /** Every transaction of the API has these methods, because an EncodedDb begins those of transaction.ts. */
@@ -46,7 +46,7 @@ export function indexHostOf(
     store,
     direct: {
       read: () => new DirectIndexReads(db.parts, entry),
-      write: () => DirectBatch.begin(db.parts),
+      write: (fn, options) => writeDirectly(db.parts, fn, options),
     },
     database: db.parts.core,
     prefix,

@@ -225,6 +225,12 @@ export function encodeKey(family: number, key: Uint8Array | string): Uint8Array 
   return scratch.copy();
 }
 
+/** Like `encodeKey`, for a prefix. See `KeyBuffer.encodePrefix`. */
+export function encodeKeyPrefix(family: number, prefix: Uint8Array | string): Uint8Array {
+  scratch.encodePrefix(family, prefix);
+  return scratch.copy();
+}
+
 /** Length in bytes of the user key inside an encoded key. Requires a valid encoded key. */
 export function userKeyLength(bytes: Uint8Array, start: number, length: number): number {
   let count = 0;

@@ -21,6 +21,7 @@ import { requireUtf8 } from '../base/text/utf8.js';
 import { KIND_DELETE, KIND_PUT, KIND_RANGE_DELETE, NO_EXPIRY } from './entry.js';
 import {
   encodeKey,
+  encodeKeyPrefix,
   FAMILY_DEFAULT,
   FAMILY_ELEMENTS,
   FAMILY_LOCK,
@@ -28,7 +29,6 @@ import {
   FAMILY_OWNERS,
   FAMILY_SYSTEM,
   FAMILY_WRITE,
-  KeyBuffer,
   keySuccessor,
   locksOf,
   prefixSuccessor,
@@ -525,10 +525,9 @@ export function rangeOf(
   };
   if (options.prefix !== undefined) {
     checkKind(options.prefix);
-    const buffer = new KeyBuffer();
-    buffer.encodePrefix(family, options.prefix);
-    raise(buffer.copy());
-    cut(prefixSuccessor(buffer.copy()));
+    const prefix = encodeKeyPrefix(family, options.prefix);
+    raise(prefix);
+    cut(prefixSuccessor(prefix));
   }
   if (options.gte !== undefined) raise(edgeOf(family, options.gte, false));
   if (options.gt !== undefined) raise(edgeOf(family, options.gt, true));

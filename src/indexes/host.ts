@@ -94,17 +94,17 @@ export type RowAccess = Pick<
   'getMany' | 'getEntries' | 'hasReached' | 'put' | 'del' | 'startTtlsAtCommit'
 >;
 
-/** A cheaper form of a serializable transaction. Its reads do not see its writes, and it must write a key only once. */
-export interface DirectWrite extends RowAccess {
-  /** Resolves to false if nothing was written because the writes need a transaction. */
-  commit(durability: WriteOptions['durability']): Promise<boolean>;
-}
-
-/** Synchronous access to the newest state of an embedded database. Use each result at once, and call no code of the application meanwhile. */
+/** Synchronous access to the newest state of an embedded database. No code of the application may run between the reads. */
 export interface DirectAccess {
   read(): DirectReads;
-  /** Returns undefined if a write needs a transaction now. */
-  write(): DirectWrite | undefined;
+  /**
+   * A cheaper form of a serializable transaction. `fn` must be synchronous, and must write a key only once. Its reads do not see its
+   * writes. The result is undefined if nothing was written, because the writes need a transaction.
+   */
+  write<T extends object>(
+    fn: (rows: RowAccess) => Awaitable<T>,
+    options: WriteOptions | undefined,
+  ): Promise<T | undefined>;
 }
 
 export interface RunOptions extends WriteOptions {

@@ -7,6 +7,7 @@ import { Fifo } from '../base/fifo.js';
 import { MIB } from '../base/limits.js';
 import type { Durability } from '../engine/options.js';
 import { type CollectionKeys, idOf } from './collection-keys.js';
+import type { RowAccess } from './host.js';
 import type { PendingWrites } from './open-collections.js';
 import { RowWriter } from './row-writer.js';
 import type { Write } from './writes.js';
@@ -157,17 +158,13 @@ function runTask(call: Call, task: () => Promise<void>): Promise<unknown> {
 /** Commits a group and settles its calls. Resolves to the error of the last commit, or to undefined. */
 async function commit(group: readonly Call[]): Promise<unknown> {
   const { keys } = group[0] as Call;
-  const calls = group.map(({ writes }) => writes);
+  const { direct } = keys.host;
+  const [calls, options] = [group.map(({ writes }) => writes), optionsOf(group)];
+  const apply = (rows: RowAccess): ReturnType<RowWriter['apply']> =>
+    new RowWriter(keys, rows).apply(calls);
   try {
-    const options = optionsOf(group);
-    const direct = keys.host.direct?.write();
-    let refusals = direct && (new RowWriter(keys, direct).apply(calls) as (Error | undefined)[]);
-    if (refusals === undefined || !(await direct?.commit(options?.durability))) {
-      refusals = await keys.transaction(
-        (transaction) => new RowWriter(keys, transaction).apply(calls),
-        options,
-      );
-    }
+    const refusals =
+      (direct && (await direct.write(apply, options))) ?? (await keys.transaction(apply, options));
     group.forEach((call, i) =>
       refusals[i] === undefined ? call.resolve() : call.reject(refusals[i]),
     );

@@ -1,0 +1,199 @@
+/** Compares the embedded reads and writes that need no transaction (src/api/direct-rows.ts) with those in a transaction. */
+import { describe, expect, it } from 'vitest';
+import { openDb } from '../../src/api/open.js';
+import { Prng } from '../../src/base/prng.js';
+import type { RowEntry } from '../../src/engine/requests.js';
+import type { DefinedRows } from '../../src/indexes/defined-rows.js';
+import type { DirectAccess } from '../../src/indexes/host.js';
+import { RowWriter } from '../../src/indexes/row-writer.js';
+import { WRITE_NAMES, writeOf } from '../../src/indexes/writes.js';
+import { newEnv } from '../api/fixture.js';
+import { rejectionOf } from '../outcomes.js';
+import {
+  CITY,
+  defineUsers,
+  EMAIL,
+  expectIndexesToMatch,
+  keyAt,
+  type User,
+  type Users,
+} from './fixture.js';
+
+const keysOf = (users: Users): DefinedRows['keys'] => (users as unknown as DefinedRows).keys;
+
+async function start(options: { valueThreshold?: number } = {}) {
+  const env = newEnv();
+  const db = await openDb(env, '/db', options);
+  const users = await defineUsers(db);
+  const [byEmail, byCity] = [await users.index('email', EMAIL), await users.index('city', CITY)];
+  return { env, db, users, byEmail, byCity };
+}
+
+/** Starts up to six calls at once, and returns their error codes. The keys include long ones, and bytes that need escapes. */
+function writeGroup(users: Users, random: Prng, nowMs: number): Promise<unknown[]> {
+  const key = (): string => keyAt(random.below(8)) + ['', '\0é', 'k'.repeat(200)][random.below(3)];
+  const value = (): User => ({
+    ...(random.chance(3, 4) && { email: `${random.below(20)}@x` }),
+    ...(random.chance(3, 4) && { address: { city: `c${random.below(3)}` } }),
+    joined: random.below(4),
+  });
+  const options = (): object =>
+    [
+      { ttlMs: 1 + random.below(300) },
+      { expiresAt: nowMs + random.below(200) - 50 },
+      { keepExpiry: true },
+      { ifAbsent: true },
+      { ifVersion: (users.getEntry(keyAt(0)) as RowEntry<User> | undefined)?.version ?? 1 },
+    ][random.below(10)] ?? {};
+  const calls = [
+    () => users.put(key(), value(), options()),
+    () => users.put(keyAt(0), value(), options()),
+    () => users.del(key()),
+    () =>
+      users.batch([1, 2].map(() => ({ type: 'put', key: key(), value: value(), ...options() }))),
+  ];
+  return Promise.all(
+    Array.from({ length: 1 + random.below(6) }, () =>
+      calls[random.below(calls.length)]?.().catch((error: { code: string }) => error.code),
+    ),
+  );
+}
+
+describe('a write without a transaction', () => {
+  it('has the same results and stores the same entries as a transaction', async () => {
+    const run = async (isDirect: boolean) => {
+      const [{ env, db, users }, random] = [await start(), new Prng(7)];
+      if (!isDirect)
+        (keysOf(users).host.direct as DirectAccess).write = () => Promise.resolve(undefined);
+      const before = db.stats().txns_started;
+      const results: unknown[] = [];
+      for (let i = 0; i < 300; i++) {
+        results.push(...(await writeGroup(users, random, env.clock.nowMs())));
+        env.clock.advance(random.below(20));
+      }
+      const transactions = db.stats().txns_started - before;
+      await expectIndexesToMatch(users);
+      return { transactions, results, stored: [...db.storedEntries()] };
+    };
+    const [direct, general] = [await run(true), await run(false)];
+    expect([direct.transactions, general.transactions >= 300]).toEqual([0, true]);
+    expect(new Set(direct.results)).toEqual(
+      new Set([undefined, 'NOKV_DUPLICATE', 'NOKV_CONFLICT']),
+    );
+    expect(direct.results).toEqual(general.results);
+    expect(direct.stored).toEqual(general.stored);
+  });
+
+  it('sees a claim that is written but not yet visible', async () => {
+    const { db, users } = await start();
+    const transaction = db.begin();
+    const keys = keysOf(users);
+    const write = writeOf(keys, 'a', { email: 'x' }, undefined, WRITE_NAMES.put);
+    await new RowWriter(keys, transaction as never).apply([[write]]);
+    const committed = transaction.commit({ durability: 'disk' });
+    const put = rejectionOf(users.put('b', { email: 'x' }));
+    await committed;
+    expect(await put).toMatchObject({ code: 'NOKV_DUPLICATE' });
+  });
+
+  it('reads again after a transaction with a reservation has overtaken it', async () => {
+    const { env, db, users, byEmail } = await start();
+    let attempts = 0;
+    let resume: (() => void) | undefined;
+    const transaction = users.transaction(
+      async (txn) => {
+        txn.put('a', { email: 'transaction' });
+        if (++attempts === 1) return users.put('a', { email: 'first' });
+        await new Promise<void>((resolve) => (resume = resolve));
+      },
+      { retries: 1 },
+    );
+    while (resume === undefined) await env.clock.nextTurn();
+    const put = users.put('a', { email: 'last' });
+    await env.clock.nextTurn();
+    expect(db.parts.mustWrite('test').waiting).toBe(1);
+    resume();
+    await Promise.all([transaction, put]);
+    expect([byEmail.get(['transaction']), (await byEmail.get(['last']))?.key]).toEqual([
+      undefined,
+      'a',
+    ]);
+    await expectIndexesToMatch(users);
+  });
+
+  it('lets the event loop run while a program repeats a write that fails', async () => {
+    const { env, db, users } = await start();
+    await db.clear();
+    let hasTurned = false;
+    void env.clock.nextTurn().then(() => (hasTurned = true));
+    for (let i = 0; i < 100; i++)
+      expect(await rejectionOf(users.put('a', {}))).toMatchObject({ code: 'NOKV_NOT_FOUND' });
+    expect(hasTurned).toBe(true);
+  });
+});
+
+describe('a read without a transaction', () => {
+  it('returns the same rows and cursors as a transaction', async () => {
+    const { env, db, users, byEmail, byCity } = await start({ valueThreshold: 100 });
+    const random = new Prng(11);
+    let found = 0;
+    for (let i = 0; i < 150; i++) {
+      await writeGroup(users, random, env.clock.nowMs());
+      if (i % 40 === 20) await db.flush();
+      env.clock.advance(random.below(20));
+      const [email, city] = [`${random.below(20)}@x`, `c${random.below(3)}`];
+      const range = [{}, { prefix: [city] }, { gt: [city, 1] }, { lte: [city] }][random.below(4)];
+      const options = {
+        ...(range as object),
+        reverse: random.chance(1, 2),
+        limit: 1 + random.below(5),
+      };
+      await users.view(async (txn) => {
+        expect(byEmail.get([email])).toEqual(txn.in(byEmail).get([email]));
+        expect(byEmail.get([null])).toEqual(txn.in(byEmail).get([null]));
+        expect(byCity.get([city, 1])).toEqual(txn.in(byCity).get([city, 1]));
+        let cursor: string | undefined;
+        do {
+          const page = await byCity.page({ ...options, cursor });
+          expect(page).toEqual(txn.in(byCity).page({ ...options, cursor }));
+          found += page.rows.length;
+          cursor = page.cursor;
+        } while (cursor !== undefined);
+      });
+    }
+    expect(found).toBeGreaterThan(500);
+  });
+
+  it('notices in a read-only database that the index has been dropped', async () => {
+    const { env, users } = await start();
+    await users.put('a', { email: 'x' });
+    await using reader = await openDb(env, '/db', { readOnly: true });
+    const byEmail = await (await defineUsers(reader)).index('email', EMAIL);
+    await users.dropIndex('email');
+    expect((await byEmail.get(['x']))?.key).toBe('a');
+    reader.refresh();
+    expect(() => byEmail.get(['x'])).toThrow(expect.objectContaining({ code: 'NOKV_NOT_FOUND' }));
+  });
+});
+
+describe('a writer', () => {
+  it('needs a second round of reads only if the definition has changed', async () => {
+    const { db, users } = await start();
+    const keys = keysOf(users);
+    const secondRoundsOf = (user: User): Promise<number> =>
+      keys.transaction(async (transaction) => {
+        let rounds = 0;
+        const getMany = transaction.getMany.bind(transaction);
+        transaction.getMany = (claims) => (rounds++, getMany(claims));
+        const write = writeOf(keys, 'a', user, undefined, WRITE_NAMES.put);
+        expect(await new RowWriter(keys, transaction).apply([[write]])).toEqual([undefined]);
+        return rounds;
+      });
+    expect([await secondRoundsOf({ email: 'x' }), await secondRoundsOf({ email: 'y' })]).toEqual([
+      0, 0,
+    ]);
+    await (await defineUsers(db)).index('joined', { fields: ['joined'], unique: true });
+    expect(await secondRoundsOf({ email: 'z', joined: 1 })).toBe(1);
+    await expectIndexesToMatch(users);
+  });
+});
