@@ -171,7 +171,7 @@ export async function writeDirectly<T>(
     const result = fn(batch) as T;
     const { operations, bytes } = batch;
     if (bytes > WRITE_BYTES_MAX) return undefined;
-    // As in a transaction, a commit without writes syncs only on request.
+    // An empty batch syncs only on request, like the commit of a transaction without writes.
     const durability =
       options?.durability ?? (operations.length > 0 ? parts.options.durability : 'os');
     await queue.writeBatch(operations, parts.key, durability, { validate });

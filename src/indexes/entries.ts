@@ -13,6 +13,7 @@ import { KeyWriter } from '../encoding/key-writer.js';
 import { appendBytes, appendElement, beginTuple, encodeOrdered } from '../encoding/ordered.js';
 import { type CollectionKeys, joined, type LiveIndex } from './collection-keys.js';
 import type { JoinedEntry } from './host.js';
+import { keyDetail } from './index-errors.js';
 
 export interface Entry {
   readonly key: Buffer;
@@ -143,7 +144,7 @@ export function unindexable(
   ): NokvError => {
     const field = index.fields[at] as string;
     return new NokvError(code, `Cannot index the field "${field}" of key ${key}: ${reason}`, {
-      details: { collection: keys.name, index: index.name, field, key },
+      details: { collection: keys.name, index: index.name, field, key: keyDetail(keys, stored) },
       hint: 'Store a short string, a number, a boolean or null in that field, or index another field',
     });
   };
@@ -180,6 +181,13 @@ export function duplicate(
   return new NokvError(
     'NOKV_DUPLICATE',
     `Cannot add key ${key} to the unique index "${index.name}": key ${existingKey} has the same ${index.fields.join(' and ')}`,
-    { details: { collection: keys.name, index: index.name, key, existingKey } },
+    {
+      details: {
+        collection: keys.name,
+        index: index.name,
+        key: keyDetail(keys, stored),
+        existingKey: keyDetail(keys, storedOwner),
+      },
+    },
   );
 }

@@ -1,6 +1,7 @@
 /** Compares the embedded reads and writes that need no transaction (src/api/direct-rows.ts) with those in a transaction. */
 import { describe, expect, it } from 'vitest';
 import { openDb } from '../../src/api/open.js';
+import type { NokvError } from '../../src/base/errors.js';
 import { Prng } from '../../src/base/prng.js';
 import type { RowEntry } from '../../src/engine/requests.js';
 import type { DefinedRows } from '../../src/indexes/defined-rows.js';
@@ -31,7 +32,8 @@ async function start(options: { valueThreshold?: number } = {}) {
 
 /** Starts up to six calls at once, and returns their error codes. The keys include long ones, and bytes that need escapes. */
 function writeGroup(users: Users, random: Prng, nowMs: number): Promise<unknown[]> {
-  const key = (): string => keyAt(random.below(8)) + ['', '\0é', 'k'.repeat(200)][random.below(3)];
+  const key = (): string =>
+    keyAt(random.below(8)) + (['\0é', 'k'.repeat(200)][random.below(3)] ?? '');
   const value = (): User => ({
     ...(random.chance(3, 4) && { email: `${random.below(20)}@x` }),
     ...(random.chance(3, 4) && { address: { city: `c${random.below(3)}` } }),
@@ -54,7 +56,9 @@ function writeGroup(users: Users, random: Prng, nowMs: number): Promise<unknown[
   ];
   return Promise.all(
     Array.from({ length: 1 + random.below(6) }, () =>
-      calls[random.below(calls.length)]?.().catch((error: { code: string }) => error.code),
+      (calls[random.below(calls.length)] as () => Promise<void>)().catch(
+        (error: unknown) => (error as NokvError).code,
+      ),
     ),
   );
 }
