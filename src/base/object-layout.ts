@@ -7,6 +7,7 @@
 const INSTANCES = 7;
 
 /** The classes whose size is fixed. No result depends on this set. */
+// eslint-disable-next-line no-restricted-syntax -- V8 keeps one layout per class for the thread
 const SETTLED = new Set<object>();
 
 /** Returns how many spare instances the constructor of `type` should create, so that V8 fixes their size while one is alive. */
