@@ -19,7 +19,8 @@ export class DryRun {
   #bytes = 0;
 
   constructor(real: CollectionKeys, { indexes }: Definition) {
-    const { store } = real.host;
+    // Direct access would bypass the store that drops the writes.
+    const { store, direct: _direct, ...others } = real.host;
     const ids = indexes.filter(({ unique }) => unique).flatMap(idsOf);
     this.#prefixes = ids.map((id) => idOf(real.entriesPrefix(id)));
     const dry: Pick<ByteStore, 'get' | 'getMany' | 'transaction'> = {
@@ -27,7 +28,7 @@ export class DryRun {
       getMany: (keys) => this.#getMany(store, keys),
       transaction: async (fn) => store.view((reads) => fn(this.#transactionOver(reads))),
     };
-    const host = { ...real.host, store: dry as ByteStore };
+    const host = { ...others, store: dry as ByteStore };
     this.keys = new CollectionKeys(host, real.name, real.encodings);
   }
 
@@ -38,7 +39,14 @@ export class DryRun {
 
   #transactionOver(reads: ByteTransaction): ByteTransaction {
     const transaction: Partial<ByteTransaction> = {
-      getEntries: (keys) => reads.getEntries(keys),
+      getEntries: async (keys) => {
+        const stored = await reads.getEntries(keys);
+        const values = this.#withClaims(
+          keys,
+          stored.map((row) => row?.value),
+        );
+        return values.map((value, i) => value && { version: 0, expiresAt: 0, ...stored[i], value });
+      },
       getMany: (keys) => this.#getMany(reads, keys),
       hasReached: (expiresAt) => reads.hasReached(expiresAt),
       put: (key, owner) => this.#write(key, owner),
@@ -51,7 +59,14 @@ export class DryRun {
     reads: ByteReads,
     keys: readonly Uint8Array[],
   ): Promise<(Uint8Array | undefined)[]> {
-    const stored = await reads.getMany(keys);
+    return this.#withClaims(keys, await reads.getMany(keys));
+  }
+
+  /** Replaces the stored values of the claims that this run has changed. */
+  #withClaims(
+    keys: readonly Uint8Array[],
+    stored: readonly (Uint8Array | undefined)[],
+  ): (Uint8Array | undefined)[] {
     return keys.map(idOf).map((id, i) => {
       if (!this.#claims.has(id)) return stored[i];
       const owner = this.#claims.get(id);

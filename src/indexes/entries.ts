@@ -57,7 +57,7 @@ export function entryOf(index: LiveIndex, own: Uint8Array, value: unknown): Entr
   return { key, id: key.toString('latin1'), isClaim: kind === 'claim' };
 }
 
-/** True if a decoded row has this entry, which must have the prefix of the index. The row's encoded key begins at `ownAt` of its stored key. */
+/** True if a decoded row has this entry, which must have the prefix of the index. `ownAt` is the length of the prefix of the rows. */
 export function hasEntry(
   index: LiveIndex,
   value: unknown,

@@ -47,7 +47,7 @@ export interface JoinedEntry {
 
 /** The reads of an index, which all see one state. */
 export interface IndexReads {
-  /** Visits the entries of a page. `rowPrefix` is the key prefix of their rows. Returns the key of the last one if another entry follows. */
+  /** Visits the entries of a page. `rowPrefix` is the key prefix of their rows. Returns the last one's key if another follows. */
   join(
     plan: PagePlan,
     rowPrefix: Uint8Array,

@@ -154,8 +154,8 @@ export class IndexReader implements IndexShape {
 
   /**
    * Returns the row if it has the entry, which must come from the same state. An entry with an expiry time may outlive its row, and is then
-   * skipped. A writer that replaces an expired row does not delete its entries, and they can be visible again after the clock of an embedded
-   * database is set back. In a cluster, one region may see them expire later than another sees the row expire.
+   * skipped. A writer that replaces an expired row does not delete its entries, and they can be visible again after the clock of an
+   * embedded database is set back. In a cluster, one region may see them expire later than another sees the row expire.
    * @throws NokvError if any other entry contradicts its row
    */
   #verified(index: LiveIndex, entry: JoinedEntry, row: Row | undefined): Row | undefined {
