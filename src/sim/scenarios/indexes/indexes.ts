@@ -197,6 +197,9 @@ async function maintain({ run, isOver }: Shared, env: Env, name: string): Promis
     await attemptChange(env, async () => {
       await pick(random, create, create, create, drop, rebuild, rebuild)();
       run.counts.indexChanges++;
+    }).catch((error: unknown) => {
+      // Only the backfill of an optional index may meet a duplicate, and `attemptChange` tolerates that.
+      throw hasCode(error, 'NOKV_DUPLICATE') ? new Violation('indexes', String(error)) : error;
     });
     await env.clock.sleep(random.below(1000));
   }
