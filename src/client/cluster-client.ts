@@ -6,8 +6,8 @@
  *
  *   row-reader.ts             turns reads into calls: chooses their snapshot, and pages through keys and rows
  *   row-writer.ts             turns plain writes into calls: validates their operations, and copies the caller's buffers
- *   routing/write-order.ts    keeps overlapping writes in the order of their calls
- *   routing/cluster-calls.ts  routes a call to its regions, resolves locks, and retries after splits and merges
+ *   write/write-order.ts    keeps overlapping writes in the order of their calls
+ *   cluster-calls.ts  routes a call to its regions, resolves locks, and retries after splits and merges
  *   routing/call-queue.ts     sends a call to one region's leader, and retries after failovers
  *   txn/                      transactions and the two-phase commit
  *   watch/                    change feeds
@@ -41,7 +41,7 @@ import type { RangeEstimate } from '../rpc/messages/kv.js';
 import type { NodeStatus } from '../rpc/messages/status.js';
 import { checkBody, retriesOf, runAttempts } from '../engine/txn/attempts.js';
 import { type Ticket, WaitLines } from '../engine/txn/wait-lines.js';
-import { type ClusterCalls, resultOf } from './routing/cluster-calls.js';
+import { type ClusterCalls, resultOf } from './cluster-calls.js';
 import {
   checkOptions,
   type ClusterCountOptions,
@@ -67,7 +67,7 @@ import {
   ClusterTransaction,
   type TransactionHost,
 } from './txn/transaction.js';
-import { Contention } from './txn/contention.js';
+import { Contention } from './write/contention.js';
 import { ManagedAttempt } from './txn/managed-attempt.js';
 import { READ_NAMES, RowReader } from './row-reader.js';
 import { RowWriter } from './row-writer.js';

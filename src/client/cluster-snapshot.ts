@@ -2,7 +2,7 @@
 import { ClosedError, NokvError, rangeError, typeError } from '../base/errors.js';
 import type { ReadSnapshot } from '../rpc/messages/kv.js';
 import { type HistoryHold, isHistoryGone } from './history-hold.js';
-import type { ClusterCalls } from './routing/cluster-calls.js';
+import type { ClusterCalls } from './cluster-calls.js';
 
 /**
  * A consistent state of all keys of a cluster. Pass it as the `snapshot` option of a read. Close it, because the stores keep all

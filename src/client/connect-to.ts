@@ -2,7 +2,7 @@
 import type { ClientTls, Env } from '../base/env.js';
 import { NokvError } from '../base/errors.js';
 import { ClusterClient } from '../client/cluster-client.js';
-import { reachCluster, type ReachedCluster } from '../client/routing/reach-cluster.js';
+import { reachCluster, type ReachedCluster } from './reach-cluster.js';
 import { createNodeEnv } from '../env/node-env.js';
 import type { RecordHolder } from '../rpc/messages/cluster-record.js';
 import { readPasswordFile, readSecretFile } from '../config/secret-file.js';

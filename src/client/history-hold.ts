@@ -16,7 +16,7 @@ import { lastTimestampOf, wallMsOf } from '../base/time/timestamp.js';
 import { defaultHistoryMs, HISTORY_MS } from '../rpc/messages/history-window.js';
 import type { GetResult, ReadSnapshot } from '../rpc/messages/kv.js';
 import { checkNotBeforeMigration } from '../rpc/messages/restore-state.js';
-import { type ClusterCalls, isSnapshotUnavailable, resultOf } from './routing/cluster-calls.js';
+import { type ClusterCalls, isSnapshotUnavailable, resultOf } from './cluster-calls.js';
 import { RetryPause } from './routing/retry-pause.js';
 
 /** The snapshot to hold. Without either field it is the present, and contains every write that has been acknowledged. */

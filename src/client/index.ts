@@ -9,7 +9,7 @@ import type { EncodingOptions } from '../encoding/row-format.js';
 import type { As, Asked, SomeEncodings, TypedEncodings } from '../encoding/types.js';
 import { NodeNet } from '../env/net/node-net.js';
 import { createNodeEnv } from '../env/node-env.js';
-import { type ConnectOptions, reachCluster } from './routing/reach-cluster.js';
+import { type ConnectOptions, reachCluster } from './reach-cluster.js';
 import { type ByteClient as ClusterClient, EncodedClient } from './typed/encoded-client.js';
 import { type TypedClient, TypedClientView } from './typed/typed-client.js';
 

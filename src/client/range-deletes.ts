@@ -1,6 +1,6 @@
 /**
  * Range deletes of batches and transactions. They travel as the `clears` of a write, which each region's leader turns into one delete
- * per row. Watches, backups and conflict checks therefore see ordinary deletes. txn/range-write.ts prepares such a write.
+ * per row. Watches, backups and conflict checks therefore see ordinary deletes. write/range-write.ts prepares such a write.
  */
 import { NokvError } from '../base/errors.js';
 import type { RowRange } from '../base/key-range.js';

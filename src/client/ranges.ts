@@ -9,11 +9,11 @@ import { MIB } from '../base/limits.js';
 import { keyAfter, keyRangeOf, type RangeOptions, rangeToClear } from '../engine/key-range.js';
 import { durabilityOf, familyOf, NAMES, type WriteOptions } from '../engine/requests.js';
 import type { RangeEstimate } from '../rpc/messages/kv.js';
-import { type ClusterCalls, resultOf } from './routing/cluster-calls.js';
+import { type ClusterCalls, resultOf } from './cluster-calls.js';
 import type { ClusterScan } from './cluster-scan.js';
 import { checkOptions } from './options.js';
 import { isTooMuchToClear } from './range-deletes.js';
-import type { RangeWrite } from './txn/range-write.js';
+import type { RangeWrite } from './write/range-write.js';
 
 type Calls = Pick<ClusterCalls, 'run'>;
 

@@ -5,7 +5,7 @@ import { familyOf, isLimit, type Key } from '../engine/requests.js';
 import type { Result } from '../rpc/messages/calls.js';
 import type { FoundValue, ReadSnapshot, ScanCall } from '../rpc/messages/kv.js';
 import { migrationTimeOf } from '../rpc/messages/restore-state.js';
-import { type ClusterCalls, resultOf } from './routing/cluster-calls.js';
+import { type ClusterCalls, resultOf } from './cluster-calls.js';
 import {
   type AsOf,
   checkOptions,
@@ -18,7 +18,7 @@ import { ClusterScan } from './cluster-scan.js';
 import { ClusterSnapshot } from './cluster-snapshot.js';
 import { keyRangeOf } from '../engine/key-range.js';
 import { RetryPause } from './routing/retry-pause.js';
-import type { Contention } from './txn/contention.js';
+import type { Contention } from './write/contention.js';
 import type { ReadValues } from './txn/transaction.js';
 import { GET_ENTRY } from './updates.js';
 

@@ -26,11 +26,11 @@ import {
   WRITE_BYTES_MAX,
   WRITE_OPERATIONS_MAX,
 } from '../rpc/messages/kv.js';
-import { type ClusterCalls, resultOf } from './routing/cluster-calls.js';
+import { type ClusterCalls, resultOf } from './cluster-calls.js';
 import { checkOptions, type KeyBytes, noVersions } from './options.js';
 import { deletedRange, separateRanges } from './range-deletes.js';
 import { clearRange } from './ranges.js';
-import { withRanges } from './txn/range-write.js';
+import { withRanges } from './write/range-write.js';
 import { atomicPutOf, resultNumber } from './updates.js';
 
 export class RowWriter {

@@ -7,7 +7,7 @@ import { intersectRanges } from '../base/key-range.js';
 import type { Result } from '../rpc/messages/calls.js';
 import type { ReadSnapshot, ScanCall, ScanResult } from '../rpc/messages/kv.js';
 import { isHistoryGone } from './history-hold.js';
-import { resultOf } from './routing/cluster-calls.js';
+import { resultOf } from './cluster-calls.js';
 import type { Routes } from './routing/routes.js';
 
 /** The snapshot at the end of a millisecond of wall time. */

@@ -13,10 +13,10 @@ import { RateLimiter } from '../base/time/rate-limiter.js';
 import type { AdminCredentials } from '../client/admin/admin-session.js';
 import { ClusterAdmin } from '../client/admin/cluster-admin.js';
 import { type HistoryHold, holdHistory, isHistoryGone } from '../client/history-hold.js';
-import { resultOf } from '../client/routing/cluster-calls.js';
+import { resultOf } from '../client/cluster-calls.js';
 import type { Credentials } from '../client/credentials.js';
 import type { Nodes } from '../client/routing/nodes.js';
-import { reachCluster, type ReachedCluster } from '../client/routing/reach-cluster.js';
+import { reachCluster, type ReachedCluster } from '../client/reach-cluster.js';
 import { neededNames, readCatalog } from '../backup/catalog.js';
 import {
   type BackupTable,

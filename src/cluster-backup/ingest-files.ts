@@ -1,7 +1,7 @@
 /** Ingests several table files into a cluster, after checking all of them. */
 import type { Env } from '../base/env.js';
 import { RateLimiter } from '../base/time/rate-limiter.js';
-import type { ClusterCalls } from '../client/routing/cluster-calls.js';
+import type { ClusterCalls } from '../client/cluster-calls.js';
 import { type BuiltTable, builtTableOf } from '../engine/external/built-table.js';
 import { PlainTable } from '../engine/external/plain-table.js';
 import { ingestIntoCluster } from './ingest-into-cluster.js';

@@ -10,7 +10,7 @@ import { BusyError, TimeoutError } from '../base/errors.js';
 import { KIB, MIB } from '../base/limits.js';
 import { Poller } from '../base/time/poll.js';
 import type { RateLimiter } from '../base/time/rate-limiter.js';
-import { type ClusterCalls, resultOf } from '../client/routing/cluster-calls.js';
+import { type ClusterCalls, resultOf } from '../client/cluster-calls.js';
 import { WriteAttempts } from '../client/routing/pending-call.js';
 import { MemoryFile } from '../engine/external/memory-file.js';
 import { PlainTable, PlainTableBuilder } from '../engine/external/plain-table.js';

@@ -12,7 +12,7 @@ import { NokvError } from '../base/errors.js';
 import { MIB } from '../base/limits.js';
 import { Poller } from '../base/time/poll.js';
 import { type HistoryHold, isHistoryGone } from '../client/history-hold.js';
-import { type ClusterCalls, resultOf } from '../client/routing/cluster-calls.js';
+import { type ClusterCalls, resultOf } from '../client/cluster-calls.js';
 import type { TableContent } from '../engine/copy/table-in-memory.js';
 import { REDIS_EMPTY_KEY } from '../engine/digest/empty-key.js';
 import { keyAfter } from '../engine/key-range.js';

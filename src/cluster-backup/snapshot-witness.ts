@@ -5,7 +5,7 @@
 import type { Env } from '../base/env.js';
 import { hasCode, NokvError } from '../base/errors.js';
 import { AdminSession } from '../client/admin/admin-session.js';
-import type { ReachedCluster } from '../client/routing/reach-cluster.js';
+import type { ReachedCluster } from '../client/reach-cluster.js';
 import type { ResolvedRange } from './follow/resolved-ts.js';
 import { TsResolver } from './follow/ts-resolver.js';
 import { RestartWitness } from './restart-witness.js';

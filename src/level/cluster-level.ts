@@ -13,7 +13,7 @@ import type {
   DatabaseScan,
   DatabaseSnapshot,
 } from '../api/database.js';
-import type { ConnectOptions } from '../client/routing/reach-cluster.js';
+import type { ConnectOptions } from '../client/reach-cluster.js';
 import { AbstractLevel, AbstractSnapshot } from './abstract.js';
 import { ChainedBatch, copyOf, type Operation, type WriteOptions } from './batch.js';
 import { clearRange } from './clear.js';

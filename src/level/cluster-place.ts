@@ -1,7 +1,7 @@
 /** How the Level and keyv adapters get their rows on a cluster: they connect by themselves, or use a client of the application. */
 import type { DatabaseRows } from '../api/database.js';
 import { typeError } from '../base/errors.js';
-import type { ConnectOptions } from '../client/routing/reach-cluster.js';
+import type { ConnectOptions } from '../client/reach-cluster.js';
 import { isEncoded } from '../encoding/call-options.js';
 
 /** Node addresses as `connect` takes them, or a client or collection without encodings. */

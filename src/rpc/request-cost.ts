@@ -49,7 +49,7 @@ export function costOf(call: Call, bytes: number): number {
 /**
  * True for the calls that keep a lock, a reservation or a snapshot alive, or that end one. Other calls may be waiting for that end, so
  * these calls never wait in a queue of the client, and a node admits them beyond its budgets. They need no flow control, because only
- * a caller that holds something sends them, and a client limits its callers that take turns (client/txn/turn-slots.ts).
+ * a caller that holds something sends them, and a client limits its callers that take turns (client/write/turn-slots.ts).
  */
 export function isKeepAlive(call: Call): boolean {
   if (call.kind === 'write' || call.kind === 'lock')

@@ -20,7 +20,7 @@ export async function openSnapshot(place: RowPlace): Promise<ExportSource> {
   if (place.cluster !== undefined) {
     const [{ credentialsOf }, { reachCluster }, { ClusterSnapshot }] = await Promise.all([
       import('../client/connect-to.js'),
-      import('../client/routing/reach-cluster.js'),
+      import('../client/reach-cluster.js'),
       import('./cluster-snapshot.js'),
     ]);
     return ClusterSnapshot.open(

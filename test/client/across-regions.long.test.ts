@@ -1,7 +1,7 @@
 /** A client behaves the same on a cluster with several regions as on a single region. */
 import { describe, expect, it } from 'vitest';
 import type { ClusterClient } from '../../src/client/index.js';
-import { reachCluster } from '../../src/client/routing/reach-cluster.js';
+import { reachCluster } from '../../src/client/reach-cluster.js';
 import { FAMILY_DEFAULT } from '../../src/engine/key.js';
 import { FOUR_REGIONS, startCluster } from '../simulated-cluster.js';
 

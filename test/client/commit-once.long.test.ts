@@ -2,7 +2,7 @@
 import { describe, expect, it } from 'vitest';
 import { hasCode, type NokvError } from '../../src/base/errors.js';
 import type { ClusterClient, ClusterTransaction } from '../../src/client/index.js';
-import { reachCluster } from '../../src/client/routing/reach-cluster.js';
+import { reachCluster } from '../../src/client/reach-cluster.js';
 import { FAMILY_DEFAULT } from '../../src/engine/key.js';
 import type { Peer } from '../../src/raftstore/peer.js';
 import { rejectionOf } from '../outcomes.js';

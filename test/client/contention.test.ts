@@ -1,7 +1,7 @@
 /** Tests which rows a call asks the leaders to reserve after it has lost. */
 import { expect, it } from 'vitest';
-import { Contention } from '../../src/client/txn/contention.js';
-import { asRead, type ReserveRequest } from '../../src/client/txn/reserve-rows.js';
+import { Contention } from '../../src/client/write/contention.js';
+import { asRead, type ReserveRequest } from '../../src/client/write/reserve-rows.js';
 import { createNodeEnv } from '../../src/env/node-env.js';
 
 /** Returns the ranges that a call reserves after it has lost on each of these keys in turn. */

@@ -1,6 +1,6 @@
 /** Which attempts count as stale. The tests of whole writes are shared-expiry.test.ts and the gateway's stale-time.test.ts. */
 import { expect, it } from 'vitest';
-import { EvaluationTime } from '../../src/client/txn/evaluation-time.js';
+import { EvaluationTime } from '../../src/client/routing/evaluation-time.js';
 import { createSimEnv } from '../../src/sim/env/sim-env.js';
 
 it.each([

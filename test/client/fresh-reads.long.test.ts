@@ -1,7 +1,7 @@
 /** A read that takes several requests sees every write that was acknowledged before it began, and no row that had expired by then. */
 import { describe, expect, it } from 'vitest';
 import { type ClusterClient, connectWithEnv } from '../../src/client/index.js';
-import { reachCluster } from '../../src/client/routing/reach-cluster.js';
+import { reachCluster } from '../../src/client/reach-cluster.js';
 import { FAMILY_DEFAULT } from '../../src/engine/key.js';
 import type { ReadSnapshot } from '../../src/rpc/messages/kv.js';
 import { FOUR_REGIONS, type SimulatedCluster, startCluster } from '../simulated-cluster.js';

@@ -1,6 +1,6 @@
 /** Leaves transactions as a client does that dies during its two-phase commit. The regions must be cut at "g" and "t". */
 import { expect } from 'vitest';
-import { reachCluster } from '../../src/client/routing/reach-cluster.js';
+import { reachCluster } from '../../src/client/reach-cluster.js';
 import { FAMILY_DEFAULT } from '../../src/engine/key.js';
 import type { Call } from '../../src/rpc/messages/calls.js';
 import { requestFor } from '../rpc/request-for.js';

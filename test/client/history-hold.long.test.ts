@@ -2,8 +2,8 @@
 import { expect, it } from 'vitest';
 import { Prng } from '../../src/base/prng.js';
 import { holdHistory, isHistoryGone } from '../../src/client/history-hold.js';
-import { resultOf } from '../../src/client/routing/cluster-calls.js';
-import { reachCluster } from '../../src/client/routing/reach-cluster.js';
+import { resultOf } from '../../src/client/cluster-calls.js';
+import { reachCluster } from '../../src/client/reach-cluster.js';
 import { FAMILY_DEFAULT } from '../../src/engine/key.js';
 import type { ReadSnapshot } from '../../src/rpc/messages/kv.js';
 import { SeedHooks } from '../../src/sim/hooks.js';

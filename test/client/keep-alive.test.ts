@@ -3,7 +3,7 @@ import { expect, it } from 'vitest';
 import { holdHistory } from '../../src/client/history-hold.js';
 import { ClusterClient } from '../../src/client/cluster-client.js';
 import { RUNNING_MAX } from '../../src/client/routing/call-queue.js';
-import { reachCluster } from '../../src/client/routing/reach-cluster.js';
+import { reachCluster } from '../../src/client/reach-cluster.js';
 import type { ClusterTransaction } from '../../src/client/txn/transaction.js';
 import { FAMILY_DEFAULT } from '../../src/engine/key.js';
 import { isKeepAlive } from '../../src/rpc/request-cost.js';

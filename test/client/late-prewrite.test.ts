@@ -1,6 +1,6 @@
 /** A delayed duplicate of a prewrite must not add rows to its transaction. */
 import { expect, it } from 'vitest';
-import { reachCluster } from '../../src/client/routing/reach-cluster.js';
+import { reachCluster } from '../../src/client/reach-cluster.js';
 import { FAMILY_DEFAULT } from '../../src/engine/key.js';
 import { LOCK_TTL_MS } from '../../src/raftstore/txn/prewrite.js';
 import { startCluster } from '../simulated-cluster.js';

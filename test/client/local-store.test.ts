@@ -1,6 +1,6 @@
 /** The node through which a client inside a store requests its timestamps. The test runs in simulated time. */
 import { expect, it, vi } from 'vitest';
-import { reachCluster } from '../../src/client/routing/reach-cluster.js';
+import { reachCluster } from '../../src/client/reach-cluster.js';
 import { FAMILY_DEFAULT } from '../../src/engine/key.js';
 import { FaultWorld, IDS } from '../raftstore/fitness/fault-world.js';
 

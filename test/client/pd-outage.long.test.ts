@@ -1,8 +1,8 @@
 /** Which snapshots outlast an outage of PD during which a region has written in local order. */
 import { expect, it } from 'vitest';
 import { hasCode } from '../../src/base/errors.js';
-import { resultOf } from '../../src/client/routing/cluster-calls.js';
-import { reachCluster } from '../../src/client/routing/reach-cluster.js';
+import { resultOf } from '../../src/client/cluster-calls.js';
+import { reachCluster } from '../../src/client/reach-cluster.js';
 import { snapshotAt } from '../../src/client/routing/results.js';
 import { FAMILY_DEFAULT } from '../../src/engine/key.js';
 import { type SimulatedCluster, startCluster } from '../simulated-cluster.js';

@@ -2,7 +2,7 @@
 import { expect, it } from 'vitest';
 import { KIB, MIB } from '../../src/base/limits.js';
 import { RUNNING_MAX } from '../../src/client/routing/call-queue.js';
-import { TurnSlots } from '../../src/client/txn/turn-slots.js';
+import { TurnSlots } from '../../src/client/write/turn-slots.js';
 import { CLIENT_COST_MAX } from '../../src/rpc/request-cost.js';
 import { LEASE_MS_MAX } from '../../src/rpc/messages/txn.js';
 import { FOUR_REGIONS, SimulatedCluster, startCluster } from '../simulated-cluster.js';

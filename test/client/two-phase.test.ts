@@ -1,9 +1,9 @@
 /** A commit over two regions, with others between its steps. */
 import { describe, expect, it, vi } from 'vitest';
 import { NokvError } from '../../src/base/errors.js';
-import { LockResolver } from '../../src/client/txn/lock-resolver.js';
-import type { WritePart } from '../../src/client/txn/split-write.js';
-import { twoPhaseCommit, type TwoPhaseHost } from '../../src/client/txn/two-phase-commit.js';
+import { LockResolver } from '../../src/client/routing/lock-resolver.js';
+import type { WritePart } from '../../src/client/write/split-write.js';
+import { twoPhaseCommit, type TwoPhaseHost } from '../../src/client/write/two-phase-commit.js';
 import { FAMILY_DEFAULT } from '../../src/engine/key.js';
 import type { TxnStatusResult } from '../../src/rpc/messages/txn.js';
 import { put, TwoRegions } from '../raftstore/two-regions.js';

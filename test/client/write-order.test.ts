@@ -4,7 +4,7 @@ import { expect, it } from 'vitest';
 import { NokvError, TimeoutError } from '../../src/base/errors.js';
 import { CALLS_BYTES_MAX, RUNNING_MAX } from '../../src/client/routing/call-queue.js';
 import type { WriteAttempts } from '../../src/client/routing/pending-call.js';
-import { WriteOrder } from '../../src/client/routing/write-order.js';
+import { WriteOrder } from '../../src/client/write/write-order.js';
 import { FAMILY_LOCK } from '../../src/engine/key.js';
 import { OUT_OF_ORDER, PREDECESSORS_MAX } from '../../src/rpc/messages/calls.js';
 import type { WriteCall } from '../../src/rpc/messages/kv.js';

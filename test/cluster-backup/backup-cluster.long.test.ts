@@ -10,7 +10,7 @@ import { NokvError } from '../../src/base/errors.js';
 import { Prng } from '../../src/base/prng.js';
 import { AdminSession } from '../../src/client/admin/admin-session.js';
 import type { ClusterClient } from '../../src/client/cluster-client.js';
-import { reachCluster } from '../../src/client/routing/reach-cluster.js';
+import { reachCluster } from '../../src/client/reach-cluster.js';
 import {
   type ClusterBackupRecord,
   decodeClusterRecord,

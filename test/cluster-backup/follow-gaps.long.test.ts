@@ -5,7 +5,7 @@ import { applyRecovery } from '../../src/client/admin/recover/apply.js';
 import { planRecovery } from '../../src/client/admin/recover/plan.js';
 import { restoreIntoCluster } from '../../src/cluster-backup/restore/restore-cluster.js';
 import { Prng } from '../../src/base/prng.js';
-import { reachCluster } from '../../src/client/routing/reach-cluster.js';
+import { reachCluster } from '../../src/client/reach-cluster.js';
 import { openTarget } from '../../src/backup/target/target.js';
 import type { Peer } from '../../src/raftstore/peer.js';
 import { SeedHooks } from '../../src/sim/hooks.js';

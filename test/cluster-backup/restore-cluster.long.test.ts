@@ -9,7 +9,7 @@ import {
 import type { Env } from '../../src/base/env.js';
 import { MIB } from '../../src/base/limits.js';
 import type { ObjectStore } from '../../src/base/object-store.js';
-import { reachCluster } from '../../src/client/routing/reach-cluster.js';
+import { reachCluster } from '../../src/client/reach-cluster.js';
 import { createBackup } from '../../src/backup/create-backup.js';
 import { restoreWith } from '../../src/backup/restore/restore-workdir.js';
 import { openTarget } from '../../src/backup/target/target.js';

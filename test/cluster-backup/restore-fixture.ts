@@ -3,7 +3,7 @@ import type { Env } from '../../src/base/env.js';
 import { crc32Of } from '../../src/base/bytes/crc32.js';
 import type { ObjectStore } from '../../src/base/object-store.js';
 import { tableOfRows } from '../../src/cluster-backup/restore/table-of-rows.js';
-import type { ClusterCalls } from '../../src/client/routing/cluster-calls.js';
+import type { ClusterCalls } from '../../src/client/cluster-calls.js';
 import {
   BACKUP_FAMILIES,
   type BackupTable,

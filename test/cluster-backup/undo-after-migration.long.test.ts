@@ -2,7 +2,7 @@
 import { expect, it } from 'vitest';
 import { followBackup } from '../../src/backup/log/follow-database.js';
 import { holdHistory } from '../../src/client/history-hold.js';
-import { reachCluster } from '../../src/client/routing/reach-cluster.js';
+import { reachCluster } from '../../src/client/reach-cluster.js';
 import { type UndoOptions, undoRange } from '../../src/cluster-backup/undo/undo.js';
 import { openDb } from '../../src/engine/db.js';
 import { openClusterDb } from '../../src/engine/region/cluster-db.js';

@@ -4,7 +4,7 @@ import { backupCluster } from '../../src/cluster-backup/backup-cluster.js';
 import { followCluster } from '../../src/cluster-backup/follow/follow-cluster.js';
 import { type UndoOptions, undoRange } from '../../src/cluster-backup/undo/undo.js';
 import { Prng } from '../../src/base/prng.js';
-import { reachCluster } from '../../src/client/routing/reach-cluster.js';
+import { reachCluster } from '../../src/client/reach-cluster.js';
 import { openTarget } from '../../src/backup/target/target.js';
 import { ClusterBackend } from '../../src/redis/backend/cluster/cluster-backend.js';
 import { Reaper } from '../../src/redis/keyspace/reaper.js';

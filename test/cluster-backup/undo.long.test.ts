@@ -5,7 +5,7 @@ import { tableOfRows } from '../../src/cluster-backup/restore/table-of-rows.js';
 import { STAGING_MS } from '../../src/cluster-backup/undo/collections.js';
 import { type LeftKey, type UndoOptions, undoRange } from '../../src/cluster-backup/undo/undo.js';
 import { Prng } from '../../src/base/prng.js';
-import { reachCluster } from '../../src/client/routing/reach-cluster.js';
+import { reachCluster } from '../../src/client/reach-cluster.js';
 import { FAMILY_DEFAULT } from '../../src/engine/key.js';
 import { refusedFor } from '../../src/raftstore/responses.js';
 import { timestampRefused } from '../../src/raftstore/txn/prewrite.js';

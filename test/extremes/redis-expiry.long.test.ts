@@ -1,6 +1,6 @@
 /** A gateway on a cluster answers every command with an extreme time as an embedded one does, and the cluster keeps working. */
 import { describe, expect, it } from 'vitest';
-import { reachCluster } from '../../src/client/routing/reach-cluster.js';
+import { reachCluster } from '../../src/client/reach-cluster.js';
 import { ClusterBackend } from '../../src/redis/backend/cluster/cluster-backend.js';
 import { embedded, Peers } from '../redis/push/peers.js';
 import { ExtremeWorld, LAYOUTS } from './extreme-world.js';

@@ -1,6 +1,6 @@
 /** `nokv undo` keeps the indexes of defined collections right. */
 import { expect, it } from 'vitest';
-import { reachCluster } from '../../src/client/routing/reach-cluster.js';
+import { reachCluster } from '../../src/client/reach-cluster.js';
 import { type LeftKey, type UndoOptions, undoRange } from '../../src/cluster-backup/undo/undo.js';
 import { classifyKey, type MarkedIndexes } from '../../src/indexes/tools.js';
 import { text } from '../utf8.js';

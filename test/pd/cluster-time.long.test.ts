@@ -1,7 +1,7 @@
 import { describe, expect, it, onTestFinished } from 'vitest';
 import { diagnoseCluster } from '../../src/diagnose/checks/cluster-checks.js';
 import type { TypedClient } from '../../src/client/index.js';
-import { reachCluster } from '../../src/client/routing/reach-cluster.js';
+import { reachCluster } from '../../src/client/reach-cluster.js';
 import { Registry } from '../../src/pd/registry.js';
 import { ALL_KEYS } from '../../src/redis/backend.js';
 import { ClusterBackend } from '../../src/redis/backend/cluster/cluster-backend.js';

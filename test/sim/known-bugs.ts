@@ -50,7 +50,7 @@ const IGNORE_STORE_RUNS = edit(
 
 /** The client gets every commitTs itself, as it does below cluster version 3. */
 const NO_COMMIT_ABOVE = edit(
-  'client/txn/two-phase-commit.ts',
+  'client/write/two-phase-commit.ts',
   'host.mayCommitAbove() &&',
   'false &&',
 );
@@ -82,7 +82,7 @@ export const KNOWN_BUGS: readonly KnownBug[] = [
     name: 'client: the writes of a key do not wait for each other',
     scenario: 'order',
     breaks: ['client-order'],
-    edits: [edit('client/routing/write-order.ts', 'this.#latest.get(row) ?? ', '')],
+    edits: [edit('client/write/write-order.ts', 'this.#latest.get(row) ?? ', '')],
   },
   {
     name: 'gateway: a restart takes silence for the exit of all gateways',
@@ -266,7 +266,7 @@ export const KNOWN_BUGS: readonly KnownBug[] = [
         "sent.isInDoubt = false; await this.refresh('commit', endMs, error);",
       ),
       edit(
-        'client/txn/two-phase-commit.ts',
+        'client/write/two-phase-commit.ts',
         'if (decision !== undefined) await this.resolveLocks(decision);',
         "await this.resolveLocks({ state: 'rolled-back', commitTs: 0 });",
       ),
@@ -366,7 +366,7 @@ export const KNOWN_BUGS: readonly KnownBug[] = [
     breaks: ['progress'],
     edits: [
       NO_COMMIT_ABOVE,
-      edit('client/txn/two-phase-commit.ts', 'Math.min(this.#endMs, patienceMs)', 'this.#endMs'),
+      edit('client/write/two-phase-commit.ts', 'Math.min(this.#endMs, patienceMs)', 'this.#endMs'),
     ],
   },
   {
@@ -379,7 +379,7 @@ export const KNOWN_BUGS: readonly KnownBug[] = [
     name: 'expiry: a batch across regions counts its TTLs from before an election',
     scenario: 'redis',
     breaks: ['fresh-reads'],
-    edits: [edit('client/txn/cluster-writes.ts', '.ttlMs = ttlMs;', '.ttlMs = Infinity;')],
+    edits: [edit('client/write/cluster-writes.ts', '.ttlMs = ttlMs;', '.ttlMs = Infinity;')],
   },
   {
     name: 'a large FLUSHDB runs before the rest of its MULTI',

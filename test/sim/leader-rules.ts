@@ -125,7 +125,7 @@ export const LEADER_RULES: readonly KnownBug[] = [
     '7: the general path never reserves a busy key',
     ['progress'],
     [
-      'client/txn/contention.ts',
+      'client/write/contention.ts',
       'return this.#hasLost && this.#host.calls.mayExecute;',
       'return false;',
     ],
@@ -158,7 +158,7 @@ export const LEADER_RULES: readonly KnownBug[] = [
     '10: gateways and stores ignore the cluster version',
     ['older-nodes'],
     [
-      'client/routing/cluster-calls.ts',
+      'client/cluster-calls.ts',
       'mayExecute(): boolean {\n    return this.clusterVersion >= CLUSTER_VERSION_OF_PROTOCOL_4;',
       'mayExecute(): boolean {\n    return true;',
     ],

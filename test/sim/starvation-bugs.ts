@@ -11,7 +11,7 @@ function starves(name: string, edit: [string, string, string], seed?: number): K
 }
 
 const NEVER_RESERVE: [string, string, string] = [
-  'client/txn/write-turn.ts',
+  'client/write/write-turn.ts',
   '!(await contention.reserve(lastMs))',
   'false',
 ];
@@ -44,14 +44,14 @@ export const STARVATION_BUGS: readonly KnownBug[] = [
   starves(
     'a queue consumer reserves rows, but not the range in which the head moves',
     [
-      'client/txn/contention.ts',
+      'client/write/contention.ts',
       '[...touched, ...moving]',
       "touched.filter(({ rows }) => 'key' in rows)",
     ],
     seedOfPair('queue consumer', 'one region', 'get', 1),
   ),
   starves('a transaction reserves a derived key, but not the range in which it moves', [
-    'client/txn/contention.ts',
+    'client/write/contention.ts',
     'if (lengths.length === 0) return;',
     'if (lengths.length >= 0) return;',
   ]),
@@ -96,7 +96,7 @@ export const STARVATION_BUGS: readonly KnownBug[] = [
     breaks: ['client-order'],
     edits: [
       {
-        file: 'src/client/routing/write-order.ts',
+        file: 'src/client/write/write-order.ts',
         search: 'this.#latest.set(row, write);',
         replace: 'if (write.rows.length > 1) this.#latest.set(row, write);',
       },
@@ -120,7 +120,7 @@ export const STARVATION_BUGS: readonly KnownBug[] = [
     breaks: ['client-order'],
     edits: [
       {
-        file: 'src/client/txn/cluster-writes.ts',
+        file: 'src/client/write/cluster-writes.ts',
         search: 'sent.checkNoPredecessors();',
         replace: '',
       },

@@ -3,7 +3,7 @@ import { describe, expect, it } from 'vitest';
 import type { RowWrite } from '../../src/transfer/rows/row-store.js';
 import { BusyError, TimeoutError } from '../../src/base/errors.js';
 import { ClusterClient } from '../../src/client/cluster-client.js';
-import { reachCluster } from '../../src/client/routing/reach-cluster.js';
+import { reachCluster } from '../../src/client/reach-cluster.js';
 import { SERIAL_BYTES } from '../../src/redis/keyspace/element-keys.js';
 import { OWNER_ROWS } from '../../src/redis/keyspace/row-keys.js';
 import { ClusterRows } from '../../src/transfer/rows/cluster-rows.js';

@@ -2,7 +2,7 @@
 import { expect, it } from 'vitest';
 import type { RowPages } from '../../src/transfer/rows/row-store.js';
 import { Prng } from '../../src/base/prng.js';
-import { reachCluster } from '../../src/client/routing/reach-cluster.js';
+import { reachCluster } from '../../src/client/reach-cluster.js';
 import { type Db, openDb } from '../../src/engine/db.js';
 import { encodeHead } from '../../src/redis/keyspace/head.js';
 import { SeedHooks } from '../../src/sim/hooks.js';

@@ -16,8 +16,8 @@ import type { Env } from '../../base/env.js';
 import { hasCode, NokvError } from '../../base/errors.js';
 import { FAMILY_REPLICATED_SYSTEM } from '../../engine/key.js';
 import type { StoreAddress } from '../../rpc/messages/status.js';
-import { type ClusterCalls, resultOf } from '../routing/cluster-calls.js';
-import { reachAs } from '../routing/reach-cluster.js';
+import { type ClusterCalls, resultOf } from '../cluster-calls.js';
+import { reachAs } from '../reach-cluster.js';
 import type { AdminSession } from './admin-session.js';
 import { type NodeVersion, readForChange, readSettings } from './cluster-settings.js';
 

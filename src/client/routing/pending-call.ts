@@ -12,7 +12,7 @@ import {
 import { type Caller, WORST_DRIFT } from '../../rpc/net/caller.js';
 import type { PendingRequest, ClientConnection } from '../../rpc/net/client-connection.js';
 import { costOf, sizeOfOperations } from '../../rpc/request-cost.js';
-import type { EvaluationTime } from '../txn/evaluation-time.js';
+import type { EvaluationTime } from './evaluation-time.js';
 
 /** The queue that owns a call and decides what happens after each attempt. */
 export interface CallOwner {

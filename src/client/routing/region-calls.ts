@@ -3,7 +3,7 @@
  * region's leader and handles failovers. Three kinds of refusal are handled here, each until the deadline of the call:
  *
  * - A stale epoch means that a region was split or merged. The client refreshes its routes and divides the call again.
- * - A lock belongs to another transaction. The client resolves it (txn/lock-resolver.ts). docs/internals/waiting.md says what follows.
+ * - A lock belongs to another transaction. The client resolves it (routing/lock-resolver.ts). docs/internals/waiting.md says what follows.
  * - A region can no longer serve a snapshot. If the caller did not choose the snapshot, the read starts again with a new one.
  */
 import type { Env } from '../../base/env.js';
@@ -21,9 +21,9 @@ import {
   type ScanCall,
 } from '../../rpc/messages/kv.js';
 import { newHolder, type ResolveCall } from '../../rpc/messages/txn.js';
-import { SnapshotScopes } from '../snapshot-scopes.js';
-import { lockOf, LockResolver } from '../txn/lock-resolver.js';
-import { TurnSlots } from '../txn/turn-slots.js';
+import { SnapshotScopes } from './snapshot-scopes.js';
+import { lockOf, LockResolver } from './lock-resolver.js';
+import { TurnSlots } from '../write/turn-slots.js';
 import type { CallQueue } from './call-queue.js';
 import type { Nodes } from './nodes.js';
 import { WriteAttempts } from './pending-call.js';
@@ -161,7 +161,7 @@ export class RegionCalls {
    *
    * Locks may follow each other without a gap. A read that meets one therefore continues at a timestamp as soon as PD has issued it, and
    * ignores the locks of later transactions. A plain write names a holder, so that the leader keeps new locks off its rows.
-   * @throws (rejects) NokvError NOKV_KEY_LOCKED if a write has to queue (txn/write-turn.ts); the errors of `CallQueue.run`
+   * @throws (rejects) NokvError NOKV_KEY_LOCKED if a write has to queue (write/write-turn.ts); the errors of `CallQueue.run`
    */
   async send(
     name: string,

@@ -16,10 +16,10 @@ import {
 } from '../../base/key-range.js';
 import type { Result } from '../../rpc/messages/calls.js';
 import { isAtomicOperation, type Unchanged, type WriteCall } from '../../rpc/messages/kv.js';
-import type { Contention } from './contention.js';
-import { rangeAsRead } from './reserve-rows.js';
+import type { Contention } from '../write/contention.js';
+import { rangeAsRead } from '../write/reserve-rows.js';
 import { rowName } from './write-buffer.js';
-import { contendedKey, readsOf } from './write-turn.js';
+import { contendedKey, readsOf } from '../write/write-turn.js';
 
 /** An attempt remembers the bounds of this many scans. */
 const SCANS_MAX = 100;

@@ -5,7 +5,7 @@
  * 2. Writes are buffered in the client (write-buffer.ts), where the transaction's own reads see them. A serializable transaction
  *    also records the keys and ranges that it reads (read-set.ts).
  * 3. The commit sends one write call with the buffered writes and the rows that must be unchanged since the snapshot.
- * routing/cluster-calls.ts commits it in one phase if it touches one region, and through two-phase-commit.ts otherwise.
+ * cluster-calls.ts commits it in one phase if it touches one region, and through two-phase-commit.ts otherwise.
  *
  * A transaction that has read no stored row has no snapshot, so its commit is a blind write that cannot conflict.
  */
@@ -52,10 +52,10 @@ import {
 import { ClusterScan, ownValue, type ScanPlan } from '../cluster-scan.js';
 import { keyRangeOf, rangeToClear } from '../../engine/key-range.js';
 import { atomicPutOf, entryOf, GET_ENTRY, rowAfter } from '../updates.js';
-import type { Contention } from './contention.js';
+import type { Contention } from '../write/contention.js';
 import type { ManagedAttempt } from './managed-attempt.js';
 import { type ClusterSavepoint, rowName, WriteBuffer } from './write-buffer.js';
-import { withRanges } from './range-write.js';
+import { withRanges } from '../write/range-write.js';
 import { ReadSet } from './read-set.js';
 import { TransactionScan } from './transaction-scan.js';
 import {

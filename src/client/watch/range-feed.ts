@@ -25,7 +25,7 @@ import {
 } from '../../rpc/messages/changes.js';
 import type { Caller } from '../../rpc/net/caller.js';
 import { noRoute, type Routes } from '../routing/routes.js';
-import { lockOf } from '../txn/lock-resolver.js';
+import { lockOf } from '../routing/lock-resolver.js';
 import type { Watcher, WatchCalls } from './watch-calls.js';
 
 /** Consecutive changes in the order of the feed. */

@@ -8,8 +8,8 @@ import { KIB, MIB } from '../../base/limits.js';
 import type { ChangesCall, ChangesResult } from '../../rpc/messages/changes.js';
 import type { Caller } from '../../rpc/net/caller.js';
 import { CallQueue } from '../routing/call-queue.js';
-import { type ClusterCalls, resultOf } from '../routing/cluster-calls.js';
-import { lockOf } from '../txn/lock-resolver.js';
+import { type ClusterCalls, resultOf } from '../cluster-calls.js';
+import { lockOf } from '../routing/lock-resolver.js';
 import type { Nodes } from '../routing/nodes.js';
 import { type PendingCall, WriteAttempts } from '../routing/pending-call.js';
 

@@ -9,7 +9,7 @@ import { hasCode, NokvError } from '../../base/errors.js';
 import { MIB } from '../../base/limits.js';
 import type { AdminSession } from '../../client/admin/admin-session.js';
 import { type HistoryHold, holdHistory, readNothing } from '../../client/history-hold.js';
-import type { ReachedCluster } from '../../client/routing/reach-cluster.js';
+import type { ReachedCluster } from '../../client/reach-cluster.js';
 import {
   BATCH_BYTES,
   type ChangeBatch,

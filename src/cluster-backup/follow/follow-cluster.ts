@@ -4,7 +4,7 @@ import { NokvError } from '../../base/errors.js';
 import type { ObjectStore } from '../../base/object-store.js';
 import { AdminSession } from '../../client/admin/admin-session.js';
 import type { Credentials } from '../../client/credentials.js';
-import { reachCluster } from '../../client/routing/reach-cluster.js';
+import { reachCluster } from '../../client/reach-cluster.js';
 import { FollowedTarget } from '../../backup/log/followed-target.js';
 import {
   type FollowerOptions,

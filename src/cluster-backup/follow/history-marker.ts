@@ -15,8 +15,8 @@
  */
 import type { Env } from '../../base/env.js';
 import { hasCode, NokvError } from '../../base/errors.js';
-import { resultOf } from '../../client/routing/cluster-calls.js';
-import type { ReachedCluster } from '../../client/routing/reach-cluster.js';
+import { resultOf } from '../../client/cluster-calls.js';
+import type { ReachedCluster } from '../../client/reach-cluster.js';
 import { FAMILY_REPLICATED_SYSTEM } from '../../engine/key.js';
 import { containsKey } from '../../base/key-range.js';
 import type { FoundValue } from '../../rpc/messages/kv.js';

@@ -5,7 +5,7 @@
 import { NokvError } from '../../base/errors.js';
 import { causeClause } from '../../base/text/one-statement.js';
 import type { AdminSession } from '../../client/admin/admin-session.js';
-import type { ClusterCalls } from '../../client/routing/cluster-calls.js';
+import type { ClusterCalls } from '../../client/cluster-calls.js';
 import type { ResolveTsResult } from '../../rpc/messages/follow.js';
 import type { StoreWitness } from '../store-witness.js';
 import { type ResolvedRange, type ResolvedTs, ResolveTsAnswers } from './resolved-ts.js';

@@ -4,7 +4,7 @@ import type { RowRange } from '../../base/key-range.js';
 import { MIB } from '../../base/limits.js';
 import { rowName } from '../../base/rows/row-name.js';
 import { clearedRange, clearRange } from '../../client/ranges.js';
-import type { ClusterCalls } from '../../client/routing/cluster-calls.js';
+import type { ClusterCalls } from '../../client/cluster-calls.js';
 import { bytesOf, type LoggedChange } from '../../backup/log/change-source.js';
 import type { RestoreTable, TableSink, TimedTotals } from '../../backup/restore/restore-parts.js';
 import { digestText, NO_ROWS, sumOf } from '../../engine/digest/row-digest.js';

@@ -11,9 +11,9 @@ import {
   type ClusterCalls,
   isSnapshotUnavailable,
   resultOf,
-} from '../../client/routing/cluster-calls.js';
+} from '../../client/cluster-calls.js';
 import type { Credentials } from '../../client/credentials.js';
-import { reachCluster, type ReachedCluster } from '../../client/routing/reach-cluster.js';
+import { reachCluster, type ReachedCluster } from '../../client/reach-cluster.js';
 import { RetryPause } from '../../client/routing/retry-pause.js';
 import { BACKUP_FAMILIES } from '../../backup/cluster-backup.js';
 import { wholeRangeOf } from '../../backup/restore/restore-parts.js';

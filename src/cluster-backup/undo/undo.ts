@@ -19,7 +19,7 @@ import { timeText } from '../../base/text/time-text.js';
 import type { RowRange } from '../../base/key-range.js';
 import { ClusterClient } from '../../client/cluster-client.js';
 import { type HistoryHold, holdHistory, isHistoryGone } from '../../client/history-hold.js';
-import type { ReachedCluster } from '../../client/routing/reach-cluster.js';
+import type { ReachedCluster } from '../../client/reach-cluster.js';
 import { atWallTime } from '../../client/scan-in-region.js';
 import { bytePlaceOf } from '../../client/typed/byte-place.js';
 import { FAMILY_DEFAULT, FAMILY_REPLICATED_SYSTEM } from '../../engine/key.js';

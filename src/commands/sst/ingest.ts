@@ -14,7 +14,7 @@ import type { Db } from '../../engine/db.js';
 import type { BuiltTable } from '../../engine/external/built-table.js';
 import type { IngestedTable } from '../../engine/external/ingest.js';
 import { FORMAT_REDIS_7_4 } from '../../engine/write/format-gate.js';
-import type { ReachedCluster } from '../../client/routing/reach-cluster.js';
+import type { ReachedCluster } from '../../client/reach-cluster.js';
 import { markReporter } from '../../cli/reports/marked-indexes.js';
 import type { IngestMarks } from '../../transfer/defined/mark-ingested.js';
 import type { IngestResult } from '../../index.js';

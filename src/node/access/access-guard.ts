@@ -19,7 +19,7 @@ import { assert } from '../../base/assert.js';
 import type { Env, Log, LogFields, Timer } from '../../base/env.js';
 import { NokvError } from '../../base/errors.js';
 import { containsKey } from '../../base/key-range.js';
-import type { ReachedCluster } from '../../client/routing/reach-cluster.js';
+import type { ReachedCluster } from '../../client/reach-cluster.js';
 import { FAMILY_REPLICATED_SYSTEM } from '../../engine/key.js';
 import type { OpenedStore } from '../../raftstore/lifecycle/open-store.js';
 import type { Peer } from '../../raftstore/peer.js';

@@ -7,8 +7,8 @@
  */
 import type { Clock } from '../../base/env.js';
 import { NokvError } from '../../base/errors.js';
-import type { ReachedCluster } from '../../client/routing/reach-cluster.js';
-import { type LockInfo, lockOf } from '../../client/txn/lock-resolver.js';
+import type { ReachedCluster } from '../../client/reach-cluster.js';
+import { type LockInfo, lockOf } from '../../client/routing/lock-resolver.js';
 import type { Failure } from '../../rpc/messages/calls.js';
 
 /** The longest time for which a response waits for a resolution. The resolution goes on, and the user tries again. */

@@ -1,7 +1,7 @@
 /** Opens the storage behind `nokv redis`, an embedded database or a cluster, together with its gateway backend. */
 import type { Env } from '../../base/env.js';
 import { NokvError } from '../../base/errors.js';
-import { type ConnectOptions, reachCluster } from '../../client/routing/reach-cluster.js';
+import { type ConnectOptions, reachCluster } from '../../client/reach-cluster.js';
 import type { FollowBackupOptions } from '../../backup/log/follow-database.js';
 import type { Db } from '../../engine/db.js';
 import type { OpenOptions } from '../../engine/options.js';

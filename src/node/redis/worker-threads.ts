@@ -7,7 +7,7 @@
  */
 import type { Env, Timer } from '../../base/env.js';
 import { ClosedError, NokvError } from '../../base/errors.js';
-import { type ConnectOptions, reachCluster } from '../../client/routing/reach-cluster.js';
+import { type ConnectOptions, reachCluster } from '../../client/reach-cluster.js';
 import type { Nodes } from '../../client/routing/nodes.js';
 import { createNodeEnv } from '../../env/node-env.js';
 import { memoryFigures, usedMemoryShare } from '../../env/process-facts.js';

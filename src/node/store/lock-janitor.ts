@@ -6,7 +6,7 @@
  * first finds one.
  */
 import type { Env, Timer } from '../../base/env.js';
-import type { ReachedCluster } from '../../client/routing/reach-cluster.js';
+import type { ReachedCluster } from '../../client/reach-cluster.js';
 import type { HeldLock } from '../../raftstore/txn/lock-table.js';
 import type { Store } from '../../raftstore/store.js';
 

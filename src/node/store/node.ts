@@ -20,7 +20,7 @@ import { openStore, type OpenedStore } from '../../raftstore/lifecycle/open-stor
 import type { RaftTimes } from '../../raftstore/peer.js';
 import { RedisEvaluator } from '../../redis/backend/leader/redis-evaluator.js';
 import { addressOf } from '../../rpc/address.js';
-import { reachAs, type ReachedCluster } from '../../client/routing/reach-cluster.js';
+import { reachAs, type ReachedCluster } from '../../client/reach-cluster.js';
 import { AccessGuard, checkUsersEnforced } from '../access/access-guard.js';
 import { refuseDuplicate } from './duplicate-store.js';
 import {

@@ -1,5 +1,5 @@
 /** A Redis gateway on the simulated cluster, and clients that count with INCR, MULTI and WATCH, and flush a database within MULTI. */
-import { reachCluster } from '../../client/routing/reach-cluster.js';
+import { reachCluster } from '../../client/reach-cluster.js';
 import { DATABASES } from '../../redis/keyspace/row-keys.js';
 import type { RespReply, RedisConnection } from '../../transfer/redis-import/redis-connection.js';
 import { Counter } from '../check/counter.js';

@@ -1,7 +1,7 @@
 /** A Redis gateway on a simulated machine, and connections to it from the same machine. */
 import { assert } from '../../base/assert.js';
 import type { Env } from '../../base/env.js';
-import type { ReachedCluster } from '../../client/routing/reach-cluster.js';
+import type { ReachedCluster } from '../../client/reach-cluster.js';
 import { SCRIPT_TOOLS } from '../../env/script-tools.js';
 import { ClusterBackend } from '../../redis/backend/cluster/cluster-backend.js';
 import { GatewayLink } from '../../redis/backend/relay/gateway-link.js';

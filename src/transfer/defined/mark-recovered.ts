@@ -14,7 +14,7 @@ import { type ClusterFlags, clusterOf } from '../../client/connect-to.js';
 import type { Credentials } from '../../client/credentials.js';
 import { createNodeEnv } from '../../env/node-env.js';
 import { ClusterClient } from '../../client/cluster-client.js';
-import { reachCluster } from '../../client/routing/reach-cluster.js';
+import { reachCluster } from '../../client/reach-cluster.js';
 import { bytePlaceOf } from '../../client/typed/byte-place.js';
 import { type MarkedIndexes, markForRebuild } from '../../indexes/tools.js';
 

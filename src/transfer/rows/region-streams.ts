@@ -12,7 +12,7 @@ import { assert } from '../../base/assert.js';
 import { compareArrays } from '../../base/bytes/bytes.js';
 import type { Clock } from '../../base/env.js';
 import { BusyError, TimeoutError } from '../../base/errors.js';
-import type { ClusterCalls } from '../../client/routing/cluster-calls.js';
+import type { ClusterCalls } from '../../client/cluster-calls.js';
 import { familyOf, isConditional, valueBytes } from '../../engine/requests.js';
 import type { RowOperation } from '../../rpc/messages/kv.js';
 

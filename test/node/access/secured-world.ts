@@ -4,7 +4,7 @@ import { Login } from '../../../src/auth/login.js';
 import type { AdminOptions, ClusterAdmin } from '../../../src/client/admin/cluster-admin.js';
 import type { CatalogChange, CatalogEdit } from '../../../src/client/admin/users.js';
 import type { ClusterClient } from '../../../src/client/index.js';
-import { type ReachedCluster, reachCluster } from '../../../src/client/routing/reach-cluster.js';
+import { type ReachedCluster, reachCluster } from '../../../src/client/reach-cluster.js';
 import { RotatingSecret } from '../../../src/env/shared-secret.js';
 import type { PdMemberOptions } from '../../../src/node/pd/member.js';
 import type { NodeOptions } from '../../../src/node/store/node.js';

@@ -8,8 +8,8 @@ import { followCluster } from '../../../src/cluster-backup/follow/follow-cluster
 import { Prng } from '../../../src/base/prng.js';
 import type { ClusterClient } from '../../../src/client/index.js';
 import { CallQueue } from '../../../src/client/routing/call-queue.js';
-import { resultOf } from '../../../src/client/routing/cluster-calls.js';
-import type { ReachedCluster } from '../../../src/client/routing/reach-cluster.js';
+import { resultOf } from '../../../src/client/cluster-calls.js';
+import type { ReachedCluster } from '../../../src/client/reach-cluster.js';
 import { openTarget } from '../../../src/backup/target/target.js';
 import { FAMILY_DEFAULT, FAMILY_REPLICATED_SYSTEM } from '../../../src/engine/key.js';
 import { decideLocks } from '../../../src/engine/region/stored-locks.js';

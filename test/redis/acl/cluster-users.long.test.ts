@@ -5,7 +5,7 @@ import { grantRole, removeUser, revokeRole } from '../../../src/auth/catalog-edi
 import { NokvError } from '../../../src/base/errors.js';
 import { AdminSession } from '../../../src/client/admin/admin-session.js';
 import type { Credentials } from '../../../src/client/credentials.js';
-import { reachCluster } from '../../../src/client/routing/reach-cluster.js';
+import { reachCluster } from '../../../src/client/reach-cluster.js';
 import { SCRIPT_TOOLS } from '../../../src/env/script-tools.js';
 import { type LocalCatalog, openClusterUsers } from '../../../src/node/redis/cluster-users.js';
 import { RecordExchange } from '../../../src/rpc/net/record-exchange.js';

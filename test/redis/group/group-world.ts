@@ -1,5 +1,5 @@
 /** A simulated cluster of three stores, with Redis gateways on machines of their own. */
-import { reachCluster } from '../../../src/client/routing/reach-cluster.js';
+import { reachCluster } from '../../../src/client/reach-cluster.js';
 import { SCRIPT_TOOLS } from '../../../src/env/script-tools.js';
 import { ClusterBackend } from '../../../src/redis/backend/cluster/cluster-backend.js';
 import { GatewayLink } from '../../../src/redis/backend/relay/gateway-link.js';

@@ -2,7 +2,7 @@
 import type { Clock, Env, Random } from '../../../base/env.js';
 import { FailureBackoff } from '../../../base/failure-backoff.js';
 import { AMPLE_MEMORY } from '../../../base/memory-size.js';
-import type { ClusterCalls } from '../../../client/routing/cluster-calls.js';
+import type { ClusterCalls } from '../../../client/cluster-calls.js';
 import { WaitLines } from '../../../engine/txn/wait-lines.js';
 import {
   CLUSTER_VERSION_OF_PROTOCOL_4,

@@ -10,7 +10,7 @@
  * A two-phase commit whose prewrite is refused in one region must roll back its locks in the others. That is common when several gateways
  * write pipelines to the same keys. After several such conflicts in a row, most batches skip their optimistic commit, and reserve at once.
  *
- * An attempt that writes a relative TTL also runs again if it has waited for long before it asks to commit (client/txn/evaluation-time.ts).
+ * An attempt that writes a relative TTL also runs again if it has waited for long before it asks to commit (client/routing/evaluation-time.ts).
  *
  * A batch ends before a job that turns out to be slow, even if that is its first job. It gives the remaining jobs back to their callers.
  *
@@ -18,9 +18,9 @@
  */
 import { ConflictError, NokvError } from '../../../base/errors.js';
 import { isTooMuchToClear } from '../../../client/range-deletes.js';
-import { resultOf } from '../../../client/routing/cluster-calls.js';
-import { Contention } from '../../../client/txn/contention.js';
-import { EvaluationTime, STALE_TIME } from '../../../client/txn/evaluation-time.js';
+import { resultOf } from '../../../client/cluster-calls.js';
+import { Contention } from '../../../client/write/contention.js';
+import { EvaluationTime, STALE_TIME } from '../../../client/routing/evaluation-time.js';
 import { ManagedAttempt } from '../../../client/txn/managed-attempt.js';
 import { type Attempted, runAttempts } from '../../../engine/txn/attempts.js';
 import type { Ticket } from '../../../engine/txn/wait-lines.js';

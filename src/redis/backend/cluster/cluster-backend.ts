@@ -19,7 +19,7 @@ import { intersectRanges, isEmptyRange } from '../../../base/key-range.js';
 import { Poller } from '../../../base/time/poll.js';
 import { isTooMuchToClear } from '../../../client/range-deletes.js';
 import { clearRange } from '../../../client/ranges.js';
-import type { ReachedCluster } from '../../../client/routing/reach-cluster.js';
+import type { ReachedCluster } from '../../../client/reach-cluster.js';
 import { keyAfter } from '../../../engine/key-range.js';
 import { FAMILY_DEFAULT } from '../../../engine/key.js';
 import {

@@ -3,7 +3,7 @@
  * docs/internals/redis.md describes how Redis keys map to rows.
  */
 import { compareArrays, EMPTY_BYTES } from '../../../base/bytes/bytes.js';
-import { type ClusterCalls, resultOf } from '../../../client/routing/cluster-calls.js';
+import { type ClusterCalls, resultOf } from '../../../client/cluster-calls.js';
 import { keyAfter } from '../../../engine/key-range.js';
 import { MIB } from '../../../base/limits.js';
 import { FAMILY_DEFAULT, FAMILY_REPLICATED_SYSTEM } from '../../../engine/key.js';

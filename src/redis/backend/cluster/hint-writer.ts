@@ -6,7 +6,7 @@
  * A hint is lost if its write fails or the gateway dies. That only delays background work until the reaper's next round.
  */
 import type { Clock } from '../../../base/env.js';
-import type { ClusterCalls } from '../../../client/routing/cluster-calls.js';
+import type { ClusterCalls } from '../../../client/cluster-calls.js';
 import { type Hint, NO_EXPIRY, watchName } from '../../backend.js';
 import { bytesOf, operationOf } from './batch-write.js';
 import { hasCode } from '../../../base/errors.js';

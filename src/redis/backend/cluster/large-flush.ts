@@ -12,7 +12,7 @@ import { NokvError } from '../../../base/errors.js';
 import { MIB } from '../../../base/limits.js';
 import { isTooMuchToClear } from '../../../client/range-deletes.js';
 import { clearRange } from '../../../client/ranges.js';
-import { type ClusterCalls, resultOf } from '../../../client/routing/cluster-calls.js';
+import { type ClusterCalls, resultOf } from '../../../client/cluster-calls.js';
 import { FAMILY_DEFAULT } from '../../../engine/key.js';
 import { watchName } from '../../backend.js';
 import { databaseOf, hasDatabase } from '../../keyspace/row-keys.js';

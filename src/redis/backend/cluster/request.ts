@@ -1,6 +1,6 @@
 /** The requests of the general path: jobs, which run in batches, and tasks, which run alone. Each belongs to a caller. */
 import { EMPTY_BYTES } from '../../../base/bytes/bytes.js';
-import type { ClusterCalls } from '../../../client/routing/cluster-calls.js';
+import type { ClusterCalls } from '../../../client/cluster-calls.js';
 import type { KeyspaceView, Stamp } from '../../backend.js';
 import type { Postponed } from '../../postponed.js';
 import { rowKeyIn } from './cluster-reader.js';

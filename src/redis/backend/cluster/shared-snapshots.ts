@@ -3,7 +3,7 @@
  * class also tracks whether PD is available. While it is not, scheduler.ts keeps single-region commands running.
  */
 import { hasCode, type NokvError } from '../../../base/errors.js';
-import { type ClusterCalls, isSnapshotUnavailable } from '../../../client/routing/cluster-calls.js';
+import { type ClusterCalls, isSnapshotUnavailable } from '../../../client/cluster-calls.js';
 import type { ReadSnapshot } from '../../../rpc/messages/kv.js';
 
 /** PD counts as unavailable if it gives no timestamp within this time, unless it is known to be slow. */

@@ -4,7 +4,7 @@
  */
 import { compareArrays } from '../../../base/bytes/bytes.js';
 import { KEY_BYTES_MAX } from '../../../base/limits.js';
-import type { Contention } from '../../../client/txn/contention.js';
+import type { Contention } from '../../../client/write/contention.js';
 import { type KeyCounts, type StoredValue, watchName } from '../../backend.js';
 import type { ReadSnapshot } from '../../../rpc/messages/kv.js';
 

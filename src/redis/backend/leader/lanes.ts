@@ -9,7 +9,7 @@
  * change, lock or change of path can reorder them, and the leader needs no state about clients.
  */
 import type { Env } from '../../../base/env.js';
-import { RunningCalls } from '../../../client/routing/cluster-calls.js';
+import { RunningCalls } from '../../../client/cluster-calls.js';
 import { RetryPause } from '../../../client/routing/retry-pause.js';
 import type { RemoteRequest } from '../../remote/remote-run.js';
 import { rowKeyIn } from '../cluster/cluster-reader.js';

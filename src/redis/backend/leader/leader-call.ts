@@ -7,8 +7,8 @@
  */
 import { NokvError, TimeoutError } from '../../../base/errors.js';
 import { MIB } from '../../../base/limits.js';
-import { resultOf } from '../../../client/routing/cluster-calls.js';
-import { type LockInfo, lockOf } from '../../../client/txn/lock-resolver.js';
+import { resultOf } from '../../../client/cluster-calls.js';
+import { type LockInfo, lockOf } from '../../../client/routing/lock-resolver.js';
 import { EVALUATOR_REDIS } from '../../../rpc/messages/execute.js';
 import { CHANGED } from '../../backend.js';
 import type { Reply } from '../../protocol/reply.js';

@@ -12,7 +12,7 @@ import { EMPTY_BYTES } from '../../../base/bytes/bytes.js';
 import type { Timer } from '../../../base/env.js';
 import type { RowRange } from '../../../base/key-range.js';
 import { MIB } from '../../../base/limits.js';
-import { resultOf } from '../../../client/routing/cluster-calls.js';
+import { resultOf } from '../../../client/cluster-calls.js';
 import { FAMILY_REPLICATED_SYSTEM } from '../../../engine/key.js';
 import { keyRangeOf } from '../../../engine/key-range.js';
 import { watchName } from '../../backend.js';

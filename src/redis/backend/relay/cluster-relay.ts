@@ -7,7 +7,7 @@ import type { RowRange } from '../../../base/key-range.js';
 import { AMPLE_MEMORY } from '../../../base/memory-size.js';
 import type { Env, Timer } from '../../../base/env.js';
 import { MIB } from '../../../base/limits.js';
-import type { ReachedCluster } from '../../../client/routing/reach-cluster.js';
+import type { ReachedCluster } from '../../../client/reach-cluster.js';
 import { WatchCalls } from '../../../client/watch/watch-calls.js';
 import { keyAfter, keyRangeOf } from '../../../engine/key-range.js';
 import { FAMILY_DEFAULT } from '../../../engine/key.js';

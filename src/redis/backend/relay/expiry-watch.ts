@@ -9,7 +9,7 @@ import { FAMILY_DEFAULT } from '../../../engine/key.js';
 import { keyAfter } from '../../../engine/key-range.js';
 import { NO_EXPIRY, watchName } from '../../backend.js';
 import type { RowSpan } from '../../keyspace/row-keys.js';
-import { resultOf } from '../../../client/routing/cluster-calls.js';
+import { resultOf } from '../../../client/cluster-calls.js';
 import type { ChangedRow } from '../../../rpc/messages/changes.js';
 import { Subscriber, type RelayHost, type RowListener } from './subscriber.js';
 

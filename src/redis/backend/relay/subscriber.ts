@@ -2,7 +2,7 @@
 import type { Clock, Log, Timer } from '../../../base/env.js';
 import { ClosedError } from '../../../base/errors.js';
 import type { RowRange } from '../../../base/key-range.js';
-import type { ClusterCalls } from '../../../client/routing/cluster-calls.js';
+import type { ClusterCalls } from '../../../client/cluster-calls.js';
 import type { PendingCall } from '../../../client/routing/pending-call.js';
 import { LockBypass } from '../../../client/watch/lock-bypass.js';
 import { type Part, RangeFeed } from '../../../client/watch/range-feed.js';

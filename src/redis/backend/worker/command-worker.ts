@@ -4,7 +4,7 @@
  */
 import type { Env } from '../../../base/env.js';
 import { AMPLE_MEMORY } from '../../../base/memory-size.js';
-import type { ReachedCluster } from '../../../client/routing/reach-cluster.js';
+import type { ReachedCluster } from '../../../client/reach-cluster.js';
 import { CHANGED, type KeyspaceView } from '../../backend.js';
 import { Postponed } from '../../postponed.js';
 import { AbortedError, RedisError, type Reply } from '../../protocol/reply.js';

@@ -5,7 +5,7 @@ import type { Env } from '../../../base/env.js';
 import { hasCode } from '../../../base/errors.js';
 import type { ObjectStore } from '../../../base/object-store.js';
 import type { Prng } from '../../../base/prng.js';
-import { reachCluster } from '../../../client/routing/reach-cluster.js';
+import { reachCluster } from '../../../client/reach-cluster.js';
 import { backupCluster } from '../../../cluster-backup/backup-cluster.js';
 import { followCluster } from '../../../cluster-backup/follow/follow-cluster.js';
 import { pick } from '../../pick.js';

@@ -7,7 +7,7 @@ import { tableOfRows } from '../../../cluster-backup/restore/table-of-rows.js';
 import type { Env } from '../../../base/env.js';
 import { hasCode } from '../../../base/errors.js';
 import type { ClusterClient, ClusterTransaction } from '../../../client/index.js';
-import type { ClusterCalls } from '../../../client/routing/cluster-calls.js';
+import type { ClusterCalls } from '../../../client/cluster-calls.js';
 import { NO_EXPIRY } from '../../../engine/entry.js';
 import { FAMILY_DEFAULT } from '../../../engine/key.js';
 

@@ -1,7 +1,7 @@
 /** One side of a pair in the scenario `progress`: a machine at some distance from the cluster, with its clients, gateway and rows. */
 import type { Env } from '../../../base/env.js';
 import type { Prng } from '../../../base/prng.js';
-import { reachCluster, type ReachedCluster } from '../../../client/routing/reach-cluster.js';
+import { reachCluster, type ReachedCluster } from '../../../client/reach-cluster.js';
 import { type ByteClient, EncodedClient } from '../../../client/typed/encoded-client.js';
 import type { Workers } from '../../../redis/backend/worker/worker-call.js';
 import { RedisError } from '../../../redis/protocol/reply.js';

@@ -1,5 +1,5 @@
 /** Drills in which a gateway must not destroy data on a guess. They need true clocks and an almost empty database, so they run first. */
-import { reachCluster } from '../../../client/routing/reach-cluster.js';
+import { reachCluster } from '../../../client/reach-cluster.js';
 import type { RedisConnection } from '../../../transfer/redis-import/redis-connection.js';
 import { connectToRedis, serveRedis } from '../../nodes/gateway.js';
 import { insist } from '../../retry.js';

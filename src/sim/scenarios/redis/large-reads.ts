@@ -2,7 +2,7 @@
  * The large reads of the scenario `redis`. A gateway with tiny steps and a slow link takes seconds for each of them. Meanwhile a writer
  * replaces all values with those of the next generation, the reaper deletes the rows of replaced hashes, a leader dies and a region splits.
  */
-import { reachCluster } from '../../../client/routing/reach-cluster.js';
+import { reachCluster } from '../../../client/reach-cluster.js';
 import type {
   Call,
   RedisConnection,

@@ -5,7 +5,7 @@
  */
 import type { Env } from '../../../base/env.js';
 import type { Prng } from '../../../base/prng.js';
-import { reachCluster } from '../../../client/routing/reach-cluster.js';
+import { reachCluster } from '../../../client/reach-cluster.js';
 import { RedisError } from '../../../redis/protocol/reply.js';
 import type {
   Call,

@@ -2,7 +2,7 @@
 import type { Env } from '../../../base/env.js';
 import type { Prng } from '../../../base/prng.js';
 import { type ClusterClient, connectWithEnv } from '../../../client/index.js';
-import { reachCluster } from '../../../client/routing/reach-cluster.js';
+import { reachCluster } from '../../../client/reach-cluster.js';
 import type {
   Call,
   RedisConnection,

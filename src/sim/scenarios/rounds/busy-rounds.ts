@@ -1,5 +1,5 @@
 /** The checks of the scenario `rounds` that run beside a load, so that their writes wait for rounds and are answered before their apply. */
-import { resultOf } from '../../../client/routing/cluster-calls.js';
+import { resultOf } from '../../../client/cluster-calls.js';
 import { WriteAttempts } from '../../../client/routing/pending-call.js';
 import { NO_EXPIRY } from '../../../engine/entry.js';
 import { FAMILY_DEFAULT } from '../../../engine/key.js';

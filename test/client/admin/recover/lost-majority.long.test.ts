@@ -19,7 +19,7 @@ import { RECOVER } from '../../../../src/sim/scenarios/recover.js';
 import { runSeed, type SimRun } from '../../../../src/sim/run.js';
 import type { Machine } from '../../../../src/sim/world/machine.js';
 import { ClusterSurveyor } from '../../../../src/diagnose/cluster-surveyor.js';
-import { reachCluster } from '../../../../src/client/routing/reach-cluster.js';
+import { reachCluster } from '../../../../src/client/reach-cluster.js';
 import { ClusterBackend } from '../../../../src/redis/backend/cluster/cluster-backend.js';
 import { recoverAndMark } from '../../../../src/transfer/defined/mark-recovered.js';
 import { defineUsers, EMAIL, putUsers } from '../../../indexes/fixture.js';

@@ -2,7 +2,7 @@
 import { expect, it, vi } from 'vitest';
 import { Prng } from '../../../../src/base/prng.js';
 import { RUNNING_MAX } from '../../../../src/client/routing/call-queue.js';
-import { reachCluster } from '../../../../src/client/routing/reach-cluster.js';
+import { reachCluster } from '../../../../src/client/reach-cluster.js';
 import { FAMILY_DEFAULT } from '../../../../src/engine/key.js';
 import { reservedConflict } from '../../../../src/engine/shown-key.js';
 import { refusedFor } from '../../../../src/raftstore/responses.js';

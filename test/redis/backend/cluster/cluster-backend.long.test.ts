@@ -1,6 +1,6 @@
 /** The gateway's store on a cluster: several gateways at once, and what each promises. */
 import { describe, expect, it, onTestFinished, vi } from 'vitest';
-import { Contention } from '../../../../src/client/txn/contention.js';
+import { Contention } from '../../../../src/client/write/contention.js';
 import type { KeyspaceView, Stamp, View } from '../../../../src/redis/backend.js';
 import { ALL_KEYS, CHANGED, watchName } from '../../../../src/redis/backend.js';
 import type { ClusterBackend } from '../../../../src/redis/backend/cluster/cluster-backend.js';

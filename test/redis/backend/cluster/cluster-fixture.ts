@@ -2,7 +2,7 @@
 import { join } from 'node:path';
 import { afterAll, beforeAll } from 'vitest';
 import { type Env, SILENT_LOG } from '../../../../src/base/env.js';
-import { type ReachedCluster, reachCluster } from '../../../../src/client/routing/reach-cluster.js';
+import { type ReachedCluster, reachCluster } from '../../../../src/client/reach-cluster.js';
 import { createNodeEnv } from '../../../../src/env/node-env.js';
 import { ALL_KEYS } from '../../../../src/redis/backend.js';
 import { DATABASES } from '../../../../src/redis/keyspace/row-keys.js';

@@ -1,7 +1,7 @@
 /** A flush must not need an instant at which its database has no lock. */
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import { expect, it, onTestFinished } from 'vitest';
-import { Commit } from '../../../../src/client/txn/two-phase-commit.js';
+import { Commit } from '../../../../src/client/write/two-phase-commit.js';
 import { ALL_KEYS, NO_EXPIRY, type View } from '../../../../src/redis/backend.js';
 import { patch } from '../../../patch.js';
 import { bytes } from '../embedded/backend-fixture.js';

@@ -2,7 +2,7 @@
 import { expect, it } from 'vitest';
 import type { Env } from '../../../../src/base/env.js';
 import { MIB } from '../../../../src/base/limits.js';
-import type { ClusterCalls } from '../../../../src/client/routing/cluster-calls.js';
+import type { ClusterCalls } from '../../../../src/client/cluster-calls.js';
 import { NO_EXPIRY, type View } from '../../../../src/redis/backend.js';
 import { Batch } from '../../../../src/redis/backend/cluster/batch.js';
 import { BatchHost } from '../../../../src/redis/backend/cluster/batch-host.js';

@@ -2,7 +2,7 @@
 import { describe, expect, it, onTestFinished, vi } from 'vitest';
 import { type Env, SILENT_LOG } from '../../../../src/base/env.js';
 import { GIB } from '../../../../src/base/limits.js';
-import { Commit } from '../../../../src/client/txn/two-phase-commit.js';
+import { Commit } from '../../../../src/client/write/two-phase-commit.js';
 import { createNodeEnv } from '../../../../src/env/node-env.js';
 import { ClusterBackend } from '../../../../src/redis/backend/cluster/cluster-backend.js';
 import { reportMemory } from '../../../../src/redis/backend/worker/worker-slots.js';

@@ -10,7 +10,7 @@ import { restoreIntoCluster } from '../../../../src/cluster-backup/restore/resto
 import { SILENT_LOG } from '../../../../src/base/env.js';
 import { Prng } from '../../../../src/base/prng.js';
 import { ClusterAdmin } from '../../../../src/client/admin/cluster-admin.js';
-import { reachCluster } from '../../../../src/client/routing/reach-cluster.js';
+import { reachCluster } from '../../../../src/client/reach-cluster.js';
 import { openTarget } from '../../../../src/backup/target/target.js';
 import { openDb } from '../../../../src/engine/db.js';
 import { openInspection } from '../../../../src/engine/inspect/open-inspection.js';

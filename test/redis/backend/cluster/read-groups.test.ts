@@ -1,7 +1,7 @@
 /** The consecutive reads of a pipeline, which a gateway submits to a cluster as one closure. */
 import { expect, it, onTestFinished, vi } from 'vitest';
 import { SILENT_LOG } from '../../../../src/base/env.js';
-import type { ClusterCalls } from '../../../../src/client/routing/cluster-calls.js';
+import type { ClusterCalls } from '../../../../src/client/cluster-calls.js';
 import { createNodeEnv } from '../../../../src/env/node-env.js';
 import { ClusterBackend } from '../../../../src/redis/backend/cluster/cluster-backend.js';
 import { ClusterReader } from '../../../../src/redis/backend/cluster/cluster-reader.js';

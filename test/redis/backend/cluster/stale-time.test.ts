@@ -1,6 +1,6 @@
 /** When the TTLs of commands start that wait on the general path, or for Lua to load. The tests run in simulated time. */
 import { expect, it, onTestFinished } from 'vitest';
-import { reachCluster } from '../../../../src/client/routing/reach-cluster.js';
+import { reachCluster } from '../../../../src/client/reach-cluster.js';
 import { SCRIPT_TOOLS } from '../../../../src/env/script-tools.js';
 import { ClusterBackend } from '../../../../src/redis/backend/cluster/cluster-backend.js';
 import { DATA_COMMANDS } from '../../../../src/redis/commands/data-commands.js';

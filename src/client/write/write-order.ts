@@ -20,8 +20,8 @@ import { rowName } from '../../base/rows/row-name.js';
 import { PREDECESSORS_MAX, type Result } from '../../rpc/messages/calls.js';
 import type { WriteCall } from '../../rpc/messages/kv.js';
 import { isKeepAlive } from '../../rpc/request-cost.js';
-import { CALLS_BYTES_MAX, CALLS_MAX, RUNNING_MAX, tooMany } from './call-queue.js';
-import { isOutOfOrder, WriteAttempts } from './pending-call.js';
+import { CALLS_BYTES_MAX, CALLS_MAX, RUNNING_MAX, tooMany } from '../routing/call-queue.js';
+import { isOutOfOrder, WriteAttempts } from '../routing/pending-call.js';
 
 /** Sends a write, and retries it until the monotonic time `endMs`. It must not throw synchronously. */
 export type SendWrite = (

@@ -13,7 +13,7 @@
 import { assert } from '../../base/assert.js';
 import { NokvError, TimeoutError } from '../../base/errors.js';
 import type { ResolveCall, TransactionId, TransactionState } from '../../rpc/messages/txn.js';
-import type { RetryPause } from '../routing/retry-pause.js';
+import type { RetryPause } from './retry-pause.js';
 
 /** A lock that a call has met, as described by a NOKV_KEY_LOCKED error. `isExpired` is true if the lock has expired. */
 export interface LockInfo {

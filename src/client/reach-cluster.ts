@@ -1,14 +1,14 @@
 /** Connects to a cluster and sets up the routing layers. Both `ClusterClient` and the Redis gateway are built on the result. */
-import type { Env } from '../../base/env.js';
-import { NokvError, TimeoutError, typeError } from '../../base/errors.js';
-import { checkNames } from '../../engine/requests.js';
-import { addressOf, splitAddresses } from '../../rpc/address.js';
-import type { CallerIdentity } from '../../rpc/net/caller.js';
-import type { RecordHolder } from '../../rpc/messages/cluster-record.js';
-import { type Credentials, proofsOf } from '../credentials.js';
-import { CallQueue, RUNNING_MAX } from './call-queue.js';
+import type { Env } from '../base/env.js';
+import { NokvError, TimeoutError, typeError } from '../base/errors.js';
+import { checkNames } from '../engine/requests.js';
+import { addressOf, splitAddresses } from '../rpc/address.js';
+import type { CallerIdentity } from '../rpc/net/caller.js';
+import type { RecordHolder } from '../rpc/messages/cluster-record.js';
+import { type Credentials, proofsOf } from './credentials.js';
+import { CallQueue, RUNNING_MAX } from './routing/call-queue.js';
 import { ClusterCalls } from './cluster-calls.js';
-import { Nodes } from './nodes.js';
+import { Nodes } from './routing/nodes.js';
 
 /** The options of `connect`. */
 export interface ConnectOptions extends Credentials {

@@ -12,7 +12,7 @@ import { assert } from '../../base/assert.js';
 import { MIB } from '../../base/limits.js';
 import type { RowOperation, Unchanged } from '../../rpc/messages/kv.js';
 import { STEP_ROWS, type TransactionId } from '../../rpc/messages/txn.js';
-import type { Decision } from './lock-resolver.js';
+import type { Decision } from '../routing/lock-resolver.js';
 import type { Write, WritePart } from './split-write.js';
 import {
   Commit,

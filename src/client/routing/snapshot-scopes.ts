@@ -6,10 +6,10 @@
  * versions. The read that takes such a snapshot therefore sends the epoch of its route, and every later read at the snapshot must
  * lie within that route.
  */
-import { NokvError } from '../base/errors.js';
-import { containsRead } from '../base/key-range.js';
-import type { GetCall, ReadSnapshot, ScanCall } from '../rpc/messages/kv.js';
-import type { Route } from './routing/routes.js';
+import { NokvError } from '../../base/errors.js';
+import { containsRead } from '../../base/key-range.js';
+import type { GetCall, ReadSnapshot, ScanCall } from '../../rpc/messages/kv.js';
+import type { Route } from './routes.js';
 
 export class SnapshotScopes {
   readonly #routes = new WeakMap<ReadSnapshot, Route>();

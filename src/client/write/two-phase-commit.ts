@@ -25,14 +25,14 @@ import { containsKey } from '../../base/key-range.js';
 import type { Result } from '../../rpc/messages/calls.js';
 import type { RowOperation, Unchanged } from '../../rpc/messages/kv.js';
 import type { RowKey, TransactionId } from '../../rpc/messages/txn.js';
-import { type EvaluationTime, STALE_TIME } from './evaluation-time.js';
+import { type EvaluationTime, STALE_TIME } from '../routing/evaluation-time.js';
 import {
   type Decision,
   lockOf,
   type LockResolver,
   resolveRegion,
   type SendTxnStep,
-} from './lock-resolver.js';
+} from '../routing/lock-resolver.js';
 import { WriteAttempts } from '../routing/pending-call.js';
 import { type RetryEnv, RetryPause } from '../routing/retry-pause.js';
 import type { Write, WritePart } from './split-write.js';

@@ -9,7 +9,7 @@ import { containsKey, intersectRanges, type UserRange } from '../../base/key-ran
 import type { Unchanged } from '../../rpc/messages/kv.js';
 import { LEASE_MS_MAX, newHolder, type RowKey } from '../../rpc/messages/txn.js';
 import { sizeOfOperations } from '../../rpc/request-cost.js';
-import type { EvaluationTime } from './evaluation-time.js';
+import type { EvaluationTime } from '../routing/evaluation-time.js';
 import { asRead, rangeAsRead, type Reserved, type ReserveRequest } from './reserve-rows.js';
 import type { Write } from './split-write.js';
 

@@ -12,11 +12,11 @@ import { hasAtomicOperation, type Unchanged } from '../../rpc/messages/kv.js';
 import type { WriteAttempts } from '../routing/pending-call.js';
 import { type RetryEnv, RetryPause } from '../routing/retry-pause.js';
 import { Contention, type ContentionHost, WAIT_TIMEOUTS_MAX } from './contention.js';
-import { STALE_TIME } from './evaluation-time.js';
-import { lockOf } from './lock-resolver.js';
+import { STALE_TIME } from '../routing/evaluation-time.js';
+import { lockOf } from '../routing/lock-resolver.js';
 import { asRead } from './reserve-rows.js';
 import type { Write } from './split-write.js';
-import { rowName } from './write-buffer.js';
+import { rowName } from '../txn/write-buffer.js';
 
 export interface TurnPlan {
   /** The name of the call in error messages. */

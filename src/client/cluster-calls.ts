@@ -3,36 +3,36 @@
  * running calls for `close`, and passes each to the file that divides it among the regions:
  *
  *   cluster-reads.ts       gets and scans
- *   txn/cluster-writes.ts  writes, commits and ingests
+ *   write/cluster-writes.ts  writes, commits and ingests
  *   region-calls.ts        the requests to one region, with the retries after locks, splits and merges
  */
-import type { Env } from '../../base/env.js';
-import { ClosedError, hasCode } from '../../base/errors.js';
-import type { UserRange } from '../../base/key-range.js';
-import type { ContentDigestCall } from '../../rpc/messages/admin.js';
-import type { Call, Result } from '../../rpc/messages/calls.js';
-import { CLUSTER_VERSION_OF_PROTOCOL_4 } from '../../rpc/messages/cluster-record.js';
-import type { RestoreState } from '../../rpc/messages/restore-state.js';
-import type { ExecuteCall } from '../../rpc/messages/execute.js';
-import type { BulkCall } from '../../rpc/messages/ingest.js';
-import type { ReadSnapshot, WriteCall } from '../../rpc/messages/kv.js';
-import type { SnapshotScopes } from '../snapshot-scopes.js';
-import { ClusterWrites } from '../txn/cluster-writes.js';
-import type { Contention } from '../txn/contention.js';
-import type { LargeWrite } from '../txn/large-commit.js';
-import type { LockInfo } from '../txn/lock-resolver.js';
-import { type Reserved, type ReserveRequest, reserveRows } from '../txn/reserve-rows.js';
-import type { CallQueue } from './call-queue.js';
-import { ClusterReads } from './cluster-reads.js';
-import type { Nodes } from './nodes.js';
-import { WriteAttempts } from './pending-call.js';
-import { RegionCalls } from './region-calls.js';
-import { resultOf, type ResultOf, snapshotAt, throwReadError } from './results.js';
-import { noRoute } from './routes.js';
-import type { Timestamps } from './timestamps.js';
-import { WriteOrder } from './write-order.js';
+import type { Env } from '../base/env.js';
+import { ClosedError, hasCode } from '../base/errors.js';
+import type { UserRange } from '../base/key-range.js';
+import type { ContentDigestCall } from '../rpc/messages/admin.js';
+import type { Call, Result } from '../rpc/messages/calls.js';
+import { CLUSTER_VERSION_OF_PROTOCOL_4 } from '../rpc/messages/cluster-record.js';
+import type { RestoreState } from '../rpc/messages/restore-state.js';
+import type { ExecuteCall } from '../rpc/messages/execute.js';
+import type { BulkCall } from '../rpc/messages/ingest.js';
+import type { ReadSnapshot, WriteCall } from '../rpc/messages/kv.js';
+import type { SnapshotScopes } from './routing/snapshot-scopes.js';
+import { ClusterWrites } from './write/cluster-writes.js';
+import type { Contention } from './write/contention.js';
+import type { LargeWrite } from './write/large-commit.js';
+import type { LockInfo } from './routing/lock-resolver.js';
+import { type Reserved, type ReserveRequest, reserveRows } from './write/reserve-rows.js';
+import type { CallQueue } from './routing/call-queue.js';
+import { ClusterReads } from './routing/cluster-reads.js';
+import type { Nodes } from './routing/nodes.js';
+import { WriteAttempts } from './routing/pending-call.js';
+import { RegionCalls } from './routing/region-calls.js';
+import { resultOf, type ResultOf, snapshotAt, throwReadError } from './routing/results.js';
+import { noRoute } from './routing/routes.js';
+import type { Timestamps } from './routing/timestamps.js';
+import { WriteOrder } from './write/write-order.js';
 
-export { isSnapshotUnavailable, resultOf } from './results.js';
+export { isSnapshotUnavailable, resultOf } from './routing/results.js';
 
 /** Counts unsettled calls. A Set of their promises would keep many results alive (see `PendingCall.succeed`). */
 export class RunningCalls {
@@ -234,7 +234,7 @@ export class ClusterCalls {
   }
 
   /**
-   * Commits a write of any number of rows in several log entries (txn/large-commit.ts). Returns the `unmet` of a write's result. Requires
+   * Commits a write of any number of rows in several log entries (write/large-commit.ts). Returns the `unmet` of a write's result. Requires
    * cluster version 2.
    * @throws (rejects) the errors of `run`
    */

@@ -14,7 +14,7 @@ import { WriteAttempts } from '../routing/pending-call.js';
 import type { RegionCalls } from '../routing/region-calls.js';
 import { isStaleEpoch, resultOf, type ResultOf } from '../routing/results.js';
 import type { Contention, ContentionHost } from './contention.js';
-import { EvaluationTime } from './evaluation-time.js';
+import { EvaluationTime } from '../routing/evaluation-time.js';
 import { largeCommit, type LargeWrite } from './large-commit.js';
 import {
   checkUpgraded,
