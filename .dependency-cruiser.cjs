@@ -169,6 +169,22 @@ const isolationRules = [
   ),
 ];
 
+/** The folders on the path of a call, lowest first. The files directly in `client` compose them. */
+const clientRules = [
+  rule(
+    'client-routing-is-lowest',
+    'Routing sends single requests, and knows nothing of the writes and transactions that they belong to.',
+    { path: '^src/client/routing/' },
+    { path: '^src/client/', pathNot: '^src/client/routing/' },
+  ),
+  rule(
+    'client-write-imports-routing',
+    'The path of a write builds on routing. Transactions build on it.',
+    { path: '^src/client/write/' },
+    { path: '^src/client/', pathNot: '^src/client/(routing|write)/' },
+  ),
+];
+
 const engineRules = [
   rule(
     'sst-knows-no-manifest',
@@ -233,6 +249,7 @@ module.exports = {
     rule('no-cycle', 'Move what two files share into a third.', {}, { circular: true }),
     ...layerRules,
     ...isolationRules,
+    ...clientRules,
     ...engineRules,
     ...packageRules,
   ],

@@ -26,3 +26,7 @@ export function unreachable(message: string, value?: never): never {
  */
 export const INVARIANTS: boolean =
   typeof process !== 'undefined' && parseBoolean(process.env['NOKV_INVARIANTS']) === true;
+
+/** True if the costly checks run for a component with this Env. They also run in the simulator, which needs no variable for them. */
+export const checksInvariants = (env: { readonly simulation?: unknown }): boolean =>
+  INVARIANTS || env.simulation !== undefined;

@@ -2,9 +2,10 @@
  * The upper layer of routing and retries, through which the client, the Redis gateway and the tools run all their calls. It tracks the
  * running calls for `close`, and passes each to the file that divides it among the regions:
  *
- *   cluster-reads.ts       gets and scans
- *   write/cluster-writes.ts  writes, commits and ingests
- *   region-calls.ts        the requests to one region, with the retries after locks, splits and merges
+ *   routing/cluster-reads.ts  gets and scans
+ *   write/write-order.ts      the plain writes of an application, which then go on to cluster-writes.ts
+ *   write/cluster-writes.ts   writes, commits and ingests
+ *   routing/region-calls.ts   the requests to one region, with the retries after locks, splits and merges
  */
 import type { Env } from '../base/env.js';
 import { ClosedError, hasCode } from '../base/errors.js';
@@ -16,20 +17,23 @@ import type { RestoreState } from '../rpc/messages/restore-state.js';
 import type { ExecuteCall } from '../rpc/messages/execute.js';
 import type { BulkCall } from '../rpc/messages/ingest.js';
 import type { ReadSnapshot, WriteCall } from '../rpc/messages/kv.js';
+import { isKeepAlive } from '../rpc/request-cost.js';
 import type { SnapshotScopes } from './routing/snapshot-scopes.js';
 import { ClusterWrites } from './write/cluster-writes.js';
 import type { Contention } from './write/contention.js';
 import type { LargeWrite } from './write/large-commit.js';
 import type { LockInfo } from './routing/lock-resolver.js';
 import { type Reserved, type ReserveRequest, reserveRows } from './write/reserve-rows.js';
+import type { CallContext, Priority } from './routing/call-context.js';
 import type { CallQueue } from './routing/call-queue.js';
 import { ClusterReads } from './routing/cluster-reads.js';
 import type { Nodes } from './routing/nodes.js';
-import { WriteAttempts } from './routing/pending-call.js';
 import { RegionCalls } from './routing/region-calls.js';
 import { resultOf, type ResultOf, snapshotAt, throwReadError } from './routing/results.js';
 import { noRoute } from './routing/routes.js';
 import type { Timestamps } from './routing/timestamps.js';
+import type { SendWrite } from './write/ordered-write.js';
+import { TurnSlots } from './write/turn-slots.js';
 import { WriteOrder } from './write/write-order.js';
 
 export { isSnapshotUnavailable, resultOf } from './routing/results.js';
@@ -46,7 +50,8 @@ export class RunningCalls {
 export class ClusterCalls {
   readonly timestamps: Timestamps;
   readonly scopes: SnapshotScopes;
-  readonly order: WriteOrder;
+  readonly #order: WriteOrder;
+  readonly #turnSlots: TurnSlots;
   readonly #queue: CallQueue;
   readonly #nodes: Nodes;
   readonly #regions: RegionCalls;
@@ -66,12 +71,18 @@ export class ClusterCalls {
     this.#writes = new ClusterWrites(this.#regions, this.#reads, this);
     this.timestamps = this.#regions.timestamps;
     this.scopes = this.#regions.scopes;
-    this.order = new WriteOrder({
-      clock: env.clock,
+    this.#turnSlots = new TurnSlots(env.clock);
+    this.#order = new WriteOrder({
+      env,
       timeoutMs: queue.timeoutMs,
-      send: (name, call, bytes, endMs, sent) =>
-        this.#writes.write(name, call, bytes, endMs, undefined, sent),
+      send: (context, call, bytes) => this.#writes.write(context, call, bytes),
+      admits: (key) => !queue.hasBacklog || queue.admits(this.regionOf(key)),
     });
+  }
+
+  /** See `CallQueue.begin`. */
+  begin(name: string): CallContext {
+    return this.#queue.begin(name);
   }
 
   nowMs(): number {
@@ -156,35 +167,46 @@ export class ClusterCalls {
    */
   run(name: string, call: Call, bytes: number, contention?: Contention): Promise<Result> {
     if (this.#isClosed) return Promise.reject(new ClosedError(name, 'client'));
-    return this.#watch(this.#start(name, call, bytes, this.#regions.nextEndMs(), contention));
+    return this.#watch(this.#start(this.begin(name), call, bytes, contention));
   }
 
   /**
    * Like `run`, for a plain write of the application, which takes effect after this client's earlier writes of the same keys
    * (write-order.ts). A write that is waiting for those still runs after `close`.
    */
-  writeInOrder(name: string, call: WriteCall, bytes: number): Promise<Result> {
+  writeInOrder(
+    name: string,
+    call: WriteCall,
+    bytes: number,
+    priority: Priority = isKeepAlive(call) ? 'exempt' : 'ordinary',
+  ): Promise<Result> {
     if (this.#isClosed) return Promise.reject(new ClosedError(name, 'client'));
-    return this.#watch(this.order.run(name, call, bytes));
+    const context = this.begin(name);
+    context.priority = priority;
+    return this.#watch(this.#order.run(context, call, bytes));
+  }
+
+  /** Like `writeInOrder`, for a write whose `steps` are calls of their own. `call` only names the ranges that they delete. */
+  runInOrder(name: string, call: WriteCall, steps: SendWrite): Promise<Result> {
+    return this.track(this.#order.run(this.begin(name), call, 0, steps));
   }
 
   #start(
-    name: string,
+    context: CallContext,
     call: Call,
     bytes: number,
-    endMs: number,
     contention?: Contention,
   ): Promise<Result> {
     const { kind } = call;
     if (kind === 'get' || kind === 'scan') {
-      const reading = this.#reads.read(name, call, bytes, endMs, contention?.holder);
+      const reading = this.#reads.read(context, call, bytes, contention?.holder);
       // A read that takes its own snapshot is repeated after a refusal.
       return call.at === undefined ? reading : reading.catch(throwReadError);
     }
-    if (kind === 'write') return this.#writes.write(name, call, bytes, endMs, contention);
-    if (kind === 'execute') return this.#execute(name, call, bytes, endMs);
-    if (kind === 'backup' || kind === 'estimate') return this.#readRegion(name, call, endMs);
-    return this.#queue.run(name, call, bytes, 0, endMs);
+    if (kind === 'write') return this.#writes.write(context, call, bytes, contention);
+    if (kind === 'execute') return this.#execute(context, call, bytes);
+    if (kind === 'backup' || kind === 'estimate') return this.#readRegion(context, call);
+    return this.#queue.run(context, call, bytes);
   }
 
   /** Makes `close` and `untilSettled` wait for a call, and returns its promise. */
@@ -208,28 +230,26 @@ export class ClusterCalls {
 
   /** Sends a read to the region that contains the start of its range. */
   #readRegion(
-    name: string,
+    context: CallContext,
     call: Call & { readonly start: Uint8Array | undefined },
-    endMs: number,
   ): Promise<Result> {
     const regions = this.#regions;
     const attempt = async (): Promise<Result> =>
-      regions.send(name, call, 0, await regions.routeOf(name, call.start, endMs), endMs);
-    return regions.retry(name, endMs, attempt, 'at' in call && call.at === undefined);
+      regions.send(context, call, 0, await regions.routeOf(context, call.start));
+    return regions.retry(context, attempt, 'at' in call && call.at === undefined);
   }
 
   /** Sends the call to the region that contains its key. Each attempt is valid only in that region's current epoch. */
-  async #execute(name: string, call: ExecuteCall, bytes: number, endMs: number): Promise<Result> {
-    const sent = new WriteAttempts();
+  async #execute(context: CallContext, call: ExecuteCall, bytes: number): Promise<Result> {
     const attempt = (): Promise<Result> => {
       const route = this.#nodes.routes.find(call.key);
-      if (route === undefined) throw noRoute(name);
-      return this.#queue.run(name, call, bytes, route.regionId, endMs, sent, route.rangeVersion);
+      if (route === undefined) throw noRoute(context.name);
+      return this.#queue.run(context, call, bytes, route.regionId, route.rangeVersion);
     };
     try {
-      return await this.#regions.retry(name, endMs, attempt);
+      return await this.#regions.retry(context, attempt);
     } catch (error) {
-      throw sent.failure(error);
+      throw context.failure(error);
     }
   }
 
@@ -245,38 +265,35 @@ export class ClusterCalls {
 
   /**
    * Sends a table, or a step of a large value, to the region that contains its keys. Resolves to undefined if no single region does. An
-   * attempt that `sent` holds in doubt may still have written the rows then.
+   * attempt in doubt may still have written the rows then. A caller that repeats the call passes the same context, whose timeout restarts.
    */
-  writeBulk(call: BulkCall, bytes: number, sent: WriteAttempts): Promise<Result | undefined> {
-    return this.#writes.writeBulk(call, bytes, sent);
+  writeBulk(context: CallContext, call: BulkCall, bytes: number): Promise<Result | undefined> {
+    return this.#writes.writeBulk(context, call, bytes);
   }
 
   /** See `reserveRows`. Requires `mayExecute`. */
   reserve(request: ReserveRequest, endMs: number): Promise<Reserved | undefined> {
-    return reserveRows(this.#regions, request, endMs);
+    return reserveRows(this.#regions, this.#turnSlots, request, endMs);
   }
 
   /** Returns one page of a digest from the region that contains the start of its range. */
   async contentDigest(call: ContentDigestCall): Promise<ResultOf<'digest'>> {
-    return resultOf(
-      'digest',
-      await this.#readRegion('compute a digest', call, this.#regions.nextEndMs()),
-    );
+    return resultOf('digest', await this.#readRegion(this.begin('compute a digest'), call));
   }
 
   /** Returns the end of the region that contains the key, according to the cached routes. Undefined stands for no end. */
   async regionEndOf(key: Uint8Array): Promise<Uint8Array | undefined> {
-    return (await this.#regions.routeOf('ingest', key, this.#regions.nextEndMs()))?.end;
+    return (await this.#regions.routeOf(this.begin('ingest'), key))?.end;
   }
 
   /** Resolves a lock whose client may have died. Resolves to false if its transaction is still undecided. */
   resolveLock(lock: LockInfo): Promise<boolean> {
-    return this.#regions.locks.resolve(lock, this.#regions.nextEndMs());
+    return this.#regions.locks.resolve(lock, this.begin('commit'));
   }
 
   /** Like `resolveLock`, for all locks that the transaction holds in the region of this one. */
   resolveAllLocks(lock: LockInfo): Promise<void> {
-    return this.#regions.locks.resolveAll(lock, () => this.#regions.nextEndMs());
+    return this.#regions.locks.resolveAll(lock, () => this.begin('commit'));
   }
 
   /** Resolves when the calls that are running now have settled. */

@@ -6,10 +6,10 @@
  *
  *   row-reader.ts             turns reads into calls: chooses their snapshot, and pages through keys and rows
  *   row-writer.ts             turns plain writes into calls: validates their operations, and copies the caller's buffers
- *   write/write-order.ts    keeps overlapping writes in the order of their calls
- *   cluster-calls.ts  routes a call to its regions, resolves locks, and retries after splits and merges
- *   routing/call-queue.ts     sends a call to one region's leader, and retries after failovers
- *   txn/                      transactions and the two-phase commit
+ *   cluster-calls.ts          gives each call its context, and passes it to one of the next two folders
+ *   write/                    the path of a write: its order, its division among regions, its turn, and the two-phase commit
+ *   routing/                  sends a request to a region's leader, and retries after locks, splits, merges and failovers
+ *   txn/                      transactions, whose commits are writes
  *   watch/                    change feeds
  *
  * typed/ adds encodings and collections on top of it.
@@ -622,6 +622,7 @@ export class ClusterClient {
       env: this.#env,
       events: this.#lockEvents,
       store: this,
+      writeRenewal: (writes) => this.#writer.write('batch', writes, 'renewal'),
       prefix,
       watch: (options) => this.watch(options),
       cluster: { isRefused: () => this.#nodes.lastingRefusal !== undefined },

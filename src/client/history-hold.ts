@@ -17,7 +17,7 @@ import { defaultHistoryMs, HISTORY_MS } from '../rpc/messages/history-window.js'
 import type { GetResult, ReadSnapshot } from '../rpc/messages/kv.js';
 import { checkNotBeforeMigration } from '../rpc/messages/restore-state.js';
 import { type ClusterCalls, isSnapshotUnavailable, resultOf } from './cluster-calls.js';
-import { RetryPause } from './routing/retry-pause.js';
+import { CallContext } from './routing/call-context.js';
 
 /** The snapshot to hold. Without either field it is the present, and contains every write that has been acknowledged. */
 export interface HoldOptions {
@@ -84,7 +84,7 @@ async function snapshotOf(
 ): Promise<ReadSnapshot> {
   if (timestamp !== undefined) return snapshotAt(timestamp);
   if (asOf !== undefined) return snapshotAsOf(calls, asOf);
-  const pause = new RetryPause(env, NAME, calls.nowMs() + calls.timeoutMs);
+  const context = new CallContext(env, NAME, calls.nowMs() + calls.timeoutMs);
   for (;;) {
     const fromPd = await calls.snapshot();
     if (fromPd !== undefined) return fromPd;
@@ -98,7 +98,7 @@ async function snapshotOf(
     } catch (error) {
       // For a new leader with a slower clock, that time is in the future.
       if (!(error instanceof NokvError) || error.code !== 'NOKV_INVALID') throw error;
-      await pause.wait(error);
+      await context.wait(error);
     }
   }
 }

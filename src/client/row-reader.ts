@@ -17,7 +17,7 @@ import {
 import { ClusterScan } from './cluster-scan.js';
 import { ClusterSnapshot } from './cluster-snapshot.js';
 import { keyRangeOf } from '../engine/key-range.js';
-import { RetryPause } from './routing/retry-pause.js';
+import { CallContext } from './routing/call-context.js';
 import type { Contention } from './write/contention.js';
 import type { ReadValues } from './txn/transaction.js';
 import { GET_ENTRY } from './updates.js';
@@ -209,15 +209,15 @@ export class RowReader {
    */
   async #scanPage(call: ScanCall, options: AsOf, isFirst: boolean): Promise<Result> {
     const endMs = this.#calls.nowMs() + this.#calls.timeoutMs;
-    let pause: RetryPause | undefined;
+    let context: CallContext | undefined;
     for (;;) {
       try {
         return await this.#calls.run('scan', call, 0);
       } catch (error) {
         if (!isRegionBehind(options, error)) throw error;
         if (isFirst) return this.#calls.run('scan', { ...call, at: undefined }, 0);
-        pause ??= new RetryPause(this.#env, 'scan', endMs);
-        await pause.wait(error as Error);
+        context ??= new CallContext(this.#env, 'scan', endMs);
+        await context.wait(error as Error);
       }
     }
   }

@@ -30,6 +30,7 @@ import { type ClusterCalls, resultOf } from './cluster-calls.js';
 import { checkOptions, type KeyBytes, noVersions } from './options.js';
 import { deletedRange, separateRanges } from './range-deletes.js';
 import { clearRange } from './ranges.js';
+import type { Priority } from './routing/call-context.js';
 import { withRanges } from './write/range-write.js';
 import { atomicPutOf, resultNumber } from './updates.js';
 
@@ -66,11 +67,11 @@ export class RowWriter {
     const call = { kind: 'write', conditions: [], clears: [whole], operations: [] } as const;
     const send = (): Promise<Result> =>
       clearRange(calls, whole, calls.hasRangeLocks).then(() => ({ kind: 'write', unmet: -1 }));
-    await calls.track(calls.order.run('clear', call, 0, send));
+    await calls.runInOrder('clear', call, send);
   }
 
   /** Implements `put`, `del`, `deleteRange` and `batch`. `name` says which. */
-  async write(name: string, given: readonly BatchInput[]): Promise<void> {
+  async write(name: string, given: readonly BatchInput[], priority?: Priority): Promise<void> {
     checkOperations(given, this.#clock.nowMs());
     const conditions: Condition[] = [];
     const steps = given.map((operation) => this.#operation(operation, conditions));
@@ -86,7 +87,10 @@ export class RowWriter {
       throw tooLarge(`more than ${WRITE_OPERATIONS_MAX} operations`);
     }
     const call = { kind: 'write', conditions, operations, ...withRanges(deleted.list) } as const;
-    const { unmet } = resultOf('write', await this.#calls.writeInOrder(name, call, bytes));
+    const { unmet } = resultOf(
+      'write',
+      await this.#calls.writeInOrder(name, call, bytes, priority),
+    );
     const condition = conditions[unmet];
     if (condition !== undefined) throw unmetCondition(condition.key);
   }

@@ -11,7 +11,6 @@ import { KIB, MIB } from '../base/limits.js';
 import { Poller } from '../base/time/poll.js';
 import type { RateLimiter } from '../base/time/rate-limiter.js';
 import { type ClusterCalls, resultOf } from '../client/cluster-calls.js';
-import { WriteAttempts } from '../client/routing/pending-call.js';
 import { MemoryFile } from '../engine/external/memory-file.js';
 import { PlainTable, PlainTableBuilder } from '../engine/external/plain-table.js';
 import { newIdentity } from '../engine/files/unique-identity.js';
@@ -198,10 +197,10 @@ class TableLoader {
   /** Resolves to undefined if the keys of the call lie in several regions. */
   async #run(call: BulkCall, bytes: number): Promise<Result | undefined> {
     const { limiter, signal } = this.#options;
-    let sent = new WriteAttempts();
+    let context = this.#calls.begin('ingest');
     const attempt = async (): Promise<Result | undefined> => {
       try {
-        return await this.#calls.writeBulk(call, bytes, sent);
+        return await this.#calls.writeBulk(context, call, bytes);
       } catch (error) {
         // A timeout that is not the client's own says that the store has forgotten the request id. The rows are then written again.
         if (
@@ -209,7 +208,7 @@ class TableLoader {
           error.cause === undefined &&
           error.details['call'] === undefined
         )
-          sent = new WriteAttempts();
+          context = this.#calls.begin('ingest');
         throw error;
       }
     };

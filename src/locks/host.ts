@@ -36,7 +36,7 @@ export interface LockHost<Txn = unknown> {
   /** All collections of a database or client share this object, and its `close` closes it. */
   readonly events: LocalEvents;
   readonly store: LockStore;
-  /** Like `store.batch`, but passes the writes that wait for a transaction. Only an embedded database has it. */
+  /** Like `store.batch`, but passes the writes that wait for a transaction, or on a cluster for earlier writes of their keys. */
   readonly writeRenewal?: LockStore['batch'];
   /** The key prefix of the collection that contains the locks. It is empty for the database itself. */
   readonly prefix: Uint8Array;

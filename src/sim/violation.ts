@@ -40,7 +40,10 @@ export type Guarantee =
   | 'access'
   /** A peer id is never reused. */
   | 'ids-once'
-  /** No call starves on a healthy cluster. Calls work again when the faults are over, and soon after a lasting fault of one node. */
+  /**
+   * No call starves on a healthy cluster. Calls work again when the faults are over, and soon after a lasting fault of one node. A put
+   * ends within twice its timeout.
+   */
   | 'progress'
   /** A store starts from any disk that a crash leaves, and does not fail by itself. */
   | 'store-runs'

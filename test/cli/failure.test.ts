@@ -3,14 +3,14 @@ import { expect, it } from 'vitest';
 import { IoError, NokvError } from '../../src/base/errors.js';
 import { failureOf } from '../../src/cli/command/failure.js';
 import { failureText } from '../../src/cli/command/message-text.js';
-import { WriteAttempts } from '../../src/client/routing/pending-call.js';
-import { RetryPause } from '../../src/client/routing/retry-pause.js';
+import { CallContext } from '../../src/client/routing/call-context.js';
 import { SimClock } from '../../src/sim/env/sim-clock.js';
 
 it('a write in doubt fails with one statement', () => {
   const refusal = new NokvError('NOKV_NOT_LEADER', 'Cannot answer: the region has no leader');
-  const timeout = new RetryPause({ clock: new SimClock() }, 'commit', 0).timeout(refusal);
-  const write = Object.assign(new WriteAttempts(), { isInDoubt: true });
+  const write = new CallContext({ clock: new SimClock() }, 'commit', 0);
+  const timeout = write.timeout(refusal);
+  write.isInDoubt = true;
   expect(write.failure(timeout)).toMatchObject({
     code: 'NOKV_TIMEOUT',
     outcome: 'unknown',

@@ -17,7 +17,7 @@ it.each([
     queue.attach({ connection: () => connection } as unknown as Nodes);
     const range = { family: 16, start: undefined, end: undefined, after: undefined };
     const call = { kind, ...range, sinceMs: 0, upTo: 0, waitMs: 0, bytesMax: 0 } as const;
-    const error = await queue.run('watch', call, 0).catch((reason: unknown) => reason);
+    const error = await queue.run(queue.begin('watch'), call).catch((reason: unknown) => reason);
     expect(String(error)).toContain(`store 3 runs a version of nokv that cannot ${ability}`);
     expect(hasCode(error, 'NOKV_REFUSED')).toBe(true);
     expect(asked).toEqual([]);

@@ -1,6 +1,7 @@
 /** A commit over two regions, with others between its steps. */
 import { describe, expect, it, vi } from 'vitest';
 import { NokvError } from '../../src/base/errors.js';
+import { CallContext } from '../../src/client/routing/call-context.js';
 import { LockResolver } from '../../src/client/routing/lock-resolver.js';
 import type { WritePart } from '../../src/client/write/split-write.js';
 import { twoPhaseCommit, type TwoPhaseHost } from '../../src/client/write/two-phase-commit.js';
@@ -18,6 +19,9 @@ const partOf = (regionId: number, key: string): WritePart => {
 const WRITE = { conditions: [], operations: [put('a', 'new'), put('z', 'new')] };
 const PARTS = [partOf(1, 'a'), partOf(2, 'z')];
 
+const contextOf = ({ group }: TwoRegions, timeoutMs = Infinity): CallContext =>
+  CallContext.begin({ clock: group.clock }, 'commit', timeoutMs);
+
 /** `beforeLock`: what others do before a row is locked. `steps` lists the requests after the prewrites. */
 function hostOf(two: TwoRegions, beforeLock: (key: string) => unknown = () => undefined) {
   const steps: string[] = [];
@@ -32,8 +36,8 @@ function hostOf(two: TwoRegions, beforeLock: (key: string) => unknown = () => un
     sendTxnStep: settle,
     hasRangeLocks: () => true,
     mayCommitAbove: () => true,
-    commitPrimary: (transaction, commit, endMs) =>
-      settle(transaction.primary.key, { transaction, isExpired: false, ...commit }, endMs),
+    commitPrimary: (transaction, commit, context) =>
+      settle(transaction.primary.key, { transaction, isExpired: false, ...commit }, context),
     timestamp: () => two.timestamp(),
     prewrite: async (id, { operations }) => {
       const key = text(operations[0]!.key);
@@ -62,7 +66,7 @@ describe('a commit over two regions', () => {
       expect(await two.read('z', readTs)).toBe('-');
     });
     host.mayCommitAbove = () => isNew;
-    expect(await twoPhaseCommit(host, WRITE, PARTS, Infinity, 0)).toBe(-1);
+    expect(await twoPhaseCommit(host, WRITE, PARTS, contextOf(two), 0)).toBe(-1);
     await two.group.until(() => !two.isLocked('z'));
     expect([await two.read('z', readTs), await two.read('z')]).toEqual(['-', 'new']);
     expect(steps).toEqual([first, 'commit z']);
@@ -80,7 +84,7 @@ describe('a commit over two regions', () => {
   ])('that depends on %s gets its commitTs where it is needed', async (_, more, first) => {
     await using two = await new TwoRegions(1).start();
     const { host, steps } = hostOf(two);
-    await twoPhaseCommit(host, { ...WRITE, ...more }, PARTS, Infinity, 0);
+    await twoPhaseCommit(host, { ...WRITE, ...more }, PARTS, contextOf(two), 0);
     await two.group.until(() => !two.isLocked('z'));
     expect(steps[0]).toBe(first);
   });
@@ -90,7 +94,7 @@ describe('a commit over two regions', () => {
     await two.write('a', 'old');
     await two.write('z', 'old');
     const { host, steps } = hostOf(two);
-    await twoPhaseCommit(host, WRITE, PARTS, two.group.clock.monotonicMs() + 900, 0);
+    await twoPhaseCommit(host, WRITE, PARTS, contextOf(two, 900), 0);
     await two.group.until(() => !two.isLocked('z'));
     expect(steps[0]).toBe('commit a');
   });
@@ -105,7 +109,7 @@ describe('a commit over two regions', () => {
         : timestamps(count, above),
     );
     let unmet: number | undefined;
-    void twoPhaseCommit(host, WRITE, PARTS, Infinity, 0).then((result) => (unmet = result));
+    void twoPhaseCommit(host, WRITE, PARTS, contextOf(two), 0).then((result) => (unmet = result));
     await two.group.until(() => unmet !== undefined && !two.isLocked('z'));
     expect(steps).toEqual(['commit-above a', 'roll-back z', 'commit a', 'commit z']);
     expect([unmet, await two.read('a'), await two.read('z')]).toEqual([-1, 'new', 'new']);
@@ -123,17 +127,19 @@ describe('a commit over two regions', () => {
       await using two = await new TwoRegions(1).start();
       const { host, steps } = hostOf(two);
       const prewrite = host.prewrite.bind(host);
-      host.prewrite = async (id, part, write, endMs, sent) => {
+      host.prewrite = async (id, part, write, context) => {
         const end = ends[text(part.operations[0]!.key)]!;
-        if (end === 'locked') return prewrite(id, part, write, endMs, sent);
+        if (end === 'locked') return prewrite(id, part, write, context);
         if (end.endsWith('lost reply')) {
-          await prewrite(id, part, write, endMs, sent);
-          sent.isInDoubt = true;
+          await prewrite(id, part, write, context);
+          context.isInDoubt = true;
         }
         if (end.startsWith('unmet')) return { kind: 'lock', unmet: 0, version: 0 };
         throw new NokvError('NOKV_EPOCH', 'refused');
       };
-      await expect(twoPhaseCommit(host, WRITE, PARTS, Infinity, 0)).rejects.toThrow('refused');
+      await expect(twoPhaseCommit(host, WRITE, PARTS, contextOf(two), 0)).rejects.toThrow(
+        'refused',
+      );
       await two.group.until(() => !two.isLocked('a') && !two.isLocked('z'));
       expect(steps).toEqual(wanted);
     },

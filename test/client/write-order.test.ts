@@ -1,12 +1,12 @@
 /** The waits of WriteOrder, with requests that the test settles. pipelined-writes.test.ts checks results on a cluster. */
 import { setImmediate } from 'node:timers/promises';
 import { expect, it } from 'vitest';
-import { NokvError, TimeoutError } from '../../src/base/errors.js';
+import type { Clock } from '../../src/base/env.js';
+import { BusyError, TimeoutError } from '../../src/base/errors.js';
 import { CALLS_BYTES_MAX, RUNNING_MAX } from '../../src/client/routing/call-queue.js';
-import type { WriteAttempts } from '../../src/client/routing/pending-call.js';
+import { CallContext, OVERTAKING, type Priority } from '../../src/client/routing/call-context.js';
 import { WriteOrder } from '../../src/client/write/write-order.js';
-import { FAMILY_LOCK } from '../../src/engine/key.js';
-import { OUT_OF_ORDER, PREDECESSORS_MAX } from '../../src/rpc/messages/calls.js';
+import { PREDECESSORS_MAX } from '../../src/rpc/messages/calls.js';
 import type { WriteCall } from '../../src/rpc/messages/kv.js';
 
 type Rows = Pick<WriteCall, 'operations' | 'clears'> & Partial<Pick<WriteCall, 'conditions'>>;
@@ -21,38 +21,46 @@ const range = (start: string, end?: string): Rows => ({
   ],
 });
 
-const OVERTAKEN = new NokvError('NOKV_REFUSED', '', { details: OUT_OF_ORDER.details });
+const BUSY = { queue: 'overload', limit: 1000, backoffMs: 200 };
 
 class Writes {
   nowMs = 0;
   readonly #ids = new Map<object, string>();
   readonly #numbered: string[] = [];
-  readonly #sent = new Map<
-    string,
-    { endMs: number; attempts: WriteAttempts; settle: (error?: Error) => void }
-  >();
+  /** False while the queue of the region is overloaded. */
+  hasRoom = true;
+  readonly #sent = new Map<string, { context: CallContext; settle: (error?: Error) => void }>();
+  readonly #env = { clock: { monotonicMs: () => this.nowMs } as Clock };
   readonly #order = new WriteOrder({
-    clock: { monotonicMs: () => this.nowMs },
+    env: this.#env,
     timeoutMs: 1000,
-    send: (_name, call, _bytes, endMs, attempts) =>
+    admits: () => this.hasRoom,
+    send: (context, call) =>
       new Promise((resolve, reject) => {
         const id = this.#ids.get(call)!;
         const isOneRequest = id === id.toLowerCase();
-        if (!isOneRequest) attempts.checkNoPredecessors();
+        if (!isOneRequest && context.predecessors !== undefined) throw OVERTAKING;
         const settle = (error?: Error) =>
           error ? reject(error) : resolve({ kind: 'write', unmet: -1 });
-        this.#sent.set(id, { endMs, attempts, settle });
+        this.#sent.set(id, { context, settle });
         if (!isOneRequest) return;
-        attempts.number ||= this.#numbered.push(id);
-        attempts.onQueued?.();
+        context.number ||= this.#numbered.push(id);
+        context.onQueued?.();
       }),
   });
 
   /** Starts a batch. One with an id in capitals takes several requests. Resolves to its result or its error. */
-  call(id: string, rows: Rows, bytes = 0): Promise<unknown> {
+  call(id: string, rows: Rows, bytes = 0, priority: Priority = 'ordinary'): Promise<unknown> {
     const call = { kind: 'write', conditions: [], ...rows } as const;
     this.#ids.set(call, id);
-    return this.#order.run('batch', call, bytes).catch((error: unknown) => error);
+    const context = CallContext.begin(this.#env, 'batch', 1000);
+    context.priority = priority;
+    return this.#order.run(context, call, bytes).catch((error: unknown) => error);
+  }
+
+  /** Records that an attempt of a running write may have taken effect. */
+  doubt(id: string): void {
+    this.#sent.get(id)!.context.isInDoubt = true;
   }
 
   callAll(calls: Record<string, Rows>): Promise<string> {
@@ -63,15 +71,15 @@ class Writes {
   /** Resolves to the unsettled requests in the order in which they were sent. `c<a,b` names the predecessors `a` and `b`. */
   async running(): Promise<string> {
     await setImmediate();
-    const shown = Array.from(this.#sent, ([id, { attempts }]) => {
-      const names = attempts.predecessors?.map((number) => this.#numbered[number - 1]);
+    const shown = Array.from(this.#sent, ([id, { context }]) => {
+      const names = context.predecessors?.map(({ number }) => this.#numbered[number - 1]);
       return names === undefined ? id : `${id}<${names.join()}`;
     });
     return shown.join(' ');
   }
 
   endMsOf(id: string): number | undefined {
-    return this.#sent.get(id)?.endMs;
+    return this.#sent.get(id)?.context.deadlineMs;
   }
 
   /** Settles one or more requests, whose ids are separated by spaces. */
@@ -85,7 +93,7 @@ class Writes {
 
   /** Sends a write again, as after it has met a lock. */
   repeat(id: string): Promise<string> {
-    this.#sent.get(id)!.attempts.onQueued?.();
+    this.#sent.get(id)!.context.onQueued?.();
     return this.running();
   }
 }
@@ -111,21 +119,68 @@ it('waits for the last of several unrelated predecessors', async () => {
 it('sends the writes that have overtaken again behind the next attempt of their predecessor', async () => {
   const writes = new Writes();
   await writes.callAll({ a: keys('k'), b: keys('k'), c: keys('k') });
-  expect(await writes.settle('b c', OVERTAKEN)).toBe('a');
+  expect(await writes.settle('b c', OVERTAKING)).toBe('a');
   expect(await writes.callAll({ d: keys('k') })).toBe('a');
   expect(await writes.repeat('a')).toBe('a b<a c<b d<c');
   // The refusal of an attempt that began before the predecessor's last one proves nothing.
   await writes.repeat('a');
-  expect(await writes.settle('b', OVERTAKEN)).toBe('a c<b d<c b<a');
+  expect(await writes.settle('b', OVERTAKING)).toBe('a c<b d<c b<a');
 });
 
 it('keeps a write behind all earlier ones if the one between them fails', async () => {
   const writes = new Writes();
   await writes.callAll({ a: keys('k'), b: keys('k'), c: keys('k') });
-  expect(await writes.settle('b', new Error('refused'))).toBe('a c<b');
-  expect(await writes.settle('c', OVERTAKEN)).toBe('a');
-  expect(await writes.repeat('a')).toBe('a');
-  expect(await writes.settle('a')).toBe('c');
+  expect(await writes.settle('b', new Error('refused'))).toBe('a c<a');
+  // This refusal may be that of a request which still named the failed write.
+  expect(await writes.settle('c', OVERTAKING)).toBe('a c<a');
+  expect(await writes.settle('c', OVERTAKING)).toBe('a');
+  expect(await writes.repeat('a')).toBe('a c<a');
+  expect(await writes.settle('c', new Error('refused'))).toBe('a');
+  expect(await writes.callAll({ d: keys('k'), E: keys('kz') })).toBe('a d<a');
+  expect(await writes.settle('d', new Error('refused'))).toBe('a');
+  expect(await writes.settle('a')).toBe('E');
+});
+
+it('refuses a write before it gets a place in the order', async () => {
+  const writes = new Writes();
+  await writes.callAll({ a: keys('k') });
+  writes.hasRoom = false;
+  expect(await writes.call('b', keys('k'))).toMatchObject({ code: 'NOKV_BUSY', outcome: 'none' });
+  writes.hasRoom = true;
+  expect(await writes.callAll({ c: keys('k') })).toBe('a c<a');
+});
+
+it('refuses the writes of a line that drains too slowly, but not those of other keys', async () => {
+  const writes = new Writes();
+  for (let i = 0; i < 50; i++) void writes.call(`W${i}`, keys('kz'));
+  for (let i = 0; i < 14; i++) {
+    writes.nowMs += 100;
+    await writes.settle(`W${i}`);
+  }
+  expect(await writes.call('a', keys('k'))).toMatchObject({ details: { queue: 'overload' } });
+  expect(await writes.callAll({ b: keys('j') })).toBe('W14 b');
+});
+
+it('keeps the deadline of a write behind single requests, whatever becomes of them', async () => {
+  const writes = new Writes();
+  await writes.callAll({ a: keys('k'), b: keys('k'), c: keys('k') });
+  await writes.settle('b c', OVERTAKING);
+  writes.nowMs = 400;
+  await writes.settle('a');
+  await writes.settle('c', OVERTAKING);
+  writes.nowMs = 800;
+  expect(await writes.settle('b', new BusyError('refused', BUSY))).toBe('c');
+  expect(writes.endMsOf('c')).toBe(1000);
+});
+
+it('reports a write in doubt as unknown if its turn comes too late', async () => {
+  const writes = new Writes();
+  const [, late] = [writes.call('a', keys('k')), writes.call('b', keys('k'))];
+  writes.doubt('b');
+  await writes.settle('b', OVERTAKING);
+  writes.nowMs = 1000;
+  await writes.settle('a');
+  expect(await late).toMatchObject({ code: 'NOKV_TIMEOUT', outcome: 'unknown' });
 });
 
 it('limits the writes that one attempt takes along, and the predecessors of a request', async () => {
@@ -152,9 +207,9 @@ it('keeps the parts of a range that a later range does not cover', async () => {
   expect(await writes.settle('B')).toBe('f g H c e d');
 });
 
-it('restarts the timeout while the line moves, but not after a timeout', async () => {
+it('restarts the timeout behind a write of several steps, but not after a timeout', async () => {
   const writes = new Writes();
-  await writes.callAll({ A: keys('k'), B: keys('k') });
+  await writes.callAll({ A: keys('kz'), B: keys('kz') });
   const early = [writes.call('c', keys('k')), writes.call('D', keys('k'))];
   writes.nowMs = 5000;
   await writes.settle('A');
@@ -170,7 +225,7 @@ it('restarts the timeout while the line moves, but not after a timeout', async (
 
 it('passes a restarted timeout on to the writes that are sent early', async () => {
   const writes = new Writes();
-  await writes.callAll({ A: keys('k'), b: keys('k'), c: keys('k') });
+  await writes.callAll({ A: keys('kz'), b: keys('k'), c: keys('k') });
   writes.nowMs = 5000;
   expect(await writes.settle('A')).toBe('b c<b');
   expect(writes.endMsOf('c')).toBe(6000);
@@ -182,7 +237,7 @@ it('gives each write its own deadline during an outage', async () => {
     writes.nowMs = ms;
     await writes.callAll({ [id]: keys('k') });
   }
-  await writes.settle('b c', OVERTAKEN);
+  await writes.settle('b c', OVERTAKING);
   writes.nowMs = 1000;
   expect(await writes.settle('a', new TimeoutError('no answer'))).toBe('b c<b');
   expect([writes.endMsOf('b'), writes.endMsOf('c')]).toEqual([1100, 1400]);
@@ -199,16 +254,12 @@ it('limits the waiting writes, and releases a long line at once', async () => {
 
 it('refuses no write of a lock holder, and lets only its renewals overtake', async () => {
   const writes = new Writes();
-  const lease = { family: FAMILY_LOCK, key: Buffer.from('job\xffl', 'latin1'), value: undefined };
-  const onLease = (others: string): Rows => ({
-    conditions: [lease],
-    operations: [{ type: 'del', ...lease }, ...keys(others, FAMILY_LOCK).operations],
-  });
   void writes.call('FULL', keys('k'), CALLS_BYTES_MAX);
-  void writes.call('PROCLAIM', onLease('h'), 1);
+  writes.hasRoom = false;
+  void writes.call('PROCLAIM', keys('lh'), 1, 'exempt');
   await writes.running();
-  void writes.call('RELEASE', onLease('h'), 1);
-  void writes.call('RENEW', onLease(''), 1);
+  void writes.call('RELEASE', keys('lh'), 1, 'exempt');
+  void writes.call('RENEW', keys('l'), 1, 'renewal');
   expect(await writes.running()).toBe('FULL PROCLAIM RENEW');
   expect(await writes.settle('PROCLAIM')).toBe('FULL RENEW RELEASE');
 });

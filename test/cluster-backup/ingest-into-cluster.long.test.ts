@@ -9,7 +9,6 @@ import { AdminSession } from '../../src/client/admin/admin-session.js';
 import { ClusterAdmin } from '../../src/client/admin/cluster-admin.js';
 import { splitRegion } from '../../src/client/admin/split.js';
 import type { ClusterCalls } from '../../src/client/cluster-calls.js';
-import { WriteAttempts } from '../../src/client/routing/pending-call.js';
 import { reachCluster } from '../../src/client/reach-cluster.js';
 import { TableWriter } from '../../src/engine/external/table-writer.js';
 import { FAMILY_DEFAULT, FAMILY_PIECES } from '../../src/engine/key.js';
@@ -42,7 +41,7 @@ class IngestWorld extends SimulatedCluster {
   }
 
   send(call: BulkCall): Promise<unknown> {
-    return this.settled(this.calls.writeBulk(call, 0, new WriteAttempts()));
+    return this.settled(this.calls.writeBulk(this.calls.begin('ingest'), call, 0));
   }
 
   async sendPiece(key: string, bytes: string): Promise<number> {

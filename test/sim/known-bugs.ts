@@ -57,7 +57,7 @@ const NO_COMMIT_ABOVE = edit(
 
 /** A conflict reaches the caller although an earlier attempt may have committed. */
 const REPORT_CONFLICTS_IN_DOUBT = edit(
-  'client/routing/pending-call.ts',
+  'client/routing/call-context.ts',
   "if (error.outcome === 'unknown' && error.code === 'NOKV_TIMEOUT') return error;",
   "if (error.code === 'NOKV_TIMEOUT' || error.code === 'NOKV_CONFLICT') return Object.assign(error, { outcome: 'unknown' });",
 );
@@ -262,8 +262,8 @@ export const KNOWN_BUGS: readonly KnownBug[] = [
     edits: [
       edit(
         'client/routing/region-calls.ts',
-        "await this.refresh('commit', endMs, error);",
-        "sent.isInDoubt = false; await this.refresh('commit', endMs, error);",
+        '}\n        await this.refresh(context, error);',
+        '} context.isInDoubt = false; await this.refresh(context, error);',
       ),
       edit(
         'client/write/two-phase-commit.ts',

@@ -12,14 +12,14 @@ function starves(name: string, edit: [string, string, string], seed?: number): K
 
 const NEVER_RESERVE: [string, string, string] = [
   'client/write/write-turn.ts',
-  '!(await contention.reserve(lastMs))',
+  '!(await contend(context, contention.reserve(waiting.deadlineMs)))',
   'false',
 ];
 
 export const STARVATION_BUGS: readonly KnownBug[] = [
   starves(
     'a read waits for an instant without any lock',
-    ['client/routing/region-calls.ts', 'readTs = this.#requestSnapshot(endMs);', ';'],
+    ['client/routing/region-calls.ts', 'readTs = this.#requestSnapshot(context);', ';'],
     seedOfPair('transaction', 'two regions', 'count'),
   ),
   starves(
@@ -103,6 +103,18 @@ export const STARVATION_BUGS: readonly KnownBug[] = [
     ],
   },
   {
+    name: 'order: a waiting put gets a new deadline whenever a write ahead of it ends',
+    scenario: 'order',
+    breaks: ['progress'],
+    edits: [
+      {
+        file: 'src/client/write/write-order.ts',
+        search: 'hasProgressed && write.successors !== undefined && write.hasTakenSteps',
+        replace: 'true',
+      },
+    ],
+  },
+  {
     name: 'order: the leader ignores the predecessors of a write',
     scenario: 'order',
     breaks: ['client-order'],
@@ -121,7 +133,7 @@ export const STARVATION_BUGS: readonly KnownBug[] = [
     edits: [
       {
         file: 'src/client/write/cluster-writes.ts',
-        search: 'sent.checkNoPredecessors();',
+        search: 'if (context.predecessors !== undefined) throw OVERTAKING;',
         replace: '',
       },
     ],

@@ -1,69 +1,46 @@
 /**
- * A queue of calls that wait for their turn. Under lasting overload, a plain FIFO queue sends every call just before its deadline, so
- * the cluster works for callers that have given up, and writes end as `unknown`. This queue measures how fast it drains, and sheds
- * the excess before it is sent.
+ * The admission control of a client. A backlog is the work that waits in one place: for room to send to a region, for a running slot
+ * (both in send-queues.ts), or behind earlier writes of the same keys (write/write-order.ts). Under lasting overload, a plain FIFO queue
+ * sends every call just before its deadline, so the cluster works for callers that have given up, and writes end as `unknown`. A backlog
+ * therefore measures how fast it drains, and has the excess refused on arrival.
  *
- * A burst that drains within the timeout is never shed. Once calls would miss their deadlines, the queue counts as overloaded until
- * it is empty, and accepts only the calls that it can start within a quarter of their time.
+ * A burst that drains within the timeout is never refused. Once calls would miss their deadlines, the backlog counts as overloaded until
+ * it is empty, and admits only the calls that can start within a quarter of their time.
  *
  * A stall is not overload: while no call succeeds, as during an election, calls wait as long as their deadlines allow.
  */
-import { Fifo } from '../../base/fifo.js';
-import { isNewWork } from '../../rpc/request-cost.js';
-import type { PendingCall } from './pending-call.js';
+import { assert } from '../../base/assert.js';
+import { BusyError } from '../../base/errors.js';
 
 /** The drain rate is the highest of the last SAMPLES_MAX samples. It is unknown until SAMPLES_MIN of them cover MEASURED_MS. */
 const SAMPLE_MS = 250;
 const SAMPLES_MIN = 2;
 const MEASURED_MS = 1000;
 const SAMPLES_MAX = 8;
-/** The queue counts as stalled when no call has succeeded for this long, and for OVERLOAD_SHARE of the timeout. */
+/** The backlog counts as stalled when no call has succeeded for this long, and for OVERLOAD_SHARE of the timeout, or all of it if overloaded. */
 const STALL_MS = 1000;
 /** Under overload, the share of its time that a call may wait, and the share of the timeout that it must have left when it starts. */
 const OVERLOAD_SHARE = 1 / 4;
-/** A call that reaches the head of the queue with less than this share of the timeout left shows that the queue is overloaded. */
+/** A call that could start with less than this share of the timeout left shows that the backlog is overloaded. */
 const LATE_SHARE = 1 / 10;
+/** The time after which the caller of a refused call should try again. */
+const RETRY_AFTER_MS = 200;
 
 /** An amount of work, or a rate of it per millisecond. */
-interface Work {
+export interface Work {
   calls: number;
   cost: number;
 }
 
-/** The calls of one priority, in order of arrival, and their total. */
-class WaitingCalls implements Work {
+export class Backlog implements Work {
   calls = 0;
   cost = 0;
-  readonly #fifo = new Fifo<PendingCall>();
-
-  /** The oldest call that is not settled. */
-  get head(): PendingCall | undefined {
-    while (this.#fifo.first?.isSettled === true) this.shift();
-    return this.#fifo.first;
-  }
-
-  push(pending: PendingCall): void {
-    this.#fifo.push(pending);
-    this.calls++;
-    this.cost += pending.cost;
-  }
-
-  shift(): void {
-    this.cost -= (this.#fifo.shift() as PendingCall).cost;
-    this.calls--;
-  }
-}
-
-export class Backlog {
   readonly #timeoutMs: number;
-  /** The calls that finish work which has begun. They go first. */
-  readonly #urgent = new WaitingCalls();
-  readonly #ordinary = new WaitingCalls();
   #rates: Work[] = [];
   /** The work that has succeeded since `#sampleStartMs`. */
   #sample: Work = { calls: 0, cost: 0 };
   #sampleStartMs = 0;
-  /** When the queue last stopped being empty. */
+  /** When the backlog last stopped being empty. */
   #startMs = 0;
   #successMs = 0;
   #isOverloaded = false;
@@ -73,43 +50,39 @@ export class Backlog {
   }
 
   get isEmpty(): boolean {
-    return this.#urgent.calls + this.#ordinary.calls === 0;
+    return this.calls === 0;
   }
 
-  /** The call that starts next. */
-  get head(): PendingCall | undefined {
-    return this.#urgent.head ?? this.#ordinary.head;
+  add(calls: number, cost: number, nowMs: number): void {
+    if (this.isEmpty) this.restart(nowMs);
+    this.calls += calls;
+    this.cost += cost;
   }
 
-  /** Queues a call. Returns false if the call must be refused instead. */
-  offer(pending: PendingCall, nowMs: number): boolean {
-    if (this.isEmpty) this.#restart(nowMs);
-    const { isUrgent } = pending;
-    if (this.#mayShed(pending, nowMs)) {
-      const waitMs = this.#drainMs(this.#urgent) + (isUrgent ? 0 : this.#drainMs(this.#ordinary));
-      const leftMs = pending.deadlineMs - nowMs;
-      if (waitMs > this.#timeoutMs) this.#isOverloaded = true;
-      if (this.#isOverloaded && waitMs > leftMs * OVERLOAD_SHARE) return false;
-    }
-    (isUrgent ? this.#urgent : this.#ordinary).push(pending);
-    return true;
+  remove(calls: number, cost: number): void {
+    assert(calls <= this.calls, 'backlog: a call leaves only once');
+    this.calls -= calls;
+    this.cost -= cost;
   }
 
-  /** Removes the head. Requires that `head` has returned a call. */
-  shift(): void {
-    (this.#urgent.calls > 0 ? this.#urgent : this.#ordinary).shift();
+  /** False if a new call with `leftMs` until its deadline must be refused. `ahead` is the part of the backlog that would go first. */
+  admits(leftMs: number, nowMs: number, ahead: Work = this): boolean {
+    if (!this.#isMeasured(nowMs)) return true;
+    const waitMs = this.#drainMs(ahead);
+    if (waitMs > this.#timeoutMs) this.#isOverloaded = true;
+    return !this.#isOverloaded || waitMs <= leftMs * OVERLOAD_SHARE;
   }
 
-  /** True if the head must be refused, because it would probably be in flight at its deadline. */
-  isTooLate(head: PendingCall, nowMs: number): boolean {
-    if (!this.#mayShed(head, nowMs)) return false;
-    const leftMs = head.deadlineMs - nowMs;
+  /** True if a waiting call that could start now must be refused, because it would probably be in flight at its deadline. */
+  isTooLate(leftMs: number, nowMs: number): boolean {
+    if (!this.#isMeasured(nowMs)) return false;
     if (leftMs < this.#timeoutMs * LATE_SHARE) this.#isOverloaded = true;
     return this.#isOverloaded && leftMs < this.#timeoutMs * OVERLOAD_SHARE;
   }
 
-  /** Records the success of a call that competes with the calls in this queue. Requires that the queue is not empty. */
-  recordSuccess({ cost }: PendingCall, nowMs: number): void {
+  /** Records the success of a call that competes with the waiting ones. Without those, the rate would show only the demand. */
+  recordSuccess(cost: number, nowMs: number): void {
+    if (this.isEmpty) return;
     const sample = this.#sample;
     sample.calls++;
     sample.cost += cost;
@@ -124,21 +97,23 @@ export class Backlog {
     this.#sampleStartMs = nowMs;
   }
 
-  #restart(nowMs: number): void {
+  /** Forgets the measurements. The owner calls this when it sees that the backlog no longer holds its calls up. */
+  restart(nowMs: number): void {
     this.#startMs = nowMs;
-    this.#rates = [];
-    this.#sample = { calls: 0, cost: 0 };
+    if (this.#rates.length > 0) this.#rates = [];
+    this.#sample.calls = this.#sample.cost = 0;
     this.#sampleStartMs = nowMs;
     this.#isOverloaded = false;
   }
 
-  /** A write in doubt is never shed, because only a response can tell its outcome. */
-  #mayShed({ call, write }: PendingCall, nowMs: number): boolean {
-    if (this.#rates.length < SAMPLES_MIN || this.#sampleStartMs - this.#startMs < MEASURED_MS)
-      return false;
-    if (nowMs - this.#successMs >= Math.max(STALL_MS, this.#timeoutMs * OVERLOAD_SHARE))
-      return false;
-    return isNewWork(call) && !write.isInDoubt;
+  /** True if calls wait, the drain rate is known, and the backlog is not stalled. */
+  #isMeasured(nowMs: number): boolean {
+    if (this.isEmpty || this.#rates.length < SAMPLES_MIN) return false;
+    if (this.#sampleStartMs - this.#startMs < MEASURED_MS) return false;
+    // An overloaded store may serve other clients for a while. If the backlog stopped refusing then, it would send each call just before
+    // its deadline, and would never see a success again.
+    const share = this.#isOverloaded ? 1 : OVERLOAD_SHARE;
+    return nowMs - this.#successMs < Math.max(STALL_MS, this.#timeoutMs * share);
   }
 
   /** An optimistic estimate of the time that the work takes. The waiting calls may differ in size from the measured ones. */
@@ -147,4 +122,11 @@ export class Backlog {
     for (const rate of this.#rates) ms = Math.min(ms, calls / rate.calls, cost / rate.cost);
     return ms;
   }
+}
+
+/** Returns the refusal of a call that has had no effect, and that the cluster cannot serve in time. */
+export function overloaded(name: string, timeoutMs: number): BusyError {
+  const details = { queue: 'overload', limit: timeoutMs, backoffMs: RETRY_AFTER_MS };
+  const message = `Cannot ${name} within ${timeoutMs} ms: calls arrive faster than the cluster serves them`;
+  return new BusyError(message, details);
 }

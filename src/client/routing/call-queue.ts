@@ -1,14 +1,9 @@
 /**
  * The lower layer of routing and retries: sends each call to the leader of one region, and repeats it until it gets a final
- * response or its deadline passes. cluster-calls.ts, the layer above, chooses the region.
+ * response or its deadline passes. region-calls.ts, the layer above, chooses the region.
  *
- * A call goes through these states:
- *
- *   waiting  No running slot is free (running-slots.ts), or the window of the call's region is full (congestion-window.ts). The call
- *            waits in a backlog, which refuses it with BusyError if it cannot be sent in time (backlog.ts). A call that keeps
- *            something alive (`isKeepAlive`) skips this state, and is never refused.
- *   sent     A request is in flight on a connection.
- *   idle     The call waits for a connection, or for its backoff after a retryable failure.
+ * A request first waits for room in the queue of its region (send-queues.ts). One that keeps something alive (`isKeepAlive`) is sent at
+ * once instead, and is never refused. call-context.ts lists the states of a call.
  *
  * A response that names another leader is followed at once. Other retryable failures and lost connections lead to an exponential
  * backoff with jitter. One polling loop handles the deadlines and backoffs of all calls, so a call needs no timer of its own.
@@ -16,6 +11,7 @@
  * All attempts of a write carry the same request id, by which the stores deduplicate it. The outcome of a failed write depends on
  * all its attempts: it is `none` only if every attempt that was sent is known to have had no effect, and `unknown` otherwise.
  */
+import { assert, checksInvariants } from '../../base/assert.js';
 import type { Env } from '../../base/env.js';
 import {
   BusyError,
@@ -38,18 +34,12 @@ import {
   VERSION_OF_INGEST,
   VERSION_OF_UPDATES,
 } from '../../rpc/format.js';
-import { isKeepAlive, isNewWork, isOverload } from '../../rpc/request-cost.js';
+import { isKeepAlive } from '../../rpc/request-cost.js';
+import { CallContext } from './call-context.js';
 import type { IsStuck, Nodes } from './nodes.js';
-import {
-  type CallOwner,
-  type CallPlan,
-  isOutOfOrderFailure,
-  PendingCall,
-  WriteAttempts,
-} from './pending-call.js';
+import { type CallOwner, type CallPlan, PendingCall } from './pending-call.js';
 import { noRoute } from './routes.js';
-import { RunningSlots, type SlotsHost } from './running-slots.js';
-import { CongestionWindow } from './congestion-window.js';
+import { type SendHost, SendQueues } from './send-queues.js';
 
 export const RUNNING_MAX = 1024;
 /** The limit on unsettled calls, running or waiting. Further calls are rejected with BusyError. */
@@ -75,10 +65,8 @@ export class CallQueue implements CallOwner {
   readonly #calls = new Set<PendingCall>();
   readonly #shortDeadlines = new Set<PendingCall>();
   #bytes = 0;
-  readonly #slots: RunningSlots;
-  /** The congestion windows, by connection and region id. */
-  readonly #windows = new Map<ClientConnection, Map<number, CongestionWindow>>();
-  /** Running calls that wait for a connection or for the end of their backoff. */
+  readonly #queues: SendQueues;
+  /** The requests in the state `backoff`, which wait for a connection or for the time of their next attempt. */
   #idle: PendingCall[] = [];
   /** The sequence number of the latest write. Together with `clientId`, it forms that write's request id. */
   #lastNumber = 0;
@@ -92,16 +80,16 @@ export class CallQueue implements CallOwner {
     this.clientId = (env.random.u32() % 2 ** 21) * 2 ** 32 + env.random.u32() + 1;
     this.#env = env;
     this.timeoutMs = timeoutMs;
-    const host: SlotsHost = {
-      nowMs: () => this.nowMs(),
-      send: (pending) => {
-        this.#send(pending);
+    const host: SendHost = {
+      connectionFor: (pending) => this.#connectionFor(pending),
+      send: (pending, connection) => {
+        this.#send(pending, connection);
       },
-      shed: (pending) => {
-        this.#shed(pending);
+      refuse: (pending, error) => {
+        this.#refuse(pending, error);
       },
     };
-    this.#slots = new RunningSlots(host, runningMax, timeoutMs);
+    this.#queues = new SendQueues(env, host, runningMax, timeoutMs);
   }
 
   /**
@@ -120,29 +108,38 @@ export class CallQueue implements CallOwner {
     return this.#closing !== undefined;
   }
 
+  /** Returns the context of a call that begins now. `name` is the operation's name in error messages. */
+  begin(name: string): CallContext {
+    return CallContext.begin(this.#env, name, this.timeoutMs);
+  }
+
+  /** True if any request waits for room. */
+  get hasBacklog(): boolean {
+    return !this.#queues.isEmpty;
+  }
+
+  /** False if a call to this region that begins now would have to wait too long for room. */
+  admits(regionId: number): boolean {
+    return this.#queues.admits(regionId, this.timeoutMs);
+  }
+
   /**
-   * Runs a call and resolves to its result.
+   * Runs a request of a call and resolves to its result. It ends at the deadline of the context, or after the queue's timeout.
    *
-   * @param name The operation's name in error messages.
    * @param bytes The size of the payload, for the limits of the queue.
    * @param regionId The region whose leader gets the call. With 0, the store finds the region of the call's first key.
-   * @param endMs The deadline on the monotonic clock. The queue's timeout applies if it ends earlier.
-   * @param write The request id and state of a write that the caller has already attempted.
    * @param rangeVersion The epoch version that the region must have, or 0 for any.
    * @throws (rejects) the store's error, TimeoutError, BusyError or ClosedError
    */
   run(
-    name: string,
+    context: CallContext,
     call: Call,
-    bytes: number,
+    bytes = 0,
     regionId = 0,
-    endMs = Infinity,
-    write = new WriteAttempts(),
     rangeVersion = 0,
   ): Promise<Result> {
     return new Promise((resolve, reject) => {
-      const plan = { call, name, write, bytes, regionId, rangeVersion, deadlineMs: endMs };
-      this.start(plan, resolve, reject);
+      this.start({ context, call, bytes, regionId, rangeVersion }, resolve, reject);
     });
   }
 
@@ -152,9 +149,13 @@ export class CallQueue implements CallOwner {
     resolve: (result: Result) => void,
     reject: (error: Error) => void,
   ): PendingCall | undefined {
-    const { name, call, bytes, write } = what;
+    const { context, call, bytes } = what;
+    if (checksInvariants(this.#env)) {
+      assert(context.state === 'running', 'call queue: a context has one request at a time');
+      assert(context.number === 0 || hasRequestId(call), 'call queue: only a write has its id');
+    }
     if (this.#closing !== undefined) {
-      reject(new ClosedError(name, 'client'));
+      reject(new ClosedError(context.name, 'client'));
       return undefined;
     }
     const isExempt = isKeepAlive(call);
@@ -164,18 +165,17 @@ export class CallQueue implements CallOwner {
       reject(tooMany(this.#calls.size));
       return undefined;
     }
-    if (hasRequestId(call) && write.number === 0) write.number = ++this.#lastNumber;
+    if (hasRequestId(call) && context.number === 0) context.number = ++this.#lastNumber;
     const latestMs = this.nowMs() + this.timeoutMs;
     const pending = new PendingCall(this, what, resolve, reject);
-    pending.deadlineMs = Math.min(what.deadlineMs, latestMs);
+    pending.deadlineMs = Math.min(context.deadlineMs, latestMs);
     this.#calls.add(pending);
     // The caller has read the clock a moment earlier. That alone delays the expiry by one poll at most.
     if (pending.deadlineMs < latestMs - 1) this.#shortDeadlines.add(pending);
     this.#bytes += bytes;
-    if (isExempt) this.#send(pending);
-    else this.#slots.admit(pending);
+    this.#dispatch(pending);
     if (!this.#isPolling) void this.#poll();
-    if (!pending.isSettled) write.onQueued?.();
+    if (!pending.isSettled) context.onQueued?.();
     return pending;
   }
 
@@ -186,36 +186,36 @@ export class CallQueue implements CallOwner {
     this.#settle(pending);
   }
 
+  /** Starts the next attempt of a request, as soon as there is room for it. */
+  #dispatch(pending: PendingCall): void {
+    if (isKeepAlive(pending.call)) this.#send(pending, this.#connectionFor(pending));
+    else this.#queues.submit(pending);
+  }
+
+  #connectionFor({ regionId, allowsAnyReplica }: PendingCall): ClientConnection | undefined {
+    return this.#nodes?.connection(regionId, allowsAnyReplica);
+  }
+
   /**
    * Starts an attempt, or makes the call idle if no connection is ready. The connection buffers the attempt, and `isSent` becomes
    * true only when it encodes the request (`PendingCall.request`). An attempt that ends before then has had no effect.
-   * `roomIn` is the window whose backlog the call has just left.
    */
-  #send(pending: PendingCall, roomIn?: CongestionWindow): void {
-    const connection = this.#nodes?.connection(pending.regionId, pending.allowsAnyReplica);
+  #send(pending: PendingCall, connection: ClientConnection | undefined): void {
     const refusal =
       connection === undefined ? this.#replaced(pending.call) : tooOld(connection, pending.call);
-    if (refusal !== undefined) {
-      this.#settle(pending);
-      pending.reject(refusal);
-      return;
+    if (refusal !== undefined) this.#refuse(pending, refusal);
+    else if (connection === undefined) this.#makeIdle(pending);
+    else {
+      pending.context.enter('sent');
+      pending.isSent = false;
+      pending.connection = connection;
+      pending.attemptId = connection.send(pending);
     }
-    if (connection === undefined) {
-      this.#idle.push(pending);
-      return;
-    }
-    if (isNewWork(pending.call)) {
-      const window = this.#windowOf(connection, pending.regionId);
-      const nowMs = this.nowMs();
-      if (window !== roomIn && !(window.backlog.isEmpty && window.hasRoom(pending, nowMs))) {
-        if (!window.backlog.offer(pending, nowMs)) this.#shed(pending);
-        return;
-      }
-      window.onSent(pending, nowMs);
-    }
-    pending.isSent = false;
-    pending.connection = connection;
-    pending.attemptId = connection.send(pending);
+  }
+
+  #makeIdle(pending: PendingCall): void {
+    pending.context.enter('backoff');
+    this.#idle.push(pending);
   }
 
   /** A watch outlasts every timeout, so it has to end when no node is connected and its login fails or another cluster answers. */
@@ -223,48 +223,10 @@ export class CallQueue implements CallOwner {
     return kind === 'changes' ? this.#nodes?.lastingRefusal : undefined;
   }
 
-  #windowOf(connection: ClientConnection, regionId: number): CongestionWindow {
-    let windows = this.#windows.get(connection);
-    if (windows === undefined)
-      this.#windows.set(connection, (windows = new Map<number, CongestionWindow>()));
-    let window = windows.get(regionId);
-    if (window === undefined) {
-      window = new CongestionWindow(this.timeoutMs, this.#env.random);
-      windows.set(regionId, window);
-    }
-    return window;
-  }
-
-  /** Sends the calls for which a window has room. Each is routed again, because its leader may have changed while it waited. */
-  #sendBacklog(window: CongestionWindow, isClosed = false): void {
-    const { backlog } = window;
-    for (let next = backlog.head; next !== undefined; next = backlog.head) {
-      const nowMs = this.nowMs();
-      const isTooLate = backlog.isTooLate(next, nowMs);
-      if (!isTooLate && !isClosed && !window.hasRoom(next, nowMs)) return;
-      backlog.shift();
-      if (isTooLate) this.#shed(next);
-      else this.#send(next, window);
-    }
-  }
-
-  #pollWindows(): void {
-    const nowMs = this.nowMs();
-    for (const [connection, windows] of this.#windows) {
-      if (!connection.isOpen) this.#windows.delete(connection);
-      for (const [regionId, window] of windows) {
-        this.#sendBacklog(window, !connection.isOpen);
-        if (window.isIdle(nowMs)) windows.delete(regionId);
-      }
-    }
-  }
-
-  /** Refuses a call that is not in flight, and of which no attempt is in doubt. */
-  #shed(pending: PendingCall): void {
+  /** Rejects a request that is not in flight. If an earlier attempt is in doubt, `CallContext.failure` corrects the outcome. */
+  #refuse(pending: PendingCall, error: Error): void {
     this.#settle(pending);
-    const details = { queue: 'overload', limit: this.timeoutMs, backoffMs: BACKOFF_MS_MAX };
-    const message = `Cannot ${pending.name} within ${this.timeoutMs} ms: calls arrive faster than the cluster serves them`;
-    pending.reject(new BusyError(message, details));
+    pending.reject(error);
   }
 
   /** Sends the idle calls whose backoff has ended. It is also called when a connection opens. */
@@ -284,31 +246,18 @@ export class CallQueue implements CallOwner {
    * route, because the stores remember only a limited number of merged regions.
    */
   #retry(pending: PendingCall): void {
-    const { regionId, name } = pending;
-    if (regionId === 0 || this.#nodes?.routes.byId(regionId) !== undefined) {
-      this.#send(pending);
-      return;
-    }
-    this.#settle(pending);
-    pending.reject(noRoute(name));
+    const { regionId, context } = pending;
+    if (regionId === 0 || this.#nodes?.routes.byId(regionId) !== undefined) this.#dispatch(pending);
+    else this.#refuse(pending, noRoute(context.name));
   }
 
   onResponse(pending: PendingCall, response: RpcResponse): void {
     const { connection } = pending;
     pending.connection = undefined;
     if (connection === undefined) return;
-    const window = isNewWork(pending.call)
-      ? this.#windows.get(connection)?.get(pending.regionId)
-      : undefined;
-    const { failure } = response;
-    // The store has admitted a write that it finds out of order. The window would otherwise stay shut while a line of them drains.
-    if (failure === undefined || isOutOfOrderFailure(failure))
-      window?.onSuccess(pending, this.nowMs());
-    else if (isOverload(failure)) window?.onOverload(pending, this.nowMs());
-    else window?.release(pending);
-    if (failure === undefined && pending.hasRun) this.#slots.recordSuccess(pending);
+    this.#queues.recordResponse(pending, response.failure);
     this.#endAttempt(pending, response, connection);
-    if (window !== undefined) this.#sendBacklog(window);
+    if (!pending.isSettled) this.#queues.resume(pending);
   }
 
   /**
@@ -323,18 +272,17 @@ export class CallQueue implements CallOwner {
       pending.succeed(response.result);
       return;
     }
-    if (response.outcome === 'unknown') pending.write.isInDoubt = true;
+    if (response.outcome === 'unknown') pending.context.isInDoubt = true;
     const failure = response.failure as Failure;
     const error = errorOf(failure, outcomeOf(pending));
     if (!failure.isRetryable) {
-      this.#settle(pending);
-      pending.reject(error);
+      this.#refuse(pending, error);
       return;
     }
     pending.lastFailure = error;
     if (isElsewhere && pending.hops < HOPS_MAX) {
       pending.hops++;
-      this.#send(pending);
+      this.#dispatch(pending);
       return;
     }
     if (failure.code !== 'NOKV_BUSY') this.#nodes?.skipNode(connection, pending.regionId);
@@ -343,7 +291,8 @@ export class CallQueue implements CallOwner {
 
   onConnectionLost(pending: PendingCall, reason: Error): void {
     pending.connection = undefined;
-    if (pending.isSent) pending.write.isInDoubt = true;
+    pending.leaveWindow();
+    if (pending.isSent) pending.context.isInDoubt = true;
     pending.lastFailure = reason;
     this.#retryLater(pending);
   }
@@ -359,7 +308,7 @@ export class CallQueue implements CallOwner {
     pending.hops = 0;
     const delayMs = backoffMs(++pending.failures, BACKOFF_MS_MIN, BACKOFF_MS_MAX);
     pending.retryMs = this.nowMs() + withJitter(delayMs, this.#env.random);
-    this.#idle.push(pending);
+    this.#makeIdle(pending);
   }
 
   /** Expires and retries calls for as long as there are any. Its sleep keeps the process alive, because a caller is waiting. */
@@ -377,8 +326,7 @@ export class CallQueue implements CallOwner {
       const isStuck = this.#nodes?.detectUnresponsive(nowMs);
       if (isStuck !== undefined) this.#resendStuck(isStuck);
       this.resumeIdle();
-      this.#pollWindows();
-      this.#slots.detectStalls(nowMs);
+      this.#queues.poll(nowMs);
     }
     this.#isPolling = false;
   }
@@ -392,16 +340,16 @@ export class CallQueue implements CallOwner {
       const { connection, regionId } = pending;
       if (connection === undefined || !isStuck(connection, regionId)) continue;
       this.#cancelAttempt(pending, connection);
-      this.#send(pending);
+      this.#dispatch(pending);
     }
   }
 
   /** Cancels the current attempt. If its request has been sent, the attempt may still take effect. */
   #cancelAttempt(pending: PendingCall, connection: ClientConnection): void {
     connection.cancel(pending.attemptId);
-    this.#windows.get(connection)?.get(pending.regionId)?.release(pending);
+    pending.leaveWindow();
     pending.connection = undefined;
-    if (pending.isSent) pending.write.isInDoubt = true;
+    if (pending.isSent) pending.context.isInDoubt = true;
   }
 
   /**
@@ -409,7 +357,8 @@ export class CallQueue implements CallOwner {
    * more than the call's own last failure.
    */
   #expire(pending: PendingCall): void {
-    const { connection, name, lastFailure } = pending;
+    const { connection, lastFailure } = pending;
+    const { name } = pending.context;
     if (connection !== undefined) this.#cancelAttempt(pending, connection);
     this.#settle(pending);
     const cause = this.#nodes?.refusal ?? lastFailure ?? this.#nodes?.lastFailure;
@@ -420,11 +369,13 @@ export class CallQueue implements CallOwner {
   }
 
   #settle(pending: PendingCall): void {
+    assert(!pending.isSettled, 'call queue: a request settles once');
     pending.isSettled = true;
+    pending.context.enter('running');
     this.#calls.delete(pending);
     this.#shortDeadlines.delete(pending);
     this.#bytes -= pending.bytes;
-    this.#slots.release(pending);
+    this.#queues.release(pending);
     if (this.#calls.size === 0) this.#onDrained();
   }
 
@@ -443,8 +394,8 @@ function hasRequestId(call: Call): boolean {
   return call.kind === 'write' || call.kind === 'ingest' || call.kind === 'assemble';
 }
 
-function outcomeOf({ write }: PendingCall): Outcome {
-  return write.number > 0 && write.isInDoubt ? 'unknown' : 'none';
+function outcomeOf({ context }: PendingCall): Outcome {
+  return context.number > 0 && context.isInDoubt ? 'unknown' : 'none';
 }
 
 /** The calls that were added in later protocol versions, which older nodes do not support. */

@@ -7,6 +7,7 @@ import { intersectRanges } from '../../base/key-range.js';
 import type { Result } from '../../rpc/messages/calls.js';
 import type { FoundValue, GetCall, ScanCall } from '../../rpc/messages/kv.js';
 import { costOf } from '../../rpc/request-cost.js';
+import type { CallContext } from './call-context.js';
 import type { RegionCalls } from './region-calls.js';
 import { resultOf, type ResultOf, snapshotAt } from './results.js';
 import type { Route } from './routes.js';
@@ -27,39 +28,37 @@ export class ClusterReads {
    * @throws (rejects) NokvError NOKV_CHANGED if the read leaves the range of its snapshot; the errors of `ClusterCalls.run`
    */
   async read(
-    name: string,
+    context: CallContext,
     call: GetCall | ScanCall,
     bytes: number,
-    endMs: number,
     holder?: number,
   ): Promise<Result> {
     if (holder !== undefined && this.#atTurnCost < AT_TURN_COST_MAX) {
       const cost = costOf(call, bytes);
       this.#atTurnCost += cost;
-      const reading = this.read(name, { isAtTurn: true, ...call }, bytes, endMs);
+      const reading = this.read(context, { isAtTurn: true, ...call }, bytes);
       return reading.finally(() => (this.#atTurnCost -= cost));
     }
     this.#regions.scopes.mustCover(call);
     const attempt = (): Promise<Result> =>
-      call.kind === 'get' ? this.#get(name, call, bytes, endMs) : this.#scan(name, call, endMs);
-    return this.#regions.retry(name, endMs, attempt, call.at === undefined);
+      call.kind === 'get' ? this.#get(context, call, bytes) : this.#scan(context, call);
+    return this.#regions.retry(context, attempt, call.at === undefined);
   }
 
-  async #get(name: string, call: GetCall, bytes: number, endMs: number): Promise<Result> {
+  async #get(context: CallContext, call: GetCall, bytes: number): Promise<Result> {
     const { routes } = this.#regions;
     const sendToOne = (route: Route | undefined): Promise<Result> =>
       this.#regions.send(
-        name,
+        context,
         { ...call, at: this.#regions.scopes.bindToRegion(call.at, route) },
         bytes,
         route,
-        endMs,
       );
     if (!routes.isSplit) return sendToOne(routes.list[0]);
     const groups = new Map<Route | undefined, Uint8Array[]>();
     const regions: (Route | undefined)[] = [];
     for (const key of call.keys) {
-      const route = routes.find(key) ?? (await this.#regions.routeOf(name, key, endMs));
+      const route = routes.find(key) ?? (await this.#regions.routeOf(context, key));
       regions.push(route);
       const keys = groups.get(route);
       if (keys === undefined) groups.set(route, [key]);
@@ -68,18 +67,17 @@ export class ClusterReads {
     if (groups.size <= 1) {
       return sendToOne(regions[0] ?? routes.byId(call.at?.regionId ?? 0) ?? routes.list[0]);
     }
-    const at = call.at ?? snapshotAt(await this.#regions.timestamps.next(0, endMs));
+    const at = call.at ?? snapshotAt(await this.#regions.timestamps.next(0, context.deadlineMs));
     // Each list is reversed, so that its next value is the last one.
     const found = new Map<Route | undefined, (FoundValue | undefined)[]>();
     let nowMs = 0;
     const reading = [...groups].map(async ([route, keys]) => {
       const keyBytes = keys.reduce((sum, key) => sum + key.length, 0);
       const response = await this.#regions.send(
-        name,
+        context.step(),
         { ...call, keys, at },
         keyBytes,
         route,
-        endMs,
       );
       const result = resultOf('get', response);
       found.set(route, [...result.values].reverse());
@@ -96,16 +94,16 @@ export class ClusterReads {
     return { kind: 'get', values, at, nowMs };
   }
 
-  async #scan(name: string, call: ScanCall, endMs: number): Promise<Result> {
+  async #scan(context: CallContext, call: ScanCall): Promise<Result> {
     const rows: ResultOf<'scan'>['rows'][number][] = [];
     let { start, end, at } = call;
     let bytes = 0;
     for (;;) {
-      const route = await this.#routeOfScan(name, { ...call, start, end }, endMs);
+      const route = await this.#routeOfScan(context, { ...call, start, end });
       const part = intersectRanges({ start, end }, route);
       const isWhole = part.start === start && part.end === end;
       if (!isWhole) {
-        at ??= snapshotAt(await this.#regions.timestamps.next(0, endMs));
+        at ??= snapshotAt(await this.#regions.timestamps.next(0, context.deadlineMs));
         this.#regions.scopes.markSpanning(at);
       }
       const limits = {
@@ -113,13 +111,7 @@ export class ClusterReads {
         bytesMax: call.bytesMax - bytes,
         at: this.#regions.scopes.bindToRegion(at, route),
       };
-      const response = await this.#regions.send(
-        name,
-        { ...call, ...part, ...limits },
-        0,
-        route,
-        endMs,
-      );
+      const response = await this.#regions.send(context, { ...call, ...part, ...limits }, 0, route);
       const page = resultOf('scan', response);
       for (const row of page.rows) {
         rows.push(row);
@@ -133,14 +125,14 @@ export class ClusterReads {
     }
   }
 
-  async #routeOfScan(name: string, { start, end, isReverse }: ScanCall, endMs: number) {
-    if (!isReverse) return this.#regions.routeOf(name, start, endMs);
+  async #routeOfScan(context: CallContext, { start, end, isReverse }: ScanCall) {
+    if (!isReverse) return this.#regions.routeOf(context, start);
     const { routes } = this.#regions;
     if (routes.list.length === 0) return undefined;
     for (;;) {
       const route = routes.findBelow(end);
       if (route !== undefined) return route;
-      await this.#regions.refresh(name, endMs);
+      await this.#regions.refresh(context);
     }
   }
 }

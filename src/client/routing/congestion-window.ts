@@ -11,8 +11,6 @@ import type { Random } from '../../base/env.js';
 import { KIB } from '../../base/limits.js';
 import { backoffMs, withJitter } from '../../base/time/backoff.js';
 import { CLIENT_COST_MAX } from '../../rpc/request-cost.js';
-import { Backlog } from './backlog.js';
-import type { PendingCall } from './pending-call.js';
 
 const FIRST_COST = 512 * KIB;
 /** The growth per round trip after the first sign of congestion, unless one request costs more. */
@@ -26,8 +24,14 @@ const PAUSE_MS_MAX = 2000;
 /** The refusal of a large request costs the store more, so the first pause grows by a millisecond for this much cost. */
 const COST_PER_PAUSE_MS = KIB;
 
+/** A request, as far as a window knows it. */
+export interface WindowEntry {
+  readonly cost: number;
+  /** When the current attempt entered the window, or undefined if it takes no room there. */
+  enteredWindowMs: number | undefined;
+}
+
 export class CongestionWindow {
-  readonly backlog: Backlog;
   readonly #random: Random;
   readonly #delayMsMax: number;
   #shortestMs = Number.POSITIVE_INFINITY;
@@ -43,20 +47,19 @@ export class CongestionWindow {
   #pausedUntilMs = Number.NEGATIVE_INFINITY;
 
   constructor(timeoutMs: number, random: Random) {
-    this.backlog = new Backlog(timeoutMs);
     this.#random = random;
     this.#delayMsMax = timeoutMs * DELAY_SHARE;
   }
 
-  hasRoom({ cost }: PendingCall, nowMs: number): boolean {
+  hasRoom({ cost }: WindowEntry, nowMs: number): boolean {
     return nowMs >= this.#pausedUntilMs && (this.#cost === 0 || this.#cost + cost <= this.#costMax);
   }
 
   isIdle(nowMs: number): boolean {
-    return this.#count === 0 && this.backlog.isEmpty && nowMs - this.#lastSentMs > IDLE_MS;
+    return this.#count === 0 && nowMs - this.#lastSentMs > IDLE_MS;
   }
 
-  onSent(pending: PendingCall, nowMs: number): void {
+  onSent(pending: WindowEntry, nowMs: number): void {
     pending.enteredWindowMs = nowMs;
     this.#count++;
     this.#lastSentMs = nowMs;
@@ -64,20 +67,19 @@ export class CongestionWindow {
   }
 
   /** Takes a request out of the window, if it is there. */
-  release(pending: PendingCall): void {
+  release(pending: WindowEntry): void {
     if (pending.enteredWindowMs === undefined) return;
     pending.enteredWindowMs = undefined;
     this.#count--;
     this.#cost -= pending.cost;
   }
 
-  onSuccess(pending: PendingCall, nowMs: number): void {
+  /** The window is adjusted only with `isLimiting`, which says that it holds other requests back. */
+  onSuccess(pending: WindowEntry, nowMs: number, isLimiting: boolean): void {
     const tookMs = nowMs - (pending.enteredWindowMs as number);
     this.#shortestMs = Math.min(this.#shortestMs, tookMs);
     this.#pauses = 0;
-    // The window is adjusted only while it holds calls back.
-    if (!this.backlog.isEmpty) {
-      this.backlog.recordSuccess(pending, nowMs);
+    if (isLimiting) {
       if (tookMs - this.#shortestMs > this.#delayMsMax) this.#halve(pending, nowMs);
       else this.#grow(pending.cost);
     }
@@ -92,13 +94,13 @@ export class CongestionWindow {
     this.#costMax = Math.min(CLIENT_COST_MAX, this.#costMax + growth);
   }
 
-  #halve(pending: PendingCall, nowMs: number): void {
+  #halve(pending: WindowEntry, nowMs: number): void {
     if ((pending.enteredWindowMs as number) < this.#halvedMs) return;
     this.#costMax = Math.min(this.#costMax, this.#cost) / 2;
     this.#halvedMs = nowMs;
   }
 
-  onOverload(pending: PendingCall, nowMs: number): void {
+  onOverload(pending: WindowEntry, nowMs: number): void {
     this.#halve(pending, nowMs);
     this.release(pending);
     if (this.#cost > 0) return;

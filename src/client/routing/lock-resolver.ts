@@ -13,7 +13,7 @@
 import { assert } from '../../base/assert.js';
 import { NokvError, TimeoutError } from '../../base/errors.js';
 import type { ResolveCall, TransactionId, TransactionState } from '../../rpc/messages/txn.js';
-import type { RetryPause } from './retry-pause.js';
+import type { CallContext } from './call-context.js';
 
 /** A lock that a call has met, as described by a NOKV_KEY_LOCKED error. `isExpired` is true if the lock has expired. */
 export interface LockInfo {
@@ -47,11 +47,11 @@ export interface Decision {
   readonly hasMore?: boolean;
 }
 
-/** Sends a commit, rollback, status check or heartbeat to the region that contains `key`. */
+/** Sends a commit, rollback, status check or heartbeat to the region that contains `key`. `context` is a step of its own. */
 export type SendTxnStep = (
   key: Uint8Array,
   step: Omit<ResolveCall, 'kind' | 'key'>,
-  endMs: number,
+  context: CallContext,
 ) => Promise<Decision>;
 
 export class LockResolver {
@@ -59,7 +59,7 @@ export class LockResolver {
   /** The resolutions in progress, by startTs and key. */
   readonly #resolving = new Map<
     string,
-    { readonly done: Promise<boolean>; readonly endMs: number }
+    { readonly done: Promise<boolean>; readonly deadlineMs: number }
   >();
 
   constructor(settle: SendTxnStep) {
@@ -67,18 +67,18 @@ export class LockResolver {
   }
 
   /** Resolves to true if the lock has been resolved, and to false if its transaction is still undecided. */
-  resolve(lock: LockInfo, endMs: number): Promise<boolean> {
+  resolve(lock: LockInfo, context: CallContext): Promise<boolean> {
     if (lock.isResolved !== undefined) return Promise.resolve(lock.isResolved);
     const name = `${lock.transaction.startTs} ${Buffer.from(lock.key).toString('hex')}`;
     const running = this.#resolving.get(name);
     if (running === undefined) {
-      const done = this.#run(lock, endMs).finally(() => this.#resolving.delete(name));
-      this.#resolving.set(name, { done, endMs });
+      const done = this.#run(lock, context).finally(() => this.#resolving.delete(name));
+      this.#resolving.set(name, { done, deadlineMs: context.deadlineMs });
       return done;
     }
     // Sharing a resolution must neither keep this caller beyond its deadline nor fail it before then. So the caller does not join
     // a resolution with a later deadline, and treats the timeout of an earlier one as undecided.
-    if (running.endMs > endMs) return this.#run(lock, endMs);
+    if (running.deadlineMs > context.deadlineMs) return this.#run(lock, context);
     return running.done.catch((error: unknown) => {
       if (error instanceof TimeoutError) return false;
       throw error;
@@ -89,11 +89,11 @@ export class LockResolver {
    * Prepares the retry of an attempt that met a lock: resolves the lock, or backs off if its transaction is still open.
    * @throws (rejects) `error` if it describes no lock; TimeoutError at the deadline
    */
-  async beforeRetry(error: unknown, pause: RetryPause, endMs: number): Promise<void> {
+  async beforeRetry(error: unknown, context: CallContext): Promise<void> {
     const lock = lockOf(error);
     if (lock === undefined) throw error;
-    if (await this.resolve(lock, endMs)) pause.mustHaveTime(error as Error);
-    else await pause.wait(error as Error);
+    if (await this.resolve(lock, context)) context.mustHaveTime(error as Error);
+    else await context.wait(error as Error);
   }
 
   /**
@@ -101,38 +101,33 @@ export class LockResolver {
    * only if that was left over from a decided transaction. Such a lock is common without any contention.
    * @throws (rejects) `error` if the write has to queue; TimeoutError at the deadline
    */
-  async resolveOrThrow(
-    error: unknown,
-    isFirst: boolean,
-    pause: RetryPause,
-    endMs: number,
-  ): Promise<void> {
+  async resolveOrThrow(error: unknown, isFirst: boolean, context: CallContext): Promise<void> {
     const lock = lockOf(error);
-    if (lock === undefined || !isFirst || !(await this.resolve(lock, endMs))) throw error;
-    pause.mustHaveTime(error as Error);
+    if (lock === undefined || !isFirst || !(await this.resolve(lock, context))) throw error;
+    context.mustHaveTime(error as Error);
   }
 
   /**
-   * Like `resolve`, but goes on until the region of the lock holds no other lock of its transaction. `nextEndMs` returns the deadline
+   * Like `resolve`, but goes on until the region of the lock holds no other lock of its transaction. `nextStep` returns the context
    * of each request.
    */
-  async resolveAll(lock: LockInfo, nextEndMs: () => number): Promise<void> {
-    const decision = await this.#step(lock, nextEndMs());
+  async resolveAll(lock: LockInfo, nextStep: () => CallContext): Promise<void> {
+    const decision = await this.#step(lock, nextStep());
     if (decision.hasMore === true)
-      await resolveRegion(this.#settle, lock.transaction, decision, lock.key, nextEndMs);
+      await resolveRegion(this.#settle, lock.transaction, decision, lock.key, nextStep);
   }
 
-  async #run(lock: LockInfo, endMs: number): Promise<boolean> {
-    return (await this.#step(lock, endMs)).state !== 'open';
+  async #run(lock: LockInfo, context: CallContext): Promise<boolean> {
+    return (await this.#step(lock, context)).state !== 'open';
   }
 
   /** Checks the status, and then resolves the lock together with as many others as one entry takes. */
-  async #step({ transaction, key, isExpired }: LockInfo, endMs: number): Promise<Decision> {
+  async #step({ transaction, key, isExpired }: LockInfo, context: CallContext): Promise<Decision> {
     const { primary } = transaction;
     const ask = { transaction, step: 'ask', commitTs: 0, isExpired } as const;
-    const decision = await this.#settle(primary.key, ask, endMs);
+    const decision = await this.#settle(primary.key, ask, context.step('commit'));
     if (decision.state === 'open') return decision;
-    return this.#settle(key, stepOf(transaction, decision), endMs);
+    return this.#settle(key, stepOf(transaction, decision), context.step('commit'));
   }
 }
 
@@ -155,9 +150,8 @@ export async function resolveRegion(
   transaction: TransactionId,
   decision: Decision,
   key: Uint8Array,
-  nextEndMs: () => number,
+  nextStep: () => CallContext,
 ): Promise<void> {
   const step = stepOf(transaction, decision);
-  for (let hasMore = true; hasMore;)
-    hasMore = (await send(key, step, nextEndMs())).hasMore === true;
+  for (let hasMore = true; hasMore;) hasMore = (await send(key, step, nextStep())).hasMore === true;
 }

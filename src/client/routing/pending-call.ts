@@ -1,18 +1,10 @@
-/** The state of an unsettled call: its request, the request id of a write, and the results of its earlier attempts. */
-import { NokvError, TimeoutError } from '../../base/errors.js';
-import { oneStatement } from '../../base/text/one-statement.js';
-import {
-  type Call,
-  type Failure,
-  OUT_OF_ORDER,
-  type Request,
-  type Result,
-  type RpcResponse,
-} from '../../rpc/messages/calls.js';
+/** One request of a call, from its start in the call queue to its final response, through all redirects and failovers. */
+import type { Call, Request, Result, RpcResponse } from '../../rpc/messages/calls.js';
 import { type Caller, WORST_DRIFT } from '../../rpc/net/caller.js';
 import type { PendingRequest, ClientConnection } from '../../rpc/net/client-connection.js';
 import { costOf, sizeOfOperations } from '../../rpc/request-cost.js';
-import type { EvaluationTime } from './evaluation-time.js';
+import type { CallContext } from './call-context.js';
+import type { CongestionWindow, WindowEntry } from './congestion-window.js';
 
 /** The queue that owns a call and decides what happens after each attempt. */
 export interface CallOwner {
@@ -22,66 +14,16 @@ export interface CallOwner {
   onConnectionLost(pending: PendingCall, reason: Error): void;
 }
 
-export const isOutOfOrderFailure = ({ details }: Pick<Failure | NokvError, 'details'>): boolean =>
-  details['reason'] === OUT_OF_ORDER.details['reason'];
-
-/** True if a write has had no effect because one of its predecessors must go first. write-order.ts then sends it again. */
-export const isOutOfOrder = (error: unknown): boolean =>
-  error instanceof NokvError && isOutOfOrderFailure(error);
-
-/** The state that all attempts of one write share, whichever nodes and regions they are sent to. */
-export class WriteAttempts {
-  /** The sequence number that forms the request id together with the client id. It is 0 until the write is first started. */
-  number = 0;
-  /** The monotonic time of the earliest attempt that may still take effect. */
-  firstSentMs = 0;
-  /** True if an earlier attempt may have been applied, or may still be applied. */
-  isInDoubt = false;
-  /** A timestamp from PD that no two-phase commit has used as its startTs yet, or 0. */
-  unusedTs = 0;
-  /** The age of the time from which the relative TTLs of the write count, unless the leader chooses that time. */
-  evaluation: EvaluationTime | undefined = undefined;
-  /** The sequence numbers of the unfinished writes that must take effect before this one, if there are any (write-order.ts). */
-  predecessors: readonly number[] | undefined = undefined;
-  /** Called whenever the write has entered the call queue as a single request. */
-  onQueued: (() => void) | undefined = undefined;
-
-  /** Only a single request can name its predecessors. @throws the refusal that `isOutOfOrder` recognizes, if the write has any */
-  checkNoPredecessors(): void {
-    const { message, details } = OUT_OF_ORDER;
-    if (this.predecessors !== undefined) throw new NokvError('NOKV_REFUSED', message, { details });
-  }
-
-  /**
-   * Returns the error to report to the caller. Once an attempt is in doubt, no later failure proves that nothing was written. The
-   * error is then always a timeout with outcome `unknown`. The refusal is not attached as its cause, because `hasCode` could find
-   * a conflict there, and callers respond to a conflict by running the write again.
-   */
-  failure(error: unknown): unknown {
-    if (!this.isInDoubt || !(error instanceof NokvError) || isOutOfOrder(error)) return error;
-    if (error.outcome === 'unknown' && error.code === 'NOKV_TIMEOUT') return error;
-    const message = `${oneStatement(error.message)}; the write may or may not have been applied`;
-    return new TimeoutError(message, { outcome: 'unknown' });
-  }
-}
-
 /** The fields that the caller provides to start a call. */
-export type CallPlan = Pick<
-  PendingCall,
-  'call' | 'name' | 'write' | 'bytes' | 'regionId' | 'deadlineMs'
-> &
+export type CallPlan = Pick<PendingCall, 'context' | 'call' | 'bytes' | 'regionId'> &
   Partial<Pick<PendingCall, 'clocks' | 'rangeVersion'>>;
 
 const ignore = (): void => undefined;
 const NO_CALL: Call = { kind: 'status' };
-const NO_WRITE = new WriteAttempts();
 
-export class PendingCall implements PendingRequest {
+export class PendingCall implements PendingRequest, WindowEntry {
   call: Call;
-  /** The operation's name in error messages, such as "put". */
-  readonly name: string;
-  /** The request id and state of a write. For other calls its number is 0. */
-  write: WriteAttempts;
+  readonly context: CallContext;
   readonly bytes: number;
   /** The work that the call means for a store. */
   readonly cost: number;
@@ -89,7 +31,7 @@ export class PendingCall implements PendingRequest {
   readonly regionId: number;
   /** The epoch version that the region must have, or 0 for any. */
   readonly rangeVersion: number;
-  /** The deadline. Like all times in this class, it is on the monotonic clock. */
+  /** The deadline of the context, or the queue's timeout if that ends earlier. Like all times here, it is on the monotonic clock. */
   deadlineMs: number;
   /** For the start of a watch: the time of each node's clock when the watch began. */
   readonly clocks: ReadonlyMap<Caller, number> | undefined;
@@ -101,7 +43,8 @@ export class PendingCall implements PendingRequest {
   attemptId = 0;
   /** True once the request of the current attempt has been sent. */
   isSent = false;
-  /** When the current attempt entered the congestion window of its connection, or undefined if it takes no room there. */
+  /** The congestion window in which the current attempt takes room. */
+  window: CongestionWindow | undefined = undefined;
   enteredWindowMs: number | undefined = undefined;
   /** The number of failed attempts, which determines the backoff. */
   failures = 0;
@@ -110,7 +53,10 @@ export class PendingCall implements PendingRequest {
   /** The earliest time of the next attempt, or 0 if there has been no backoff. */
   retryMs = 0;
   lastFailure: Error | undefined = undefined;
-  /** True once the call has left the waiting queue and holds a running slot. */
+  /** True while the request waits in the queue of its region. */
+  isQueued = false;
+  /** True while the request holds a running slot, and once it has held one. */
+  hasSlot = false;
   hasRun = false;
   isSettled = false;
 
@@ -121,8 +67,7 @@ export class PendingCall implements PendingRequest {
     reject: (error: Error) => void,
   ) {
     this.call = what.call;
-    this.name = what.name;
-    this.write = what.write;
+    this.context = what.context;
     this.bytes = what.bytes;
     this.cost = costOf(
       what.call,
@@ -130,7 +75,7 @@ export class PendingCall implements PendingRequest {
     );
     this.regionId = what.regionId;
     this.rangeVersion = what.rangeVersion ?? 0;
-    this.deadlineMs = what.deadlineMs;
+    this.deadlineMs = what.context.deadlineMs;
     this.clocks = what.clocks;
     this.resolve = resolve;
     this.reject = reject;
@@ -144,16 +89,23 @@ export class PendingCall implements PendingRequest {
   succeed(result: Result): void {
     this.resolve(result);
     this.call = NO_CALL;
-    this.write = NO_WRITE;
     this.resolve = this.reject = ignore;
   }
 
-  /** True if the call continues work that has begun: it is a retry, or the commit of a transaction that has read. */
+  leaveWindow(): void {
+    this.window?.release(this);
+    this.window = undefined;
+  }
+
+  /**
+   * True if the request continues work that has begun: it is a retry, or the commit of a transaction that has read. The value does not
+   * change while the request is queued.
+   */
   get isUrgent(): boolean {
     const { call } = this;
     return (
-      this.failures > 0 ||
-      this.write.isInDoubt ||
+      this.hasRun ||
+      this.context.isInDoubt ||
       ('unchanged' in call && (call.unchanged?.length ?? 0) > 0)
     );
   }
@@ -169,22 +121,22 @@ export class PendingCall implements PendingRequest {
     const nowMs = this.#owner.nowMs();
     this.isSent = true;
     // Attempts that certainly had no effect need no deduplication, so the write counts as new unless one is in doubt.
-    const { write } = this;
-    if (!write.isInDoubt) write.firstSentMs = nowMs;
+    const { context } = this;
+    if (!context.isInDoubt) context.firstSentMs = nowMs;
     const command = {
       client: this.#owner.clientId,
-      number: write.number,
+      number: context.number,
       // If this time were too late, a store that has evicted the id would apply the write a second time.
-      sentMs: caller.nodeClockAt(write.firstSentMs, WORST_DRIFT),
-      isRepeated: write.isInDoubt,
-      predecessors: write.predecessors,
+      sentMs: caller.nodeClockAt(context.firstSentMs, WORST_DRIFT),
+      isRepeated: context.isInDoubt,
+      predecessors: context.predecessors?.map(({ number }) => number),
     };
     return {
       leftMs: this.deadlineMs - nowMs,
       regionId: this.regionId,
       rangeVersion: this.rangeVersion,
       term: 0,
-      requestId: write.number > 0 ? command : undefined,
+      requestId: context.number > 0 ? command : undefined,
       call: this.#callFor(caller),
     };
   }

@@ -23,10 +23,9 @@ import {
 import { newHolder, type ResolveCall } from '../../rpc/messages/txn.js';
 import { SnapshotScopes } from './snapshot-scopes.js';
 import { lockOf, LockResolver } from './lock-resolver.js';
-import { TurnSlots } from '../write/turn-slots.js';
+import { CallContext } from './call-context.js';
 import type { CallQueue } from './call-queue.js';
 import type { Nodes } from './nodes.js';
-import { WriteAttempts } from './pending-call.js';
 import {
   isSnapshotUnavailable,
   isStaleEpoch,
@@ -34,7 +33,6 @@ import {
   type ResultOf,
   snapshotAt,
 } from './results.js';
-import { RetryPause } from './retry-pause.js';
 import { noRoute, type Route, type Routes } from './routes.js';
 import { Timestamps } from './timestamps.js';
 
@@ -47,9 +45,8 @@ export class RegionCalls {
   readonly env: Env;
   readonly queue: CallQueue;
   readonly timestamps: Timestamps;
-  readonly turnSlots: TurnSlots;
   readonly scopes = new SnapshotScopes();
-  readonly locks = new LockResolver((key, step, endMs) => this.sendTxnStep(key, step, endMs));
+  readonly locks = new LockResolver((key, step, context) => this.sendTxnStep(key, step, context));
   /** Counts the attempts of reads and writes that have met the lock of a transaction. */
   locksMet = 0;
   readonly #nodes: Nodes;
@@ -61,10 +58,10 @@ export class RegionCalls {
     this.env = env;
     this.queue = queue;
     this.#nodes = nodes;
-    this.turnSlots = new TurnSlots(env.clock);
     this.timestamps = new Timestamps(
       env.clock,
-      async (call, endMs) => resultOf('numbers', await queue.run('begin', call, 0, 0, endMs)).first,
+      async (call, endMs) =>
+        resultOf('numbers', await queue.run(new CallContext(env, 'begin', endMs), call)).first,
     );
   }
 
@@ -84,11 +81,6 @@ export class RegionCalls {
 
   nowMs(): number {
     return this.env.clock.monotonicMs();
-  }
-
-  /** Returns the deadline of a call that starts now. */
-  nextEndMs(): number {
-    return this.nowMs() + this.queue.timeoutMs;
   }
 
   /**
@@ -114,19 +106,16 @@ export class RegionCalls {
 
   /** Repeats `attempt` if a region's range has changed. With `isOwnSnapshot`, it also does so if a region rejects the snapshot. */
   async retry<T>(
-    name: string,
-    endMs: number,
+    context: CallContext,
     attempt: () => Promise<T>,
     isOwnSnapshot = false,
   ): Promise<T> {
-    let pause: RetryPause | undefined;
     for (;;) {
       try {
         return await attempt();
       } catch (error) {
-        pause ??= new RetryPause(this.env, name, endMs);
-        if (isOwnSnapshot && isSnapshotUnavailable(error)) await pause.wait(error as Error);
-        else if (isStaleEpoch(error)) await this.refresh(name, endMs, error);
+        if (isOwnSnapshot && isSnapshotUnavailable(error)) await context.wait(error as Error);
+        else if (isStaleEpoch(error)) await this.refresh(context, error);
         else throw error;
       }
     }
@@ -134,14 +123,14 @@ export class RegionCalls {
 
   /**
    * Reloads the routes from the nodes.
-   * @throws (rejects) TimeoutError with outcome `none` at the deadline. For a write in doubt, `WriteAttempts.failure` corrects
+   * @throws (rejects) TimeoutError with outcome `none` at the deadline. For a write in doubt, `CallContext.failure` corrects
    * the outcome.
    */
-  async refresh(name: string, endMs: number, cause?: unknown): Promise<void> {
+  async refresh(context: CallContext, cause?: unknown): Promise<void> {
     // The reload starts even if the deadline is near. A client with a short timeout would otherwise keep its stale routes forever.
-    await this.reloadRoutes(Math.min(REFRESH_MS, Math.max(0, endMs - this.nowMs())));
-    if (this.nowMs() >= endMs || this.env.simulation?.buggify('deadline at retry') === true) {
-      const message = `Cannot ${name}: no node reports a region that contains the key`;
+    await this.reloadRoutes(Math.min(REFRESH_MS, Math.max(0, context.leftMs)));
+    if (context.isOver) {
+      const message = `Cannot ${context.name}: no node reports a region that contains the key`;
       throw new TimeoutError(message, {
         outcome: 'none',
         cause,
@@ -164,12 +153,10 @@ export class RegionCalls {
    * @throws (rejects) NokvError NOKV_KEY_LOCKED if a write has to queue (write/write-turn.ts); the errors of `CallQueue.run`
    */
   async send(
-    name: string,
+    context: CallContext,
     given: Call,
     bytes: number,
     route: Route | undefined,
-    endMs: number,
-    write = new WriteAttempts(),
   ): Promise<Result> {
     let call = given;
     const takesSnapshot = 'at' in call && call.at === undefined;
@@ -177,39 +164,35 @@ export class RegionCalls {
       route?.regionId ?? 0,
       takesSnapshot ? (route?.rangeVersion ?? 0) : 0,
     ];
-    let pause: RetryPause | undefined;
     let readTs: LaterSnapshot | undefined;
-    for (;;) {
+    for (let isFirst = true; ; isFirst = false) {
       try {
-        const result = await this.queue.run(name, call, bytes, regionId, endMs, write, epoch);
+        const result = await this.queue.run(context, call, bytes, regionId, epoch);
         this.#recordTime(result);
         if (!takesSnapshot || !('at' in result)) return result;
-        if (route === undefined) throw noRoute(name);
+        if (route === undefined) throw noRoute(context.name);
         this.scopes.add(result.at, route);
         return result;
       } catch (error) {
         if (lockOf(error) === undefined) throw error;
         this.locksMet++;
-        const isFirst = pause === undefined;
-        pause ??= new RetryPause(this.env, name, endMs);
         if (takesSnapshot && isRead(call) && this.routes.isSplit && readTs?.hasFailed !== false)
-          readTs = this.#requestSnapshot(endMs);
+          readTs = this.#requestSnapshot(context);
         // Only a turn tells a write when its wait is over, which is when its TTLs have to start.
-        const takesTurn = needsTurn(call) || write.evaluation?.hasTtl === true;
+        const takesTurn = needsTurn(call) || context.evaluation?.hasTtl === true;
         if (this.mayReserve && call.kind === 'write' && !takesTurn)
           call = { holder: newHolder(this.env.random), ...call };
-        if (this.mayReserve && takesTurn)
-          await this.locks.resolveOrThrow(error, isFirst, pause, endMs);
-        else await this.locks.beforeRetry(error, pause, endMs);
+        if (this.mayReserve && takesTurn) await this.locks.resolveOrThrow(error, isFirst, context);
+        else await this.locks.beforeRetry(error, context);
       }
       if (readTs?.at !== undefined && isRead(call))
-        return this.send(name, { ...call, at: readTs.at }, bytes, route, endMs);
+        return this.send(context, { ...call, at: readTs.at }, bytes, route);
     }
   }
 
-  #requestSnapshot(endMs: number): LaterSnapshot {
+  #requestSnapshot({ deadlineMs }: CallContext): LaterSnapshot {
     const later: LaterSnapshot = { at: undefined, hasFailed: false };
-    this.timestamps.next(0, Math.min(endMs, this.nowMs() + READ_TS_MS)).then(
+    this.timestamps.next(0, Math.min(deadlineMs, this.nowMs() + READ_TS_MS)).then(
       (timestamp) => (later.at = snapshotAt(timestamp)),
       () => (later.hasFailed = true),
     );
@@ -220,17 +203,13 @@ export class RegionCalls {
    * Returns the route of a key, and refreshes the routes until one is found. Returns undefined if the client knows no region yet;
    * the store that receives the call then finds the region.
    */
-  async routeOf(
-    name: string,
-    key: Uint8Array | undefined,
-    endMs: number,
-  ): Promise<Route | undefined> {
+  async routeOf(context: CallContext, key: Uint8Array | undefined): Promise<Route | undefined> {
     const { routes } = this.#nodes;
     if (routes.list.length === 0) return undefined;
     for (;;) {
       const route = routes.find(key);
       if (route !== undefined) return route;
-      await this.refresh(name, endMs);
+      await this.refresh(context);
     }
   }
 
@@ -238,20 +217,19 @@ export class RegionCalls {
   async sendTxnStep(
     key: Uint8Array,
     step: Omit<ResolveCall, 'kind' | 'key'>,
-    endMs: number,
-    sent = new WriteAttempts(),
+    context: CallContext,
   ): Promise<ResultOf<'settle'>> {
     const call = { kind: 'settle', key, ...step } as const;
     for (;;) {
-      const regionId = (await this.routeOf('commit', key, endMs))?.regionId ?? 0;
+      const regionId = (await this.routeOf(context, key))?.regionId ?? 0;
       try {
-        return resultOf('settle', await this.queue.run('commit', call, 0, regionId, endMs, sent));
+        return resultOf('settle', await this.queue.run(context, call, 0, regionId));
       } catch (error) {
         if (!isStaleEpoch(error)) throw error;
-        if (sent.isInDoubt && step.commitTs > 0) {
+        if (context.isInDoubt && step.commitTs > 0) {
           this.env.simulation?.reach('commit in doubt meets a new epoch');
         }
-        await this.refresh('commit', endMs, error);
+        await this.refresh(context, error);
       }
     }
   }

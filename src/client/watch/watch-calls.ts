@@ -11,7 +11,7 @@ import { CallQueue } from '../routing/call-queue.js';
 import { type ClusterCalls, resultOf } from '../cluster-calls.js';
 import { lockOf } from '../routing/lock-resolver.js';
 import type { Nodes } from '../routing/nodes.js';
-import { type PendingCall, WriteAttempts } from '../routing/pending-call.js';
+import type { PendingCall } from '../routing/pending-call.js';
 
 /** A watch, as far as WatchCalls needs to know it. */
 export interface Watcher {
@@ -113,11 +113,9 @@ export class WatchCalls {
       const result = await new Promise<unknown>((resolve, reject) => {
         const what = {
           call: { kind: 'changes', ...call },
-          name: 'watch',
-          write: new WriteAttempts(),
+          context: this.#queue.begin('watch'),
           bytes: 0,
           regionId,
-          deadlineMs: Infinity,
           clocks,
         } as const;
         asked = this.#queue.start(what, resolve, reject);

@@ -9,8 +9,8 @@ import { containsKey } from '../../base/key-range.js';
 import type { Result } from '../../rpc/messages/calls.js';
 import { type BulkCall, keysOfBulkCall, rangeOfBulkCall } from '../../rpc/messages/ingest.js';
 import type { TransactionId } from '../../rpc/messages/txn.js';
+import { CallContext, OVERTAKING } from '../routing/call-context.js';
 import type { ClusterReads } from '../routing/cluster-reads.js';
-import { WriteAttempts } from '../routing/pending-call.js';
 import type { RegionCalls } from '../routing/region-calls.js';
 import { isStaleEpoch, resultOf, type ResultOf } from '../routing/results.js';
 import type { Contention, ContentionHost } from './contention.js';
@@ -36,16 +36,16 @@ export class ClusterWrites {
     const { env, queue, locks } = regions;
     this.#regions = regions;
     this.#reads = reads;
-    this.#turns = new WriteTurns(env, { calls, clock: env.clock, random: env.random });
+    this.#turns = new WriteTurns({ calls, clock: env.clock, random: env.random });
     this.#twoPhase = {
       env,
       locks,
-      sendTxnStep: (key, step, endMs) => regions.sendTxnStep(key, step, endMs),
+      sendTxnStep: (key, step, context) => regions.sendTxnStep(key, step, context),
       hasRangeLocks: () => regions.mayReserve,
       mayCommitAbove: () => regions.mayCommitAbove,
-      commitPrimary: (id, commit, endMs) => this.#commitPrimary(id, commit, endMs),
+      commitPrimary: (id, commit, context) => this.#commitPrimary(id, commit, context),
       timestamp: (above, endMs) => regions.timestamps.next(above, endMs),
-      prewrite: async (transaction, part, { startTs = 0, holder }, endMs, sent) => {
+      prewrite: async (transaction, part, { startTs = 0, holder }, context) => {
         const { conditions, unchanged, clears, operations, route } = part;
         const write = {
           conditions,
@@ -56,11 +56,11 @@ export class ClusterWrites {
           ...(holder === undefined ? {} : { holder }),
         };
         const call = { kind: 'lock', transaction, ...write } as const;
-        return resultOf('lock', await queue.run('commit', call, 0, route.regionId, endMs, sent));
+        return resultOf('lock', await queue.run(context, call, 0, route.regionId));
       },
-      validate: async (part, unchanged, startTs, version, endMs) => {
+      validate: async (part, unchanged, startTs, version, context) => {
         const call = { kind: 'validate', unchanged, startTs, commitTs: version } as const;
-        const result = await queue.run('commit', call, 0, part.route.regionId, endMs);
+        const result = await queue.run(context, call, 0, part.route.regionId);
         return resultOf('write', result).unmet;
       },
     };
@@ -68,93 +68,80 @@ export class ClusterWrites {
 
   /** See `ClusterCalls.run`. */
   async write(
-    name: string,
+    context: CallContext,
     call: RangeWrite,
     bytes: number,
-    endMs: number,
     contention?: Contention,
-    sent = attemptsOf(call, contention),
   ): Promise<Result> {
     const regions = this.#regions;
-    const attempt = (holder: number | undefined, untilMs: number): Promise<Result> => {
+    if (call.startTs !== undefined || contention !== undefined)
+      adoptTimes(context, call, contention);
+    const attempt = (holder: number | undefined): Promise<Result> => {
       const own = holder === undefined ? call : { holder, ...call };
-      return regions.retry(name, untilMs, () => this.#write(name, own, bytes, untilMs, sent));
+      return regions.retry(context, () => this.#write(context, own, bytes));
     };
     try {
       if (call.ranges !== undefined && !regions.mayReserve)
-        await checkUpgraded(this.#rangeHost(name, endMs));
-      return await this.#turns.run({ name, write: call, endMs, sent, contention }, attempt);
+        await checkUpgraded(this.#rangeHost(context));
+      return await this.#turns.run({ context, write: call, contention }, attempt);
     } catch (error) {
-      throw sent.failure(error);
+      throw context.failure(error);
     }
   }
 
-  #rangeHost(name: string, endMs: number, holder?: number): RangeWriteHost {
+  #rangeHost(context: CallContext, holder?: number): RangeWriteHost {
     const regions = this.#regions;
-    return { name, endMs, regions, read: (call) => this.#reads.read(name, call, 0, endMs, holder) };
+    return { context, regions, read: (call) => this.#reads.read(context.step(), call, 0, holder) };
   }
 
   /**
-   * Writes in one phase if all keys are in one region, and with a two-phase commit otherwise. `sent` describes the earlier
-   * attempts. A region that has taken over the keys in a split or merge also knows their request id, so it can deduplicate the
-   * write.
+   * Writes in one phase if all keys are in one region, and with a two-phase commit otherwise. A region that has taken over the keys
+   * in a split or merge also knows the request id of the earlier attempts, so it can deduplicate the write.
    */
-  #write(
-    name: string,
-    call: RangeWrite,
-    bytes: number,
-    endMs: number,
-    sent: WriteAttempts,
-  ): Promise<Result> {
+  #write(context: CallContext, call: RangeWrite, bytes: number): Promise<Result> {
     const { routes } = this.#regions;
     const route = routes.isSplit ? routeOfOneKey(routes, call) : routes.list[0];
-    if (routes.isSplit && route === undefined)
-      return this.#writeParts(name, call, bytes, endMs, sent);
-    return this.#regions.send(name, call, bytes, route, endMs, sent);
+    if (routes.isSplit && route === undefined) return this.#writeParts(context, call, bytes);
+    return this.#regions.send(context, call, bytes, route);
   }
 
-  async #writeParts(
-    name: string,
-    call: RangeWrite,
-    bytes: number,
-    endMs: number,
-    sent: WriteAttempts,
-  ): Promise<Result> {
+  async #writeParts(context: CallContext, call: RangeWrite, bytes: number): Promise<Result> {
     const { routes } = this.#regions;
     let parts = splitWrite(routes, call);
     while (parts === undefined) {
-      await this.#regions.refresh(name, endMs);
+      await this.#regions.refresh(context);
       parts = splitWrite(routes, call);
     }
     const [first] = parts;
     if (first === undefined) return { kind: 'write', unmet: -1 };
-    if (parts.length === 1) return this.#regions.send(name, call, bytes, first.route, endMs, sent);
-    sent.checkNoPredecessors();
-    if (sent.isInDoubt) {
-      const message = `Cannot ${name}: its region was split while the outcome of the write was unknown`;
+    if (parts.length === 1) return this.#regions.send(context, call, bytes, first.route);
+    // Only a single request can name its predecessors.
+    if (context.predecessors !== undefined) throw OVERTAKING;
+    if (context.isInDoubt) {
+      const message = `Cannot ${context.name}: its region was split while the outcome of the write was unknown`;
       throw new TimeoutError(message, { outcome: 'unknown' });
     }
     if (call.ranges === 'new') {
-      const host = this.#rangeHost(name, endMs, call.holder);
-      return this.#write(name, await prepareRanges(host, call, parts.length), bytes, endMs, sent);
+      const host = this.#rangeHost(context, call.holder);
+      return this.#write(context, await prepareRanges(host, call, parts.length), bytes);
     }
     if (call.operations.length === 0) {
       const cleared = parts.find(({ clears }) => clears.length > 0)?.clears[0];
-      if (cleared === undefined) return this.#checkParts(name, parts, endMs);
+      if (cleared === undefined) return this.#checkParts(context, parts);
       // A two-phase commit needs a primary key. Deleting the first key of a cleared range changes nothing about the write.
       const key = cleared.start ?? new Uint8Array(0);
       const operations = [{ type: 'del', family: cleared.family, key } as const];
-      return this.#write(name, { ...call, operations }, bytes, endMs, sent);
+      return this.#write(context, { ...call, operations }, bytes);
     }
     // A startTs identifies one commit attempt, so a timestamp serves only once. TTLs count from startTs, so a write with a TTL needs a
     // current one. 0 requests a new timestamp.
     const ttlMs = shortestTtlOf(call);
     const hasTtl = ttlMs !== Infinity;
-    const start = hasTtl ? 0 : sent.unusedTs;
-    sent.unusedTs = 0;
-    if (hasTtl) (sent.evaluation ??= new EvaluationTime(this.#regions.env.clock)).ttlMs = ttlMs;
-    const options = { mayQueue: this.#regions.mayReserve, evaluation: sent.evaluation, hasTtl };
-    const unmet = await twoPhaseCommit(this.#twoPhase, call, parts, endMs, start, options);
+    const start = hasTtl ? 0 : context.unusedTs;
+    context.unusedTs = 0;
+    if (hasTtl) (context.evaluation ??= new EvaluationTime(this.#regions.env.clock)).ttlMs = ttlMs;
+    const options = { mayQueue: this.#regions.mayReserve, evaluation: context.evaluation, hasTtl };
+    const unmet = await twoPhaseCommit(this.#twoPhase, call, parts, context, start, options);
     return { kind: 'write', unmet };
   }
 
@@ -162,48 +149,48 @@ export class ClusterWrites {
    * Checks the conditions and the read set of a write that has no operations. A row that is unchanged now has been unchanged at
    * every time since it was read, so the order in which the regions respond does not matter.
    */
-  async #checkParts(name: string, parts: readonly WritePart[], endMs: number): Promise<Result> {
+  async #checkParts(context: CallContext, parts: readonly WritePart[]): Promise<Result> {
     const checks = parts.map(async ({ conditions, unchanged, route, indexes }) => {
       const call = { kind: 'write', conditions, unchanged, operations: [] } as const;
-      const { unmet } = resultOf('write', await this.#regions.send(name, call, 0, route, endMs));
+      const { unmet } = resultOf('write', await this.#regions.send(context.step(), call, 0, route));
       return unmet < 0 ? -1 : (indexes[unmet] as number);
     });
     return { kind: 'write', unmet: (await Promise.all(checks)).find((place) => place >= 0) ?? -1 };
   }
 
   /**
-   * Commits the primary key. One `WriteAttempts` covers all attempts, whichever region holds the primary key by then, so the
-   * client never forgets that the commit is in doubt.
+   * Commits the primary key. One context covers all attempts, whichever region holds the primary key by then, so the client never
+   * forgets that the commit is in doubt.
    */
   async #commitPrimary(
     transaction: TransactionId,
     commit: CommitStep,
-    endMs: number,
+    context: CallContext,
   ): Promise<ResultOf<'settle'>> {
     const step = { transaction, isExpired: false, ...commit };
-    const sent = new WriteAttempts();
     try {
-      return await this.#regions.sendTxnStep(transaction.primary.key, step, endMs, sent);
+      return await this.#regions.sendTxnStep(transaction.primary.key, step, context);
     } catch (error) {
-      throw sent.failure(error);
+      throw context.failure(error);
     } finally {
-      if (sent.isInDoubt) this.#regions.env.simulation?.reach('commit in doubt');
+      if (context.isInDoubt) this.#regions.env.simulation?.reach('commit in doubt');
     }
   }
 
   /** See `ClusterCalls.writeBulk`. */
-  writeBulk(call: BulkCall, bytes: number, sent: WriteAttempts): Promise<Result | undefined> {
-    const [regions, name] = [this.#regions, 'ingest'];
+  writeBulk(context: CallContext, call: BulkCall, bytes: number): Promise<Result | undefined> {
+    const regions = this.#regions;
     const [first, last] = keysOfBulkCall(call);
-    const attempt = (_: number | undefined, endMs: number): Promise<Result | undefined> =>
-      regions.retry(name, endMs, async () => {
-        const route = await regions.routeOf(name, first, endMs);
+    const attempt = (): Promise<Result | undefined> =>
+      regions.retry(context, async () => {
+        const route = await regions.routeOf(context, first);
         if (route !== undefined && !containsKey(route, last)) return undefined;
-        return regions.send(name, call, bytes, route, endMs, sent);
+        return regions.send(context, call, bytes, route);
       });
     const clears = call.kind === 'piece' ? [] : [rangeOfBulkCall(call)];
     const write = { conditions: [], operations: [], clears };
-    return this.#turns.run({ name, write, endMs: regions.nextEndMs(), sent }, attempt);
+    context.restartTimeout(regions.queue.timeoutMs);
+    return this.#turns.run({ context, write }, attempt);
   }
 
   /** See `ClusterCalls.writeLarge`. */
@@ -213,7 +200,7 @@ export class ClusterWrites {
       {
         ...this.#twoPhase,
         timestamp: (above, endMs) => this.#anyTimestamp(above, endMs),
-        nextEndMs: () => regions.nextEndMs(),
+        timeoutMs: regions.queue.timeoutMs,
         regionOf: (key) => regions.routes.find(key)?.regionId ?? 0,
         forEachPart: (batch, send) => this.#forEachPart(batch, send),
       },
@@ -223,17 +210,18 @@ export class ClusterWrites {
 
   /** Returns a timestamp from the cluster's only region if that assigns its own versions, and otherwise from PD. */
   async #anyTimestamp(above: number, endMs: number): Promise<number> {
+    const context = new CallContext(this.#regions.env, 'commit', endMs);
     for (
       let cause: unknown;
       !this.#regions.routes.isSplit;
-      await this.#regions.refresh('commit', endMs, cause)
+      await this.#regions.refresh(context, cause)
     ) {
       const regionId = this.#regions.routes.list[0]?.regionId ?? 0;
       try {
         const call = { kind: 'region-timestamp' } as const;
         const { first } = resultOf(
           'numbers',
-          await this.#regions.queue.run('commit', call, 0, regionId, endMs),
+          await this.#regions.queue.run(context, call, 0, regionId),
         );
         if (first > 0) return first;
         break;
@@ -247,8 +235,8 @@ export class ClusterWrites {
 
   /** See `LargeCommitHost.forEachPart`. */
   async #forEachPart(write: Write, send: (part: WritePart) => Promise<number>): Promise<number> {
-    const endMs = this.#regions.nextEndMs();
-    for (let cause: unknown; ; await this.#regions.refresh('commit', endMs, cause)) {
+    const context = this.#regions.queue.begin('commit');
+    for (let cause: unknown; ; await this.#regions.refresh(context, cause)) {
       const parts = splitWrite(this.#regions.routes, write);
       if (parts === undefined) continue;
       try {
@@ -266,12 +254,10 @@ export class ClusterWrites {
 }
 
 /** The first two-phase commit of a write starts at the timestamp of its reads. Without reads, it takes the caller's spare timestamp. */
-function attemptsOf({ startTs }: RangeWrite, contention?: Contention): WriteAttempts {
-  const sent = new WriteAttempts();
-  sent.unusedTs = startTs ?? contention?.spareTs ?? 0;
-  sent.evaluation = contention?.evaluation;
+function adoptTimes(context: CallContext, { startTs }: RangeWrite, contention?: Contention): void {
+  context.unusedTs = startTs ?? contention?.spareTs ?? 0;
+  context.evaluation = contention?.evaluation;
   if (contention !== undefined) contention.spareTs = 0;
-  return sent;
 }
 
 /** Returns the shortest `ttlMs` among the puts of a write, or Infinity if none has one. */

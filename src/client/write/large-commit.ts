@@ -12,6 +12,7 @@ import { assert } from '../../base/assert.js';
 import { MIB } from '../../base/limits.js';
 import type { RowOperation, Unchanged } from '../../rpc/messages/kv.js';
 import { STEP_ROWS, type TransactionId } from '../../rpc/messages/txn.js';
+import { CallContext } from '../routing/call-context.js';
 import type { Decision } from '../routing/lock-resolver.js';
 import type { Write, WritePart } from './split-write.js';
 import {
@@ -28,8 +29,7 @@ const BATCH_BYTES = MIB;
 const RETRY_TIMEOUTS = 3;
 
 export interface LargeCommitHost extends TwoPhaseHost {
-  /** Returns the deadline of a request that starts now. */
-  nextEndMs(): number;
+  readonly timeoutMs: number;
   regionOf(key: Uint8Array): number;
   /**
    * Calls `send` for each region's part of a write, until it returns an index other than -1, which is then the result. It starts again
@@ -66,11 +66,9 @@ export function largeCommit(host: LargeCommitHost, given: LargeWrite): Promise<n
     first,
     host.env.simulation?.knob('transactionStepRows', STEP_ROWS) ?? STEP_ROWS,
   );
-  const nowMs = host.env.clock.monotonicMs();
-  const endMs = nowMs + RETRY_TIMEOUTS * (host.nextEndMs() - nowMs);
   return commitWithRetries(
     host,
-    endMs,
+    CallContext.begin(host.env, 'commit', RETRY_TIMEOUTS * host.timeoutMs),
     0,
     (startTs, commitTsMs) =>
       new LargeCommit(host, { startTs, primary }, { write, commitTsMs }, batches),
@@ -89,7 +87,9 @@ class LargeCommit extends Commit {
     plan: { readonly write: Write; readonly commitTsMs: number },
     batches: Batches,
   ) {
-    super(host, id, { ...plan, parts: [], locking: [] }, () => host.nextEndMs());
+    super(host, id, { ...plan, parts: [], locking: [] }, () =>
+      CallContext.begin(host.env, 'commit', host.timeoutMs),
+    );
     this.#host = host;
     this.#batches = batches;
   }

@@ -18,6 +18,7 @@ import {
   type WriteCall,
 } from '../../rpc/messages/kv.js';
 import type { RowKey } from '../../rpc/messages/txn.js';
+import type { CallContext } from '../routing/call-context.js';
 import type { RegionCalls } from '../routing/region-calls.js';
 import { snapshotAt } from '../routing/results.js';
 
@@ -31,9 +32,7 @@ export interface RangeWrite extends WriteCall {
 
 export interface RangeWriteHost {
   readonly regions: RegionCalls;
-  /** The name of the call in error messages, and its deadline. */
-  readonly name: string;
-  readonly endMs: number;
+  readonly context: CallContext;
   read(call: GetCall | ScanCall): Promise<Result>;
 }
 
@@ -54,9 +53,13 @@ export async function checkUpgraded(host: RangeWriteHost): Promise<void> {
   // A node sends a changed cluster version before any response. A client that has connected to a starting cluster learns it here.
   await host.read({ kind: 'get', family: FAMILY_DEFAULT, keys: [], bytesMax: 0, at: undefined });
   if (host.regions.mayReserve) return;
-  throw new NokvError('NOKV_REFUSED', `Cannot ${host.name}: range deletes need cluster version 2`, {
-    hint: 'Upgrade all nodes and run nokv cluster upgrade, or use db.clear()',
-  });
+  throw new NokvError(
+    'NOKV_REFUSED',
+    `Cannot ${host.context.name}: range deletes need cluster version 2`,
+    {
+      hint: 'Upgrade all nodes and run nokv cluster upgrade, or use db.clear()',
+    },
+  );
 }
 
 /**
@@ -78,10 +81,15 @@ export async function prepareRanges(
   const isCounted = regions > REGION_LIMITS_MAX;
   const prepared = { ...call, ranges: 'prepared' } as const;
   if (!isCounted && operations.length > 0) return prepared;
-  const { name, endMs } = host;
+  const { context } = host;
   const findFirst = async (): Promise<RowKey | undefined> =>
-    firstRow(host, clears, snapshotAt(await host.regions.timestamps.next(0, endMs)), isCounted);
-  const first = await host.regions.retry(name, endMs, findFirst, true);
+    firstRow(
+      host,
+      clears,
+      snapshotAt(await host.regions.timestamps.next(0, context.deadlineMs)),
+      isCounted,
+    );
+  const first = await host.regions.retry(context, findFirst, true);
   if (operations.length > 0) return prepared;
   if (first === undefined) return { ...call, ...withRanges([]) };
   return { ...prepared, operations: [{ type: 'del', ...first }] };
@@ -117,8 +125,8 @@ async function firstRow(
   return first;
 }
 
-function tooManyRows({ name }: RangeWriteHost, rowsMax: number): NokvError {
-  return new NokvError('NOKV_INVALID', `Cannot ${name}: the ranges have too many rows`, {
+function tooManyRows({ context }: RangeWriteHost, rowsMax: number): NokvError {
+  return new NokvError('NOKV_INVALID', `Cannot ${context.name}: the ranges have too many rows`, {
     details: { reason: CLEAR_REFUSED, rowsMax },
     hint: 'Delete smaller ranges, one after another, or use db.clear()',
   });

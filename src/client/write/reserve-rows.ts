@@ -7,9 +7,11 @@ import { compareStarts, type RowRange } from '../../base/key-range.js';
 import type { Result } from '../../rpc/messages/calls.js';
 import type { Unchanged } from '../../rpc/messages/kv.js';
 import { type ReserveCall, type RowKey, STILL_WAITING } from '../../rpc/messages/txn.js';
+import { CallContext } from '../routing/call-context.js';
 import type { RegionCalls } from '../routing/region-calls.js';
 import type { Route } from '../routing/routes.js';
 import { splitWrite, type WritePart } from './split-write.js';
+import type { TurnSlots } from './turn-slots.js';
 
 /** The interval between the renewals of a reservation, and the number of reads that each of them names. */
 const RENEW_MS = 500;
@@ -47,12 +49,13 @@ export function rangeAsRead({ family, start, end }: RowRange): Unchanged {
  */
 export async function reserveRows(
   regions: RegionCalls,
+  slots: TurnSlots,
   request: ReserveRequest,
   endMs: number,
 ): Promise<Reserved | undefined> {
   // The rows on which the call has lost come first.
   const [lostIn] = split(regions, request.reads.slice(0, 1));
-  const freeSlot = await regions.turnSlots.take(lostIn?.route.regionId ?? 0, request.bytes, endMs);
+  const freeSlot = await slots.take(lostIn?.route.regionId ?? 0, request.bytes, endMs);
   if (freeSlot === undefined) return undefined;
   // All clients reserve regions in key order, so that they do not wait for each other in a cycle.
   const parts = split(regions, request.reads).toSorted((a, b) =>
@@ -92,14 +95,9 @@ async function waitForTurn(
 ): Promise<unknown> {
   try {
     while (regions.nowMs() < endMs) {
-      const untilMs = Math.min(endMs, regions.nextEndMs());
-      const result = await regions.send(
-        'reserve',
-        callOf(regions, request, reads),
-        0,
-        route,
-        untilMs,
-      );
+      const context = regions.queue.begin('reserve');
+      context.deadlineMs = Math.min(context.deadlineMs, endMs);
+      const result = await regions.send(context, callOf(regions, request, reads), 0, route);
       if (result.kind !== 'write' || result.unmet !== STILL_WAITING) break;
     }
     return undefined;
@@ -137,11 +135,11 @@ function renewUntilReleased(
 
 /** Unlike `RegionCalls.send`, this rejects when the call meets a lock. */
 const sendOnce = (
-  { queue }: RegionCalls,
+  { env, queue }: RegionCalls,
   call: ReserveCall,
   route: Route,
   endMs: number,
-): Promise<Result> => queue.run('reserve', call, 0, route.regionId, endMs);
+): Promise<Result> => queue.run(new CallContext(env, 'reserve', endMs), call, 0, route.regionId);
 
 function callOf(
   regions: RegionCalls,

@@ -33,13 +33,13 @@ import {
   resolveRegion,
   type SendTxnStep,
 } from '../routing/lock-resolver.js';
-import { WriteAttempts } from '../routing/pending-call.js';
-import { type RetryEnv, RetryPause } from '../routing/retry-pause.js';
+import type { CallContext, ContextEnv } from '../routing/call-context.js';
 import type { Write, WritePart } from './split-write.js';
 import { contendedKey } from './write-turn.js';
 
+/** Each request gets a step of the call's context, which records whether that request is in doubt. */
 export interface TwoPhaseHost {
-  readonly env: RetryEnv & Pick<Env, 'failpoints'>;
+  readonly env: ContextEnv & Pick<Env, 'failpoints'>;
   readonly locks: LockResolver;
   readonly sendTxnStep: SendTxnStep;
   /** True if every store locks the ranges that a prewrite clears. Without those locks, inserts would starve a validated clear. */
@@ -47,15 +47,18 @@ export interface TwoPhaseHost {
   /** True if the stores can get the commitTs themselves. */
   mayCommitAbove(): boolean;
   /** Commits the primary key. @throws (rejects) an error with outcome `unknown` if any attempt may have reached the region */
-  commitPrimary(transaction: TransactionId, commit: CommitStep, endMs: number): Promise<Decision>;
+  commitPrimary(
+    transaction: TransactionId,
+    commit: CommitStep,
+    context: CallContext,
+  ): Promise<Decision>;
   timestamp(above: number, endMs: number): Promise<number>;
   /** Prewrites the part of one region. @throws (rejects) NokvError NOKV_KEY_LOCKED; the errors of `CallQueue.run` */
   prewrite(
     transaction: TransactionId,
     part: WritePart,
     write: Pick<Write, 'startTs' | 'holder'>,
-    endMs: number,
-    sent: WriteAttempts,
+    context: CallContext,
   ): Promise<PrewriteResponse>;
   /** Returns the index of the first read that has changed, or -1. @throws (rejects) the errors of `prewrite` */
   validate(
@@ -63,7 +66,7 @@ export interface TwoPhaseHost {
     reads: readonly Unchanged[],
     startTs: number,
     commitTs: number,
-    endMs: number,
+    context: CallContext,
   ): Promise<number>;
 }
 
@@ -109,42 +112,43 @@ export async function twoPhaseCommit(
   host: TwoPhaseHost,
   write: Write,
   parts: readonly WritePart[],
-  endMs: number,
+  context: CallContext,
   startTs: number,
   { mayQueue = false, evaluation, hasTtl = false }: TwoPhaseOptions = {},
 ): Promise<number> {
   const { primary, locking } = choosePrimary(parts);
+  // The steps that run in the background must not see a timeout that starts again later.
+  const commit = context.step('commit');
   let commitsAbove = host.mayCommitAbove() && !needsValidation(write);
   const findStaleness = (): Error | undefined => {
     // A write that could commit now must not run out of time instead.
-    if (evaluation?.takeRepeat(endMs - CLEANUP_MS) !== true) return undefined;
+    if (evaluation?.takeRepeat(context.deadlineMs - CLEANUP_MS) !== true) return undefined;
     return hasTtl ? STALE_START : STALE_TIME;
   };
-  return commitWithRetries(host, endMs, startTs, (start, commitTsMs, sinceMs) => {
+  return commitWithRetries(host, commit, startTs, (start, commitTsMs, sinceMs) => {
     if (hasTtl) evaluation?.begin(sinceMs);
     const plan = { write, parts, locking, commitTsMs, mayQueue, commitsAbove, findStaleness };
     // The primary's store may be the only one that cannot reach PD, so a later attempt gets its commitTs through any node.
     commitsAbove = false;
-    return new Commit(host, { startTs: start, primary }, plan, () => endMs);
+    return new Commit(host, { startTs: start, primary }, plan, () => commit.step());
   });
 }
 
 /**
- * Runs the attempts that `begin` creates until one has a result. No attempt starts after `endMs`. `sinceMs` is the monotonic time before
+ * Runs the attempts that `begin` creates until one has a result. No attempt starts after the deadline. `sinceMs` is the monotonic time before
  * the attempt's startTs was requested. See `twoPhaseCommit`.
  */
 export async function commitWithRetries(
   host: TwoPhaseHost,
-  endMs: number,
+  context: CallContext,
   startTs: number,
   begin: (startTs: number, commitTsMs: number, sinceMs: number) => Commit,
 ): Promise<number> {
-  const pause = new RetryPause(host.env, 'commit', endMs);
   let commitTsMs = COMMIT_TS_MS;
   for (let start = startTs; ; start = 0) {
     const sinceMs = host.env.clock.monotonicMs();
     const attempt = await begin(
-      start || (await host.timestamp(0, endMs)),
+      start || (await host.timestamp(0, context.deadlineMs)),
       commitTsMs,
       sinceMs,
     ).run();
@@ -152,8 +156,8 @@ export async function commitWithRetries(
     const { retryAfter } = attempt;
     if (retryAfter === STALE_TIME) throw retryAfter;
     if (retryAfter instanceof TimeoutError) commitTsMs *= 2;
-    if (lockOf(retryAfter) === undefined) await pause.wait(retryAfter);
-    else await host.locks.beforeRetry(retryAfter, pause, endMs);
+    if (lockOf(retryAfter) === undefined) await context.wait(retryAfter);
+    else await host.locks.beforeRetry(retryAfter, context);
   }
 }
 
@@ -209,21 +213,26 @@ export class Commit {
   readonly #host: TwoPhaseHost;
   readonly #id: TransactionId;
   readonly #plan: CommitPlan;
-  /** Returns the deadline of the next request. */
-  readonly #nextEndMs: () => number;
+  /** Returns the context of the next request. */
+  readonly #nextStep: () => CallContext;
   /** The parts that may hold locks. Only a refusal of every request that was sent proves that a part holds none. */
   readonly #locked = new Set<WritePart>();
   #isOver = false;
 
-  constructor(host: TwoPhaseHost, id: TransactionId, plan: CommitPlan, nextEndMs: () => number) {
+  constructor(
+    host: TwoPhaseHost,
+    id: TransactionId,
+    plan: CommitPlan,
+    nextStep: () => CallContext,
+  ) {
     this.#host = host;
     this.#id = id;
     this.#plan = plan;
-    this.#nextEndMs = nextEndMs;
+    this.#nextStep = nextStep;
   }
 
   get #endMs(): number {
-    return this.#nextEndMs();
+    return this.#nextStep().deadlineMs;
   }
 
   async run(): Promise<Attempt> {
@@ -322,25 +331,22 @@ export class Commit {
    * @throws (rejects) NokvError NOKV_KEY_LOCKED for a lock for which it does not wait
    */
   protected async prewrite(part: WritePart): Promise<PrewriteResponse> {
-    const [host, endMs] = [this.#host, this.#endMs];
-    const pause = new RetryPause(host.env, 'commit', endMs);
-    const sent = new WriteAttempts();
+    const [host, context] = [this.#host, this.#nextStep()];
     // A leader locks a cleared range before the prewrite is replicated, so that lock can outlast a refusal.
     if (part.clears.length > 0) this.#locked.add(part);
     for (let isFirst = true; ; isFirst = false) {
       try {
-        const response = await host.prewrite(this.#id, part, this.#plan.write, endMs, sent);
-        if (response.unmet < 0 || sent.isInDoubt) this.#locked.add(part);
+        const response = await host.prewrite(this.#id, part, this.#plan.write, context);
+        if (response.unmet < 0 || context.isInDoubt) this.#locked.add(part);
         return response;
       } catch (error) {
-        if (sent.isInDoubt) this.#locked.add(part);
+        if (context.isInDoubt) this.#locked.add(part);
         const lock = lockOf(error);
         if (lock === undefined) throw error;
-        if (this.#plan.mayQueue === true)
-          await host.locks.resolveOrThrow(error, isFirst, pause, endMs);
-        else if (await host.locks.resolve(lock, endMs)) pause.mustHaveTime(error as Error);
+        if (this.#plan.mayQueue === true) await host.locks.resolveOrThrow(error, isFirst, context);
+        else if (await host.locks.resolve(lock, context)) context.mustHaveTime(error as Error);
         else if (lock.transaction.startTs < this.#id.startTs) throw error;
-        else await pause.wait(error as Error);
+        else await context.wait(error as Error);
       }
     }
   }
@@ -366,18 +372,17 @@ export class Commit {
     reads: readonly Unchanged[],
     commitTs: number,
   ): Promise<Unchanged | undefined> {
-    const [host, endMs] = [this.#host, this.#endMs];
-    const pause = new RetryPause(host.env, 'commit', endMs);
+    const [host, context] = [this.#host, this.#nextStep()];
     for (;;) {
       try {
-        return reads[await host.validate(part, reads, this.#id.startTs, commitTs, endMs)];
+        return reads[await host.validate(part, reads, this.#id.startTs, commitTs, context)];
       } catch (error) {
         const lock = lockOf(error);
         if (lock === undefined) throw error;
-        if (!(await host.locks.resolve(lock, endMs))) {
+        if (!(await host.locks.resolve(lock, context))) {
           return reads.find((read) => covers(read, lock)) ?? reads[0];
         }
-        pause.mustHaveTime(error as Error);
+        context.mustHaveTime(error as Error);
       }
     }
   }
@@ -385,7 +390,7 @@ export class Commit {
   async #commit(commit: CommitStep): Promise<Attempt> {
     const { failpoints } = this.#host.env;
     failpoints?.hit('before-commit', this.#id.primary.key);
-    const decision = await this.#host.commitPrimary(this.#id, commit, this.#endMs);
+    const decision = await this.#host.commitPrimary(this.#id, commit, this.#nextStep());
     failpoints?.hit('after-commit', this.#id.primary.key);
     await this.resolveLocks(decision);
     if (decision.state === 'committed') return { unmet: -1 };
@@ -419,7 +424,7 @@ export class Commit {
       commitTs: 0,
       isExpired: false,
     } as const;
-    const settling = this.#host.sendTxnStep(this.#id.primary.key, step, this.#cleanupEndMs);
+    const settling = this.#host.sendTxnStep(this.#id.primary.key, step, this.#cleanupStep());
     const decision = await settling.catch(() => undefined);
     if (decision !== undefined) await this.resolveLocks(decision);
   }
@@ -437,12 +442,16 @@ export class Commit {
   /** Resolves the locks in the region of a key. It ignores failures, because readers and the lock janitor resolve what is left. */
   protected resolveRegion(key: Uint8Array, decision: Decision): Promise<void> {
     const { sendTxnStep } = this.#host;
-    const resolving = resolveRegion(sendTxnStep, this.#id, decision, key, () => this.#cleanupEndMs);
+    const resolving = resolveRegion(sendTxnStep, this.#id, decision, key, () =>
+      this.#cleanupStep(),
+    );
     return resolving.catch(() => undefined);
   }
 
-  get #cleanupEndMs(): number {
-    return Math.max(this.#endMs, this.#host.env.clock.monotonicMs() + CLEANUP_MS);
+  #cleanupStep(): CallContext {
+    const context = this.#nextStep();
+    if (context.leftMs < CLEANUP_MS) context.restartTimeout(CLEANUP_MS);
+    return context;
   }
 
   #scheduleHeartbeat(): void {
@@ -454,7 +463,7 @@ export class Commit {
         commitTs: 0,
         isExpired: false,
       } as const;
-      this.#host.sendTxnStep(this.#id.primary.key, call, this.#endMs).catch(() => undefined);
+      this.#host.sendTxnStep(this.#id.primary.key, call, this.#nextStep()).catch(() => undefined);
       this.#scheduleHeartbeat();
     });
   }

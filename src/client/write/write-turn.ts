@@ -8,28 +8,24 @@ import { ConflictError, TimeoutError } from '../../base/errors.js';
 import { reservedConflict } from '../../engine/shown-key.js';
 import { Ticket, WaitLines } from '../../engine/txn/wait-lines.js';
 import { containsKey, FIRST_KEY } from '../../base/key-range.js';
+import { rowName } from '../../base/rows/row-name.js';
 import { hasAtomicOperation, type Unchanged } from '../../rpc/messages/kv.js';
-import type { WriteAttempts } from '../routing/pending-call.js';
-import { type RetryEnv, RetryPause } from '../routing/retry-pause.js';
+import type { CallContext } from '../routing/call-context.js';
 import { Contention, type ContentionHost, WAIT_TIMEOUTS_MAX } from './contention.js';
 import { STALE_TIME } from '../routing/evaluation-time.js';
 import { lockOf } from '../routing/lock-resolver.js';
 import { asRead } from './reserve-rows.js';
 import type { Write } from './split-write.js';
-import { rowName } from '../txn/write-buffer.js';
 
 export interface TurnPlan {
-  /** The name of the call in error messages. */
-  readonly name: string;
+  readonly context: CallContext;
   readonly write: Write;
-  readonly endMs: number;
-  readonly sent: WriteAttempts;
   /** The place in the queues of a caller that may run again after a conflict. That caller also ends the last reservation. */
   readonly contention?: Contention | undefined;
 }
 
 /** Sends the write with the id of its reservation, if it has one. */
-export type Attempt<T> = (holder: number | undefined, endMs: number) => Promise<T>;
+export type Attempt<T> = (holder: number | undefined) => Promise<T>;
 
 /** Returns the key whose lock or reservation has caused an error, or undefined for any other error. */
 export function contendedKey(error: unknown): Uint8Array | undefined {
@@ -57,13 +53,11 @@ function expectedLoss({ unchanged = [], operations }: Write): ConflictError {
 const NO_TURN = new Error('a leader has granted no turn');
 
 export class WriteTurns {
-  readonly #env: RetryEnv;
   readonly #host: ContentionHost;
   /** The lines of this client's patient writes. They are not those of its transactions, because a commit may hold a turn there. */
   readonly #lines: WaitLines;
 
-  constructor(env: RetryEnv, host: ContentionHost) {
-    this.#env = env;
+  constructor(host: ContentionHost) {
     this.#host = host;
     this.#lines = new WaitLines(host.clock);
   }
@@ -73,19 +67,19 @@ export class WriteTurns {
    * @throws (rejects) ConflictError if the caller should read again; TimeoutError if the turn comes too late; the errors of `attempt`
    */
   async run<T>(plan: TurnPlan, attempt: Attempt<T>): Promise<T> {
-    const sinceMs = this.#host.clock.monotonicMs();
+    const startMs = this.#host.clock.monotonicMs();
     const isSkipped = plan.contention?.expectedLossMs !== undefined;
     try {
       if (isSkipped) throw expectedLoss(plan.write);
-      return await attempt(plan.contention?.holder, plan.endMs);
+      return await attempt(plan.contention?.holder);
     } catch (error) {
       const key = this.#keyToWaitFor(plan, error);
-      const contention = plan.contention ?? new Contention(this.#host, sinceMs);
+      const contention = plan.contention ?? new Contention(this.#host, plan.context.sinceMs);
       const ticket = new Ticket(this.#lines);
       try {
-        this.#onLoss(plan, contention, key, sinceMs);
+        this.#onLoss(plan, contention, key, startMs);
         if (isPatient(plan)) ticket.want(rowName(0, key));
-        await ticket.waitForTurn();
+        await contend(plan.context, ticket.waitForTurn());
         return await this.#repeat(plan, contention, isSkipped ? NO_TURN : error, attempt);
       } catch (failure) {
         if (failure instanceof TimeoutError) ticket.dissolveLines();
@@ -105,33 +99,34 @@ export class WriteTurns {
     attempt: Attempt<T>,
   ): Promise<T> {
     const { calls, clock } = this.#host;
-    const after = (timeouts: number): number =>
-      isPatient(plan) ? clock.monotonicMs() + timeouts * calls.timeoutMs : plan.endMs;
-    const lastMs = after(WAIT_TIMEOUTS_MAX);
-    const pause = new RetryPause(this.#env, plan.name, lastMs);
+    const { context } = plan;
+    const patientMs = clock.monotonicMs() + WAIT_TIMEOUTS_MAX * calls.timeoutMs;
+    const waiting = isPatient(plan) ? context.step(context.name, patientMs) : context;
     for (let error = lost as Error; ;) {
-      if (!(await contention.reserve(lastMs))) throw pause.timeout(error);
-      pause.mustHaveTime(error);
-      if (!plan.sent.isInDoubt && contention.evaluation?.takeRepeat() === true) throw STALE_TIME;
+      if (!(await contend(context, contention.reserve(waiting.deadlineMs))))
+        throw waiting.timeout(error);
+      waiting.mustHaveTime(error);
+      if (!context.isInDoubt && contention.evaluation?.takeRepeat() === true) throw STALE_TIME;
       const startMs = clock.monotonicMs();
+      if (isPatient(plan)) context.restartTimeout(calls.timeoutMs);
       try {
-        return await attempt(contention.holder, after(1));
+        return await attempt(contention.holder);
       } catch (cause) {
         this.#onLoss(plan, contention, this.#keyToWaitFor(plan, cause), startMs);
         error = cause as Error;
       }
       // A reservation has no effect if the routes are stale or a leader is at its limits, so the further rounds back off.
-      await pause.wait(error);
+      await waiting.wait(error);
     }
   }
 
   /** @throws `error` unless the write should wait for its turn; ConflictError if the caller should read again instead */
-  #keyToWaitFor({ write, sent, contention }: TurnPlan, error: unknown): Uint8Array {
+  #keyToWaitFor({ write, context, contention }: TurnPlan, error: unknown): Uint8Array {
     const key = contendedKey(error);
     if (key === undefined || !this.#host.calls.mayExecute) throw error;
     // The rival is about to change a row that the caller has read, so a turn for this write would be wasted.
     const [read] = contention?.mayRerun === true ? readsOf(write, key) : [];
-    if (read !== undefined && !sent.isInDoubt) throw reservedConflict(key, read.since);
+    if (read !== undefined && !context.isInDoubt) throw reservedConflict(key, read.since);
     return key;
   }
 
@@ -140,6 +135,14 @@ export class WriteTurns {
     contention.onConflict(write, lostOn.map(asRead), this.#host.clock.monotonicMs() - startMs);
     contention.release();
   }
+}
+
+/** Keeps a call in the state `contending` until `waiting` resolves. It must not reject. */
+async function contend<T>(context: CallContext, waiting: T | Promise<T>): Promise<T> {
+  context.enter('contending');
+  const result = await waiting;
+  context.enter('running');
+  return result;
 }
 
 /**

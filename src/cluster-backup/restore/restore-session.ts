@@ -7,14 +7,10 @@ import { NokvError } from '../../base/errors.js';
 import { AdminSession } from '../../client/admin/admin-session.js';
 import { readForChange, setRestore } from '../../client/admin/cluster-settings.js';
 import { holdHistory } from '../../client/history-hold.js';
-import {
-  type ClusterCalls,
-  isSnapshotUnavailable,
-  resultOf,
-} from '../../client/cluster-calls.js';
+import { type ClusterCalls, isSnapshotUnavailable, resultOf } from '../../client/cluster-calls.js';
 import type { Credentials } from '../../client/credentials.js';
 import { reachCluster, type ReachedCluster } from '../../client/reach-cluster.js';
-import { RetryPause } from '../../client/routing/retry-pause.js';
+import { CallContext } from '../../client/routing/call-context.js';
 import { BACKUP_FAMILIES } from '../../backup/cluster-backup.js';
 import { wholeRangeOf } from '../../backup/restore/restore-parts.js';
 import { FAMILY_REPLICATED_SYSTEM } from '../../engine/key.js';
@@ -126,7 +122,7 @@ export class RestoreSession {
    * reached PD again, so the call waits for that. @throws (rejects) TimeoutError
    */
   async present(): Promise<ReadSnapshot> {
-    const pause = new RetryPause(this.#env, WHAT, this.calls.nowMs() + CALL_TIMEOUT_MS);
+    const context = new CallContext(this.#env, WHAT, this.calls.nowMs() + CALL_TIMEOUT_MS);
     for (;;) {
       try {
         const hold = await holdHistory(this.#env, this.calls);
@@ -134,7 +130,7 @@ export class RestoreSession {
         return hold.at;
       } catch (error) {
         if (!isSnapshotUnavailable(error)) throw error;
-        await pause.wait(new Error('a region cannot reach PD', { cause: error }));
+        await context.wait(new Error('a region cannot reach PD', { cause: error }));
       }
     }
   }

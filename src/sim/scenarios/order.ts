@@ -1,7 +1,7 @@
 /**
  * The scenario `order`. Clients start bursts of writes on a few keys without awaiting them, and the results must be those of running the
  * writes one after another. The bursts meet clients without routes, overload, the locks of transactions, and the faults of the
- * scenario `redis`.
+ * scenario `redis`. One more client has a timeout that the faults outlast, and each of its puts must end within twice that time.
  */
 import type { Env } from '../../base/env.js';
 import { hasCode } from '../../base/errors.js';
@@ -22,6 +22,7 @@ const CUTS = ['c', 'm', 'x'];
 /** This timeout outlasts every fault, so that hardly any write ends with an unknown outcome. */
 const TIMEOUT_MS = 30_000;
 const BURST_MAX = 16;
+const SHORT_TIMEOUT_MS = 200;
 
 /** The numbers that the keys hold. */
 type Model = Map<string, number>;
@@ -65,6 +66,7 @@ async function script(site: Site): Promise<void> {
     writeBursts(run, gateways[0].env, 'default', storm),
     writeBursts(run, gateways[1].env, 'write', storm),
     lockRows(),
+    timePuts(run, run.newMachine('impatient').start().env, storm),
   ]).catch((error: unknown) => run.cluster.fail(violationOf(error, 'typed-errors', 'a client')));
   await strikeInTurn(site);
   storm.isOver = true;
@@ -116,6 +118,43 @@ async function writeBursts(
     counts.operations += writes.length;
     await env.clock.sleep(random.below(100));
   } while (!storm.isOver);
+}
+
+/**
+ * Starts bursts of puts, between which batches across regions keep the later puts waiting. Only a batch that succeeds extends their time.
+ * @throws Violation
+ */
+async function timePuts(
+  { cluster, world }: SimRun,
+  env: Env,
+  storm: { readonly isOver: boolean },
+): Promise<void> {
+  const { clock } = env;
+  const random = world.random('order deadlines');
+  const options = { timeoutMs: SHORT_TIMEOUT_MS };
+  const db = await insist(env, () => connectWithEnv(env, cluster.addresses, options));
+  const row = { value: '', columnFamily: 'lock' } as const;
+  let progressMs = 0;
+  const ignoreExpected = (error: unknown): void => {
+    if (!isExpected(error)) throw error;
+  };
+  const batch = (): Promise<unknown> =>
+    db
+      .batch(KEYS.map((key) => ({ type: 'put', key, ...row })))
+      .then(() => (progressMs = clock.monotonicMs()), ignoreExpected);
+  const put = async (): Promise<void> => {
+    const sinceMs = clock.monotonicMs();
+    await db.put(pick(random, ...KEYS), '', { columnFamily: 'lock' }).catch(ignoreExpected);
+    const tookMs = Math.round(clock.monotonicMs() - Math.max(sinceMs, progressMs));
+    if (tookMs <= 2 * SHORT_TIMEOUT_MS) return;
+    throw new Violation('progress', `a put took ${tookMs} ms with timeoutMs ${SHORT_TIMEOUT_MS}`);
+  };
+  while (!storm.isOver) {
+    const length = 2 + random.below(BURST_MAX - 1);
+    await Promise.all(Array.from({ length }, () => (random.chance(1, 4) ? batch() : put())));
+    await clock.sleep(random.below(500));
+  }
+  await db.close();
 }
 
 /** Replays a burst on the model, without the writes that were refused. `values` were read after the burst. @throws Violation */

@@ -167,7 +167,7 @@ describe('a user with prefixes', () => {
     const queue = new CallQueue(world.clientEnv(), 1000, 10);
     queue.attach(peeking.cluster.nodes);
     await expect(
-      world.settled(queue.run('test', check, 0, calls.regionOf(Buffer.from('y/1')), Infinity)),
+      world.settled(queue.run(calls.begin('test'), check, 0, calls.regionOf(Buffer.from('y/1')))),
     ).rejects.toMatchObject({
       code: 'NOKV_KEY_LOCKED',
       details: { primaryKey: '', isResolved: false },

@@ -1,5 +1,5 @@
 /** The unanswered commands of one client, in their order. lanes.ts moves them on. */
-import type { RetryPause } from '../../../client/routing/retry-pause.js';
+import type { CallContext } from '../../../client/routing/call-context.js';
 import type { RemoteRun } from '../../remote/remote-run.js';
 import type { CommandRequest, Completion } from '../cluster/request.js';
 
@@ -30,7 +30,7 @@ export class Lane {
   /** True if a command that was meant for a leader has had to take the general path, and none has run at a leader since. */
   hasFallenBack = false;
   /** Set while the leader keeps returning the next command. It has the deadline of these attempts. */
-  pause: RetryPause | undefined = undefined;
+  context: CallContext | undefined = undefined;
   /** The startTs of the transaction whose lock has stopped the next command, or undefined. */
   lockedBy: number | undefined = undefined;
 

@@ -10,7 +10,6 @@
  */
 import type { Env } from '../../../base/env.js';
 import { RunningCalls } from '../../../client/cluster-calls.js';
-import { RetryPause } from '../../../client/routing/retry-pause.js';
 import type { RemoteRequest } from '../../remote/remote-run.js';
 import { rowKeyIn } from '../cluster/cluster-reader.js';
 import { type Completion, regionOf, SEVERAL_REGIONS } from '../cluster/request.js';
@@ -155,7 +154,7 @@ export class Lanes {
   }
 
   #sendToGeneral(lane: Lane, count: number): void {
-    [lane.pause, lane.lockedBy] = [undefined, undefined];
+    [lane.context, lane.lockedBy] = [undefined, undefined];
     for (const step of lane.waiting.splice(0, count)) this.#runGeneral(lane, step);
   }
 
@@ -174,7 +173,7 @@ export class Lanes {
       return;
     }
     const later = lane.waiting.slice(1);
-    [lane.waiting, lane.pause, lane.lockedBy] = [[], undefined, undefined];
+    [lane.waiting, lane.context, lane.lockedBy] = [[], undefined, undefined];
     divide(lane.client).then(resolve, reject);
     lane.waiting = lane.waiting.concat(later);
     this.#schedule(lane);
@@ -196,7 +195,7 @@ export class Lanes {
     lane.sendsScripts = stop === STOP_NO_SCRIPT;
     lane.mayWait = stop === STOP_RESERVED;
     if (hasProgressed)
-      [lane.pause, lane.lockedBy, lane.hasFallenBack] = [undefined, undefined, false];
+      [lane.context, lane.lockedBy, lane.hasFallenBack] = [undefined, undefined, false];
     // Locks may follow each other without a gap. After a second transaction, the command takes the general path, where it can queue.
     const startTs = lock?.transaction.startTs;
     const isContended = startTs !== undefined && startTs !== (lane.lockedBy ??= startTs);
@@ -216,17 +215,13 @@ export class Lanes {
   /** Sends commands again, after the lock that has stopped them. They fail if the first one makes no progress within the timeout. */
   async #retry({ lane, left, lock }: PartResult): Promise<void> {
     const { calls } = this.#host;
-    const pause = (lane.pause ??= new RetryPause(
-      this.#env,
-      'run',
-      calls.nowMs() + calls.timeoutMs,
-    ));
+    const context = (lane.context ??= calls.begin('run'));
     try {
-      if (lock !== undefined && !(await calls.resolveLock(lock))) await pause.sleep();
-      pause.mustHaveTime(lock === undefined ? NOT_STARTED : LOCKED);
+      if (lock !== undefined && !(await calls.resolveLock(lock))) await context.wait(LOCKED);
+      else context.mustHaveTime(lock === undefined ? NOT_STARTED : LOCKED);
       lane.waiting = [...left, ...lane.waiting];
     } catch (error) {
-      [lane.pause, lane.lockedBy] = [undefined, undefined];
+      [lane.context, lane.lockedBy] = [undefined, undefined];
       for (const step of left) step.reject(error);
     }
     lane.isAtLeader = false;

@@ -72,7 +72,7 @@ export class GatewayLink implements ClusterLink {
     const stride = Math.ceil(list.length / PROBES_MAX);
     const probes = list
       .filter((_route, i) => i % stride === 0)
-      .map(({ regionId }) => this.#queue.run('read', PROBE, 0, regionId));
+      .map(({ regionId }) => this.#queue.run(this.#queue.begin('read'), PROBE, 0, regionId));
     return Promise.any(probes).then(
       () => true,
       () => false,

@@ -1,6 +1,5 @@
 /** The checks of the scenario `rounds` that run beside a load, so that their writes wait for rounds and are answered before their apply. */
 import { resultOf } from '../../../client/cluster-calls.js';
-import { WriteAttempts } from '../../../client/routing/pending-call.js';
 import { NO_EXPIRY } from '../../../engine/entry.js';
 import { FAMILY_DEFAULT } from '../../../engine/key.js';
 import type { Result } from '../../../rpc/messages/calls.js';
@@ -63,7 +62,7 @@ const digestAfterWrite: Check = async ({ calls, redis, env }, value) => {
 /** An ingest sends a large value in pieces, which the leader then looks up among the applied rows. */
 const assembleAfterPiece: Check = async ({ calls }, value) => {
   const send = async (call: BulkCall): Promise<Result> =>
-    (await calls.writeBulk(call, value.length, new WriteAttempts())) as Result;
+    (await calls.writeBulk(calls.begin('ingest'), call, value.length)) as Result;
   const key = Buffer.from('large');
   const { version } = resultOf(
     'piece',

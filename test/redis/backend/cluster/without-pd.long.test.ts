@@ -208,14 +208,14 @@ it('a command across regions completes when PD is slow but answers', async () =>
   const backend = await cluster.serve();
   let requests = 0;
   const undo = patch(CallQueue.prototype, 'run', (run) => {
-    return async function (this: CallQueue, name, call, bytes, regionId, endMs, ...rest) {
+    return async function (this: CallQueue, context, call, ...rest) {
       // A timestamp takes 600 ms. From the eighth on they are fast, so that a command that loops fails the test and does not hang.
       if (call.kind === 'timestamp' && ++requests < 8) {
-        const leftMs = (endMs ?? Infinity) - this.nowMs();
+        const { leftMs } = context;
         await sleep(Math.min(600, leftMs));
         if (leftMs < 600) throw new TimeoutError('PD is slow', { outcome: 'none' });
       }
-      return run.call(this, name, call, bytes, regionId, endMs, ...rest);
+      return run.call(this, context, call, ...rest);
     };
   });
   onTestFinished(undo);

@@ -1,0 +1,202 @@
+/** The place of one plain write in the order of its client (write-order.ts): its predecessors, its successors and its line. */
+import { rowName } from '../../base/rows/row-name.js';
+import { PREDECESSORS_MAX, type Result } from '../../rpc/messages/calls.js';
+import type { WriteCall } from '../../rpc/messages/kv.js';
+import { costOf } from '../../rpc/request-cost.js';
+import { Backlog } from '../routing/backlog.js';
+import type { CallContext } from '../routing/call-context.js';
+import { RUNNING_MAX } from '../routing/call-queue.js';
+
+/** Sends a write, and retries it until the deadline of its context. It must not throw synchronously. */
+export type SendWrite = (context: CallContext, call: WriteCall, bytes: number) => Promise<Result>;
+
+/** A write that succeeds within this share of the timeout shows that its line keeps up with its calls. */
+const PROMPT_SHARE = 1 / 10;
+
+const NO_CALL: WriteCall = { kind: 'write', conditions: [], operations: [] };
+const NO_ROWS: readonly string[] = [];
+
+/**
+ * The writes that follow one first write. A line limits those that are sent early, because one refused request makes the leader refuse
+ * all that follow it. Each such refusal lowers the limit by one, and each finished write raises it by one. Without locks, a line
+ * therefore wastes at most RUNNING_MAX requests plus one for each of its writes.
+ */
+class Line {
+  limit = RUNNING_MAX;
+  /** The number of running writes that were sent early. */
+  running = 0;
+  /** The unsettled writes that have joined the line behind another one. They count wherever they wait, also in the call queue. */
+  readonly backlog: Backlog;
+  /** The writes in the state `ordered` that could be sent early if there were room. */
+  readonly stalled = new Set<OrderedWrite>();
+
+  constructor(timeoutMs: number) {
+    this.backlog = new Backlog(timeoutMs);
+  }
+
+  get hasRoom(): boolean {
+    return this.running < this.limit;
+  }
+
+  /** Removes and returns the oldest stalled write, if there is room for it. */
+  takeStalled(): OrderedWrite | undefined {
+    if (this.stalled.size === 0 || !this.hasRoom) return undefined;
+    const [oldest] = this.stalled;
+    this.stalled.delete(oldest as OrderedWrite);
+    return oldest;
+  }
+}
+
+/** One call of `put`, `del`, `add`, `min`, `max`, `batch`, `deleteRange` or `clear`. */
+export class OrderedWrite {
+  readonly context: CallContext;
+  call: WriteCall;
+  readonly bytes: number;
+  readonly cost: number;
+  /** The `rowName` of each operation. Every condition is on one of these rows. */
+  rows: readonly string[];
+  readonly send: SendWrite;
+  resolve!: (result: Result) => void;
+  reject!: (error: unknown) => void;
+  /** False for a range delete, which takes several steps, and for an exempt write, which overtakes other calls in the client. */
+  readonly isPipelined: boolean;
+  hasFailed = false;
+  /** A write that has settled finishes only after its predecessors, because its successors must still wait for those. */
+  isFinished = false;
+  /** False if nothing has happened to the predecessors since the last attempt began, so that another one would be refused again. */
+  hasChance = true;
+  /** It may still list finished writes while `awaited` exceeds PREDECESSORS_MAX. */
+  predecessors: OrderedWrite[] | undefined = undefined;
+  /** The number of predecessors. */
+  awaited = 0;
+  /** The later writes that have this one as a predecessor. */
+  successors: OrderedWrite[] | undefined = undefined;
+  /** It is undefined until the write has a predecessor or a successor. */
+  line: Line | undefined = undefined;
+  /** True while the backlog of the line counts this write. */
+  #isCounted = false;
+  #hasBeenHeld = false;
+
+  constructor(context: CallContext, call: WriteCall, bytes: number, send: SendWrite) {
+    this.context = context;
+    this.call = call;
+    this.bytes = bytes;
+    this.cost = costOf(call, bytes);
+    this.rows = call.operations.map(({ family, key }) => rowName(family, key));
+    this.send = send;
+    this.isPipelined = context.priority === 'ordinary' && (call.clears?.length ?? 0) === 0;
+  }
+
+  get isRunning(): boolean {
+    const { state } = this.context;
+    return state !== 'ordered' && state !== 'settled';
+  }
+
+  /** True for a range delete, for `clear`, and for a batch that has not run as a single request. */
+  get hasTakenSteps(): boolean {
+    const { clears = [], operations } = this.call;
+    return clears.length > 0 || (operations.length > 1 && this.context.number === 0);
+  }
+
+  /** Adds a predecessor to this write, which must be the newest. */
+  follow(earlier: OrderedWrite | undefined): void {
+    if (earlier === undefined || earlier === this || earlier.successors?.at(-1) === this) return;
+    this.#link(earlier);
+  }
+
+  #link(earlier: OrderedWrite): void {
+    earlier.successors = appended(earlier.successors, this);
+    this.predecessors = appended(this.predecessors, earlier);
+    this.awaited++;
+  }
+
+  /** Joins the line of the first predecessor, or begins one. The predecessors that have no line get it too. */
+  joinLine(timeoutMs: number): void {
+    const predecessors = this.predecessors as OrderedWrite[];
+    const line = (this.line = predecessors[0]?.line ?? new Line(timeoutMs));
+    for (const earlier of predecessors) earlier.line ??= line;
+    line.backlog.add(1, this.cost, this.context.sinceMs);
+    this.#isCounted = true;
+  }
+
+  /**
+   * Tells the line that this write has succeeded. That measures the capacity of the line only if the line has held the write up.
+   * Otherwise the rate would be that of the calls, or the key's share of a queue that admits by its own backlog.
+   */
+  recordSuccess(nowMs: number, timeoutMs: number): void {
+    if (!this.#isCounted) return;
+    const { backlog } = this.line as Line;
+    const isPrompt = nowMs - this.context.sinceMs < timeoutMs * PROMPT_SHARE;
+    if (this.#hasBeenHeld && !isPrompt) backlog.recordSuccess(this.cost, nowMs);
+    else backlog.restart(nowMs);
+  }
+
+  settle(): void {
+    this.context.enter('settled');
+    if (this.#isCounted) (this.line as Line).backlog.remove(1, this.cost);
+    this.#isCounted = false;
+  }
+
+  /**
+   * Replaces each predecessor that has failed by its own predecessors. A leader would refuse every request that names a write which it
+   * has not evaluated, so each write that is shed would otherwise empty the pipeline of its key.
+   */
+  skipFailedPredecessors(): void {
+    if (this.awaited > PREDECESSORS_MAX || this.predecessors?.some(hasFailed) !== true) return;
+    for (const failed of this.predecessors.filter(hasFailed)) {
+      if (this.awaited - 1 + failed.awaited > PREDECESSORS_MAX) continue;
+      failed.successors?.splice(failed.successors.lastIndexOf(this), 1);
+      this.predecessors = this.predecessors.filter((earlier) => earlier !== failed);
+      this.awaited--;
+      for (const earlier of failed.predecessors ?? [])
+        if (!earlier.isFinished && !this.predecessors.includes(earlier)) this.#link(earlier);
+      this.hasChance = true;
+    }
+    this.updatePredecessors();
+  }
+
+  /** Drops the finished predecessors from the list, and from the requests that have yet to be sent. */
+  updatePredecessors(): void {
+    if (this.predecessors === undefined || this.awaited > PREDECESSORS_MAX) return;
+    if (this.awaited === 0) this.predecessors = undefined;
+    else if (this.awaited < this.predecessors.length)
+      this.predecessors = this.predecessors.filter(({ isFinished }) => !isFinished);
+    this.context.predecessors = this.predecessors?.map(({ context }) => context);
+  }
+
+  /** Takes over a timeout that has started again. Any other deadline of a predecessor is earlier than this write's own. */
+  inheritDeadline({ context }: OrderedWrite): void {
+    this.context.deadlineMs = Math.max(this.context.deadlineMs, context.deadlineMs);
+  }
+
+  /** Returns true if the write may be sent although it has predecessors. A write that lacks only room joins the stalled ones. */
+  mayStartEarly(): boolean {
+    if (!this.isPipelined || !this.hasChance || this.awaited > PREDECESSORS_MAX) return false;
+    if (this.predecessors?.every(({ context }) => context.isAhead) !== true) return false;
+    const { hasRoom, stalled } = this.line as Line;
+    if (!hasRoom) stalled.add(this);
+    return hasRoom;
+  }
+
+  /** Makes the write wait in its line. */
+  hold(): void {
+    this.context.enter('ordered');
+    this.#hasBeenHeld = true;
+  }
+
+  /** A dead write in the old generation must not keep its payload and all later writes of its key alive (see `PendingCall.succeed`). */
+  finish(): void {
+    this.isFinished = true;
+    this.call = NO_CALL;
+    this.rows = NO_ROWS;
+    this.successors = this.context.onQueued = undefined;
+  }
+}
+
+const hasFailed = (write: OrderedWrite): boolean => write.hasFailed && !write.isFinished;
+
+/** Most lists keep one element, and a push to an empty array would allocate room for 17. */
+function appended(writes: OrderedWrite[] | undefined, write: OrderedWrite): OrderedWrite[] {
+  writes?.push(write);
+  return writes ?? [write];
+}
