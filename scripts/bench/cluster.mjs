@@ -37,6 +37,8 @@
  * With --overload FACTOR, it measures the capacity for puts and then offers that many times as much, without etcd:
  *
  *   npm run bench:cluster -- --overload 10 --value-bytes 65536 --seconds 20
+ *
+ *   --overload-keys 500  the number of keys that the puts share, or "distinct" for a new key in each put
  */
 import { execFileSync, spawn, spawnSync } from 'node:child_process';
 import { mkdtempSync, rmSync } from 'node:fs';
@@ -69,6 +71,7 @@ const flags = orUsage(import.meta.url, () => {
       'latency-ms': { type: 'string', default: '0' },
       baseline: { type: 'string' },
       overload: { type: 'string' },
+      'overload-keys': { type: 'string', default: '500' },
       'value-bytes': { type: 'string', default: '65536' },
       json: { type: 'boolean', default: false },
     },
@@ -82,6 +85,8 @@ const flags = orUsage(import.meta.url, () => {
   const isPipelined = values.operations.split(',').every((one) => PIPELINES.includes(one));
   if (!isPipelined && (values.baseline !== undefined || values['latency-ms'] !== '0'))
     throw new RangeError('--baseline and --latency-ms apply only to the pipelines');
+  if (!/^([1-9]\d*|distinct)$/.test(values['overload-keys']))
+    throw new RangeError('--overload-keys must be a positive number or "distinct"');
   return values.overload === undefined
     ? values
     : { ...values, operations: 'put', 'without-etcd': true };
@@ -281,6 +286,7 @@ async function showOverload() {
   const { measureOverload } = await import('./cluster/overload.mjs');
   const load = {
     factor: Number(flags.overload),
+    keys: flags['overload-keys'] === 'distinct' ? Infinity : Number(flags['overload-keys']),
     valueBytes: Number(flags['value-bytes']),
     seconds,
   };

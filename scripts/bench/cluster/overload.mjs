@@ -8,7 +8,6 @@ import { setTimeout as pause } from 'node:timers/promises';
 import { connect } from '../../../dist/client/index.js';
 
 const CONNECTIONS = 8;
-const KEYS = 500;
 /** The writers of the closed loop have this much in flight, which keeps the cluster busy without a refusal. */
 const CLOSED_LOOP_BYTES = 4 * 1024 * 1024;
 const CLOSED_LOOP_WRITERS_MAX = 1024;
@@ -36,10 +35,11 @@ async function openLoop(put, perSecond, seconds) {
   const startMs = performance.now();
   const endMs = startMs + 1000 * seconds;
   const times = { done: [], none: [], unknown: [] };
-  let [started, ended, inTime] = [0, 0, 0];
+  let [started, ended, inTime, longestMs] = [0, 0, 0, 0];
   const record = (outcome, sinceMs) => {
     const nowMs = performance.now();
     times[outcome].push(nowMs - sinceMs);
+    longestMs = Math.max(longestMs, nowMs - sinceMs);
     if (outcome === 'done' && nowMs <= endMs) inTime++;
     ended++;
   };
@@ -62,21 +62,23 @@ async function openLoop(put, perSecond, seconds) {
     none: times.none.length,
     none_p50_ms: percentile(times.none, 0.5),
     unknown: times.unknown.length,
+    longest_ms: Math.round(longestMs),
   };
 }
 
 /** Takes 1.5 times `seconds`, plus one client timeout at most. */
-export async function measureOverload(addresses, { factor, valueBytes, seconds }) {
+export async function measureOverload(addresses, { factor, keys, valueBytes, seconds }) {
   const dbs = await Promise.all(Array.from({ length: CONNECTIONS }, () => connect(addresses)));
   const value = new Uint8Array(valueBytes).fill(120);
   let next = 0;
-  const put = () => dbs[++next % CONNECTIONS].put(`k0.${next % KEYS}`, value);
+  const put = () => dbs[++next % CONNECTIONS].put(`k0.${next % keys}`, value);
   try {
     const writers = Math.min(CLOSED_LOOP_WRITERS_MAX, Math.ceil(CLOSED_LOOP_BYTES / valueBytes));
     await closedLoop(put, writers, 2);
     const capacity = await closedLoop(put, writers, seconds / 2);
     const overload = await openLoop(put, factor * capacity, seconds);
     return {
+      keys: keys === Infinity ? 'distinct' : keys,
       value_bytes: valueBytes,
       capacity_per_second: Math.round(capacity),
       ...overload,
