@@ -12,7 +12,6 @@ import { ClosedError, hasCode } from '../base/errors.js';
 import type { UserRange } from '../base/key-range.js';
 import type { ContentDigestCall } from '../rpc/messages/admin.js';
 import type { Call, Result } from '../rpc/messages/calls.js';
-import { CLUSTER_VERSION_OF_PROTOCOL_4 } from '../rpc/messages/cluster-record.js';
 import type { RestoreState } from '../rpc/messages/restore-state.js';
 import type { ExecuteCall } from '../rpc/messages/execute.js';
 import type { BulkCall } from '../rpc/messages/ingest.js';
@@ -123,14 +122,9 @@ export class ClusterCalls {
     return this.#nodes.record.version;
   }
 
-  /** True if the cluster version allows `execute` calls and reservations. */
-  get mayExecute(): boolean {
-    return this.clusterVersion >= CLUSTER_VERSION_OF_PROTOCOL_4;
-  }
-
-  /** True if the stores lock the ranges that a prewrite clears. Range deletes need that. */
-  get hasRangeLocks(): boolean {
-    return this.clusterVersion >= CLUSTER_VERSION_OF_PROTOCOL_4;
+  /** See `RegionCalls.hasClusterVersion2`. */
+  get hasClusterVersion2(): boolean {
+    return this.#regions.hasClusterVersion2;
   }
 
   /** True if the cluster has several regions. A snapshot that is valid in all of them must then come from PD. */
@@ -271,7 +265,7 @@ export class ClusterCalls {
     return this.#writes.writeBulk(context, call, bytes);
   }
 
-  /** See `reserveRows`. Requires `mayExecute`. */
+  /** See `reserveRows`. Requires `hasClusterVersion2`. */
   reserve(request: ReserveRequest, endMs: number): Promise<Reserved | undefined> {
     return reserveRows(this.#regions, this.#turnSlots, request, endMs);
   }

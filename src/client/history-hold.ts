@@ -62,7 +62,7 @@ export async function holdHistory(
   const isOwnTime = asOf > 0 && isChecked === false && calls.isSplit;
   const given = isOwnTime ? undefined : await snapshotOf(env, calls, options);
   // Only the node's clock is needed, so the request asks for no regions if all nodes understand that.
-  const near = calls.mayExecute ? { keys: [], count: 0 } : undefined;
+  const near = calls.hasClusterVersion2 ? { keys: [], count: 0 } : undefined;
   const { status } = resultOf('status', await calls.run(NAME, { kind: 'status', near }, 0));
   const offsetMs = status.clock?.offsetMs ?? 0;
   // A region checks only the wall times that it converts itself, and stores of earlier releases do not check them at all.

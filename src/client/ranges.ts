@@ -38,17 +38,17 @@ export function clearedRange(range: RangeOptions, options: WriteOptions): RowRan
 }
 
 /**
- * Repeatedly reads a page of keys and deletes them in one batch, until the range ends. With `hasRangeLocks`, a range that fits one
+ * Repeatedly reads a page of keys and deletes them in one batch, until the range ends. With `mayDeleteRange`, a range that fits one
  * page is deleted with a range delete, which also covers the rows that are inserted meanwhile. Implements `ClusterClient.clear`.
  * The rows for which `isSpared` is true stay.
  */
 export async function clearRange(
   calls: Calls,
   whole: RowRange,
-  hasRangeLocks = false,
+  mayDeleteRange = false,
   isSpared?: (key: Uint8Array) => boolean,
 ): Promise<void> {
-  let start = await clearStep(calls, whole, hasRangeLocks && isSpared === undefined, isSpared);
+  let start = await clearStep(calls, whole, mayDeleteRange && isSpared === undefined, isSpared);
   if (start === undefined) return;
   try {
     // The loop stops at the key that is last now. Otherwise a writer that keeps appending could keep it running forever.

@@ -66,7 +66,7 @@ export class RowWriter {
     const calls = this.#calls;
     const call = { kind: 'write', conditions: [], clears: [whole], operations: [] } as const;
     const send = (): Promise<Result> =>
-      clearRange(calls, whole, calls.hasRangeLocks).then(() => ({ kind: 'write', unmet: -1 }));
+      clearRange(calls, whole, calls.hasClusterVersion2).then(() => ({ kind: 'write', unmet: -1 }));
     await calls.runInOrder('clear', call, send);
   }
 

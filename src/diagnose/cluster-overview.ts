@@ -9,7 +9,7 @@ import type { ClusterSurvey } from './survey.js';
 import { ClusterAdmin } from '../client/admin/cluster-admin.js';
 import type { OverviewHost } from '../node/pd/serve-pd.js';
 import type { FindingView, LatencyView, NodeRow, NodesView } from '../pd/dashboard/view-types.js';
-import type { Call } from '../rpc/messages/calls.js';
+import { type Call, labelOf } from '../rpc/messages/calls.js';
 import type { StoreAddress } from '../rpc/messages/status.js';
 import type { NodeSummary } from '../rpc/node-views.js';
 import { isPdStore, pdMemberOf } from '../rpc/pd-region.js';
@@ -24,7 +24,7 @@ const WINDOW_MS = 60_000;
 const SURVEYED_REGIONS_MAX = 2_000;
 
 const READS: readonly Call['kind'][] = ['get', 'scan'];
-const WRITES: readonly Call['kind'][] = ['write', 'lock', 'settle', 'execute'];
+const WRITES = (['write', 'prewrite', 'resolve', 'execute'] as const).map(labelOf);
 const TIMESTAMPS: readonly Call['kind'][] = ['timestamp'];
 
 interface Sample {

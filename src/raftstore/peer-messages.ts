@@ -24,7 +24,7 @@ export function receivePeerMessage(
     case 'pull':
       store.sender.pull(fromStore, message.note);
       return;
-    case 'piece':
+    case 'snapshot-chunk':
       store.receiver.receiveChunk(fromStore, message.note);
       return;
     case 'removal':
@@ -33,7 +33,7 @@ export function receivePeerMessage(
     case 'repair':
       store.repair.receive(fromStore, message.note);
       return;
-    case 'rest':
+    case 'hibernate':
       store.hibernation.receive(
         fromStore,
         message.note,
@@ -66,7 +66,7 @@ function step(
   if (memberVersion > peer.region.memberVersion) peer.rememberPeerStore(message.from, fromStore);
   if (peer.storeOf(message.from) !== fromStore) return;
   if (LEADER_MESSAGES.includes(message.type)) peer.recordLeaderContact();
-  if (store.turns.isPaused(peer)) return;
+  if (store.loop.isPaused(peer)) return;
   if (message.type === MSG_SNAP) {
     if (!peer.isLeader) store.receiver.receiveOffer(fromStore, peer, message);
     return;
@@ -82,7 +82,7 @@ function step(
   )
     return;
   if (message.type === MSG_TIMEOUT_NOW && store.stall.preventsElections) return;
-  store.turns.markDue(peer);
+  store.loop.markDue(peer);
   store.activity.receive(peer, message);
   peer.step(message);
 }

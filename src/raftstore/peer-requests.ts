@@ -162,7 +162,7 @@ export class PeerRequests {
       get term() {
         return term();
       },
-      get row() {
+      get region() {
         return region();
       },
       get timestamps() {
@@ -195,7 +195,7 @@ export class PeerRequests {
     return new ReadQueue({
       db: this.#host.db,
       cluster: this.#host.cluster,
-      get row() {
+      get region() {
         return region();
       },
       get rowSeq() {

@@ -1,6 +1,6 @@
 /**
  * A peer is the Raft participant of one replica: the Raft core, its role and term, and the region metadata. The requests that wait for
- * them are in peer-requests.ts. All methods of both are synchronous, and the store calls them in turns (turns.ts).
+ * them are in peer-requests.ts. All methods of both are synchronous, and the store calls them in iterations (raft-loop.ts).
  */
 import { assert } from '../base/assert.js';
 import { CorruptionError, ProposalDroppedError, RaftError } from '../base/errors.js';
@@ -44,7 +44,7 @@ export interface PeerHost extends RequestsHost {
   readonly times: RaftTimes;
   /** Why the store cannot append to its Raft log now. Undefined while it can. */
   readonly stalledReply: () => Reply | undefined;
-  /** Asks the store to process the peer in its next turn. */
+  /** Asks the store to process the peer in its next iteration. */
   readonly onWork: (peer: Peer) => void;
 }
 
@@ -184,12 +184,12 @@ export class Peer {
     return this.isLeader && this.#problem === '' && this.#region.appliedTerm === this.#term;
   }
 
-  /** True if the peer needs a turn. */
+  /** True if the peer needs an iteration. */
   get hasWork(): boolean {
     return this.#problem === '' && (this.requests.hasWork || this.node.hasReady());
   }
 
-  /** Asks the store to process this peer in its next turn. */
+  /** Asks the store to process this peer in its next iteration. */
   schedule(): void {
     this.#host.onWork(this);
   }

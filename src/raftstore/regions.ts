@@ -115,7 +115,7 @@ export class Regions {
     return this.frozen.size > 0 && region.state === 'live' && this.frozen.has(region.peerId);
   }
 
-  /** Asks the store to process the peer in its next turn. */
+  /** Asks the store to process the peer in its next iteration. */
   schedule(peer: Peer): void {
     this.#host.onWork(peer);
   }

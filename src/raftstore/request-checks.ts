@@ -39,8 +39,8 @@ export function futureTimestampRefusal(
 /** The highest timestamp of a call that may become a version of the region, or 0. */
 export function latestTimestampOf(call: Call): number {
   if (call.kind === 'write') return call.startTs ?? 0;
-  if (call.kind === 'lock') return Math.max(call.transaction.startTs, call.startTs ?? 0);
-  if (call.kind === 'settle') return Math.max(call.transaction.startTs, call.commitTs);
+  if (call.kind === 'prewrite') return Math.max(call.transaction.startTs, call.startTs ?? 0);
+  if (call.kind === 'resolve') return Math.max(call.transaction.startTs, call.commitTs);
   if (call.kind === 'validate') return Math.max(call.startTs, call.commitTs);
   return call.kind === 'changes' ? Math.max(call.upTo, call.after?.version ?? 0) : 0;
 }

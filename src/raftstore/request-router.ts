@@ -141,7 +141,7 @@ function newHandlers(host: RequestRouterHost, router: RequestRouter): Handlers {
     backup: throughRaft,
     changes: throughRaft,
     ...writeHandlers(host, throughRaft),
-    settle: settleHandler(host, router, throughRaft),
+    resolve: settleHandler(host, router, throughRaft),
     validate: throughRaft,
     ...executionHandlers(host, throughRaft),
     ...ingestHandlers(host, throughRaft),
@@ -194,14 +194,14 @@ const VERSION_UNKNOWN = refused(
 function writeHandlers(
   { regions }: RequestRouterHost,
   throughRaft: Handler<Call>,
-): Pick<Handlers, 'write' | 'lock'> {
-  const handler: Handler<Extract<Call, { kind: 'write' | 'lock' }>> = (call, request, peer) => {
+): Pick<Handlers, 'write' | 'prewrite'> {
+  const handler: Handler<Extract<Call, { kind: 'write' | 'prewrite' }>> = (call, request, peer) => {
     if (regions.cluster.allows(CLUSTER_VERSION_OF_PROTOCOL_4) || !usesUpdates(call))
       return throughRaft(call, request, peer);
     const isStarting = regions.cluster.record.revision === BLANK_RECORD.revision;
     return isStarting ? VERSION_UNKNOWN : UPDATES_NEED_UPGRADE;
   };
-  return { write: handler, lock: handler };
+  return { write: handler, prewrite: handler };
 }
 
 /** A leader gets the commitTs of a `commit-above` from PD, and then handles the request again. */
@@ -209,7 +209,7 @@ function settleHandler(
   { regions }: RequestRouterHost,
   router: RequestRouter,
   throughRaft: Handler<Call>,
-): Handlers['settle'] {
+): Handlers['resolve'] {
   return (call, request, peer) => {
     const outcome = throughRaft(call, request, peer);
     const needsCommitTs = call.step === 'commit-above' && call.commitTs > 0;
@@ -349,7 +349,7 @@ function isRowResult(call: Call, { result }: Reply): boolean {
   return call.kind === 'execute' ? call.isReadOnly : ROW_RESULTS.has(result?.kind);
 }
 
-/** Makes `resolve` count the result at once, so that the next read of the same turn knows whether it has room. */
+/** Makes `resolve` count the result at once, so that the next read of the same iteration knows whether it has room. */
 function countedIn({ room }: Request, resolve: (reply: Reply) => void): (reply: Reply) => void {
   if (room === undefined) return resolve;
   return (reply) => {
@@ -389,8 +389,8 @@ function firstKeyOf(call: Call): Uint8Array | undefined {
   }
   if (call.kind === 'content-digest') return call.start ?? FIRST_KEY;
   if (call.kind === 'backup') return call.start ?? FIRST_KEY;
-  if (call.kind === 'settle' || call.kind === 'execute') return call.key;
+  if (call.kind === 'resolve' || call.kind === 'execute') return call.key;
   if (isBulkCall(call)) return keysOfBulkCall(call)[0];
-  if (call.kind !== 'write' && call.kind !== 'lock') return undefined;
+  if (call.kind !== 'write' && call.kind !== 'prewrite') return undefined;
   return call.operations[0]?.key ?? call.conditions[0]?.key;
 }

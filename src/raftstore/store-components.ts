@@ -49,7 +49,7 @@ import { NodeClocks } from './time/node-clocks.js';
 import { StoreTimestamps } from './time/store-timestamps.js';
 import { SafePointFloor } from './txn/safe-point-floor.js';
 import { RequestIds } from './write/request-ids.js';
-import { type StoreState, Turns } from './turns.js';
+import { type StoreState, RaftLoop } from './raft-loop.js';
 
 export interface StoreOptions {
   /** If empty, the store uses the cluster id in its workdir. */
@@ -109,7 +109,7 @@ export class StoreComponents {
   readonly lostLog = new LostLogDetector();
   readonly stall: WriteStall;
   readonly handover: Handover;
-  readonly turns: Turns;
+  readonly loop: RaftLoop;
   readonly #state: StoreState;
 
   /**
@@ -126,7 +126,7 @@ export class StoreComponents {
     this.log = log;
     this.transport = transport;
     this.#state = state;
-    this.turns = new Turns(this, state);
+    this.loop = new RaftLoop(this, state);
     this.#sizes = new StoreSizes(env, db);
     const book = (this.addressBook = new AddressBook(
       transport,
@@ -212,7 +212,7 @@ export class StoreComponents {
           ? this.sender.offer(leader, to)
           : undefined,
       onWork: (peer) => {
-        this.turns.wakeFor(peer);
+        this.loop.wakeFor(peer);
       },
     });
   }
@@ -225,7 +225,7 @@ export class StoreComponents {
       regions: this.regions,
       bootstrap: this.bootstrap,
       orphanedData: this.orphanedData,
-      drained: (peer) => this.turns.drained(peer),
+      drained: (peer) => this.loop.drained(peer),
       send: (storeId, message) => {
         this.transport.send(storeId, message);
       },
@@ -282,7 +282,7 @@ export class StoreComponents {
         this.destroyer.destroyMerged(source, true);
       },
       onSplit: (region, parent) => {
-        this.turns.wakeFor(this.regions.createFromSplit(region, parent));
+        this.loop.wakeFor(this.regions.createFromSplit(region, parent));
       },
       onApplied: (peer, message) => {
         if (peer.region.state === 'gone') {
@@ -290,9 +290,9 @@ export class StoreComponents {
           return;
         }
         this.addressBook.fill(peer.region.addresses);
-        this.turns.respond(peer, message.responses);
+        this.loop.respond(peer, message.responses);
         if (peer.region.dependsOn !== undefined) this.merges.report(peer);
-        this.turns.wake();
+        this.loop.wake();
       },
       onUnreadable: (peer, error) => {
         this.repair.onFailedRequest(peer, error);
@@ -312,7 +312,7 @@ export class StoreComponents {
       orphanedData: this.orphanedData,
       isRunning: () => this.#state.isRunning(),
       isRebuilding: () => this.#recovery.isRebuilding,
-      drained: (peer) => this.turns.drained(peer),
+      drained: (peer) => this.loop.drained(peer),
       pieceWaitOf: (peer) => this.applier.pieceWaitOf(peer),
       skipUnreadable: (peer, snapshot) => {
         this.applier.skipUnreadable(peer, snapshot);
@@ -323,7 +323,7 @@ export class StoreComponents {
       onEnd: () => {
         for (const peer of this.regions.peers.values())
           this.addressBook.fill(peer.region.addresses);
-        this.turns.wake();
+        this.loop.wake();
       },
       onFailure: (error) => {
         this.#state.fail(error);
@@ -336,10 +336,10 @@ export class StoreComponents {
       clock: this.env.clock,
       log: this.log,
       respond: (peer, responses) => {
-        this.turns.respond(peer, responses);
+        this.loop.respond(peer, responses);
       },
       wake: () => {
-        this.turns.wake();
+        this.loop.wake();
       },
       onFailure: (error) => {
         this.#state.fail(error);
@@ -369,7 +369,7 @@ export class StoreComponents {
       ...{ env: this.env, db: this.db, regions: this.regions },
       ...{ transport: this.transport, sender: this.sender, installer: this.installer },
       send: (leader, message) => {
-        this.turns.send(leader, message);
+        this.loop.send(leader, message);
       },
       onFailure: (error) => {
         this.#state.fail(error);
@@ -383,7 +383,7 @@ export class StoreComponents {
       ...{ book: this.addressBook, destroyer: this.destroyer, orphanedData: this.orphanedData },
       stoppedReply: () => this.#state.stoppedReply(),
       isBusy: () => this.installer.isBusy || this.truncator.isRotating,
-      drained: (peer) => this.turns.drained(peer),
+      drained: (peer) => this.loop.drained(peer),
       onFailure: (error) => {
         this.#state.fail(error);
       },

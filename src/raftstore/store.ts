@@ -1,6 +1,6 @@
 /**
  * A store runs the replicas of many regions on one engine and one Raft log, in one thread. This file is the store's interface to its node:
- * it accepts requests and messages, ticks the components (store-components.ts), and stops them. turns.ts has the event loop.
+ * it accepts requests and messages, ticks the components (store-components.ts), and stops them. raft-loop.ts has the event loop.
  */
 import { AssertionError, INVARIANTS } from '../base/assert.js';
 import type { Env } from '../base/env.js';
@@ -24,7 +24,7 @@ import { REJOIN_HINT } from './repair/corrupt-store.js';
 import type { Repair } from './repair/repair.js';
 import { refused, type Reply, STOPPING } from './responses.js';
 import { receivePeerMessage } from './peer-messages.js';
-import type { StoreState } from './turns.js';
+import type { StoreState } from './raft-loop.js';
 import { StoreComponents, type StoreOptions, type StoreParts } from './store-components.js';
 
 const RESTART_HINT = 'Check the disk and the log of the node, and start the node again';
@@ -113,7 +113,7 @@ export class Store implements StoreService {
     if (this.#isClosed || this.regions.cluster.record.bannedStores.includes(fromStore)) return;
     this.#components.hibernation.recordMessageFrom(fromStore);
     for (const message of notes) receivePeerMessage(this.#components, fromStore, message);
-    this.#components.turns.wake();
+    this.#components.loop.wake();
   }
 
   handle(request: Request, isGone: () => boolean): Promise<RpcResponse> {
@@ -137,7 +137,7 @@ export class Store implements StoreService {
         return [...this.peers].filter((peer) => peer.isLeader && this.#reachesOtherReplica(peer));
       },
       wake: (peers) => {
-        for (const peer of peers) this.#components.turns.wakeFor(peer);
+        for (const peer of peers) this.#components.loop.wakeFor(peer);
       },
     });
   }
@@ -156,7 +156,7 @@ export class Store implements StoreService {
 
   #tick(): void {
     const { applier, destroyer, sender, receiver, stall, hibernation } = this.#components;
-    const { clocks, handover, turns, merges, orphanedData, truncator } = this.#components;
+    const { clocks, handover, loop, merges, orphanedData, truncator } = this.#components;
     if (INVARIANTS || this.#env.simulation !== undefined) this.#checkInvariants();
     if (this.#failure !== '') return;
     this.addressBook.ban(this.regions.cluster.record.bannedStores);
@@ -170,18 +170,18 @@ export class Store implements StoreService {
     hibernation.tick();
     clocks.tick();
     handover.tick();
-    for (const peer of this.peers) if (!turns.isPaused(peer)) this.#tickPeer(peer);
+    for (const peer of this.peers) if (!loop.isPaused(peer)) this.#tickPeer(peer);
     merges.tick();
     this.repair.tick();
     orphanedData.tick();
     this.regions.requestIds.expire(this.#env.clock.monotonicMs());
     this.#runMaintenance();
-    turns.wakeAfter(truncator.truncate(this.peers));
-    turns.wake();
+    loop.wakeAfter(truncator.truncate(this.peers));
+    loop.wake();
   }
 
   #tickPeer(peer: Peer): void {
-    const { truncator, stall, handover, hibernation, destroyer, turns } = this.#components;
+    const { truncator, stall, handover, hibernation, destroyer, loop } = this.#components;
     truncator.evictFinished(peer);
     if (stall.isBlocked) {
       peer.giveUpLeadership();
@@ -193,10 +193,10 @@ export class Store implements StoreService {
     if (hibernation.shouldSkipTick(peer)) return;
     destroyer.checkStalePeer(peer);
     peer.tick(stall.preventsElections ? Infinity : handover.electionDelayOf(peer));
-    if (peer.hasWork) turns.markDue(peer);
+    if (peer.hasWork) loop.markDue(peer);
   }
 
-  /** Runs the costly assertions. A failure stops the store, as it does when a cheap assertion fails in a turn. */
+  /** Runs the costly assertions. A failure stops the store, as it does when a cheap assertion fails in an iteration. */
   #checkInvariants(): void {
     const all = Array.from(this.peers, (peer) => peer.region);
     try {

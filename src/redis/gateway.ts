@@ -31,7 +31,7 @@ import { CLUSTER_DISABLED, shown, storeError, unsupportedCommand } from './proto
 import { FailureLog } from './stats/failure-log.js';
 import { Reaper } from './keyspace/reaper.js';
 import { DEFAULT_SETTINGS } from './keyspace/settings.js';
-import { Turns } from './large-reads/steps.js';
+import { StepPacer } from './large-reads/steps.js';
 import { NameCache } from './protocol/name-cache.js';
 import { Broker } from './push/broker.js';
 import { Monitors } from './push/monitors.js';
@@ -106,7 +106,7 @@ export class Gateway implements SessionHost, QuickPathHost {
   readonly outputBudget: OutputBudget;
   readonly clientMemory: ClientMemory;
   readonly writer = new RespWriter();
-  readonly turns: Turns;
+  readonly stepPacer: StepPacer;
   readonly quickPath: QuickPath | undefined;
   sizeLimit: SizeLimit | undefined = undefined;
   readonly runId: string;
@@ -167,7 +167,7 @@ export class Gateway implements SessionHost, QuickPathHost {
     this.blocked = new BlockedClients(this);
     this.backend.onExpired = (row) => this.#onExpired(row);
     this.outputBudget = new OutputBudget(options.config.outputBytesMax);
-    this.turns = new Turns(options.clock);
+    this.stepPacer = new StepPacer(options.clock);
     const [get, set] = ['get', 'set'].map((name) => this.table.find(Buffer.from(name)));
     const isQuick = get !== undefined && set !== undefined && options.backend.find !== undefined;
     this.quickPath = isQuick ? new QuickPath(this, get, set) : undefined;

@@ -22,11 +22,11 @@ const OVERLOADED_QUEUE = 'requests';
 /** The byte of the column family `lock` (engine/key.ts). */
 const FAMILY_LOCK = 0x20;
 
-/** A transaction holds locks or reservations while it waits for these calls. `settle` includes commits, rollbacks and heartbeats. */
+/** A transaction holds locks or reservations while it waits for these calls. `resolve` includes commits, rollbacks and heartbeats. */
 const TRANSACTION_STEPS: ReadonlySet<Call['kind']> = new Set([
   'timestamp',
   'region-timestamp',
-  'settle',
+  'resolve',
   'validate',
   'reserve',
 ]);
@@ -42,7 +42,7 @@ export function sizeOfOperations(operations: readonly RowOperation[]): number {
 export function costOf(call: Call, bytes: number): number {
   if (call.kind === 'scan') return bytes + SCAN_COST;
   if (call.kind === 'get') return bytes + REQUEST_COST + KEY_COST * call.keys.length;
-  const keys = call.kind === 'write' || call.kind === 'lock' ? call.operations.length : 0;
+  const keys = call.kind === 'write' || call.kind === 'prewrite' ? call.operations.length : 0;
   return bytes + REQUEST_COST + KEY_COST * keys;
 }
 
@@ -52,7 +52,7 @@ export function costOf(call: Call, bytes: number): number {
  * a caller that holds something sends them, and a client limits its callers that take turns (client/write/turn-slots.ts).
  */
 export function isKeepAlive(call: Call): boolean {
-  if (call.kind === 'write' || call.kind === 'lock')
+  if (call.kind === 'write' || call.kind === 'prewrite')
     return isAtTurn(call) || isOnLease(call.conditions[0]);
   // A read of no keys renews a hold on a snapshot (client/history-hold.ts).
   if (call.kind === 'get') return call.keys.length === 0 || call.isAtTurn === true;
@@ -65,7 +65,7 @@ export function isKeepAlive(call: Call): boolean {
  * can stop any number of plain writes, so they remain under flow control.
  */
 const isAtTurn = (call: WriteCall | PrewriteCall): boolean =>
-  call.holder !== undefined && (call.kind === 'lock' || !isPlainWrite(call));
+  call.holder !== undefined && (call.kind === 'prewrite' || !isPlainWrite(call));
 
 /**
  * A renewal or a release of a lock begins with a condition on the lease row, whose key ends in `ff 'l'` (locks/lock-rows.ts). An
@@ -83,7 +83,7 @@ export function isNewWork(call: Call): boolean {
     kind === 'get' ||
     kind === 'write' ||
     kind === 'scan' ||
-    kind === 'lock' ||
+    kind === 'prewrite' ||
     kind === 'execute' ||
     isBulkCall(call);
   return isWork && !isKeepAlive(call);

@@ -146,7 +146,7 @@ describe('a client of a cluster with several regions', () => {
       const row = { type: 'put', family: FAMILY_DEFAULT, key: Buffer.from(key) } as const;
       const operations = [{ ...row, value: Buffer.from('new'), ttlMs: 0, expiresAt: 0 }];
       const transaction = { startTs: start, primary };
-      return calls.run('lock', { kind: 'lock', transaction, conditions: [], operations }, 0);
+      return calls.run('lock', { kind: 'prewrite', transaction, conditions: [], operations }, 0);
     };
     await world.settled(Promise.all([lock('a'), lock('z')]));
     nodes.close();

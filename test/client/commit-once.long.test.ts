@@ -58,7 +58,7 @@ it('rolls back no secondary before the primary has recorded the rollback', async
   await world.settled(db.put('b', 'there'));
   const rolledBack: (string | undefined)[] = [];
   intercept((call, handle) => {
-    if (call.kind !== 'settle' || call.step !== 'roll-back') return handle();
+    if (call.kind !== 'resolve' || call.step !== 'roll-back') return handle();
     rolledBack.push(text(call.key));
     return refusal('NOKV_REFUSED');
   });
@@ -107,8 +107,8 @@ it('releases its locks while PD is away, and commits when PD is back', async () 
   await read(world, other, ['a', 'z']);
   let isAway = false;
   intercept((call, handle) => {
-    if (call.kind === 'lock' && !isAway) world.kill('pd');
-    isAway ||= call.kind === 'lock';
+    if (call.kind === 'prewrite' && !isAway) world.kill('pd');
+    isAway ||= call.kind === 'prewrite';
     return handle();
   });
   const writing = db.batch(['a', 'z'].map((key) => ({ type: 'put', key, value: 'new' })));
@@ -158,7 +158,7 @@ it('does not commit a secondary again when a copy of its prewrite arrives late',
   await read(world, db, ['a', 'z']);
   let late: (() => Promise<unknown>) | undefined;
   intercept((call, handle) => {
-    if (late !== undefined || call.kind !== 'lock' || text(call.operations[0]?.key) !== 'z')
+    if (late !== undefined || call.kind !== 'prewrite' || text(call.operations[0]?.key) !== 'z')
       return handle();
     late = handle;
     return inDoubt();
@@ -179,7 +179,7 @@ it('ends a read at its own deadline while a later read resolves the same lock', 
   let isDown = false;
   intercept((call, handle) => {
     if (isCommitOf(call, 'a')) return new Promise(() => undefined);
-    return isDown && call.kind === 'settle'
+    return isDown && call.kind === 'resolve'
       ? refusal('NOKV_BUSY', { isRetryable: true })
       : handle();
   });
@@ -227,7 +227,7 @@ describe('a write that clears several regions', () => {
     const first = new Promise<void>((resolve) => (prewritten = resolve));
     let done: Promise<unknown> | undefined;
     intercept(async (call, handle) => {
-      const from = call.kind === 'lock' ? text(call.clears?.[0]?.start) : undefined;
+      const from = call.kind === 'prewrite' ? text(call.clears?.[0]?.start) : undefined;
       if (from === 'a') await (done ??= first.then(between));
       const answer = await handle();
       if (from === 'g' && answer.outcome === 'done') prewritten();
@@ -263,7 +263,7 @@ describe('a write that clears several regions', () => {
     });
     let rollbacks = 0;
     intercept((call, handle) => {
-      if (call.kind === 'settle' && call.step === 'roll-back') rollbacks++;
+      if (call.kind === 'resolve' && call.step === 'roll-back') rollbacks++;
       return handle();
     });
     await world.pass(20);

@@ -8,7 +8,7 @@ import { createNodeEnv } from '../../src/env/node-env.js';
 async function rangesAfter(keys: string[], isLarge = false): Promise<string[]> {
   const requests: ReserveRequest[] = [];
   const calls = {
-    mayExecute: true,
+    hasClusterVersion2: true,
     timeoutMs: 1000,
     rangeOf: () => ({ start: undefined, end: undefined }),
     reserve: (request: ReserveRequest) => Promise.resolve(void requests.push(request)),

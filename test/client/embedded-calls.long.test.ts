@@ -92,7 +92,7 @@ describe('on a cluster with many regions', () => {
       const refusal = { code: 'NOKV_INVALID', outcome: 'none' };
       await expect(db.deleteRange('a', 'z')).rejects.toMatchObject(refusal);
       await expect(db.update((txn) => txn.clear())).rejects.toMatchObject(refusal);
-      expect(kinds).not.toContain('lock');
+      expect(kinds).not.toContain('prewrite');
       await db.deleteRange('a2', 'z');
       expect(await db.count()).toBe(12);
     };

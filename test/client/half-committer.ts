@@ -31,11 +31,11 @@ export async function halfCommitter(world: SimulatedCluster, storeOf: (key: stri
       } as const;
       const operations = [key === 'i' ? ({ type: 'del', ...row(key) } as const) : put];
       expect(
-        (await send(key, { kind: 'lock', transaction, conditions: [], operations })).failure,
+        (await send(key, { kind: 'prewrite', transaction, conditions: [], operations })).failure,
       ).toBeUndefined();
     }
     const commit = {
-      kind: 'settle',
+      kind: 'resolve',
       transaction,
       step: 'commit',
       commitTs: await timestamp(),

@@ -31,7 +31,7 @@ export const inDoubt = (): Promise<RpcResponse> =>
   refusal('NOKV_TIMEOUT', { outcome: 'unknown', isRetryable: true });
 
 export const isCommitOf = (call: Call, key: string): boolean =>
-  call.kind === 'settle' && call.step.startsWith('commit') && text(call.key) === key;
+  call.kind === 'resolve' && call.step.startsWith('commit') && text(call.key) === key;
 
 /** Secondary locks of this key stay after the commit, until a reader resolves them. */
 export function keepSecondaryLock(key: string): void {

@@ -16,7 +16,7 @@ it('does not delete a row that was inserted into a cleared range after commitTs'
   const watch = db.watch({ prefix: 'b' });
   let duplicate: (() => Promise<unknown>) | undefined;
   intercept(async (call, handle) => {
-    if (call.kind === 'lock' && call.operations.length > 0 && duplicate === undefined) {
+    if (call.kind === 'prewrite' && call.operations.length > 0 && duplicate === undefined) {
       duplicate = handle;
       return inDoubt();
     }

@@ -19,7 +19,7 @@ async function start(options?: ConnectOptions) {
   const delayPrewrites = (ms: number, count: number) => {
     const seen = { prewrites: 0 };
     intercept(async (call, handle) => {
-      const isOfZ = call.kind === 'lock' && text(call.operations[0]?.key) === 'z';
+      const isOfZ = call.kind === 'prewrite' && text(call.operations[0]?.key) === 'z';
       if (isOfZ && seen.prewrites++ < count) await clock.sleep(ms);
       return handle();
     });
@@ -34,7 +34,7 @@ const putsOf = (options: { ttlMs: number } | { expiresAt: number }) =>
 it('expires all rows of a batch at once, although one prewrite was delayed', async () => {
   const { world, db, clock, readAfter } = await start();
   intercept(async (call, handle) => {
-    if (call.kind === 'lock' && text(call.operations[0]?.key) === 'z') await clock.sleep(1500);
+    if (call.kind === 'prewrite' && text(call.operations[0]?.key) === 'z') await clock.sleep(1500);
     return handle();
   });
   await world.settled(db.batch(KEYS.map((key) => ({ type: 'put', key, value: 'v', ttlMs: 2000 }))));

@@ -22,7 +22,7 @@ it.each([
     const resumed = new Promise<void>((resolve) => (resume = resolve));
     const holders = new Set<number>();
     intercept(async (call, handle) => {
-      if (call.kind !== 'lock') return handle();
+      if (call.kind !== 'prewrite') return handle();
       if (call.holder === undefined) {
         const reservedKey = Buffer.from(call.operations[0]!.key).toString('hex');
         return refusal('NOKV_CONFLICT', { details: { reservedKey } });
@@ -60,7 +60,7 @@ it('gives a turn to a batch while the calls that wait for another region take al
       waiting++;
       await resumed;
     }
-    if (call.kind !== 'lock' || call.holder !== undefined) return handle();
+    if (call.kind !== 'prewrite' || call.holder !== undefined) return handle();
     const reservedKey = Buffer.from(call.operations[0]!.key).toString('hex');
     return refusal('NOKV_CONFLICT', { details: { reservedKey } });
   });

@@ -27,14 +27,14 @@ function hostOf(two: TwoRegions, beforeLock: (key: string) => unknown = () => un
   const steps: string[] = [];
   const settle: TwoPhaseHost['sendTxnStep'] = async (key, step) => {
     steps.push(`${step.step} ${text(key)}`);
-    const { result } = await two.ask(text(key), { kind: 'settle', key, ...step });
+    const { result } = await two.ask(text(key), { kind: 'resolve', key, ...step });
     return result as TxnStatusResult;
   };
   const host: TwoPhaseHost = {
     env: { clock: two.group.clock },
     locks: new LockResolver(settle),
     sendTxnStep: settle,
-    hasRangeLocks: () => true,
+    hasClusterVersion2: () => true,
     mayCommitAbove: () => true,
     commitPrimary: (transaction, commit, context) =>
       settle(transaction.primary.key, { transaction, isExpired: false, ...commit }, context),
@@ -43,7 +43,7 @@ function hostOf(two: TwoRegions, beforeLock: (key: string) => unknown = () => un
       const key = text(operations[0]!.key);
       await beforeLock(key);
       const locked = await two.lock(id, key, 'new');
-      if (typeof locked === 'string' || locked.kind !== 'lock') throw new Error('not locked');
+      if (typeof locked === 'string' || locked.kind !== 'prewrite') throw new Error('not locked');
       return locked;
     },
     validate: () => Promise.resolve(-1),
@@ -134,7 +134,7 @@ describe('a commit over two regions', () => {
           await prewrite(id, part, write, context);
           context.isInDoubt = true;
         }
-        if (end.startsWith('unmet')) return { kind: 'lock', unmet: 0, version: 0 };
+        if (end.startsWith('unmet')) return { kind: 'prewrite', unmet: 0, version: 0 };
         throw new NokvError('NOKV_EPOCH', 'refused');
       };
       await expect(twoPhaseCommit(host, WRITE, PARTS, contextOf(two), 0)).rejects.toThrow(

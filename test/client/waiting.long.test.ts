@@ -77,7 +77,7 @@ it('keeps the writes that have met a lock under flow control', async () => {
   const [db, other] = [await world.connect(), await world.connect()];
   let [isLocked, repeated, repeatedMax] = [false, 0, 0];
   intercept(async (call, handle) => {
-    if (!isLocked && call.kind === 'settle' && call.step.startsWith('commit')) {
+    if (!isLocked && call.kind === 'resolve' && call.step.startsWith('commit')) {
       isLocked = true;
       await world.nap(300);
     } else if (call.kind === 'write' && call.holder !== undefined) {

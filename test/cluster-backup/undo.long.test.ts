@@ -283,7 +283,7 @@ it('reaches a time between two outages of PD, and outlasts a third one', async (
   // A region that has just lost PD refuses the first prewrite.
   let refusals = 1;
   intercept((call, handle) =>
-    call.kind === 'lock' && refusals-- > 0
+    call.kind === 'prewrite' && refusals-- > 0
       ? Promise.resolve({ ...refusedFor(timestampRefused(1)), clockMs: 0, leaderStore: 0, term: 0 })
       : handle(),
   );

@@ -73,7 +73,7 @@ class RequestWorld extends ExtremeWorld {
     const step = ({ transaction }: PrewriteCall | ResolveCall, version: number): Call => {
       const key = Buffer.from('d');
       return {
-        kind: 'settle',
+        kind: 'resolve',
         transaction,
         key,
         step: version > 0 ? 'commit' : 'roll-back',
@@ -82,19 +82,19 @@ class RequestWorld extends ExtremeWorld {
       };
     };
     const { call } = request;
-    if (sample.call.kind === 'settle') {
+    if (sample.call.kind === 'resolve') {
       const { transaction } = sample.call;
       await send({
-        kind: 'lock',
+        kind: 'prewrite',
         transaction,
         conditions: [],
         operations: [{ type: 'del', ...transaction.primary }],
       });
     }
     const answer = await this.send(this.leaderAddress, request);
-    if (call.kind === 'lock' && answer.outcome === 'done')
+    if (call.kind === 'prewrite' && answer.outcome === 'done')
       await send(step(call, timestampOf(this.env.clock.nowMs())));
-    if (sample.call.kind === 'settle') await send(step(sample.call, 0));
+    if (sample.call.kind === 'resolve') await send(step(sample.call, 0));
     return answer;
   }
 
@@ -193,8 +193,8 @@ it('a leader refuses locks that would not fit a frame to its followers', async (
     return { type: 'del', family: FAMILY_DEFAULT, key: Buffer.from(`d${i}`) } as const;
   });
   const transaction = { startTs: timestampOf(world.env.clock.nowMs()), primary };
-  const call = { kind: 'lock', transaction, conditions: [], operations } as const;
-  const answer = await world.send(world.leaderAddress, { ...world.requestOf('lock', 0), call });
+  const call = { kind: 'prewrite', transaction, conditions: [], operations } as const;
+  const answer = await world.send(world.leaderAddress, { ...world.requestOf('prewrite', 0), call });
   expect(answer).toMatchObject({ outcome: 'none', failure: { code: 'NOKV_INVALID' } });
   await world.expectServing();
 });

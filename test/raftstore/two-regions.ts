@@ -188,7 +188,13 @@ export class TwoRegions {
   async lock(id: TransactionId, key: string, value: string): Promise<Result | string> {
     const unchanged = [{ family, rows: { key: utf8(key) }, since: id.startTs, expiresAt: 0 }];
     const operations = [put(key, value)];
-    const call = { kind: 'lock', transaction: id, conditions: [], unchanged, operations } as const;
+    const call = {
+      kind: 'prewrite',
+      transaction: id,
+      conditions: [],
+      unchanged,
+      operations,
+    } as const;
     const { result, failure } = await this.ask(key, call);
     return result ?? failure?.code ?? '';
   }
@@ -211,7 +217,7 @@ export class TwoRegions {
   ): Promise<string> {
     const row = { key: utf8(key) };
     const call = {
-      kind: 'settle',
+      kind: 'resolve',
       transaction,
       ...row,
       step,
@@ -219,7 +225,7 @@ export class TwoRegions {
       isExpired: isOverdue,
     } as const;
     const { result, failure } = await this.ask(key, call);
-    return result?.kind === 'settle' ? result.state : (failure?.code ?? '');
+    return result?.kind === 'resolve' ? result.state : (failure?.code ?? '');
   }
 
   /** Compacts every store, which drops all versions that are no longer needed. */

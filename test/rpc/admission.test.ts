@@ -16,7 +16,7 @@ const NODE = '10.0.0.1';
 const HOST = { bootId: '', pid: 1, name: 'test' };
 const KEY = Buffer.from('k');
 const COMMIT: Call = {
-  kind: 'settle',
+  kind: 'resolve',
   transaction: { startTs: 1, primary: { family: 16, key: KEY } },
   key: KEY,
   step: 'commit',

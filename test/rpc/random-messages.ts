@@ -236,12 +236,12 @@ export class RandomMessages {
         return { kind: 'split', key: this.#bytes(), regionId: version, peers };
       }
       case 0:
-        return { kind: 'lock', transaction, ...this.#write() };
+        return { kind: 'prewrite', transaction, ...this.#write() };
       case 1: {
         const step = this.#oneOf(['commit', 'roll-back', 'ask', 'extend'] as const);
         const key = this.#bytes();
         return {
-          kind: 'settle',
+          kind: 'resolve',
           transaction,
           key,
           step,
@@ -532,10 +532,10 @@ export class RandomMessages {
       case 9:
         return this.#stores();
       case 5:
-        return { kind: 'lock', unmet: this.#random.below(5) - 1, version: this.#int() };
+        return { kind: 'prewrite', unmet: this.#random.below(5) - 1, version: this.#int() };
       case 6: {
         const state = this.#oneOf(['open', 'committed', 'rolled-back'] as const);
-        return { kind: 'settle', state, commitTs: this.#int() };
+        return { kind: 'resolve', state, commitTs: this.#int() };
       }
       case 7:
         return { kind: 'numbers', first: this.#int() };
@@ -604,7 +604,7 @@ export class RandomMessages {
     if (this.#random.chance(1, 6)) {
       const note = { regionId, term: this.#int(), index: this.#int() };
       return {
-        kind: 'rest',
+        kind: 'hibernate',
         note: note.term % 2 === 0 ? note : { ...note, floor: 1 + this.#random.below(1e9) },
       };
     }
@@ -633,7 +633,10 @@ export class RandomMessages {
     if (this.#random.chance(1, 4)) {
       const state = this.#oneOf(['gone', 'waits', 'data'] as const);
       const [files, fileBytes, data] = [this.#int(), this.#int(), this.#bytes()];
-      return { kind: 'piece', note: { regionId, ticket, state, files, file, fileBytes, at, data } };
+      return {
+        kind: 'snapshot-chunk',
+        note: { regionId, ticket, state, files, file, fileBytes, at, data },
+      };
     }
     const message = new Message(this.#random.below(24), this.#int());
     message.from = this.#int();

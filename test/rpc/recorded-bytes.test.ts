@@ -11,6 +11,7 @@ import { Prng } from '../../src/base/prng.js';
 import * as pd from '../../src/pd/pd-rows.js';
 import { decodeRecordRow, encodeRecordRow } from '../../src/raftstore/cluster/record-row.js';
 import { FRAME_HEADER_BYTES, VERSION_MAX, VERSION_MIN } from '../../src/rpc/format.js';
+import { labelOf } from '../../src/rpc/messages/calls.js';
 import type { ClusterRecord } from '../../src/rpc/messages/cluster-record.js';
 import { writeRequest } from '../../src/rpc/messages/request-codec.js';
 import { writeResponse } from '../../src/rpc/messages/response-codec.js';
@@ -89,7 +90,7 @@ function callLines(): string[] {
       const call = sample.kind === 'ingest' ? { ...sample, table: utf8('table') } : sample;
       const writer = new FrameWriter();
       writeRequest(writer, 1, { ...envelope, call });
-      return lineOf(`call ${call.kind}`, writer.take()[0]?.subarray(FRAME_HEADER_BYTES));
+      return lineOf(`call ${labelOf(call.kind)}`, writer.take()[0]?.subarray(FRAME_HEADER_BYTES));
     });
 }
 

@@ -35,7 +35,7 @@ export function samplesAt(ts: number, nowMs: number): Record<Call['kind'], reado
   const update = { format: 'text', delta: 1, floor: 0, ceiling: 9 } as const;
   const write = { conditions, unchanged, clears: [range], operations, startTs: ts };
   const transaction = { startTs: ts, primary: { family, key } };
-  const settle = { kind: 'settle', transaction, key, commitTs: 0, isExpired: true } as const;
+  const resolve = { kind: 'resolve', transaction, key, commitTs: 0, isExpired: true } as const;
   const page = { ...range, isReverse: false, isKeysOnly: false, rowsMax: 10, bytesMax: 100 };
   const changes = {
     kind: 'changes',
@@ -80,10 +80,10 @@ export function samplesAt(ts: number, nowMs: number): Record<Call['kind'], reado
     }),
     reserve: [{ kind: 'reserve', holder: 1, leaseMs: 10, waitedMs: 7, reads: unchanged }],
     'region-timestamp': [{ kind: 'region-timestamp' }],
-    lock: [{ kind: 'lock', transaction, ...write }],
-    settle: [
-      { ...settle, step: 'commit', commitTs: ts + 1 },
-      ...(['roll-back', 'ask', 'extend'] as const).map((step) => ({ ...settle, step })),
+    prewrite: [{ kind: 'prewrite', transaction, ...write }],
+    resolve: [
+      { ...resolve, step: 'commit', commitTs: ts + 1 },
+      ...(['roll-back', 'ask', 'extend'] as const).map((step) => ({ ...resolve, step })),
     ],
     ingest: [{ kind: 'ingest', family, first: key, last: key, table: tableOf([['d', 'v']]) }],
     piece: [{ kind: 'piece', key, bytes: value }],

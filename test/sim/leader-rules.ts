@@ -126,7 +126,7 @@ export const LEADER_RULES: readonly KnownBug[] = [
     ['progress'],
     [
       'client/write/contention.ts',
-      'return this.#hasLost && this.#host.calls.mayExecute;',
+      'return this.#hasLost && this.#host.calls.hasClusterVersion2;',
       'return false;',
     ],
   ),
@@ -158,9 +158,9 @@ export const LEADER_RULES: readonly KnownBug[] = [
     '10: gateways and stores ignore the cluster version',
     ['older-nodes'],
     [
-      'client/cluster-calls.ts',
-      'mayExecute(): boolean {\n    return this.clusterVersion >= CLUSTER_VERSION_OF_PROTOCOL_4;',
-      'mayExecute(): boolean {\n    return true;',
+      'client/routing/region-calls.ts',
+      'hasClusterVersion2(): boolean {\n    return this.#nodes.record.version >= CLUSTER_VERSION_OF_PROTOCOL_4;',
+      'hasClusterVersion2(): boolean {\n    return true;',
     ],
     ['raftstore/request-router.ts', 'return EXECUTION_NEEDS_UPGRADE;', ';'],
   ),

@@ -32,8 +32,8 @@ function without(
 /** Lets the reads for which the expression `condition` holds pass the answered entries. */
 const readsSkipAnswered = (condition: string): Removal => [
   'read/read-queue.ts',
-  'if (index > this.#host.row.applied) return;',
-  `if (index > this.#host.row.applied + (reads.every(({ request }) => ${condition}) ? proposals.answered : 0)) return;`,
+  'if (index > this.#host.region.applied) return;',
+  `if (index > this.#host.region.applied + (reads.every(({ request }) => ${condition}) ? proposals.answered : 0)) return;`,
 ];
 
 /** Lets a step of a transaction wait for the next round. */
@@ -62,7 +62,7 @@ export const ROUND_RULES: readonly KnownBug[] = [
     'a split waits for a round',
     'rounds',
     [
-      'turns.ts',
+      'raft-loop.ts',
       'this.#rounds.propose(peer);',
       'if (this.#rounds.isInFlight && peer.requests.isChangingRange) return void this.#host.env.clock.setTimer(1, () => peer.schedule());' +
         'this.#rounds.propose(peer);',

@@ -116,7 +116,7 @@ describe('an import into a cluster', () => {
     let prewrites = 0;
     let failing = '135';
     intercept((call, handle) => {
-      if (call.kind === 'lock') prewrites++;
+      if (call.kind === 'prewrite') prewrites++;
       const fails =
         call.kind === 'write' &&
         call.operations.some((one) => one.type === 'put' && text(one.value) === failing);

@@ -413,7 +413,7 @@ const LATER_CALLS = {
 
 function laterCallOf(call: Call): keyof typeof LATER_CALLS | undefined {
   if (isBulkCall(call)) return 'ingest';
-  if (call.kind === 'write' || call.kind === 'lock')
+  if (call.kind === 'write' || call.kind === 'prewrite')
     return usesUpdates(call) ? 'update' : undefined;
   if (call.kind === 'get') return call.withVersions === true ? 'versions' : undefined;
   return call.kind === 'changes' || call.kind === 'estimate' ? call.kind : undefined;

@@ -71,7 +71,7 @@ export class PendingCall implements PendingRequest, WindowEntry {
     this.bytes = what.bytes;
     this.cost = costOf(
       what.call,
-      what.call.kind === 'lock' ? sizeOfOperations(what.call.operations) : what.bytes,
+      what.call.kind === 'prewrite' ? sizeOfOperations(what.call.operations) : what.bytes,
     );
     this.regionId = what.regionId;
     this.rangeVersion = what.rangeVersion ?? 0;

@@ -69,8 +69,8 @@ export class RegionCalls {
     return this.#nodes.routes;
   }
 
-  /** True if the cluster version allows reservations, and the stores lock the ranges that a prewrite clears. */
-  get mayReserve(): boolean {
+  /** True from cluster version 2 on. It allows `execute` calls and reservations, and its stores lock the ranges that a prewrite clears. */
+  get hasClusterVersion2(): boolean {
     return this.#nodes.record.version >= CLUSTER_VERSION_OF_PROTOCOL_4;
   }
 
@@ -180,9 +180,10 @@ export class RegionCalls {
           readTs = this.#requestSnapshot(context);
         // Only a turn tells a write when its wait is over, which is when its TTLs have to start.
         const takesTurn = needsTurn(call) || context.evaluation?.hasTtl === true;
-        if (this.mayReserve && call.kind === 'write' && !takesTurn)
+        if (this.hasClusterVersion2 && call.kind === 'write' && !takesTurn)
           call = { holder: newHolder(this.env.random), ...call };
-        if (this.mayReserve && takesTurn) await this.locks.resolveOrThrow(error, isFirst, context);
+        if (this.hasClusterVersion2 && takesTurn)
+          await this.locks.resolveOrThrow(error, isFirst, context);
         else await this.locks.beforeRetry(error, context);
       }
       if (readTs?.at !== undefined && isRead(call))
@@ -218,12 +219,12 @@ export class RegionCalls {
     key: Uint8Array,
     step: Omit<ResolveCall, 'kind' | 'key'>,
     context: CallContext,
-  ): Promise<ResultOf<'settle'>> {
-    const call = { kind: 'settle', key, ...step } as const;
+  ): Promise<ResultOf<'resolve'>> {
+    const call = { kind: 'resolve', key, ...step } as const;
     for (;;) {
       const regionId = (await this.routeOf(context, key))?.regionId ?? 0;
       try {
-        return resultOf('settle', await this.queue.run(context, call, 0, regionId));
+        return resultOf('resolve', await this.queue.run(context, call, 0, regionId));
       } catch (error) {
         if (!isStaleEpoch(error)) throw error;
         if (context.isInDoubt && step.commitTs > 0) {

@@ -41,7 +41,7 @@ export class ClusterWrites {
       env,
       locks,
       sendTxnStep: (key, step, context) => regions.sendTxnStep(key, step, context),
-      hasRangeLocks: () => regions.mayReserve,
+      hasClusterVersion2: () => regions.hasClusterVersion2,
       mayCommitAbove: () => regions.mayCommitAbove,
       commitPrimary: (id, commit, context) => this.#commitPrimary(id, commit, context),
       timestamp: (above, endMs) => regions.timestamps.next(above, endMs),
@@ -55,8 +55,8 @@ export class ClusterWrites {
           ...(startTs > 0 ? { startTs } : {}),
           ...(holder === undefined ? {} : { holder }),
         };
-        const call = { kind: 'lock', transaction, ...write } as const;
-        return resultOf('lock', await queue.run(context, call, 0, route.regionId));
+        const call = { kind: 'prewrite', transaction, ...write } as const;
+        return resultOf('prewrite', await queue.run(context, call, 0, route.regionId));
       },
       validate: async (part, unchanged, startTs, version, context) => {
         const call = { kind: 'validate', unchanged, startTs, commitTs: version } as const;
@@ -81,7 +81,7 @@ export class ClusterWrites {
       return regions.retry(context, () => this.#write(context, own, bytes));
     };
     try {
-      if (call.ranges !== undefined && !regions.mayReserve)
+      if (call.ranges !== undefined && !regions.hasClusterVersion2)
         await checkUpgraded(this.#rangeHost(context));
       return await this.#turns.run({ context, write: call, contention }, attempt);
     } catch (error) {
@@ -140,7 +140,7 @@ export class ClusterWrites {
     const start = hasTtl ? 0 : context.unusedTs;
     context.unusedTs = 0;
     if (hasTtl) (context.evaluation ??= new EvaluationTime(this.#regions.env.clock)).ttlMs = ttlMs;
-    const options = { mayQueue: this.#regions.mayReserve, evaluation: context.evaluation, hasTtl };
+    const options = { evaluation: context.evaluation, hasTtl };
     const unmet = await twoPhaseCommit(this.#twoPhase, call, parts, context, start, options);
     return { kind: 'write', unmet };
   }
@@ -166,7 +166,7 @@ export class ClusterWrites {
     transaction: TransactionId,
     commit: CommitStep,
     context: CallContext,
-  ): Promise<ResultOf<'settle'>> {
+  ): Promise<ResultOf<'resolve'>> {
     const step = { transaction, isExpired: false, ...commit };
     try {
       return await this.#regions.sendTxnStep(transaction.primary.key, step, context);

@@ -25,7 +25,7 @@ export const WAIT_TIMEOUTS_MAX = 10;
 
 /** The part of ClusterCalls that reservations need. */
 export interface ReservingCalls {
-  readonly mayExecute: boolean;
+  readonly hasClusterVersion2: boolean;
   readonly timeoutMs: number;
   rangeOf(key: Uint8Array | undefined): UserRange | undefined;
   reserve(request: ReserveRequest, endMs: number): Promise<Reserved | undefined>;
@@ -111,7 +111,7 @@ export class Contention {
   }
 
   get shouldReserve(): boolean {
-    return this.#hasLost && this.#host.calls.mayExecute;
+    return this.#hasLost && this.#host.calls.hasClusterVersion2;
   }
 
   /** Waits for the turn of a managed transaction or a batch of Redis commands, which may stand in a long line. See `reserve`. */

@@ -52,7 +52,7 @@ export const withRanges = (clears: readonly RowRange[]): Pick<RangeWrite, 'clear
 export async function checkUpgraded(host: RangeWriteHost): Promise<void> {
   // A node sends a changed cluster version before any response. A client that has connected to a starting cluster learns it here.
   await host.read({ kind: 'get', family: FAMILY_DEFAULT, keys: [], bytesMax: 0, at: undefined });
-  if (host.regions.mayReserve) return;
+  if (host.regions.hasClusterVersion2) return;
   throw new NokvError(
     'NOKV_REFUSED',
     `Cannot ${host.context.name}: range deletes need cluster version 2`,

@@ -42,8 +42,8 @@ export interface TwoPhaseHost {
   readonly env: ContextEnv & Pick<Env, 'failpoints'>;
   readonly locks: LockResolver;
   readonly sendTxnStep: SendTxnStep;
-  /** True if every store locks the ranges that a prewrite clears. Without those locks, inserts would starve a validated clear. */
-  hasRangeLocks(): boolean;
+  /** True if the stores take reservations, and lock the ranges that a prewrite clears. Inserts would otherwise starve a validated clear. */
+  hasClusterVersion2(): boolean;
   /** True if the stores can get the commitTs themselves. */
   mayCommitAbove(): boolean;
   /** Commits the primary key. @throws (rejects) an error with outcome `unknown` if any attempt may have reached the region */
@@ -76,7 +76,7 @@ export interface CommitStep {
   readonly commitTs: number;
 }
 
-export type PrewriteResponse = Extract<Result, { readonly kind: 'lock' }>;
+export type PrewriteResponse = Extract<Result, { readonly kind: 'prewrite' }>;
 
 /** The interval between heartbeats. Without one, a lock expires after 5 s. */
 const HEARTBEAT_MS = 2_000;
@@ -94,8 +94,6 @@ export type Attempt = { readonly unmet: number } | { readonly retryAfter: Error 
 const STALE_START = new Error('the TTLs would have started too long before the commit');
 
 export interface TwoPhaseOptions {
-  /** See `CommitPlan.mayQueue`. */
-  readonly mayQueue?: boolean;
   /** Present if the write may have relative TTLs. */
   readonly evaluation?: EvaluationTime | undefined;
   /** True if those TTLs are in the puts, and so count from startTs. Otherwise the caller has turned them into expiry times. */
@@ -114,11 +112,12 @@ export async function twoPhaseCommit(
   parts: readonly WritePart[],
   context: CallContext,
   startTs: number,
-  { mayQueue = false, evaluation, hasTtl = false }: TwoPhaseOptions = {},
+  { evaluation, hasTtl = false }: TwoPhaseOptions = {},
 ): Promise<number> {
   const { primary, locking } = choosePrimary(parts);
   // The steps that run in the background must not see a timeout that starts again later.
   const commit = context.step('commit');
+  const takesTurns = host.hasClusterVersion2();
   let commitsAbove = host.mayCommitAbove() && !needsValidation(write);
   const findStaleness = (): Error | undefined => {
     // A write that could commit now must not run out of time instead.
@@ -127,7 +126,7 @@ export async function twoPhaseCommit(
   };
   return commitWithRetries(host, commit, startTs, (start, commitTsMs, sinceMs) => {
     if (hasTtl) evaluation?.begin(sinceMs);
-    const plan = { write, parts, locking, commitTsMs, mayQueue, commitsAbove, findStaleness };
+    const plan = { write, parts, locking, commitTsMs, takesTurns, commitsAbove, findStaleness };
     // The primary's store may be the only one that cannot reach PD, so a later attempt gets its commitTs through any node.
     commitsAbove = false;
     return new Commit(host, { startTs: start, primary }, plan, () => commit.step());
@@ -201,7 +200,7 @@ export interface CommitPlan {
   /** How long the attempt waits for its commitTs. */
   readonly commitTsMs: number;
   /** If true, a lock ends the commit, as a reservation always does, and the caller waits for its turn. Otherwise it backs off. */
-  readonly mayQueue?: boolean;
+  readonly takesTurns?: boolean;
   /** If true, the primary's store gets the commitTs. */
   readonly commitsAbove?: boolean;
   /** Called just before the commit point. If it returns an error, the attempt is rolled back for that reason. */
@@ -261,7 +260,7 @@ export class Commit {
   #canRetryAfter(error: unknown): error is Error {
     const { startTs, unchanged = [] } = this.#plan.write;
     const isBlind = startTs === undefined && unchanged.length === 0;
-    if (lockOf(error) !== undefined) return this.#plan.mayQueue !== true;
+    if (lockOf(error) !== undefined) return this.#plan.takesTurns !== true;
     return error instanceof ConflictError && isBlind && contendedKey(error) === undefined;
   }
 
@@ -311,7 +310,7 @@ export class Commit {
    */
   async #areClearsComplete(versions: readonly number[], commitTs: number): Promise<boolean> {
     const { write, locking } = this.#plan;
-    if ((write.clears ?? []).length === 0 || !this.#host.hasRangeLocks()) return true;
+    if ((write.clears ?? []).length === 0 || !this.#host.hasClusterVersion2()) return true;
     const checks = locking.map(async (part, i) => {
       const since = versions[i] as number;
       const reads = part.clears.map(({ family, ...rows }) => ({
@@ -343,7 +342,8 @@ export class Commit {
         if (context.isInDoubt) this.#locked.add(part);
         const lock = lockOf(error);
         if (lock === undefined) throw error;
-        if (this.#plan.mayQueue === true) await host.locks.resolveOrThrow(error, isFirst, context);
+        if (this.#plan.takesTurns === true)
+          await host.locks.resolveOrThrow(error, isFirst, context);
         else if (await host.locks.resolve(lock, context)) context.mustHaveTime(error as Error);
         else if (lock.transaction.startTs < this.#id.startTs) throw error;
         else await context.wait(error as Error);

@@ -123,7 +123,7 @@ export class WriteTurns {
   /** @throws `error` unless the write should wait for its turn; ConflictError if the caller should read again instead */
   #keyToWaitFor({ write, context, contention }: TurnPlan, error: unknown): Uint8Array {
     const key = contendedKey(error);
-    if (key === undefined || !this.#host.calls.mayExecute) throw error;
+    if (key === undefined || !this.#host.calls.hasClusterVersion2) throw error;
     // The rival is about to change a row that the caller has read, so a turn for this write would be wasted.
     const [read] = contention?.mayRerun === true ? readsOf(write, key) : [];
     if (read !== undefined && !context.isInDoubt) throw reservedConflict(key, read.since);

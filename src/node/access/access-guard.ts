@@ -28,7 +28,7 @@ import { wallMsOf } from '../../base/time/timestamp.js';
 import { latestTimestampOf, SKEW_MS_MAX } from '../../raftstore/request-checks.js';
 import { EXPIRED, found, refused, refusedFor, type Reply } from '../../raftstore/responses.js';
 import type { AccessCall } from '../../rpc/messages/access.js';
-import type { Request, Result, RpcResponse } from '../../rpc/messages/calls.js';
+import { labelOf, type Request, type Result, type RpcResponse } from '../../rpc/messages/calls.js';
 import { CLUSTER_VERSION_OF_PROTOCOL_4, type Remote } from '../../rpc/messages/cluster-record.js';
 import type { RpcServerOptions } from '../../rpc/net/server.js';
 import type { AccessControl, StoreService } from '../../rpc/services.js';
@@ -105,7 +105,7 @@ export class AccessGuard implements AccessControl {
     const need = needOf(request, permissions, this.#opened.cluster.record);
     if (need !== undefined) return Promise.resolve(this.#deny(session, request, need));
     if (permissions.isAdmin && isAdminAction(call)) {
-      this.authenticator.audit.administered(session, call.kind, auditFieldsOf(request));
+      this.authenticator.audit.administered(session, labelOf(call.kind), auditFieldsOf(request));
     }
     if (call.kind === 'access') return this.#answerAccess(call);
     if (permissions.writable.isAll) return this.#service.handle(request, isGone, caller);
@@ -240,7 +240,7 @@ export class AccessGuard implements AccessControl {
 
   #deny(session: Session, { call }: Request, need: Need): RpcResponse {
     const { user } = session;
-    this.authenticator.audit.denied(session, call.kind, need);
+    this.authenticator.audit.denied(session, labelOf(call.kind), need);
     const message = `Permission denied: user "${user}" needs ${need}`;
     const ranges = need.endsWith('these keys')
       ? '. A range must lie within the granted prefixes'

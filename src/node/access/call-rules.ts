@@ -81,8 +81,8 @@ const RULES: { readonly [C in Call as C['kind']]: Rule<C> } = {
   // The store cannot tell which rows the commands will touch.
   execute: writesAll,
   // Transactions. The right to write the primary key is the right to decide the transaction.
-  lock: (call, caller) => needOfWrite(call, caller) ?? decidesTransaction(call, caller),
-  settle: decidesTransaction,
+  prewrite: (call, caller) => needOfWrite(call, caller) ?? decidesTransaction(call, caller),
+  resolve: decidesTransaction,
   validate: ({ unchanged }, caller) => toRead(hasReads(caller, caller.readable, unchanged)),
   // A reservation makes writers wait, so it counts as a write.
   reserve: ({ reads }, caller) => toWrite(hasReads(caller, caller.writable, reads)),
@@ -175,7 +175,7 @@ function needOfWrite(write: Omit<WriteCall, 'kind'>, caller: Permissions): Need 
 }
 
 function decidesTransaction(
-  { transaction: { primary } }: Extract<Call, { kind: 'lock' | 'settle' }>,
+  { transaction: { primary } }: Extract<Call, { kind: 'prewrite' | 'resolve' }>,
   caller: Permissions,
 ): Need | undefined {
   return toWrite(hasRow(caller, caller.writable, primary.family, primary.key));

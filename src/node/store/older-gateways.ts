@@ -34,7 +34,7 @@ export function isOlderThanCluster({ protocol }: Remote, clusterVersion: number)
 
 /** Returns undefined if an older caller may make this call. */
 export function olderWriteRefusal(call: Call): Reply | undefined {
-  if (call.kind !== 'write' && call.kind !== 'lock') return undefined;
+  if (call.kind !== 'write' && call.kind !== 'prewrite') return undefined;
   // A plain client of that version clears a range with single deletes. Only FLUSHDB, FLUSHALL and the reaper send ranges.
   const { clears = [], operations } = call;
   return clears.length > 0 || operations.some(putsCollection) ? TOO_OLD : undefined;

@@ -39,7 +39,7 @@ export interface GuardHost {
   readonly regions: Regions;
   /** Undefined in a cluster without PD. */
   readonly pd: Pick<StoreTimestamps, 'stores'> | undefined;
-  /** Schedules a turn of the store for this peer. */
+  /** Schedules an iteration of the Raft loop for this peer. */
   readonly wake: (peer: Peer) => void;
 }
 

@@ -47,7 +47,7 @@ export interface DrainLeadersHost {
   readonly times: RaftTimes;
   /** Returns the leaders on this store that are connected to at least one other replica. */
   leading(): readonly Peer[];
-  /** Schedules a turn of the store for these peers. */
+  /** Schedules an iteration of the Raft loop for these peers. */
   wake(peers: readonly Peer[]): void;
 }
 

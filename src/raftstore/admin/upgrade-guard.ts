@@ -27,8 +27,8 @@ export function olderMemberRefusal(
 }
 
 function writesEmptyKey(call: Call): boolean {
-  if (call.kind === 'write' || call.kind === 'lock') return call.operations.some(hasEmptyKey);
-  if (call.kind !== 'settle' || !hasEmptyKey(call) || !hasEmptyKey(call.transaction.primary))
+  if (call.kind === 'write' || call.kind === 'prewrite') return call.operations.some(hasEmptyKey);
+  if (call.kind !== 'resolve' || !hasEmptyKey(call) || !hasEmptyKey(call.transaction.primary))
     return false;
   // These steps store a commit record under the primary key, even if its prewrite was refused.
   return call.step === 'ask' ? call.isExpired : call.step !== 'commit';

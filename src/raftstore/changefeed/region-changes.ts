@@ -70,9 +70,9 @@ export interface RegionChangesHost {
   latestTimestamp(): number;
   /** True if PD may have issued this version already. */
   isGiven(version: number): boolean;
-  /** `closeUpTo` is called at every turn until the version is closed. */
+  /** `closeUpTo` is called at every iteration until the version is closed. */
   readonly writes: Pick<WriteQueue, 'closeUpTo'>;
-  /** Schedules a turn of the store for this peer. */
+  /** Schedules an iteration of the Raft loop for this peer. */
   wake(): void;
 }
 
@@ -116,7 +116,7 @@ export class RegionChanges {
   #timer: Timer | undefined = undefined;
   #timerMs = Infinity;
   #lastRequestMs = 0;
-  /** The version that the next turn closes so that a watch can begin, or 0. */
+  /** The version that the next iteration closes so that a watch can begin, or 0. */
   #startGoal = 0;
   /** The version of the last entry with rows that `answered` has taken. */
   #answeredVersion = 0;
@@ -162,7 +162,7 @@ export class RegionChanges {
 
   /** Answers a watcher's first request with a position that precedes every write since `call.sinceMs`. */
   #startPosition(call: ChangesCall): Reply {
-    const region = this.#row;
+    const region = this.#region;
     checkNotMerging(region);
     checkRangeInRegion(region, call);
     this.#host.lost.checkRange(call);
@@ -189,7 +189,7 @@ export class RegionChanges {
    * @throws NokvError NOKV_HISTORY_GONE if that version is later than the start of the watch, which would then miss changes
    */
   #oldestPosition({ sinceMs }: ChangesCall): Reply {
-    const { maxVersion, safePoint } = this.#row;
+    const { maxVersion, safePoint } = this.#region;
     const version = Math.min(maxVersion, Math.max(safePoint, TIMESTAMP_MIN));
     const presentMs = Math.max(this.#host.nowMs(), wallMsOf(this.#host.latestTimestamp()));
     const keptMs = presentMs - wallMsOf(version);
@@ -213,7 +213,7 @@ export class RegionChanges {
 
   /** Takes newly applied entries and answers the watchers that they affect. `isRangeNew` is true if the epoch version has changed. */
   applied(entries: readonly RegionEntry[], isRangeNew: boolean): void {
-    const region = this.#row;
+    const region = this.#region;
     const { bytesEach } = this.#host.logShare;
     const isNew = ({ version }: RegionEntry): boolean => version > this.#answeredVersion;
     this.#past.noteChange(oldestChangeOf(entries.filter(isNew)));
@@ -241,18 +241,18 @@ export class RegionChanges {
     if (isForgotten) this.#recent = undefined;
   }
 
-  /** Closes the versions that watchers are waiting for. The leader calls this once per turn. */
+  /** Closes the versions that watchers are waiting for. The leader calls this once per iteration. */
   closeAwaitedVersions(): void {
     let goal = this.#startGoal;
     this.#startGoal = 0;
     for (const watcher of this.#watchers) goal = Math.max(goal, goalOf(watcher));
-    if (goal > this.#row.maxVersion) this.#host.writes.closeUpTo(goal);
+    if (goal > this.#region.maxVersion) this.#host.writes.closeUpTo(goal);
   }
 
   /** Answers a watcher if that is possible now, and otherwise lets it wait. */
   #tryToAnswer(watcher: Watcher): void {
     const { call, after } = watcher;
-    const region = this.#row;
+    const region = this.#region;
     try {
       checkNotMerging(region);
       checkRangeInRegion(region, call);
@@ -293,7 +293,7 @@ export class RegionChanges {
       return;
     }
     // There may already be changes above the lock's startTs.
-    watcher.isTouched = closed < this.#row.maxVersion;
+    watcher.isTouched = closed < this.#region.maxVersion;
     if (watcher.isTouched && lock !== undefined) this.#waitForLock(watcher, lock);
     else this.#waitFor(watcher);
   }
@@ -343,7 +343,7 @@ export class RegionChanges {
     }
   }
 
-  get #row(): RegionMeta {
+  get #region(): RegionMeta {
     return this.#host.peer.region;
   }
 
@@ -402,7 +402,7 @@ export class RegionChanges {
     const lock = lockedBy === 0 ? undefined : this.#host.peer.locks.oldestIn(call, passedTs);
     if (lock?.start === lockedBy) {
       this.#end(watcher, refusedFor(keyLocked(lock, this.#host.nowMs())));
-    } else if (goalOf(watcher) > this.#row.maxVersion) this.#end(watcher, OVERLOADED);
+    } else if (goalOf(watcher) > this.#region.maxVersion) this.#end(watcher, OVERLOADED);
     else this.#tryToAnswer(watcher);
   }
 

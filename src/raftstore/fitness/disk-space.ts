@@ -247,7 +247,7 @@ const mib = (bytes: number): string => `${(bytes / MIB).toFixed(1)} MiB`;
 
 /** True for a request that does not add to the data: a delete, a mere check of conditions, or the end of a transaction. */
 function isDelete(call: Call): boolean {
-  if (call.kind !== 'write' && call.kind !== 'lock') return !isBulkCall(call);
+  if (call.kind !== 'write' && call.kind !== 'prewrite') return !isBulkCall(call);
   let allowance = PUT_BYTES_PER_DELETE * (call.clears?.length ?? 0);
   for (const operation of call.operations) {
     if (operation.type !== 'put') allowance += PUT_BYTES_PER_DELETE;

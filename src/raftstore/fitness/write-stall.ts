@@ -11,7 +11,7 @@ import { refused, type Reply } from '../responses.js';
 import type { Alarms } from '../status/alarms.js';
 
 export const DISK_SILENT = 'the disk does not respond';
-/** A store runs no turns while its log switches to a new segment. If that takes longer than this, the disk counts as hung. */
+/** A store runs no iterations while its log switches to a new segment. If that takes longer than this, the disk counts as hung. */
 const ROTATION_MS_MAX = 2_000;
 /** A lack of file descriptors that lasts this long is probably a leak, which only a restart ends. */
 const SHORTAGE_MS_MAX = 60_000;
@@ -84,7 +84,7 @@ export class WriteStall {
     return this.#logError !== undefined || this.#placeError !== undefined;
   }
 
-  /** True while a hung rotation keeps the store from running turns, so that its peers cannot know whether they still lead. */
+  /** True while a hung rotation keeps the store from running iterations, so that its peers cannot know whether they still lead. */
   get isBlocked(): boolean {
     return this.#isBlocked && this.#host.isRotating();
   }

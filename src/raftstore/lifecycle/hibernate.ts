@@ -73,7 +73,7 @@ export class Hibernation {
     const { regionId, term, region } = follower;
     if (!floor.isAbove(region) || !follower.hasAllUpTo(region.applied)) return;
     const note = { regionId, term, index: region.applied, floor: floor.value };
-    transport.send(follower.storeOf(follower.leader), { kind: 'rest', note });
+    transport.send(follower.storeOf(follower.leader), { kind: 'hibernate', note });
   }
 
   /** Sends the keepalives when they are due. The store calls this before it ticks the peers. */
@@ -85,7 +85,8 @@ export class Hibernation {
     this.#isKeepaliveTick = ++this.#ticks % times.heartbeatTicks === 0;
     if (!this.#isKeepaliveTick) return;
     const note = { regionId: 0, term: 0, index: 0 };
-    for (const storeId of this.#followerStores) transport.send(storeId, { kind: 'rest', note });
+    for (const storeId of this.#followerStores)
+      transport.send(storeId, { kind: 'hibernate', note });
     this.#followerStores = new Set();
   }
 
@@ -109,7 +110,7 @@ export class Hibernation {
     for (const [peerId, storeId] of region.stores) {
       if (peerId === region.peerId) continue;
       this.#followerStores.add(storeId);
-      if (!isAnnounced) this.#host.transport.send(storeId, { kind: 'rest', note });
+      if (!isAnnounced) this.#host.transport.send(storeId, { kind: 'hibernate', note });
     }
     if (!isAnnounced) peer.hibernateUntil(nowMs + REPEAT_MS);
     return true;

@@ -14,7 +14,7 @@ export interface LogSyncerHost {
   readonly log: RaftLog;
   /** Delivers responses whose record is durable. */
   respond(peer: Peer, responses: readonly Message[]): void;
-  /** Schedules a turn of the store. */
+  /** Schedules an iteration of the Raft loop. */
   wake(): void;
   /** A sync has failed, so the contents of the log on disk are unknown. */
   onFailure(error: unknown): void;
@@ -81,7 +81,7 @@ export class LogSyncer {
         this.#recent.record(nowMs - this.#sinceMs, nowMs);
         this.#releaseResponses();
         wake();
-        // Records that were written during this sync need not wait for the next turn.
+        // Records that were written during this sync need not wait for the next iteration.
         if (!this.#isClosed) this.sync();
       },
       (error: unknown) => {

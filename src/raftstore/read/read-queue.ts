@@ -1,7 +1,7 @@
 /**
  * The read queue of a leader. A linearizable read goes through these stages:
  *
- * 1. All reads of one turn share one ReadIndex request, by which a quorum confirms that this peer still leads.
+ * 1. All reads of one iteration share one ReadIndex request, by which a quorum confirms that this peer still leads.
  * 2. The reads wait until the store has applied the commit index that ReadIndex returned.
  * 3. read-rules.ts checks the snapshot and the locks. A read also waits for entries in flight that will write into its snapshot.
  * 4. region-reader.ts reads the rows from the engine. While the disk is slow, a read that misses the caches waits for its bytes, and
@@ -78,7 +78,7 @@ export interface ReadQueueHost {
   readonly db: ClusterDb;
   readonly cluster: Pick<ClusterState, 'restore'>;
   /** The region metadata as of the last applied entry. */
-  readonly row: RegionMeta;
+  readonly region: RegionMeta;
   /**
    * The engine's visible sequence number when `row` was applied, or 0 if unknown. A higher one means that the engine may be ahead
    * of `row`.
@@ -97,13 +97,13 @@ export interface ReadQueueHost {
   leaderTerm(): number;
   /** True if this peer is a follower whose rows are fit for stale reads. */
   mayServeStaleReads(): boolean;
-  /** Asks the store for a turn. */
+  /** Asks the store for an iteration. */
   wantTurn(): void;
   /** Starts a ReadIndex request. `confirm` later receives the same context. */
   readIndex(context: Uint8Array): void;
   /** Proposes an entry that replicates the leader's time. */
   replicateTime(): void;
-  /** Makes the write queue request a timestamp from PD in the next turn, even if it has no writes. */
+  /** Makes the write queue request a timestamp from PD in the next iteration, even if it has no writes. */
   wantTimestamp(): void;
   /** Proposes an entry that advances the region's version to the present. */
   catchUp(): void;
@@ -225,7 +225,7 @@ export class ReadQueue {
   #serveStaleNow({ request, resolve }: PendingRequest): boolean {
     const { call } = request;
     if ((call.kind !== 'get' && call.kind !== 'scan') || call.at?.version !== 0) return false;
-    const { row: region, usesPdTimestamps } = this.#host;
+    const { region, usesPdTimestamps } = this.#host;
     if (!containsRead(region, call)) return false;
     const times = { regionMs: region.nowMs, leaderMs: region.nowMs };
     if (call.at.timeMs >= region.nowMs || region.state !== 'live' || region.dependsOn !== undefined)
@@ -253,7 +253,7 @@ export class ReadQueue {
     return nowMs < this.#closeUntilMs;
   }
 
-  /** Starts one ReadIndex request for all queued reads. The peer calls this once per turn. */
+  /** Starts one ReadIndex request for all queued reads. The peer calls this once per iteration. */
   requestReadIndex(): void {
     if (this.#waiting.length === 0) return;
     const number = ++this.#lastNumber;
@@ -287,7 +287,7 @@ export class ReadQueue {
     }
     while (this.#readable.length > 0) {
       const { index, reads } = this.#readable[0] as ConfirmedReads;
-      if (index > this.#host.row.applied) return;
+      if (index > this.#host.region.applied) return;
       this.#readable.shift();
       for (const read of reads) this.#answer(read);
     }
@@ -310,7 +310,7 @@ export class ReadQueue {
         return;
       }
       this.#answerNow(read);
-      // The read may be queued again, and no turn is under way that would see it.
+      // The read may be queued again, and no iteration is under way that would see it.
       if (hasWaited && this.count > 0) this.#host.wantTurn();
     });
   }
@@ -324,14 +324,14 @@ export class ReadQueue {
     try {
       const { call, rangeVersion } = read.request;
       // The range may have changed while the read waited.
-      checkEpoch(this.#host.row, rangeVersion);
+      checkEpoch(this.#host.region, rangeVersion);
       const result = this.#read(call, read.firstMs);
       this.#host.db.diskReads.gate.endAttempt();
       if (result === TIME_UNKNOWN) {
         this.#mustReachTimeSoon(call);
         // The read is repeated after an entry has replicated the leader's time.
         this.#host.replicateTime();
-        if (this.#settledMs() < this.#host.row.nowMs) this.#host.wantTimestamp();
+        if (this.#settledMs() < this.#host.region.nowMs) this.#host.wantTimestamp();
         this.#waiting.push({ firstMs: this.#host.clock.nowMs(), ...read });
       } else if (result === NEEDS_TIMESTAMP) {
         this.#host.wantTimestamp();
@@ -374,11 +374,11 @@ export class ReadQueue {
   /** Evaluates a read. Returns its result, or what it has to wait for. @throws the refusal of the read */
   #read(call: Call, firstMs: number | undefined): Found {
     if (call.kind === 'backup') return this.#backup(call);
-    checkNotLost(this.#host.db.lost, this.#host.row, call);
+    checkNotLost(this.#host.db.lost, this.#host.region, call);
     if (call.kind === 'validate') return this.#validate(call);
     if (call.kind === 'execute') return this.#execute(call, firstMs);
     if (call.kind !== 'get' && call.kind !== 'scan') throw new RaftError('invalid', 'no such read');
-    const { row: region, clock } = this.#host;
+    const { region, clock } = this.#host;
     // A get without keys reads no rows and only confirms the leadership, for example for a status request. A merge source allows it.
     if (call.kind === 'scan' || call.keys.length > 0) checkNotMerging(region);
     checkReadInRegion(region, call);
@@ -401,7 +401,7 @@ export class ReadQueue {
 
   /** Runs read-only commands on the newest state. */
   #execute(call: ExecuteCall, firstMs: number | undefined): Found {
-    const { row: region, clock, reader, rules, db, rowSeq, execution } = this.#host;
+    const { region, clock, reader, rules, db, rowSeq, execution } = this.#host;
     checkNotMerging(region);
     const times = this.#settledTimes(firstMs ?? clock.nowMs());
     const versionMax = db.reader.visibleSeq === rowSeq ? SEQ_MAX : Math.max(1, region.maxVersion);
@@ -415,7 +415,7 @@ export class ReadQueue {
    * an entry. After a split, its versions follow PD's timestamps, which stay above its versions but may be behind its clock.
    */
   #hold({ version }: ReadSnapshot): boolean {
-    const { row: region, usesPdTimestamps } = this.#host;
+    const { region, usesPdTimestamps } = this.#host;
     this.#host.hold(version);
     return usesPdTimestamps || version <= region.maxVersion || version > timestampOf(region.nowMs);
   }
@@ -425,7 +425,7 @@ export class ReadQueue {
    * time can be slightly ahead of PD's. So the time must be replicated, and PD must have issued a timestamp for it.
    */
   #settledMs(): number {
-    const { row: region, order, usesPdTimestamps } = this.#host;
+    const { region, order, usesPdTimestamps } = this.#host;
     if (!usesPdTimestamps || order.isLocalOrder) return region.nowMs;
     const issuedMs = wallMsOf(order.highest(region));
     return Math.max(Math.min(region.nowMs, issuedMs), region.nowMs - CLOCK_LAG_MS_MAX);
@@ -438,7 +438,7 @@ export class ReadQueue {
   }
 
   #snapshotOf(at: ReadSnapshot | undefined, times: ReadTimes): ReadSnapshot | undefined | NotYet {
-    const { row: region, rules, order, usesPdTimestamps } = this.#host;
+    const { region, rules, order, usesPdTimestamps } = this.#host;
     if (at === undefined) return usesPdTimestamps ? rules.admitNewest(region) : undefined;
     if (at.version === 0) {
       const past = staleSnapshotAt(at, times, region.safePoint, this.#host.cluster.restore);
@@ -460,7 +460,7 @@ export class ReadQueue {
   }
 
   #get(call: GetCall, times: ReadTimes): Found {
-    const { reader, rules, row: region, db, rowSeq } = this.#host;
+    const { reader, rules, region, db, rowSeq } = this.#host;
     const blocker = rules.blockerOfGet(call, call.at, times.leaderMs);
     if (blocker !== undefined) return blocker;
     if (this.#isRegionSnapshot(call.at)) this.#mustNotMissCommit(call.family, call.keys, call.at);
@@ -469,7 +469,7 @@ export class ReadQueue {
   }
 
   #scan(call: ScanCall, times: ReadTimes): Found {
-    const { reader, rules, row: region } = this.#host;
+    const { reader, rules, region } = this.#host;
     const page = reader.scan(call, times, region.maxVersion);
     if (page === TIME_UNKNOWN || page.kind !== 'scan') return page;
     const last = page.isEnd ? undefined : page.rows.at(-1)?.key;
@@ -487,7 +487,7 @@ export class ReadQueue {
 
   /** Admits a backup's read like a scan. The end of its table is not known yet, so the whole range must be free of blockers. */
   #backup(call: BackupCall): Found {
-    const { row: region, rules, clock, db } = this.#host;
+    const { region, rules, clock, db } = this.#host;
     checkNotMerging(region);
     const scan = scanOf(region, call);
     checkNotLost(db.lost, region, scan);
@@ -517,7 +517,7 @@ export class ReadQueue {
    * result: `unmet` is the index of the first read that fails the check, or -1.
    */
   #validate(call: ValidateCall): Found {
-    const { row: region, rules, reader, clock, order } = this.#host;
+    const { region, rules, reader, clock, order } = this.#host;
     const { startTs, commitTs, unchanged } = call;
     checkNotMerging(region);
     checkReadSetInRegion(region, unchanged);

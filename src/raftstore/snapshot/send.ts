@@ -317,7 +317,7 @@ export class SnapshotSender {
     },
   ): void {
     const note = { regionId, ticket, state, file, at, ...piece };
-    this.#host.transport.send(store, { kind: 'piece', note });
+    this.#host.transport.send(store, { kind: 'snapshot-chunk', note });
   }
 
   #end(isDone: boolean): void {

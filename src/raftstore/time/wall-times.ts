@@ -30,7 +30,7 @@ function shiftCall(call: Call, byMs: number): Call {
     one.type === 'put' ? shiftExpiry(one, byMs) : one;
   switch (call.kind) {
     case 'write':
-    case 'lock': {
+    case 'prewrite': {
       const unchanged = call.unchanged?.map((read) => shiftExpiry(read, byMs));
       const operations = call.operations.map(shiftPut);
       return { ...call, operations, ...(unchanged === undefined ? {} : { unchanged }) };

@@ -48,7 +48,7 @@ export function prewrite(context: TxnContext, call: PrewriteCall): Result {
   checkRoomForLocks(context, call);
   writes.checkLocks(call, draft, startTs);
   const unmet = writes.firstUnmet(call, draft, region);
-  if (unmet >= 0) return { kind: 'lock', unmet, version: 0 };
+  if (unmet >= 0) return { kind: 'prewrite', unmet, version: 0 };
   const untilMs = draft.timeMs + LOCK_TTL_MS;
   const ttlFromMs = ttlOrigin(call, draft.timeMs);
   for (const operation of writes.operationsOf(call, draft, region)) {
@@ -64,7 +64,7 @@ export function prewrite(context: TxnContext, call: PrewriteCall): Result {
   }
   const { clears = [] } = call;
   if (clears.length > 0) context.locks.ranges.add(transaction, clears, untilMs);
-  return { kind: 'lock', unmet, version: draft.version };
+  return { kind: 'prewrite', unmet, version: draft.version };
 }
 
 /** Small transactions are always admitted, so that a large one cannot shut them out. @throws NokvError NOKV_BUSY */

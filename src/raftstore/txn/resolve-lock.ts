@@ -42,10 +42,10 @@ export interface TxnContext {
 }
 
 /** The response to every step except prewrite. `version` is the commitTs of a committed transaction. */
-export type TxnStatus = Extract<Result, { readonly kind: 'settle' }>;
+export type TxnStatus = Extract<Result, { readonly kind: 'resolve' }>;
 
-export const UNDECIDED: TxnStatus = { kind: 'settle', state: 'open', commitTs: 0 };
-const ROLLED_BACK: TxnStatus = { kind: 'settle', state: 'rolled-back', commitTs: 0 };
+export const UNDECIDED: TxnStatus = { kind: 'resolve', state: 'open', commitTs: 0 };
+const ROLLED_BACK: TxnStatus = { kind: 'resolve', state: 'rolled-back', commitTs: 0 };
 
 /** Returns the commit record of a transaction, whether it is applied or only proposed. Requires that the region holds the primary key. */
 export function readCommitRecord(
@@ -184,7 +184,7 @@ function addResolutions(
     draft.changes.locks.set(rowName(family, key), undefined);
   }
   const status: TxnStatus =
-    commitTs === 0 ? ROLLED_BACK : { kind: 'settle', state: 'committed', commitTs };
+    commitTs === 0 ? ROLLED_BACK : { kind: 'resolve', state: 'committed', commitTs };
   return hasMore ? { ...status, hasMore } : status;
 }
 

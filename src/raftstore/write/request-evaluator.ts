@@ -63,7 +63,7 @@ import type { EntryDraft, Write, WriteEvaluator } from './write-evaluator.js';
 import { type PendingWrite, timestampsOf } from './write-requests.js';
 
 export interface EvaluatorHost {
-  readonly row: RegionMeta;
+  readonly region: RegionMeta;
   /** The source of timestamps from PD. It is undefined if the region assigns its own versions. */
   readonly timestamps: StoreTimestamps | undefined;
   readonly proposals: Proposals;
@@ -106,7 +106,7 @@ export class RequestEvaluator {
     const { order, timestamps } = this.#host;
     try {
       for (const timestamp of timestampsOf(call)) {
-        if (call.kind !== 'settle' && order.refuses(timestamp)) throw timestampRefused(timestamp);
+        if (call.kind !== 'resolve' && order.refuses(timestamp)) throw timestampRefused(timestamp);
         if (timestamps?.isIssued(timestamp, order.nowMs()) === false)
           throw timestampRefused(timestamp);
       }
@@ -122,14 +122,14 @@ export class RequestEvaluator {
    * @throws the refusal of the request, in which case the draft is unchanged
    */
   evaluate(write: PendingWrite, draft: EntryDraft): Evaluation {
-    const { row: region, db, locks, writes, proposals } = this.#host;
+    const { region, db, locks, writes, proposals } = this.#host;
     const { untilMs, resolve, request } = write;
     const { call } = request;
     if (isBulkCall(call)) return this.#evaluateBulk(write, call, draft);
     if (call.kind === 'execute') return this.#execute(write, call, draft);
     if (call.kind === 'reserve') return this.#reserve(write, call, draft);
     if (call.kind === 'region-timestamp') return this.#issueTimestamp(write, draft);
-    if (call.kind === 'write' || call.kind === 'lock') {
+    if (call.kind === 'write' || call.kind === 'prewrite') {
       mustHoldAll(region, call);
       const ingesting = ingestInFlight(proposals, call);
       if (ingesting !== undefined) return this.#waitForIngest(write, call, ingesting);
@@ -137,10 +137,10 @@ export class RequestEvaluator {
     }
     this.#host.space.admit(region, call, write.bytes);
     checkNotLost(db.lost, region, call);
-    if (call.kind === 'lock' || call.kind === 'settle') {
+    if (call.kind === 'prewrite' || call.kind === 'resolve') {
       const { txnLimits: limits } = this.#host;
       const result = evaluateTxnStep({ db, locks, writes, region, draft, limits }, call);
-      if (result.kind === 'settle' && result.state !== 'open')
+      if (result.kind === 'resolve' && result.state !== 'open')
         this.#release(holderOfLocks(call.transaction.startTs));
       return { client: 0, number: 0, unmet: -1, untilMs, reply: found(result), resolve };
     }
@@ -193,7 +193,7 @@ export class RequestEvaluator {
 
   /** Evaluates a write that names a holder. That ends its reservation or its claim, unless the write has to wait for a lock. */
   #evaluateAtTurn(call: WriteCall, holder: number, draft: EntryDraft): number {
-    const { row: region, writes, clock } = this.#host;
+    const { region, writes, clock } = this.#host;
     try {
       const unmet = writes.evaluate(call, draft, region);
       this.#release(holder);
@@ -223,7 +223,7 @@ export class RequestEvaluator {
     entry: RegionEntry,
   ): Evaluation {
     const { family, first, last } = entry.ingest as Ingest;
-    if (call.kind === 'lock') throw reservedConflict(ownKeyOf(call), call.transaction.startTs);
+    if (call.kind === 'prewrite') throw reservedConflict(ownKeyOf(call), call.transaction.startTs);
     const rows = rowSetOf(call.operations, [
       { family, start: first, end: keyAfter(last) },
       ...(call.clears ?? []),
@@ -239,7 +239,7 @@ export class RequestEvaluator {
     const reservations = this.#reservations;
     const { operations, clears, unchanged = [], holder = 0 } = call;
     const needs = { rows: rowSetOf(operations, clears), holder };
-    if (call.kind === 'lock') {
+    if (call.kind === 'prewrite') {
       if (!reservations.blocksPrewrite(needs)) return false;
       // The reservation may be waiting for this transaction's locks to end, so a large transaction goes on with its later batches.
       const [lock] = this.#host.locks.of(call.transaction.startTs, draft.changes, []);
@@ -256,13 +256,13 @@ export class RequestEvaluator {
     const key = operations.find(isReserved)?.key ?? ownKeyOf(call);
     throw reservedConflict(
       key,
-      call.kind === 'lock' ? call.transaction.startTs : (call.startTs ?? 0),
+      call.kind === 'prewrite' ? call.transaction.startTs : (call.startTs ?? 0),
     );
   }
 
   /** The response waits for the entries before it, so that the holder's reads see all writes that came before its turn. */
   #reserve(write: PendingWrite, call: ReserveCall, draft: EntryDraft): Evaluation {
-    const { row: region, writes, clock, proposals } = this.#host;
+    const { region, writes, clock, proposals } = this.#host;
     checkReadSetInRegion(region, call.reads);
     const { untilMs, resolve, request } = write;
     const sinceMs = untilMs - request.leftMs - call.waitedMs;
@@ -287,7 +287,7 @@ export class RequestEvaluator {
   }
 
   #execute(write: PendingWrite, call: ExecuteCall, draft: EntryDraft): Evaluation {
-    const { row: region, db, reader, proposals, locks, space, execution } = this.#host;
+    const { region, db, reader, proposals, locks, space, execution } = this.#host;
     const { rangeVersion, requestId, room } = write.request;
     // The range may have changed while the call waited.
     checkEpoch(region, rangeVersion);
@@ -317,7 +317,7 @@ export class RequestEvaluator {
   }
 
   #evaluateBulk(write: PendingWrite, call: BulkCall, draft: EntryDraft): Evaluation {
-    const { row: region, db, locks, writes, proposals, space } = this.#host;
+    const { region, db, locks, writes, proposals, space } = this.#host;
     const context = { db, locks, writes, region, draft, limits: this.#host.txnLimits };
     const bytes = admitBulkCall(context, call, proposals);
     space.admit(region, call, bytes);
@@ -396,7 +396,7 @@ function repeatedReply({ kind }: Call, first: number | Uint8Array): Reply {
 }
 
 function evaluateTxnStep(given: TxnContext, call: PrewriteCall | ResolveCall): Result {
-  if (call.kind === 'lock') return prewrite(given, call);
+  if (call.kind === 'prewrite') return prewrite(given, call);
   const context = { ...given, firstKey: call.key };
   checkKeyInRegion(context.region, call.key);
   switch (call.step) {

@@ -29,7 +29,7 @@ export class Rounds {
   #members: { readonly peer: Peer; readonly isOver: () => boolean }[] = [];
   /** The monotonic time at which the current round stops holding back writes. */
   #endMs = 0;
-  /** True during a turn that may start a round. */
+  /** True during an iteration that may start a round. */
   #isOpen = true;
   /** The leaders whose writes wait for the next round. */
   readonly #waiting = new Set<Peer>();
@@ -37,7 +37,7 @@ export class Rounds {
   readonly #stalled = new WeakMap<Peer, number>();
   #hasTimer = false;
 
-  /** `wake` schedules a turn of the store. */
+  /** `wake` schedules an iteration of the Raft loop. */
   constructor(host: RoundsHost, wake: () => void) {
     this.#host = host;
     this.#wake = wake;
@@ -52,7 +52,7 @@ export class Rounds {
   }
 
   /** Ends the current round if it is over, and then adds the leaders that have waited for it to `due`. */
-  beginTurn(due: Set<Peer>): void {
+  beginIteration(due: Set<Peer>): void {
     this.#isOpen = !this.isInFlight || this.#isOver;
     if (!this.#isOpen && this.#host.env.clock.monotonicMs() >= this.#endMs) {
       for (const { peer } of this.#members) this.#stalled.set(peer, peer.node.committed);
@@ -64,8 +64,8 @@ export class Rounds {
     this.#waiting.clear();
   }
 
-  /** Schedules a turn if the round is over. A round whose writes have yielded no entry ends without any message from a follower. */
-  endTurn(): void {
+  /** Schedules an iteration if the round is over. A round whose writes have yielded no entry ends without any message from a follower. */
+  endIteration(): void {
     if (this.#isOver) this.#wake();
   }
 

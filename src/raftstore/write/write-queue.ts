@@ -61,7 +61,7 @@ export interface WriteQueueHost extends EvaluatorHost {
   readonly term: number;
   /** Proposes an entry to the Raft core. Returns the encoded entry, or the refusal. */
   propose(entry: RegionEntry): Uint8Array | Reply;
-  /** Schedules a turn of the store for this peer. */
+  /** Schedules an iteration of the Raft loop for this peer. */
   wake(): void;
 }
 
@@ -102,7 +102,7 @@ export class WriteQueue implements AdminProposer {
   #bytes = 0;
   /** The batches that have requested a timestamp and are not proposed yet, oldest first. */
   #batches: TimestampBatch[] = [];
-  /** True if the next turn must request a timestamp even without a write, for example for a read. */
+  /** True if the next iteration must request a timestamp even without a write, for example for a read. */
   #wantsTimestamp = false;
   /** The last proposed entry of a split or a merge. */
   #rangeChange: Proposal | undefined = undefined;
@@ -116,7 +116,7 @@ export class WriteQueue implements AdminProposer {
     );
   }
 
-  /** True if the next turn has something to do here. */
+  /** True if the next iteration has something to do here. */
   get hasWork(): boolean {
     return (
       this.#waiting.length > 0 || this.#wantsTimestamp || this.#batches[0]?.isAnswered === true
@@ -192,7 +192,7 @@ export class WriteQueue implements AdminProposer {
       this.#bytes + this.#host.proposals.bytes > PENDING_BYTES_MAX ||
       this.#waiting.length >= PENDING_REQUESTS_MAX;
     // A commit or rollback releases locks, so refusing it would only make more requests wait.
-    if (isFull && call.kind !== 'settle') {
+    if (isFull && call.kind !== 'resolve') {
       pending.resolve(OVERLOADED);
       return;
     }
@@ -200,7 +200,7 @@ export class WriteQueue implements AdminProposer {
     this.#bytes += bytes;
   }
 
-  /** Makes the next turn request a timestamp from PD. */
+  /** Makes the next iteration request a timestamp from PD. */
   wantTimestamp(): void {
     this.#wantsTimestamp = true;
   }
@@ -214,7 +214,7 @@ export class WriteQueue implements AdminProposer {
   }
 
   get lastVersion(): number {
-    return this.#host.order.lastVersion(this.#host.row);
+    return this.#host.order.lastVersion(this.#host.region);
   }
 
   proposeRangeChange(change: RangeChange): void {
@@ -222,7 +222,7 @@ export class WriteQueue implements AdminProposer {
   }
 
   async afterPdCatchesUp(pd: StoreTimestamps, propose: () => void): Promise<void> {
-    const { order, row: region, wake, term } = this.#host;
+    const { order, region, wake, term } = this.#host;
     this.#isPaused = true;
     const timestamp = await pd.next(1, order.highest(region));
     this.#isPaused = false;
@@ -245,7 +245,7 @@ export class WriteQueue implements AdminProposer {
    */
   propose(mayStartRound: boolean): void {
     if (this.isBlocked) return;
-    const { timestamps, order, row: region } = this.#host;
+    const { timestamps, order, region } = this.#host;
     if (region.dependsOn !== undefined) {
       this.refuseAll(refusedFor(mergingError(region.dependsOn)));
       return;
@@ -323,7 +323,7 @@ export class WriteQueue implements AdminProposer {
   }
 
   #requestTimestamps(batch: TimestampBatch): void {
-    const { timestamps, order, row: region, wake } = this.#host;
+    const { timestamps, order, region, wake } = this.#host;
     batch.isAnswered = false;
     const bytes = batch.writes.reduce((sum, write) => sum + write.bytes, 0);
     // Each entry needs its own timestamp, and this is an upper estimate of the number of entries.
@@ -381,14 +381,14 @@ export class WriteQueue implements AdminProposer {
 
   /** Starts an empty entry with the next version and the current region time. */
   newDraft(): EntryDraft {
-    const { order, row: region, timestamps } = this.#host;
+    const { order, region, timestamps } = this.#host;
     const { version, timeMs } = order.next(region, timestamps !== undefined);
     return new EntryDraft(version, timeMs);
   }
 
   /** Closes all versions up to now, so that followers can serve stale reads of the recent past. */
   closeUpToNow(): void {
-    const { order, row: region, timestamps } = this.#host;
+    const { order, region, timestamps } = this.#host;
     if (timestamps !== undefined) {
       if (!order.isSyncedWithPd || order.isPast(timestamps.latest, region)) return;
       order.observe(timestamps.latest);
@@ -399,7 +399,7 @@ export class WriteQueue implements AdminProposer {
 
   /** Advances the version of an idle region to the present, so that a read gets a recent snapshot. */
   catchUp(): void {
-    const { order, row: region, timestamps, proposals } = this.#host;
+    const { order, region, timestamps, proposals } = this.#host;
     if (proposals.reaches(region.maxVersion + 1)) return;
     if (timestamps === undefined) this.closeUpToNow();
     if (timestamps === undefined || !order.isSyncedWithPd) return;
@@ -413,7 +413,7 @@ export class WriteQueue implements AdminProposer {
    * call again.
    */
   closeUpTo(version: number): void {
-    const { order, row: region, timestamps, proposals, wake } = this.#host;
+    const { order, region, timestamps, proposals, wake } = this.#host;
     // The last proposed version proves nothing, because another leader may have overwritten its entry.
     if (version <= region.maxVersion || proposals.reaches(version)) return;
     if (timestamps === undefined || order.isSyncedWithPd || order.isLocalOrder) {
@@ -438,7 +438,7 @@ export class WriteQueue implements AdminProposer {
     waiters: Waiter[],
     more: Partial<Pick<RegionEntry, 'safePoint' | 'keepFrom' | 'closed' | 'split' | 'merge'>> = {},
   ): void {
-    const { proposals, order, row: region } = this.#host;
+    const { proposals, order, region } = this.#host;
     // An entry after a range change has no effect, and a prepared merge source takes only the entries of its merge.
     if (this.isChangingRange || (region.dependsOn !== undefined && more.merge === undefined))
       return;
@@ -558,7 +558,7 @@ function isAbandoned({ isGone, resolve }: PendingWrite): boolean {
 }
 
 const isTxnStep = ({ request: { call } }: PendingWrite): boolean =>
-  call.kind === 'lock' || call.kind === 'settle';
+  call.kind === 'prewrite' || call.kind === 'resolve';
 
 /**
  * False for the requests that claim rows, or that keep or end a lock or a reservation, because their delay would pass on to other calls.

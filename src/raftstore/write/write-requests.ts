@@ -25,7 +25,7 @@ export function isForWriteQueue(call: Call): boolean {
   const { kind } = call;
   if (kind === 'execute') return !call.isReadOnly;
   const isTxnCall =
-    kind === 'lock' || kind === 'settle' || kind === 'reserve' || kind === 'region-timestamp';
+    kind === 'prewrite' || kind === 'resolve' || kind === 'reserve' || kind === 'region-timestamp';
   return kind === 'write' || isTxnCall || isBulkCall(call);
 }
 
@@ -42,9 +42,9 @@ export function checkCommand({ call, requestId, rangeVersion }: Request): number
     return checkWrite({ conditions: [], unchanged: call.reads, operations: [] });
   }
   if (isBulkCall(call)) return checkBulkCall(call);
-  if (call.kind === 'lock' || call.kind === 'settle') checkTransaction(call.transaction);
-  if (call.kind === 'write' || call.kind === 'lock') return checkWrite(call);
-  const isBad = call.kind === 'settle' && (call.step === 'commit') !== call.commitTs > 0;
+  if (call.kind === 'prewrite' || call.kind === 'resolve') checkTransaction(call.transaction);
+  if (call.kind === 'write' || call.kind === 'prewrite') return checkWrite(call);
+  const isBad = call.kind === 'resolve' && (call.step === 'commit') !== call.commitTs > 0;
   if (isBad)
     throw new NokvError(
       'NOKV_INVALID',
@@ -55,14 +55,14 @@ export function checkCommand({ call, requestId, rangeVersion }: Request): number
 
 /** The timestamp at which the transaction of a write has read, or 0 for a blind write. */
 const readTsOf = (call: Call): number =>
-  call.kind === 'write' || call.kind === 'lock' ? (call.startTs ?? 0) : 0;
+  call.kind === 'write' || call.kind === 'prewrite' ? (call.startTs ?? 0) : 0;
 
 export function timestampsOf(call: Call): readonly number[] {
   const all =
-    call.kind === 'lock' ? [call.transaction.startTs, readTsOf(call)] : [versionFloorOf(call)];
+    call.kind === 'prewrite' ? [call.transaction.startTs, readTsOf(call)] : [versionFloorOf(call)];
   return all.filter((timestamp) => timestamp > 0);
 }
 
 /** The timestamp that the version of the request's entry must exceed: commitTs for a commit, and otherwise the read timestamp. */
 export const versionFloorOf = (call: Call): number =>
-  call.kind === 'settle' ? call.commitTs : readTsOf(call);
+  call.kind === 'resolve' ? call.commitTs : readTsOf(call);

@@ -17,7 +17,7 @@ const PORTION_FIRST = 16;
 const PORTION_GROWTH = 4;
 
 /** Grants one step per turn of the event loop, so that other clients wait no longer beside many large reads than beside one. */
-export class Turns {
+export class StepPacer {
   readonly #clock: Clock;
   #last = Promise.resolve();
 

@@ -9,7 +9,7 @@ import type { Clock } from '../../base/env.js';
 import type { CommitSignal } from '../backend.js';
 import type { GatewayConfig } from '../config.js';
 import { Keyspace } from '../keyspace/keyspace.js';
-import { Steps, type StepsHost, type Turns } from '../large-reads/steps.js';
+import { Steps, type StepsHost, type StepPacer } from '../large-reads/steps.js';
 import type { Client, Entry } from './client.js';
 import { HOLD_BARRIER, HOLD_QUEUE } from './holds.js';
 import { LargeRead } from '../large-reads/large-read.js';
@@ -37,7 +37,7 @@ export interface RepliedClient extends Pick<Client, 'protocol' | 'replyMode'> {
 interface StreamServer {
   readonly clock: Clock;
   readonly config: GatewayConfig;
-  readonly turns: Turns;
+  readonly stepPacer: StepPacer;
 }
 
 export class Replies implements ReplyOwner {
@@ -254,7 +254,7 @@ class ReplyStream implements StepsHost {
   }
 
   async nextTurn(): Promise<void> {
-    await this.#server.turns.next();
+    await this.#server.stepPacer.next();
     if (this.#isCancelled) throw CANCELLED;
   }
 

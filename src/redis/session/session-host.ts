@@ -3,7 +3,7 @@ import type { ClientMemory } from '../client-memory.js';
 import type { Client, Entry, Server } from './client.js';
 import type { OutputBudget } from './client-output.js';
 import type { TransactionHost } from './execute-transaction.js';
-import type { Turns } from '../large-reads/steps.js';
+import type { StepPacer } from '../large-reads/steps.js';
 import type { NameCache } from '../protocol/name-cache.js';
 import type { QuickPath } from './quick-path.js';
 import type { RedisError } from '../protocol/reply.js';
@@ -22,7 +22,7 @@ export interface SessionHost extends Server, TransactionHost {
   readonly writer: RespWriter;
   readonly scripts: Scripts | undefined;
   /** The turns that the large reads of all sessions share. */
-  readonly turns: Turns;
+  readonly stepPacer: StepPacer;
   readonly slots: SlotPool;
   readonly names: NameCache;
   readonly outputBudget: OutputBudget;

@@ -127,3 +127,11 @@ export interface RpcResponse {
   /** Set for the other outcomes. */
   readonly failure: Failure | undefined;
 }
+
+const RELEASED_LABELS: Partial<Record<Call['kind'], string>> = {
+  prewrite: 'lock',
+  resolve: 'settle',
+};
+
+/** Returns the name of a kind of call in request metrics and in the audit log. Those names are released, so two differ from their kinds. */
+export const labelOf = (kind: Call['kind']): string => RELEASED_LABELS[kind] ?? kind;

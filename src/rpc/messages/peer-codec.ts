@@ -58,7 +58,7 @@ export function writePeerMessage(writer: FrameWriter, message: PeerMessage): voi
     case 'pull':
       writePull(writer, message.note);
       return;
-    case 'piece':
+    case 'snapshot-chunk':
       writePiece(writer, message.note);
       return;
     case 'removal':
@@ -70,7 +70,7 @@ export function writePeerMessage(writer: FrameWriter, message: PeerMessage): voi
       writer.varint(message.note.peerId);
       writer.end();
       return;
-    case 'rest':
+    case 'hibernate':
       writer.begin(KIND_HIBERNATE);
       writer.varint(message.note.regionId);
       writer.varint(message.note.term);
@@ -121,7 +121,7 @@ export function readPeerMessage(kind: number, reader: FieldReader): PeerMessage 
     case KIND_HIBERNATE: {
       const [regionId, term, index] = [reader.read(), reader.read(), reader.read()];
       const note = { regionId, term, index };
-      return { kind: 'rest', note: reader.isDone ? note : { ...note, floor: reader.read() } };
+      return { kind: 'hibernate', note: reader.isDone ? note : { ...note, floor: reader.read() } };
     }
     default:
       return undefined;
@@ -226,7 +226,10 @@ function readPiece(reader: FieldReader): PeerMessage {
   const [files, file, fileBytes] = [reader.read(), reader.read(), reader.read()];
   const at = reader.read();
   const data = reader.sized();
-  return { kind: 'piece', note: { regionId, ticket, state, files, file, fileBytes, at, data } };
+  return {
+    kind: 'snapshot-chunk',
+    note: { regionId, ticket, state, files, file, fileBytes, at, data },
+  };
 }
 
 function writeEnvelope(writer: FrameWriter, envelope: RaftEnvelope): void {

@@ -154,10 +154,10 @@ export type PeerMessage =
   | { readonly kind: 'first-start'; readonly note: BootstrapMessage }
   | { readonly kind: 'removal'; readonly note: RemovalMessage }
   | { readonly kind: 'merge'; readonly note: MergeMessage }
-  | { readonly kind: 'rest'; readonly note: HibernateMessage }
+  | { readonly kind: 'hibernate'; readonly note: HibernateMessage }
   | { readonly kind: 'identity'; readonly note: IdentityMessage }
   | { readonly kind: 'clock'; readonly note: ClockMessage }
   | { readonly kind: 'fitness'; readonly note: FitnessMessage }
   | { readonly kind: 'repair'; readonly note: RepairMessage }
   | { readonly kind: 'pull'; readonly note: SnapshotPull }
-  | { readonly kind: 'piece'; readonly note: SnapshotChunk };
+  | { readonly kind: 'snapshot-chunk'; readonly note: SnapshotChunk };

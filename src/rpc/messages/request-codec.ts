@@ -55,7 +55,7 @@ export function writeRequest(
     writer.varint(request.restoreRun);
   }
   const { call } = request;
-  if ((call.kind === 'write' || call.kind === 'lock') && call.holder !== undefined) {
+  if ((call.kind === 'write' || call.kind === 'prewrite') && call.holder !== undefined) {
     writer.u8(CALL_OF_HOLDER);
     writer.varint(call.holder);
   }
@@ -82,8 +82,8 @@ function writeCall(writer: FrameWriter, call: Call): void {
     case 'execute':
       writeExecuteCall(writer, call);
       return;
-    case 'lock':
-    case 'settle':
+    case 'prewrite':
+    case 'resolve':
     case 'validate':
     case 'reserve':
     case 'region-timestamp':
@@ -133,7 +133,7 @@ function readCallOfHolder(reader: FieldReader): Call {
   const holder = reader.read();
   const tag = reader.u8();
   const call = readKvCall(reader, tag) ?? readTxnCall(reader, tag);
-  if (call?.kind === 'write' || call?.kind === 'lock') return { ...call, holder };
+  if (call?.kind === 'write' || call?.kind === 'prewrite') return { ...call, holder };
   reader.ok = false;
   return { kind: 'status' };
 }

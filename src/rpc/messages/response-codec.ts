@@ -80,8 +80,8 @@ function writeResult(writer: FrameWriter, result: Result, protocol: number): voi
     case 'execute':
       writeExecuteResult(writer, result);
       return;
-    case 'lock':
-    case 'settle':
+    case 'prewrite':
+    case 'resolve':
       writeTxnResult(writer, result, protocol);
       return;
     case 'survey':

@@ -35,12 +35,12 @@ const VERSION_OF_PARTIAL_STATES = 4;
 
 export function writeTxnCall(writer: FrameWriter, call: TxnCall): void {
   switch (call.kind) {
-    case 'lock':
+    case 'prewrite':
       writer.u8(CALL_LOCK);
       writeTransaction(writer, call.transaction);
       writeWrite(writer, call);
       return;
-    case 'settle':
+    case 'resolve':
       writer.u8(CALL_SETTLE);
       writeTransaction(writer, call.transaction);
       writer.sized(call.key);
@@ -70,10 +70,10 @@ export function writeTxnCall(writer: FrameWriter, call: TxnCall): void {
 export function readTxnCall(reader: FieldReader, tag: number): TxnCall | undefined {
   switch (tag) {
     case CALL_LOCK:
-      return { transaction: readTransaction(reader), ...readWrite(reader), kind: 'lock' };
+      return { transaction: readTransaction(reader), ...readWrite(reader), kind: 'prewrite' };
     case CALL_SETTLE:
       return {
-        kind: 'settle',
+        kind: 'resolve',
         transaction: readTransaction(reader),
         key: reader.sized(),
         step: reader.oneOf(SETTLE_STEPS),
@@ -104,12 +104,12 @@ export function readTxnCall(reader: FieldReader, tag: number): TxnCall | undefin
 
 export function writeTxnResult(writer: FrameWriter, result: TxnResult, protocol: number): void {
   switch (result.kind) {
-    case 'lock':
+    case 'prewrite':
       writer.u8(RESULT_LOCK);
       writer.varint(result.unmet + 1);
       writer.varint(result.version);
       return;
-    case 'settle':
+    case 'resolve':
       writer.u8(RESULT_SETTLE);
       writer.u8(stateCodeOf(result, protocol));
       writer.varint(result.commitTs);
@@ -126,9 +126,9 @@ function stateCodeOf({ state, hasMore }: TxnStatusResult, protocol: number): num
 export function readTxnResult(reader: FieldReader, tag: number): TxnResult | undefined {
   switch (tag) {
     case RESULT_LOCK:
-      return { kind: 'lock', unmet: reader.read() - 1, version: reader.read() };
+      return { kind: 'prewrite', unmet: reader.read() - 1, version: reader.read() };
     case RESULT_SETTLE:
-      return { kind: 'settle', ...reader.oneOf(WIRE_STATES), commitTs: reader.read() };
+      return { kind: 'resolve', ...reader.oneOf(WIRE_STATES), commitTs: reader.read() };
     default:
       return undefined;
   }

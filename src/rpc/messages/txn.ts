@@ -1,6 +1,5 @@
 /**
- * The calls of a Percolator transaction over several regions, and their results. txn-codec.ts encodes them. The `kind` strings appear
- * as labels of request metrics, so they keep their released names: 'lock' is a prewrite, and 'settle' covers the steps after it.
+ * The calls of a Percolator transaction over several regions, and their results. txn-codec.ts encodes them.
  */
 import type { Random } from '../../base/env.js';
 import { rowName } from '../../base/rows/row-name.js';
@@ -28,12 +27,12 @@ export interface TransactionId {
  * the new value, which stays invisible until the commit. The call is idempotent.
  */
 export interface PrewriteCall extends Omit<WriteCall, 'kind'> {
-  readonly kind: 'lock';
+  readonly kind: 'prewrite';
   readonly transaction: TransactionId;
 }
 
 export interface PrewriteResult {
-  readonly kind: 'lock';
+  readonly kind: 'prewrite';
   /** The index of the first condition that did not hold, or -1. If one did not hold, no row was locked. */
   readonly unmet: number;
   /** The highest version in the region. The commitTs must be greater. */
@@ -52,7 +51,7 @@ export interface PrewriteResult {
  * The last three steps are for the primary's region only.
  */
 export interface ResolveCall {
-  readonly kind: 'settle';
+  readonly kind: 'resolve';
   readonly transaction: TransactionId;
   /** A key of the intended region. A region that no longer contains the key refuses the call, because it may lack some of the locks. */
   readonly key: Uint8Array;
@@ -75,7 +74,7 @@ export type ResolveStep = 'commit' | 'roll-back' | 'ask' | 'extend' | 'commit-ab
 export type TransactionState = 'open' | 'committed' | 'rolled-back';
 
 export interface TxnStatusResult {
-  readonly kind: 'settle';
+  readonly kind: 'resolve';
   readonly state: TransactionState;
   /** The commitTs of a committed transaction. Otherwise 0. */
   readonly commitTs: number;

@@ -1,6 +1,6 @@
 /** The request metrics of a node: latency by kind of call, and failures by error code. */
 import { type DurationMetrics, DurationHistogram } from '../../base/time/duration-histogram.js';
-import type { Call, RpcResponse } from '../messages/calls.js';
+import { type Call, labelOf, type RpcResponse } from '../messages/calls.js';
 
 export class RequestTimes {
   readonly #byKind = new Map<Call['kind'], DurationHistogram>();
@@ -16,7 +16,9 @@ export class RequestTimes {
   }
 
   latency(): Readonly<Record<string, DurationMetrics>> {
-    return Object.fromEntries([...this.#byKind].map(([kind, times]) => [kind, times.figures()]));
+    return Object.fromEntries(
+      [...this.#byKind].map(([kind, times]) => [labelOf(kind), times.figures()]),
+    );
   }
 
   /** The number of failed requests by error code. */

@@ -56,7 +56,7 @@ class Steps {
 
   lock(transaction: TransactionId, key: string, value: string) {
     return this.send({
-      kind: 'lock',
+      kind: 'prewrite',
       transaction,
       conditions: [],
       operations: [putOf(key, value)],
@@ -66,14 +66,14 @@ class Steps {
   async settle(transaction: TransactionId, key: string, commitTs: number): Promise<string> {
     const step = commitTs === 0 ? 'roll-back' : 'commit';
     const call = {
-      kind: 'settle',
+      kind: 'resolve',
       transaction,
       key: Buffer.from(key),
       step,
       commitTs,
       isExpired: false,
     } as const;
-    return resultOf('settle', await this.send(call)).state;
+    return resultOf('resolve', await this.send(call)).state;
   }
 }
 
@@ -202,7 +202,7 @@ describe('a user with prefixes', () => {
       (node) => node.regions.peers.get(1)?.isLeader,
     )!;
     const request = { leftMs: 1000, regionId: 1, rangeVersion: 0, term: 0, requestId: undefined };
-    const step = { kind: 'settle', key: Buffer.from('b/1'), isExpired: false } as const;
+    const step = { kind: 'resolve', key: Buffer.from('b/1'), isExpired: false } as const;
     const calls: Call[] = [
       { ...step, transaction: forged, step: 'roll-back', commitTs: 0 },
       { ...step, transaction: real, step: 'commit', commitTs },

@@ -169,7 +169,7 @@ describe('the guard of membership changes', () => {
     const [from] = scene.followers;
     scene.scheduled = { kind: 'move', from, to: 4 };
     group.kill(from);
-    group.isLost = (note) => note.kind === 'piece';
+    group.isLost = (note) => note.kind === 'snapshot-chunk';
     expect(await scene.replace(from)).toBeUndefined();
     await group.until(() => scene.row.stores.size === 4);
     await group.start(from);

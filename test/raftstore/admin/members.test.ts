@@ -94,7 +94,7 @@ describe('the replicas of a region', () => {
     group.disks.delete(lost);
     await group.start(lost, true);
     await group.pass(3000);
-    group.isLost = (note) => note.kind === 'piece';
+    group.isLost = (note) => note.kind === 'snapshot-chunk';
     const peerId = await peerIdOf(group, lost);
     await change(group, { isAdded: true, storeId: lost, peerId });
     await group.pass(10_000);
@@ -294,7 +294,7 @@ describe('the replicas of a region', () => {
     const replaces = IDS.find((id) => id !== leader) as number;
     const peerId = await peerIdOf(group, 4);
     await askOne(group, 4, { kind: 'join', clusterId: 'test' });
-    group.isLost = (note) => note.kind === 'piece';
+    group.isLost = (note) => note.kind === 'snapshot-chunk';
     await change(group, { isAdded: true, storeId: 4, peerId, replaces }, addressOf(4));
     const stores = (): number =>
       [...(group.leader()?.store.peers ?? [])].find(({ isLeader }) => isLeader)?.region.stores

@@ -175,7 +175,7 @@ describe('a reservation', () => {
       startTs: peer?.region.maxVersion,
       primary: { family, key: Buffer.from('a') },
     };
-    send('prewrite', { ...putCall('a', '0'), kind: 'lock', transaction } as Call);
+    send('prewrite', { ...putCall('a', '0'), kind: 'prewrite', transaction } as Call);
     expect(await take()).toBe('prewrite NOKV_CONFLICT');
   });
 
@@ -247,7 +247,7 @@ describe('a reservation', () => {
     const { group, send, take } = await started();
     const [peer] = (group.leader() as OpenedStore).store.peers;
     const primary = { family, key: Buffer.from('a') };
-    const lock = { kind: 'lock', transaction: { startTs: peer?.region.maxVersion, primary } };
+    const lock = { kind: 'prewrite', transaction: { startTs: peer?.region.maxVersion, primary } };
     send('first batch', { ...putCall('a', '0'), ...lock } as Call);
     expect(await take()).toBe('first batch done');
     send('both', reserve(1, 'ab'));

@@ -7,7 +7,7 @@ import { IDS } from '../store-group.js';
 import { put } from '../two-regions.js';
 import { CorruptGroup, KEYS, valueOf } from './corrupt-group.js';
 
-const isChunk = ({ kind }: { readonly kind: string }): boolean => kind === 'piece';
+const isChunk = ({ kind }: { readonly kind: string }): boolean => kind === 'snapshot-chunk';
 
 describe('a corrupt block on a leader', () => {
   it('sends the reader to a healthy replica, and is repaired', async () => {
@@ -40,7 +40,7 @@ describe('a corrupt block on a leader', () => {
     await world.finish(world.store(1).db.db.flush());
     world.corruptBlock(1, 'b', locksOf(FAMILY_DEFAULT));
     const commitTs = await world.timestamp();
-    const commit = { kind: 'settle', transaction: id, key: utf8('b'), commitTs } as const;
+    const commit = { kind: 'resolve', transaction: id, key: utf8('b'), commitTs } as const;
     const other = { ...commit, transaction: world.transaction(commitTs, 'c'), commitTs: 0 };
     const answers = Promise.all([
       world.group.ask(world.store(1), { ...commit, step: 'commit', isExpired: false }),

@@ -121,7 +121,7 @@ describe('a replica that lags behind the truncated log', () => {
     group.cutOff.add(3);
     await fill(group, 'second');
     await fill(group, 'third');
-    group.isLost = (note) => note.kind === 'piece';
+    group.isLost = (note) => note.kind === 'snapshot-chunk';
     group.cutOff.clear();
     await group.pass(2000);
     const behind = appliedOf(group, 3);

@@ -46,7 +46,7 @@ it.each(['commit', 'commit-above'] as const)(
     await two.settle(transaction, 'a', 'ask', 0, true);
     two.pd.isAway = true;
     const step = { key: utf8('a'), step: name, commitTs: version, isExpired: false } as const;
-    const { outcome, failure } = await two.ask('a', { kind: 'settle', transaction, ...step });
+    const { outcome, failure } = await two.ask('a', { kind: 'resolve', transaction, ...step });
     expect([outcome, failure?.code, await two.read('a')]).toEqual([
       'unknown',
       'NOKV_TIMEOUT',
@@ -61,7 +61,7 @@ it('commits above the given version, and answers a repeated request with the sam
   await two.lock(transaction, 'a', 'new');
   const above = timestampOf(two.group.clock.nowMs() + 2000);
   const step = { key: utf8('a'), step: 'commit-above', commitTs: above, isExpired: false } as const;
-  const send = async () => (await two.ask('a', { kind: 'settle', transaction, ...step })).result;
+  const send = async () => (await two.ask('a', { kind: 'resolve', transaction, ...step })).result;
   const first = await send();
   expect(first).toMatchObject({ state: 'committed' });
   expect([await two.read('a', above), await two.read('a')]).toEqual(['-', 'new']);
@@ -91,7 +91,7 @@ async function reserveLockedRow(two: TwoRegions, ageMs: number) {
     for (let i = 0; i < 50; i++) await two.group.clock.nextTurn();
     return sent;
   };
-  await send({ kind: 'lock', transaction, conditions: [], operations: [put('a', 'new')] });
+  await send({ kind: 'prewrite', transaction, conditions: [], operations: [put('a', 'new')] });
   if (ageMs > 0) await two.group.pass(ageMs);
   const reads = [{ family: FAMILY_DEFAULT, rows: { key: utf8('a') }, since: 0, expiresAt: 0 }];
   const reserving = await send({ kind: 'reserve', holder: 5, leaseMs: 1000, waitedMs: 0, reads });
@@ -105,7 +105,7 @@ it.each(['commit-above', 'roll-back'] as const)(
     const { transaction, send, reserving } = await reserveLockedRow(two, 0);
     expect(reserving.response).toBeUndefined();
     const commitTs = step === 'roll-back' ? 0 : transaction.startTs;
-    await send({ kind: 'settle', transaction, key: utf8('a'), step, commitTs, isExpired: false });
+    await send({ kind: 'resolve', transaction, key: utf8('a'), step, commitTs, isExpired: false });
     expect(reserving.response?.result).toEqual({ kind: 'write', unmet: -1 });
   },
 );
@@ -133,7 +133,7 @@ it('does not pass the version of a commit to PD if it lies in the future, or on 
     commitTs: timestampOf(nowMs + 4000),
     isExpired: false,
   } as const;
-  const asking = two.group.ask(follower, { kind: 'settle', transaction, key: utf8('a'), ...step });
+  const asking = two.group.ask(follower, { kind: 'resolve', transaction, key: utf8('a'), ...step });
   expect((await two.group.settled(asking)).failure?.code).toBe('NOKV_NOT_LEADER');
   expect(wallMsOf(await two.timestamp())).toBeLessThan(nowMs + 3000);
 });
@@ -158,7 +158,7 @@ it('records its decision although the caller has left', async () => {
   two.pd.isAway = true;
   const step = { step: 'commit-above', commitTs: transaction.startTs, isExpired: false } as const;
   const request = requestFor(
-    { kind: 'settle', transaction, key: utf8('a'), ...step },
+    { kind: 'resolve', transaction, key: utf8('a'), ...step },
     { regionId: 1, leftMs: 2000 },
   );
   await two.group.settled(two.group.leader(1)!.store.handle(request, () => true));

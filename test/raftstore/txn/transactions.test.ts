@@ -9,8 +9,8 @@ describe('a transaction over two regions', () => {
     await two.write('z', 'old');
     const before = await two.timestamp();
     const id = two.transaction(await two.timestamp(), 'a');
-    expect(await two.lock(id, 'a', 'new')).toMatchObject({ kind: 'lock', unmet: -1 });
-    expect(await two.lock(id, 'z', 'new')).toMatchObject({ kind: 'lock', unmet: -1 });
+    expect(await two.lock(id, 'a', 'new')).toMatchObject({ kind: 'prewrite', unmet: -1 });
+    expect(await two.lock(id, 'z', 'new')).toMatchObject({ kind: 'prewrite', unmet: -1 });
     // The locks do not block a read at an earlier timestamp.
     expect([await two.read('a', before), await two.read('z', before)]).toEqual(['old', 'old']);
     expect([await two.read('a'), await two.write('z', 'x')]).toEqual([
@@ -68,7 +68,7 @@ describe('a transaction over two regions', () => {
     await using two = await new TwoRegions(3).start();
     const id = two.transaction(await two.timestamp(), 'a');
     await two.write('z', 'first');
-    expect(await two.lock(id, 'z', 'second')).toMatchObject({ kind: 'lock', unmet: 0 });
+    expect(await two.lock(id, 'z', 'second')).toMatchObject({ kind: 'prewrite', unmet: 0 });
     expect(await two.read('z')).toBe('first');
   });
 

@@ -158,7 +158,7 @@ it('a round whose writes yield no entry ends at once', async () => {
   const { world, deliver, send, write, execute, entries } = await started();
   const transaction = world.transaction(await world.timestamp(), 'a');
   const operations = [put('a', '1')];
-  await send({ kind: 'lock', transaction, conditions: [], unchanged: [], operations });
+  await send({ kind: 'prewrite', transaction, conditions: [], unchanged: [], operations });
   let answer = (): void => undefined;
   const answering = new Promise<void>((resolve) => (answer = resolve));
   const timestamps = world.pd.timestamps.bind(world.pd);
@@ -198,9 +198,9 @@ it('a full batch and the steps of a transaction do not wait for a round', async 
   await execute('a');
   await execute('b', utf8('b'.repeat(300_000)));
   const operations = [put('y', '1')];
-  await send({ kind: 'lock', transaction, conditions: [], unchanged: [], operations }, 2);
+  await send({ kind: 'prewrite', transaction, conditions: [], unchanged: [], operations }, 2);
   const step = { step: 'roll-back', commitTs: 0, isExpired: false } as const;
-  await send({ kind: 'settle', transaction, key: utf8('y'), ...step }, 2);
+  await send({ kind: 'resolve', transaction, key: utf8('y'), ...step }, 2);
   expect(entries()).toEqual([2, 2]);
 });
 
@@ -252,7 +252,7 @@ it('a write that is repeated before its apply does not run again', async () => {
   expect([repeated.response?.outcome, entries()]).toEqual(['done', [1, 1]]);
 });
 
-it.each(['write', 'lock'] as const)(
+it.each(['write', 'prewrite'] as const)(
   'a %s of a later transaction does not conflict with an answered write',
   async (kind) => {
     const { world, send, acknowledge } = await withDeferredApply();
@@ -261,7 +261,7 @@ it.each(['write', 'lock'] as const)(
     const write = { conditions: [], unchanged, operations: [put('a', '2')], startTs };
     const transaction = world.transaction(startTs, 'a');
     const commit = await send(
-      kind === 'lock' ? { kind, transaction, ...write } : { kind, ...write },
+      kind === 'prewrite' ? { kind, transaction, ...write } : { kind, ...write },
     );
     for (let i = 0; i < 2; i++) await acknowledge();
     expect(commit.response?.result).toMatchObject({ unmet: -1 });

@@ -155,7 +155,7 @@ describe('a write that depends on a set of keys', () => {
     const at = await snapshotOf(stores);
     const transaction = { startTs: at.version + 1, primary: { family, key: operation.key } };
     const prewrite = {
-      kind: 'lock',
+      kind: 'prewrite',
       transaction,
       conditions: [],
       operations: [operation],

@@ -271,7 +271,7 @@ export class Batch {
     const { operations, unchanged = [] } = call;
     const bytes = bytesOf(call);
     const isLarge = operations.length + unchanged.length > largeRows || bytes > WRITE_BYTES_MAX;
-    if (isLarge && calls.mayExecute && cleared === 0 && operations.length > 0) {
+    if (isLarge && calls.hasClusterVersion2 && cleared === 0 && operations.length > 0) {
       contention.isLarge = true;
       const unmet = await calls.writeLarge({ holder: contention.holder, ...call });
       return { kind: 'write', unmet };
@@ -279,7 +279,7 @@ export class Batch {
     const spansRegions = calls.isSplit && operations.length > 1 && !areInOneRegion(this.#jobs);
     // A batch that has read a range always makes its first attempt. Skipping it would reserve the range and block all writers there.
     const hasOnlyKeys = cleared === 0 && unchanged.every(({ rows }) => 'key' in rows);
-    if (spansRegions && hasOnlyKeys && calls.mayExecute && !contention.shouldReserve) {
+    if (spansRegions && hasOnlyKeys && calls.hasClusterVersion2 && !contention.shouldReserve) {
       this.#hasTriedFirst = firstAttempts.shouldTry();
       if (!this.#hasTriedFirst) contention.expectedLossMs = this.#host.lostAttemptMs;
     }

@@ -182,13 +182,13 @@ export class ClusterBackend implements Backend {
     const { calls, largeRows, thread } = this.#host;
     const job = new Job(request, isOnAll ? SEVERAL_REGIONS : regionOf(request, calls));
     job.readsKeys = run?.isReadOnly === true && !run.hasScript && request.keys.length > 0;
-    const mayMove = calls.mayExecute || thread !== undefined;
+    const mayMove = calls.hasClusterVersion2 || thread !== undefined;
     const divide = run?.divide;
     // The client's later requests wait for this job, so the commands of a divided group need a caller of their own.
     if (divide !== undefined) [job.move, job.isDivisible] = [() => divide({}), true];
     else if (workers !== undefined && run?.isForWorker === true && mayMove) {
       job.move = () => runInWorker(workers, this, request, run);
-      job.isOversized = calls.mayExecute && run.argumentCount > largeRows;
+      job.isOversized = calls.hasClusterVersion2 && run.argumentCount > largeRows;
     }
     return job;
   }

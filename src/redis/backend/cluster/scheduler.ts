@@ -172,7 +172,7 @@ export class Scheduler {
     const batch = new Batch(this.#host, jobs);
     const running = batch.run().then(() => this.#adaptPatience(clock.monotonicMs() - startMs));
     // Without reservations, a slow batch would lose every conflict to the later ones.
-    while (!calls.mayExecute) {
+    while (!calls.hasClusterVersion2) {
       if (await this.#endsWithin(PD_CHECK_MS, running)) return;
       await Promise.race([running, snapshots.next().catch(() => undefined)]);
       if (snapshots.isUnavailable) return;

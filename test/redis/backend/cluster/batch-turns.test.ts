@@ -184,7 +184,7 @@ it.each(['set', 'increment'] as const)(
     const { world, rival, increment, set } = await start();
     let [isContended, firstAttempts, turns] = [true, 0, 0];
     intercept(async (call, handle) => {
-      if (call.kind !== 'lock' || text(call.operations[0]?.key) !== 'z') return handle();
+      if (call.kind !== 'prewrite' || text(call.operations[0]?.key) !== 'z') return handle();
       if (call.holder !== undefined) turns++;
       else firstAttempts++;
       const isRefused = isContended && call.holder === undefined;
@@ -226,7 +226,7 @@ it('gives a skipped attempt the lease of a real one, and reports an outage as no
       leases.push(call.leaseMs) > 8
     )
       await silent.opened;
-    if (call.kind !== 'lock' || call.holder !== undefined) return handle();
+    if (call.kind !== 'prewrite' || call.holder !== undefined) return handle();
     await world.nap(300);
     return RESERVED;
   });
@@ -303,7 +303,7 @@ it('requests one timestamp for a blind batch across regions, and never uses it f
   const startsTs: number[] = [];
   let refusals = 0;
   intercept((call, handle) => {
-    if (call.kind !== 'lock' || text(call.operations[0]?.key) !== 'z') return handle();
+    if (call.kind !== 'prewrite' || text(call.operations[0]?.key) !== 'z') return handle();
     startsTs.push(call.transaction.startTs);
     return refusals-- > 0 ? Promise.resolve(RESERVED) : handle();
   });

@@ -82,7 +82,7 @@ it('starts the TTL after a slow prewrite, and has its other effects once', async
   const { client, connect, delay, leftMs } = await start();
   const listener = connect();
   await listener.ask('SUBSCRIBE news');
-  delay(({ kind }) => kind === 'lock', 1);
+  delay(({ kind }) => kind === 'prewrite', 1);
   await client.ask('MULTI', 'INCR z', 'SET a v PX 1000', 'PUBLISH news first');
   expect(await client.ask('EXEC')).toBe('[1 OK 1]');
   expect(await leftMs()).toBeGreaterThan(900);

@@ -1,13 +1,13 @@
 /**
- * The event loop of a store.
+ * The Raft loop of a store. The released counter `turns` counts its iterations.
  *
  * Client requests (request-router.ts), peer messages (peer-messages.ts) and ticks (store.ts) only queue work on a peer and mark the peer
- * as due. The store then runs a turn, which batches everything that has arrived since the previous turn:
+ * as due. The store then runs an iteration, which batches everything that has arrived since the previous iteration:
  *
  * 1. Each due peer proposes its queued writes (write/rounds.ts), and issues one ReadIndex for all its queued reads.
  * 2. The store takes each peer's Ready. It sends the Raft messages, and collects the log entries of all peers in one log record.
  * 3. The store writes that record and starts a sync (lifecycle/log-syncer.ts).
- * 4. The applier writes the committed entries of all peers to the engine as one batch (applier.ts), concurrently with later turns.
+ * 4. The applier writes the committed entries of all peers to the engine as one batch (applier.ts), concurrently with later iterations.
  *
  * A leader answers plain writes when they are committed. It defers their apply while further rounds follow and no request needs the rows.
  *
@@ -34,7 +34,7 @@ import type { SnapshotInstaller } from './snapshot/install.js';
 import type { SnapshotSender } from './snapshot/send.js';
 import { Rounds } from './write/rounds.js';
 
-export interface TurnsHost {
+export interface RaftLoopHost {
   readonly env: Pick<Env, 'clock' | 'simulation'>;
   readonly log: RaftLog;
   readonly transport: Transport;
@@ -59,29 +59,29 @@ export interface StoreState {
   fail(error: unknown): void;
 }
 
-/** Handling a Ready can produce the next one. This limit per peer and turn keeps one peer from starving the others. */
+/** Handling a Ready can produce the next one. This limit per peer and iteration keeps one peer from starving the others. */
 const READYS_MAX = 8;
 
-export class Turns {
-  readonly #host: TurnsHost;
+export class RaftLoop {
+  readonly #host: RaftLoopHost;
   readonly #state: StoreState;
-  /** The peers that the next turn processes. */
+  /** The peers that the next iteration processes. */
   #due = new Set<Peer>();
-  #isTurnScheduled = false;
+  #isScheduled = false;
   readonly #rounds: Rounds;
-  /** The number of the last turn that has answered writes before their apply, or 0 if that apply has been started. */
-  #answeredInTurn = 0;
-  /** True if a peer of this turn needs its answered entries applied. */
+  /** The number of the last iteration that has answered writes before their apply, or 0 if that apply has been started. */
+  #answeredInIteration = 0;
+  /** True if a peer of this iteration needs its answered entries applied. */
   #needsApply = false;
 
   /** The fields of `host` are read only when they are needed, so the caller may still be constructing them. */
-  constructor(host: TurnsHost, state: StoreState) {
+  constructor(host: RaftLoopHost, state: StoreState) {
     this.#host = host;
     this.#state = state;
     this.#rounds = new Rounds(host, () => this.wake());
   }
 
-  /** Includes the peer in the next turn. The caller must also call `wake`. */
+  /** Includes the peer in the next iteration. The caller must also call `wake`. */
   markDue(peer: Peer): void {
     this.#due.add(peer);
   }
@@ -91,25 +91,25 @@ export class Turns {
     this.wake();
   }
 
-  /** Schedules a turn for the next iteration of the event loop, unless one is scheduled already. */
+  /** Schedules an iteration for the next turn of the event loop, unless one is scheduled already. */
   wake(): void {
-    if (this.#isTurnScheduled || this.#state.isClosed()) return;
-    this.#isTurnScheduled = true;
+    if (this.#isScheduled || this.#state.isClosed()) return;
+    this.#isScheduled = true;
     void this.#host.env.clock.nextTurn().then(() => {
-      this.#isTurnScheduled = false;
-      this.#turn();
+      this.#isScheduled = false;
+      this.#iterate();
     });
   }
 
-  #turn(): void {
+  #iterate(): void {
     if (!this.#state.isRunning() || this.#host.truncator.isRotating) return;
     this.#state.counters.turns++;
     const due = this.#due;
     this.#due = new Set();
     try {
-      this.#rounds.beginTurn(due);
-      for (const peer of due) this.#turnOf(peer);
-      this.#rounds.endTurn();
+      this.#rounds.beginIteration(due);
+      for (const peer of due) this.#process(peer);
+      this.#rounds.endIteration();
       if (this.#host.log.hasRecord) this.#state.counters.records++;
       this.#host.stall.writeRecord(this.#host.log);
     } catch (error) {
@@ -124,20 +124,20 @@ export class Turns {
   #startApply(): void {
     const { applier, env } = this.#host;
     const mayDefer = this.#rounds.isInFlight || env.simulation?.knob('defersWhenIdle', 0) === 1;
-    const isIdle = this.#answeredInTurn > 0 && !mayDefer;
-    if (this.#needsApply || (isIdle && this.#answeredInTurn < this.#state.counters.turns)) {
-      [this.#needsApply, this.#answeredInTurn] = [false, 0];
+    const isIdle = this.#answeredInIteration > 0 && !mayDefer;
+    if (this.#needsApply || (isIdle && this.#answeredInIteration < this.#state.counters.turns)) {
+      [this.#needsApply, this.#answeredInIteration] = [false, 0];
       applier.flush();
       return;
     }
     // The responses are written at the end of the next iteration of the event loop, and need not wait for the apply.
     if (isIdle) void env.clock.nextTurn().then(() => this.wake());
-    else if (this.#answeredInTurn > 0)
+    else if (this.#answeredInIteration > 0)
       env.simulation?.reach('apply of an answered write is deferred');
     applier.kick();
   }
 
-  #turnOf(peer: Peer): void {
+  #process(peer: Peer): void {
     if (!this.#isActive(peer)) return;
     this.#rounds.propose(peer);
     const { node } = peer;
@@ -162,7 +162,7 @@ export class Turns {
     return !this.isPaused(peer) && this.#host.regions.isCurrent(peer);
   }
 
-  /** A paused peer gets no ticks, messages or turns. */
+  /** A paused peer gets no ticks, messages or iterations. */
   isPaused(peer: Peer): boolean {
     return this.#host.installer.isInstallingFor(peer) || this.#host.regions.isFrozen(peer);
   }
@@ -184,7 +184,7 @@ export class Turns {
   #apply(peer: Peer, message: Message, mayWait: boolean): void {
     const { applier } = this.#host;
     const isAnswered = !applier.isRunning && peer.requests.onCommitted(message.entries);
-    if (isAnswered) this.#answeredInTurn = this.#state.counters.turns;
+    if (isAnswered) this.#answeredInIteration = this.#state.counters.turns;
     applier.add(peer, message, mayWait || isAnswered);
   }
 
@@ -197,7 +197,7 @@ export class Turns {
     this.#host.transport.send(storeId, { kind: 'raft', envelope });
   }
 
-  /** Adds entries and hard state to the log record of this turn. The responses wait until that record is synced. */
+  /** Adds entries and hard state to the log record of this iteration. The responses wait until that record is synced. */
   #append(peer: Peer, message: Message): void {
     const { log } = peer;
     const { entries, term, vote, commit, responses } = message;
@@ -225,7 +225,7 @@ export class Turns {
     }
   }
 
-  /** Runs a turn when upkeep of the Raft log has ended, because turns pause during a rotation. */
+  /** Runs an iteration when upkeep of the Raft log has ended, because iterations pause during a rotation. */
   wakeAfter(work: Promise<void>): void {
     work.then(
       () => {
