@@ -2,7 +2,7 @@ import { BaseCommand } from '../cli/command/base-command.js';
 import { formatFor, viewFlags } from '../cli/flags/app-flags.js';
 import { targetFlags } from '../cli/flags/common-flags.js';
 import { formatCountOf } from '../base/text/units.js';
-import { keyRangeOf, rangeFlags } from '../cli/flags/range-flags.js';
+import { rangeOfFlags, rangeFlags } from '../cli/flags/range-flags.js';
 import { readTimeFlag } from '../cli/flags/time-flag.js';
 import { collectionNotes } from '../transfer/app-data/collection-notes.js';
 import { withDefinition } from '../transfer/app-data/definitions.js';
@@ -28,7 +28,7 @@ export default class Count extends BaseCommand<typeof Count> {
     try {
       const flags = await withDefinition(store, this.flags);
       const view = await openAppView(flags);
-      const range = keyRangeOf(flags, formatFor('key', flags['key-format'], view.isKeyJson));
+      const range = rangeOfFlags(flags, formatFor('key', flags['key-format'], view.isKeyJson));
       await this.withProgress({ label: 'Counting', format }, async (update) => {
         for await (const page of view.scan(store, { ...range, keysOnly: true })) {
           await this.checkInterrupt();

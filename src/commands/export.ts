@@ -5,7 +5,7 @@ import { formatFor, jsonEncodingsOf, viewFlags } from '../cli/flags/app-flags.js
 import { keepDoubtfulFlag, targetFlags } from '../cli/flags/common-flags.js';
 import { formatBytes, formatCountOf } from '../base/text/units.js';
 import { toggle } from '../cli/flags/flag-builders.js';
-import { type KeyRange, keyRangeOf, rangeFlags } from '../cli/flags/range-flags.js';
+import { type FlagRange, rangeOfFlags, rangeFlags } from '../cli/flags/range-flags.js';
 import { damagedCollectionLines, salvageError, salvageLines } from '../cli/reports/salvage-text.js';
 import { readTimeFlag } from '../cli/flags/time-flag.js';
 import { rateLimitFlag } from '../cli/flags/rate-flag.js';
@@ -116,17 +116,17 @@ export default class Export extends BaseCommand<typeof Export> {
   }
 
   /** Chooses the view, and returns the range of the export as it is shown and as it is stored. */
-  async #select(flags: Export['flags']): Promise<{ range: KeyRange; stored: RowRange }> {
+  async #select(flags: Export['flags']): Promise<{ range: FlagRange; stored: RowRange }> {
     this.#known = flags;
     this.#view = await openAppView(flags);
-    const range = keyRangeOf(flags, formatFor('key', flags['key-format'], this.#view.isKeyJson));
+    const range = rangeOfFlags(flags, formatFor('key', flags['key-format'], this.#view.isKeyJson));
     // The rows of a Redis key may lie anywhere.
     const stored = isRedisView(flags) ? {} : (await openRowCodec(flags)).storedRange(range);
     return { range, stored };
   }
 
   #completed(pages: RowPages, source: Pick<ExportSource, 'scan'>): RowPages {
-    const range = keyRangeOf(this.flags);
+    const range = rangeOfFlags(this.flags);
     const isSkipping = this.flags['skip-elements'] && !isWholeFamily(range);
     return isSkipping ? pages : withCollections(pages, range, source);
   }
@@ -150,7 +150,7 @@ export default class Export extends BaseCommand<typeof Export> {
   }
 
   /** Warns of the collections that the flags leave out, and returns them as fields for --json. */
-  async #reportOmissions(source: ScanSource, range: KeyRange, rows: number): Promise<object> {
+  async #reportOmissions(source: ScanSource, range: FlagRange, rows: number): Promise<object> {
     const flags = this.#known;
     if (flags.collection !== undefined)
       for (const note of await collectionNotes(source, flags, range, rows > 0)) this.caution(note);
@@ -160,7 +160,7 @@ export default class Export extends BaseCommand<typeof Export> {
   }
 
   /** The search has its own salvage, so that corruption outside the exported range does not enter the report. */
-  async #reportSalvageOmissions(range: KeyRange, rows: number): Promise<object> {
+  async #reportSalvageOmissions(range: FlagRange, rows: number): Promise<object> {
     if (this.#view.isPlain) return {};
     const salvaged = salvageRows(workdirOf(this.flags), range, true);
     try {

@@ -3,7 +3,7 @@ import { InspectingCommand } from '../cli/command/inspecting-command.js';
 import { workdirFlag } from '../cli/flags/common-flags.js';
 import { formatBytes, formatCount, formatCountOf, formatPercent } from '../base/text/units.js';
 import { formatKey } from '../cli/format/key-format.js';
-import { keyRangeOf, rangeFlags } from '../cli/flags/range-flags.js';
+import { rangeOfFlags, rangeFlags } from '../cli/flags/range-flags.js';
 import { right, shortened } from '../cli/format/table.js';
 import { type Db, openDb } from '../engine/db.js';
 import { createNodeEnv } from '../index.js';
@@ -56,7 +56,7 @@ export default class Largest extends InspectingCommand<typeof Largest> {
     const { flags } = this;
     const format = (rows: number): string => formatCountOf(rows, 'row');
     return this.withProgress({ label: 'Measuring', format }, (update) =>
-      findLargest(db, keyRangeOf({ ...flags, limit: undefined }), {
+      findLargest(db, rangeOfFlags({ ...flags, limit: undefined }), {
         count: flags.limit,
         depth: flags.depth,
         onProgress: (rows) => {

@@ -1,7 +1,7 @@
 import { ListingCommand } from '../cli/command/listing-command.js';
 import { formatsFor, viewFlags } from '../cli/flags/app-flags.js';
 import { targetFlags, valueFormatFlag } from '../cli/flags/common-flags.js';
-import { keyRangeOf, listingFlags, rangeFlags } from '../cli/flags/range-flags.js';
+import { rangeOfFlags, listingFlags, rangeFlags } from '../cli/flags/range-flags.js';
 import { readTimeFlag } from '../cli/flags/time-flag.js';
 import { collectionNotes } from '../transfer/app-data/collection-notes.js';
 import { withDefinition } from '../transfer/app-data/definitions.js';
@@ -39,7 +39,7 @@ export default class Scan extends ListingCommand<typeof Scan> {
       const view = await openAppView(flags);
       const formats = formatsFor(flags, view);
       const range = {
-        ...keyRangeOf(flags, formats.key),
+        ...rangeOfFlags(flags, formats.key),
         reverse: flags.reverse,
         keysOnly: flags['keys-only'],
       };

@@ -42,7 +42,7 @@ interface RangeFlagValues {
 }
 
 /** The subset of ScanOptions that the flags can express. */
-export interface KeyRange {
+export interface FlagRange {
   readonly prefix?: Uint8Array;
   readonly gte?: Uint8Array;
   readonly lt?: Uint8Array;
@@ -51,7 +51,7 @@ export interface KeyRange {
 }
 
 /** @throws NokvError NOKV_INVALID for a key that does not match --key-format */
-export function keyRangeOf(flags: RangeFlagValues, format = flags['key-format']): KeyRange {
+export function rangeOfFlags(flags: RangeFlagValues, format = flags['key-format']): FlagRange {
   const { prefix, from, to, limit } = flags;
   return {
     ...(prefix === undefined ? {} : { prefix: parseText(prefix, format) }),

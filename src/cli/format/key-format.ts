@@ -25,7 +25,7 @@ import {
 } from '../../base/text/escaped-text.js';
 import { KEY_BYTES_MAX } from '../../base/limits.js';
 import { jsonErrorReason } from '../../base/text/secrets.js';
-import type { KeyRange } from '../../engine/inspect/findings.js';
+import type { ReportedRange } from '../../engine/inspect/findings.js';
 
 export const KEY_FORMATS = ['auto', 'utf8', 'hex', 'base64', 'escaped'] as const;
 export type KeyFormat = (typeof KEY_FORMATS)[number];
@@ -78,7 +78,7 @@ export function formatKey(bytes: Uint8Array, format: TextFormat, isTerminal: boo
 export const OPEN_END = '(end)';
 
 /** Formats a range as "a .. k", or as "default:k .. system:a" if it spans column families. */
-export function formatRange(range: KeyRange, format: TextFormat, isTerminal: boolean): string {
+export function formatRange(range: ReportedRange, format: TextFormat, isTerminal: boolean): string {
   const family = (name: string | undefined): string => (name === undefined ? '' : `${name}:`);
   const lower = family(range.lower_family) + formatKey(range.lower, format, isTerminal);
   const upper = range.is_open_ended ? OPEN_END : formatKey(range.upper, format, isTerminal);

@@ -9,7 +9,7 @@ import {
 } from '../../cli/reports/built-tables.js';
 import { bytesFlag, workdirFlag } from '../../cli/flags/common-flags.js';
 import { formatBytes, formatCountOf } from '../../base/text/units.js';
-import { keyRangeOf, rangeFlags } from '../../cli/flags/range-flags.js';
+import { rangeOfFlags, rangeFlags } from '../../cli/flags/range-flags.js';
 import { tableLines } from '../../cli/format/table.js';
 import { type BuiltTable, open } from '../../index.js';
 
@@ -81,7 +81,7 @@ export default class SstExport extends BaseCommand<typeof SstExport> {
     let entries = 0;
     const detail = (): string => formatCountOf(entries, 'entry', 'entries');
     return this.withProgress({ label: 'Exporting', detail }, (update) =>
-      db.exportTables(keyRangeOf({ ...flags, limit: undefined }), flags.out, {
+      db.exportTables(rangeOfFlags({ ...flags, limit: undefined }), flags.out, {
         allVersions: flags['all-versions'],
         tableBytes: flags['table-size'],
         ...(name === undefined ? {} : { name }),

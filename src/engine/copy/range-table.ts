@@ -12,7 +12,7 @@ import type { CompactionJobInput, ValueLogSource } from '../compaction/job-spec.
 import type { Core } from '../core.js';
 import { rangesMeet } from '../encoded-ranges.js';
 import { newIdentity } from '../files/unique-identity.js';
-import { keyRangeOf } from '../inspect/findings.js';
+import { reportedRangeOf } from '../inspect/findings.js';
 import { encodeKey, userKeyOf } from '../key.js';
 import type { ListedEntries } from '../memtable/listed-cursor.js';
 import type { Memtable } from '../memtable/memtable.js';
@@ -76,7 +76,10 @@ function limitByTables({ tree }: ReadState, range: EncodedRange): Uint8Array {
     const beyond = metas.filter((meta) => rangesMeet(meta, range))[LEVEL_TABLES_MAX];
     if (beyond === undefined) continue;
     // The bound of a table need not be an encoded key.
-    const key = encodeKey(range.lower[0] as number, keyRangeOf(beyond.lower, beyond.upper).lower);
+    const key = encodeKey(
+      range.lower[0] as number,
+      reportedRangeOf(beyond.lower, beyond.upper).lower,
+    );
     if (compareArrays(key, range.lower) > 0 && compareArrays(key, upper) < 0) upper = key;
   }
   return upper;

@@ -1,7 +1,7 @@
 /** The description of an external table that a table writer or an export returns. */
 import { publicFamilyOf } from '../digest/family-totals.js';
 import type { FamilyName } from '../options.js';
-import { keyRangeOf } from '../inspect/findings.js';
+import { reportedRangeOf } from '../inspect/findings.js';
 import type { ExternalFile } from './external-outputs.js';
 
 /** An SST file that `TableWriter.finish` or `Db.exportTables` has written. */
@@ -25,7 +25,7 @@ export interface BuiltTable {
 }
 
 export function builtTableOf({ path, meta }: ExternalFile): BuiltTable {
-  const { lower, upper } = keyRangeOf(meta.lower, meta.upper);
+  const { lower, upper } = reportedRangeOf(meta.lower, meta.upper);
   return {
     file: path,
     bytes: meta.bytes,

@@ -26,7 +26,7 @@ import { readMode } from '../files/mode-file.js';
 import { LOG_HEADER_BYTES, type LogHeader } from '../../log/record-log.js';
 import type { TableReader } from '../sst/table-reader.js';
 import { recordToCut } from '../recovery/wal-recovery.js';
-import { type Finding, type KeyRange, keyRangeOf } from './findings.js';
+import { type Finding, type ReportedRange, reportedRangeOf } from './findings.js';
 import { listLostRanges } from './lost-range-findings.js';
 import { lostEntryOf } from './lost-values.js';
 import { type Inspection, openInspection } from './open-inspection.js';
@@ -224,7 +224,7 @@ class WorkdirCheck {
   #checkTable(table: TableReader): void {
     const { findings } = this.#inspection;
     const done = this.#bytesDone;
-    const range = keyRangeOf(table.meta.lower, table.meta.upper);
+    const range = reportedRangeOf(table.meta.lower, table.meta.upper);
     findings.attempt(() => {
       const damage = table.verify((bytes) => {
         this.#options.onProgress?.(done + bytes, this.#bytesTotal);
@@ -268,9 +268,9 @@ function recordsOf(wal: WalInspection): number {
 }
 
 /** The keys that corruption at this offset may concern: those of its block, or of the whole table. */
-function rangeAt(table: TableReader, offset: number): KeyRange {
+function rangeAt(table: TableReader, offset: number): ReportedRange {
   const { lower, upper } = table.rangeAt(offset);
-  return keyRangeOf(lower, upper);
+  return reportedRangeOf(lower, upper);
 }
 
 const PART_OF_COPY =

@@ -16,7 +16,7 @@ import { familyName, isEncodedKey, isFamilyEnd, userKeyOf } from '../key.js';
 export type FindingKind = 'damage' | 'format' | 'missing' | 'tail' | 'orphan' | 'foreign';
 
 /** User keys, both included. */
-export interface KeyRange {
+export interface ReportedRange {
   readonly lower: Uint8Array;
   readonly upper: Uint8Array;
   /** The column families of the two bounds, if they differ. `lower` may then sort after `upper`. */
@@ -34,7 +34,7 @@ export interface Finding {
   readonly offset: number;
   readonly what: string;
   /** Keys that may be affected. */
-  readonly key_range?: KeyRange;
+  readonly key_range?: ReportedRange;
 }
 
 /** Findings of one inspection, in the order met, each place once. */
@@ -60,7 +60,13 @@ export class FindingList {
   }
 
   /** Adds a finding; `path` is that of the file, or its name in the workdir. */
-  add(kind: FindingKind, path: string, offset: number, what: string, keyRange?: KeyRange): void {
+  add(
+    kind: FindingKind,
+    path: string,
+    offset: number,
+    what: string,
+    keyRange?: ReportedRange,
+  ): void {
     const file = this.nameOf(path);
     const place = `${file} ${offset} ${kind === 'tail' ? kind : ''}`;
     if (this.#seen.has(place)) return;
@@ -75,7 +81,7 @@ export class FindingList {
   }
 
   /** Adds the finding that an error describes. Rethrows an error that is not about a file. */
-  addError(error: unknown, keyRange?: KeyRange): void {
+  addError(error: unknown, keyRange?: ReportedRange): void {
     if (error instanceof CorruptionError) {
       const what = String(error.details['what'] ?? error.message);
       const kind = what === FILE_MISSING ? 'missing' : 'damage';
@@ -98,7 +104,7 @@ export class FindingList {
   }
 
   /** Runs a step and records its error as a finding. Returns true if the step succeeded. */
-  attempt(step: () => void, keyRange?: KeyRange): boolean {
+  attempt(step: () => void, keyRange?: ReportedRange): boolean {
     try {
       step();
       return true;
@@ -112,7 +118,7 @@ export class FindingList {
 export const FILE_MISSING = 'file is missing';
 
 /** The user keys of an encoded range [lower, upper). */
-export function keyRangeOf(lower: Uint8Array, upper: Uint8Array): KeyRange {
+export function reportedRangeOf(lower: Uint8Array, upper: Uint8Array): ReportedRange {
   const isOpen = isFamilyEnd(upper);
   const open = isOpen ? { is_open_ended: isOpen } : {};
   const keys = { lower: userKeyOfBound(lower), upper: userKeyOfBound(upper), ...open };

@@ -21,7 +21,7 @@ import type { VersionEdit } from '../manifest/version-edit.js';
 import type { TableReader } from '../sst/table-reader.js';
 import { readRecord } from '../vlog/reader.js';
 import { pointerFileNumber, pointerLength, pointerStart } from '../vlog/value-pointer.js';
-import { type KeyRange, keyRangeOf } from './findings.js';
+import { type ReportedRange, reportedRangeOf } from './findings.js';
 import { recoveredEnds } from './lost-values.js';
 import type { Inspection } from './open-inspection.js';
 import { type Gap, mayBeNewer, mayHold } from './salvage.js';
@@ -51,7 +51,7 @@ export interface StoredVersion {
   /** The length of the value, for a put. */
   readonly value_bytes: number | null;
   /** The deleted range, for a range delete. */
-  readonly key_range: KeyRange | null;
+  readonly key_range: ReportedRange | null;
   /**
    * The file's name in the workdir, and the offset of the WAL record or table block. The offset is null for a table's range
    * deletes.
@@ -198,7 +198,7 @@ export class KeyFinder {
           found.push({ kind, seq, version, expiresAt, value, lower: ekey, ...place });
         }
       },
-      keyRangeOf(meta.lower, meta.upper),
+      reportedRangeOf(meta.lower, meta.upper),
     );
     if (!isRead) gaps.push({ lower: meta.lower, upper: meta.upper, meta, level, table: undefined });
     return found;
@@ -216,7 +216,7 @@ export class KeyFinder {
           found.push({ ...entry, ...range, expiresAt: NO_EXPIRY, table, level });
         }
       },
-      keyRangeOf(lower, upper),
+      reportedRangeOf(lower, upper),
     );
     if (!isRead && rangeTombstones > 0) {
       gaps.push({ lower, upper, meta: table.meta, level, table: undefined });
@@ -280,7 +280,7 @@ export class KeyFinder {
       version,
       expires_at_ms: expiresAt === NO_EXPIRY ? null : expiresAt,
       value_bytes: isPut ? (valuePlace?.valueBytes ?? value.length) : null,
-      key_range: isRange ? keyRangeOf(one.lower, value) : null,
+      key_range: isRange ? reportedRangeOf(one.lower, value) : null,
       file: this.#inspection.findings.nameOf((wal ?? table)?.path ?? ''),
       offset: records.get(one) ?? at ?? null,
       is_in_memory: wal !== undefined && state !== 'cut',
@@ -303,7 +303,7 @@ export class KeyFinder {
     const listed = files.find((one) => one.kind === 'valueLog' && one.fileNumber === fileNumber);
     const file = listed?.name ?? `value-log segment ${fileNumber}`;
     const segment = segments.get(fileNumber)?.file;
-    const keys = keyRangeOf(ekey, ekey);
+    const keys = reportedRangeOf(ekey, ekey);
     let isSound = false;
     let valueBytes: number | undefined;
     findings.attempt(() => {

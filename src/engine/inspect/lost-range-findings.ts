@@ -7,7 +7,7 @@ import {
   LOST_RANGES_KEY,
   type LostRange,
 } from '../region/lost-ranges-row.js';
-import { keyRangeOf } from './findings.js';
+import { reportedRangeOf } from './findings.js';
 import type { Inspection } from './open-inspection.js';
 import { readSystemRow } from './salvage.js';
 
@@ -23,7 +23,7 @@ export function listLostRanges(inspection: Inspection): void {
     }
     for (const span of spans.values()) {
       const { file, offset } = span.error;
-      findings.add('damage', file, offset, lossOf(span), keyRangeOf(span.lower, span.upper));
+      findings.add('damage', file, offset, lossOf(span), reportedRangeOf(span.lower, span.upper));
     }
   });
 }

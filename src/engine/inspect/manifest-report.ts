@@ -6,7 +6,7 @@ import type { TableMeta } from '../table-meta.js';
 import { valueLogBytes } from '../table-meta.js';
 import type { VersionEdit } from '../manifest/version-edit.js';
 import { listStrays } from './check-workdir.js';
-import { type Finding, type KeyRange, keyRangeOf } from './findings.js';
+import { type Finding, type ReportedRange, reportedRangeOf } from './findings.js';
 import type { Inspection } from './open-inspection.js';
 
 /** Where the next record of the log goes, as far as can be told without its writer. */
@@ -120,7 +120,7 @@ export interface DumpedTable {
   readonly file_number: number;
   readonly bytes: number;
   readonly entries: number;
-  readonly key_range: KeyRange;
+  readonly key_range: ReportedRange;
   /** The sequence number base of an ingested table; null for other tables. */
   readonly seq_base: number | null;
 }
@@ -182,7 +182,7 @@ function dumpedEdit(offset: number, bytes: number, edit: VersionEdit): DumpedEdi
       file_number: meta.fileNumber,
       bytes: meta.bytes,
       entries: meta.entries,
-      key_range: keyRangeOf(meta.lower, meta.upper),
+      key_range: reportedRangeOf(meta.lower, meta.upper),
       seq_base: meta.seqBase ?? null,
     })),
     remove_tables: (edit.removeTables ?? []).map(({ level, fileNumber }) => ({

@@ -25,7 +25,7 @@ import type { TableMeta } from '../table-meta.js';
 import { crashOf } from '../../log/record-log-tail.js';
 import { mayBeLost } from '../recovery/value-probe.js';
 import { ValueLogFile } from '../vlog/reader.js';
-import { FindingList, FILE_MISSING, keyRangeOf } from './findings.js';
+import { FindingList, FILE_MISSING, reportedRangeOf } from './findings.js';
 import { ReadOnlyFs } from './read-only-fs.js';
 import { inspectWal, type WalInspection } from './wal-inspection.js';
 import { listWorkdir, type WorkdirFile, lostCurrent, workdirIsFile } from './workdir-files.js';
@@ -230,7 +230,7 @@ class Opening {
   }
 
   #listMissing(path: string, meta: TableMeta | undefined): void {
-    const range = meta === undefined ? undefined : keyRangeOf(meta.lower, meta.upper);
+    const range = meta === undefined ? undefined : reportedRangeOf(meta.lower, meta.upper);
     if (this.#isLostWithPower(path)) {
       this.#findings.add('tail', path, 0, 'segment was lost with the power');
     } else this.#findings.add('missing', path, 0, FILE_MISSING, range);
@@ -301,7 +301,7 @@ class Opening {
   #openTable(meta: TableMeta): void {
     const path = this.#tablePath(meta);
     if (!this.#isThere(path)) return;
-    const range = keyRangeOf(meta.lower, meta.upper);
+    const range = reportedRangeOf(meta.lower, meta.upper);
     const onDamagedFilter = (error: CorruptionError): void => this.#findings.addError(error);
     this.#findings.attempt(() => {
       const table = TableReader.open(this.#fs, path, meta, this.#cache, { onDamagedFilter });

@@ -9,7 +9,7 @@ import { TableReader } from '../sst/table-reader.js';
 import type { TableMeta } from '../table-meta.js';
 import { decodeValueLogHeader, VALUE_LOG_HEADER_BYTES } from '../vlog/format.js';
 import { ValueLogFile, ValueLogReader } from '../vlog/reader.js';
-import { FILE_MISSING, keyRangeOf } from './findings.js';
+import { FILE_MISSING, reportedRangeOf } from './findings.js';
 import type { Inspection } from './open-inspection.js';
 import { inspectWal, type WalInspection } from './wal-inspection.js';
 
@@ -80,7 +80,7 @@ function tablesBeside({ fs, files, version, findings }: Inspection): TableReader
         return;
       }
       table.close();
-      const range = keyRangeOf(table.meta.lower, table.meta.upper);
+      const range = reportedRangeOf(table.meta.lower, table.meta.upper);
       findings.add('damage', path, 0, 'only the manifest knew how new its rows are', range);
     });
   }

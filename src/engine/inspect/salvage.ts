@@ -18,7 +18,7 @@ import { RangeTombstones } from '../range-tombstones.js';
 import type { TableReader } from '../sst/table-reader.js';
 import type { TableMeta } from '../table-meta.js';
 import { memtableOf, tombstonesOfLog } from './entry-judge.js';
-import { type Finding, keyRangeOf } from './findings.js';
+import { type Finding, reportedRangeOf } from './findings.js';
 import type { Inspection } from './open-inspection.js';
 import { isManifestCut, openSalvageSources, type SalvageSources } from './salvage-sources.js';
 import { SoundCursor } from './sound-cursor.js';
@@ -122,7 +122,7 @@ export class Salvage {
     const tombstones = wals.flatMap(tombstonesOfLog);
     for (const { table, level } of tables) {
       const { meta } = table;
-      const range = keyRangeOf(meta.lower, meta.upper);
+      const range = reportedRangeOf(meta.lower, meta.upper);
       const isRead = findings.attempt(() => tombstones.push(...table.rangeTombstones()), range);
       if (!isRead && meta.rangeTombstones > 0) wholeGap(meta, level);
     }
@@ -188,7 +188,7 @@ export class Salvage {
       this.lostValues++;
       this.#onLoss?.(key, key);
       if (this.lostValues <= VALUES_NAMED_MAX) {
-        this.#inspection.findings.addError(error, keyRangeOf(key, key));
+        this.#inspection.findings.addError(error, reportedRangeOf(key, key));
       }
       return undefined;
     }

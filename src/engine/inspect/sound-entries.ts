@@ -6,7 +6,7 @@ import { CorruptionError } from '../../base/errors.js';
 import { keySuccessor } from '../key.js';
 import type { TableCursor } from '../sst/table-cursor.js';
 import type { TableReader } from '../sst/table-reader.js';
-import { type FindingList, keyRangeOf } from './findings.js';
+import { type FindingList, reportedRangeOf } from './findings.js';
 
 /** Encoded keys, half-open; undefined is no bound. */
 export interface EntryRange {
@@ -51,7 +51,7 @@ function* entriesUpToDamage(
   } catch (error) {
     if (!(error instanceof CorruptionError) || error.file !== table.path) throw error;
     const damaged = table.rangeAt(error.offset);
-    findings.addError(error, keyRangeOf(damaged.lower, damaged.upper));
+    findings.addError(error, reportedRangeOf(damaged.lower, damaged.upper));
     onDamage(damaged.lower, damaged.upper);
     // Reading can resume only if the corruption is confined to one block.
     const isOneBlock = compareArrays(damaged.upper, table.meta.upper) < 0;

@@ -6,7 +6,7 @@ import { BlockCache } from '../cache/block-cache.js';
 import { KIND_RANGE_DELETE, NO_EXPIRY } from '../entry.js';
 import { TableReader } from '../sst/table-reader.js';
 import type { TableMeta } from '../table-meta.js';
-import { type Finding, FindingList, type KeyRange, keyRangeOf } from './findings.js';
+import { type Finding, FindingList, type ReportedRange, reportedRangeOf } from './findings.js';
 import type { Inspection } from './open-inspection.js';
 import { ReadOnlyFs } from './read-only-fs.js';
 import { type EntryRange, soundEntries } from './sound-entries.js';
@@ -19,7 +19,7 @@ export interface ReportedTable {
   readonly level: number | null;
   readonly bytes: number;
   readonly identity: string;
-  readonly key_range: KeyRange;
+  readonly key_range: ReportedRange;
   readonly entries: number;
   readonly tombstones: number;
   readonly range_tombstones: number;
@@ -95,7 +95,7 @@ function reportOf(
   table: TableReader | undefined,
   findings: FindingList,
 ): ReportedTable {
-  const keyRange = keyRangeOf(meta.lower, meta.upper);
+  const keyRange = reportedRangeOf(meta.lower, meta.upper);
   let blocks: ReportedTable['blocks'] = null;
   let options: ReportedTable['options'] = null;
   findings.attempt(() => {

@@ -35,7 +35,7 @@ import type { OpenOptions } from '../options.js';
 import { hasNewerEntry } from '../read/newer-entries.js';
 import { openFor } from '../recovery/recovery.js';
 import { RangeSizes } from '../read/range-sizes.js';
-import { keyRangeOf, LostRanges } from './lost-ranges.js';
+import { encodedRangeOf, LostRanges } from './lost-ranges.js';
 import { Salvager } from './salvager.js';
 import { SharedInput } from './shared-input.js';
 import { DbWithSystemRows } from '../db-with-system-rows.js';
@@ -277,7 +277,7 @@ export class ClusterDb {
     const written = await writeSystemRows(env, plan, system);
     const { ingester } = this.db;
     assert(ingester !== undefined, 'cluster db: it is not read-only');
-    const [known, range] = [this.lost.all, keyRangeOf({ start, end })];
+    const [known, range] = [this.lost.all, encodedRangeOf({ start, end })];
     try {
       const replaced = ingester.replace(
         rangesOf(start, end),
@@ -297,7 +297,7 @@ export class ClusterDb {
     const lost = this.lost.errorIn(range);
     return (
       lost ??
-      (this.salvager.files.size === 0 ? undefined : this.salvager.errorIn(keyRangeOf(range)))
+      (this.salvager.files.size === 0 ? undefined : this.salvager.errorIn(encodedRangeOf(range)))
     );
   }
 

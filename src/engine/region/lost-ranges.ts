@@ -55,7 +55,7 @@ export class LostRanges {
 
   /** Returns the error of a lost range that overlaps `range`, if there is one. */
   errorIn(range: UserRange): CorruptionError | undefined {
-    return this.isEmpty ? undefined : this.#find(keyRangeOf(range));
+    return this.isEmpty ? undefined : this.#find(encodedRangeOf(range));
   }
 
   /** @throws CorruptionError if a key of the range is lost */
@@ -112,13 +112,13 @@ const without = (lost: LostRange, ranges: readonly EncodedRange[]): LostRange[] 
     : [lost];
 
 /** Encodes a range of user keys in the form of a LostRange. */
-export function keyRangeOf({ start, end }: UserRange): EncodedRange {
+export function encodedRangeOf({ start, end }: UserRange): EncodedRange {
   return rangeIn(FAMILY_DEFAULT, start, end);
 }
 
 /** Returns the user keys that ranges of encoded keys cover in any family of a region, as sorted, disjoint ranges of the default family. */
 export function userKeysOf(ranges: readonly EncodedRange[]): EncodedRange[] {
-  const all = keyRangeOf({ start: undefined, end: undefined });
+  const all = encodedRangeOf({ start: undefined, end: undefined });
   const moved = (bound: Uint8Array): Uint8Array =>
     Uint8Array.from(bound).fill(FAMILY_DEFAULT, 0, 1);
   const pieces = REGION_FAMILIES.flatMap((family) => {

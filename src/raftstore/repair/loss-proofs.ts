@@ -10,7 +10,7 @@
  */
 import type { EncodedRange } from '../../base/key-range.js';
 import { rangesMeet } from '../../engine/encoded-ranges.js';
-import { keyRangeOf } from '../../engine/region/lost-ranges.js';
+import { encodedRangeOf } from '../../engine/region/lost-ranges.js';
 import type { QuarantinedFile, Salvager } from '../../engine/region/salvager.js';
 import { BAD_REPLICA } from '../fitness/handicaps.js';
 import type { Peer } from '../peer.js';
@@ -55,7 +55,7 @@ export class LossProofs {
   cover(file: QuarantinedFile, ranges: readonly EncodedRange[]): boolean {
     for (const peer of this.#regions.peers.values()) {
       if (peer.region.state !== 'live' || this.#proofOf(file, peer) !== undefined) continue;
-      const own = keyRangeOf(peer.region);
+      const own = encodedRangeOf(peer.region);
       if (ranges.some((range) => rangesMeet(range, own))) return false;
     }
     return true;

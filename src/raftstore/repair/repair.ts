@@ -15,7 +15,7 @@ import type { EncodedRange } from '../../base/key-range.js';
 import { rangesMeet } from '../../engine/encoded-ranges.js';
 import { CORRUPT_DIRECTORY } from '../../engine/files/file-names.js';
 import type { ClusterDb } from '../../engine/region/cluster-db.js';
-import { keyRangeOf } from '../../engine/region/lost-ranges.js';
+import { encodedRangeOf } from '../../engine/region/lost-ranges.js';
 import type { Loss, QuarantinedFile } from '../../engine/region/salvager.js';
 import { Message, MSG_SNAP } from '../../raft/core/index.js';
 import type { Failure } from '../../rpc/messages/calls.js';
@@ -91,7 +91,7 @@ export class Repair {
     if (region?.state !== 'live' || db.lost.errorIn(region) !== undefined) return;
     const error = new CorruptionError(reason, { file: db.db.workdir, offset: 0 });
     const isStored = regions.cluster.allows(CLUSTER_VERSION_OF_PROTOCOL_4);
-    db.lost.add([keyRangeOf(region)], error, isStored);
+    db.lost.add([encodedRangeOf(region)], error, isStored);
     // If the write fails, the range is still repaired unless the store restarts first. The next comparison then finds it again.
     if (isStored) db.lost.save().catch(() => undefined);
     this.#refresh();
@@ -194,7 +194,7 @@ export class Repair {
 
   /** Returns the obstacle to the repair of a file that has unreadable rows of this replica, or ''. */
   #obstacleAt({ region }: Peer): string {
-    const range = keyRangeOf(region);
+    const range = encodedRangeOf(region);
     for (const { unreadable } of this.#host.db.salvager.files.values()) {
       const obstacle = unreadable.some((one) => rangesMeet(one, range))
         ? this.#obstacleTo(unreadable)
@@ -219,11 +219,11 @@ export class Repair {
     for (const peer of this.#livePeers()) {
       if (
         regions.isFrozen(peer) ||
-        !healed.some((lost) => rangesMeet(lost, keyRangeOf(peer.region)))
+        !healed.some((lost) => rangesMeet(lost, encodedRangeOf(peer.region)))
       )
         continue;
       void installer.restart(peer, () => {
-        db.lost.remove(keyRangeOf(peer.region), healed);
+        db.lost.remove(encodedRangeOf(peer.region), healed);
       });
     }
   }
@@ -259,7 +259,7 @@ export class Repair {
       return `the cluster version is below ${CLUSTER_VERSION_OF_PROTOCOL_4}`;
     const alone = this.#livePeers().find(({ region }) => {
       if (region.members.voters.some((id) => id !== region.peerId)) return false;
-      return lost.some((range) => rangesMeet(range, keyRangeOf(region)));
+      return lost.some((range) => rangesMeet(range, encodedRangeOf(region)));
     });
     return alone === undefined ? '' : `region ${alone.regionId} has no other voter`;
   }
@@ -294,10 +294,10 @@ export class Repair {
   /** Forgets the lost ranges that overlap no replica. A replica that comes to such a range starts from a snapshot. */
   #forgetUnowned(): void {
     const { env, db } = this.#host;
-    const owned = this.#livePeers().map(({ region }) => keyRangeOf(region));
+    const owned = this.#livePeers().map(({ region }) => encodedRangeOf(region));
     const unowned = db.lost.all.filter((lost) => !owned.some((range) => rangesMeet(range, lost)));
     if (unowned.length === 0) return;
-    db.lost.remove(keyRangeOf({ start: undefined, end: undefined }), unowned);
+    db.lost.remove(encodedRangeOf({ start: undefined, end: undefined }), unowned);
     if (db.lost.isEmpty) clearDirectory(env.fs, this.#directory);
   }
 }

@@ -10,7 +10,7 @@ import type { BatchOperation } from '../../engine/batch.js';
 import { CorruptionError, IoError } from '../../base/errors.js';
 import { unreadableFileOf } from '../../engine/inspect/bad-sectors.js';
 import type { ClusterDb } from '../../engine/region/cluster-db.js';
-import { keyRangeOf } from '../../engine/region/lost-ranges.js';
+import { encodedRangeOf } from '../../engine/region/lost-ranges.js';
 import { KIND_PUT } from '../../engine/entry.js';
 import { locksOf, ROW_FAMILIES } from '../../engine/key.js';
 import { LOCKS_FAMILIES } from '../../engine/requests.js';
@@ -117,7 +117,7 @@ export class LockTable {
       } catch (cause) {
         const error = cause instanceof IoError ? unreadableFileOf(cause) : cause;
         if (!(error instanceof CorruptionError)) throw cause;
-        if (attempt === LOAD_ATTEMPTS) db.lost.add([keyRangeOf({ start, end })], error, false);
+        if (attempt === LOAD_ATTEMPTS) db.lost.add([encodedRangeOf({ start, end })], error, false);
         db.salvager.report(error);
       }
     }

@@ -1,7 +1,11 @@
 import { describe, expect, it } from 'vitest';
 import type { Env } from '../../../src/base/env.js';
 import { type CheckReport, checkWorkdir } from '../../../src/engine/inspect/check-workdir.js';
-import { type Finding, type KeyRange, keyRangeOf } from '../../../src/engine/inspect/findings.js';
+import {
+  type Finding,
+  type ReportedRange,
+  reportedRangeOf,
+} from '../../../src/engine/inspect/findings.js';
 import { manifestReport } from '../../../src/engine/inspect/manifest-report.js';
 import { type Inspection, openInspection } from '../../../src/engine/inspect/open-inspection.js';
 import { spaceReport } from '../../../src/engine/inspect/space-report.js';
@@ -248,17 +252,17 @@ describe('an inspection', () => {
   });
 });
 
-describe('keyRangeOf', () => {
+describe('reportedRangeOf', () => {
   it('names the families of a range that reaches from one into another', () => {
     const [user, other] = [encodeKey(FAMILY_DEFAULT, 'user'), encodeKey(FAMILY_DEFAULT, 'zoo')];
     const hidden = keySuccessor(encodeKey(FAMILY_SYSTEM, 'import'));
-    const shown = (range: KeyRange): unknown => ({
+    const shown = (range: ReportedRange): unknown => ({
       ...range,
       lower: text(range.lower),
       upper: text(range.upper),
     });
-    expect(shown(keyRangeOf(user, other))).toEqual({ lower: 'user', upper: 'zoo' });
-    expect(shown(keyRangeOf(user, hidden))).toEqual({
+    expect(shown(reportedRangeOf(user, other))).toEqual({ lower: 'user', upper: 'zoo' });
+    expect(shown(reportedRangeOf(user, hidden))).toEqual({
       lower: 'user',
       upper: 'import',
       lower_family: 'default',

@@ -12,7 +12,7 @@ import { MIB } from '../../../../src/base/limits.js';
 import { connectWithEnv } from '../../../../src/client/index.js';
 import { reachCluster } from '../../../../src/client/reach-cluster.js';
 import { openTarget } from '../../../../src/backup/target/target.js';
-import { keyRangeOf } from '../../../../src/engine/region/lost-ranges.js';
+import { encodedRangeOf } from '../../../../src/engine/region/lost-ranges.js';
 import { writeWhole } from '../../../../src/base/files/write-whole.js';
 import type * as Identity from '../../../../src/raftstore/region/cluster-identity.js';
 import { Store } from '../../../../src/raftstore/store.js';
@@ -160,7 +160,7 @@ it('serves the readable keys of a corrupt sole survivor, and keeps refusing the 
   world.loseAllBut(1);
   const { lost } = world.nodes.get(1)!.db;
   const error = new CorruptionError('a block is corrupt', { file: '/store', offset: 0 });
-  lost.add([keyRangeOf({ start: Buffer.from('l'), end: Buffer.from('n') })], error, true);
+  lost.add([encodedRangeOf({ start: Buffer.from('l'), end: Buffer.from('n') })], error, true);
   await world.settled(lost.save());
   expect((await world.recover()).ranges).toMatchObject([{ source: { isCorrupt: true } }]);
   world.kill(1, 1);
