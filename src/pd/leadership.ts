@@ -3,6 +3,7 @@
  * operator controller. It is loaded from the rows that earlier leaders wrote. Every write names the term, so the writes of a
  * deposed leader are refused.
  */
+import { checksInvariants } from '../base/assert.js';
 import type { Env } from '../base/env.js';
 import { defaultHistoryMs, historyMsOf } from '../rpc/messages/history-window.js';
 import type {
@@ -177,7 +178,12 @@ export class Leadership {
     this.#reportedMs = nowMs;
     void this.#traffic.sample(this.registry.routes, nowMs, clock.nowMs());
     this.#controller?.tick(nowMs);
-    if (nowMs - this.#roundMs >= ROUND_MS && !this.#isPersisting) void this.#persist(nowMs);
+    if (nowMs - this.#roundMs < ROUND_MS || this.#isPersisting) return;
+    if (checksInvariants(this.#env)) {
+      this.registry.checkInvariants();
+      this.allocator.checkInvariants();
+    }
+    void this.#persist(nowMs);
   }
 
   /** The metrics of the PD leader. */

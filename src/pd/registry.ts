@@ -80,6 +80,11 @@ export class Registry {
     this.#storedAddresses = new Map(stores.map(({ storeId, address }) => [storeId, address]));
   }
 
+  /** See `Routes.checkInvariants`. */
+  checkInvariants(): void {
+    this.#routes.checkInvariants();
+  }
+
   get routes(): readonly KnownRoute[] {
     return this.#routes.all;
   }

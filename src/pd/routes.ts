@@ -6,6 +6,8 @@
  * The table may hold 100,000 regions, and PD's thread also serves timestamps. So the table updates its totals with each change, and
  * copies a report into the objects that it already has: objects that live from one report to the next cause long garbage collections.
  */
+import { assert } from '../base/assert.js';
+import { compareStarts, overlaps } from '../base/key-range.js';
 import type { Member, RegionStatus } from '../rpc/messages/status.js';
 import { RegionMap } from '../rpc/region-map.js';
 import { StoreShares } from './store-shares.js';
@@ -112,6 +114,26 @@ export class Routes {
       known !== undefined && isSameRoute(known.route, report) && !this.changed.has(report.regionId);
     this.#regions.place(nextOf(known, report, heardMs));
     if (wasStored) this.changed.delete(report.regionId);
+  }
+
+  /** Asserts that the routes are sorted and disjoint, and that the totals match them. It visits every route. */
+  checkInvariants(): void {
+    const { all } = this;
+    let joints = all.length > 0 && all.at(-1)?.route.end === undefined ? 1 : 0;
+    for (const [i, { route }] of all.entries()) {
+      const previous = all[i - 1]?.route;
+      assert(this.byId(route.regionId) === all[i], 'routes: a region has one route');
+      if (previous === undefined) joints += route.start?.length ? 0 : 1;
+      else {
+        const isAfter =
+          compareStarts(previous.start, route.start) < 0 && !overlaps(previous, route);
+        assert(isAfter, 'routes: the ranges are sorted and disjoint');
+        joints += compareStarts(previous.end, route.start) === 0 ? 1 : 0;
+      }
+    }
+    const reported = all.filter(({ status }) => status !== undefined).length;
+    assert(reported === this.#reported, 'routes: the reported regions are counted');
+    assert(joints === this.#joints, 'routes: the boundaries without a gap are counted');
   }
 
   #count(known: KnownRoute, sign: 1 | -1): void {

@@ -2,7 +2,7 @@
  * A store runs the replicas of many regions on one engine and one Raft log, in one thread. This file is the store's interface to its node:
  * it accepts requests and messages, ticks the components (store-components.ts), and stops them. raft-loop.ts has the event loop.
  */
-import { AssertionError, INVARIANTS } from '../base/assert.js';
+import { AssertionError, checksInvariants } from '../base/assert.js';
 import type { Env } from '../base/env.js';
 import { CorruptionError, hasCode, NokvError } from '../base/errors.js';
 import type { Request, RpcResponse } from '../rpc/messages/calls.js';
@@ -157,7 +157,7 @@ export class Store implements StoreService {
   #tick(): void {
     const { applier, destroyer, sender, receiver, stall, hibernation } = this.#components;
     const { clocks, handover, loop, merges, orphanedData, truncator } = this.#components;
-    if (INVARIANTS || this.#env.simulation !== undefined) this.#checkInvariants();
+    if (checksInvariants(this.#env)) this.#checkInvariants();
     if (this.#failure !== '') return;
     this.addressBook.ban(this.regions.cluster.record.bannedStores);
     applier.flush();

@@ -327,6 +327,7 @@ export class CallQueue implements CallOwner {
       if (isStuck !== undefined) this.#resendStuck(isStuck);
       this.resumeIdle();
       this.#queues.poll(nowMs);
+      if (checksInvariants(this.#env)) this.#queues.checkInvariants(this.#calls);
     }
     this.#isPolling = false;
   }

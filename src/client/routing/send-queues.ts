@@ -215,6 +215,21 @@ export class SendQueues {
     }
   }
 
+  /** Asserts that the slots and the backlogs count exactly these unsettled requests. A leak would block or refuse calls for good. */
+  checkInvariants(requests: Iterable<PendingCall>): void {
+    let [running, queued] = [0, 0];
+    for (const { hasSlot, isQueued, context } of requests) {
+      assert(!(hasSlot && isQueued), 'send queues: a waiting request holds no slot');
+      assert(isQueued === (context.state === 'queued'), 'send queues: the context knows the wait');
+      running += Number(hasSlot);
+      queued += Number(isQueued);
+    }
+    const [main, stalled] = [this.#main, this.#stalled];
+    assert(running === main.calls + stalled.calls, 'send queues: each slot has a request');
+    const waiting = main.backlog.calls + stalled.backlog.calls;
+    assert(queued === waiting, 'send queues: admission control sees each waiting request');
+  }
+
   #regionOf({ regionId }: PendingCall): RegionQueue {
     let region = this.#regions.get(regionId);
     if (region === undefined)

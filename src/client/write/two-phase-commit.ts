@@ -17,7 +17,7 @@
  * Secondary locks follow only the record at the primary key, both here and in lock-resolver.ts. Once a commit request may have
  * reached the primary's region, this client rolls nothing back unless that region reports a rollback.
  */
-import { assert } from '../../base/assert.js';
+import { assert, checksInvariants } from '../../base/assert.js';
 import { compareArrays } from '../../base/bytes/bytes.js';
 import type { Env } from '../../base/env.js';
 import { ConflictError, NokvError, TimeoutError } from '../../base/errors.js';
@@ -283,6 +283,8 @@ export class Commit {
       if (error instanceof TimeoutError) return { retryAfter: error };
       throw error;
     }
+    if (checksInvariants(this.#host.env))
+      assert(commitTs > highest, 'two-phase: commitTs is above the versions of all prewrites');
     const unmet = await this.validateAll(commitTs);
     if (unmet >= 0) return { unmet };
     if (await this.#areClearsComplete(versions, commitTs)) return { step: 'commit', commitTs };

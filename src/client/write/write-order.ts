@@ -258,6 +258,13 @@ export class WriteOrder {
       this.#spans = this.#spans.filter((span) => span.write !== write);
     const { successors = NO_WRITES, line } = write;
     write.finish();
+    if (this.#count === 0 && checksInvariants(this.#host.env)) {
+      const isEmpty = this.#latest.size + this.#spans.length + this.#bytes === 0;
+      assert(
+        isEmpty && line?.backlog.isEmpty !== false,
+        'write order: finished writes leave nothing',
+      );
+    }
     for (const later of successors) {
       later.awaited--;
       later.hasChance = true;

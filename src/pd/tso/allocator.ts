@@ -101,6 +101,11 @@ export class TsoAllocator {
     return isReady ? this.#timestamps.nowMs() : undefined;
   }
 
+  /** See `Timestamps.checkInvariants`. */
+  checkInvariants(): void {
+    this.#timestamps.checkInvariants();
+  }
+
   /** Why PD gives out no timestamps yet; '' if it does. */
   get waitsFor(): string {
     if (this.#recovery === 'reports') return missingKeys(this.#host.registry.routes);

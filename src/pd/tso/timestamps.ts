@@ -8,6 +8,7 @@
  * time that a majority of the nodes' wall clocks has reached (raftstore/time/node-clocks.ts). While the confirmed time is behind
  * the timestamps, they advance with the monotonic clock.
  */
+import { assert } from '../../base/assert.js';
 import { BusyError, NokvError } from '../../base/errors.js';
 import { EPOCH_MS, timestampOf, wallMsOf } from '../../base/time/timestamp.js';
 import { RegionClock, type TimeSource } from '../../raftstore/time/region-clock.js';
@@ -45,6 +46,8 @@ export class Timestamps {
   /** The highest version that a region is known to have written. */
   #passed = 0;
   #until: number;
+  /** The values that the last `checkInvariants` has seen. */
+  #checked = { last: 0, until: 0 };
 
   /** `clock` gives the confirmed time. `until` is the bound that the previous leader persisted, or 0 if there was none. */
   constructor(clock: TimeSource, until: number) {
@@ -145,6 +148,15 @@ export class Timestamps {
   /** Returns a value for `until` that leaves room for `count` timestamps and a reserve. */
   boundFor(count: number): number {
     return Math.max(this.#last, this.#passed, timestampOf(this.nowMs())) + count + AHEAD;
+  }
+
+  /** Asserts that timestamps and their bound only grow, and that the next leader would start above all that this one has allocated. */
+  checkInvariants(): void {
+    const [last, until] = [this.#last, this.#until];
+    assert(last === 0 || last < until, 'timestamps: all are below the persisted bound');
+    assert(last >= this.#checked.last, 'timestamps: they only grow');
+    assert(until >= this.#checked.until, 'timestamps: the persisted bound only grows');
+    this.#checked = { last, until };
   }
 
   /** Records that this bound is durable. */

@@ -13,6 +13,7 @@
  * A reservation is only advice. It exists in the leader's memory, a leader change or a split loses it, and the commit of its holder is
  * validated like any other.
  */
+import { assert } from '../../base/assert.js';
 import { rowName } from '../../base/rows/row-name.js';
 import type { Unchanged } from '../../rpc/messages/kv.js';
 import { LEASE_MS_MAX, type ReserveCall } from '../../rpc/messages/txn.js';
@@ -286,6 +287,26 @@ export class Reservations<Request> {
     for (const waiter of this.#queue) (isOver(waiter.request) ? over : kept).push(waiter);
     this.#queue = kept;
     return over.map(({ request }) => request);
+  }
+
+  /** Asserts that the oldest waiter is first, that a row has one holder, and that no row outlasts its reservation or its claim. */
+  checkInvariants(): void {
+    const isInOrder = this.#queue.every(
+      ({ sinceMs }, i) => sinceMs >= (this.#queue[i - 1]?.sinceMs ?? sinceMs),
+    );
+    assert(isInOrder, 'reservations: the oldest waiter is first');
+    let [rows, spans, claimed] = [0, 0, 0];
+    for (const owner of this.#byHolder.values()) {
+      for (const name of owner.rows.names)
+        assert(this.#byRow.get(name) === owner, 'reservations: a row has one holder');
+      rows += owner.rows.names.size;
+      spans += owner.rows.spans.length;
+    }
+    const isOwned = rows === this.#byRow.size && spans === this.#spans.length;
+    assert(isOwned, 'reservations: a row or range is free when its reservation has ended');
+    for (const { names } of this.#claims.values()) claimed += names.size;
+    const isClaimed = claimed === this.#claimedRows && claimed >= this.#claimsByRow.size;
+    assert(isClaimed, 'reservations: a row is free when its claims have ended');
   }
 
   /** Forgets all reservations and waiting requests. */

@@ -14,7 +14,7 @@
  * An entry can also close a version (its field `closed`), which promises all replicas that later entries have higher versions. Stale
  * reads on followers and changefeeds rely on this promise, which is known elsewhere as a closed timestamp.
  */
-import { assert, AssertionError } from '../../base/assert.js';
+import { assert, AssertionError, checksInvariants } from '../../base/assert.js';
 import { KIB, MIB } from '../../base/limits.js';
 import type { Entry } from '../../raft/core/index.js';
 import type { Call } from '../../rpc/messages/calls.js';
@@ -154,6 +154,7 @@ export class WriteQueue implements AdminProposer {
    */
   expireReservations(nowMs: number): void {
     if (!this.hasReservations) return;
+    if (checksInvariants(this.#host)) this.#reservations.checkInvariants();
     const isDue = ({ request: { call, leftMs }, untilMs }: PendingWrite): boolean =>
       call.kind === 'reserve' && nowMs >= untilMs - leftMs / 2;
     for (const { bytes, resolve } of this.#reservations.removeIf(isDue)) {
