@@ -45,12 +45,13 @@ async function openLoop(put, perSecond, seconds) {
   };
   for (let nowMs = startMs; nowMs < endMs; nowMs = performance.now()) {
     for (; started < ((nowMs - startMs) * perSecond) / 1000; started++) {
-      put().then(
-        () => record('done', nowMs),
-        (error) => record(error.outcome, nowMs),
-      );
       // A generator that has fallen behind must still let the clients read their responses.
-      if (started % 256 === 0 && performance.now() - nowMs > STEP_MS) break;
+      const sinceMs = performance.now();
+      if (sinceMs - nowMs > STEP_MS) break;
+      put().then(
+        () => record('done', sinceMs),
+        (error) => record(error.outcome, sinceMs),
+      );
     }
     await pause(1);
   }
