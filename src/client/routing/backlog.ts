@@ -1,6 +1,6 @@
 /**
- * The admission control of a client. A backlog is the work that waits in one place: for room to send to a region, for a running slot
- * (both in send-queues.ts), or behind earlier writes of the same keys (write/write-order.ts). Under lasting overload, a plain FIFO queue
+ * The admission control of a client. A backlog is the work that waits for one thing: for room to send to a region, for a running slot
+ * (both in send-queues.ts), or for the writes of its line (write/write-order.ts). Under lasting overload, a plain FIFO queue
  * sends every call just before its deadline, so the cluster works for callers that have given up, and writes end as `unknown`. A backlog
  * therefore measures how fast it drains, and has the excess refused on arrival.
  *
@@ -17,7 +17,10 @@ const SAMPLE_MS = 250;
 const SAMPLES_MIN = 2;
 const MEASURED_MS = 1000;
 const SAMPLES_MAX = 8;
-/** The backlog counts as stalled when no call has succeeded for this long, and for OVERLOAD_SHARE of the timeout, or all of it if overloaded. */
+/**
+ * The backlog counts as stalled when no call has succeeded for this long, and for OVERLOAD_SHARE of the timeout. An overloaded one does
+ * so only after the whole timeout.
+ */
 const STALL_MS = 1000;
 /** Under overload, the share of its time that a call may wait, and the share of the timeout that it must have left when it starts. */
 const OVERLOAD_SHARE = 1 / 4;

@@ -134,8 +134,8 @@ export async function twoPhaseCommit(
 }
 
 /**
- * Runs the attempts that `begin` creates until one has a result. No attempt starts after the deadline. `sinceMs` is the monotonic time before
- * the attempt's startTs was requested. See `twoPhaseCommit`.
+ * Runs the attempts that `begin` creates until one has a result. No attempt starts after the deadline. `sinceMs` is the monotonic time
+ * before the attempt's startTs was requested. See `twoPhaseCommit`.
  */
 export async function commitWithRetries(
   host: TwoPhaseHost,

@@ -10,7 +10,8 @@
  * A two-phase commit whose prewrite is refused in one region must roll back its locks in the others. That is common when several gateways
  * write pipelines to the same keys. After several such conflicts in a row, most batches skip their optimistic commit, and reserve at once.
  *
- * An attempt that writes a relative TTL also runs again if it has waited for long before it asks to commit (client/routing/evaluation-time.ts).
+ * An attempt that writes a relative TTL also runs again if it has waited for long before it asks to commit
+ * (client/routing/evaluation-time.ts).
  *
  * A batch ends before a job that turns out to be slow, even if that is its first job. It gives the remaining jobs back to their callers.
  *
