@@ -6,10 +6,10 @@
  *
  *   row-reader.ts             turns reads into calls: chooses their snapshot, and pages through keys and rows
  *   row-writer.ts             turns plain writes into calls: validates their operations, and copies the caller's buffers
- *   routing/write-order.ts    keeps overlapping writes in the order of their calls
- *   routing/cluster-calls.ts  routes a call to its regions, resolves locks, and retries after splits and merges
- *   routing/call-queue.ts     sends a call to one region's leader, and retries after failovers
- *   txn/                      transactions and the two-phase commit
+ *   cluster-calls.ts          gives each call its context, and passes it to one of the next two folders
+ *   write/                    the path of a write: its order, its division among regions, its turn, and the two-phase commit
+ *   routing/                  sends a request to a region's leader, and retries after locks, splits, merges and failovers
+ *   txn/                      transactions, whose commits are writes
  *   watch/                    change feeds
  *
  * typed/ adds encodings and collections on top of it.
@@ -41,7 +41,7 @@ import type { RangeEstimate } from '../rpc/messages/kv.js';
 import type { NodeStatus } from '../rpc/messages/status.js';
 import { checkBody, retriesOf, runAttempts } from '../engine/txn/attempts.js';
 import { type Ticket, WaitLines } from '../engine/txn/wait-lines.js';
-import { type ClusterCalls, resultOf } from './routing/cluster-calls.js';
+import { type ClusterCalls, resultOf } from './cluster-calls.js';
 import {
   checkOptions,
   type ClusterCountOptions,
@@ -67,7 +67,7 @@ import {
   ClusterTransaction,
   type TransactionHost,
 } from './txn/transaction.js';
-import { Contention } from './txn/contention.js';
+import { Contention } from './write/contention.js';
 import { ManagedAttempt } from './txn/managed-attempt.js';
 import { READ_NAMES, RowReader } from './row-reader.js';
 import { RowWriter } from './row-writer.js';
@@ -622,6 +622,7 @@ export class ClusterClient {
       env: this.#env,
       events: this.#lockEvents,
       store: this,
+      writeRenewal: (writes) => this.#writer.write('batch', writes, 'renewal'),
       prefix,
       watch: (options) => this.watch(options),
       cluster: { isRefused: () => this.#nodes.lastingRefusal !== undefined },

@@ -16,8 +16,8 @@ import { lastTimestampOf, wallMsOf } from '../base/time/timestamp.js';
 import { defaultHistoryMs, HISTORY_MS } from '../rpc/messages/history-window.js';
 import type { GetResult, ReadSnapshot } from '../rpc/messages/kv.js';
 import { checkNotBeforeMigration } from '../rpc/messages/restore-state.js';
-import { type ClusterCalls, isSnapshotUnavailable, resultOf } from './routing/cluster-calls.js';
-import { RetryPause } from './routing/retry-pause.js';
+import { type ClusterCalls, isSnapshotUnavailable, resultOf } from './cluster-calls.js';
+import { CallContext } from './routing/call-context.js';
 
 /** The snapshot to hold. Without either field it is the present, and contains every write that has been acknowledged. */
 export interface HoldOptions {
@@ -62,7 +62,7 @@ export async function holdHistory(
   const isOwnTime = asOf > 0 && isChecked === false && calls.isSplit;
   const given = isOwnTime ? undefined : await snapshotOf(env, calls, options);
   // Only the node's clock is needed, so the request asks for no regions if all nodes understand that.
-  const near = calls.mayExecute ? { keys: [], count: 0 } : undefined;
+  const near = calls.hasClusterVersion2 ? { keys: [], count: 0 } : undefined;
   const { status } = resultOf('status', await calls.run(NAME, { kind: 'status', near }, 0));
   const offsetMs = status.clock?.offsetMs ?? 0;
   // A region checks only the wall times that it converts itself, and stores of earlier releases do not check them at all.
@@ -84,7 +84,7 @@ async function snapshotOf(
 ): Promise<ReadSnapshot> {
   if (timestamp !== undefined) return snapshotAt(timestamp);
   if (asOf !== undefined) return snapshotAsOf(calls, asOf);
-  const pause = new RetryPause(env, NAME, calls.nowMs() + calls.timeoutMs);
+  const context = new CallContext(env, NAME, calls.nowMs() + calls.timeoutMs);
   for (;;) {
     const fromPd = await calls.snapshot();
     if (fromPd !== undefined) return fromPd;
@@ -98,7 +98,7 @@ async function snapshotOf(
     } catch (error) {
       // For a new leader with a slower clock, that time is in the future.
       if (!(error instanceof NokvError) || error.code !== 'NOKV_INVALID') throw error;
-      await pause.wait(error);
+      await context.wait(error);
     }
   }
 }

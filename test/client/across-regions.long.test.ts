@@ -1,7 +1,7 @@
 /** A client behaves the same on a cluster with several regions as on a single region. */
 import { describe, expect, it } from 'vitest';
 import type { ClusterClient } from '../../src/client/index.js';
-import { reachCluster } from '../../src/client/routing/reach-cluster.js';
+import { reachCluster } from '../../src/client/reach-cluster.js';
 import { FAMILY_DEFAULT } from '../../src/engine/key.js';
 import { FOUR_REGIONS, startCluster } from '../simulated-cluster.js';
 
@@ -146,7 +146,7 @@ describe('a client of a cluster with several regions', () => {
       const row = { type: 'put', family: FAMILY_DEFAULT, key: Buffer.from(key) } as const;
       const operations = [{ ...row, value: Buffer.from('new'), ttlMs: 0, expiresAt: 0 }];
       const transaction = { startTs: start, primary };
-      return calls.run('lock', { kind: 'lock', transaction, conditions: [], operations }, 0);
+      return calls.run('lock', { kind: 'prewrite', transaction, conditions: [], operations }, 0);
     };
     await world.settled(Promise.all([lock('a'), lock('z')]));
     nodes.close();

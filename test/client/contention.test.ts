@@ -1,14 +1,14 @@
 /** Tests which rows a call asks the leaders to reserve after it has lost. */
 import { expect, it } from 'vitest';
-import { Contention } from '../../src/client/txn/contention.js';
-import { asRead, type ReserveRequest } from '../../src/client/txn/reserve-rows.js';
+import { Contention } from '../../src/client/write/contention.js';
+import { asRead, type ReserveRequest } from '../../src/client/write/reserve-rows.js';
 import { createNodeEnv } from '../../src/env/node-env.js';
 
 /** Returns the ranges that a call reserves after it has lost on each of these keys in turn. */
 async function rangesAfter(keys: string[], isLarge = false): Promise<string[]> {
   const requests: ReserveRequest[] = [];
   const calls = {
-    mayExecute: true,
+    hasClusterVersion2: true,
     timeoutMs: 1000,
     rangeOf: () => ({ start: undefined, end: undefined }),
     reserve: (request: ReserveRequest) => Promise.resolve(void requests.push(request)),

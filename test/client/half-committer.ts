@@ -1,6 +1,6 @@
 /** Leaves transactions as a client does that dies during its two-phase commit. The regions must be cut at "g" and "t". */
 import { expect } from 'vitest';
-import { reachCluster } from '../../src/client/routing/reach-cluster.js';
+import { reachCluster } from '../../src/client/reach-cluster.js';
 import { FAMILY_DEFAULT } from '../../src/engine/key.js';
 import type { Call } from '../../src/rpc/messages/calls.js';
 import { requestFor } from '../rpc/request-for.js';
@@ -31,11 +31,11 @@ export async function halfCommitter(world: SimulatedCluster, storeOf: (key: stri
       } as const;
       const operations = [key === 'i' ? ({ type: 'del', ...row(key) } as const) : put];
       expect(
-        (await send(key, { kind: 'lock', transaction, conditions: [], operations })).failure,
+        (await send(key, { kind: 'prewrite', transaction, conditions: [], operations })).failure,
       ).toBeUndefined();
     }
     const commit = {
-      kind: 'settle',
+      kind: 'resolve',
       transaction,
       step: 'commit',
       commitTs: await timestamp(),

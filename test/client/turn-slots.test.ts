@@ -2,7 +2,7 @@
 import { expect, it } from 'vitest';
 import { KIB, MIB } from '../../src/base/limits.js';
 import { RUNNING_MAX } from '../../src/client/routing/call-queue.js';
-import { TurnSlots } from '../../src/client/txn/turn-slots.js';
+import { TurnSlots } from '../../src/client/write/turn-slots.js';
 import { CLIENT_COST_MAX } from '../../src/rpc/request-cost.js';
 import { LEASE_MS_MAX } from '../../src/rpc/messages/txn.js';
 import { FOUR_REGIONS, SimulatedCluster, startCluster } from '../simulated-cluster.js';
@@ -22,7 +22,7 @@ it.each([
     const resumed = new Promise<void>((resolve) => (resume = resolve));
     const holders = new Set<number>();
     intercept(async (call, handle) => {
-      if (call.kind !== 'lock') return handle();
+      if (call.kind !== 'prewrite') return handle();
       if (call.holder === undefined) {
         const reservedKey = Buffer.from(call.operations[0]!.key).toString('hex');
         return refusal('NOKV_CONFLICT', { details: { reservedKey } });
@@ -60,7 +60,7 @@ it('gives a turn to a batch while the calls that wait for another region take al
       waiting++;
       await resumed;
     }
-    if (call.kind !== 'lock' || call.holder !== undefined) return handle();
+    if (call.kind !== 'prewrite' || call.holder !== undefined) return handle();
     const reservedKey = Buffer.from(call.operations[0]!.key).toString('hex');
     return refusal('NOKV_CONFLICT', { details: { reservedKey } });
   });

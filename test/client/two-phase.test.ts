@@ -1,9 +1,10 @@
 /** A commit over two regions, with others between its steps. */
 import { describe, expect, it, vi } from 'vitest';
 import { NokvError } from '../../src/base/errors.js';
-import { LockResolver } from '../../src/client/txn/lock-resolver.js';
-import type { WritePart } from '../../src/client/txn/split-write.js';
-import { twoPhaseCommit, type TwoPhaseHost } from '../../src/client/txn/two-phase-commit.js';
+import { CallContext } from '../../src/client/routing/call-context.js';
+import { LockResolver } from '../../src/client/routing/lock-resolver.js';
+import type { WritePart } from '../../src/client/write/split-write.js';
+import { twoPhaseCommit, type TwoPhaseHost } from '../../src/client/write/two-phase-commit.js';
 import { FAMILY_DEFAULT } from '../../src/engine/key.js';
 import type { TxnStatusResult } from '../../src/rpc/messages/txn.js';
 import { put, TwoRegions } from '../raftstore/two-regions.js';
@@ -18,28 +19,31 @@ const partOf = (regionId: number, key: string): WritePart => {
 const WRITE = { conditions: [], operations: [put('a', 'new'), put('z', 'new')] };
 const PARTS = [partOf(1, 'a'), partOf(2, 'z')];
 
+const contextOf = ({ group }: TwoRegions, timeoutMs = Infinity): CallContext =>
+  CallContext.begin({ clock: group.clock }, 'commit', timeoutMs);
+
 /** `beforeLock`: what others do before a row is locked. `steps` lists the requests after the prewrites. */
 function hostOf(two: TwoRegions, beforeLock: (key: string) => unknown = () => undefined) {
   const steps: string[] = [];
   const settle: TwoPhaseHost['sendTxnStep'] = async (key, step) => {
     steps.push(`${step.step} ${text(key)}`);
-    const { result } = await two.ask(text(key), { kind: 'settle', key, ...step });
+    const { result } = await two.ask(text(key), { kind: 'resolve', key, ...step });
     return result as TxnStatusResult;
   };
   const host: TwoPhaseHost = {
     env: { clock: two.group.clock },
     locks: new LockResolver(settle),
     sendTxnStep: settle,
-    hasRangeLocks: () => true,
+    hasClusterVersion2: () => true,
     mayCommitAbove: () => true,
-    commitPrimary: (transaction, commit, endMs) =>
-      settle(transaction.primary.key, { transaction, isExpired: false, ...commit }, endMs),
+    commitPrimary: (transaction, commit, context) =>
+      settle(transaction.primary.key, { transaction, isExpired: false, ...commit }, context),
     timestamp: () => two.timestamp(),
     prewrite: async (id, { operations }) => {
       const key = text(operations[0]!.key);
       await beforeLock(key);
       const locked = await two.lock(id, key, 'new');
-      if (typeof locked === 'string' || locked.kind !== 'lock') throw new Error('not locked');
+      if (typeof locked === 'string' || locked.kind !== 'prewrite') throw new Error('not locked');
       return locked;
     },
     validate: () => Promise.resolve(-1),
@@ -62,7 +66,7 @@ describe('a commit over two regions', () => {
       expect(await two.read('z', readTs)).toBe('-');
     });
     host.mayCommitAbove = () => isNew;
-    expect(await twoPhaseCommit(host, WRITE, PARTS, Infinity, 0)).toBe(-1);
+    expect(await twoPhaseCommit(host, WRITE, PARTS, contextOf(two), 0)).toBe(-1);
     await two.group.until(() => !two.isLocked('z'));
     expect([await two.read('z', readTs), await two.read('z')]).toEqual(['-', 'new']);
     expect(steps).toEqual([first, 'commit z']);
@@ -80,7 +84,7 @@ describe('a commit over two regions', () => {
   ])('that depends on %s gets its commitTs where it is needed', async (_, more, first) => {
     await using two = await new TwoRegions(1).start();
     const { host, steps } = hostOf(two);
-    await twoPhaseCommit(host, { ...WRITE, ...more }, PARTS, Infinity, 0);
+    await twoPhaseCommit(host, { ...WRITE, ...more }, PARTS, contextOf(two), 0);
     await two.group.until(() => !two.isLocked('z'));
     expect(steps[0]).toBe(first);
   });
@@ -90,7 +94,7 @@ describe('a commit over two regions', () => {
     await two.write('a', 'old');
     await two.write('z', 'old');
     const { host, steps } = hostOf(two);
-    await twoPhaseCommit(host, WRITE, PARTS, two.group.clock.monotonicMs() + 900, 0);
+    await twoPhaseCommit(host, WRITE, PARTS, contextOf(two, 900), 0);
     await two.group.until(() => !two.isLocked('z'));
     expect(steps[0]).toBe('commit a');
   });
@@ -105,7 +109,7 @@ describe('a commit over two regions', () => {
         : timestamps(count, above),
     );
     let unmet: number | undefined;
-    void twoPhaseCommit(host, WRITE, PARTS, Infinity, 0).then((result) => (unmet = result));
+    void twoPhaseCommit(host, WRITE, PARTS, contextOf(two), 0).then((result) => (unmet = result));
     await two.group.until(() => unmet !== undefined && !two.isLocked('z'));
     expect(steps).toEqual(['commit-above a', 'roll-back z', 'commit a', 'commit z']);
     expect([unmet, await two.read('a'), await two.read('z')]).toEqual([-1, 'new', 'new']);
@@ -123,17 +127,19 @@ describe('a commit over two regions', () => {
       await using two = await new TwoRegions(1).start();
       const { host, steps } = hostOf(two);
       const prewrite = host.prewrite.bind(host);
-      host.prewrite = async (id, part, write, endMs, sent) => {
+      host.prewrite = async (id, part, write, context) => {
         const end = ends[text(part.operations[0]!.key)]!;
-        if (end === 'locked') return prewrite(id, part, write, endMs, sent);
+        if (end === 'locked') return prewrite(id, part, write, context);
         if (end.endsWith('lost reply')) {
-          await prewrite(id, part, write, endMs, sent);
-          sent.isInDoubt = true;
+          await prewrite(id, part, write, context);
+          context.isInDoubt = true;
         }
-        if (end.startsWith('unmet')) return { kind: 'lock', unmet: 0, version: 0 };
+        if (end.startsWith('unmet')) return { kind: 'prewrite', unmet: 0, version: 0 };
         throw new NokvError('NOKV_EPOCH', 'refused');
       };
-      await expect(twoPhaseCommit(host, WRITE, PARTS, Infinity, 0)).rejects.toThrow('refused');
+      await expect(twoPhaseCommit(host, WRITE, PARTS, contextOf(two), 0)).rejects.toThrow(
+        'refused',
+      );
       await two.group.until(() => !two.isLocked('a') && !two.isLocked('z'));
       expect(steps).toEqual(wanted);
     },

@@ -8,9 +8,8 @@ import type { ClusterClient } from '../../src/client/cluster-client.js';
 import { AdminSession } from '../../src/client/admin/admin-session.js';
 import { ClusterAdmin } from '../../src/client/admin/cluster-admin.js';
 import { splitRegion } from '../../src/client/admin/split.js';
-import type { ClusterCalls } from '../../src/client/routing/cluster-calls.js';
-import { WriteAttempts } from '../../src/client/routing/pending-call.js';
-import { reachCluster } from '../../src/client/routing/reach-cluster.js';
+import type { ClusterCalls } from '../../src/client/cluster-calls.js';
+import { reachCluster } from '../../src/client/reach-cluster.js';
 import { TableWriter } from '../../src/engine/external/table-writer.js';
 import { FAMILY_DEFAULT, FAMILY_PIECES } from '../../src/engine/key.js';
 import { ClusterDb } from '../../src/engine/region/cluster-db.js';
@@ -42,7 +41,7 @@ class IngestWorld extends SimulatedCluster {
   }
 
   send(call: BulkCall): Promise<unknown> {
-    return this.settled(this.calls.writeBulk(call, 0, new WriteAttempts()));
+    return this.settled(this.calls.writeBulk(this.calls.begin('ingest'), call, 0));
   }
 
   async sendPiece(key: string, bytes: string): Promise<number> {

@@ -5,7 +5,7 @@ import { tableOfRows } from '../../src/cluster-backup/restore/table-of-rows.js';
 import { STAGING_MS } from '../../src/cluster-backup/undo/collections.js';
 import { type LeftKey, type UndoOptions, undoRange } from '../../src/cluster-backup/undo/undo.js';
 import { Prng } from '../../src/base/prng.js';
-import { reachCluster } from '../../src/client/routing/reach-cluster.js';
+import { reachCluster } from '../../src/client/reach-cluster.js';
 import { FAMILY_DEFAULT } from '../../src/engine/key.js';
 import { refusedFor } from '../../src/raftstore/responses.js';
 import { timestampRefused } from '../../src/raftstore/txn/prewrite.js';
@@ -283,7 +283,7 @@ it('reaches a time between two outages of PD, and outlasts a third one', async (
   // A region that has just lost PD refuses the first prewrite.
   let refusals = 1;
   intercept((call, handle) =>
-    call.kind === 'lock' && refusals-- > 0
+    call.kind === 'prewrite' && refusals-- > 0
       ? Promise.resolve({ ...refusedFor(timestampRefused(1)), clockMs: 0, leaderStore: 0, term: 0 })
       : handle(),
   );

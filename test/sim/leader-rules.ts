@@ -125,8 +125,8 @@ export const LEADER_RULES: readonly KnownBug[] = [
     '7: the general path never reserves a busy key',
     ['progress'],
     [
-      'client/txn/contention.ts',
-      'return this.#hasLost && this.#host.calls.mayExecute;',
+      'client/write/contention.ts',
+      'return this.#hasLost && this.#host.calls.hasClusterVersion2;',
       'return false;',
     ],
   ),
@@ -158,9 +158,9 @@ export const LEADER_RULES: readonly KnownBug[] = [
     '10: gateways and stores ignore the cluster version',
     ['older-nodes'],
     [
-      'client/routing/cluster-calls.ts',
-      'mayExecute(): boolean {\n    return this.clusterVersion >= CLUSTER_VERSION_OF_PROTOCOL_4;',
-      'mayExecute(): boolean {\n    return true;',
+      'client/routing/region-calls.ts',
+      'hasClusterVersion2(): boolean {\n    return this.#nodes.record.version >= CLUSTER_VERSION_OF_PROTOCOL_4;',
+      'hasClusterVersion2(): boolean {\n    return true;',
     ],
     ['raftstore/request-router.ts', 'return EXECUTION_NEEDS_UPGRADE;', ';'],
   ),

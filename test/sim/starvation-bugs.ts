@@ -11,15 +11,15 @@ function starves(name: string, edit: [string, string, string], seed?: number): K
 }
 
 const NEVER_RESERVE: [string, string, string] = [
-  'client/txn/write-turn.ts',
-  '!(await contention.reserve(lastMs))',
+  'client/write/write-turn.ts',
+  '!(await contend(context, contention.reserve(waiting.deadlineMs)))',
   'false',
 ];
 
 export const STARVATION_BUGS: readonly KnownBug[] = [
   starves(
     'a read waits for an instant without any lock',
-    ['client/routing/region-calls.ts', 'readTs = this.#requestSnapshot(endMs);', ';'],
+    ['client/routing/region-calls.ts', 'readTs = this.#requestSnapshot(context);', ';'],
     seedOfPair('transaction', 'two regions', 'count'),
   ),
   starves(
@@ -44,14 +44,14 @@ export const STARVATION_BUGS: readonly KnownBug[] = [
   starves(
     'a queue consumer reserves rows, but not the range in which the head moves',
     [
-      'client/txn/contention.ts',
+      'client/write/contention.ts',
       '[...touched, ...moving]',
       "touched.filter(({ rows }) => 'key' in rows)",
     ],
     seedOfPair('queue consumer', 'one region', 'get', 1),
   ),
   starves('a transaction reserves a derived key, but not the range in which it moves', [
-    'client/txn/contention.ts',
+    'client/write/contention.ts',
     'if (lengths.length === 0) return;',
     'if (lengths.length >= 0) return;',
   ]),
@@ -96,9 +96,21 @@ export const STARVATION_BUGS: readonly KnownBug[] = [
     breaks: ['client-order'],
     edits: [
       {
-        file: 'src/client/routing/write-order.ts',
+        file: 'src/client/write/write-order.ts',
         search: 'this.#latest.set(row, write);',
         replace: 'if (write.rows.length > 1) this.#latest.set(row, write);',
+      },
+    ],
+  },
+  {
+    name: 'order: a waiting put gets a new deadline whenever a write ahead of it ends',
+    scenario: 'order',
+    breaks: ['progress'],
+    edits: [
+      {
+        file: 'src/client/write/write-order.ts',
+        search: 'hasProgressed && write.successors !== undefined && write.hasTakenSteps',
+        replace: 'true',
       },
     ],
   },
@@ -120,8 +132,8 @@ export const STARVATION_BUGS: readonly KnownBug[] = [
     breaks: ['client-order'],
     edits: [
       {
-        file: 'src/client/txn/cluster-writes.ts',
-        search: 'sent.checkNoPredecessors();',
+        file: 'src/client/write/cluster-writes.ts',
+        search: 'if (context.predecessors !== undefined) throw OVERTAKING;',
         replace: '',
       },
     ],

@@ -8,8 +8,8 @@ import { followCluster } from '../../../src/cluster-backup/follow/follow-cluster
 import { Prng } from '../../../src/base/prng.js';
 import type { ClusterClient } from '../../../src/client/index.js';
 import { CallQueue } from '../../../src/client/routing/call-queue.js';
-import { resultOf } from '../../../src/client/routing/cluster-calls.js';
-import type { ReachedCluster } from '../../../src/client/routing/reach-cluster.js';
+import { resultOf } from '../../../src/client/cluster-calls.js';
+import type { ReachedCluster } from '../../../src/client/reach-cluster.js';
 import { openTarget } from '../../../src/backup/target/target.js';
 import { FAMILY_DEFAULT, FAMILY_REPLICATED_SYSTEM } from '../../../src/engine/key.js';
 import { decideLocks } from '../../../src/engine/region/stored-locks.js';
@@ -56,7 +56,7 @@ class Steps {
 
   lock(transaction: TransactionId, key: string, value: string) {
     return this.send({
-      kind: 'lock',
+      kind: 'prewrite',
       transaction,
       conditions: [],
       operations: [putOf(key, value)],
@@ -66,14 +66,14 @@ class Steps {
   async settle(transaction: TransactionId, key: string, commitTs: number): Promise<string> {
     const step = commitTs === 0 ? 'roll-back' : 'commit';
     const call = {
-      kind: 'settle',
+      kind: 'resolve',
       transaction,
       key: Buffer.from(key),
       step,
       commitTs,
       isExpired: false,
     } as const;
-    return resultOf('settle', await this.send(call)).state;
+    return resultOf('resolve', await this.send(call)).state;
   }
 }
 
@@ -167,7 +167,7 @@ describe('a user with prefixes', () => {
     const queue = new CallQueue(world.clientEnv(), 1000, 10);
     queue.attach(peeking.cluster.nodes);
     await expect(
-      world.settled(queue.run('test', check, 0, calls.regionOf(Buffer.from('y/1')), Infinity)),
+      world.settled(queue.run(calls.begin('test'), check, 0, calls.regionOf(Buffer.from('y/1')))),
     ).rejects.toMatchObject({
       code: 'NOKV_KEY_LOCKED',
       details: { primaryKey: '', isResolved: false },
@@ -202,7 +202,7 @@ describe('a user with prefixes', () => {
       (node) => node.regions.peers.get(1)?.isLeader,
     )!;
     const request = { leftMs: 1000, regionId: 1, rangeVersion: 0, term: 0, requestId: undefined };
-    const step = { kind: 'settle', key: Buffer.from('b/1'), isExpired: false } as const;
+    const step = { kind: 'resolve', key: Buffer.from('b/1'), isExpired: false } as const;
     const calls: Call[] = [
       { ...step, transaction: forged, step: 'roll-back', commitTs: 0 },
       { ...step, transaction: real, step: 'commit', commitTs },

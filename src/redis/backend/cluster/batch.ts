@@ -10,7 +10,8 @@
  * A two-phase commit whose prewrite is refused in one region must roll back its locks in the others. That is common when several gateways
  * write pipelines to the same keys. After several such conflicts in a row, most batches skip their optimistic commit, and reserve at once.
  *
- * An attempt that writes a relative TTL also runs again if it has waited for long before it asks to commit (client/txn/evaluation-time.ts).
+ * An attempt that writes a relative TTL also runs again if it has waited for long before it asks to commit
+ * (client/routing/evaluation-time.ts).
  *
  * A batch ends before a job that turns out to be slow, even if that is its first job. It gives the remaining jobs back to their callers.
  *
@@ -18,9 +19,9 @@
  */
 import { ConflictError, NokvError } from '../../../base/errors.js';
 import { isTooMuchToClear } from '../../../client/range-deletes.js';
-import { resultOf } from '../../../client/routing/cluster-calls.js';
-import { Contention } from '../../../client/txn/contention.js';
-import { EvaluationTime, STALE_TIME } from '../../../client/txn/evaluation-time.js';
+import { resultOf } from '../../../client/cluster-calls.js';
+import { Contention } from '../../../client/write/contention.js';
+import { EvaluationTime, STALE_TIME } from '../../../client/routing/evaluation-time.js';
 import { ManagedAttempt } from '../../../client/txn/managed-attempt.js';
 import { type Attempted, runAttempts } from '../../../engine/txn/attempts.js';
 import type { Ticket } from '../../../engine/txn/wait-lines.js';
@@ -271,7 +272,7 @@ export class Batch {
     const { operations, unchanged = [] } = call;
     const bytes = bytesOf(call);
     const isLarge = operations.length + unchanged.length > largeRows || bytes > WRITE_BYTES_MAX;
-    if (isLarge && calls.mayExecute && cleared === 0 && operations.length > 0) {
+    if (isLarge && calls.hasClusterVersion2 && cleared === 0 && operations.length > 0) {
       contention.isLarge = true;
       const unmet = await calls.writeLarge({ holder: contention.holder, ...call });
       return { kind: 'write', unmet };
@@ -279,7 +280,7 @@ export class Batch {
     const spansRegions = calls.isSplit && operations.length > 1 && !areInOneRegion(this.#jobs);
     // A batch that has read a range always makes its first attempt. Skipping it would reserve the range and block all writers there.
     const hasOnlyKeys = cleared === 0 && unchanged.every(({ rows }) => 'key' in rows);
-    if (spansRegions && hasOnlyKeys && calls.mayExecute && !contention.shouldReserve) {
+    if (spansRegions && hasOnlyKeys && calls.hasClusterVersion2 && !contention.shouldReserve) {
       this.#hasTriedFirst = firstAttempts.shouldTry();
       if (!this.#hasTriedFirst) contention.expectedLossMs = this.#host.lostAttemptMs;
     }

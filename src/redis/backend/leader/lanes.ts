@@ -9,8 +9,7 @@
  * change, lock or change of path can reorder them, and the leader needs no state about clients.
  */
 import type { Env } from '../../../base/env.js';
-import { RunningCalls } from '../../../client/routing/cluster-calls.js';
-import { RetryPause } from '../../../client/routing/retry-pause.js';
+import { RunningCalls } from '../../../client/cluster-calls.js';
 import type { RemoteRequest } from '../../remote/remote-run.js';
 import { rowKeyIn } from '../cluster/cluster-reader.js';
 import { type Completion, regionOf, SEVERAL_REGIONS } from '../cluster/request.js';
@@ -54,7 +53,8 @@ export class Lanes {
   submit(client: object, runGeneral: Step['runGeneral'], remote?: RemoteCommand): Promise<unknown> {
     let lane = this.#lanes.get(client);
     if (lane === undefined) this.#lanes.set(client, (lane = new Lane(client)));
-    const isRemote = remote !== undefined && remote.keys.length > 0 && this.#host.calls.mayExecute;
+    const isRemote =
+      remote !== undefined && remote.keys.length > 0 && this.#host.calls.hasClusterVersion2;
     const own = lane;
     return new Promise<unknown>((resolve, reject) => {
       const step = { remote: isRemote ? remote : undefined, runGeneral, resolve, reject };
@@ -155,7 +155,7 @@ export class Lanes {
   }
 
   #sendToGeneral(lane: Lane, count: number): void {
-    [lane.pause, lane.lockedBy] = [undefined, undefined];
+    [lane.context, lane.lockedBy] = [undefined, undefined];
     for (const step of lane.waiting.splice(0, count)) this.#runGeneral(lane, step);
   }
 
@@ -174,7 +174,7 @@ export class Lanes {
       return;
     }
     const later = lane.waiting.slice(1);
-    [lane.waiting, lane.pause, lane.lockedBy] = [[], undefined, undefined];
+    [lane.waiting, lane.context, lane.lockedBy] = [[], undefined, undefined];
     divide(lane.client).then(resolve, reject);
     lane.waiting = lane.waiting.concat(later);
     this.#schedule(lane);
@@ -196,7 +196,7 @@ export class Lanes {
     lane.sendsScripts = stop === STOP_NO_SCRIPT;
     lane.mayWait = stop === STOP_RESERVED;
     if (hasProgressed)
-      [lane.pause, lane.lockedBy, lane.hasFallenBack] = [undefined, undefined, false];
+      [lane.context, lane.lockedBy, lane.hasFallenBack] = [undefined, undefined, false];
     // Locks may follow each other without a gap. After a second transaction, the command takes the general path, where it can queue.
     const startTs = lock?.transaction.startTs;
     const isContended = startTs !== undefined && startTs !== (lane.lockedBy ??= startTs);
@@ -216,17 +216,13 @@ export class Lanes {
   /** Sends commands again, after the lock that has stopped them. They fail if the first one makes no progress within the timeout. */
   async #retry({ lane, left, lock }: PartResult): Promise<void> {
     const { calls } = this.#host;
-    const pause = (lane.pause ??= new RetryPause(
-      this.#env,
-      'run',
-      calls.nowMs() + calls.timeoutMs,
-    ));
+    const context = (lane.context ??= calls.begin('run'));
     try {
-      if (lock !== undefined && !(await calls.resolveLock(lock))) await pause.sleep();
-      pause.mustHaveTime(lock === undefined ? NOT_STARTED : LOCKED);
+      if (lock !== undefined && !(await calls.resolveLock(lock))) await context.wait(LOCKED);
+      else context.mustHaveTime(lock === undefined ? NOT_STARTED : LOCKED);
       lane.waiting = [...left, ...lane.waiting];
     } catch (error) {
-      [lane.pause, lane.lockedBy] = [undefined, undefined];
+      [lane.context, lane.lockedBy] = [undefined, undefined];
       for (const step of left) step.reject(error);
     }
     lane.isAtLeader = false;

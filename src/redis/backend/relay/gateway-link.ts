@@ -3,9 +3,9 @@ import type { Clock, Env } from '../../../base/env.js';
 import { MIB } from '../../../base/limits.js';
 import { observedRegions } from '../../../client/admin/cluster-status.js';
 import { CallQueue } from '../../../client/routing/call-queue.js';
-import { ClusterCalls, resultOf } from '../../../client/routing/cluster-calls.js';
+import { ClusterCalls, resultOf } from '../../../client/cluster-calls.js';
 import type { Nodes } from '../../../client/routing/nodes.js';
-import type { ReachedCluster } from '../../../client/routing/reach-cluster.js';
+import type { ReachedCluster } from '../../../client/reach-cluster.js';
 import { keyRangeOf } from '../../../engine/key-range.js';
 import { FAMILY_DEFAULT, FAMILY_REPLICATED_SYSTEM } from '../../../engine/key.js';
 import { isWildcard } from '../../../rpc/address.js';
@@ -72,7 +72,7 @@ export class GatewayLink implements ClusterLink {
     const stride = Math.ceil(list.length / PROBES_MAX);
     const probes = list
       .filter((_route, i) => i % stride === 0)
-      .map(({ regionId }) => this.#queue.run('read', PROBE, 0, regionId));
+      .map(({ regionId }) => this.#queue.run(this.#queue.begin('read'), PROBE, 0, regionId));
     return Promise.any(probes).then(
       () => true,
       () => false,

@@ -1,6 +1,6 @@
 /** When the TTLs of commands start that wait on the general path, or for Lua to load. The tests run in simulated time. */
 import { expect, it, onTestFinished } from 'vitest';
-import { reachCluster } from '../../../../src/client/routing/reach-cluster.js';
+import { reachCluster } from '../../../../src/client/reach-cluster.js';
 import { SCRIPT_TOOLS } from '../../../../src/env/script-tools.js';
 import { ClusterBackend } from '../../../../src/redis/backend/cluster/cluster-backend.js';
 import { DATA_COMMANDS } from '../../../../src/redis/commands/data-commands.js';
@@ -82,7 +82,7 @@ it('starts the TTL after a slow prewrite, and has its other effects once', async
   const { client, connect, delay, leftMs } = await start();
   const listener = connect();
   await listener.ask('SUBSCRIBE news');
-  delay(({ kind }) => kind === 'lock', 1);
+  delay(({ kind }) => kind === 'prewrite', 1);
   await client.ask('MULTI', 'INCR z', 'SET a v PX 1000', 'PUBLISH news first');
   expect(await client.ask('EXEC')).toBe('[1 OK 1]');
   expect(await leftMs()).toBeGreaterThan(900);
