@@ -250,6 +250,20 @@ describe('an ingest', () => {
     });
   });
 
+  it('refuses to move a table of the database itself, also if it holds a definition', async () => {
+    const { home, source, target } = await stage();
+    const tables = await tablesOf(source, join(home, 'tables'));
+    const db = await open(target);
+    await db.ingest(tables).finally(() => db.close());
+    const own = readdirSync(target)
+      .filter((name) => name.endsWith('.sst'))
+      .map((name) => join(target, name));
+    const { stderr } = await run(SstIngest, [...own, '--workdir', target, '--move']);
+    expect(own.filter((file) => !existsSync(file))).toEqual([]);
+    expect(stderr).toContain('it is a table of this database');
+    await withUsers(target, (users) => expectRows(users, 10));
+  });
+
   it('marks before it writes, and again when it has replaced the definition by an older one', async () => {
     const { home, source, target } = await stage();
     const tables = await tablesOf(source, join(home, 'tables'));

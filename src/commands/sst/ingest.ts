@@ -16,6 +16,9 @@ import { type Column, right, tableLines } from '../../cli/format/table.js';
 import type { Db } from '../../engine/db.js';
 import type { BuiltTable } from '../../engine/external/built-table.js';
 import type { IngestedTable } from '../../engine/external/ingest.js';
+import { checkForeign } from '../../engine/external/ingest-sources.js';
+import { settledFile } from '../../engine/files/settled-path.js';
+import type { TableMeta } from '../../engine/table-meta.js';
 import { FORMAT_REDIS_7_4 } from '../../engine/write/format-gate.js';
 import type { ReachedCluster } from '../../client/routing/reach-cluster.js';
 import { markReporter } from '../../cli/reports/marked-indexes.js';
@@ -136,18 +139,23 @@ export default class SstIngest extends BaseCommand<typeof SstIngest> {
     return summary;
   }
 
-  /** Runs `ingest` on the files, with a marked copy in place of each that holds a definition. The result names the given files. */
+  /**
+   * Runs `ingest` on the files, with a marked copy in place of each that holds a definition. The result names the given files. `ingest`
+   * never sees the original of a copy, so `checkOriginal` must refuse one that --move may not remove.
+   */
   async #withMarkedTables(
     env: Env,
     files: readonly string[],
     ingest: (paths: readonly string[]) => Promise<Ingested>,
+    checkOriginal?: (file: string, meta: TableMeta) => void,
   ): Promise<Ingested> {
     const { markedTable } = await import('../../transfer/defined/marked-tables.js');
     const directories: string[] = [];
     try {
       const paths: string[] = [];
       for (const file of files) {
-        const newPath = async (): Promise<string> => {
+        const newPath = async (meta: TableMeta): Promise<string> => {
+          checkOriginal?.(file, meta);
           directories.push(await mkdtemp(join(tmpdir(), 'nokv-ingest-')));
           return join(directories.at(-1) as string, basename(file));
         };
@@ -219,10 +227,13 @@ export default class SstIngest extends BaseCommand<typeof SstIngest> {
       const marks = await this.#marks(async () =>
         (await import('../../api/byte-place.js')).bytePlaceOf(db),
       );
-      return await this.#withMarkedTables(env, files, async (paths) => {
+      const ingest = async (paths: readonly string[]): Promise<Ingested> => {
         await marks.before(env.fs, paths);
         return marks.after(db.ingest(paths, { move, verify, signal }));
-      });
+      };
+      return await this.#withMarkedTables(env, files, ingest, (file, meta) =>
+        checkForeign(tree, { path: settledFile(env.fs, file), meta }),
+      );
     } finally {
       clearInterval(poll);
       progress.stop();

@@ -93,7 +93,7 @@ export async function placeSources(
  * Rejects a source that is a live table of this workdir, under any path, because `move` would delete it.
  * @throws NokvError NOKV_INVALID
  */
-export function checkForeign(tree: Tree, { path, meta }: PlacedTable): void {
+export function checkForeign(tree: Tree, { path, meta }: Pick<PlacedTable, 'path' | 'meta'>): void {
   const name = path.split(/[\\/]/).at(-1);
   const isOwn = tree.manifest.version.levels.some((metas) =>
     metas.some((own) => own.identity === meta.identity && tableName(own.fileNumber) === name),

@@ -13,6 +13,7 @@ import { BUILT_IN_CODECS } from '../../engine/sst/codec.js';
 import { EXTERNAL_FILE_NUMBER } from '../../engine/sst/format.js';
 import { TableBuilder } from '../../engine/sst/table-builder.js';
 import { TableReader } from '../../engine/sst/table-reader.js';
+import type { TableMeta } from '../../engine/table-meta.js';
 import {
   definitionIfReadable,
   encodeDefinition,
@@ -25,24 +26,25 @@ import { collectionStartsIn, keyOfRow } from './table-collections.js';
 const YIELD_ROWS = 10_000;
 
 /**
- * Returns `path` itself if the table needs no marks. Otherwise it writes a marked copy to `newPath()`, and returns that path.
- * @throws (rejects) CorruptionError, FormatError, IoError; the reason of `signal`
+ * Returns `path` itself if the table needs no marks. Otherwise it writes a marked copy to the path that `newPath` returns, and returns
+ * that path. `newPath` gets the metadata of the original.
+ * @throws (rejects) CorruptionError, FormatError, IoError; the errors of `newPath`; the reason of `signal`
  */
 export async function markedTable(
   env: Env,
   path: string,
-  newPath: () => Promise<string>,
+  newPath: (original: TableMeta) => Promise<string>,
   signal: AbortSignal,
 ): Promise<string> {
   const reader = TableReader.openAlone(env.fs, path, new BlockCache(0));
   try {
-    // The ingest refuses a table of a database, and its error should name the original.
+    // The ingest refuses a table that a flush or a compaction has written, and its error should name the original.
     if (reader.properties().external === undefined || reader.meta.valueLog.length > 0) return path;
     for (const row of collectionStartsIn(reader)) {
       if (markedValueOf(row) === undefined) continue;
       const [corruption] = reader.verify(() => signal.throwIfAborted());
       if (corruption !== undefined) throw corruption;
-      const copy = await newPath();
+      const copy = await newPath(reader.meta);
       await writeCopy(env, reader, copy, signal);
       return copy;
     }
