@@ -378,9 +378,11 @@ it('takes a collection for plain only if its definition is absent or denied', as
 });
 
 it('warns before it writes to a collection whose definition the user may not read', async () => {
-  const { raw } = await shop('a workdir');
+  const { home, raw } = await shop('a workdir');
+  const file = join(home, 'plain.jsonl');
+  writeFileSync(file, '{"key":"k","value":"v"}\n');
   for (const [command, line] of [
-    [Put, 'k v'],
+    [Import, file],
     [Del, 'k'],
     [Put, 'k v'],
     [Del, '--prefix k --yes'],

@@ -5,7 +5,7 @@ import type { ImportOptions } from '../import.js';
 import { openRowsToRead, type RowPlace } from '../rows/open-rows.js';
 import type { RowStore } from '../rows/row-store.js';
 import type { ViewFlags } from './app-view.js';
-import { definedWriterOf, definitionChanged, withDefinition } from './definitions.js';
+import { definedWriterOf, definitionChanged, warnIfDenied, withDefinition } from './definitions.js';
 import { openRowCodec } from './open-view.js';
 
 /** The layer writes more slowly than a batch does, so smaller batches keep the checkpoint close and Ctrl-C quick. */
@@ -53,7 +53,9 @@ export async function definedImportOptions(
       isHoldingHeads: false,
     };
   }
-  if ((await withDefinition(store, flags)).isDefined === true) throw definitionChanged(flags);
+  const known = await withDefinition(store, flags);
+  if (known.isDefined === true) throw definitionChanged(flags);
+  warnIfDenied(known, onWarning);
   return {};
 }
 

@@ -59,7 +59,8 @@ export class DefinedWriter {
 
   /**
    * Writes imported rows in order, and returns the errors of the refused ones by position. Unless `isSkipping`, it stops at the first of
-   * them. Each transaction also writes its checkpoint. A row that was written a second time could find its unique value in a later row.
+   * them. Each transaction also writes its checkpoint, so that a resumed import repeats no row. A repeated row would fail as a duplicate
+   * if a later row had taken over its unique value.
    */
   async writeRows(
     rows: readonly RowWrite[],

@@ -85,7 +85,8 @@ export function warnIfDenied(flags: ViewFlags, onWarning: (text: string) => void
   if (flags.isDefinitionDenied !== true) return;
   onWarning(
     `you may not read whether the collection ${formatPath(flags.collection ?? [])} is defined, so it is treated as plain. ` +
-      'If it is defined, writes miss its rows, and a put makes its next define fail. Have it granted with "nokv role grant --collection"',
+      'If it is defined, this command does not reach its rows, and a new row makes the next define fail. ' +
+      'Ask an administrator to run "nokv role grant --collection"',
   );
 }
 
