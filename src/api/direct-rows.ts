@@ -54,7 +54,7 @@ class NewestState {
   }
 }
 
-/** The object in which `DirectIndexReads` shows each entry, so that a read allocates nothing for it. */
+/** `DirectIndexReads` fills this one object for each entry that it visits, so that a read allocates no memory for its entries. */
 export class ReusedEntry implements JoinedEntry {
   key = EMPTY_BYTES;
   keyLength = 0;

@@ -2,6 +2,7 @@
  * The transactions that programs use. `ByteTransaction` adds per-call encodings and collections to the engine's transaction.
  * `TransactionView` is a view of it with fixed encodings.
  */
+import { settleLayout } from '../base/object-layout.js';
 import { BYTE_ROWS, type CallOptions, isEncoded, storedRange } from '../encoding/call-options.js';
 import { noteFormat } from '../encoding/conflict-key.js';
 import { overrideEncodedMethods } from '../encoding/encoded-methods.js';
@@ -53,6 +54,7 @@ export class ByteTransaction extends EngineTransaction {
   ) {
     super(parts, host, snapshot, settings);
     this.#parts = parts;
+    settleLayout(ByteTransaction, parts, host, snapshot, settings);
   }
 
   get #view(): TransactionView {

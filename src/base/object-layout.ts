@@ -1,7 +1,8 @@
 /**
- * Protects large, short-lived objects from a slow layout. V8 fixes the size of a class's instances when it creates the seventh, from the
- * shapes that are alive then. If a full garbage collection has just freed all earlier instances, it leaves no room for any field. Every
- * later instance with more than about 12 fields then becomes a hash table, for the life of the process.
+ * Keeps large, short-lived objects out of V8's dictionary mode. V8 fixes the size of a class's instances when it creates the seventh, from
+ * the hidden classes that are alive at that time. If a full garbage collection has freed the first six instances, V8 leaves no room for any
+ * field. An instance with more than about 12 fields, some of them private, then becomes a hash table. This lasts for the life of the
+ * thread, and makes a short scan or transaction two to three times slower.
  */
 
 const INSTANCES = 7;
@@ -10,9 +11,15 @@ const INSTANCES = 7;
 // eslint-disable-next-line no-restricted-syntax -- V8 keeps one layout per class for the thread
 const SETTLED = new Set<object>();
 
-/** Returns how many spare instances the constructor of `type` should create, so that V8 fixes their size while one is alive. */
-export function sparesToSettle(type: object): number {
-  if (SETTLED.has(type)) return 0;
+/**
+ * Makes V8 fix the size of a class while an instance is alive. Call it at the end of the constructor, with the same arguments. The first
+ * call creates spare instances and drops them, so the constructor must have no side effects.
+ */
+export function settleLayout<A extends unknown[]>(
+  type: new (...args: A) => object,
+  ...args: NoInfer<A>
+): void {
+  if (SETTLED.has(type)) return;
   SETTLED.add(type);
-  return INSTANCES;
+  for (let i = 0; i < INSTANCES; i++) new type(...args);
 }

@@ -19,7 +19,7 @@ export class DryRun {
   #bytes = 0;
 
   constructor(real: CollectionKeys, { indexes }: Definition) {
-    // Direct access would bypass the store that drops the writes.
+    // The host gets no direct access, which would bypass the store that drops the writes.
     const { store, direct: _direct, ...others } = real.host;
     const ids = indexes.filter(({ unique }) => unique).flatMap(idsOf);
     this.#prefixes = ids.map((id) => idOf(real.entriesPrefix(id)));

@@ -12,7 +12,7 @@
  */
 import { assert, unreachable } from '../../base/assert.js';
 import { compareBytes, EMPTY_BYTES } from '../../base/bytes/bytes.js';
-import { sparesToSettle } from '../../base/object-layout.js';
+import { settleLayout } from '../../base/object-layout.js';
 import { KIND_DELETE, NO_EXPIRY } from '../entry.js';
 import type { TombstoneSet } from '../range-tombstones.js';
 import { compareKeyMemory, type KeyMemory } from './key-memory.js';
@@ -75,8 +75,7 @@ export class FlatCursor implements EntryCursor {
     this.#sentinel = FlatSource.sentinel(query.upper);
     this.#order = sources.slice();
     this.#order.push(this.#sentinel);
-    for (let i = sparesToSettle(FlatCursor); i > 0; i--)
-      new FlatCursor(sources, tombstones, query, onSeek, dead);
+    settleLayout(FlatCursor, sources, tombstones, query, onSeek, dead);
   }
 
   first(): void {

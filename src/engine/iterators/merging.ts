@@ -19,6 +19,7 @@
 import { assert, INVARIANTS } from '../../base/assert.js';
 import { compareBytes, copyBytes, EMPTY_BYTES, equalBytes } from '../../base/bytes/bytes.js';
 import type { EncodedRange } from '../../base/key-range.js';
+import { settleLayout } from '../../base/object-layout.js';
 import type { EntryCursor } from './entry-cursor.js';
 
 /** The place of one source in the tree: a copy of what comparisons need. */
@@ -97,6 +98,7 @@ export class MergingCursor implements EntryCursor {
   constructor(sources: readonly EntryCursor[]) {
     this.#heads = sources.map((source, order) => new Head(source, order));
     this.#losers = this.#heads.slice();
+    settleLayout(MergingCursor, sources);
   }
 
   seek(key: Uint8Array, start: number, length: number): void {

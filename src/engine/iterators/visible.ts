@@ -17,6 +17,7 @@
  */
 import { assert } from '../../base/assert.js';
 import { compareBytes, EMPTY_BYTES } from '../../base/bytes/bytes.js';
+import { settleLayout } from '../../base/object-layout.js';
 import { KIND_DELETE, NO_EXPIRY } from '../entry.js';
 import { keySuccessor } from '../key.js';
 import type { TombstoneSet } from '../range-tombstones.js';
@@ -76,6 +77,7 @@ export class VisibleCursor implements EntryCursor {
     this.#upper = options.upper;
     this.#tombstones = options.tombstones;
     this.dead = options.dead;
+    settleLayout(VisibleCursor, merge, options);
   }
 
   seek(key: Uint8Array, start: number, length: number): void {

@@ -5,8 +5,8 @@
  * which never moves. It passes every entry that was there when it was positioned; of those that came
  * later it may or may not see some; order always holds.
  */
-import { sparesToSettle } from '../../base/object-layout.js';
 import { EMPTY_BYTES } from '../../base/bytes/bytes.js';
+import { settleLayout } from '../../base/object-layout.js';
 import type { EntryCursor } from '../iterators/entry-cursor.js';
 import {
   entryExpiresAt,
@@ -57,8 +57,7 @@ export class MemtableCursor implements EntryCursor {
     this.#view = source.view;
     this.#artPath = artPath;
     this.#listPath = listPath;
-    for (let i = sparesToSettle(MemtableCursor); i > 0; i--)
-      new MemtableCursor(source, artPath, listPath);
+    settleLayout(MemtableCursor, source, artPath, listPath);
   }
 
   first(): void {

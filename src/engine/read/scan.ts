@@ -10,6 +10,7 @@
 import { rangeError } from '../../base/errors.js';
 import { checkNumeric } from '../../base/arguments.js';
 import type { Clock } from '../../base/env.js';
+import { settleLayout } from '../../base/object-layout.js';
 import { AsyncSteps, SCAN_PAUSED } from '../async/async-steps.js';
 import type { DiskReads } from '../async/disk-reads.js';
 import { READ_DEFERRED } from '../async/read-gate.js';
@@ -107,6 +108,7 @@ export class Scan implements Iterable<Row>, AsyncIterable<Row> {
     this.#maker = reused ?? this.#owned;
     this.#reads = reads;
     this.#left = plan.limit;
+    settleLayout(Scan, cursor, plan, valueLog, memory, clock, hold, reused, reads);
   }
 
   /**

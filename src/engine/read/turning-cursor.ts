@@ -4,6 +4,7 @@
  */
 import { assert } from '../../base/assert.js';
 import { EMPTY_BYTES } from '../../base/bytes/bytes.js';
+import { settleLayout } from '../../base/object-layout.js';
 import type { EntryCursor } from '../iterators/entry-cursor.js';
 import type { RowQuery } from '../iterators/flat-cursor.js';
 import { openFlat, openVisible } from './open-visible.js';
@@ -32,6 +33,7 @@ export class TurningCursor implements EntryCursor {
   constructor(state: ReadState, query: RowQuery) {
     this.#state = state;
     this.#query = query;
+    settleLayout(TurningCursor, state, query);
   }
 
   first(): void {

@@ -21,6 +21,7 @@ import {
   TransactionDoneError,
   type TransactionEnd,
 } from '../../base/errors.js';
+import { settleLayout } from '../../base/object-layout.js';
 import {
   type AtomicOperator,
   combinedPut,
@@ -198,6 +199,8 @@ export class Transaction {
     this.#host = host;
     this.#versionMax = settings.readVersion ?? Number.MAX_SAFE_INTEGER;
     this.#expiringReads = settings.isReadOnly ? undefined : new ExpiringReads();
+    // The spare transactions also fix the layout of WriteSet.
+    settleLayout(Transaction, parts, host, snapshot, settings);
   }
 
   /** True until the transaction starts to commit, is rolled back, or expires. */

@@ -14,6 +14,7 @@
 import { assert } from '../../base/assert.js';
 import { compareArrays, compareBytes, detach, EMPTY_BYTES } from '../../base/bytes/bytes.js';
 import type { EncodedRange } from '../../base/key-range.js';
+import { settleLayout } from '../../base/object-layout.js';
 import { KIND_PUT, NO_EXPIRY } from '../entry.js';
 import type { EntryCursor } from '../iterators/entry-cursor.js';
 import { keySuccessor } from '../key.js';
@@ -83,6 +84,7 @@ export class TxnCursor implements EntryCursor {
     this.#own = own;
     this.#from = firstWriteAt(own, keyText(lower, 0, lower.length));
     this.#to = Math.max(this.#from, firstWriteAt(own, keyText(upper, 0, upper.length)));
+    settleLayout(TxnCursor, rows, options);
   }
 
   seek(key: Uint8Array, start: number, length: number): void {

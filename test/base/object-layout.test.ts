@@ -1,0 +1,60 @@
+/** This file needs a process of its own, because V8 decides the layout of a class only once. */
+import { setFlagsFromString } from 'node:v8';
+import { runInNewContext } from 'node:vm';
+import { expect, it, onTestFinished } from 'vitest';
+import { openDb } from '../../src/api/open.js';
+import { FlatCursor } from '../../src/engine/iterators/flat-cursor.js';
+import { MergingCursor } from '../../src/engine/iterators/merging.js';
+import { VisibleCursor } from '../../src/engine/iterators/visible.js';
+import { MemtableCursor } from '../../src/engine/memtable/memtable-cursor.js';
+import { Scan } from '../../src/engine/read/scan.js';
+import { TurningCursor } from '../../src/engine/read/turning-cursor.js';
+import { TxnCursor } from '../../src/engine/txn/txn-cursor.js';
+import { newEnv } from '../api/fixture.js';
+import { wrapMethod } from '../patch.js';
+
+setFlagsFromString('--expose-gc');
+setFlagsFromString('--allow-natives-syntax');
+const collect = runInNewContext('gc') as () => void;
+const isFast = runInNewContext('(object) => %HasFastProperties(object)') as (
+  object: object,
+) => boolean;
+
+it('scans and transactions keep a fast layout if a full collection follows each of the first ones', async () => {
+  await using db = await openDb(newEnv(), '/db');
+  await db.put('a', 'b');
+  const layouts: Record<string, boolean> = {};
+  const note = (object: object): void => void (layouts[object.constructor.name] = isFast(object));
+  const types = [
+    FlatCursor,
+    MergingCursor,
+    VisibleCursor,
+    MemtableCursor,
+    TurningCursor,
+    TxnCursor,
+  ];
+  for (const { prototype } of [Scan, ...types]) {
+    onTestFinished(
+      wrapMethod(prototype as { close(): void }, 'close', function (original) {
+        note(this);
+        original.call(this);
+      }),
+    );
+  }
+  const read = (): void => {
+    db.scan().close();
+    using iterator = db.iterator();
+    iterator.last();
+    using transaction = db.begin();
+    transaction.put('c', 'd');
+    transaction.scan({ reverse: true }).close();
+    note(transaction);
+    note(transaction.writes);
+  };
+  for (let i = 0; i < 8; i++) {
+    read();
+    collect();
+  }
+  const names = [Scan, ...types].map(({ name }) => name).concat('ByteTransaction', 'WriteSet');
+  expect(layouts).toEqual(Object.fromEntries(names.map((name) => [name, true])));
+});
