@@ -150,8 +150,9 @@
   ;; $table is the address of 8,192 u16 slots. A slot holds the low 16 bits of the last position with its hash, so a candidate is never
   ;; more than 65,535 bytes away. The table is cleared first, so that the output depends only on the input.
   ;;
-  ;; The encoder leaves out matches that copy from before the offset $fence to after it, so that the end of the block can be decoded alone.
-  ;; It stops doing so when these matches would have saved more than a 64th of the output.
+  ;; $fence is an offset in the source. The encoder skips matches that copy from before the fence to after it, so that the bytes after the
+  ;; fence can be decoded alone. It gives the fence up once the skipped matches would have saved more than a 64th of the output so far.
+  ;; It also does so unless the block is certain to fit, because the caller stores a block uncompressed if it does not.
   (func (export "compress")
     (param $source i32) (param $length i32) (param $target i32) (param $room i32) (param $table i32) (param $fence i32) (result i32)
     (local $at i32)        ;; The next input byte.
@@ -231,10 +232,16 @@
             (if (i32.lt_u (i32.sub (local.get $at) (local.get $offset)) (local.get $fence))
               (then
                 (local.set $forgone (i32.add (local.get $forgone) (i32.sub (i32.sub (local.get $stop) (local.get $at)) (i32.const 3))))
-                (if (i32.le_u (local.get $forgone) (i32.shr_u (i32.sub (local.get $out) (local.get $target)) (i32.const 6)))
+                ;; At worst, all remaining input becomes literals. $i is the room that they need, with the margins of the checks below.
+                (local.set $i (i32.sub (local.get $end) (local.get $anchor)))
+                (local.set $i (i32.add (i32.add (local.get $i) (i32.shr_u (local.get $i) (i32.const 7))) (i32.const 16)))
+                (if (i32.and
+                      (i32.le_u (local.get $forgone) (i32.shr_u (i32.sub (local.get $out) (local.get $target)) (i32.const 6)))
+                      (i32.le_u (i32.add (local.get $out) (local.get $i)) (local.get $limit)))
                   (then
                     (local.set $at (local.get $stop))
-                    (br $sequence)))))))
+                    (br $sequence)))
+                (local.set $fence (local.get $end))))))
 
         ;; Besides its literals, the sequence needs at most a token, an offset, and two lengths of (1 + length / 255) bytes. The copy of
         ;; the literals may overshoot by 8 bytes.
@@ -299,9 +306,9 @@
         (local.get $source) (i32.add (local.get $source) (local.get $sourceLength))
         (local.get $target) (local.get $target) (i32.add (local.get $limit) (i32.const 1)) (local.get $limit))))
 
-  ;; Decodes a part of a block whose two lengths are below 65,536. A position is the start of a sequence: its offset in the target << 16 |
-  ;; its offset in the source. This decodes from the position $from until the target has $enough bytes or is complete, and returns the
-  ;; position that it has reached. It returns 0 for a malformed block. It may overwrite the rest of the target.
+  ;; Decodes a part of a block. $sourceLength and $targetLength must be below 65,536. A position names the start of a sequence, and is
+  ;; (offset in the target << 16) | offset in the source. The function decodes from the position $from until the target has $enough bytes
+  ;; or is complete. It returns the position that it has reached, or 0 for a malformed block. It may overwrite the rest of the target.
   (func (export "decompressPart")
     (param $source i32) (param $sourceLength i32) (param $target i32) (param $targetLength i32) (param $from i32) (param $enough i32)
     (result i32)

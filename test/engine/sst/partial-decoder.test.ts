@@ -96,6 +96,21 @@ describe('a lookup in an uncached block', () => {
     expect(fenced).toBeLessThan(1.02 * free!);
   });
 
+  it('leaves no block uncompressed because of the fence, even if the block barely saves an eighth', () => {
+    for (let zeros = 32; zeros <= 44; zeros += 2) {
+      const random = new Prng(zeros);
+      const entries = Array.from({ length: 300 }, (_, i) => {
+        const value = new Uint8Array(248);
+        random.fill(value.subarray(0, value.length - zeros));
+        return put(encodeKey(FAMILY_DEFAULT, value.subarray(0, 8)), i + 1, value);
+      }).sort(compareEntries);
+      const [fenced, free] = [LZ4, WITHOUT_FENCE].map(
+        (codec) => build(entries, { codec }).meta.bytes,
+      );
+      expect(fenced, `${zeros} zeros`).toBeLessThan(1.02 * free!);
+    }
+  });
+
   it.each([
     ['the encoder', LZ4],
     ['the encoder without a fence', WITHOUT_FENCE],
