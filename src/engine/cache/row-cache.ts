@@ -66,13 +66,14 @@ export interface RowCacheStats {
   readonly evictions: number;
 }
 
-/** The index has at least one slot for this many bytes of the budget. Rows that are much smaller fill the index before the chunks. */
+/** The index has one slot for this many bytes of the budget. Rows that are much smaller fill the index before the chunks. */
 const BYTES_PER_SLOT = 168;
 const GRAIN_BITS = 4;
 const OFFSET_BITS = 16;
 const OFFSET_MASK = 0xffff;
 /** One less than 16 bits can name: the last place, plus 1, must not become 0. */
 const CHUNKS_MAX = 0xffff;
+const CHUNK_BYTES_MAX = 1 << (OFFSET_BITS + GRAIN_BITS);
 const NONE = -1;
 const SHORT_HEADER_BYTES = 24;
 const LONG_HEADER_BYTES = 40;
@@ -90,9 +91,10 @@ const SPARSE_SAMPLES = 32;
 const EMPTY_WORDS = new Uint32Array(0);
 const EMPTY_DOUBLES = new Float64Array(0);
 
-/** Returns the size of the index for a cache of `budgetBytes`. */
+/** Returns the size of the index for a cache of `budgetBytes`. Rows use at most 64 GiB, so a larger budget needs no larger index. */
 export function rowIndexBytes(budgetBytes: number): number {
-  return BUCKET_BYTES * Math.max(1, Math.floor(budgetBytes / (WAYS * BYTES_PER_SLOT)));
+  const usableBytes = Math.min(budgetBytes, CHUNKS_MAX * CHUNK_BYTES_MAX);
+  return BUCKET_BYTES * Math.max(1, Math.floor(usableBytes / (WAYS * BYTES_PER_SLOT)));
 }
 
 export class RowCache {
@@ -135,7 +137,7 @@ export class RowCache {
 
   /** `indexBytes` is a result of rowIndexBytes. */
   constructor(lender: ChunkLender, indexBytes: number) {
-    assert(lender.chunkBytes <= 1 << (OFFSET_BITS + GRAIN_BITS), 'row cache: chunk too large');
+    assert(lender.chunkBytes <= CHUNK_BYTES_MAX, 'row cache: chunk too large');
     this.#lender = lender;
     const chunks = Math.min(lender.chunksMax, CHUNKS_MAX);
     this.#indexBytes = chunks === 0 ? 0 : indexBytes;
@@ -246,7 +248,7 @@ export class RowCache {
     this.#lender.onRow?.();
   }
 
-  /** Removes the row of the key with this hash. In rare cases, it removes the row of another key instead, if this key has none. */
+  /** Removes the row of the key with this hash. If that key has no row, the row of a key with the same bucket and tag may be removed. */
   remove(hash: number): void {
     const slot = this.#index.find(hash);
     if (slot === NO_SLOT) return;

@@ -6,7 +6,7 @@
  * A bucket has the size of a cache line. The high bits of a hash choose the bucket, and its low 16 bits are the tag. A bucket holds each
  * tag at most once, so two keys with the same bucket and tag replace each other. The caller must compare the key of the row that it finds.
  *
- * A *slot* is the position of a place in the array of words.
+ * A *slot* is the array index of the word that holds a place. Every hash must be unsigned, because its value is scaled to a bucket number.
  */
 export const WAYS = 10;
 export const BUCKET_BYTES = 64;

@@ -106,6 +106,11 @@ describe('RowCache', () => {
     }
   });
 
+  it('has an index that fits into a typed array of Node 20, even with the largest budget', () => {
+    expect(rowIndexBytes(2 ** 40)).toBeLessThan(2 ** 32);
+    expect(rowIndexBytes(2 ** 40)).toBeGreaterThan(1.99 * rowIndexBytes(2 ** 35));
+  });
+
   it('drops one key on remove and all on clear, and caches them again', () => {
     const rows = cacheOf(2);
     put(rows, 'a', 1, Uint8Array.of(1));
