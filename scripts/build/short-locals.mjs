@@ -61,6 +61,9 @@ function variablesOf(statement) {
         kept.add(name);
       else return;
     }
+    // An anonymous function also takes its name from the variable that it is assigned to.
+    if (ts.isBinaryExpression(parent) && parent.left === node && isFunctionOrClass(parent.right))
+      kept.add(name);
     uses.push({ name, end, isShorthand });
   };
   visit(statement, undefined, undefined, false);

@@ -6,11 +6,13 @@ var a = 100;
 function run(input, { limit = 2, other: renamed, ...others }) {
   const helper = (value) => value + limit + a;
   const Local = class { #secret = input; read(input2) { return this.#secret + input2; } };
-  let total = 0, found;
+  let total = 0, found, assigned;
+  assigned ??= () => total;
   outer: for (const [position, item] of [1, 2].entries()) { total += position + item; continue outer; }
   ({ found = 7 } = others);
   try { throw input; } catch (error) { total += error; }
-  return { total, found, [renamed]: helper(input), input: new Local().read(1), others, names: [helper.name, Local.name, run.name] };
+  const names = [helper.name, Local.name, assigned.name, run.name];
+  return { total, found, [renamed]: helper(input), input: new Local().read(1), others, names };
 }
 return run(1, { other: 'key', total: 3 });`;
 
