@@ -2,9 +2,10 @@
  * Supplies the point lookups of one table with data blocks, from the block cache or the file. These are the only disk reads of a lookup,
  * apart from the index. A block is verified and decompressed before it becomes current or enters the cache.
  *
- * An uncached block is read into the memory of the WebAssembly module, and is verified and decompressed without a copy. If the block stays
- * uncached, its values are decompressed only on demand (partial-decoder.ts). All databases of the thread share that memory. For both reasons,
- * the lookup must call `keepValue` for the entry that it finds, as its last use of the block.
+ * An uncached block is read into the memory of the WebAssembly module, which all databases of the thread share. It is verified and
+ * decompressed there without a copy. If the block stays uncached, only its entries may be decompressed at first (partial-decoder.ts).
+ * The lookup must therefore call `keepValue` for the entry that it finds, which decompresses the value and copies it out of that memory.
+ * That call may overwrite the entries, so it must be the lookup's last use of the block.
  *
  * Nothing changes before a read has returned, so the caller can repeat a call after any exception.
  */

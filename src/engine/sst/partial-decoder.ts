@@ -15,9 +15,9 @@ import { OUTPUT_START, type Wasm } from '../../base/bytes/wasm.js';
 import { entriesEnd, isDataBlock, readU32 } from './block-search.js';
 import { sequenceAt } from './lz4-js.js';
 
-/** The limit on both lengths of a block, because a position has 16 bits for each offset. */
+/** The limit on a block's compressed length and on its payload length, because a position has 16 bits for each offset. */
 export const PARTIAL_BYTES_MAX = 0xffff;
-/** A *position* is the start of a sequence: its offset in the payload << 16 | its offset in the compressed block. */
+/** The position of the first sequence. A *position* is (a sequence's offset in the payload << 16) | its offset in the compressed block. */
 const START = 0;
 /** The result of the LZ4 decoder for a malformed block. No sequence ends at this position. */
 const MALFORMED = 0;
@@ -29,12 +29,13 @@ export class PartialDecoder {
   readonly #wasm: Wasm;
   /** The position of each block's tail, or UNKNOWN or NO_TAIL. */
   readonly #tails: Int32Array;
-  /** The current block. */
+  /** The address and length of the current block's compressed bytes, and the length of its payload. */
   #source = 0;
   #sourceLength = 0;
   #length = 0;
+  /** True if the whole payload of the current block has been decompressed. */
   #isWhole = true;
-  /** The bytes after the values, in the last block whose tail was looked for. */
+  /** The size of the entries and restart points in the block that was last read for the first time. It predicts that of the next one. */
   #lastTailBytes = 0;
 
   constructor(wasm: Wasm, blockCount: number) {
@@ -67,7 +68,10 @@ export class PartialDecoder {
     return this.#isWhole || this.#decode(START, end - OUTPUT_START) !== MALFORMED;
   }
 
-  /** Pauses shortly before the point where the tail probably begins, because the search for it then passes only a few sequences. */
+  /**
+   * Decompresses a whole block, and records the position of its tail. Finding that position means walking the sequences from a known one.
+   * To keep the walk short, the decompression pauses shortly before the predicted start of the tail, and the walk begins there.
+   */
   #decodeAndFindTail(block: number): boolean {
     const { bytes } = this.#wasm;
     const length = this.#length;
