@@ -1,6 +1,7 @@
+import { runInNewContext } from 'node:vm';
 import { expect, it } from 'vitest';
-import { withShortLocals } from '../../scripts/build/short-locals.mjs';
 
+const SCRIPT = `${import.meta.dirname}/../../scripts/build/short-locals.mjs`;
 const CODE = `
 var a = 100;
 function run(input, { limit = 2, other: renamed, ...others }) {
@@ -16,8 +17,12 @@ function run(input, { limit = 2, other: renamed, ...others }) {
 }
 return run(1, { other: 'key', total: 3 });`;
 
-it('renames parameters and local variables, and changes neither results nor the names of functions', () => {
+it('renames parameters and local variables, and changes neither results nor the names of functions', async () => {
+  const { withShortLocals } = (await import(SCRIPT)) as {
+    withShortLocals: (code: string) => string;
+  };
+  const run = (code: string): unknown => runInNewContext(`(() => {${code}})()`);
   const short = withShortLocals(CODE);
-  expect(new Function(short)()).toEqual(new Function(CODE)());
+  expect(run(short)).toEqual(run(CODE));
   expect(short).not.toMatch(/\b(renamed|position|item|error|value|input2)\b/);
 });
