@@ -193,7 +193,7 @@ describe('a cluster', () => {
     const lateWrite = async (key: string, later: () => Promise<void>): Promise<unknown> => {
       const held: (() => Promise<unknown>)[] = [];
       const release = intercept((call, handle) => {
-        if (call.kind !== 'settle') return handle();
+        if (call.kind !== 'resolve') return handle();
         if (call.step.startsWith('commit')) held.push(handle);
         return inDoubt();
       });
