@@ -76,6 +76,7 @@ export class ClusterCalls {
       timeoutMs: queue.timeoutMs,
       send: (context, call, bytes) => this.#writes.write(context, call, bytes),
       admits: (key) => !queue.hasBacklog || queue.admits(this.regionOf(key)),
+      regionOf: (key) => this.regionOf(key),
     });
   }
 

@@ -35,6 +35,7 @@ class Writes {
     env: this.#env,
     timeoutMs: 1000,
     admits: () => this.hasRoom,
+    regionOf: (key) => (Buffer.from(key).toString() < 'z' ? 1 : 2),
     send: (context, call) =>
       new Promise((resolve, reject) => {
         const id = this.#ids.get(call)!;
@@ -159,6 +160,17 @@ it('refuses the writes of a line that drains too slowly, but not those of other 
   }
   expect(await writes.call('a', keys('k'))).toMatchObject({ details: { queue: 'overload' } });
   expect(await writes.callAll({ b: keys('j') })).toBe('W14 b');
+});
+
+it('does not expect a burst of puts to be as slow as the batches across regions ahead of it', async () => {
+  const writes = new Writes();
+  for (let i = 0; i < 70; i++) void writes.call(`W${i}`, keys('kz'));
+  for (let i = 0; i < 69; i++) {
+    writes.nowMs += 20;
+    await writes.settle(`W${i}`);
+  }
+  for (let i = 0; i < 500; i++) void writes.call(`w${i}`, keys('k'));
+  expect((await writes.settle('W69')).split(' ')).toHaveLength(500);
 });
 
 it('keeps the deadline of a write behind single requests, whatever becomes of them', async () => {

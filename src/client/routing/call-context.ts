@@ -12,7 +12,8 @@
  *   settled     nothing: its caller has the result     write/write-order.ts
  *
  * A context has at most one request at a time. Whatever else a call sends, such as a prewrite or the status check of a lock, runs in a
- * `step`. A step shares the call's deadline and age, but neither its request id nor its doubt.
+ * `step`. A step shares the call's deadline and age, but neither its request id nor its doubt. The call stays `running` meanwhile.
+ * Only the plain writes of an application reach `ordered` and `settled`. Other calls end in `running`.
  */
 import { assert, checksInvariants } from '../../base/assert.js';
 import type { Env } from '../../base/env.js';
@@ -72,7 +73,7 @@ export class CallContext {
   readonly sinceMs: number;
   deadlineMs: number;
   priority: Priority = 'ordinary';
-  /** True if admission control has accepted the call as a whole, so that no queue refuses it on arrival. */
+  /** True if admission control has accepted the call, so that no queue refuses it on arrival. The call's steps do not inherit this. */
   isAdmitted = false;
   /** The sequence number that forms the request id together with the client id. It is 0 until a write is first queued, and then fixed. */
   number = 0;

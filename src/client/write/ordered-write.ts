@@ -1,4 +1,5 @@
 /** The place of one plain write in the order of its client (write-order.ts): its predecessors, its successors and its line. */
+import { KIB } from '../../base/limits.js';
 import { rowName } from '../../base/rows/row-name.js';
 import { PREDECESSORS_MAX, type Result } from '../../rpc/messages/calls.js';
 import type { WriteCall } from '../../rpc/messages/kv.js';
@@ -12,6 +13,12 @@ export type SendWrite = (context: CallContext, call: WriteCall, bytes: number) =
 
 /** A write that succeeds within this share of the timeout shows that its line keeps up with its calls. */
 const PROMPT_SHARE = 1 / 10;
+
+/**
+ * The extra cost of a write of several steps in the backlog of its line. Such a write has the line to itself, whereas single requests
+ * share their round trips. At equal costs, a line that has measured such writes would refuse a burst of puts that it can serve in time.
+ */
+const STEPS_COST = 64 * KIB;
 
 const NO_CALL: WriteCall = { kind: 'write', conditions: [], operations: [] };
 const NO_ROWS: readonly string[] = [];
@@ -52,7 +59,6 @@ export class OrderedWrite {
   readonly context: CallContext;
   call: WriteCall;
   readonly bytes: number;
-  readonly cost: number;
   /** The `rowName` of each operation. Every condition is on one of these rows. */
   rows: readonly string[];
   readonly send: SendWrite;
@@ -73,15 +79,14 @@ export class OrderedWrite {
   successors: OrderedWrite[] | undefined = undefined;
   /** It is undefined until the write has a predecessor or a successor. */
   line: Line | undefined = undefined;
-  /** True while the backlog of the line counts this write. */
-  #isCounted = false;
+  /** The cost with which the backlog of the line counts this write, or 0 if it does not. */
+  #cost = 0;
   #hasBeenHeld = false;
 
   constructor(context: CallContext, call: WriteCall, bytes: number, send: SendWrite) {
     this.context = context;
     this.call = call;
     this.bytes = bytes;
-    this.cost = costOf(call, bytes);
     this.rows = call.operations.map(({ family, key }) => rowName(family, key));
     this.send = send;
     this.isPipelined = context.priority === 'ordinary' && (call.clears?.length ?? 0) === 0;
@@ -111,12 +116,12 @@ export class OrderedWrite {
   }
 
   /** Joins the line of the first predecessor, or begins one. The predecessors that have no line get it too. */
-  joinLine(timeoutMs: number): void {
+  joinLine(timeoutMs: number, takesSteps: boolean): void {
     const predecessors = this.predecessors as OrderedWrite[];
     const line = (this.line = predecessors[0]?.line ?? new Line(timeoutMs));
     for (const earlier of predecessors) earlier.line ??= line;
-    line.backlog.add(1, this.cost, this.context.sinceMs);
-    this.#isCounted = true;
+    this.#cost = costOf(this.call, this.bytes) + (takesSteps ? STEPS_COST : 0);
+    line.backlog.add(1, this.#cost, this.context.sinceMs);
   }
 
   /**
@@ -124,17 +129,17 @@ export class OrderedWrite {
    * Otherwise the rate would be that of the calls, or the key's share of a queue that admits by its own backlog.
    */
   recordSuccess(nowMs: number, timeoutMs: number): void {
-    if (!this.#isCounted) return;
+    if (this.#cost === 0) return;
     const { backlog } = this.line as Line;
     const isPrompt = nowMs - this.context.sinceMs < timeoutMs * PROMPT_SHARE;
-    if (this.#hasBeenHeld && !isPrompt) backlog.recordSuccess(this.cost, nowMs);
+    if (this.#hasBeenHeld && !isPrompt) backlog.recordSuccess(this.#cost, nowMs);
     else backlog.restart(nowMs);
   }
 
   settle(): void {
     this.context.enter('settled');
-    if (this.#isCounted) (this.line as Line).backlog.remove(1, this.cost);
-    this.#isCounted = false;
+    if (this.#cost > 0) (this.line as Line).backlog.remove(1, this.#cost);
+    this.#cost = 0;
   }
 
   /**
@@ -164,7 +169,7 @@ export class OrderedWrite {
     this.context.predecessors = this.predecessors?.map(({ context }) => context);
   }
 
-  /** Takes over a timeout that has started again. Any other deadline of a predecessor is earlier than this write's own. */
+  /** Takes over the deadline of a predecessor if it is later, which it is only if that write's timeout has started again. */
   inheritDeadline({ context }: OrderedWrite): void {
     this.context.deadlineMs = Math.max(this.context.deadlineMs, context.deadlineMs);
   }

@@ -10,9 +10,10 @@
  * again or finishes. The successors of a write that waits for a lock thus arrive behind each of its attempts, and pass with it unless
  * another lock arrives between them.
  *
- * Admission control decides once, before a write gets a place in the order, so a refusal does not interrupt the writes of its key. It
- * considers the backlog of the write's line and that of its region. A write keeps its deadline while it waits. Only a write of several
- * steps, such as `clear`, starts the timeout of its successors again, because it may take any time.
+ * Admission control decides before a write gets a place in the order, so a refusal does not interrupt the writes of its key. It considers
+ * the backlog of the write's line and that of its region. An admitted write is refused only if an overloaded backlog leaves it too little
+ * time. A write keeps its deadline while it waits. Only a write of several steps, such as `clear`, starts the timeout of its successors
+ * again, because it may take any time.
  *
  * A write waits only for earlier plain writes, and transactions never wait here, so there is no cycle.
  * docs/reference/open-and-connect.md lists what remains unordered.
@@ -34,6 +35,8 @@ export interface OrderHost {
   readonly send: SendWrite;
   /** False if the region of this key has more requests waiting than it can serve in time. */
   admits(key: Uint8Array): boolean;
+  /** Returns the id of the key's region, according to the cached routes. */
+  regionOf(key: Uint8Array): number;
 }
 
 const NO_WRITES: readonly OrderedWrite[] = [];
@@ -64,7 +67,7 @@ export class WriteOrder {
 
   /**
    * Admits a write, and sends it in its order. With `send`, that function runs instead, and `call` only names the ranges that it deletes.
-   * @throws (rejects) the errors of `send`; BusyError if the write cannot be served in time; TimeoutError if its turn comes too late
+   * @throws (rejects) the errors of `send`; BusyError if the write cannot be served in time; TimeoutError if its predecessors end too late
    */
   run(
     context: CallContext,
@@ -89,7 +92,7 @@ export class WriteOrder {
         this.#send(write);
         return;
       }
-      write.joinLine(this.#host.timeoutMs);
+      write.joinLine(this.#host.timeoutMs, this.#expectsSteps(call));
       write.skipFailedPredecessors();
       if (write.awaited > 0 && !write.mayStartEarly()) write.hold();
       else this.#send(write);
@@ -107,6 +110,13 @@ export class WriteOrder {
       isAdmitted &&=
         this.#latest.get(row)?.line?.backlog.admits(timeoutMs, context.sinceMs) !== false;
     return isAdmitted ? undefined : overloaded(context.name, timeoutMs);
+  }
+
+  /** True for a range delete, for `clear`, and for a batch across regions. */
+  #expectsSteps({ clears = [], operations }: WriteCall): boolean {
+    if (clears.length > 0) return true;
+    if (operations.length < 2) return false;
+    return new Set(operations.map(({ key }) => this.#host.regionOf(key))).size > 1;
   }
 
   #indexKey(write: OrderedWrite, row: string): void {
