@@ -19,7 +19,7 @@ import type { ReadState } from '../engine/read/read-view.js';
 import type { RowEntry, WriteOptions } from '../engine/requests.js';
 import type { LookupResult } from '../engine/sst/lookup-result.js';
 import type { Awaitable } from '../indexes/awaitable.js';
-import type { DirectReads, Expiry, JoinedEntry, RowAccess } from '../indexes/host.js';
+import type { DirectReads, DirectRows, Expiry, JoinedEntry } from '../indexes/host.js';
 import type { PagePlan } from '../paging/page-plan.js';
 
 /** A larger write is left to a transaction, so that the limits of a transaction apply to every write. */
@@ -45,6 +45,10 @@ class NewestState {
     this.seq = parts.visibleSeq();
     this.nowMs = parts.env.clock.nowMs();
     this.state = state;
+  }
+
+  get(key: Uint8Array): Uint8Array | undefined {
+    return this.read(key, true);
   }
 
   protected read(key: Uint8Array, mayCache: boolean): Uint8Array | undefined {
@@ -90,10 +94,6 @@ export class DirectIndexReads extends NewestState implements DirectReads {
   constructor(parts: DbParts, entry: ReusedEntry) {
     super(parts);
     this.#entry = entry;
-  }
-
-  get(key: Uint8Array): Uint8Array | undefined {
-    return this.read(key, true);
   }
 
   joinOne(key: Uint8Array, keyLength: number, rowPrefix: Uint8Array): JoinedEntry | undefined {
@@ -157,7 +157,7 @@ export class DirectIndexReads extends NewestState implements DirectReads {
  */
 export async function writeDirectly<T>(
   parts: DbParts,
-  fn: (rows: RowAccess) => Awaitable<T>,
+  fn: (rows: DirectRows) => Awaitable<T>,
   options: WriteOptions | undefined,
 ): Promise<T | undefined> {
   const queue = parts.writer('begin');
@@ -184,7 +184,7 @@ export async function writeDirectly<T>(
   }
 }
 
-class DirectBatch extends NewestState implements RowAccess {
+class DirectBatch extends NewestState implements DirectRows {
   readonly operations: BatchOperation[] = [];
   /** An upper bound on the size that a transaction would count. */
   bytes = 0;
@@ -193,13 +193,16 @@ class DirectBatch extends NewestState implements RowAccess {
     return keys.map((key) => this.read(key, false));
   }
 
-  /** The rows are about to be replaced, so they do not enter the row cache. */
   getEntries(keys: readonly Uint8Array[]): (RowEntry | undefined)[] {
     const { reader } = this.parts;
-    return keys.map((key) => {
+    const entries: (RowEntry | undefined)[] = [];
+    for (const key of keys) {
       const value = this.read(key, false);
-      return value && { value, version: reader.foundVersion, expiresAt: reader.foundExpiresAt };
-    });
+      entries.push(
+        value && { value, version: reader.foundVersion, expiresAt: reader.foundExpiresAt },
+      );
+    }
+    return entries;
   }
 
   hasReached(expiresAt: number): boolean {

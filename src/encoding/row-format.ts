@@ -33,6 +33,7 @@ export interface Bounds<K> {
 
 /** Characters of a key that an error shows. */
 const SHOWN_MAX = 200;
+const ASCII_END = 0x80;
 
 export class RowFormat {
   /** What stored keys begin with. Empty: the database itself. */
@@ -215,10 +216,18 @@ function decodePart(coder: Coder, bytes: Uint8Array, start: number, length: numb
 }
 
 function joined(prefix: Uint8Array, key: Bytes): Uint8Array {
-  const rest = typeof key === 'string' ? Buffer.from(key) : key;
-  const whole = new Uint8Array(prefix.length + rest.length);
+  const whole = new Uint8Array(prefix.length + key.length);
   whole.set(prefix);
-  whole.set(rest, prefix.length);
+  if (typeof key !== 'string') {
+    whole.set(key, prefix.length);
+    return whole;
+  }
+  // A call of the native encoder costs more than this loop does for a usual key.
+  for (let i = 0; i < key.length; i++) {
+    const code = key.charCodeAt(i);
+    if (code >= ASCII_END) return joined(prefix, Buffer.from(key));
+    whole[prefix.length + i] = code;
+  }
   return whole;
 }
 

@@ -156,18 +156,19 @@ async function putEntries(
   const planned = rows.map((row) => {
     const own = row.key.subarray(keys.format.prefix.length);
     const value = indexedValue(keys, row.value);
-    const entry = entryOf(index, own, value);
+    const entry = entryOf(index, row.key, value);
     if (entry === undefined) throw unindexable(keys, index, row.key, value);
     return { row, own, entry };
   });
-  const claims = planned.filter(({ entry }) => entry.isClaim);
+  const claims = planned.filter(({ entry }) => entry.claim !== undefined);
   const stored = await transaction.getMany(claims.map(({ entry }) => entry.key));
   const owners = new Map<string, Uint8Array>();
   for (const [i, { row, own, entry }] of claims.entries()) {
-    const owner = owners.get(entry.id) ?? stored[i];
+    const claim = entry.claim as string;
+    const owner = owners.get(claim) ?? stored[i];
     if (owner !== undefined && idOf(owner) !== idOf(own))
       throw duplicate(keys, index, row.key, keys.rowKey(owner));
-    owners.set(entry.id, own);
+    owners.set(claim, own);
   }
   for (const { row, own, entry } of planned)
     transaction.put(entry.key, own, fixedExpiry(row.expiresAt));

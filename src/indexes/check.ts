@@ -57,7 +57,7 @@ async function countMatches(
   const matches = await Promise.all(
     rows.map(async (row, i) => {
       const own = row.key.subarray(keys.format.prefix.length);
-      const entry = entryOf(index, own, values[i]);
+      const entry = entryOf(index, row.key, values[i]);
       const found = entry && (await keys.host.store.getEntry(entry.key, at));
       return (
         found !== undefined &&

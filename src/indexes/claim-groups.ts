@@ -38,8 +38,8 @@ export async function groupsOf<R extends Row>(
     nodes.set(idOf(own), node);
     const value = row.value && indexedValue(keys, row.value);
     for (const index of indexes) {
-      const claim = entryOf(index, own, value);
-      if (claim?.isClaim === true) needs.push({ node, claim });
+      const entry = entryOf(index, row.key, value);
+      if (entry?.claim !== undefined) needs.push({ node, claim: entry });
     }
   }
   for (let at = 0; at < needs.length; at += READ_CLAIMS) {

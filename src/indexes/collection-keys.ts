@@ -26,6 +26,8 @@ export interface LiveIndex extends StoredIndex {
   readonly paths: readonly (readonly string[])[];
   /** The key prefix of the entries. */
   readonly prefix: Uint8Array;
+  /** The length of the key prefix of the rows, which an entry leaves out. */
+  readonly rowPrefixLength: number;
   /** Encodes the bounds of a range of entries. */
   readonly format: RowFormat;
 }
@@ -137,6 +139,7 @@ export class CollectionKeys {
       id,
       paths,
       prefix,
+      rowPrefixLength: this.format.prefix.length,
       format: BYTE_ROWS.with({ keyEncoding: 'ordered' }, prefix),
     };
   }

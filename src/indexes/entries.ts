@@ -17,9 +17,8 @@ import { keyDetail } from './index-errors.js';
 
 export interface Entry {
   readonly key: Buffer;
-  /** The key as a string. See `idOf`. */
-  readonly id: string;
-  readonly isClaim: boolean;
+  /** The key as a string (see `idOf`) if the entry is a claim. Any other entry can belong to only one row, so no map holds it. */
+  readonly claim: string | undefined;
 }
 
 /** Stands for the value of a row that cannot be decoded. Such a row has no entries. */
@@ -49,24 +48,28 @@ const hasElements = (field: object, part: string): boolean =>
 export const isIndexable = (field: unknown): boolean =>
   typeof field !== 'object' || field === null || isDate(field) || isBytes(field);
 
-/** Returns the entry of a decoded row, or undefined if the row cannot be indexed. `own` is the encoded key without a prefix. */
-export function entryOf(index: LiveIndex, own: Uint8Array, value: unknown): Entry | undefined {
-  const kind = encodeEntry(index, value, own, 0, own.length);
+/** Returns the entry of a decoded row, or undefined if the row cannot be indexed. `stored` is the stored key of the row. */
+export function entryOf(index: LiveIndex, stored: Uint8Array, value: unknown): Entry | undefined {
+  const kind = encodeEntry(index, value, stored, stored.length);
   if (kind === undefined) return undefined;
   const key = joined(index.prefix, TUPLE.bytes, TUPLE.length);
-  return { key, id: key.toString('latin1'), isClaim: kind === 'claim' };
+  return { key, claim: kind === 'claim' ? key.toString('latin1') : undefined };
 }
 
-/** True if a decoded row has this entry, which must have the prefix of the index. `ownAt` is the length of the prefix of the rows. */
-export function hasEntry(
-  index: LiveIndex,
-  value: unknown,
-  entry: JoinedEntry,
-  ownAt: number,
-): boolean {
+/** True if two entries of one index have the same key. */
+export function isSameEntry({ key, claim }: Entry, other: Entry | undefined): boolean {
+  if (other === undefined || claim !== other.claim) return false;
+  return (
+    claim !== undefined ||
+    (key.length === other.key.length && equalBytes(key, 0, other.key, 0, key.length))
+  );
+}
+
+/** True if a decoded row has this entry, which must have the prefix of the index. */
+export function hasEntry(index: LiveIndex, value: unknown, entry: JoinedEntry): boolean {
   const start = index.prefix.length;
   return (
-    encodeEntry(index, value, entry.rowKey, ownAt, entry.rowKeyLength) !== undefined &&
+    encodeEntry(index, value, entry.rowKey, entry.rowKeyLength) !== undefined &&
     entry.keyLength === start + TUPLE.length &&
     equalBytes(entry.key, start, TUPLE.bytes, 0, TUPLE.length)
   );
@@ -91,15 +94,14 @@ export function writeClaim(
 }
 
 /**
- * Leaves the tuple of a row's entry in TUPLE, and returns its kind. Returns undefined if the row cannot be indexed. The encoded key of the
- * row is `key[start, end)`.
+ * Leaves the tuple of a row's entry in TUPLE, and returns its kind. Returns undefined if the row cannot be indexed. The stored key of the
+ * row is `key[0, keyLength)`.
  */
 function encodeEntry(
   index: LiveIndex,
   value: unknown,
   key: Uint8Array,
-  start: number,
-  end: number,
+  keyLength: number,
 ): 'claim' | 'other' | undefined {
   if (value === UNREADABLE) return undefined;
   let isClaim = index.unique;
@@ -112,7 +114,7 @@ function encodeEntry(
       if (field === null) isClaim = false;
       appendElement(TUPLE, field);
     }
-    if (!isClaim) appendBytes(TUPLE, key, start, end);
+    if (!isClaim) appendBytes(TUPLE, key, index.rowPrefixLength, keyLength);
   } catch {
     return undefined;
   }

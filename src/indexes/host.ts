@@ -94,15 +94,18 @@ export type RowAccess = Pick<
   'getMany' | 'getEntries' | 'hasReached' | 'put' | 'del' | 'startTtlsAtCommit'
 >;
 
+/** The argument of `DirectAccess.write`. Only `get` fills the row cache, because the other reads are of rows that are about to change. */
+export type DirectRows = RowAccess & Pick<DirectReads, 'get'>;
+
 /** Synchronous access to the newest state of an embedded database. No code of the application may run between the reads. */
 export interface DirectAccess {
   read(): DirectReads;
   /**
-   * A cheaper form of a serializable transaction. `fn` must be synchronous, and must write a key only once. Its reads do not see its
-   * writes. The result is undefined if nothing was written, because the writes need a transaction.
+   * A cheaper form of a serializable transaction. `fn` must be synchronous, and its reads do not see its writes. The result is
+   * undefined if nothing was written, because the writes need a transaction.
    */
   write<T extends object>(
-    fn: (rows: RowAccess) => Awaitable<T>,
+    fn: (rows: DirectRows) => Awaitable<T>,
     options: WriteOptions | undefined,
   ): Promise<T | undefined>;
 }

@@ -149,7 +149,7 @@ export class IndexReader implements IndexShape {
   }
 
   #matches(index: LiveIndex, entry: JoinedEntry, row: Row | undefined): boolean {
-    return row !== undefined && hasEntry(index, row.value, entry, this.keys.format.prefix.length);
+    return row !== undefined && hasEntry(index, row.value, entry);
   }
 
   /**

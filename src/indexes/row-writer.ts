@@ -5,14 +5,24 @@
  *
  * The writer remembers the rows and claims that it has read or written, so each call sees the calls before it. A refused call buffers
  * nothing.
+ *
+ * The hot arrays are built with `push`. Optimized code gives the result of `map` another layout, which would deoptimize its readers.
  */
 import { compareArrays } from '../base/bytes/bytes.js';
+import { pooledCopy } from '../base/bytes/pooled-bytes.js';
 import { UsedFormats } from '../encoding/conflict-key.js';
 import type { RowEntry } from '../engine/requests.js';
 import { unmetCondition } from '../engine/shown-key.js';
 import { andThen, type Awaitable } from './awaitable.js';
 import { type CollectionKeys, idOf, type LiveIndex } from './collection-keys.js';
-import { duplicate, type Entry, entryOf, indexedValue, unindexable } from './entries.js';
+import {
+  duplicate,
+  type Entry,
+  entryOf,
+  indexedValue,
+  isSameEntry,
+  unindexable,
+} from './entries.js';
 import type { Expiry, RowAccess } from './host.js';
 import { fixedExpiry, type Write } from './writes.js';
 
@@ -30,20 +40,14 @@ interface RowState {
 /** The effect of a call on one row. */
 interface Change {
   readonly write: Write;
-  /** The encoded key without a prefix. */
-  readonly own: Uint8Array;
   readonly entries: Entries;
 }
 
-/** The last write of a stored key in the calls of one `apply`. */
-interface Outcome {
-  readonly key: Uint8Array;
-  /** Undefined for a delete. */
-  readonly value: Uint8Array | undefined;
-  readonly expiry: Expiry | undefined;
-}
-
-type Outcomes = Map<string, Outcome>;
+type Calls = readonly (readonly Write[])[];
+/** The changes of a call, or the error for a row that cannot be indexed. */
+type Plan = Change[] | Error;
+/** The stored keys of claims, by `Entry.claim`. */
+type Claims = Map<string, Uint8Array>;
 
 const NO_ENTRIES: Entries = [];
 const ABSENT: RowState = { value: undefined, version: 0, expiry: undefined, entries: NO_ENTRIES };
@@ -59,13 +63,15 @@ export class RowWriter {
   /** The TTLs of the buffered puts by stored key. Undefined until there is one. */
   #ttls: Map<string, number> | undefined;
 
-  constructor(keys: CollectionKeys, transaction: RowAccess) {
+  /** `indexes` is given if the caller has read the definition in this transaction. */
+  constructor(keys: CollectionKeys, transaction: RowAccess, indexes?: readonly LiveIndex[]) {
     this.#keys = keys;
     this.#transaction = transaction;
+    this.#indexes = indexes;
   }
 
   /** Buffers the calls in order, and returns for each the error that refuses it, or undefined. Await the result before the next call. */
-  apply(calls: readonly (readonly Write[])[]): Awaitable<(Error | undefined)[]> {
+  apply(calls: Calls): Awaitable<(Error | undefined)[]> {
     const unread: Write[] = [];
     const wanted: Uint8Array[] = [];
     for (const writes of calls) {
@@ -78,29 +84,38 @@ export class RowWriter {
     }
     if (this.#indexes === undefined) wanted.push(this.#keys.definitionKey);
     const expected = this.#indexes ?? this.#keys.lastMaintained;
-    const needed = new Map<string, Uint8Array>();
-    let plans = calls.map((writes) => this.#plan(expected, writes, needed));
+    const needed: Claims = new Map();
+    const plans = this.#planAll(expected, calls, needed);
     let at = wanted.length;
     for (const key of needed.values()) wanted.push(key);
     return andThen(this.#transaction.getEntries(wanted), (found) => {
       const indexes = (this.#indexes ??= this.#keys.maintainedOf(found[unread.length]?.value));
-      const claims = new Map<string, Uint8Array>();
-      unread.forEach((write, i) => this.#noteStored(indexes, write, found[i], claims));
+      const claims: Claims = new Map();
+      for (let i = 0; i < unread.length; i++)
+        this.#noteStored(indexes, unread[i] as Write, found[i], claims);
       for (const claim of needed.keys()) {
         const own = found[at++]?.value;
         if (claims.delete(claim) || !this.#owners.has(claim)) this.#noteOwner(claim, own);
       }
-      if (indexes !== expected) plans = calls.map((writes) => this.#plan(indexes, writes, claims));
-      return andThen(this.#readOwners(claims), () => {
-        const outcomes: Outcomes = new Map();
-        const refusals = plans.map((plan, i) => {
-          if (!Array.isArray(plan)) return plan;
-          return this.#applyCall(indexes, calls[i] as readonly Write[], plan, outcomes);
-        });
-        outcomes.forEach((outcome, id) => this.#buffer(id, outcome));
-        return refusals;
-      });
+      const current = indexes === expected ? plans : this.#planAll(indexes, calls, claims);
+      return andThen(this.#readOwners(claims), () => this.#applyAll(indexes, calls, current));
     });
+  }
+
+  #planAll(indexes: readonly LiveIndex[], calls: Calls, claims: Claims): Plan[] {
+    const plans: Plan[] = [];
+    for (const writes of calls) plans.push(this.#plan(indexes, writes, claims));
+    return plans;
+  }
+
+  #applyAll(indexes: readonly LiveIndex[], calls: Calls, plans: Plan[]): (Error | undefined)[] {
+    const refusals: (Error | undefined)[] = [];
+    for (let i = 0; i < plans.length; i++) {
+      const plan = plans[i] as Plan;
+      const writes = calls[i] as readonly Write[];
+      refusals.push(Array.isArray(plan) ? this.#applyCall(indexes, writes, plan) : plan);
+    }
+    return refusals;
   }
 
   /** Records a stored row, and adds to `claims` those of its claims whose owner is uncertain. */
@@ -108,49 +123,45 @@ export class RowWriter {
     indexes: readonly LiveIndex[],
     { key, id }: Write,
     row: RowEntry | undefined,
-    claims: Map<string, Uint8Array>,
+    claims: Claims,
   ): void {
     if (row === undefined) return;
-    const own = key.subarray(this.#keys.format.prefix.length);
     const value = indexes.length === 0 ? undefined : indexedValue(this.#keys, row.value);
-    const entries = indexes.map((index) => {
-      const entry = entryOf(index, own, value);
-      if (entry?.isClaim !== true || this.#owners.has(entry.id)) return entry;
+    const entries: (Entry | undefined)[] = [];
+    for (const index of indexes) {
+      const entry = entryOf(index, key, value);
+      entries.push(entry);
+      if (entry?.claim === undefined || this.#owners.has(entry.claim)) continue;
       // Another row may hold the claim if a backfill has not reached this row, or if the claim's region has seen it expire first.
-      if (index.state === 'ready' && row.expiresAt === 0) this.#owners.set(entry.id, id);
-      else claims.set(entry.id, entry.key);
-      return entry;
-    });
+      if (index.state === 'ready' && row.expiresAt === 0) this.#owners.set(entry.claim, id);
+      else claims.set(entry.claim, entry.key);
+    }
     const expiry = fixedExpiry(row.expiresAt);
     this.#rows.set(id, { value: row.value, version: row.version, expiry, entries });
   }
 
   /** Computes the entries of the last write of each row in a call, and adds their unknown claims to `claims`. */
-  #plan(
-    indexes: readonly LiveIndex[],
-    writes: readonly Write[],
-    claims: Map<string, Uint8Array>,
-  ): Change[] | Error {
+  #plan(indexes: readonly LiveIndex[], writes: readonly Write[], claims: Claims): Plan {
     const keys = this.#keys;
     const changes: Change[] = [];
     for (const write of writes.length === 1 ? writes : lastWrites(writes)) {
-      const own = write.key.subarray(keys.format.prefix.length);
       const entries: Entry[] = [];
-      changes.push({ write, own, entries });
+      changes.push({ write, entries });
       if (write.value === undefined || indexes.length === 0) continue;
       // The entries come from the encoded value, because the encoding may change a field, as JSON does with a date.
       const value = indexedValue(keys, write.value);
       for (const index of indexes) {
-        const entry = entryOf(index, own, value);
+        const entry = entryOf(index, write.key, value);
         if (entry === undefined) return unindexable(keys, index, write.key, value);
-        if (entry.isClaim && !this.#owners.has(entry.id)) claims.set(entry.id, entry.key);
+        const { claim } = entry;
+        if (claim !== undefined && !this.#owners.has(claim)) claims.set(claim, entry.key);
         entries.push(entry);
       }
     }
     return changes;
   }
 
-  #readOwners(claims: ReadonlyMap<string, Uint8Array>): Awaitable<void> {
+  #readOwners(claims: Claims): Awaitable<void> {
     if (claims.size === 0) return undefined;
     return andThen(this.#transaction.getMany([...claims.values()]), (found) => {
       let i = 0;
@@ -166,13 +177,12 @@ export class RowWriter {
     indexes: readonly LiveIndex[],
     writes: readonly Write[],
     changes: readonly Change[],
-    outcomes: Outcomes,
   ): Error | undefined {
     const refusal = this.#unmetCondition(writes) ?? this.#duplicate(indexes, changes);
     if (refusal !== undefined) return refusal;
     // All old entries go first, so that the rows of a batch can exchange their claims.
-    for (const change of changes) this.#deleteOldEntries(change, outcomes);
-    for (const change of changes) this.#writeRow(indexes, change, outcomes);
+    for (const change of changes) this.#deleteOldEntries(change);
+    for (const change of changes) this.#writeRow(indexes, change);
     return undefined;
   }
 
@@ -201,12 +211,12 @@ export class RowWriter {
           };
     for (const { write, entries } of changes) {
       for (let i = 0; i < entries.length; i++) {
-        const entry = entries[i] as Entry;
-        if (!entry.isClaim) continue;
-        const stored = this.#owners.get(entry.id);
+        const { claim } = entries[i] as Entry;
+        if (claim === undefined) continue;
+        const stored = this.#owners.get(claim);
         const isFree =
           stored === undefined || stored === write.id || batch?.rows.has(stored) === true;
-        const owner = isFree ? batch?.claims.get(entry.id) : stored;
+        const owner = isFree ? batch?.claims.get(claim) : stored;
         if (owner !== undefined)
           return duplicate(
             this.#keys,
@@ -214,64 +224,68 @@ export class RowWriter {
             write.key,
             Buffer.from(owner, 'latin1'),
           );
-        batch?.claims.set(entry.id, write.id);
+        batch?.claims.set(claim, write.id);
       }
     }
     return undefined;
   }
 
-  #deleteOldEntries({ write, entries }: Change, outcomes: Outcomes): void {
+  #deleteOldEntries({ write, entries }: Change): void {
     const before = this.#stateOf(write).entries;
     for (let i = 0; i < before.length; i++) {
       const old = before[i];
-      if (old === undefined || old.id === entries[i]?.id) continue;
-      if (old.isClaim) {
-        if (this.#owners.get(old.id) !== write.id) continue;
-        this.#owners.set(old.id, undefined);
+      if (old === undefined || isSameEntry(old, entries[i])) continue;
+      if (old.claim !== undefined) {
+        if (this.#owners.get(old.claim) !== write.id) continue;
+        this.#owners.set(old.claim, undefined);
       }
-      outcomes.set(old.id, { key: old.key, value: undefined, expiry: undefined });
+      this.#del(old.key);
     }
   }
 
-  #writeRow(
-    indexes: readonly LiveIndex[],
-    { write, own, entries }: Change,
-    outcomes: Outcomes,
-  ): void {
+  #writeRow(indexes: readonly LiveIndex[], { write, entries }: Change): void {
     const old = this.#stateOf(write);
-    const { value } = write;
+    const { key, value } = write;
     if (value === undefined) {
-      outcomes.set(write.id, { key: write.key, value, expiry: undefined });
+      this.#del(key);
       this.#rows.set(write.id, ABSENT);
       return;
     }
     const expiry = write.keepsExpiry && old.value !== undefined ? old.expiry : write.expiry;
-    outcomes.set(write.id, { key: write.key, value, expiry });
+    this.#put(key, value, expiry);
     // A row that has expired already is absent for the later calls, and holds no claim.
     const isExpired =
       expiry?.expiresAt !== undefined && this.#transaction.hasReached(expiry.expiresAt);
     const isLasting = expiry === undefined && old.expiry === undefined;
+    const ownAt = this.#keys.format.prefix.length;
+    const own = pooledCopy(key, ownAt, key.length - ownAt);
     for (let i = 0; i < entries.length; i++) {
       const entry = entries[i] as Entry;
       // Only a ready index is sure to have the old entry.
-      if (isLasting && entry.id === old.entries[i]?.id && indexes[i]?.state === 'ready') continue;
-      outcomes.set(entry.id, { key: entry.key, value: own, expiry });
-      if (entry.isClaim) this.#owners.set(entry.id, isExpired ? undefined : write.id);
+      if (isLasting && indexes[i]?.state === 'ready' && isSameEntry(entry, old.entries[i]))
+        continue;
+      this.#put(entry.key, own, expiry);
+      if (entry.claim !== undefined)
+        this.#owners.set(entry.claim, isExpired ? undefined : write.id);
     }
     this.#rows.set(write.id, isExpired ? ABSENT : { value, version: 0, expiry, entries });
   }
 
-  #buffer(id: string, { key, value, expiry }: Outcome): void {
+  #del(key: Uint8Array): void {
+    this.#transaction.del(key);
+    this.#ttls?.delete(idOf(key));
+  }
+
+  #put(key: Uint8Array, value: Uint8Array, expiry: Expiry | undefined): void {
     const transaction = this.#transaction;
-    if (value === undefined) transaction.del(key);
-    else transaction.put(key, value, expiry);
+    transaction.put(key, value, expiry);
     if (expiry?.ttlMs === undefined) {
-      this.#ttls?.delete(id);
+      this.#ttls?.delete(idOf(key));
     } else if (transaction.startTtlsAtCommit !== undefined) {
       // An embedded transaction starts each TTL at its put, which could give a row another expiry time than its entries.
       if (this.#ttls === undefined)
         transaction.startTtlsAtCommit((this.#ttls = new Map<string, number>()));
-      this.#ttls.set(id, expiry.ttlMs);
+      this.#ttls.set(idOf(key), expiry.ttlMs);
     }
   }
 }

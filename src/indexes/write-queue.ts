@@ -7,7 +7,6 @@ import { Fifo } from '../base/fifo.js';
 import { MIB } from '../base/limits.js';
 import type { Durability } from '../engine/options.js';
 import { type CollectionKeys, idOf } from './collection-keys.js';
-import type { RowAccess } from './host.js';
 import type { PendingWrites } from './open-collections.js';
 import { RowWriter } from './row-writer.js';
 import type { Write } from './writes.js';
@@ -159,12 +158,17 @@ function runTask(call: Call, task: () => Promise<void>): Promise<unknown> {
 async function commit(group: readonly Call[]): Promise<unknown> {
   const { keys } = group[0] as Call;
   const { direct } = keys.host;
-  const [calls, options] = [group.map(({ writes }) => writes), optionsOf(group)];
-  const apply = (rows: RowAccess): ReturnType<RowWriter['apply']> =>
-    new RowWriter(keys, rows).apply(calls);
+  const options = optionsOf(group);
+  const calls: (readonly Write[])[] = [];
+  for (const { writes } of group) calls.push(writes);
   try {
     const refusals =
-      (direct && (await direct.write(apply, options))) ?? (await keys.transaction(apply, options));
+      (direct &&
+        (await direct.write((rows) => {
+          const indexes = keys.maintainedOf(rows.get(keys.definitionKey));
+          return new RowWriter(keys, rows, indexes).apply(calls);
+        }, options))) ??
+      (await keys.transaction((rows) => new RowWriter(keys, rows).apply(calls), options));
     group.forEach((call, i) =>
       refusals[i] === undefined ? call.resolve() : call.reject(refusals[i]),
     );

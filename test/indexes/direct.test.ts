@@ -3,6 +3,7 @@ import { describe, expect, it } from 'vitest';
 import { openDb } from '../../src/api/open.js';
 import type { NokvError } from '../../src/base/errors.js';
 import { Prng } from '../../src/base/prng.js';
+import type { StoredEntry } from '../../src/engine/read/entry-scan.js';
 import type { RowEntry } from '../../src/engine/requests.js';
 import type { DefinedRows } from '../../src/indexes/defined-rows.js';
 import type { DirectAccess } from '../../src/indexes/host.js';
@@ -63,21 +64,34 @@ function writeGroup(users: Users, random: Prng, nowMs: number): Promise<unknown[
   );
 }
 
+/** Returns the newest entry of each key, including deletes. A transaction stores only that of a key which a group writes twice. */
+function newestEntries(db: { storedEntries(): Iterable<StoredEntry> }): string[] {
+  const newest = new Map<string, string>();
+  for (const { key, kind, expiresAt, value = [] } of db.storedEntries()) {
+    const name = Buffer.from(key).toString('hex');
+    if (!newest.has(name))
+      newest.set(name, `${name} ${kind} ${expiresAt} ${Buffer.from(value).toString('hex')}`);
+  }
+  return [...newest.values()];
+}
+
 describe('a write without a transaction', () => {
-  it('has the same results and stores the same entries as a transaction', async () => {
+  it('has the same results and leaves the same entries as a transaction', async () => {
     const run = async (isDirect: boolean) => {
       const [{ env, db, users }, random] = [await start(), new Prng(7)];
       if (!isDirect)
         (keysOf(users).host.direct as DirectAccess).write = () => Promise.resolve(undefined);
       const before = db.stats().txns_started;
       const results: unknown[] = [];
+      const stored: string[] = [];
       for (let i = 0; i < 300; i++) {
         results.push(...(await writeGroup(users, random, env.clock.nowMs())));
+        stored.push(newestEntries(db).join('\n'));
         env.clock.advance(random.below(20));
       }
       const transactions = db.stats().txns_started - before;
       await expectIndexesToMatch(users);
-      return { transactions, results, stored: [...db.storedEntries()] };
+      return { transactions, results, stored };
     };
     const [direct, general] = [await run(true), await run(false)];
     expect([direct.transactions, general.transactions >= 300]).toEqual([0, true]);
