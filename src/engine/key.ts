@@ -11,6 +11,8 @@
  * Internal order: (encoded key ascending, version descending, sequence descending).
  */
 import { TextEncoder } from 'node:util';
+import { copyThroughViews } from '../base/bytes/bytes.js';
+import { viewOf } from '../base/bytes/codec.js';
 import { rangeError, typeError } from '../base/errors.js';
 import { ENCODED_KEY_BYTES_MAX, ENCODED_KEY_BYTES_MIN, KEY_BYTES_MAX } from '../base/limits.js';
 import { END_IS_NO_KEY, isPrefixEnd } from '../base/prefix-end.js';
@@ -106,6 +108,9 @@ export class KeyBuffer {
   length = 0;
   /** Unsigned 32-bit hash of the encoded key. */
   hash = 0;
+  /** A view of the array `#viewed`, which `copyTo` creates. */
+  #view: DataView | undefined = undefined;
+  #viewed: Uint8Array | undefined = undefined;
 
   /**
    * Encodes a user key. A string is encoded as UTF-8.
@@ -188,6 +193,12 @@ export class KeyBuffer {
       this.length -= 1;
     }
     this.hash = 0;
+  }
+
+  /** Copies the encoded key to an offset of `target`. */
+  copyTo(target: DataView, at: number): void {
+    if (this.#viewed !== this.bytes) this.#view = viewOf((this.#viewed = this.bytes));
+    copyThroughViews(this.#view as DataView, 0, target, at, this.length);
   }
 
   /** A private copy of the encoded key. */

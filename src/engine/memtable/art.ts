@@ -46,7 +46,7 @@ import {
   nodeType,
   nodeWords,
 } from './art-node.js';
-import { entryKeyEquals, entryKeyMismatch, linkEntry } from './entry-chain.js';
+import { entriesMismatch, entryKeyEquals, linkEntry } from './entry-chain.js';
 
 const ROOT_SLOT = 1;
 const HEADER_WORDS = 2;
@@ -149,7 +149,7 @@ export class Art {
       words[slot] = ~at; // the first key of all
     } else {
       const sample = ref < 0 ? ~ref : nodeSample(words, ref);
-      const split = entryKeyMismatch(key, this.view, sample, key, start, length);
+      const split = entriesMismatch(this.view, sample, at);
       if (ref < 0 && split === length) {
         words[slot] = ~linkEntry(this.view, sample, at);
         return false;

@@ -76,3 +76,15 @@ export function entryKeyMismatch(
   while (i < shared && data[ownStart + i] === key[start + i]) i++;
   return i;
 }
+
+/** Like `entryKeyMismatch`, for the key of another entry. It compares four bytes at a time, because keys often have long prefixes. */
+export function entriesMismatch(view: DataView, a: number, b: number): number {
+  const aStart = entryKeyStart(view, a);
+  const bStart = entryKeyStart(view, b);
+  const shared = Math.min(entryKeyLength(view, a), entryKeyLength(view, b));
+  let i = 0;
+  while (i + 4 <= shared && view.getInt32(aStart + i, true) === view.getInt32(bStart + i, true))
+    i += 4;
+  while (i < shared && view.getUint8(aStart + i) === view.getUint8(bStart + i)) i++;
+  return i;
+}

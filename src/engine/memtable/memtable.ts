@@ -14,7 +14,7 @@
  * The versions of a key form a list, newest first. A read at an old snapshot walks past the newer versions, and so does a managed
  * write of an old version.
  */
-import { assert, unreachable } from '../../base/assert.js';
+import { assert, INVARIANTS, unreachable } from '../../base/assert.js';
 import type { Random } from '../../base/env.js';
 import { viewOf } from '../../base/bytes/codec.js';
 import { SEQ_MAX } from '../../base/limits.js';
@@ -237,9 +237,9 @@ export class Memtable {
    * Makes the entry at a data arena offset visible. Requires a whole, valid entry there with a valid
    * encoded key, that it was not inserted before, and hasRoomFor(1); then it never fails. Of two
    * entries with equal key, version and sequence the later inserted one counts as newer.
-   * Returns the hash of its key (hashEncodedKey), NO_KEY for a range delete.
+   * Returns the hash of its key (hashEncodedKey), NO_KEY for a range delete. A caller that knows the hash passes it as `keyHash`.
    */
-  insert(at: number): number {
+  insert(at: number, keyHash?: number): number {
     assert(!this.#isAttached, 'memtable: an attached one takes no inserts');
     assert(at > 0, 'memtable: offset 0 is no entry');
     const view = this.view;
@@ -262,9 +262,14 @@ export class Memtable {
     if (expiresAt !== NO_EXPIRY) this.#noteExpiry(expiresAt);
     if (this.#index(at)) this.#keys++;
     if (this.#entries % SAMPLE_ENTRIES === 0) this.samples.push(at);
-    const hash = hashEncodedKey(this.data, entryKeyStart(view, at), entryKeyLength(view, at));
+    const hash = keyHash ?? this.#hashAt(at);
+    if (INVARIANTS) assert(hash === this.#hashAt(at), 'memtable: the hash is that of the key');
     (this.#filter[hash >>> this.#filterShift] as number) |= filterBits(hash);
     return hash;
+  }
+
+  #hashAt(at: number): number {
+    return hashEncodedKey(this.data, entryKeyStart(this.view, at), entryKeyLength(this.view, at));
   }
 
   /** Offset of the newest entry of an encoded key, or 0. */

@@ -62,10 +62,10 @@ export class WriteControl {
   }
 
   /** Calls `memtable.insert` under the seqlock. Readers see the entry after the next `show`. */
-  insert(memtable: Memtable, at: number): number {
+  insert(memtable: Memtable, at: number, keyHash?: number): number {
     const words = this.#words;
     this.#beginChange();
-    const hash = memtable.insert(at);
+    const hash = memtable.insert(at, keyHash);
     this.#endChange();
     // Never fill more than half of the ring at once, because readers may be reading the other half.
     if (hash === NO_KEY || this.#noted === HASHES / 2) this.#isAllStale = true;

@@ -42,6 +42,7 @@ import {
 import type { RowCache } from '../cache/row-cache.js';
 import {
   entryBytes,
+  entrySeq,
   entrySize,
   KIND_PUT,
   KIND_RANGE_DELETE,
@@ -74,6 +75,8 @@ import { type ReservedKeys, type WaitersEnv, WriteWaiters } from './write-waiter
 const GROUP_BYTES_MAX = 4 * MIB;
 /** After this many groups have been committed from microtasks, the next group waits for a turn of the event loop. */
 const GROUPS_PER_TURN = 32;
+/** The size of `WriteQueue.#hashes`, a power of two. */
+const HASHES = 2048;
 
 interface BatchSize {
   /** The size of the batch in the WAL, which is also its size in the arena. */
@@ -105,6 +108,8 @@ export class WriteQueue {
   readonly #rows: RowCache;
   /** undefined: writes are neither counted by key nor limited. */
   readonly #hot: HotWrites | undefined;
+  /** A ring with the key hashes of the latest entries, by sequence number. It saves the memtable from hashing each key again. */
+  readonly #hashes = new Uint32Array(HASHES);
   #group: WriteGroup | undefined = undefined;
   /** The groups that are in the WAL and wait for their own sync or that of an earlier group. */
   readonly #written: WriteGroup[] = [];
@@ -582,6 +587,7 @@ export class WriteQueue {
       memtable.separatedBytes += writer.lastLength;
     }
     this.lastSeq = seq;
+    this.#hashes[seq & (HASHES - 1)] = key.hash;
     const data = memtable.data;
     const entryStart = memtable.cursor;
     const valueLength = isSeparated ? this.#valueLog.writer.lastPointerSize : value.length;
@@ -596,7 +602,7 @@ export class WriteQueue {
       entryVersion,
       expiresAt,
     );
-    copyBytes(key.bytes, 0, data, at, key.length);
+    key.copyTo(memtable.view, at);
     at += key.length;
     if (isSeparated) this.#valueLog.writer.encodeLastPointer(data, at);
     else copyBytes(value, 0, data, at, valueLength);
@@ -774,8 +780,12 @@ export class WriteQueue {
     const rangeDeletes = memtable.memtable.rangeTombstones.length;
     const { shared } = this;
     for (let i = 0; i < group.entries; i++) {
+      const seq = entrySeq(view, at);
+      const known = this.lastSeq - seq < HASHES ? this.#hashes[seq & (HASHES - 1)] : undefined;
       const hash =
-        shared === undefined ? memtable.memtable.insert(at) : shared.insert(memtable.memtable, at);
+        shared === undefined
+          ? memtable.memtable.insert(at, known)
+          : shared.insert(memtable.memtable, at, known);
       if (hasRows) {
         if (hash === NO_KEY) this.#rows.clear();
         else this.#rows.remove(hash);
