@@ -92,9 +92,7 @@ export class Channel implements ConnectionHandler {
     try {
       frames.add(bytes);
       while (frames.next()) {
-        reader.bytes = frames.bytes;
-        reader.at = frames.start;
-        reader.end = frames.end;
+        reader.reset(frames.bytes, frames.start, frames.end);
         while (reader.at < reader.end) {
           this.#user.onMessage(reader.u8(), reader);
           if (this.isClosed) return;
@@ -104,7 +102,7 @@ export class Channel implements ConnectionHandler {
     } catch (error) {
       this.#fail(error);
     } finally {
-      reader.bytes = EMPTY_BYTES;
+      reader.reset(EMPTY_BYTES, 0, 0);
     }
   }
 

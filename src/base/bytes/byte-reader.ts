@@ -3,13 +3,21 @@
  * the input. At the first truncated or malformed field `ok` becomes false and stays false; that read returns zero or an empty value.
  */
 import { TextDecoder } from 'node:util';
-import { EMPTY_BYTES } from './bytes.js';
+import { bufferOver, EMPTY_BYTES } from './bytes.js';
 import { VarintReader } from './codec.js';
 
 /** All readers share one decoder, because each decoder holds a native object, which is slow to create and to collect. */
 const UTF8 = new TextDecoder('utf-8', { fatal: true, ignoreBOM: true });
 
 export class ByteReader extends VarintReader {
+  /** The memory of the input, once `raw` has needed it. */
+  #memory: ArrayBufferLike | undefined = undefined;
+
+  override reset(bytes: Uint8Array, at: number, end: number): void {
+    super.reset(bytes, at, end);
+    this.#memory = undefined;
+  }
+
   u8(): number {
     if (this.at >= this.end) {
       this.ok = false;
@@ -20,13 +28,19 @@ export class ByteReader extends VarintReader {
 
   /** Returns a view of the next `length` bytes, without copying. */
   raw(length: number): Uint8Array {
-    if (length > this.end - this.at) {
+    const { bytes } = this;
+    if (length > Math.min(this.end, bytes.length) - this.at) {
       this.ok = false;
       return EMPTY_BYTES;
     }
     const start = this.at;
     this.at += length;
-    return this.bytes.subarray(start, this.at);
+    // `subarray` would look up the memory of the input for every field, which costs more than creating the view.
+    const memory = (this.#memory ??= bytes.buffer);
+    const offset = bytes.byteOffset + start;
+    return bytes instanceof Buffer
+      ? bufferOver(memory, offset, length)
+      : new Uint8Array(memory, offset, length);
   }
 
   sized(): Uint8Array {

@@ -40,7 +40,8 @@ export function putVarint(bytes: Uint8Array, at: number, value: number): number 
   let rest = value;
   if (rest >= VARINT_END) throw rangeError(`Cannot write ${value} as a varint`);
   while (rest >= TWO_32) {
-    bytes[at++] = (rest % 128) | 0x80;
+    // A bitwise operator keeps the low 32 bits of any safe integer. The operator `%` would call the slow `fmod`.
+    bytes[at++] = (rest & 0x7f) | 0x80;
     rest = Math.floor(rest / 128);
   }
   rest = rest >>> 0;
@@ -57,7 +58,8 @@ export function putVarint(bytes: Uint8Array, at: number, value: number): number 
  * `ok` turns false (and stays so) on a varint that runs past `end` or past 2^53.
  */
 export class VarintReader {
-  bytes: Uint8Array;
+  /** Only `reset` replaces the input. */
+  readonly bytes: Uint8Array;
   at: number;
   end: number;
   ok = true;
@@ -66,6 +68,14 @@ export class VarintReader {
     this.bytes = bytes;
     this.at = at;
     this.end = end;
+  }
+
+  /** Starts to read another input. */
+  reset(bytes: Uint8Array, at: number, end: number): void {
+    (this as { bytes: Uint8Array }).bytes = bytes;
+    this.at = at;
+    this.end = end;
+    this.ok = true;
   }
 
   read(): number {

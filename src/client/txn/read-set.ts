@@ -67,7 +67,7 @@ export class ReadSet {
     }
     const all = [...keys.values(), ...this.#ranges];
     const reads = fits(all.length, totalBytes(all)) ? all : merged(all);
-    return reads.map((read) => ({ ...read, since }));
+    return reads.map(({ family, rows, expiresAt }) => ({ family, rows, expiresAt, since }));
   }
 }
 

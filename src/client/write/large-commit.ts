@@ -10,18 +10,13 @@
  */
 import { assert } from '../../base/assert.js';
 import { MIB } from '../../base/limits.js';
+import { rowName } from '../../base/rows/row-name.js';
 import type { RowOperation, Unchanged } from '../../rpc/messages/kv.js';
 import { STEP_ROWS, type TransactionId } from '../../rpc/messages/txn.js';
 import { CallContext } from '../routing/call-context.js';
 import type { Decision } from '../routing/lock-resolver.js';
 import type { Write, WritePart } from './split-write.js';
-import {
-  Commit,
-  commitWithRetries,
-  nameOf,
-  primaryOf,
-  type TwoPhaseHost,
-} from './two-phase-commit.js';
+import { Commit, commitWithRetries, primaryOf, type TwoPhaseHost } from './two-phase-commit.js';
 
 /** A batch takes no further row beyond this size. */
 const BATCH_BYTES = MIB;
@@ -144,13 +139,16 @@ function batchesOf(
   rowsMax: number,
 ): Batches {
   const rows = new Map(
-    operations.map((operation) => [nameOf(operation), { operation, reads: [] as number[] }]),
+    operations.map((operation) => [
+      rowName(operation.family, operation.key),
+      { operation, reads: [] as number[] },
+    ]),
   );
   assert(rows.size === operations.length, 'large commit: no row is written twice');
   const validations = new BatchList(rowsMax);
   unchanged.forEach((read, i) => {
     const key = 'key' in read.rows ? read.rows.key : undefined;
-    const written = key && rows.get(nameOf({ family: read.family, key }));
+    const written = key && rows.get(rowName(read.family, key));
     if (written === undefined) addRead(validations.roomFor(key?.length ?? 0), read, i);
     else written.reads.push(i);
   });
@@ -168,7 +166,8 @@ function batchesOf(
     batch.operations.push(operation);
     for (const i of reads) addRead(batch, unchanged[i] as Unchanged, i);
   };
-  for (const names of [[nameOf(primary)], sorted.filter(isRead), sorted]) names.forEach(add);
+  for (const names of [[rowName(primary.family, primary.key)], sorted.filter(isRead), sorted])
+    names.forEach(add);
   return { prewrites: prewrites.list, validations: validations.list };
 }
 

@@ -22,6 +22,7 @@ import { compareArrays } from '../../base/bytes/bytes.js';
 import type { Env } from '../../base/env.js';
 import { ConflictError, NokvError, TimeoutError } from '../../base/errors.js';
 import { containsKey } from '../../base/key-range.js';
+import { rowName } from '../../base/rows/row-name.js';
 import type { Result } from '../../rpc/messages/calls.js';
 import type { RowOperation, Unchanged } from '../../rpc/messages/kv.js';
 import type { RowKey, TransactionId } from '../../rpc/messages/txn.js';
@@ -162,8 +163,8 @@ export async function commitWithRetries(
 
 /** Returns a test for the reads whose rows the write does not lock. */
 function isUnlockedIn({ operations }: Write): (read: Unchanged) => boolean {
-  const written = new Set(operations.map(nameOf));
-  return ({ family, rows }) => !('key' in rows && written.has(nameOf({ family, key: rows.key })));
+  const written = new Set(operations.map(({ family, key }) => rowName(family, key)));
+  return ({ family, rows }) => !('key' in rows && written.has(rowName(family, rows.key)));
 }
 
 function needsValidation(write: Write): boolean {
@@ -473,9 +474,6 @@ export class Commit {
 
 const isLocking = ({ operations, conditions, clears }: WritePart): boolean =>
   operations.length + conditions.length + clears.length > 0;
-
-export const nameOf = ({ family, key }: RowKey): string =>
-  `${family} ${Buffer.from(key).toString('latin1')}`;
 
 function covers({ rows }: Unchanged, { key }: { readonly key: Uint8Array }): boolean {
   return 'key' in rows ? compareArrays(rows.key, key) === 0 : containsKey(rows, key);

@@ -12,11 +12,8 @@ export class FieldReader extends ByteReader {
   itemsMax = Number.POSITIVE_INFINITY;
 
   /** Starts to read another message. */
-  reset(bytes: Uint8Array, start: number, end: number): void {
-    this.bytes = bytes;
-    this.at = start;
-    this.end = end;
-    this.ok = true;
+  override reset(bytes: Uint8Array, start: number, end: number): void {
+    super.reset(bytes, start, end);
     this.items = 0;
     this.itemsMax = Number.POSITIVE_INFINITY;
   }
