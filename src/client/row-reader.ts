@@ -134,7 +134,7 @@ export class RowReader {
         first.at,
         contention,
       );
-      return { values: first.values.concat(rest.values), at: first.at };
+      return { values: first.values.concat(rest.values), at: first.at, nowMs: first.nowMs };
     }
   }
 
@@ -171,6 +171,7 @@ export class RowReader {
   ): Promise<ReadValues> {
     const values: (FoundValue | undefined)[] = [];
     let at = given;
+    let nowMs = 0;
     while (at === undefined || values.length < keys.length) {
       const page = keysWithin(keys, values.length);
       const bytes = page.reduce((sum, key) => sum + key.length, 0);
@@ -179,8 +180,9 @@ export class RowReader {
       const result = resultOf('get', await this.#calls.run(name, call, bytes, contention));
       for (const value of result.values) values.push(value);
       at ??= result.at;
+      nowMs = result.nowMs;
     }
-    return { values, at };
+    return { values, at, nowMs };
   }
 
   /** Implements `ClusterClient.scan`. */

@@ -1,9 +1,9 @@
 /** The client's side of atomic operations and `keepExpiry` (base/rows/row-update.ts), which the leader of a region resolves. */
 import { TimeoutError } from '../base/errors.js';
-import { combinedPut, type NumberUpdate, updatedValue } from '../base/rows/row-update.js';
+import type { NumberUpdate } from '../base/rows/row-update.js';
 import { decodeNumber } from '../base/rows/stored-number.js';
 import { atomicOperation, type AtomicInput, type RowEntry } from '../engine/requests.js';
-import type { FoundValue, PutOperation, RowOperation } from '../rpc/messages/kv.js';
+import type { FoundValue, PutOperation } from '../rpc/messages/kv.js';
 import { ownValue } from './cluster-scan.js';
 
 /** The name of the read that asks the stores for versions. */
@@ -39,18 +39,4 @@ export function resultNumber(
       hint: 'Read the key, and do not repeat the call',
     },
   );
-}
-
-/** Returns the one write that has the effect of `before` followed by `next`. @throws the errors of `combinedPut` */
-export function combinedWrite(before: RowOperation | undefined, next: PutOperation): PutOperation {
-  if (before === undefined) return next;
-  if (before.type === 'del') return { ...next, update: undefined };
-  return { ...before, ...combinedPut(before, next, next.key) };
-}
-
-/** Returns the row that a buffered put makes of the row in the transaction's snapshot. @throws the errors of `updatedValue` */
-export function rowAfter(put: PutOperation, stored: FoundValue | undefined): FoundValue {
-  if (put.update === undefined || stored === undefined)
-    return { value: put.value, expiresAt: put.expiresAt };
-  return { value: updatedValue(put, stored.value, put.key), expiresAt: stored.expiresAt };
 }

@@ -111,8 +111,10 @@ describe.each([
     expect(again).toEqual({ offsetMs: addedMs, addedMs: 0 });
 
     const expiresAt = world.nowMs + 3_000;
-    const both = db.transaction((txn) => {
+    const both = db.transaction(async (txn) => {
       for (const key of ['b', 'y']) txn.put(key, '1', { expiresAt });
+      // The snapshot is in cluster time, which is two days past this expiry.
+      expect(await txn.get('b')).toBe('1');
     });
     await world.settled(both);
     const copy = db.transaction(

@@ -6,11 +6,10 @@
 import { checkNumeric } from '../../base/arguments.js';
 import { compareArrays, detach } from '../../base/bytes/bytes.js';
 import { containsKey, isEmptyRange, type UserRange } from '../../base/key-range.js';
-import type { RowOperation } from '../../rpc/messages/kv.js';
 import { type ClusterScan, rangeFrom, type Row, type ScanPlan } from '../cluster-scan.js';
 import { keyAfter } from '../../engine/key-range.js';
 import type { Key } from '../../engine/requests.js';
-import { rowAfter } from '../updates.js';
+import { type OwnWrite, rowAfter } from './own-write.js';
 import type { RangeSet } from './range-set.js';
 
 const NOTHING = new Uint8Array(0);
@@ -18,11 +17,13 @@ const NOTHING = new Uint8Array(0);
 export interface TransactionScanParts {
   readonly plan: ScanPlan;
   /** The buffered writes within the range, in ascending key order. */
-  readonly own: readonly RowOperation[];
+  readonly own: readonly OwnWrite[];
   /** The stored rows in these ranges are hidden. */
   readonly deleted: RangeSet;
   /** Opens a scan of the stored rows. It is called when the first row is requested, and again after each seek. */
   open(plan: ScanPlan): Promise<ClusterScan>;
+  /** Returns the wall time of the snapshot, which is known once the stored rows have been read. */
+  timeMs(): number;
   /** Called with each key range that the scan has covered. */
   onRead(range: UserRange): void;
   /** Called with each stored row that the scan returns, or that a buffered write replaces. */
@@ -38,7 +39,7 @@ export interface TransactionScanParts {
 export class TransactionScan implements AsyncIterable<Row> {
   readonly #parts: TransactionScanParts;
   /** The remaining buffered writes, ordered so that the next one in the scan's direction is last. */
-  #own: RowOperation[];
+  #own: OwnWrite[];
   /** The part of the plan's range from the last seek on. Each seek replaces the object. */
   #range: UserRange;
   #stored: ClusterScan | undefined;
@@ -115,7 +116,7 @@ export class TransactionScan implements AsyncIterable<Row> {
     this.#own = this.#ownInRange();
   }
 
-  #ownInRange(): RowOperation[] {
+  #ownInRange(): OwnWrite[] {
     const own = this.#parts.own.filter(({ key }) => containsKey(this.#range, key));
     return this.#parts.plan.isReverse ? own : own.reverse();
   }
@@ -150,15 +151,16 @@ export class TransactionScan implements AsyncIterable<Row> {
   }
 
   /** `stored` is the row of the same key in the snapshot. */
-  #ownRow(own: RowOperation, stored: Row | undefined): Row | undefined {
+  #ownRow(own: OwnWrite, stored: Row | undefined): Row | undefined {
     if (own.type === 'del') return undefined;
     const key = detach(own.key, 0, own.key.length);
-    if (this.#parts.plan.isKeysOnly) {
-      const { expiresAt } = own.update === undefined ? own : (stored ?? own);
-      return { key, value: NOTHING, expiresAt };
-    }
-    const { value, expiresAt } = rowAfter(own, stored);
-    return { key, value: detach(value, 0, value.length), expiresAt };
+    const { isKeysOnly } = this.#parts.plan;
+    // An update keeps the expiry of a stored row, whose value a scan of keys has not fetched.
+    const isKept = isKeysOnly && own.update !== undefined && stored !== undefined;
+    const row = isKept ? stored : rowAfter(own, stored, this.#parts.timeMs());
+    if (row === undefined) return undefined;
+    const { value, expiresAt } = row;
+    return { key, value: isKeysOnly ? NOTHING : detach(value, 0, value.length), expiresAt };
   }
 
   /** Returns the next `count` rows, or fewer if the scan ends. @throws (rejects) the errors of `ClusterTransaction.get` */
@@ -220,11 +222,7 @@ export class TransactionScan implements AsyncIterable<Row> {
 }
 
 /** Negative if the buffered write comes first, and positive if the stored row does. 0 means the same key, where the write wins. */
-function orderOf(
-  own: RowOperation | undefined,
-  stored: Row | undefined,
-  isReverse: boolean,
-): number {
+function orderOf(own: OwnWrite | undefined, stored: Row | undefined, isReverse: boolean): number {
   if (own === undefined) return 1;
   if (stored === undefined) return -1;
   const order = compareArrays(own.key, stored.key);

@@ -7,7 +7,7 @@
  * 3. The commit sends one write call with the buffered writes and the rows that must be unchanged since the snapshot.
  * cluster-calls.ts commits it in one phase if it touches one region, and through two-phase-commit.ts otherwise.
  *
- * A transaction that has read no stored row has no snapshot, so its commit is a blind write that cannot conflict.
+ * A transaction that has read no stored row depends on none, so its commit is a blind write that cannot conflict.
  */
 import { detach } from '../../base/bytes/bytes.js';
 import type { Env, Timer } from '../../base/env.js';
@@ -51,9 +51,10 @@ import {
 } from '../../rpc/messages/kv.js';
 import { ClusterScan, ownValue, type ScanPlan } from '../cluster-scan.js';
 import { keyRangeOf, rangeToClear } from '../../engine/key-range.js';
-import { atomicPutOf, entryOf, GET_ENTRY, rowAfter } from '../updates.js';
+import { atomicPutOf, entryOf, GET_ENTRY } from '../updates.js';
 import type { Contention } from '../write/contention.js';
 import type { ManagedAttempt } from './managed-attempt.js';
+import { hasFixedExpiry, type OwnWrite, putAt, rowAfter } from './own-write.js';
 import { type ClusterSavepoint, rowName, WriteBuffer } from './write-buffer.js';
 import { withRanges } from '../write/range-write.js';
 import { ReadSet } from './read-set.js';
@@ -102,6 +103,8 @@ export interface TransactionPutOptions extends ClusterReadOptions {
 export interface ReadValues {
   readonly values: readonly (FoundValue | undefined)[];
   readonly at: ReadSnapshot;
+  /** The wall time that a store has reported with the values, or 0 if the read needed no request. */
+  readonly nowMs: number;
 }
 
 /** The operations that a transaction needs from its client. */
@@ -170,6 +173,10 @@ export class ClusterTransaction implements Attempted<object> {
   /** The snapshot of all reads, which the first read takes. `#at` holds it once the promise has resolved. */
   #snapshot: Promise<ReadSnapshot> | undefined = undefined;
   #at: ReadSnapshot | undefined = undefined;
+  /** The wall time of the snapshot, or 0 until a store has responded to a read. */
+  #timeMs = 0;
+  /** False while the transaction has asked for no stored row. It may still have taken a snapshot, to judge the expiry of its writes. */
+  #hasRead = false;
   #state: 'open' | 'committing' | TransactionEnd = 'open';
   #outcome: Promise<void> | undefined = undefined;
   #failure: unknown = undefined;
@@ -221,7 +228,7 @@ export class ClusterTransaction implements Attempted<object> {
 
   /** True if the time of the snapshot has reached `expiresAt`. It is false before the first read. @internal */
   hasReached(expiresAt: number): boolean {
-    return this.#at !== undefined && expiresAt <= this.#at.timeMs;
+    return this.#timeMs > 0 && expiresAt <= this.#timeMs;
   }
 
   /** Like `getMany`, but with the version and the expiry time of each row. @internal */
@@ -250,15 +257,30 @@ export class ClusterTransaction implements Attempted<object> {
     const asked = keys.filter((_, i) => needsStored(own[i]));
     this.#noteRead(own);
     const values = asked.length === 0 ? [] : await this.#stored(call, family, asked);
+    const expiring = this.#timeMs === 0 ? own.find((one) => one && hasFixedExpiry(one)) : undefined;
+    if (expiring !== undefined) await this.#learnTime(call, expiring);
     this.#mustBeOpen(call);
     let next = 0;
     return own.map((write) => {
       const stored = needsStored(write) ? values[next++] : undefined;
       if (write?.type !== 'put') return stored;
-      const { value, expiresAt } = rowAfter(write, stored);
+      const row = rowAfter(write, stored, this.#timeMs);
       // The caller owns the value and may change it, which must not change the buffered write.
-      return { value: detach(value, 0, value.length), expiresAt };
+      return row && { value: detach(row.value, 0, row.value.length), expiresAt: row.expiresAt };
     });
+  }
+
+  /** Takes the snapshot, and learns its time from a read of the write's key. The transaction does not depend on that row. */
+  #learnTime(call: string, { family, key }: OwnWrite): Promise<unknown> {
+    return this.#readStored(call, family, [key]);
+  }
+
+  /**
+   * Records the time of the snapshot from the wall time in a response, which is normally later. After a realignment, the snapshot is in
+   * a cluster time that is ahead of all wall times (raftstore/time/wall-times.ts), and the time of the first response stands for it.
+   */
+  #noteTime({ timeMs }: ReadSnapshot, nowMs: number): void {
+    if (this.#timeMs === 0) this.#timeMs = Math.min(timeMs, nowMs);
   }
 
   #noteRead(writes: readonly (RowOperation | undefined)[]): void {
@@ -273,6 +295,7 @@ export class ClusterTransaction implements Attempted<object> {
     family: number,
     keys: readonly Uint8Array[],
   ): Promise<readonly (FoundValue | undefined)[]> {
+    this.#hasRead = true;
     const { values } = await this.#readStored(call, family, keys);
     for (const [i, key] of keys.entries()) {
       const expiresAt = values[i]?.expiresAt ?? 0;
@@ -304,9 +327,11 @@ export class ClusterTransaction implements Attempted<object> {
    * Awaits a read. If a region cannot serve the snapshot, the transaction fails with a conflict, so that it is retried at a new
    * one.
    */
-  async #awaitRead<T>(reading: Promise<T>): Promise<T> {
+  async #awaitRead<T extends ReadValues | Result>(reading: Promise<T>): Promise<T> {
     try {
-      return await reading;
+      const read = await reading;
+      if ('at' in read && 'nowMs' in read) this.#noteTime(read.at, read.nowMs);
+      return read;
     } catch (cause) {
       const startTs = this.#at?.version ?? 0;
       const error = hasCode(cause, 'NOKV_CHANGED')
@@ -362,7 +387,7 @@ export class ClusterTransaction implements Attempted<object> {
     const own = detach(bytes, 0, bytes.length);
     const row = { family, key: this.#host.keyBytes(family, key), value: own };
     const update = keepsExpiry(options) ? KEEP_EXPIRY : undefined;
-    this.#writes.add({ type: 'put', ...row, ttlMs, expiresAt, update });
+    this.#writes.add({ type: 'put', ...row, ttlMs, expiresAt, update }, this.#timeMs);
   }
 
   /**
@@ -389,6 +414,7 @@ export class ClusterTransaction implements Attempted<object> {
     const own = this.#host.keyBytes(familyOf(options), key);
     this.#writes.add(
       atomicPutOf({ type, key, value, ...options }, own, this.#host.env.clock.nowMs()),
+      this.#timeMs,
     );
   }
 
@@ -440,6 +466,7 @@ export class ClusterTransaction implements Attempted<object> {
       own,
       deleted: this.#writes.deleted,
       open: (rest) => this.#openScan(rest),
+      timeMs: () => this.#timeMs,
       onRead: (covered) => this.#recordRange(family, covered),
       onRow: ({ key, expiresAt }) => this.#noteExpiry(family, key, expiresAt),
       onEnd: (ended) => this.#scans.delete(ended),
@@ -449,6 +476,7 @@ export class ClusterTransaction implements Attempted<object> {
   }
 
   async #openScan(plan: ScanPlan): Promise<ClusterScan> {
+    this.#hasRead = true;
     if (this.#snapshot === undefined) {
       this.#setSnapshot(this.#host.readFirst('scan', plan.family, []).then(({ at }) => at));
     }
@@ -521,6 +549,11 @@ export class ClusterTransaction implements Attempted<object> {
   async #commit(): Promise<void> {
     try {
       const { operations, deleted } = this.#writes;
+      for (const [i, put] of operations.entries()) {
+        if (put.type !== 'put' || put.ifExpired === undefined) continue;
+        if (this.#timeMs === 0) await this.#learnTime('commit', put);
+        operations[i] = putAt(put, this.#timeMs);
+      }
       if (this.#at !== undefined && operations.some(hasUpdate))
         await this.#keepExpiries(operations);
       if (operations.length + deleted.list.length > 0) await this.#write(operations, deleted.list);
@@ -568,7 +601,7 @@ export class ClusterTransaction implements Attempted<object> {
 
   async #write(operations: readonly RowOperation[], clears: readonly RowRange[]): Promise<void> {
     const bytes = this.#writes.bytes;
-    const at = this.#at;
+    const at = this.#hasRead ? this.#at : undefined;
     // A transaction that has read nothing depends on no row, so no concurrent write can conflict with it.
     const isChecked = this.#options.detectConflicts && at !== undefined;
     // A range delete is a write of every key in the range, so it is validated at both isolation levels.

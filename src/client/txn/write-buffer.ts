@@ -9,14 +9,14 @@ import {
   WRITE_BYTES_MAX,
   WRITE_OPERATIONS_MAX,
 } from '../../rpc/messages/kv.js';
-import { combinedWrite } from '../updates.js';
+import { combinedWrite, type OwnWrite } from './own-write.js';
 import { RangeSet } from './range-set.js';
 
 export { rowName };
 
 interface Undo {
   readonly name: string;
-  readonly before: RowOperation | undefined;
+  readonly before: OwnWrite | undefined;
 }
 
 /** A point in a transaction's writes. `ClusterTransaction.savepoint` creates it, and `rollbackTo` returns to it. */
@@ -32,7 +32,7 @@ interface Saved {
 }
 
 export class WriteBuffer {
-  readonly #writes = new Map<string, RowOperation>();
+  readonly #writes = new Map<string, OwnWrite>();
   /** The undo log, which is kept from the first savepoint on. */
   readonly #undo: Undo[] = [];
   readonly #savepoints: Saved[] = [];
@@ -49,23 +49,25 @@ export class WriteBuffer {
     return this.#deleted;
   }
 
-  get operations(): RowOperation[] {
+  get operations(): OwnWrite[] {
     return [...this.#writes.values()];
   }
 
   /** Returns the last write of a key. For a key in a deleted range without a later write, that is a delete. */
-  find(family: number, key: Uint8Array): RowOperation | undefined {
+  find(family: number, key: Uint8Array): OwnWrite | undefined {
     const write = this.#writes.size === 0 ? undefined : this.#writes.get(rowName(family, key));
     return write ?? (this.#deleted.covers(family, key) ? { type: 'del', family, key } : undefined);
   }
 
   /**
-   * Buffers a write. An update is combined with the last write of its key.
+   * Buffers a write. An update is combined with the last write of its key. See `combinedWrite` for `reachedMs`.
    * @throws TransactionTooLargeError; the errors of `combinedPut`. The buffer is then unchanged.
    */
-  add(given: RowOperation): void {
+  add(given: RowOperation, reachedMs = 0): void {
     const isUpdate = given.type === 'put' && given.update !== undefined;
-    const operation = isUpdate ? combinedWrite(this.find(given.family, given.key), given) : given;
+    const operation = isUpdate
+      ? combinedWrite(this.find(given.family, given.key), given, reachedMs)
+      : given;
     const name = rowName(operation.family, operation.key);
     const before = this.#writes.get(name);
     const bytes = this.#bytes + sizeOf(operation) - (before === undefined ? 0 : sizeOf(before));
@@ -92,7 +94,7 @@ export class WriteBuffer {
   }
 
   /** Returns the writes within a range of one family, in key order. */
-  within(family: number, range: UserRange): RowOperation[] {
+  within(family: number, range: UserRange): OwnWrite[] {
     const isIn = (one: RowOperation): boolean =>
       one.family === family && containsKey(range, one.key);
     return this.operations.filter(isIn).sort((a, b) => compareArrays(a.key, b.key));
