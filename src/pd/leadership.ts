@@ -25,7 +25,7 @@ import type { LocalViews } from '../rpc/node-views.js';
 import { MEMBERS_VIEW } from '../rpc/pd-region.js';
 import { type PdRow, readSafePoints, SAFE_POINTS_ROW, safePointsRow } from './pd-rows.js';
 import { Registry } from './registry.js';
-import { HISTORY_STEPS, nextSafePoints } from './safe-points.js';
+import { assertSafePointsAdvance, HISTORY_STEPS, nextSafePoints } from './safe-points.js';
 import { DEFAULT_SCHEDULE, type ScheduleOptions, SILENT_MS } from './schedule/snapshot.js';
 import { forEachSlice, SLICE_LENGTH } from './slices.js';
 import { StoreCommands } from './store-commands.js';
@@ -255,6 +255,7 @@ export class Leadership {
     const historyMs = historyMsOf(this.#region.record, this.#defaultHistoryMs);
     const stepMs = this.#defaultHistoryMs / HISTORY_STEPS;
     const next = nextSafePoints(this.safePoints, { ...facts, historyMs, stepMs });
+    if (checksInvariants(this.#env)) assertSafePointsAdvance(this.safePoints, next, oldestRead);
     const { safePoint, released } = this.safePoints;
     return next.safePoint === safePoint && next.released === released ? this.safePoints : next;
   }

@@ -134,6 +134,7 @@ export class Routes {
     const reported = all.filter(({ status }) => status !== undefined).length;
     assert(reported === this.#reported, 'routes: the reported regions are counted');
     assert(joints === this.#joints, 'routes: the boundaries without a gap are counted');
+    this.shares.checkInvariants(all);
   }
 
   #count(known: KnownRoute, sign: 1 | -1): void {

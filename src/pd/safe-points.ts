@@ -6,6 +6,7 @@
  *   3. The remaining locks of such transactions are resolved. When no region has one left, PD releases the safe point, and compaction
  *      may drop the versions below it. Dropping them earlier could remove the commit record that decides a lock.
  */
+import { assert } from '../base/assert.js';
 import { EPOCH_MS, timestampOf } from '../base/time/timestamp.js';
 import { HISTORY_MS } from '../rpc/messages/history-window.js';
 import type { SafePoints } from '../rpc/messages/pd.js';
@@ -44,6 +45,21 @@ export function nextSafePoints(present: SafePoints, facts: HistoryFacts): SafePo
     safePoint,
     released: isLater ? Math.min(released, present.safePoint) : present.released,
   };
+}
+
+/** Asserts that PD may go from one pair of safe points to the next. `oldestRead` is that of `HistoryFacts`. */
+export function assertSafePointsAdvance(
+  present: SafePoints,
+  next: SafePoints,
+  oldestRead: number,
+): void {
+  const isLater = next.safePoint >= present.safePoint && next.released >= present.released;
+  assert(isLater, 'safe points: they only grow');
+  const passesRead =
+    next.safePoint > present.safePoint && oldestRead > 0 && next.safePoint >= oldestRead;
+  assert(!passesRead, 'safe points: none passes a running transaction');
+  const isEarly = next.released > present.released && next.released > present.safePoint;
+  assert(!isEarly, 'safe points: only one that the regions have received is released');
 }
 
 function nextSafePoint({ safePoint }: SafePoints, facts: HistoryFacts): number {

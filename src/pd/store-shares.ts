@@ -1,4 +1,5 @@
 /** What each store holds according to PD's routing table. The table updates these totals with every change, so reading them is free. */
+import { assert } from '../base/assert.js';
 import type { RegionStatus } from '../rpc/messages/status.js';
 import { type StoreTotals, weightOf } from './schedule/snapshot.js';
 
@@ -33,6 +34,17 @@ export class StoreShares {
   /** The ids of the stores that hold replicas. */
   get storeIds(): number[] {
     return [...this.#byStore].flatMap(([storeId, { replicas }]) => (replicas > 0 ? [storeId] : []));
+  }
+
+  /** Asserts that the numbers of replicas and leaders match these routes. Sums of loads have rounding errors, and are not checked. */
+  checkInvariants(routes: readonly CountedRoute[]): void {
+    const counted = new StoreShares();
+    for (const route of routes) counted.count(route, 1);
+    for (const [storeId, { replicas, leaders }] of this.#byStore) {
+      const share = counted.of(storeId);
+      const isSame = replicas === share.replicas && leaders === share.leaders;
+      assert(isSame, 'store shares: the totals match the routes');
+    }
   }
 
   /** Adds a region to the totals, or subtracts it. */

@@ -17,7 +17,7 @@
  * A batch that fails with a transient error is retried unchanged before any other. Skipping a part of it would leave a silent
  * gap.
  */
-import { assert } from '../base/assert.js';
+import { assert, checksInvariants } from '../base/assert.js';
 import type { Clock, Log } from '../base/env.js';
 import { ClosedError, type CorruptionError, type NokvError } from '../base/errors.js';
 import type { Failpoints } from '../base/failpoints.js';
@@ -87,7 +87,7 @@ interface AppliedWork extends Work {
 interface Batch {
   readonly regions: Map<Peer, RegionMeta>;
   readonly operations: BatchOperation[];
-  readonly host: Pick<ApplierHost, 'log' | 'peerOf'>;
+  readonly host: Pick<ApplierHost, 'log' | 'peerOf' | 'simulation'>;
 }
 
 /** A batch takes no more work beyond this size, because all other regions wait for it. */
@@ -436,6 +436,14 @@ function addToBatch(
     const change = decodeRegionEntry(entry.data, `entry ${entry.index} of region ${peer.regionId}`);
     nowMs = Math.max(nowMs, change.timeMs);
     if (change.rangeVersion !== changed.rangeVersion) continue;
+    if (
+      checksInvariants(batch.host) &&
+      changed.state === 'live' &&
+      changed.dependsOn !== undefined
+    ) {
+      const hasRows = change.operations.length > 0 || change.ingest !== undefined;
+      assert(!hasRows, 'applier: a prepared merge source takes no writes');
+    }
     decoded.push(change);
     refused = change.refused ?? refused;
     if (change.split !== undefined || change.merge !== undefined) {

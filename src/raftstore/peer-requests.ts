@@ -323,8 +323,7 @@ export class PeerRequests {
 
   /**
    * Queues a client request, or answers it at once with a stale read or a rejection. A `term` or `rangeVersion` of 0 in the
-   * request skips that check. A `lock` call is a prewrite; a `settle` call is a transaction's commit, rollback, status check or
-   * heartbeat.
+   * request skips that check.
    */
   handle(pending: PendingRequest): void {
     const { term, rangeVersion, call } = pending.request;

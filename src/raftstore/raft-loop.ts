@@ -13,6 +13,7 @@
  *
  * A peer acknowledges a vote or an entry only after its record is synced, and applies an entry only when it is durable in the local log.
  */
+import { assert, checksInvariants } from '../base/assert.js';
 import type { Env } from '../base/env.js';
 import type { Transport } from '../rpc/services.js';
 import {
@@ -20,7 +21,9 @@ import {
   isLocalTarget,
   LOCAL_APPEND_THREAD,
   type Message,
+  MSG_APP_RESP,
   MSG_SNAP,
+  MSG_VOTE_RESP,
 } from '../raft/core/index.js';
 import type { RaftLog } from '../raft/log/raft-log.js';
 import type { Applier } from './applier.js';
@@ -175,6 +178,10 @@ export class RaftLoop {
   }
 
   #dispatch(peer: Peer, message: Message, mayApplyLater: boolean): void {
+    if (checksInvariants(this.#host.env)) {
+      const isAcknowledgement = message.type === MSG_APP_RESP || message.type === MSG_VOTE_RESP;
+      assert(!isAcknowledgement, 'raft loop: an acknowledgement waits for the sync of its record');
+    }
     if (message.to === LOCAL_APPEND_THREAD) this.#append(peer, message);
     else if (isLocalTarget(message.to)) this.#apply(peer, message, mayApplyLater);
     else this.send(peer, message);

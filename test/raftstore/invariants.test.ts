@@ -4,9 +4,16 @@ import { AssertionError } from '../../src/base/assert.js';
 import { bootstrappedRegion } from '../../src/raftstore/lifecycle/initial-metadata.js';
 import { Peer } from '../../src/raftstore/peer.js';
 import type { UserRange } from '../../src/base/key-range.js';
-import { assertAdvances, assertDisjoint } from '../../src/raftstore/region/invariants.js';
+import type { RegionEntry } from '../../src/raftstore/region/entry.js';
+import {
+  assertAdvances,
+  assertDisjoint,
+  assertProposable,
+} from '../../src/raftstore/region/invariants.js';
 import type { RegionMeta } from '../../src/raftstore/region/metadata.js';
 import { SnapshotInstaller } from '../../src/raftstore/snapshot/install.js';
+import { Proposals } from '../../src/raftstore/write/proposals.js';
+import { deletion } from '../../src/raftstore/write/write-evaluator.js';
 import { wrapMethod } from '../patch.js';
 import { utf8 } from '../utf8.js';
 import { IDS, putCall } from './store-group.js';
@@ -66,6 +73,46 @@ describe('assertDisjoint', () => {
   });
 });
 
+describe('assertProposable', () => {
+  const region = {
+    ...bootstrappedRegion(1, 11, new Map([[1, 11]]), undefined),
+    ...range('b', 'm'),
+  };
+  const { rangeVersion } = region;
+  const entryOf = (change: Partial<RegionEntry>): RegionEntry => ({
+    ...{
+      rangeVersion,
+      version: 9,
+      timeMs: 1,
+      safePoint: 0,
+      keepFrom: 0,
+      commands: [],
+      operations: [],
+    },
+    ...change,
+  });
+  const write = (key: string, version = 9) => ({ operations: [deletion(0, utf8(key), version)] });
+  const split = (key: string) => ({ split: { key: utf8(key), regionId: 2, peers: new Map() } });
+  const ingest = (last: string) => ({
+    ingest: { family: 0, first: utf8('b'), last: utf8(last), table: utf8(''), expiryShiftMs: 0 },
+  });
+  const merge = (version: number): Partial<RegionEntry> => {
+    const source = { ...region, regionId: 2, dependsOn: { regionId: 1, version, index: 3 } };
+    return { merge: { kind: 'commit', memberVersion: 1, source } };
+  };
+
+  it.each<[string, Partial<RegionEntry>, Partial<RegionEntry>]>([
+    ['its rows lie in the region', write('b'), write('m')],
+    ['only a transaction', write('c'), write('c', 8)],
+    ['its ingested rows', ingest('l'), ingest('m')],
+    ['keys in both regions', split('c'), split('b')],
+    ['a merge commits', merge(rangeVersion), merge(rangeVersion - 1)],
+  ])('checks: %s', (message, right, wrong) => {
+    expect(() => assertProposable(region, entryOf(right), false)).not.toThrow();
+    expect(() => assertProposable(region, entryOf(wrong), false)).toThrow(message);
+  });
+});
+
 describe('a running store', () => {
   async function started(): Promise<{ two: TwoRegions; failureOf: (id: number) => string }> {
     const two = await new TwoRegions(1, { limits: { keptBytes: 500, keptBytesMax: 2000 } }).start();
@@ -91,6 +138,31 @@ describe('a running store', () => {
     await two.group.until(() => failureOf(victim) !== '');
     expect(failureOf(victim)).toContain('the epoch version only grows');
     expect(failureOf(leader)).toBe('');
+  });
+
+  it('stops when an entry that it has answered is lost', async () => {
+    const { two, failureOf } = await started();
+    const leader = await two.leaderOf(1);
+    onTestFinished(
+      wrapMethod(Proposals.prototype, 'settle', function (original, ...args) {
+        return original.apply(this, args).map(({ proposal }) => ({ proposal, isApplied: false }));
+      }),
+    );
+    await two.group.do(putCall('a', '2'), two.group.name());
+    await two.group.until(() => failureOf(leader) !== '');
+    expect(failureOf(leader)).toContain('an entry that was answered takes effect');
+  });
+
+  it('stops when a prepared merge source applies a write', async () => {
+    const { two, failureOf } = await started();
+    const leader = await two.leaderOf(1);
+    const victim = IDS.find((id) => id !== leader) ?? 0;
+    const { region } = two.peerOn(victim, 1) as Peer;
+    const dependsOn = { regionId: 2, version: 99, index: region.applied };
+    two.group.stores.get(victim)?.regions.startPeer({ ...region, dependsOn });
+    await two.group.do(putCall('a', '2'), two.group.name());
+    await two.group.until(() => failureOf(victim) !== '');
+    expect(failureOf(victim)).toContain('a prepared merge source takes no writes');
   });
 
   it('stops when two of its regions overlap', async () => {

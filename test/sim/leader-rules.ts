@@ -33,11 +33,17 @@ const inDrill = (...rule: Parameters<typeof without>): KnownBug => ({
 });
 
 export const LEADER_RULES: readonly KnownBug[] = [
-  inDrill('1: a leader evaluates before it has applied an entry of its term', WRONG_WRITES, [
-    'raftstore/peer-requests.ts',
-    'if (this.#peer.region.appliedTerm === this.#peer.term) {\n      this.#writes.propose(',
-    'if (this.timestamps === undefined || this.#peer.region.appliedTerm === this.#peer.term) {\n      this.#writes.propose(',
-  ]),
+  inDrill(
+    '1: a leader evaluates before it has applied an entry of its term',
+    WRONG_WRITES,
+    [
+      'raftstore/peer-requests.ts',
+      'if (this.#peer.region.appliedTerm === this.#peer.term) {\n      this.#writes.propose(',
+      'if (this.timestamps === undefined || this.#peer.region.appliedTerm === this.#peer.term) {\n      this.#writes.propose(',
+    ],
+    // The store's own assertion would stop it before the simulator's checkers see the effect.
+    [WRITE_QUEUE, 'region.appliedTerm === this.#host.term,', 'true,'],
+  ),
   // The entry then gets a version from the past. Older snapshots show the write, and TTLs and the deadlines of pops use that time.
   inDrill(
     '1: a leader evaluates without a timestamp from PD',

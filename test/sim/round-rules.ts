@@ -29,6 +29,9 @@ function without(
   return { name: `rounds: ${name}`, scenario, breaks, edits };
 }
 
+/** The store's own assertion would stop it before the simulator's checkers see the effect of a wrong answer. */
+const TRUSTS_ANSWERS: Removal = [QUEUE, 'assert(isApplied && isKept,', 'assert(true,'];
+
 /** Lets the reads for which the expression `condition` holds pass the answered entries. */
 const readsSkipAnswered = (condition: string): Removal => [
   'read/read-queue.ts',
@@ -89,6 +92,7 @@ export const ROUND_RULES: readonly KnownBug[] = [
       'proposals.add(proposal); proposal.isLate = this.isChangingRange;',
     ],
     [QUEUE, 'const isKept = ', 'const isKept = !proposal.isLate && '],
+    TRUSTS_ANSWERS,
   ),
   without(
     'a watcher does not force the apply',
@@ -118,11 +122,17 @@ export const ROUND_RULES: readonly KnownBug[] = [
       'this.#list.slice(this.#answered).findLast(({ entry }) => entry.operations',
     ],
   ),
-  without("the commit of another leader's entry answers a write", 'atomic', [
-    PROPOSALS,
-    'if (proposal?.index !== index || proposal.term !== term) return false;',
-    'if (proposal?.index !== index) return false;',
-  ]),
+  without(
+    "the commit of another leader's entry answers a write",
+    'atomic',
+    [
+      PROPOSALS,
+      'if (proposal?.index !== index || proposal.term !== term) return false;',
+      'if (proposal?.index !== index) return false;',
+    ],
+    WRONG_RESULTS,
+    TRUSTS_ANSWERS,
+  ),
   without('writes do not see the answered entries', 'atomic', [
     PROPOSALS,
     'return this.#rows.get(name);',

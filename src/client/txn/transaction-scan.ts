@@ -4,6 +4,7 @@
  * for the read set.
  */
 import { checkNumeric } from '../../base/arguments.js';
+import { assert } from '../../base/assert.js';
 import { compareArrays, detach } from '../../base/bytes/bytes.js';
 import { containsKey, isEmptyRange, type UserRange } from '../../base/key-range.js';
 import { type ClusterScan, rangeFrom, type Row, type ScanPlan } from '../cluster-scan.js';
@@ -20,6 +21,7 @@ export interface TransactionScanParts {
   readonly own: readonly OwnWrite[];
   /** The stored rows in these ranges are hidden. */
   readonly deleted: RangeSet;
+  readonly checksInvariants: boolean;
   /** Opens a scan of the stored rows. It is called when the first row is requested, and again after each seek. */
   open(plan: ScanPlan): Promise<ClusterScan>;
   /** Returns the wall time of the snapshot, which is known once the stored rows have been read. */
@@ -92,6 +94,10 @@ export class TransactionScan implements AsyncIterable<Row> {
       const row = order > 0 ? stored : own && this.#ownRow(own, order === 0 ? stored : undefined);
       if (own === undefined && stored === undefined) this.#end(true);
       if (row === undefined) continue;
+      if (this.#parts.checksInvariants && this.#last !== undefined) {
+        const step = compareArrays(row.key, this.#last) * (this.#parts.plan.isReverse ? -1 : 1);
+        assert(step > 0, 'transaction scan: each key comes once, in order');
+      }
       this.#left--;
       this.#last = detach(row.key, 0, row.key.length);
       return row;

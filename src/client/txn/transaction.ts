@@ -9,6 +9,7 @@
  *
  * A transaction that has read no stored row depends on none, so its commit is a blind write that cannot conflict.
  */
+import { checksInvariants } from '../../base/assert.js';
 import { detach } from '../../base/bytes/bytes.js';
 import type { Env, Timer } from '../../base/env.js';
 import {
@@ -465,6 +466,7 @@ export class ClusterTransaction implements Attempted<object> {
       plan,
       own,
       deleted: this.#writes.deleted,
+      checksInvariants: checksInvariants(this.#host.env),
       open: (rest) => this.#openScan(rest),
       timeMs: () => this.#timeMs,
       onRead: (covered) => this.#recordRange(family, covered),

@@ -101,9 +101,10 @@ export class TsoAllocator {
     return isReady ? this.#timestamps.nowMs() : undefined;
   }
 
-  /** See `Timestamps.checkInvariants`. */
+  /** See `Timestamps.checkInvariants` and `Ids.checkInvariants`. */
   checkInvariants(): void {
     this.#timestamps.checkInvariants();
+    this.#ids.checkInvariants();
   }
 
   /** Why PD gives out no timestamps yet; '' if it does. */

@@ -2,6 +2,7 @@
  * The allocator of store and region ids during one PD term. No id is allocated twice. Ids start far above those that operators
  * write into topology files, and skip every id that is reported as in use.
  */
+import { assert } from '../../base/assert.js';
 import { NokvError } from '../../base/errors.js';
 import { EPOCH_MS } from '../../base/time/timestamp.js';
 
@@ -20,6 +21,8 @@ const ID_MAX = 2 ** 39;
 export class Ids {
   #next: number;
   #until: number;
+  /** The highest id that this leader has allocated, or 0. */
+  #last = 0;
 
   /** `until` is the bound that the previous leader persisted, or 0 if there was none. */
   constructor(until: number) {
@@ -59,11 +62,18 @@ export class Ids {
     const first = this.#next;
     if (first + count > this.#until) return 0;
     this.#next += count;
+    this.#last = this.#next - 1;
     return first;
   }
 
   boundFor(count: number): number {
     return this.#next + count + AHEAD;
+  }
+
+  /** Asserts that neither this leader nor the next one would allocate an id again. */
+  checkInvariants(): void {
+    assert(this.#last < this.#next, 'ids: none is allocated twice');
+    assert(this.#last === 0 || this.#last < this.#until, 'ids: all are below the persisted bound');
   }
 
   /** Records that this bound is durable. */

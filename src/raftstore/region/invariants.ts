@@ -1,6 +1,14 @@
-/** Assertions on region metadata. A failure is a bug of the store, which stops rather than serve or replicate wrong data. */
+/** Assertions on region metadata and entries. A failure is a bug of the store, which stops rather than serve or replicate wrong data. */
 import { assert } from '../../base/assert.js';
-import { byStart, containsRange, overlaps, type UserRange } from '../../base/key-range.js';
+import {
+  byStart,
+  compareStarts,
+  containsKey,
+  containsRange,
+  overlaps,
+  type UserRange,
+} from '../../base/key-range.js';
+import type { RegionEntry } from './entry.js';
 import type { RegionMeta } from './metadata.js';
 
 /** Asserts that `next` can follow `previous` on one replica, through applied entries or a snapshot. Cheap enough for every batch. */
@@ -26,6 +34,35 @@ export function assertDisjoint(ranges: readonly UserRange[]): void {
   for (let i = 1; i < sorted.length; i++) {
     const isDisjoint = !overlaps(sorted[i - 1] as UserRange, sorted[i] as UserRange);
     assert(isDisjoint, 'store: the ranges of its regions do not overlap');
+  }
+}
+
+/**
+ * Asserts that the leader of a region may propose an entry. `isTxnStep` is true if the entry changes locks or commit records. It visits
+ * every row of the entry, so callers run it only when costly checks are on.
+ */
+export function assertProposable(region: RegionMeta, entry: RegionEntry, isTxnStep: boolean): void {
+  const { operations, ingest, split, merge } = entry;
+  for (const { key, version } of operations) {
+    assert(containsKey(region, key as Uint8Array), 'entry: its rows lie in the region');
+    assert(
+      isTxnStep || version === entry.version,
+      'entry: only a transaction writes at another version',
+    );
+  }
+  if (ingest !== undefined) {
+    const isInside = containsKey(region, ingest.first) && containsKey(region, ingest.last);
+    assert(isInside, 'entry: its ingested rows lie in the region');
+  }
+  if (split !== undefined) {
+    const isInside = containsKey(region, split.key) && compareStarts(region.start, split.key) < 0;
+    assert(isInside, 'entry: a split leaves keys in both regions');
+  }
+  if (merge?.kind === 'commit') {
+    const target = merge.source.dependsOn;
+    const isPrepared =
+      target?.regionId === region.regionId && target.version === region.rangeVersion;
+    assert(isPrepared, 'entry: a merge commits at the epoch version that its source has recorded');
   }
 }
 

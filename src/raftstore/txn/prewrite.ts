@@ -16,7 +16,7 @@
  * The leader evaluates each step into plain row changes, and followers only apply those. Locks and commit records are rows in column
  * families of their own, so they move with splits, merges and Raft snapshots. Every step is idempotent and may be retried.
  */
-import { assert, INVARIANTS } from '../../base/assert.js';
+import { assert, checksInvariants } from '../../base/assert.js';
 import { ConflictError, NokvError } from '../../base/errors.js';
 import { rowName } from '../../base/rows/row-name.js';
 import { KIND_PUT } from '../../engine/entry.js';
@@ -87,13 +87,10 @@ function ttlOrigin({ transaction, startTs: readTs }: PrewriteCall, nowMs: number
 }
 
 /** Adds a lock to the entry, or replaces a lock of the same transaction. */
-export function putLock(
-  { locks, draft }: TxnContext,
-  { family, key }: RowKey,
-  lock: LockRecord,
-): void {
+export function putLock(context: TxnContext, { family, key }: RowKey, lock: LockRecord): void {
+  const { locks, draft } = context;
   const { startTs } = lock;
-  if (INVARIANTS) {
+  if (checksInvariants(context)) {
     const owner = locks.on({ family, key }, draft.changes)?.start ?? startTs;
     assert(owner === startTs, 'prewrite: a lock never replaces the lock of another transaction');
   }

@@ -8,6 +8,7 @@
 import { assert } from '../../base/assert.js';
 import { compareArrays } from '../../base/bytes/bytes.js';
 import { rowName } from '../../base/rows/row-name.js';
+import type { SimulationHooks } from '../../base/simulation.js';
 import type { BatchOperation } from '../../engine/batch.js';
 import { KIND_PUT } from '../../engine/entry.js';
 import { commitRecordsOf, locksOf, ROW_FAMILIES } from '../../engine/key.js';
@@ -37,6 +38,7 @@ export interface TxnContext {
   /** The log entry to which the step adds its row changes. */
   readonly draft: EntryDraft;
   readonly limits: TxnLimits;
+  readonly simulation?: SimulationHooks | undefined;
   /** The key that the request names. Its locks are resolved first, because a client may be waiting for them. */
   readonly firstKey?: Uint8Array;
 }

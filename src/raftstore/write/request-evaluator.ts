@@ -138,8 +138,11 @@ export class RequestEvaluator {
     this.#host.space.admit(region, call, write.bytes);
     checkNotLost(db.lost, region, call);
     if (call.kind === 'prewrite' || call.kind === 'resolve') {
-      const { txnLimits: limits } = this.#host;
-      const result = evaluateTxnStep({ db, locks, writes, region, draft, limits }, call);
+      const { txnLimits: limits, simulation } = this.#host;
+      const result = evaluateTxnStep(
+        { db, locks, writes, region, draft, limits, simulation },
+        call,
+      );
       if (result.kind === 'resolve' && result.state !== 'open')
         this.#release(holderOfLocks(call.transaction.startTs));
       return { client: 0, number: 0, unmet: -1, untilMs, reply: found(result), resolve };

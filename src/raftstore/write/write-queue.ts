@@ -23,6 +23,7 @@ import { STILL_WAITING } from '../../rpc/messages/txn.js';
 import { isKeepAlive } from '../../rpc/request-cost.js';
 import { mergingError } from '../region-checks.js';
 import type { RegionEntry } from '../region/entry.js';
+import { assertProposable } from '../region/invariants.js';
 import type { RegionMeta } from '../region/metadata.js';
 import {
   EXPIRED,
@@ -247,6 +248,11 @@ export class WriteQueue implements AdminProposer {
   propose(mayStartRound: boolean): void {
     if (this.isBlocked) return;
     const { timestamps, order, region } = this.#host;
+    if (checksInvariants(this.#host))
+      assert(
+        region.appliedTerm === this.#host.term,
+        'write-queue: the leader has applied its own term',
+      );
     if (region.dependsOn !== undefined) {
       this.refuseAll(refusedFor(mergingError(region.dependsOn)));
       return;
@@ -459,6 +465,13 @@ export class WriteQueue implements AdminProposer {
       ...(draft.isTimestamp ? { closed: version } : {}),
       ...more,
     };
+    if (checksInvariants(this.#host)) {
+      assertProposable(region, entry, !changes.isEmpty);
+      assert(
+        !order.isLocalOrder || version >= from,
+        'write-queue: local order starts in the refused interval',
+      );
+    }
     const data = this.#tryToPropose(entry);
     if (!(data instanceof Uint8Array)) {
       for (const waiter of waiters) {
@@ -497,14 +510,14 @@ export class WriteQueue implements AdminProposer {
   ): void {
     const first = (entries[0] as Entry).index;
     const termAt = (index: number): number => (entries[index - first] as Entry).term;
-    for (const { proposal, isApplied } of this.#host.proposals.settle(
-      applied,
-      appliedTerm,
-      termAt,
-    )) {
+    const { proposals } = this.#host;
+    const answeredIndex = checksInvariants(this.#host) ? (proposals.lastAnswered?.index ?? 0) : 0;
+    for (const { proposal, isApplied } of proposals.settle(applied, appliedTerm, termAt)) {
       if (proposal.entry.ingest !== undefined)
         this.#release(holderOfIngest(proposal.entry.version));
       const isKept = proposal.entry.rangeVersion === rangeVersion;
+      if (proposal.index > 0 && proposal.index <= answeredIndex)
+        assert(isApplied && isKept, 'write-queue: an entry that was answered takes effect');
       for (const { reply, resolve } of proposal.waiters) {
         if (!isApplied) resolve?.(NOT_LEADER);
         else if (isKept) resolve?.(reply);
