@@ -99,6 +99,30 @@ export function hashEncodedKey(bytes: Uint8Array, start: number, length: number)
   return mixHash(hash);
 }
 
+/** Computes `hashEncodedKey` for a sequence of keys. It resumes after the prefix that a key shares with the previous one. */
+export class KeySequenceHasher {
+  /** The element `i` is the state of the hash after `i` bytes of the current key. */
+  #states: Int32Array = Int32Array.of(HASH_SEED);
+
+  /** Makes bytes[start, start + length) the current key. Its first `shared` bytes must be those of the previous key. */
+  next(bytes: Uint8Array, start: number, length: number, shared: number): void {
+    if (this.#states.length <= length) {
+      const grown = new Int32Array(2 * length);
+      grown.set(this.#states);
+      this.#states = grown;
+    }
+    const states = this.#states;
+    let hash = states[shared] as number;
+    for (let i = shared; i < length; i++)
+      states[i + 1] = hash = Math.imul(hash ^ (bytes[start + i] as number), HASH_PRIME);
+  }
+
+  /** Returns the hash of the first `length` bytes of the current key. */
+  hashOf(length: number): number {
+    return mixHash(this.#states[length] as number);
+  }
+}
+
 /**
  * A reusable buffer for one encoded key. It encodes and hashes in one pass without allocating. `bytes[0, length)` is the encoded
  * key, and is valid until the next call of `encode`.

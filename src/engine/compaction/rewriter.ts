@@ -7,7 +7,7 @@
  * A generator: it yields after every 64 KiB or so of input or moved values, so that tests can interleave
  * it, and looks at the cancel flag there.
  */
-import { copyBytes, EMPTY_BYTES, equalBytes } from '../../base/bytes/bytes.js';
+import { copyBytes, EMPTY_BYTES, sharedPrefixLength } from '../../base/bytes/bytes.js';
 import { ClosedError } from '../../base/errors.js';
 import { KIB } from '../../base/limits.js';
 import { KIND_DELETE, KIND_VALUE_POINTER, NO_EXPIRY } from '../entry.js';
@@ -75,7 +75,16 @@ export class Rewriter {
     let yieldAt = YIELD_BYTES;
     this.#checkCancelled();
     for (input.first(); input.valid; input.next()) {
-      if (!this.#isCurrentKey()) this.#startKey();
+      const { keyBytes, keyStart, keyLength } = input;
+      const shared = sharedPrefixLength(
+        this.#key,
+        0,
+        this.#keyLength,
+        keyBytes,
+        keyStart,
+        keyLength,
+      );
+      if (shared !== keyLength || shared !== this.#keyLength) this.#startKey(shared);
       this.#entriesIn++;
       this.#bytesIn += input.keyLength + input.valueLength;
       this.#handle();
@@ -113,17 +122,16 @@ export class Rewriter {
     }
   }
 
-  #isCurrentKey(): boolean {
-    const input = this.#input;
-    if (input.keyLength !== this.#keyLength) return false;
-    return equalBytes(input.keyBytes, input.keyStart, this.#key, 0, this.#keyLength);
-  }
-
-  #startKey(): void {
+  /** `shared` is the length of the prefix that the new key has in common with the previous one. */
+  #startKey(shared: number): void {
     const { keyBytes, keyStart, keyLength } = this.#input;
     this.#dropHeld();
-    if (this.#key.length < keyLength) this.#key = new Uint8Array(2 * keyLength);
-    copyBytes(keyBytes, keyStart, this.#key, 0, keyLength);
+    let kept = shared;
+    if (this.#key.length < keyLength) {
+      this.#key = new Uint8Array(2 * keyLength);
+      kept = 0;
+    }
+    copyBytes(keyBytes, keyStart + kept, this.#key, kept, keyLength - kept);
     this.#keyLength = keyLength;
     this.#isKeyStarted = false;
     this.#rules.startKey(keyBytes, keyStart, keyLength);

@@ -13,7 +13,7 @@ import { IoError, NokvError } from '../../base/errors.js';
 import { KIB, MIB } from '../../base/limits.js';
 import { KIND_DELETE, KIND_PUT, KIND_VALUE_POINTER, NO_EXPIRY } from '../entry.js';
 import { ForecastBuilder } from '../background/garbage-forecast.js';
-import { hashEncodedKey, keySuccessor } from '../key.js';
+import { KeySequenceHasher, keySuccessor } from '../key.js';
 import type { RangeTombstone } from '../range-tombstones.js';
 import { sumOfBytes, type TableMeta, type ValueLogReference } from '../table-meta.js';
 import {
@@ -100,6 +100,7 @@ export class TableBuilder {
   #written = 0;
   /** Stored size of a sealed block whose separator waits for the next key; 0 when none does. */
   #pendingSize = 0;
+  readonly #hasher = new KeySequenceHasher();
   #hashes: Uint32Array;
   #hashCount = 0;
   #scratch = EMPTY_BYTES;
@@ -292,7 +293,8 @@ export class TableBuilder {
       assert(isAscending, 'table builder: keys are out of order');
       assert(shared + 1 < keyLength, 'table builder: not an encoded key');
     }
-    this.#addHash(hashEncodedKey(keyBytes, keyStart, keyLength));
+    this.#hasher.next(keyBytes, keyStart, keyLength, shared);
+    this.#addHash(this.#hasher.hashOf(keyLength));
     if (this.#prefixRules !== undefined)
       this.#addPart(this.#prefixRules, shared, keyBytes, keyStart, keyLength);
   }
@@ -307,7 +309,7 @@ export class TableBuilder {
   ): void {
     const length = rules.partLength(keyBytes, keyStart, keyLength);
     // If the previous key shares the whole prefix, the prefix has been added already.
-    if (shared < length) this.#addHash(hashEncodedKey(keyBytes, keyStart, length));
+    if (shared < length) this.#addHash(this.#hasher.hashOf(length));
   }
 
   #addHash(hash: number): void {
