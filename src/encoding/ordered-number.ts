@@ -56,6 +56,16 @@ interface Magnitude {
   readonly groups: readonly number[];
 }
 
+/** A `Magnitude` whose groups are `groups[0, count)`. */
+interface CountedMagnitude {
+  readonly exponent: number;
+  readonly groups: ArrayLike<number>;
+  readonly count: number;
+}
+
+/** Holds the groups of the last result of `magnitudeOf`. */
+const GROUPS = new Uint8Array(NUMBER_GROUPS);
+
 /** @throws TypeError for NaN */
 export function writeNumber(writer: KeyWriter, value: number): void {
   if (value === 0) return writer.byte(ZERO);
@@ -80,41 +90,45 @@ export function writeBigint(writer: KeyWriter, value: bigint): void {
   for (let at = 0; at < end; at += DIGITS) {
     groups.push(parseInt(digits.slice(at, at + DIGITS).padEnd(DIGITS, '0'), 2));
   }
-  writeMagnitude(writer, { exponent: digits.length, groups }, isNegative, END_BIGINT);
+  writeMagnitude(
+    writer,
+    { exponent: digits.length, groups, count: groups.length },
+    isNegative,
+    END_BIGINT,
+  );
 }
 
 /** Decomposes a finite positive number. */
-function magnitudeOf(size: number): Magnitude {
+function magnitudeOf(size: number): CountedMagnitude {
   const isSubnormal = size < NORMAL_MIN;
   BITS.setFloat64(0, isSubnormal ? size * 2 ** SUBNORMAL_SHIFT : size);
   const high = BITS.getUint32(0);
   const low = BITS.getUint32(4);
   const exponent = (high >>> 20) - EXPONENT_BIAS - (isSubnormal ? SUBNORMAL_SHIFT : 0);
-  const groups = [
-    (high >>> 14) & GROUP_MAX,
-    (high >>> 8) & GROUP_MAX,
-    (high >>> 2) & GROUP_MAX,
-    ((high & 3) << 4) | (low >>> 28),
-    (low >>> 22) & GROUP_MAX,
-    (low >>> 16) & GROUP_MAX,
-    (low >>> 10) & GROUP_MAX,
-    (low >>> 4) & GROUP_MAX,
-    (low & 15) << 2,
-  ];
-  while (groups.length > 0 && groups[groups.length - 1] === 0) groups.pop();
-  return { exponent, groups };
+  GROUPS[0] = (high >>> 14) & GROUP_MAX;
+  GROUPS[1] = (high >>> 8) & GROUP_MAX;
+  GROUPS[2] = (high >>> 2) & GROUP_MAX;
+  GROUPS[3] = ((high & 3) << 4) | (low >>> 28);
+  GROUPS[4] = (low >>> 22) & GROUP_MAX;
+  GROUPS[5] = (low >>> 16) & GROUP_MAX;
+  GROUPS[6] = (low >>> 10) & GROUP_MAX;
+  GROUPS[7] = (low >>> 4) & GROUP_MAX;
+  GROUPS[8] = (low & 15) << 2;
+  let count = NUMBER_GROUPS;
+  while (count > 0 && GROUPS[count - 1] === 0) count--;
+  return { exponent, groups: GROUPS, count };
 }
 
 function writeMagnitude(
   writer: KeyWriter,
-  { exponent, groups }: Magnitude,
+  { exponent, groups, count }: CountedMagnitude,
   isNegative: boolean,
   end: number,
 ): void {
   writeExponent(writer, exponent, isNegative);
-  const last = Math.max(0, groups.length - 1);
+  const last = Math.max(0, count - 1);
   for (let i = 0; i <= last; i++) {
-    const group = groups[i] ?? 0;
+    const group = count === 0 ? 0 : (groups[i] as number);
     const mark = i < last ? MORE : end;
     writer.byte(groupByte(group, mark, isNegative));
   }
@@ -127,10 +141,12 @@ function groupByte(group: number, mark: number, isNegative: boolean): number {
 }
 
 function writeExponent(writer: KeyWriter, exponent: number, isNegative: boolean): void {
-  if (exponent >= 0 && exponent <= EXPONENT_IN_HEAD_MAX) {
+  if (exponent >= 0 && exponent <= EXPONENT_IN_HEAD_MAX)
     writer.byte(isNegative ? NEGATIVE_LAST - exponent : POSITIVE_FIRST + exponent);
-    return;
-  }
+  else writeLongExponent(writer, exponent, isNegative);
+}
+
+function writeLongExponent(writer: KeyWriter, exponent: number, isNegative: boolean): void {
   const digit = (value: number): void => {
     const shown = value & EXPONENT_DIGIT_MAX;
     writer.byte(LOWEST + (isNegative ? EXPONENT_DIGIT_MAX - shown : shown));

@@ -4,6 +4,7 @@
  */
 import { inspect } from 'node:util';
 import { detach } from '../base/bytes/bytes.js';
+import { pooledBytes } from '../base/bytes/pooled-bytes.js';
 import { NokvError, rangeError, typeError } from '../base/errors.js';
 import { readableKey } from '../base/text/escaped-text.js';
 import { prefixEnd } from '../base/key-range.js';
@@ -96,22 +97,27 @@ export class RowFormat {
 
   /** The stored key. @throws TypeError, RangeError naming it when it cannot be encoded */
   keyOf(key: unknown): Bytes {
-    return this.#whole(this.#encodeKey(key, (coder) => coder.encode(key)));
+    return this.#whole(this.#encodeKey(key, encodeWhole));
+  }
+
+  /** Like `keyOf`, for the key of a collection. The result is pooled (base/bytes/pooled-bytes.ts). */
+  pooledKeyOf(key: unknown): Buffer {
+    return joined(this.prefix, this.#encodeKey(key, encodeWhole), pooledBytes);
   }
 
   #whole(key: Bytes): Bytes {
     const { prefix } = this;
-    if (prefix.length > 0) return joined(prefix, key);
+    if (prefix.length > 0) return joined(prefix, key, newBytes);
     if (this.#key === BYTES || !isCollectionKey(key)) return key;
     throw rangeError(
       `Cannot use key ${shown(key)}: those that begin with bytes 255, 255 belong to collections`,
     );
   }
 
-  #encodeKey(key: unknown, encode: (coder: Coder) => Bytes): Bytes {
+  #encodeKey(key: unknown, encode: (coder: Coder, key: unknown) => Bytes): Bytes {
     try {
       if (isPrefixEnd(key)) throw new TypeError(END_IS_NO_KEY);
-      return encode(this.#key);
+      return encode(this.#key, key);
     } catch (error) {
       throw refusal(`Cannot use key ${shown(key)} as ${this.#key.label}`, error);
     }
@@ -215,8 +221,15 @@ function decodePart(coder: Coder, bytes: Uint8Array, start: number, length: numb
   return coder.decode(detach(bytes, start, length));
 }
 
-function joined(prefix: Uint8Array, key: Bytes): Uint8Array {
-  const whole = new Uint8Array(prefix.length + key.length);
+const encodeWhole = (coder: Coder, key: unknown): Bytes => coder.encode(key);
+const newBytes = (length: number): Uint8Array => new Uint8Array(length);
+
+function joined<B extends Uint8Array>(
+  prefix: Uint8Array,
+  key: Bytes,
+  allocate: (length: number) => B,
+): B {
+  const whole = allocate(prefix.length + key.length);
   whole.set(prefix);
   if (typeof key !== 'string') {
     whole.set(key, prefix.length);
@@ -225,7 +238,7 @@ function joined(prefix: Uint8Array, key: Bytes): Uint8Array {
   // A call of the native encoder costs more than this loop does for a usual key.
   for (let i = 0; i < key.length; i++) {
     const code = key.charCodeAt(i);
-    if (code >= ASCII_END) return joined(prefix, Buffer.from(key));
+    if (code >= ASCII_END) return joined(prefix, Buffer.from(key), allocate);
     whole[prefix.length + i] = code;
   }
   return whole;

@@ -6,7 +6,7 @@
  * The writer remembers the rows and claims that it has read or written, so each call sees the calls before it. A refused call buffers
  * nothing.
  *
- * The hot arrays are built with `push`. Optimized code gives the result of `map` another layout, which would deoptimize its readers.
+ * The hot arrays are not built with `map`, whose result has another layout in optimized code. That would deoptimize their readers.
  */
 import { compareArrays } from '../base/bytes/bytes.js';
 import { pooledCopy } from '../base/bytes/pooled-bytes.js';
@@ -49,7 +49,7 @@ type Plan = Change[] | Error;
 /** The stored keys of claims, by `Entry.claim`. */
 type Claims = Map<string, Uint8Array>;
 
-const NO_ENTRIES: Entries = [];
+const NO_ENTRIES: Entries = new Array<Entry>(0);
 const ABSENT: RowState = { value: undefined, version: 0, expiry: undefined, entries: NO_ENTRIES };
 
 export class RowWriter {
@@ -127,10 +127,10 @@ export class RowWriter {
   ): void {
     if (row === undefined) return;
     const value = indexes.length === 0 ? undefined : indexedValue(this.#keys, row.value);
-    const entries: (Entry | undefined)[] = [];
-    for (const index of indexes) {
-      const entry = entryOf(index, key, value);
-      entries.push(entry);
+    const entries = new Array<Entry | undefined>(indexes.length);
+    for (let i = 0; i < indexes.length; i++) {
+      const index = indexes[i] as LiveIndex;
+      const entry = (entries[i] = entryOf(index, key, value));
       if (entry?.claim === undefined || this.#owners.has(entry.claim)) continue;
       // Another row may hold the claim if a backfill has not reached this row, or if the claim's region has seen it expire first.
       if (index.state === 'ready' && row.expiresAt === 0) this.#owners.set(entry.claim, id);
@@ -143,19 +143,21 @@ export class RowWriter {
   /** Computes the entries of the last write of each row in a call, and adds their unknown claims to `claims`. */
   #plan(indexes: readonly LiveIndex[], writes: readonly Write[], claims: Claims): Plan {
     const keys = this.#keys;
-    const changes: Change[] = [];
-    for (const write of writes.length === 1 ? writes : lastWrites(writes)) {
-      const entries: Entry[] = [];
-      changes.push({ write, entries });
+    const last = writes.length === 1 ? writes : lastWrites(writes);
+    const changes = new Array<Change>(last.length);
+    for (let at = 0; at < last.length; at++) {
+      const write = last[at] as Write;
+      const entries = new Array<Entry>(write.value === undefined ? 0 : indexes.length);
+      changes[at] = { write, entries };
       if (write.value === undefined || indexes.length === 0) continue;
       // The entries come from the encoded value, because the encoding may change a field, as JSON does with a date.
       const value = indexedValue(keys, write.value);
-      for (const index of indexes) {
+      for (let i = 0; i < indexes.length; i++) {
+        const index = indexes[i] as LiveIndex;
         const entry = entryOf(index, write.key, value);
         if (entry === undefined) return unindexable(keys, index, write.key, value);
-        const { claim } = entry;
+        const { claim } = (entries[i] = entry);
         if (claim !== undefined && !this.#owners.has(claim)) claims.set(claim, entry.key);
-        entries.push(entry);
       }
     }
     return changes;
@@ -291,7 +293,7 @@ export class RowWriter {
 }
 
 /** Returns the last write of each row in a batch. A write with `keepExpiry` inherits the expiry of the write before it. */
-function lastWrites(writes: readonly Write[]): Iterable<Write> {
+function lastWrites(writes: readonly Write[]): Write[] {
   const last = new Map<string, Write>();
   for (const write of writes) {
     const before = last.get(write.id);
@@ -299,7 +301,7 @@ function lastWrites(writes: readonly Write[]): Iterable<Write> {
     else if (before.value === undefined) last.set(write.id, { ...write, keepsExpiry: false });
     else last.set(write.id, { ...before, value: write.value });
   }
-  return last.values();
+  return [...last.values()];
 }
 
 function holds({ value, version }: NonNullable<Write['condition']>, row: RowState): boolean {

@@ -1,5 +1,4 @@
 /** Validates and encodes a write when it is called, so that the caller may reuse its key and value at once. */
-import { pooledCopy } from '../base/bytes/pooled-bytes.js';
 import { rangeError, typeError } from '../base/errors.js';
 import { KEY_BYTES_MAX } from '../base/limits.js';
 import { writeOptions } from '../encoding/call-options.js';
@@ -49,9 +48,7 @@ export function writeOf(
   options: PutOptions | undefined,
   names: ReadonlySet<string>,
 ): Write {
-  // A key with a prefix is always encoded as bytes.
-  const encoded = format.keyOf(key) as Uint8Array;
-  const stored = pooledCopy(encoded, 0, encoded.length);
+  const stored = format.pooledKeyOf(key);
   if (stored.length > KEY_BYTES_MAX)
     throw rangeError(`Cannot use key: with its collection, it exceeds ${KEY_BYTES_MAX} bytes`);
   const bytes = value === DELETED ? undefined : valueBytes(Buffer.from(format.valueOf(value, key)));
