@@ -69,6 +69,33 @@ describe.each([
     expect(rows.map((row) => row?.expiresAt)).toEqual([future.expiresAt, 0, future.expiresAt, 0]);
   });
 
+  it('takes many updates with rising expiry times before its first read', async () => {
+    const { world, db, run, past, future } = await start();
+    const count = 20_000;
+    await run((txn) => {
+      txn.put('a', '5', past);
+      txn.put('z', '5', future);
+      for (let i = 1; i <= count; i++)
+        for (const key of ['a', 'z']) txn.add(key, 1, { expiresAt: future.expiresAt + i });
+    });
+    const rows = await world.settled(Promise.all([db.getEntry('a'), db.getEntry('z')]));
+    expect(rows.map((row) => [text(row?.value), row?.expiresAt])).toEqual([
+      [`${count}`, future.expiresAt + 1],
+      [`${count + 5}`, future.expiresAt],
+    ]);
+  });
+
+  it('does not refuse a sum that would be too large only if its put had expired', async () => {
+    const { world, db, run, future } = await start();
+    const large = Number.MAX_SAFE_INTEGER;
+    await run((txn) => {
+      txn.put('a', `${-large}`, future);
+      txn.add('a', large);
+      txn.add('a', large);
+    });
+    expect(text(await world.settled(db.get('a')))).toBe(`${large}`);
+  });
+
   it('cannot conflict if it has read only its own write', async () => {
     const { world, db, future } = await start();
     const txn = db.begin();

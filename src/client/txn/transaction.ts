@@ -277,8 +277,9 @@ export class ClusterTransaction implements Attempted<object> {
   }
 
   /**
-   * Records the time of the snapshot from the wall time in a response, which is normally later. After a realignment, the snapshot is in
-   * a cluster time that is ahead of all wall times (raftstore/time/wall-times.ts), and the time of the first response stands for it.
+   * Records the wall time of the snapshot when the first response arrives. That is normally the snapshot's own `timeMs`. After a
+   * realignment, `timeMs` is a cluster time that is ahead of all wall times (raftstore/time/wall-times.ts), so the store's wall time
+   * `nowMs` is used instead.
    */
   #noteTime({ timeMs }: ReadSnapshot, nowMs: number): void {
     if (this.#timeMs === 0) this.#timeMs = Math.min(timeMs, nowMs);
@@ -552,7 +553,7 @@ export class ClusterTransaction implements Attempted<object> {
     try {
       const { operations, deleted } = this.#writes;
       for (const [i, put] of operations.entries()) {
-        if (put.type !== 'put' || put.ifExpired === undefined) continue;
+        if (put.type !== 'put' || put.sources === undefined) continue;
         if (this.#timeMs === 0) await this.#learnTime('commit', put);
         operations[i] = putAt(put, this.#timeMs);
       }

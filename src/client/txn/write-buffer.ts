@@ -60,13 +60,13 @@ export class WriteBuffer {
   }
 
   /**
-   * Buffers a write. An update is combined with the last write of its key. See `combinedWrite` for `reachedMs`.
+   * Buffers a write. An update is combined with the last write of its key. See `combinedWrite` for `timeMs`.
    * @throws TransactionTooLargeError; the errors of `combinedPut`. The buffer is then unchanged.
    */
-  add(given: RowOperation, reachedMs = 0): void {
+  add(given: RowOperation, timeMs = 0): void {
     const isUpdate = given.type === 'put' && given.update !== undefined;
     const operation = isUpdate
-      ? combinedWrite(this.find(given.family, given.key), given, reachedMs)
+      ? combinedWrite(this.find(given.family, given.key), given, timeMs)
       : given;
     const name = rowName(operation.family, operation.key);
     const before = this.#writes.get(name);
