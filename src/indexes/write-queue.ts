@@ -174,7 +174,7 @@ async function commit(group: readonly Call[]): Promise<unknown> {
     );
     return undefined;
   } catch (error) {
-    if (group.length === 1 || !mayBeTooLarge(error)) {
+    if (group.length === 1 || !(mayBeTooLarge(error) || isHotKeyRefusal(error))) {
       for (const call of group) call.reject(error);
       return error;
     }
@@ -187,6 +187,11 @@ async function commit(group: readonly Call[]): Promise<unknown> {
 function optionsOf(group: readonly Call[]): { durability: Durability } | undefined {
   if (group.some(({ durability }) => durability === 'disk')) return { durability: 'disk' };
   return group.every(({ durability }) => durability === 'os') ? { durability: 'os' } : undefined;
+}
+
+/** True if `hotKeyWriteLimit` has refused a group. One hot key refuses the whole batch, although the other calls may be written. */
+function isHotKeyRefusal(error: unknown): boolean {
+  return hasCode(error, 'NOKV_BUSY') && (error as NokvError).details['queue'] === 'hot key';
 }
 
 export function mayBeTooLarge(error: unknown): boolean {

@@ -23,7 +23,7 @@ import {
 
 const keysOf = (users: Users): DefinedRows['keys'] => (users as unknown as DefinedRows).keys;
 
-async function start(options: { valueThreshold?: number } = {}) {
+async function start(options: { valueThreshold?: number; hotKeyWriteLimit?: number } = {}) {
   const env = newEnv();
   const db = await openDb(env, '/db', options);
   const users = await defineUsers(db);
@@ -136,6 +136,18 @@ describe('a write without a transaction', () => {
       undefined,
       'a',
     ]);
+    await expectIndexesToMatch(users);
+  });
+
+  it('refuses only the calls of a group that write a hot key', async () => {
+    const { users } = await start({ hotKeyWriteLimit: 20 });
+    await Promise.all(Array.from({ length: 20 }, (_, joined) => users.put('hot', { joined })));
+    const results = await Promise.all(
+      ['a', 'hot', 'b', 'hot', 'c'].map((key) =>
+        users.put(key, { email: key }).catch((error: unknown) => (error as NokvError).code),
+      ),
+    );
+    expect(results).toEqual([undefined, 'NOKV_BUSY', undefined, 'NOKV_BUSY', undefined]);
     await expectIndexesToMatch(users);
   });
 
