@@ -63,7 +63,7 @@ interface CountedMagnitude {
   readonly count: number;
 }
 
-/** Holds the groups of the last result of `magnitudeOf`. */
+/** Holds the groups of the last result of `magnitudeOf`. The next call overwrites them. */
 const GROUPS = new Uint8Array(NUMBER_GROUPS);
 
 /** @throws TypeError for NaN */

@@ -100,7 +100,7 @@ export class RowFormat {
     return this.#whole(this.#encodeKey(key, encodeWhole));
   }
 
-  /** Like `keyOf`, for the key of a collection. The result is pooled (base/bytes/pooled-bytes.ts). */
+  /** Like `keyOf`, but the result is pooled (base/bytes/pooled-bytes.ts). The format must be that of a collection. */
   pooledKeyOf(key: unknown): Buffer {
     return joined(this.prefix, this.#encodeKey(key, encodeWhole), pooledBytes);
   }

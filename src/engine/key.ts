@@ -130,9 +130,9 @@ export class KeySequenceHasher {
 export class KeyBuffer {
   bytes: Uint8Array = new Uint8Array(256);
   length = 0;
-  /** Unsigned 32-bit hash of the encoded key. */
+  /** Unsigned 32-bit hash of the encoded key. The memtable's filter and the row cache rely on it to match `bytes` in every write. */
   hash = 0;
-  /** A view of the array `#viewed`, which `copyTo` creates. */
+  /** A view of the array `#viewed`. `copyTo` creates a new view whenever `bytes` has been replaced. */
   #view: DataView | undefined = undefined;
   #viewed: Uint8Array | undefined = undefined;
 

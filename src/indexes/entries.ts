@@ -17,7 +17,7 @@ import { keyDetail } from './index-errors.js';
 
 export interface Entry {
   readonly key: Buffer;
-  /** The key as a string (see `idOf`) if the entry is a claim. Any other entry can belong to only one row, so no map holds it. */
+  /** The key as a string (see `idOf`), or undefined unless the entry is a claim. Only claims are looked up in maps, to find their owner. */
   readonly claim: string | undefined;
 }
 

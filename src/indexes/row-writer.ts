@@ -6,7 +6,8 @@
  * The writer remembers the rows and claims that it has read or written, so each call sees the calls before it. A refused call buffers
  * nothing.
  *
- * The hot arrays are not built with `map`, whose result has another layout in optimized code. That would deoptimize their readers.
+ * The arrays on the hot path are built with loops. V8 gives the result of `map` another elements kind once the caller is optimized,
+ * which would deoptimize the functions that read the array.
  */
 import { compareArrays } from '../base/bytes/bytes.js';
 import { pooledCopy } from '../base/bytes/pooled-bytes.js';
@@ -63,7 +64,7 @@ export class RowWriter {
   /** The TTLs of the buffered puts by stored key. Undefined until there is one. */
   #ttls: Map<string, number> | undefined;
 
-  /** `indexes` is given if the caller has read the definition in this transaction. */
+  /** A caller that has already read the definition in this transaction passes its `indexes`, which saves reading it again. */
   constructor(keys: CollectionKeys, transaction: RowAccess, indexes?: readonly LiveIndex[]) {
     this.#keys = keys;
     this.#transaction = transaction;

@@ -10,7 +10,7 @@ import { VarintReader } from './codec.js';
 const UTF8 = new TextDecoder('utf-8', { fatal: true, ignoreBOM: true });
 
 export class ByteReader extends VarintReader {
-  /** The memory of the input, once `raw` has needed it. */
+  /** Caches `bytes.buffer` from the first call of `raw` until the next `reset`. */
   #memory: ArrayBufferLike | undefined = undefined;
 
   override reset(bytes: Uint8Array, at: number, end: number): void {
