@@ -67,10 +67,15 @@ export class ClusterCalls {
     this.#nodes = nodes;
     this.#regions = new RegionCalls(env, queue, nodes);
     this.#reads = new ClusterReads(this.#regions);
-    this.#writes = new ClusterWrites(this.#regions, this.#reads, this);
+    this.#writes = new ClusterWrites(this.#regions, this.#reads, {
+      calls: this,
+      clock: env.clock,
+      random: env.random,
+      admits: (key, leftMs) => this.#turnSlots.admits(this.regionOf(key), leftMs),
+    });
     this.timestamps = this.#regions.timestamps;
     this.scopes = this.#regions.scopes;
-    this.#turnSlots = new TurnSlots(env.clock);
+    this.#turnSlots = new TurnSlots(env.clock, queue.timeoutMs);
     this.#order = new WriteOrder({
       env,
       timeoutMs: queue.timeoutMs,
@@ -167,7 +172,8 @@ export class ClusterCalls {
 
   /**
    * Like `run`, for a plain write of the application, which takes effect after this client's earlier writes of the same keys
-   * (write-order.ts). A write that is waiting for those still runs after `close`.
+   * (write-order.ts). A write that is waiting for those still runs after `close`. The values of its puts may be the caller's buffers,
+   * which are copied before this method returns.
    */
   writeInOrder(
     name: string,

@@ -1,4 +1,7 @@
-/** Turns the plain writes of a `ClusterClient` into calls. It validates their operations, and copies the caller's buffers. */
+/**
+ * Turns the plain writes of a `ClusterClient` into calls. It validates their operations, and copies the caller's buffers. Only the
+ * values of puts are copied later, once the write is admitted (write/write-order.ts).
+ */
 import { detach } from '../base/bytes/bytes.js';
 import type { Clock } from '../base/env.js';
 import { NokvError } from '../base/errors.js';
@@ -113,8 +116,7 @@ export class RowWriter {
     const value = valueBytes(given.value);
     const { ttlMs = 0, expiresAt = 0 } = given;
     const update = keepsExpiry(given) ? KEEP_EXPIRY : undefined;
-    const own = detach(value, 0, value.length);
-    return { type: 'put', family, key, value: own, ttlMs, expiresAt, update };
+    return { type: 'put', family, key, value, ttlMs, expiresAt, update };
   }
 }
 

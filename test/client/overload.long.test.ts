@@ -1,12 +1,14 @@
 /** Goodput, early refusals and the bound on a put, against a node of a fixed capacity. All times are simulated. */
 import { describe, expect, it } from 'vitest';
 import type { Env } from '../../src/base/env.js';
-import type { NokvError } from '../../src/base/errors.js';
+import { Prng } from '../../src/base/prng.js';
 import { type ClusterClient, connectWithEnv } from '../../src/client/index.js';
 import { OUT_OF_ORDER, type RpcResponse } from '../../src/rpc/messages/calls.js';
 import type { PutOperation } from '../../src/rpc/messages/kv.js';
+import { BUSY } from '../../src/rpc/request-cost.js';
 import type { RpcServer } from '../../src/rpc/net/server.js';
 import { answerOf, FakeService, PORT, RpcWorld } from '../rpc/rpc-world.js';
+import { OpenLoop } from './open-loop.js';
 
 const NODE = '10.0.0.1';
 const TIMEOUT_MS = 4000;
@@ -20,19 +22,18 @@ const OVERTAKEN: RpcResponse = {
   failure: OUT_OF_ORDER,
 };
 
-interface Ending {
-  readonly outcome: string;
-  readonly tookMs: number;
-  readonly atMs: number;
-}
-
 class SlowNode extends RpcWorld {
-  readonly endings: Ending[] = [];
+  readonly load = new OpenLoop(this);
   readonly keys: string[] = [];
   server!: RpcServer;
   freeAtMs = 0;
   writeMs = WRITE_MS;
   value = VALUE;
+  timeoutMs = TIMEOUT_MS;
+  /** Returns the multiple of `writeMs` that a write takes if the node begins it at this time. */
+  slownessAt = (_ms: number): number => 1;
+  /** Decides for each request whether the node refuses it as overload. */
+  isBusy = (): boolean => false;
   /** The number of puts that were applied after a later put of the same client and key. */
   reordered = 0;
   readonly #latest = new Map<string, number>();
@@ -48,19 +49,23 @@ class SlowNode extends RpcWorld {
     const applied = new Set<string>();
     service.handle = async ({ call, requestId }): Promise<RpcResponse> => {
       if (call.kind !== 'write') return answerOf(0);
+      const isBusy = this.isBusy();
       const { client, number, predecessors = [] } = requestId!;
-      const isInOrder = predecessors.every((earlier) => applied.has(`${client} ${earlier}`));
+      const isInOrder =
+        !isBusy && predecessors.every((earlier) => applied.has(`${client} ${earlier}`));
       if (isInOrder) this.#apply(client, call.operations[0] as PutOperation);
       if (isInOrder) applied.add(`${client} ${number}`);
-      // A write that is out of order takes as long as any other, as it does on a slow link.
-      this.freeAtMs = Math.max(this.freeAtMs, this.nowMs) + this.writeMs;
+      // A write that is refused takes as long as any other, as it does on a slow link.
+      const beginMs = Math.max(this.freeAtMs, this.nowMs);
+      this.freeAtMs = beginMs + this.writeMs * this.slownessAt(beginMs);
       await this.nap(Math.ceil(this.freeAtMs - this.nowMs));
+      if (isBusy) return { ...OVERTAKEN, failure: BUSY };
       return isInOrder ? answerOf(-1) : OVERTAKEN;
     };
     const env: Env = this.env(NODE);
     this.server = await this.serve(env, NODE, service, { requestBytesMax });
     const connect = () =>
-      connectWithEnv(this.clientEnv(), `${NODE}:${PORT}`, { timeoutMs: TIMEOUT_MS });
+      connectWithEnv(this.clientEnv(), `${NODE}:${PORT}`, { timeoutMs: this.timeoutMs });
     return this.settled(Promise.all(Array.from({ length: clients }, connect)));
   }
 
@@ -71,33 +76,24 @@ class SlowNode extends RpcWorld {
     this.#latest.set(`${client} ${key}`, call);
   }
 
-  async put(client: ClusterClient, key: string): Promise<void> {
-    const sinceMs = this.nowMs;
+  put(client: ClusterClient, key: string): Promise<void> {
     new DataView(this.value.buffer).setUint32(0, ++this.#calls, true);
-    const outcome = await client.put(key, this.value).then(
-      () => 'done',
-      (error: unknown) => (error as NokvError).outcome,
-    );
-    this.endings.push({ outcome, tookMs: this.nowMs - sinceMs, atMs: this.nowMs });
+    return client.put(key, this.value);
   }
 
   /** Starts puts at `factor` times the capacity for `ms`, and waits for their ends. Returns the goodput as a share of the capacity. */
   async offer(dbs: ClusterClient[], keys: number, factor: number, ms: number): Promise<number> {
-    const startMs = this.nowMs;
-    let started = 0;
-    while (this.nowMs < startMs + ms) {
-      for (; started < ((this.nowMs - startMs) * factor) / this.writeMs; started++)
-        void this.put(dbs[started % dbs.length]!, `k${Math.floor(started / dbs.length) % keys}`);
-      await this.settled(this.nap(10));
-    }
-    await this.until(() => this.endings.length === started);
-    const inTime = this.endedAs('done').filter(({ atMs }) => atMs < startMs + ms);
-    return (inTime.length * this.writeMs) / ms;
+    const put = (i: number) =>
+      this.put(dbs[i % dbs.length]!, `k${Math.floor(i / dbs.length) % keys}`);
+    return (await this.load.offer(put, factor / this.writeMs, ms)) * this.writeMs;
   }
+}
 
-  endedAs(outcome: string): Ending[] {
-    return this.endings.filter((ending) => ending.outcome === outcome);
-  }
+/** Returns the slowness of a node whose rate changes every 300 ms. The rate is between 0.2 and 1.8 times its mean. */
+function unsteady(seed: number): (ms: number) => number {
+  const random = new Prng(seed);
+  const rates = Array.from({ length: 200 }, () => 0.2 + 1.6 * random.fraction());
+  return (ms) => 1 / rates[Math.floor(ms / 300) % rates.length]!;
 }
 
 describe('clients of a slow node', () => {
@@ -111,9 +107,9 @@ describe('clients of a slow node', () => {
       const clients = await node.start(4, requestBytesMax);
       const [startMs, count] = [node.nowMs, 10_000];
       for (let i = 0; i < count; i++)
-        void node.nap(i).then(() => node.put(clients[i % 4]!, `k${i}`));
-      await node.until(() => node.endings.length === count);
-      const [done, refused] = [node.endedAs('done'), node.endedAs('none')];
+        void node.nap(i).then(() => node.load.track(node.put(clients[i % 4]!, `k${i}`)));
+      await node.until(() => node.load.endings.length === count);
+      const [done, refused] = [node.load.endedAs('done'), node.load.endedAs('none')];
       expect(done.filter(({ atMs }) => atMs < startMs + count).length).toBeGreaterThan(
         (0.9 * count) / WRITE_MS,
       );
@@ -142,17 +138,69 @@ describe('clients of a slow node', () => {
       node.writeMs = writeMs;
       if (writeMs < WRITE_MS) node.value = new Uint8Array(4);
       const goodput = await node.offer(await node.start(clients, bytesMax), keys, factor, 10_000);
-      const times = (endings: Ending[]) =>
-        endings.map(({ tookMs }) => tookMs).sort((a, b) => a - b);
-      const refusals = times(node.endedAs('none'));
+      const refusals = node.load.endedAs('none');
       expect(goodput).toBeGreaterThanOrEqual(0.8);
-      expect(refusals[refusals.length >> 1]).toBeLessThan(100);
-      expect(times(node.endings).at(-1)).toBeLessThanOrEqual(2 * TIMEOUT_MS);
+      expect(node.load.medianRefusalMs).toBeLessThan(100);
+      expect(node.load.endings.filter(({ tookMs }) => tookMs > 2 * TIMEOUT_MS)).toEqual([]);
       expect(node.reordered).toBe(0);
       // No put that was reported as refused has taken effect.
-      expect(node.keys.length).toBeLessThanOrEqual(node.endings.length - refusals.length);
+      expect(node.keys.length).toBeLessThanOrEqual(node.load.endings.length - refusals.length);
     },
   );
+
+  it.each([
+    { keys: 1, seed: 3 },
+    { keys: 125, seed: 2 },
+    { keys: Infinity, seed: 1 },
+  ])(
+    'refuse the excess at once although the rate of the node varies: %o',
+    async ({ keys, seed }) => {
+      const node = new SlowNode(seed);
+      [node.writeMs, node.timeoutMs, node.slownessAt] = [4, 10_000, unsteady(seed)];
+      const goodput = await node.offer(await node.start(8, 1_600_000), keys, 2, 20_000);
+      expect(goodput).toBeGreaterThanOrEqual(0.8);
+      expect(node.load.medianRefusalMs).toBeLessThan(100);
+      expect(node.reordered).toBe(0);
+    },
+  );
+
+  it('refuse the excess at once although they are so many that each rarely gets a put through', async () => {
+    const node = new SlowNode(5);
+    const goodput = await node.offer(await node.start(128, 400_000), Infinity, 10, 15_000);
+    expect(goodput).toBeGreaterThanOrEqual(0.8);
+    expect(node.load.medianRefusalMs).toBeLessThan(100);
+  });
+
+  it('repeat only the puts in flight, at their old place in a long queue, if the node refuses a put of their key', async () => {
+    const node = new SlowNode(2);
+    const clients = await node.start(1);
+    let requests = 0;
+    node.isBusy = () => ++requests === 650;
+    await node.offer(clients, 8, 1.4, 7000);
+    expect(node.load.endedAs('done').length).toBe(node.load.endings.length);
+    expect(requests - node.load.endings.length).toBeLessThan(10);
+    expect(node.reordered).toBe(0);
+  });
+
+  it.each([900, 2500])(
+    'refuse nothing after a stall of %d ms at nine tenths of the capacity',
+    async (ms) => {
+      const node = new SlowNode(6);
+      const clients = await node.start(1);
+      node.freeAtMs = node.nowMs + ms;
+      await node.offer(clients, Infinity, 0.9, 6000);
+      expect(node.load.endedAs('done').length).toBe(node.load.endings.length);
+    },
+  );
+
+  it('refuse nothing while the node refuses all requests for a moment', async () => {
+    const node = new SlowNode(6);
+    const clients = await node.start(1);
+    const untilMs = node.nowMs + 0.3 * TIMEOUT_MS;
+    node.isBusy = () => node.nowMs < untilMs;
+    await node.offer(clients, Infinity, 0.5, 5000);
+    expect(node.load.endedAs('done').length).toBe(node.load.endings.length);
+  });
 
   it.each([1, 500, Infinity])(
     'refuse nothing of a short overload on %d keys that the node can serve in time',
@@ -160,7 +208,7 @@ describe('clients of a slow node', () => {
       const node = new SlowNode(4);
       [node.writeMs, node.value] = [1, new Uint8Array(4)];
       await node.offer(await node.start(1), keys, 2.5, 2000);
-      expect(node.endedAs('done').length).toBe(node.endings.length);
+      expect(node.load.endedAs('done').length).toBe(node.load.endings.length);
     },
   );
 
@@ -169,8 +217,8 @@ describe('clients of a slow node', () => {
     const [client] = await node.start(1);
     node.freeAtMs = node.nowMs + 500;
     const keys = Array.from({ length: 300 }, (_, i) => `k${i}`);
-    await node.settled(Promise.all(keys.map((key) => node.put(client!, key))));
-    expect(node.endedAs('done').length).toBe(keys.length);
+    await node.settled(Promise.all(keys.map((key) => node.load.track(node.put(client!, key)))));
+    expect(node.load.endedAs('done').length).toBe(keys.length);
     expect(node.keys).toEqual(keys);
   });
 });

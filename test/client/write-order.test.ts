@@ -151,6 +151,31 @@ it('refuses a write before it gets a place in the order', async () => {
   expect(await writes.callAll({ c: keys('k') })).toBe('a c<a');
 });
 
+it('refuses a put without copying its value or capturing a stack', async () => {
+  const writes = new Writes();
+  writes.hasRoom = false;
+  const { stackTraceLimit } = Error;
+  const put = {
+    ...({ type: 'put', family: 0, key: Buffer.from('k'), ttlMs: 0, expiresAt: 0 } as const),
+    get value(): Uint8Array {
+      throw new Error('the value was read');
+    },
+  };
+  const error = (await writes.call('a', { operations: [put] })) as Error;
+  expect(error.stack?.split('\n')).toEqual([expect.stringContaining('calls arrive faster')]);
+  expect(Error.stackTraceLimit).toBe(stackTraceLimit);
+});
+
+it('sends no queued request while a predecessor is queued too, because that one is then behind it or in another region', () => {
+  const env = { clock: { monotonicMs: () => 0 } as Clock };
+  const [earlier, later] = [CallContext.begin(env, 'put', 1), CallContext.begin(env, 'put', 1)];
+  [earlier.isAhead, later.predecessors] = [true, [earlier]];
+  earlier.enter('queued');
+  expect(later.wouldOvertake).toBe(true);
+  earlier.enter('sent');
+  expect(later.wouldOvertake).toBe(false);
+});
+
 it('refuses the writes of a line that drains too slowly, but not those of other keys', async () => {
   const writes = new Writes();
   for (let i = 0; i < 50; i++) void writes.call(`W${i}`, keys('kz'));

@@ -87,8 +87,14 @@ export class CallContext {
   evaluation: EvaluationTime | undefined = undefined;
   /** The unfinished writes that must take effect before this one, if there are any (write/write-order.ts). */
   predecessors: readonly CallContext[] | undefined = undefined;
-  /** True from the time at which an ordered write enters the call queue as a single request, until that fails. */
+  /** True from the time at which an ordered write enters the call queue as a single request, until that fails or is bound to. */
   isAhead = false;
+  /**
+   * True once the call has reached the head of its region's queue. If its request is then repeated, is out of order or has a stale route,
+   * the next attempt goes ahead of the calls that have not waited yet. Any other end of the request resets this flag. A call that polls
+   * for a lock thus queues again, and does not use up the share of other keys.
+   */
+  hasWaited = false;
   /** Called whenever the call has entered the call queue. */
   onQueued: (() => void) | undefined = undefined;
   readonly #env: ContextEnv;
@@ -142,7 +148,12 @@ export class CallContext {
     return this.leftMs <= 0 || this.#env.simulation?.buggify('deadline at retry') === true;
   }
 
-  /** True if a request that is sent now would reach the leader before that of a predecessor. */
+  /** True if a predecessor waits in a queue, and has not been at its head yet. */
+  get followsNewRequest(): boolean {
+    return this.predecessors?.some(isNewInQueue) === true;
+  }
+
+  /** True if a request that leaves its queue now would reach the leader before that of a predecessor. */
   get wouldOvertake(): boolean {
     return this.predecessors?.some(isBehind) === true;
   }
@@ -180,4 +191,7 @@ export class CallContext {
 }
 
 const isBehind = ({ isAhead, state }: CallContext): boolean =>
-  !isAhead || state === 'backoff' || state === 'contending';
+  !isAhead || state === 'queued' || state === 'backoff' || state === 'contending';
+
+const isNewInQueue = ({ hasWaited, state }: CallContext): boolean =>
+  state === 'queued' && !hasWaited;

@@ -22,6 +22,7 @@ import {
   TimeoutError,
 } from '../../base/errors.js';
 import { causeClause } from '../../base/text/one-statement.js';
+import { containsKey } from '../../base/key-range.js';
 import { MIB } from '../../base/limits.js';
 import { backoffMs, withJitter } from '../../base/time/backoff.js';
 import type { Call, Failure, Result, RpcResponse } from '../../rpc/messages/calls.js';
@@ -35,9 +36,10 @@ import {
   VERSION_OF_UPDATES,
 } from '../../rpc/format.js';
 import { isKeepAlive } from '../../rpc/request-cost.js';
-import { CallContext } from './call-context.js';
+import { CallContext, isOutOfOrder } from './call-context.js';
 import type { IsStuck, Nodes } from './nodes.js';
 import { type CallOwner, type CallPlan, PendingCall } from './pending-call.js';
+import { isStaleEpoch } from './results.js';
 import { noRoute } from './routes.js';
 import { type SendHost, SendQueues } from './send-queues.js';
 
@@ -70,6 +72,8 @@ export class CallQueue implements CallOwner {
   #idle: PendingCall[] = [];
   /** The sequence number of the latest write. Together with `clientId`, it forms that write's request id. */
   #lastNumber = 0;
+  /** The value of `Routes.rangeChanges` for which the queued requests were last checked. */
+  #rangeChanges = 0;
   #isPolling = false;
   #closing: Promise<void> | undefined = undefined;
   #onDrained: () => void = () => undefined;
@@ -166,6 +170,7 @@ export class CallQueue implements CallOwner {
       return undefined;
     }
     if (hasRequestId(call) && context.number === 0) context.number = ++this.#lastNumber;
+    if (context.hasWaited && context.followsNewRequest) context.hasWaited = false;
     const latestMs = this.nowMs() + this.timeoutMs;
     const pending = new PendingCall(this, what, resolve, reject);
     pending.deadlineMs = Math.min(context.deadlineMs, latestMs);
@@ -225,7 +230,10 @@ export class CallQueue implements CallOwner {
 
   /** Rejects a request that is not in flight. If an earlier attempt is in doubt, `CallContext.failure` corrects the outcome. */
   #refuse(pending: PendingCall, error: Error): void {
+    const { context } = pending;
+    const hasWaited = isOutOfOrder(error) || (context.hasWaited && isStaleEpoch(error));
     this.#settle(pending);
+    context.hasWaited = hasWaited;
     pending.reject(error);
   }
 
@@ -326,10 +334,30 @@ export class CallQueue implements CallOwner {
       const isStuck = this.#nodes?.detectUnresponsive(nowMs);
       if (isStuck !== undefined) this.#resendStuck(isStuck);
       this.resumeIdle();
+      this.#rerouteQueued();
       this.#queues.poll(nowMs);
       if (checksInvariants(this.#env)) this.#queues.checkInvariants(this.#calls);
     }
     this.#isPolling = false;
+  }
+
+  /**
+   * After a split or merge, returns the queued requests whose keys have left their region to their callers for a new route. Each of them
+   * would otherwise be sent only to be refused. Until then, the admission control of its new region would not see it, and the later writes
+   * of its key would overtake it.
+   */
+  #rerouteQueued(): void {
+    const routes = this.#nodes?.routes;
+    if (routes === undefined || routes.rangeChanges === this.#rangeChanges) return;
+    this.#rangeChanges = routes.rangeChanges;
+    for (const pending of this.#calls) {
+      const { isQueued, regionId, call, context } = pending;
+      const key = isQueued && regionId !== 0 ? firstKeyOf(call) : undefined;
+      if (key === undefined) continue;
+      const route = routes.byId(regionId);
+      if (route === undefined || !containsKey(route, key))
+        this.#refuse(pending, noRoute(context.name));
+    }
   }
 
   /**
@@ -377,6 +405,7 @@ export class CallQueue implements CallOwner {
     this.#shortDeadlines.delete(pending);
     this.#bytes -= pending.bytes;
     this.#queues.release(pending);
+    pending.context.hasWaited = false;
     if (this.#calls.size === 0) this.#onDrained();
   }
 
@@ -393,6 +422,11 @@ export class CallQueue implements CallOwner {
 function hasRequestId(call: Call): boolean {
   if (call.kind === 'execute') return !call.isReadOnly;
   return call.kind === 'write' || call.kind === 'ingest' || call.kind === 'assemble';
+}
+
+function firstKeyOf(call: Call): Uint8Array | undefined {
+  if (call.kind === 'get') return call.keys[0];
+  return call.kind === 'write' || call.kind === 'prewrite' ? call.operations[0]?.key : undefined;
 }
 
 function outcomeOf({ context }: PendingCall): Outcome {

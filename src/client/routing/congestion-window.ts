@@ -20,7 +20,7 @@ const DELAY_SHARE = 1 / 10;
 /** A window that has sent nothing for this long is dropped, and the next call starts with a new one. */
 const IDLE_MS = 5000;
 const PAUSE_MS_MIN = 20;
-const PAUSE_MS_MAX = 2000;
+export const PAUSE_MS_MAX = 2000;
 /** The refusal of a large request costs the store more, so the first pause grows by a millisecond for this much cost. */
 const COST_PER_PAUSE_MS = KIB;
 

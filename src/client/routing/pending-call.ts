@@ -55,9 +55,8 @@ export class PendingCall implements PendingRequest, WindowEntry {
   lastFailure: Error | undefined = undefined;
   /** True while the request waits in the queue of its region. */
   isQueued = false;
-  /** True while the request holds a running slot, and once it has held one. */
+  /** True while the request holds a running slot. */
   hasSlot = false;
-  hasRun = false;
   isSettled = false;
 
   constructor(
@@ -104,7 +103,7 @@ export class PendingCall implements PendingRequest, WindowEntry {
   get isUrgent(): boolean {
     const { call } = this;
     return (
-      this.hasRun ||
+      this.context.hasWaited ||
       this.context.isInDoubt ||
       ('unchanged' in call && (call.unchanged?.length ?? 0) > 0)
     );

@@ -39,6 +39,8 @@ export function noRoute(name: string): NokvError {
 
 export class Routes {
   readonly wanted: WantedRoutes;
+  /** Grows whenever a split or merge replaces a cached route. */
+  rangeChanges = 0;
   /** The routes about which the region's own stores have already been asked. */
   readonly #asked = new WeakSet<Route>();
   #regions = new RegionMap<Route>((route) => route);
@@ -103,6 +105,7 @@ export class Routes {
     if (isOlder) return;
     const [start, end] = [range.start?.slice(), range.end?.slice()];
     const stores = members.map(({ storeId }) => storeId);
+    if ((this.#regions.find(start)?.rangeVersion ?? Infinity) < rangeVersion) this.rangeChanges++;
     // A lagging node may report a range from before a split or merge. `place` ignores it if a newer region overlaps it.
     this.#regions.place({ regionId, start, end, rangeVersion, memberVersion, stores });
   }

@@ -180,7 +180,10 @@ export class SendQueues {
       window?.onSuccess(pending, nowMs, !backlog.isEmpty && !pool.ready.has(region));
       backlog.recordSuccess(cost, nowMs);
       pool.backlog.recordSuccess(cost, nowMs);
-    } else if (isOverload(failure)) window?.onOverload(pending, nowMs);
+    } else if (isOverload(failure)) {
+      window?.onOverload(pending, nowMs);
+      region.backlog.recordOverload(nowMs);
+    }
     pending.leaveWindow();
   }
 
@@ -339,7 +342,7 @@ export class SendQueues {
     if (!pending.hasSlot) {
       if (region.calls === 0)
         region.progressMs = pending.call.kind === 'changes' ? Infinity : nowMs;
-      pending.hasSlot = pending.hasRun = true;
+      pending.hasSlot = pending.context.hasWaited = true;
       add(region, 1, pending.bytes);
       add(region.pool, 1, pending.bytes);
     }

@@ -13,7 +13,7 @@ import { CallContext, OVERTAKING } from '../routing/call-context.js';
 import type { ClusterReads } from '../routing/cluster-reads.js';
 import type { RegionCalls } from '../routing/region-calls.js';
 import { isStaleEpoch, resultOf, type ResultOf } from '../routing/results.js';
-import type { Contention, ContentionHost } from './contention.js';
+import type { Contention } from './contention.js';
 import { EvaluationTime } from '../routing/evaluation-time.js';
 import { largeCommit, type LargeWrite } from './large-commit.js';
 import {
@@ -24,7 +24,7 @@ import {
 } from './range-write.js';
 import { routeOfOneKey, splitWrite, type Write, type WritePart } from './split-write.js';
 import { type CommitStep, twoPhaseCommit, type TwoPhaseHost } from './two-phase-commit.js';
-import { WriteTurns } from './write-turn.js';
+import { type TurnHost, WriteTurns } from './write-turn.js';
 
 export class ClusterWrites {
   readonly #regions: RegionCalls;
@@ -32,11 +32,11 @@ export class ClusterWrites {
   readonly #turns: WriteTurns;
   readonly #twoPhase: TwoPhaseHost;
 
-  constructor(regions: RegionCalls, reads: ClusterReads, calls: ContentionHost['calls']) {
+  constructor(regions: RegionCalls, reads: ClusterReads, turnHost: TurnHost) {
     const { env, queue, locks } = regions;
     this.#regions = regions;
     this.#reads = reads;
-    this.#turns = new WriteTurns({ calls, clock: env.clock, random: env.random });
+    this.#turns = new WriteTurns(turnHost);
     this.#twoPhase = {
       env,
       locks,

@@ -183,6 +183,21 @@ export class OrderedWrite {
     return hasRoom;
   }
 
+  /**
+   * Called when this write is out of order. The leader will refuse its successors in flight too, so no write may be sent behind them.
+   * Otherwise each refused write would be repeated only after its successor has left, and a busy line would send all its writes twice.
+   */
+  holdBackSuccessors(): void {
+    const doomed: OrderedWrite[] = [this];
+    for (const { successors } of doomed) {
+      for (const later of successors ?? [])
+        if (later.context.isAhead && later.context.state === 'sent') {
+          later.context.isAhead = false;
+          doomed.push(later);
+        }
+    }
+  }
+
   /** Makes the write wait in its line. */
   hold(): void {
     this.context.enter('ordered');

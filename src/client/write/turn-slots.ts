@@ -4,10 +4,13 @@
  *
  * The calls that wait for a stalled region or a lasting lock would take all slots, and starve the calls of other regions. Each region
  * therefore has its own line. A free slot goes to the region that has the fewest, and a region gets its first slot even beyond the limits.
+ *
+ * The waiters of a line form a backlog (routing/backlog.ts), by which write-turn.ts refuses the plain writes that would wait too long.
  */
 import type { Clock } from '../../base/env.js';
 import { LEASE_MS_MAX } from '../../rpc/messages/txn.js';
 import { CLIENT_COST_MAX } from '../../rpc/request-cost.js';
+import { Backlog } from '../routing/backlog.js';
 import { RUNNING_MAX } from '../routing/call-queue.js';
 
 /** One write counts with at most this size, so that a large one does not hold up all others. */
@@ -31,18 +34,26 @@ interface Line {
   readonly slots: Set<Slot>;
   /** In the order of their arrival. */
   readonly waiting: Set<Waiter>;
+  readonly backlog: Backlog;
 }
 
 export class TurnSlots {
   readonly #clock: Clock;
+  readonly #timeoutMs: number;
   /** The lines that have a slot or a waiter, by region id. */
   readonly #lines = new Map<number, Line>();
   #count = 0;
   #bytes = 0;
   #isPolling = false;
 
-  constructor(clock: Clock) {
+  constructor(clock: Clock, timeoutMs: number) {
     this.#clock = clock;
+    this.#timeoutMs = timeoutMs;
+  }
+
+  /** False if a write that has lost in this region, with `leftMs` until its deadline, would have to wait too long for a slot. */
+  admits(regionId: number, leftMs: number): boolean {
+    return this.#lines.get(regionId)?.backlog.admits(leftMs, this.#clock.monotonicMs()) !== false;
   }
 
   /**
@@ -51,12 +62,23 @@ export class TurnSlots {
    */
   take(regionId: number, bytes: number, endMs: number): Promise<(() => void) | undefined> {
     return new Promise((resolve) => {
-      const line = this.#lines.get(regionId) ?? { slots: new Set(), waiting: new Set() };
-      this.#lines.set(regionId, line);
-      line.waiting.add({ bytes: Math.min(bytes, SLOT_BYTES_MAX), endMs, resolve });
+      const line = this.#lineOf(regionId);
+      // A backlog divides by costs, so none may be 0.
+      const waiter = { bytes: Math.max(1, Math.min(bytes, SLOT_BYTES_MAX)), endMs, resolve };
+      line.waiting.add(waiter);
+      line.backlog.add(1, waiter.bytes, this.#clock.monotonicMs());
       this.#grant();
       if (!this.#isPolling) void this.#poll();
     });
+  }
+
+  #lineOf(regionId: number): Line {
+    let line = this.#lines.get(regionId);
+    if (line === undefined) {
+      line = { slots: new Set(), waiting: new Set(), backlog: new Backlog(this.#timeoutMs) };
+      this.#lines.set(regionId, line);
+    }
+    return line;
   }
 
   /** Returns the line that has a waiter and the fewest slots. It also forgets the lines that are no longer used. */
@@ -76,11 +98,15 @@ export class TurnSlots {
       if (line === undefined || (isFull && line.slots.size > 0)) return;
       const waiter = line.waiting.values().next().value as Waiter;
       const slot = { bytes: waiter.bytes, untilMs: this.#clock.monotonicMs() + LEASE_MS_MAX };
-      line.waiting.delete(waiter);
+      dequeue(line, waiter);
       line.slots.add(slot);
       this.#count++;
       this.#bytes += slot.bytes;
       waiter.resolve(() => {
+        // A call that has kept its slot until its deadline has waited for a lock or an outage, which is no measure of the capacity.
+        const nowMs = this.#clock.monotonicMs();
+        if (line.slots.has(slot) && nowMs < waiter.endMs)
+          line.backlog.recordSuccess(slot.bytes, nowMs);
         this.#free(line, slot);
       });
     }
@@ -102,7 +128,7 @@ export class TurnSlots {
       for (const line of this.#lines.values()) {
         for (const waiter of line.waiting) {
           if (waiter.endMs > nowMs) continue;
-          line.waiting.delete(waiter);
+          dequeue(line, waiter);
           waiter.resolve(undefined);
         }
         for (const slot of line.slots) if (slot.untilMs <= nowMs) this.#free(line, slot);
@@ -110,4 +136,9 @@ export class TurnSlots {
     }
     this.#isPolling = false;
   }
+}
+
+function dequeue({ waiting, backlog }: Line, waiter: Waiter): void {
+  waiting.delete(waiter);
+  backlog.remove(1, waiter.bytes);
 }

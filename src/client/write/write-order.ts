@@ -19,6 +19,7 @@
  * docs/reference/open-and-connect.md lists what remains unordered.
  */
 import { assert, checksInvariants } from '../../base/assert.js';
+import { detach } from '../../base/bytes/bytes.js';
 import { BusyError, TimeoutError } from '../../base/errors.js';
 import { FIRST_KEY, type RowRange } from '../../base/key-range.js';
 import { rowName } from '../../base/rows/row-name.js';
@@ -67,6 +68,7 @@ export class WriteOrder {
 
   /**
    * Admits a write, and sends it in its order. With `send`, that function runs instead, and `call` only names the ranges that it deletes.
+   * The values of the puts are copied here, and only after admission, so that a refusal is cheap.
    * @throws (rejects) the errors of `send`; BusyError if the write cannot be served in time; TimeoutError if its predecessors end too late
    */
   run(
@@ -75,11 +77,12 @@ export class WriteOrder {
     bytes: number,
     send = this.#host.send,
   ): Promise<Result> {
-    if (context.priority === 'renewal') return send(context, call, bytes);
+    if (context.priority === 'renewal') return send(context, withOwnValues(call), bytes);
     const write = new OrderedWrite(context, call, bytes, send);
     const refusal = context.priority === 'ordinary' ? this.#refusalOf(write) : undefined;
     if (refusal !== undefined) return Promise.reject(refusal);
     context.isAdmitted = true;
+    write.call = withOwnValues(call);
     if (write.isPipelined) context.onQueued = () => this.#onQueued(write);
     this.#count++;
     this.#bytes += bytes;
@@ -221,6 +224,7 @@ export class WriteOrder {
         if (line !== undefined) line.running--;
         context.isAhead = false;
         if (isOutOfOrder(error)) {
+          write.holdBackSuccessors();
           write.hold();
           if (line !== undefined) line.limit--;
         } else this.#fail(write, error);
@@ -286,6 +290,14 @@ export class WriteOrder {
     const stalled = line.takeStalled();
     this.#advance(stalled === undefined ? successors : [...successors, stalled]);
   }
+}
+
+function withOwnValues(call: WriteCall): WriteCall {
+  if (!call.operations.some(({ type }) => type === 'put')) return call;
+  const operations = call.operations.map((one) =>
+    one.type === 'put' ? { ...one, value: detach(one.value, 0, one.value.length) } : one,
+  );
+  return { ...call, operations };
 }
 
 function tooLate(name: string, timeoutMs: number): TimeoutError {

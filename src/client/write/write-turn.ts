@@ -10,6 +10,7 @@ import { Ticket, WaitLines } from '../../engine/txn/wait-lines.js';
 import { containsKey, FIRST_KEY } from '../../base/key-range.js';
 import { rowName } from '../../base/rows/row-name.js';
 import { hasAtomicOperation, type Unchanged } from '../../rpc/messages/kv.js';
+import { overloaded } from '../routing/backlog.js';
 import type { CallContext } from '../routing/call-context.js';
 import { Contention, type ContentionHost, WAIT_TIMEOUTS_MAX } from './contention.js';
 import { STALE_TIME } from '../routing/evaluation-time.js';
@@ -52,19 +53,25 @@ function expectedLoss({ unchanged = [], operations }: Write): ConflictError {
 /** A skipped attempt has no error of its own, so a timeout reports this cause. */
 const NO_TURN = new Error('a leader has granted no turn');
 
+export interface TurnHost extends ContentionHost {
+  /** False if a write that has lost on this key, with `leftMs` until its deadline, would have to wait too long for a turn slot. */
+  admits(key: Uint8Array, leftMs: number): boolean;
+}
+
 export class WriteTurns {
-  readonly #host: ContentionHost;
+  readonly #host: TurnHost;
   /** The lines of this client's patient writes. They are not those of its transactions, because a commit may hold a turn there. */
   readonly #lines: WaitLines;
 
-  constructor(host: ContentionHost) {
+  constructor(host: TurnHost) {
     this.#host = host;
     this.#lines = new WaitLines(host.clock);
   }
 
   /**
    * Runs `attempt` until it ends in another way than by a lock or a reservation. It skips the first attempt if the caller expects a loss.
-   * @throws (rejects) ConflictError if the caller should read again; TimeoutError if the turn comes too late; the errors of `attempt`
+   * @throws (rejects) ConflictError if the caller should read again; TimeoutError if the turn comes too late; BusyError if too many
+   * writes wait for a turn; the errors of `attempt`
    */
   async run<T>(plan: TurnPlan, attempt: Attempt<T>): Promise<T> {
     const startMs = this.#host.clock.monotonicMs();
@@ -74,6 +81,8 @@ export class WriteTurns {
       return await attempt(plan.contention?.holder);
     } catch (error) {
       const key = this.#keyToWaitFor(plan, error);
+      if (mayBeRefused(plan) && !this.#host.admits(key, plan.context.leftMs))
+        throw overloaded(plan.context.name, this.#host.calls.timeoutMs);
       const contention = plan.contention ?? new Contention(this.#host, plan.context.sinceMs);
       const ticket = new Ticket(this.#lines);
       try {
@@ -151,3 +160,12 @@ async function contend<T>(context: CallContext, waiting: T | Promise<T>): Promis
  */
 const isPatient = ({ contention, write }: TurnPlan): boolean =>
   contention !== undefined || hasAtomicOperation(write);
+
+/**
+ * True for an application's plain write that keeps its deadline. Admission control decides only after such a write has lost, because the
+ * writes that do not lose need no turn, and must not be refused for those that wait for a lock.
+ */
+function mayBeRefused(plan: TurnPlan): boolean {
+  const { isAdmitted, isInDoubt, priority } = plan.context;
+  return isAdmitted && priority === 'ordinary' && !isInDoubt && !isPatient(plan);
+}
