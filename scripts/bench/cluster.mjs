@@ -34,7 +34,8 @@
  *   --warm-seconds N    how long the clients of the first four operations run before each measurement; default: 3
  *   --json              prints one line per measurement
  *
- * With --overload FACTOR, it measures the capacity for puts and then offers that many times as much, without etcd:
+ * With --overload FACTOR, it measures the capacity for puts and then offers that many times as much, without etcd. If `taskset` is
+ * installed, the load generator gets one core to itself:
  *
  *   npm run bench:cluster -- --overload 10 --value-bytes 65536 --seconds 20
  *
@@ -282,7 +283,7 @@ function mustBeThere() {
   process.exit(2);
 }
 
-async function showOverload() {
+async function showOverload({ pids }) {
   const { measureOverload } = await import('./cluster/overload.mjs');
   const load = {
     factor: Number(flags.overload),
@@ -290,7 +291,7 @@ async function showOverload() {
     valueBytes: Number(flags['value-bytes']),
     seconds,
   };
-  const row = await measureOverload(cluster.addresses, load);
+  const row = await measureOverload(cluster.addresses, pids, load);
   if (flags.json) console.log(JSON.stringify(row));
   else
     for (const [name, value] of Object.entries(row))
@@ -316,7 +317,7 @@ async function compare(servers) {
 
 try {
   const server = await startNokv();
-  await (flags.overload === undefined ? compare([server]) : showOverload());
+  await (flags.overload === undefined ? compare([server]) : showOverload(server));
 } finally {
   cluster?.kill();
   for (const child of children) child.kill('SIGKILL');

@@ -2,8 +2,12 @@
  * Measures the goodput of puts at the capacity of a cluster, and then at a multiple of it.
  *
  * The capacity is the rate of a closed loop, in which each writer waits for its last put. The overload is an open loop: puts start at
- * a fixed rate whatever becomes of the earlier ones, and a failed put is not retried.
+ * a fixed rate whatever becomes of the earlier ones, and a failed put is not retried. The capacity changes as the data grows and
+ * regions split, so it is measured before and after the overload. The offered load is a multiple of the first figure, and the goodput
+ * is compared with the mean of both.
  */
+import { spawnSync } from 'node:child_process';
+import { availableParallelism } from 'node:os';
 import { setTimeout as pause } from 'node:timers/promises';
 import { connect } from '../../../dist/client/index.js';
 
@@ -11,7 +15,9 @@ const CONNECTIONS = 8;
 /** The writers of the closed loop have this much in flight, which keeps the cluster busy without a refusal. */
 const CLOSED_LOOP_BYTES = 4 * 1024 * 1024;
 const CLOSED_LOOP_WRITERS_MAX = 1024;
-const STEP_MS = 5;
+/** The longest time for which the open loop starts puts without yielding to the event loop. */
+const STEP_MS = 25;
+const WARM_SECONDS = 5;
 
 function percentile(times, share) {
   times.sort((a, b) => a - b);
@@ -62,27 +68,51 @@ async function openLoop(put, perSecond, seconds) {
     done_p50_ms: percentile(times.done, 0.5),
     none: times.none.length,
     none_p50_ms: percentile(times.none, 0.5),
+    none_p90_ms: percentile(times.none, 0.9),
     unknown: times.unknown.length,
     longest_ms: Math.round(longestMs),
   };
 }
 
-/** Takes 1.5 times `seconds`, plus one client timeout at most. */
-export async function measureOverload(addresses, { factor, keys, valueBytes, seconds }) {
+/**
+ * Gives this process the last core, and the servers all others. The generator needs more CPU time under overload, and would otherwise take
+ * it from the servers. Returns false if `taskset` is missing or fails.
+ */
+function separateCores(serverPids) {
+  const last = availableParallelism() - 1;
+  const pin = (cores, pid) => spawnSync('taskset', ['-apc', cores, String(pid)]).status === 0;
+  return (
+    last > 0 && serverPids.every((pid) => pin(`0-${last - 1}`, pid)) && pin(`${last}`, process.pid)
+  );
+}
+
+/** Takes 5/3 of `seconds`, plus the warm-up and one client timeout at most. */
+export async function measureOverload(
+  addresses,
+  serverPids,
+  { factor, keys, valueBytes, seconds },
+) {
+  const hasOwnCore = separateCores(serverPids);
   const dbs = await Promise.all(Array.from({ length: CONNECTIONS }, () => connect(addresses)));
   const value = new Uint8Array(valueBytes).fill(120);
   let next = 0;
   const put = () => dbs[++next % CONNECTIONS].put(`k0.${next % keys}`, value);
   try {
     const writers = Math.min(CLOSED_LOOP_WRITERS_MAX, Math.ceil(CLOSED_LOOP_BYTES / valueBytes));
-    await closedLoop(put, writers, 2);
-    const capacity = await closedLoop(put, writers, seconds / 2);
-    const overload = await openLoop(put, factor * capacity, seconds);
+    await closedLoop(put, writers, WARM_SECONDS);
+    const before = await closedLoop(put, writers, seconds / 3);
+    const overload = await openLoop(put, factor * before, seconds);
+    const after = await closedLoop(put, writers, seconds / 3);
+    const capacity = (before + after) / 2;
     return {
       keys: keys === Infinity ? 'distinct' : keys,
       value_bytes: valueBytes,
+      generator_has_core: hasOwnCore,
+      capacity_before: Math.round(before),
+      capacity_after: Math.round(after),
       capacity_per_second: Math.round(capacity),
       ...overload,
+      offered_factor: +(overload.offered_per_second / capacity).toFixed(1),
       goodput_percent: Math.round((100 * overload.goodput_per_second) / capacity),
     };
   } finally {
