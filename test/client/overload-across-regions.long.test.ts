@@ -29,8 +29,9 @@ function limitRate(
 
 it('serves a short overload in time although the region splits under its backlog', async () => {
   const world = await startCluster({ stores: [1] });
+  // A client that connects before the region has started has no route to it.
+  await world.settled((await world.connect()).put('ready', ''));
   const db = await world.connect({ timeoutMs: TIMEOUT_MS });
-  await world.settled(db.put('ready', ''));
   let requests = 0;
   limitRate(
     world,
@@ -41,12 +42,12 @@ it('serves a short overload in time although the region splits under its backlog
       ++requests > 0,
   );
   const [load, value] = [new OpenLoop(world), new Uint8Array(32 * KIB)];
-  const split = world.nap(1500).then(() => world.admin().split(Buffer.from('k1')));
+  const split = world.nap(1500).then(() => world.admin().split(Buffer.from('k3')));
   await load.offer((i) => db.put(`k${i % 50}`, value), 0.2, 2500);
   await world.settled(split);
   expect(load.endedAs('done').length).toBe(load.endings.length);
   // Only the requests that were in flight at the split are repeated.
-  expect(requests).toBeLessThan(1.2 * load.endings.length);
+  expect(requests).toBeLessThan(1.1 * load.endings.length);
 });
 
 it('refuses the excess of batches that wait for a turn slot, and no other write of their region', async () => {
