@@ -1,9 +1,11 @@
 /** Goodput, early refusals and the bound on a put, against a node of a fixed capacity. All times are simulated. */
 import { describe, expect, it } from 'vitest';
 import type { Env } from '../../src/base/env.js';
+import type { NokvError } from '../../src/base/errors.js';
 import { Prng } from '../../src/base/prng.js';
 import { type ClusterClient, connectWithEnv } from '../../src/client/index.js';
-import { OUT_OF_ORDER, type RpcResponse } from '../../src/rpc/messages/calls.js';
+import { PAUSE_MS_MAX } from '../../src/client/routing/congestion-window.js';
+import { type Failure, OUT_OF_ORDER, type RpcResponse } from '../../src/rpc/messages/calls.js';
 import type { PutOperation } from '../../src/rpc/messages/kv.js';
 import { BUSY } from '../../src/rpc/request-cost.js';
 import type { RpcServer } from '../../src/rpc/net/server.js';
@@ -32,8 +34,8 @@ class SlowNode extends RpcWorld {
   timeoutMs = TIMEOUT_MS;
   /** Returns the multiple of `writeMs` that a write takes if the node begins it at this time. */
   slownessAt = (_ms: number): number => 1;
-  /** Decides for each request whether the node refuses it as overload. */
-  isBusy = (): boolean => false;
+  /** Returns the failure with which the node refuses the next request, if it does. */
+  nextRefusal = (): Failure | undefined => undefined;
   /** The number of puts that were applied after a later put of the same client and key. */
   reordered = 0;
   readonly #latest = new Map<string, number>();
@@ -49,17 +51,18 @@ class SlowNode extends RpcWorld {
     const applied = new Set<string>();
     service.handle = async ({ call, requestId }): Promise<RpcResponse> => {
       if (call.kind !== 'write') return answerOf(0);
-      const isBusy = this.isBusy();
+      const refusal = this.nextRefusal();
       const { client, number, predecessors = [] } = requestId!;
       const isInOrder =
-        !isBusy && predecessors.every((earlier) => applied.has(`${client} ${earlier}`));
+        refusal === undefined &&
+        predecessors.every((earlier) => applied.has(`${client} ${earlier}`));
       if (isInOrder) this.#apply(client, call.operations[0] as PutOperation);
       if (isInOrder) applied.add(`${client} ${number}`);
       // A write that is refused takes as long as any other, as it does on a slow link.
       const beginMs = Math.max(this.freeAtMs, this.nowMs);
       this.freeAtMs = beginMs + this.writeMs * this.slownessAt(beginMs);
       await this.nap(Math.ceil(this.freeAtMs - this.nowMs));
-      if (isBusy) return { ...OVERTAKEN, failure: BUSY };
+      if (refusal !== undefined) return { ...OVERTAKEN, failure: refusal };
       return isInOrder ? answerOf(-1) : OVERTAKEN;
     };
     const env: Env = this.env(NODE);
@@ -175,7 +178,7 @@ describe('clients of a slow node', () => {
     const node = new SlowNode(2);
     const clients = await node.start(1);
     let requests = 0;
-    node.isBusy = () => ++requests === 650;
+    node.nextRefusal = () => (++requests === 650 ? BUSY : undefined);
     await node.offer(clients, 8, 1.4, 7000);
     expect(node.load.endedAs('done').length).toBe(node.load.endings.length);
     expect(requests - node.load.endings.length).toBeLessThan(10);
@@ -197,9 +200,38 @@ describe('clients of a slow node', () => {
     const node = new SlowNode(6);
     const clients = await node.start(1);
     const untilMs = node.nowMs + 0.3 * TIMEOUT_MS;
-    node.isBusy = () => node.nowMs < untilMs;
+    node.nextRefusal = () => (node.nowMs < untilMs ? BUSY : undefined);
     await node.offer(clients, Infinity, 0.5, 5000);
     expect(node.load.endedAs('done').length).toBe(node.load.endings.length);
+  });
+
+  it('refuse nothing of a burst that follows an overload after a break', async () => {
+    const node = new SlowNode(6);
+    const [client] = await node.start(1);
+    let refusedMs = 0;
+    node.nextRefusal = () => {
+      refusedMs = node.nowMs;
+      return BUSY;
+    };
+    await expect(node.settled(node.put(client!, 'k'))).rejects.toMatchObject({ outcome: 'none' });
+    node.nextRefusal = () => undefined;
+    await node.settled(node.nap(Math.ceil(refusedMs + PAUSE_MS_MAX + 100 - node.nowMs)));
+    const burst = Array.from({ length: 50 }, (_, i) => node.load.track(node.put(client!, `k${i}`)));
+    await node.settled(Promise.all(burst));
+    expect(node.load.endedAs('done').length).toBe(burst.length);
+  });
+
+  it('report the full disk of a node that only rarely refuses a request as overload', async () => {
+    const node = new SlowNode(6);
+    const [client] = await node.start(1);
+    const noSpace: Failure = { ...BUSY, code: 'NOKV_NO_SPACE', isRetryable: false, details: {} };
+    let requests = 0;
+    node.nextRefusal = () => (++requests % 40 === 0 ? BUSY : noSpace);
+    const codes = new Set<string>();
+    const put = (i: number) =>
+      node.put(client!, `k${i}`).catch((error: unknown) => codes.add((error as NokvError).code));
+    await node.load.offer(put, 0.5 / WRITE_MS, TIMEOUT_MS);
+    expect([...codes]).toEqual([noSpace.code]);
   });
 
   it.each([1, 500, Infinity])(

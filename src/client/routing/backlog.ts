@@ -4,8 +4,8 @@
  * overload, a plain FIFO queue sends every call just before its deadline, so the cluster works for callers that have given up, and writes
  * end as `unknown`. A backlog therefore measures how fast it drains, and has the excess refused on arrival.
  *
- * A burst that drains within the timeout is never refused. Once calls would miss their deadlines, the backlog counts as overloaded until
- * it is empty, and admits only the calls that can start within a quarter of their time.
+ * A burst that drains within nine tenths of the timeout is never refused. Beyond that, the backlog counts as overloaded until it is
+ * empty, and admits only the calls that can start within a quarter of their time.
  *
  * A stall is not overload: while no call succeeds, as during an election, calls wait as long as their deadlines allow. The exception is
  * a *starved* backlog, whose requests the store keeps refusing as overload because it serves other clients.
@@ -62,7 +62,7 @@ export class Backlog implements Work {
   /** When the backlog last stopped being empty. */
   #startMs = 0;
   #successMs = 0;
-  /** When the store first and last refused a request as overload since the last success. These times outlast an empty backlog. */
+  /** When the store first and last refused a request as overload since `forgetRefusals`. These times outlast an empty backlog. */
   #firstRefusalMs = Number.POSITIVE_INFINITY;
   #lastRefusalMs = 0;
   #isOverloaded = false;
@@ -105,7 +105,7 @@ export class Backlog implements Work {
 
   /** Records the success of a call that competes with the waiting ones. Without those, the rate would show only the demand. */
   recordSuccess(cost: number, nowMs: number): void {
-    this.#firstRefusalMs = Number.POSITIVE_INFINITY;
+    this.forgetRefusals();
     if (this.isEmpty) return;
     const sample = this.#sample;
     sample.calls++;
@@ -123,6 +123,11 @@ export class Backlog implements Work {
   recordOverload(nowMs: number): void {
     if (!this.#hasRecentRefusal(nowMs)) this.#firstRefusalMs = nowMs;
     this.#lastRefusalMs = nowMs;
+  }
+
+  /** Ends a starvation, because the store has admitted a request, or because the client has stopped sending requests. */
+  forgetRefusals(): void {
+    this.#firstRefusalMs = Number.POSITIVE_INFINITY;
   }
 
   /** Forgets the measurements. The owner calls this when it sees that the backlog no longer holds its calls up. */
@@ -149,7 +154,7 @@ export class Backlog implements Work {
     return refusedMs >= this.#timeoutMs * STARVED_SHARE && this.#hasRecentRefusal(nowMs);
   }
 
-  /** True if the last response was a refusal, and the client has not stopped asking since. */
+  /** True if the store has refused a request so recently that it is probably still overloaded. */
   #hasRecentRefusal(nowMs: number): boolean {
     return this.#firstRefusalMs <= nowMs && nowMs - this.#lastRefusalMs <= REFUSAL_GAP_MS;
   }

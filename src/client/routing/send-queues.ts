@@ -183,6 +183,9 @@ export class SendQueues {
     } else if (isOverload(failure)) {
       window?.onOverload(pending, nowMs);
       region.backlog.recordOverload(nowMs);
+    } else if (!failure.isRetryable) {
+      // The store has admitted a request that ends at a lock, a conflict or a full disk.
+      region.backlog.forgetRefusals();
     }
     pending.leaveWindow();
   }
@@ -251,6 +254,8 @@ export class SendQueues {
     const window = this.#windowOf(region, pending, connection);
     if (window?.hasRoom(pending, nowMs) === false) return false;
     if (window !== undefined && pending.hasSlot && urgentWork.calls > 0) return false;
+    // The store may have recovered while the client had no request for it, so earlier refusals must not refuse a new burst.
+    if (region.calls + backlog.calls === 0) backlog.forgetRefusals();
     this.#start(region, pending, connection, window, nowMs);
     return true;
   }
