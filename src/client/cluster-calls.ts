@@ -75,7 +75,7 @@ export class ClusterCalls {
     });
     this.timestamps = this.#regions.timestamps;
     this.scopes = this.#regions.scopes;
-    this.#turnSlots = new TurnSlots(env.clock, queue.timeoutMs);
+    this.#turnSlots = new TurnSlots(env, queue.timeoutMs);
     this.#order = new WriteOrder({
       env,
       timeoutMs: queue.timeoutMs,

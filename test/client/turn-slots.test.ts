@@ -80,7 +80,7 @@ it('gives a turn to a batch while the calls that wait for another region take al
 async function fullSlots() {
   const world = new SimulatedCluster({ cuts: FOUR_REGIONS });
   const { clock } = world.clientEnv();
-  const slots = new TurnSlots(clock, 10_000);
+  const slots = new TurnSlots({ clock }, 10_000);
   const taking = Array.from({ length: 4 }, () => slots.take(1, 100 * MIB, Infinity));
   return { world, clock, slots, taken: await world.settled(Promise.all(taking), 1) };
 }

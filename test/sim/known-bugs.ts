@@ -265,6 +265,8 @@ export const KNOWN_BUGS: readonly KnownBug[] = [
         '}\n        await this.refresh(context, error);',
         '} context.isInDoubt = false; await this.refresh(context, error);',
       ),
+      // The client's own assertion would stop it before the simulator's checkers see the effect.
+      edit('client/routing/call-context.ts', 'isInDoubt || !before.isInDoubt', 'true'),
       edit(
         'client/write/two-phase-commit.ts',
         'if (decision !== undefined) await this.resolveLocks(decision);',

@@ -100,6 +100,8 @@ export class CallContext {
   readonly #env: ContextEnv;
   #state: CallState = 'running';
   #pauses = 0;
+  /** The values at the last change of the state. They are recorded only if invariants are checked. */
+  #checked: Pick<CallContext, 'number' | 'isInDoubt'> | undefined = undefined;
 
   constructor(
     env: ContextEnv,
@@ -129,9 +131,17 @@ export class CallContext {
   }
 
   enter(state: CallState): void {
-    if (checksInvariants(this.#env))
-      assert(NEXT_STATES[this.#state].includes(state), 'call context: the table allows the state');
+    if (checksInvariants(this.#env)) this.#checkInvariants(state);
     this.#state = state;
+  }
+
+  #checkInvariants(next: CallState): void {
+    const { number, isInDoubt } = this;
+    const before = this.#checked ?? this;
+    assert(NEXT_STATES[this.#state].includes(next), 'call context: the table allows the state');
+    assert(isInDoubt || !before.isInDoubt, 'call context: a call stays in doubt');
+    assert(before.number === 0 || before.number === number, 'call context: a write keeps its id');
+    this.#checked = { number, isInDoubt };
   }
 
   get leftMs(): number {

@@ -7,10 +7,12 @@
  *
  * The waiters of a line form a backlog (routing/backlog.ts), by which write-turn.ts refuses the plain writes that would wait too long.
  */
+import { assert, checksInvariants } from '../../base/assert.js';
 import type { Clock } from '../../base/env.js';
 import { LEASE_MS_MAX } from '../../rpc/messages/txn.js';
 import { CLIENT_COST_MAX } from '../../rpc/request-cost.js';
 import { Backlog } from '../routing/backlog.js';
+import type { ContextEnv } from '../routing/call-context.js';
 import { RUNNING_MAX } from '../routing/call-queue.js';
 
 /** One write counts with at most this size, so that a large one does not hold up all others. */
@@ -39,6 +41,7 @@ interface Line {
 
 export class TurnSlots {
   readonly #clock: Clock;
+  readonly #checksInvariants: boolean;
   readonly #timeoutMs: number;
   /** The lines that have a slot or a waiter, by region id. */
   readonly #lines = new Map<number, Line>();
@@ -46,8 +49,9 @@ export class TurnSlots {
   #bytes = 0;
   #isPolling = false;
 
-  constructor(clock: Clock, timeoutMs: number) {
-    this.#clock = clock;
+  constructor(env: ContextEnv, timeoutMs: number) {
+    this.#clock = env.clock;
+    this.#checksInvariants = checksInvariants(env);
     this.#timeoutMs = timeoutMs;
   }
 
@@ -92,6 +96,7 @@ export class TurnSlots {
   }
 
   #grant(): void {
+    if (this.#checksInvariants) this.#checkCounts();
     for (;;) {
       const line = this.#nextLine();
       const isFull = this.#count >= RUNNING_MAX || this.#bytes >= CLIENT_COST_MAX;
@@ -117,6 +122,17 @@ export class TurnSlots {
     this.#count--;
     this.#bytes -= slot.bytes;
     this.#grant();
+  }
+
+  /** Asserts that the counts match the slots and the waiters. A leak would block or refuse calls for good. */
+  #checkCounts(): void {
+    let [count, bytes] = [0, 0];
+    for (const { slots, waiting, backlog } of this.#lines.values()) {
+      assert(backlog.calls === waiting.size, 'turn slots: admission control sees each waiter');
+      count += slots.size;
+      for (const slot of slots) bytes += slot.bytes;
+    }
+    assert(count === this.#count && bytes === this.#bytes, 'turn slots: each slot has a holder');
   }
 
   /** Unlike a timer, the sleep keeps the process alive for the waiting calls. */

@@ -217,6 +217,8 @@ export class Commit {
   readonly #nextStep: () => CallContext;
   /** The parts that may hold locks. Only a refusal of every request that was sent proves that a part holds none. */
   readonly #locked = new Set<WritePart>();
+  /** The context of the primary key's commit, from its start until the client has learned the decision. */
+  #undecided: CallContext | undefined = undefined;
   #isOver = false;
 
   constructor(
@@ -393,7 +395,9 @@ export class Commit {
   async #commit(commit: CommitStep): Promise<Attempt> {
     const { failpoints } = this.#host.env;
     failpoints?.hit('before-commit', this.#id.primary.key);
-    const decision = await this.#host.commitPrimary(this.#id, commit, this.#nextStep());
+    this.#undecided = this.#nextStep();
+    const decision = await this.#host.commitPrimary(this.#id, commit, this.#undecided);
+    this.#undecided = undefined;
     failpoints?.hit('after-commit', this.#id.primary.key);
     await this.resolveLocks(decision);
     if (decision.state === 'committed') return { unmet: -1 };
@@ -420,6 +424,8 @@ export class Commit {
    * locks that are left.
    */
   async #rollBack(): Promise<void> {
+    if (checksInvariants(this.#host.env))
+      assert(this.#undecided?.isInDoubt !== true, 'two-phase: no rollback of a commit in doubt');
     if (this.#locked.size === 0) return;
     const step = {
       transaction: this.#id,
