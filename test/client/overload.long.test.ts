@@ -174,6 +174,48 @@ describe('clients of a slow node', () => {
     expect(node.load.medianRefusalMs).toBeLessThan(100);
   });
 
+  it.each([
+    { keys: 1, timeoutMs: 500, stallMs: 0, bytesMax: undefined },
+    { keys: 1, timeoutMs: 2000, stallMs: 2500, bytesMax: 400_000 },
+    { keys: Infinity, timeoutMs: 2000, stallMs: 2500, bytesMax: undefined },
+  ])(
+    'recover their goodput when puts time out before the rate of the node is known: %o',
+    async ({ keys, timeoutMs, stallMs, bytesMax }) => {
+      const node = new SlowNode(1);
+      node.timeoutMs = timeoutMs;
+      const clients = await node.start(1, bytesMax);
+      node.freeAtMs = node.nowMs + stallMs;
+      const [fromMs, toMs] = [node.nowMs + 8000, node.nowMs + 10_000];
+      await node.offer(clients, keys, 3, 10_000);
+      const done = node.load.endedAs('done').filter(({ atMs }) => atMs >= fromMs && atMs < toMs);
+      expect((done.length * WRITE_MS) / (toMs - fromMs)).toBeGreaterThanOrEqual(0.8);
+      expect(node.reordered).toBe(0);
+      const refused = node.load.endedAs('none').length;
+      expect(node.keys.length).toBeLessThanOrEqual(node.load.endings.length - refused);
+    },
+  );
+
+  it.each(['put', 'get'] as const)(
+    'let the event loop run while a program repeats a refused %s without a pause',
+    async (kind) => {
+      const node = new SlowNode(1);
+      const [client] = await node.start(1);
+      for (let i = 0; i < 2000; i++) void node.load.track(node.put(client!, `k${i}`));
+      await node.settled(node.nap(1500));
+      const { clock } = node.clientEnv();
+      const repeatUntilNextTurn = async (): Promise<number> => {
+        let [hasTurned, refusals] = [false, 0];
+        void clock.nextTurn().then(() => (hasTurned = true));
+        for (; !hasTurned && refusals < 1000; refusals++) {
+          const call = kind === 'put' ? node.put(client!, 'k') : client!.get('k');
+          await expect(call).rejects.toMatchObject({ code: 'NOKV_BUSY' });
+        }
+        return refusals;
+      };
+      expect(await node.settled(repeatUntilNextTurn())).toBeLessThan(1000);
+    },
+  );
+
   it('repeat only the puts in flight, at their old place in a long queue, if the node refuses a put of their key', async () => {
     const node = new SlowNode(2);
     const clients = await node.start(1);

@@ -11,7 +11,9 @@
  * a *starved* backlog, whose requests the store keeps refusing as overload because it serves other clients.
  */
 import { assert } from '../../base/assert.js';
+import type { Clock } from '../../base/env.js';
 import { BusyError } from '../../base/errors.js';
+import { TurnBudget } from '../../base/time/turn-budget.js';
 import { PAUSE_MS_MAX } from './congestion-window.js';
 
 /** The drain rate is unknown until SAMPLES_MIN samples, of at least SAMPLE_MS each, cover MEASURED_MS. */
@@ -26,7 +28,7 @@ const SAMPLES_MAX = 20;
  */
 const STALL_MS = 1000;
 /** Under overload, the share of its time that a call may wait, and the share of the timeout that it must have left when it starts. */
-const OVERLOAD_SHARE = 1 / 4;
+export const OVERLOAD_SHARE = 1 / 4;
 /** A call that could start with less than this share of the timeout left shows that the backlog is overloaded. */
 const LATE_SHARE = 1 / 10;
 /** The backlog counts as starved when the store has refused all its requests for this share of the timeout. */
@@ -35,6 +37,7 @@ const STARVED_SHARE = 1 / 2;
 const REFUSAL_GAP_MS = 1.5 * PAUSE_MS_MAX;
 /** The time after which the caller of a refused call should try again. */
 const RETRY_AFTER_MS = 200;
+const REFUSALS_PER_TURN = 256;
 
 /** An amount of work. */
 export interface Work {
@@ -200,4 +203,22 @@ export function overloaded(name: string, timeoutMs: number): BusyError {
   const error = new BusyError(message, details);
   Reflect.set(Error, 'stackTraceLimit', stackTraceLimit);
   return error;
+}
+
+/**
+ * Reports refusals. A call is refused without any I/O, so a program that repeats it without a pause would block the event loop, and with it
+ * the responses that end the overload. After some refusals, the next ones therefore wait for a turn of the event loop.
+ */
+export class Refusals {
+  readonly #budget: TurnBudget;
+
+  constructor(clock: Clock) {
+    this.#budget = new TurnBudget(clock, REFUSALS_PER_TURN);
+  }
+
+  report(error: BusyError, reject: (error: Error) => void): void {
+    const turn = this.#budget.spend();
+    if (turn === undefined) reject(error);
+    else void turn.then(() => reject(error));
+  }
 }

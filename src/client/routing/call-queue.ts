@@ -36,6 +36,7 @@ import {
   VERSION_OF_UPDATES,
 } from '../../rpc/format.js';
 import { isKeepAlive } from '../../rpc/request-cost.js';
+import { Refusals } from './backlog.js';
 import { CallContext, isOutOfOrder } from './call-context.js';
 import type { IsStuck, Nodes } from './nodes.js';
 import { type CallOwner, type CallPlan, PendingCall } from './pending-call.js';
@@ -58,6 +59,7 @@ const HOPS_MAX = 3;
 export class CallQueue implements CallOwner {
   readonly clientId: number;
   readonly #env: Env;
+  readonly #refusals: Refusals;
   readonly timeoutMs: number;
   #nodes: Nodes | undefined = undefined;
   /**
@@ -83,6 +85,7 @@ export class CallQueue implements CallOwner {
     // The client id is a random safe integer and is never 0.
     this.clientId = (env.random.u32() % 2 ** 21) * 2 ** 32 + env.random.u32() + 1;
     this.#env = env;
+    this.#refusals = new Refusals(env.clock);
     this.timeoutMs = timeoutMs;
     const host: SendHost = {
       connectionFor: (pending) => this.#connectionFor(pending),
@@ -91,6 +94,9 @@ export class CallQueue implements CallOwner {
       },
       refuse: (pending, error) => {
         this.#refuse(pending, error);
+      },
+      expire: (pending) => {
+        this.#expire(pending);
       },
     };
     this.#queues = new SendQueues(env, host, runningMax, timeoutMs);
@@ -147,7 +153,7 @@ export class CallQueue implements CallOwner {
     });
   }
 
-  /** Like `run`, with callbacks. Returns a handle for `drop`, or undefined if the call was rejected at once. */
+  /** Like `run`, with callbacks. Returns a handle for `drop`, or undefined if the call was not accepted. */
   start(
     what: CallPlan,
     resolve: (result: Result) => void,
@@ -166,7 +172,7 @@ export class CallQueue implements CallOwner {
     const isFull =
       this.#calls.size >= CALLS_MAX || (this.#bytes > 0 && this.#bytes + bytes > CALLS_BYTES_MAX);
     if (isFull && !isExempt) {
-      reject(tooMany(this.#calls.size));
+      this.#refusals.report(tooMany(this.#calls.size), reject);
       return undefined;
     }
     if (hasRequestId(call) && context.number === 0) context.number = ++this.#lastNumber;
@@ -234,7 +240,10 @@ export class CallQueue implements CallOwner {
     const hasWaited = isOutOfOrder(error) || (context.hasWaited && isStaleEpoch(error));
     this.#settle(pending);
     context.hasWaited = hasWaited;
-    pending.reject(error);
+    // The successors of an admitted write must learn of its failure at once.
+    if (error instanceof BusyError && !context.isAdmitted)
+      this.#refusals.report(error, pending.reject);
+    else pending.reject(error);
   }
 
   /** Sends the idle calls whose backoff has ended. It is also called when a connection opens. */
@@ -388,7 +397,10 @@ export class CallQueue implements CallOwner {
   #expire(pending: PendingCall): void {
     const { connection, lastFailure } = pending;
     const { name } = pending.context;
-    if (connection !== undefined) this.#cancelAttempt(pending, connection);
+    if (connection !== undefined) {
+      this.#queues.recordTimeout(pending);
+      this.#cancelAttempt(pending, connection);
+    }
     this.#settle(pending);
     const cause = this.#nodes?.refusal ?? lastFailure ?? this.#nodes?.lastFailure;
     const why = cause === undefined ? 'no answer' : causeClause(cause.message);

@@ -7,7 +7,8 @@
  * The requests to a region that makes no progress keep their slots until they time out, and would block those to all other regions. Such
  * a stalled region therefore moves to a second pool of slots. Its first success moves it back.
  *
- * A request that cannot start in time is refused (backlog.ts), unless an earlier attempt of it may have taken effect.
+ * A request that cannot start in time is refused (backlog.ts), unless an earlier attempt of it may have taken effect. If requests
+ * that were sent just before their deadlines keep timing out, the next such requests time out without being sent.
  */
 import { assert } from '../../base/assert.js';
 import type { Env } from '../../base/env.js';
@@ -16,7 +17,7 @@ import { MIB } from '../../base/limits.js';
 import type { Failure } from '../../rpc/messages/calls.js';
 import type { ClientConnection } from '../../rpc/net/client-connection.js';
 import { isNewWork, isOverload } from '../../rpc/request-cost.js';
-import { Backlog, overloaded, type Work } from './backlog.js';
+import { Backlog, OVERLOAD_SHARE, overloaded, type Work } from './backlog.js';
 import { isOutOfOrderFailure, OVERTAKING } from './call-context.js';
 import { CongestionWindow } from './congestion-window.js';
 import type { PendingCall } from './pending-call.js';
@@ -31,6 +32,8 @@ export interface SendHost {
   send(pending: PendingCall, connection: ClientConnection | undefined): void;
   /** Rejects a request that is not in flight. */
   refuse(pending: PendingCall, error: Error): void;
+  /** Rejects a request with the error of its timeout. */
+  expire(pending: PendingCall): void;
 }
 
 /** The slots that are taken, and the payload of their requests. */
@@ -52,6 +55,8 @@ class RegionQueue implements Usage {
   pool: Pool;
   /** The monotonic time of the last success, or of the start of the first request. It is Infinity for long polls, which never stall. */
   progressMs = 0;
+  /** When a request that had been sent late last timed out in flight. */
+  missedMs = Number.NEGATIVE_INFINITY;
   readonly windows = new Map<ClientConnection, CongestionWindow>();
   readonly backlog: Backlog;
   /** The part of the backlog that finishes work which has begun. It goes first. */
@@ -190,6 +195,29 @@ export class SendQueues {
     pending.leaveWindow();
   }
 
+  /** Records that a request has reached its deadline in flight. Call it before the request leaves its window. */
+  recordTimeout(pending: PendingCall): void {
+    const sentMs = pending.enteredWindowMs;
+    if (sentMs !== undefined && this.#isLate(pending, sentMs))
+      this.#regionOf(pending).missedMs = this.#env.clock.monotonicMs();
+  }
+
+  /** True if a request has used up most of its time at `atMs`. A call with a short timeout of its own is not late from its start. */
+  #isLate({ context, deadlineMs }: PendingCall, atMs: number): boolean {
+    const timeoutMs = Math.min(this.#timeoutMs, deadlineMs - context.sinceMs);
+    return deadlineMs - atMs < timeoutMs * OVERLOAD_SHARE;
+  }
+
+  /**
+   * True if a request is late, and late requests of its region have recently timed out in flight. After a stall, the head of a long queue
+   * is always close to its deadline. If such heads were sent, they would keep the store busy without one success, and admission control
+   * could never measure a rate. That state would last as long as the overload.
+   */
+  #isFutile({ missedMs }: RegionQueue, pending: PendingCall, nowMs: number): boolean {
+    if (nowMs - missedMs >= this.#timeoutMs) return false;
+    return mayBeRefused(pending) && this.#isLate(pending, nowMs);
+  }
+
   /** Starts the requests for which an attempt that has ended makes room. */
   resume({ regionId }: PendingCall): void {
     const region = this.#regions.get(regionId);
@@ -249,6 +277,7 @@ export class SendQueues {
     if (!pending.hasSlot) {
       const isNext = backlog.isEmpty || !isNewWork(pending.call) || pending.allowsAnyReplica;
       if (!isNext || pool.ready.size > 0 || !this.#hasFreeSlot(pool, pending)) return false;
+      if (this.#isFutile(region, pending, nowMs)) return false;
     }
     const connection = this.#host.connectionFor(pending);
     const window = this.#windowOf(region, pending, connection);
@@ -296,6 +325,10 @@ export class SendQueues {
       if (!this.#hasFreeSlot(pool, head) || (!isNext && pool.ready.size > 0)) {
         pool.ready.add(region);
         return;
+      }
+      if (this.#isFutile(region, head, nowMs)) {
+        this.#host.expire(head);
+        continue;
       }
       isNext = false;
       region.remove(head);

@@ -25,7 +25,7 @@ import { FIRST_KEY, type RowRange } from '../../base/key-range.js';
 import { rowName } from '../../base/rows/row-name.js';
 import type { Result } from '../../rpc/messages/calls.js';
 import type { WriteCall } from '../../rpc/messages/kv.js';
-import { overloaded } from '../routing/backlog.js';
+import { overloaded, Refusals } from '../routing/backlog.js';
 import { type CallContext, type ContextEnv, isOutOfOrder } from '../routing/call-context.js';
 import { CALLS_BYTES_MAX, CALLS_MAX, RUNNING_MAX, tooMany } from '../routing/call-queue.js';
 import { OrderedWrite, type SendWrite } from './ordered-write.js';
@@ -51,6 +51,7 @@ interface Span {
 
 export class WriteOrder {
   readonly #host: OrderHost;
+  readonly #refusals: Refusals;
   /** The latest write of each key, by `rowName`. A write that follows it also follows all older ones. */
   readonly #latest = new Map<string, OrderedWrite>();
   /** Sorted and disjoint. */
@@ -64,6 +65,7 @@ export class WriteOrder {
 
   constructor(host: OrderHost) {
     this.#host = host;
+    this.#refusals = new Refusals(host.env.clock);
   }
 
   /**
@@ -80,7 +82,8 @@ export class WriteOrder {
     if (context.priority === 'renewal') return send(context, withOwnValues(call), bytes);
     const write = new OrderedWrite(context, call, bytes, send);
     const refusal = context.priority === 'ordinary' ? this.#refusalOf(write) : undefined;
-    if (refusal !== undefined) return Promise.reject(refusal);
+    if (refusal !== undefined)
+      return new Promise((_, reject) => this.#refusals.report(refusal, reject));
     context.isAdmitted = true;
     write.call = withOwnValues(call);
     if (write.isPipelined) context.onQueued = () => this.#onQueued(write);
