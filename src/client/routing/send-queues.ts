@@ -57,6 +57,8 @@ class RegionQueue implements Usage {
   progressMs = 0;
   /** When a request that had been sent late last timed out in flight. */
   missedMs = Number.NEGATIVE_INFINITY;
+  /** When the store last responded that a request had met a lock. */
+  lockedMs = Number.NEGATIVE_INFINITY;
   readonly windows = new Map<ClientConnection, CongestionWindow>();
   readonly backlog: Backlog;
   /** The part of the backlog that finishes work which has begun. It goes first. */
@@ -191,6 +193,7 @@ export class SendQueues {
     } else if (!failure.isRetryable) {
       // The store has admitted a request that ends at a lock, a conflict or a full disk.
       region.backlog.forgetRefusals();
+      if (failure.code === 'NOKV_KEY_LOCKED') region.lockedMs = nowMs;
     }
     pending.leaveWindow();
   }
@@ -198,8 +201,11 @@ export class SendQueues {
   /** Records that a request has reached its deadline in flight. Call it before the request leaves its window. */
   recordTimeout(pending: PendingCall): void {
     const sentMs = pending.enteredWindowMs;
-    if (sentMs !== undefined && this.#isLate(pending, sentMs))
-      this.#regionOf(pending).missedMs = this.#env.clock.monotonicMs();
+    if (sentMs === undefined || !this.#isLate(pending, sentMs)) return;
+    const region = this.#regionOf(pending);
+    // A call that polls for a lock is late without any overload, and so are its successors. The store still responds to such calls in time.
+    if (sentMs - region.lockedMs < this.#timeoutMs * OVERLOAD_SHARE) return;
+    region.missedMs = this.#env.clock.monotonicMs();
   }
 
   /** True if a request has used up most of its time at `atMs`. A call with a short timeout of its own is not late from its start. */
