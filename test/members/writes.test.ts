@@ -1,15 +1,16 @@
 import { describe, expect, test } from 'vitest';
 import type { Db } from '../../src/api/db.js';
+import type { OpenOptions } from '../../src/engine/options.js';
 import { SILENCE_MS_MAX } from '../../src/members/protocol.js';
 import { PROOF_MS } from '../../src/members/receipts.js';
 import { LOSE_UNSYNCED } from '../../src/sim/env/mem-crash.js';
 import { filesBelow, rowsOf, text, TINY } from '../engine/db-fixture.js';
 import { LocalMachine } from './local-machine.js';
 
-async function members(count: number) {
+async function members(count: number, options: OpenOptions = {}) {
   const machine = new LocalMachine();
   const all = [];
-  for (let i = 0; i < count; i++) all.push(await machine.open());
+  for (let i = 0; i < count; i++) all.push(await machine.open(options));
   return { machine, all };
 }
 
@@ -104,6 +105,23 @@ describe('a write whose response is lost', () => {
       Promise.all([db.add('n', 1), db.add('n', 10)]),
     );
     expect([result, await db.add('n', 0)]).toEqual([[1, 11], 11]);
+  });
+
+  test('is not applied again if its member reconnects while it waits for its sync', async () => {
+    const { machine, all } = await members(2, { durability: 'disk' });
+    const member = all[1]!;
+    const broken = member.end!;
+    machine.fs.syncMode = 'manual';
+    const sum = member.db.add('n', 1);
+    await machine.quiet();
+    expect(machine.fs.pendingSyncs).not.toHaveLength(0);
+
+    broken.destroy();
+    await machine.quiet();
+    expect(member.end).not.toBe(broken);
+    machine.fs.syncMode = 'microtask';
+    machine.fs.completeSyncs();
+    expect([await machine.settled(sum), await member.db.add('n', 0)]).toEqual([1, 1]);
   });
 
   test('stays refused, although a later write has made its condition true', async () => {

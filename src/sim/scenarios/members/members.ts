@@ -146,16 +146,24 @@ class Storm {
   }
 
   #strike(kind: StrikeKind, life: Life): void {
-    const [group, random, { counts, plan }] = [this.#group, this.#random, this.#run];
     if (kind === 'kill') this.#kill(life);
     else if (kind === 'freeze') this.#freeze(life);
     else if (kind === 'power') this.#aim(() => this.#cutPower());
-    else if (kind === 'reset') this.#aim(() => this.#reset());
-    else {
-      counts.slowDisks++;
-      group.machine.syncUsMax = 1000 * pick(random, 20, 300);
-      group.disturb('the disk is slow', 2 * plan.faultEveryMs);
-    }
+    else if (kind === 'reset') this.#aimReset();
+    else this.#slowDisk();
+  }
+
+  #slowDisk(): void {
+    const [group, { counts, plan }] = [this.#group, this.#run];
+    counts.slowDisks++;
+    group.machine.syncUsMax = 1000 * pick(this.#random, 20, 300);
+    group.disturb('the disk is slow', 2 * plan.faultEveryMs);
+  }
+
+  /** On a slow disk, a member reconnects while the writes of its broken connection still wait for their sync. */
+  #aimReset(): void {
+    if (this.#run.plan.faults.includes('slow') && this.#random.chance(1, 2)) this.#slowDisk();
+    this.#aim(() => this.#reset());
   }
 
   #kill({ program }: Life): void {
