@@ -9,16 +9,24 @@
  * The bugs go into a temporary bundle; the source stays as it is. Exit status 1 when a bug is not found within 20 seeds,
  * or by the seed that its entry names.
  */
+import { execFileSync } from 'node:child_process';
 import { mkdirSync, mkdtempSync, readFileSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
-import { fileURLToPath, pathToFileURL } from 'node:url';
+import { fileURLToPath } from 'node:url';
 import { build } from 'esbuild';
 import { register } from 'tsx/esm/api';
 import { flagsOf, orUsage } from '../lib/usage.mjs';
 
 const SEEDS = 20;
 const STORM_MS = 20_000;
-const ENTRY = `export { runSeeds } from './src/sim/run-seeds.ts'; export { FAULT_KINDS } from './src/sim/plan.ts';`;
+/** Each bundle runs in a process of its own, because Node never unloads a module, and the bundles of all bugs need several GiB. */
+const ENTRY = `
+  import { FAULT_KINDS } from './src/sim/plan.ts';
+  import { runSeeds } from './src/sim/run-seeds.ts';
+  const { failure } = await runSeeds({ ...JSON.parse(process.argv[2]), faults: FAULT_KINDS });
+  const report = failure && { seed: failure.seed, promise: failure.promise, message: failure.message };
+  process.stdout.write(JSON.stringify({ failure: report }), () => process.exit());
+`;
 
 const flags = flagsOf(import.meta.url, {
   only: { type: 'string', default: '' },
@@ -55,10 +63,10 @@ async function firstFailure({ scenario, seed, stormMs = STORM_MS }, edits) {
     const stdin = { contents: ENTRY, resolveDir: root };
     const format = { bundle: true, platform: 'node', format: 'esm', target: 'node20' };
     await build({ stdin, outfile, ...format, plugins: [withBug], logLevel: 'error' });
-    const { runSeeds, FAULT_KINDS } = await import(pathToFileURL(outfile).href);
     const seeds = seed === undefined ? SEEDS : 1;
     const settings = { scenario, seed: seed ?? Number(flags.seed), seeds, stormMs };
-    return (await runSeeds({ ...settings, faults: FAULT_KINDS })).failure;
+    const output = execFileSync(process.execPath, [outfile, JSON.stringify(settings)]);
+    return JSON.parse(output).failure;
   } finally {
     rmSync(dir, { recursive: true, force: true });
   }
