@@ -2,7 +2,9 @@
  * The large reads of the scenario `redis`. A gateway with tiny steps and a slow link takes seconds for each of them. Meanwhile a writer
  * replaces all values with those of the next generation, the reaper deletes the rows of replaced hashes, a leader dies and a region splits.
  */
-import { reachCluster } from '../../../client/reach-cluster.js';
+import type { Env, Log } from '../../../base/env.js';
+import { hasCode } from '../../../base/errors.js';
+import { reachCluster, type ReachedCluster } from '../../../client/reach-cluster.js';
 import type {
   Call,
   RedisConnection,
@@ -31,7 +33,8 @@ export async function largeReads(site: Site): Promise<void> {
   const machine = site.run.newMachine('gateway-3');
   const { env } = machine.start();
   const reached = await insist(env, () => reachCluster(env, cluster.addresses));
-  await serveRedis(env, reached, false, undefined, { stepBytes: STEP_BYTES });
+  const witness = new SnapshotWitness(env, reached);
+  await serveRedis({ ...env, log: witness }, reached, false, undefined, { stepBytes: STEP_BYTES });
   const workload = new Generations(site);
   const writer = await site.connect(0);
   while (workload.acknowledged === 0) await workload.write(writer);
@@ -53,11 +56,54 @@ export async function largeReads(site: Site): Promise<void> {
   };
   const read = async (): Promise<void> => {
     const [first, second] = [await connectToRedis(env), await connectToRedis(env)];
-    await Promise.all([workload.readHash(first), workload.readKeys(second)]);
+    await Promise.all([
+      witness.repeat(first, (connection) => workload.readHash(connection)),
+      witness.repeat(second, (connection) => workload.readKeys(connection)),
+    ]);
     isOver = true;
   };
   await Promise.all([write(), strike(), split(), read()]);
   cluster.net.healAll();
+}
+
+/**
+ * Recognizes the one case in which the gateway may close the connection of a large read here. A gateway that gets no timestamp from PD in
+ * time reads at a region's own version. The leader refuses that snapshot for a row that was locked then, and the protocol cannot report
+ * an error in the middle of a reply.
+ */
+class SnapshotWitness implements Log {
+  readonly #env: Env;
+  #hasMissedTimestamp = false;
+  #hasLostSnapshot = false;
+
+  constructor(env: Env, { calls }: ReachedCluster) {
+    this.#env = env;
+    const snapshot = calls.snapshot.bind(calls);
+    calls.snapshot = (timeoutMs) => {
+      const taken = snapshot(timeoutMs);
+      taken.catch(() => (this.#hasMissedTimestamp = true));
+      return taken;
+    };
+  }
+
+  write(...[level, event, fields]: Parameters<Log['write']>): void {
+    const isLost = String(fields?.['message']).endsWith('no longer serves the snapshot');
+    this.#hasLostSnapshot ||= isLost && this.#hasMissedTimestamp;
+    this.#env.log.write(level, event, fields);
+  }
+
+  /** Runs a read, and repeats it once on a new connection if the gateway had that reason to close the first one. */
+  async repeat(
+    connection: RedisConnection,
+    read: (connection: RedisConnection) => Promise<void>,
+  ): Promise<void> {
+    try {
+      await read(connection);
+    } catch (error) {
+      if (!this.#hasLostSnapshot || !hasCode(error, 'NOKV_IO')) throw error;
+      await read(await connectToRedis(this.#env));
+    }
+  }
 }
 
 class Generations {
@@ -65,6 +111,7 @@ class Generations {
   acknowledged = 0;
   readonly #site: Site;
   #sent = 0;
+  #marks = 0;
   /** The generations whose write may still arrive at any time. */
   readonly #inDoubt = new Set<number>();
 
@@ -108,9 +155,9 @@ class Generations {
 
   /** Repeats MGET until it succeeds. Its last key is written just before and after it, in the same pipeline. */
   async readKeys(connection: RedisConnection): Promise<void> {
-    for (let round = 0; ; round++) {
+    for (;;) {
       const floor = this.acknowledged;
-      const mark = `a-mark${round}`;
+      const mark = `a-mark${this.#marks++}`;
       const calls = [
         ['SET', mark, 'before'],
         ['MGET', ...KEYS, mark],
