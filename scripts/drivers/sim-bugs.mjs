@@ -24,7 +24,7 @@ const ENTRY = `
   import { FAULT_KINDS } from './src/sim/plan.ts';
   import { runSeeds } from './src/sim/run-seeds.ts';
   const { failure } = await runSeeds({ ...JSON.parse(process.argv[2]), faults: FAULT_KINDS });
-  const report = failure && { seed: failure.seed, promise: failure.promise, message: failure.message };
+  const report = failure && { seed: failure.seed, promise: failure.promise, message: failure.message.slice(0, 200) };
   process.stdout.write(JSON.stringify({ failure: report }), () => process.exit());
 `;
 
@@ -73,7 +73,7 @@ async function firstFailure({ scenario, seed, stormMs = STORM_MS }, edits) {
 }
 
 const describe = ({ seed, promise, message }) =>
-  `seed ${seed} breaks "${promise}": ${message.split('\n')[0].slice(0, 200)}`;
+  `seed ${seed} breaks "${promise}": ${message.split('\n')[0]}`;
 
 const kinds = new Map(bugs.map((bug) => [`${bug.scenario} ${bug.stormMs} ${bug.seed}`, bug]));
 for (const kind of flags['no-baseline'] ? [] : kinds.values()) {

@@ -160,7 +160,7 @@ class Storm {
     group.disturb('the disk is slow', 2 * plan.faultEveryMs);
   }
 
-  /** On a slow disk, a member reconnects while the writes of its broken connection still wait for their sync. */
+  /** Schedules broken connections. Half of them meet a slow disk, so that a member reconnects while its writes still wait for a sync. */
   #aimReset(): void {
     if (this.#run.plan.faults.includes('slow') && this.#random.chance(1, 2)) this.#slowDisk();
     this.#aim(() => this.#reset());

@@ -2,9 +2,9 @@
  * The large reads of the scenario `redis`. A gateway with tiny steps and a slow link takes seconds for each of them. Meanwhile a writer
  * replaces all values with those of the next generation, the reaper deletes the rows of replaced hashes, a leader dies and a region splits.
  */
-import type { Env, Log } from '../../../base/env.js';
 import { hasCode } from '../../../base/errors.js';
-import { reachCluster, type ReachedCluster } from '../../../client/reach-cluster.js';
+import type { ClusterCalls } from '../../../client/cluster-calls.js';
+import { reachCluster } from '../../../client/reach-cluster.js';
 import type {
   Call,
   RedisConnection,
@@ -33,8 +33,8 @@ export async function largeReads(site: Site): Promise<void> {
   const machine = site.run.newMachine('gateway-3');
   const { env } = machine.start();
   const reached = await insist(env, () => reachCluster(env, cluster.addresses));
-  const witness = new SnapshotWitness(env, reached);
-  await serveRedis({ ...env, log: witness }, reached, false, undefined, { stepBytes: STEP_BYTES });
+  const witness = new SnapshotWitness(reached.calls);
+  await serveRedis(env, reached, false, undefined, { stepBytes: STEP_BYTES });
   const workload = new Generations(site);
   const writer = await site.connect(0);
   while (workload.acknowledged === 0) await workload.write(writer);
@@ -54,12 +54,18 @@ export async function largeReads(site: Site): Promise<void> {
     if (site.hasPd)
       await attempt(site.env, () => site.operator.split(pick(site.random, HASH, ...KEYS)));
   };
+  const readHash = async (connection: RedisConnection): Promise<void> => {
+    witness.reset();
+    try {
+      await workload.readHash(connection);
+    } catch (error) {
+      if (!witness.hasLostSnapshot || !hasCode(error, 'NOKV_IO')) throw error;
+      await readHash(await connectToRedis(env));
+    }
+  };
   const read = async (): Promise<void> => {
     const [first, second] = [await connectToRedis(env), await connectToRedis(env)];
-    await Promise.all([
-      witness.repeat(first, (connection) => workload.readHash(connection)),
-      witness.repeat(second, (connection) => workload.readKeys(connection)),
-    ]);
+    await Promise.all([readHash(first), workload.readKeys(second)]);
     isOver = true;
   };
   await Promise.all([write(), strike(), split(), read()]);
@@ -67,42 +73,39 @@ export async function largeReads(site: Site): Promise<void> {
 }
 
 /**
- * Recognizes the one case in which the gateway may close the connection of a large read here. A gateway that gets no timestamp from PD in
- * time reads at a region's own version. The leader refuses that snapshot for a row that was locked then, and the protocol cannot report
- * an error in the middle of a reply.
+ * Watches the calls of a gateway for the reason that lets it close the connection of a large read. If PD does not respond in time, a read
+ * within one region uses that region's newest version as its snapshot. The leader refuses that snapshot for a row that was locked at that
+ * version and has been committed since, and the protocol cannot report an error in the middle of a reply.
  */
-class SnapshotWitness implements Log {
-  readonly #env: Env;
-  #hasMissedTimestamp = false;
-  #hasLostSnapshot = false;
+class SnapshotWitness {
+  /** True if, since `reset`, the gateway has lacked a timestamp and a leader has then refused a snapshot for that reason. */
+  hasLostSnapshot = false;
+  #lacksTimestamp = false;
+  #hasLackedTimestamp = false;
 
-  constructor(env: Env, { calls }: ReachedCluster) {
-    this.#env = env;
-    const snapshot = calls.snapshot.bind(calls);
+  constructor(calls: ClusterCalls) {
+    const [snapshot, run] = [calls.snapshot.bind(calls), calls.run.bind(calls)];
     calls.snapshot = (timeoutMs) => {
       const taken = snapshot(timeoutMs);
-      taken.catch(() => (this.#hasMissedTimestamp = true));
+      taken.then(
+        () => (this.#lacksTimestamp = false),
+        () => (this.#hasLackedTimestamp = this.#lacksTimestamp = true),
+      );
       return taken;
+    };
+    calls.run = (...call) => {
+      const result = run(...call);
+      result.catch((error: unknown) => {
+        const wasLocked = String(error).includes('a transaction was being committed');
+        this.hasLostSnapshot ||= wasLocked && this.#hasLackedTimestamp;
+      });
+      return result;
     };
   }
 
-  write(...[level, event, fields]: Parameters<Log['write']>): void {
-    const isLost = String(fields?.['message']).endsWith('no longer serves the snapshot');
-    this.#hasLostSnapshot ||= isLost && this.#hasMissedTimestamp;
-    this.#env.log.write(level, event, fields);
-  }
-
-  /** Runs a read, and repeats it once on a new connection if the gateway had that reason to close the first one. */
-  async repeat(
-    connection: RedisConnection,
-    read: (connection: RedisConnection) => Promise<void>,
-  ): Promise<void> {
-    try {
-      await read(connection);
-    } catch (error) {
-      if (!this.#hasLostSnapshot || !hasCode(error, 'NOKV_IO')) throw error;
-      await read(await connectToRedis(this.#env));
-    }
+  reset(): void {
+    this.hasLostSnapshot = false;
+    this.#hasLackedTimestamp = this.#lacksTimestamp;
   }
 }
 
@@ -111,7 +114,6 @@ class Generations {
   acknowledged = 0;
   readonly #site: Site;
   #sent = 0;
-  #marks = 0;
   /** The generations whose write may still arrive at any time. */
   readonly #inDoubt = new Set<number>();
 
@@ -155,9 +157,9 @@ class Generations {
 
   /** Repeats MGET until it succeeds. Its last key is written just before and after it, in the same pipeline. */
   async readKeys(connection: RedisConnection): Promise<void> {
-    for (;;) {
+    for (let round = 0; ; round++) {
       const floor = this.acknowledged;
-      const mark = `a-mark${this.#marks++}`;
+      const mark = `a-mark${round}`;
       const calls = [
         ['SET', mark, 'before'],
         ['MGET', ...KEYS, mark],
