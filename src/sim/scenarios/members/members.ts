@@ -160,7 +160,10 @@ class Storm {
     group.disturb('the disk is slow', 2 * plan.faultEveryMs);
   }
 
-  /** Schedules broken connections. Half of them meet a slow disk, so that a member reconnects while its writes still wait for a sync. */
+  /**
+   * Schedules broken connections. If the seed has slow disks, half of the calls also slow the disk down, so that a member reconnects while
+   * its writes still wait for a sync.
+   */
   #aimReset(): void {
     if (this.#run.plan.faults.includes('slow') && this.#random.chance(1, 2)) this.#slowDisk();
     this.#aim(() => this.#reset());

@@ -78,9 +78,11 @@ export async function largeReads(site: Site): Promise<void> {
  * version and has been committed since, and the protocol cannot report an error in the middle of a reply.
  */
 class SnapshotWitness {
-  /** True if, since `reset`, the gateway has lacked a timestamp and a leader has then refused a snapshot for that reason. */
+  /** True if, since `reset`, the gateway has lacked a timestamp and a leader has then refused a snapshot because of a locked row. */
   hasLostSnapshot = false;
+  /** True if the gateway's latest request for a timestamp has failed. */
   #lacksTimestamp = false;
+  /** True if `#lacksTimestamp` has been true at any time since `reset`. */
   #hasLackedTimestamp = false;
 
   constructor(calls: ClusterCalls) {
