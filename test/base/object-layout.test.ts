@@ -3,6 +3,13 @@ import { setFlagsFromString } from 'node:v8';
 import { runInNewContext } from 'node:vm';
 import { expect, it, onTestFinished } from 'vitest';
 import { openDb } from '../../src/api/open.js';
+import { ClusterScan } from '../../src/client/cluster-scan.js';
+import { CallContext } from '../../src/client/routing/call-context.js';
+import { PendingCall } from '../../src/client/routing/pending-call.js';
+import { ClusterTransaction } from '../../src/client/txn/transaction.js';
+import { EncodedTransaction } from '../../src/client/typed/encoded-transaction.js';
+import { Contention } from '../../src/client/write/contention.js';
+import { OrderedWrite } from '../../src/client/write/ordered-write.js';
 import { FlatCursor } from '../../src/engine/iterators/flat-cursor.js';
 import { MergingCursor } from '../../src/engine/iterators/merging.js';
 import { VisibleCursor } from '../../src/engine/iterators/visible.js';
@@ -57,4 +64,28 @@ it('scans and transactions keep a fast layout if a full collection follows each 
   }
   const names = [Scan, ...types].map(({ name }) => name).concat('ByteTransaction', 'WriteSet');
   expect(layouts).toEqual(Object.fromEntries(names.map((name) => [name, true])));
+});
+
+it('the calls of a client keep a fast layout if a full collection follows each of the first ones', () => {
+  const env = newEnv();
+  const unused = {} as never;
+  const call = { kind: 'write', conditions: [], operations: [] } as const;
+  const slowClasses = (): string[] => {
+    const context = CallContext.begin(env, 'put', 1000);
+    const objects = [
+      context,
+      new OrderedWrite(context, call, 0, unused),
+      new PendingCall(unused, { context, call, bytes: 0, regionId: 1 }, unused, unused),
+      new Contention(unused, 0),
+      new ClusterTransaction(unused, { timeoutMs: 0 } as never),
+      new EncodedTransaction(unused, unused, { timeoutMs: 0 } as never),
+      new ClusterScan(unused, unused),
+    ];
+    return objects.filter((object) => !isFast(object)).map(({ constructor }) => constructor.name);
+  };
+  for (let i = 0; i < 8; i++) {
+    slowClasses();
+    collect();
+  }
+  expect(slowClasses()).toEqual([]);
 });

@@ -18,6 +18,7 @@
 import { assert, checksInvariants } from '../../base/assert.js';
 import type { Env } from '../../base/env.js';
 import { NokvError, TimeoutError } from '../../base/errors.js';
+import { settleLayout } from '../../base/object-layout.js';
 import { causeClause, oneStatement } from '../../base/text/one-statement.js';
 import { backoffMs } from '../../base/time/backoff.js';
 import { type Failure, OUT_OF_ORDER } from '../../rpc/messages/calls.js';
@@ -113,6 +114,7 @@ export class CallContext {
     this.name = name;
     this.deadlineMs = deadlineMs;
     this.sinceMs = sinceMs;
+    settleLayout(CallContext, env, name, deadlineMs, sinceMs);
   }
 
   /** Returns the context of a call that begins now. */

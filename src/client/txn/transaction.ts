@@ -21,6 +21,7 @@ import {
   type TransactionEnd,
 } from '../../base/errors.js';
 import { isEmptyRange, type RowRange, type UserRange } from '../../base/key-range.js';
+import { settleLayout } from '../../base/object-layout.js';
 import { type AtomicOperator, KEEP_EXPIRY } from '../../base/rows/row-update.js';
 import {
   checkKeys,
@@ -195,6 +196,8 @@ export class ClusterTransaction implements Attempted<object> {
         : host.env.clock.setTimer(timeoutMs, () => {
             if (this.isOpen) this.#finish('expired', undefined);
           });
+    // The spare instances must not start timers.
+    settleLayout(ClusterTransaction, host, { ...options, timeoutMs: 0 });
   }
 
   /** True until the transaction starts to commit, is rolled back, expires or fails. */

@@ -1,4 +1,5 @@
 /** Adds collections and per-call encodings to the byte-level transaction. A call without encodings goes straight to the base class. */
+import { settleLayout } from '../../base/object-layout.js';
 import { BYTE_ROWS } from '../../encoding/call-options.js';
 import { overrideEncodedMethods } from '../../encoding/encoded-methods.js';
 import type { Place } from '../../encoding/types.js';
@@ -37,6 +38,8 @@ export class EncodedTransaction extends ClusterTransaction {
   ) {
     super(host, options);
     this.#view = new TransactionView(client, this, BYTE_ROWS);
+    // The spare instances must not start timers.
+    settleLayout(EncodedTransaction, client, host, { ...options, timeoutMs: 0 });
   }
 
   /** Returns a view of this transaction that reads and writes the rows of a collection. */

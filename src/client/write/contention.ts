@@ -6,6 +6,7 @@ import { compareArrays, sharedPrefixLength } from '../../base/bytes/bytes.js';
 import type { Clock, Random } from '../../base/env.js';
 import { keyRangeOf } from '../../engine/key-range.js';
 import { containsKey, intersectRanges, type UserRange } from '../../base/key-range.js';
+import { settleLayout } from '../../base/object-layout.js';
 import type { Unchanged } from '../../rpc/messages/kv.js';
 import { LEASE_MS_MAX, newHolder, type RowKey } from '../../rpc/messages/txn.js';
 import { sizeOfOperations } from '../../rpc/request-cost.js';
@@ -69,6 +70,7 @@ export class Contention {
   constructor(host: ContentionHost, sinceMs = host.clock.monotonicMs()) {
     this.#host = host;
     this.#sinceMs = sinceMs;
+    settleLayout(Contention, host, sinceMs);
   }
 
   /** Records an attempt that has failed after `attemptMs`. `lostOn` has the rows that have caused the failure, as far as they are known. */

@@ -110,7 +110,7 @@ export class WriteOrder {
     if (this.#count >= CALLS_MAX || (this.#bytes > 0 && this.#bytes + bytes > CALLS_BYTES_MAX))
       return tooMany(this.#count);
     const { timeoutMs } = this.#host;
-    const [first] = call.operations;
+    const first = call.operations[0];
     let isAdmitted = first === undefined || this.#host.admits(first.key);
     for (const row of rows)
       isAdmitted &&=
