@@ -12,8 +12,8 @@ const INSTANCES = 7;
 const SETTLED = new Set<object>();
 
 /**
- * Makes V8 fix the size of a class while an instance is alive. Call it at the end of the constructor, with the same arguments. The first
- * call creates spare instances and drops them, so the constructor must have no side effects.
+ * Makes V8 fix the size of a class while an instance is alive. Call it at the end of the constructor. The first call creates spare
+ * instances and drops them, so pass arguments with which the constructor has no side effects.
  */
 export function settleLayout<A extends unknown[]>(
   type: new (...args: A) => object,

@@ -5,6 +5,7 @@
 import { hasCode } from '../../../base/errors.js';
 import type { ClusterCalls } from '../../../client/cluster-calls.js';
 import { reachCluster } from '../../../client/reach-cluster.js';
+import type { Call as StoreCall } from '../../../rpc/messages/calls.js';
 import type {
   Call,
   RedisConnection,
@@ -54,6 +55,8 @@ export async function largeReads(site: Site): Promise<void> {
     if (site.hasPd)
       await attempt(site.env, () => site.operator.split(pick(site.random, HASH, ...KEYS)));
   };
+  // Only HGETALL may lose its snapshot. The keys of the MGET are in two regions, so it needs a timestamp before its reply begins.
+  // The part of a reply that has arrived before the connection closes is not checked.
   const readHash = async (connection: RedisConnection): Promise<void> => {
     witness.reset();
     try {
@@ -73,12 +76,12 @@ export async function largeReads(site: Site): Promise<void> {
 }
 
 /**
- * Watches the calls of a gateway for the reason that lets it close the connection of a large read. If PD does not respond in time, a read
- * within one region uses that region's newest version as its snapshot. The leader refuses that snapshot for a row that was locked at that
- * version and has been committed since, and the protocol cannot report an error in the middle of a reply.
+ * Detects the one case in which the gateway may close the connection of the large HGETALL. If PD does not respond in time, a read within
+ * one region uses that region's newest version as its snapshot. The leader refuses that snapshot for a row that was locked at that
+ * version and has been committed since. The protocol cannot report an error in the middle of a reply, so the gateway closes the connection.
  */
 class SnapshotWitness {
-  /** True if, since `reset`, the gateway has lacked a timestamp and a leader has then refused a snapshot because of a locked row. */
+  /** True if, since `reset`, the gateway has lacked a timestamp and a leader has then refused to read a locked row of the hash. */
   hasLostSnapshot = false;
   /** True if the gateway's latest request for a timestamp has failed. */
   #lacksTimestamp = false;
@@ -95,20 +98,30 @@ class SnapshotWitness {
       );
       return taken;
     };
-    calls.run = (...call) => {
-      const result = run(...call);
+    calls.run = (name, call, ...rest) => {
+      const result = run(name, call, ...rest);
       result.catch((error: unknown) => {
-        const wasLocked = String(error).includes('a transaction was being committed');
-        this.hasLostSnapshot ||= wasLocked && this.#hasLackedTimestamp;
+        const wasLocked =
+          hasCode(error, 'NOKV_CHANGED') &&
+          String(error).includes('a transaction was being committed');
+        this.hasLostSnapshot ||= wasLocked && this.#hasLackedTimestamp && readsHashInRegion(call);
       });
       return result;
     };
   }
 
+  /** Begins a new read. An earlier failure still counts, because the gateway avoids PD until a probe has succeeded. */
   reset(): void {
     this.hasLostSnapshot = false;
     this.#hasLackedTimestamp = this.#lacksTimestamp;
   }
+}
+
+/** True for a read of the hash at a snapshot that is the version of one region. The key of each row of a hash contains its name. */
+function readsHashInRegion(call: StoreCall): boolean {
+  if (call.kind !== 'get' && call.kind !== 'scan') return false;
+  const key = call.kind === 'get' ? call.keys[0] : call.start;
+  return (call.at?.regionId ?? 0) !== 0 && key !== undefined && Buffer.from(key).includes(HASH);
 }
 
 class Generations {
