@@ -40,6 +40,7 @@
  *   npm run bench:cluster -- --overload 10 --value-bytes 65536 --seconds 20
  *
  *   --overload-keys 500  the number of keys that the puts share, or "distinct" for a new key in each put
+ *   --overload-control   a second cluster shares the cores of the first, and shows the capacity during the overload
  */
 import { execFileSync, spawn, spawnSync } from 'node:child_process';
 import { mkdtempSync, rmSync } from 'node:fs';
@@ -73,6 +74,7 @@ const flags = orUsage(import.meta.url, () => {
       baseline: { type: 'string' },
       overload: { type: 'string' },
       'overload-keys': { type: 'string', default: '500' },
+      'overload-control': { type: 'boolean', default: false },
       'value-bytes': { type: 'string', default: '65536' },
       json: { type: 'boolean', default: false },
     },
@@ -106,7 +108,7 @@ const regions = Number(flags.regions);
 const seconds = Number(flags.seconds);
 const pause = (ms) => new Promise((done) => setTimeout(done, ms));
 const children = [];
-let cluster;
+const clusters = [];
 
 function start(program, args) {
   const child = spawn(program, args.map(String), { stdio: 'ignore', cwd: base });
@@ -122,12 +124,13 @@ function run(program, args) {
 }
 
 /** Starts a cluster whose regions are split at k1, k2 and so on. */
-async function startNokv() {
-  cluster = await Cluster.start(join(base, 'nokv'), {
+async function startNokv(directory = 'nokv') {
+  const cluster = await Cluster.start(join(base, directory), {
     splitKeys: Array.from({ length: regions - 1 }, (_, i) => `k${i + 1}`),
     pdMembers: regions > 1 ? 1 : 0,
     pdFlags: ['--no-balance'],
   });
+  clusters.push(cluster);
   if (cluster.problem !== undefined) throw new Error(cluster.problem);
   const pids = cluster.nodes.map((node) => node.process.pid);
   const addresses = cluster.addresses.join(',');
@@ -153,7 +156,7 @@ async function startNokv() {
       to,
     );
   }
-  return { name: 'nokv', pids, load };
+  return { name: 'nokv', pids, addresses: cluster.addresses, load };
 }
 
 async function startEtcd() {
@@ -283,7 +286,7 @@ function mustBeThere() {
   process.exit(2);
 }
 
-async function showOverload({ pids }) {
+async function showOverload(server) {
   const { measureOverload } = await import('./cluster/overload.mjs');
   const load = {
     factor: Number(flags.overload),
@@ -291,7 +294,8 @@ async function showOverload({ pids }) {
     valueBytes: Number(flags['value-bytes']),
     seconds,
   };
-  const row = await measureOverload(cluster.addresses, pids, load);
+  const control = flags['overload-control'] ? await startNokv('control') : undefined;
+  const row = await measureOverload(server, load, control);
   if (flags.json) console.log(JSON.stringify(row));
   else
     for (const [name, value] of Object.entries(row))
@@ -319,7 +323,7 @@ try {
   const server = await startNokv();
   await (flags.overload === undefined ? compare([server]) : showOverload(server));
 } finally {
-  cluster?.kill();
+  for (const cluster of clusters) cluster.kill();
   for (const child of children) child.kill('SIGKILL');
   await pause(300);
   rmSync(base, { recursive: true, force: true });

@@ -5,16 +5,17 @@
  * a fixed rate whatever becomes of the earlier ones, and a failed put is not retried. The capacity changes as the data grows and
  * regions split, so it is measured before and after the overload. The offered load is a multiple of the first figure, and the goodput
  * is compared with the mean of both.
+ *
+ * The speed of a machine may vary too. A control cluster removes that error: it shares the cores of the first cluster, and runs the closed
+ * loop throughout. The capacity is then its rate during the overload.
  */
 import { spawnSync } from 'node:child_process';
+import { once } from 'node:events';
 import { availableParallelism } from 'node:os';
 import { setTimeout as pause } from 'node:timers/promises';
-import { connect } from '../../../dist/client/index.js';
+import { Worker } from 'node:worker_threads';
+import { connectWriters } from './overload-writers.mjs';
 
-const CONNECTIONS = 8;
-/** The writers of the closed loop have this much in flight, which keeps the cluster busy without a refusal. */
-const CLOSED_LOOP_BYTES = 4 * 1024 * 1024;
-const CLOSED_LOOP_WRITERS_MAX = 1024;
 /** The longest time for which the open loop starts puts without yielding to the event loop. */
 const STEP_MS = 25;
 const WARM_SECONDS = 5;
@@ -22,19 +23,6 @@ const WARM_SECONDS = 5;
 function percentile(times, share) {
   times.sort((a, b) => a - b);
   return Math.round(times[Math.floor(times.length * share)] ?? 0);
-}
-
-async function closedLoop(put, writers, seconds) {
-  const endMs = performance.now() + 1000 * seconds;
-  let done = 0;
-  const write = async () => {
-    while (performance.now() < endMs) {
-      await put();
-      if (performance.now() <= endMs) done++;
-    }
-  };
-  await Promise.all(Array.from({ length: writers }, write));
-  return done / seconds;
 }
 
 async function openLoop(put, perSecond, seconds) {
@@ -86,28 +74,43 @@ function separateCores(serverPids) {
   );
 }
 
-/** Takes 5/3 of `seconds`, plus the warm-up and one client timeout at most. */
-export async function measureOverload(
-  addresses,
-  serverPids,
-  { factor, keys, valueBytes, seconds },
-) {
-  const hasOwnCore = separateCores(serverPids);
-  const dbs = await Promise.all(Array.from({ length: CONNECTIONS }, () => connect(addresses)));
-  const value = new Uint8Array(valueBytes).fill(120);
-  let next = 0;
-  const put = () => dbs[++next % CONNECTIONS].put(`k0.${next % keys}`, value);
+/** Starts the writers of the control cluster in another thread, so that the open loop does not delay them. */
+async function startControl(addresses, load) {
+  const program = new URL('overload-control.mjs', import.meta.url);
+  const worker = new Worker(program, { workerData: { addresses, load } });
+  await once(worker, 'message');
+  return {
+    closedLoop: async (seconds) => {
+      worker.postMessage(seconds);
+      const [perSecond] = await once(worker, 'message');
+      return perSecond;
+    },
+    close: () => worker.terminate(),
+  };
+}
+
+/** Takes 5/3 of `load.seconds`, plus the warm-up and one client timeout at most. Each cluster is given by its `addresses` and `pids`. */
+export async function measureOverload(cluster, load, controlCluster) {
+  const { factor, keys, valueBytes, seconds } = load;
+  const hasOwnCore = separateCores([...cluster.pids, ...(controlCluster?.pids ?? [])]);
+  const writers = await connectWriters(cluster.addresses, load);
+  const control = controlCluster && (await startControl(controlCluster.addresses, load));
+  const measureCapacity = async (time) =>
+    (await Promise.all([writers.closedLoop(time), control?.closedLoop(time)]))[0];
   try {
-    const writers = Math.min(CLOSED_LOOP_WRITERS_MAX, Math.ceil(CLOSED_LOOP_BYTES / valueBytes));
-    await closedLoop(put, writers, WARM_SECONDS);
-    const before = await closedLoop(put, writers, seconds / 3);
-    const overload = await openLoop(put, factor * before, seconds);
-    const after = await closedLoop(put, writers, seconds / 3);
-    const capacity = (before + after) / 2;
+    await measureCapacity(WARM_SECONDS);
+    const before = await measureCapacity(seconds / 3);
+    const [overload, during] = await Promise.all([
+      openLoop(writers.put, factor * before, seconds),
+      control?.closedLoop(seconds),
+    ]);
+    const after = await measureCapacity(seconds / 3);
+    const capacity = during ?? (before + after) / 2;
     return {
       keys: keys === Infinity ? 'distinct' : keys,
       value_bytes: valueBytes,
       generator_has_core: hasOwnCore,
+      has_control: control !== undefined,
       capacity_before: Math.round(before),
       capacity_after: Math.round(after),
       capacity_per_second: Math.round(capacity),
@@ -116,6 +119,6 @@ export async function measureOverload(
       goodput_percent: Math.round((100 * overload.goodput_per_second) / capacity),
     };
   } finally {
-    await Promise.all(dbs.map((db) => db.close()));
+    await Promise.all([writers.close(), control?.close()]);
   }
 }
