@@ -55,12 +55,11 @@ export async function largeReads(site: Site): Promise<void> {
     if (site.hasPd)
       await attempt(site.env, () => site.operator.split(pick(site.random, HASH, ...KEYS)));
   };
-  // Only HGETALL may lose its snapshot. The keys of the MGET are in two regions, so it needs a timestamp before its reply begins.
+  // Only HGETALL is excused. The keys of the MGET are usually in two regions, and it then needs a timestamp before its reply begins.
   // The part of a reply that has arrived before the connection closes is not checked.
   const readHash = async (connection: RedisConnection): Promise<void> => {
-    witness.reset();
     try {
-      await workload.readHash(connection);
+      await workload.readHash(connection, () => witness.reset());
     } catch (error) {
       if (!witness.hasLostSnapshot || !hasCode(error, 'NOKV_IO')) throw error;
       await readHash(await connectToRedis(env));
@@ -117,7 +116,7 @@ class SnapshotWitness {
   }
 }
 
-/** True for a read of the hash at a snapshot that is the version of one region. The key of each row of a hash contains its name. */
+/** True for a read of the hash at a snapshot that is the version of one region. The key of each of its rows contains HASH. */
 function readsHashInRegion(call: StoreCall): boolean {
   if (call.kind !== 'get' && call.kind !== 'scan') return false;
   const key = call.kind === 'get' ? call.keys[0] : call.start;
@@ -152,9 +151,10 @@ class Generations {
     if (outcome === 'unknown') this.#inDoubt.add(generation);
   }
 
-  /** Repeats HGETALL until it succeeds. */
-  async readHash(connection: RedisConnection): Promise<void> {
+  /** Repeats HGETALL until it succeeds, and calls `onAttempt` before each attempt. */
+  async readHash(connection: RedisConnection, onAttempt: () => void): Promise<void> {
     for (const call = ['HGETALL', HASH]; ; await this.#site.sleep(100)) {
+      onAttempt();
       const floor = this.acknowledged;
       const reply = await connection.call(call);
       if (this.#site.outcomeOf(call, reply) !== 'done') continue;
