@@ -6,8 +6,8 @@
  * regions split, so it is measured before and after the overload. The offered load is a multiple of the first figure, and the goodput
  * is compared with the mean of both.
  *
- * The speed of a machine may vary too. A control cluster removes that error: it shares the cores of the first cluster, and runs the closed
- * loop throughout. The capacity is then its rate during the overload.
+ * The speed of a machine may vary too. A control cluster shares the cores of the first cluster, and runs the closed loop throughout. The
+ * capacity is then its rate during the overload. That assumes that both clusters get equal shares of the cores.
  */
 import { spawnSync } from 'node:child_process';
 import { once } from 'node:events';
@@ -74,7 +74,7 @@ function separateCores(serverPids) {
   );
 }
 
-/** Starts the writers of the control cluster in another thread, so that the open loop does not delay them. */
+/** Starts the writers of the control cluster in another thread, so that the open loop does not block their event loop. */
 async function startControl(addresses, load) {
   const program = new URL('overload-control.mjs', import.meta.url);
   const worker = new Worker(program, { workerData: { addresses, load } });
@@ -95,24 +95,27 @@ export async function measureOverload(cluster, load, controlCluster) {
   const hasOwnCore = separateCores([...cluster.pids, ...(controlCluster?.pids ?? [])]);
   const writers = await connectWriters(cluster.addresses, load);
   const control = controlCluster && (await startControl(controlCluster.addresses, load));
-  const measureCapacity = async (time) =>
-    (await Promise.all([writers.closedLoop(time), control?.closedLoop(time)]))[0];
+  const measureCapacity = (time) =>
+    Promise.all([writers.closedLoop(time), control?.closedLoop(time)]);
   try {
     await measureCapacity(WARM_SECONDS);
-    const before = await measureCapacity(seconds / 3);
+    const [before, controlBefore] = await measureCapacity(seconds / 3);
     const [overload, during] = await Promise.all([
       openLoop(writers.put, factor * before, seconds),
       control?.closedLoop(seconds),
     ]);
-    const after = await measureCapacity(seconds / 3);
+    const [after, controlAfter] = await measureCapacity(seconds / 3);
     const capacity = during ?? (before + after) / 2;
     return {
       keys: keys === Infinity ? 'distinct' : keys,
       value_bytes: valueBytes,
       generator_has_core: hasOwnCore,
-      has_control: control !== undefined,
       capacity_before: Math.round(before),
       capacity_after: Math.round(after),
+      ...(control && {
+        control_before: Math.round(controlBefore),
+        control_after: Math.round(controlAfter),
+      }),
       capacity_per_second: Math.round(capacity),
       ...overload,
       offered_factor: +(overload.offered_per_second / capacity).toFixed(1),
