@@ -130,6 +130,38 @@ describe('changes of a region', () => {
     expect(result ?? failure?.code).toBe('NOKV_NOT_LEADER');
   });
 
+  it('are refused as retryable if the store shuts down during the scan', async () => {
+    await using world = await new TwoRegions(2, {
+      limits: { keptBytes: 1, keptBytesMax: 1 },
+    }).start();
+    const { group } = world;
+    await world.write('a', '1');
+    const { to } = await changesAfter(world);
+    for (let i = 0; i < 5; i++) await world.write('b', String(i));
+    await group.pass(3_000);
+    for (const id of [1, 2, 3]) group.kill(id);
+    await group.startAll();
+    await world.lead(1, 1);
+    const queued: (() => void)[] = [];
+    const undo = wrapMethod(StoredChanges.prototype, 'read', async function (original, ...args) {
+      await new Promise<void>((resolve) => queued.push(resolve));
+      return original.apply(this, args);
+    });
+    onTestFinished(undo);
+    const store = group.stores.get(1)!;
+    const asked = group.ask(store, changesCall(to), undefined, 20_000);
+    await group.until(() => queued.length > 0);
+    group.stores.delete(1);
+    await store.close();
+    queued[0]?.();
+    const { outcome, failure } = await group.settled(asked);
+    expect({ outcome, ...failure }).toMatchObject({
+      outcome: 'none',
+      code: 'NOKV_NOT_LEADER',
+      isRetryable: true,
+    });
+  });
+
   it('wait for a transaction that is committing, and report a long wait', async () => {
     await using world = await new TwoRegions(3).start();
     const { group } = world;
