@@ -11,8 +11,6 @@ export interface Client {
   readonly db: Db;
   /** True if its timeout is so short that it may complete nothing on a busy machine. */
   readonly isHasty: boolean;
-  /** True for a client of 880dfc0. Its watch ends if a store of that release shuts down while it scans for changes. */
-  readonly mayLoseWatch?: boolean;
 }
 
 /** How an operation ended. `none` means that it has had no effect and never will. */

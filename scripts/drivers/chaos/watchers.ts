@@ -16,8 +16,6 @@ class Watcher {
   readonly #load: Load;
   readonly #client: Client;
   readonly #changesMax: number;
-  /** The token of the last change, from which the next watch resumes. */
-  #token: string | undefined = undefined;
 
   constructor(load: Load, client: Client, isResuming: boolean) {
     this.name = `${isResuming ? 'resuming' : 'steady'} watcher of client "${client.name}"`;
@@ -30,7 +28,7 @@ class Watcher {
   async follow(signal: AbortSignal): Promise<void> {
     this.#load.expect('watched changes', this.#client);
     try {
-      for (;;) await this.#watch(signal).catch((error: unknown) => this.#mustBeKnown(error));
+      for (let after: string | undefined; ;) after = await this.#watch(after, signal);
     } catch (error) {
       if (signal.aborted && error === signal.reason) return;
       if (error instanceof Violation) throw error;
@@ -40,16 +38,8 @@ class Watcher {
     }
   }
 
-  /** Rethrows the error of a watch, unless it is the known defect of the client's release and the watcher can resume. */
-  #mustBeKnown(error: unknown): void {
-    const isKnown =
-      this.#client.mayLoseWatch === true &&
-      String(error).includes('Cannot export: the database is closed');
-    if (!isKnown || this.#token === undefined) throw error;
-  }
-
-  async #watch(signal: AbortSignal): Promise<void> {
-    const after = this.#token;
+  /** Returns the token from which the next watch resumes. */
+  async #watch(after: string | undefined, signal: AbortSignal): Promise<string> {
     const options = { prefix: COUNTER_PREFIX, signal, ...(after === undefined ? {} : { after }) };
     let taken = 0;
     for await (const change of this.#client.db.watch(options)) {
@@ -63,8 +53,7 @@ class Watcher {
       calls.push(id!);
       this.calls.set(change.key, calls);
       this.#load.count('watched changes', this.#client, 'acknowledged');
-      this.#token = change.token;
-      if (++taken >= this.#changesMax) return;
+      if (++taken >= this.#changesMax) return change.token;
     }
     throw new Violation(`${this.name} ended without an error`);
   }

@@ -246,7 +246,6 @@ class UpgradeTest {
         name: `${release} release`,
         db: await this.#connect(release),
         isHasty: false,
-        mayLoseWatch: release === 'old' && this.#isFromVersion1,
       });
     }
     this.#load = new Load(this.#bed.run, clients, this.#settings.pauseMs);
