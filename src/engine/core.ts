@@ -28,6 +28,7 @@ import { ValueLogWriter } from './vlog/writer.js';
 import type { ReplayedSegment } from './recovery/wal-recovery.js';
 import { ChangeHistory } from './watch/change-history.js';
 import type { LoadedRetention } from './watch/retention-file.js';
+import type { UnloggedTable } from './manifest/unlogged-tables.js';
 import { NextSegment } from './wal/next-segment.js';
 import type { WalWriter } from './wal/writer.js';
 
@@ -44,6 +45,8 @@ export interface CoreParts {
   readonly report: RecoveryReport;
   /** Says where the retention settings in `options` come from. Undefined for a read-only database. */
   readonly retention?: LoadedRetention;
+  /** The tables that have bypassed the WAL, according to the manifest. Undefined for a read-only database. */
+  readonly unloggedTables?: readonly UnloggedTable[];
   /** Set for a read-only database, which uses it to catch up with the process that writes. */
   readonly tailer?: Tailer;
 }
@@ -151,8 +154,12 @@ export class Core {
       parts.tree.manifest.version.lastSeq,
     );
     this.active = parts.lock === undefined ? this.#emptyMemtable() : this.#firstMemtable();
-    this.history = new ChangeHistory({ ...parts, logs: () => parts.tree.manifest.version });
-    this.history.begin(replayed, this.lastSeq);
+    this.history = new ChangeHistory({
+      ...parts,
+      identity: parts.tree.manifest.identity,
+      logs: () => parts.tree.manifest.version,
+    });
+    this.history.begin(replayed, this.lastSeq, this.active.logNumber);
   }
 
   /** Takes over the replayed segments and starts a fresh log. @throws IoError */

@@ -867,6 +867,7 @@ export class Db {
       onFailure: (error) =>
         this.#env.log.write('error', 'writes stopped after a failure', { message: String(error) }),
       logs: core,
+      history: core.history,
       names: core.tree,
       format: core.format,
       onRangeDelete: () => this.#background?.watchRangeDeletes(),

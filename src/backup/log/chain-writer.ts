@@ -25,6 +25,7 @@ import {
   type ChunkInfo,
   type ClosedChunk,
   encodeChunk,
+  NO_RUN,
   writeChange,
   writeTransaction,
 } from './chunk.js';
@@ -220,6 +221,7 @@ export class ChainWriter {
       unknown: this.#unknown,
       workdirFormat: this.#parts.workdirFormat?.(),
       reportsNonces: this.#parts.reportsNonces,
+      isGapChecked: this.#parts.run === NO_RUN ? undefined : true,
     };
     return encodeChunk(header, body);
   }

@@ -48,6 +48,8 @@ export interface ChunkHeader {
   readonly workdirFormat?: number | undefined;
   /** See `ChangeSource.reportsNonces`. */
   readonly reportsNonces?: boolean | undefined;
+  /** True in the log of a database, unless a release wrote the chunk whose follower could miss an ingest (sequence-holes.ts). */
+  readonly isGapChecked?: boolean | undefined;
 }
 
 /** A chunk, as its name describes it. */

@@ -265,7 +265,9 @@ function mustHaveNoHighVersions(parts: DbParts): void {
     ...state.tree.version.levels.flat().map(({ maxVersion }) => maxVersion),
     ...[state.active, ...state.sealed].map(({ memtable }) => memtable.maxVersion()),
   ];
-  if (versions.every((version) => version <= parts.visibleSeq())) return;
+  // The tables of an ingest are in the tree before they are visible.
+  const seq = parts.core.history.pendingIngest?.seq ?? parts.visibleSeq();
+  if (versions.every((version) => version <= seq)) return;
   throw new NokvError(
     'NOKV_INVALID',
     `Cannot log the changes of ${parts.workdir}: it has rows with custom versions`,

@@ -50,6 +50,8 @@ const ENTRY_BYTES = 32;
 
 export const HISTORY_LIMIT =
   'the database no longer has all changes since the last checkpoint; see changeHistoryBytes and changeHistoryMs';
+const UNACCOUNTED =
+  'the database has writes that its change history lacks, such as an ingest after changeHistoryMs without a follower';
 
 /** Returns the error that ends a chain. */
 export function gap(why: string, cause?: unknown): NokvError {
@@ -99,11 +101,16 @@ export class WalChanges {
     const { history } = this.#parts.core;
     for (;;) {
       const { log, bytes } = this.place;
-      // A segment that has been dropped is not missed if nothing was written after the position.
-      const end = endOf(this.#parts, log) ?? (isBefore(this.place, visible) ? undefined : bytes);
-      if (end === undefined || isBefore(this.place, history.wholeFrom)) throw gap(HISTORY_LIMIT);
-      const next = bytes < end ? undefined : logAfter(this.#parts, log);
-      if (next === undefined || history.ingestAt(next) !== undefined) return;
+      // If nothing was written after the position, no sequence number needs an account, and a dropped segment is not missed.
+      const isBehind = isBefore(this.place, visible);
+      const end = endOf(this.#parts, log) ?? (isBehind ? undefined : bytes);
+      if (end === undefined) throw gap(HISTORY_LIMIT);
+      if (isBehind && !history.covers(this.place)) throw gap(UNACCOUNTED);
+      if (bytes > 0 && bytes < end) return;
+      const next = this.#nextLog();
+      if (next === undefined) return;
+      if (isBehind && next !== log && !history.connects(log, next)) throw gap(UNACCOUNTED);
+      if (history.startsWithIngest(next)) return;
       this.place = this.#reader.start(next);
     }
   }
@@ -136,10 +143,16 @@ export class WalChanges {
     this.#reader.free();
   }
 
+  /** Returns the segment whose start comes next, for a position at the end of a segment or before an ingest. */
+  #nextLog(): number | undefined {
+    const { log, bytes } = this.place;
+    return bytes === 0 ? log : logAfter(this.#parts, log);
+  }
+
   #openNext(): OpenTransaction {
     const { log, bytes } = this.place;
     let open: OpenTransaction;
-    if (bytes < (endOf(this.#parts, log) ?? 0)) {
+    if (bytes > 0 && bytes < (endOf(this.#parts, log) ?? 0)) {
       const record = this.#reader.recordAt(this.place);
       const first = record.start + RECORD_HEADER_BYTES + BATCH_COUNT_BYTES;
       const { view, from } = this.#reader.entryAt(log, first);
@@ -148,7 +161,7 @@ export class WalChanges {
         changes: this.#entries(first, behind(record)),
       };
     } else {
-      const ingest = this.#parts.core.history.ingestAt(logAfter(this.#parts, log) ?? 0);
+      const ingest = this.#parts.core.history.ingestAt(this.#nextLog() ?? 0);
       if (ingest === undefined) throw gap(HISTORY_LIMIT);
       open = { sequence: ingest.seq, changes: this.#ingested(ingest) };
     }

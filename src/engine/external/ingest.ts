@@ -36,8 +36,8 @@ import {
   versionWith,
   withCut,
 } from '../region/range-cut.js';
-import type { TableMeta } from '../table-meta.js';
 import type { Tree } from '../tree.js';
+import type { ChangeHistory } from '../watch/change-history.js';
 import { type IngestSource, type PlacedTable, removeTables } from './ingest-job.js';
 import { type IngestPlan, planIngest } from './ingest-plan.js';
 import {
@@ -62,7 +62,7 @@ export {
 /** The part of the write queue (write-queue.ts) that an ingest needs. */
 export interface IngestQueue {
   readonly lastSeq: number;
-  readonly active: { readonly logNumber: number; readonly cursor: number };
+  readonly active: { readonly logNumber: number };
   /** Begins another log; false when there is no room for it yet. @throws IoError */
   rotate(): boolean;
   hold(): Promise<() => void>;
@@ -72,22 +72,9 @@ export interface IngestQueue {
   fail(error: unknown): void;
 }
 
-/** The part of the change history (watch/change-history.ts) that an ingest needs. */
-interface History {
-  readonly isOn: boolean;
-  readonly audience: { ingested(log: number, ranges: readonly EncodedRange[]): void } | undefined;
-  keepIngest(
-    end: { readonly log: number; readonly bytes: number },
-    tables: readonly TableMeta[],
-    seq: number,
-    pathOf: (fileNumber: number) => string,
-  ): void;
-  dropIngest(seq: number): void;
-}
-
 /** The services of the database that an ingest uses. */
 export interface IngestHost {
-  readonly core: { readonly history: History; readonly format: FormatGate };
+  readonly core: { readonly history: ChangeHistory; readonly format: FormatGate };
   readonly env: Env;
   readonly tree: Tree;
   readonly compaction: Pick<CompactionRunner, 'claims' | 'cutterOf'>;
@@ -272,12 +259,8 @@ export class Ingester {
       this.#host.mustWrite();
       await queue.sync();
       if (this.#isInMemory(ranges)) await this.#host.flush();
-      const { history } = this.#host.core;
-      // Watchers expect an ingest at the beginning of a WAL segment.
-      while (history.isOn && !queue.rotate()) await this.#host.flush();
       const plan = await this.#apply(placed, firstNumber, queue);
       queue.jumpTo(plan.lastSeq, ranges);
-      history.audience?.ingested(queue.active.logNumber, ranges);
       return plan;
     } finally {
       release();
@@ -339,6 +322,13 @@ export class Ingester {
     replaced?: { readonly cut: RangeCut; readonly cutter: RangeCutter },
   ): Promise<IngestPlan> {
     const { env, tree } = this.#host;
+    const { history } = this.#host.core;
+    // A new segment makes the positions before and after the ingest differ.
+    let log: number | undefined;
+    while (log === undefined && history.mayHaveTokens) {
+      if (queue.rotate()) log = queue.active.logNumber;
+      else await this.#host.flush();
+    }
     const { cut, cutter } = replaced ?? {};
     const { claims } = this.#host.compaction;
     // Build on the manifest's latest version, including edits that are not synced yet.
@@ -351,12 +341,14 @@ export class Ingester {
     const held = plan.addTables.map(({ level, meta: { lower, upper } }) =>
       claims.claim({ inputs: [], outputLevel: level, lower, upper }),
     );
-    const { history } = this.#host.core;
-    const end = { log: queue.active.logNumber, bytes: queue.active.cursor };
     try {
       const { addTables } = plan;
-      const metas = addTables.map(({ meta }) => meta);
-      history.keepIngest(end, metas, plan.lastSeq, (fileNumber) => tree.tablePath(fileNumber));
+      history.beginIngest({
+        log,
+        seq: plan.lastSeq,
+        tables: cut === undefined ? addTables.map(({ meta }) => meta) : undefined,
+        pathOf: (fileNumber) => tree.tablePath(fileNumber),
+      });
       const edit = {
         timeMs: env.clock.nowMs(),
         reason: cut === undefined ? 'ingest' : 'replace',

@@ -31,7 +31,7 @@ const OWN_FILE_NAMES: ReadonlyMap<string, RegExp> = new Map([
   [CORRUPT_DIRECTORY, /^\d{5,10}\.(?:sst|vlog)$/],
   [
     CHANGES_DIRECTORY,
-    /^(?:\d{5,10}\.wal|ingest-\d+\.sst|(?:index\.json|retention\.json|follower)(?:\.tmp)?)$/,
+    /^(?:\d{5,10}\.wal|ingest-\d+\.sst|(?:index\.json|ledger\.json|retention\.json|follower)(?:\.tmp)?)$/,
   ],
 ]);
 

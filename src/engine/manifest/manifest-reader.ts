@@ -18,6 +18,7 @@ import {
   scanRecordsFrom,
 } from '../../log/record-log.js';
 import { readCurrent } from './current.js';
+import { type UnloggedTable, unloggedTablesOf } from './unlogged-tables.js';
 import { applyEdit, EMPTY_VERSION, ImpossibleEditError, type Version } from './version.js';
 import { decodeEdit, type VersionEdit } from './version-edit.js';
 
@@ -46,6 +47,8 @@ export interface LoadedManifest {
   readonly chains: Map<number, number>;
   /** The numbers of the tables and value-log segments that the edits have removed. Shared like `chains`. */
   readonly removed: Set<number>;
+  /** The tables whose rows did not come from the WAL, by their numbers. Shared like `chains`. */
+  readonly unloggedTables: Map<number, UnloggedTable>;
   /** True unless the header's boot id is known to be the current one. */
   readonly isOtherBoot: boolean;
 }
@@ -74,6 +77,7 @@ export function loadManifest(
     snapshotEnd: 0,
     lastRecordAt: 0,
     removed: new Set<number>(),
+    unloggedTables: new Map<number, UnloggedTable>(),
   };
   const replayed = replayEdits(scanner, { path, version: EMPTY_VERSION, chains, ...none });
   const tail = judgeTail(scanner, { file: path, crash, syncedAtLeast });
@@ -167,17 +171,16 @@ export function stampOf({ fileNumber, tail, header }: LoadedManifest): string {
   return `${fileNumber} ${tail.bytes + tail.tornBytes} ${header.chain}`;
 }
 
-type Replayed = Pick<
-  LoadedManifest,
-  'path' | 'version' | 'edits' | 'ingests' | 'snapshotEnd' | 'lastRecordAt' | 'chains' | 'removed'
->;
+type Replayed = Omit<LoadedManifest, 'fileNumber' | 'header' | 'tail' | 'isOtherBoot'>;
 
 /** Applies the scanner's records to the state before them; notes their ends in its `chains`. */
 function replayEdits(scanner: RecordScanner, before: Replayed): Replayed {
-  const { path, chains, removed } = before;
+  const { path, chains, removed, unloggedTables } = before;
   let { version, ingests, snapshotEnd, lastRecordAt } = before;
   while (scanner.next()) {
     const edit = editOfRecord(scanner, path);
+    for (const table of unloggedTablesOf(version, edit))
+      unloggedTables.set(table.fileNumber, table);
     version = applyRead(version, edit, path, scanner.recordStart);
     if (scanner.count === 1) snapshotEnd = scanner.end;
     else if (edit.addTables?.some(({ meta }) => meta.seqBase !== undefined) === true) ingests++;
@@ -195,6 +198,7 @@ function replayEdits(scanner: RecordScanner, before: Replayed): Replayed {
     lastRecordAt,
     chains,
     removed,
+    unloggedTables,
   };
 }
 

@@ -228,7 +228,9 @@ async function openLocked(
     await repair(env, tree, files, replayed, loaded, report);
     watch.mark('repair');
     report.steps = watch.steps;
-    return Core.create({ ...parts, env, pool, tree, blockCache, tableCache, report }, replayed);
+    const opened = { ...parts, env, pool, tree, blockCache, tableCache, report };
+    const unloggedTables = [...(loaded?.unloggedTables.values() ?? [])];
+    return Core.create({ ...opened, unloggedTables }, replayed);
   } catch (error) {
     await closeFailed(manifest, tree);
     throw error;

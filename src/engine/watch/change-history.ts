@@ -7,15 +7,17 @@
  * them, or unconditionally when they exceed `changeHistoryBytes` or the free disk space. Both settings are stored in the workdir
  * (retention-file.ts).
  *
- * Invariant: the segments in the index, followed by those in the manifest, form a history without gaps. The index is durable
- * before the manifest drops a segment. Its field `next` names the segment after the last retained one. If recovery does not find
- * that segment, a process that kept no history has used the workdir, and the history starts over.
+ * The segments in the index, followed by those in the manifest, form the history. The index is durable before the manifest drops
+ * a segment. Its field `next` names the segment after the last retained one. If recovery does not find that segment, a process
+ * that kept no history has used the workdir, and the history starts over. Readers do not assume that the history is complete:
+ * they move only as far as the ledger accounts for the sequence numbers (sequence-ledger.ts).
  *
  * An ingest is positioned at the start of a segment, before its first record. Its tables are hard-linked too.
  *
  * The owner of a shared database always keeps a short history. A member takes the position of a new watch at the call, and the owner may
  * learn of that watch only after a flush or a takeover.
  */
+import { assert } from '../../base/assert.js';
 import type { Env } from '../../base/env.js';
 import { IoError, NokvError } from '../../base/errors.js';
 import { replaceText } from '../../base/files/replace-file.js';
@@ -24,6 +26,7 @@ import { MIB } from '../../base/limits.js';
 import { LOG_HEADER_BYTES } from '../../log/record-log.js';
 import { CHANGES_DIRECTORY, isOwnFileName, walName } from '../files/file-names.js';
 import { freeBytes } from '../write/free-bytes.js';
+import type { UnloggedTable } from '../manifest/unlogged-tables.js';
 import type { Options } from '../options.js';
 import type { TableMeta } from '../table-meta.js';
 import {
@@ -41,6 +44,10 @@ import {
   type KeptIngest,
   type KeptLog,
 } from './index-file.js';
+import { decodeLedger, encodeLedger, LEDGER_NAME } from './ledger-file.js';
+import { recoverSpans } from './ledger-recovery.js';
+import type { Place } from './place.js';
+import { SequenceLedger } from './sequence-ledger.js';
 
 /** The history that the owner of a shared database keeps without watchers. */
 const STANDBY_MS = 30_000;
@@ -49,6 +56,7 @@ const STANDBY_BYTES = 128 * MIB;
 /** A WAL segment that recovery has read. */
 export interface RecoveredLog {
   readonly fileNumber: number;
+  readonly path: string;
   /** Undefined for a segment without entries, which recovery deletes. */
   readonly memtable: unknown;
   readonly bytes: number;
@@ -72,6 +80,16 @@ export interface FlushedLog {
     | undefined;
 }
 
+/** An ingest that has its sequence numbers, but is not visible yet. */
+export interface PendingIngest {
+  /** The empty segment at whose start the ingest is positioned. Undefined while no token can name the active segment. */
+  log: number | undefined;
+  readonly seq: number;
+  /** Undefined if the tables do not describe the whole change, as in the replacement of a range. */
+  readonly tables: readonly TableMeta[] | undefined;
+  pathOf(fileNumber: number): string;
+}
+
 /** The watchers of a database, as the history sees them. */
 export interface Audience {
   /** The oldest segment that any watcher still needs, or Infinity. */
@@ -89,6 +107,9 @@ export interface HistoryParts {
     'changeHistoryMs' | 'changeHistoryBytes' | 'readOnly' | 'multiProcess'
   >;
   readonly retention?: LoadedRetention;
+  /** The identity of the manifest. */
+  readonly identity: string;
+  readonly unloggedTables?: readonly UnloggedTable[];
   /** Returns the segments that the manifest names, and the end positions of the sealed ones. */
   logs(): {
     readonly wals: ReadonlyMap<number, unknown>;
@@ -116,8 +137,10 @@ export class ChangeHistory {
   #isNoted = false;
   /** True if the index file says that a watcher is active. */
   #isWatchNoted = false;
-  /** The history is complete only from this position on. Earlier segments may exist, but ingests among them were not recorded. */
-  wholeFrom: { readonly log: number; readonly bytes: number } = { log: 0, bytes: 0 };
+  readonly #ledger = new SequenceLedger();
+  /** The content of the ledger file, if this process has written it. */
+  #savedLedger: string | undefined = undefined;
+  pendingIngest: PendingIngest | undefined = undefined;
   /** Undefined until the first watch in this process. */
   audience: Audience | undefined = undefined;
 
@@ -129,15 +152,17 @@ export class ChangeHistory {
     this.#mustStoreLimits = parts.retention?.source !== 'stored';
   }
 
-  /** Loads the history that the previous process left. `lastSeq` is the highest sequence number that recovery found. */
-  begin(recovered: readonly RecoveredLog[], lastSeq: number): void {
-    const newest = recovered.reduce((max, { fileNumber }) => Math.max(max, fileNumber), 0);
-    this.wholeFrom = { log: newest + 1, bytes: 0 };
+  /**
+   * Loads the history that the previous process left. `lastSeq` is the highest sequence number that recovery found. `activeLog` is 0
+   * if the database has no segment to write to.
+   */
+  begin(recovered: readonly RecoveredLog[], lastSeq: number, activeLog: number): void {
+    if (activeLog > 0) this.rotated(activeLog, lastSeq);
     this.#try(() => {
       const { env, options, retention } = this.#parts;
       if (retention?.source === 'given') this.#storeLimits();
       if (!this.#isStandingBy && env.fs.stat(this.#directory) === undefined) return;
-      const index = this.#read();
+      const index = this.#read(INDEX_NAME, decodeIndex);
       if (options.readOnly) {
         this.#logs = [...(index?.logs ?? [])];
         this.#ingests = [...(index?.ingests ?? [])];
@@ -157,18 +182,31 @@ export class ChangeHistory {
       this.#mustStoreLimits = false;
     }
     this.#watchedMs = index.isWatched ? nowMs : index.watchedMs;
-    if (!this.isOn) return;
-    if (recovered.some(({ fileNumber }) => fileNumber === index.next)) {
-      this.wholeFrom = { log: 0, bytes: 0 };
-      // Segments that the manifest still names were recovered into memtables, so they are not part of the retained list.
-      const first = Math.min(...recovered.map(({ fileNumber }) => fileNumber));
-      this.#logs = index.logs.filter(({ log }) => log < first);
-      this.#ingests = index.ingests.filter(({ seq }) => seq <= lastSeq);
-    }
+    const isRecovered = (log: number): boolean =>
+      recovered.some(({ fileNumber }) => fileNumber === log);
+    if (!this.isOn || !isRecovered(index.next)) return;
+    // Segments that the manifest still names were recovered into memtables, so they are not part of the retained list.
+    this.#logs = index.logs.filter(({ log }) => !isRecovered(log));
+    this.#ingests = index.ingests.filter(({ seq }) => seq <= lastSeq);
     for (const { fileNumber, memtable, isLost, bytes, chain } of recovered) {
       const isEmpty = memtable === undefined && !isLost && bytes === LOG_HEADER_BYTES;
       if (isEmpty) this.#logs.push(emptyLog(fileNumber, chain, nowMs));
     }
+    this.#logs.sort((a, b) => a.log - b.log);
+    this.#recoverLedger(recovered, lastSeq);
+  }
+
+  #recoverLedger(recovered: readonly RecoveredLog[], lastSeq: number): void {
+    const { env, identity, unloggedTables = [] } = this.#parts;
+    const stored = this.#read(LEDGER_NAME, (bytes) => decodeLedger(identity, bytes)) ?? [];
+    const segments = [
+      ...this.#logs.map(({ log, bytes }) => ({ log, bytes, path: this.pathOf(walName(log)) })),
+      ...recovered
+        .filter(({ memtable, isLost }) => memtable !== undefined && !isLost)
+        .map(({ fileNumber: log, bytes, path }) => ({ log, bytes, path })),
+    ];
+    const ingests = this.#ingests;
+    this.#ledger.load(recoverSpans(env.fs, { stored, segments, ingests, unloggedTables, lastSeq }));
   }
 
   /** Runs `step`, and discards the history if it fails. A problem with the history must not fail an unrelated operation. */
@@ -189,9 +227,7 @@ export class ChangeHistory {
   }
 
   #clear(): void {
-    // The segments that are still in memory do not record the discarded ingests, so the history is incomplete up to the last one.
-    const last = this.#ingests.at(-1)?.log ?? 0;
-    if (last >= this.wholeFrom.log) this.wholeFrom = { log: last, bytes: LOG_HEADER_BYTES };
+    this.#savedLedger = undefined;
     this.#logs = [];
     this.#ingests = [];
     this.#isNoted = false;
@@ -201,6 +237,11 @@ export class ChangeHistory {
   /** True if segments are currently being retained. */
   get isOn(): boolean {
     return this.#isStandingBy || this.#isWatched;
+  }
+
+  /** True if a token may name a position in the active segment. */
+  get mayHaveTokens(): boolean {
+    return this.isOn || this.audience !== undefined;
   }
 
   get #isWatched(): boolean {
@@ -235,6 +276,40 @@ export class ChangeHistory {
     return this.#ingests.find((ingest) => ingest.log === log);
   }
 
+  /** True if a retained or pending ingest is positioned at the start of segment `log`. */
+  startsWithIngest(log: number): boolean {
+    return this.pendingIngest?.log === log || this.ingestAt(log) !== undefined;
+  }
+
+  /** True if every sequence number from `place` to the end of its segment is accounted for. */
+  covers(place: Pick<Place, 'log' | 'bytes'>): boolean {
+    return this.#ledger.covers(
+      place,
+      place.bytes === 0 ? this.ingestAt(place.log)?.seq : undefined,
+    );
+  }
+
+  /** True if a reader misses no write when it moves from the end of segment `log` to segment `next` and its ingest. */
+  connects(log: number, next: number): boolean {
+    return this.#ledger.connects(log, next) && this.covers({ log: next, bytes: 0 });
+  }
+
+  /** Records that segment `log` has become the active one. `lastSeq` is the highest sequence number that was given out before. */
+  rotated(log: number, lastSeq: number): void {
+    const oldest = Math.min(this.#logs[0]?.log ?? log, ...this.#parts.logs().wals.keys());
+    this.#ledger.dropBefore(oldest);
+    this.#ledger.beginSegment(log, lastSeq);
+  }
+
+  /** Records that the pending ingest has become visible, and announces it to the watchers. */
+  jumped(activeLog: number, seq: number, ranges: readonly EncodedRange[]): void {
+    assert(this.pendingIngest?.seq === seq, 'history: only an ingest bypasses the WAL');
+    const { log = activeLog } = this.pendingIngest;
+    this.pendingIngest = undefined;
+    this.#ledger.jump(log, seq);
+    this.audience?.ingested(log, ranges);
+  }
+
   pathOf(name: string): string {
     return this.#parts.env.fs.join(this.#directory, name);
   }
@@ -244,6 +319,7 @@ export class ChangeHistory {
     // A process that watches is the application, so its options replace the cautious limits.
     this.#mustStoreLimits ||= this.#limits !== this.#settings;
     this.#limits = this.#settings;
+    this.#keepPendingIngest();
     if (this.#isWatchNoted) return;
     this.#try(() => {
       this.#settle();
@@ -316,35 +392,34 @@ export class ChangeHistory {
   }
 
   /**
-   * Records an ingest. It is called before the ingest's edit, while writes are held. `end` is the end of the last segment. If
-   * `isOn`, that segment has no records, and no watcher is positioned at its start.
-   * @throws IoError if the ingest could not be recorded and the history could not be discarded either
+   * Records an ingest. It is called before the ingest's edit, while writes are held.
+   * @throws IoError if the ingest could not be retained and the history could not be discarded either
    */
-  keepIngest(
-    end: { readonly log: number; readonly bytes: number },
-    tables: readonly TableMeta[],
-    seq: number,
-    pathOf: (fileNumber: number) => string,
-  ): void {
-    if (this.isOn) {
-      try {
-        const { fs } = this.#parts.env;
-        fs.makeDirectory(this.#directory);
-        for (const { fileNumber } of tables)
-          fs.link(pathOf(fileNumber), this.pathOf(ingestName(fileNumber)));
-        this.#ingests.push({ log: end.log, seq, tables });
-        this.#save();
-        return;
-      } catch (error) {
-        this.#giveUp(error);
-      }
-    }
-    this.wholeFrom = end;
-    this.#forgetAll();
+  beginIngest(ingest: PendingIngest): void {
+    this.pendingIngest = ingest;
+    if (!this.#keepPendingIngest()) this.#forgetAll();
+  }
+
+  /** Retains the tables of the pending ingest. Returns false if that is not wanted or not possible. */
+  #keepPendingIngest(): boolean {
+    const pending = this.pendingIngest;
+    if (pending?.log === undefined || pending.tables === undefined || !this.isOn) return false;
+    const { log, seq, tables } = pending;
+    if (this.ingestAt(log) !== undefined) return true;
+    this.#try(() => {
+      const { fs } = this.#parts.env;
+      fs.makeDirectory(this.#directory);
+      for (const { fileNumber } of tables)
+        fs.link(pending.pathOf(fileNumber), this.pathOf(ingestName(fileNumber)));
+      this.#ingests.push({ log, seq, tables });
+      this.#save();
+    });
+    return this.ingestAt(log) !== undefined;
   }
 
   /** Removes the record of an ingest that has failed. */
   dropIngest(seq: number): void {
+    this.pendingIngest = undefined;
     if (!this.#ingests.some((ingest) => ingest.seq === seq)) return;
     this.#ingests = this.#ingests.filter((ingest) => ingest.seq !== seq);
     this.#try(() => {
@@ -392,10 +467,10 @@ export class ChangeHistory {
       this.#logs.shift();
       gone.push(walName(first.log));
     }
-    const oldest = this.#logs[0]?.log;
+    const oldest = this.#logs[0]?.log ?? Infinity;
     for (const ingest of this.#ingests) {
       // Keep an ingest as long as its segment is available, because a watcher at or before that segment will read it.
-      if (oldest === undefined ? this.#isLive(ingest.log) : ingest.log >= oldest) continue;
+      if (ingest.log >= oldest || this.#isLive(ingest.log)) continue;
       for (const { fileNumber } of ingest.tables) gone.push(ingestName(fileNumber));
     }
     this.#ingests = this.#ingests.filter(({ tables }) =>
@@ -418,6 +493,9 @@ export class ChangeHistory {
     const { env } = this.#parts;
     this.#storeLimits();
     env.fs.makeDirectory(this.#directory);
+    const ledger = encodeLedger(this.#parts.identity, this.#ledger.spans);
+    if (ledger !== this.#savedLedger) replaceText(env.fs, this.#directory, LEDGER_NAME, ledger);
+    this.#savedLedger = ledger;
     let next = Number.POSITIVE_INFINITY;
     for (const log of this.#parts.logs().wals.keys()) if (log > flushed) next = Math.min(next, log);
     const text = encodeIndex({
@@ -445,10 +523,10 @@ export class ChangeHistory {
     this.#remove(fs.list(this.#directory).filter((name) => name !== RETENTION_NAME));
   }
 
-  #read(): ChangeIndex | undefined {
+  #read<T>(name: string, decode: (bytes: Uint8Array) => T): T | undefined {
     const { fs } = this.#parts.env;
-    const path = this.pathOf(INDEX_NAME);
-    return fs.stat(path) === undefined ? undefined : decodeIndex(fs.readFile(path));
+    const path = this.pathOf(name);
+    return fs.stat(path) === undefined ? undefined : decode(fs.readFile(path));
   }
 
   #removeOrphans(): void {
@@ -456,6 +534,7 @@ export class ChangeHistory {
     if (fs.stat(this.#directory) === undefined) return;
     const known = new Set([
       INDEX_NAME,
+      LEDGER_NAME,
       RETENTION_NAME,
       ...this.#logs.map(({ log }) => walName(log)),
     ]);

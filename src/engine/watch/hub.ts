@@ -81,13 +81,15 @@ export class WatchHub implements Audience {
     return this.#visible as Place;
   }
 
-  /** @throws ClosedError, ReadOnlyError, IoError */
+  /** @throws ClosedError, ReadOnlyError, IoError; NokvError NOKV_BUSY */
   add(listener: Listener): void {
     const { core } = this.#parts;
     const queue = this.#parts.mustWrite('watch');
     if (this.#visible === undefined) {
       // A database that was opened on a full disk has no WAL segment yet.
       if (queue.active.logNumber === 0) queue.rotate();
+      const { pendingIngest } = core.history;
+      if (pendingIngest !== undefined) pendingIngest.log ??= newSegment(queue);
       // A token must not refer to a segment that a power loss can remove from the manifest.
       queue.syncSegmentName();
       this.#visible = visibleEnd(this.#parts, this.#reader);
@@ -186,8 +188,23 @@ export function rangeAt(bytes: Uint8Array, view: DataView, at: number): EncodedR
   };
 }
 
+/** Begins a segment for an ingest that started before the first watch, and returns its number. @throws NokvError NOKV_BUSY; IoError */
+function newSegment(queue: ReturnType<DbParts['mustWrite']>): number {
+  if (queue.rotate()) return queue.active.logNumber;
+  throw new NokvError(
+    'NOKV_BUSY',
+    'Cannot watch: an ingest is running, and all memtables are full',
+    {
+      hint: 'Try again when the ingest has finished',
+      retryable: true,
+    },
+  );
+}
+
 /** Computes the end of the visible part of the log, for the first listener. */
 function visibleEnd(parts: DbParts, reader: LogReader): Place {
+  const ingestLog = parts.core.history.pendingIngest?.log;
+  if (ingestLog !== undefined) return { ...reader.start(ingestLog), bytes: 0 };
   const state = parts.state();
   const memtables = state === undefined ? [] : [...state.sealed].reverse().concat(state.active);
   const logged = memtables.filter(({ logNumber }) => logNumber > 0);

@@ -47,7 +47,7 @@ export interface ChangeIndex {
 }
 
 export function encodeIndex({ next, isWatched, watchedMs, logs, ingests }: ChangeIndex): string {
-  const line = JSON.stringify({
+  return encodeLine({
     version: 1,
     next,
     isWatched,
@@ -58,16 +58,26 @@ export function encodeIndex({ next, isWatched, watchedMs, logs, ingests }: Chang
     ),
     ingests: ingests.map(({ log, seq, tables }) => ({ log, seq, tables: tables.map(jsonOfMeta) })),
   });
-  return `${line} ${checksumLine(line)}`;
 }
 
 /** Returns undefined unless the bytes are exactly what `encodeIndex` produces. */
 export function decodeIndex(bytes: Uint8Array): ChangeIndex | undefined {
+  return decodeLine(bytes, indexOf);
+}
+
+/** Returns a line of JSON with its checksum. */
+export function encodeLine(json: object): string {
+  const line = JSON.stringify(json);
+  return `${line} ${checksumLine(line)}`;
+}
+
+/** Decodes the result of `encodeLine`. Returns undefined if the line is malformed, or if `parse` throws a ShapeError. */
+export function decodeLine<T>(bytes: Uint8Array, parse: (json: unknown) => T): T | undefined {
   const text = new TextDecoder().decode(bytes);
   const line = text.slice(0, -1 - CHECKSUM_LINE_BYTES);
   if (text !== `${line} ${checksumLine(line)}`) return undefined;
   try {
-    return indexOf(JSON.parse(line));
+    return parse(JSON.parse(line));
   } catch (error) {
     if (error instanceof ShapeError || error instanceof SyntaxError) return undefined;
     throw error;

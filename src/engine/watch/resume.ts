@@ -1,13 +1,13 @@
 /** Turns a resume token into a position, and verifies it against the log so that no change is skipped. */
 import type { DbParts } from '../parts.js';
 import { endOf, GONE, type LogReader, memtableOf } from './log-reader.js';
-import { behind, foreignToken, historyGone, isBefore, type Place, placeOf } from './place.js';
+import { behind, foreignToken, historyGone, type Place, placeOf } from './place.js';
 
 /** @throws NokvError NOKV_INVALID, NOKV_HISTORY_GONE; CorruptionError, IoError */
 export function placeAfter(parts: DbParts, reader: LogReader, token: string): Place {
   const place = placeOf(token);
   const { history } = parts.core;
-  if (isBefore(place, history.wholeFrom)) throw historyGone(place, GONE);
+  if (!history.covers(place)) throw historyGone(place, GONE);
   const end = endOf(parts, place.log);
   if (end === undefined) throw historyGone(place, GONE);
   if (place.bytes > end) throw historyGone(place, 'its change was lost in a power failure');
@@ -17,10 +17,7 @@ export function placeAfter(parts: DbParts, reader: LogReader, token: string): Pl
 
 /** True if the log up to `place` is the one that the token was issued from. */
 function isIn(parts: DbParts, reader: LogReader, place: Place, end: number): boolean {
-  if (place.bytes === 0) {
-    const isThere = parts.core.history.ingestAt(place.log) !== undefined;
-    return isThere && reader.start(place.log).chain === place.chain;
-  }
+  if (place.bytes === 0) return reader.start(place.log).chain === place.chain;
   if (memtableOf(parts, place.log) !== undefined) return isInMemory(reader, place, end);
   if (place.bytes === end)
     return parts.core.history.find(place.log)?.chain === place.chain && place.skip === 0;

@@ -273,17 +273,19 @@ export class Watcher implements Watch, Listener {
       if (this.#readBytes > TURN_BYTES) return undefined;
       const end = endOf(this.#parts, place.log);
       const { history } = this.#parts.core;
-      if (end === undefined || isBefore(place, history.wholeFrom)) throw historyGone(place, GONE);
+      if (end === undefined || !history.covers(place)) throw historyGone(place, GONE);
       if (place.bytes === 0) {
         const ingest = history.ingestAt(place.log);
-        if (ingest === undefined) throw historyGone(place, GONE);
-        return { ingest };
+        if (ingest !== undefined) return { ingest };
+        place = this.#place = this.#reader.start(place.log);
+        continue;
       }
       if (place.bytes >= end) {
         const next = logAfter(this.#parts, place.log);
-        if (next === undefined) throw historyGone(place, GONE);
+        if (next === undefined || !history.connects(place.log, next))
+          throw historyGone(place, GONE);
         const start = this.#reader.start(next);
-        place = this.#place = history.ingestAt(next) === undefined ? start : { ...start, bytes: 0 };
+        place = this.#place = history.startsWithIngest(next) ? { ...start, bytes: 0 } : start;
         continue;
       }
       const record = this.#reader.recordAt(place);

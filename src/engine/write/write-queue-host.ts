@@ -1,4 +1,5 @@
 /** The types around the write queue (write-queue.ts): what it needs from the database, its stalled writes and its counters. */
+import type { EncodedRange } from '../../base/key-range.js';
 import { DurationHistogram } from '../../base/time/duration-histogram.js';
 import type { FormatGate } from './format-gate.js';
 import type { KeyBuffer } from '../key.js';
@@ -38,6 +39,11 @@ export interface WriteQueueHost {
   /** A range delete has become visible. */
   onRangeDelete(): void;
   readonly logs: SyncedLogs;
+  /** The change history, which accounts for every sequence number that the queue gives out (watch/sequence-ledger.ts). */
+  readonly history: {
+    rotated(log: number, lastSeq: number): void;
+    jumped(activeLog: number, seq: number, ranges: readonly EncodedRange[]): void;
+  };
   /** Syncs the manifest edits that name segments. */
   readonly names: Pick<Tree, 'syncNames' | 'syncNamesBlocking'>;
   readonly format: Pick<FormatGate, 'admitKey' | 'admitBatch'>;

@@ -315,6 +315,7 @@ export class WriteQueue {
     this.shared?.clearRows();
     this.shared?.show(seq);
     this.publisher?.ingested();
+    this.#host.history.jumped(this.active.logNumber, seq, ranges);
   }
 
   get isFailed(): boolean {
@@ -356,9 +357,14 @@ export class WriteQueue {
     this.#commitForMore();
     const next = this.#host.nextMemtable(0, 0);
     if (next === undefined) return false;
-    this.active = next;
-    this.publisher?.rotated();
+    this.#activate(next);
     return true;
+  }
+
+  #activate(next: LoggedMemtable): void {
+    this.active = next;
+    this.#host.history.rotated(next.logNumber, this.lastSeq);
+    this.publisher?.rotated();
   }
 
   /** Seals the active value-log segment, so that the next value starts a new one. @throws IoError */
@@ -624,8 +630,7 @@ export class WriteQueue {
       throw nothingWritten(error);
     }
     if (next === undefined) return false;
-    this.active = next;
-    this.publisher?.rotated();
+    this.#activate(next);
     this.#naming = this.#commitWhenNamed(next, this.#naming);
     // The new memtable is likely to fill up too, so its successor gets the longest possible lead.
     this.#host.logs.prepareNextLog();
