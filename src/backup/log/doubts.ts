@@ -54,3 +54,9 @@ export function lastingWarningsOf(doubts: ReadonlyMap<number, Doubt>): string[] 
     DOUBTS.filter((kind) => kind !== 'recent'),
   );
 }
+
+/** Combines warnings for a result that has room for one. Returns undefined if there is none. */
+export function joinWarnings(...warnings: readonly (string | undefined)[]): string | undefined {
+  const given = warnings.filter((warning) => warning !== undefined);
+  return given.length === 0 ? undefined : given.join('; also, ');
+}

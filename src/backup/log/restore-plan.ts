@@ -7,7 +7,6 @@ import { isForbidden } from '../../base/files/file-access.js';
 import type { ObjectStore } from '../../base/object-store.js';
 import { timeText } from '../../base/text/time-text.js';
 import {
-  ABANDONED_MS,
   type Base,
   doubtsOf,
   type FullBackup,
@@ -20,10 +19,11 @@ import {
 } from './bases.js';
 import { type Chain, openChains } from './chain.js';
 import type { LoggedChange, SourceIdentity, Stretch } from './change-source.js';
-import { type Chunk, type ChunkInfo, corruptLog, transactionsOf } from './chunk.js';
+import { type Chunk, type ChunkEnd, type ChunkInfo, corruptLog, transactionsOf } from './chunk.js';
 import { type CoveredWindow, windowsOf } from './coverage.js';
-import { doubtText } from './doubts.js';
+import { doubtText, joinWarnings } from './doubts.js';
 import { folderOf } from './layout.js';
+import { type LoggedState, mustNotBeSuperseded, newerDataWarning } from './newer-data.js';
 import { readAhead } from '../target/read-ahead.js';
 
 const WINDOWS_SHOWN = 5;
@@ -31,6 +31,8 @@ const WINDOWS_SHOWN = 5;
 export interface PlanOptions {
   /** The full backup to start from. Default: the newest proven base before the time, or else the newest base. */
   readonly backupId?: number | undefined;
+  /** True if the time is what 'latest' meant to an earlier run of the restore. The plan then warns about newer data too. */
+  readonly wasLatest?: boolean | undefined;
   readonly signal?: AbortSignal | undefined;
 }
 
@@ -43,7 +45,7 @@ export interface RestorePlan {
   readonly backupId: number;
   readonly timeMs: number;
   readonly source: SourceIdentity;
-  /** Set if nothing proves that the backup and the log have the same history. */
+  /** Set if nothing proves that the backup and the log have the same history, or if 'latest' leaves out data that may be newer. */
   readonly warning: string | undefined;
   /** The size of the chunks that `changes` reads. */
   readonly logBytes: number;
@@ -60,12 +62,12 @@ export interface RestorePlan {
 /**
  * `time` is wall time in milliseconds, or 'latest' for the end of the last window.
  * @throws (rejects) NokvError NOKV_NOT_FOUND if the time is not covered, NOKV_INVALID if several sources cover it, or if a full backup
- * is much newer than the end of the log; CorruptionError if the log is damaged before that time; the errors of the store
+ * supersedes the end of the log; CorruptionError if the log is damaged before that time; the errors of the store
  */
 export async function planRestoreAt(
   store: ObjectStore,
   time: number | 'latest',
-  { backupId, signal }: PlanOptions = {},
+  { backupId, wasLatest = false, signal }: PlanOptions = {},
 ): Promise<RestorePlan> {
   const { chains, problems } = await openChains(store, signal);
   const all = await readFullBackups(store, signal);
@@ -99,7 +101,11 @@ export async function planRestoreAt(
     );
   }
   mustBeOneSource(store, plans);
-  if (time === 'latest') mustNotBeAbandoned(store, best, backups);
+  if (time === 'latest') mustNotBeSuperseded(store, best, backups);
+  if (time === 'latest' || wasLatest) {
+    const inventory = { chains, backups: all.backups, problems: [...problems, ...all.problems] };
+    best.warn(await newerDataWarning(store, best, inventory, signal));
+  }
   return best;
 }
 
@@ -155,29 +161,6 @@ async function mustNotBeExcluded(
   }
 }
 
-/** Refuses the end of a log whose follower stopped long before a later full backup of the same source. */
-function mustNotBeAbandoned(
-  { location }: ObjectStore,
-  { backupId, timeMs, source }: Plan,
-  backups: readonly FullBackup[],
-): void {
-  const newer = backups.findLast(
-    (one) =>
-      one.id > backupId &&
-      one.createdMs > timeMs + ABANDONED_MS &&
-      isSameSource(one.source, source),
-  );
-  if (newer === undefined) return;
-  throw new NokvError(
-    'NOKV_INVALID',
-    `Cannot restore the latest state: the change log in ${location} ends at ${timeText(timeMs)}, and backup ${newer.id} is newer`,
-    {
-      hint: `Restore backup ${newer.id} of ${timeText(newer.createdMs)} by its id alone, or give the time at which the log ends`,
-      details: { directory: location, latestMs: timeMs, id: newer.id },
-    },
-  );
-}
-
 async function planIn(
   chain: Chain,
   backups: readonly FullBackup[],
@@ -191,8 +174,9 @@ async function planIn(
     const last = await chain.first(
       ({ checkpointMs, sequence }) => checkpointMs >= timeMs && sequence >= backup.sequence,
     );
-    const plan = new Plan(chain, base, timeMs);
-    const start = last && (await traceBack(chain, last, backup, (chunk) => plan.prepend(chunk)));
+    if (last === undefined) continue;
+    const plan = new Plan(chain, base, timeMs, last.end);
+    const start = await traceBack(chain, last, backup, (chunk) => plan.prepend(chunk));
     if (start !== undefined) return plan;
   }
   return undefined;
@@ -201,25 +185,31 @@ async function planIn(
 const isIn = ({ afterMs, beforeMs }: Stretch, timeMs: number): boolean =>
   afterMs < timeMs && timeMs < beforeMs;
 
-class Plan implements RestorePlan {
+class Plan implements RestorePlan, LoggedState {
   readonly backupId: number;
   readonly timeMs: number;
   readonly source: SourceIdentity;
-  readonly warning: string | undefined;
+  warning: string | undefined;
   logBytes = 0;
   workdirFormat = 0;
   readonly backup: FullBackup;
-  readonly #chain: Chain;
+  readonly chain: Chain;
+  readonly end: ChunkEnd;
   /** The path through the chain, newest folder first. Only its ends in each folder are kept, so that a long log needs little memory. */
   readonly #legs: { readonly last: ChunkInfo; from: number }[] = [];
 
-  constructor(chain: Chain, { backup, isProven }: Base, timeMs: number) {
+  constructor(chain: Chain, { backup, isProven }: Base, timeMs: number, end: ChunkEnd) {
     this.warning = isProven ? undefined : doubtText('unproven', [backup.id]);
     this.backupId = backup.id;
     this.timeMs = timeMs;
     this.source = chain.source;
     this.backup = backup;
-    this.#chain = chain;
+    this.chain = chain;
+    this.end = end;
+  }
+
+  warn(warning: string | undefined): void {
+    this.warning = joinWarnings(this.warning, warning);
   }
 
   prepend(chunk: ChunkInfo): void {
@@ -230,7 +220,7 @@ class Plan implements RestorePlan {
   }
 
   async *changes({ signal, onProgress }: ReplayOptions = {}): AsyncGenerator<LoggedChange[]> {
-    const read = (info: ChunkInfo): Promise<Chunk> => this.#chain.read(info, signal);
+    const read = (info: ChunkInfo): Promise<Chunk> => this.chain.read(info, signal);
     let done = 0;
     for (const { last, from } of [...this.#legs].reverse()) {
       const path = await this.#path(last, from);
@@ -248,15 +238,15 @@ class Plan implements RestorePlan {
 
   async #path(last: ChunkInfo, from: number): Promise<ChunkInfo[]> {
     const path: ChunkInfo[] = [];
-    for await (const chunk of this.#chain.backFrom(last)) {
+    for await (const chunk of this.chain.backFrom(last)) {
       path.push(chunk);
       if (chunk.number === from) return path.reverse();
     }
-    throw this.#chain.missingBefore(path.at(-1) ?? last);
+    throw this.chain.missingBefore(path.at(-1) ?? last);
   }
 
   #changesOf(chunk: Chunk): LoggedChange[] {
-    const file = this.#chain.locationOf(chunk.info.name);
+    const file = this.chain.locationOf(chunk.info.name);
     const { unknown } = chunk.header;
     // Planning has checked the marks. This check remains in case a mark was lost.
     if (unknown !== undefined && isIn(unknown, this.timeMs)) {

@@ -12,7 +12,10 @@ export interface RestoredBackup extends BackupInfo {
    * copied files and checked their checksums, or if an earlier run has compared the digests.
    */
   readonly compared?: BackupTotals;
-  /** Present if nothing proves that the full backup and the change log have the same history. */
+  /**
+   * Present if the result may not be the state that the caller wants: `at: 'latest'` has left out data of the target that may be newer, or
+   * nothing proves that the full backup and the change log have the same history. Show it to the operator.
+   */
   readonly warning?: string;
   /** Present if an earlier call had finished this restore, so that nothing was written. */
   readonly wasRestored?: true;

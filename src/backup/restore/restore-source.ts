@@ -5,7 +5,7 @@ import { xxh64 } from '../../base/bytes/xxh64.js';
 import { type CatalogEntry, readCatalog, readEntry } from '../catalog.js';
 import { mayBeOfOneSource } from '../lineage.js';
 import { warningAbout } from '../log/bases.js';
-import { planRestoreAt, type RestorePlan } from '../log/restore-plan.js';
+import { type PlanOptions, planRestoreAt, type RestorePlan } from '../log/restore-plan.js';
 import { backupIds, checkTarget } from '../target/target.js';
 
 export interface RestoreChoice {
@@ -15,6 +15,8 @@ export interface RestoreChoice {
   readonly at?: number | 'latest' | undefined;
   readonly signal?: AbortSignal | undefined;
 }
+
+export type SourceChoice = RestoreChoice & Pick<PlanOptions, 'wasLatest'>;
 
 export type ChosenBackup = Exclude<CatalogEntry, { kind: 'unreadable' }>;
 
@@ -32,7 +34,7 @@ export interface RestoreSource {
 /** @throws (rejects) NokvError NOKV_NOT_FOUND, NOKV_INVALID; CorruptionError, FormatError; the errors of the store */
 export async function chooseSource(
   store: ObjectStore,
-  { id, at, signal }: RestoreChoice,
+  { id, at, wasLatest, signal }: SourceChoice,
 ): Promise<RestoreSource> {
   if (at !== undefined && at !== 'latest' && !(Number.isInteger(at) && at > 0 && at < 2 ** 52)) {
     const message = 'Cannot restore: at must be wall time in milliseconds, or "latest"';
@@ -41,7 +43,9 @@ export async function chooseSource(
   await checkTarget(store, signal);
   const named = id === undefined && at !== undefined ? undefined : await choose(store, id, signal);
   const log =
-    at === undefined ? undefined : await planRestoreAt(store, at, { backupId: id, signal });
+    at === undefined
+      ? undefined
+      : await planRestoreAt(store, at, { backupId: id, wasLatest, signal });
   const backup = named ?? (await choose(store, log?.backupId, signal));
   const doubt = log === undefined ? await warningAbout(store, backup, signal) : undefined;
   return { store, backup, log, doubt, restoreId: restoreIdOf(backup, log?.timeMs ?? 0) };

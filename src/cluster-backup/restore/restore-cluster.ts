@@ -27,6 +27,7 @@ import {
   chooseSource,
   type RestoreChoice,
   type RestoreSource,
+  type SourceChoice,
 } from '../../backup/restore/restore-source.js';
 import { RestorePin } from '../../backup/restore-pin.js';
 import type { BackupTotals } from '../../engine/digest/backup-digest.js';
@@ -121,10 +122,12 @@ export async function abandonRestore(
 }
 
 /** "The newest backup" and "the end of the log" may have moved on since the first run of an unfinished restore. */
-function continuing({ value, backup, atMs }: RestoreState, choice: RestoreChoice): RestoreChoice {
+function continuing({ value, backup, atMs }: RestoreState, choice: RestoreChoice): SourceChoice {
   const { id = backup, at = 0, signal } = choice;
   const isSame = value !== 0 && id === backup && (at === 'latest' ? atMs !== 0 : at === atMs);
-  return isSame ? { id, at: atMs === 0 ? undefined : atMs, signal } : choice;
+  return isSame
+    ? { id, at: atMs === 0 ? undefined : atMs, wasLatest: at === 'latest', signal }
+    : choice;
 }
 
 class ClusterRestore {

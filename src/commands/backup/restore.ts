@@ -97,7 +97,7 @@ export default class BackupRestore extends BaseCommand<typeof BackupRestore> {
     for (const line of linesOf(report, flags.to ?? `the cluster at ${flags.cluster}`)) {
       this.log(line);
     }
-    if (restored.warning !== undefined) this.note(restored.warning);
+    if (restored.warning !== undefined) this.caution(restored.warning);
     if (flags.to === undefined) await this.#noteMissingUsers();
     return report;
   }

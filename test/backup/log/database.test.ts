@@ -310,7 +310,9 @@ describe('db.followBackup', () => {
     await env.clock.run(1000);
     await db.backup(TARGET);
     expect(await pruneWith(env, TARGET, 1)).toMatchObject({ kept: [1, 3], keptForLog: [1] });
-    expect((await restored(env, 'latest')).state).toEqual(['default a 1 1']);
+    await expect(restored(env, 'latest')).rejects.toThrow('backup 3 is newer');
+    const endMs = (await windowsIn(env)).at(-1)?.toMs ?? 0;
+    expect((await restored(env, endMs)).state).toEqual(['default a 1 1']);
   });
 
   it('keeps the backup and the log of a restore through a prune, until it ends or has long been dead', async () => {
