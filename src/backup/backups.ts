@@ -68,9 +68,9 @@ async function backupOnce(
  * await restored.close();
  * ```
  * @throws NOKV_NOT_FOUND if there is no such backup.
- * @throws NOKV_INVALID if `target` is not empty.
+ * @throws NOKV_INVALID if `target` is not empty, or if a full backup supersedes the end of the log that `at: 'latest'` asks for.
  * @throws NOKV_CORRUPTION if a file of the backup is corrupt. The error names it.
- * @throws NOKV_DIFFERENT if the restored rows differ from the digest of the backup.
+ * @throws NOKV_DIFFERENT if the restored rows differ from the digest of the backup, or if a repeated restore finds `target` corrupt.
  * @throws NOKV_FORMAT or NOKV_IO if the backup is too new, or cannot be read or copied.
  */
 export function restoreBackup(

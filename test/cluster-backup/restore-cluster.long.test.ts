@@ -11,14 +11,16 @@ import { MIB } from '../../src/base/limits.js';
 import type { ObjectStore } from '../../src/base/object-store.js';
 import { reachCluster } from '../../src/client/reach-cluster.js';
 import { createBackup } from '../../src/backup/create-backup.js';
+import { LogOverlay } from '../../src/backup/restore/log-overlay.js';
 import { restoreWith } from '../../src/backup/restore/restore-workdir.js';
 import { openTarget } from '../../src/backup/target/target.js';
 import { openDb } from '../../src/engine/db.js';
-import { FAMILY_DEFAULT, FAMILY_REPLICATED_SYSTEM } from '../../src/engine/key.js';
+import { FAMILY_DEFAULT, FAMILY_ELEMENTS, FAMILY_REPLICATED_SYSTEM } from '../../src/engine/key.js';
 import { REPLICATED_SYSTEM_FAMILY, SYSTEM_FAMILY } from '../../src/engine/requests.js';
 import { diagnoseCluster } from '../../src/diagnose/checks/cluster-checks.js';
 import { pruneStore, pruneWith } from '../../src/backup/prune-backups.js';
 import { ClusterState } from '../../src/raftstore/cluster/cluster-state.js';
+import { familyNameOf } from '../../src/raftstore/read/region-reader.js';
 import { StoreTimestamps } from '../../src/raftstore/time/store-timestamps.js';
 import { ClusterSurveyor } from '../../src/diagnose/cluster-surveyor.js';
 import { all, patch, wrapMethod } from '../patch.js';
@@ -433,5 +435,118 @@ describe('a restore into a cluster', () => {
       restoreWith(operator.env, '/backups', '/copy', { id }, ENGINE),
     );
     expect(copy.compared).toEqual(compared);
+  });
+});
+
+describe('a repeated restore', () => {
+  const keysOf = (prefix: string, count = 10): string[] =>
+    Array.from({ length: count }, (_, i) => `${prefix}${i}`);
+  const gone = (rows: number, missing: number) => ({
+    code: 'NOKV_DIFFERENT',
+    details: { rows, missing },
+  });
+
+  it('reports what differs, fails once most unexpired rows are gone, and never writes', async () => {
+    const { world, operator, store, db } = await setUp(['k5']);
+    const expiresAt = operator.env.clock.nowMs() + 3000;
+    const rows = [
+      ...keysOf('k').map((key) => put(key, 'saved')),
+      ...keysOf('session', 30)
+        .sort()
+        .map((key) => put(key, 'saved', expiresAt)),
+    ];
+    await world.settled(writeBackup(operator.env, store, rows, { rowsPerTable: 4 }));
+    await operator.restore();
+    expect(await operator.restore()).not.toHaveProperty('warning');
+    await world.pass(3500);
+    expect(await operator.restore()).not.toHaveProperty('warning');
+
+    const keys = [...keysOf('k'), ...keysOf('k0/', 50)];
+    await world.settled(db.batch(keys.map((key) => ({ type: 'put', key, value: 'later' }))));
+    await world.settled(db.clear({ gte: 'k5' }));
+    expect((await operator.restore()).warning).toContain(
+      '5 of 10 unexpired rows missing, 5 changed, 50 added',
+    );
+    await world.settled(db.del('k4'));
+    await expect(operator.restore()).rejects.toMatchObject(gone(10, 6));
+
+    await world.settled(writeBackup(operator.env, store, rows));
+    await expect(operator.restore()).rejects.toHaveProperty(
+      'hint',
+      expect.stringContaining('give --id 1'),
+    );
+    await world.settled(db.clear({ prefix: 'k' }));
+    await expect(operator.restore({ id: 1 })).rejects.toMatchObject(gone(10, 10));
+    expect(await operator.lines()).toEqual([]);
+  });
+
+  it.each([undefined, 500])(
+    'expects the state after the log, with a memory limit of %s',
+    async (bytesMax) => {
+      const { world, operator, store, db } = await setUp();
+      const [family, start, end] = [FAMILY_DEFAULT, Buffer.from('k0005'), Buffer.from('l')];
+      const changes = [
+        [
+          put('k0050', 'deleted'),
+          ...[...keysOf('z'), ...keysOf('a')].map((key) => put(key, 'logged')),
+        ],
+        [{ type: 'deleteRange', family, start, end }, put('k0060', 'again'), put('k0000', 'new')],
+        [
+          { type: 'del', family, key: Buffer.from('k0001') },
+          { type: 'deleteRange', family, start: Buffer.from('z8'), end: undefined },
+        ],
+      ] as const;
+      await world.settled(writeLog(operator.env, store, sampleRows(100, 0), changes));
+      await operator.restore({ at: 'latest' });
+      const repeat = () => {
+        const undo = patch(
+          LogOverlay,
+          'read',
+          (read) => (pages, from) => read(pages, from, bytesMax),
+        );
+        return operator.restore({ at: 'latest' }).finally(undo);
+      };
+      expect(await repeat()).toMatchObject({
+        wasRestored: true,
+        warning: expect.not.stringContaining('differs') as unknown,
+      });
+      const { length } = await operator.lines();
+      for (const prefix of ['a', 'z']) await world.settled(db.clear({ prefix }));
+      await expect(repeat()).rejects.toMatchObject(gone(length, 18));
+    },
+  );
+
+  it('names what the target has gained since "latest" was interrupted', async () => {
+    const { world, operator, store } = await setUp();
+    await world.settled(writeLog(operator.env, store, sampleRows(100, 0), [[put('a', '1')]]));
+    await operator.killAt(0.5, { at: 'latest' });
+    await world.settled(
+      writeBackup(operator.env, await operator.store(), [], { leadMs: 3_600_000 }),
+    );
+    expect((await operator.restore({ at: 'latest' })).warning).toContain('newer: backup 2');
+  });
+
+  it('does not fail for the elements of a Redis collection that a gateway has swept', async () => {
+    const { world, operator, store, db } = await setUp();
+    const elements = keysOf('e').map((key) => put(key, '1', 0, FAMILY_ELEMENTS));
+    await world.settled(writeBackup(operator.env, store, [put('a', '1'), ...elements]));
+    await operator.restore();
+    await world.settled(db.clear({ prefix: 'e', columnFamily: familyNameOf(FAMILY_ELEMENTS) }));
+    expect((await operator.restore()).warning).toContain('10 internal Redis rows missing');
+  });
+
+  it("checks a workdir's backup in several scripts at once, and removes the files of a killed check", async () => {
+    const { world, operator, db } = await setUp();
+    const source = await world.settled(openDb(operator.env, '/db', ENGINE));
+    await world.settled(source.batch(keysOf('k').map((key) => ({ type: 'put', key, value: key }))));
+    await world.settled(createBackup(source.parts, () => undefined, '/backups', {}));
+    await operator.restore();
+    await world.settled(db.del('k1'));
+    await operator.killAt(0.1, { bytesPerSecond: 100 });
+    expect(operator.env.fs.list('/staging')).toHaveLength(1);
+    await world.pass(60_000);
+    const results = await world.settled(Promise.all([operator.start(), operator.start()]));
+    for (const { warning } of results) expect(warning).toContain('1 of 10 unexpired rows missing');
+    expect(operator.env.fs.list('/staging')).toEqual([]);
   });
 });

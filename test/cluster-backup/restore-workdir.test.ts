@@ -7,6 +7,7 @@ import { checkWorkdir } from '../../src/engine/inspect/check-workdir.js';
 import { FAMILY_DEFAULT, FAMILY_REPLICATED_SYSTEM } from '../../src/engine/key.js';
 import { totalKeysOf } from '../../src/redis/keyspace/key-counts.js';
 import { openEmbeddedBackend } from '../../src/redis/backend/embedded/embedded-backend.js';
+import { createFile } from '../files.js';
 import { ENGINE, SimulatedWorld } from '../simulated-world.js';
 import {
   lineOf,
@@ -56,6 +57,23 @@ describe('a restore into a workdir', () => {
     expect(await world.settled(totalKeysOf(backend))).toBe(101);
     await world.settled(backend.close().then(() => db.close()));
     await expect(it.restore('/new')).rejects.toThrow('it is not empty');
+  });
+
+  it('does not take a corrupt database for a finished restore', async () => {
+    const { it, world, store } = await setUp();
+    await world.settled(writeBackup(it.env, store, sampleRows(100, 0)));
+    await it.restore('/new');
+    const { fs } = it.env;
+    const path = `/new/${
+      fs
+        .list('/new')
+        .sort()
+        .find((name) => name.endsWith('.sst')) ?? ''
+    }`;
+    const bytes = fs.readFile(path).slice().fill(0xff, 10, 20);
+    fs.remove(path);
+    createFile(fs, path, bytes);
+    await expect(it.restore('/new')).rejects.toMatchObject({ code: 'NOKV_DIFFERENT' });
   });
 
   it('compares the rows that are still live when some expire meanwhile', async () => {

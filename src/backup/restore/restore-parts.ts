@@ -113,7 +113,8 @@ export async function loadTables(
   return totals;
 }
 
-function partsOf(tables: readonly RestoreTable[]): Part[] {
+/** Divides all keys of all column families among the tables. */
+export function partsOf(tables: readonly RestoreTable[]): Part[] {
   return BACKUP_FAMILIES.flatMap((family): Part[] => {
     const own = tables.filter((table) => table.family === family);
     if (own.length <= 1) return [{ ...wholeRangeOf(family), table: own[0] }];
@@ -174,7 +175,7 @@ async function liveTotals({ clock }: Env, table: PlainTable, atMs: number): Prom
   }
 }
 
-const isEqual = (a: BackupTotals, b: BackupTotals): boolean =>
+export const isEqual = (a: BackupTotals, b: BackupTotals): boolean =>
   a.rows === b.rows && a.digest === b.digest;
 
 function mustBeEqual(found: BackupTotals, expected: BackupTotals, table: string): BackupTotals {

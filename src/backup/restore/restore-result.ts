@@ -1,6 +1,7 @@
 /** What a restore returns. */
 import type { BackupTotals } from '../../engine/digest/backup-digest.js';
 import { type BackupInfo, clusterInfoOf, infoOf } from '../list-backups.js';
+import { joinWarnings } from '../log/doubts.js';
 import type { RestoreSource } from './restore-source.js';
 
 /** The description of the full backup that was restored. */
@@ -19,6 +20,13 @@ export interface RestoredBackup extends BackupInfo {
   readonly warning?: string;
   /** Present if an earlier call had finished this restore, so that nothing was written. */
   readonly wasRestored?: true;
+}
+
+/** The result of a restore that an earlier run has finished. `difference` says how the destination has changed since. */
+export function repeatedRestoreOf(source: RestoreSource, difference?: string): RestoredBackup {
+  const result = restoredBackupOf(source, undefined);
+  const warning = joinWarnings(difference, result.warning);
+  return { ...result, ...(warning === undefined ? {} : { warning }), wasRestored: true };
 }
 
 export function restoredBackupOf(

@@ -8,6 +8,7 @@ import type { Db } from '../../engine/db.js';
 import type { BackupTotals } from '../../engine/digest/backup-digest.js';
 import { CURRENT_NAME } from '../../engine/files/file-names.js';
 import { settledPath } from '../../engine/files/settled-path.js';
+import { checkWorkdir } from '../../engine/inspect/check-workdir.js';
 import { FAMILY_SYSTEM } from '../../engine/key.js';
 import type { OpenOptions } from '../../engine/options.js';
 import { SYSTEM_FAMILY } from '../../engine/requests.js';
@@ -20,7 +21,7 @@ import { directoryBehind } from '../target/forwarding-store.js';
 import { BUILD_DIRECTORY, publishBuild, restoreIntoDirectory } from './restore-directory.js';
 import { type MeterOptions, RestoreMeter } from './restore-meter.js';
 import { loadTables, tablesOf } from './restore-parts.js';
-import { type RestoredBackup, restoredBackupOf } from './restore-result.js';
+import { repeatedRestoreOf, type RestoredBackup, restoredBackupOf } from './restore-result.js';
 import { chooseSource, type RestoreChoice, type RestoreSource } from './restore-source.js';
 import { RestorePin } from '../restore-pin.js';
 import { checkTargetOptions, type TransferOptions, withTarget } from '../target/target.js';
@@ -88,8 +89,10 @@ async function restoreFrom(
     );
     return restoredBackupOf(source, undefined);
   }
-  if (await isRestored(env, target, source))
-    return { ...restoredBackupOf(source, undefined), wasRestored: true };
+  if (await isRestored(env, target, source)) {
+    await mustBeSound(env, target, meter.signal);
+    return repeatedRestoreOf(source);
+  }
   return restoreIntoDirectory(env, target, limit, async (workdir) => {
     const directory = env.fs.join(workdir, BUILD_DIRECTORY);
     const compared = await build(env, source, directory, meter, engine);
@@ -136,6 +139,23 @@ function formatOf(found = 0): number {
   if (found <= FORMAT_VERSION) return found;
   const message = `Cannot restore: the changes have workdir format ${found}, which is newer than this build`;
   throw new FormatError(message, { file: 'change log', found, supported: FORMAT_VERSION });
+}
+
+/** A database without writes can still lose rows to corruption. @throws (rejects) NokvError NOKV_DIFFERENT; the errors of `checkWorkdir` */
+async function mustBeSound(
+  env: Env,
+  workdir: string,
+  signal: AbortSignal | undefined,
+): Promise<void> {
+  if ((await checkWorkdir(env, workdir, signal && { signal })).is_sound) return;
+  throw new NokvError(
+    'NOKV_DIFFERENT',
+    `Cannot repeat the restore: an earlier run has finished it, but ${workdir} is corrupt now. Nothing was written`,
+    {
+      hint: '"nokv check" names the files. Move the directory aside, and restore again',
+      details: { workdir },
+    },
+  );
 }
 
 /** True if this restore has built the database in `target`, and nothing has been written to it since. */

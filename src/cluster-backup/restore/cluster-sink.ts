@@ -7,6 +7,7 @@ import { clearedRange, clearRange } from '../../client/ranges.js';
 import type { ClusterCalls } from '../../client/cluster-calls.js';
 import { bytesOf, type LoggedChange } from '../../backup/log/change-source.js';
 import type { RestoreTable, TableSink, TimedTotals } from '../../backup/restore/restore-parts.js';
+import type { BackupTotals } from '../../engine/digest/backup-digest.js';
 import { digestText, NO_ROWS, sumOf } from '../../engine/digest/row-digest.js';
 import { familyNameOf, NO_ROWS as NO_KEYS } from '../../raftstore/read/region-reader.js';
 import type { RowOperation } from '../../rpc/messages/kv.js';
@@ -41,19 +42,35 @@ export class ClusterSink implements TableSink {
     await ingestIntoCluster(this.#env, this.#calls, bytes, { signal: this.#signal });
   }
 
-  async digest({ family, start: first, end }: RowRange): Promise<TimedTotals> {
-    const calls = this.#calls;
-    // A read reports the cluster's time. The stores would refuse a digest as of this machine's clock if that is too far behind.
-    if (calls.clusterMs === 0) await calls.run('restore', NO_KEYS, 0);
-    const timeMs = Math.max(this.#env.clock.nowMs(), calls.clusterMs);
+  async digest(range: RowRange): Promise<TimedTotals> {
+    const atMs = await this.#timeMs(this.#calls.clusterMs === 0);
+    return { atMs, ...(await this.#digest(range, () => Promise.resolve(atMs))) };
+  }
+
+  /** Like `digest`, for a cluster in use. Each page has its own time, because the safe point may pass the start of a long pass. */
+  digestInUse(range: RowRange): Promise<BackupTotals> {
+    return this.#digest(range, () => this.#timeMs(true));
+  }
+
+  /** A read reports the cluster's time. The stores would refuse a digest as of this machine's clock if that is too far behind. */
+  async #timeMs(needsRead: boolean): Promise<number> {
+    if (needsRead) await this.#calls.run('restore', NO_KEYS, 0);
+    return Math.max(this.#env.clock.nowMs(), this.#calls.clusterMs);
+  }
+
+  async #digest(
+    { family, start: first, end }: RowRange,
+    timeOfPage: () => Promise<number>,
+  ): Promise<BackupTotals> {
     let [sum, start] = [NO_ROWS, first];
     do {
       this.#signal?.throwIfAborted();
+      const timeMs = await timeOfPage();
       const call = { kind: 'content-digest', family, start, end, timeMs } as const;
-      const { totals, next } = await calls.contentDigest(call);
+      const { totals, next } = await this.#calls.contentDigest(call);
       [sum, start] = [sumOf(sum, totals), next];
     } while (start !== undefined);
-    return { rows: sum.rows, digest: digestText(sum), atMs: timeMs };
+    return { rows: sum.rows, digest: digestText(sum) };
   }
 
   /** Takes changes in order. They are all written only after `flush`. No client can read yet, so they need not be atomic. */

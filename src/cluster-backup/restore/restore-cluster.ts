@@ -7,6 +7,7 @@
  *   4. Open the gate.
  *
  * Each step can be repeated, and the cluster record says which one was reached. So the same call continues an interrupted restore.
+ * After the restore has finished, the same call only compares the cluster with the backup (check-restored.ts).
  */
 import type { Env } from '../../base/env.js';
 import { NokvError } from '../../base/errors.js';
@@ -22,7 +23,11 @@ import {
   tablesOf,
   wholeRangeOf,
 } from '../../backup/restore/restore-parts.js';
-import { type RestoredBackup, restoredBackupOf } from '../../backup/restore/restore-result.js';
+import {
+  repeatedRestoreOf,
+  type RestoredBackup,
+  restoredBackupOf,
+} from '../../backup/restore/restore-result.js';
 import {
   chooseSource,
   type RestoreChoice,
@@ -41,10 +46,11 @@ import {
   STEP_LOG,
   STEP_TABLES,
 } from '../../rpc/messages/restore-state.js';
+import { RestoredCheck } from './check-restored.js';
 import { ClusterSink } from './cluster-sink.js';
 import { type ClusterAddress, RestoreSession } from './restore-session.js';
 import { spreadRegions } from './spread-regions.js';
-import { removeStaging, stagingPath, withStagedTables } from './staged-backup.js';
+import { newCheckPath, removeStaging, stagingPath, withStagedTables } from './staged-backup.js';
 
 export interface AbandonOptions {
   readonly signal?: AbortSignal | undefined;
@@ -66,7 +72,8 @@ const CLOCK_WAIT_MS_MAX = 60_000;
 /**
  * After a failure or an abort the cluster goes on refusing clients, unless the restore had not begun to write.
  * @throws (rejects) NokvError NOKV_INVALID if the cluster has rows; NOKV_REFUSED during another restore, or below cluster version 2;
- * NOKV_DIFFERENT if a digest differs; NOKV_NOT_FOUND, CorruptionError and the errors of the store; the errors of `connect` and of writes
+ * NOKV_DIFFERENT if a digest differs, or if most rows of a finished restore are gone; NOKV_NOT_FOUND,
+ * CorruptionError and the errors of the store; the errors of `connect` and of writes
  */
 export async function restoreIntoCluster(
   env: Env,
@@ -81,10 +88,9 @@ export async function restoreIntoCluster(
     if (state.value === ABANDONED_RESTORE) throw otherRestore(state);
     const source = await chooseSource(store, continuing(state, options));
     if (state.value !== 0 && state.value !== source.restoreId) throw otherRestore(state);
-    if (state.value === 0 && (await session.hasRows())) {
-      if (state.finishedId !== source.restoreId) throw notEmpty();
-      return { ...restoredBackupOf(source, undefined), wasRestored: true };
-    }
+    if (state.value === 0 && state.finishedId === source.restoreId)
+      return repeatedRestoreOf(source, await checkRestored(env, session, source, options));
+    if (state.value === 0 && (await session.hasRows())) throw notEmpty(state);
     const run = () => new ClusterRestore(env, session, source, options).run();
     return restoredBackupOf(source, await pin.holdDuring(source.backup.id, run));
   } finally {
@@ -92,6 +98,22 @@ export async function restoreIntoCluster(
     if (session.state.value === 0) await pin.remove();
     await session.close();
   }
+}
+
+/** Returns what differs from the restored state, if anything does. */
+async function checkRestored(
+  env: Env,
+  { calls, identity }: RestoreSession,
+  { store, backup, log }: RestoreSource,
+  options: ClusterRestoreOptions,
+): Promise<string | undefined> {
+  const meter = new RestoreMeter(env.clock, options);
+  const check = new RestoredCheck(env, calls, log, meter);
+  if (backup.kind === 'cluster') return check.run(tablesOf(store, backup.record));
+  const directory = await newCheckPath(env, options.stagingDirectory ?? '.', identity);
+  return withStagedTables(env, store, backup.record, directory, meter, (tables) =>
+    check.run(tables),
+  );
 }
 
 /**
@@ -193,7 +215,7 @@ class ClusterRestore {
     const { regionBytes = REGION_BYTES, signal } = this.#options;
     await this.#claim(this.#firstStep);
     if (this.#firstStep === STEP_CHECK) {
-      if (await session.hasRows()) throw notEmpty();
+      if (await session.hasRows()) throw notEmpty(session.state);
       await this.#waitForClock();
       await spreadRegions(session.admin, tables, regionBytes, signal);
       await session.advance(STEP_TABLES);
@@ -254,24 +276,31 @@ class ClusterRestore {
   }
 }
 
-function notEmpty(): NokvError {
+/** Returns the flags that select the recorded restore, however its target has moved on. */
+function flagsOf({ backup, atMs }: RestoreState): string {
+  return `--id ${backup}${atMs === 0 ? '' : ` --at ${timeText(atMs)}`}`;
+}
+
+function notEmpty(state: RestoreState): NokvError {
+  const wasRestored = state.value === 0 && state.backup !== 0;
+  const repeat = wasRestored
+    ? `. To repeat the restore that has filled this cluster, give ${flagsOf(state)}`
+    : '';
   return new NokvError('NOKV_INVALID', 'Cannot restore into the cluster: it is not empty', {
-    hint: 'Start a new cluster, and keep its clients away until the restore has begun; nothing is ever overwritten',
+    hint: `Start a new cluster, and keep its clients away until the restore has begun; nothing is ever overwritten${repeat}`,
   });
 }
 
 function otherRestore(state: RestoreState): NokvError {
-  const { value, backup, atMs } = state;
-  const at = atMs === 0 ? '' : ` --at ${timeText(atMs)}`;
   const abandon = '"nokv backup restore --cluster ADDR --abandon"';
   return new NokvError(
     'NOKV_REFUSED',
     `Cannot start this restore, because another one has not finished: ${restoreText(state)}`,
     {
       hint:
-        value === ABANDONED_RESTORE
+        state.value === ABANDONED_RESTORE
           ? `Run ${abandon} again`
-          : `Continue it from the same target with --id ${backup}${at}, or delete its rows with ${abandon}`,
+          : `Continue it from the same target with ${flagsOf(state)}, or delete its rows with ${abandon}`,
     },
   );
 }

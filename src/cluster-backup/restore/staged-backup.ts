@@ -19,6 +19,7 @@ import { type RestoreTable, wholeRangeOf } from '../../backup/restore/restore-pa
 import type { Db } from '../../engine/db.js';
 import { ContentDigest } from '../../engine/digest/content-digest.js';
 import { digestText } from '../../engine/digest/row-digest.js';
+import { newIdentity } from '../../engine/files/unique-identity.js';
 import type { Snapshot } from '../../engine/read/snapshot.js';
 import { SYSTEM_FAMILY } from '../../engine/requests.js';
 import { STORE_KEY } from '../../raftstore/region/store-rows.js';
@@ -30,10 +31,32 @@ const TABLE_BYTES = 8 * MIB;
 const ROW_BYTES = 16;
 /** The event loop gets a turn after this many steps of a digest. */
 const TURN_STEPS = 16;
+/** A younger directory of a check is left alone, because its owner may be about to lock it. */
+const CHECK_GRACE_MS = 60_000;
 
 /** The directory has the same name in every run for a cluster, so that the next run removes what a killed one has left. */
 export function stagingPath(fs: Fs, parent: string, identity: number): string {
-  return fs.join(parent, `nokv-restore-${identityText(identity)}`);
+  return fs.join(parent, stagingName(identity));
+}
+
+const stagingName = (identity: number): string => `nokv-restore-${identityText(identity)}`;
+
+/**
+ * Returns a new staging path for the check of a finished restore, and removes what killed checks have left. Each check has its own
+ * directory, because several start scripts may repeat the restore at once. @throws (rejects) IoError
+ */
+export async function newCheckPath(env: Env, parent: string, identity: number): Promise<string> {
+  const { fs, clock, random, log } = env;
+  const [prefix, nowMs] = [`${stagingName(identity)}-check-`, Math.floor(clock.nowMs())];
+  for (const name of fs.stat(parent) === undefined ? [] : fs.list(parent)) {
+    const createdMs = new RegExp(`^${prefix}(\\d+)-[0-9a-f]{16}$`).exec(name)?.[1];
+    if (createdMs === undefined || nowMs - Number(createdMs) < CHECK_GRACE_MS) continue;
+    await removeStaging(env, fs.join(parent, name)).catch((error: unknown) => {
+      if (!(error instanceof NokvError)) throw error;
+      log.write('debug', 'staging directory not removed', { name, message: error.message });
+    });
+  }
+  return fs.join(parent, `${prefix}${nowMs}-${newIdentity(random)}`);
 }
 
 /** Removes a staging directory if it exists. @throws (rejects) LockedError if another restore uses it; IoError */
