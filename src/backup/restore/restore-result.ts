@@ -1,6 +1,7 @@
 /** What a restore returns. */
 import type { BackupTotals } from '../../engine/digest/backup-digest.js';
 import { type BackupInfo, clusterInfoOf, infoOf } from '../list-backups.js';
+import { joinWarnings } from '../log/doubts.js';
 import type { RestoreSource } from './restore-source.js';
 
 /** The description of the full backup that was restored. */
@@ -12,10 +13,20 @@ export interface RestoredBackup extends BackupInfo {
    * copied files and checked their checksums, or if an earlier run has compared the digests.
    */
   readonly compared?: BackupTotals;
-  /** Present if nothing proves that the full backup and the change log have the same history. */
+  /**
+   * Present if the result may not be the state that the caller wants: `at: 'latest'` has left out data of the target that may be newer, or
+   * nothing proves that the full backup and the change log have the same history. Show it to the operator.
+   */
   readonly warning?: string;
   /** Present if an earlier call had finished this restore, so that nothing was written. */
   readonly wasRestored?: true;
+}
+
+/** The result of a restore that an earlier run has finished. `difference` says how the destination has changed since. */
+export function repeatedRestoreOf(source: RestoreSource, difference?: string): RestoredBackup {
+  const result = restoredBackupOf(source, undefined);
+  const warning = joinWarnings(difference, result.warning);
+  return { ...result, ...(warning === undefined ? {} : { warning }), wasRestored: true };
 }
 
 export function restoredBackupOf(
