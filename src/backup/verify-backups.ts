@@ -13,9 +13,10 @@ import {
 import { FILES_FOLDER, TABLES_FOLDER } from './format.js';
 import { readFullBackups, warningAbout } from './log/bases.js';
 import { Chain, isUnreadable, openChains } from './log/chain.js';
-import { type ChunkInfo, transactionsOf } from './log/chunk.js';
+import { type Chunk, type ChunkInfo, transactionsOf } from './log/chunk.js';
 import { coverageOf, hasLog, type LogCoverage, windowsOf } from './log/coverage.js';
 import { folderOf } from './log/layout.js';
+import { HoleFinder, holeWarning } from './log/sequence-holes.js';
 import { readAhead } from './target/read-ahead.js';
 import { MISSING_FILE, readObject } from './target/read-object.js';
 import {
@@ -262,35 +263,50 @@ async function verifyChains(
   const problems = [...unreadable];
   /** The messages that would report a corrupt chunk a second time, as missing. */
   const repeated = new Set<string>();
+  const warnings: string[] = [];
   let [chunks, bytes] = [0, 0];
   for (const chain of chains) {
-    const check = (info: ChunkInfo): Promise<NokvError | undefined> => problemOf(chain, info);
+    const check = (info: ChunkInfo): Promise<Chunk | NokvError> =>
+      chain.read(info).catch(asProblem);
+    const finder = new HoleFinder();
     const lastFolder = folderOf(chain.tip?.number ?? -1);
     for (let folder = folderOf(chain.floor); folder <= lastFolder; folder++) {
       const listed = await chain.chunksIn(folder);
-      for await (const [info, problem] of readAhead(listed, check, (one) => one.bytes)) {
+      for await (const [info, read] of readAhead(listed, check, (one) => one.bytes)) {
         chunks++;
         onProgress?.((bytes += info.bytes));
         await limiter.take(info.bytes, signal);
+        const problem = read instanceof NokvError ? read : problemOf(chain, read, finder);
         if (problem === undefined) continue;
         problems.push(problem);
         repeated.add(chain.missingBefore({ ...info, number: info.number + 1 }).message);
         chain.exclude(info);
       }
     }
+    const warning = holeWarning(finder.holes);
+    if (warning !== undefined) warnings.push(warning);
   }
   const backups = chains.length === 0 ? [] : (await readFullBackups(store, signal)).backups;
   const found = await windowsOf(chains, backups, Infinity);
   problems.push(...found.problems.filter(({ message }) => !repeated.has(message)));
-  return { ...(await coverageOf(env, chains, backups, found.windows, problems)), chunks, bytes };
+  return {
+    ...(await coverageOf(env, chains, backups, found.windows, problems, warnings)),
+    chunks,
+    bytes,
+  };
 }
 
-async function problemOf(chain: Chain, info: ChunkInfo): Promise<NokvError | undefined> {
+/** Decodes the entries of a chunk, and adds them to `finder`. Returns the error if they are corrupt. */
+function problemOf(chain: Chain, chunk: Chunk, finder: HoleFinder): NokvError | undefined {
   try {
-    transactionsOf(await chain.read(info), chain.locationOf(info.name));
+    finder.add(chunk.header, transactionsOf(chunk, chain.locationOf(chunk.info.name)));
     return undefined;
   } catch (error) {
-    if (!isUnreadable(error)) throw error;
-    return error;
+    return asProblem(error);
   }
+}
+
+function asProblem(error: unknown): NokvError {
+  if (!isUnreadable(error)) throw error;
+  return error;
 }

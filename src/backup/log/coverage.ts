@@ -31,7 +31,7 @@ export interface LogCoverage {
   readonly endReason: string | undefined;
   /** The missing and corrupt objects that were found. */
   readonly problems: readonly NokvError[];
-  /** Names the full backups that are not proven to have the history of the log. Absent if there are none. */
+  /** Names the full backups that may not have the history of the log, and the holes that `verify` finds. Absent if there are none. */
   readonly warnings?: readonly string[];
 }
 
@@ -66,9 +66,10 @@ export async function coverageOf(
   backups: readonly FullBackup[],
   windows: readonly CoveredWindow[],
   problems: readonly NokvError[],
+  holeWarnings: readonly string[] = [],
 ): Promise<LogCoverage> {
   const lost = await lostBaseOf(chains, backups);
-  const warnings = lastingWarningsOf(await doubtsOf(chains, backups));
+  const warnings = [...lastingWarningsOf(await doubtsOf(chains, backups)), ...holeWarnings];
   const last = windows.at(-1);
   return {
     windows,

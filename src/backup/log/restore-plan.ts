@@ -24,6 +24,7 @@ import { type CoveredWindow, windowsOf } from './coverage.js';
 import { doubtText, joinWarnings } from './doubts.js';
 import { folderOf } from './layout.js';
 import { type LoggedState, mustNotBeSuperseded, newerDataWarning } from './newer-data.js';
+import { HoleFinder, holeWarning } from './sequence-holes.js';
 import { readAhead } from '../target/read-ahead.js';
 
 const WINDOWS_SHOWN = 5;
@@ -47,6 +48,8 @@ export interface RestorePlan {
   readonly source: SourceIdentity;
   /** Set if nothing proves that the backup and the log have the same history, or if 'latest' leaves out data that may be newer. */
   readonly warning: string | undefined;
+  /** Set once `changes` has ended, if the log of an earlier release may lack some of these changes. */
+  readonly holeWarning: string | undefined;
   /** The size of the chunks that `changes` reads. */
   readonly logBytes: number;
   /** The format that a workdir needs for the changes that were yielded so far, or 0 if the log does not say. */
@@ -190,6 +193,7 @@ class Plan implements RestorePlan, LoggedState {
   readonly timeMs: number;
   readonly source: SourceIdentity;
   warning: string | undefined;
+  holeWarning: string | undefined;
   logBytes = 0;
   workdirFormat = 0;
   readonly backup: FullBackup;
@@ -221,12 +225,14 @@ class Plan implements RestorePlan, LoggedState {
 
   async *changes({ signal, onProgress }: ReplayOptions = {}): AsyncGenerator<LoggedChange[]> {
     const read = (info: ChunkInfo): Promise<Chunk> => this.chain.read(info, signal);
+    const { createdMs, sequence } = this.backup;
+    const finder = new HoleFinder({ checkpointMs: createdMs, sequence });
     let done = 0;
     for (const { last, from } of [...this.#legs].reverse()) {
       const path = await this.#path(last, from);
       for await (const [info, chunk] of readAhead(path, read, ({ bytes }) => bytes)) {
         signal?.throwIfAborted();
-        const changes = this.#changesOf(chunk);
+        const changes = this.#changesOf(chunk, finder);
         if (changes.length > 0) {
           this.workdirFormat = Math.max(this.workdirFormat, chunk.header.workdirFormat ?? 0);
           yield changes;
@@ -234,6 +240,9 @@ class Plan implements RestorePlan, LoggedState {
         onProgress?.((done += info.bytes), this.logBytes);
       }
     }
+    this.holeWarning = holeWarning(
+      finder.holes.filter((hole) => hole.sequence > sequence && hole.afterMs < this.timeMs),
+    );
   }
 
   async #path(last: ChunkInfo, from: number): Promise<ChunkInfo[]> {
@@ -245,7 +254,7 @@ class Plan implements RestorePlan, LoggedState {
     throw this.chain.missingBefore(path.at(-1) ?? last);
   }
 
-  #changesOf(chunk: Chunk): LoggedChange[] {
+  #changesOf(chunk: Chunk, finder: HoleFinder): LoggedChange[] {
     const file = this.chain.locationOf(chunk.info.name);
     const { unknown } = chunk.header;
     // Planning has checked the marks. This check remains in case a mark was lost.
@@ -257,7 +266,9 @@ class Plan implements RestorePlan, LoggedState {
         hint,
       );
     }
-    return transactionsOf(chunk, file)
+    const transactions = transactionsOf(chunk, file);
+    finder.add(chunk.header, transactions);
+    return transactions
       .filter(({ timeMs, sequence }) => timeMs <= this.timeMs && sequence > this.backup.sequence)
       .flatMap(({ changes }) => changes);
   }

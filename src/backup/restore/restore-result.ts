@@ -14,8 +14,9 @@ export interface RestoredBackup extends BackupInfo {
    */
   readonly compared?: BackupTotals;
   /**
-   * Present if the result may not be the state that the caller wants: `at: 'latest'` has left out data of the target that may be newer, or
-   * nothing proves that the full backup and the change log have the same history. Show it to the operator.
+   * Present if the result may not be the state that the caller wants: `at: 'latest'` has left out data of the target that may be newer,
+   * nothing proves that the full backup and the change log have the same history, or the log of an earlier release may lack an ingest.
+   * Show it to the operator.
    */
   readonly warning?: string;
   /** Present if an earlier call had finished this restore, so that nothing was written. */
@@ -33,7 +34,7 @@ export function restoredBackupOf(
   { backup, log, doubt }: RestoreSource,
   compared: BackupTotals | undefined,
 ): RestoredBackup {
-  const warning = log?.warning ?? doubt;
+  const warning = joinWarnings(log?.warning ?? doubt, log?.holeWarning);
   return {
     ...(backup.kind === 'cluster' ? clusterInfoOf(backup.record) : infoOf(backup.record)),
     ...(log === undefined ? {} : { atMs: log.timeMs }),

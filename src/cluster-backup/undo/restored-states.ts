@@ -98,7 +98,9 @@ export function withRestorer<T>(
     onChosen?.(backup.id, backup.kind === 'cluster');
     if (log?.warning !== undefined) onWarning?.(log.warning);
     const workdir = env.fs.join(directory, `state-${opened.length}`);
-    await restoreWith(env, target, workdir, { ...options, id: backup.id });
+    const { warning } = await restoreWith(env, target, workdir, { ...options, id: backup.id });
+    // Only the replay of the log finds a hole.
+    if (log !== undefined && warning !== undefined && warning !== log.warning) onWarning?.(warning);
     const db = await openStaged(env, workdir, backup.id);
     opened.push(db);
     if (doubt !== undefined) onWarning?.(doubt);

@@ -1,4 +1,4 @@
-/** Finds the tables in a manifest whose rows did not come from the WAL. The change history must account for them (watch/ledger-recovery.ts). */
+/** Finds the tables in a manifest whose rows did not come from the WAL, for the change history (watch/ledger-recovery.ts). */
 import type { VersionEdit } from './version-edit.js';
 import type { Version } from './version.js';
 

@@ -1,0 +1,99 @@
+/**
+ * Finds the holes in the log of a database that a release up to 0.7.0 wrote. Its follower could miss an ingest that happened before it
+ * started or resumed, and the log then skips the sequence numbers of that ingest. A failed write skips numbers too, so a hole proves
+ * nothing and causes only a warning.
+ *
+ * A running follower missed nothing, so only the jumps before its first write of known time count. In a database that several processes
+ * share, an unlogged receipt follows each write. Such a database retains every ingest, so its jumps are ignored.
+ */
+import { timeText } from '../../base/text/time-text.js';
+import type { LoggedTransaction } from './change-source.js';
+import { type ChunkHeader, type ChunkEnd, NO_RUN } from './chunk.js';
+
+export interface SequenceHole {
+  /** The log is complete up to this wall time. */
+  readonly afterMs: number;
+  /** The highest missing sequence number. */
+  readonly sequence: number;
+}
+
+export class HoleFinder {
+  readonly #holes: SequenceHole[] = [];
+  /** The run of the last chunk, and the checkpoint of the last point. */
+  #run: string | undefined;
+  #checkpointMs: number;
+  /** The highest sequence number that the log explains so far. */
+  #sequence: number;
+  /** The last transaction, which more parts may follow. */
+  #open: { readonly sequence: number; readonly hasKnownTime: boolean; changes: number } | undefined;
+  #isCatchingUp = true;
+  /** True if a jump has followed every write of known time, as in a shared database. Undefined before the first such write. */
+  #hasReceipts: boolean | undefined;
+
+  /** `start` is the point before the first chunk that will be added, if it is known. */
+  constructor(start?: Omit<ChunkEnd, 'run'>) {
+    this.#checkpointMs = start?.checkpointMs ?? 0;
+    this.#sequence = start?.sequence ?? Infinity;
+  }
+
+  get holes(): readonly SequenceHole[] {
+    return this.#hasReceipts === true ? [] : this.#holes;
+  }
+
+  /** Adds the next chunk of a chain. */
+  add(header: ChunkHeader, transactions: readonly LoggedTransaction[]): void {
+    const { run, point, unknown } = header;
+    const isSuspect = run !== NO_RUN && header.isGapChecked !== true;
+    this.#isCatchingUp ||= run !== this.#run;
+    this.#run = run;
+    for (const { sequence, timeMs, changes } of isSuspect ? transactions : []) {
+      // The parts of a large transaction have the same sequence number.
+      if (sequence !== this.#open?.sequence) this.#close(sequence - 1);
+      this.#open ??= { sequence, hasKnownTime: timeMs > (unknown?.beforeMs ?? 0), changes: 0 };
+      this.#open.changes += changes.length;
+    }
+    if (point === undefined) return;
+    this.#close(point.sequence);
+    if (isSuspect) this.#checkJump(point.sequence);
+    this.#sequence = point.sequence;
+    this.#checkpointMs = point.checkpointMs;
+  }
+
+  /** Accounts for the open transaction. The log continues after the sequence number `next`. */
+  #close(next: number): void {
+    if (this.#open === undefined) return;
+    const { sequence, changes, hasKnownTime } = this.#open;
+    this.#open = undefined;
+    // A WAL record is logged with its first sequence number, and an ingest with its last. If a record is mistaken for an ingest here,
+    // the jump appears after it.
+    if (sequence > this.#sequence + 1 && sequence <= this.#sequence + changes) {
+      this.#sequence = sequence;
+      return;
+    }
+    this.#checkJump(sequence - 1);
+    this.#sequence = sequence + changes - 1;
+    if (!hasKnownTime) return;
+    this.#isCatchingUp = false;
+    this.#hasReceipts = this.#hasReceipts !== false && next > this.#sequence;
+  }
+
+  #checkJump(sequence: number): void {
+    if (!this.#isCatchingUp || sequence <= this.#sequence) return;
+    if (this.#holes.at(-1)?.afterMs === this.#checkpointMs) this.#holes.pop();
+    this.#holes.push({ afterMs: this.#checkpointMs, sequence });
+  }
+}
+
+/** Returns the warning about some holes of one chain, or undefined if there are none. */
+export function holeWarning(holes: readonly SequenceHole[]): string | undefined {
+  const [first] = holes;
+  if (first === undefined) return undefined;
+  const more =
+    holes.length > 1
+      ? `, and at ${holes.length - 1} later ${holes.length > 2 ? 'times' : 'time'}`
+      : '';
+  return (
+    `an earlier release wrote the change log, which skips sequence numbers after ${timeText(first.afterMs)}${more}; ` +
+    'if tables were ingested then, a restore lacks their rows unless it starts from a later full backup'
+  );
+}
