@@ -124,14 +124,15 @@ export class RestoredCheck {
     const internal = this.#missingInternal;
     if (changed + missing + added + internal === 0) return undefined;
     const text =
-      `${formatCount(missing)} of ${formatCountOf(rows, 'unexpired row')} missing, ${formatCount(changed)} changed, ${formatCount(added)} added` +
+      `${formatCount(missing)} of ${formatCountOf(rows, 'unexpired row')} missing, ` +
+      `${formatCount(changed)} changed, ${formatCount(added)} added` +
       (internal === 0 ? '' : `, and ${formatCountOf(internal, 'internal Redis row')} missing`);
     if (2 * missing <= rows) return `the cluster differs from the restored state: ${text}`;
     throw new NokvError(
       'NOKV_DIFFERENT',
       `Cannot repeat the restore: an earlier run has finished it, but most of its rows are gone (${text}). Nothing was written`,
       {
-        hint: 'Put the rows back with "nokv undo", or restore into a new cluster. If they were deleted on purpose, stop repeating the restore',
+        hint: 'Put the rows back with "nokv undo", or restore into a new cluster. If they were deleted on purpose, omit the restore',
         details: { rows, missing, changed, added },
       },
     );
