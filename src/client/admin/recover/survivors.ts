@@ -1,8 +1,9 @@
 /** Finds the stores that have survived, checks that the others are really gone, and sends the steps of a recovery to a survivor. */
 import { NokvError } from '../../../base/errors.js';
+import { gapsBetween } from '../../../base/key-range.js';
 import type { AdminSession } from '../admin-session.js';
 import { readSettings } from '../cluster-settings.js';
-import { LIST_STORES } from '../stores.js';
+import { LIST_STORES, pdMembers } from '../stores.js';
 import { addressOf } from '../../../rpc/address.js';
 import {
   CLUSTER_VERSION_MIN,
@@ -12,7 +13,7 @@ import {
 } from '../../../rpc/messages/cluster-record.js';
 import type { RecoverResult, RecoverStep } from '../../../rpc/messages/recover.js';
 import type { NodeStatus, StoreAddress } from '../../../rpc/messages/status.js';
-import { isPdStore } from '../../../rpc/pd-region.js';
+import { isPdStore, PD_REGION } from '../../../rpc/pd-region.js';
 
 export interface Survivors {
   readonly clusterId: string;
@@ -39,7 +40,8 @@ export const storesText = (ids: readonly number[]): string =>
 
 /**
  * Follows all addresses that the nodes and PD know. Stores that an earlier recovery has banned count as lost. The `expected`
- * stores must answer even if no node mentions them: a store that has dropped its frozen replicas names no other store.
+ * stores must answer even if no node mentions them: a store that has dropped its frozen replicas names no other store. A store that
+ * was removed need not answer.
  * @throws NokvError NOKV_REFUSED if a lost store answers, another store does not, or a node runs an older release; the last failure if
  * no address answers
  */
@@ -68,7 +70,8 @@ export async function findSurvivors(
       },
     );
   }
-  const silent = [...known].filter((id) => !running.has(id) && !lost.includes(id) && !isBanned(id));
+  const absent = [...known].filter((id) => !running.has(id) && !lost.includes(id) && !isBanned(id));
+  const silent = await withoutRemoved(session, absent, [...running.values()], expected);
   if (silent.length > 0) {
     const message = `Cannot recover: no answer from ${storesText(silent.sort((a, b) => a - b))}`;
     throw new NokvError('NOKV_REFUSED', message, {
@@ -91,6 +94,51 @@ export async function findSurvivors(
     known,
     unidentified,
   };
+}
+
+/**
+ * Returns the `absent` stores without the removed ones, which a survivor lists for as long as its configuration names them. Only PD can
+ * prove a removal: a survivor may have missed the change that gave the store a replica, and that replica may have the latest writes.
+ */
+async function withoutRemoved(
+  session: AdminSession,
+  absent: readonly number[],
+  running: readonly Answer[],
+  expected: readonly StoreAddress[],
+): Promise<number[]> {
+  const needed = new Set([
+    ...expected.map(({ storeId }) => storeId),
+    ...running.flatMap(({ status }) => storesWithReplicas(status)),
+  ]);
+  if (absent.every((id) => needed.has(id))) return [...absent];
+  const registry = await readRegistry(session, running);
+  // A PD that was rebuilt after the loss knows neither the regions without a leader nor their stores.
+  if (registry === undefined || gapsBetween(registry.regions).length > 0) return [...absent];
+  for (const { storeId } of registry.stores) needed.add(storeId);
+  for (const storeId of storesWithReplicas(registry)) needed.add(storeId);
+  return absent.filter((id) => needed.has(id));
+}
+
+const storesWithReplicas = ({ regions }: NodeStatus): number[] =>
+  regions.flatMap(({ members }) => members.map(({ storeId }) => storeId));
+
+/** Returns the stores and the routes that PD's confirmed leader knows, or undefined if there is no PD or it does not answer. */
+async function readRegistry(
+  session: AdminSession,
+  relays: readonly StoreAddress[],
+): Promise<NodeStatus | undefined> {
+  try {
+    const members = await Promise.any(relays.map(({ address }) => pdMembers(session, address)));
+    const pd = await session.clusterStatus(
+      PD_REGION,
+      members.map(({ address }) => address),
+    );
+    const leader = await session.confirmLeader(pd, PD_REGION);
+    return leader && (await session.nodeStatus(leader.node));
+  } catch (error) {
+    if (error instanceof NokvError || error instanceof AggregateError) return undefined;
+    throw error;
+  }
 }
 
 /**
@@ -137,8 +185,7 @@ async function discover(session: AdminSession): Promise<{
         });
         const { storeId } = status;
         answers.push({ storeId, address, status, record });
-        for (const member of status.regions.flatMap(({ members }) => members))
-          known.add(member.storeId);
+        for (const id of storesWithReplicas(status)) known.add(id);
         // PD knows the stores that share no region with a survivor. It may be lost too, or there may be none.
         listed.push(...(await session.call('stores', address, LIST_STORES)).stores);
       }
