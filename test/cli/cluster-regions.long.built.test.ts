@@ -47,7 +47,7 @@ describe('a cluster with several regions', () => {
     }
   });
 
-  it('has rows in all of them, each with a leader', async () => {
+  it('has rows in all of them, each with a leader', () => {
     const cluster = ['--cluster', addresses('store')];
     const keys = ['apple', 'grape', 'melon', 'zebra'];
     for (const key of keys) expect(nokv(['put', key, `${key}!`, ...cluster]).status).toBe(0);
@@ -56,13 +56,6 @@ describe('a cluster with several regions', () => {
     // PD balances the leaders, and could undo the transfer before the next command has started.
     const members = ['pd-1', 'pd-2', 'pd-3'];
     for (const member of members) nokvData('cluster', 'stop', member, '--home', home);
-    // The stores notice the outage one by one, and a leader that has not noticed it refuses a transfer to a store that has.
-    const admin = new ClusterAdmin(addresses('store').split(','));
-    const lackPd = async (): Promise<unknown[]> =>
-      Array.from((await admin.statuses()).values(), (status) =>
-        status?.alarms?.some(({ kind }) => kind === 'pd-unreachable'),
-      );
-    await expect.poll(lackPd, { timeout: 30_000, interval: 100 }).toEqual([true, true, true]);
     nokvData('regions', 'transfer-leader', '--region', '3', '--to', '2', ...cluster);
     const { regions } = nokvData('regions', ...cluster) as { regions: readonly object[] };
     for (const member of members) nokvData('cluster', 'start', member, '--home', home);

@@ -5,6 +5,7 @@
  */
 import type { Env, SharedSecret } from '../../base/env.js';
 import { hasCode, NokvError } from '../../base/errors.js';
+import { backoffMs } from '../../base/time/backoff.js';
 import { Poller } from '../../base/time/poll.js';
 import { addressOf, isWildcard } from '../../rpc/address.js';
 import {
@@ -26,6 +27,8 @@ import { ConnectionPool, type Endpoint, type ExpectedNode } from '../routing/con
 import { ClusterStatus, type ObservedReplica } from './cluster-status.js';
 
 const REQUEST_TIMEOUT_MS = 3000;
+const RETRY_MS_MIN = 50;
+const RETRY_MS_MAX = 500;
 const STATUS = { kind: 'status' } as const;
 
 /** The first protocol version in which a node understands these calls. */
@@ -102,6 +105,12 @@ export class AdminSession {
   /** Starts the time limit of an operation that polls every `delayMs`. */
   poll(timeoutMs: number, delayMs: number, signal?: AbortSignal): Poller {
     return new Poller(this.env.clock, { timeoutMs, delayMs, signal });
+  }
+
+  /** Starts the time limit of an operation that repeats a refused request. The delays grow, to spare a node that is busy. */
+  backOff(timeoutMs: number): Poller {
+    const delayMs = (attempts: number): number => backoffMs(attempts, RETRY_MS_MIN, RETRY_MS_MAX);
+    return new Poller(this.env.clock, { timeoutMs, delayMs });
   }
 
   /**
@@ -296,6 +305,11 @@ export class AdminSession {
  */
 export function isStaleRoute(error: unknown): boolean {
   return hasCode(error, 'NOKV_EPOCH') || hasCode(error, 'NOKV_NOT_LEADER');
+}
+
+/** True for a refusal that usually ends by itself. The request had no effect, so every operation may repeat it. */
+export function isTemporaryRefusal(error: unknown): boolean {
+  return isStaleRoute(error) || hasCode(error, 'NOKV_BUSY');
 }
 
 /** @throws NokvError NOKV_REFUSED, with the node's version in `details.protocol` */

@@ -39,7 +39,7 @@ import type { Statuses } from './cluster-status.js';
 import { changePeers, type PeerChange, type PeerChangeResult } from './conf-change.js';
 import { type ClusterDigest, digestCluster, type DigestOptions } from './digest-regions.js';
 import { dropHistory, type Realignment, realignTime } from './maintenance.js';
-import { mergeRegions, type MergeResult } from './merge.js';
+import { type MergeOptions, mergeRegions, type MergeResult } from './merge.js';
 import { probeRegions, type ProbeTarget } from './probe.js';
 import { type SplitResult, splitRegion } from './split.js';
 import {
@@ -134,8 +134,8 @@ export class ClusterAdmin {
   }
 
   /** Merges a region into its neighbour `into`, by default into a neighbour on the same stores. */
-  merge(regionId: number, into = 0): Promise<MergeResult> {
-    return this.#run((session) => mergeRegions(session, regionId, into));
+  merge(regionId: number, into = 0, options?: MergeOptions): Promise<MergeResult> {
+    return this.#run((session) => mergeRegions(session, regionId, into, options));
   }
 
   /** Returns PD's report of stores and operators, after PD has executed `call`. Waits up to `waitMs` for a PD leader. */

@@ -1,9 +1,10 @@
 /** Rare maintenance operations: `nokv stores realign-time` and `nokv regions drop-history`. */
 import { NokvError } from '../../base/errors.js';
 import type { NodeStatus } from '../../rpc/messages/status.js';
-import type { AdminSession } from './admin-session.js';
+import { type AdminSession, isTemporaryRefusal } from './admin-session.js';
 import { answeredNodes } from './cluster-status.js';
 
+const REALIGN_TIMEOUT_MS = 5000;
 const DROP_TIMEOUT_MS = 5000;
 const DROP_POLL_MS = 100;
 
@@ -31,7 +32,9 @@ export async function realignTime(session: AdminSession): Promise<Realignment> {
   const beforeMs = Math.max(...stores.map(({ status }) => offsetOf(status)));
   let offsetMs = beforeMs;
   for (const { address } of withReplicas) {
-    const status = await session.command(address, { kind: 'realign-time' });
+    const status = await session
+      .backOff(REALIGN_TIMEOUT_MS)
+      .retry(() => session.command(address, { kind: 'realign-time' }), isTemporaryRefusal);
     offsetMs = Math.max(offsetMs, offsetOf(status));
   }
   return { offsetMs, addedMs: offsetMs - beforeMs };

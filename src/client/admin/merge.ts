@@ -2,9 +2,9 @@
  * Merges a source region into an adjacent target region, for `nokv regions merge` and for PD's scheduler. The operation only starts
  * the merge and watches it. The stores commit it or roll it back by themselves, whatever happens to the caller.
  */
-import { NokvError } from '../../base/errors.js';
+import { hasCode, NokvError } from '../../base/errors.js';
 import { containsRange } from '../../base/key-range.js';
-import { type AdminSession, isStaleRoute } from './admin-session.js';
+import { type AdminSession, isStaleRoute, isTemporaryRefusal } from './admin-session.js';
 import {
   type ClusterStatus,
   type ObservedRegion,
@@ -19,6 +19,11 @@ export interface MergeResult {
   readonly into: number;
 }
 
+export interface MergeOptions {
+  /** Does not wait for a busy region. PD's scheduler sets this, because it must confirm its leadership before it tries again. */
+  readonly failsIfBusy?: boolean;
+}
+
 /** The leaders of both regions, as they were before the merge. */
 interface MergePair {
   readonly source: ObservedReplica;
@@ -31,22 +36,23 @@ const POLL_MS = 50;
 /**
  * If `into` is 0, the target is a neighbour on the same stores. A merge whose response is lost is not sent again.
  * @throws NokvError NOKV_NOT_FOUND; NOKV_REFUSED if the regions cannot be merged; NOKV_IO if one of their stores is down; NOKV_BUSY if
- * the stores rolled the merge back; NOKV_TIMEOUT if its outcome is still unknown
+ * a region stays busy or the stores rolled the merge back; NOKV_TIMEOUT if its outcome is still unknown
  */
 export async function mergeRegions(
   session: AdminSession,
   region: number,
   into: number,
+  { failsIfBusy = false }: MergeOptions = {},
 ): Promise<MergeResult> {
-  const poller = session.poll(TIMEOUT_MS, POLL_MS);
-  const pair = await poller.retry(async () => {
+  const isRetryable = failsIfBusy ? isStaleRoute : isTemporaryRefusal;
+  const pair = await session.backOff(TIMEOUT_MS).retry(async () => {
     const cluster = await session.clusterStatus();
     const chosen = choosePair(cluster, region, into);
     await submitMerge(session, cluster, chosen);
     return chosen;
-  }, isStaleRoute);
+  }, isRetryable);
   const targetId = pair.target.status.regionId;
-  const outcome = await poller.until(
+  const outcome = await session.poll(TIMEOUT_MS, POLL_MS).until(
     async () => outcomeOf(await session.clusterStatus(), pair),
     (outcome) => outcome === 'committed' || outcome === 'rolled-back',
   );
@@ -141,6 +147,7 @@ async function submitMerge(
       if (store === undefined) throw new Error('it does not answer');
       await session.command(store.address, { kind: 'merge', into: 0 }, { regionId });
     } catch (cause) {
+      if (hasCode(cause, 'NOKV_BUSY')) throw cause;
       throw new NokvError('NOKV_IO', `Cannot merge: store ${storeId} does not take part`, {
         cause,
         hint:

@@ -4,7 +4,7 @@
  */
 import { hasCode, NokvError } from '../../base/errors.js';
 import { compareStarts } from '../../base/key-range.js';
-import { type AdminSession, isStaleRoute } from './admin-session.js';
+import { type AdminSession, isTemporaryRefusal } from './admin-session.js';
 import type { AnsweredNode, ClusterStatus } from './cluster-status.js';
 
 export interface SplitResult {
@@ -20,11 +20,13 @@ const REFUSALS = ['NOKV_EPOCH', 'NOKV_BUSY', 'NOKV_INVALID', 'NOKV_NOT_LEADER'] 
 
 /**
  * Resolves when the new region has a leader. A split whose response is lost is not sent again.
- * @throws NokvError NOKV_INVALID if a region starts at the key, NOKV_IO if a store of the region is down, NOKV_TIMEOUT
+ * @throws NokvError NOKV_INVALID if a region starts at the key, NOKV_IO if a store of the region is down, NOKV_BUSY, NOKV_TIMEOUT
  */
 export async function splitRegion(session: AdminSession, key: Uint8Array): Promise<SplitResult> {
+  const split = await session
+    .backOff(TIMEOUT_MS)
+    .retry(() => submitSplit(session, key), isTemporaryRefusal);
   const poller = session.poll(TIMEOUT_MS, POLL_MS);
-  const split = await poller.retry(() => submitSplit(session, key), isStaleRoute);
   const hasLeader = (cluster: ClusterStatus): boolean =>
     cluster.leader(split.newRegion) !== undefined;
   if (hasLeader(await poller.until(() => session.clusterStatus(), hasLeader))) return split;

@@ -1,7 +1,7 @@
 /** Operations on the leadership of a region: waiting for a leader, and transferring the leadership to another store. */
 import { NokvError } from '../../base/errors.js';
 import type { RegionStatus } from '../../rpc/messages/status.js';
-import type { AdminSession } from './admin-session.js';
+import { type AdminSession, isTemporaryRefusal } from './admin-session.js';
 
 const ELECTION_POLL_MS = 200;
 const TRANSFER_TIMEOUT_MS = 5000;
@@ -33,7 +33,8 @@ export function waitForLeader(
 
 /**
  * Sends the transfer to the current leader until `storeId` leads. Repeating it is harmless, because it names its target. Returns the
- * store that led before. @throws NokvError NOKV_INVALID if the store is no voter of the region, NOKV_NOT_FOUND, NOKV_TIMEOUT
+ * store that led before. @throws NokvError NOKV_INVALID if the store is no voter of the region, NOKV_NOT_FOUND, NOKV_TIMEOUT;
+ * NOKV_BUSY or NOKV_NOT_LEADER if the request is still refused at the time limit
  */
 export async function transferLeader(
   session: AdminSession,
@@ -44,12 +45,14 @@ export async function transferLeader(
   // The time limit starts only now, because a store that hangs can delay the statuses by the whole limit.
   const poller = session.poll(TRANSFER_TIMEOUT_MS, TRANSFER_POLL_MS);
   let firstLeader: number | undefined;
+  let refusal: unknown;
   for (;;) {
     cluster.checkRegionExists(regionId);
     const leader = cluster.leader(regionId);
     firstLeader ??= leader?.storeId;
     if (leader?.storeId === storeId) return firstLeader ?? storeId;
     if (poller.isOver) {
+      if (refusal !== undefined) throw refusal;
       throw new NokvError(
         'NOKV_TIMEOUT',
         `Cannot transfer the leadership: store ${storeId} has not become the leader`,
@@ -59,7 +62,13 @@ export async function transferLeader(
       );
     }
     if (leader !== undefined) {
-      await session.command(leader.node, { kind: 'lead', storeId }, { regionId });
+      try {
+        await session.command(leader.node, { kind: 'lead', storeId }, { regionId });
+        refusal = undefined;
+      } catch (error) {
+        if (!isTemporaryRefusal(error)) throw error;
+        refusal = error;
+      }
     }
     await poller.sleep();
     cluster = await session.clusterStatus();

@@ -164,7 +164,7 @@ function storeCaller(options: AdminOptions): StoreCaller {
     createPeer: (address, regionId, clusterId) =>
       admin.createPeer(address, regionId, clusterId, STORE_TIMEOUT_MS),
     merge: async (addresses, regionId, into) => {
-      await new ClusterAdmin(addresses, options).merge(regionId, into);
+      await new ClusterAdmin(addresses, options).merge(regionId, into, { failsIfBusy: true });
     },
   };
 }
