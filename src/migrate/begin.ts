@@ -5,7 +5,8 @@ import { NokvError } from '../base/errors.js';
 import { MEMBER_MODES, readMode } from '../engine/files/mode-file.js';
 import { settledPath } from '../engine/files/settled-path.js';
 import { createNodeEnv } from '../env/node-env.js';
-import { adoptClusterId, type ReplicaIds } from './init.js';
+import type { ClusterRecord } from '../rpc/messages/cluster-record.js';
+import { adoptClusterId, type ReplicaIds, storedRecord } from './init.js';
 import { hasProvisionalId } from './progress-file.js';
 import { HAS_USERS, TORN_LOG } from './plan.js';
 import { loadOptions } from '../api/open-workdir.js';
@@ -62,6 +63,11 @@ export async function beginMigration(begin: InitRequest): Promise<InitResult> {
 /** Runs `adoptClusterId` on the real machine. */
 export function joinCluster(workdir: string, clusterId: string): Promise<void> {
   return adoptClusterId(quietEnv(), workdir, clusterId);
+}
+
+/** Runs `storedRecord` on the real machine. */
+export function readClusterRecord(workdir: string): Promise<ClusterRecord> {
+  return storedRecord(quietEnv(), workdir);
 }
 
 /** Clients and joining stores assume this id for the first region. */

@@ -24,6 +24,7 @@ import { hasOwnVersions } from '../engine/write/own-versions.js';
 import { RAFT_DIRECTORY } from '../log/raft-log-files.js';
 import { ConfState } from '../raft/core/index.js';
 import { ClusterState } from '../raftstore/cluster/cluster-state.js';
+import { decodeRecordRow, RECORD_KEY } from '../raftstore/cluster/record-row.js';
 import { encodeRegionMeta, NONE_REFUSED, type RegionMeta } from '../raftstore/region/metadata.js';
 import {
   decodeStoreRow,
@@ -35,7 +36,11 @@ import { TIMESTAMP_MIN, timestampOf } from '../base/time/timestamp.js';
 import { systemDelete, systemPut } from '../raftstore/system-rows.js';
 import { clearDirectory } from '../raftstore/snapshot/clear-directory.js';
 import { recordPut, storePut } from '../raftstore/lifecycle/initial-metadata.js';
-import { type ClusterRecord, newClusterRecord } from '../rpc/messages/cluster-record.js';
+import {
+  type ClusterRecord,
+  LEGACY_RECORD,
+  newClusterRecord,
+} from '../rpc/messages/cluster-record.js';
 import { migratedAt } from '../rpc/messages/restore-state.js';
 import { hasProvisionalId, type Progress, readProgress, writeProgress } from './progress-file.js';
 
@@ -143,6 +148,17 @@ export async function adoptClusterId(env: Env, workdir: string, clusterId: strin
     writeMode(env.fs, workdir, { ...found, clusterId });
   } finally {
     await db.db.close();
+  }
+}
+
+/** Reads the cluster record of a migrated workdir, and changes nothing. @throws ModeError, CorruptionError, FormatError, IoError */
+export async function storedRecord(env: Env, workdir: string): Promise<ClusterRecord> {
+  const { db, reader } = await openClusterDb(env, workdir, { readOnly: true });
+  try {
+    const row = reader.get(FAMILY_SYSTEM, RECORD_KEY, 1);
+    return row === undefined ? LEGACY_RECORD : decodeRecordRow(row, workdir).record;
+  } finally {
+    await db.close();
   }
 }
 

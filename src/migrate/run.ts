@@ -13,14 +13,21 @@ import { settledPath } from '../engine/files/settled-path.js';
 import { createNodeEnv } from '../env/node-env.js';
 import { sharedSecretOf } from '../env/shared-secret.js';
 import { addressOf, isWildcard } from '../rpc/address.js';
+import { newClusterRecord } from '../rpc/messages/cluster-record.js';
 import { checkReach, isLoopback } from '../rpc/net/server.js';
 import { newClusterId } from '../config/cluster-id.js';
 import { Playground } from '../playground/playground.js';
 import { type ServedNode, serve } from '../node/store/serve.js';
 import { REPLICAS } from '../config/topology-file.js';
-import { type ClusterFlags, credentialsOf, seedAddressesOf } from '../client/connect-to.js';
+import {
+  type ClusterFlags,
+  clusterOf,
+  credentialsOf,
+  seedAddressesOf,
+} from '../client/connect-to.js';
 import { isPdStore, PD_REGION } from '../rpc/pd-region.js';
-import { beginMigration, joinCluster, mustBeEligible } from './begin.js';
+import { beginMigration, joinCluster, mustBeEligible, readClusterRecord } from './begin.js';
+import { checkClaim, claimPd, pdIsTaken } from './claim-pd.js';
 import { hasProvisionalId } from './progress-file.js';
 import { expandTo, probeJoiningStore, type ReplicaChangeOptions, type Target } from './replicas.js';
 
@@ -215,7 +222,14 @@ export async function runOnto(
   const cluster = await findCluster(options, own, addresses, found.clusterId);
   const { targets, clusterId = newClusterId(createNodeEnv().random) } = cluster;
   await mustBeAbleToServe(options, addr, allowEverybody);
-  await steps.run('make it the first replica', () => begin(options, clusterId, storeId));
+  await steps.run('make it the first replica', async () => {
+    await begin(options, clusterId, storeId);
+    const [env, pd] = [createNodeEnv(), pdFlagsOf(options)];
+    if (pd === undefined) return;
+    // Another migration may have taken PD since the checks.
+    const record = await readClusterRecord(workdir);
+    await claimPd(env, clusterOf(pd), { clusterId, storeId, record });
+  });
   const node = await steps.run('serve it', () =>
     serve({
       workdir,
@@ -298,6 +312,10 @@ function firstCopiesOf({ pdNodes }: RunOptions, targets: readonly Target[]): rea
   return pdNodes === undefined ? targets : targets.slice(0, REPLICAS - 1);
 }
 
+function pdFlagsOf(options: RunOptions): ClusterFlags | undefined {
+  return options.pdNodes && { ...options, cluster: options.pdNodes.join(',') };
+}
+
 /**
  * Checks PD and the targets. `ownClusterId` is the id in a workdir that is migrated already. The result has no cluster id if neither
  * the workdir nor PD has one. @throws as `checkPd`, `findTargets` and `waitForReports`
@@ -308,8 +326,9 @@ async function findCluster(
   addresses: readonly string[],
   ownClusterId: string | undefined,
 ): Promise<{ targets: readonly Target[]; clusterId: string | undefined }> {
-  const pd = options.pdNodes && { ...options, cluster: options.pdNodes.join(',') };
-  const clusterId = pd === undefined ? ownClusterId : await checkPd(pd, ownClusterId);
+  const pd = pdFlagsOf(options);
+  const clusterId =
+    pd === undefined ? ownClusterId : await checkPd(pd, options.workdir, ownClusterId);
   const targets = await findTargets(options, own, addresses, clusterId);
   if (pd !== undefined) await waitForReports(pd, targets, options.signal);
   return { targets, clusterId };
@@ -354,9 +373,13 @@ function isLocal(address: string): boolean {
 /**
  * Checks the members that `pd.cluster` names, before the workdir is changed.
  * Returns PD's cluster id, which the migrated workdir takes. `ownClusterId` is the id of a workdir that is migrated already.
- * @throws NokvError NOKV_INVALID if an address has no PD member; NOKV_REFUSED if PD belongs to another cluster; as `ClusterAdmin.stores`
+ * @throws NokvError NOKV_INVALID if an address has no PD member; NOKV_REFUSED if PD belongs to another cluster; as `checkClaim`
  */
-async function checkPd(pd: ClusterFlags, ownClusterId: string | undefined): Promise<string> {
+async function checkPd(
+  pd: ClusterFlags,
+  workdir: string,
+  ownClusterId: string | undefined,
+): Promise<string> {
   const admin = ClusterAdmin.fromFlags(pd);
   let clusterId = ownClusterId;
   for (const address of seedAddressesOf(pd)) {
@@ -381,11 +404,13 @@ async function checkPd(pd: ClusterFlags, ownClusterId: string | undefined): Prom
     });
   }
   const { stores } = await admin.stores();
-  if (ownClusterId === undefined && stores.some(({ replicas }) => replicas > 0)) {
-    throw new NokvError('NOKV_REFUSED', `PD at ${pd.cluster} already serves a cluster with data`, {
-      hint: 'A migration creates a new cluster, so start a new PD. To add the rows to this cluster, use "nokv export" and "nokv import"',
-    });
-  }
+  const env = createNodeEnv();
+  const path = settledPath(env.fs, workdir);
+  const isMember = MEMBER_MODES.includes(readMode(env.fs, path).mode);
+  if (ownClusterId === undefined && stores.some(({ replicas }) => replicas > 0))
+    throw pdIsTaken(seedAddressesOf(pd), isMember);
+  const record = isMember ? await readClusterRecord(path) : newClusterRecord(0);
+  await checkClaim(env, clusterOf(pd), record);
   return clusterId ?? '';
 }
 
