@@ -1,5 +1,7 @@
 import { boolean, integer, string } from '@oclif/core/flags';
 import { NokvError } from '../base/errors.js';
+import { findSecrets } from '../base/text/secrets.js';
+import { shellWord } from '../base/text/shell-word.js';
 import { BaseCommand } from '../cli/command/base-command.js';
 import { keepRequestsYoung, leaveRoomForBuffers } from '../cli/command/v8-tuning.js';
 import { cacheFlags } from '../cli/flags/cache-flags.js';
@@ -196,7 +198,7 @@ export default class Serve extends BaseCommand<typeof Serve> {
     const { workdir, addr = '127.0.0.1:20160', peer = [] } = flags;
     if (workdir === undefined) {
       throw new NokvError('NOKV_INVALID', 'Cannot serve: there is no workdir', {
-        hint: 'Give --workdir, or a topology file with --config',
+        hint: (await this.#singleNodeHint()) ?? 'Give --workdir, or a topology file with --config',
       });
     }
     const addresses = withPeers({ id: common.storeId, address: addr }, peer, 'stores');
@@ -213,8 +215,33 @@ export default class Serve extends BaseCommand<typeof Serve> {
     const storeId = workdir === undefined ? undefined : storeIdIn(workdir);
     if (storeId !== undefined) return storeId;
     throw new NokvError('NOKV_INVALID', 'Missing required flag store', {
-      hint: 'Give --store ID, or the --workdir of an existing store. For an embedded database, see "nokv migrate plan"',
+      hint:
+        (await this.#singleNodeHint()) ??
+        'Give --store ID, or the --workdir of an existing store. For an embedded database, see "nokv migrate plan"',
     });
+  }
+
+  /** Completes the user's command for a new single node. Returns undefined if the flags or the workdir suggest another intent. */
+  async #singleNodeHint(): Promise<string | undefined> {
+    const { isNewWorkdir } = await import('../node/store/store-config.js');
+    const { config, peer, pd, join, init, store, workdir } = this.flags;
+    if (join || (config ?? peer ?? pd) !== undefined) return undefined;
+    const directory = workdir ?? `./store-${store ?? 1}`;
+    if (!isNewWorkdir(directory)) return undefined;
+    const missing = [
+      ...(workdir === undefined ? ['--workdir', directory] : []),
+      ...(store === undefined ? ['--store', '1'] : []),
+      ...(init ? [] : ['--init']),
+    ];
+    // A secret is never printed, and the command without it would start an unprotected node.
+    const step =
+      findSecrets(this.argv, {}).length > 0
+        ? `add ${missing.join(' ')}`
+        : `run: nokv serve ${[...this.argv, ...missing].map(shellWord).join(' ')}`;
+    return (
+      'For an existing store, check --workdir and its disk. For a whole cluster on this machine, use "nokv cluster up". ' +
+      `For a new single node, ${step}`
+    );
   }
 
   #redis(inFile?: string): ServeOptions['redis'] {

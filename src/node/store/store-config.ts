@@ -1,5 +1,6 @@
 /** Reads the settings of one store from a topology file, or from its workdir. */
 import { parseBytes } from '../../base/text/byte-size.js';
+import { isStrayName } from '../../base/files/stray-names.js';
 import { NokvError } from '../../base/errors.js';
 import type { InitialRegion } from '../../raftstore/region/initial-regions.js';
 import { regionsOf, resolvePd, resolveStore, type Scope } from '../../config/topology.js';
@@ -51,6 +52,13 @@ export function readStoreConfig(
     regionBytes: size === undefined ? undefined : parseBytes(size),
     redis: own.redis,
   };
+}
+
+/** True if the workdir is missing or empty. @throws IoError */
+export function isNewWorkdir(workdir: string): boolean {
+  const { fs } = createNodeEnv();
+  const found = fs.stat(workdir);
+  return found === undefined || (found.isDirectory && fs.list(workdir).every(isStrayName));
 }
 
 /** Returns the store id that a workdir records, or undefined if it is not the workdir of a store. @throws as `readMode` */
