@@ -62,7 +62,8 @@ export class ClusterCalls {
   #earlier: Promise<unknown> = Promise.resolve();
   #isClosed = false;
 
-  constructor(env: Env, queue: CallQueue, nodes: Nodes) {
+  /** `isTimeoutStrict` is the option `strictTimeout` of `connect`. */
+  constructor(env: Env, queue: CallQueue, nodes: Nodes, isTimeoutStrict = false) {
     this.#queue = queue;
     this.#nodes = nodes;
     this.#regions = new RegionCalls(env, queue, nodes);
@@ -79,9 +80,9 @@ export class ClusterCalls {
     this.#order = new WriteOrder({
       env,
       timeoutMs: queue.timeoutMs,
+      isTimeoutStrict,
       send: (context, call, bytes) => this.#writes.write(context, call, bytes),
       admits: (key) => !queue.hasBacklog || queue.admits(this.regionOf(key)),
-      regionOf: (key) => this.regionOf(key),
     });
   }
 

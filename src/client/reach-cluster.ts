@@ -14,6 +14,12 @@ import { Nodes } from './routing/nodes.js';
 export interface ConnectOptions extends Credentials {
   /** The deadline for connecting and for each call, including retries and queueing, in milliseconds. Default: 10,000. */
   readonly timeoutMs?: number;
+  /**
+   * Makes a write keep its deadline while it waits for earlier writes of its keys, so that a put ends within twice `timeoutMs`. Only a
+   * `clear`, a range delete or a batch across regions then gives the writes behind it more time. By default, the timeout of a waiting
+   * write starts again while the writes ahead of it succeed. See docs/guides/overload.md. Default: false.
+   */
+  readonly strictTimeout?: boolean;
   /** Refuses nodes whose cluster has another name. By default, the client adopts the name from the first node that responds. */
   readonly clusterId?: string;
 }
@@ -29,6 +35,7 @@ type OnUnreached = (error: unknown) => void;
 
 const NAMES = new Set([
   'timeoutMs',
+  'strictTimeout',
   'user',
   'password',
   'passwordFile',
@@ -51,17 +58,19 @@ export async function reachCluster(
   onUnreached?: OnUnreached,
 ): Promise<ReachedCluster> {
   checkNames(options, NAMES);
-  const { timeoutMs = 10_000, clusterId = '', tls } = options;
+  const { timeoutMs = 10_000, strictTimeout = false, clusterId = '', tls } = options;
   if (!Number.isInteger(timeoutMs) || timeoutMs < 1 || timeoutMs > TIMEOUT_MS_MAX) {
     const message = `Cannot connect: timeoutMs must be an integer from 1 to ${TIMEOUT_MS_MAX}`;
     throw new NokvError('NOKV_INVALID', message);
   }
+  if (typeof strictTimeout !== 'boolean')
+    throw typeError('Cannot connect: strictTimeout must be true or false');
   if (typeof clusterId !== 'string') throw typeError('Cannot connect: clusterId must be a string');
   const list = listOf(addresses);
   if (list.length === 0) throw new NokvError('NOKV_INVALID', 'Cannot connect: give an address');
   list.forEach(addressOf);
   const identity = { clusterId, storeId: 0, wantedStoreId: 0, tls, ...proofsOf(options), records };
-  return reachAs(env, list, identity, timeoutMs, onUnreached);
+  return reachAs(env, list, identity, timeoutMs, onUnreached, strictTimeout);
 }
 
 /** Connects with the given identity. The addresses must be valid for `addressOf`. @throws (rejects) the errors of `connect` */
@@ -71,6 +80,7 @@ export async function reachAs(
   identity: CallerIdentity,
   timeoutMs: number,
   onUnreached?: OnUnreached,
+  isTimeoutStrict = false,
 ): Promise<ReachedCluster> {
   const queue = new CallQueue(env, timeoutMs, env.simulation?.knob('runningCallsMax', RUNNING_MAX));
   const nodes = new Nodes(env, [...new Set(list)], identity, () => queue.resumeIdle());
@@ -84,7 +94,7 @@ export async function reachAs(
     }
     onUnreached(error);
   }
-  return { calls: new ClusterCalls(env, queue, nodes), nodes };
+  return { calls: new ClusterCalls(env, queue, nodes, isTimeoutStrict), nodes };
 }
 
 /** Waits for the first connection. It needs a timeout, because a frozen or firewalled node neither accepts nor refuses. */

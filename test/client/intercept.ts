@@ -4,6 +4,7 @@ import { refused } from '../../src/raftstore/responses.js';
 import { Store } from '../../src/raftstore/store.js';
 import type { Call, Failure, RpcResponse } from '../../src/rpc/messages/calls.js';
 import { wrapMethod } from '../patch.js';
+import type { SimulatedWorld } from '../simulated-world.js';
 import { text } from '../utf8.js';
 
 /** `handle` lets the store do the request. */
@@ -16,6 +17,23 @@ export function intercept(interceptor: Interceptor): () => void {
   });
   onTestFinished(undo);
   return undo;
+}
+
+/** Makes the store serve the matching calls one at a time, each in `callMs`. */
+export function limitRate(
+  world: SimulatedWorld,
+  callMs: number | ((beginMs: number) => number),
+  matches: (call: Call) => boolean,
+): void {
+  let freeAtMs = 0;
+  intercept(async (call, handle) => {
+    if (!matches(call)) return handle();
+    const nowMs = world.world.nowUs / 1000;
+    freeAtMs = Math.max(freeAtMs, nowMs);
+    freeAtMs += typeof callMs === 'number' ? callMs : callMs(freeAtMs);
+    await world.nap(Math.ceil(freeAtMs - nowMs));
+    return handle();
+  });
 }
 
 export function refusal(

@@ -2,30 +2,13 @@
 import { expect, it, onTestFinished } from 'vitest';
 import { KIB, MIB } from '../../src/base/limits.js';
 import { TurnSlots } from '../../src/client/write/turn-slots.js';
-import type { Call } from '../../src/rpc/messages/calls.js';
 import { wrapMethod } from '../patch.js';
-import { type SimulatedCluster, startCluster } from '../simulated-cluster.js';
+import { startCluster } from '../simulated-cluster.js';
 import { text } from '../utf8.js';
-import { intercept, refusal } from './intercept.js';
+import { intercept, limitRate, refusal } from './intercept.js';
 import { OpenLoop } from './open-loop.js';
 
 const TIMEOUT_MS = 4000;
-
-/** Makes the store serve the matching calls one at a time, each in `callMs`. */
-function limitRate(
-  world: SimulatedCluster,
-  callMs: number,
-  matches: (call: Call) => boolean,
-): void {
-  let freeAtMs = 0;
-  intercept(async (call, handle) => {
-    if (!matches(call)) return handle();
-    const nowMs = world.world.nowUs / 1000;
-    freeAtMs = Math.max(freeAtMs, nowMs) + callMs;
-    await world.nap(Math.ceil(freeAtMs - nowMs));
-    return handle();
-  });
-}
 
 it('serves a short overload in time although the region splits under its backlog', async () => {
   const world = await startCluster({ stores: [1] });

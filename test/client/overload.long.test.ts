@@ -32,6 +32,7 @@ class SlowNode extends RpcWorld {
   writeMs = WRITE_MS;
   value = VALUE;
   timeoutMs = TIMEOUT_MS;
+  strictTimeout = false;
   /** Returns the multiple of `writeMs` that a write takes if the node begins it at this time. */
   slownessAt = (_ms: number): number => 1;
   /** Returns the failure with which the node refuses the next request, if it does. */
@@ -68,7 +69,10 @@ class SlowNode extends RpcWorld {
     const env: Env = this.env(NODE);
     this.server = await this.serve(env, NODE, service, { requestBytesMax });
     const connect = () =>
-      connectWithEnv(this.clientEnv(), `${NODE}:${PORT}`, { timeoutMs: this.timeoutMs });
+      connectWithEnv(this.clientEnv(), `${NODE}:${PORT}`, {
+        timeoutMs: this.timeoutMs,
+        strictTimeout: this.strictTimeout,
+      });
     return this.settled(Promise.all(Array.from({ length: clients }, connect)));
   }
 
@@ -129,10 +133,6 @@ describe('clients of a slow node', () => {
 
   it.each([
     ...loads.map((load) => ({ ...load, clients: 1, writeMs: WRITE_MS, bytesMax: undefined })),
-    // These puts wait behind earlier puts of their key, because a client sends only RUNNING_MAX of them ahead.
-    { keys: 1, factor: 2, clients: 1, writeMs: 0.5, bytesMax: undefined },
-    // This node refuses requests, so the writes of a key move back and forth between their line and the queue of the region.
-    { keys: 1, factor: 10, clients: 4, writeMs: WRITE_MS, bytesMax: 400_000 },
     { keys: 50, factor: 10, clients: 4, writeMs: WRITE_MS, bytesMax: 400_000 },
   ])(
     'keep their goodput and order, and refuse the excess at once: %o',
@@ -148,6 +148,30 @@ describe('clients of a slow node', () => {
       expect(node.reordered).toBe(0);
       // No put that was reported as refused has taken effect.
       expect(node.keys.length).toBeLessThanOrEqual(node.load.endings.length - refusals.length);
+    },
+  );
+
+  const longLines = [
+    // These puts wait behind earlier puts of their key, because a client sends only RUNNING_MAX of them ahead.
+    { keys: 1, factor: 2, clients: 1, writeMs: 0.5, bytesMax: undefined },
+    // This node refuses requests, so the writes of a key move back and forth between their line and the queue of the region.
+    { keys: 1, factor: 4, clients: 4, writeMs: WRITE_MS, bytesMax: 400_000 },
+  ];
+
+  it.each(longLines.flatMap((line) => [false, true].map((isStrict) => ({ ...line, isStrict }))))(
+    'keep their goodput and order in a long line, and bound its puts only with strictTimeout: %o',
+    async ({ keys, factor, clients, writeMs, bytesMax, isStrict }) => {
+      const node = new SlowNode(3);
+      [node.writeMs, node.strictTimeout] = [writeMs, isStrict];
+      if (writeMs < WRITE_MS) node.value = new Uint8Array(4);
+      const goodput = await node.offer(await node.start(clients, bytesMax), keys, factor, 10_000);
+      const { endings } = node.load;
+      expect(goodput).toBeGreaterThanOrEqual(0.8);
+      expect(endings.every(({ tookMs }) => tookMs <= 2 * TIMEOUT_MS)).toBe(isStrict);
+      expect(node.reordered).toBe(0);
+      expect(node.keys.length).toBeLessThanOrEqual(
+        endings.length - node.load.endedAs('none').length,
+      );
     },
   );
 
@@ -200,7 +224,8 @@ describe('clients of a slow node', () => {
     async (kind) => {
       const node = new SlowNode(1);
       const [client] = await node.start(1);
-      for (let i = 0; i < 2000; i++) void node.load.track(node.put(client!, `k${i}`));
+      for (let i = 0; i < 1500; i++)
+        void node.nap(i).then(() => node.load.track(node.put(client!, `k${i}`)));
       await node.settled(node.nap(1500));
       const { clock } = node.clientEnv();
       const repeatUntilNextTurn = async (): Promise<number> => {

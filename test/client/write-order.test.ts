@@ -31,24 +31,28 @@ class Writes {
   hasRoom = true;
   readonly #sent = new Map<string, { context: CallContext; settle: (error?: Error) => void }>();
   readonly #env = { clock: { monotonicMs: () => this.nowMs } as Clock };
-  readonly #order = new WriteOrder({
-    env: this.#env,
-    timeoutMs: 1000,
-    admits: () => this.hasRoom,
-    regionOf: (key) => (Buffer.from(key).toString() < 'z' ? 1 : 2),
-    send: (context, call) =>
-      new Promise((resolve, reject) => {
-        const id = this.#ids.get(call)!;
-        const isOneRequest = id === id.toLowerCase();
-        if (!isOneRequest && context.predecessors !== undefined) throw OVERTAKING;
-        const settle = (error?: Error) =>
-          error ? reject(error) : resolve({ kind: 'write', unmet: -1 });
-        this.#sent.set(id, { context, settle });
-        if (!isOneRequest) return;
-        context.number ||= this.#numbered.push(id);
-        context.onQueued?.();
-      }),
-  });
+  readonly #order: WriteOrder;
+
+  constructor({ isTimeoutStrict = false } = {}) {
+    this.#order = new WriteOrder({
+      env: this.#env,
+      timeoutMs: 1000,
+      isTimeoutStrict,
+      admits: () => this.hasRoom,
+      send: (context, call) =>
+        new Promise((resolve, reject) => {
+          const id = this.#ids.get(call)!;
+          const isOneRequest = id === id.toLowerCase();
+          if (!isOneRequest && context.predecessors !== undefined) throw OVERTAKING;
+          const settle = (error?: Error) =>
+            error ? reject(error) : resolve({ kind: 'write', unmet: -1 });
+          this.#sent.set(id, { context, settle });
+          if (!isOneRequest) return;
+          context.number ||= this.#numbered.push(id);
+          context.onQueued?.();
+        }),
+    });
+  }
 
   /** Starts a batch. One with an id in capitals takes several requests. Resolves to its result or its error. */
   call(id: string, rows: Rows, bytes = 0, priority: Priority = 'ordinary'): Promise<unknown> {
@@ -176,30 +180,32 @@ it('sends no queued request while a predecessor is queued too, because that one 
   expect(later.wouldOvertake).toBe(false);
 });
 
-it('refuses the writes of a line that drains too slowly, but not those of other keys', async () => {
+it.each([
+  ['success', undefined, 1400],
+  ['an error of its own', new Error('not a number'), 1400],
+  ['a timeout', new TimeoutError('no answer'), 1000],
+  ['a refusal as overload', new BusyError('refused', BUSY), 1000],
+])(
+  'sets the deadline of a waiting write when the write ahead ends with %s',
+  async (_, error, endMs) => {
+    const writes = new Writes();
+    await writes.callAll({ a: keys('k'), B: keys('kz') });
+    writes.nowMs = 400;
+    await writes.settle('a', error);
+    expect(writes.endMsOf('B')).toBe(endMs);
+  },
+);
+
+it('restarts the timeout of a write that has waited for room in its line', async () => {
   const writes = new Writes();
-  for (let i = 0; i < 50; i++) void writes.call(`W${i}`, keys('kz'));
-  for (let i = 0; i < 14; i++) {
-    writes.nowMs += 100;
-    await writes.settle(`W${i}`);
-  }
-  expect(await writes.call('a', keys('k'))).toMatchObject({ details: { queue: 'overload' } });
-  expect(await writes.callAll({ b: keys('j') })).toBe('W14 b');
+  for (let i = 0; i < RUNNING_MAX + 2; i++) void writes.call(`w${i}`, keys('k'));
+  writes.nowMs = 400;
+  await writes.settle('w0 w1');
+  expect(writes.endMsOf(`w${RUNNING_MAX + 1}`)).toBe(1400);
 });
 
-it('does not expect a burst of puts to be as slow as the batches across regions ahead of it', async () => {
-  const writes = new Writes();
-  for (let i = 0; i < 70; i++) void writes.call(`W${i}`, keys('kz'));
-  for (let i = 0; i < 69; i++) {
-    writes.nowMs += 20;
-    await writes.settle(`W${i}`);
-  }
-  for (let i = 0; i < 500; i++) void writes.call(`w${i}`, keys('k'));
-  expect((await writes.settle('W69')).split(' ')).toHaveLength(500);
-});
-
-it('keeps the deadline of a write behind single requests, whatever becomes of them', async () => {
-  const writes = new Writes();
+it('keeps a strict deadline behind single requests, whatever becomes of them', async () => {
+  const writes = new Writes({ isTimeoutStrict: true });
   await writes.callAll({ a: keys('k'), b: keys('k'), c: keys('k') });
   await writes.settle('b c', OVERTAKING);
   writes.nowMs = 400;
@@ -216,7 +222,7 @@ it('reports a write in doubt as unknown if its turn comes too late', async () =>
   writes.doubt('b');
   await writes.settle('b', OVERTAKING);
   writes.nowMs = 1000;
-  await writes.settle('a');
+  await writes.settle('a', new TimeoutError('no answer'));
   expect(await late).toMatchObject({ code: 'NOKV_TIMEOUT', outcome: 'unknown' });
 });
 
@@ -244,21 +250,24 @@ it('keeps the parts of a range that a later range does not cover', async () => {
   expect(await writes.settle('B')).toBe('f g H c e d');
 });
 
-it('restarts the timeout behind a write of several steps, but not after a timeout', async () => {
-  const writes = new Writes();
-  await writes.callAll({ A: keys('kz'), B: keys('kz') });
-  const early = [writes.call('c', keys('k')), writes.call('D', keys('k'))];
-  writes.nowMs = 5000;
-  await writes.settle('A');
-  expect(writes.endMsOf('B')).toBe(6000);
-  writes.nowMs = 5500;
-  void writes.call('e', keys('k'));
-  writes.nowMs = 6000;
-  expect(await writes.settle('B', new TimeoutError('no answer'))).toBe('e');
-  for (const error of await Promise.all(early))
-    expect(error).toMatchObject({ code: 'NOKV_TIMEOUT', outcome: 'none' });
-  expect(writes.endMsOf('e')).toBe(6500);
-});
+it.each([false, true])(
+  'restarts the timeout behind a write of several steps, but not after a timeout (strict: %s)',
+  async (isTimeoutStrict) => {
+    const writes = new Writes({ isTimeoutStrict });
+    await writes.callAll({ A: keys('kz'), B: keys('kz') });
+    const early = [writes.call('c', keys('k')), writes.call('D', keys('k'))];
+    writes.nowMs = 5000;
+    await writes.settle('A');
+    expect(writes.endMsOf('B')).toBe(6000);
+    writes.nowMs = 5500;
+    void writes.call('e', keys('k'));
+    writes.nowMs = 6000;
+    expect(await writes.settle('B', new TimeoutError('no answer'))).toBe('e');
+    for (const error of await Promise.all(early))
+      expect(error).toMatchObject({ code: 'NOKV_TIMEOUT', outcome: 'none' });
+    expect(writes.endMsOf('e')).toBe(6500);
+  },
+);
 
 it('passes a restarted timeout on to the writes that are sent early', async () => {
   const writes = new Writes();

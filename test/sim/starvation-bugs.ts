@@ -55,6 +55,11 @@ export const STARVATION_BUGS: readonly KnownBug[] = [
     'if (lengths.length === 0) return;',
     'if (lengths.length >= 0) return;',
   ]),
+  starves('a burst on one key times out although its line moves', [
+    'client/write/write-order.ts',
+    '!isTimeoutStrict || write.hasTakenSteps',
+    'write.hasTakenSteps',
+  ]),
   starves('the renewal of a lock waits behind reads', [
     'rpc/request-cost.ts',
     ' || isOnLease(call.conditions[0])',
@@ -103,13 +108,13 @@ export const STARVATION_BUGS: readonly KnownBug[] = [
     ],
   },
   {
-    name: 'order: a waiting put gets a new deadline whenever a write ahead of it ends',
+    name: 'order: a waiting put gets a new deadline when a write ahead of it times out',
     scenario: 'order',
     breaks: ['progress'],
     edits: [
       {
         file: 'src/client/write/write-order.ts',
-        search: 'hasProgressed && write.successors !== undefined && write.hasTakenSteps',
+        search: 'hasProgressed && write.line !== undefined',
         replace: 'true',
       },
     ],

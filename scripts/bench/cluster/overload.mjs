@@ -89,7 +89,7 @@ async function startControl(addresses, load) {
   };
 }
 
-/** Takes 5/3 of `load.seconds`, plus the warm-up and one client timeout at most. Each cluster is given by its `addresses` and `pids`. */
+/** Takes 5/3 of `load.seconds`, plus the warm-up and the end of the last puts. Each cluster is given by its `addresses` and `pids`. */
 export async function measureOverload(cluster, load, controlCluster) {
   const { factor, keys, valueBytes, seconds } = load;
   const hasOwnCore = separateCores([...cluster.pids, ...(controlCluster?.pids ?? [])]);

@@ -1,11 +1,11 @@
 /**
  * The admission control of a client. A backlog is the work that waits for one thing: for room to send to a region, for a running slot
- * (both in send-queues.ts), for the writes of its line (write/write-order.ts), or for a turn slot (write/turn-slots.ts). Under lasting
- * overload, a plain FIFO queue sends every call just before its deadline, so the cluster works for callers that have given up, and writes
- * end as `unknown`. A backlog therefore measures how fast it drains, and has the excess refused on arrival.
+ * (both in send-queues.ts), or for a turn slot (write/turn-slots.ts). Under lasting overload, a plain FIFO queue sends every call just
+ * before its deadline, so the cluster works for callers that have given up, and writes end as `unknown`. A backlog therefore measures how
+ * fast it drains, and has the excess refused on arrival.
  *
- * A burst that drains within nine tenths of the timeout is never refused. Beyond that, the backlog counts as overloaded until it is
- * empty, and admits only the calls that can start within a quarter of their time.
+ * A backlog becomes overloaded when a call has waited for nine tenths of the timeout, or when a new call would do so and the backlog is
+ * not shrinking. It then stays overloaded until it is empty, and admits only the calls that can start within a quarter of their time.
  *
  * A stall is not overload: while no call succeeds, as during an election, calls wait as long as their deadlines allow. The exception is
  * a *starved* backlog, whose requests the store keeps refusing as overload because it serves other clients.
@@ -50,13 +50,18 @@ interface Sample extends Work {
   ms: number;
 }
 
+/** A sample, and the number of calls that were waiting at its end. */
+interface Period extends Sample {
+  readonly waiting: number;
+}
+
 const NO_SAMPLES: readonly Sample[] = [];
 
 export class Backlog implements Work {
   calls = 0;
   cost = 0;
   readonly #timeoutMs: number;
-  #samples: Sample[] = [];
+  #samples: Period[] = [];
   /** The samples by which the drain time is estimated. */
   #estimates: readonly Sample[] = NO_SAMPLES;
   /** The work that has succeeded since `#sampleStartMs`. */
@@ -79,7 +84,7 @@ export class Backlog implements Work {
   }
 
   add(calls: number, cost: number, nowMs: number): void {
-    if (this.isEmpty) this.restart(nowMs);
+    if (this.isEmpty) this.#restart(nowMs);
     this.calls += calls;
     this.cost += cost;
   }
@@ -95,7 +100,7 @@ export class Backlog implements Work {
     if (this.#isStarved(nowMs)) return ahead.calls === 0;
     if (!this.#isMeasured(nowMs)) return true;
     const waitMs = this.#drainMs(ahead);
-    if (waitMs > this.#timeoutMs * (1 - LATE_SHARE)) this.#isOverloaded = true;
+    this.#isOverloaded ||= waitMs > this.#timeoutMs * (1 - LATE_SHARE) && !this.#isShrinking();
     return !this.#isOverloaded || waitMs <= leftMs * OVERLOAD_SHARE;
   }
 
@@ -116,7 +121,8 @@ export class Backlog implements Work {
     this.#successMs = nowMs;
     const ms = nowMs - this.#sampleStartMs;
     if (ms < SAMPLE_MS) return;
-    if (this.#samples.push({ ms, ...sample }) > SAMPLES_MAX) this.#samples.shift();
+    if (this.#samples.push({ ms, waiting: this.calls, ...sample }) > SAMPLES_MAX)
+      this.#samples.shift();
     this.#estimates = estimatesOf(this.#samples);
     this.#sample = { calls: 0, cost: 0 };
     this.#sampleStartMs = nowMs;
@@ -133,8 +139,7 @@ export class Backlog implements Work {
     this.#firstRefusalMs = Number.POSITIVE_INFINITY;
   }
 
-  /** Forgets the measurements. The owner calls this when it sees that the backlog no longer holds its calls up. */
-  restart(nowMs: number): void {
+  #restart(nowMs: number): void {
     this.#startMs = nowMs;
     if (this.#samples.length > 0) this.#samples = [];
     this.#sample.calls = this.#sample.cost = 0;
@@ -150,6 +155,23 @@ export class Backlog implements Work {
     // its deadline, and would never see a success again.
     const share = this.#isOverloaded ? 1 : OVERLOAD_SHARE;
     return nowMs - this.#successMs < Math.max(STALL_MS, this.#timeoutMs * share);
+  }
+
+  /**
+   * True if new calls have replaced less than half of those that have succeeded since the end of some sample. The backlog is then the rest
+   * of a burst, and refusing the few calls beside it would gain nothing. The estimate would also be unreliable: the first samples of a
+   * burst include the loop that starts it and the growth of the congestion window.
+   *
+   * A backlog of constant length does not count, because a limit on the unfinished calls may hide a lasting overload.
+   */
+  #isShrinking(): boolean {
+    let succeeded = this.#sample.calls;
+    for (let i = this.#samples.length - 1; i >= 0; i--) {
+      const { calls, waiting } = this.#samples[i] as Period;
+      if (waiting - this.calls > succeeded / 2) return true;
+      succeeded += calls;
+    }
+    return false;
   }
 
   #isStarved(nowMs: number): boolean {

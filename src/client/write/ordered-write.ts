@@ -1,24 +1,12 @@
 /** The place of one plain write in the order of its client (write-order.ts): its predecessors, its successors and its line. */
-import { KIB } from '../../base/limits.js';
 import { rowName } from '../../base/rows/row-name.js';
 import { PREDECESSORS_MAX, type Result } from '../../rpc/messages/calls.js';
 import type { WriteCall } from '../../rpc/messages/kv.js';
-import { costOf } from '../../rpc/request-cost.js';
-import { Backlog } from '../routing/backlog.js';
 import type { CallContext } from '../routing/call-context.js';
 import { RUNNING_MAX } from '../routing/call-queue.js';
 
 /** Sends a write, and retries it until the deadline of its context. It must not throw synchronously. */
 export type SendWrite = (context: CallContext, call: WriteCall, bytes: number) => Promise<Result>;
-
-/** A write that succeeds within this share of the timeout shows that its line keeps up with its calls. */
-const PROMPT_SHARE = 1 / 10;
-
-/**
- * The extra cost of a write of several steps in the backlog of its line. Such a write has the line to itself, whereas single requests
- * share their round trips. At equal costs, a line that has measured such writes would refuse a burst of puts that it can serve in time.
- */
-const STEPS_COST = 64 * KIB;
 
 const NO_CALL: WriteCall = { kind: 'write', conditions: [], operations: [] };
 const NO_ROWS: readonly string[] = [];
@@ -32,14 +20,8 @@ class Line {
   limit = RUNNING_MAX;
   /** The number of running writes that were sent early. */
   running = 0;
-  /** The unsettled writes that have joined the line behind another one. They count wherever they wait, also in the call queue. */
-  readonly backlog: Backlog;
   /** The writes in the state `ordered` that could be sent early if there were room. */
   readonly stalled = new Set<OrderedWrite>();
-
-  constructor(timeoutMs: number) {
-    this.backlog = new Backlog(timeoutMs);
-  }
 
   get hasRoom(): boolean {
     return this.running < this.limit;
@@ -79,9 +61,6 @@ export class OrderedWrite {
   successors: OrderedWrite[] | undefined = undefined;
   /** It is undefined until the write has a predecessor or a successor. */
   line: Line | undefined = undefined;
-  /** The cost with which the backlog of the line counts this write, or 0 if it does not. */
-  #cost = 0;
-  #hasBeenHeld = false;
 
   constructor(context: CallContext, call: WriteCall, bytes: number, send: SendWrite) {
     this.context = context;
@@ -116,30 +95,10 @@ export class OrderedWrite {
   }
 
   /** Joins the line of the first predecessor, or begins one. The predecessors that have no line get it too. */
-  joinLine(timeoutMs: number, takesSteps: boolean): void {
+  joinLine(): void {
     const predecessors = this.predecessors as OrderedWrite[];
-    const line = (this.line = predecessors[0]?.line ?? new Line(timeoutMs));
+    const line = (this.line = predecessors[0]?.line ?? new Line());
     for (const earlier of predecessors) earlier.line ??= line;
-    this.#cost = costOf(this.call, this.bytes) + (takesSteps ? STEPS_COST : 0);
-    line.backlog.add(1, this.#cost, this.context.sinceMs);
-  }
-
-  /**
-   * Tells the line that this write has succeeded. That measures the capacity of the line only if the line has held the write up.
-   * Otherwise the rate would be that of the calls, or the key's share of a queue that admits by its own backlog.
-   */
-  recordSuccess(nowMs: number, timeoutMs: number): void {
-    if (this.#cost === 0) return;
-    const { backlog } = this.line as Line;
-    const isPrompt = nowMs - this.context.sinceMs < timeoutMs * PROMPT_SHARE;
-    if (this.#hasBeenHeld && !isPrompt) backlog.recordSuccess(this.#cost, nowMs);
-    else backlog.restart(nowMs);
-  }
-
-  settle(): void {
-    this.context.enter('settled');
-    if (this.#cost > 0) (this.line as Line).backlog.remove(1, this.#cost);
-    this.#cost = 0;
   }
 
   /**
@@ -169,7 +128,7 @@ export class OrderedWrite {
     this.context.predecessors = this.predecessors?.map(({ context }) => context);
   }
 
-  /** Takes over the deadline of a predecessor if it is later, which it is only if that write's timeout has started again. */
+  /** Takes over the deadline of a write ahead if it is later, as it is when that write's timeout has started again. */
   inheritDeadline({ context }: OrderedWrite): void {
     this.context.deadlineMs = Math.max(this.context.deadlineMs, context.deadlineMs);
   }
@@ -196,12 +155,6 @@ export class OrderedWrite {
           doomed.push(later);
         }
     }
-  }
-
-  /** Makes the write wait in its line. */
-  hold(): void {
-    this.context.enter('ordered');
-    this.#hasBeenHeld = true;
   }
 
   /** A dead write in the old generation must not keep its payload and all later writes of its key alive (see `PendingCall.succeed`). */

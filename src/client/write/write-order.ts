@@ -11,9 +11,10 @@
  * another lock arrives between them.
  *
  * Admission control decides before a write gets a place in the order, so a refusal does not interrupt the writes of its key. It considers
- * the backlog of the write's line and that of its region. An admitted write is refused only if an overloaded backlog leaves it too little
- * time. A write keeps its deadline while it waits. Only a write of several steps, such as `clear`, starts the timeout of its successors
- * again, because it may take any time.
+ * the backlog of the write's region, and the number and size of all unfinished writes. The length of a line does not count.
+ *
+ * The timeout of a waiting write starts again whenever a write ahead ends, unless that write has timed out or was refused as overload. A
+ * long line therefore does not time out while it moves, and during an outage its writes do not each wait for a timeout of their own.
  *
  * A write waits only for earlier plain writes, and transactions never wait here, so there is no cycle.
  * docs/reference/open-and-connect.md lists what remains unordered.
@@ -33,11 +34,11 @@ import { OrderedWrite, type SendWrite } from './ordered-write.js';
 export interface OrderHost {
   readonly env: ContextEnv;
   readonly timeoutMs: number;
+  /** If true, only a write of several steps, such as `clear`, starts the timeout of the writes behind it again. */
+  readonly isTimeoutStrict: boolean;
   readonly send: SendWrite;
   /** False if the region of this key has more requests waiting than it can serve in time. */
   admits(key: Uint8Array): boolean;
-  /** Returns the id of the key's region, according to the cached routes. */
-  regionOf(key: Uint8Array): number;
 }
 
 const NO_WRITES: readonly OrderedWrite[] = [];
@@ -98,31 +99,20 @@ export class WriteOrder {
         this.#send(write);
         return;
       }
-      write.joinLine(this.#host.timeoutMs, this.#expectsSteps(call));
+      write.joinLine();
       write.skipFailedPredecessors();
-      if (write.awaited > 0 && !write.mayStartEarly()) write.hold();
+      if (write.awaited > 0 && !write.mayStartEarly()) context.enter('ordered');
       else this.#send(write);
     });
   }
 
   /** Returns the error with which admission control refuses a new write, or undefined if it admits the write. */
-  #refusalOf({ context, call, bytes, rows }: OrderedWrite): BusyError | undefined {
+  #refusalOf({ context, call, bytes }: OrderedWrite): BusyError | undefined {
     if (this.#count >= CALLS_MAX || (this.#bytes > 0 && this.#bytes + bytes > CALLS_BYTES_MAX))
       return tooMany(this.#count);
-    const { timeoutMs } = this.#host;
     const first = call.operations[0];
-    let isAdmitted = first === undefined || this.#host.admits(first.key);
-    for (const row of rows)
-      isAdmitted &&=
-        this.#latest.get(row)?.line?.backlog.admits(timeoutMs, context.sinceMs) !== false;
-    return isAdmitted ? undefined : overloaded(context.name, timeoutMs);
-  }
-
-  /** True for a range delete, for `clear`, and for a batch across regions. */
-  #expectsSteps({ clears = [], operations }: WriteCall): boolean {
-    if (clears.length > 0) return true;
-    if (operations.length < 2) return false;
-    return new Set(operations.map(({ key }) => this.#host.regionOf(key))).size > 1;
+    if (first === undefined || this.#host.admits(first.key)) return undefined;
+    return overloaded(context.name, this.#host.timeoutMs);
   }
 
   #indexKey(write: OrderedWrite, row: string): void {
@@ -188,27 +178,20 @@ export class WriteOrder {
     this.#isAdvancing = false;
   }
 
-  /** Sends a write that has waited, or fails it if it has too little time left. */
+  /** Sends a write that has waited, or fails it if its deadline has passed. */
   #start(write: OrderedWrite): void {
     const { context, line } = write;
-    const { env, timeoutMs } = this.#host;
     for (const earlier of write.predecessors ?? NO_WRITES) write.inheritDeadline(earlier);
-    const nowMs = env.clock.monotonicMs();
-    const leftMs = context.deadlineMs - nowMs;
-    const mayBeRefused = context.priority === 'ordinary' && !context.isInDoubt;
-    const isShed = mayBeRefused && line?.backlog.isTooLate(leftMs, nowMs) === true;
     context.enter('running');
     line?.stalled.delete(write);
-    if (isShed) this.#fail(write, overloaded(context.name, timeoutMs));
-    else if (leftMs <= 0) this.#fail(write, context.failure(tooLate(context.name, timeoutMs)));
-    else this.#send(write);
+    if (context.leftMs > 0) this.#send(write);
+    else this.#fail(write, context.failure(tooLate(context.name, this.#host.timeoutMs)));
   }
 
   #send(write: OrderedWrite): void {
     const { context } = write;
-    const { env, timeoutMs } = this.#host;
     write.updatePredecessors();
-    if (checksInvariants(env)) {
+    if (checksInvariants(this.#host.env)) {
       const named = context.predecessors?.filter(({ number }) => number > 0).length ?? 0;
       assert(named === write.awaited, 'write order: a request names all its predecessors');
     }
@@ -218,7 +201,6 @@ export class WriteOrder {
     write.send(context, write.call, write.bytes).then(
       (result) => {
         if (line !== undefined) line.running--;
-        if (write.line !== undefined) write.recordSuccess(env.clock.monotonicMs(), timeoutMs);
         this.#settle(write, true);
         write.resolve(result);
         if (write.awaited === 0) this.#finish(write);
@@ -228,7 +210,7 @@ export class WriteOrder {
         context.isAhead = false;
         if (isOutOfOrder(error)) {
           write.holdBackSuccessors();
-          write.hold();
+          context.enter('ordered');
           if (line !== undefined) line.limit--;
         } else this.#fail(write, error);
         this.#advance([write]);
@@ -246,11 +228,12 @@ export class WriteOrder {
     this.#advance(successors);
   }
 
-  /** `hasProgressed` is false after a timeout or a refusal. The writes of a line must then not each wait for a timeout of their own. */
+  /** With `hasProgressed`, the write gets a new deadline, which the writes behind it inherit when it finishes. */
   #settle(write: OrderedWrite, hasProgressed: boolean): void {
-    write.settle();
-    if (hasProgressed && write.successors !== undefined && write.hasTakenSteps)
-      write.context.restartTimeout(this.#host.timeoutMs);
+    const { isTimeoutStrict, timeoutMs } = this.#host;
+    write.context.enter('settled');
+    if (hasProgressed && write.line !== undefined && (!isTimeoutStrict || write.hasTakenSteps))
+      write.context.restartTimeout(timeoutMs);
   }
 
   #fail(write: OrderedWrite, error: unknown): void {
@@ -277,10 +260,7 @@ export class WriteOrder {
     write.finish();
     if (this.#count === 0 && checksInvariants(this.#host.env)) {
       const isEmpty = this.#latest.size + this.#spans.length + this.#bytes === 0;
-      assert(
-        isEmpty && line?.backlog.isEmpty !== false,
-        'write order: finished writes leave nothing',
-      );
+      assert(isEmpty, 'write order: finished writes leave nothing');
     }
     for (const later of successors) {
       later.awaited--;
@@ -291,6 +271,8 @@ export class WriteOrder {
     if (line === undefined) return;
     line.limit = Math.min(RUNNING_MAX, line.limit + 1);
     const stalled = line.takeStalled();
+    // The stalled write has waited for this one too, although the two may share no key.
+    if (!this.#host.isTimeoutStrict) stalled?.inheritDeadline(write);
     this.#advance(stalled === undefined ? successors : [...successors, stalled]);
   }
 }

@@ -1,7 +1,8 @@
 /**
  * The scenario `order`. Clients start bursts of writes on a few keys without awaiting them, and the results must be those of running the
  * writes one after another. The bursts meet clients without routes, overload, the locks of transactions, and the faults of the
- * scenario `redis`. One more client has a timeout that the faults outlast, and each of its puts must end within twice that time.
+ * scenario `redis`. One more client has a timeout that the faults outlast. Each of its puts must end within twice that time, which
+ * counts from the last success of a write. Half of the seeds set `strictTimeout`, with which only the success of a batch counts.
  */
 import type { Env } from '../../base/env.js';
 import { hasCode } from '../../base/errors.js';
@@ -121,7 +122,7 @@ async function writeBursts(
 }
 
 /**
- * Starts bursts of puts, between which batches across regions keep the later puts waiting. Only a batch that succeeds extends their time.
+ * Starts bursts of puts, between which batches across regions keep the later puts waiting.
  * @throws Violation
  */
 async function timePuts(
@@ -131,7 +132,7 @@ async function timePuts(
 ): Promise<void> {
   const { clock } = env;
   const random = world.random('order deadlines');
-  const options = { timeoutMs: SHORT_TIMEOUT_MS };
+  const options = { timeoutMs: SHORT_TIMEOUT_MS, strictTimeout: world.seed % 2 === 0 };
   const db = await insist(env, () => connectWithEnv(env, cluster.addresses, options));
   const row = { value: '', columnFamily: 'lock' } as const;
   let progressMs = 0;
@@ -144,8 +145,11 @@ async function timePuts(
       .then(() => (progressMs = clock.monotonicMs()), ignoreExpected);
   const put = async (): Promise<void> => {
     const sinceMs = clock.monotonicMs();
-    await db.put(pick(random, ...KEYS), '', { columnFamily: 'lock' }).catch(ignoreExpected);
+    const hasSucceeded = await db
+      .put(pick(random, ...KEYS), '', { columnFamily: 'lock' })
+      .then(() => true, ignoreExpected);
     const tookMs = Math.round(clock.monotonicMs() - Math.max(sinceMs, progressMs));
+    if (hasSucceeded === true && !options.strictTimeout) progressMs = clock.monotonicMs();
     if (tookMs <= 2 * SHORT_TIMEOUT_MS) return;
     throw new Violation('progress', `a put took ${tookMs} ms with timeoutMs ${SHORT_TIMEOUT_MS}`);
   };

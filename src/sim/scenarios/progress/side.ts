@@ -1,7 +1,11 @@
 /** One side of a pair in the scenario `progress`: a machine at some distance from the cluster, with its clients, gateway and rows. */
 import type { Env } from '../../../base/env.js';
 import type { Prng } from '../../../base/prng.js';
-import { reachCluster, type ReachedCluster } from '../../../client/reach-cluster.js';
+import {
+  type ConnectOptions,
+  reachCluster,
+  type ReachedCluster,
+} from '../../../client/reach-cluster.js';
 import { type ByteClient, EncodedClient } from '../../../client/typed/encoded-client.js';
 import type { Workers } from '../../../redis/backend/worker/worker-call.js';
 import { RedisError } from '../../../redis/protocol/reply.js';
@@ -43,8 +47,8 @@ export class Side {
   }
 
   /** Connects a new client. The gateway starts with the first Redis command, because most seeds need none. */
-  async connect(env: Env = this.env): Promise<Client> {
-    const { calls, nodes } = await reachCluster(env, this.#run.cluster.addresses);
+  async connect(env: Env = this.env, options?: ConnectOptions): Promise<Client> {
+    const { calls, nodes } = await reachCluster(env, this.#run.cluster.addresses, options);
     let connection: Promise<RedisConnection> | undefined;
     const redis = async (...command: string[]): Promise<unknown> => {
       const reply = await (await (connection ??= this.#connectToGateway())).call(command);
