@@ -50,9 +50,9 @@ interface Sample extends Work {
   ms: number;
 }
 
-/** A sample, and the number of calls that were waiting at its end. */
+/** A sample, and the number of calls that had joined the backlog by its end. */
 interface Period extends Sample {
-  readonly waiting: number;
+  readonly arrivals: number;
 }
 
 const NO_SAMPLES: readonly Sample[] = [];
@@ -61,6 +61,8 @@ export class Backlog implements Work {
   calls = 0;
   cost = 0;
   readonly #timeoutMs: number;
+  /** The number of calls that have ever joined the backlog. */
+  #arrivals = 0;
   #samples: Period[] = [];
   /** The samples by which the drain time is estimated. */
   #estimates: readonly Sample[] = NO_SAMPLES;
@@ -85,6 +87,7 @@ export class Backlog implements Work {
 
   add(calls: number, cost: number, nowMs: number): void {
     if (this.isEmpty) this.#restart(nowMs);
+    this.#arrivals += calls;
     this.calls += calls;
     this.cost += cost;
   }
@@ -121,7 +124,7 @@ export class Backlog implements Work {
     this.#successMs = nowMs;
     const ms = nowMs - this.#sampleStartMs;
     if (ms < SAMPLE_MS) return;
-    if (this.#samples.push({ ms, waiting: this.calls, ...sample }) > SAMPLES_MAX)
+    if (this.#samples.push({ ms, arrivals: this.#arrivals, ...sample }) > SAMPLES_MAX)
       this.#samples.shift();
     this.#estimates = estimatesOf(this.#samples);
     this.#sample = { calls: 0, cost: 0 };
@@ -158,17 +161,18 @@ export class Backlog implements Work {
   }
 
   /**
-   * True if new calls have replaced less than half of those that have succeeded since the end of some sample. The backlog is then the rest
+   * True if new calls have replaced at most half of those that have succeeded since the end of some sample. The backlog is then the rest
    * of a burst, and refusing the few calls beside it would gain nothing. The estimate would also be unreliable: the first samples of a
    * burst include the loop that starts it and the growth of the congestion window.
    *
-   * A backlog of constant length does not count, because a limit on the unfinished calls may hide a lasting overload.
+   * The length of the backlog cannot tell. It stays constant while a halved window drains, but also under a lasting overload that has
+   * reached a limit on the unfinished calls.
    */
   #isShrinking(): boolean {
     let succeeded = this.#sample.calls;
     for (let i = this.#samples.length - 1; i >= 0; i--) {
-      const { calls, waiting } = this.#samples[i] as Period;
-      if (waiting - this.calls > succeeded / 2) return true;
+      const { calls, arrivals } = this.#samples[i] as Period;
+      if (this.#arrivals - arrivals <= succeeded / 2) return true;
       succeeded += calls;
     }
     return false;
