@@ -58,7 +58,7 @@ export const STARVATION_BUGS: readonly KnownBug[] = [
   starves('a burst on one key times out although its line moves', [
     'client/write/write-order.ts',
     '!isTimeoutStrict || write.hasTakenSteps',
-    'write.hasTakenSteps',
+    'false',
   ]),
   starves('the renewal of a lock waits behind reads', [
     'rpc/request-cost.ts',

@@ -1,6 +1,5 @@
 /** The checks of the scenario `progress` that are not pairs of calls on a cluster. Each seed ends with one of them. */
 import { hasCode } from '../../../base/errors.js';
-import { RUNNING_MAX } from '../../../client/routing/call-queue.js';
 import { openDb } from '../../../engine/db.js';
 import { SeedHooks } from '../../hooks.js';
 import { ENGINE } from '../../nodes/workdir.js';
@@ -19,10 +18,8 @@ const BILLS = 6;
 /** A call needs one retry to reserve, and one for each range that it adds. This limit shows a lack of progress sooner than the default. */
 const BILL_OPTIONS = { retries: 5 };
 
-/** A line sends at most RUNNING_MAX adds per round trip, so the adds outlast this timeout. The orders do so too. */
-const LINE_ROUND_TRIPS = 8;
-const LINE_OPTIONS = { timeoutMs: LINE_ROUND_TRIPS * DRILL_ROUND_TRIP_MS };
-const ADDS = (LINE_ROUND_TRIPS + 1) * RUNNING_MAX;
+/** One order begins per round trip and takes several, so the last ones wait for much longer than this timeout. */
+const ORDER_OPTIONS = { timeoutMs: 20 * DRILL_ROUND_TRIP_MS };
 const ORDERS = 40;
 
 const readWhileHolding: Drill = async (side, random) => {
@@ -89,18 +86,18 @@ const numberBills: Drill = async (side) => {
   });
 };
 
-/** Adds to one total faster than the cluster can, first in a burst, and then in a stream of batches across regions. */
+/** Adds to one total, alone and in batches across regions, faster than the cluster serves those writes. */
 const outlastTimeout: Drill = async (side) => {
-  const { db } = await side.connect(side.env, LINE_OPTIONS);
+  const { db } = await side.connect(side.env, ORDER_OPTIONS);
   const order = async (id: number): Promise<void> => {
     await side.env.clock.sleep(id * DRILL_ROUND_TRIP_MS);
-    await db.batch([
+    const batch = db.batch([
       { type: 'put', key: `a/bill/${id}`, value: VALUE },
       { type: 'add', key: 'drill/total', value: 1 },
     ]);
+    await Promise.all([batch, db.add('drill/total', 1)]);
   };
   try {
-    await Promise.all(Array.from({ length: ADDS }, () => db.add('drill/total', 1)));
     await Promise.all(Array.from({ length: ORDERS }, (_, id) => order(id)));
   } catch (error) {
     throw new Violation('progress', `a write fails although its line moves: ${String(error)}`);
