@@ -18,6 +18,10 @@ const BILLS = 6;
 /** A call needs one retry to reserve, and one for each range that it adds. This limit shows a lack of progress sooner than the default. */
 const BILL_OPTIONS = { retries: 5 };
 
+/** One order begins per round trip and takes several, so the last ones wait for much longer than this timeout. */
+const ORDER_OPTIONS = { timeoutMs: 20 * DRILL_ROUND_TRIP_MS };
+const ORDERS = 40;
+
 const readWhileHolding: Drill = async (side, random) => {
   const simulation = new SeedHooks({ runningCallsMax: RUNNING_CALLS }, random);
   const { db } = await side.connect({ ...side.env, simulation });
@@ -82,10 +86,29 @@ const numberBills: Drill = async (side) => {
   });
 };
 
+/** Adds to one total, alone and in batches across regions, faster than the cluster serves those writes. */
+const outlastTimeout: Drill = async (side) => {
+  const { db } = await side.connect(side.env, ORDER_OPTIONS);
+  const order = async (id: number): Promise<void> => {
+    await side.env.clock.sleep(id * DRILL_ROUND_TRIP_MS);
+    const batch = db.batch([
+      { type: 'put', key: `a/bill/${id}`, value: VALUE },
+      { type: 'add', key: 'drill/total', value: 1 },
+    ]);
+    await Promise.all([batch, db.add('drill/total', 1)]);
+  };
+  try {
+    await Promise.all(Array.from({ length: ORDERS }, (_, id) => order(id)));
+  } catch (error) {
+    throw new Violation('progress', `a write fails although its line moves: ${String(error)}`);
+  }
+};
+
 export const DRILLS: readonly Drill[] = [
   readWhileHolding,
   closeWhileAcquiring,
   awaitInEmbeddedTransaction,
   ...REDIS_DRILLS,
   numberBills,
+  outlastTimeout,
 ];
