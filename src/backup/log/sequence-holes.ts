@@ -7,6 +7,7 @@
  * share, an unlogged receipt follows each write. Such a database retains every ingest, so its jumps are ignored.
  */
 import { timeText } from '../../base/text/time-text.js';
+import { ROW_SEQ } from '../../engine/external/table-writer.js';
 import type { LoggedTransaction } from './change-source.js';
 import { type ChunkHeader, type ChunkEnd, NO_RUN } from './chunk.js';
 
@@ -29,6 +30,8 @@ export class HoleFinder {
   #isCatchingUp = true;
   /** True if a jump has followed every write of known time, as in a shared database. Undefined before the first such write. */
   #hasReceipts: boolean | undefined;
+  /** True after a write of known time, until the log shows whether a jump follows it. */
+  #mayAwaitReceipt = false;
 
   /** `start` is the point before the first chunk that will be added, if it is known. */
   constructor(start?: Omit<ChunkEnd, 'run'>) {
@@ -64,20 +67,20 @@ export class HoleFinder {
     if (this.#open === undefined) return;
     const { sequence, changes, hasKnownTime } = this.#open;
     this.#open = undefined;
-    // A WAL record is logged with its first sequence number, and an ingest with its last. If a record is mistaken for an ingest here,
-    // the jump appears after it.
-    if (sequence > this.#sequence + 1 && sequence <= this.#sequence + changes) {
-      this.#sequence = sequence;
-      return;
-    }
-    this.#checkJump(sequence - 1);
-    this.#sequence = sequence + changes - 1;
-    if (!hasKnownTime) return;
-    this.#isCatchingUp = false;
-    this.#hasReceipts = this.#hasReceipts !== false && next > this.#sequence;
+    // A WAL record takes a number for each change, and is logged with the first. An ingest takes ROW_SEQ numbers for all its rows, and is
+    // logged with the last. A very small ingest may pass for a record after a jump, which causes a needless warning but hides no hole.
+    const isIngest = sequence + changes - 1 > next;
+    this.#checkJump(sequence - (isIngest ? ROW_SEQ : 1));
+    this.#sequence = isIngest ? sequence : sequence + changes - 1;
+    this.#isCatchingUp &&= !hasKnownTime;
+    this.#mayAwaitReceipt = hasKnownTime && !isIngest;
   }
 
+  /** Accounts for the numbers up to `sequence`, which no transaction has. */
   #checkJump(sequence: number): void {
+    if (this.#mayAwaitReceipt)
+      this.#hasReceipts = this.#hasReceipts !== false && sequence > this.#sequence;
+    this.#mayAwaitReceipt = false;
     if (!this.#isCatchingUp || sequence <= this.#sequence) return;
     if (this.#holes.at(-1)?.afterMs === this.#checkpointMs) this.#holes.pop();
     this.#holes.push({ afterMs: this.#checkpointMs, sequence });

@@ -1,5 +1,5 @@
 /**
- * Release 0.7.0 wrote these targets. Each time, it logged the row "a" by `beforeMs`, stopped its follower, ingested two rows, and followed
+ * Release 0.7.0 wrote these targets. Each time, it logged all writes up to `beforeMs`, stopped its follower, ingested some rows, and followed
  * again. It missed the ingest if the pause outlasted changeHistoryMs.
  */
 import { readFileSync } from 'node:fs';
@@ -24,6 +24,8 @@ it.each([
   ['missed ingest', 2, HOLE],
   ['missed ingest at the end', 1, HOLE],
   ['missed ingest before a batch', 6, HOLE],
+  ['missed ingest before a logged one', 6, HOLE],
+  ['missed ingest before a write and an ingest', 6, HOLE],
   ['logged ingest', 7, undefined],
   ['shared database', 7, undefined],
 ])(
