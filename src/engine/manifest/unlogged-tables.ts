@@ -5,7 +5,7 @@ import type { Version } from './version.js';
 export interface UnloggedTable {
   readonly fileNumber: number;
   readonly maxSeq: number;
-  /** The newest WAL segment when the table was added, or 0 if that is unknown. */
+  /** The WAL segments up to this file number were created before the table was added. */
   readonly log: number;
 }
 
@@ -18,6 +18,7 @@ export function unloggedTablesOf(before: Version, edit: VersionEdit): UnloggedTa
     .map(({ meta: { fileNumber, maxSeq } }) => ({
       fileNumber,
       maxSeq,
-      log: Math.max(0, ...before.wals.keys()),
+      // A snapshot does not say which segment was the newest, but tables and segments take their numbers from one counter.
+      log: isSnapshot ? fileNumber : Math.max(0, ...before.wals.keys()),
     }));
 }

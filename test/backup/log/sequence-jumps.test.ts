@@ -217,3 +217,16 @@ describe.each([false, true])(
     });
   },
 );
+
+it('an unretained ingest of an earlier release is a gap, also among empty segments and in a rewritten manifest', async () => {
+  const program = await Program.start();
+  const watch = program.db.watch();
+  const after = watch.token as string;
+  await watch.return();
+  await program.ingest();
+  program.db.parts.tree.rewriteManifest();
+  await program.restart((fs) => (changeIndex(() => ({ ingests: [] }))(fs), removeLedger(fs)));
+  await using db = program.db;
+  await db.put('b', '1');
+  await expect(db.watch({ after }).next()).rejects.toMatchObject({ code: GAP.changes });
+});
