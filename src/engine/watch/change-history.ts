@@ -137,6 +137,8 @@ export class ChangeHistory {
   #isNoted = false;
   /** True if the index file says that a watcher is active. */
   #isWatchNoted = false;
+  /** The last segment that a flush has retained. The manifest may still name it, but is about to drop it. */
+  #flushedLog = 0;
   readonly #ledger = new SequenceLedger();
   /** The content of the ledger file, if this process has written it. */
   #savedLedger: string | undefined = undefined;
@@ -342,8 +344,7 @@ export class ChangeHistory {
     const [first] = this.#logs;
     const oldestMs = isUrgent && !this.#isWatched ? Infinity : this.#oldestMs();
     if (first === undefined || first.keptMs >= oldestMs) return;
-    if (first.log < (this.audience?.neededLog ?? Infinity))
-      this.#try(() => this.#settle(0, oldestMs));
+    if (first.log < (this.audience?.neededLog ?? Infinity)) this.#try(() => this.#settle(oldestMs));
   }
 
   /** Segments that were retained before this wall time are no longer wanted. */
@@ -382,7 +383,8 @@ export class ChangeHistory {
       this.#logs = [...this.#logs.filter((other) => other.log !== log), kept].sort(
         (a, b) => a.log - b.log,
       );
-      this.#settle(log);
+      this.#flushedLog = log;
+      this.#settle();
     } catch (error) {
       this.#giveUp(error);
       this.#try(() => {
@@ -436,17 +438,14 @@ export class ChangeHistory {
     });
   }
 
-  /**
-   * Drops the segments that exceed the limits and saves the index. `flushed` is a segment that is about to leave the manifest.
-   * @throws IoError
-   */
-  #settle(flushed = 0, oldestMs = this.#oldestMs()): void {
+  /** Drops the segments that exceed the limits and saves the index. @throws IoError */
+  #settle(oldestMs = this.#oldestMs()): void {
     if (!this.isOn) {
       this.#forgetAll();
       return;
     }
     const gone = this.#trim(oldestMs);
-    this.#save(flushed);
+    this.#save();
     this.#remove(gone);
   }
 
@@ -489,7 +488,7 @@ export class ChangeHistory {
     this.#mustStoreLimits = false;
   }
 
-  #save(flushed = 0): void {
+  #save(): void {
     const { env } = this.#parts;
     this.#storeLimits();
     env.fs.makeDirectory(this.#directory);
@@ -497,7 +496,8 @@ export class ChangeHistory {
     if (ledger !== this.#savedLedger) replaceText(env.fs, this.#directory, LEDGER_NAME, ledger);
     this.#savedLedger = ledger;
     let next = Number.POSITIVE_INFINITY;
-    for (const log of this.#parts.logs().wals.keys()) if (log > flushed) next = Math.min(next, log);
+    for (const log of this.#parts.logs().wals.keys())
+      if (log > this.#flushedLog) next = Math.min(next, log);
     const text = encodeIndex({
       next: Number.isFinite(next) ? next : 0,
       isWatched: this.#watchers > 0,

@@ -230,3 +230,16 @@ it('an unretained ingest of an earlier release is a gap, also among empty segmen
   await db.put('b', '1');
   await expect(db.watch({ after }).next()).rejects.toMatchObject({ code: GAP.changes });
 });
+
+it('a watch that begins while a flush retains its segment does not cost the history at the next kill', async () => {
+  const program = await Program.start();
+  await program.followAndPause();
+  const { db, env } = program;
+  env.fs.onOperation = ({ op }) => {
+    if (op === 'link') queueMicrotask(() => void db.watch().return());
+  };
+  await db.put('b', '1');
+  await db.flush();
+  await program.kill();
+  expect(await program.resume()).toEqual({ gaps: 0, changes: ['b=1'] });
+});
