@@ -61,6 +61,7 @@ import { settledPath } from '../files/settled-path.js';
 import { hasSegmentHeader, mayBeLost } from './value-probe.js';
 import { manifestInit, Tree } from '../tree.js';
 import { replaySegments, type ReplayedSegment } from './wal-recovery.js';
+import { hasChangeHistory } from '../watch/change-history.js';
 import { loadRetention } from '../watch/retention-file.js';
 import { FORMAT_VERSION, FORMAT_VERSION_COMPATIBLE } from '../../log/format-version.js';
 import { writeAgain } from '../../base/files/write-whole.js';
@@ -339,9 +340,9 @@ function replayLogs(
     kind: options.memtable,
     pool,
     checkHeader: (header) => checkManifestContinues(loaded, header),
-    // The watches of the members may stand in an empty segment. A flush adds it to the change history before the manifest drops it. The
+    // A token or an ingest may be positioned in an empty segment. A flush adds it to the change history before the manifest drops it. The
     // recovery edit would drop it first, and a crash right after that edit would leave a gap.
-    keepsEmpty: options.multiProcess === true,
+    keepsEmpty: options.multiProcess === true || hasChangeHistory(env.fs, workdir),
   });
   for (const { valueLogs } of replayed) {
     for (const fileNumber of valueLogs.keys()) checkNamed(loaded, fileNumber);

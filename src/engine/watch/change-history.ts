@@ -18,12 +18,11 @@
  * learn of that watch only after a flush or a takeover.
  */
 import { assert } from '../../base/assert.js';
-import type { Env } from '../../base/env.js';
+import type { Env, Fs } from '../../base/env.js';
 import { IoError, NokvError } from '../../base/errors.js';
 import { replaceText } from '../../base/files/replace-file.js';
 import type { EncodedRange } from '../../base/key-range.js';
 import { MIB } from '../../base/limits.js';
-import { LOG_HEADER_BYTES } from '../../log/record-log.js';
 import { CHANGES_DIRECTORY, isOwnFileName, walName } from '../files/file-names.js';
 import { freeBytes } from '../write/free-bytes.js';
 import type { UnloggedTable } from '../manifest/unlogged-tables.js';
@@ -57,10 +56,9 @@ const STANDBY_BYTES = 128 * MIB;
 export interface RecoveredLog {
   readonly fileNumber: number;
   readonly path: string;
-  /** Undefined for a segment without entries, which recovery deletes. */
+  /** Undefined for a segment that recovery deletes. */
   readonly memtable: unknown;
   readonly bytes: number;
-  readonly chain: number;
   readonly isLost: boolean;
 }
 
@@ -190,11 +188,6 @@ export class ChangeHistory {
     // Segments that the manifest still names were recovered into memtables, so they are not part of the retained list.
     this.#logs = index.logs.filter(({ log }) => !isRecovered(log));
     this.#ingests = index.ingests.filter(({ seq }) => seq <= lastSeq);
-    for (const { fileNumber, memtable, isLost, bytes, chain } of recovered) {
-      const isEmpty = memtable === undefined && !isLost && bytes === LOG_HEADER_BYTES;
-      if (isEmpty) this.#logs.push(emptyLog(fileNumber, chain, nowMs));
-    }
-    this.#logs.sort((a, b) => a.log - b.log);
     this.#recoverLedger(recovered, lastSeq);
   }
 
@@ -564,9 +557,9 @@ function bytesOf(logs: readonly KeptLog[]): number {
   return logs.reduce((sum, { bytes, valueBytes }) => sum + bytes + valueBytes, 0);
 }
 
-/** An entry for a segment without records, so that a watcher whose token points to its start can still resume. */
-function emptyLog(log: number, chain: number, keptMs: number): KeptLog {
-  return { log, bytes: LOG_HEADER_BYTES, chain, minValueLog: Infinity, valueBytes: 0, keptMs };
+/** True if an earlier process has left a change history in the workdir. @throws IoError */
+export function hasChangeHistory(fs: Fs, workdir: string): boolean {
+  return fs.stat(fs.join(workdir, CHANGES_DIRECTORY, INDEX_NAME)) !== undefined;
 }
 
 export function ingestName(fileNumber: number): string {

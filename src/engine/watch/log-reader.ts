@@ -64,7 +64,7 @@ export class LogReader {
   /** Returns the start position of a segment. @throws NokvError NOKV_HISTORY_GONE, CorruptionError, IoError */
   start(log: number): Place {
     const kept = this.#parts.core.history.find(log);
-    // The segment had no records, and its file has been deleted.
+    // The segment has no records. Releases up to 0.7.0 may not have retained its file.
     if (kept?.bytes === LOG_HEADER_BYTES) return startOf(log, kept.chain);
     return startOf(log, this.#headerOf(log).chain);
   }

@@ -243,3 +243,22 @@ it('a watch that begins while a flush retains its segment does not cost the hist
   await program.kill();
   expect(await program.resume()).toEqual({ gaps: 0, changes: ['b=1'] });
 });
+
+it('a kill at any step of an open is no gap', async () => {
+  const program = await Program.start();
+  await program.followAndPause();
+  // The ingest is positioned at a segment without records.
+  await program.ingest();
+  await program.db.flush();
+  const env = createDbEnv(50, program.env.fs.killClone(), { clock: program.env.clock });
+  const disks: MemFs[] = [];
+  env.fs.onOperation = ({ op }, phase) => {
+    if (phase === 'after' && (op === 'write' || op === 'rename')) disks.push(env.fs.killClone());
+  };
+  await (await openDb(env, '/db', OPTIONS)).close();
+  for (const disk of disks) {
+    await program.open(disk);
+    expect(await take(program.db.watch({ after: program.token }), 1)).toEqual(['in=1']);
+    await program.db.close();
+  }
+});
