@@ -169,7 +169,8 @@ export class ChangeHistory {
         return;
       }
       if (index !== undefined) this.#takeUp(index, recovered, lastSeq);
-      this.#settle();
+      if (index?.ingests.some(({ seq }) => seq > lastSeq) === true) this.#saveOrForget();
+      else this.#settle();
       this.#removeOrphans();
     });
   }
@@ -417,9 +418,16 @@ export class ChangeHistory {
     this.pendingIngest = undefined;
     if (!this.#ingests.some((ingest) => ingest.seq === seq)) return;
     this.#ingests = this.#ingests.filter((ingest) => ingest.seq !== seq);
-    this.#try(() => {
-      this.#settle();
-    });
+    this.#saveOrForget();
+  }
+
+  /**
+   * Removes an ingest that has not happened from the index file, or else deletes the history, which needs no free space. Later writes reuse
+   * the sequence numbers of that ingest, and the next open would then take it for a finished one.
+   */
+  #saveOrForget(): void {
+    this.#try(() => this.#settle());
+    if (!this.#isNoted) this.#try(() => this.#forgetAll());
   }
 
   /** Ends all watchers, and records the time of the last one. */

@@ -9,6 +9,7 @@ import {
   encodeIndex,
 } from '../../../src/engine/watch/index-file.js';
 import { replaceText } from '../../../src/base/files/replace-file.js';
+import type { Fault } from '../../../src/sim/env/mem-faults.js';
 import type { MemFs } from '../../../src/sim/env/mem-fs.js';
 import { SimClock } from '../../../src/sim/env/sim-clock.js';
 import type { SimEnv } from '../../../src/sim/env/sim-env.js';
@@ -262,3 +263,33 @@ it('a kill at any step of an open is no gap', async () => {
     await program.db.close();
   }
 });
+
+it.each([false, true])(
+  'an ingest that never happened is not delivered after a full disk (killed: %s)',
+  async (isKilled) => {
+    const program = await Program.start();
+    await program.followAndPause();
+    await program.db.put('b', '1');
+    const fill = (fs: MemFs, path: string) =>
+      fs.injectFault({ op: 'write', path, times: Infinity, errno: 'ENOSPC' });
+    const { fs } = program.env;
+    let killed: MemFs | undefined;
+    const faults: Fault[] = [];
+    fs.onOperation = () => {
+      const index = fs.peek('/db/changes/index.json');
+      if (killed !== undefined || !text(index)?.includes('seqBase')) return;
+      killed = fs.killClone();
+      faults.push(fill(fs, '/db'), fill(killed, '/db/changes'));
+      // A flush would save the index again.
+      for (const disk of [fs, killed]) fill(disk, '.sst');
+    };
+    await expect(program.ingest()).rejects.toMatchObject({ code: 'NOKV_NO_SPACE' });
+    if (isKilled) await program.open(killed);
+    for (const fault of faults) fault.cancel();
+    // These writes get the sequence numbers that the ingest had.
+    await program.db.put('c', '1');
+    await program.db.put('d', '1');
+    await program.kill();
+    expect(await program.resume()).toEqual(GAP);
+  },
+);
