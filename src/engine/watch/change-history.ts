@@ -18,12 +18,11 @@
  * learn of that watch only after a flush or a takeover.
  */
 import { assert } from '../../base/assert.js';
-import type { Env } from '../../base/env.js';
+import type { Env, Fs } from '../../base/env.js';
 import { IoError, NokvError } from '../../base/errors.js';
 import { replaceText } from '../../base/files/replace-file.js';
 import type { EncodedRange } from '../../base/key-range.js';
 import { MIB } from '../../base/limits.js';
-import { LOG_HEADER_BYTES } from '../../log/record-log.js';
 import { CHANGES_DIRECTORY, isOwnFileName, walName } from '../files/file-names.js';
 import { freeBytes } from '../write/free-bytes.js';
 import type { UnloggedTable } from '../manifest/unlogged-tables.js';
@@ -57,10 +56,9 @@ const STANDBY_BYTES = 128 * MIB;
 export interface RecoveredLog {
   readonly fileNumber: number;
   readonly path: string;
-  /** Undefined for a segment without entries, which recovery deletes. */
+  /** Undefined for a segment that recovery deletes. */
   readonly memtable: unknown;
   readonly bytes: number;
-  readonly chain: number;
   readonly isLost: boolean;
 }
 
@@ -137,6 +135,8 @@ export class ChangeHistory {
   #isNoted = false;
   /** True if the index file says that a watcher is active. */
   #isWatchNoted = false;
+  /** The last segment that a flush has retained. The manifest may still name it, but is about to drop it. */
+  #flushedLog = 0;
   readonly #ledger = new SequenceLedger();
   /** The content of the ledger file, if this process has written it. */
   #savedLedger: string | undefined = undefined;
@@ -169,7 +169,8 @@ export class ChangeHistory {
         return;
       }
       if (index !== undefined) this.#takeUp(index, recovered, lastSeq);
-      this.#settle();
+      if (index?.ingests.some(({ seq }) => seq > lastSeq) === true) this.#saveOrForget();
+      else this.#settle();
       this.#removeOrphans();
     });
   }
@@ -188,11 +189,6 @@ export class ChangeHistory {
     // Segments that the manifest still names were recovered into memtables, so they are not part of the retained list.
     this.#logs = index.logs.filter(({ log }) => !isRecovered(log));
     this.#ingests = index.ingests.filter(({ seq }) => seq <= lastSeq);
-    for (const { fileNumber, memtable, isLost, bytes, chain } of recovered) {
-      const isEmpty = memtable === undefined && !isLost && bytes === LOG_HEADER_BYTES;
-      if (isEmpty) this.#logs.push(emptyLog(fileNumber, chain, nowMs));
-    }
-    this.#logs.sort((a, b) => a.log - b.log);
     this.#recoverLedger(recovered, lastSeq);
   }
 
@@ -342,8 +338,7 @@ export class ChangeHistory {
     const [first] = this.#logs;
     const oldestMs = isUrgent && !this.#isWatched ? Infinity : this.#oldestMs();
     if (first === undefined || first.keptMs >= oldestMs) return;
-    if (first.log < (this.audience?.neededLog ?? Infinity))
-      this.#try(() => this.#settle(0, oldestMs));
+    if (first.log < (this.audience?.neededLog ?? Infinity)) this.#try(() => this.#settle(oldestMs));
   }
 
   /** Segments that were retained before this wall time are no longer wanted. */
@@ -382,7 +377,8 @@ export class ChangeHistory {
       this.#logs = [...this.#logs.filter((other) => other.log !== log), kept].sort(
         (a, b) => a.log - b.log,
       );
-      this.#settle(log);
+      this.#flushedLog = log;
+      this.#settle();
     } catch (error) {
       this.#giveUp(error);
       this.#try(() => {
@@ -422,9 +418,16 @@ export class ChangeHistory {
     this.pendingIngest = undefined;
     if (!this.#ingests.some((ingest) => ingest.seq === seq)) return;
     this.#ingests = this.#ingests.filter((ingest) => ingest.seq !== seq);
-    this.#try(() => {
-      this.#settle();
-    });
+    this.#saveOrForget();
+  }
+
+  /**
+   * Removes an ingest that has not happened from the index file, or else deletes the history, which needs no free space. Later writes reuse
+   * the sequence numbers of that ingest, and the next open would then take it for a finished one.
+   */
+  #saveOrForget(): void {
+    this.#try(() => this.#settle());
+    if (!this.#isNoted) this.#try(() => this.#forgetAll());
   }
 
   /** Ends all watchers, and records the time of the last one. */
@@ -436,17 +439,14 @@ export class ChangeHistory {
     });
   }
 
-  /**
-   * Drops the segments that exceed the limits and saves the index. `flushed` is a segment that is about to leave the manifest.
-   * @throws IoError
-   */
-  #settle(flushed = 0, oldestMs = this.#oldestMs()): void {
+  /** Drops the segments that exceed the limits and saves the index. @throws IoError */
+  #settle(oldestMs = this.#oldestMs()): void {
     if (!this.isOn) {
       this.#forgetAll();
       return;
     }
     const gone = this.#trim(oldestMs);
-    this.#save(flushed);
+    this.#save();
     this.#remove(gone);
   }
 
@@ -489,7 +489,7 @@ export class ChangeHistory {
     this.#mustStoreLimits = false;
   }
 
-  #save(flushed = 0): void {
+  #save(): void {
     const { env } = this.#parts;
     this.#storeLimits();
     env.fs.makeDirectory(this.#directory);
@@ -497,7 +497,8 @@ export class ChangeHistory {
     if (ledger !== this.#savedLedger) replaceText(env.fs, this.#directory, LEDGER_NAME, ledger);
     this.#savedLedger = ledger;
     let next = Number.POSITIVE_INFINITY;
-    for (const log of this.#parts.logs().wals.keys()) if (log > flushed) next = Math.min(next, log);
+    for (const log of this.#parts.logs().wals.keys())
+      if (log > this.#flushedLog) next = Math.min(next, log);
     const text = encodeIndex({
       next: Number.isFinite(next) ? next : 0,
       isWatched: this.#watchers > 0,
@@ -564,9 +565,9 @@ function bytesOf(logs: readonly KeptLog[]): number {
   return logs.reduce((sum, { bytes, valueBytes }) => sum + bytes + valueBytes, 0);
 }
 
-/** An entry for a segment without records, so that a watcher whose token points to its start can still resume. */
-function emptyLog(log: number, chain: number, keptMs: number): KeptLog {
-  return { log, bytes: LOG_HEADER_BYTES, chain, minValueLog: Infinity, valueBytes: 0, keptMs };
+/** True if an earlier process has left a change history in the workdir. @throws IoError */
+export function hasChangeHistory(fs: Fs, workdir: string): boolean {
+  return fs.stat(fs.join(workdir, CHANGES_DIRECTORY, INDEX_NAME)) !== undefined;
 }
 
 export function ingestName(fileNumber: number): string {

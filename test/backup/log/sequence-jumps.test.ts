@@ -9,6 +9,7 @@ import {
   encodeIndex,
 } from '../../../src/engine/watch/index-file.js';
 import { replaceText } from '../../../src/base/files/replace-file.js';
+import type { Fault } from '../../../src/sim/env/mem-faults.js';
 import type { MemFs } from '../../../src/sim/env/mem-fs.js';
 import { SimClock } from '../../../src/sim/env/sim-clock.js';
 import type { SimEnv } from '../../../src/sim/env/sim-env.js';
@@ -215,5 +216,80 @@ describe.each([false, true])(
       expect(await take(program.db.watch({ after }), 2)).toEqual(['in=1', 'b=1']);
       await program.db.close();
     });
+  },
+);
+
+it('an unretained ingest of an earlier release is a gap, also among empty segments and in a rewritten manifest', async () => {
+  const program = await Program.start();
+  const watch = program.db.watch();
+  const after = watch.token as string;
+  await watch.return();
+  await program.ingest();
+  program.db.parts.tree.rewriteManifest();
+  await program.restart((fs) => (changeIndex(() => ({ ingests: [] }))(fs), removeLedger(fs)));
+  await using db = program.db;
+  await db.put('b', '1');
+  await expect(db.watch({ after }).next()).rejects.toMatchObject({ code: GAP.changes });
+});
+
+it('a watch that begins while a flush retains its segment does not cost the history at the next kill', async () => {
+  const program = await Program.start();
+  await program.followAndPause();
+  const { db, env } = program;
+  env.fs.onOperation = ({ op }) => {
+    if (op === 'link') queueMicrotask(() => void db.watch().return());
+  };
+  await db.put('b', '1');
+  await db.flush();
+  await program.kill();
+  expect(await program.resume()).toEqual({ gaps: 0, changes: ['b=1'] });
+});
+
+it('a kill at any step of an open is no gap', async () => {
+  const program = await Program.start();
+  await program.followAndPause();
+  // The ingest is positioned at a segment without records.
+  await program.ingest();
+  await program.db.flush();
+  const env = createDbEnv(50, program.env.fs.killClone(), { clock: program.env.clock });
+  const disks: MemFs[] = [];
+  env.fs.onOperation = ({ op }, phase) => {
+    if (phase === 'after' && (op === 'write' || op === 'rename')) disks.push(env.fs.killClone());
+  };
+  await (await openDb(env, '/db', OPTIONS)).close();
+  for (const disk of disks) {
+    await program.open(disk);
+    expect(await take(program.db.watch({ after: program.token }), 1)).toEqual(['in=1']);
+    await program.db.close();
+  }
+});
+
+it.each([false, true])(
+  'an ingest that never happened is not delivered after a full disk (killed: %s)',
+  async (isKilled) => {
+    const program = await Program.start();
+    await program.followAndPause();
+    await program.db.put('b', '1');
+    const fill = (fs: MemFs, path: string) =>
+      fs.injectFault({ op: 'write', path, times: Infinity, errno: 'ENOSPC' });
+    const { fs } = program.env;
+    let killed: MemFs | undefined;
+    const faults: Fault[] = [];
+    fs.onOperation = () => {
+      const index = fs.peek('/db/changes/index.json');
+      if (killed !== undefined || !text(index)?.includes('seqBase')) return;
+      killed = fs.killClone();
+      faults.push(fill(fs, '/db'), fill(killed, '/db/changes'));
+      // A flush would save the index again.
+      for (const disk of [fs, killed]) fill(disk, '.sst');
+    };
+    await expect(program.ingest()).rejects.toMatchObject({ code: 'NOKV_NO_SPACE' });
+    if (isKilled) await program.open(killed);
+    for (const fault of faults) fault.cancel();
+    // These writes get the sequence numbers that the ingest had.
+    await program.db.put('c', '1');
+    await program.db.put('d', '1');
+    await program.kill();
+    expect(await program.resume()).toEqual(GAP);
   },
 );
