@@ -20,6 +20,10 @@ export class Counts {
   flushes = 0;
   /** Changes that watchers received. */
   changes = 0;
+  /** Watches of an embedded database that ended with NOKV_HISTORY_GONE. */
+  lostWatches = 0;
+  /** Ingests into an embedded database. */
+  ingests = 0;
   /** Acquisitions of locks, and those of them whose holder lost the lock before it could release it. */
   locks = 0;
   lostLocks = 0;
@@ -55,9 +59,11 @@ export class Counts {
   /** In-place migrations of an embedded database to a cluster, and their rollbacks. */
   migrations = 0;
   rollbacks = 0;
-  /** Full backups of a cluster, and restores of a backup or a point in time. */
+  /** Full backups, and restores of a backup or a point in time. */
   backups = 0;
   restores = 0;
+  /** Restores of the latest state that refused or warned. */
+  reportedRestores = 0;
   /** Copies of a cluster that ran beside their original, and wrote a full backup to its target. */
   clones = 0;
   /** Users that lost their access. */

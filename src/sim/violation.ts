@@ -16,6 +16,8 @@ export type Guarantee =
   | 'older-nodes'
   /** A watcher gets every change once and in order. */
   | 'watch'
+  /** Within the retention, only a power loss that takes back writes ends a watch, or makes the change log begin from a new base. */
+  | 'history-kept'
   /** The fencing tokens of a lock increase, and no guarded write commits after a higher token has been issued. */
   | 'mutual-exclusion'
   /** Each readable index equals a full scan of its collection, and no two rows have the same fields in a unique index. */
@@ -28,7 +30,7 @@ export type Guarantee =
   | 'removed-for-good'
   /** A migration to a cluster, and its rollback, preserve all rows, and invent no history for them. */
   | 'migrated-whole'
-  /** A restore gives exactly the rows of one moment, which is the one that was asked for. */
+  /** A restore gives exactly the rows of one moment, which is the one that was asked for. `latest` reports the newer data that it omits. */
   | 'restored-whole'
   /** No membership change costs a region its majority, or replicas or hosts that the operator did not give up. */
   | 'safe-changes'

@@ -3,6 +3,7 @@ import type { Scenario } from '../run.js';
 import { ACCESS } from './access.js';
 import { ATOMIC } from './atomic/atomic.js';
 import { BACKUP } from './backup/backup.js';
+import { EMBEDDED_BACKUP } from './backup/embedded/embedded-backup.js';
 import { ROLLBACK } from './backup/rollback.js';
 import { CLUSTER } from './cluster.js';
 import { INDEXES_SCENARIO } from './indexes/indexes.js';
@@ -22,6 +23,7 @@ export const SCENARIOS: ReadonlyMap<string, Scenario> = new Map([
   ['access', ACCESS],
   ['atomic', ATOMIC],
   ['backup', BACKUP],
+  ['embedded-backup', EMBEDDED_BACKUP],
   ['indexes', INDEXES_SCENARIO],
   ['locks', LOCKS],
   ['members', MEMBERS],

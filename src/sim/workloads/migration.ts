@@ -63,8 +63,7 @@ export async function migrate(run: SimRun, users: Users): Promise<readonly KeptR
       users.history.begin('database', `k${i}`, call).done(call);
     }
   });
-  await crashUntilDone(run, machine, random, 'init', init);
-  counts.migrations++;
+  await migrateWorkdir(run, machine, random);
   if (random.chance(1, 2)) return kept;
   // The store serves briefly as a cluster of one. Acknowledged writes must be on the disk afterwards.
   run.start(machine, (env) =>
@@ -80,9 +79,14 @@ export async function migrate(run: SimRun, users: Users): Promise<readonly KeptR
     const pace = { sleep: () => Promise.resolve(), isOver: () => false };
     await new Registers(db, users.hostOf('database', pace)).check();
   });
-  await crashUntilDone(run, machine, random, 'init', init);
-  counts.migrations++;
+  await migrateWorkdir(run, machine, random);
   return kept;
+}
+
+/** Turns the database on a machine into the first store of the cluster, with crashes in between. @throws Violation */
+export async function migrateWorkdir(run: SimRun, machine: Machine, random: Prng): Promise<void> {
+  await crashUntilDone(run, machine, random, 'init', init);
+  run.counts.migrations++;
 }
 
 /** Runs `work` on the embedded database in a process that then exits, with or without closing the database. */

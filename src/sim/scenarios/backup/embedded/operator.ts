@@ -1,0 +1,139 @@
+/**
+ * The operator of an application that logs its changes to a target. In each round, the application writes, restarts and crashes, while
+ * its follower and its watch run or pause. Both then catch up, and the operator restores the log.
+ */
+import type { Prng } from '../../../../base/prng.js';
+import { pick, sample } from '../../../pick.js';
+import type { SimRun } from '../../../run.js';
+import { insist, TARGET } from '../backup-host.js';
+import type { Application } from './application.js';
+import type { TimelineAudit } from './audit.js';
+import { type Consumer, Follower, Watcher } from './consumers.js';
+import { Writer } from './writer.js';
+
+/** A seed has one round of each kind for this much of the plan's duration. */
+const ROUNDS_EVERY_MS = 5000;
+/** About the number of steps that a follower takes from its start to the end of its base backup. */
+const BASE_STEPS = 120;
+
+type Step = () => Promise<unknown>;
+
+export class EmbeddedOperator {
+  readonly #run: SimRun;
+  readonly #app: Application;
+  readonly #audit: TimelineAudit;
+  readonly #random: Prng;
+  readonly #writer: Writer;
+  readonly #follower: Follower;
+  readonly #watcher: Watcher;
+
+  constructor(run: SimRun, app: Application, audit: TimelineAudit) {
+    this.#run = run;
+    this.#app = app;
+    this.#audit = audit;
+    this.#random = run.world.random('operator');
+    this.#writer = new Writer(run, app);
+    this.#follower = new Follower(run, app);
+    this.#watcher = new Watcher(run, app);
+  }
+
+  /** Runs all rounds, and closes the database. @throws Violation */
+  async run(): Promise<void> {
+    const app = this.#app;
+    await this.#writer.batches();
+    await app.crashDuring(BASE_STEPS, () => this.#follower.catchUp());
+    await this.#catchUp();
+    const rounds: Step[] = [
+      () => this.#work([this.#follower, this.#watcher]),
+      () => this.#pause(this.#random.below(app.retentionMs / 2)),
+      () => this.#pause(app.retentionMs + this.#random.below(2 * app.retentionMs)),
+    ];
+    for (let ms = 0; ms < this.#run.plan.stormMs; ms += ROUNDS_EVERY_MS) {
+      for (const round of sample(this.#random, rounds)) {
+        await round();
+        await this.#catchUp();
+      }
+      await this.#audit.restoreAny(app.machine.disk);
+    }
+    await app.closeAll();
+  }
+
+  /** Takes a few random steps. The given consumers start again after each of them. */
+  async #work(consumers: readonly Consumer[], count = 3 + this.#random.below(4)): Promise<void> {
+    const [app, writer, random] = [this.#app, this.#writer, this.#random];
+    const crashable: Step[] = [
+      () => writer.batches(),
+      () => writer.ingest(),
+      () => this.#restart(),
+      () => this.#maintain(),
+    ];
+    const steps: Step[] = [
+      ...crashable,
+      () => writer.failedBatch(),
+      () => app.crashDuring(pick(random, 10, 60), pick(random, ...crashable)),
+      () => app.crashDuring(60, () => writer.ingest()),
+      async () => app.crash((await app.instance()).program),
+    ];
+    for (let i = 0; i < count; i++) {
+      await pick(random, ...steps)();
+      for (const consumer of consumers) await consumer.start();
+    }
+  }
+
+  /** Stops the follower for at least `ms`. The watch mostly stops too, because it would keep the history alive. */
+  async #pause(ms: number): Promise<void> {
+    const [app, random] = [this.#app, this.#random];
+    const running = random.chance(1, 5) ? [this.#watcher] : [];
+    const work = (): Promise<void> => this.#work(running, pick(random, 0, 0, 1, 3));
+    await this.#follower.stop();
+    if (running.length === 0) await this.#watcher.stop();
+    await work();
+    this.#run.world.note(`the pause lasts ${ms} ms`);
+    await this.#run.pass(ms);
+    await work();
+    // No later WAL record reveals an ingest that is the last write of the pause.
+    if (random.chance(2, 3)) await this.#writer.ingest();
+    if (random.chance(1, 4)) await this.#restart();
+    if (random.chance(1, 2)) return;
+    await app.crashDuring(BASE_STEPS, () => this.#follower.catchUp());
+    await app.instance();
+    await this.#audit.restoreLatest(app.machine.disk);
+  }
+
+  /** Closes one process or all of them. The next ones may differ in `multiProcess`. */
+  async #restart(): Promise<void> {
+    const app = this.#app;
+    const instance = await app.instance();
+    if (this.#random.chance(1, 2)) await app.close(instance);
+    else {
+      await app.closeAll();
+      if (this.#random.chance(1, 2)) app.isShared = !app.isShared;
+    }
+    await app.instance();
+  }
+
+  async #maintain(): Promise<void> {
+    const app = this.#app;
+    const { program, db } = await app.instance();
+    const call = pick(this.#random, 'flush', 'compact', 'backup');
+    if (call !== 'backup') return app.call(program, call, () => db[call]());
+    await app.call(program, call, (env) => insist(env, () => db.backup(TARGET)));
+    await app.instance();
+    await this.#audit.restoreLatest(app.machine.disk);
+  }
+
+  /** Lets both consumers catch up without faults, sometimes before any further write, and restores the checkpoint. */
+  async #catchUp(): Promise<void> {
+    const [follower, watcher, random] = [this.#follower, this.#watcher, this.#random];
+    const restore = async (): Promise<void> => {
+      await follower.catchUp();
+      await this.#audit.restoreCheckpoint(this.#app.machine.disk, follower.checkpointMs);
+    };
+    const steps: Step[] = [
+      restore,
+      () => watcher.catchUp(),
+      () => watcher.advance(() => this.#writer.batches()),
+    ];
+    for (const step of sample(random, steps)) await step();
+  }
+}
