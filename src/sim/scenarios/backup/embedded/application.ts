@@ -52,7 +52,7 @@ export class Application {
     this.machine = new SharedMachine(world, cluster.net, 4 * plan.syncUs);
     this.timeline = new Timeline(world.random('writes'), () => this.machine.nowMs);
     this.retentionMs = pick(random, 15_000, 40_000);
-    this.isShared = random.chance(1, 2);
+    this.isShared = random.chance(1, 3);
     const durability = pick(random, 'os', 'os', 'disk');
     this.#options = { ...ENGINE, durability, changeHistoryMs: this.retentionMs };
     world.note(JSON.stringify(this.#options));
@@ -100,10 +100,15 @@ export class Application {
     return task;
   }
 
-  /** Returns the result of `work`, or undefined if the process dies first. @throws Violation */
-  async call<T>(program: Program, what: string, work: (env: Env) => Promise<T>): Promise<T | undefined> {
+  /** Returns the result of `work`, or undefined if the process dies first. `meanwhile` runs after a few events. @throws Violation */
+  async call<T>(program: Program, what: string, work: (env: Env) => Promise<T>, meanwhile?: () => Promise<void>): Promise<T | undefined> {
     const task = this.start(program, what, work);
     const isOver = (): boolean => task.isDone || program.process.isDead;
+    if (meanwhile !== undefined) {
+      let events = this.#random.below(pick(this.#random, 15, 50));
+      await this.#run.pass(STEP_MS_MAX, () => isOver() || events-- === 0);
+      await meanwhile();
+    }
     await this.#run.until(`${what} does not end`, STEP_MS_MAX, isOver);
     return task.result;
   }

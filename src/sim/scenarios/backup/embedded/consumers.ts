@@ -16,6 +16,8 @@ import { changeText } from './timeline.js';
 export interface Consumer {
   /** Starts the consumer unless it is running. */
   start(): Promise<void>;
+  /** Like `start`, in a given process. A write may be in progress. */
+  resumeIn(instance: Instance): Promise<void>;
   /** Starts the consumer, and waits until it has every write so far, or until its process dies. */
   catchUp(): Promise<void>;
   stop(): Promise<void>;
@@ -46,7 +48,10 @@ export class Follower implements Consumer {
   }
 
   async start(): Promise<void> {
-    const instance = await this.#app.instance();
+    await this.resumeIn(await this.#app.instance());
+  }
+
+  async resumeIn(instance: Instance): Promise<void> {
     if (this.#running !== undefined && isAlive(this.#running)) return;
     const handle = await this.#app.call(instance.program, 'followBackup', () =>
       instance.db.followBackup(TARGET, { link: this.#link }),
@@ -113,7 +118,15 @@ export class Watcher implements Consumer {
       this.#changes = [...app.timeline.changes];
       this.#mayBeGone = expiryOfPosition(app);
     }
-    app.start(instance.program, `a watch after ${this.#token ?? 'now'}`, () => this.#watch(instance));
+    await this.#open(instance);
+  }
+
+  async resumeIn(instance: Instance): Promise<void> {
+    if (!this.#isRunning && this.#gone === undefined) await this.#open(instance);
+  }
+
+  async #open(instance: Instance): Promise<void> {
+    this.#app.start(instance.program, `a watch after ${this.#token ?? 'now'}`, () => this.#watch(instance));
     await this.#run.pass(0);
   }
 

@@ -69,9 +69,10 @@ export class EmbeddedOperator {
     ];
     const steps: Step[] = [
       ...crashable,
-      () => writer.failedBatch(),
+      () => writer.failedWrite(),
       () => app.crashDuring(pick(random, 10, 60), pick(random, ...crashable)),
       () => app.crashDuring(60, () => writer.ingest()),
+      () => this.#crashDuringRecovery(),
       async () => app.crash((await app.instance()).program),
     ];
     for (let i = 0; i < count; i++) {
@@ -84,7 +85,8 @@ export class EmbeddedOperator {
   async #pause(ms: number): Promise<void> {
     const [app, random] = [this.#app, this.#random];
     const running = random.chance(1, 5) ? [this.#watcher] : [];
-    const work = (): Promise<void> => this.#work(running, pick(random, 0, 0, 1, 3));
+    const isQuiet = random.chance(1, 2);
+    const work = (): Promise<void> => this.#work(running, isQuiet ? 0 : random.below(4));
     await this.#follower.stop();
     if (running.length === 0) await this.#watcher.stop();
     await work();
@@ -94,10 +96,17 @@ export class EmbeddedOperator {
     // No later WAL record reveals an ingest that is the last write of the pause.
     if (random.chance(2, 3)) await this.#writer.ingest();
     if (random.chance(1, 4)) await this.#restart();
-    if (random.chance(1, 2)) return;
+    if (random.chance(1, 4)) await this.#resumeDuringIngest();
+    if (random.chance(2, 3)) return;
     await app.crashDuring(BASE_STEPS, () => this.#follower.catchUp());
     await app.instance();
     await this.#audit.restoreLatest(app.machine.disk);
+  }
+
+  async #resumeDuringIngest(): Promise<void> {
+    const instance = await this.#app.instance();
+    const consumer = pick<Consumer>(this.#random, this.#follower, this.#watcher);
+    await this.#writer.ingest({ meanwhile: () => consumer.resumeIn(instance) });
   }
 
   /** Closes one process or all of them. The next ones may differ in `multiProcess`. */
@@ -110,6 +119,14 @@ export class EmbeddedOperator {
       if (this.#random.chance(1, 2)) app.isShared = !app.isShared;
     }
     await app.instance();
+  }
+
+  /** The first restart leaves an empty WAL segment, which only the change history needs. */
+  async #crashDuringRecovery(): Promise<void> {
+    const app = this.#app;
+    await this.#restart();
+    app.crash((await app.instance()).program);
+    await app.crashDuring(30, () => app.instance());
   }
 
   async #maintain(): Promise<void> {

@@ -3,6 +3,7 @@ import type { Db } from '../../../../api/db.js';
 import type { Env } from '../../../../base/env.js';
 import type { Prng } from '../../../../base/prng.js';
 import { TableWriter } from '../../../../engine/external/table-writer.js';
+import type { Outcome } from '../../../counts.js';
 import { WORKDIR } from '../../../nodes/workdir.js';
 import { pick } from '../../../pick.js';
 import { isExpected } from '../../../retry.js';
@@ -13,6 +14,12 @@ import type { Write } from './timeline.js';
 
 type Operation = { type: 'put'; key: string; value: string } | { type: 'del'; key: string };
 type Apply = (db: Db, write: Write, env: Env) => Promise<unknown>;
+
+interface WriteOptions {
+  readonly mayFail?: boolean;
+  /** Runs while the write is in progress. */
+  readonly meanwhile?: () => Promise<void>;
+}
 
 export const operationsOf = (write: Write): Operation[] =>
   write.map(([key, value]) =>
@@ -41,9 +48,9 @@ export class Writer {
     }
   }
 
-  /** Half of the tables overlap no batch, so that the ingest flushes no memtable. */
-  ingest(): Promise<void> {
-    return this.#write('an ingest', pick(this.#random, 'row/', 'bulk/'), async (db, write, env) => {
+  /** Most tables overlap no batch, so that the ingest flushes no memtable. */
+  ingest(options?: WriteOptions): Promise<void> {
+    const apply: Apply = async (db, write, env) => {
       const writer = new TableWriter(env, `/tables-${++this.#tables}`);
       for (const [key, value] of write) {
         if (value === undefined) writer.del(key);
@@ -52,30 +59,35 @@ export class Writer {
       const files = (await writer.finish()).map(({ file }) => file);
       await db.ingest(files, { move: this.#random.chance(1, 2) });
       this.#run.counts.ingests++;
-    });
+    };
+    return this.#write('an ingest', pick(this.#random, 'row/', 'bulk/', 'bulk/'), apply, options);
   }
 
-  /** The disk refuses the WAL record of a batch, or takes only its first bytes. */
-  async failedBatch(): Promise<void> {
+  /** The disk refuses the WAL record of a batch or a manifest edit of an ingest, or takes only its first bytes. */
+  async failedWrite(): Promise<void> {
     if (!this.#run.plan.faults.includes('full')) return;
     // The fault must not strike a process that is opening the database.
     await this.#app.instance();
+    const isIngest = this.#random.chance(1, 3);
     const fault = this.#app.machine.disk.injectFault({
       op: 'write',
-      path: (path) => path.startsWith(WORKDIR) && path.endsWith('.wal'),
+      path: (path) => path.startsWith(WORKDIR) && path.includes(isIngest ? 'MANIFEST' : '.wal'),
+      nth: isIngest ? 1 + this.#random.below(3) : 1,
       errno: 'ENOSPC',
       shortBytes: pick(this.#random, 0, 5),
     });
-    await this.#write('a batch on a full disk', 'row/', applyBatch, true);
+    this.#run.world.note('the disk is full for one write');
+    const options = { mayFail: true };
+    await (isIngest ? this.ingest(options) : this.#write('a batch', 'row/', applyBatch, options));
     fault.cancel();
     this.#run.counts.fullDisks += fault.hits;
   }
 
-  async #write(what: string, prefix: string, apply: Apply, mayFail = false): Promise<void> {
+  async #write(what: string, prefix: string, apply: Apply, { mayFail = false, meanwhile }: WriteOptions = {}): Promise<void> {
     const app = this.#app;
     const { program, db } = await app.instance();
     const write = app.timeline.begin(prefix);
-    const outcome = await app.call(program, what, async (env) => {
+    const attempt = async (env: Env): Promise<Outcome> => {
       try {
         await apply(db, write, env);
         return 'done';
@@ -83,7 +95,8 @@ export class Writer {
         if (mayFail && isExpected(error) && error.outcome === 'none') return 'none';
         throw error;
       }
-    });
+    };
+    const outcome = await app.call(program, what, attempt, meanwhile);
     this.#run.counts.tally(outcome ?? 'unknown');
     if (outcome === 'done') app.timeline.acknowledge();
     else if (outcome === 'none') app.timeline.reject();
