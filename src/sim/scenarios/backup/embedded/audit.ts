@@ -31,6 +31,10 @@ interface Restored extends RestoredBackup {
   readonly timeMs: number;
 }
 
+/** The files of a killed backup cause a warning until they are pruned. That warning neither is wrong, nor reports any other data. */
+const isSerious = (warning: string | undefined): warning is string =>
+  warning !== undefined && !/^[^;]*: \d+ files? of a backup that is unfinished[^;]*;[^;]*$/.test(warning);
+
 const wrong = (text: string): Violation => new Violation('restored-whole', text);
 
 /** All methods take the disk that has the target, and throw Violation. */
@@ -53,7 +57,7 @@ export class TimelineAudit {
       const at = pick<number | 'latest'>(this.#random, checkpointMs, 'latest');
       const { timeMs, warning } = await this.#restore(env, { at });
       if (timeMs < checkpointMs) throw wrong(`the log ends before its checkpoint ${checkpointMs}`);
-      if (warning !== undefined) throw wrong(`the restore of a complete log warns: ${warning}`);
+      if (isSerious(warning)) throw wrong(`the restore of a complete log warns: ${warning}`);
     });
   }
 
@@ -88,7 +92,7 @@ export class TimelineAudit {
         if (mayRefuse && hasCode(error, 'NOKV_INVALID')) return undefined;
         throw error;
       });
-      if (restored === undefined || restored.warning !== undefined) {
+      if (restored === undefined || isSerious(restored.warning)) {
         this.#run.counts.reportedRestores++;
       } else if (newestMs > restored.timeMs) {
         const difference = this.#timeline.differenceAt(newestMs, restored.rows);

@@ -45,8 +45,8 @@ export class Timeline {
   #current: Period;
   /** The write whose outcome is not known yet. */
   #pending: Period | undefined;
-  /** The time of the first power loss since the database was last read. */
-  #powerLostMs: number | undefined;
+  /** True if the power has failed since the database was last read. */
+  #hasLostPower = false;
   #writes = 0;
 
   constructor(random: Prng, nowMs: () => number) {
@@ -61,7 +61,7 @@ export class Timeline {
 
   /** True if `resolve` must be called before the next write. */
   get isInDoubt(): boolean {
-    return this.#pending !== undefined || this.#powerLostMs !== undefined;
+    return this.#pending !== undefined || this.#hasLostPower;
   }
 
   /** Draws the next write, whose keys begin with `prefix`. */
@@ -93,22 +93,24 @@ export class Timeline {
   }
 
   notePowerLoss(): void {
-    this.#powerLostMs ??= this.#nowMs();
+    this.#hasLostPower = true;
   }
 
   /** Learns from the rows of the database which writes have survived a fault. @throws Violation */
   resolve(rows: FoundRows): void {
     const has = (state: State): boolean => differencesOf(rows, state.rows).length === 0;
-    const [newest, powerLostMs] = [this.#pending ?? this.#current, this.#powerLostMs];
-    this.#powerLostMs = undefined;
+    const [newest, hasLostPower] = [this.#pending ?? this.#current, this.#hasLostPower];
+    this.#hasLostPower = false;
     if (has(newest.state)) return this.#continueWith(newest);
-    if (powerLostMs === undefined && has(this.#current.state)) return this.reject();
+    if (!hasLostPower && has(this.#current.state)) return this.reject();
     let state = newest.state.parent;
     while (state !== undefined && !has(state)) state = state.parent;
-    if (state === undefined || powerLostMs === undefined)
+    if (state === undefined || !hasLostPower)
       throw new Violation('outcomes', `after a fault, ${this.differenceAt(this.#nowMs(), rows)}`);
     this.losses++;
-    this.#continueWith(this.#add(state, powerLostMs));
+    // A log that had not read the lost writes continues as if they had never happened.
+    const { fromMs } = this.#periods.find((period) => period.state === state) as Period;
+    this.#continueWith(this.#add(state, fromMs));
   }
 
   /** Returns '' if the database may have had these rows within `slackMs` of a time. Otherwise it describes the difference. */

@@ -9,6 +9,7 @@ import { pick } from '../../../pick.js';
 import { isExpected } from '../../../retry.js';
 import type { SimRun } from '../../../run.js';
 import { encodeValue } from '../../../workloads/values.js';
+import { insist } from '../backup-host.js';
 import type { Application } from './application.js';
 import type { Write } from './timeline.js';
 
@@ -67,7 +68,7 @@ export class Writer {
   async failedWrite(): Promise<void> {
     if (!this.#run.plan.faults.includes('full')) return;
     // The fault must not strike a process that is opening the database.
-    await this.#app.instance();
+    const { program, db } = await this.#app.instance();
     const isIngest = this.#random.chance(1, 3);
     const fault = this.#app.machine.disk.injectFault({
       op: 'write',
@@ -81,6 +82,8 @@ export class Writer {
     await (isIngest ? this.ingest(options) : this.#write('a batch', 'row/', applyBatch, options));
     fault.cancel();
     this.#run.counts.fullDisks += fault.hits;
+    // If the fault has struck a flush, other calls fail with that error until the flush has been retried.
+    if (isIngest) await this.#app.call(program, 'a flush', (env) => insist(env, () => db.flush()));
   }
 
   async #write(what: string, prefix: string, apply: Apply, { mayFail = false, meanwhile }: WriteOptions = {}): Promise<void> {
