@@ -20,6 +20,7 @@ import { makeDurableDirectory, syncDirectoryNames } from '../files/durable-direc
 import {
   BACKUPS_NAME,
   bucketName,
+  CHANGES_DIRECTORY,
   CURRENT_NAME,
   CURRENT_TEMP_NAME,
   parseBucketName,
@@ -61,6 +62,7 @@ import { settledPath } from '../files/settled-path.js';
 import { hasSegmentHeader, mayBeLost } from './value-probe.js';
 import { manifestInit, Tree } from '../tree.js';
 import { replaySegments, type ReplayedSegment } from './wal-recovery.js';
+import { INDEX_NAME } from '../watch/index-file.js';
 import { loadRetention } from '../watch/retention-file.js';
 import { FORMAT_VERSION, FORMAT_VERSION_COMPATIBLE } from '../../log/format-version.js';
 import { writeAgain } from '../../base/files/write-whole.js';
@@ -335,13 +337,14 @@ function replayLogs(
   loaded: LoadedManifest,
   pool: ArenaPool,
 ): ReplayedSegment[] {
+  const index = env.fs.join(workdir, CHANGES_DIRECTORY, INDEX_NAME);
   const replayed = replaySegments(env, workdir, loaded.version, {
     kind: options.memtable,
     pool,
     checkHeader: (header) => checkManifestContinues(loaded, header),
-    // The watches of the members may stand in an empty segment. A flush adds it to the change history before the manifest drops it. The
+    // A watch token may name an empty segment. A flush adds it to the change history before the manifest drops it. The
     // recovery edit would drop it first, and a crash right after that edit would leave a gap.
-    keepsEmpty: options.multiProcess === true,
+    keepsEmpty: options.multiProcess === true || env.fs.stat(index) !== undefined,
   });
   for (const { valueLogs } of replayed) {
     for (const fileNumber of valueLogs.keys()) checkNamed(loaded, fileNumber);
