@@ -103,7 +103,8 @@ export class ChainWriter {
     const { header, bytes } = await chain.read(tip);
     await parts.store.discardUnfinished(chunkFolder(chain.id, folderOf(tip.number)), parts.signal);
     // The head is about to be replaced, but it may be the only proof that a full backup belongs to the chain (bases.ts).
-    if (chain.isHead(tip)) await put(parts, tip.name, bytes);
+    // Any other tip may not be durable, because its writer has stopped before the next head.
+    await put(parts, tip.name, bytes);
     const writer = new ChainWriter(parts, chain.id, header.point as LogPoint);
     writer.#number = tip.number + 1;
     writer.#previous = tip.sum;

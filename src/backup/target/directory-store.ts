@@ -91,6 +91,8 @@ export class DirectoryStore implements ObjectStore {
     const isMarker = path === this.pathOf(`${BACKUPS_NAME}.tmp`);
     const limit = isMarker ? this.limit && { ...this.limit, mode: 0o777 } : this.limit;
     await disk.call(signal, 'prepareDraft', path, limit);
+    // An earlier process may have created the target, and been killed before it synced the parents.
+    if (isMarker) await disk.call(signal, 'syncNames', this.directory);
     try {
       for (let at = 0; at === 0 || at < source.bytes; at += PIECE_BYTES) {
         const piece = await source.read(at, Math.min(PIECE_BYTES, source.bytes - at));
@@ -174,6 +176,8 @@ export class DirectoryStore implements ObjectStore {
     const release = (): Promise<void> => disk.cleanUp('unlock', id);
     try {
       await lockPatiently(() => disk.call(signal, 'lock', path, id), clock, log);
+      // A killed process may have left the folder or a record unsynced, and a follower relies on both without writing them.
+      if (folder !== '') await disk.call(signal, 'syncDirectory', this.directory);
       // A folder is restricted only now, so that a group which shares it can keep it.
       // The directory itself belongs to the user, and stays as it is.
       if (folder !== '' && limit !== undefined) await disk.call(signal, 'restrict', path, limit);

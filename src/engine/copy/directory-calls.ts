@@ -8,7 +8,7 @@ import { isSharedBeyond, restrictAccess } from '../../base/files/file-access.js'
 import { isStrayName } from '../../base/files/stray-names.js';
 import { writeWhole } from '../../base/files/write-whole.js';
 import { BlockCache } from '../cache/block-cache.js';
-import { makeDurableDirectory } from '../files/durable-directory.js';
+import { makeDurableDirectory, syncDirectoryNames } from '../files/durable-directory.js';
 import { LOCK_NAME } from '../files/file-names.js';
 import { TableReader } from '../sst/table-reader.js';
 import type { TableMeta } from '../table-meta.js';
@@ -157,6 +157,11 @@ export class DirectoryCalls {
 
   syncDirectory(directory: string): void {
     this.#fs.syncDirectory(directory);
+  }
+
+  /** Syncs the entries of a directory and of its ancestors in their parents. */
+  syncNames(directory: string): void {
+    syncDirectoryNames(this.#fs, directory);
   }
 
   /** Removes a file if it exists. The removal is not durable. */
