@@ -415,6 +415,30 @@ export const KNOWN_BUGS: readonly KnownBug[] = [
     ],
   },
   {
+    name: 'embedded backup: the log and a watch skip an ingest that the history has not retained',
+    scenario: 'embedded-backup',
+    breaks: ['restored-whole', 'watch'],
+    edits: [edit('engine/watch/sequence-ledger.ts', 'span.startSeq === ingestSeq', 'true')],
+  },
+  {
+    name: 'embedded backup: "latest" ignores the backups of the cluster after a migration',
+    scenario: 'embedded-backup',
+    breaks: ['restored-whole'],
+    edits: [
+      edit(
+        'backup/log/newer-data.ts',
+        '!isOlder(one)',
+        '!isOlder(one) && isSameSource(one.source, chain.source)',
+      ),
+    ],
+  },
+  {
+    name: 'embedded backup: a crash during recovery loses an empty segment, and the history with it',
+    scenario: 'embedded-backup',
+    breaks: ['history-kept'],
+    edits: [edit('engine/recovery/recovery.ts', 'env.fs.stat(index) !== undefined', 'false')],
+  },
+  {
     name: 'migration: the cluster serves the times before it, whose history it never had',
     breaks: ['migrated-whole'],
     edits: [edit('migrate/init.ts', 'migratedAt(region.nowMs)', 'migratedAt(0)')],

@@ -1,6 +1,7 @@
 import { expect, it } from 'vitest';
 import { FAULT_KINDS } from '../../../src/sim/plan.js';
 import { runSeeds } from '../../../src/sim/run-seeds.js';
+import { EMBEDDED_BACKUP } from '../../../src/sim/scenarios/backup/embedded/embedded-backup.js';
 
 it('restores backups and points in time exactly', { timeout: 600_000 }, async () => {
   const settings = { scenario: 'backup', seed: 1, seeds: 4, faults: FAULT_KINDS, stormMs: 20_000 };
@@ -23,3 +24,21 @@ it('restores one history of a cluster that was rolled back', { timeout: 600_000 
   expect(counts.oldImages).toBeGreaterThan(0);
   expect(counts.clones).toBeGreaterThan(0);
 });
+
+it(
+  'restores an embedded database after pauses, ingests and a migration',
+  { timeout: 600_000 },
+  async () => {
+    const settings = {
+      scenario: 'embedded-backup',
+      seed: 1,
+      seeds: 4,
+      faults: FAULT_KINDS,
+      stormMs: 20_000,
+    };
+    const { failure, counts, hash } = await runSeeds(settings);
+    expect(failure).toBeUndefined();
+    expect(EMBEDDED_BACKUP.mustCount?.filter((name) => counts[name] === 0)).toEqual([]);
+    expect((await runSeeds({ ...settings, seed: 4, seeds: 1 })).hash).toBe(hash);
+  },
+);

@@ -101,7 +101,12 @@ export class Application {
   }
 
   /** Returns the result of `work`, or undefined if the process dies first. `meanwhile` runs after a few events. @throws Violation */
-  async call<T>(program: Program, what: string, work: (env: Env) => Promise<T>, meanwhile?: () => Promise<void>): Promise<T | undefined> {
+  async call<T>(
+    program: Program,
+    what: string,
+    work: (env: Env) => Promise<T>,
+    meanwhile?: () => Promise<void>,
+  ): Promise<T | undefined> {
     const task = this.start(program, what, work);
     const isOver = (): boolean => task.isDone || program.process.isDead;
     if (meanwhile !== undefined) {
@@ -159,7 +164,11 @@ export class Application {
     const program = this.machine.start(this.isShared ? 'member' : 'program');
     program.env.fs.beforeChange = (what) => this.#onStep(program, what);
     const options = { ...this.#options, multiProcess: this.isShared };
-    const db = await this.call(program, 'open', (env) => options.multiProcess ? openMember(env, WORKDIR, options) : openFor(env, WORKDIR, options, (core) => new Db(env, core.workdir, core.options, core)));
+    const db = await this.call(program, 'open', (env) =>
+      options.multiProcess
+        ? openMember(env, WORKDIR, options)
+        : openFor(env, WORKDIR, options, (core) => new Db(env, core.workdir, core.options, core)),
+    );
     if (db !== undefined) this.#instances.push({ program, db });
   }
 }

@@ -33,7 +33,8 @@ interface Restored extends RestoredBackup {
 
 /** The files of a killed backup cause a warning until they are pruned. That warning neither is wrong, nor reports any other data. */
 const isSerious = (warning: string | undefined): warning is string =>
-  warning !== undefined && !/^[^;]*: \d+ files? of a backup that is unfinished[^;]*;[^;]*$/.test(warning);
+  warning !== undefined &&
+  !/^[^;]*: \d+ files? of a backup that is unfinished[^;]*;[^;]*$/.test(warning);
 
 const wrong = (text: string): Violation => new Violation('restored-whole', text);
 
@@ -97,7 +98,9 @@ export class TimelineAudit {
       } else if (newestMs > restored.timeMs) {
         const difference = this.#timeline.differenceAt(newestMs, restored.rows);
         if (difference === '') return;
-        throw wrong(`"latest" silently ends ${newestMs - restored.timeMs} ms before the target does, and ${difference}`);
+        throw wrong(
+          `"latest" silently ends ${newestMs - restored.timeMs} ms before the target does, and ${difference}`,
+        );
       }
     });
   }
@@ -121,7 +124,8 @@ export class TimelineAudit {
     const db = await openDb(env, RESTORED, { ...ENGINE, readOnly: true });
     const rows = await scanRows(db.scan());
     const timeMs = result.atMs ?? result.createdMs;
-    if (typeof choice.at === 'number' && timeMs !== choice.at) throw wrong(`${what} names ${timeMs}`);
+    if (typeof choice.at === 'number' && timeMs !== choice.at)
+      throw wrong(`${what} names ${timeMs}`);
     const slackMs = result.cluster === undefined ? 0 : CLOCK_SLACK_MS;
     const difference = this.#timeline.differenceAt(timeMs, rows, slackMs);
     if (difference !== '') throw wrong(`${what} is not the database at ${timeMs}: ${difference}`);

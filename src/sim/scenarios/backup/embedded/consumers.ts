@@ -126,7 +126,9 @@ export class Watcher implements Consumer {
   }
 
   async #open(instance: Instance): Promise<void> {
-    this.#app.start(instance.program, `a watch after ${this.#token ?? 'now'}`, () => this.#watch(instance));
+    this.#app.start(instance.program, `a watch after ${this.#token ?? 'now'}`, () =>
+      this.#watch(instance),
+    );
     await this.#run.pass(0);
   }
 
@@ -134,7 +136,10 @@ export class Watcher implements Consumer {
     do {
       await this.start();
       const { changes } = this.#app.timeline;
-      await this.#run.pass(STEP_MS_MAX, () => !this.#isRunning || this.#changes.at(-1) === changes.at(-1));
+      await this.#run.pass(
+        STEP_MS_MAX,
+        () => !this.#isRunning || this.#changes.at(-1) === changes.at(-1),
+      );
       if (this.#isRunning) this.#mustHave(changes);
     } while (this.#gone !== undefined);
   }

@@ -35,7 +35,8 @@ export const EMBEDDED_BACKUP: Scenario = {
     const audit = new TimelineAudit(run, app.timeline);
     await new EmbeddedOperator(run, app, audit).run();
     for (const name of ['changes', 'backups', 'restores'] as const)
-      if (run.counts[name] === 0) throw new Violation('progress', `a run without ${name} proves nothing`);
+      if (run.counts[name] === 0)
+        throw new Violation('progress', `a run without ${name} proves nothing`);
     await backUpAsCluster(run, app, audit);
   },
 };

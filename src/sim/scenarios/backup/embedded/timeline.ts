@@ -70,7 +70,10 @@ export class Timeline {
     const number = ++this.#writes;
     const drawn = new Map<string, Value>([[`${prefix}last`, `${number}`]]);
     for (let i = random.below(pick(random, 3, KEYS)); i > 0; i--)
-      drawn.set(`${prefix}${random.below(KEYS)}`, random.chance(1, 5) ? undefined : `${number}.${i}`);
+      drawn.set(
+        `${prefix}${random.below(KEYS)}`,
+        random.chance(1, 5) ? undefined : `${number}.${i}`,
+      );
     const write = [...drawn].sort(([a], [b]) => (a < b ? -1 : 1));
     const rows = new Map(parent.rows);
     for (const [key, value] of write) {

@@ -86,7 +86,12 @@ export class Writer {
     if (isIngest) await this.#app.call(program, 'a flush', (env) => insist(env, () => db.flush()));
   }
 
-  async #write(what: string, prefix: string, apply: Apply, { mayFail = false, meanwhile }: WriteOptions = {}): Promise<void> {
+  async #write(
+    what: string,
+    prefix: string,
+    apply: Apply,
+    { mayFail = false, meanwhile }: WriteOptions = {},
+  ): Promise<void> {
     const app = this.#app;
     const { program, db } = await app.instance();
     const write = app.timeline.begin(prefix);
