@@ -418,7 +418,10 @@ export const KNOWN_BUGS: readonly KnownBug[] = [
     name: 'embedded backup: the log and a watch skip an ingest that the history has not retained',
     scenario: 'embedded-backup',
     breaks: ['restored-whole', 'watch'],
-    edits: [edit('engine/watch/sequence-ledger.ts', 'span.startSeq === ingestSeq', 'true')],
+    edits: [
+      edit('engine/external/ingest.ts', 'history.mayHaveTokens', 'history.isOn'),
+      edit('engine/watch/sequence-ledger.ts', 'span.startSeq === ingestSeq', 'true'),
+    ],
   },
   {
     name: 'embedded backup: "latest" ignores the backups of the cluster after a migration',
