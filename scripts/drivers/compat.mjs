@@ -6,10 +6,10 @@
  * It takes each release from the git history. It compares the commands, flags and variables, compiles programs that it generates from
  * the release's declarations, and runs the release's own tests and examples.
  *
- * A break is accepted only if another release conflicts with it, or if it concerns a private member. compat/releases.mjs and
- * compat/known-programs.mjs give the reason for each, and the driver fails when one no longer occurs. Add each new release to the first.
+ * A break is accepted only if another release conflicts with it, or if it concerns a private member. compat/selected-tests.mjs and
+ * compat/known-programs.mjs give the reason for each, and the driver fails when one no longer occurs.
  *
- *   --release COMMIT   checks only this release
+ *   --release NAME     checks only the release with this version or commit
  *   --only PART        runs only "commands", "types" or "tests"
  *   --short            leaves out the client's tests on a released cluster, as the long tier does
  *   --keep             keeps the extracted releases and the generated programs, and prints their directory
@@ -22,9 +22,9 @@ import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { builtCheckout } from './chaos/flags.mjs';
 import { checkCommands } from './compat/check-commands.mjs';
-import { RELEASES } from './compat/releases.mjs';
 import { runReleasedTests } from './compat/released-tests.mjs';
-import { extractSources } from '../lib/releases.mjs';
+import { SELECTED_TESTS } from './compat/selected-tests.mjs';
+import { extractSources, isAtLeast, releaseOf, RELEASES } from '../lib/releases.mjs';
 import { flagsOf, orUsage } from '../lib/usage.mjs';
 
 const ROOT = fileURLToPath(new URL('../..', import.meta.url));
@@ -45,18 +45,18 @@ const releases = orUsage(import.meta.url, () => {
   builtCheckout(ROOT);
   if (![undefined, 'commands', 'types', 'tests'].includes(flags.only))
     throw new RangeError('--only must be commands, types or tests');
-  const chosen = RELEASES.filter(({ commit }) => commit === (flags.release ?? commit));
-  if (chosen.length === 0)
-    throw new RangeError(
-      `--release must be one of ${RELEASES.map(({ commit }) => commit).join(', ')}`,
-    );
+  const promised = RELEASES.filter((release) => isAtLeast(release, '0.3')).reverse();
+  const chosen = flags.release === undefined ? promised : [releaseOf(flags.release, promised)];
   symlinkSync(join(ROOT, 'node_modules'), join(scratch, 'node_modules'));
   return chosen.map((release) => {
+    const tests = SELECTED_TESTS.find(({ version }) => version === release.version);
+    if (tests === undefined)
+      throw new RangeError(`compat/selected-tests.mjs has no entry for ${release.version}`);
     const folder = join(scratch, release.commit);
     mkdirSync(folder);
     extractSources(release.commit, folder);
     symlinkSync(join(ROOT, 'node_modules'), join(folder, 'node_modules'));
-    return { folder, ...release, ...(flags.short && { clientTests: [] }) };
+    return { folder, ...release, ...tests, ...(flags.short && { clientTests: [] }) };
   });
 });
 

@@ -7,37 +7,29 @@
  *
  * New nodes first open the workdirs of a killed old cluster. Then the old cluster is upgraded node by node under the workloads of the chaos
  * test, two nodes go back and forth, and the cluster version is raised if this build has a newer one. From 0.6.0 on, this build also
- * restores and continues the release's backups. Every result must be exact. The load meets only orderly restarts and single kills,
- * because 880dfc0 gives wrong results under lost replies and after a restart of all nodes.
+ * restores and continues the release's backups, and from 0.7.0 on its indexes. Every result must be exact. The load meets only orderly
+ * restarts and single kills, because 0.4 gives wrong results under lost replies and after a restart of all nodes.
  *
- *   --from COMMIT   the release: 880dfc0 (the default), 70023639, which is 0.5.0, or 435c568f, which is 0.6.0
+ *   --from NAME     the version or commit of a release in scripts/lib/releases.mjs, default 0.4
  *   --old DIR       a built checkout of that release, to use instead
  *   --short         upgrades only one store, one PD member and one gateway under load
  *   --pause-ms N    the mean pause of a worker between two operations, default 400
  */
 import { ROOT } from '../lib/nokv.mjs';
-import { buildOf } from '../lib/releases.mjs';
+import { buildOf, releaseOf, RELEASES } from '../lib/releases.mjs';
 import { orUsage } from '../lib/usage.mjs';
 import { builtCheckout, integer, runDriver, settingsOf, text, toggle } from './chaos/flags.mjs';
 
-/** The version of the clusters that each release creates. */
-const CLUSTER_VERSIONS = new Map([
-  ['880dfc0', 1],
-  ['70023639', 2],
-  ['435c568f', 3],
-]);
-
 const { from, old, short, ...settings } = settingsOf(import.meta.url, {
-  from: text('880dfc0'),
+  from: text('0.4'),
   old: text(),
   short: toggle(),
   pauseMs: integer(400, 0, 2000),
 });
 const release = orUsage(import.meta.url, () => {
   builtCheckout(ROOT);
-  const oldVersion = CLUSTER_VERSIONS.get(from);
-  if (oldVersion === undefined)
-    throw new RangeError(`--from must be ${[...CLUSTER_VERSIONS.keys()].join(' or ')}`);
-  return { oldVersion, oldBuild: builtCheckout(old ?? buildOf(from)) };
+  const withCluster = RELEASES.filter(({ clusterVersion }) => clusterVersion > 0);
+  const oldRelease = releaseOf(from, withCluster);
+  return { oldRelease, oldBuild: builtCheckout(old ?? buildOf(oldRelease.commit)) };
 });
 await runDriver('upgrade/upgrade-test.ts', { ...settings, ...release, isShort: short });

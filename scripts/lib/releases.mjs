@@ -1,4 +1,7 @@
-/** Takes released commits from the git history: their sources, or a build, which is kept in the ignored folder `.cache/builds`. */
+/**
+ * Lists the releases, and takes them from the git history: their sources, or a build, which is kept in the ignored folder `.cache/builds`.
+ * Drivers and tests name a release by its version, and get its commit here. releases.d.mts describes the fields.
+ */
 import { execFileSync, spawnSync } from 'node:child_process';
 import {
   existsSync,
@@ -18,9 +21,35 @@ import { fileURLToPath } from 'node:url';
 const ROOT = fileURLToPath(new URL('../..', import.meta.url));
 const BUILDS = join(ROOT, '.cache/builds');
 
+/** The latest release comes first. A test compares the table of versions in docs/operations/upgrading.md with this list. */
+export const RELEASES = [
+  { version: '0.7.0', commit: '6d7a771e', reports: '0.6.0', clusterVersion: 3 },
+  { version: '0.6.0', commit: '435c568f', reports: '0.6.0', clusterVersion: 3 },
+  { version: '0.5.0', commit: '70023639', reports: '0.5.0', clusterVersion: 2 },
+  { version: '0.4', commit: '880dfc0', reports: '0.0.0', clusterVersion: 1 },
+  { version: '0.3', commit: 'a603e5d', reports: '0.0.0', clusterVersion: 0 },
+  { version: '0.2', commit: '0b45438', reports: '0.0.0', clusterVersion: 0 },
+  { version: '0.1', commit: '1a77a8e', reports: '0.0.0', clusterVersion: 0 },
+];
+
+/** Returns the release with this version or commit. Throws a RangeError if `choices` has none. */
+export function releaseOf(name, choices = RELEASES) {
+  const release = choices.find(({ version, commit }) => name === version || name === commit);
+  if (release !== undefined) return release;
+  const versions = choices.map(({ version }) => version).join(', ');
+  throw new RangeError(`the release must be one of ${versions}, not ${name}`);
+}
+
+/** True if `release` is the release `version` or a later one. */
+export const isAtLeast = (release, version) =>
+  RELEASES.indexOf(releaseOf(release.version)) <= RELEASES.indexOf(releaseOf(version));
+
+/** False in a shallow clone or a source archive, which lack the history. */
+export const isInClone = (commit) =>
+  spawnSync('git', ['cat-file', '-e', `${commit}^{commit}`], { cwd: ROOT }).status === 0;
+
 function requireCommit(commit) {
-  if (spawnSync('git', ['cat-file', '-e', `${commit}^{commit}`], { cwd: ROOT }).status === 0)
-    return;
+  if (isInClone(commit)) return;
   throw new RangeError(
     `commit ${commit} is not in this clone: fetch the history with "git fetch --unshallow"`,
   );

@@ -1,18 +1,14 @@
 /** The rows about older releases in the table "Other writers" of docs/internals/indexes.md. */
 import { execFileSync } from 'node:child_process';
 import { join } from 'node:path';
-import { pathToFileURL } from 'node:url';
 import { expect } from 'vitest';
+import { buildOf } from '../../scripts/lib/releases.mjs';
 import { open } from '../../src/index.js';
-import { ROOT } from '../cli/spawn.js';
 import { temporaryDirectory } from '../env/temp-directory.js';
 import { defineUsers, EMAIL, putUsers, type Users } from '../indexes/fixture.js';
 
-const RELEASES = pathToFileURL(join(ROOT, 'scripts/lib/releases.mjs')).href;
-
 /** Uses the build that the upgrade driver has left in the cache. */
 export async function expectReleaseToKeepIndexes(commit: string): Promise<void> {
-  const { buildOf } = (await import(RELEASES)) as { buildOf: (commit: string) => string };
   const build = buildOf(commit);
   const home = temporaryDirectory();
   const [workdir, copy, file] = [join(home, 'db'), join(home, 'copy'), join(home, 'all.jsonl')];

@@ -1,26 +1,24 @@
-import { spawnSync } from 'node:child_process';
 import { expect, it } from 'vitest';
-import { ROOT } from '../cli/spawn.js';
-import { hasOptional } from '../requires.js';
+import { releaseOf, RELEASES } from '../../scripts/lib/releases.mjs';
+import { hasRelease } from './has-release.js';
 import { expectReleaseToKeepIndexes } from './released-writers.js';
 import { DRIVER_TIMEOUT, runDriver } from './run-driver.js';
 
-// These are the oldest release with a cluster, and the latest one, which has the cluster version of this build.
-for (const [commit, ...flags] of [['880dfc0'], ['435c568f', '--short']]) {
-  // The driver builds the release from the history, which a shallow clone or a source archive does not have.
-  const found = spawnSync('git', ['cat-file', '-e', `${commit}^{commit}`], { cwd: ROOT });
-  it.runIf(hasOptional(`commit ${commit}`, found.status === 0))(
-    `a cluster of release ${commit} is upgraded under load`,
+// These are the oldest release with a cluster, the oldest one whose change logs the driver checks, and the latest one.
+const UPGRADES = [['0.4'], ['0.6.0', '--short'], [RELEASES[0].version, '--short']] as const;
+
+for (const [version, ...flags] of UPGRADES) {
+  it.runIf(hasRelease(version))(
+    `a cluster of release ${version} is upgraded under load`,
     DRIVER_TIMEOUT,
     async () => {
-      expect(await runDriver(`upgrade --from ${commit}`, ...flags)).toContain('upgrade: passed');
+      expect(await runDriver(`upgrade --from ${version}`, ...flags)).toContain('upgrade: passed');
     },
   );
 }
 
-const latest = spawnSync('git', ['cat-file', '-e', '435c568f^{commit}'], { cwd: ROOT });
-it.runIf(hasOptional('commit 435c568f', latest.status === 0))(
-  'release 435c568f treats a defined collection as documented',
+it.runIf(hasRelease('0.6.0'))(
+  'release 0.6.0 treats a defined collection as documented',
   DRIVER_TIMEOUT,
-  () => expectReleaseToKeepIndexes('435c568f'),
+  () => expectReleaseToKeepIndexes(releaseOf('0.6.0').commit),
 );

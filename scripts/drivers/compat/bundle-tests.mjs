@@ -4,7 +4,7 @@
  */
 import { readFileSync, writeFileSync } from 'node:fs';
 import { createRequire } from 'node:module';
-import { basename, join, relative } from 'node:path';
+import { join, relative } from 'node:path';
 import { build } from 'esbuild';
 
 /** The files of the package that the tests of examples need. The docs are those of the release. */
@@ -13,11 +13,13 @@ const PACKED = ['package.json', 'README.md', 'docs', 'bin', 'dist', 'entry', 'oc
 /** Returns functions that rewrite the released modules, by path. `client` holds those that the stores of a release can run with. */
 export async function replacementsOf(root, scratch) {
   const require = createRequire(import.meta.url);
-  // The simulated executor must run the jobs of this build, which the package does not export.
-  const jobs = join(scratch, 'jobs.cjs');
+  // The simulated threads must run the jobs and the owner of this build, which the package does not export.
+  const threads = join(scratch, 'threads.cjs');
+  const contents =
+    "export * from './engine/jobs.ts'; export { runOwner } from './members/owner/owner.ts';";
   await build({
-    entryPoints: [join(root, 'src/engine/jobs.ts')],
-    outfile: jobs,
+    stdin: { contents, resolveDir: join(root, 'src') },
+    outfile: threads,
     bundle: true,
     platform: 'node',
     logLevel: 'error',
@@ -38,8 +40,13 @@ export async function replacementsOf(root, scratch) {
     'src/keyv/index.ts': () => exportsOf(entry('keyv')),
     'src/level/index.ts': () => exportsOf(entry('level')),
     'src/api/open.ts': () => exportsOf(entry('index'), ['openWithEnv as openDb']),
+    'src/api/open-bytes.ts': () => exportsOf(entry('index'), ['openWithEnv as openBytes']),
     'src/engine/db.ts': () => exportsOf(entry('index'), ['openWithEnv as openDb']),
-    'src/engine/jobs.ts': () => exportsOf(jobs),
+    'src/engine/jobs.ts': () => exportsOf(threads),
+    'src/members/owner/owner.ts': () => exportsOf(threads, ['runOwner']),
+    // A released store needs the released engine, so only the client's tests can start one.
+    'test/simulated-cluster.ts': () =>
+      'export const startCluster = undefined, timesOf = undefined;',
     // These private classes extend the released engine. Only an excused test imports them.
     'src/api/db.ts': () => 'export const Db = undefined;',
     'src/api/typed-db.ts': () => 'export const TypedDb = undefined;',
@@ -49,6 +56,8 @@ export async function replacementsOf(root, scratch) {
   };
   return { client, all: { ...client, ...embedded } };
 }
+
+const bundleNameOf = (test) => test.replaceAll('/', '-');
 
 /** Returns the paths of the test files for vitest. Each only imports its bundle, which Node then loads directly. */
 export async function bundleTests(folder, tests, replacements) {
@@ -64,7 +73,7 @@ export async function bundleTests(folder, tests, replacements) {
   await build({
     entryPoints: tests.map((name) => ({
       in: join(folder, `test/${name}.test.ts`),
-      out: basename(name),
+      out: bundleNameOf(name),
     })),
     outdir,
     bundle: true,
@@ -78,7 +87,7 @@ export async function bundleTests(folder, tests, replacements) {
   });
   return tests.map((name) => {
     const file = join(folder, `test/${name}.test.mjs`);
-    writeFileSync(file, `import ${JSON.stringify(join(outdir, `${basename(name)}.js`))};\n`);
+    writeFileSync(file, `import ${JSON.stringify(join(outdir, `${bundleNameOf(name)}.js`))};\n`);
     return file;
   });
 }

@@ -43,12 +43,12 @@ export async function checkCommands(root, releases) {
   const variables = join(root, 'src/cli/flags/variables.ts');
   const { SHARED_VARIABLES } = await tsImport(variables, import.meta.url);
   const current = commandsOf(root);
-  return releases.flatMap(({ commit, folder }) => {
+  return releases.flatMap(({ version, folder }) => {
     const released = Object.entries(commandsOf(folder));
-    console.log(`${commit}: ${released.length} commands compared`);
+    console.log(`${version}: ${released.length} commands compared`);
     return released.flatMap(([id, command]) =>
       breaksOfCommand(command, current[id], SHARED_VARIABLES).map(
-        (text) => `${commit}: nokv ${id.replace(':', ' ')} ${text}`,
+        (text) => `${version}: nokv ${id.replace(':', ' ')} ${text}`,
       ),
     );
   });

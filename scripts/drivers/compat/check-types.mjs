@@ -63,7 +63,7 @@ function packageOf(folder, types) {
 }
 
 /** Writes the declarations as the release's build did, but without checking its sources, and returns the release with its programs. */
-function withPrograms(root, { commit, folder }) {
+function withPrograms(root, { version, folder }) {
   const outDir = join(folder, 'declarations');
   const released = packageOf(folder, outDir);
   const compilerOptions = { outDir, emitDeclarationOnly: true, noCheck: true, stripInternal: true };
@@ -77,10 +77,10 @@ function withPrograms(root, { commit, folder }) {
   if (messages.length > 0) throw new Error(messages.join('\n'));
   const generated = generatePrograms(outDir, released.imports, released.paths);
   return {
-    commit,
+    version,
     folder,
     released,
-    programs: [...Object.entries(WRITTEN_PROGRAMS[commit] ?? {}), ...generated],
+    programs: [...Object.entries(WRITTEN_PROGRAMS[version] ?? {}), ...generated],
   };
 }
 
@@ -107,30 +107,30 @@ function errorsOf(root, folder, { entries, imports, paths }, programs) {
 }
 
 /** `errors` holds the programs that this build refuses. */
-function breaksOf(root, { commit, folder, released, programs }, errors) {
-  const written = WRITTEN_PROGRAMS[commit] ?? {};
+function breaksOf(root, { version, folder, released, programs }, errors) {
+  const written = WRITTEN_PROGRAMS[version] ?? {};
   const suspects = programs.filter(([name, code]) => errors.has(code) || name in written);
   const invalid = errorsOf(root, folder, released, suspects);
-  const accepted = ACCEPTED_BREAKS.filter(({ releases }) => releases.includes(commit));
+  const accepted = ACCEPTED_BREAKS.filter(({ releases }) => releases.includes(version));
   const unused = new Set(accepted);
   const breaks = [];
   for (const [name, code] of suspects) {
     if (invalid.has(code) && name in written)
-      breaks.push(`${commit} refuses its own program "${name}": ${invalid.get(code)}`);
+      breaks.push(`${version} refuses its own program "${name}": ${invalid.get(code)}`);
     if (invalid.has(code) || !errors.has(code)) continue;
     const known = accepted.find(({ names }) => names.test(name));
     unused.delete(known);
     if (known === undefined)
-      breaks.push(`${commit}: ${name}\n${code.slice(0, 400)}\n${errors.get(code)}`);
+      breaks.push(`${version}: ${name}\n${code.slice(0, 400)}\n${errors.get(code)}`);
   }
   if (invalid.size > INVALID_SHARE_MAX * programs.length)
-    breaks.push(`${commit} refuses ${invalid.size} of ${programs.length} programs`);
+    breaks.push(`${version} refuses ${invalid.size} of ${programs.length} programs`);
   console.log(
-    `${commit}: ${programs.filter(([, code]) => !errors.has(code)).length} programs compile`,
+    `${version}: ${programs.filter(([, code]) => !errors.has(code)).length} programs compile`,
   );
   return [
     ...breaks,
-    ...[...unused].map(({ names }) => `${commit}: no program that matches ${names} breaks`),
+    ...[...unused].map(({ names }) => `${version}: no program that matches ${names} breaks`),
   ];
 }
 

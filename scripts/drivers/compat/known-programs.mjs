@@ -2,7 +2,7 @@
 
 /** Expressions by release and name. Each must compile with its release. */
 export const WRITTEN_PROGRAMS = {
-  '880dfc0': {
+  0.4: {
     'read options on both shapes': `(x: nokv.Db, options: client.ClusterReadOptions) => x.get('a', options)`,
     'scan options on both shapes': `(x: nokv.Db, options: client.ClusterScanOptions) => x.scan(options)`,
     'compression for a table': `(x: nokv.Db) => nokv.openTableWriter('t', { compression: x.options.compression })`,
@@ -10,7 +10,7 @@ export const WRITTEN_PROGRAMS = {
     'other operations have a start': `(x: nokv.BatchInput) => (x.type === 'put' || x.type === 'del' ? x.key : x.start)`,
   },
   // Restoring one of the accepted breaks would break one of these programs.
-  70023639: {
+  '0.5.0': {
     'compression may be auto': `(x: nokv.Db) => x.options.compression === 'auto'`,
     'Compression has two members': `(): Record<nokv.Compression, number> => ({ none: 0, lz4: 1 })`,
     'a client has snapshots': `async (x: client.ClusterClient) => (await x.snapshot()).close()`,
@@ -22,39 +22,39 @@ export const WRITTEN_PROGRAMS = {
   },
 };
 
-const BEFORE_0_5 = ['a603e5d', '880dfc0'];
+const BEFORE_0_5 = ['0.3', '0.4'];
 
 /** A break is accepted only if another release conflicts with the program. docs/operations/upgrading.md lists the fixes for users. */
 export const ACCEPTED_BREAKS = [
   // Conflicts with 'compression may be auto' beside 'Compression has two members'.
   { releases: BEFORE_0_5, names: /^read \w+\.(Level)?(Open)?Options\.compression$/ },
   // Conflicts with 'a client has snapshots'.
-  { releases: ['880dfc0'], names: /^snapshot tells the shapes apart$/ },
+  { releases: ['0.4'], names: /^snapshot tells the shapes apart$/ },
   // Conflicts with 'a batch may add'.
   { releases: BEFORE_0_5, names: /^narrow nokv\.BatchInput$/ },
   // Conflicts with 'only a range has a start'.
-  { releases: ['880dfc0'], names: /^other operations have a start$/ },
+  { releases: ['0.4'], names: /^other operations have a start$/ },
   // 'a call has a codec' needs a generic overload, and 'a call on either shape' a plain one.
   // TypeScript infers no parameter types from such a pair.
   {
-    releases: ['880dfc0'],
+    releases: ['0.4'],
     names:
       /^wrap client\.(Cluster|Typed)\w+\.(get|getMany|has|scan|put|del|deleteRange|batch|count|estimate|clear|watch)$/,
   },
-  // The embedded calls got the same overloads in 880dfc0.
+  // The embedded calls got the same overloads in 0.4.
   {
-    releases: ['a603e5d'],
+    releases: ['0.3'],
     names:
       /^wrap nokv\.(Db|Transaction)\.(get|getMany|has|scan|put|del|deleteRange|batch|iterator|versions)$/,
   },
   // Programs for later releases compare with the added error codes, and with the verdict `watched`.
   { releases: BEFORE_0_5, names: /^narrow nokv\.NokvErrorCode$/ },
-  { releases: ['a603e5d'], names: /^read nokv\.SegmentReport\.verdict$/ },
-  // Programs for 880dfc0 read the options that it added to `db.options` as numbers, so those cannot be optional.
-  { releases: ['a603e5d'], names: /^implement nokv\.Options$/ },
+  { releases: ['0.3'], names: /^read nokv\.SegmentReport\.verdict$/ },
+  // Programs for 0.4 read the options that it added to `db.options` as numbers, so those cannot be optional.
+  { releases: ['0.3'], names: /^implement nokv\.Options$/ },
   // A file system for an earlier release lacks this method, so it must be optional.
-  { releases: ['70023639'], names: /^(call|wrap) nokv\.Fs\.syncDirectoryLater$/ },
+  { releases: ['0.5.0'], names: /^(call|wrap) nokv\.Fs\.syncDirectoryLater$/ },
   // Only the library uses these undocumented members: `run` in its retry loop, and `questions` for the pending calls of a watch.
   { releases: BEFORE_0_5, names: /^(call|wrap) \w+\.(Cluster)?Transaction\.run$/ },
-  { releases: ['880dfc0'], names: /^read client\.ClusterWatch\.questions$/ },
+  { releases: ['0.4'], names: /^read client\.ClusterWatch\.questions$/ },
 ];

@@ -11,7 +11,7 @@ import {
 import { dirname, join } from 'node:path';
 import { tsImport } from 'tsx/esm/api';
 import { bundleTests, replacementsOf } from './bundle-tests.mjs';
-import { SKIPPED } from './releases.mjs';
+import { SKIPPED } from './selected-tests.mjs';
 
 const VITEST_OPTIONS = {
   maxWorkers: 1,
@@ -33,7 +33,7 @@ function installBuild(root, folder) {
 }
 
 /** Returns the breaks in vitest's results for the files of one release. */
-function breaksOf({ commit, tests, clientTests = [], excused }, files) {
+function breaksOf({ version, tests, clientTests = [], excused }, files) {
   const breaks = [];
   const unused = new Set(Object.keys(excused));
   const wanted = tests.length + clientTests.length;
@@ -41,26 +41,26 @@ function breaksOf({ commit, tests, clientTests = [], excused }, files) {
     file.assertionResults.some(({ status }) => status === 'passed'),
   );
   if (ran.length !== wanted)
-    breaks.push(`${commit}: only ${ran.length} of ${wanted} files have a test that passes`);
+    breaks.push(`${version}: only ${ran.length} of ${wanted} files have a test that passes`);
   for (const { name, message, assertionResults } of files) {
-    if (message) breaks.push(`${commit}: ${name}: ${message}`);
+    if (message) breaks.push(`${version}: ${name}: ${message}`);
     for (const { status, title, fullName, failureMessages } of assertionResults) {
       if (status !== 'failed') continue;
       if (title in excused) unused.delete(title);
-      else breaks.push(`${commit}: ${fullName}\n${failureMessages.join('\n').slice(0, 1500)}`);
+      else breaks.push(`${version}: ${fullName}\n${failureMessages.join('\n').slice(0, 1500)}`);
     }
   }
   const passed = files
     .flatMap((file) => file.assertionResults)
     .filter(({ status }) => status === 'passed');
-  console.log(`${commit}: ${passed.length} tests pass`);
+  console.log(`${version}: ${passed.length} tests pass`);
   return [
     ...breaks,
-    ...[...unused].map((title) => `${commit}: the excused test does not fail: ${title}`),
+    ...[...unused].map((title) => `${version}: the excused test does not fail: ${title}`),
   ];
 }
 
-function breaksOfPrograms({ commit, folder, programs = [] }) {
+function breaksOfPrograms({ version, folder, programs = [] }) {
   return programs.flatMap((program) => {
     const cwd = join(folder, dirname(program));
     const { status, stdout, stderr } = spawnSync(process.execPath, [join(folder, program)], {
@@ -71,7 +71,7 @@ function breaksOfPrograms({ commit, folder, programs = [] }) {
     const isShown = page.includes(`\`\`\`text\n${stdout.replaceAll(/^ +/gm, '')}\`\`\``);
     return status === 0 && isShown
       ? []
-      : [`${commit}: ${program} does not print what its README shows\n${stdout}${stderr}`];
+      : [`${version}: ${program} does not print what its README shows\n${stdout}${stderr}`];
   });
 }
 
@@ -111,8 +111,8 @@ export async function runReleasedTests(root, scratch, releases) {
   });
   if (!existsSync(report)) return [`vitest wrote no report:\n${stdout}${stderr}`];
   const { testResults } = JSON.parse(readFileSync(report, 'utf8'));
-  // The JSON report leaves out errors that are thrown outside of all tests.
-  const unhandled = stderr.match(/Unhandled Errors[^]*/) ?? [];
+  // The JSON report leaves out errors that are thrown outside of all tests, such as those of a `beforeAll`.
+  const unhandled = stderr.match(/(?:Failed Suites|Unhandled Errors)[^]*/) ?? [];
   const filesOf = ({ folder }) => testResults.filter(({ name }) => name.startsWith(folder));
   return [
     ...releases.flatMap((release) => [

@@ -4,11 +4,11 @@ import { join } from 'node:path';
 
 /** Manifests, logs and value-log segments all have their version as a u16 at this offset. */
 const VERSION_AT = 8;
-/** The newest versions that release 880dfc0 reads. */
+/** The newest versions that release 0.4 reads. */
 const OLD_LOG_VERSION = 4;
 const OLD_VALUE_LOG_VERSION = 2;
 
-/** Returns the manifests, logs and value-log segments of a workdir that release 880dfc0 cannot read. */
+/** Returns the manifests, logs and value-log segments of a workdir that release 0.4 cannot read. */
 export function filesOfNewerFormat(workdir: string): string[] {
   return readdirSync(workdir, { recursive: true, encoding: 'utf8' }).filter((name) => {
     if (!/^MANIFEST-\d+$|\.(wal|rlog|vlog)$/.test(name)) return false;

@@ -4,10 +4,11 @@ import { createRequire } from 'node:module';
 import { join } from 'node:path';
 import type * as Library from '../../../src/index.js';
 import { THIS_BUILD } from '../../lib/cluster-plan.js';
-import { dataOf, nokv, startNokvOf } from '../chaos/commands.js';
+import { dataOf, nokv, type Output, startNokvOf } from '../chaos/commands.js';
 import type { Db } from '../chaos/load.js';
-import { checkEqual, padded, range } from '../chaos/run.js';
+import { check, checkEqual, padded, range } from '../chaos/run.js';
 import type { Testbed } from '../chaos/testbed.js';
+import { IndexedRows } from './indexed-rows.js';
 
 const PREFIX = 'old/backed-up/';
 export const TEXT = { keyEncoding: 'utf8', valueEncoding: 'utf8' } as const;
@@ -25,51 +26,69 @@ const rowsOf = (stage: number): Row[] =>
     key: `${PREFIX}${stage}/${padded(i, 2)}`,
     value: `${i} `.repeat(i * 300),
   }));
-const putsOf = (stage: number): ({ type: 'put' } & Row)[] =>
-  rowsOf(stage).map((row) => ({ type: 'put', ...row }));
 
-async function storedRows(workdir: string): Promise<Row[]> {
-  const db = await embeddedOf(THIS_BUILD).open(workdir, TEXT);
+/** The plain rows come last, so a restore that has them must have the whole stage. */
+async function writeStage(
+  db: Library.Database<string, string>,
+  stage: number,
+  indexed: IndexedRows | undefined,
+): Promise<void> {
+  await indexed?.write(db, stage);
+  await db.batch(rowsOf(stage).map((row) => ({ type: 'put', ...row })));
+}
+
+/** Returns false if the workdir lacks the last of the first `stages` stages. Otherwise it must hold exactly those. */
+async function hasStages(
+  workdir: string,
+  stages: number,
+  indexed: IndexedRows | undefined,
+): Promise<boolean> {
+  await using db = await embeddedOf(THIS_BUILD).open(workdir, TEXT);
   const rows = Array.from(db.scan({ prefix: PREFIX }), ({ key, value }) => ({ key, value }));
-  await db.close();
-  return rows;
+  const expected = range(stages).flatMap(rowsOf);
+  if (rows.at(-1)?.key !== expected.at(-1)?.key) return false;
+  checkEqual(rows, expected, `the rows of ${workdir}`);
+  await indexed?.verify(db);
+  return true;
 }
 
-/** Returns the rows at the end of a target's change log, or undefined if the target cannot be restored. */
-async function restoredRows(target: string): Promise<Row[] | undefined> {
+/** Restores the end of a target's change log with `build`, and returns the command's output and the new workdir. */
+async function restore(build: string, target: string): Promise<[Output<unknown>, string]> {
   const to = `${target}-restored`;
-  const { status } = await nokv(
-    'backup',
-    'restore',
-    '--from',
-    target,
-    '--at',
-    'latest',
-    '--to',
-    to,
-  );
-  const rows = status === 0 ? await storedRows(to) : undefined;
   rmSync(to, { recursive: true, force: true });
-  return rows;
+  const flags = ['--from', target, '--at', 'latest', '--to', to];
+  return [await startNokvOf(build, 'backup', 'restore', ...flags).ended, to];
 }
 
-/** Each build in turn opens one workdir and follows it into one target. */
-export async function checkEmbedded({ run }: Testbed, oldBuild: string): Promise<void> {
+/** The old release, this build and the old release again open one workdir and follow it into one target. Each restores the other's log. */
+export async function checkEmbedded(
+  { run }: Testbed,
+  oldBuild: string,
+  hasIndexes: boolean,
+): Promise<void> {
   const home = mkdtempSync(join(run.home, 'embedded-'));
   const [workdir, target] = [join(home, 'db'), join(home, 'target')];
-  for (const [stage, build] of [oldBuild, THIS_BUILD].entries()) {
+  const indexed = hasIndexes ? new IndexedRows('backed-up') : undefined;
+  let stages = 0;
+  for (const build of [oldBuild, THIS_BUILD, oldBuild]) {
     const db = await embeddedOf(build).open(workdir, TEXT);
-    await db.batch(putsOf(2 * stage));
+    await writeStage(db, stages++, indexed);
     await db.flush();
     const follower = await db.followBackup(target);
     await follower.checkpoint();
-    await db.batch(putsOf(2 * stage + 1));
+    await writeStage(db, stages++, indexed);
     await db.close();
-    const expected = range(2 * stage + 2).flatMap(rowsOf);
-    checkEqual(await restoredRows(target), expected, 'the restored rows of an embedded database');
+    for (const restorer of build === THIS_BUILD ? [THIS_BUILD, oldBuild] : [THIS_BUILD]) {
+      const [output, restored] = await restore(restorer, target);
+      dataOf(output);
+      check(
+        await hasStages(restored, stages, indexed),
+        () => `the restore by ${restorer} lacks the latest rows: ${output.transcript}`,
+      );
+    }
     dataOf(await nokv('backup', 'verify', '--from', target));
   }
-  checkEqual(await storedRows(workdir), range(4).flatMap(rowsOf), 'the rows of the old workdir');
+  check(await hasStages(workdir, stages, indexed), () => 'the old workdir lacks the latest rows');
   rmSync(home, { recursive: true });
 }
 
@@ -77,9 +96,11 @@ export async function checkEmbedded({ run }: Testbed, oldBuild: string): Promise
 export class ClusterTarget {
   readonly #bed: Testbed;
   readonly #target: string;
+  readonly #indexed: IndexedRows | undefined;
   #stages = 0;
 
-  constructor(bed: Testbed) {
+  constructor(bed: Testbed, hasIndexes: boolean) {
+    this.#indexed = hasIndexes ? new IndexedRows('backed-up') : undefined;
     this.#bed = bed;
     this.#target = join(mkdtempSync(join(bed.run.home, 'backups-')), 'target');
   }
@@ -91,13 +112,11 @@ export class ClusterTarget {
     const follower = startNokvOf(build, 'backup', 'follow', ...flags);
     for (let i = 0; i < 2; i++) {
       const stage = this.#stages++;
-      await run.retry('writing rows to back up', () => db.batch(putsOf(stage)));
-      const expected = range(this.#stages).flatMap(rowsOf);
-      const rows = await run.until('the target restores the latest rows', async () => {
-        const restored = await restoredRows(this.#target);
-        return restored?.at(-1)?.key === expected.at(-1)?.key && restored;
+      await run.retry('writing rows to back up', () => writeStage(db, stage, this.#indexed));
+      await run.until('the target restores the latest rows', async () => {
+        const [{ status }, restored] = await restore(THIS_BUILD, this.#target);
+        return status === 0 && hasStages(restored, this.#stages, this.#indexed);
       });
-      checkEqual(rows, expected, 'the restored rows of the cluster');
     }
     follower.child.kill('SIGTERM');
     dataOf(await follower.ended);

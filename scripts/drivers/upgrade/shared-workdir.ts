@@ -1,15 +1,45 @@
-/** A workdir that members of this build share, as a release without the option `multiProcess` meets it. */
+/** A workdir that members of this build share, as an earlier release meets it. */
 import { execFile } from 'node:child_process';
 import { mkdtempSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { THIS_BUILD } from '../../lib/cluster-plan.js';
 import { checkEqual } from '../chaos/run.js';
+import { IndexedRows } from './indexed-rows.js';
 import { embeddedOf, TEXT } from './old-backups.js';
 
 const EXIT_LOCKED = 5;
 
-/** The release cannot write beside a member. Afterwards it can check the workdir and write to it, and members see that write. */
+/** Each release in turn owns the workdir while a member of the other one writes. That member then takes over, and its watch continues. */
+export async function checkMixedMembers(parent: string, oldBuild: string): Promise<void> {
+  const workdir = mkdtempSync(join(parent, 'mixed-'));
+  const options = { ...TEXT, multiProcess: true };
+  const indexed = new IndexedRows('shared');
+  let owner = await embeddedOf(oldBuild).open(workdir, options);
+  for (const [stage, build] of [THIS_BUILD, oldBuild].entries()) {
+    const member = await embeddedOf(build).open(workdir, options);
+    const watch = member.watch({ prefix: 'watched/' });
+    await indexed.write(member, stage);
+    await indexed.verify(owner);
+    await owner.put('watched/before', '');
+    await owner.close();
+    await member.put('watched/after', '');
+    for (const key of ['watched/before', 'watched/after']) {
+      const { value: change } = await watch.next();
+      checkEqual(change?.type === 'put' && change.key, key, 'a change around a takeover');
+    }
+    await watch.return();
+    await indexed.verify(member);
+    owner = member;
+  }
+  await owner.close();
+  rmSync(workdir, { recursive: true });
+}
+
+/**
+ * A release without the option `multiProcess` cannot write beside a member. Afterwards it can check the workdir and write to it, and
+ * members see that write.
+ */
 export async function checkSharedWorkdir(parent: string, oldBuild: string): Promise<void> {
   const workdir = mkdtempSync(join(parent, 'shared-'));
   const statusOf = (...args: string[]): Promise<unknown> =>

@@ -9,14 +9,16 @@ import type { ScanRead } from '../chaos/scans.js';
 import { Testbed } from '../chaos/testbed.js';
 import { CLUSTER, CUTS, startWorkloads } from '../chaos/workloads.js';
 import { type Node, THIS_BUILD } from '../../lib/cluster-plan.js';
+import { isAtLeast, type Release as ListedRelease } from '../../lib/releases.mjs';
 import { abandonLocks, checkLocksResolve, LOCK_CUTS } from './abandoned-locks.js';
 import { filesOfNewerFormat } from './disk-formats.js';
 import { defaultIsolation } from './isolation.js';
 import { checkEmbedded, ClusterTarget } from './old-backups.js';
 import { DATA_CUT, OldData } from './old-data.js';
+import { IndexedRows } from './indexed-rows.js';
 import { checkRaisingIsRefused, operate } from './operator.js';
 import { RedisData } from './redis-data.js';
-import { checkSharedWorkdir } from './shared-workdir.js';
+import { checkMixedMembers, checkSharedWorkdir } from './shared-workdir.js';
 
 const TIMEOUT_MS = 30_000;
 /** This row compresses well, and its value goes to the value log. */
@@ -29,8 +31,7 @@ interface Settings {
   readonly isShort: boolean;
   /** A built checkout of the old release. */
   readonly oldBuild: string;
-  /** The version of the clusters that the old release creates. */
-  readonly oldVersion: number;
+  readonly oldRelease: ListedRelease;
 }
 
 export function test(run: Run, settings: Settings): Promise<void> {
@@ -44,6 +45,7 @@ class UpgradeTest {
   readonly #builds: Readonly<Record<Release, string>>;
   readonly #bed: Testbed;
   readonly #data: OldData;
+  readonly #indexed = new IndexedRows('old');
   #load: Load | undefined;
   /** Connections to the two gateways. The second gateway is upgraded first of all processes, and the first one after most of them. */
   readonly #gateways: readonly [RedisConnection, RedisConnection];
@@ -72,25 +74,36 @@ class UpgradeTest {
 
   /** Version 2 changed the format of workdirs, the default isolation and the layout of Redis collections. */
   get #isFromVersion1(): boolean {
-    return this.#settings.oldVersion === 1;
+    return this.#settings.oldRelease.clusterVersion === 1;
+  }
+
+  get #hasIndexes(): boolean {
+    return isAtLeast(this.#settings.oldRelease, '0.7.0');
   }
 
   get #hasNewerVersion(): boolean {
-    return this.#settings.oldVersion < CLUSTER_VERSION_MAX;
+    return this.#settings.oldRelease.clusterVersion < CLUSTER_VERSION_MAX;
   }
 
   async run(): Promise<void> {
     const { cluster } = this.#bed;
-    const target = this.#settings.oldVersion >= 3 ? new ClusterTarget(this.#bed) : undefined;
+    const { oldRelease } = this.#settings;
+    const target = isAtLeast(oldRelease, '0.6.0')
+      ? new ClusterTarget(this.#bed, this.#hasIndexes)
+      : undefined;
     if (target !== undefined) {
       await this.#step('an embedded workdir and its change log are upgraded', () =>
-        checkEmbedded(this.#bed, this.#builds.old),
+        checkEmbedded(this.#bed, this.#builds.old, this.#hasIndexes),
       );
       await this.#step('the backups of an old follower are restored', () =>
         this.#follow(target, 'old'),
       );
     }
-    if (!this.#isFromVersion1)
+    if (isAtLeast(oldRelease, '0.7.0'))
+      await this.#step('members of both releases share a workdir, and take it over', () =>
+        checkMixedMembers(this.#bed.run.home, this.#builds.old),
+      );
+    else if (!this.#isFromVersion1)
       await this.#step(
         'the old release uses a workdir after its members, but not beside them',
         () => checkSharedWorkdir(this.#bed.run.home, this.#builds.old),
@@ -182,6 +195,10 @@ class UpgradeTest {
   async #writeOldData(): Promise<void> {
     await this.#addRedisData('released');
     await this.#withClient('old', (db) => this.#data.write(db));
+    if (this.#hasIndexes)
+      await this.#withClient('old', (db) =>
+        this.#bed.run.retry('writing indexed rows', () => this.#indexed.write(db, 0)),
+      );
     await abandonLocks(this.#bed, this.#builds.old);
   }
 
@@ -210,6 +227,8 @@ class UpgradeTest {
       await this.#withClient(release, async (db) => {
         await checkLocksResolve(this.#bed.run, db);
         await this.#data.verify(db);
+        if (this.#hasIndexes)
+          await this.#bed.run.retry('reading the indexes', () => this.#indexed.verify(db));
       });
     }
     await this.#data.verifyRedis();
@@ -251,7 +270,7 @@ class UpgradeTest {
     this.#load = new Load(this.#bed.run, clients, this.#settings.pauseMs);
     const ports = this.#bed.cluster.gateways.map(({ port }) => port);
     const verifyJournals = startJournals(this.#load, ports, this.#mayPipeline);
-    // In 880dfc0, a scan or count outside a transaction can miss a batch that was just acknowledged.
+    // In 0.4, a scan or count outside a transaction can miss a batch that was just acknowledged.
     const reads: ScanRead[] = this.#isFromVersion1 ? ['view'] : ['scan', 'count', 'view'];
     const finish = await startWorkloads(this.#load, clients[0]!.db, ports[0]!, reads);
     return () => finish().then(verifyJournals);
@@ -338,7 +357,7 @@ class UpgradeTest {
       checkEqual(newerFiles().flat(), [], 'the files of a newer format before the upgrade');
     const { version = 0 } = await operate(this.#bed, 'upgrade');
     check(
-      version > this.#settings.oldVersion,
+      version > this.#settings.oldRelease.clusterVersion,
       () => `the cluster version is ${version} after the upgrade`,
     );
     await run.until('every workdir has the new format', () =>

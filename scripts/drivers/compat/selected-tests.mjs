@@ -1,7 +1,7 @@
 /**
- * The releases, and those of their tests that run against this build. The list holds the tests that use only the public API, apart from
+ * The tests of each release that run against this build. The list holds the tests that use only the public API, apart from
  * a simulated machine. A file that several releases have runs from only one of them, unless the copies test different things.
- * Add each new release here.
+ * Every release from 0.3 on needs an entry.
  *
  *   tests         files that run with this build in place of the whole library
  *   clientTests   files that run with this build's client on a simulated cluster of the release
@@ -11,16 +11,17 @@
  * These tests are left out:
  * - Those of the command line, the porting guides and the shop's move to a cluster start many processes, and api/ranges runs long random
  *   programs. The whole check may take only a minute of CPU time.
- * - The copies of api/collections and api/typed-db in 880dfc0 differ from the later ones only in the wording of three error messages.
+ * - The copies of api/collections and api/typed-db in 0.4 differ from the later ones only in the wording of three error messages.
  * - The suites of abstract-level and Keyv belong to those projects, and the long tier runs them on this build anyway.
  */
-const EMPTY_KEY = 'It expects an error for the empty key, which programs for 880dfc0 may write.';
-const NO_EXPIRY = 'It expects an error for `expiresAt: 0`, which programs for 70023639 may pass.';
+const EMPTY_KEY = 'It expects an error for the empty key, which programs for 0.4 may write.';
+const NO_EXPIRY = 'It expects an error for `expiresAt: 0`, which programs for 0.5.0 may pass.';
 const PRIVATE_CLASSES = 'It compares two classes that the package does not export.';
+const PATCHED_CLASS = 'It plants a bug in a class that the package does not export.';
 
-export const RELEASES = [
+export const SELECTED_TESTS = [
   {
-    commit: 'a603e5d',
+    version: '0.3',
     tests: ['conformance/conformance'],
     excused: {
       'an empty key is refused': EMPTY_KEY,
@@ -29,7 +30,7 @@ export const RELEASES = [
     },
   },
   {
-    commit: '880dfc0',
+    version: '0.4',
     tests: [
       'api/encoded-calls',
       'api/typed-watch',
@@ -41,7 +42,7 @@ export const RELEASES = [
     excused: {},
   },
   {
-    commit: '70023639',
+    version: '0.5.0',
     tests: [
       'api/atomic-operations',
       'api/collections',
@@ -55,16 +56,25 @@ export const RELEASES = [
     excused: { 'has every call that a database of bytes has': PRIVATE_CLASSES },
   },
   {
-    commit: '435c568f',
+    version: '0.6.0',
+    tests: ['package/examples.built'],
+    clientTests: ['conformance/shapes.long'],
+    excused: {},
+  },
+  {
+    version: '0.7.0',
     tests: [
       'api/atomic-operations',
       'api/encoded-calls',
       'conformance/conformance',
+      'docs/guides.built',
+      'indexes/conformance',
       'level/level',
       'package/examples.built',
     ],
-    clientTests: ['conformance/shapes.long'],
-    excused: {},
+    clientTests: ['conformance/shapes.long', 'client/pipelined-writes', 'client/overload.long'],
+    programs: ['examples/shop/main.mjs'],
+    excused: { 'would let two claims win under snapshot isolation': PATCHED_CLASS },
   },
 ];
 
@@ -72,6 +82,8 @@ export const RELEASES = [
 export const SKIPPED = [
   // The same tests run on the simulated machine, and the examples use the real disk.
   '^on the real disk',
+  // The suite of indexes runs with this build's engine, with which a released store cannot start. The upgrade test covers that form.
+  '^on a cluster ',
   // These shapes of the client's suite have no client, or only a subset of the paths of a cluster with several regions.
   '^an embedded database',
   '^a cluster with one region',
