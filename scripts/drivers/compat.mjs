@@ -4,13 +4,13 @@
  *   npm run test:compat
  *
  * It takes each release from the git history. It compares the commands, flags and variables, compiles programs that it generates from
- * the release's declarations, and runs the release's own tests and examples.
+ * the release's declarations, and runs the release's own tests and examples. It also runs bursts of calls with the old and the new client.
  *
  * A break is accepted only if another release conflicts with it, or if it concerns a private member. compat/selected-tests.mjs and
  * compat/known-programs.mjs give the reason for each, and the driver fails when one no longer occurs.
  *
  *   --release NAME     checks only the release with this version or commit
- *   --only PART        runs only "commands", "types" or "tests"
+ *   --only PART        runs only "commands", "types", "bursts" or "tests"
  *   --short            leaves out the client's tests on a released cluster, as the long tier does
  *   --keep             keeps the extracted releases and the generated programs, and prints their directory
  *
@@ -21,6 +21,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { builtCheckout } from './chaos/flags.mjs';
+import { checkBursts } from './compat/check-bursts.mjs';
 import { checkCommands } from './compat/check-commands.mjs';
 import { runReleasedTests } from './compat/released-tests.mjs';
 import { SELECTED_TESTS } from './compat/selected-tests.mjs';
@@ -43,8 +44,8 @@ process.on('exit', () => {
 
 const releases = orUsage(import.meta.url, () => {
   builtCheckout(ROOT);
-  if (![undefined, 'commands', 'types', 'tests'].includes(flags.only))
-    throw new RangeError('--only must be commands, types or tests');
+  if (![undefined, 'commands', 'types', 'bursts', 'tests'].includes(flags.only))
+    throw new RangeError('--only must be commands, types, bursts or tests');
   const promised = RELEASES.filter((release) => isAtLeast(release, '0.3')).reverse();
   const chosen = flags.release === undefined ? promised : [releaseOf(flags.release, promised)];
   symlinkSync(join(ROOT, 'node_modules'), join(scratch, 'node_modules'));
@@ -56,7 +57,12 @@ const releases = orUsage(import.meta.url, () => {
     mkdirSync(folder);
     extractSources(release.commit, folder);
     symlinkSync(join(ROOT, 'node_modules'), join(folder, 'node_modules'));
-    return { folder, ...release, ...tests, ...(flags.short && { clientTests: [] }) };
+    return {
+      folder,
+      ...release,
+      ...tests,
+      ...(flags.short && { clientTests: [], excusedClientTests: {} }),
+    };
   });
 });
 
@@ -68,6 +74,7 @@ if (runs('types')) {
   const { checkTypes } = await import('./compat/check-types.mjs');
   breaks.push(...checkTypes(ROOT, scratch, releases));
 }
+if (runs('bursts')) breaks.push(...(await checkBursts(ROOT, scratch, releases)));
 if (runs('tests')) breaks.push(...(await runReleasedTests(ROOT, scratch, releases)));
 for (const text of breaks) console.log(`\n${text}`);
 console.log(breaks.length === 0 ? 'compat: passed' : `\ncompat: ${breaks.length} breaks`);

@@ -33,7 +33,9 @@ function installBuild(root, folder) {
 }
 
 /** Returns the breaks in vitest's results for the files of one release. */
-function breaksOf({ version, tests, clientTests = [], excused }, files) {
+function breaksOf(release, files) {
+  const { version, tests, clientTests = [] } = release;
+  const excused = { ...release.excused, ...release.excusedClientTests };
   const breaks = [];
   const unused = new Set(Object.keys(excused));
   const wanted = tests.length + clientTests.length;

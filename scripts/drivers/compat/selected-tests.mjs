@@ -7,10 +7,11 @@
  *   clientTests   files that run with this build's client on a simulated cluster of the release
  *   programs      examples that must print what their README shows
  *   excused       the titles of tests that must fail, each with the reason why that breaks no promise
+ *                 (`excusedClientTests` for those of `clientTests`)
  *
  * These tests are left out:
  * - Those of the command line, the porting guides and the shop's move to a cluster start many processes, and api/ranges runs long random
- *   programs. The whole check may take only a minute of CPU time.
+ *   programs. With --short, the whole check may take only two minutes of CPU time.
  * - The copies of api/collections and api/typed-db in 0.4 differ from the later ones only in the wording of three error messages.
  * - The suites of abstract-level and Keyv belong to those projects, and the long tier runs them on this build anyway.
  */
@@ -18,6 +19,10 @@ const EMPTY_KEY = 'It expects an error for the empty key, which programs for 0.4
 const NO_EXPIRY = 'It expects an error for `expiresAt: 0`, which programs for 0.5.0 may pass.';
 const PRIVATE_CLASSES = 'It compares two classes that the package does not export.';
 const PATCHED_CLASS = 'It plants a bug in a class that the package does not export.';
+const HOT_KEY =
+  'It expects the writes of a hot key to be refused or to end within twice `timeoutMs`. Programs for 0.6.0 need them to wait.';
+const BESIDE_BURST =
+  'It provokes a refusal with one call beside a burst. Such a call is now served, as the gets of bursts.ts must be.';
 
 export const SELECTED_TESTS = [
   {
@@ -75,6 +80,14 @@ export const SELECTED_TESTS = [
     clientTests: ['conformance/shapes.long', 'client/pipelined-writes', 'client/overload.long'],
     programs: ['examples/shop/main.mjs'],
     excused: { 'would let two claims win under snapshot isolation': PATCHED_CLASS },
+    excusedClientTests: {
+      'keep their goodput and order, and refuse the excess at once: { keys: 1, factor: 2, clients: 1, writeMs: 0.5, bytesMax: undefined }':
+        HOT_KEY,
+      'keep their goodput and order, and refuse the excess at once: { keys: 1, factor: 10, clients: 4, writeMs: 10, bytesMax: 400000 }':
+        HOT_KEY,
+      'let the event loop run while a program repeats a refused put without a pause': BESIDE_BURST,
+      'let the event loop run while a program repeats a refused get without a pause': BESIDE_BURST,
+    },
   },
 ];
 
