@@ -4,7 +4,7 @@ import { CLUSTER_VERSION_MAX } from '../../../src/rpc/messages/cluster-record.js
 import { type Db, Load } from '../chaos/load.js';
 import { type MayPipeline, RedisConnection } from '../chaos/redis.js';
 import { startJournals } from '../chaos/redis-journals.js';
-import { check, checkEqual, type Run } from '../chaos/run.js';
+import { check, checkEqual, codeOf, type Run } from '../chaos/run.js';
 import type { ScanRead } from '../chaos/scans.js';
 import { Testbed } from '../chaos/testbed.js';
 import { CLUSTER, CUTS, startWorkloads } from '../chaos/workloads.js';
@@ -60,6 +60,17 @@ class UpgradeTest {
     this.#bed.cluster.gateways.some(
       (node) => node.port === port && node.build === this.#builds.new,
     );
+  /** True from the SIGTERM of an old store until the clients have made progress with its replacement. */
+  #isOldStoreLeaving = false;
+  /**
+   * A store of 0.4 that shuts down while it scans for changes does not mark its refusal as retryable, which ends the watch of a 0.4 client.
+   * This build takes no part in that failure. The same error at any other time, or at a new client, still fails the test.
+   */
+  readonly #isShutdownBug = (error: unknown): boolean =>
+    this.#settings.oldRelease.version === '0.4' &&
+    this.#isOldStoreLeaving &&
+    codeOf(error) === 'NOKV_CLOSED' &&
+    String(error).includes('Cannot export: the database is closed');
 
   constructor(bed: Testbed, settings: Settings) {
     this.#bed = bed;
@@ -265,6 +276,7 @@ class UpgradeTest {
         name: `${release} release`,
         db: await this.#connect(release),
         isHasty: false,
+        ...(release === 'old' && { excusesWatchError: this.#isShutdownBug }),
       });
     }
     this.#load = new Load(this.#bed.run, clients, this.#settings.pauseMs);
@@ -283,11 +295,16 @@ class UpgradeTest {
     signal: 'SIGTERM' | 'SIGKILL' = 'SIGTERM',
   ): Promise<void> {
     this.#bed.run.note(`  ${node.name}: ${signal}, then the ${release} release`);
+    this.#isOldStoreLeaving =
+      signal === 'SIGTERM' &&
+      node.build === this.#builds.old &&
+      this.#bed.cluster.stores.includes(node);
     await this.#bed.cluster.end(node, signal);
     node.build = this.#builds[release];
     await this.#bed.start(node);
     await this.#bed.untilReady();
     await this.#load!.untilProgress();
+    this.#isOldStoreLeaving = false;
   }
 
   /** Old and new stores both lead regions on the way, and regions split and merge while the releases are mixed. */
