@@ -4,13 +4,13 @@
  *   npm run test:compat
  *
  * It takes each release from the git history. It compares the commands, flags and variables, compiles programs that it generates from
- * the release's declarations, and runs the release's own tests and examples.
+ * the release's declarations, and runs the release's own tests and examples. It also runs bursts of calls with the old and the new client.
  *
- * A break is accepted only if another release conflicts with it, or if it concerns a private member. compat/releases.mjs and
- * compat/known-programs.mjs give the reason for each, and the driver fails when one no longer occurs. Add each new release to the first.
+ * A break is accepted only if another release conflicts with it, or if it concerns a private member. compat/selected-tests.mjs and
+ * compat/known-programs.mjs give the reason for each, and the driver fails when one no longer occurs.
  *
- *   --release COMMIT   checks only this release
- *   --only PART        runs only "commands", "types" or "tests"
+ *   --release NAME     checks only the release with this version or commit
+ *   --only PART        runs only "commands", "types", "bursts" or "tests"
  *   --short            leaves out the client's tests on a released cluster, as the long tier does
  *   --keep             keeps the extracted releases and the generated programs, and prints their directory
  *
@@ -21,10 +21,11 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { builtCheckout } from './chaos/flags.mjs';
+import { checkBursts } from './compat/check-bursts.mjs';
 import { checkCommands } from './compat/check-commands.mjs';
-import { RELEASES } from './compat/releases.mjs';
 import { runReleasedTests } from './compat/released-tests.mjs';
-import { extractSources } from '../lib/releases.mjs';
+import { SELECTED_TESTS } from './compat/selected-tests.mjs';
+import { extractSources, isAtLeast, releaseOf, RELEASES } from '../lib/releases.mjs';
 import { flagsOf, orUsage } from '../lib/usage.mjs';
 
 const ROOT = fileURLToPath(new URL('../..', import.meta.url));
@@ -43,20 +44,25 @@ process.on('exit', () => {
 
 const releases = orUsage(import.meta.url, () => {
   builtCheckout(ROOT);
-  if (![undefined, 'commands', 'types', 'tests'].includes(flags.only))
-    throw new RangeError('--only must be commands, types or tests');
-  const chosen = RELEASES.filter(({ commit }) => commit === (flags.release ?? commit));
-  if (chosen.length === 0)
-    throw new RangeError(
-      `--release must be one of ${RELEASES.map(({ commit }) => commit).join(', ')}`,
-    );
+  if (![undefined, 'commands', 'types', 'bursts', 'tests'].includes(flags.only))
+    throw new RangeError('--only must be commands, types, bursts or tests');
+  const promised = RELEASES.filter((release) => isAtLeast(release, '0.3')).reverse();
+  const chosen = flags.release === undefined ? promised : [releaseOf(flags.release, promised)];
   symlinkSync(join(ROOT, 'node_modules'), join(scratch, 'node_modules'));
   return chosen.map((release) => {
+    const tests = SELECTED_TESTS.find(({ version }) => version === release.version);
+    if (tests === undefined)
+      throw new RangeError(`compat/selected-tests.mjs has no entry for ${release.version}`);
     const folder = join(scratch, release.commit);
     mkdirSync(folder);
     extractSources(release.commit, folder);
     symlinkSync(join(ROOT, 'node_modules'), join(folder, 'node_modules'));
-    return { folder, ...release, ...(flags.short && { clientTests: [] }) };
+    return {
+      folder,
+      ...release,
+      ...tests,
+      ...(flags.short && { clientTests: [], excusedClientTests: {} }),
+    };
   });
 });
 
@@ -68,6 +74,7 @@ if (runs('types')) {
   const { checkTypes } = await import('./compat/check-types.mjs');
   breaks.push(...checkTypes(ROOT, scratch, releases));
 }
+if (runs('bursts')) breaks.push(...(await checkBursts(ROOT, scratch, releases)));
 if (runs('tests')) breaks.push(...(await runReleasedTests(ROOT, scratch, releases)));
 for (const text of breaks) console.log(`\n${text}`);
 console.log(breaks.length === 0 ? 'compat: passed' : `\ncompat: ${breaks.length} breaks`);
