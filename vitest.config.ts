@@ -43,7 +43,7 @@ class SimulationsFirst extends BaseSequencer {
 const shared = {
   env: { NOKV_INVARIANTS: '1' },
   pool: 'forks',
-  setupFiles: ['test/equal-bytes.ts', 'test/setup.ts'],
+  setupFiles: ['test/cpu-time.ts', 'test/equal-bytes.ts', 'test/setup.ts'],
   // Without this cache, every project of every run would compile the sources again. An entry is named by the content of its source.
   experimental: { fsModuleCache: true },
   // The timeouts only end a test that hangs, so they are generous enough for a busy machine.
