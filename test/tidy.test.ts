@@ -314,8 +314,8 @@ describe('docs', () => {
 
   it('every link between pages leads somewhere', () => {
     const broken: string[] = [];
-    const pages = ['README.md', 'CONTRIBUTING.md', ...filesBelow('docs', /\.md$/)];
-    for (const page of pages) {
+    const rootPages = ['README.md', 'CHANGELOG.md', 'CONTRIBUTING.md', 'SECURITY.md'];
+    for (const page of [...rootPages, ...filesBelow('docs', /\.md$/)]) {
       for (const match of read(page).matchAll(/\]\((?!https?:|#)([^)#\s]+)/g)) {
         const target = match[1] ?? '';
         if (!existsSync(join(ROOT, dirname(page), target))) broken.push(`${page} -> ${target}`);

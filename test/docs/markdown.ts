@@ -12,7 +12,9 @@ const FENCED = /^( *)```(.*)\n([^]*?)^ *```$/gm;
 
 export const PAGES: readonly string[] = [
   'README.md',
+  'CHANGELOG.md',
   'CONTRIBUTING.md',
+  'SECURITY.md',
   ...readdirSync(join(ROOT, 'docs'), { recursive: true, encoding: 'utf8' })
     .filter((name) => name.endsWith('.md'))
     .map((name) => join('docs', name)),

@@ -14,6 +14,7 @@ it('the package has a version that no release has or reports', () => {
 });
 
 it.each([
+  ['CHANGELOG.md', /^[^]*?\n## (.*)/g],
   ['src/base/version.ts', /PACKAGE_VERSION = '(.*)'/g],
   ['package-lock.json', /"name": "nokv",\s+"version": "(.*)"/g],
   ['oclif.manifest.json', /^ {2}"version": "(.*)"/gm],
