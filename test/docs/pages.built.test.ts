@@ -96,11 +96,12 @@ describe('every page', () => {
           .replaceAll(/[^\w -]/g, '')
           .replaceAll(' ', '-'),
       );
+    const anchors = new Map(PAGES.map((page) => [join(page), anchorsOf(page)]));
     const broken = PAGES.flatMap((page) =>
       [...proseOf(page).matchAll(/\]\(([\w./-]*)#([^)]+)\)/g)]
         .filter(
           ([, path, anchor = '']) =>
-            !anchorsOf(path ? join(dirname(page), path) : page).includes(anchor),
+            !anchors.get(path ? join(dirname(page), path) : join(page))?.includes(anchor),
         )
         .map(([link]) => `${page}: ${link}`),
     );
