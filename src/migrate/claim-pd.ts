@@ -23,6 +23,8 @@ const READ_RECORD = { kind: 'record', merge: undefined } as const;
 export interface PdAccess extends AdminCredentials {
   /** The addresses of one or more members. */
   readonly addresses: readonly string[];
+  /** Ends the wait for PD. No claim is sent after it has fired, because a claim cannot be released. */
+  readonly signal?: AbortSignal;
 }
 
 /** The store that a migration has made of its workdir. */
@@ -65,8 +67,11 @@ export async function claimPd(env: Env, pd: PdAccess, claimant: Claimant): Promi
   const owner = await atLeader(env, pd, async (session, leader) => {
     const readOwner = async (): Promise<number> =>
       (await session.call('record', leader, READ_RECORD)).record.identity;
+    const earlier = await readOwner();
+    if (earlier !== 0) return earlier;
+    pd.signal?.throwIfAborted();
     try {
-      if ((await readOwner()) === 0) await report(session, leader, claimant);
+      await report(session, leader, claimant);
     } catch (error) {
       if ((await readOwner()) === 0) throw error;
     }
@@ -97,7 +102,10 @@ async function report(
   }
 }
 
-/** Runs an idempotent `attempt` with the address of PD's leader. @throws a final refusal; the last failure after the time limit */
+/**
+ * Runs an idempotent `attempt` with the address of PD's leader.
+ * @throws a final refusal; the last failure after the time limit; the reason of the signal
+ */
 async function atLeader<T>(
   env: Env,
   pd: PdAccess,
@@ -106,7 +114,7 @@ async function atLeader<T>(
   const session = new AdminSession(env, pd.addresses, pd);
   const members = new Set(pd.addresses);
   try {
-    return await session.poll(TIMEOUT_MS, POLL_MS).retry(async () => {
+    return await session.poll(TIMEOUT_MS, POLL_MS, pd.signal).retry(async () => {
       const status = await session.clusterStatus(PD_REGION, [...members]);
       for (const address of status.nodes.keys()) members.add(address);
       const leader = status.leader(PD_REGION);

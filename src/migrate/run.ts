@@ -228,7 +228,11 @@ export async function runOnto(
     if (pd === undefined) return;
     // Another migration may have taken PD since the checks.
     const record = await readClusterRecord(workdir);
-    await claimPd(env, clusterOf(pd), { clusterId, storeId, record });
+    await claimPd(
+      env,
+      { signal: options.signal, ...clusterOf(pd) },
+      { clusterId, storeId, record },
+    );
   });
   const node = await steps.run('serve it', () =>
     serve({
@@ -327,8 +331,7 @@ async function findCluster(
   ownClusterId: string | undefined,
 ): Promise<{ targets: readonly Target[]; clusterId: string | undefined }> {
   const pd = pdFlagsOf(options);
-  const clusterId =
-    pd === undefined ? ownClusterId : await checkPd(pd, options.workdir, ownClusterId);
+  const clusterId = pd === undefined ? ownClusterId : await checkPd(pd, options, ownClusterId);
   const targets = await findTargets(options, own, addresses, clusterId);
   if (pd !== undefined) await waitForReports(pd, targets, options.signal);
   return { targets, clusterId };
@@ -377,7 +380,7 @@ function isLocal(address: string): boolean {
  */
 async function checkPd(
   pd: ClusterFlags,
-  workdir: string,
+  { workdir, signal }: RunOptions,
   ownClusterId: string | undefined,
 ): Promise<string> {
   const admin = ClusterAdmin.fromFlags(pd);
@@ -410,7 +413,7 @@ async function checkPd(
   if (ownClusterId === undefined && stores.some(({ replicas }) => replicas > 0))
     throw pdIsTaken(seedAddressesOf(pd), isMember);
   const record = isMember ? await readClusterRecord(path) : newClusterRecord(0);
-  await checkClaim(env, clusterOf(pd), record);
+  await checkClaim(env, { signal, ...clusterOf(pd) }, record);
   return clusterId ?? '';
 }
 
