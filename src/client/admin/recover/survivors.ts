@@ -112,8 +112,11 @@ async function withoutRemoved(
   ]);
   if (absent.every((id) => needed.has(id))) return [...absent];
   const registry = await readRegistry(session, running);
-  // A PD that was rebuilt after the loss knows neither the regions without a leader nor their stores.
-  if (registry === undefined || gapsBetween(registry.regions).length > 0) return [...absent];
+  if (registry === undefined) return [...absent];
+  // A PD that was down, restored or rebuilt has missed changes, so only the routes that leaders have reported in its term count. A route
+  // that PD has merely loaded from its disk has no peer id.
+  const reported = registry.regions.filter(({ peerId }) => peerId !== 0);
+  if (gapsBetween(reported).length > 0) return [...absent];
   for (const { storeId } of registry.stores) needed.add(storeId);
   for (const storeId of storesWithReplicas(registry)) needed.add(storeId);
   return absent.filter((id) => needed.has(id));

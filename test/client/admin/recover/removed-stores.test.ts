@@ -50,3 +50,15 @@ it('takes neither a silent nor a rebuilt PD as proof of a removal', async () => 
   expect((await world.settled(world.admin().stores())).stores).toMatchObject([{ storeId: 1 }]);
   await expect(planOf(world)).rejects.toThrow('no answer from store 4');
 });
+
+it('waits for a removed store that got a replica while PD and the survivor were down', async () => {
+  const world = await afterLoss({ isRemoved: true });
+  for (const node of ['pd', 1] as const) world.kill(node);
+  await world.restart(2, 3, 4);
+  await world.pass(5000);
+  await world.settled(world.admin().addPeer({ region: 1, store: 4, wait: 30_000 }));
+  for (const storeId of [2, 3, 4]) world.kill(storeId);
+  await world.restart('pd', 1);
+  await world.pass(5000);
+  await expect(planOf(world)).rejects.toThrow('no answer from store 4');
+});
