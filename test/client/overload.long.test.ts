@@ -155,7 +155,7 @@ describe('clients of a slow node', () => {
     // These puts wait behind earlier puts of their key, because a client sends only RUNNING_MAX of them ahead.
     { keys: 1, factor: 2, clients: 1, writeMs: 0.5, bytesMax: undefined },
     // This node refuses requests, so the writes of a key move back and forth between their line and the queue of the region.
-    { keys: 1, factor: 4, clients: 4, writeMs: WRITE_MS, bytesMax: 400_000 },
+    { keys: 1, factor: 10, clients: 4, writeMs: WRITE_MS, bytesMax: 400_000 },
   ];
 
   it.each(longLines.flatMap((line) => [false, true].map((isStrict) => ({ ...line, isStrict }))))(
@@ -168,6 +168,7 @@ describe('clients of a slow node', () => {
       const { endings } = node.load;
       expect(goodput).toBeGreaterThanOrEqual(0.8);
       expect(endings.every(({ tookMs }) => tookMs <= 2 * TIMEOUT_MS)).toBe(isStrict);
+      if (isStrict) expect(node.load.medianRefusalMs).toBeLessThan(100);
       expect(node.reordered).toBe(0);
       expect(node.keys.length).toBeLessThanOrEqual(
         endings.length - node.load.endedAs('none').length,

@@ -269,6 +269,22 @@ it.each([false, true])(
   },
 );
 
+it.each([false, true])(
+  'refuses a write behind a line that stays slow only with a strict timeout: %s',
+  async (isTimeoutStrict) => {
+    const writes = new Writes({ isTimeoutStrict });
+    await writes.callAll({ A: keys('kz'), B: keys('kz'), C: keys('kz') });
+    writes.nowMs = 600;
+    await writes.settle('A');
+    writes.nowMs = 700;
+    await writes.settle('B');
+    const late = writes.call('d', keys('k'));
+    expect(await writes.settle('C')).toBe(isTimeoutStrict ? '' : 'd');
+    if (isTimeoutStrict) expect(await late).toMatchObject({ code: 'NOKV_BUSY', outcome: 'none' });
+    expect(await writes.callAll({ e: keys('z') })).toContain('e');
+  },
+);
+
 it('passes a restarted timeout on to the writes that are sent early', async () => {
   const writes = new Writes();
   await writes.callAll({ A: keys('kz'), b: keys('k'), c: keys('k') });

@@ -439,7 +439,7 @@ export const KNOWN_BUGS: readonly KnownBug[] = [
     name: 'embedded backup: a crash during recovery loses an empty segment, and the history with it',
     scenario: 'embedded-backup',
     breaks: ['history-kept'],
-    edits: [edit('engine/recovery/recovery.ts', 'env.fs.stat(index) !== undefined', 'false')],
+    edits: [edit('engine/recovery/recovery.ts', 'hasChangeHistory(env.fs, workdir)', 'false')],
   },
   {
     name: 'migration: the cluster serves the times before it, whose history it never had',

@@ -114,8 +114,8 @@ export const STARVATION_BUGS: readonly KnownBug[] = [
     edits: [
       {
         file: 'src/client/write/write-order.ts',
-        search: 'hasProgressed && write.line !== undefined',
-        replace: 'true',
+        search: '!hasProgressed || line === undefined',
+        replace: 'line === undefined',
       },
     ],
   },

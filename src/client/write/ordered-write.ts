@@ -22,6 +22,20 @@ class Line {
   running = 0;
   /** The writes in the state `ordered` that could be sent early if there were room. */
   readonly stalled = new Set<OrderedWrite>();
+  /** True if the line admits no further write. Only a client with a strict timeout sets it. */
+  isSlow = false;
+  /** The time since which all writes have ended slowly, or Infinity. */
+  #slowSinceMs = Number.POSITIVE_INFINITY;
+
+  /**
+   * Records the end of a write that was called at `calledMs`. The line is slow once its writes have taken half of the timeout for a tenth
+   * of it. The writes that end together after an election or a `clear` therefore cause no refusal.
+   */
+  recordProgress(calledMs: number, nowMs: number, timeoutMs: number): void {
+    const isPrompt = nowMs - calledMs <= timeoutMs / 2;
+    this.#slowSinceMs = isPrompt ? Number.POSITIVE_INFINITY : Math.min(this.#slowSinceMs, nowMs);
+    this.isSlow = nowMs - this.#slowSinceMs >= timeoutMs / 10;
+  }
 
   get hasRoom(): boolean {
     return this.running < this.limit;

@@ -11,7 +11,7 @@
  * another lock arrives between them.
  *
  * Admission control decides before a write gets a place in the order, so a refusal does not interrupt the writes of its key. It considers
- * the backlog of the write's region, and the number and size of all unfinished writes. The length of a line does not count.
+ * the backlog of the write's region, and the number and size of all unfinished writes. A slow line counts only with a strict timeout.
  *
  * The timeout of a waiting write starts again whenever a write ahead ends, unless that write has timed out or was refused as overload. A
  * long line therefore does not time out while it moves, and during an outage its writes do not each wait for a timeout of their own.
@@ -107,12 +107,19 @@ export class WriteOrder {
   }
 
   /** Returns the error with which admission control refuses a new write, or undefined if it admits the write. */
-  #refusalOf({ context, call, bytes }: OrderedWrite): BusyError | undefined {
+  #refusalOf({ context, call, bytes, rows }: OrderedWrite): BusyError | undefined {
     if (this.#count >= CALLS_MAX || (this.#bytes > 0 && this.#bytes + bytes > CALLS_BYTES_MAX))
       return tooMany(this.#count);
+    if (this.#host.isTimeoutStrict && this.#hasSlowLine(rows))
+      return overloaded(context.name, this.#host.timeoutMs);
     const first = call.operations[0];
     if (first === undefined || this.#host.admits(first.key)) return undefined;
     return overloaded(context.name, this.#host.timeoutMs);
+  }
+
+  /** Each batch across regions gives its successors more time, so only a refusal bounds the wait in a line of such batches. */
+  #hasSlowLine(rows: readonly string[]): boolean {
+    return rows.some((row) => this.#latest.get(row)?.line?.isSlow === true);
   }
 
   #indexKey(write: OrderedWrite, row: string): void {
@@ -230,10 +237,12 @@ export class WriteOrder {
 
   /** With `hasProgressed`, the write gets a new deadline, which the writes behind it inherit when it finishes. */
   #settle(write: OrderedWrite, hasProgressed: boolean): void {
-    const { isTimeoutStrict, timeoutMs } = this.#host;
-    write.context.enter('settled');
-    if (hasProgressed && write.line !== undefined && (!isTimeoutStrict || write.hasTakenSteps))
-      write.context.restartTimeout(timeoutMs);
+    const { env, isTimeoutStrict, timeoutMs } = this.#host;
+    const { context, line } = write;
+    context.enter('settled');
+    if (!hasProgressed || line === undefined) return;
+    if (isTimeoutStrict) line.recordProgress(context.sinceMs, env.clock.monotonicMs(), timeoutMs);
+    if (!isTimeoutStrict || write.hasTakenSteps) context.restartTimeout(timeoutMs);
   }
 
   #fail(write: OrderedWrite, error: unknown): void {
