@@ -11,6 +11,7 @@ import { MIB } from '../../src/base/limits.js';
 import type { ObjectStore } from '../../src/base/object-store.js';
 import { reachCluster } from '../../src/client/reach-cluster.js';
 import { createBackup } from '../../src/backup/create-backup.js';
+import { openDb as openWithEnv } from '../../src/api/open.js';
 import { LogOverlay } from '../../src/backup/restore/log-overlay.js';
 import { restoreWith } from '../../src/backup/restore/restore-workdir.js';
 import { openTarget } from '../../src/backup/target/target.js';
@@ -532,7 +533,28 @@ describe('a repeated restore', () => {
     await world.settled(writeBackup(operator.env, store, [put('a', '1'), ...elements]));
     await operator.restore();
     await world.settled(db.clear({ prefix: 'e', columnFamily: familyNameOf(FAMILY_ELEMENTS) }));
-    expect((await operator.restore()).warning).toContain('10 internal Redis rows missing');
+    expect((await operator.restore()).warning).toContain('10 internal rows missing');
+  });
+
+  it('judges a defined collection by its rows, through updates of indexed fields and an adoption', async () => {
+    const { world, operator, db } = await setUp();
+    const encodings = { keyEncoding: 'utf8', valueEncoding: 'json' } as const;
+    const source = await world.settled(openWithEnv(operator.env, '/db', ENGINE));
+    const saved = await world.settled(source.define('users', encodings));
+    for (const name of ['a', 'b']) await world.settled(saved.index(name, { fields: [name] }));
+    for (const key of keysOf('k')) await world.settled(saved.put(key, { a: 1, b: 1 }));
+    for (const key of keysOf('k', 20))
+      await world.settled(source.collection('orders', encodings).put(key, {}));
+    await world.settled(source.backup('/backups'));
+    await operator.restore();
+    const users = await world.settled(db.define('users', encodings));
+    for (const key of keysOf('k')) await world.settled(users.put(key, { a: 2, b: 2 }));
+    const orders = await world.settled(db.define('orders', { ...encodings, adopt: true }));
+    expect((await operator.restore()).warning).toContain(
+      '0 of 30 unexpired rows missing, 10 changed',
+    );
+    await world.settled(orders.clear());
+    await expect(operator.restore()).rejects.toMatchObject(gone(30, 20));
   });
 
   it("checks a workdir's backup in several scripts at once, and removes the files of a killed check", async () => {

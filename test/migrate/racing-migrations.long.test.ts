@@ -79,6 +79,6 @@ it('only one migration gets PD, also if it ends before it serves, and the other 
   await rollBackMigration(workdirOf(loser), () => undefined);
   for (const i of [loser, 2]) {
     await using db = await open(workdirOf(i));
-    expect(new TextDecoder().decode(await db.get('name'))).toBe(`db-${i}`);
+    expect(new TextDecoder().decode(db.get('name'))).toBe(`db-${i}`);
   }
 });

@@ -88,7 +88,7 @@ export async function newerDataWarning(
   ];
   if (items.length === 0) return undefined;
   const what = `the restored state of ${timeText(state.timeMs)} leaves out data that may be newer`;
-  return `${what}: ${items.join('; ')}; see "nokv backup list"`;
+  return `${what}: ${items.join('; ')}; see "nokv backup list", and restore a newer backup by its id alone`;
 }
 
 /** Keeps the newest of `items`, which are given oldest first. */
@@ -101,7 +101,15 @@ function newerBackups(
   { chain, backup: base, timeMs, end }: LoggedState,
   backups: readonly FullBackup[],
 ): string[] {
-  const isOlder = ({ id, createdMs, source, sequence }: FullBackup): boolean => {
+  const isOlder = ({ id, createdMs, source, run, sequence }: FullBackup): boolean => {
+    // A run sees only one history of a database, so the sequence number decides.
+    if (
+      source.kind === 'database' &&
+      run === end.run &&
+      sequence <= end.sequence &&
+      timeMs >= end.checkpointMs
+    )
+      return true;
     if (createdMs > timeMs) return false;
     // The lock of the target orders its backups.
     if (id <= base.id) return true;

@@ -138,8 +138,13 @@ async function latestOf(
   damage ??= unreadableChains[0];
   const [lost] = isBackupNamed ? [] : await lostBaseOf(chains, backups);
   damage ??= lost && (unreadableRecords.find(isForbidden) ?? lost);
-  if (last === undefined || damage !== undefined)
-    throw notCovered(store, 'the end of the log', windows, damage);
+  if (last === undefined || damage !== undefined) {
+    const error = notCovered(store, 'the end of the log', windows, damage);
+    const named = isBackupNamed ? backups[0] : undefined;
+    if (named === undefined || damage !== undefined) throw error;
+    const hint = `No change log continues backup ${named.id}; leave out the time to restore this backup alone`;
+    throw new NokvError(error.code, error.message, { hint, details: error.details });
+  }
   mustBeOneSource(store, windows);
   return { timeMs: last.toMs, among };
 }

@@ -10,13 +10,17 @@ import type { RestorePlan } from '../../backup/log/restore-plan.js';
 import { crc32Of } from '../../base/bytes/crc32.js';
 import type { Env } from '../../base/env.js';
 import { NokvError } from '../../base/errors.js';
-import { MIB } from '../../base/limits.js';
+import { KEY_BYTES_MAX, MIB } from '../../base/limits.js';
+import { splitCollectionKey } from '../../base/rows/collection-key.js';
 import { rowName } from '../../base/rows/row-name.js';
 import { formatCount, formatCountOf } from '../../base/text/units.js';
 import { type ClusterCalls, resultOf } from '../../client/cluster-calls.js';
+import { collectionPrefix } from '../../encoding/collection-prefix.js';
 import { NO_EXPIRY } from '../../engine/entry.js';
 import { PlainTable } from '../../engine/external/plain-table.js';
 import { COLLECTION_FAMILIES, FAMILY_DEFAULT, userKeyOf } from '../../engine/key.js';
+import { ROWS_NAME } from '../../indexes/layout.js';
+import { classifyKey } from '../../indexes/tools.js';
 import { databaseOf, NO_DATABASE } from '../../redis/keyspace/row-keys.js';
 import type { FoundValue } from '../../rpc/messages/kv.js';
 import { ClusterSink } from './cluster-sink.js';
@@ -32,8 +36,8 @@ export class RestoredCheck {
   readonly #meter: RestoreMeter;
   /** The unexpired rows of the restored state, by what has become of them. */
   readonly #counts = { equal: 0, changed: 0, missing: 0 };
-  /** The missing rows that a Redis gateway may have deleted by itself. */
-  #missingInternal = 0;
+  /** The rows that NoKV deletes by itself in normal use. They do not count towards a failure, nor against one. */
+  readonly #internal = { equal: 0, changed: 0, missing: 0 };
   #clusterRows = 0;
 
   constructor(env: Env, calls: ClusterCalls, log: RestorePlan | undefined, meter: RestoreMeter) {
@@ -48,18 +52,19 @@ export class RestoredCheck {
    * @throws (rejects) NokvError NOKV_DIFFERENT if most of the unexpired rows are gone; the errors of the target and of reads
    */
   async run(tables: readonly RestoreTable[]): Promise<string | undefined> {
-    const unproven: RestoreTable[] = [];
+    const sorted: RestoreTable[] = [];
+    let isUnchanged = this.#log === undefined;
     for (const { table, ...range } of partsOf(tables)) {
       const found = await this.#sink.digestInUse(range);
       this.#clusterRows += found.rows;
-      if (table === undefined) continue;
-      if (this.#log === undefined && isEqual(found, table)) this.#counts.equal += table.rows;
-      else unproven.push(table);
+      isUnchanged &&= table === undefined ? found.rows === 0 : isEqual(found, table);
+      if (table !== undefined) sorted.push(table);
     }
-    this.#meter.expect(unproven.reduce((sum, { bytes }) => sum + bytes, 0));
+    if (isUnchanged) return undefined;
+    this.#meter.expect(sorted.reduce((sum, { bytes }) => sum + bytes, 0));
     let batch: ExpectedRow[] = [];
     let bytes = 0;
-    for await (const row of this.#expectedRows(unproven)) {
+    for await (const row of this.#expectedRows(sorted)) {
       bytes += row.name.length;
       if (batch.push(row) < BATCH_ROWS && bytes < BATCH_BYTES) continue;
       await this.#compare(batch);
@@ -102,31 +107,41 @@ export class RestoredCheck {
         const call = { kind: 'get', family, keys, bytesMax: BATCH_BYTES, at: undefined } as const;
         const bytes = keys.reduce((sum, key) => sum + key.length, 0);
         const { values, nowMs } = resultOf('get', await this.#calls.run('restore', call, bytes));
-        rows.splice(0, values.length).forEach((row, i) => this.#count(row, values[i], nowMs));
+        for (const [i, row] of rows.splice(0, values.length).entries()) {
+          const adopted = values[i] === undefined ? asAdopted(row) : undefined;
+          if (adopted === undefined) this.#count(row, values[i], nowMs);
+          else rows.push(adopted);
+        }
       }
     }
   }
 
   #count(row: ExpectedRow, found: FoundValue | undefined, nowMs: number): void {
+    const counts = isInternal(row) ? this.#internal : this.#counts;
     if (found !== undefined) {
       const isSame = found.expiresAt === row.expiresAt && crc32Of(found.value) === row.sum;
-      this.#counts[isSame ? 'equal' : 'changed']++;
+      counts[isSame ? 'equal' : 'changed']++;
     } else if (row.expiresAt === NO_EXPIRY || row.expiresAt > nowMs) {
-      if (isRedisInternal(row)) this.#missingInternal++;
-      else this.#counts.missing++;
+      counts.missing++;
     }
   }
 
   #verdict(): string | undefined {
     const { equal, changed, missing } = this.#counts;
     const rows = equal + changed + missing;
-    const added = Math.max(0, this.#clusterRows - equal - changed);
-    const internal = this.#missingInternal;
-    if (changed + missing + added + internal === 0) return undefined;
+    const internal = this.#internal;
+    const added = Math.max(
+      0,
+      this.#clusterRows - equal - changed - internal.equal - internal.changed,
+    );
+    const hasInternal = internal.missing + internal.changed > 0;
+    if (changed + missing + added === 0 && !hasInternal) return undefined;
     const text =
       `${formatCount(missing)} of ${formatCountOf(rows, 'unexpired row')} missing, ` +
       `${formatCount(changed)} changed, ${formatCount(added)} added` +
-      (internal === 0 ? '' : `, and ${formatCountOf(internal, 'internal Redis row')} missing`);
+      (hasInternal
+        ? `; ${formatCountOf(internal.missing, 'internal row')} missing, ${formatCount(internal.changed)} changed`
+        : '');
     if (2 * missing <= rows) return `the cluster differs from the restored state: ${text}`;
     throw new NokvError(
       'NOKV_DIFFERENT',
@@ -159,9 +174,23 @@ function* rowsOf(
 
 const keyOf = ({ name }: ExpectedRow): Uint8Array => Buffer.from(name.slice(1), 'latin1');
 
-/** The elements of a Redis collection do not carry the expiry time of their key. A gateway deletes them once that key is gone. */
-function isRedisInternal(row: ExpectedRow): boolean {
+/** Returns the row as `define` with `adopt` would have moved it, or undefined unless it belongs to a plain collection. */
+function asAdopted(row: ExpectedRow): ExpectedRow | undefined {
+  const stored = keyOf(row);
+  const own =
+    row.name.charCodeAt(0) === FAMILY_DEFAULT ? splitCollectionKey(stored)?.key : undefined;
+  if (own === undefined || classifyKey(stored) !== undefined) return undefined;
+  const prefix = collectionPrefix(stored.subarray(0, stored.length - own.length), ROWS_NAME);
+  const key = Buffer.concat([prefix, own]);
+  return key.length > KEY_BYTES_MAX ? undefined : { ...row, name: rowName(FAMILY_DEFAULT, key) };
+}
+
+/**
+ * True for the entries and the metadata of indexes, which every update or rebuild replaces, and for the internal rows of Redis. The
+ * elements of a Redis collection do not carry the expiry time of their key, and a gateway deletes them once that key is gone.
+ */
+function isInternal(row: ExpectedRow): boolean {
   const [family, key] = [row.name.charCodeAt(0), keyOf(row)];
   if (family !== FAMILY_DEFAULT) return COLLECTION_FAMILIES.includes(family);
-  return databaseOf(key) === NO_DATABASE;
+  return databaseOf(key) === NO_DATABASE || (classifyKey(key)?.kind ?? 'row') !== 'row';
 }

@@ -284,7 +284,7 @@ function flagsOf({ backup, atMs }: RestoreState): string {
 function notEmpty(state: RestoreState): NokvError {
   const wasRestored = state.value === 0 && state.backup !== 0;
   const repeat = wasRestored
-    ? `. To repeat the restore that has filled this cluster, give ${flagsOf(state)}`
+    ? `. To repeat the restore that has filled this cluster, give ${flagsOf(state)}${state.atMs === 0 ? ' without --at' : ''}`
     : '';
   return new NokvError('NOKV_INVALID', 'Cannot restore into the cluster: it is not empty', {
     hint: `Start a new cluster, and keep its clients away until the restore has begun; nothing is ever overwritten${repeat}`,

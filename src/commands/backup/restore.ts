@@ -30,7 +30,7 @@ export default class BackupRestore extends BaseCommand<typeof BackupRestore> {
     'a backup, stop the process, move the old workdir aside, and restore into its place. Every file is checked, and a corrupt one ' +
     'stops the restore with status 6. A failed restore leaves nothing in a workdir. A cluster refuses all other clients until the ' +
     'restore has finished: run the same command again to continue, or give up with --abandon. Repeating a finished restore ' +
-    'writes nothing: it reports what differs, and fails if most of the rows are gone. Users and roles are not ' +
+    'into a cluster writes nothing: it reports what differs, and fails if most of the rows are gone. Users and roles are not ' +
     'restored; see "nokv user import". See docs/operations/backups.md.';
   static override examples = [
     '<%= config.bin %> backup restore --from /mnt/backups/shop --to ./data-restored',

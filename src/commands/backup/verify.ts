@@ -54,7 +54,7 @@ export default class BackupVerify extends BaseCommand<typeof BackupVerify> {
     );
     for (const { file, what, backups } of damage)
       this.log(`${file}: ${what}; needed by ${backups.join(', ')}`);
-    if (found.warning !== undefined) this.note(found.warning);
+    if (found.warning !== undefined) this.caution(found.warning);
     const [first] = damage;
     if (first !== undefined) {
       const more = damage.length > 1 ? `, and ${damage.length - 1} more` : '';
@@ -70,7 +70,7 @@ export default class BackupVerify extends BaseCommand<typeof BackupVerify> {
     const { chunks, bytes, problems } = log;
     this.log(`change log has ${formatCountOf(chunks, 'chunk')}, ${formatBytes(bytes)}`);
     for (const line of logLines(reportedLog(log))) this.log(line);
-    for (const warning of log.warnings ?? []) this.note(warning);
+    for (const warning of log.warnings ?? []) this.caution(warning);
     const [problem] = problems;
     if (first === undefined && problem !== undefined) {
       this.failWith(

@@ -107,6 +107,22 @@ describe('a restore of the latest state', () => {
     expect(await target.warningOf({ at: 'latest', id: 1 })).toBeUndefined();
   });
 
+  it('does not warn about a later backup that provably has no later write', async () => {
+    const { env, db, warningOf } = await following();
+    env.clock.jumpWall(1000);
+    await db.backup(TARGET);
+    expect(await warningOf()).toBeUndefined();
+  });
+
+  it('says so if no log continues the named backup', async () => {
+    const target = await following();
+    await addClusterBackup(target, WEEK_MS);
+    await expect(target.warningOf({ at: 'latest', id: 2 })).rejects.toMatchObject({
+      code: 'NOKV_NOT_FOUND',
+      hint: expect.stringContaining('No change log continues backup 2') as unknown,
+    });
+  });
+
   it('refuses while a backup provably continues the log, unless the base is named', async () => {
     const { db, warningOf, close } = await following();
     await db.put('not logged yet', '1');
