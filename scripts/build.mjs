@@ -8,6 +8,7 @@
  *   dist/chunks.json                   the source files in each file of dist/node; not published
  *   dist/page.json                     the page of the control plane, which it also carries (build/page.mjs)
  *   dist/THIRD-PARTY-NOTICES.txt       licences of what these contain of others (build/notices.mjs)
+ *   dist/nokv.cdx.json                 the names and versions of the bundled packages, for scanners (build/sbom.mjs)
  *   oclif.manifest.json                what --help shows; tracked
  *   docs/reference/commands.md         the same as a page of the manual; tracked (build/command-reference.mjs)
  *   src/base/bytes/wasm-module.ts            the compiled form of wasm-module.wat; tracked (build/wasm.mjs)
@@ -21,6 +22,7 @@ import { createHash } from 'node:crypto';
 import { existsSync, mkdirSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
+import { bundledPackages } from './build/bundled-packages.mjs';
 import { buildCommandLine, writeManifest } from './build/command-line.mjs';
 import { writeCommandReference } from './build/command-reference.mjs';
 import { filesBelow } from './build/files.mjs';
@@ -30,6 +32,7 @@ import { buildForNode } from './build/node.mjs';
 import { writeNotices } from './build/notices.mjs';
 import { buildPage, embedPage } from './build/page.mjs';
 import { buildS3, embedS3 } from './build/s3.mjs';
+import { writeSbom } from './build/sbom.mjs';
 import { buildTypes } from './build/types.mjs';
 import { writeWasmModule } from './build/wasm.mjs';
 import { buildOwner, buildWorker, embedOwner, embedWorker } from './build/worker.mjs';
@@ -86,7 +89,7 @@ async function buildAll() {
   const options = { external: EXTERNAL, plugins };
   const library = await buildLibrary(root, pjson, options);
   const forNode = await buildForNode(root, pjson, options, library);
-  writeNotices(root, [
+  const packages = bundledPackages(root, [
     worker.metafile,
     owner.metafile,
     page.metafile,
@@ -94,6 +97,8 @@ async function buildAll() {
     library,
     forNode,
   ]);
+  writeNotices(root, packages);
+  writeSbom(root, pjson, packages);
 }
 
 async function buildForDevelopment() {

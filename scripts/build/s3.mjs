@@ -68,6 +68,10 @@ export async function buildS3(root) {
     logLevel: 'warning',
   });
   if (unmatched.size > 0) throw new Error(`The AWS SDK no longer has ${[...unmatched].join(', ')}`);
+  // esbuild attributes a replacement to the file that it replaces, which would list a package whose code is not in the build.
+  const { inputs } = metafile.outputs['sdk.js'];
+  for (const path of Object.keys(inputs))
+    if (REPLACED.some(([filter]) => filter.test(path))) delete inputs[path];
   return { code: outputFiles[0].text, metafile };
 }
 

@@ -66,6 +66,10 @@ describe('the package', () => {
     expect(broken).toEqual([]);
   });
 
+  it('includes the bill of materials', () => {
+    expect(existsSync(join(project.installed, 'dist/nokv.cdx.json'))).toBe(true);
+  });
+
   it('includes the licences of bundled third-party code', () => {
     const text = readFileSync(join(project.installed, 'dist/THIRD-PARTY-NOTICES.txt'), 'utf8');
     expect(text).toContain('Copyright 2015 The etcd Authors');
