@@ -5,6 +5,7 @@
  *   dist/env/worker-entry.js           its worker thread, which it also carries as text (build/worker.mjs)
  *   dist/env/owner-entry.js            the thread that owns a database for several processes, likewise
  *   dist/node, dist/bundle             the library and the command line as Node runs them (build/node.mjs)
+ *   dist/env/*.map, dist/node/*.map    source maps of the compacted files (build/source-maps.mjs)
  *   dist/chunks.json                   the source files in each file of dist/node; not published
  *   dist/page.json                     the page of the control plane, which it also carries (build/page.mjs)
  *   dist/THIRD-PARTY-NOTICES.txt       licences of what these contain of others (build/notices.mjs)
@@ -19,7 +20,7 @@
  *                                      `npx nokv`, too, while commands that were started before may be running
  */
 import { createHash } from 'node:crypto';
-import { existsSync, mkdirSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs';
+import { existsSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { bundledPackages } from './build/bundled-packages.mjs';
@@ -33,6 +34,7 @@ import { writeNotices } from './build/notices.mjs';
 import { buildPage, embedPage } from './build/page.mjs';
 import { buildS3, embedS3 } from './build/s3.mjs';
 import { writeSbom } from './build/sbom.mjs';
+import { writeWithMap } from './build/source-maps.mjs';
 import { buildTypes } from './build/types.mjs';
 import { writeWasmModule } from './build/wasm.mjs';
 import { buildOwner, buildWorker, embedOwner, embedWorker } from './build/worker.mjs';
@@ -72,10 +74,9 @@ async function buildAll() {
   rmSync(dist, { recursive: true, force: true });
   buildTypes(root, libraryEntries(pjson));
   const worker = await buildWorker(root, EXTERNAL);
-  mkdirSync(join(dist, 'env'));
-  writeFileSync(join(dist, 'env', 'worker-entry.js'), worker.code);
+  writeWithMap(join(dist, 'env', 'worker-entry.js'), worker.file);
   const owner = await buildOwner(root, EXTERNAL, worker.code);
-  writeFileSync(join(dist, 'env', 'owner-entry.js'), owner.code);
+  writeWithMap(join(dist, 'env', 'owner-entry.js'), owner.file);
   const page = await buildPage(root);
   writeFileSync(join(dist, 'page.json'), JSON.stringify(page.files));
   const s3 = await buildS3(root);

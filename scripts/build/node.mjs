@@ -2,12 +2,12 @@
  * Builds what Node runs: the library for both `import` and `require`, and the command line. They share their code, which is CommonJS
  * because Node loads that faster than ES modules, and because it can be loaded in the middle of a synchronous call.
  *
- *   dist/node/NAME-HASH.js   the chunks (chunks.mjs)
+ *   dist/node/NAME-HASH.js   the chunks (chunks.mjs), each with a source map
  *   dist/node/ENTRY.js       the entry points of the library, which entry/*.cjs load
  *   dist/bundle/**.js        the entry points of the command line, as the ES modules that oclif expects
  *
- * Whitespace and comments are removed, and the syntax is shortened. Functions, methods and classes keep their names, so that stack
- * traces and profiles stay readable.
+ * Whitespace and comments are removed, and the syntax is shortened, because formatted code adds more than 5 % to the start-up time.
+ * No name is shortened, so that stack traces, profiles and a debugger's variables stay readable. The source maps have the formatted code.
  */
 import { createHash } from 'node:crypto';
 import { mkdirSync, writeFileSync } from 'node:fs';
@@ -17,7 +17,7 @@ import { DYNAMIC, HELPERS, modulesOf } from './bundle-modules.mjs';
 import { FILE_URL, splitIntoChunks } from './chunks.mjs';
 import { commandLineEntries, commandLinePlugins } from './command-line.mjs';
 import { libraryEntries, libraryOptions } from './library.mjs';
-import { withShortLocals } from './short-locals.mjs';
+import { writeWithMap } from './source-maps.mjs';
 
 /** The entry points whose start-up time matters most. */
 const PRIMARY = [
@@ -84,9 +84,8 @@ export async function buildForNode(root, pjson, options, library) {
   const load = (from, { file }) =>
     `require("./${posix.relative(posix.dirname(from), `dist/node/${file}`)}")`;
   const namespace = (from, path) => `${load(from, chunkOf(nameOf(path)))}.${nameOf(path)}`;
-  const isOwn = ({ path }) => path.startsWith('src/') && isOfLibrary(path);
-  for (const { file, code, modules } of chunks)
-    write(`dist/node/${file}`, await compact(modules.every(isOwn) ? withShortLocals(code) : code));
+  for (const { file, code } of chunks)
+    writeWithMap(join(root, 'dist/node', file), await compact(file, code));
   write('dist/node/package.json', '{ "type": "commonjs" }\n');
   for (const [name, path] of ofLibrary) {
     const file = `dist/node/${name}.js`;
@@ -171,13 +170,13 @@ async function bundleAll(common, entries) {
 }
 
 /** Lines stay short, because Node prints the whole line of an uncaught error. */
-async function compact(code) {
-  return (
-    await transform(code, {
-      minifyWhitespace: true,
-      minifySyntax: true,
-      lineLimit: 120,
-      target: 'node20.19',
-    })
-  ).code;
+function compact(file, code) {
+  return transform(code, {
+    minifyWhitespace: true,
+    minifySyntax: true,
+    lineLimit: 120,
+    target: 'node20.19',
+    sourcemap: 'external',
+    sourcefile: file.replace(/\.js$/, '.source.js'),
+  });
 }

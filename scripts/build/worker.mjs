@@ -16,7 +16,7 @@ export const builtinsOfProcess = {
   },
 };
 
-/** Returns the code of the job threads, and esbuild's metadata about its inputs. */
+/** Returns the job threads' `code` for embedding, the same as a `file` with a source map, and esbuild's metadata about its inputs. */
 export function buildWorker(root, external) {
   return buildThread(root, external, 'src/env/workers/worker-entry.ts', 'worker', []);
 }
@@ -32,7 +32,8 @@ async function buildThread(root, external, entry, name, plugins) {
   const { outputFiles, metafile } = await build({
     absWorkingDir: root,
     entryPoints: [entry],
-    outfile: `${name}-entry.js`,
+    outfile: `dist/env/${name}-entry.js`,
+    sourcemap: 'external',
     write: false,
     metafile: true,
     bundle: true,
@@ -48,7 +49,9 @@ async function buildThread(root, external, entry, name, plugins) {
     plugins: [builtinsOfProcess, ...plugins],
     logLevel: 'warning',
   });
-  return { code: `${outputFiles[0].text}//# sourceURL=nokv-${name}.js\n`, metafile };
+  const textOf = (ending) => outputFiles.find(({ path }) => path.endsWith(ending)).text;
+  const file = { code: textOf('.js'), map: textOf('.map') };
+  return { code: `${file.code}//# sourceURL=nokv-${name}.js\n`, file, metafile };
 }
 
 /** Returns a plugin that embeds the worker's code in every bundle that contains the executor. */

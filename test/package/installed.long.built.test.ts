@@ -43,11 +43,24 @@ describe('package.json', () => {
 });
 
 describe('the package', () => {
-  it('has no source maps, which would point at nothing', () => {
+  it('has exactly the source maps that its code names, and each contains its sources', () => {
     const files = readdirSync(project.installed, { recursive: true, encoding: 'utf8' });
-    expect(files.filter((name) => name.endsWith('.map'))).toEqual([]);
-    const index = readFileSync(join(project.installed, 'dist/node/index.js'), 'utf8');
-    expect(index).not.toContain('sourceMappingURL');
+    const textOf = (name: string): string => readFileSync(join(project.installed, name), 'utf8');
+    const named = files
+      .filter((name) => name.endsWith('.js'))
+      .flatMap((name) => {
+        const map = /^\/\/# sourceMappingURL=(.+)$/m.exec(textOf(name))?.[1];
+        return map === undefined ? [] : [join(dirname(name), map)];
+      });
+    expect(named).toContain(join('dist/env/owner-entry.js.map'));
+    expect(files.filter((name) => name.endsWith('.map')).sort()).toEqual(named.sort());
+    for (const name of named) {
+      const map = JSON.parse(textOf(name)) as { sources: string[]; sourcesContent: unknown[] };
+      expect(
+        map.sourcesContent.map((text) => typeof text),
+        name,
+      ).toEqual(map.sources.map(() => 'string'));
+    }
   });
 
   it('has every page that a link leads to', () => {

@@ -58,7 +58,7 @@ describe('the library', () => {
     expect(sources.filter((path) => /^src\/(client|rpc|raft|redis)/.test(path))).toEqual([]);
     expect(packagesIn(sources)).toEqual([]);
     expect(files.filter((file) => file.startsWith(FOLDER)).length).toBeLessThanOrEqual(25);
-    expect(kibOf(files)).toBeLessThan(1450);
+    expect(kibOf(files)).toBeLessThan(1550);
     // The fallback to the package's own loader would add a dozen files.
     const ofPackages = files
       .filter((file) => file.includes('node_modules'))
