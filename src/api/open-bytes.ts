@@ -5,6 +5,9 @@ import type { OpenOptions } from '../engine/options.js';
 import { openFor } from '../engine/recovery/recovery.js';
 import { Db } from './db.js';
 
+/** An open that recovers this many empty WAL segments waits for their flush. */
+const EMPTY_SEGMENTS_MAX = 8;
+
 const MEMORY = ':memory:';
 
 const ALREADY_OPEN =
@@ -34,16 +37,33 @@ export async function openBytes(given: Env, workdir: string, options: OpenOption
   try {
     if (options.multiProcess === true)
       return await (await import('./member-db.js')).openMember(env, workdir, options);
-    return await openFor(
+    const db = await openFor(
       env,
       workdir,
       options,
       (core) => new Db(env, core.workdir, core.options, core),
     );
+    await flushEmptySegments(db);
+    return db;
   } catch (error) {
     if (!(error instanceof LockedError)) throw error;
     const { isThisProcess, multiProcess } = error.details;
     const hint = isThisProcess === true ? ALREADY_OPEN : HELD;
     throw refineHint(error, 'NOKV_LOCKED', multiProcess === true ? HELD_BY_MEMBERS : hint);
   }
+}
+
+/**
+ * Each open adds a WAL segment, and in a database with a change history only a flush removes an empty one. Processes that exit before
+ * that flush would pile up segments, each of which takes a memtable at every later open.
+ */
+async function flushEmptySegments({ options, parts }: Db): Promise<void> {
+  if (options.readOnly) return;
+  const empty = parts.core.sealed.filter(({ memtable }) => memtable.isEmpty());
+  if (empty.length < EMPTY_SEGMENTS_MAX) return;
+  // A failed flush must not prevent reads. The background work logs and retries it.
+  await parts
+    .background()
+    .flushed()
+    .catch(() => undefined);
 }

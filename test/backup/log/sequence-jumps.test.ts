@@ -293,3 +293,14 @@ it.each([false, true])(
     expect(await program.resume()).toEqual(GAP);
   },
 );
+
+it('processes that exit right after the open do not pile up WAL segments', async () => {
+  const program = await Program.start();
+  await program.followAndPause();
+  await program.db.put('b', '1');
+  for (let i = 0; i < 20; i++) {
+    await program.kill();
+    expect(program.db.parts.tree.manifest.version.wals.size).toBeLessThan(10);
+  }
+  expect(await program.resume()).toEqual({ gaps: 0, changes: ['b=1'] });
+});
