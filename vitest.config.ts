@@ -6,93 +6,87 @@
  *
  * Loading the sources and warming up the JIT compiler for each file would cost more than most tests. Tests therefore share their
  * processes, except for the files that mock a module, or that change or measure their process.
+ * The many seeds of `nokv sim` are a project of their own, so that .ci/run can run them with the other simulations.
  */
 import { readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { defineConfig, type TestProjectInlineConfiguration } from 'vitest/config';
 import { BaseSequencer, type TestSpecification } from 'vitest/node';
 import { bindImports } from './test/bind-imports.js';
+import { timeoutOf } from './test/depth.js';
 import { V8_FLAGS } from './test/v8-flags.js';
 
-const LONG = 'test/**/*.long.*';
-const BUILT = 'test/**/*.built.*';
-const SEEDS = 'test/scripts/seeds.long.built.test.ts';
-/** Spies are safe in a shared process, because test/setup.ts removes them after each file. */
-const NEEDS_OWN_PROCESS =
-  /\bvi\.(?!fn|spyOn|restoreAllMocks|waitUntil)|(?<![\w-])process\.(?!env\[\S+\](?! =\s)|execPath|pid|platform)\w|pprof|node:v8/;
+/**
+ * The listed members are safe in a shared process. They change nothing in it, or test/setup.ts undoes the change after each file.
+ * A test can use `process.exit` and `process.stdin` only in the text of a program that it spawns.
+ */
+const NEEDS_OWN_PROCESS = [
+  /\bvi\.(?!fn|spyOn|restoreAllMocks|waitUntil|waitFor|stubEnv|unstubAllEnvs)/,
+  /(?<![\w-])process\.(?!env\[\S+\](?! =\s)|execPath|pid|platform|arch|version|argv|kill|gete?uid|exit\(|stdin)\w/,
+  /pprof|node:v8/,
+];
 
-const ISOLATED = readdirSync(join(import.meta.dirname, 'test'), {
+function projectOf(file: string): string {
+  if (file.startsWith('test/scripts/seeds-')) return 'long-seeds';
+  const text = readFileSync(join(import.meta.dirname, file), 'utf8');
+  const isIsolated = NEEDS_OWN_PROCESS.some((pattern) => pattern.test(text));
+  const tier = file.includes('.long.') ? 'long' : 'quick';
+  if (file.includes('.built.')) return isIsolated ? `${tier}-built-isolated` : `${tier}-built`;
+  return isIsolated ? `${tier}-isolated` : `${tier}-unit`;
+}
+
+const filesByProject = new Map<string, string[]>();
+for (const name of readdirSync(join(import.meta.dirname, 'test'), {
   recursive: true,
   encoding: 'utf8',
-})
-  .map((name) => `test/${name.replaceAll('\\', '/')}`)
-  .filter((file) => /(?<!\.built)\.test\.ts$/.test(file))
-  .filter((file) => NEEDS_OWN_PROCESS.test(readFileSync(join(import.meta.dirname, file), 'utf8')));
+})) {
+  if (!name.endsWith('.test.ts')) continue;
+  const file = `test/${name.replaceAll('\\', '/')}`;
+  const project = projectOf(file);
+  filesByProject.set(project, [...(filesByProject.get(project) ?? []), file]);
+}
 
-/** Starts the simulations first within their project. They take longest, and at the end of a run they would leave the other cores idle. */
-class SimulationsFirst extends BaseSequencer {
+/** Starts the longest files first within their project. At the end of a run, they would leave the other cores idle. */
+class LongestFirst extends BaseSequencer {
   override async sort(files: TestSpecification[]): Promise<TestSpecification[]> {
     const rank = ({ moduleId }: TestSpecification): number =>
-      moduleId.includes('/test/sim/') ? 0 : 1;
+      /\/test\/(sim|scripts|crash)\//.test(moduleId) ? 0 : 1;
     return (await super.sort(files)).sort(
       (a, b) => a.project.name.localeCompare(b.project.name) || rank(a) - rank(b),
     );
   }
 }
 
-const shared = {
-  env: { NOKV_INVARIANTS: '1' },
-  pool: 'forks',
-  setupFiles: ['test/cpu-time.ts', 'test/equal-bytes.ts', 'test/setup.ts'],
-  // Without this cache, every project of every run would compile the sources again. An entry is named by the content of its source.
-  experimental: { fsModuleCache: true },
-  // The timeouts only end a test that hangs, so they are generous enough for a busy machine.
-  testTimeout: 60_000,
-  hookTimeout: 60_000,
-  expect: { poll: { timeout: 30_000 } },
-} satisfies TestProjectInlineConfiguration['test'];
-
-function projectsOf(tier: 'quick' | 'long'): TestProjectInlineConfiguration[] {
-  const [suffix, otherTier] = tier === 'long' ? ['.long', []] : ['', [LONG]];
-  const kinds = [
-    {
-      name: `${tier}-built`,
-      include: [`test/**/*${suffix}.built.test.ts`],
-      exclude: [...otherTier, SEEDS],
-      globalSetup: ['test/build.ts'],
-      // One test may start dozens of processes.
-      testTimeout: 180_000,
-    },
-    {
-      name: `${tier}-unit`,
-      include: [`test/**/*${suffix}.test.ts`],
-      exclude: [...otherTier, BUILT, ...ISOLATED],
-      isolate: false,
-      execArgv: [...V8_FLAGS],
-    },
-    {
-      name: `${tier}-isolated`,
-      include: ISOLATED.filter((file) => file.includes('.long.') === (tier === 'long')),
-    },
-  ];
-  // A simulation of the long tier computes for half a minute on a slow core, even when it has that core to itself.
-  const timeouts = tier === 'long' ? { testTimeout: 300_000 } : {};
-  return kinds.map((kind) => ({
+function configOf([name, include]: [string, string[]]): TestProjectInlineConfiguration {
+  const isBuilt = /built|seeds/.test(name);
+  // The timeouts only end a test that hangs, so they are generous enough for a busy machine. A built test may start dozens of processes,
+  // and a long one may compute for a minute at a low priority.
+  const timeout = timeoutOf(name.startsWith('long') ? 600_000 : isBuilt ? 180_000 : 60_000);
+  return {
     plugins: [bindImports],
-    test: { ...shared, ...kind, ...timeouts },
-  }));
+    test: {
+      name,
+      include,
+      env: { NOKV_INVARIANTS: '1' },
+      pool: 'forks',
+      isolate: name.endsWith('isolated'),
+      execArgv: name.endsWith('isolated') ? [] : [...V8_FLAGS],
+      globalSetup: isBuilt ? ['test/build.ts'] : [],
+      setupFiles: ['test/cpu-time.ts', 'test/equal-bytes.ts', 'test/setup.ts'],
+      // Without this cache, every project of every run would compile the sources again. An entry is named by the content of its source.
+      experimental: { fsModuleCache: true },
+      testTimeout: timeout,
+      hookTimeout: timeout,
+      expect: { poll: { timeout: 30_000 } },
+    },
+  };
 }
 
 export default defineConfig({
   test: {
     // By default vitest leaves one core free, which means a single worker on a machine with two.
     maxWorkers: '100%',
-    sequence: { sequencer: SimulationsFirst },
-    projects: [
-      ...projectsOf('quick'),
-      ...projectsOf('long'),
-      // This part of the long tier is a project of its own, so that it starts first, and so that .ci/run can lower its priority.
-      { test: { ...shared, name: '100-seeds', include: [SEEDS], globalSetup: ['test/build.ts'] } },
-    ],
+    sequence: { sequencer: LongestFirst },
+    projects: [...filesByProject].map(configOf),
   },
 });

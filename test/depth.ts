@@ -40,6 +40,8 @@ export function depthOf(variables: Variables) {
     /** Returns N for a test that tries every Nth case. A depth of `full` times the full volume tries all cases. */
     stride: (short: number, full: number) =>
       scale === 0 ? short : Math.max(1, Math.floor(full / scale)),
+    /** Scales a timeout that is enough for the full depth. Timers take at most 31 bits. */
+    timeoutOf: (fullMs: number) => Math.min(fullMs * Math.max(1, scale), 2 ** 31 - 1),
     /** Returns the seeds of a random test. The first `short` of them count from 1 at every depth. */
     seeds: (short: number, full: number): number[] =>
       onlySeed === undefined
@@ -52,4 +54,6 @@ export function depthOf(variables: Variables) {
   };
 }
 
-export const { IS_FULL, IS_REPLAY, SEED, repetitions, seeds, stride } = depthOf(process.env);
+export const { IS_FULL, IS_REPLAY, SEED, repetitions, seeds, stride, timeoutOf } = depthOf(
+  process.env,
+);

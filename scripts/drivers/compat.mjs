@@ -11,7 +11,7 @@
  *
  *   --release NAME     checks only the release with this version or commit
  *   --only PART        runs only "commands", "types", "bursts" or "tests"
- *   --short            leaves out the client's tests on a released cluster, as the long tier does
+ *   --short            leaves out the client's tests on a released cluster, as the short depth of the tests does
  *   --keep             keeps the extracted releases and the generated programs, and prints their directory
  *
  * The exit status is 1 after a break.

@@ -14,6 +14,7 @@ import {
   renameSync,
   rmSync,
   symlinkSync,
+  writeFileSync,
 } from 'node:fs';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
@@ -80,6 +81,8 @@ export function buildOf(commit) {
     // The build of 0.6.0 fails if node_modules is a symbolic link.
     if (hasSamePackages(draft)) linkTree(join(ROOT, 'node_modules'), join(draft, 'node_modules'));
     else run('npm', 'ci', '--ignore-scripts', '--loglevel=error');
+    // No user of these builds needs the declarations, which take much of the time.
+    writeFileSync(join(draft, 'scripts/build/types.mjs'), 'export function buildTypes() {}\n');
     run(process.execPath, 'scripts/build.mjs');
     for (const name of ['src', 'test', 'scripts', 'docs'])
       rmSync(join(draft, name), { recursive: true });

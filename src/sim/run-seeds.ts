@@ -92,7 +92,8 @@ const SEEDS_FOR_KINDS = 30;
 /** A run with all kinds of faults, and this many seeds of the default length, must take every rare branch. */
 const SEEDS_FOR_BRANCHES = 100;
 
-const COUNT_OF_KIND: Readonly<Record<FaultKind, keyof Counts>> = {
+/** The counter that each kind of fault increases. */
+export const COUNT_OF_KIND: Readonly<Record<FaultKind, keyof Counts>> = {
   kill: 'kills',
   power: 'powerCuts',
   freeze: 'freezes',

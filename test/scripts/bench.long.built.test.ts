@@ -1,7 +1,8 @@
 /** Runs the benchmarks of the engine at a tiny size and without Go, to see that they print their tables. */
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { expect, it } from 'vitest';
+import { describe, expect, it } from 'vitest';
+import { IS_FULL } from '../depth.js';
 import { temporaryDirectory } from '../env/temp-directory.js';
 import { hasLinux } from '../requires.js';
 import { DRIVER_TIMEOUT, runProgram } from './run-driver.js';
@@ -18,69 +19,72 @@ async function tablesOf(line: string, ...more: string[]): Promise<Rows[]> {
   return tables;
 }
 
-it('bench:rivals measures one thread and a reader', DRIVER_TIMEOUT, async () => {
-  const size = '--records 400 --operations 400';
-  const [rows] = await tablesOf(
-    `rivals --without-go --only large --reads borrowed --readers 1 ${size}`,
-  );
-  const row = { 'C, 4 KiB': expect.any(Number) };
-  expect(rows).toEqual({ NoKV: row, 'NoKV, --readers 1': row });
-});
+describe.runIf(IS_FULL)('the benchmarks', DRIVER_TIMEOUT, () => {
+  it('bench:rivals measures one thread and a reader', async () => {
+    const size = '--records 400 --operations 400';
+    const [rows] = await tablesOf(
+      `rivals --without-go --only large --reads borrowed --readers 1 ${size}`,
+    );
+    const row = { 'C, 4 KiB': expect.any(Number) };
+    expect(rows).toEqual({ NoKV: row, 'NoKV, --readers 1': row });
+  });
 
-it('bench:rivals compares owned reads with the engines for Node', DRIVER_TIMEOUT, async () => {
-  const size = '--records 400 --operations 400';
-  const [rows = {}] = await tablesOf(`rivals --without-go --only large --reads owned ${size}`);
-  expect(Object.keys(rows)).toEqual(['NoKV', 'lmdb', 'classic-level', 'NoKV / best Node']);
-});
+  it('bench:rivals compares owned reads with the engines for Node', async () => {
+    const size = '--records 400 --operations 400';
+    const [rows = {}] = await tablesOf(`rivals --without-go --only large --reads owned ${size}`);
+    expect(Object.keys(rows)).toEqual(['NoKV', 'lmdb', 'classic-level', 'NoKV / best Node']);
+  });
 
-it('bench:busy-scans measures scans with and without updates', DRIVER_TIMEOUT, async () => {
-  const [rows] = await tablesOf('busy-scans --records 200 --operations 200');
-  expect(rows?.['idle']).toMatchObject({ 'thousand updates/s': 0, 'idle / this': 1 });
-  expect(rows?.['with updates']?.['thousand updates/s']).toBeGreaterThan(0);
-});
+  it('bench:busy-scans measures scans with and without updates', async () => {
+    const [rows] = await tablesOf('busy-scans --records 200 --operations 200');
+    expect(rows?.['idle']).toMatchObject({ 'thousand updates/s': 0, 'idle / this': 1 });
+    expect(rows?.['with updates']?.['thousand updates/s']).toBeGreaterThan(0);
+  });
 
-it('bench:async-scans compares both loops for each kind of value', DRIVER_TIMEOUT, async () => {
-  const [rows = {}] = await tablesOf('async-scans --pages 200');
-  expect(Object.keys(rows)).toHaveLength(4);
-  for (const row of Object.values(rows)) expect(row['ratio']).toBeGreaterThan(0);
-});
+  it('bench:async-scans compares both loops for each kind of value', async () => {
+    const [rows = {}] = await tablesOf('async-scans --pages 200');
+    expect(Object.keys(rows)).toHaveLength(4);
+    for (const row of Object.values(rows)) expect(row['ratio']).toBeGreaterThan(0);
+  });
 
-it.runIf(hasLinux())('bench:import compares a cluster with a workdir', DRIVER_TIMEOUT, async () => {
-  const [rows] = await tablesOf('import --mib 1 --order shuffled');
-  expect(Object.keys(rows ?? {})).toEqual(['workdir', 'cluster']);
-});
+  it.runIf(hasLinux())('bench:import compares a cluster with a workdir', async () => {
+    const [rows] = await tablesOf('import --mib 1 --order shuffled');
+    expect(Object.keys(rows ?? {})).toEqual(['workdir', 'cluster']);
+  });
 
-it('bench:json measures rows and documents of a package list', DRIVER_TIMEOUT, async () => {
-  const file = join(temporaryDirectory(), 'Packages');
-  const stanza = (i: number): string => `Package: p${i}\nDescription: größer\n and longer\n\n`;
-  writeFileSync(file, Array.from({ length: 50 }, (_, i) => stanza(i)).join(''));
-  const tables = await tablesOf('json --without-go', '--file', file);
-  const names = ['NoKV', 'classic-level', 'NoKV / best'];
-  const decoded = ['NoKV', 'classic-level', 'lmdb', 'NoKV / best'];
-  expect(tables.map((rows) => Object.keys(rows))).toEqual([names, decoded, names, decoded]);
-});
+  it('bench:json measures rows and documents of a package list', async () => {
+    const file = join(temporaryDirectory(), 'Packages');
+    const stanza = (i: number): string => `Package: p${i}\nDescription: größer\n and longer\n\n`;
+    writeFileSync(file, Array.from({ length: 50 }, (_, i) => stanza(i)).join(''));
+    const tables = await tablesOf('json --without-go', '--file', file);
+    const names = ['NoKV', 'classic-level', 'NoKV / best'];
+    const decoded = ['NoKV', 'classic-level', 'lmdb', 'NoKV / best'];
+    expect(tables.map((rows) => Object.keys(rows))).toEqual([names, decoded, names, decoded]);
+  });
 
-it('bench:app-reads reads and writes the same rows in NoKV and lmdb', DRIVER_TIMEOUT, async () => {
-  const engines = ['--engines', 'NoKV json,lmdb json'];
-  const [rows = {}] = await tablesOf('app-reads --data orders --cache-mb 1', ...engines);
-  const workloads = ['hot', 'uniform', 'page', 'scan', 'put', 'batch'];
-  expect(Object.keys(rows['lmdb / NoKV json'] ?? {})).toEqual(workloads);
-});
+  it('bench:app-reads reads and writes the same rows in NoKV and lmdb', async () => {
+    const engines = ['--engines', 'NoKV json,lmdb json'];
+    const [rows = {}] = await tablesOf('app-reads --data orders --cache-mb 1', ...engines);
+    const workloads = ['hot', 'uniform', 'page', 'scan', 'put', 'batch'];
+    expect(Object.keys(rows['lmdb / NoKV json'] ?? {})).toEqual(workloads);
+  });
 
-it('bench:app-reads runs only the chosen workloads, reads first', DRIVER_TIMEOUT, async () => {
-  const line = 'app-reads --data orders --cache-mb 1 --engines classic-level --workloads put,scan';
-  const [rows = {}] = await tablesOf(line);
-  expect(Object.keys(rows['classic-level'] ?? {})).toEqual(['disk MB', 'scan', 'put']);
-});
+  it('bench:app-reads runs only the chosen workloads, reads first', async () => {
+    const line =
+      'app-reads --data orders --cache-mb 1 --engines classic-level --workloads put,scan';
+    const [rows = {}] = await tablesOf(line);
+    expect(Object.keys(rows['classic-level'] ?? {})).toEqual(['disk MB', 'scan', 'put']);
+  });
 
-it('bench:indexes measures lookups, pages and both kinds of put', DRIVER_TIMEOUT, async () => {
-  const [rows = {}] = await tablesOf('indexes --rows 200');
-  const workloads = ['lookup', 'page', 'put', 'put 64', 'plain put', 'plain put 64'];
-  expect(Object.keys(rows['NoKV'] ?? {})).toEqual(workloads);
-});
+  it('bench:indexes measures lookups, pages and both kinds of put', async () => {
+    const [rows = {}] = await tablesOf('indexes --rows 200');
+    const workloads = ['lookup', 'page', 'put', 'put 64', 'plain put', 'plain put 64'];
+    expect(Object.keys(rows['NoKV'] ?? {})).toEqual(workloads);
+  });
 
-it('bench:start-up measures both loaders and the command line', DRIVER_TIMEOUT, async () => {
-  const [rows = {}] = await tablesOf('start-up');
-  expect(rows['nokv, import']?.['ratio to lmdb']).toBeGreaterThan(0);
-  expect(rows['nokv get']?.['CPU, ms']).toBeGreaterThan(0);
+  it('bench:start-up measures both loaders and the command line', async () => {
+    const [rows = {}] = await tablesOf('start-up');
+    expect(rows['nokv, import']?.['ratio to lmdb']).toBeGreaterThan(0);
+    expect(rows['nokv get']?.['CPU, ms']).toBeGreaterThan(0);
+  });
 });

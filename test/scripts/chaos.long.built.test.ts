@@ -2,17 +2,18 @@ import { rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect, it } from 'vitest';
+import { repetitions } from '../depth.js';
 import { DiskImages } from '../../scripts/drivers/chaos/disk-images.js';
 import { hasOptional } from '../requires.js';
 import { DRIVER_TIMEOUT, runDriver } from './run-driver.js';
 
 const obstacle = DiskImages.obstacle(join(tmpdir(), `nokv-disk-trial-${process.pid}`));
 
-// With --seconds 0, each kind of fault strikes once.
+// However short the time is, each kind of fault strikes at least once.
 it('all results of a real cluster are exact under each fault', DRIVER_TIMEOUT, async () => {
-  const output = await runDriver('chaos --seconds 0');
+  const output = await runDriver(`chaos --seconds ${repetitions(0, 60)}`);
   expect(output).toContain('chaos: passed');
-  expect(/^power loss +1 +1$/m.test(output)).toBe(obstacle === undefined);
+  expect(/^power loss +[1-9]\d* +[1-9]\d*$/m.test(output)).toBe(obstacle === undefined);
 });
 
 it.runIf(hasOptional('a loop-mounted ext4 image', obstacle === undefined))(

@@ -1,6 +1,10 @@
 /** Short runs of the drivers that kill, freeze and partition real stores and PD members. */
 import { describe, expect, it } from 'vitest';
+import { IS_FULL, repetitions } from '../depth.js';
 import { DRIVER_TIMEOUT, POSITIVE, reportOf } from './run-driver.js';
+
+const FAILOVERS = repetitions(1, 2);
+const TIMESTAMPS = repetitions(20_000, 100_000);
 
 describe('three real stores', DRIVER_TIMEOUT, () => {
   it('are linearizable under a kill, a freeze and a partition', async () => {
@@ -11,17 +15,17 @@ describe('three real stores', DRIVER_TIMEOUT, () => {
     });
   });
 
-  it('keep acknowledged writes through failovers', async () => {
-    const report = await reportOf('cluster --failovers 2');
-    expect(report).toMatchObject({ latency: { failover: { count: 2 } } });
+  it.runIf(IS_FULL)('keep acknowledged writes through failovers', async () => {
+    const report = await reportOf(`cluster --failovers ${FAILOVERS}`);
+    expect(report).toMatchObject({ latency: { failover: { count: FAILOVERS } } });
   });
 });
 
 describe('three real PD members', DRIVER_TIMEOUT, () => {
   it('never repeat a timestamp through failovers', async () => {
-    const report = await reportOf('pd --timestamps 100000 --failovers 2');
-    expect(report['timestamps']).toBeGreaterThanOrEqual(100_000);
-    expect(report['kills']).toBeGreaterThanOrEqual(2);
+    const report = await reportOf(`pd --timestamps ${TIMESTAMPS} --failovers ${FAILOVERS}`);
+    expect(report['timestamps']).toBeGreaterThanOrEqual(TIMESTAMPS);
+    expect(report['kills']).toBeGreaterThanOrEqual(FAILOVERS);
   });
 
   it('are not needed for reads and writes of single keys', async () => {

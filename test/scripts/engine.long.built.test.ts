@@ -1,14 +1,17 @@
 /** Short runs of the drivers that test the embedded engine with real processes and real files. */
 import { describe, expect, it } from 'vitest';
+import { IS_FULL, repetitions } from '../depth.js';
 import { DRIVER_TIMEOUT, reportOf } from './run-driver.js';
 
 describe('the embedded engine', DRIVER_TIMEOUT, () => {
-  it('keeps every acknowledged write through 50 kills', async () => {
-    expect(await reportOf('crash --cycles 50')).toMatchObject({ ok: true });
+  it('keeps every acknowledged write through kills', async () => {
+    expect(await reportOf(`crash --cycles ${repetitions(50, 50)}`)).toMatchObject({ ok: true });
   });
 
   it('keeps the money of a bank through kills', async () => {
-    expect(await reportOf('crash --workload bank --cycles 8')).toMatchObject({ ok: true });
+    expect(await reportOf(`crash --workload bank --cycles ${repetitions(8, 8)}`)).toMatchObject({
+      ok: true,
+    });
   });
 
   it('makes exact backups under load', async () => {
@@ -17,11 +20,14 @@ describe('the embedded engine', DRIVER_TIMEOUT, () => {
     expect(report['backups_beside']).toBeGreaterThan(0);
   });
 
-  it.each(['', ' --value-log'])('stays within its space and memory in a soak%s', async (flag) => {
-    const report = await reportOf(
-      `soak --records 50000 --rounds 3 --file-mib 2 --followers 1${flag}`,
-    );
-    expect(report['violations']).toEqual([]);
-    expect(report['follower_refreshes']).toBeGreaterThan(0);
-  });
+  it.runIf(IS_FULL).each(['', ' --value-log'])(
+    'stays within its space and memory in a soak%s',
+    async (flag) => {
+      const report = await reportOf(
+        `soak --records 50000 --rounds 3 --file-mib 2 --followers 1${flag}`,
+      );
+      expect(report['violations']).toEqual([]);
+      expect(report['follower_refreshes']).toBeGreaterThan(0);
+    },
+  );
 });

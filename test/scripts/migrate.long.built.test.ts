@@ -1,9 +1,11 @@
 import { expect, it } from 'vitest';
+import { repetitions } from '../depth.js';
 import { reserveDefaultPorts } from '../ports.js';
 import { DRIVER_TIMEOUT, reportOf } from './run-driver.js';
 
 reserveDefaultPorts();
 
 it('a migration that is killed ends with equal replicas', DRIVER_TIMEOUT, async () => {
-  expect(await reportOf('migrate --kills 4')).toMatchObject({ kills: 4, problem: '' });
+  const kills = repetitions(4, 4);
+  expect(await reportOf(`migrate --kills ${kills}`)).toMatchObject({ kills, problem: '' });
 });

@@ -1,5 +1,6 @@
 /** Short runs of the drivers that test the Redis gateway with real clients, and against a real Redis. */
 import { describe, expect, it } from 'vitest';
+import { IS_FULL, repetitions } from '../depth.js';
 import { hasRedis } from '../redis/commands/redis-process.js';
 import { hasOptional, hasProgram } from '../requires.js';
 import { DRIVER_TIMEOUT, POSITIVE, reportOf, runDriver } from './run-driver.js';
@@ -8,12 +9,12 @@ const KILLED = { faults: { 'leader killed': { struck: POSITIVE } } };
 const DONE = { acknowledged: POSITIVE };
 
 describe('gateways on a cluster whose leaders are killed', DRIVER_TIMEOUT, () => {
-  it('count and lock exactly for ioredis and node-redis', async () => {
+  it.runIf(IS_FULL)('count and lock exactly for ioredis and node-redis', async () => {
     const report = await reportOf('cluster --redis --regions 4 --seconds 5 --kill-every 3');
     expect(report).toMatchObject({ ...KILLED, operations: { rounds: DONE, commands: DONE } });
   });
 
-  it('relay every message and wake-up once', async () => {
+  it.runIf(IS_FULL)('relay every message and wake-up once', async () => {
     const report = await reportOf('redis-relay --regions 4 --seconds 4 --kill-every 2');
     expect(report).toMatchObject({ ...KILLED, operations: { messages: DONE, 'wake-ups': DONE } });
   });
@@ -28,7 +29,7 @@ describe('gateways on a cluster whose leaders are killed', DRIVER_TIMEOUT, () =>
     });
   });
 
-  it('lose and repeat no job of a queue', async () => {
+  it.runIf(IS_FULL)('lose and repeat no job of a queue', async () => {
     const report = await reportOf('redis-queues --seconds 5 --kill-every 3');
     expect(report).toMatchObject({ ...KILLED, operations: { 'list takes': DONE } });
   });
@@ -36,7 +37,10 @@ describe('gateways on a cluster whose leaders are killed', DRIVER_TIMEOUT, () =>
 
 describe('nokv redis', DRIVER_TIMEOUT, () => {
   it.runIf(hasRedis())('answers random commands as Redis does', async () => {
-    expect(await runDriver('redis-fuzz --seeds 30')).toContain('30 seeds with equal answers');
+    const seeds = repetitions(10, 30);
+    expect(await runDriver(`redis-fuzz --seeds ${seeds}`)).toContain(
+      `${seeds} seeds with equal answers`,
+    );
   });
 
   const suite = process.env['REDIS_SUITE'] ?? '';

@@ -4,10 +4,11 @@ import { once } from 'node:events';
 import { join } from 'node:path';
 import { expect, onTestFinished } from 'vitest';
 import { cleanEnv, ROOT } from '../cli/spawn.js';
+import { timeoutOf } from '../depth.js';
 import { V8_FLAGS } from '../v8-flags.js';
 
 /** Only ends a driver that hangs. */
-export const DRIVER_TIMEOUT = { timeout: 900_000 };
+export const DRIVER_TIMEOUT = { timeout: timeoutOf(900_000) };
 
 /** The drivers that may install packages. The registry may need the machine's extra certificates. */
 const INSTALLS = /\b(package|upgrade|compat|frameworks)\.mjs$/;

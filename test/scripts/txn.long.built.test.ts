@@ -1,11 +1,13 @@
 /** Short runs of `npm run test:txn`, with real processes and clients that are killed. */
 import { rmSync } from 'node:fs';
 import { describe, expect, it } from 'vitest';
+import { repetitions } from '../depth.js';
 import { runNode } from '../cli/spawn.js';
 import { DRIVER_TIMEOUT, POSITIVE } from './run-driver.js';
 
 const SCRIPT = `${import.meta.dirname}/../../scripts/drivers/txn.mjs`;
-const FLAGS = '--json --transactions 400 --clients 40 --kill-every 100'.split(' ');
+const TRANSACTIONS = repetitions(400, 400);
+const FLAGS = `--json --transactions ${TRANSACTIONS} --clients 40 --kill-every 100`.split(' ');
 
 function run(...flags: string[]): { status: number | null; report: Record<string, unknown> } {
   const { status, stdout, stderr } = runNode([SCRIPT, ...FLAGS, ...flags]);
@@ -21,7 +23,7 @@ describe('transactions over eight regions', DRIVER_TIMEOUT, () => {
       problem: '',
       across_regions: POSITIVE,
     });
-    expect(report['transactions']).toBeGreaterThanOrEqual(400);
+    expect(report['transactions']).toBeGreaterThanOrEqual(TRANSACTIONS);
   });
 
   it('fail the check if one read is recorded wrongly', () => {

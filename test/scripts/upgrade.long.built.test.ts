@@ -1,18 +1,28 @@
 import { expect, it } from 'vitest';
 import { releaseOf, RELEASES } from '../../scripts/lib/releases.mjs';
+import { IS_FULL } from '../depth.js';
 import { hasRelease } from './has-release.js';
 import { expectReleaseToKeepIndexes } from './released-writers.js';
 import { DRIVER_TIMEOUT, runDriver } from './run-driver.js';
 
-// These are the oldest release with a cluster, the oldest one whose change logs the driver checks, and the latest one.
-const UPGRADES = [['0.4'], ['0.6.0', '--short'], [RELEASES[0].version, '--short']] as const;
+const VERSIONS = RELEASES.filter(({ clusterVersion }) => clusterVersion > 0).map(
+  ({ version }) => version,
+);
 
-for (const [version, ...flags] of UPGRADES) {
+/** Each depth checks the stored data of every release, and a rolling upgrade from the latest one. */
+function flagsFor(version: string): string[] {
+  const [isLatest, isOldest] = [version === VERSIONS[0], version === VERSIONS.at(-1)];
+  if (IS_FULL) return isLatest || isOldest ? [] : ['--short'];
+  return isLatest ? ['--short'] : ['--data-only'];
+}
+
+for (const version of VERSIONS) {
   it.runIf(hasRelease(version))(
-    `a cluster of release ${version} is upgraded under load`,
+    `a cluster of release ${version} is upgraded`,
     DRIVER_TIMEOUT,
     async () => {
-      expect(await runDriver(`upgrade --from ${version}`, ...flags)).toContain('upgrade: passed');
+      const output = await runDriver(`upgrade --from ${version}`, ...flagsFor(version));
+      expect(output).toContain('upgrade: passed');
     },
   );
 }

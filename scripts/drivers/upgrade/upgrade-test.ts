@@ -29,6 +29,8 @@ interface Settings {
   readonly pauseMs: number;
   /** Ends the rolling upgrade while the cluster is mixed. */
   readonly isShort: boolean;
+  /** Leaves out the rolling upgrade. */
+  readonly isDataOnly: boolean;
   /** A built checkout of the old release. */
   readonly oldBuild: string;
   readonly oldRelease: ListedRelease;
@@ -125,6 +127,25 @@ class UpgradeTest {
     await this.#step('new nodes open the workdirs of a killed old cluster', () =>
       this.#upgradeAllAtOnce(),
     );
+    if (this.#settings.isDataOnly)
+      await this.#step('the old data is changed and read at the newest cluster version', () =>
+        this.#useOldData(),
+      );
+    else await this.#upgradeUnderLoad();
+    if (target !== undefined)
+      await this.#step('a new follower continues the old target', () =>
+        this.#follow(target, 'new'),
+      );
+    await cluster.stop();
+  }
+
+  async #useOldData(): Promise<void> {
+    if (this.#hasNewerVersion) await this.#raiseVersion();
+    await this.#changeRedisData('new', 'b');
+    await this.#verifyOldData();
+  }
+
+  async #upgradeUnderLoad(): Promise<void> {
     const finish = await this.#step('old and new clients work with old nodes', () =>
       this.#startLoad(),
     );
@@ -144,11 +165,6 @@ class UpgradeTest {
         this.#tryOldGateway(),
       );
     await this.#step('the old data is whole', () => this.#verifyOldData());
-    if (target !== undefined)
-      await this.#step('a new follower continues the old target', () =>
-        this.#follow(target, 'new'),
-      );
-    await cluster.stop();
   }
 
   async #upgradeAll(): Promise<void> {
@@ -159,9 +175,10 @@ class UpgradeTest {
     );
     await this.#step('a store and a PD member go back to the old release', () => this.#goBack());
     if (this.#hasNewerVersion)
-      await this.#step('the version is raised, and old nodes are refused', () =>
-        this.#raiseVersion(),
-      );
+      await this.#step('the version is raised, and old nodes are refused', async () => {
+        await this.#raiseVersion();
+        await this.#refuseOldNodes();
+      });
     await this.#step('Redis data of all stages is changed at the new version', () =>
       this.#changeRedisData('new', 'b'),
     );
@@ -245,7 +262,7 @@ class UpgradeTest {
     await this.#data.verifyRedis();
   }
 
-  /** Afterwards the workdirs are restored from a copy, so that the rolling upgrade also begins with what only the old release wrote. */
+  /** For a rolling upgrade, the workdirs are then restored from a copy, so that it also begins with what only the old release wrote. */
   async #upgradeAllAtOnce(): Promise<void> {
     const { cluster } = this.#bed;
     const workdirs = cluster.nodes.map((node) => cluster.workdirOf(node));
@@ -253,6 +270,7 @@ class UpgradeTest {
     for (const workdir of workdirs) cpSync(workdir, `${workdir}.old`, { recursive: true });
     await this.#startAll('new');
     await this.#verifyOldData();
+    if (this.#settings.isDataOnly) return;
     await cluster.stop('SIGKILL');
     for (const workdir of workdirs) {
       rmSync(workdir, { recursive: true });
@@ -380,6 +398,10 @@ class UpgradeTest {
     await run.until('every workdir has the new format', () =>
       newerFiles().every((files) => files.length > 0),
     );
+  }
+
+  async #refuseOldNodes(): Promise<void> {
+    const { cluster } = this.#bed;
     await this.#load!.untilProgress();
     await Promise.all(
       [cluster.stores[1]!, cluster.pds[1]!].map((node) => this.#checkOldNodeExits(node)),

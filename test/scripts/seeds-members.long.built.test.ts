@@ -1,0 +1,11 @@
+import { it } from 'vitest';
+import { IS_FULL, repetitions, SEED } from '../depth.js';
+import { expectNoViolation, SEEDS_TIMEOUT } from './simulate.js';
+
+it.runIf(IS_FULL)(
+  'the scenario members finds no violation in many seeds',
+  SEEDS_TIMEOUT,
+  async () => {
+    await expectNoViolation('members', SEED, repetitions(0, 50));
+  },
+);
