@@ -21,6 +21,9 @@ import { fileURLToPath } from 'node:url';
 
 const ROOT = fileURLToPath(new URL('../..', import.meta.url));
 const BUILDS = join(ROOT, '.cache/builds');
+/** Replaces the step of a release's build that writes the declarations. The later steps need only its folder. */
+const NO_TYPES = `import { mkdirSync } from 'node:fs';
+export const buildTypes = (root) => mkdirSync(root + '/dist/types', { recursive: true });`;
 
 /** The latest release comes first. A test compares the table of versions in docs/operations/upgrading.md with this list. */
 export const RELEASES = [
@@ -82,7 +85,7 @@ export function buildOf(commit) {
     if (hasSamePackages(draft)) linkTree(join(ROOT, 'node_modules'), join(draft, 'node_modules'));
     else run('npm', 'ci', '--ignore-scripts', '--loglevel=error');
     // No user of these builds needs the declarations, which take much of the time.
-    writeFileSync(join(draft, 'scripts/build/types.mjs'), 'export function buildTypes() {}\n');
+    writeFileSync(join(draft, 'scripts/build/types.mjs'), NO_TYPES);
     run(process.execPath, 'scripts/build.mjs');
     for (const name of ['src', 'test', 'scripts', 'docs'])
       rmSync(join(draft, name), { recursive: true });
