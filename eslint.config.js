@@ -1,7 +1,9 @@
 /**
- * Lint: types (a dropped promise is a lost fsync), and the rules that keep a database runnable from
- * one seed: no hidden clock, randomness, disk or thread outside the folders that own them. Every
- * ban names its replacement. Import direction and cycles: .dependency-cruiser.cjs.
+ * The lint rules that need no types. The bans keep a database runnable from one seed: no hidden clock, randomness, disk or thread outside
+ * the folders that own them. Every ban names its replacement.
+ *
+ * .oxlintrc.json has the rules that need types, and .dependency-cruiser.cjs those on imports. A rule here must depend on one file only,
+ * because ESLint caches the result of each file.
  */
 import tseslint from 'typescript-eslint';
 
@@ -111,13 +113,7 @@ export default tseslint.config(
   { ignores: ['dist/**', 'coverage/**', 'demo/**', 'node_modules/**', '.cache/**'] },
   {
     files: ['**/*.ts'],
-    extends: [...tseslint.configs.strictTypeChecked],
-    languageOptions: {
-      parserOptions: {
-        project: ['./tsconfig.test.json', './tsconfig.page.json'],
-        tsconfigRootDir: import.meta.dirname,
-      },
-    },
+    extends: [...tseslint.configs.strict],
     linterOptions: { reportUnusedDisableDirectives: 'error' },
     rules: {
       eqeqeq: 'error',
@@ -126,38 +122,19 @@ export default tseslint.config(
       'no-console': 'error',
       'no-param-reassign': 'off',
       'no-restricted-syntax': ['error', ...SYNTAX_BANNED],
-      '@typescript-eslint/no-floating-promises': 'error',
-      '@typescript-eslint/no-misused-promises': 'error',
-      '@typescript-eslint/await-thenable': 'error',
-      '@typescript-eslint/return-await': ['error', 'in-try-catch'],
-      '@typescript-eslint/promise-function-async': 'off',
-      '@typescript-eslint/switch-exhaustiveness-check': [
-        'error',
-        { considerDefaultExhaustiveForUnions: true },
-      ],
       '@typescript-eslint/consistent-type-imports': 'error',
       '@typescript-eslint/no-unused-vars': [
         'error',
         { argsIgnorePattern: '^_', varsIgnorePattern: '^_', caughtErrorsIgnorePattern: '^_' },
       ],
-      '@typescript-eslint/restrict-template-expressions': [
-        'error',
-        { allowNumber: true, allowBoolean: true },
-      ],
-      // A stored failure is rethrown as it was caught: unknown.
-      '@typescript-eslint/only-throw-error': 'off',
-      '@typescript-eslint/prefer-promise-reject-errors': 'off',
-      // Interfaces declare functions in method style.
-      '@typescript-eslint/unbound-method': 'off',
-      // A field may change during an await or a call, which the type checker does not see.
-      '@typescript-eslint/no-unnecessary-condition': 'off',
-      '@typescript-eslint/no-confusing-void-expression': 'off',
       '@typescript-eslint/no-extraneous-class': 'off',
       '@typescript-eslint/no-invalid-void-type': 'off',
       '@typescript-eslint/unified-signatures': 'off',
-      // `process.env['NAME']` and index signatures need brackets under strict compiler flags.
-      '@typescript-eslint/dot-notation': 'off',
     },
+  },
+  {
+    files: ['src/**/*.ts'],
+    rules: { 'max-lines-per-function': ['error', { max: 70, IIFEs: true }] },
   },
   {
     files: ['src/**/*.ts'],
@@ -215,25 +192,7 @@ export default tseslint.config(
         { ...MATH_RANDOM, message: 'Tests run from fixed seeds: use Prng (src/base/prng.ts).' },
       ],
       '@typescript-eslint/no-non-null-assertion': 'off',
-      '@typescript-eslint/require-await': 'off',
       '@typescript-eslint/no-empty-function': 'off',
-      '@typescript-eslint/no-unsafe-assignment': 'off',
-    },
-  },
-  {
-    // These two rules are expensive, and enums are banned. Only the packages that the ignored files import have enums.
-    files: ['**/*.ts'],
-    ignores: [
-      '{src,test}/keyv/**',
-      'src/env/s3/**',
-      'src/encoding/msgpack.ts',
-      'test/encoding/encodings.test.ts',
-      'test/package/library.built.test.ts',
-      'test/tidy.test.ts',
-    ],
-    rules: {
-      '@typescript-eslint/no-unsafe-enum-assignment': 'off',
-      '@typescript-eslint/no-unsafe-enum-comparison': 'off',
     },
   },
   {

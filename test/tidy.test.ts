@@ -3,7 +3,7 @@
  * to do instead.
  */
 import { existsSync, readdirSync, readFileSync } from 'node:fs';
-import { basename, dirname, join, relative } from 'node:path';
+import { basename, dirname, join, posix } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import ts from 'typescript';
 import { describe, expect, it } from 'vitest';
@@ -11,10 +11,6 @@ import { describe, expect, it } from 'vitest';
 const ROOT = fileURLToPath(new URL('..', import.meta.url));
 
 const LINE_LENGTH_MAX = 140;
-const FUNCTION_LINES_MAX = 70;
-
-/** The functions that exceed the limit, with their line counts. They may only shrink; record the new length here. */
-const LONG_FUNCTIONS: Readonly<Record<string, number>> = {};
 
 /** The files that are in use although nothing in src imports them. */
 const ROOTS = [
@@ -83,7 +79,7 @@ const BANS: readonly Ban[] = [
   { pattern: /@ts-(ignore|nocheck)/, where: /^(src|test)\/(?!tidy)/, instead: 'fix the type' },
   { pattern: /\bas any\b|: any\b|<any>/, where: /^src\//, instead: 'name the type, or unknown' },
   {
-    pattern: /\beslint-disable(?!-next-line)/,
+    pattern: /\b(es|ox)lint-disable(?!-next-line)/,
     where: /^(src|test|scripts|bin)\/(?!tidy)/,
     instead: 'disable one rule on one line, and say why',
   },
@@ -126,15 +122,30 @@ const BANS: readonly Ban[] = [
   },
 ];
 
+/** Returns a function that computes its result only once for each path. */
+function memoized<T>(compute: (path: string) => T): (path: string) => T {
+  const results = new Map<string, T>();
+  return (path) => {
+    if (!results.has(path)) results.set(path, compute(path));
+    return results.get(path)!;
+  };
+}
+
+const allFilesBelow = memoized((directory): string[] =>
+  readdirSync(join(ROOT, directory), { withFileTypes: true }).flatMap((entry) => {
+    const path = `${directory}/${entry.name}`;
+    if (entry.isDirectory()) return allFilesBelow(path);
+    return entry.isFile() ? [path] : [];
+  }),
+);
+
 function filesBelow(directory: string, endings: RegExp): string[] {
-  if (!existsSync(join(ROOT, directory))) return [];
-  return readdirSync(join(ROOT, directory), { recursive: true, withFileTypes: true })
-    .filter((entry) => entry.isFile() && endings.test(entry.name))
-    .map((entry) => relative(ROOT, join(entry.parentPath, entry.name)).replaceAll('\\', '/'))
+  return allFilesBelow(directory)
+    .filter((file) => endings.test(file))
     .sort();
 }
 
-const read = (file: string): string => readFileSync(join(ROOT, file), 'utf8');
+const read = memoized((file) => readFileSync(join(ROOT, file), 'utf8'));
 const SOURCES = filesBelow('src', /\.ts$/);
 const TEXTS = new Map(SOURCES.map((file) => [file, read(file)]));
 
@@ -175,13 +186,15 @@ function codeOf(text: string): string {
   return blanked.join('');
 }
 
+/** Matches a relative import or re-export as Prettier formats it. Parsing all sources would take several seconds. */
+const RELATIVE_IMPORT = /(?:^(?:import|export|\}) (?:.*\bfrom )?|\bimport\(\s*)'(\.[^']*)'/gm;
+
 /** Relative imports of a file, as paths from the root; type imports too. */
-function importsOf(file: string, text: string): string[] {
-  const found = ts.preProcessFile(text, true, true).importedFiles.map((item) => item.fileName);
-  return found
-    .filter((name) => name.startsWith('.'))
-    .map((name) => join(dirname(file), name).replaceAll('\\', '/').replace(/\.js$/, '.ts'));
-}
+const importsOf = memoized((file) =>
+  Array.from((TEXTS.get(file) ?? '').matchAll(RELATIVE_IMPORT), ([, name = '']) =>
+    posix.join(dirname(file), name).replace(/\.js$/, '.ts'),
+  ),
+);
 
 describe('every source file', () => {
   it('begins with a comment that says what it is', () => {
@@ -208,7 +221,7 @@ describe('every source file', () => {
     for (let file = pending.pop(); file !== undefined; file = pending.pop()) {
       if (alive.has(file)) continue;
       alive.add(file);
-      pending.push(...importsOf(file, TEXTS.get(file) ?? ''));
+      pending.push(...importsOf(file));
     }
     expect(SOURCES.filter((file) => !alive.has(file))).toEqual([]);
   });
@@ -219,9 +232,8 @@ describe('the subfolders of engine, raftstore and redis', () => {
     const folderOf = (file: string) =>
       /^src\/((?:engine|raftstore|redis)\/[^/]+)\//.exec(file)?.[1];
     const edges = new Set<string>();
-    for (const [file, text] of TEXTS) {
-      for (const imported of importsOf(file, text))
-        edges.add(`${folderOf(file)} ${folderOf(imported)}`);
+    for (const file of SOURCES) {
+      for (const imported of importsOf(file)) edges.add(`${folderOf(file)} ${folderOf(imported)}`);
     }
     const found: Record<string, string[]> = {};
     for (const [from = '', to = ''] of [...edges].sort().map((edge) => edge.split(' '))) {
@@ -229,27 +241,6 @@ describe('the subfolders of engine, raftstore and redis', () => {
         (found[from] ??= []).push(basename(to));
     }
     expect(found).toEqual(MUTUAL_IMPORTS);
-  });
-});
-
-describe('every function', () => {
-  it(`has at most ${FUNCTION_LINES_MAX} lines, and known long ones only shrink`, () => {
-    const found: Record<string, number> = {};
-    for (const [file, text] of TEXTS) {
-      const source = ts.createSourceFile(file, text, ts.ScriptTarget.ES2022, true);
-      const visit = (node: ts.Node): void => {
-        if (ts.isFunctionLike(node) && 'body' in node && node.body !== undefined) {
-          const first = source.getLineAndCharacterOfPosition(node.getStart()).line;
-          const last = source.getLineAndCharacterOfPosition(node.end).line;
-          const name = node.name?.getText() ?? 'anonymous';
-          const lines = last - first + 1;
-          if (lines > FUNCTION_LINES_MAX) found[`${file} ${name}`] = lines;
-        }
-        ts.forEachChild(node, visit);
-      };
-      visit(source);
-    }
-    expect(found).toEqual(LONG_FUNCTIONS);
   });
 });
 
@@ -267,7 +258,7 @@ describe('banned names', () => {
     for (const file of files) {
       if (!ban.where.test(file) || !ban.pattern.test(read(file))) continue;
       // Most bans ignore comments, except those on promises of later work and on tool directives.
-      const isProse = ban.where === EVERYWHERE || /ts-|eslint/.test(ban.pattern.source);
+      const isProse = ban.where === EVERYWHERE || /ts-|lint-/.test(ban.pattern.source);
       const text = isProse || !file.endsWith('.ts') ? read(file) : codeOf(read(file));
       text.split('\n').forEach((line, i) => {
         if (ban.pattern.test(line)) found.push(`${file}:${i + 1}: ${line.trim()}`);

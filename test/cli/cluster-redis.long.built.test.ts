@@ -117,6 +117,7 @@ it('counts and locks are exact for ioredis and node-redis while leaders are kill
     for (let i = 0; i < 1000; i++) {
       counts.push(i % 2 === 0 ? io.incr('n') : node.incr('n'));
       if (i % 20 === 0) {
+        // oxlint-disable-next-line typescript/no-deprecated -- applications still use this form of the option
         locks.push(i % 40 === 0 ? io.set(lock, i, 'NX') : node.set(lock, String(i), { NX: true }));
       }
       // Some commands are in flight when the leader is killed, and others come later.

@@ -95,6 +95,7 @@ describe('clients with their default settings', () => {
   it('node-redis: the same in RESP3', async () => {
     const server = await RedisProcess.start(temporaryDirectory());
     const client = await nodeRedis({ socket: { port: server.port } });
+    // oxlint-disable-next-line typescript/no-deprecated -- applications still use this form of the option
     expect(await client.set('hello', 'world', { EX: 100 })).toBe('OK');
     expect(await client.get('hello')).toBe('world');
     expect(await client.get('nothing')).toBeNull();

@@ -72,7 +72,7 @@ export class EncodedClient extends ClusterClient {
 
   // These seven methods only give the transactions their real type.
   override begin(options?: ClusterBeginOptions): ByteTransaction {
-    // eslint-disable-next-line @typescript-eslint/no-unsafe-class-instance-assignment -- see createTransaction
+    // oxlint-disable-next-line typescript/no-unsafe-class-instance-assignment -- see createTransaction
     return super.begin(options) as ByteTransaction;
   }
 
@@ -89,7 +89,7 @@ export class EncodedClient extends ClusterClient {
   }
 
   override lock(name: string, options?: LockOptions): Promise<Lock<ByteTransaction>> {
-    // eslint-disable-next-line @typescript-eslint/no-unsafe-class-instance-assignment -- see createTransaction
+    // oxlint-disable-next-line typescript/no-unsafe-class-instance-assignment -- see createTransaction
     return super.lock(name, options) as Promise<Lock<ByteTransaction>>;
   }
 
@@ -101,7 +101,7 @@ export class EncodedClient extends ClusterClient {
   }
 
   override election(name: string): Election<ByteTransaction> {
-    // eslint-disable-next-line @typescript-eslint/no-unsafe-class-instance-assignment -- see createTransaction
+    // oxlint-disable-next-line typescript/no-unsafe-class-instance-assignment -- see createTransaction
     return super.election(name) as Election<ByteTransaction>;
   }
 

@@ -54,7 +54,7 @@ export function loadRow(source: Uint8Array, start: number, length: number): void
 
 /** Compiles a function. @throws EvalError if the process forbids that */
 export function compile(parameters: string, body: string): unknown {
-  // eslint-disable-next-line @typescript-eslint/no-implied-eval -- the only data in the code are names that JSON.stringify has quoted
+  // oxlint-disable-next-line typescript/no-implied-eval -- the only data in the code are names that JSON.stringify has quoted
   return new Function(parameters, body);
 }
 
