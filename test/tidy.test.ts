@@ -3,10 +3,14 @@
  * to do instead.
  */
 import { existsSync, readdirSync, readFileSync } from 'node:fs';
+import { createRequire } from 'node:module';
 import { basename, dirname, join, posix } from 'node:path';
 import { fileURLToPath } from 'node:url';
-import ts from 'typescript';
+import type TypeScript from 'typescript';
 import { describe, expect, it } from 'vitest';
+
+// An import would first scan the whole compiler for the names of its exports.
+const ts = createRequire(import.meta.url)('typescript') as typeof TypeScript;
 
 const ROOT = fileURLToPath(new URL('..', import.meta.url));
 
@@ -170,7 +174,7 @@ function codeOf(text: string): string {
   const blank = (start: number, end: number): void => {
     for (let i = start; i < end; i++) if (blanked[i] !== '\n') blanked[i] = ' ';
   };
-  const visit = (node: ts.Node): void => {
+  const visit = (node: TypeScript.Node): void => {
     if (ts.isStringLiteral(node) || ts.isNoSubstitutionTemplateLiteral(node)) {
       blank(node.getStart() + 1, node.end - 1);
     }
@@ -347,7 +351,7 @@ function valuesOf(file: string): string[] {
     if (!isExported) continue;
     if (ts.isVariableStatement(statement)) {
       const { declarations } = statement.declarationList;
-      names.push(...declarations.map((one) => (one.name as ts.Identifier).text));
+      names.push(...declarations.map((one) => (one.name as TypeScript.Identifier).text));
     }
     const isNamed = ts.isFunctionDeclaration(statement) || ts.isClassDeclaration(statement);
     if (isNamed && statement.name !== undefined) names.push(statement.name.text);
