@@ -15,7 +15,7 @@ const vitest = join(ROOT, 'node_modules', 'vitest', 'vitest.mjs');
 const file = join('test', 'crash', 'corruption.long.test.ts');
 const result = spawnSync(process.execPath, [vitest, 'run', file, ...process.argv.slice(2)], {
   cwd: ROOT,
-  env: { ...process.env, FULL: '1' },
+  env: { ...process.env, TEST_DEPTH: '100' },
   stdio: 'inherit',
 });
 process.exit(result.status ?? 1);

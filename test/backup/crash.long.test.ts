@@ -7,12 +7,15 @@ import { workdirRecords } from '../../src/backup/catalog.js';
 import { verifyWith } from '../../src/backup/verify-backups.js';
 import { LOSE_UNSYNCED } from '../../src/sim/env/mem-crash.js';
 import type { MemFs } from '../../src/sim/env/mem-fs.js';
+import { sampler } from '../crash/sampler.js';
 import { fingerprint } from '../crash/simulation.js';
+import { stride } from '../depth.js';
 import { filesBelow } from '../engine/db-fixture.js';
 import { BACKUPS, envOn, openOn, restoredRows, rowsOf } from './backup-fixture.js';
 
 interface Crash {
   readonly what: string;
+  readonly op: string;
   readonly disk: MemFs;
   /** Backups that were there for sure. */
   readonly promised: readonly string[][];
@@ -32,7 +35,7 @@ async function crashes(take: (fs: MemFs) => MemFs): Promise<Crash[]> {
     if (seen.has(key)) return;
     seen.add(key);
     const what = `${operation.index} ${operation.op} ${operation.path}`;
-    found.push({ what, disk, promised: [...promised] });
+    found.push({ what, op: operation.op, disk, promised: [...promised] });
   };
   for (let round = 0; round < 3; round++) {
     for (let i = 0; i < 40; i++)
@@ -92,7 +95,10 @@ it.each([
 ] as const)('%s at any operation leaves whole backups', async (_, crashesMin, take) => {
   const found = await crashes(take);
   expect(found.length).toBeGreaterThan(crashesMin);
+  const isChosen = sampler(stride(8, 1));
   for (const crash of found) {
+    // The first backup has no earlier one to harm, so the later ones get a sample of their own.
+    if (!isChosen(`${crash.promised.length > 0} ${crash.op}`)) continue;
     await checkCrash(crash).catch((error: unknown) => {
       throw new Error(`crash before ${crash.what}`, { cause: error });
     });

@@ -1,13 +1,13 @@
 /**
- * Corrupts one byte, one length or one file of a small workdir in every possible way. It tests a sample unless FULL=1 is set, as in npm run
- * test:corruption. Opening and reading the workdir must return exactly what was written, or throw a NokvError that names a file. It must
- * never return a wrong value, lose data silently, hang, or throw another error.
+ * Corrupts one byte, one length or one file of a small workdir in every possible way. It tests a sample unless TEST_DEPTH is large, as in
+ * npm run test:corruption. Opening and reading the workdir must return exactly what was written, or throw a NokvError that names a file.
+ * It must never return a wrong value, lose data silently, hang, or throw another error.
  */
 import { describe, expect, it } from 'vitest';
 import { NokvError } from '../../src/base/errors.js';
-import { Prng } from '../../src/base/prng.js';
 import type { Db } from '../../src/engine/db.js';
 import type { MemFs } from '../../src/sim/env/mem-fs.js';
+import { SEED, stride } from '../depth.js';
 import { filesBelow } from '../engine/db-fixture.js';
 import { type Damage, damages, type Ending, smallWorkdir, TINY, type Workdir } from './damage.js';
 import {
@@ -17,13 +17,8 @@ import {
   readContent,
   readContentAsync,
 } from './history.js';
+import { sampler, TIMEOUT_MS } from './sampler.js';
 import { abandon, openOn, WORKDIR } from './simulation.js';
-
-const FULL = process.env['FULL'] === '1';
-const SEED = Number(process.env['SEED'] ?? '1');
-const TIMEOUT_MS = FULL ? 7_200_000 : 60_000;
-/** A sampled run tries one corruption in this many. */
-const STRIDE = 60;
 
 type Verdict = 'right' | 'refused' | 'tail lost';
 
@@ -116,13 +111,11 @@ describe.each(['closed', 'killed', 'powered off'] as const)('a workdir that was 
       const workdir = await smallWorkdir(ending);
       const { history } = workdir;
       expect(await judge(workdir.fs.clone(), workdir, ending)).toBe('right');
-      const random = new Prng(SEED);
+      const isChosen = sampler(stride(300, 60), SEED);
       const wrong: string[] = [];
       const verdicts = { right: 0, refused: 0, 'tail lost': 0 };
-      let skip = 0;
       for (const damage of damages(workdir.fs)) {
-        if (!FULL && --skip > 0 && !damage.what.endsWith('gone')) continue;
-        skip = 1 + random.below(2 * STRIDE);
+        if (!isChosen(damage.what) && !damage.what.endsWith('gone')) continue;
         try {
           verdicts[await judgeDamage(workdir, damage, ending)]++;
         } catch (error) {

@@ -2,8 +2,9 @@
  * Crashes before every file operation of the reference workload, and after the last. A crash is a kill, or a power loss that drops, keeps
  * or mixes unsynced data. The power loss may also affect only the disk, which returns while the machine keeps running.
  *
- * FULL=1 runs the long workload of more than 2,000 file operations. At each one it tries every order of up to three unsynced operations, as
- * well as random power losses drawn from SEED. PART=2/8 takes every eighth operation, starting with the second.
+ * The short depth crashes at a sample of the operations of each kind. TEST_DEPTH=100 runs the long workload of more than 2,000 file
+ * operations. At each one it tries every order of up to three unsynced operations, as well as random power losses.
+ * PART=2/8 takes every eighth operation, starting with the second.
  */
 import { describe, expect, it } from 'vitest';
 import { Prng } from '../../src/base/prng.js';
@@ -11,21 +12,22 @@ import type { Durability } from '../../src/engine/options.js';
 import { KEEP_UNSYNCED, LOSE_UNSYNCED } from '../../src/sim/env/mem-crash.js';
 import { MemFs } from '../../src/sim/env/mem-fs.js';
 import type { MemOperation } from '../../src/sim/env/mem-operation.js';
+import { repetitions, SEED, stride } from '../depth.js';
 import { CrashChecker } from './crash-check.js';
 import { History } from './history.js';
 import { fewOperations } from './reorderings.js';
+import { sampler, TIMEOUT_MS } from './sampler.js';
 import { openOn, SMALL } from './simulation.js';
 import { type Host, referenceSteps, ROUNDS_LONG, ROUNDS_SHORT, runSteps } from './workload.js';
 
-const FULL = process.env['FULL'] === '1';
-const SEED = Number(process.env['SEED'] ?? '1');
+const IS_EXHAUSTIVE = repetitions(0, 1) >= 100;
+const STRIDE = stride(12, 1);
 const [PART, PARTS] = (process.env['PART'] ?? '1/1').split('/').map(Number) as [number, number];
-const TIMEOUT_MS = FULL ? 7_200_000 : 60_000;
-const ROUNDS = FULL ? ROUNDS_LONG : ROUNDS_SHORT;
-const OPERATIONS_MIN = FULL ? 2000 : 400;
+const ROUNDS = IS_EXHAUSTIVE ? ROUNDS_LONG : ROUNDS_SHORT;
+const OPERATIONS_MIN = IS_EXHAUSTIVE ? 2000 : 400;
 /** The minimum numbers of power losses and of fully checked crashes. A run with fewer proves too little. */
-const CUTS_MIN = (FULL ? 4000 : 900) / PARTS;
-const CHECKED_MIN = (FULL ? 1000 : 300) / PARTS;
+const CUTS_MIN = (IS_EXHAUSTIVE ? 4000 : 900) / PARTS / STRIDE;
+const CHECKED_MIN = (IS_EXHAUSTIVE ? 1000 : 300) / PARTS / STRIDE;
 
 interface Run {
   readonly history: History;
@@ -33,18 +35,21 @@ interface Run {
   readonly operations: readonly MemOperation[];
 }
 
-/** Runs the reference workload; `crash` may take copies of the disk before each operation. */
+/** Runs the reference workload; `crash` may take copies of the disk before each operation of the sample with this number. */
 async function runReference(
   durability: Durability,
+  sample: number,
   crash: (fs: MemFs, history: History, checker: CrashChecker, what: string) => void,
 ): Promise<Run> {
   const fs = new MemFs();
   const history = new History();
   const options = { ...SMALL, compression: 'lz4', durability } as const;
   const checker = new CrashChecker(history, options);
+  const isChosen = sampler(STRIDE, SEED + sample);
   fs.onOperation = (operation, when) => {
     if (when !== 'before' || operation.index % PARTS !== PART - 1) return;
-    crash(fs, history, checker, `before ${operation.index} ${operation.op} ${operation.path}`);
+    const what = `before ${operation.index} ${operation.op} ${operation.path}`;
+    if (isChosen(what)) crash(fs, history, checker, what);
   };
   const host: Host = {
     db: (await openOn(fs, options)).db,
@@ -69,7 +74,7 @@ const count = (run: Run, op: string, part: string): number =>
 
 describe('the reference workload', () => {
   it('exercises every kind of file change', async () => {
-    const run = await runReference('os', () => undefined);
+    const run = await runReference('os', 0, () => undefined);
     expect(run.operations.length).toBeGreaterThan(OPERATIONS_MIN);
     expect(count(run, 'create', '.wal')).toBeGreaterThan(8);
     expect(count(run, 'create', '.sst')).toBeGreaterThan(8);
@@ -87,11 +92,11 @@ describe.each(['os', 'disk'] as const)(
     it(
       'keeps all acknowledged writes after a kill',
       async () => {
-        const run = await runReference(durability, (fs, history, checker, what) => {
+        const run = await runReference(durability, 0, (fs, history, checker, what) => {
           checker.add(fs.killClone(), history.promisedAfterKill(), `kill ${what}`);
         });
         expect(run.operations.length).toBeGreaterThan(OPERATIONS_MIN);
-        expect(run.checker.checked).toBeGreaterThan(OPERATIONS_MIN / 2 / PARTS);
+        expect(run.checker.checked).toBeGreaterThan(OPERATIONS_MIN / 2 / PARTS / STRIDE);
       },
       TIMEOUT_MS,
     );
@@ -102,7 +107,7 @@ describe.each(['os', 'disk'] as const)(
         const random = new Prng(SEED);
         let checks = 0;
         let samples = 0;
-        const run = await runReference(durability, (fs, history, checker, what) => {
+        const run = await runReference(durability, 1, (fs, history, checker, what) => {
           const promised = history.promisedAfterPowerLoss();
           const cut = (policy: Parameters<MemFs['crashClone']>[0], how: string): void => {
             checks++;
@@ -110,18 +115,18 @@ describe.each(['os', 'disk'] as const)(
           };
           cut(LOSE_UNSYNCED, 'loses all');
           cut(KEEP_UNSYNCED, 'keeps all');
-          for (let i = 0; i < (FULL ? 6 : 1); i++) {
+          for (let i = 0; i < (IS_EXHAUSTIVE ? 6 : 1); i++) {
             const seed = random.u32();
             cut({ seed, tearPercent: random.below(2) * 30 }, `seed ${seed}`);
           }
-          if (FULL || random.chance(1, 8)) {
-            const { isComplete } = fewOperations(fs, random, FULL ? Infinity : 3, cut);
+          if (random.chance(1, stride(8, 8))) {
+            const { isComplete } = fewOperations(fs, random, IS_EXHAUSTIVE ? Infinity : 3, cut);
             if (!isComplete) samples++;
           }
         });
         expect(checks).toBeGreaterThan(CUTS_MIN);
         expect(run.checker.checked).toBeGreaterThan(CHECKED_MIN);
-        if (FULL) expect(samples, 'operations where not every order was tried').toBe(0);
+        if (IS_EXHAUSTIVE) expect(samples, 'operations where not every order was tried').toBe(0);
       },
       TIMEOUT_MS,
     );
@@ -130,7 +135,7 @@ describe.each(['os', 'disk'] as const)(
       'keeps all durable writes if only the disk loses power and the machine keeps running',
       async () => {
         const random = new Prng(SEED);
-        const run = await runReference(durability, (fs, history, checker, what) => {
+        const run = await runReference(durability, 2, (fs, history, checker, what) => {
           const promised = history.promisedAfterPowerLoss();
           const image = (policy: Parameters<MemFs['crashClone']>[0], how: string): void => {
             checker.add(fs.imageClone(policy), promised, `image that ${how} ${what}`);
@@ -138,7 +143,8 @@ describe.each(['os', 'disk'] as const)(
           image(LOSE_UNSYNCED, 'loses all');
           const seed = random.u32();
           image({ seed }, `has of seed ${seed}`);
-          if (FULL || random.chance(1, 16)) fewOperations(fs, random, FULL ? Infinity : 2, image);
+          if (random.chance(1, stride(16, 16)))
+            fewOperations(fs, random, IS_EXHAUSTIVE ? Infinity : 2, image);
         });
         expect(run.checker.checked).toBeGreaterThan(CHECKED_MIN);
       },

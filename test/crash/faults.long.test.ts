@@ -1,5 +1,5 @@
 /**
- * Fails each disk call of a short workload in turn, or a sample of them unless FULL=1 is set. No acknowledged write may be lost, nothing
+ * Fails each disk call of a short workload in turn, or a sample of them below TEST_DEPTH=5. No acknowledged write may be lost, nothing
  * may hang, every error must be a NokvError that names a file, and a refused write must leave no trace.
  */
 import { describe, expect, it } from 'vitest';
@@ -9,16 +9,13 @@ import type { Durability } from '../../src/engine/options.js';
 import { LOSE_UNSYNCED } from '../../src/sim/env/mem-crash.js';
 import type { FaultRule } from '../../src/sim/env/mem-faults.js';
 import { MemFs } from '../../src/sim/env/mem-fs.js';
+import { stride } from '../depth.js';
 import { checkCrashed } from './crash-check.js';
 import { History, namesFile, readContent } from './history.js';
 import { patiently } from './patience.js';
+import { sampler, TIMEOUT_MS } from './sampler.js';
 import { abandon, type Opened, openOn, SMALL, WORKDIR } from './simulation.js';
 import { faultSteps, type Host, runSteps } from './workload.js';
-
-const FULL = process.env['FULL'] === '1';
-const TIMEOUT_MS = FULL ? 3_600_000 : 60_000;
-/** A sampled run fails one operation in this many. */
-const STRIDE = 9;
 
 interface Outcome {
   readonly fs: MemFs;
@@ -131,13 +128,15 @@ describe.each(['os', 'disk'] as const)('durability %s', (durability) => {
       expect(total).toBeGreaterThan(150);
       const random = new Prng(durability.length * 100 + errno.length);
       const struck = new Set<string>();
-      for (let nth = 1; nth <= total; nth += FULL ? 1 : 1 + random.below(2 * STRIDE)) {
+      const isChosen = sampler(stride(24, 9), random.u32());
+      for (const { index, op } of clean.fs.operations()) {
+        const nth = index - clean.first;
+        if (nth < 1 || nth > total || !isChosen(op)) continue;
         const applied = random.chance(1, 2);
         const what = `operation ${nth}, ${applied ? 'applied' : 'not applied'}`;
         try {
           const outcome = await runWithFault(durability, { nth, errno, applied });
           await checkOutcome(outcome, durability);
-          const index = outcome.first + nth;
           const operation = outcome.fs.operations().find((one) => one.index === index);
           if (operation !== undefined) struck.add(operation.op);
         } catch (error) {
@@ -155,7 +154,9 @@ describe.each(['os', 'disk'] as const)('durability %s', (durability) => {
     'any one read or open fails with EIO',
     async () => {
       const reading = ['open', 'read', 'list', 'stat'] as const;
-      for (let nth = 1; ; nth += FULL ? 1 : 7) {
+      const isChosen = sampler(stride(35, 6), durability.length);
+      for (let nth = 1; ; nth++) {
+        if (!isChosen()) continue;
         const outcome = await runWithFault(durability, { op: reading, nth, errno: 'EIO' });
         try {
           await checkOutcome(outcome, durability);

@@ -1,25 +1,34 @@
 import { expect, it, onTestFinished } from 'vitest';
 import { Requests } from '../../src/members/member/requests.js';
 import type { Violation } from '../../src/sim/violation.js';
+import { sampler } from '../crash/sampler.js';
+import { stride } from '../depth.js';
 import { patch } from '../patch.js';
 import { type Death, dieAtStep } from './every-step.js';
 
-/** Lets the owner die at its first step, then at its second, and so on until the first violation. */
-async function dieAtEveryStep(death: Death): Promise<{ steps: string[]; violation?: Violation }> {
+/** Lets the owner die at a sample of its steps. Returns the steps of the first run with a violation, or else the sample. */
+async function dieAtEveryStep(
+  death: Death,
+): Promise<{ steps: string[]; violation?: Violation | undefined }> {
+  const whole = await dieAtStep(Infinity, death);
+  if (whole.violation !== undefined) return whole;
+  const isChosen = sampler(stride(10, 1));
   const steps: string[] = [];
-  for (;;) {
-    const { before, violation } = await dieAtStep(steps.length + 1, death);
-    if (violation !== undefined) return { steps, violation };
-    if (before === undefined) return { steps };
-    steps.push(before);
+  for (const [i, step] of whole.steps.entries()) {
+    if (!isChosen(step) && !step.startsWith('listen')) continue;
+    const outcome = await dieAtStep(i + 1, death);
+    if (outcome.violation !== undefined) return outcome;
+    expect(outcome.steps[i]).toBe(step);
+    steps.push(step);
   }
+  return { steps };
 }
 
 it.each(['kill', 'power'] as const)(
   'keeps every guarantee, at whichever step the owner dies: %s',
   async (death) => {
     const { steps, violation } = await dieAtEveryStep(death);
-    expect(violation, `at step ${steps.length + 1}`).toBeUndefined();
+    expect(violation, `at step ${steps.length}`).toBeUndefined();
     for (const kind of [/^write .*\.wal$/, /^sync .*\.wal$/, /^write .*head$/, /^a message$/])
       expect(steps).toContainEqual(expect.stringMatching(kind));
     // The second owner has recovered the database.

@@ -13,13 +13,14 @@ const WRITERS = 2;
 
 /**
  * The first member creates the database and becomes the host. The second runs every workload once, and then again while the host closes,
- * so the steps include a clean close and a recovery. Returns the step that the owner did not live to take, if the program has that many.
+ * so the steps include a clean close and a recovery. Returns the steps up to the one that the owner did not live to take.
  */
 export async function dieAtStep(
   step: number,
   death: Death,
-): Promise<{ before: string | undefined; violation: Violation | undefined }> {
-  let [left, before] = [step, undefined as string | undefined];
+): Promise<{ steps: string[]; violation: Violation | undefined }> {
+  const steps: string[] = [];
+  let left = step;
   const script = async (run: SimRun): Promise<void> => {
     let hasClosed = false;
     const group: Group = new Group(run, {
@@ -40,8 +41,8 @@ export async function dieAtStep(
       },
     });
     group.machine.onStep = (host, what) => {
+      if (left > 0) steps.push(what);
       if (--left !== 0) return;
-      before = what;
       group.look(100);
       if (death === 'power') group.cutPower(LOSE_UNSYNCED);
       else group.kill(host);
@@ -55,5 +56,5 @@ export async function dieAtStep(
     await group.finish();
   };
   const { violation } = await runSeed({ ...MEMBERS, run: script }, 1, { faults: [], stormMs: 0 });
-  return { before, violation };
+  return { steps, violation };
 }

@@ -15,10 +15,13 @@ async function build(env: Env, directory: string, ...keys: string[]): Promise<st
   return (await writer.finish())[0]!.file;
 }
 
+/** Each open and takeover would otherwise allocate memtables and a cache of the default size. */
+const OPTIONS = { memtableBytes: 1 << 20, cacheBytes: 1 << 20 };
+
 async function twoMembers() {
   const machine = new LocalMachine();
-  const host = await machine.settled(machine.open());
-  const guest = await machine.settled(machine.open());
+  const host = await machine.settled(machine.open(OPTIONS));
+  const guest = await machine.settled(machine.open(OPTIONS));
   const leftOver = (): string[] =>
     machine.fs.list('/db').filter((name) => /staged|set-aside/.test(name));
   const untilStaged = async (): Promise<void> => {
@@ -141,10 +144,10 @@ describe('the ingest of a member', () => {
     await guest.db.close();
     await host.db.close();
     expect((await checkWorkdir(createDbEnv(9, machine.fs), '/db')).is_sound).toBe(true);
-    await (await machine.settled(machine.open())).db.close();
+    await (await machine.settled(machine.open(OPTIONS))).db.close();
     expect(leftOver()).toEqual([name]);
     machine.clock.advance(3_700_000);
-    await (await machine.settled(machine.open())).db.close();
+    await (await machine.settled(machine.open(OPTIONS))).db.close();
     expect(leftOver()).toEqual([]);
     await using alone = await openBytes(machine.start().env, '/db', {});
     expect([...alone.scan({ columnFamily: SYSTEM_FAMILY })]).toEqual([]);

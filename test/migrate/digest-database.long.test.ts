@@ -12,6 +12,7 @@ import type { SimEnv } from '../../src/sim/env/sim-env.js';
 import { digestDatabase } from '../../src/migrate/digest-database.js';
 import { sumOfFamilies } from '../../src/engine/digest/family-totals.js';
 import { EMPTY_KEY } from '../../src/redis/backend/embedded/layout.js';
+import { repetitions } from '../depth.js';
 import { createDbEnv, killAndReopen, openSim, reopen, WORKDIR } from '../engine/db-fixture.js';
 import { naiveDigest, OPTIONS, writeAnything } from './digest-fixture.js';
 import { carry } from '../engine/region/exported-tables.js';
@@ -25,7 +26,7 @@ const digestOf = async (db: Db, atMs: number): Promise<string> =>
 
 describe('the digest of a database', () => {
   it('depends only on its live rows, not on shadowed versions', async () => {
-    for (let seed = 1; seed <= 20; seed++) {
+    for (let seed = 1; seed <= repetitions(6, 20); seed++) {
       const random = new Prng(seed);
       let opened = await openSim(OPTIONS);
       await writeAnything(opened.db, random, 400, random.chance(1, 2));
@@ -111,7 +112,7 @@ describe('the digest of a database', () => {
 
 describe('a Raft snapshot', () => {
   it('has the digest of its source', async () => {
-    for (let seed = 1; seed <= 15; seed++) {
+    for (let seed = 1; seed <= repetitions(5, 15); seed++) {
       const random = new Prng(seed);
       const here = await clusterDir(seed, random);
       const there = await clusterDir(100 + seed, random);

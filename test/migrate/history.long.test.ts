@@ -24,6 +24,8 @@ import {
 
 const WRITES = 400;
 const MINUTE_MS = 60_000;
+/** The store is idle for hours, and each of its ticks costs CPU time. */
+const TICK_MS = 200;
 
 /** Returns what an application reads at its own versions. */
 function historyOf(db: Db): string[] {
@@ -52,7 +54,7 @@ async function serveLong(
   work?: (opened: OpenedStore) => Promise<void>,
   pd?: Pd,
 ): Promise<void> {
-  const opened = await serve(env, pd);
+  const opened = await serve(env, pd, TICK_MS);
   for (let round = 0; round < 3; round++) {
     for (const key of KEYS) await put(env, opened, `m${key}`, `overwritten ${round}`);
     await env.clock.run(10 * MINUTE_MS);

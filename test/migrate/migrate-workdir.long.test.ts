@@ -10,6 +10,8 @@ import { encodeNumberRow, TIME_OFFSET_KEY } from '../../src/raftstore/region/sto
 import { systemPut } from '../../src/raftstore/system-rows.js';
 import { adoptClusterId } from '../../src/migrate/init.js';
 import { rollBackWorkdir } from '../../src/migrate/migrate-workdir.js';
+import { sampler } from '../crash/sampler.js';
+import { IS_FULL, repetitions, stride } from '../depth.js';
 import {
   again,
   contentIn,
@@ -79,16 +81,20 @@ describe('a migrated workdir', () => {
 });
 
 describe('a migration that is killed', () => {
-  /** Returns the disks that a kill or a power loss would leave at each file change of `work`. */
+  /** Returns the disks that a kill or a power loss would leave at a sample of the file changes of `work`. */
   async function disksOf(start: SimEnv, work: (env: SimEnv) => Promise<unknown>): Promise<MemFs[]> {
     const disks: MemFs[] = [];
     const env = again(start, start.fs.killClone());
-    env.fs.onOperation = ({ index, path }, when): void => {
+    const isChosen = sampler(stride(12, 1));
+    env.fs.onOperation = ({ index, op, path }, when): void => {
       if (when === 'before') return;
-      disks.push(index % 2 === 0 ? env.fs.killClone() : env.fs.crashClone({ seed: index }));
+      const isMode = path.includes('MODE.json');
+      if (isMode || isChosen(op))
+        disks.push(index % 2 === 0 ? env.fs.killClone() : env.fs.crashClone({ seed: index }));
       // The mode file has changed, but other writes since the last sync may be lost.
-      if (path.includes('MODE.json')) {
-        for (let seed = 0; seed < 8; seed++) disks.push(env.fs.crashClone({ seed }));
+      if (isMode) {
+        const count = op === 'rename' ? repetitions(8, 8) : repetitions(0, 8);
+        for (let seed = 0; seed < count; seed++) disks.push(env.fs.crashClone({ seed }));
       }
     };
     await work(env);
@@ -123,7 +129,7 @@ describe('a migration that is killed', () => {
     const before = await standalone(3);
     const content = await contentIn(again(before));
     const disks = await disksOf(before, migrate);
-    expect(disks.length).toBeGreaterThan(50);
+    expect(disks.length).toBeGreaterThan(IS_FULL ? 50 : 20);
     for (const [i, disk] of disks.entries()) {
       const env = again(before, disk);
       await (i % 3 === 0 ? rollBack(env) : migrate(env));

@@ -87,7 +87,7 @@ export async function during<T>({ clock }: { clock: SimClock }, work: Promise<T>
   return watched;
 }
 
-export function serve(env: SimEnv, pd?: Pd): Promise<OpenedStore> {
+export function serve(env: SimEnv, pd?: Pd, tickMs = 10): Promise<OpenedStore> {
   return openStore(
     env,
     WORKDIR,
@@ -97,7 +97,7 @@ export function serve(env: SimEnv, pd?: Pd): Promise<OpenedStore> {
       addresses: new Map([[3, 'here']]),
       members: [3],
       isFirstStart: false,
-      times: { tickMs: 10, electionTicks: 3, heartbeatTicks: 1 },
+      times: { tickMs, electionTicks: 3, heartbeatTicks: 1 },
       engine: ENGINE,
       pd,
     },
