@@ -1,10 +1,18 @@
 /** Runs the complete test suite of abstract-level, which is written for tape. Each of its tests becomes one vitest test. */
+import { isDeepStrictEqual } from 'node:util';
 import suite from 'abstract-level/test/index.js';
 import tape from 'tape';
 import { describe, expect, it } from 'vitest';
 import { ClusterLevel, type LevelOptions } from '../../src/level/index.js';
 import { startCluster, timesOf } from '../simulated-cluster.js';
 import { MemberLevel, SimLevel } from './sim-level.js';
+
+/** Lets Node confirm that two values are equal, because tape's comparison would take half of the time. tape still judges all others. */
+function speedUpComparisons(test: tape.Test): void {
+  const compare = test.same.bind(test);
+  test.same = (actual: unknown, expected: unknown, message?: string) =>
+    isDeepStrictEqual(actual, expected) ? test.pass(message) : compare(actual, expected, message);
+}
 
 /** Runs one test with its subtests in a tape harness of its own, and returns the TAP report. */
 function runWithTape(name: string, body: tape.TestCase): Promise<string> {
@@ -15,7 +23,10 @@ function runWithTape(name: string, body: tape.TestCase): Promise<string> {
       .createStream()
       .on('data', (text: string) => (report += text))
       .on('end', () => resolve(report));
-    harness(name, body);
+    harness(name, (test) => {
+      speedUpComparisons(test);
+      return body(test);
+    });
   });
 }
 
