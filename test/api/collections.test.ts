@@ -1,6 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import type { Collection } from '../../src/api/row-calls.js';
 import { Prng } from '../../src/base/prng.js';
+import { seeds } from '../depth.js';
 import { openBytes, openTexts, prefixOf } from './fixture.js';
 
 interface User {
@@ -31,7 +32,7 @@ describe('collections', () => {
     expect(db.collection('none').collections()).toEqual([]);
   });
 
-  it.each([1, 2])(
+  it.each(seeds(2, 2))(
     'have prefixes that no key of another collection begins with (seed %i)',
     async (seed) => {
       await using db = await openBytes();

@@ -14,6 +14,7 @@ import { Prng } from '../../src/base/prng.js';
 import { writeMode } from '../../src/engine/files/mode-file.js';
 import { randomSteps } from '../../src/sim/env/inline-executor.js';
 import { SMALL } from '../crash/simulation.js';
+import { seeds } from '../depth.js';
 import { flip } from '../engine/db-fixture.js';
 import { closingAfterTest } from '../engine/open-for-test.js';
 import { createFile } from '../files.js';
@@ -77,7 +78,7 @@ describe('a backup', () => {
     expect(await restoredRows(env.fs)).toEqual(rows);
   });
 
-  it.each([1, 2, 3, 4, 5, 6])(
+  it.each(seeds(6, 6))(
     'is consistent while writes, compactions and value-log collections run, seed %i',
     async (seed) => {
       const { db, env } = await openOn(undefined, seed, {}, randomSteps(seed));

@@ -1,6 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import { Prng } from '../../src/base/prng.js';
 import { decodeOrdered, encodeOrdered, type OrderedKey } from '../../src/encoding/ordered.js';
+import { repetitions, seeds } from '../depth.js';
 
 const hex = (value: unknown): string => Buffer.from(encodeOrdered(value)).toString('hex');
 
@@ -109,7 +110,7 @@ function draw(random: Prng, depth = 0): OrderedKey {
 }
 
 describe('ordered keys', () => {
-  it.each([1, 2, 3, 4])('sort like their values, and round-trip (seed %i)', (seed) => {
+  it.each(seeds(4, 4))('sort like their values, and round-trip (seed %i)', (seed) => {
     const random = new Prng(seed);
     const values = [
       ...NUMBERS,
@@ -215,7 +216,8 @@ describe('ordered keys', () => {
   it('decode arbitrary bytes to an error, or to the only value with that encoding', () => {
     const random = new Prng(8);
     let errors = 0;
-    for (let i = 0; i < 20_000; i++) {
+    const count = repetitions(5000, 20_000);
+    for (let i = 0; i < count; i++) {
       const key = Uint8Array.from(encodeOrdered(draw(random)));
       if (random.chance(1, 2)) key[random.below(key.length)] = random.below(256);
       else if (random.chance(1, 2)) random.fill(key.subarray(random.below(key.length)));
@@ -231,6 +233,6 @@ describe('ordered keys', () => {
         Buffer.from(bytes).toString('hex'),
       );
     }
-    expect(errors).toBeGreaterThan(1000);
+    expect(errors).toBeGreaterThan(count / 20);
   });
 });

@@ -13,6 +13,7 @@ import { listWorkdir } from '../../src/engine/inspect/workdir-files.js';
 import { FAMILY_DEFAULT } from '../../src/engine/key.js';
 import { writeMode } from '../../src/engine/files/mode-file.js';
 import type { SimEnv } from '../../src/sim/env/sim-env.js';
+import { repetitions } from '../depth.js';
 import { utf8 } from '../utf8.js';
 import { createDbEnv, text, TINY, WORKDIR } from './db-fixture.js';
 
@@ -166,7 +167,7 @@ async function maintain(history: History, db: ClusterDb): Promise<string> {
 
 describe('a cluster database over an embedded one', () => {
   it('matches the model from the safe point on, and keeps only live rows once all versions are below it', async () => {
-    for (let seed = 1; seed <= 12; seed++) {
+    for (let seed = 1; seed <= repetitions(4, 12); seed++) {
       const history = new History(seed);
       await history.embed(150);
       let db = await history.open();

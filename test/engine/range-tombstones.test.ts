@@ -3,6 +3,7 @@ import { compareArrays } from '../../src/base/bytes/bytes.js';
 import type { Prng } from '../../src/base/prng.js';
 import { SEQ_MAX } from '../../src/base/limits.js';
 import { type RangeTombstone, RangeTombstones } from '../../src/engine/range-tombstones.js';
+import { repetitions } from '../depth.js';
 import { forSeeds, isCovered, keyName, keyOf, type ModelEntry } from './model-entry.js';
 
 const NOTHING = new Uint8Array(0);
@@ -53,14 +54,14 @@ function expectSame(random: Prng, tested: RangeTombstones, list: readonly RangeT
 
 describe('RangeTombstones', () => {
   it('covers what the list of tombstones covers', () => {
-    forSeeds(300, (random) => {
+    forSeeds(repetitions(75, 300), (random) => {
       const list = randomTombstones(random, random.below(30));
       expectSame(random, new RangeTombstones(list), list);
     });
   });
 
   it('add one at a time gives the same answers between additions', () => {
-    forSeeds(40, (random) => {
+    forSeeds(repetitions(10, 40), (random) => {
       const tested = new RangeTombstones();
       const list: RangeTombstone[] = [];
       for (const t of randomTombstones(random, 60)) {
@@ -74,7 +75,7 @@ describe('RangeTombstones', () => {
   });
 
   it('clip yields sorted disjoint pieces inside the bounds that cover the same entries there', () => {
-    forSeeds(100, (random) => {
+    forSeeds(repetitions(25, 100), (random) => {
       const list = randomTombstones(random, 12);
       const bounds = [keyOf(keyName(random.below(KEYS))), keyOf(keyName(random.below(KEYS)))];
       const [lower, upper] = bounds.sort(compareArrays) as [Uint8Array, Uint8Array];
@@ -123,7 +124,7 @@ describe('RangeTombstones', () => {
   });
 
   it('walks to any piece, forward and back, and finds there what holds it, newest first', () => {
-    forSeeds(100, (random) => {
+    forSeeds(repetitions(25, 100), (random) => {
       const list = randomTombstones(random, 1 + random.below(25));
       const walk = new RangeTombstones(list).walk();
       for (let i = 0; i < 40 && walk.pieces > 0; i++) {

@@ -5,6 +5,7 @@ import { SEQ_MAX } from '../../src/base/limits.js';
 import { type RangeTombstone, RangeTombstones } from '../../src/engine/range-tombstones.js';
 import type { TableMeta } from '../../src/engine/table-meta.js';
 import { OverlappingTables, TombstoneRun } from '../../src/engine/tombstone-run.js';
+import { repetitions } from '../depth.js';
 import { forSeeds, isCovered, keyName, keyOf } from './model-entry.js';
 import { tableMeta } from './table-metas.js';
 
@@ -71,14 +72,14 @@ function expectSame(random: Prng, run: TombstoneRun, tables: readonly Table[]): 
 
 describe('TombstoneRun', () => {
   it('covers what the tombstones of its tables cover', () => {
-    forSeeds(200, (random) => {
+    forSeeds(repetitions(50, 200), (random) => {
       const tables = randomTables(random);
       expectSame(random, new TombstoneRun(tables), tables);
     });
   });
 
   it('covers what tables that overlap cover, which are put together once', () => {
-    forSeeds(200, (random) => {
+    forSeeds(repetitions(50, 200), (random) => {
       const tables = Array.from({ length: 1 + random.below(5) }, () => {
         const from = random.below(KEYS - 1);
         const to = from + 1 + random.below(KEYS - from - 1);
@@ -92,7 +93,7 @@ describe('TombstoneRun', () => {
   });
 
   it('clips as the tombstones of its tables together', () => {
-    forSeeds(200, (random) => {
+    forSeeds(repetitions(50, 200), (random) => {
       const tables = randomTables(random);
       const bounds = [keyOf(keyName(random.below(KEYS))), keyOf(keyName(random.below(KEYS)))];
       const [low, high] = bounds.sort(compareArrays);

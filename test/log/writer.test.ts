@@ -9,6 +9,7 @@ import {
   MAGIC_WAL,
   scanRecords,
 } from '../../src/log/record-log.js';
+import { repetitions } from '../depth.js';
 import { thrownBy } from '../outcomes.js';
 import { FakeFs } from './fake-fs.js';
 
@@ -220,7 +221,7 @@ describe('RecordLogWriter', () => {
   });
 
   it('holds exactly the accepted records after any program of appends, faults and syncs', () => {
-    for (const seed of [1, 2, 3, 4, 5, 6, 7, 8, 9, 10]) {
+    for (let seed = 1; seed <= repetitions(10, 10); seed++) {
       const random = new Prng(seed);
       const { fs, writer } = newLog();
       const expected: number[][] = [];

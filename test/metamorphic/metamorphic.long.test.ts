@@ -1,10 +1,11 @@
 import { describe, expect, it } from 'vitest';
+import { seeds } from '../depth.js';
 import { checkPrograms } from './check-programs.js';
 
 describe('random programs', () => {
-  it.each([1, 2, 3, 4, 5, 6])('repeat the history of the model, seed %i', async (seed) => {
+  it.each(seeds(3, 6))('repeat the history of the model, seed %i', async (seed) => {
     const failure = await checkPrograms({
-      seed: seed * 100,
+      seed: (seed * 100) % 2 ** 31,
       programs: 1,
       operations: 300,
       options: 3,
@@ -14,9 +15,9 @@ describe('random programs', () => {
     expect(failure).toBeUndefined();
   });
 
-  it.each([7, 8, 9])('repeat it through a member, seed %i', async (seed) => {
+  it.each(seeds(2, 3))('repeat it through a member, seed %i', async (seed) => {
     const failure = await checkPrograms({
-      seed: seed * 100,
+      seed: ((seed + 6) * 100) % 2 ** 31,
       programs: 1,
       operations: 300,
       options: 2,

@@ -1,7 +1,7 @@
 /**
  * Runs writes, transactions, ingests, background jobs, followers and closes concurrently, across several restarts. Syncs complete late and
- * in any order, calls fail, and the process is killed or loses power, also during recovery. SEED=n runs one seed, and RUNS=n runs n seeds
- * from SEED on. TRACE=file saves the writes and disk operations of the run that failed.
+ * in any order, calls fail, and the process is killed or loses power, also during recovery.
+ * TRACE=file saves the writes and disk operations of the run that failed.
  */
 import { writeFileSync } from 'node:fs';
 import { describe, expect, it } from 'vitest';
@@ -13,13 +13,13 @@ import type { OpenOptions } from '../../src/engine/options.js';
 import { MemFs } from '../../src/sim/env/mem-fs.js';
 import { createSimEnv } from '../../src/sim/env/sim-env.js';
 import { abandon, fingerprint, namedFiles, openOn, SMALL, WORKDIR } from '../crash/simulation.js';
+import { IS_REPLAY, seeds } from '../depth.js';
 import { filesBelow } from '../engine/db-fixture.js';
 import { contentOf, differences } from './content.js';
 import { Ledger, pick } from './ledger.js';
 import { type Crash, type Ingested, MixedLife, type Plan } from './mixed-life.js';
 
-const FIRST = Number(process.env['SEED'] ?? '1');
-const RUNS = Number(process.env['RUNS'] ?? (process.env['SEED'] === undefined ? '20' : '1'));
+const SEEDS = seeds(8, 20);
 const TRACE = process.env['TRACE'];
 const LIVES = 4;
 
@@ -164,17 +164,17 @@ describe('everything in flight', () => {
     'keeps its guarantees across crashes',
     async () => {
       const failures: string[] = [];
-      for (let seed = FIRST; seed < FIRST + RUNS; seed++) {
+      for (const seed of SEEDS) {
         try {
           await runSeed(seed);
         } catch (error) {
           failures.push(error instanceof Error ? error.message : String(error));
-          if (RUNS === 1) throw error;
+          if (IS_REPLAY) throw error;
           if (failures.length >= 8) break;
         }
       }
       expect(failures).toEqual([]);
     },
-    60_000 + RUNS * 2000,
+    60_000 + SEEDS.length * 2000,
   );
 });

@@ -1,7 +1,6 @@
 /**
  * Runs a follower whose opens and reads sometimes fail, beside a writer whose log writes sometimes fail. The follower must always show a
- * state that the database had, and never an older one than it showed before or than a successful refresh guarantees. SEED=n runs one seed,
- * and RUNS=n runs n seeds from SEED on.
+ * state that the database had, and never an older one than it showed before or than a successful refresh guarantees.
  */
 import { describe, expect, it } from 'vitest';
 import type { Env, FsFile, OpenMode } from '../../src/base/env.js';
@@ -15,10 +14,10 @@ import { MemFs } from '../../src/sim/env/mem-fs.js';
 import { createSimEnv } from '../../src/sim/env/sim-env.js';
 import { History, readContent } from '../crash/history.js';
 import { abandon, openOn, SMALL, WORKDIR } from '../crash/simulation.js';
+import { seeds } from '../depth.js';
 import { randomWrites } from './random-writes.js';
 
-const FIRST = Number(process.env['SEED'] ?? '1');
-const RUNS = Number(process.env['RUNS'] ?? (process.env['SEED'] === undefined ? '20' : '1'));
+const SEEDS = seeds(6, 20);
 const STEPS = 120;
 
 function member(target: object, name: string | symbol): unknown {
@@ -107,8 +106,8 @@ describe('a follower with a flaky disk', () => {
   it(
     'shows consistent states of the database that never go backwards',
     async () => {
-      for (let seed = FIRST; seed < FIRST + RUNS; seed++) await runSeed(seed);
+      for (const seed of SEEDS) await runSeed(seed);
     },
-    60_000 + RUNS * 1000,
+    60_000 + SEEDS.length * 1000,
   );
 });

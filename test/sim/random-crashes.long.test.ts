@@ -1,6 +1,6 @@
 /**
  * Runs random workloads with jobs in random slices, and crashes them at random operations by a kill or a power loss. Each history spans
- * several restarts of the database. SEED=n runs one seed, and RUNS=n runs n seeds from SEED on.
+ * several restarts of the database.
  */
 import { describe, expect, it } from 'vitest';
 import { Prng } from '../../src/base/prng.js';
@@ -12,9 +12,9 @@ import { checkCrashed } from '../crash/crash-check.js';
 import { History, readContent } from '../crash/history.js';
 import { abandon, type Opened, openOn, SMALL } from '../crash/simulation.js';
 import { type Host, randomSteps, runSteps } from '../crash/workload.js';
+import { seeds } from '../depth.js';
 
-const FIRST = Number(process.env['SEED'] ?? '1');
-const RUNS = Number(process.env['RUNS'] ?? (process.env['SEED'] === undefined ? '30' : '1'));
+const SEEDS = seeds(10, 30);
 const LIVES = 4;
 const STEPS = 25;
 
@@ -159,8 +159,8 @@ describe('random workloads', () => {
   it(
     'keep their promises over crashes and restarts',
     async () => {
-      for (let seed = FIRST; seed < FIRST + RUNS; seed++) await runSeed(seed);
+      for (const seed of SEEDS) await runSeed(seed);
     },
-    60_000 + RUNS * 1000,
+    60_000 + SEEDS.length * 1000,
   );
 });

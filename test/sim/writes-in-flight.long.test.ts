@@ -1,8 +1,7 @@
 /**
  * Keeps many writes in flight while syncs complete late and in any order and disk calls fail, and then kills the process or cuts the power.
  * This reaches states that a writer that awaits each write never does: values that arrive while others are being synced, and logs that
- * rotate meanwhile. Every kind of reader must see the same data on the crashed disk. SEED=n runs one seed, and RUNS=n runs n seeds from
- * SEED on.
+ * rotate meanwhile. Every kind of reader must see the same data on the crashed disk.
  */
 import { describe, expect, it } from 'vitest';
 import { Prng } from '../../src/base/prng.js';
@@ -17,11 +16,11 @@ import { createSimEnv } from '../../src/sim/env/sim-env.js';
 import { checkCrashed } from '../crash/crash-check.js';
 import { History, readContent } from '../crash/history.js';
 import { abandon, fingerprint, openOn, SMALL, WORKDIR } from '../crash/simulation.js';
+import { seeds } from '../depth.js';
 import { failAnything, failWrite } from './random-faults.js';
 import { randomWrites } from './random-writes.js';
 
-const FIRST = Number(process.env['SEED'] ?? '1');
-const RUNS = Number(process.env['RUNS'] ?? (process.env['SEED'] === undefined ? '90' : '1'));
+const SEEDS = seeds(30, 90);
 
 interface Crashed {
   readonly disk: MemFs;
@@ -145,8 +144,8 @@ describe('writes in flight', () => {
   it(
     'keep their guarantees across a crash',
     async () => {
-      for (let seed = FIRST; seed < FIRST + RUNS; seed++) await runSeed(seed);
+      for (const seed of SEEDS) await runSeed(seed);
     },
-    60_000 + RUNS * 1000,
+    60_000 + SEEDS.length * 1000,
   );
 });

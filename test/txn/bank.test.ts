@@ -1,7 +1,7 @@
 /**
  * Concurrent transactions transfer money between accounts, on machines that are repeatedly killed or lose power at random disk operations.
  * Each transfer writes a receipt in the same transaction. After every crash the total must be unchanged, the receipts must explain the
- * balances, and no acknowledged transfer may be missing. RUNS=n runs n seeds, and SEED=n runs one.
+ * balances, and no acknowledged transfer may be missing.
  */
 import { describe, expect, it } from 'vitest';
 import { NokvError } from '../../src/base/errors.js';
@@ -10,10 +10,10 @@ import type { Db } from '../../src/engine/db.js';
 import { randomSteps } from '../../src/sim/env/inline-executor.js';
 import { MemFs } from '../../src/sim/env/mem-fs.js';
 import { abandon, openOn, SMALL } from '../crash/simulation.js';
+import { IS_REPLAY, seeds } from '../depth.js';
 import { text } from '../engine/db-fixture.js';
 
-const FIRST = Number(process.env['SEED'] ?? '1');
-const RUNS = Number(process.env['RUNS'] ?? (process.env['SEED'] === undefined ? '40' : '1'));
+const SEEDS = seeds(10, 40);
 const LIVES = 3;
 const ACCOUNTS = 6;
 const START = 100;
@@ -155,9 +155,9 @@ describe('a bank', () => {
     'keeps its total, its receipts and all acknowledged transfers through kills and power losses',
     async () => {
       let promised = 0;
-      for (let seed = FIRST; seed < FIRST + RUNS; seed++) promised += await runSeed(seed);
-      expect(promised).toBeGreaterThan(10 * RUNS);
+      for (const seed of SEEDS) promised += await runSeed(seed);
+      if (!IS_REPLAY) expect(promised).toBeGreaterThan(10 * SEEDS.length);
     },
-    60_000 + RUNS * 1000,
+    60_000 + SEEDS.length * 1000,
   );
 });

@@ -1,6 +1,6 @@
 /**
- * Runs random transactions of several clients against the engine, and checks the history of their reads. RUNS=n runs n seeds, and SEED=n
- * runs one. The checker must also detect bugs that are planted in the engine's validation.
+ * Runs random transactions of several clients against the engine, and checks the history of their reads.
+ * The checker must also detect bugs that are planted in the engine's validation.
  */
 import { afterEach, describe, expect, it, vi } from 'vitest';
 import { RecentWrites } from '../../src/engine/txn/recent-writes.js';
@@ -8,10 +8,12 @@ import type { Isolation } from '../../src/engine/txn/transaction.js';
 import { WriteQueue } from '../../src/engine/write/write-queue.js';
 import { WriteGroup } from '../../src/engine/write/write-group.js';
 import { judge, type Verdict } from '../../src/sim/check/transactions.js';
+import { IS_REPLAY, seeds } from '../depth.js';
 import { record } from './recorder.js';
 
-const FIRST = Number(process.env['SEED'] ?? '1');
-const RUNS = Number(process.env['RUNS'] ?? (process.env['SEED'] === undefined ? '60' : '1'));
+const SEEDS = seeds(20, 60);
+/** These seeds find each planted bug, so they are the same at every depth. */
+const PLANTED_SEEDS = Array.from({ length: 30 }, (_, i) => i + 1);
 
 interface Sum {
   committed: number;
@@ -21,9 +23,9 @@ interface Sum {
   readonly wrong: string[];
 }
 
-async function runSeeds(isolation: Isolation, runs = RUNS): Promise<Sum> {
+async function runSeeds(isolation: Isolation, chosen = SEEDS): Promise<Sum> {
   const sum: Sum = { committed: 0, conflicts: 0, skewed: 0, wrong: [] };
-  for (let seed = FIRST; seed < FIRST + runs; seed++) {
+  for (const seed of chosen) {
     const { history, committed, conflicts } = await record(seed, isolation);
     const verdict: Verdict = judge(history);
     sum.committed += committed;
@@ -39,15 +41,17 @@ describe('random transactions', () => {
   it('produce serializable histories under serializable isolation', async () => {
     const sum = await runSeeds('serializable');
     expect(sum.wrong).toEqual([]);
-    expect(sum.committed).toBeGreaterThan(10 * RUNS);
-    expect(sum.conflicts).toBeGreaterThan(RUNS);
+    if (IS_REPLAY) return;
+    expect(sum.committed).toBeGreaterThan(10 * SEEDS.length);
+    expect(sum.conflicts).toBeGreaterThan(SEEDS.length);
   });
 
   it('produce write skew and nothing worse under snapshot isolation', async () => {
     const sum = await runSeeds('snapshot');
     expect(sum.wrong).toEqual([]);
-    expect(sum.committed).toBeGreaterThan(10 * RUNS);
-    expect(sum.skewed).toBeGreaterThan(RUNS / 10);
+    if (IS_REPLAY) return;
+    expect(sum.committed).toBeGreaterThan(10 * SEEDS.length);
+    expect(sum.skewed).toBeGreaterThan(SEEDS.length / 10);
   });
 });
 
@@ -57,7 +61,7 @@ describe('the checker detects a validation that', () => {
   });
 
   const broken = async (isolation: Isolation): Promise<number> =>
-    (await runSeeds(isolation, 30)).wrong.length;
+    (await runSeeds(isolation, PLANTED_SEEDS)).wrong.length;
 
   it('ignores keys', async () => {
     vi.spyOn(RecentWrites.prototype, 'findKey').mockReturnValue(undefined);

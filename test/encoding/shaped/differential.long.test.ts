@@ -1,7 +1,8 @@
 import { expect, it } from 'vitest';
+import { repetitions } from '../../depth.js';
 import { compareDecoders } from './differential.js';
 
-const ROWS = Number(process.env['NOKV_SHAPED_ROWS'] ?? 20_000);
+const ROWS = repetitions(5000, 20_000);
 
 it.each(['json', 'msgpack'] as const)(
   'the shaped decoder of %s agrees with the general one',

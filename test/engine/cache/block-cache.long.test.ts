@@ -5,6 +5,7 @@ import { BlockCache } from '../../../src/engine/cache/block-cache.js';
 import { BlockOwner } from '../../../src/engine/cache/block-owner.js';
 import { FAMILY_DEFAULT, KeyBuffer } from '../../../src/engine/key.js';
 import { LookupResult } from '../../../src/engine/sst/lookup-result.js';
+import { repetitions } from '../../depth.js';
 
 function owner(cache: BlockCache, blocks: number, levelClass = 1, isDense = false): BlockOwner {
   const result = new BlockOwner(levelClass, isDense);
@@ -61,7 +62,7 @@ function skewed(random: Prng, count: number): number {
 }
 
 describe('BlockCache', () => {
-  it.each([1, 2, 3, 4])(
+  it.each(Array.from({ length: repetitions(2, 4) }, (_, i) => i + 1))(
     'returns the right contents and keeps exact counts under random use (seed %i)',
     (seed) => {
       const random = new Prng(seed);

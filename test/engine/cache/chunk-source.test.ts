@@ -2,6 +2,7 @@ import { afterEach, describe, expect, it, vi } from 'vitest';
 import type { Memory } from '../../../src/base/env.js';
 import { Prng } from '../../../src/base/prng.js';
 import { ChunkSource } from '../../../src/engine/cache/chunk-source.js';
+import { seeds } from '../../depth.js';
 
 const CHUNK = 64;
 
@@ -123,7 +124,7 @@ describe('ChunkSource', () => {
     expectApart(chunks);
   });
 
-  it.each([1, 2, 3, 4])(
+  it.each(seeds(4, 4))(
     'provides every chunk once, in whatever order preparations complete (seed %i)',
     (seed) => {
       const random = new Prng(seed);

@@ -4,6 +4,7 @@ import { type ChunkLender, RowCache, rowIndexBytes } from '../../../src/engine/c
 import { WAYS } from '../../../src/engine/cache/row-index.js';
 import { FAMILY_DEFAULT, KeyBuffer } from '../../../src/engine/key.js';
 import { LookupResult } from '../../../src/engine/sst/lookup-result.js';
+import { seeds } from '../../depth.js';
 
 const CHUNK_BYTES = 64 * 1024;
 
@@ -45,10 +46,13 @@ function cacheOf(chunks: number): RowCache {
 const key = new KeyBuffer();
 const out = new LookupResult();
 
-function get(rows: RowCache, name: string): { seq: number; value: number[] } | undefined {
+function get(rows: RowCache, name: string): { seq: number; value: Uint8Array } | undefined {
   key.encode(FAMILY_DEFAULT, name);
   if (!rows.get(key, out)) return undefined;
-  return { seq: out.seq, value: [...out.bytes.subarray(out.start, out.start + out.length)] };
+  return {
+    seq: out.seq,
+    value: new Uint8Array(out.bytes.subarray(out.start, out.start + out.length)),
+  };
 }
 
 function put(rows: RowCache, name: string, seq: number, value: Uint8Array): void {
@@ -70,9 +74,9 @@ describe('RowCache', () => {
     const rows = cacheOf(2);
     put(rows, 'a', 7, Uint8Array.of(1, 2, 3));
     put(rows, 'b', 2 ** 52, new Uint8Array(0));
-    expect(get(rows, 'a')).toEqual({ seq: 7, value: [1, 2, 3] });
+    expect(get(rows, 'a')).toEqual({ seq: 7, value: Uint8Array.of(1, 2, 3) });
     expect([out.version, out.expiresAt]).toEqual([8, 9]);
-    expect(get(rows, 'b')).toEqual({ seq: 2 ** 52, value: [] });
+    expect(get(rows, 'b')).toEqual({ seq: 2 ** 52, value: Uint8Array.of() });
     expect(get(rows, 'ab')).toBeUndefined();
     expect(rows.stats()).toMatchObject({ rows: 2, hits: 2, misses: 1, inserts: 2 });
   });
@@ -120,7 +124,7 @@ describe('RowCache', () => {
     rows.clear();
     expect(get(rows, 'b')).toBeUndefined();
     put(rows, 'b', 3, Uint8Array.of(3));
-    expect(get(rows, 'b')).toEqual({ seq: 3, value: [3] });
+    expect(get(rows, 'b')).toEqual({ seq: 3, value: Uint8Array.of(3) });
   });
 
   it('rejects rows over an eighth of a chunk, and everything without memory', () => {
@@ -170,12 +174,12 @@ describe('RowCache', () => {
     },
   );
 
-  it.each([1, 2, 3, 4, 5, 6])(
+  it.each(seeds(6, 6))(
     'never returns a wrong or removed row under random use (seed %i)',
     (seed) => {
       const random = new Prng(seed);
       const rows = cacheOf(1 + random.below(6));
-      const model = new Map<string, { seq: number; value: number[] }>();
+      const model = new Map<string, { seq: number; value: Uint8Array }>();
       let hits = 0;
       for (let step = 0; step < 10_000; step++) {
         const name = `key ${random.below(400)}`;
@@ -195,7 +199,7 @@ describe('RowCache', () => {
             const length = random.below(random.chance(1, 10) ? 9000 : 300);
             const value = new Uint8Array(length).fill(step);
             put(rows, name, step, value);
-            model.set(name, { seq: step, value: [...value] });
+            model.set(name, { seq: step, value });
           }
         }
       }
@@ -242,7 +246,7 @@ describe('RowCache', () => {
     const valueOf = (i: number): Uint8Array => new Uint8Array(16).fill(i);
     for (const [i, name] of names.entries()) put(rows, name, i, valueOf(i));
     for (const [i, name] of names.entries()) {
-      expect(get(rows, name), name).toEqual({ seq: i, value: [...valueOf(i)] });
+      expect(get(rows, name), name).toEqual({ seq: i, value: valueOf(i) });
     }
     rows.giveBack(65_536);
     for (const [i, name] of names.entries()) {
@@ -252,7 +256,7 @@ describe('RowCache', () => {
     // The next borrowed chunk reuses the number of the returned one.
     chunks.lendNext(65_536);
     put(rows, 'again', 99, Uint8Array.of(9));
-    expect(get(rows, 'again')).toEqual({ seq: 99, value: [9] });
+    expect(get(rows, 'again')).toEqual({ seq: 99, value: Uint8Array.of(9) });
     expect(get(rows, 'k00')?.seq).toBe(0);
     expect(rows.useOf(65_536)).toBeGreaterThan(0);
   });
@@ -290,7 +294,7 @@ it('evicts a row without hits from a full bucket of the index', () => {
   for (let i = 0; i < 100; i++) {
     key.encode(FAMILY_DEFAULT, `key${i}`);
     rows.put(key, stamp, Uint8Array.of(i), 0, 1);
-    expect(get(rows, 'key0')).toEqual({ seq: 1, value: [0] });
+    expect(get(rows, 'key0')).toEqual({ seq: 1, value: Uint8Array.of(0) });
   }
   expect(rows.stats().rows).toBe(WAYS);
 });

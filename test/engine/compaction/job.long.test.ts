@@ -14,6 +14,7 @@ import { joinRanges } from '../../../src/engine/encoded-ranges.js';
 import { KIND_DELETE } from '../../../src/engine/entry.js';
 import { dueOf, HALF, QUARTER } from '../../../src/engine/background/garbage-forecast.js';
 import { type RangeTombstone, RangeTombstones } from '../../../src/engine/range-tombstones.js';
+import { repetitions } from '../../depth.js';
 import {
   compareEntries,
   forSeeds,
@@ -222,7 +223,7 @@ function expectSameReads(
 
 describe('runCompaction', () => {
   it('leaves every pinned, later and versioned read as it was', () => {
-    forSeeds(1000, (random) => {
+    forSeeds(repetitions(200, 1000), (random) => {
       const env = createJobEnv();
       const access = new ArrayTables();
       const scene = randomScene(random, access);
@@ -246,7 +247,7 @@ describe('runCompaction', () => {
   });
 
   it('leaves ordinary entries readable beneath managed ones that came later', () => {
-    forSeeds(1000, (random) => {
+    forSeeds(repetitions(200, 1000), (random) => {
       const env = createJobEnv();
       const access = new ArrayTables();
       const scene = randomScene(random, access, true);
@@ -270,7 +271,7 @@ describe('runCompaction', () => {
   });
 
   it('at the bottom without snapshots leaves only the live entries', () => {
-    forSeeds(150, (random) => {
+    forSeeds(repetitions(150, 150), (random) => {
       const env = createJobEnv();
       const access = new ArrayTables();
       const scene = randomScene(random, access);
@@ -295,7 +296,7 @@ describe('runCompaction', () => {
 
   it('predicts what a rewrite frees after versions and time have advanced', () => {
     let freed = 0;
-    forSeeds(400, (random) => {
+    forSeeds(repetitions(400, 400), (random) => {
       const env = createJobEnv();
       const access = new ArrayTables();
       const scene = randomScene(random, access, true);
@@ -335,7 +336,7 @@ describe('runCompaction', () => {
   });
 
   it('cuts outputs between keys, disjoint, with range tombstones clipped at the cuts', () => {
-    forSeeds(150, (random) => {
+    forSeeds(repetitions(150, 150), (random) => {
       const env = createJobEnv();
       const access = new ArrayTables();
       const scene = randomScene(random, access);
@@ -366,7 +367,7 @@ describe('runCompaction', () => {
   });
 
   it('stores range tombstones that overlap and are all kept as they were, not in pieces', () => {
-    forSeeds(60, (random) => {
+    forSeeds(repetitions(60, 60), (random) => {
       const env = createJobEnv();
       const access = new ArrayTables();
       const written = new Map<string, RangeTombstone>();

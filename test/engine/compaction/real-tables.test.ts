@@ -34,6 +34,7 @@ import {
   VALUE_POINTER_SIZE,
 } from '../../../src/engine/vlog/value-pointer.js';
 import { ValueLogWriter } from '../../../src/engine/vlog/writer.js';
+import { repetitions } from '../../depth.js';
 import { thrownBy } from '../../outcomes.js';
 import {
   entryAt,
@@ -192,7 +193,7 @@ function twoRuns(env: JobTestEnv, history: Contents & { readonly lastSeq: number
 
 describe('flush job', () => {
   it('writes the visible entries of a memtable of either kind to one durable table', () => {
-    forSeeds(20, (random, seed) => {
+    forSeeds(repetitions(10, 20), (random, seed) => {
       const env = createJobEnv();
       const history = randomContents(random);
       const memtable = memtableOf(seed % 2 === 0 ? 'art' : 'skiplist', history);
@@ -238,7 +239,7 @@ function put(name: string, seq: number): ModelEntry {
 
 describe('compaction job', () => {
   it('merges real tables: reads stay the same, outputs are small, durable and disjoint', () => {
-    forSeeds(20, (random) => {
+    forSeeds(repetitions(10, 20), (random) => {
       const env = createJobEnv();
       const history = randomContents(random);
       const runs = twoRuns(env, history);
@@ -430,7 +431,7 @@ describe('compaction job that empties a value-log file', () => {
 describe('jobStarter', () => {
   it('reuses its memory for consecutive jobs, also after one has failed', () => {
     const start = jobStarter();
-    forSeeds(12, (random) => {
+    forSeeds(repetitions(6, 12), (random) => {
       const history = randomContents(random);
       const failing = createJobEnv();
       const failingRuns = twoRuns(failing, history);

@@ -4,6 +4,7 @@ import { compareArrays } from '../../../src/base/bytes/bytes.js';
 import type { TableSink } from '../../../src/engine/compaction/table-access.js';
 import { TombstoneJoiner } from '../../../src/engine/compaction/table-outputs.js';
 import type { RangeTombstone } from '../../../src/engine/range-tombstones.js';
+import { repetitions } from '../../depth.js';
 import { forSeeds, keyName, keyOf } from '../model-entry.js';
 
 const KEYS = 12;
@@ -22,7 +23,7 @@ function sinkTo(list: RangeTombstone[]): TableSink {
 
 describe('TombstoneJoiner', () => {
   it('joins contiguous tombstones, and none across a gap', () => {
-    forSeeds(300, (random) => {
+    forSeeds(repetitions(300, 300), (random) => {
       const written: RangeTombstone[] = [];
       const joiner = new TombstoneJoiner(sinkTo(written));
       /** Per gap between two neighbouring keys the numbers that cover it. */

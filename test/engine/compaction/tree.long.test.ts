@@ -18,6 +18,7 @@ import {
 } from '../../../src/engine/compaction/picker.js';
 import type { RangeTombstone } from '../../../src/engine/range-tombstones.js';
 import type { TableMeta } from '../../../src/engine/table-meta.js';
+import { repetitions } from '../../depth.js';
 import {
   compareEntries,
   forSeeds,
@@ -237,7 +238,7 @@ function settle(tree: ModelTree, pick: () => CompactionPick | undefined): void {
 
 describe('a tree under compaction', () => {
   it('reads the same whatever runs concurrently, and the picker runs out of work', () => {
-    forSeeds(80, (random) => {
+    forSeeds(repetitions(20, 80), (random) => {
       const tree = randomTree(random);
       live(random, tree);
       settle(tree, () => pickCompaction(tree, tree.options, tree.context(true)));
@@ -247,7 +248,7 @@ describe('a tree under compaction', () => {
   });
 
   it('holds only the live entries after a manual compaction without snapshots', () => {
-    forSeeds(50, (random) => {
+    forSeeds(repetitions(12, 50), (random) => {
       const tree = randomTree(random);
       live(random, tree);
       settle(tree, () => pickManual(tree, tree.options, tree.context(false), EVERYTHING, SEQ_MAX));

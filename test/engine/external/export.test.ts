@@ -4,6 +4,7 @@ import { Prng } from '../../../src/base/prng.js';
 import type { Db } from '../../../src/engine/db.js';
 import { COLLECTION_FAMILIES, FAMILY_ELEMENTS } from '../../../src/engine/key.js';
 import { nameOfFamily } from '../../../src/engine/requests.js';
+import { repetitions } from '../../depth.js';
 import { createFile } from '../../files.js';
 import { openSim, rowsOf, text, TINY } from '../db-fixture.js';
 
@@ -82,7 +83,7 @@ describe('Db.exportTables', () => {
 
   it('keeps the order of range deletes among the versions', async () => {
     const random = new Prng(7);
-    for (let seed = 0; seed < 10; seed++) {
+    for (let seed = 0; seed < repetitions(10, 10); seed++) {
       await using db = await openKnown();
       const snapshots = [];
       for (let i = 0; i < 60; i++) {

@@ -12,9 +12,10 @@ import type { Snapshot } from '../../../src/engine/read/snapshot.js';
 import { randomSteps } from '../../../src/sim/env/inline-executor.js';
 import type { MemFs } from '../../../src/sim/env/mem-fs.js';
 import { createSimEnv, type SimEnv } from '../../../src/sim/env/sim-env.js';
+import { repetitions } from '../../depth.js';
 import { rowsOf, text, TINY, WORKDIR } from '../db-fixture.js';
 
-const SEEDS = 12;
+const SEEDS = repetitions(3, 12);
 const STEPS = 120;
 const KEYS = 60;
 
@@ -205,5 +206,5 @@ describe('ingests mixed with all other operations', () => {
     }
     expect(ingests).toBeGreaterThan(10 * SEEDS);
     expect(levels.size).toBeGreaterThan(3);
-  }, 60_000);
+  });
 });

@@ -6,10 +6,11 @@ import { checkWorkdir } from '../../../src/engine/inspect/check-workdir.js';
 import { startJob } from '../../../src/engine/jobs.js';
 import type { MemFs } from '../../../src/sim/env/mem-fs.js';
 import { createSimEnv } from '../../../src/sim/env/sim-env.js';
+import { seeds } from '../../depth.js';
 import { openSim, rowsOf, TINY, WORKDIR } from '../db-fixture.js';
 import { diskOf } from './disk-state.js';
 
-const SEEDS = [1, 2, 3, 4];
+const SEEDS = seeds(1, 4);
 const STEPS = 60;
 
 /** Opens a copy for writing, and returns its rows or the error code. */

@@ -5,12 +5,13 @@ import { type Db, openDb } from '../../../src/engine/db.js';
 import type { OpenOptions } from '../../../src/engine/options.js';
 import { RUN_MANUALLY } from '../../../src/sim/env/inline-executor.js';
 import { createSimEnv, type SimEnv } from '../../../src/sim/env/sim-env.js';
+import { seeds } from '../../depth.js';
 import { overwrite, replaceFile, truncate } from '../../files.js';
 import { createDbEnv, openSim, rowsOf, text, TINY, WORKDIR } from '../db-fixture.js';
 import { openForTest } from '../open-for-test.js';
 import { diskOf } from './disk-state.js';
 
-const SEEDS = [1, 2, 3, 4];
+const SEEDS = seeds(2, 4);
 
 /** Returns the environment of another process on the same disk. */
 function readerEnv(env: SimEnv): SimEnv {

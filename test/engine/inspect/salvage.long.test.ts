@@ -10,6 +10,7 @@ import { FAMILY_DEFAULT } from '../../../src/engine/key.js';
 import { rangeOf } from '../../../src/engine/requests.js';
 import { TableReader } from '../../../src/engine/sst/table-reader.js';
 import type { SimEnv } from '../../../src/sim/env/sim-env.js';
+import { repetitions } from '../../depth.js';
 import { createDbEnv, filesBelow, flip } from '../db-fixture.js';
 
 const ROWS = 3000;
@@ -87,7 +88,7 @@ describe('Salvage', () => {
     const losses: number[] = [];
     for (const path of filesBelow(disk, '/db')) {
       const bytes = disk.stat(path)?.bytes ?? 0;
-      for (let at = 1; at < bytes; at += Math.ceil(bytes / 40)) {
+      for (let at = 1; at < bytes; at += Math.ceil(bytes / repetitions(15, 40))) {
         const found = salvage(damaged(disk, path, at));
         expect(wrongRows(found, rows), `${path} at ${at}`).toEqual([]);
         losses.push(rows.size - found.rows.size);

@@ -2,6 +2,7 @@ import { describe, expect, it } from 'vitest';
 import { compareArrays } from '../../../src/base/bytes/bytes.js';
 import type { Prng } from '../../../src/base/prng.js';
 import { MergingCursor } from '../../../src/engine/iterators/merging.js';
+import { repetitions } from '../../depth.js';
 import {
   compareEntries,
   entryAt,
@@ -63,14 +64,14 @@ function walk(random: Prng, all: readonly ModelEntry[], parts: readonly ModelEnt
 
 describe('MergingCursor', () => {
   it('walks like one sorted array, in both directions, with seeks', () => {
-    forSeeds(400, (random) => {
+    forSeeds(repetitions(200, 400), (random) => {
       const { all, parts } = deal(random, 1 + random.below(9));
       walk(random, all, parts);
     });
   });
 
   it('merges thirty sources', () => {
-    forSeeds(20, (random) => {
+    forSeeds(repetitions(10, 20), (random) => {
       const { all, parts } = deal(random, 30);
       walk(random, all, parts);
     });

@@ -6,6 +6,7 @@ import { KIND_PUT, NO_EXPIRY } from '../../../src/engine/entry.js';
 import { RunCursor } from '../../../src/engine/iterators/run-cursor.js';
 import { keySuccessor } from '../../../src/engine/key.js';
 import type { TableMeta } from '../../../src/engine/table-meta.js';
+import { repetitions } from '../../depth.js';
 import {
   compareEntries,
   entryAt,
@@ -69,7 +70,7 @@ function run(all: readonly ModelEntry[]): Run {
 
 describe('RunCursor', () => {
   it('walks its tables like one sorted array, over empty tables too', () => {
-    forSeeds(300, (random) => {
+    forSeeds(repetitions(150, 300), (random) => {
       const { all, cursor, open } = run(randomEntries(random));
       let at = -1;
       for (let step = 0; step < 60; step++) {

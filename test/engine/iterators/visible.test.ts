@@ -11,6 +11,7 @@ import {
   RangeTombstones,
   type TombstoneSet,
 } from '../../../src/engine/range-tombstones.js';
+import { repetitions } from '../../depth.js';
 import {
   compareEntries,
   entryAt,
@@ -69,7 +70,7 @@ function expectRow(cursor: VisibleCursor, row: ModelEntry | undefined): void {
 
 describe('VisibleCursor', () => {
   it('scans forward over exactly the visible rows', () => {
-    forSeeds(300, (random) => {
+    forSeeds(repetitions(75, 300), (random) => {
       const { cursor, rows } = scene(random);
       cursor.first();
       for (const row of rows) {
@@ -81,7 +82,7 @@ describe('VisibleCursor', () => {
   });
 
   it('scans in reverse over the same rows', () => {
-    forSeeds(300, (random) => {
+    forSeeds(repetitions(75, 300), (random) => {
       const { cursor, rows } = scene(random);
       cursor.last();
       for (const row of rows.toReversed()) {
@@ -93,7 +94,7 @@ describe('VisibleCursor', () => {
   });
 
   it('matches the sorted rows under random seeks and changes of direction', () => {
-    forSeeds(500, (random) => {
+    forSeeds(repetitions(125, 500), (random) => {
       const { cursor, rows } = scene(random);
       let at = -1;
       for (let step = 0; step < 50; step++) {

@@ -4,6 +4,7 @@ import { MemFs } from '../../../src/sim/env/mem-fs.js';
 import { IoError, ReadOnlyError } from '../../../src/base/errors.js';
 import { ManifestLog } from '../../../src/engine/manifest/manifest-log.js';
 import { loadManifest, readManifest } from '../../../src/engine/manifest/manifest-reader.js';
+import { repetitions } from '../../depth.js';
 import { edit, INIT, WORKDIR } from './edits.js';
 
 /** The progress of a run, in which every edit sets lastSeq to the next number. */
@@ -100,7 +101,7 @@ describe('ManifestLog on the simulated disk', () => {
         );
         crashes += done.rounds;
       }
-      for (const seed of [1, 2, 3, 4]) {
+      for (let seed = 1; seed <= repetitions(4, 4); seed++) {
         const torn = fs.crashClone({ seed, tearPercent: 50 });
         checkCrashed(torn, 'boot-b', progress, `torn ${what} seed ${seed}`);
       }

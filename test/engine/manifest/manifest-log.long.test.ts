@@ -15,6 +15,8 @@ import {
 } from '../../../src/engine/manifest/manifest-reader.js';
 import { ImpossibleEditError, type Version } from '../../../src/engine/manifest/version.js';
 import type { LogHeader, LogPosition } from '../../../src/log/record-log.js';
+import { sampler } from '../../crash/sampler.js';
+import { stride } from '../../depth.js';
 import { FakeFs } from '../../log/fake-fs.js';
 import { thrownBy } from '../../outcomes.js';
 import { edit, INIT, plain, PROGRAM, table, WORKDIR } from './edits.js';
@@ -81,13 +83,14 @@ function recover(
 }
 
 function eachDamage(bytes: Uint8Array, visit: (bad: Uint8Array, at: number) => void): void {
+  const isChosen = sampler(stride(4, 1));
   for (let at = 0; at < bytes.length; at++) {
     const byte = bytes[at] as number;
     // Try all masks in the framing and at the start, but only a few inside the JSON, which one checksum covers.
     const masks =
       at < 400 ? [1, 2, 4, 8, 16, 32, 64, 128, byte, byte ^ 0xff] : [1 << (at % 8), byte ^ 0xff];
     for (const mask of masks) {
-      if (mask === 0) continue;
+      if (mask === 0 || !isChosen()) continue;
       const bad = bytes.slice();
       bad[at] = byte ^ mask;
       visit(bad, at);

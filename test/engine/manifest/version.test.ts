@@ -13,6 +13,7 @@ import {
   encodeEdit,
   type VersionEdit,
 } from '../../../src/engine/manifest/version-edit.js';
+import { repetitions } from '../../depth.js';
 import { edit, plain, PROGRAM, table } from './edits.js';
 
 function run(...edits: VersionEdit[]): Version {
@@ -248,7 +249,7 @@ describe('applyEdit', () => {
 
 describe('snapshotEdit', () => {
   it('makes the same version out of nothing after any program of edits', () => {
-    for (const seed of [1, 2, 3, 4, 5, 6]) {
+    for (let seed = 1; seed <= repetitions(6, 6); seed++) {
       const random = new Prng(seed);
       let version = EMPTY_VERSION;
       for (let step = 0; step < 120; step++) {

@@ -6,6 +6,7 @@ import { KIND_DELETE, KIND_PUT, KIND_RANGE_DELETE, NO_EXPIRY } from '../../../sr
 import { encodeKey, FAMILY_DEFAULT, hashEncodedKey, KeyBuffer } from '../../../src/engine/key.js';
 import { indexBytesFor, Memtable } from '../../../src/engine/memtable/memtable.js';
 import type { MemtableCursor } from '../../../src/engine/memtable/memtable-cursor.js';
+import { seeds } from '../../depth.js';
 import {
   compareEntries,
   dirtyArena,
@@ -21,7 +22,7 @@ import {
 } from './fixture.js';
 import { newestBackwards, previousKeyAt } from '../model-entry.js';
 
-const SEEDS = [1, 2, 3, 4, 5, 6, 7, 8];
+const SEEDS = seeds(2, 8);
 const key = (text: string): Uint8Array => encodeKey(FAMILY_DEFAULT, text);
 const find = (memtable: Memtable, bytes: Uint8Array): number =>
   memtable.find(bytes, 0, bytes.length);

@@ -2,6 +2,7 @@ import { expect, it } from 'vitest';
 import { Prng } from '../../../src/base/prng.js';
 import type { Db } from '../../../src/engine/db.js';
 import { AT_END, AT_GONE, AT_KEY } from '../../../src/engine/read/key-walk.js';
+import { repetitions } from '../../depth.js';
 import { openSim } from '../db-fixture.js';
 
 /** Returns the keys of a walk. A deleted key at which the walk stopped is prefixed with `-`. */
@@ -34,7 +35,7 @@ it('KeyWalk stops at its limit of deleted keys, and resumes from there', async (
 });
 
 it('KeyWalk returns the same keys as an iterator, however short its steps are', async () => {
-  for (let seed = 1; seed <= 30; seed++) {
+  for (let seed = 1; seed <= repetitions(15, 30); seed++) {
     const random = new Prng(seed);
     const { db } = await openSim();
     for (let i = 0; i < 200; i++) {

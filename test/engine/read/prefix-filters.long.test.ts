@@ -13,6 +13,7 @@ import { prefixRulesFor } from '../../../src/engine/read/prefix-filters.js';
 import { rangeOf } from '../../../src/engine/requests.js';
 import type { ScanOptions } from '../../../src/engine/requests.js';
 import { NO_HASH, ScanSpan } from '../../../src/engine/read/scan-span.js';
+import { repetitions } from '../../depth.js';
 import { openSim, reopen, rowsOf, TINY } from '../db-fixture.js';
 import { openForTest } from '../open-for-test.js';
 
@@ -157,7 +158,7 @@ function isThere(db: Db, key: string): boolean {
 
 describe('Db.scan with prefixFilters', () => {
   it('gives the same rows as without, through deletes, ranges, snapshots, reopening with other rules', async () => {
-    for (let seed = 1; seed <= 6; seed++) await compareRuns(seed);
+    for (let seed = 1; seed <= repetitions(3, 6); seed++) await compareRuns(seed);
   });
 
   it('skips tables without the prefix, and finds the rows in the others', async () => {

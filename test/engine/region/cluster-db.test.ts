@@ -17,6 +17,7 @@ import {
 import { writeMode } from '../../../src/engine/files/mode-file.js';
 import type { SimEnv } from '../../../src/sim/env/sim-env.js';
 import { tableOf } from '../../cluster-backup/plain-tables.js';
+import { repetitions } from '../../depth.js';
 import { utf8 } from '../../utf8.js';
 import { createDbEnv, text, TINY, WORKDIR } from '../db-fixture.js';
 import { carry } from './exported-tables.js';
@@ -177,7 +178,7 @@ describe('rows of a replica', () => {
   });
 
   it('replace the rows that another replica has between two keys', async () => {
-    for (let seed = 1; seed <= 15; seed++) {
+    for (let seed = 1; seed <= repetitions(5, 15); seed++) {
       const random = new Prng(seed);
       const here = await embedded(seed, random);
       const there = await embedded(100 + seed, random);

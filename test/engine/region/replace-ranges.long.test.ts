@@ -10,6 +10,7 @@ import { KEEP_UNSYNCED, LOSE_UNSYNCED } from '../../../src/sim/env/mem-crash.js'
 import type { MemFs } from '../../../src/sim/env/mem-fs.js';
 import type { SimEnv } from '../../../src/sim/env/sim-env.js';
 import { namedFiles } from '../../crash/simulation.js';
+import { repetitions } from '../../depth.js';
 import { createDbEnv, filesBelow, rowsOf, text, TINY, WORKDIR } from '../db-fixture.js';
 
 const OPTIONS: OpenOptions = { ...TINY, valueThreshold: 200, l0CompactionTrigger: 3 };
@@ -130,7 +131,7 @@ class Program {
 
 describe('a replaced range', () => {
   it('contains exactly the rows of the tables, and leaves all other keys unchanged', async () => {
-    for (let seed = 1; seed <= 12; seed++) await new Program(seed).run();
+    for (let seed = 1; seed <= repetitions(4, 12); seed++) await new Program(seed).run();
   });
 
   it('is atomic under a crash before every operation', async () => {

@@ -8,6 +8,7 @@ import type { OpenOptions } from '../../../src/engine/options.js';
 import { attachWith, type Reader } from '../../../src/engine/shared/reader.js';
 import { CLOSED, READERS_MAX, SNAPSHOTS_MAX, VERSION } from '../../../src/engine/shared/words.js';
 import type { SimEnv } from '../../../src/sim/env/sim-env.js';
+import { IS_FULL, repetitions } from '../../depth.js';
 import { createDbEnv, rowsOf, text, TINY, WORKDIR } from '../db-fixture.js';
 import { ThreadHub, WRITER } from './thread-hub.js';
 
@@ -75,13 +76,13 @@ describe('a reader in another thread', () => {
     const prng = new Prng(7);
     for (let i = 0; i < 200; i++) await writeAny(db, prng);
     const reader = attachTo(opened);
-    for (let i = 0; i < 600; i++) {
+    for (let i = 0; i < repetitions(300, 600); i++) {
       await writeAny(db, prng);
       if (prng.below(10) === 0) env.clock.advance(prng.below(20));
       if (prng.below(20) === 0) hub.turn();
       if (prng.below(3) === 0) expectSame(reader, db, prng);
     }
-    expect(db.stats().flush.completed).toBeGreaterThan(10);
+    expect(db.stats().flush.completed).toBeGreaterThan(IS_FULL ? 10 : 6);
     reader.close();
   });
 

@@ -2,6 +2,7 @@ import { describe, expect, it } from 'vitest';
 import { compareArrays } from '../../../src/base/bytes/bytes.js';
 import { Prng } from '../../../src/base/prng.js';
 import { BlockIndex, IndexBuilder } from '../../../src/engine/sst/block-index.js';
+import { seeds } from '../../depth.js';
 
 function randomBytes(random: Prng, prefix: Uint8Array, lengthMax: number): Uint8Array {
   const bytes = new Uint8Array(prefix.length + random.below(lengthMax + 1));
@@ -13,7 +14,7 @@ function randomBytes(random: Prng, prefix: Uint8Array, lengthMax: number): Uint8
 
 describe('BlockIndex.find', () => {
   it('finds the first separator at or above any target, with and without a common prefix', () => {
-    for (let seed = 1; seed <= 60; seed++) {
+    for (const seed of seeds(15, 60)) {
       const random = new Prng(seed);
       const prefix = new Uint8Array(random.below(4)).fill(0x61);
       const set = new Map<string, Uint8Array>();

@@ -33,7 +33,7 @@ describe('filter', () => {
       const payload = buildFilter(hashes, count, bits);
       expect(isFilter(payload)).toBe(true);
       expect(payload.length).toBeLessThan((count * bits) / 8 + 66);
-      for (const hash of hashes) expect(contains(payload, hash)).toBe(true);
+      expect(hashes.filter((hash) => !contains(payload, hash))).toHaveLength(0);
       let wrong = 0;
       const asked = 100_000;
       for (let i = 0; i < asked; i++)

@@ -13,6 +13,8 @@ import { decodeProperties } from '../../../src/engine/sst/properties.js';
 import { TableBuilder, type TableBuilderOptions } from '../../../src/engine/sst/table-builder.js';
 import { TableReader } from '../../../src/engine/sst/table-reader.js';
 import { decodeRangeTombstones } from '../../../src/engine/sst/tombstone-block.js';
+import { sampler } from '../../crash/sampler.js';
+import { repetitions, stride } from '../../depth.js';
 import { thrownBy } from '../../outcomes.js';
 import { entryAt, type ModelEntry } from '../model-entry.js';
 import {
@@ -92,10 +94,11 @@ describe.each([
   });
 
   it('is recognised at every byte changed in any of four ways', () => {
+    const isChosen = sampler(stride(8, 1));
     for (let at = 0; at < small.content.length; at++) {
       const old = small.content[at] as number;
       for (const byte of [old ^ 1, old ^ 0x80, 0, 0xff]) {
-        if (byte === old) continue;
+        if (byte === old || (byte !== (old ^ 1) && !isChosen())) continue;
         const content = small.content.slice();
         content[at] = byte;
         const what = `byte ${at} = ${byte}`;
@@ -236,7 +239,7 @@ describe('the decoders that run after the checksum', () => {
     ];
     for (const [name, bytes, decode] of decoders) {
       let damaged = 0;
-      for (let seed = 1; seed <= 2000; seed++) {
+      for (let seed = 1; seed <= repetitions(2000, 2000); seed++) {
         try {
           decode(mutated(new Prng(seed), bytes));
         } catch (error) {

@@ -3,6 +3,7 @@ import { Prng } from '../../../src/base/prng.js';
 import { WASM, WINDOWS_BYTES, WINDOWS_START } from '../../../src/base/bytes/wasm.js';
 import { compressLz4InJs, decompressLz4InJs, sequenceAt } from '../../../src/engine/sst/lz4-js.js';
 import { compressLz4, decompressLz4 } from '../../../src/engine/sst/lz4.js';
+import { repetitions } from '../../depth.js';
 
 function sample(random: Prng, length: number): Uint8Array {
   const bytes = new Uint8Array(length);
@@ -51,7 +52,7 @@ function roundTrip(bytes: Uint8Array): { size: number; restored: Uint8Array } {
 
 describe('LZ4', () => {
   it('restores what it compressed, for random mixtures of runs, repeats and noise', () => {
-    for (let seed = 1; seed <= 300; seed++) {
+    for (let seed = 1; seed <= repetitions(300, 300); seed++) {
       const random = new Prng(seed);
       const bytes = sample(random, random.below(3000));
       expect(Buffer.compare(roundTrip(bytes).restored, bytes), `seed ${seed}`).toBe(0);
@@ -102,7 +103,7 @@ describe('LZ4', () => {
   });
 
   it('restores short sequences of every length', () => {
-    for (let seed = 1; seed <= 200; seed++) {
+    for (let seed = 1; seed <= repetitions(200, 200); seed++) {
       const bytes = shortSequences(new Prng(seed), 2000);
       expect(Buffer.compare(roundTrip(bytes).restored, bytes), `seed ${seed}`).toBe(0);
     }
@@ -143,7 +144,7 @@ describe('LZ4 in the memory of the module', () => {
   }
 
   it('compresses within its source and its room', () => {
-    for (let seed = 1; seed <= 1000; seed++) {
+    for (let seed = 1; seed <= repetitions(1000, 1000); seed++) {
       const random = new Prng(seed);
       const bytes = sample(random, random.below(600));
       const room = random.below(random.chance(1, 2) ? 60 : 700);
@@ -160,7 +161,7 @@ describe('LZ4 in the memory of the module', () => {
   });
 
   it('decodes a block in steps, and stops at the starts of sequences', () => {
-    for (let seed = 1; seed <= 300; seed++) {
+    for (let seed = 1; seed <= repetitions(300, 300); seed++) {
       const random = new Prng(seed);
       const bytes = seed % 2 === 0 ? sample(random, 2000) : shortSequences(random, 2000);
       const packed = new Uint8Array(3000);
@@ -182,7 +183,7 @@ describe('LZ4 in the memory of the module', () => {
   });
 
   it('judges corrupt input as the JavaScript decoder does, and both stay within their ranges', () => {
-    for (let seed = 1; seed <= 6000; seed++) {
+    for (let seed = 1; seed <= repetitions(6000, 6000); seed++) {
       const random = new Prng(seed);
       const packed = new Uint8Array(1000);
       const bytes = seed % 2 === 0 ? sample(random, 200) : shortSequences(random, 800);

@@ -10,6 +10,7 @@ import { type Codec, LZ4 } from '../../../src/engine/sst/codec.js';
 import { LookupResult } from '../../../src/engine/sst/lookup-result.js';
 import { compressLz4InJs } from '../../../src/engine/sst/lz4-js.js';
 import type { TableReader } from '../../../src/engine/sst/table-reader.js';
+import { repetitions } from '../../depth.js';
 import { compareEntries, type ModelEntry } from '../model-entry.js';
 import { build, modelGet, openBuilt, put, randomEntries, randomKey } from './table-model.js';
 
@@ -116,7 +117,7 @@ describe('a lookup in an uncached block', () => {
     ['the encoder without a fence', WITHOUT_FENCE],
     ['the JavaScript encoder', { ...LZ4, compress: compressLz4InJs }],
   ])('finds what the model finds in the tables of %s', (_, codec) => {
-    for (let seed = 1; seed <= 20; seed++) {
+    for (let seed = 1; seed <= repetitions(10, 20); seed++) {
       const random = new Prng(seed);
       const entries = randomEntries(
         random,

@@ -7,6 +7,7 @@ import { LZ4 } from '../../../src/engine/sst/codec.js';
 import { LookupResult } from '../../../src/engine/sst/lookup-result.js';
 import type { TableBuilderOptions } from '../../../src/engine/sst/table-builder.js';
 import type { TableReader } from '../../../src/engine/sst/table-reader.js';
+import { seeds } from '../../depth.js';
 import { entryAt, type ModelEntry, newestBackwards, previousKeyAt } from '../model-entry.js';
 import {
   build,
@@ -18,7 +19,7 @@ import {
   randomKey,
 } from './table-model.js';
 
-const SEEDS = [1, 2, 3, 4, 5, 6, 7, 8];
+const SEEDS = seeds(3, 8);
 const MAX = Number.MAX_SAFE_INTEGER;
 
 function keyBufferOf(encoded: Uint8Array): KeyBuffer {

@@ -10,6 +10,7 @@ import {
   type RangeWrite,
   RecentWrites,
 } from '../../../src/engine/txn/recent-writes.js';
+import { seeds } from '../../depth.js';
 
 const calls = vi.hoisted(() => ({ compares: 0 }));
 vi.mock(import('../../../src/base/bytes/bytes.js'), async (original) => {
@@ -39,7 +40,7 @@ const spanOfNumbers = (from: number, to: number): EncodedRange => ({
 });
 
 describe('NewestRanges', () => {
-  it.each([1, 2, 3])('finds the newest of many ranges across one another, seed %i', (seed) => {
+  it.each(seeds(3, 3))('finds the newest of many ranges across one another, seed %i', (seed) => {
     const random = new Prng(seed);
     const newest = new NewestRanges();
     const list: { from: number; to: number; seq: number }[] = [];

@@ -11,6 +11,7 @@ import {
 import { encodeKey, hashEncodedKey } from '../../../src/engine/key.js';
 import { mergeSpans } from '../../../src/engine/encoded-ranges.js';
 import { RecentWrites } from '../../../src/engine/txn/recent-writes.js';
+import { seeds } from '../../depth.js';
 
 const FAMILY = 0x10;
 const encoded = (key: string): Uint8Array => encodeKey(FAMILY, key);
@@ -41,7 +42,7 @@ function isInSpan(recent: RecentWrites, from: string, to: string, since: number)
 
 describe('RecentWrites', () => {
   it('agrees with a list of all writes, across many segments', () => {
-    for (const seed of [1, 2, 3]) {
+    for (const seed of seeds(1, 3)) {
       const random = new Prng(seed);
       const recent = new RecentWrites(64 * MIB);
       const list: { seq: number; key: string; end: string | undefined }[] = [];
@@ -92,10 +93,12 @@ describe('RecentWrites', () => {
 
   it('stays within its memory limit, and reports how far back it reaches', () => {
     const recent = new RecentWrites(256 * 1024);
+    let peakBytes = 0;
     for (let seq = 1; seq <= 50_000; seq++) {
       note(recent, seq, `key${seq}`);
-      expect(recent.inspect().bytes).toBeLessThanOrEqual(256 * 1024);
+      peakBytes = Math.max(peakBytes, recent.inspect().bytes);
     }
+    expect(peakBytes).toBeLessThanOrEqual(256 * 1024);
     const { floor } = recent.inspect();
     expect(floor).toBeGreaterThan(40_000);
     expect(floor).toBeLessThan(50_000);

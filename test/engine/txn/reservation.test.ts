@@ -5,6 +5,7 @@ import type { Db } from '../../../src/engine/db.js';
 import { TableWriter } from '../../../src/engine/external/table-writer.js';
 import type { Transaction } from '../../../src/engine/txn/transaction.js';
 import { patiently } from '../../crash/patience.js';
+import { seeds } from '../../depth.js';
 import {
   killAndReopen,
   type OpenedDb,
@@ -236,7 +237,7 @@ it('commits holders whose atomic operations change what the other has read', asy
   expect(['a', 'b'].map((key) => numberAt(db, key))).toEqual([3, 3]);
 });
 
-it.each([1, 2, 3, 4])(
+it.each(seeds(4, 4))(
   'keeps order and makes progress while memtables fill up (seed %i)',
   async (seed) => {
     const opened = await openSim({ ...TINY, durability: seed % 2 ? 'os' : 'disk' });

@@ -3,6 +3,7 @@ import { expect, it } from 'vitest';
 import { Prng } from '../../../src/base/prng.js';
 import type { Transaction } from '../../../src/engine/txn/transaction.js';
 import type { Savepoint } from '../../../src/engine/txn/write-set.js';
+import { repetitions } from '../../depth.js';
 import { openSim, rowsOf, text, TINY } from '../db-fixture.js';
 
 type Rows = Map<string, string>;
@@ -108,7 +109,7 @@ class Twin {
 }
 
 it('a transaction reads the same as a map with its writes applied', async () => {
-  for (let seed = 1; seed <= 40; seed++) {
+  for (let seed = 1; seed <= repetitions(20, 40); seed++) {
     const random = new Prng(seed);
     const { db } = await openSim(TINY);
     const rows: Rows = new Map();
@@ -121,7 +122,7 @@ it('a transaction reads the same as a map with its writes applied', async () => 
     const twin = new Twin(db.begin({ isolation: 'snapshot' }), rows, random);
     await db.put(twin.key(), 'of somebody else', { version: 2 ** 40 });
     for (let step = 0; step < 30; step++) {
-      const what = `SEED=${seed} step ${step}`;
+      const what = `seed ${seed} step ${step}`;
       const kind = random.below(5);
       if (kind < 2) twin.write(`new${step}`);
       else if (kind === 2) twin.savepoints();
@@ -133,7 +134,7 @@ it('a transaction reads the same as a map with its writes applied', async () => 
     for (let step = 0; step < 10; step++) again.write(`last${step}`);
     await again.txn.commit({ version: 2 ** 41 });
     const left = sortedKeys(again.rows).map((key) => `${key}=${again.rows.get(key) ?? ''}`);
-    expect(rowsOf(db.scan()), `SEED=${seed} after the commit`).toEqual(left);
+    expect(rowsOf(db.scan()), `seed ${seed} after the commit`).toEqual(left);
     await db.close();
   }
 });

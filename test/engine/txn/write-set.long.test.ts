@@ -5,6 +5,7 @@ import { Prng } from '../../../src/base/prng.js';
 import { encodeKey, FAMILY_DEFAULT, KeyBuffer } from '../../../src/engine/key.js';
 import { mergeSpans } from '../../../src/engine/encoded-ranges.js';
 import { type PendingWrite, type Savepoint, WriteSet } from '../../../src/engine/txn/write-set.js';
+import { repetitions } from '../../depth.js';
 
 /** Counts the calls that a change must not make once per existing entry. */
 const calls = vi.hoisted(() => ({ compares: 0, sizes: 0 }));
@@ -74,51 +75,54 @@ function bytesAfter(steps: readonly Step[]): number {
 }
 
 describe('WriteSet', () => {
-  it.each([1, 2, 3, 4])('agrees with a list of its writes, seed %i', (seed) => {
-    const random = new Prng(seed);
-    const writes = new WriteSet();
-    let steps: Step[] = [];
-    let marks: { savepoint: Savepoint; length: number }[] = [];
-    const held: { now: () => string[]; then: string[] }[] = [];
-    const hold = (now: () => string[]): void => void held.push({ now, then: now() });
-    for (let i = 0; i < 3000; i++) {
-      const [a, b] = [random.below(150), random.below(150)];
-      const what = random.below(40);
-      if (what < 20) {
-        put(writes, nameOf(a));
-        steps.push({ key: nameOf(a) });
-      } else if (what < 34 && a !== b) {
-        const length = random.chance(1, 10) ? 40 : 2;
-        const [from, to] = [nameOf(a), nameOf(a + 1 + random.below(length))];
-        writes.deleteRange(encoded(from), encoded(to), 0);
-        steps.push({ from, to });
-      } else if (what < 36) {
-        marks.push({ savepoint: writes.savepoint(), length: steps.length });
-      } else if (what < 38 && marks.length > 0) {
-        const at = random.below(marks.length);
-        const mark = marks[at] as (typeof marks)[number];
-        expect(writes.rollbackTo(mark.savepoint)).toBe(true);
-        steps = steps.slice(0, mark.length);
-        marks = marks.slice(0, at + 1);
-      } else if (what === 38) {
-        const [sorted, deleted] = [writes.sorted(), writes.deleted];
-        hold(() => keysOf(sorted));
-        hold(() => textOf(deleted));
+  it.each(Array.from({ length: repetitions(2, 4) }, (_, i) => i + 1))(
+    'agrees with a list of its writes, seed %i',
+    (seed) => {
+      const random = new Prng(seed);
+      const writes = new WriteSet();
+      let steps: Step[] = [];
+      let marks: { savepoint: Savepoint; length: number }[] = [];
+      const held: { now: () => string[]; then: string[] }[] = [];
+      const hold = (now: () => string[]): void => void held.push({ now, then: now() });
+      for (let i = 0; i < 3000; i++) {
+        const [a, b] = [random.below(150), random.below(150)];
+        const what = random.below(40);
+        if (what < 20) {
+          put(writes, nameOf(a));
+          steps.push({ key: nameOf(a) });
+        } else if (what < 34 && a !== b) {
+          const length = random.chance(1, 10) ? 40 : 2;
+          const [from, to] = [nameOf(a), nameOf(a + 1 + random.below(length))];
+          writes.deleteRange(encoded(from), encoded(to), 0);
+          steps.push({ from, to });
+        } else if (what < 36) {
+          marks.push({ savepoint: writes.savepoint(), length: steps.length });
+        } else if (what < 38 && marks.length > 0) {
+          const at = random.below(marks.length);
+          const mark = marks[at] as (typeof marks)[number];
+          expect(writes.rollbackTo(mark.savepoint)).toBe(true);
+          steps = steps.slice(0, mark.length);
+          marks = marks.slice(0, at + 1);
+        } else if (what === 38) {
+          const [sorted, deleted] = [writes.sorted(), writes.deleted];
+          hold(() => keysOf(sorted));
+          hold(() => textOf(deleted));
+        }
+        if (i % 50 !== 0) continue;
+        const { keys, spans } = modelOf(steps);
+        expect(textOf(writes.deleted), `step ${i}`).toEqual(textOf(spans));
+        expect(keysOf([...writes.points()]).sort(), `step ${i}`).toEqual(
+          keys.map((key) => Buffer.from(encoded(key)).toString('latin1')),
+        );
+        expect(keysOf(writes.sorted())).toEqual(keysOf([...writes.points()]).sort());
+        for (const { now, then } of held.splice(0)) expect(now()).toEqual(then);
       }
-      if (i % 50 !== 0) continue;
-      const { keys, spans } = modelOf(steps);
-      expect(textOf(writes.deleted), `step ${i}`).toEqual(textOf(spans));
-      expect(keysOf([...writes.points()]).sort(), `step ${i}`).toEqual(
-        keys.map((key) => Buffer.from(encoded(key)).toString('latin1')),
-      );
-      expect(keysOf(writes.sorted())).toEqual(keysOf([...writes.points()]).sort());
-      for (const { now, then } of held.splice(0)) expect(now()).toEqual(then);
-    }
-    const { bytes } = writes;
-    const first = writes.rollbackTo(marks[0]?.savepoint as Savepoint);
-    expect([first, bytes > writes.bytes]).toEqual([true, true]);
-    expect(writes.bytes).toBe(bytesAfter(steps.slice(0, marks[0]?.length)));
-  });
+      const { bytes } = writes;
+      const first = writes.rollbackTo(marks[0]?.savepoint as Savepoint);
+      expect([first, bytes > writes.bytes]).toEqual([true, true]);
+      expect(writes.bytes).toBe(bytesAfter(steps.slice(0, marks[0]?.length)));
+    },
+  );
 
   it.each([
     ['ascend', (i: number) => i],

@@ -16,6 +16,7 @@ import {
   type WalContext,
 } from '../../../src/engine/wal/reader.js';
 import { WalWriter } from '../../../src/engine/wal/writer.js';
+import { seeds } from '../../depth.js';
 import { FakeFs } from '../../log/fake-fs.js';
 import { appendBatch, readRows, type Row, WAL_INIT, WAL_PATH } from './wal-files.js';
 
@@ -319,7 +320,7 @@ describe('replayWal', () => {
   });
 
   it('throws only NokvError on random bytes after a header', () => {
-    for (const seed of [1, 2, 3]) {
+    for (const seed of seeds(1, 3)) {
       const random = new Prng(seed);
       const header = segment().bytes.subarray(0, 128);
       for (let i = 0; i < 300; i++) {

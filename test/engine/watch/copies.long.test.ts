@@ -9,6 +9,7 @@ import { hasCode } from '../../../src/base/errors.js';
 import { Prng } from '../../../src/base/prng.js';
 import { TableWriter } from '../../../src/engine/external/table-writer.js';
 import type { BatchInput } from '../../../src/engine/requests.js';
+import { repetitions } from '../../depth.js';
 import { text, TINY } from '../db-fixture.js';
 import { openWatched, reopened, type Watched } from './watch-fixture.js';
 
@@ -231,14 +232,14 @@ async function live(seed: number, mayLosePower: boolean): Promise<Life> {
 }
 
 describe('copies built from the change feed', () => {
-  it.each(Array.from({ length: 12 }, (_, i) => i + 1))(
+  it.each(Array.from({ length: repetitions(4, 12) }, (_, i) => i + 1))(
     'follow through restarts, crashes and compactions, seed %i',
     async (seed) => {
       expect((await live(seed, false)).lost).toBe(0);
     },
   );
 
-  it.each(Array.from({ length: 12 }, (_, i) => i + 101))(
+  it.each(Array.from({ length: repetitions(4, 12) }, (_, i) => i + 101))(
     'are never wrong after power losses, seed %i',
     async (seed) => {
       await live(seed, true);

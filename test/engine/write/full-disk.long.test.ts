@@ -7,6 +7,7 @@ import type { OpenOptions } from '../../../src/engine/options.js';
 import { MemFs } from '../../../src/sim/env/mem-fs.js';
 import { readContent } from '../../crash/history.js';
 import { abandon, type Opened, openOn, SMALL } from '../../crash/simulation.js';
+import { IS_FULL } from '../../depth.js';
 
 const CAPACITY = 3_000_000;
 const INLINE: OpenOptions = { ...SMALL, valueThreshold: 100_000 };
@@ -91,24 +92,29 @@ describe('a disk that large values fill at a stroke', () => {
     ),
   ];
 
-  it.each([
-    ['writes at once', writesAtOnce, 4_000_000],
-    ['batches', largeBatch, 24_000_000],
-  ])('can be made smaller: %s', async (_, write, capacity) => {
-    const fs = new MemFs({ seed: 1, capacity });
-    const { db } = await openOn(fs, {});
-    for (let from = 0, isFull = false; !isFull; from += 500) {
-      const results = await Promise.allSettled(write(db, from));
-      isFull = results.some(({ status }) => status === 'rejected');
-    }
-    const rows = [...db.scan({ keysOnly: true })].length;
-    expect(rows * 10_000).toBeGreaterThan(capacity * 0.5);
-    await db.deleteRange(keyOf(0), keyOf(Math.floor(rows * 0.6)));
-    await db.compact();
-    await db.collectValueLog();
-    await db.put('new', value(0));
-    expect(fs.freeBytes('/')).toBeGreaterThan(capacity * 0.4);
-    await db.close();
+  // Compressed values take gigabytes of writes to fill the disk.
+  const variants: OpenOptions[] = [{ compression: 'none' }, ...(IS_FULL ? [{}] : [])];
+
+  describe.each(variants)('with options %j', (options) => {
+    it.each([
+      ['writes at once', writesAtOnce, 4_000_000],
+      ['batches', largeBatch, 24_000_000],
+    ])('can be made smaller: %s', async (_, write, capacity) => {
+      const fs = new MemFs({ seed: 1, capacity });
+      const { db } = await openOn(fs, options);
+      for (let from = 0, isFull = false; !isFull; from += 500) {
+        const results = await Promise.allSettled(write(db, from));
+        isFull = results.some(({ status }) => status === 'rejected');
+      }
+      const rows = [...db.scan({ keysOnly: true })].length;
+      expect(rows * 10_000).toBeGreaterThan(capacity * 0.5);
+      await db.deleteRange(keyOf(0), keyOf(Math.floor(rows * 0.6)));
+      await db.compact();
+      await db.collectValueLog();
+      await db.put('new', value(0));
+      expect(fs.freeBytes('/')).toBeGreaterThan(capacity * 0.4);
+      await db.close();
+    });
   });
 });
 

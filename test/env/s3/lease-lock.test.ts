@@ -4,6 +4,7 @@ import { hasCode } from '../../../src/base/errors.js';
 import { LEASE_MS, LeaseLock, type LockObjects, RENEW_MS } from '../../../src/env/s3/lease-lock.js';
 import { SimClock } from '../../../src/sim/env/sim-clock.js';
 import { createSimEnv, type SimEnv } from '../../../src/sim/env/sim-env.js';
+import { repetitions } from '../../depth.js';
 
 /** A client of the shared objects. Each request takes effect after a delay, and is answered after another. */
 class Client implements LockObjects {
@@ -90,7 +91,7 @@ it('survives an outage during which no other process wanted it', async () => {
   await expect(drive(clients[1].take())).rejects.toThrow('held by process');
 });
 
-it.each([1, 2, 3, 4, 5, 6])(
+it.each(Array.from({ length: repetitions(6, 6) }, (_, i) => i + 1))(
   'is never confirmed after a later holder began, seed %i',
   async (seed) => {
     const { clock, clients, drive } = world(3, seed);

@@ -5,8 +5,9 @@ import { Prng } from '../../../src/base/prng.js';
 import { forEachCrash, KEEP_UNSYNCED, LOSE_UNSYNCED } from '../../../src/sim/env/mem-crash.js';
 import { MemFs } from '../../../src/sim/env/mem-fs.js';
 import type { MemFsOptions } from '../../../src/sim/env/mem-fs.js';
+import { repetitions } from '../../depth.js';
 
-const SEEDS = [1, 2, 3, 4, 5, 6, 7, 8, 9, 10];
+const SEEDS = Array.from({ length: repetitions(10, 10) }, (_, i) => i + 1);
 
 /** A disk with the durable directory /db. */
 function createDisk(options?: MemFsOptions): MemFs {

@@ -5,9 +5,10 @@ import type { Fs, FsFile } from '../../../src/base/env.js';
 import { Prng } from '../../../src/base/prng.js';
 import { MemFs } from '../../../src/sim/env/mem-fs.js';
 import { NodeFs } from '../../../src/env/node-fs.js';
+import { repetitions } from '../../depth.js';
 import { temporaryDirectory } from '../../env/temp-directory.js';
 
-const SEEDS = [1, 2, 3, 4, 5, 6, 7, 8];
+const SEEDS = Array.from({ length: repetitions(8, 8) }, (_, i) => i + 1);
 const STEPS = 400;
 const NAMES = ['a', 'b', 'c', 'd1', 'd1/a', 'd1/b', 'd2', 'd2/a', 'd1/d3', 'd1/d3/a'];
 
