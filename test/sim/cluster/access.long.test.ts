@@ -2,15 +2,22 @@ import { expect, it, onTestFinished } from 'vitest';
 import { CatalogCopy } from '../../../src/raftstore/cluster/catalog-copy.js';
 import { FAULT_KINDS } from '../../../src/sim/plan.js';
 import { runSeeds } from '../../../src/sim/run-seeds.js';
+import { repetitions } from '../../depth.js';
 import { patch } from '../../patch.js';
 
-const SETTINGS = { scenario: 'access', seed: 1, seeds: 2, faults: FAULT_KINDS, stormMs: 20_000 };
+const SETTINGS = {
+  scenario: 'access',
+  seed: 1,
+  seeds: repetitions(1, 2),
+  faults: FAULT_KINDS,
+  stormMs: 20_000,
+};
 
 it('enforces revocations and rotates the secret under faults', { timeout: 600_000 }, async () => {
   const { failure, counts } = await runSeeds(SETTINGS);
   expect(failure).toBeUndefined();
-  expect(counts.revocations).toBeGreaterThan(3);
-  expect(counts.transfers).toBeGreaterThan(3);
+  expect(counts.revocations).toBeGreaterThan(1.5 * SETTINGS.seeds);
+  expect(counts.transfers).toBeGreaterThan(1.5 * SETTINGS.seeds);
 });
 
 it(
@@ -29,6 +36,8 @@ it(
         },
     );
     onTestFinished(undo);
-    expect((await runSeeds(SETTINGS)).failure).toMatchObject({ promise: 'access' });
+    expect((await runSeeds({ ...SETTINGS, seeds: 2 })).failure).toMatchObject({
+      promise: 'access',
+    });
   },
 );

@@ -28,7 +28,8 @@ const OF_INDEXES = [
 ];
 /** The scenario `locks` calls these methods. */
 const IN_SCENARIO = ['ClusterClient.lock', 'ClusterClient.tryLock', 'ClusterClient.election'];
-const SEEDS_MAX = 12;
+/** The test stops as soon as every method has been called. The first two seeds are cheap, and have nearly all workloads. */
+const SEEDS = [9, 10, 1, 2, 3, 4, 5, 6, 7, 8, 11, 12];
 
 type Method = (this: unknown, ...args: unknown[]) => unknown;
 
@@ -60,7 +61,8 @@ it('has a workload for every public call of the client', { timeout: 300_000 }, a
     expect(exempt.filter((name) => !unused.delete(name))).toEqual([]);
     const atomic = await runSeed(ATOMIC, 1, { faults: [], stormMs: 3000 });
     expect(atomic.violation).toBeUndefined();
-    for (let seed = 1; seed <= SEEDS_MAX && unused.size > 0; seed++) {
+    for (const seed of SEEDS) {
+      if (unused.size === 0) break;
       const { violation } = await runSeed(CLUSTER, seed, { faults: ['api'], stormMs: 8000 });
       expect(violation).toBeUndefined();
     }

@@ -1,11 +1,18 @@
 import { expect, it } from 'vitest';
 import { FAULT_KINDS } from '../../../src/sim/plan.js';
 import { runSeeds } from '../../../src/sim/run-seeds.js';
+import { repetitions } from '../../depth.js';
 
 it('atomic operations take effect exactly once through faults', async () => {
-  const settings = { scenario: 'atomic', seed: 1, seeds: 2, faults: FAULT_KINDS, stormMs: 20_000 };
+  const settings = {
+    scenario: 'atomic',
+    seed: 1,
+    seeds: repetitions(1, 2),
+    faults: FAULT_KINDS,
+    stormMs: 20_000,
+  };
   const { failure, counts } = await runSeeds(settings);
   expect(failure).toBeUndefined();
-  expect(counts.increments).toBeGreaterThan(500);
+  expect(counts.increments).toBeGreaterThan(250 * settings.seeds);
   expect(counts.replyLosses).toBeGreaterThan(0);
 });

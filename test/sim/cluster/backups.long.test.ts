@@ -2,20 +2,27 @@ import { expect, it } from 'vitest';
 import { FAULT_KINDS } from '../../../src/sim/plan.js';
 import { runSeeds } from '../../../src/sim/run-seeds.js';
 import { EMBEDDED_BACKUP } from '../../../src/sim/scenarios/backup/embedded/embedded-backup.js';
+import { repetitions } from '../../depth.js';
 
 it('restores backups and points in time exactly', { timeout: 600_000 }, async () => {
-  const settings = { scenario: 'backup', seed: 1, seeds: 4, faults: FAULT_KINDS, stormMs: 20_000 };
+  const settings = {
+    scenario: 'backup',
+    seed: 1,
+    seeds: repetitions(1, 4),
+    faults: FAULT_KINDS,
+    stormMs: 20_000,
+  };
   const { failure, counts } = await runSeeds(settings);
   expect(failure).toBeUndefined();
   expect(counts.backups).toBeGreaterThan(0);
-  expect(counts.restores).toBeGreaterThanOrEqual(16);
+  expect(counts.restores).toBeGreaterThanOrEqual(4 * settings.seeds);
 });
 
 it('restores one history of a cluster that was rolled back', { timeout: 600_000 }, async () => {
   const settings = {
     scenario: 'rollback',
     seed: 1,
-    seeds: 2,
+    seeds: repetitions(1, 2),
     faults: FAULT_KINDS,
     stormMs: 10_000,
   };
@@ -32,13 +39,13 @@ it(
     const settings = {
       scenario: 'embedded-backup',
       seed: 1,
-      seeds: 4,
+      seeds: repetitions(1, 4),
       faults: FAULT_KINDS,
       stormMs: 20_000,
     };
     const { failure, counts, hash } = await runSeeds(settings);
     expect(failure).toBeUndefined();
     expect(EMBEDDED_BACKUP.mustCount?.filter((name) => counts[name] === 0)).toEqual([]);
-    expect((await runSeeds({ ...settings, seed: 4, seeds: 1 })).hash).toBe(hash);
+    expect((await runSeeds({ ...settings, seed: settings.seeds, seeds: 1 })).hash).toBe(hash);
   },
 );

@@ -1,10 +1,11 @@
-/** Particular seeds of the simulator, and planted bugs. test/scripts/seeds.long.built.test.ts runs the seeds 1 to 100. */
+/** Particular seeds of the simulator, and planted bugs. test/scripts/seeds.long.built.test.ts runs consecutive seeds. */
 import { describe, expect, it } from 'vitest';
 import { Counts } from '../../../src/sim/counts.js';
 import { FAULT_KINDS } from '../../../src/sim/plan.js';
 import { runSeeds } from '../../../src/sim/run-seeds.js';
 import { runSeed } from '../../../src/sim/run.js';
 import { CLUSTER } from '../../../src/sim/scenarios/cluster.js';
+import { IS_FULL } from '../../depth.js';
 import { PLANTED_BUGS } from './planted-bugs.js';
 
 const ALL = { faults: FAULT_KINDS, stormMs: 20_000 };
@@ -18,9 +19,13 @@ const TIMEOUT = { timeout: 300_000 };
 describe('a simulated cluster of stores', TIMEOUT, () => {
   it('repeats itself event by event from the same seed, and differs from another one', async () => {
     const [hashes, sum] = [new Set<string>(), new Counts()];
+    const options = IS_FULL ? ALL : { ...ALL, stormMs: 5000 };
     // The first seed runs the API workloads, and the second one runs registers, the bank and recorded transactions.
-    for (const seed of [12, 41]) {
-      const [first, again] = [await runSeed(CLUSTER, seed, ALL), await runSeed(CLUSTER, seed, ALL)];
+    for (const seed of [12, IS_FULL ? 41 : 33]) {
+      const [first, again] = [
+        await runSeed(CLUSTER, seed, options),
+        await runSeed(CLUSTER, seed, options),
+      ];
       expect(first.violation).toBeUndefined();
       expect([again.hash, again.counts]).toEqual([first.hash, first.counts]);
       hashes.add(first.hash);
@@ -55,10 +60,11 @@ describe('a simulated cluster of stores', TIMEOUT, () => {
     expect(quiet.join()).toMatch(/faults in 1 seeds|operations in 1 seeds/);
   });
 
-  it.each(PLANTED_BUGS)('finds that $name', async ({ name, plant, faults, seed = 1 }) => {
+  it.each(PLANTED_BUGS)('finds that $name', async (bug) => {
+    const { name, plant, faults, seed = 1, stormMs = ALL.stormMs } = bug;
     const undo = plant();
     try {
-      const { failure } = await runSeeds({ ...ALL, seed, seeds: SEEDS_FOR_A_BUG, faults });
+      const { failure } = await runSeeds({ seed, seeds: SEEDS_FOR_A_BUG, faults, stormMs });
       expect(failure).toBeDefined();
       // Each seed that misses the bug costs seconds.
       if (failure?.seed !== seed) console.warn(`Give "${name}" the seed ${failure?.seed}`);

@@ -1,8 +1,15 @@
 import { expect, it } from 'vitest';
 import { FAULT_KINDS } from '../../../src/sim/plan.js';
 import { runSeeds } from '../../../src/sim/run-seeds.js';
+import { repetitions } from '../../depth.js';
 
-const SETTINGS = { scenario: 'indexes', seed: 1, seeds: 2, faults: FAULT_KINDS, stormMs: 10_000 };
+const SETTINGS = {
+  scenario: 'indexes',
+  seed: 1,
+  seeds: repetitions(1, 2),
+  faults: FAULT_KINDS,
+  stormMs: 10_000,
+};
 
 it('indexes equal a full scan through faults, backfills, rebuilds and drops', async () => {
   const { failure, counts } = await runSeeds(SETTINGS);

@@ -2,14 +2,21 @@ import { expect, it, onTestFinished } from 'vitest';
 import { ClusterClient } from '../../../src/client/cluster-client.js';
 import { FAULT_KINDS } from '../../../src/sim/plan.js';
 import { runSeeds } from '../../../src/sim/run-seeds.js';
+import { repetitions } from '../../depth.js';
 import { patch } from '../../patch.js';
 
-const SETTINGS = { scenario: 'locks', seed: 1, seeds: 2, faults: FAULT_KINDS, stormMs: 20_000 };
+const SETTINGS = {
+  scenario: 'locks',
+  seed: 1,
+  seeds: repetitions(1, 2),
+  faults: FAULT_KINDS,
+  stormMs: 20_000,
+};
 
 it('locks exclude each other by their fencing tokens', async () => {
   const { failure, counts } = await runSeeds(SETTINGS);
   expect(failure).toBeUndefined();
-  expect(counts.locks).toBeGreaterThan(50);
+  expect(counts.locks).toBeGreaterThan(25 * SETTINGS.seeds);
   expect(counts.lostLocks).toBeGreaterThan(0);
 });
 
@@ -23,6 +30,6 @@ it('finds a guarded transaction whose commit does not check the holder', async (
       },
   );
   onTestFinished(undo);
-  const { failure } = await runSeeds(SETTINGS);
+  const { failure } = await runSeeds({ ...SETTINGS, seeds: 2 });
   expect(failure?.promise).toBe('mutual-exclusion');
 });

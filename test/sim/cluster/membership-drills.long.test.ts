@@ -4,12 +4,18 @@ import { ChangeGuard } from '../../../src/raftstore/admin/change-guard.js';
 import { runMembershipDrill } from '../../../src/sim/faults/membership-drills.js';
 import { FAULT_KINDS } from '../../../src/sim/plan.js';
 import { World } from '../../../src/sim/world/world.js';
+import { repetitions } from '../../depth.js';
 import { patch } from '../../patch.js';
+
+/** Of any six consecutive seeds, three have a drill, and each has another one. */
+const SEEDS = Array.from({ length: repetitions(6, 14) }, (_, i) => i + 1).filter(
+  (seed) => seed % 6 < 3,
+);
 
 const drill = (seed: number): Promise<void> => runMembershipDrill(new World(seed), FAULT_KINDS);
 
 describe('a membership drill', { timeout: 120_000 }, () => {
-  it.each([1, 6, 7, 8, 12, 13, 14])('passes with seed %d', async (seed) => {
+  it.each(SEEDS)('passes with seed %d', async (seed) => {
     await expect(drill(seed)).resolves.toBeUndefined();
   });
 

@@ -1,10 +1,13 @@
-/** One simulated cluster under all kinds of faults, for the quick tier. The long tier runs a hundred. */
+/** One simulated cluster under all kinds of faults, for the quick tier. The long tier runs many. */
 import { expect, it } from 'vitest';
 import { FAULT_KINDS } from '../../../src/sim/plan.js';
 import { runSeed } from '../../../src/sim/run.js';
 import { CLUSTER } from '../../../src/sim/scenarios/cluster.js';
+import { IS_FULL } from '../../depth.js';
 
 it('a simulated cluster keeps its guarantees under all kinds of faults', async () => {
-  const { violation } = await runSeed(CLUSTER, 12, { faults: FAULT_KINDS, stormMs: 20_000 });
+  const stormMs = IS_FULL ? 20_000 : 3000;
+  const { violation, counts } = await runSeed(CLUSTER, 33, { faults: FAULT_KINDS, stormMs });
   expect(violation).toBeUndefined();
+  expect(counts.faults).toBeGreaterThan(0);
 });

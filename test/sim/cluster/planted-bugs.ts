@@ -21,6 +21,8 @@ export interface PlantedBug {
   readonly name: string;
   /** The first seed of the search, for a bug that few seeds show. Default: 1. */
   readonly seed?: number;
+  /** The duration of the faults, for a bug that shows early. Default: 20 seconds. */
+  readonly stormMs?: number;
   /** The kinds of faults that expose the bug. Others would only hide it. */
   readonly faults: readonly FaultKind[];
   readonly plant: () => Undo;
@@ -82,8 +84,9 @@ export const PLANTED_BUGS: readonly PlantedBug[] = [
   },
   {
     name: 'commit records are forgotten',
-    seed: 11,
-    faults: ['pd', 'kill'],
+    seed: 22,
+    stormMs: 5000,
+    faults: ['pd', 'replies'],
     plant: () => switchOff(/^the mark of a rollback/),
   },
   {
@@ -100,7 +103,7 @@ export const PLANTED_BUGS: readonly PlantedBug[] = [
   },
   {
     name: 'a merge source serves again while the target can still commit the merge',
-    seed: 83,
+    seed: 195,
     faults: ['pd', 'cut'],
     plant: giveUpAlone,
   },

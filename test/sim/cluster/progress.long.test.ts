@@ -2,6 +2,7 @@ import { expect, it } from 'vitest';
 import { FAULT_KINDS } from '../../../src/sim/plan.js';
 import { runSeeds } from '../../../src/sim/run-seeds.js';
 import { seedOfPair } from '../../../src/sim/scenarios/progress/pairs.js';
+import { repetitions } from '../../depth.js';
 
 const SETTINGS = { scenario: 'progress', seeds: 1, faults: FAULT_KINDS, stormMs: 0 };
 
@@ -24,7 +25,7 @@ it.each<Parameters<typeof seedOfPair>>([
 it('writes that are not awaited keep their order through faults', async () => {
   const { failure, counts } = await runSeeds({
     ...SETTINGS,
-    ...{ scenario: 'order', seed: 1, stormMs: 20_000 },
+    ...{ scenario: 'order', seed: 1, seeds: repetitions(1, 1), stormMs: 20_000 },
   });
   expect(failure).toBeUndefined();
   expect(counts.operations).toBeGreaterThan(200);

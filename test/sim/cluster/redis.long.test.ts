@@ -1,11 +1,18 @@
 import { expect, it } from 'vitest';
 import { FAULT_KINDS } from '../../../src/sim/plan.js';
 import { runSeeds } from '../../../src/sim/run-seeds.js';
+import { repetitions } from '../../depth.js';
 
 it('Redis commands at the leader take effect once and in order', async () => {
-  const settings = { scenario: 'redis', seed: 1, seeds: 2, faults: FAULT_KINDS, stormMs: 20_000 };
+  const settings = {
+    scenario: 'redis',
+    seed: 1,
+    seeds: repetitions(1, 2),
+    faults: FAULT_KINDS,
+    stormMs: 20_000,
+  };
   const { failure, counts, branches } = await runSeeds(settings);
   expect(failure).toBeUndefined();
-  expect(counts.operations).toBeGreaterThan(500);
-  expect(branches['commands run at the leader']).toBeGreaterThan(200);
+  expect(counts.operations).toBeGreaterThan(250 * settings.seeds);
+  expect(branches['commands run at the leader']).toBeGreaterThan(100 * settings.seeds);
 });
