@@ -10,6 +10,7 @@ import { GatewayConfig } from '../../src/redis/config.js';
 import { Gateway } from '../../src/redis/gateway.js';
 import { fieldDueKey, idOfRow } from '../../src/redis/keyspace/ownership.js';
 import { FIELD_DUE_ROWS } from '../../src/redis/keyspace/row-keys.js';
+import { repetitions, SEED } from '../depth.js';
 import { SimulatedCluster } from '../simulated-cluster.js';
 import { MemNet } from './mem-net.js';
 import { serve } from './backend/embedded/backend-fixture.js';
@@ -200,11 +201,11 @@ it('hides an expired field on a full disk', async () => {
 
 it('matches a model through random commands, long names and passing time', async () => {
   const stage = await workdir();
-  const [ask, random] = [commandsOf(stage), new Prng(Number(process.env['SEED'] ?? '1'))];
+  const [ask, random] = [commandsOf(stage), new Prng(SEED)];
   const all = namesOf(200).map((name, i) => name.padEnd(i % 40 === 0 ? 300 : 0, '.'));
   const model = new Map<string, number>();
   await startGateway(stage);
-  for (let step = 0; step < 300; step++) {
+  for (let step = 0; step < repetitions(300, 300); step++) {
     const nowMs = stage.env.clock.nowMs();
     const names = Array.from(
       { length: 1 + random.below(40) },

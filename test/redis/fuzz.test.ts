@@ -3,6 +3,7 @@
  */
 import { describe, expect, it } from 'vitest';
 import { Prng } from '../../src/base/prng.js';
+import { seeds } from '../depth.js';
 import type { MemClient } from './mem-net.js';
 import { GatewayFixture, request } from './gateway-fixture.js';
 
@@ -93,39 +94,34 @@ function step(random: Prng, client: MemClient): void {
 }
 
 describe('any clients', () => {
-  it.each([11, 12, 13, 14, 15, 16])(
-    'seed %i: memory is bounded and the server keeps serving',
-    async (seed) => {
-      const random = new Prng(seed);
-      const fixture = new GatewayFixture();
-      const clients = Array.from({ length: CLIENTS }, () => fixture.connect());
-      for (let i = 0; i < STEPS; i++) {
-        const at = random.below(CLIENTS);
-        if (clients[at]!.isClosed) clients[at] = fixture.connect();
-        fixture.commits.isHeld = random.chance(1, 2);
-        step(random, clients[at]!);
-        if (random.chance(1, 2)) fixture.commits.settle(random.below(4));
-        if (random.chance(1, 4)) fixture.commits.settleAll();
-        if (random.chance(1, 3)) await fixture.env.clock.run(100);
-        await fixture.settled();
-        expect(fixture.gateway.writer.pendingBytes, `seed ${seed}, step ${i}`).toBe(0);
-        for (const client of fixture.gateway.clients.values()) {
-          expect(client.outputBytes, `seed ${seed}, step ${i}`).toBeLessThan(OUTPUT_MAX);
-        }
+  it.each(seeds(2, 6))('seed %i: memory is bounded and the server keeps serving', async (seed) => {
+    const random = new Prng(seed);
+    const fixture = new GatewayFixture();
+    const clients = Array.from({ length: CLIENTS }, () => fixture.connect());
+    for (let i = 0; i < STEPS; i++) {
+      const at = random.below(CLIENTS);
+      if (clients[at]!.isClosed) clients[at] = fixture.connect();
+      fixture.commits.isHeld = random.chance(1, 2);
+      step(random, clients[at]!);
+      if (random.chance(1, 2)) fixture.commits.settle(random.below(4));
+      if (random.chance(1, 4)) fixture.commits.settleAll();
+      if (random.chance(1, 3)) await fixture.env.clock.run(100);
+      await fixture.settled();
+      expect(fixture.gateway.writer.pendingBytes, `seed ${seed}, step ${i}`).toBe(0);
+      for (const client of fixture.gateway.clients.values()) {
+        expect(client.outputBytes, `seed ${seed}, step ${i}`).toBeLessThan(OUTPUT_MAX);
       }
-      fixture.commits.isHeld = false;
-      fixture.commits.settleAll();
-      const last = fixture.connect();
-      expect(await fixture.ask(last, 'ECHO alive')).toBe('$5\r\nalive\r\n');
-      const closed = fixture.gateway.close(1000);
-      await fixture.env.clock.run(2000);
-      await closed;
-      expect(fixture.gateway.clients.size).toBe(0);
-      // CRASH is the one defect there is.
-      const defects = fixture.env.log
-        .of('redis_defect')
-        .map(({ fields }) => String(fields['stack']));
-      expect(defects.filter((stack) => !stack.includes('a defect'))).toEqual([]);
-    },
-  );
+    }
+    fixture.commits.isHeld = false;
+    fixture.commits.settleAll();
+    const last = fixture.connect();
+    expect(await fixture.ask(last, 'ECHO alive')).toBe('$5\r\nalive\r\n');
+    const closed = fixture.gateway.close(1000);
+    await fixture.env.clock.run(2000);
+    await closed;
+    expect(fixture.gateway.clients.size).toBe(0);
+    // CRASH is the one defect there is.
+    const defects = fixture.env.log.of('redis_defect').map(({ fields }) => String(fields['stack']));
+    expect(defects.filter((stack) => !stack.includes('a defect'))).toEqual([]);
+  });
 });

@@ -1,6 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import { Prng } from '../../src/base/prng.js';
 import { BULK_BYTES_MAX, RespReader } from '../../src/redis/protocol/resp-reader.js';
+import { seeds } from '../depth.js';
 import { request } from './gateway-fixture.js';
 
 interface Outcome {
@@ -265,7 +266,7 @@ function randomCuts(random: Prng, bytes: Buffer): Buffer[] {
 }
 
 describe('any input', () => {
-  it.each([1, 2, 3, 4, 5, 6, 7, 8])('seed %i: is parsed the same however it is split', (seed) => {
+  it.each(seeds(4, 8))('seed %i: is parsed the same however it is split', (seed) => {
     const random = new Prng(seed);
     for (let i = 0; i < 60; i++) {
       const bytes = randomStream(random);

@@ -1,10 +1,8 @@
-/**
- * Sends the same random commands to each backend and to a real redis-server, and compares every reply. SEED=n runs one seed, and
- * RUNS=n sets the number of seeds.
- */
+/** Sends the same random commands to each backend and to a real redis-server, and compares every reply. */
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { Prng } from '../../../src/base/prng.js';
 import type { Backend } from '../../../src/redis/backend.js';
+import { IS_FULL, seeds } from '../../depth.js';
 import { OneNodeCluster } from '../backend/cluster/cluster-fixture.js';
 import { serve } from '../backend/embedded/backend-fixture.js';
 import { type Answer, quoted, runCommand } from './command-runner.js';
@@ -13,29 +11,27 @@ import { KEYS } from './draws.js';
 import { commandsOfSeed } from './random-command.js';
 import { hasRedis, RedisProcess } from './redis-process.js';
 
-const FIRST = Number(process.env['SEED'] ?? '1');
-const RUNS = Number(process.env['RUNS'] ?? (process.env['SEED'] === undefined ? '20' : '1'));
-const COMMANDS = 400;
+const COMMANDS = IS_FULL ? 400 : 250;
 
 const TOUCH_ALL = ['TOUCH', ...KEYS].map((word) => Buffer.from(word, 'latin1'));
 
 const cluster = OneNodeCluster.forTests();
 const split = OneNodeCluster.forTests(undefined, ['b', 'dd', 'k']);
-/** The backends, each with its number of seeds. The seeds of the last one are slow. */
+/** The backends, each with its seeds. Only every fifth seed works on chunked strings, and the last backend is slow. */
 const BACKENDS = [
-  ['a database', async (): Promise<Backend> => (await serve()).backend, RUNS],
-  ['a cluster', (): Promise<Backend> => cluster.serve(), RUNS],
-  ['a cluster of four regions', (): Promise<Backend> => split.serve(), Math.ceil(RUNS / 4)],
+  ['a database', async (): Promise<Backend> => (await serve()).backend, seeds(5, 20)],
+  ['a cluster', (): Promise<Backend> => cluster.serve(), seeds(5, 20)],
+  ['a cluster of four regions', (): Promise<Backend> => split.serve(), seeds(5, 5)],
 ] as const;
 
-describe.runIf(hasRedis()).each(BACKENDS)('random commands on %s', (_, open, runs) => {
+describe.runIf(hasRedis()).each(BACKENDS)('random commands on %s', (_, open, ownSeeds) => {
   let redis: RedisProcess;
   beforeAll(async () => {
     redis = await RedisProcess.start();
   });
   afterAll(() => redis.stop());
 
-  it.each(Array.from({ length: runs }, (_, i) => FIRST + i))('seed %i', async (seed) => {
+  it.each(ownSeeds)('seed %i', async (seed) => {
     const random = new Prng(seed);
     const randomCommand = commandsOfSeed(seed);
     const backend = await open();

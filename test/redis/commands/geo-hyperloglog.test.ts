@@ -1,4 +1,4 @@
-/** Compares large geo sets and HyperLogLogs with simple models and a real redis-server. SEED=n runs another seed, and RUNS=n runs n. */
+/** Compares large geo sets and HyperLogLogs with simple models and a real redis-server. */
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { Prng } from '../../../src/base/prng.js';
 import { coveringRanges, distanceWithin } from '../../../src/redis/commands/geo/area.js';
@@ -10,14 +10,14 @@ import {
   REGISTERS,
 } from '../../../src/redis/commands/hyperloglog/format.js';
 import { estimate } from '../../../src/redis/commands/hyperloglog/hyperloglog-commands.js';
+import { seeds } from '../../depth.js';
 import { serve } from '../backend/embedded/backend-fixture.js';
 import { embedded } from '../push/peers.js';
 import { answerLines, runCommand } from './command-runner.js';
 import { pick, several } from './draws.js';
 import { hasRedis, RedisProcess } from './redis-process.js';
 
-const FIRST = Number(process.env['SEED'] ?? '1');
-const SEEDS = Array.from({ length: Number(process.env['RUNS'] ?? '1') }, (_, i) => FIRST + i);
+const SEEDS = seeds(1, 2);
 const OPTIONS =
   'WITHDIST,WITHHASH,WITHCOORD,DESC,COUNT 3,COUNT x,STORE d,BYBOX 1 x m,FROMMEMBER m7'.split(',');
 

@@ -1,6 +1,7 @@
 /** Sentinel, PING and WAIT on a simulated cluster whose gateways and stores die. */
 import { describe, expect, it } from 'vitest';
 import { NokvError } from '../../../src/base/errors.js';
+import { repetitions } from '../../depth.js';
 import type { Peer } from '../push/peers.js';
 import { gatewayHost, GroupWorld } from './group-world.js';
 
@@ -37,7 +38,7 @@ describe('Sentinel on a cluster', () => {
     expect(placesIn(await b!.ask('SENTINEL MASTERS'))).toEqual(['2 master']);
   });
 
-  it.each([1, 2])(
+  it.each(Array.from({ length: repetitions(1, 2) }, (_, i) => i + 1))(
     'names one survivor when the primary dies with a leader (seed %i)',
     async (seed) => {
       const { world, b, c } = await threeGateways(seed);

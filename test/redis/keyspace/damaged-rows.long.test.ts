@@ -1,10 +1,9 @@
-/** Another program may alter the rows of a collection. That must harm this key only. More seeds: SEED, RUNS. */
+/** Another program may alter the rows of a collection. That must harm this key only. */
 import { expect, it } from 'vitest';
 import { Prng } from '../../../src/base/prng.js';
+import { seeds } from '../../depth.js';
 import { embedded } from '../push/peers.js';
 
-const FIRST_SEED = Number(process.env['SEED'] ?? 1);
-const RUNS = Number(process.env['RUNS'] ?? 40);
 /** Only another key has these bytes. */
 const FOREIGN = '~'.repeat(200);
 
@@ -33,7 +32,7 @@ it.each(TYPES)(
   'corruption after "%s" exposes no other key, and DEL removes it',
   async (add, tried) => {
     const commands = tried.split(',');
-    for (let seed = FIRST_SEED; seed < FIRST_SEED + RUNS; seed++) {
+    for (const seed of seeds(16, 40)) {
       const random = new Prng(seed);
       const { db, client } = await embedded();
       const adds = Array.from({ length: seed % 4 === 0 ? 300 : 5 }, (_, i) =>

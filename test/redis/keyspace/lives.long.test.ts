@@ -4,6 +4,7 @@ import { SILENT_LOG } from '../../../src/base/env.js';
 import { Prng } from '../../../src/base/prng.js';
 import { Reaper } from '../../../src/redis/keyspace/reaper.js';
 import { DUE_ROWS, ELEMENT_ROWS, OWNER_ROWS } from '../../../src/redis/keyspace/row-keys.js';
+import { seeds } from '../../depth.js';
 import {
   killAndServe,
   serve,
@@ -73,7 +74,7 @@ async function pass({ env, backend }: Served, model: Database[], ms: number): Pr
   }
 }
 
-it.each([1, 2, 3, 4])('seed %i: no row is lost, and none is left over', async (seed) => {
+it.each(seeds(1, 4))('seed %i: no row is lost, and none is left over', async (seed) => {
   const random = new Prng(seed);
   const model = DBS.map((): Database => new Map());
   let served = await serve();

@@ -1,6 +1,7 @@
 /** Client-side caching on one gateway. Two gateways are in test/redis/backend/cluster/relay.long.test.ts. */
 import { expect, it } from 'vitest';
 import { Prng } from '../../../src/base/prng.js';
+import { repetitions } from '../../depth.js';
 import { KEYS } from '../commands/draws.js';
 import { randomCommand } from '../commands/random-command.js';
 import { request } from '../gateway-fixture.js';
@@ -46,7 +47,7 @@ it('no random command changes a key without an invalidation', async () => {
   const { cache, client } = await tracked();
   const random = new Prng(1);
   const cached = new Map<string, string>();
-  for (let i = 0; i < 1500; i++) {
+  for (let i = 0; i < repetitions(500, 1500); i++) {
     const args = randomCommand(random);
     if (/^b[lrz]/i.test(String(args[0]))) continue;
     client.socket.send(request(...args));

@@ -2,13 +2,13 @@
 import { describe, expect, it, onTestFinished } from 'vitest';
 import { Prng } from '../../../src/base/prng.js';
 import { Crc64 } from '../../../src/redis/rdb/crc64.js';
+import { repetitions, SEED } from '../../depth.js';
 import { serve } from '../backend/embedded/backend-fixture.js';
 import { answerLines } from '../commands/command-runner.js';
 import { hasRedis, RedisProcess } from '../commands/redis-process.js';
 import { type Ask, askBackend, askRedis, bytesOf, contentsOf, fillSample } from './sample-data.js';
 
 const OK = { status: 'OK' };
-const RUNS = Number(process.env['RUNS'] ?? '1000');
 
 const open = async (): Promise<Ask> => askBackend((await serve()).backend);
 
@@ -158,9 +158,9 @@ describe('RESTORE', () => {
   });
 
   it('restores a valid value or nothing from altered bytes with a correct checksum', async () => {
-    const random = new Prng(Number(process.env['SEED'] ?? '1'));
+    const random = new Prng(SEED);
     const [ask, other] = [await open(), await open()];
-    for (let run = 0; run < RUNS; run++) {
+    for (let run = 0; run < repetitions(250, 1000); run++) {
       const [, version, source] = ENCODINGS[random.below(ENCODINGS.length)]!;
       const body = bytesOf(source);
       body[random.below(body.length)] = random.below(random.chance(1, 2) ? 4 : 256);

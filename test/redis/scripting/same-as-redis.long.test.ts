@@ -1,17 +1,16 @@
 /**
  * Compares the reply to each script with that of a real redis-server. The replies to scripts.lua are also recorded, for machines without
- * one. SEED=n chooses other random scripts, and RUNS=n sets their number.
+ * one.
  */
 import { readFileSync } from 'node:fs';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { Prng } from '../../../src/base/prng.js';
+import { repetitions, SEED } from '../../depth.js';
 import type { Answer } from '../commands/command-runner.js';
 import { hasRedis, RedisProcess } from '../commands/redis-process.js';
 import { randomScript } from './random-script.js';
 import { ScriptFixture } from './script-fixture.js';
 
-const SEED = Number(process.env['SEED'] ?? '1');
-const RUNS = Number(process.env['RUNS'] ?? '1000');
 const ALL_BYTES = Buffer.from(Array.from({ length: 256 }, (_, byte) => byte));
 
 /** Formats a reply as Peer does. */
@@ -60,6 +59,7 @@ describe.runIf(hasRedis())('compared with redis-server', () => {
   it('answers random calls of the libraries as Redis does', async () => {
     const fixture = await ScriptFixture.embedded();
     const random = new Prng(SEED);
-    for (let i = 0; i < RUNS; i++) await compare(fixture, ...randomScript(random));
+    for (let i = 0; i < repetitions(300, 1000); i++)
+      await compare(fixture, ...randomScript(random));
   });
 });

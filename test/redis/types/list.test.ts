@@ -1,13 +1,13 @@
-/** Compares long lists with an array, and counts the rows that their commands access. RUNS=n runs n seeds. */
+/** Compares long lists with an array, and counts the rows that their commands access. */
 import { beforeAll, describe, expect, it } from 'vitest';
 import { crc32Of } from '../../../src/base/bytes/crc32.js';
 import { Prng } from '../../../src/base/prng.js';
 import { lrange } from '../../../src/redis/commands/list/elements.js';
 import { heldBytesOf } from '../../../src/redis/session/reply-queue.js';
 import { RespWriter } from '../../../src/redis/protocol/resp-writer.js';
+import { seeds } from '../../depth.js';
 import { MeteredStore, runOn } from './metered-store.js';
 
-const SEEDS = Array.from({ length: Number(process.env['RUNS'] ?? 6) }, (_, i) => i + 1);
 const LENGTHS = [0, 0, 0, 0, 20, 48, 48, 49, 64, 400, 860];
 
 /** One random change of both. Returns the model. */
@@ -43,7 +43,7 @@ function change(store: MeteredStore, model: string[], random: Prng, scale: numbe
 }
 
 describe('a list', () => {
-  it.each(SEEDS)('equals an array and leaks no row, seed %i', async (seed) => {
+  it.each(seeds(3, 6))('equals an array and leaks no row, seed %i', async (seed) => {
     const random = new Prng(seed);
     const store = new MeteredStore();
     let model: string[] = [];

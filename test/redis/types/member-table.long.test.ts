@@ -8,6 +8,7 @@ import { Keyspace } from '../../../src/redis/keyspace/keyspace.js';
 import { ELEMENT_ROWS } from '../../../src/redis/keyspace/row-keys.js';
 import { RedisError, type Reply, ReplyMap, ReplySet } from '../../../src/redis/protocol/reply.js';
 import { MemberTable, type TableType } from '../../../src/redis/types/table/member-table.js';
+import { seeds } from '../../depth.js';
 import { MemoryBackend } from '../memory-backend.js';
 
 const COMMANDS = new Map(DATA_COMMANDS.map((command) => [command.name, command]));
@@ -88,7 +89,7 @@ function storeWithSet(members: readonly string[]): Store {
 }
 
 describe('a hash', () => {
-  it.each([1, 2, 3])('equals a Map and leaks no row, seed %i', (seed) => {
+  it.each(seeds(1, 3))('equals a Map and leaks no row, seed %i', (seed) => {
     const random = new Prng(seed);
     const store = new Store();
     const model = new Map([['stays', '']]);

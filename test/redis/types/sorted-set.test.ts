@@ -3,6 +3,7 @@ import { describe, expect, it } from 'vitest';
 import { Prng } from '../../../src/base/prng.js';
 import type { ScoredMember } from '../../../src/redis/types/zset/score-key.js';
 import { SortedSet } from '../../../src/redis/types/zset/sorted-set.js';
+import { seeds } from '../../depth.js';
 import { FetchingStore } from './fetching-store.js';
 
 const SCORES = [
@@ -45,7 +46,7 @@ function filled(count: number): FetchingStore {
 }
 
 describe('a sorted set', () => {
-  it.each([1, 2])('acts as a sorted map, and leaks no row: seed %i', (seed) => {
+  it.each(seeds(1, 2))('acts as a sorted map, and leaks no row: seed %i', (seed) => {
     const random = new Prng(seed);
     const store = filled(300);
     const model = new Map(read(store, (set) => set.slice(0, 300).map(pairOf)));

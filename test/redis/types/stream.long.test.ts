@@ -1,12 +1,11 @@
-/** Compares long streams with a model, counts the rows that their commands access, and tests blocking reads. RUNS=n runs n seeds. */
+/** Compares long streams with a model, counts the rows that their commands access, and tests blocking reads. */
 import { describe, expect, it } from 'vitest';
 import { Prng } from '../../../src/base/prng.js';
 import { NIL_ARRAY } from '../../../src/redis/protocol/reply.js';
 import { idOfKey, keyOfId } from '../../../src/redis/types/stream/record.js';
 import { PART_MAX, streamId } from '../../../src/redis/types/stream/stream-id.js';
+import { seeds } from '../../depth.js';
 import { MeteredStore, runOn } from './metered-store.js';
-
-const SEEDS = Array.from({ length: Number(process.env['RUNS'] ?? 2) }, (_, i) => i + 1);
 
 const entry = (ms: number): unknown => [`${ms}-0`, ['n', String(ms)]];
 const readNew = (consumer: string, count: number): string[] =>
@@ -67,7 +66,7 @@ class Model {
 }
 
 describe('a stream', () => {
-  it.each(SEEDS)('equals its model and leaks no row, seed %i', async (seed) => {
+  it.each(seeds(1, 2))('equals its model and leaks no row, seed %i', async (seed) => {
     const random = new Prng(seed);
     const model = new Model();
     for (let i = 0; i < 300; i++) model.change(random);

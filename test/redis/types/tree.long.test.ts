@@ -1,13 +1,12 @@
-/** Compares the counted tree with a sorted array, and measures the cost of its operations. RUNS=n runs n seeds. */
+/** Compares the counted tree with a sorted array, and measures the cost of its operations. */
 import { describe, expect, it } from 'vitest';
 import { Prng } from '../../../src/base/prng.js';
 import { NO_BYTES, PAGE_BYTES_MAX, VALUE_BYTES_MAX } from '../../../src/redis/types/tree/page.js';
 import { Tree } from '../../../src/redis/types/tree/tree.js';
 import { type TreeEntry, TreeRows } from '../../../src/redis/types/tree/tree-rows.js';
+import { seeds } from '../../depth.js';
 import { text } from '../../utf8.js';
 import { FetchingStore } from './fetching-store.js';
-
-const SEEDS = Array.from({ length: Number(process.env['RUNS'] ?? 6) }, (_, i) => i + 1);
 
 const bytes = (text: string): Buffer => Buffer.from(text);
 const line = ({ key, value }: TreeEntry): string => `${text(key) ?? ''}=${value.length}`;
@@ -34,7 +33,7 @@ function built(count: number, isRemote = true): FetchingStore {
 }
 
 describe('a counted tree', () => {
-  it.each(SEEDS)('acts as a sorted array, and leaks no row: seed %i', (seed) => {
+  it.each(seeds(3, 6))('acts as a sorted array, and leaks no row: seed %i', (seed) => {
     const random = new Prng(seed);
     const store = new FetchingStore(seed % 2 === 0);
     const prefixes = [[0], [125], [0, 46, 48, 133, 134, 800]][seed % 3]!;

@@ -5,6 +5,7 @@ import type { KeyspaceView, Stamp, View } from '../../../../src/redis/backend.js
 import { ALL_KEYS, CHANGED, watchName } from '../../../../src/redis/backend.js';
 import type { ClusterBackend } from '../../../../src/redis/backend/cluster/cluster-backend.js';
 import { CLUSTER_VERSION_MAX } from '../../../../src/rpc/messages/cluster-record.js';
+import { IS_FULL } from '../../../depth.js';
 import { bytes } from '../embedded/backend-fixture.js';
 import { OneNodeCluster } from './cluster-fixture.js';
 
@@ -15,6 +16,8 @@ describe.each([
   { name: 'on four regions at cluster version 1', cuts: ['c', 'k', 'p'], version: 1 },
 ])('$name', ({ cuts, version }) => {
   const cluster = OneNodeCluster.forTests(undefined, cuts).atVersion(version);
+  // At the short depth, the tests with very many rows run once in each layout and once at each version.
+  const hasLargeTests = IS_FULL || (version === 1 ? cuts.length === 0 : cuts.length > 0);
 
   const text = (value: Uint8Array | undefined): string | undefined =>
     value === undefined ? undefined : Buffer.from(value).toString('latin1');
@@ -42,19 +45,22 @@ describe.each([
     return [first, ...(await Promise.all(others))];
   }
 
-  it('refuses a body at the first row that does not fit, and serves those beside it', async () => {
-    const backend = await cluster.serve();
-    let rows = 0;
-    const large = backend.update([bytes('a')], (view) => {
-      increment(view, 'a');
-      for (rows = 0; rows < 2_000_000; rows++) view.putRow(bytes(`a${rows}`), bytes('v'));
-    });
-    const beside = backend.update([bytes('a')], (view) => increment(view, 'a'));
-    await expect(large).rejects.toThrow(/^ERR too large for a cluster: .* in parts/);
-    expect(rows).toBeLessThanOrEqual(1_000_000);
-    expect(await beside).toBe(1);
-    expect(await keysOf(backend)).toEqual(['a']);
-  });
+  it.runIf(hasLargeTests)(
+    'refuses a body at the first row that does not fit, and serves those beside it',
+    async () => {
+      const backend = await cluster.serve();
+      let rows = 0;
+      const large = backend.update([bytes('a')], (view) => {
+        increment(view, 'a');
+        for (rows = 0; rows < 2_000_000; rows++) view.putRow(bytes(`a${rows}`), bytes('v'));
+      });
+      const beside = backend.update([bytes('a')], (view) => increment(view, 'a'));
+      await expect(large).rejects.toThrow(/^ERR too large for a cluster: .* in parts/);
+      expect(rows).toBeLessThanOrEqual(1_000_000);
+      expect(await beside).toBe(1);
+      expect(await keysOf(backend)).toEqual(['a']);
+    },
+  );
 
   it('1,000 increments by three gateways at once end at 1,000, each answer once', async () => {
     const all = await gateways(3);
@@ -369,29 +375,32 @@ describe.each([
     expect((await readBeside(read, change)).result).toBe(result);
   });
 
-  it('deletes more keys than one write can, and draws one of many', async () => {
-    const [backend] = (await gateways(1)) as [ClusterBackend];
-    const names = Array.from({ length: 60_000 }, (_, i) => bytes(`k${i}`));
-    for (let i = 0; i < names.length; i += 20_000) {
-      const some = names.slice(i, i + 20_000);
-      await backend.update([], (view) => {
-        for (const key of some) view.set(key, bytes(''), 0);
-      });
-    }
-    expect(await backend.update(ALL_KEYS, (view) => view.size(0))).toBe(60_000);
-    // A slow count is reported once it has finished.
-    await expect.poll(async () => (await backend.aboutCounts())[0]?.keys).toBe(60_000);
-    const drawn = new Set<string | undefined>();
-    for (let i = 0; i < 10; i++) drawn.add(text(await backend.drawKey(0, () => (i + 0.5) / 10)));
-    expect(drawn.size).toBeGreaterThan(5);
-    const watched = new Map([['k7', await backend.stamp(bytes('k7'))]]);
-    const flush = (view: KeyspaceView): boolean => {
-      const isThere = view.has(bytes('k8'));
-      view.clear(0);
-      view.set(bytes('k9'), bytes('new'), 0);
-      return isThere;
-    };
-    expect(await backend.updateUnchanged(watched, flush, ALL_KEYS)).toBe(true);
-    expect(await keysOf(backend)).toEqual(['k9']);
-  });
+  it.runIf(hasLargeTests)(
+    'deletes more keys than one write can, and draws one of many',
+    async () => {
+      const [backend] = (await gateways(1)) as [ClusterBackend];
+      const names = Array.from({ length: 60_000 }, (_, i) => bytes(`k${i}`));
+      for (let i = 0; i < names.length; i += 20_000) {
+        const some = names.slice(i, i + 20_000);
+        await backend.update([], (view) => {
+          for (const key of some) view.set(key, bytes(''), 0);
+        });
+      }
+      expect(await backend.update(ALL_KEYS, (view) => view.size(0))).toBe(60_000);
+      // A slow count is reported once it has finished.
+      await expect.poll(async () => (await backend.aboutCounts())[0]?.keys).toBe(60_000);
+      const drawn = new Set<string | undefined>();
+      for (let i = 0; i < 10; i++) drawn.add(text(await backend.drawKey(0, () => (i + 0.5) / 10)));
+      expect(drawn.size).toBeGreaterThan(5);
+      const watched = new Map([['k7', await backend.stamp(bytes('k7'))]]);
+      const flush = (view: KeyspaceView): boolean => {
+        const isThere = view.has(bytes('k8'));
+        view.clear(0);
+        view.set(bytes('k9'), bytes('new'), 0);
+        return isThere;
+      };
+      expect(await backend.updateUnchanged(watched, flush, ALL_KEYS)).toBe(true);
+      expect(await keysOf(backend)).toEqual(['k9']);
+    },
+  );
 });

@@ -19,7 +19,7 @@ it('KnownKeys never reports anything about a key that was not recorded for it', 
     const kind = random.u32() % 8;
     if (known.has(...key(name))) {
       hits++;
-      expect(told.has(name)).toBe(true);
+      if (!told.has(name)) expect.fail(`${name} is not recorded at step ${i}`);
     }
     if (kind < 6) {
       known.add(...key(name));
@@ -31,7 +31,7 @@ it('KnownKeys never reports anything about a key that was not recorded for it', 
   }
   expect(hits).toBeGreaterThan(100_000);
   known.clear();
-  for (const name of told) expect(known.has(...key(name))).toBe(false);
+  expect([...told].filter((name) => known.has(...key(name)))).toEqual([]);
 });
 
 it('KnownKeys keeps neither the empty key nor long ones', () => {

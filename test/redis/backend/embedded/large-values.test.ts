@@ -5,6 +5,7 @@ import { Prng } from '../../../../src/base/prng.js';
 import { ALL_KEYS } from '../../../../src/redis/backend.js';
 import { LargeValues } from '../../../../src/redis/backend/embedded/large-values.js';
 import type { EmbeddedBackend } from '../../../../src/redis/backend/embedded/embedded-backend.js';
+import { seeds } from '../../../depth.js';
 import { runCommand } from '../../commands/command-runner.js';
 import { bytes, serve, serveAgain } from './backend-fixture.js';
 
@@ -93,7 +94,7 @@ describe('bits of a large value', () => {
   });
 
   it('match a plain array through random writes, copies, batches and reopening', async () => {
-    for (let seed = 1; seed <= 5; seed++) {
+    for (const seed of seeds(1, 5)) {
       const random = new Prng(seed);
       let served = await serve();
       const model = new Map(['a', 'b'].map((key) => [key, Buffer.alloc(40_000)]));

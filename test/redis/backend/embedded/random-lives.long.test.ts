@@ -1,7 +1,7 @@
 /**
  * Runs random commands on the embedded backend and on a simple model. Each run of the simulated machine ends with a kill or a power loss at
  * a random disk operation. The recovered data must be a state of the history that includes all acknowledged writes, and the key count must
- * be right. SEED=n runs one seed, and RUNS=n sets the number of seeds.
+ * be right.
  */
 import { describe, expect, it } from 'vitest';
 import { Prng } from '../../../../src/base/prng.js';
@@ -15,10 +15,9 @@ import {
   type EmbeddedBackend,
   openEmbeddedBackend,
 } from '../../../../src/redis/backend/embedded/embedded-backend.js';
+import { seeds } from '../../../depth.js';
 import { TINY, WORKDIR } from '../../../engine/db-fixture.js';
 
-const FIRST = Number(process.env['SEED'] ?? '1');
-const RUNS = Number(process.env['RUNS'] ?? (process.env['SEED'] === undefined ? '30' : '1'));
 const LIVES = 4;
 const COMMANDS = 120;
 
@@ -241,7 +240,7 @@ async function check(env: SimEnv, history: History, acknowledged: number): Promi
 }
 
 describe('random commands across several restarts', () => {
-  it.each(Array.from({ length: RUNS }, (_, i) => FIRST + i))('seed %i', async (seed) => {
+  it.each(seeds(6, 30))('seed %i', async (seed) => {
     const random = new Prng(seed);
     const history = new History();
     const clock = new SimClock();
