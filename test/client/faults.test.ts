@@ -3,6 +3,7 @@ import type { NokvError } from '../../src/base/errors.js';
 import { Prng } from '../../src/base/prng.js';
 import type { ClusterClient } from '../../src/client/cluster-client.js';
 import { connect } from '../../src/client/index.js';
+import { repetitions } from '../depth.js';
 import { CLIENT_HOST, draw, type Fate, FakeCluster, HOSTS } from './fake-cluster.js';
 
 /** The outcome of a write, as its caller saw it. */
@@ -41,7 +42,8 @@ const FATES: readonly (readonly [number, Fate])[] = [
 describe('a client under faults', () => {
   it('applies each write at most once, and never reports a wrong outcome', async () => {
     const ends = { done: 0, none: 0, unknown: 0 };
-    for (let seed = 1; seed <= 25; seed++) {
+    const runs = repetitions(5, 25);
+    for (let seed = 1; seed <= runs; seed++) {
       const cluster = await new FakeCluster(seed).start();
       const random = new Prng(seed);
       let isLeaderless = false;
@@ -87,9 +89,9 @@ describe('a client under faults', () => {
       await rpc.settled(Promise.all(clients.map((client) => client.close())));
     }
     // Every outcome has occurred, and most writes have succeeded.
-    expect(ends.done).toBeGreaterThan(2_000);
+    expect(ends.done).toBeGreaterThan(80 * runs);
     expect(ends.none).toBeGreaterThan(0);
-    expect(ends.unknown).toBeGreaterThan(10);
+    expect(ends.unknown).toBeGreaterThan(0.4 * runs);
   });
 
   it('finds the leader from any node, and a new one soon', async () => {

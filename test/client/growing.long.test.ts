@@ -1,12 +1,17 @@
 /** A cluster starts with one region and splits it as it grows, without disturbing clients. */
 import { expect, it } from 'vitest';
 import { ClusterAdmin } from '../../src/client/admin/cluster-admin.js';
-import { startCluster } from '../simulated-cluster.js';
+import { repetitions } from '../depth.js';
+import { startCluster, timesOf } from '../simulated-cluster.js';
 import { whileMoneyMoves } from './money.js';
 
 const text = (bytes: Uint8Array | undefined): string => Buffer.from(bytes ?? []).toString();
 
-it.each([103, 105, 106])('is split while clients scan and move money, seed %i', async (seed) => {
+/** Fewer ticks make the long waits for automatic splits cheaper. */
+const SLOW_TICKS = { times: timesOf(200), pd: { times: timesOf(200) } };
+const SEEDS = Array.from({ length: repetitions(1, 4) }, (_, i) => 103 + i);
+
+it.each(SEEDS)('is split while clients scan and move money, seed %i', async (seed) => {
   const world = await startCluster({ seed });
   const db = await world.connect();
   const env = world.clientEnv();
@@ -21,7 +26,7 @@ it.each([103, 105, 106])('is split while clients scan and move money, seed %i', 
 });
 
 it('splits a large region automatically', async () => {
-  const world = await startCluster({ seed: 22, regionBytes: 200_000 });
+  const world = await startCluster({ seed: 22, regionBytes: 200_000, ...SLOW_TICKS });
   const db = await world.connect();
   const value = 'x'.repeat(1000);
   for (let i = 0; i < 1000; i += 50) {
@@ -38,16 +43,18 @@ it('splits a large region automatically', async () => {
 });
 
 it('splits a busy region automatically where its traffic is, but not for a single hot row', async () => {
-  const world = await startCluster({ seed: 23, regionRows: 100 });
+  const world = await startCluster({ seed: 23, regionRows: 100, ...SLOW_TICKS });
   const db = await world.connect();
   const keys = Array.from({ length: 100 }, (_, i) => `k${i}`);
   await world.settled(
     db.batch([...keys, 'a', 'b'].map((key) => ({ type: 'put', key, value: '' }))),
   );
+  // The client reads 200 rows a second, which is twice the limit of a region.
   const read = async (names: readonly string[]): Promise<void> => {
     let isOver = false;
     const reading = (async () => {
-      for (let i = 0; !isOver; i = (i + 1) % names.length) await db.get(names[i] ?? '');
+      for (let i = 0; !isOver; i = (i + 1) % names.length)
+        await Promise.all([db.get(names[i] ?? ''), world.nap(5)]);
     })();
     await world.pass(40_000);
     isOver = true;
@@ -66,7 +73,7 @@ it('splits a busy region automatically where its traffic is, but not for a singl
 });
 
 it('leaves nothing behind after a failed split', async () => {
-  const world = await startCluster({ seed: 31, regionBytes: 200_000 });
+  const world = await startCluster({ seed: 31, regionBytes: 200_000, ...SLOW_TICKS });
   const db = await world.connect();
   const env = world.clientEnv();
   const split = (key: string) => new ClusterAdmin(world.addresses, { env }).split(Buffer.from(key));

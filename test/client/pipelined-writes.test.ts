@@ -6,6 +6,7 @@ import type { ClusterClient } from '../../src/client/cluster-client.js';
 import { RUNNING_MAX } from '../../src/client/routing/call-queue.js';
 import type { WriteCall } from '../../src/rpc/messages/kv.js';
 import { BUSY } from '../../src/rpc/request-cost.js';
+import { repetitions } from '../depth.js';
 import { startCluster } from '../simulated-cluster.js';
 import { text } from '../utf8.js';
 import { inDoubt, intercept, refusal } from './intercept.js';
@@ -69,7 +70,7 @@ it('gives any burst the results that its writes have when each is awaited', asyn
     ];
     return calls[random.below(calls.length)] as (typeof calls)[0];
   };
-  for (let round = 0; round < 60; round++) {
+  for (let round = 0; round < repetitions(20, 60); round++) {
     const kinds = times(3, draw);
     const burst = times(8, () => kinds[random.below(3)] as (typeof kinds)[0]);
     const awaited: unknown[] = [];

@@ -1,10 +1,13 @@
 /** Regions become one while others are split, under clients that notice nothing. */
 import { expect, it } from 'vitest';
 import { ClusterAdmin } from '../../src/client/admin/cluster-admin.js';
+import { repetitions } from '../depth.js';
 import { startCluster } from '../simulated-cluster.js';
 import { expectAllMoney, whileMoneyMoves } from './money.js';
 
-it.each([203, 205])('merge while clients scan and move money, seed %i', async (seed) => {
+const SEEDS = Array.from({ length: repetitions(1, 2) }, (_, i) => 203 + 2 * i);
+
+it.each(SEEDS)('merge while clients scan and move money, seed %i', async (seed) => {
   const world = await startCluster({ seed, cuts: ['k050', 'k100', 'k150'] });
   const db = await world.connect();
   const env = world.clientEnv();

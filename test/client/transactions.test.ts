@@ -4,12 +4,13 @@ import { ConflictError } from '../../src/base/errors.js';
 import type { ClusterIsolation } from '../../src/client/txn/transaction.js';
 import { RegionReader } from '../../src/raftstore/read/region-reader.js';
 import { judge } from '../../src/sim/check/transactions.js';
+import { repetitions, seeds } from '../depth.js';
 import { FakeCluster } from './fake-cluster.js';
 import { TransactionRun } from './transaction-run.js';
 
-async function seedsWrong(isolation: ClusterIsolation, seeds: number): Promise<string[]> {
+async function seedsWrong(isolation: ClusterIsolation, tried = seeds(4, 15)): Promise<string[]> {
   const wrong: string[] = [];
-  for (let seed = 1; seed <= seeds; seed++) {
+  for (const seed of tried) {
     const { history } = await new TransactionRun(seed, isolation).record();
     const [reason] = judge(history)[isolation];
     if (reason !== undefined) wrong.push(`${seed}: ${reason}`);
@@ -19,18 +20,19 @@ async function seedsWrong(isolation: ClusterIsolation, seeds: number): Promise<s
 
 describe('transactions of many clients', () => {
   it('that are serializable leave histories that are', async () => {
-    expect(await seedsWrong('serializable', 15)).toEqual([]);
+    expect(await seedsWrong('serializable')).toEqual([]);
   });
 
   it('in snapshots leave nothing worse than write skew', async () => {
-    expect(await seedsWrong('snapshot', 15)).toEqual([]);
+    expect(await seedsWrong('snapshot')).toEqual([]);
     const { conflicts } = await new TransactionRun(3, 'snapshot').record();
     expect(conflicts).toBeGreaterThan(3);
   });
 
   it('would be seen to break their promise', async () => {
     vi.spyOn(RegionReader.prototype, 'isUnchanged').mockReturnValue(true);
-    expect((await seedsWrong('snapshot', 15)).length).toBeGreaterThan(3);
+    const tried = Array.from({ length: repetitions(3, 15) }, (_, i) => i + 1);
+    expect((await seedsWrong('snapshot', tried)).length).toBeGreaterThan(tried.length / 5);
     vi.restoreAllMocks();
   });
 });

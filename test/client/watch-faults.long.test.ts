@@ -2,6 +2,7 @@
 import { expect, it } from 'vitest';
 import { Prng } from '../../src/base/prng.js';
 import { ClusterAdmin } from '../../src/client/admin/cluster-admin.js';
+import { repetitions } from '../depth.js';
 import { type SimulatedCluster, startCluster } from '../simulated-cluster.js';
 import { END, Follower, rowsOf, writePairs, writeRows } from './watch-follower.js';
 
@@ -42,36 +43,39 @@ async function strike(world: SimulatedCluster, random: Prng): Promise<void> {
   }
 }
 
-it.each([1, 2])('every write once and in order, seed %i', async (seed) => {
-  const random = new Prng(seed);
-  const world = await startCluster({ seed, cuts: random.chance(1, 3) ? [] : ['g', 'n', 't'] });
-  const [db, other] = [await world.connect(), await world.connect()];
-  const follower = new Follower(true);
-  const following = follower.follow(db.watch());
-  let isOver = false;
-  const isDone = (): boolean => isOver;
-  const nap = (): Promise<void> => world.nap(random.below(60));
-  const writing = Promise.all([
-    writeRows(other, new Prng(seed + 1), 'one', isDone, nap),
-    writeRows(db, new Prng(seed + 2), 'two', isDone, nap),
-    writePairs(other, isDone, nap),
-  ]);
-  for (let i = 0; i < 8; i++) {
-    await world.pass(random.below(1_000));
-    await strike(world, random);
-  }
-  isOver = true;
-  const counts = await world.settled(writing);
-  await world.settled(db.put(END, '0'));
-  await world.settled(following);
-  const rows = await world.settled(rowsOf(db));
-  expect(follower.rows).toEqual(rows);
-  expect(follower.count).toBeGreaterThan(counts[0] + counts[1]);
-  // Resuming from any token must give the same rows.
-  expect(follower.tokens.length).toBeGreaterThan(5);
-  for (const { token, follower: resumed } of follower.tokens.slice(-20)) {
-    await world.settled(resumed.follow(db.watch({ after: token })));
-    expect(resumed.rows).toEqual(rows);
-  }
-  await world.settled(Promise.all([db.close(), other.close()]));
-});
+it.each(Array.from({ length: repetitions(1, 2) }, (_, i) => i + 1))(
+  'every write once and in order, seed %i',
+  async (seed) => {
+    const random = new Prng(seed);
+    const world = await startCluster({ seed, cuts: random.chance(1, 3) ? [] : ['g', 'n', 't'] });
+    const [db, other] = [await world.connect(), await world.connect()];
+    const follower = new Follower(true);
+    const following = follower.follow(db.watch());
+    let isOver = false;
+    const isDone = (): boolean => isOver;
+    const nap = (): Promise<void> => world.nap(random.below(60));
+    const writing = Promise.all([
+      writeRows(other, new Prng(seed + 1), 'one', isDone, nap),
+      writeRows(db, new Prng(seed + 2), 'two', isDone, nap),
+      writePairs(other, isDone, nap),
+    ]);
+    for (let i = 0; i < 8; i++) {
+      await world.pass(random.below(1_000));
+      await strike(world, random);
+    }
+    isOver = true;
+    const counts = await world.settled(writing);
+    await world.settled(db.put(END, '0'));
+    await world.settled(following);
+    const rows = await world.settled(rowsOf(db));
+    expect(follower.rows).toEqual(rows);
+    expect(follower.count).toBeGreaterThan(counts[0] + counts[1]);
+    // Resuming from any token must give the same rows.
+    expect(follower.tokens.length).toBeGreaterThan(5);
+    for (const { token, follower: resumed } of follower.tokens.slice(-20)) {
+      await world.settled(resumed.follow(db.watch({ after: token })));
+      expect(resumed.rows).toEqual(rows);
+    }
+    await world.settled(Promise.all([db.close(), other.close()]));
+  },
+);

@@ -3,7 +3,7 @@ import { describe, expect, it } from 'vitest';
 import type { Change } from '../../src/base/rows/change.js';
 import { KEY_BYTES_MAX } from '../../src/base/limits.js';
 import type { ClusterWatch } from '../../src/client/index.js';
-import { type SimulatedCluster, startCluster } from '../simulated-cluster.js';
+import { type SimulatedCluster, startCluster, timesOf } from '../simulated-cluster.js';
 import { text } from '../utf8.js';
 import { intercept, refusal } from './intercept.js';
 
@@ -212,7 +212,12 @@ describe('a watcher', () => {
   });
 
   it('resumes after its token in a range that has long been unchanged', async () => {
-    const world = await startCluster({ seed: 7, cuts: ['g', 'n'] });
+    const world = await startCluster({
+      seed: 7,
+      cuts: ['g', 'n'],
+      times: timesOf(500),
+      pd: { times: timesOf(500) },
+    });
     const db = await world.connect();
     const watch = db.watch({ gte: 'a', lt: 'p' });
     const first = watch.next();

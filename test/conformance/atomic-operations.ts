@@ -221,7 +221,9 @@ function testExpiryDuringTransactions(test: Test): void {
     await txn.commit();
     expect(await db.getEntry('a')).toMatchObject({ value: 11, expiresAt: 0 });
   });
+}
 
+export function testLargeReadSet(test: Test): void {
   test('keeps an expiry after more reads than it records', async ({ db, advance }) => {
     const keys = Array.from({ length: 140 }, (_, i) => `a${i}`.padEnd(60_000, '.'));
     await db.batch(keys.map((key) => ({ type: 'put', key, value: 1, ttlMs: 60_000 })));

@@ -5,6 +5,7 @@ import { endOf } from '../../src/base/prefix-end.js';
 import { Prng } from '../../src/base/prng.js';
 import type { Range } from '../../src/encoding/types.js';
 import type { Page } from '../../src/paging/types.js';
+import { repetitions } from '../depth.js';
 import type { Shape } from './shapes.js';
 
 type Test = (title: string, body: (shape: Shape) => Promise<void>) => void;
@@ -156,7 +157,8 @@ export function testCursors(test: Test): void {
     for (const rows of [db, db.collection('jobs')]) {
       const model = new Set(Array.from({ length: 40 }, () => randomKey(prng)));
       await fill(rows, model);
-      for (let round = 0; round < 16; round++) await compareWithModel(rows, model, prng);
+      for (let round = 0; round < repetitions(6, 16); round++)
+        await compareWithModel(rows, model, prng);
     }
   });
 }

@@ -2,7 +2,8 @@
 import { beforeAll, beforeEach, describe, expect, it } from 'vitest';
 import type { DatabaseRows, DatabaseScan, DatabaseTransaction } from '../../src/api/database.js';
 import { Prng } from '../../src/base/prng.js';
-import { testAtomicOperations } from './atomic-operations.js';
+import { repetitions } from '../depth.js';
+import { testAtomicOperations, testLargeReadSet } from './atomic-operations.js';
 import { describeAwaitedStore } from './awaited-store.js';
 import { testCursors, testPages, testPrefixEnds } from './paging.js';
 import { type Shape, SHAPES } from './shapes.js';
@@ -49,6 +50,8 @@ describe.each(SHAPES)('%s', (name, start) => {
   describe('locks', () => testLocks(test));
   describe('other calls', () => testOtherCalls(test));
   describe('options', () => testOptions(test));
+  // This test comes last, because the old versions of its long keys would slow down every later test.
+  describe('large read sets', () => testLargeReadSet(test));
 });
 
 function testEncodings(test: Test): void {
@@ -339,7 +342,7 @@ function testWriteOrder(test: Test): void {
         { type: 'put', key: other, value },
       ]);
     };
-    for (let round = 0; round < 25; round++) {
+    for (let round = 0; round < repetitions(10, 25); round++) {
       await Promise.all(Array.from({ length: 12 }, (_, i) => write(1 + i)));
       expect(await db.getMany(keys), `round ${round}`).toEqual(keys.map((key) => model.get(key)));
     }

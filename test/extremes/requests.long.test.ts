@@ -8,6 +8,7 @@ import type { Call, Request, RpcResponse } from '../../src/rpc/messages/calls.js
 import type { PrewriteCall, ResolveCall } from '../../src/rpc/messages/txn.js';
 import { ClientConnection } from '../../src/rpc/net/client-connection.js';
 import { TurnOutbox } from '../../src/rpc/net/turn-outbox.js';
+import { IS_FULL } from '../depth.js';
 import { requestFor } from '../rpc/request-for.js';
 import { samplesAt } from '../rpc/sample-calls.js';
 import { ExtremeWorld, LAYOUTS } from './extreme-world.js';
@@ -149,11 +150,13 @@ async function sendVariants(
   world: RequestWorld,
   kind: Call['kind'],
   isForPd: boolean,
+  sendsLongLists = true,
 ): Promise<void> {
   for (const index of samplesAt(0, 0)[kind].keys()) {
     for (const { name, apply } of variantsOf(world.requestOf(kind, index), extremesOf)) {
       // The fields around the call are the same for all samples of a kind.
       if ((index > 0 && !name.startsWith('.call')) || UNSENDABLE.test(name)) continue;
+      if (!sendsLongLists && name.endsWith(`${MANY} items`)) continue;
       const sample = world.requestOf(kind, index);
       const request = apply(isForPd ? { ...sample, regionId: 0 } : sample);
       const sending = isForPd
@@ -180,7 +183,8 @@ describe.each(LAYOUTS)('a store of $name', ({ cuts }) => {
     async (kind) => {
       const world = await new RequestWorld({ cuts }).start();
       await world.expectServing();
-      await sendVariants(world, kind, false);
+      // Long lists cost the most time, so the short depth sends them in one layout only.
+      await sendVariants(world, kind, false, IS_FULL || cuts.length > 0);
     },
   );
 });

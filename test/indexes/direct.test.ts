@@ -9,6 +9,7 @@ import type { DefinedRows } from '../../src/indexes/defined-rows.js';
 import type { DirectAccess } from '../../src/indexes/host.js';
 import { RowWriter } from '../../src/indexes/row-writer.js';
 import { WRITE_NAMES, writeOf } from '../../src/indexes/writes.js';
+import { repetitions } from '../depth.js';
 import { newEnv } from '../api/fixture.js';
 import { rejectionOf } from '../outcomes.js';
 import {
@@ -77,6 +78,7 @@ function newestEntries(db: { storedEntries(): Iterable<StoredEntry> }): string[]
 
 describe('a write without a transaction', () => {
   it('has the same results and leaves the same entries as a transaction', async () => {
+    const groups = repetitions(100, 300);
     const run = async (isDirect: boolean) => {
       const [{ env, db, users }, random] = [await start(), new Prng(7)];
       if (!isDirect)
@@ -84,7 +86,7 @@ describe('a write without a transaction', () => {
       const before = db.stats().txns_started;
       const results: unknown[] = [];
       const stored: string[] = [];
-      for (let i = 0; i < 300; i++) {
+      for (let i = 0; i < groups; i++) {
         results.push(...(await writeGroup(users, random, env.clock.nowMs())));
         stored.push(newestEntries(db).join('\n'));
         env.clock.advance(random.below(20));
@@ -94,7 +96,7 @@ describe('a write without a transaction', () => {
       return { transactions, results, stored };
     };
     const [direct, general] = [await run(true), await run(false)];
-    expect([direct.transactions, general.transactions >= 300]).toEqual([0, true]);
+    expect([direct.transactions, general.transactions >= groups]).toEqual([0, true]);
     expect(new Set(direct.results)).toEqual(
       new Set([undefined, 'NOKV_DUPLICATE', 'NOKV_CONFLICT']),
     );
@@ -167,7 +169,8 @@ describe('a read without a transaction', () => {
     const { env, db, users, byEmail, byCity } = await start({ valueThreshold: 100 });
     const random = new Prng(11);
     let found = 0;
-    for (let i = 0; i < 150; i++) {
+    const reads = repetitions(50, 150);
+    for (let i = 0; i < reads; i++) {
       await writeGroup(users, random, env.clock.nowMs());
       if (i % 40 === 20) await db.flush();
       env.clock.advance(random.below(20));
@@ -191,7 +194,7 @@ describe('a read without a transaction', () => {
         } while (cursor !== undefined);
       });
     }
-    expect(found).toBeGreaterThan(500);
+    expect(found).toBeGreaterThan((10 * reads) / 3);
   });
 
   it('notices in a read-only database that the index has been dropped', async () => {

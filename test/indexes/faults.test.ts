@@ -4,6 +4,7 @@ import { openDb } from '../../src/api/open.js';
 import { grantPrefix } from '../../src/auth/catalog-edits.js';
 import { Prng } from '../../src/base/prng.js';
 import { classifyKey } from '../../src/indexes/tools.js';
+import { seeds } from '../depth.js';
 import { newEnv } from '../api/fixture.js';
 import { createDbEnv } from '../engine/db-fixture.js';
 import { SecuredWorld } from '../node/access/secured-world.js';
@@ -48,7 +49,7 @@ describe('an embedded database', () => {
     const [env, random] = [newEnv(), new Prng(3)];
     const users = await defineUsers(await openDb(env, '/db'));
     await expectIndexesToMatch(users);
-    for (let seed = 0; seed < 5; seed++) {
+    for (const seed of seeds(3, 5)) {
       await Promise.all(Array.from({ length: 3 }, () => writeAtRandom(users, random)));
       for (let i = 0; i < 20; i++) await writeAtRandom(users, random);
       await using recovered = await openDb(createDbEnv(2, env.fs.crashClone({ seed })), '/db');

@@ -3,6 +3,7 @@ import { Prng } from '../../src/base/prng.js';
 import { wallMsOf } from '../../src/base/time/timestamp.js';
 import type { PdLink } from '../../src/pd/link/pd-link.js';
 import { Timestamps } from '../../src/pd/tso/timestamps.js';
+import { repetitions } from '../depth.js';
 import { all, patch, type Undo } from '../patch.js';
 import { PdWorld } from './pd-world.js';
 
@@ -86,30 +87,33 @@ describe('PD timestamps', () => {
     }
   });
 
-  it.each([1, 2, 3])('never repeat or go backwards, seed %i', async (seed) => {
-    const random = new Prng(seed);
-    const pd = new PdWorld(seed, 3, () => ({
-      wallOffsetMs: random.below(2000) - 1000,
-      driftPpm: random.below(200) - 100,
-    }));
-    await pd.start();
-    let isOver = false;
-    // These clients know one member and have a long timeout, so they would accept a response from a deposed leader.
-    const loyal = pd.addresses.map((address) => pd.client([address], 1500));
-    const clients = [pd.client(), pd.client(), ...loyal];
-    const asking = clients.map((client) => askOn(pd, client, random, () => isOver));
-    for (let i = 0; i < 25; i++) {
-      await pd.pass(200 + random.below(2000));
-      disturb(pd, random);
-    }
-    // Once the faults have ended, PD serves the clients again.
-    await pd.pass(5000);
-    isOver = true;
-    await pd.settled(Promise.all(asking));
-    expect(pd.judge.problem).toBe('');
-    for (const client of clients.slice(0, 2))
-      expect(await pd.settled(pd.ask(client))).toBeDefined();
-    expect(pd.judge.count).toBeGreaterThan(20_000);
-    expect(pd.term).toBeGreaterThan(5);
-  });
+  it.each(Array.from({ length: repetitions(1, 3) }, (_, i) => i + 1))(
+    'never repeat or go backwards, seed %i',
+    async (seed) => {
+      const random = new Prng(seed);
+      const pd = new PdWorld(seed, 3, () => ({
+        wallOffsetMs: random.below(2000) - 1000,
+        driftPpm: random.below(200) - 100,
+      }));
+      await pd.start();
+      let isOver = false;
+      // These clients know one member and have a long timeout, so they would accept a response from a deposed leader.
+      const loyal = pd.addresses.map((address) => pd.client([address], 1500));
+      const clients = [pd.client(), pd.client(), ...loyal];
+      const asking = clients.map((client) => askOn(pd, client, random, () => isOver));
+      for (let i = 0; i < 25; i++) {
+        await pd.pass(200 + random.below(2000));
+        disturb(pd, random);
+      }
+      // Once the faults have ended, PD serves the clients again.
+      await pd.pass(5000);
+      isOver = true;
+      await pd.settled(Promise.all(asking));
+      expect(pd.judge.problem).toBe('');
+      for (const client of clients.slice(0, 2))
+        expect(await pd.settled(pd.ask(client))).toBeDefined();
+      expect(pd.judge.count).toBeGreaterThan(20_000);
+      expect(pd.term).toBeGreaterThan(5);
+    },
+  );
 });

@@ -5,6 +5,7 @@ import { createSimEnv } from '../../src/sim/env/sim-env.js';
 import type { OpenedStore } from '../../src/raftstore/lifecycle/open-store.js';
 import type { Peer } from '../../src/raftstore/peer.js';
 import type { RpcResponse } from '../../src/rpc/messages/calls.js';
+import { repetitions } from '../depth.js';
 import { utf8 } from '../utf8.js';
 import { IDS, putCall, startGroup, StoreGroup, TICK_MS } from './store-group.js';
 
@@ -18,7 +19,7 @@ describe('a group of stores', () => {
 
   it('keeps acknowledged writes through repeated power losses of all stores', async () => {
     await using group = await startGroup(2);
-    for (let round = 1; round <= 8; round++) {
+    for (let round = 1; round <= repetitions(3, 8); round++) {
       for (let i = 0; i < 5; i++) await group.put(`k${i}`, `${round}.${i}`);
       for (const id of IDS) group.kill(id, round * 10 + id);
       await group.startAll(false);

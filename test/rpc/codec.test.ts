@@ -11,6 +11,7 @@ import { FrameReader } from '../../src/rpc/net/frame-reader.js';
 import { FrameWriter } from '../../src/rpc/net/frame-writer.js';
 import { readPeerMessage, writePeerMessage } from '../../src/rpc/messages/peer-codec.js';
 import { readRequest, writeRequest } from '../../src/rpc/messages/request-codec.js';
+import { repetitions, seeds } from '../depth.js';
 import { statusOf } from '../pd/reports.js';
 import { RandomMessages } from './random-messages.js';
 
@@ -98,7 +99,7 @@ function plain(value: unknown): unknown {
 
 describe('the message codec', () => {
   it('decodes what it encoded, however the stream is split', () => {
-    for (let seed = 1; seed <= 60; seed++) {
+    for (const seed of seeds(15, 60)) {
       const { bytes, expected } = drawn(seed, 40);
       const random = new Prng(seed);
       const cutMax = [1, 9, 300, 70_000, bytes.length][seed % 5] as number;
@@ -130,7 +131,7 @@ describe('the message codec', () => {
   });
 
   it('refuses every changed byte, and waits for the rest of a truncated frame', () => {
-    for (let seed = 1; seed <= 12; seed++) {
+    for (const seed of seeds(4, 12)) {
       const { bytes } = drawn(seed, 3);
       const step = Math.max(1, Math.floor(bytes.length / 3000));
       for (let at = 0; at < bytes.length; at += step) {
@@ -155,7 +156,8 @@ describe('the message codec', () => {
     const random = new Prng(7);
     let [refused, read] = [0, 0];
     const samples = Array.from({ length: 50 }, (_, seed) => drawn(seed, 1).bytes);
-    for (let round = 0; round < 20_000; round++) {
+    const rounds = repetitions(4000, 20_000);
+    for (let round = 0; round < rounds; round++) {
       const bytes = Buffer.from(samples[round % 50] as Buffer);
       for (let changes = 1 + random.below(4); changes > 0; changes--) {
         bytes[12 + random.below(bytes.length - 12)] = random.below(256);
@@ -170,8 +172,8 @@ describe('the message codec', () => {
       else read++;
       expect(process.memoryUsage().external - before).toBeLessThan(2 ** 22);
     }
-    expect(refused).toBeGreaterThan(2000);
-    expect(read).toBeGreaterThan(2000);
+    expect(refused).toBeGreaterThan(rounds / 10);
+    expect(read).toBeGreaterThan(rounds / 10);
   });
 
   it('borrows the chunks that contain no whole frame, and keeps no view of them', () => {

@@ -1,6 +1,7 @@
 import { expect, it } from 'vitest';
 import { Prng } from '../../src/base/prng.js';
 import { RegionMap, type RegionRange } from '../../src/rpc/region-map.js';
+import { seeds } from '../depth.js';
 
 const LAST = 26;
 const at = (place: number): Uint8Array | undefined =>
@@ -17,7 +18,7 @@ const piece = (regionId: number, rangeVersion: number, from: number, to: number)
 };
 
 it('RegionMap agrees with a list under random updates in any order', () => {
-  for (let seed = 1; seed <= 30; seed++) {
+  for (const seed of seeds(10, 30)) {
     const prng = new Prng(seed);
     const map = new RegionMap<Piece>((one) => one);
     let model: Piece[] = [];

@@ -9,6 +9,7 @@ import type { SimEnv } from '../../src/sim/env/sim-env.js';
 import { DbRows } from '../../src/transfer/rows/db-rows.js';
 import { importLines, type ImportOptions } from '../../src/transfer/import.js';
 import { encodeRow } from '../../src/transfer/lines/row-line.js';
+import { seeds } from '../depth.js';
 import { createDbEnv } from '../engine/db-fixture.js';
 import { rejectionOf } from '../outcomes.js';
 
@@ -399,7 +400,7 @@ describe('importLines', () => {
 
 describe('encodeRow', () => {
   it('gives of a scan what was imported, sorted by key, byte for byte', async () => {
-    for (const seed of [1, 2]) {
+    for (const seed of seeds(1, 2)) {
       const random = new Prng(seed);
       await using db = await openDb(createDbEnv(seed), '/db');
       const byKey = new Map<string, string>();

@@ -3,6 +3,7 @@ import { describe, expect, it } from 'vitest';
 import { crc32Of } from '../../src/base/bytes/crc32.js';
 import { Prng } from '../../src/base/prng.js';
 import { LineReader } from '../../src/transfer/lines/line-reader.js';
+import { seeds } from '../depth.js';
 
 interface Line {
   text: string;
@@ -32,7 +33,7 @@ function readAll(chunks: Iterable<Uint8Array>): Line[] {
 
 describe('LineReader', () => {
   it('gives lines, offsets and checksums, however the bytes are cut', () => {
-    for (const seed of [1, 2, 3, 4, 5]) {
+    for (const seed of seeds(3, 5)) {
       const random = new Prng(seed);
       const bytes = Uint8Array.from({ length: 500 }, () => (random.u32() % 9 === 0 ? 10 : 120));
       const expected: Line[] = [];

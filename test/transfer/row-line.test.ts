@@ -3,6 +3,7 @@ import { describe, expect, it } from 'vitest';
 import { MIB } from '../../src/base/limits.js';
 import { Prng } from '../../src/base/prng.js';
 import { encodeRow, parseRow, TRAILER } from '../../src/transfer/lines/row-line.js';
+import { seeds } from '../depth.js';
 
 const bytes = (text: string): Uint8Array => new TextEncoder().encode(text);
 
@@ -63,7 +64,7 @@ describe('parseRow', () => {
   );
 
   it('round-trips rows and lines with encodeRow', () => {
-    for (const seed of [1, 2, 3]) {
+    for (const seed of seeds(1, 3)) {
       const random = new Prng(seed);
       const some = (lengthMin: number): Uint8Array => {
         const isText = random.u32() % 2 === 0;

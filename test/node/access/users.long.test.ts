@@ -17,6 +17,7 @@ import { findEvidence } from '../../../src/raftstore/recovery/txn-evidence.js';
 import { timestampOf, wallMsOf } from '../../../src/base/time/timestamp.js';
 import type { Call } from '../../../src/rpc/messages/calls.js';
 import type { TransactionId } from '../../../src/rpc/messages/txn.js';
+import { repetitions } from '../../depth.js';
 import { passwordOf } from '../../auth/catalogs.js';
 import { temporaryDirectory } from '../../env/temp-directory.js';
 import { text } from '../../utf8.js';
@@ -404,7 +405,7 @@ describe('the catalog', () => {
     expect(world.catalogs.map(({ revision }) => revision)).toEqual(Array(4).fill(after.revision));
   });
 
-  it.each([1, 2, 3])(
+  it.each(Array.from({ length: repetitions(1, 3) }, (_, i) => i + 1))(
     'loses no acknowledged change of concurrent administrators while stores crash (seed %i)',
     async (seed) => {
       const [world, random] = [await started(seed), new Prng(seed)];

@@ -9,6 +9,7 @@ import {
   weightOf,
 } from '../../../src/pd/schedule/snapshot.js';
 import { schedule } from '../../../src/pd/schedule/schedule.js';
+import { repetitions } from '../../depth.js';
 import { runDataDriven } from '../../datadriven.js';
 import { operatorText, readDrawing, readMs, refusalText } from './drawing.js';
 
@@ -35,34 +36,40 @@ describe('schedule', () => {
     });
   });
 
-  it.each([1, 2, 3, 4, 5])('balances 200 regions on 5 stores, and then stops: seed %i', (seed) => {
-    const random = new Prng(seed);
-    const begun = randomView(random, 5, 200);
-    const { view, steps } = settle(begun);
-    for (const shares of [sizesOf(view), leadersOf(view)]) {
-      expect(Math.max(...shares) / Math.min(...shares)).toBeLessThanOrEqual(1.1);
-    }
-    // No region is moved twice.
-    const moved = steps
-      .filter(({ kind }) => kind === 'move')
-      .map(({ regionId, from }) => `${regionId} ${from}`);
-    expect(new Set(moved).size).toBe(moved.length);
-  });
+  it.each(Array.from({ length: repetitions(2, 5) }, (_, i) => i + 1))(
+    'balances 200 regions on 5 stores, and then stops: seed %i',
+    (seed) => {
+      const random = new Prng(seed);
+      const begun = randomView(random, 5, 200);
+      const { view, steps } = settle(begun);
+      for (const shares of [sizesOf(view), leadersOf(view)]) {
+        expect(Math.max(...shares) / Math.min(...shares)).toBeLessThanOrEqual(1.1);
+      }
+      // No region is moved twice.
+      const moved = steps
+        .filter(({ kind }) => kind === 'move')
+        .map(({ regionId, from }) => `${regionId} ${from}`);
+      expect(new Set(moved).size).toBe(moved.length);
+    },
+  );
 
-  it.each([1, 2, 3])('spreads the load of busy regions: seed %i', (seed) => {
-    const random = new Prng(seed);
-    const { view: still } = settle(randomView(random, 3, 100));
-    const regions = still.regions.map((region) => ({
-      ...region,
-      load: random.chance(1, 10) ? 2_000 + random.below(2_000) : random.below(50),
-    }));
-    const { view } = settle({ ...still, regions });
-    const loads = sharesOf(view, ({ leader, load }, id) => (leader === id ? load : 0));
-    // The loads of the stores differ by less than one busy region.
-    expect(Math.max(...loads) - Math.min(...loads)).toBeLessThan(2_500);
-    const leaders = leadersOf(view);
-    expect(Math.max(...leaders) - Math.min(...leaders)).toBeLessThanOrEqual(1);
-  });
+  it.each(Array.from({ length: repetitions(1, 3) }, (_, i) => i + 1))(
+    'spreads the load of busy regions: seed %i',
+    (seed) => {
+      const random = new Prng(seed);
+      const { view: still } = settle(randomView(random, 3, 100));
+      const regions = still.regions.map((region) => ({
+        ...region,
+        load: random.chance(1, 10) ? 2_000 + random.below(2_000) : random.below(50),
+      }));
+      const { view } = settle({ ...still, regions });
+      const loads = sharesOf(view, ({ leader, load }, id) => (leader === id ? load : 0));
+      // The loads of the stores differ by less than one busy region.
+      expect(Math.max(...loads) - Math.min(...loads)).toBeLessThan(2_500);
+      const leaders = leadersOf(view);
+      expect(Math.max(...leaders) - Math.min(...leaders)).toBeLessThanOrEqual(1);
+    },
+  );
 
   it('gives a new store its share, and empties one that is drained', () => {
     const { view: five } = settle(randomView(new Prng(7), 5, 60));

@@ -32,6 +32,7 @@ import {
   type RaftConfig,
   type RaftStorage,
 } from '../../../src/raft/core/index.js';
+import { seeds } from '../../depth.js';
 import { MemoryStorage } from '../harness/memory-storage.js';
 import { Cluster, newNode, RANDOM, type Member } from './cluster.js';
 
@@ -282,9 +283,7 @@ describe('options', () => {
 });
 
 describe('random messages', () => {
-  const SEEDS = [1, 2, 3, 4, 5, 6, 7, 8];
-
-  it.each(SEEDS)('never break a replica otherwise than by a typed error: seed %i', (seed) => {
+  it.each(seeds(3, 8))('never break a replica otherwise than by a typed error: seed %i', (seed) => {
     const random = new Prng(seed);
     const numbers = [0, 1, 2, 3, 4, 5, 9, -1, 1.5, Number.NaN, 2 ** 53, INDEX_MAX, TERM_MAX];
     const number = (): number => numbers[random.below(numbers.length)] as number;

@@ -27,14 +27,11 @@ import { MemoryStorage } from '../harness/memory-storage.js';
 import { JointConfig, MajorityConfig } from '../../../src/raft/core/quorum.js';
 import { ConfState, equalConfStates, Snapshot } from '../../../src/raft/core/state.js';
 import { ProgressTracker } from '../../../src/raft/core/tracker.js';
-
-const ROUNDS = 2000;
-const SEED = 7;
+import { seeds } from '../../depth.js';
 
 /** Runs with a fresh generator per round; a failure names the seed of its round. */
 function rounds(run: (random: Prng) => void): void {
-  for (let round = 0; round < ROUNDS; round++) {
-    const seed = SEED + round;
+  for (const seed of seeds(300, 2000)) {
     try {
       run(new Prng(seed));
     } catch (error) {

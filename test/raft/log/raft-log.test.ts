@@ -6,6 +6,7 @@ import type { MemFs } from '../../../src/sim/env/mem-fs.js';
 import type { LogPosition } from '../../../src/log/record-log.js';
 import { Entry, HardState } from '../../../src/raft/core/index.js';
 import { RaftLog } from '../../../src/raft/log/raft-log.js';
+import { seeds } from '../../depth.js';
 import { utf8 } from '../../utf8.js';
 
 const SMALL = { segmentBytes: 2000, cacheBytes: 1500 };
@@ -188,7 +189,7 @@ describe('RaftLog', () => {
   });
 
   it('matches a simple model across segments, copying, kills and power losses', async () => {
-    for (let seed = 1; seed <= 60; seed++) await runProgram(seed);
+    for (const seed of seeds(15, 60)) await runProgram(seed);
   });
 });
 

@@ -1,9 +1,11 @@
 import { describe, expect, it } from 'vitest';
+import { repetitions } from '../../depth.js';
 import { checkSeeds, coverageProblems, violationText } from './check-seeds.js';
 import { Counts } from './counts.js';
 import { runSteps, stepsOf } from './run-seed.js';
 
-const SEEDS = 150;
+/** The check of the coverage needs at least 50 seeds. */
+const SEEDS = repetitions(50, 150);
 const STEPS = 1000;
 
 describe('random groups of replicas', () => {

@@ -6,6 +6,7 @@ import type { Call, RpcResponse } from '../../../src/rpc/messages/calls.js';
 import type { NodeStatus } from '../../../src/rpc/messages/status.js';
 import type { RegionMeta } from '../../../src/raftstore/region/metadata.js';
 import type { OpenedStore } from '../../../src/raftstore/lifecycle/open-store.js';
+import { repetitions } from '../../depth.js';
 import { utf8 } from '../../utf8.js';
 import { addressOf, IDS, putCall, startGroup, type StoreGroup } from '../store-group.js';
 
@@ -53,7 +54,7 @@ function valueAt(group: StoreGroup, storeId: number, key: string): string | unde
 
 describe('the replicas of a region', () => {
   it('can include a new replica on a store that lost its disk, which votes once it has caught up', async () => {
-    for (const seed of [1, 2, 3, 4]) {
+    for (let seed = 1; seed <= repetitions(1, 4); seed++) {
       await using group = await startGroup(seed, {
         limits: { keptBytes: 2000, keptBytesMax: 4000 },
       });
@@ -160,7 +161,7 @@ describe('the replicas of a region', () => {
   });
 
   it('add a store again under a new peer id each time, without a restart and under load', async () => {
-    for (const seed of [21, 22, 23]) {
+    for (let seed = 21; seed <= 20 + repetitions(1, 3); seed++) {
       await using group = await startGroup(seed);
       await group.put('a', '1');
       const leader = group.leader()?.store.options.storeId;
@@ -189,7 +190,7 @@ describe('the replicas of a region', () => {
   });
 
   it('add an unknown store, which remembers its cluster from then on', async () => {
-    for (const seed of [31, 32, 33]) {
+    for (let seed = 31; seed <= 30 + repetitions(1, 3); seed++) {
       await using group = await startGroup(seed);
       await group.put('a', '1');
       await group.join(4);
@@ -225,7 +226,7 @@ describe('the replicas of a region', () => {
   });
 
   it('inform a replica that was removed while it was down or partitioned, and it remembers the removal', async () => {
-    for (const seed of [41, 42, 43]) {
+    for (let seed = 41; seed <= 40 + repetitions(2, 3); seed++) {
       await using group = await startGroup(seed);
       await group.put('a', '1');
       const leader = group.leader()?.store.options.storeId as number;
@@ -255,7 +256,7 @@ describe('the replicas of a region', () => {
   });
 
   it('are swapped atomically, even if a store dies meanwhile or the leader is the one replaced', async () => {
-    for (const seed of [51, 52, 53, 54, 55, 56]) {
+    for (let seed = 51; seed <= 50 + repetitions(2, 6); seed++) {
       await using group = await startGroup(seed);
       await group.put('a', '1');
       await group.join(4);

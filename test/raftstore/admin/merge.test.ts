@@ -5,6 +5,7 @@ import { decodeStoreRow, regionKey, STORE_KEY } from '../../../src/raftstore/reg
 import { problemOf } from '../../../src/raftstore/status/store-status.js';
 import type { OpenedStore } from '../../../src/raftstore/lifecycle/open-store.js';
 import type { Call, RequestId, RpcResponse } from '../../../src/rpc/messages/calls.js';
+import { repetitions } from '../../depth.js';
 import { utf8 } from '../../utf8.js';
 import { IDS, putCall } from '../store-group.js';
 import { TwoRegions } from '../two-regions.js';
@@ -204,7 +205,7 @@ describe('a region that merges into its neighbour', () => {
     expect(await two.write('z', '2')).toBe('done');
   });
 
-  it.each([1, 2, 3, 4, 5, 6, 7, 8])(
+  it.each(Array.from({ length: repetitions(2, 8) }, (_, i) => i + 1))(
     'reaches the same outcome on all stores, whichever store dies meanwhile, seed %i',
     async (seed) => {
       await using two = await new TwoRegions(100 + seed).start();

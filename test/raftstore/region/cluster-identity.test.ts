@@ -1,9 +1,10 @@
 import { expect, it } from 'vitest';
 import { createSimEnv } from '../../../src/sim/env/sim-env.js';
 import { nextAgreementStep } from '../../../src/raftstore/region/cluster-identity.js';
+import { seeds } from '../../depth.js';
 
 it('all members decide on one identity, however their messages are delayed or repeated', () => {
-  for (let seed = 1; seed <= 300; seed++) {
+  for (const seed of seeds(100, 300)) {
     const { random } = createSimEnv(seed);
     const pick = <T>(list: readonly T[]): T => list[random.u32() % list.length]!;
     const members = Array.from({ length: 2 + (seed % 4) }, () => ({

@@ -4,6 +4,7 @@ import { IoError } from '../../../src/base/errors.js';
 import { FAMILY_DEFAULT } from '../../../src/engine/key.js';
 import type { ClusterDb } from '../../../src/engine/region/cluster-db.js';
 import { problemOf } from '../../../src/raftstore/status/store-status.js';
+import { repetitions } from '../../depth.js';
 import { utf8 } from '../../utf8.js';
 import { IDS, startGroup, type StoreGroup } from '../store-group.js';
 
@@ -136,10 +137,11 @@ describe('a replica that lags behind the truncated log', () => {
   });
 
   it('restarts the transfer if the sender or the receiver dies', async () => {
-    for (let seed = 2; seed < 10; seed++) {
+    for (let seed = 2; seed < 2 + repetitions(2, 8); seed++) {
       const { group, behind } = await followerBehind(seed);
       group.cutOff.clear();
-      for (let i = 0; i < seed; i++) await group.pass(10 * seed);
+      const steps = 2 + ((seed - 2) % 8);
+      for (let i = 0; i < steps; i++) await group.pass(10 * steps);
       const victim = seed % 2 === 0 ? behind : (group.leader()?.store.options.storeId ?? behind);
       group.kill(victim, seed);
       await group.start(victim);

@@ -22,6 +22,7 @@ import { ClusterSurveyor } from '../../../../src/diagnose/cluster-surveyor.js';
 import { reachCluster } from '../../../../src/client/reach-cluster.js';
 import { ClusterBackend } from '../../../../src/redis/backend/cluster/cluster-backend.js';
 import { recoverAndMark } from '../../../../src/transfer/defined/mark-recovered.js';
+import { seeds } from '../../../depth.js';
 import { defineUsers, EMAIL, putUsers } from '../../../indexes/fixture.js';
 import { run as runRedis } from '../../../redis/keyspace/keyspace-fixture.js';
 
@@ -400,6 +401,6 @@ it('does not overlook a silent survivor that no other store mentions', async () 
   });
 });
 
-it.each([1, 2])('passes seed %i of the scenario', async (seed) => {
+it.each(seeds(1, 2))('passes seed %i of the scenario', async (seed) => {
   expect((await runSeed(RECOVER, seed, OPTIONS)).violation?.message).toBeUndefined();
 });
