@@ -17,7 +17,7 @@ import {
   readContent,
   readContentAsync,
 } from './history.js';
-import { sampler, TIMEOUT_MS } from './sampler.js';
+import { sampler } from './sampler.js';
 import { abandon, openOn, WORKDIR } from './simulation.js';
 
 type Verdict = 'right' | 'refused' | 'tail lost';
@@ -105,27 +105,23 @@ describe.each(['closed', 'killed', 'powered off'] as const)('a workdir that was 
     abandon(opened);
   });
 
-  it(
-    'returns the right content or an error, however it is corrupted',
-    async () => {
-      const workdir = await smallWorkdir(ending);
-      const { history } = workdir;
-      expect(await judge(workdir.fs.clone(), workdir, ending)).toBe('right');
-      const isChosen = sampler(stride(300, 60), SEED);
-      const wrong: string[] = [];
-      const verdicts = { right: 0, refused: 0, 'tail lost': 0 };
-      for (const damage of damages(workdir.fs)) {
-        if (!isChosen(damage.what) && !damage.what.endsWith('gone')) continue;
-        try {
-          verdicts[await judgeDamage(workdir, damage, ending)]++;
-        } catch (error) {
-          wrong.push(error instanceof Error ? error.message : String(error));
-        }
+  it('returns the right content or an error, however it is corrupted', async () => {
+    const workdir = await smallWorkdir(ending);
+    const { history } = workdir;
+    expect(await judge(workdir.fs.clone(), workdir, ending)).toBe('right');
+    const isChosen = sampler(stride(300, 60), SEED);
+    const wrong: string[] = [];
+    const verdicts = { right: 0, refused: 0, 'tail lost': 0 };
+    for (const damage of damages(workdir.fs)) {
+      if (!isChosen(damage.what) && !damage.what.endsWith('gone')) continue;
+      try {
+        verdicts[await judgeDamage(workdir, damage, ending)]++;
+      } catch (error) {
+        wrong.push(error instanceof Error ? error.message : String(error));
       }
-      expect(wrong.slice(0, 20), `${wrong.length} of them`).toEqual([]);
-      expect(verdicts.refused).toBeGreaterThan(verdicts['tail lost']);
-      expect(history.issued).toBeGreaterThan(20);
-    },
-    TIMEOUT_MS,
-  );
+    }
+    expect(wrong.slice(0, 20), `${wrong.length} of them`).toEqual([]);
+    expect(verdicts.refused).toBeGreaterThan(verdicts['tail lost']);
+    expect(history.issued).toBeGreaterThan(20);
+  });
 });

@@ -16,7 +16,7 @@ import { repetitions, SEED, stride } from '../depth.js';
 import { CrashChecker } from './crash-check.js';
 import { History } from './history.js';
 import { fewOperations } from './reorderings.js';
-import { sampler, TIMEOUT_MS } from './sampler.js';
+import { sampler } from './sampler.js';
 import { openOn, SMALL } from './simulation.js';
 import { type Host, referenceSteps, ROUNDS_LONG, ROUNDS_SHORT, runSteps } from './workload.js';
 
@@ -89,66 +89,54 @@ describe('the reference workload', () => {
 describe.each(['os', 'disk'] as const)(
   'a crash before every operation, durability %s',
   (durability) => {
-    it(
-      'keeps all acknowledged writes after a kill',
-      async () => {
-        const run = await runReference(durability, 0, (fs, history, checker, what) => {
-          checker.add(fs.killClone(), history.promisedAfterKill(), `kill ${what}`);
-        });
-        expect(run.operations.length).toBeGreaterThan(OPERATIONS_MIN);
-        expect(run.checker.checked).toBeGreaterThan(OPERATIONS_MIN / 2 / PARTS / STRIDE);
-      },
-      TIMEOUT_MS,
-    );
+    it('keeps all acknowledged writes after a kill', async () => {
+      const run = await runReference(durability, 0, (fs, history, checker, what) => {
+        checker.add(fs.killClone(), history.promisedAfterKill(), `kill ${what}`);
+      });
+      expect(run.operations.length).toBeGreaterThan(OPERATIONS_MIN);
+      expect(run.checker.checked).toBeGreaterThan(OPERATIONS_MIN / 2 / PARTS / STRIDE);
+    });
 
-    it(
-      'keeps all durable writes after a power loss',
-      async () => {
-        const random = new Prng(SEED);
-        let checks = 0;
-        let samples = 0;
-        const run = await runReference(durability, 1, (fs, history, checker, what) => {
-          const promised = history.promisedAfterPowerLoss();
-          const cut = (policy: Parameters<MemFs['crashClone']>[0], how: string): void => {
-            checks++;
-            checker.add(fs.crashClone(policy), promised, `power cut ${how} ${what}`);
-          };
-          cut(LOSE_UNSYNCED, 'loses all');
-          cut(KEEP_UNSYNCED, 'keeps all');
-          for (let i = 0; i < (IS_EXHAUSTIVE ? 6 : 1); i++) {
-            const seed = random.u32();
-            cut({ seed, tearPercent: random.below(2) * 30 }, `seed ${seed}`);
-          }
-          if (random.chance(1, stride(8, 8))) {
-            const { isComplete } = fewOperations(fs, random, IS_EXHAUSTIVE ? Infinity : 3, cut);
-            if (!isComplete) samples++;
-          }
-        });
-        expect(checks).toBeGreaterThan(CUTS_MIN);
-        expect(run.checker.checked).toBeGreaterThan(CHECKED_MIN);
-        if (IS_EXHAUSTIVE) expect(samples, 'operations where not every order was tried').toBe(0);
-      },
-      TIMEOUT_MS,
-    );
-
-    it(
-      'keeps all durable writes if only the disk loses power and the machine keeps running',
-      async () => {
-        const random = new Prng(SEED);
-        const run = await runReference(durability, 2, (fs, history, checker, what) => {
-          const promised = history.promisedAfterPowerLoss();
-          const image = (policy: Parameters<MemFs['crashClone']>[0], how: string): void => {
-            checker.add(fs.imageClone(policy), promised, `image that ${how} ${what}`);
-          };
-          image(LOSE_UNSYNCED, 'loses all');
+    it('keeps all durable writes after a power loss', async () => {
+      const random = new Prng(SEED);
+      let checks = 0;
+      let samples = 0;
+      const run = await runReference(durability, 1, (fs, history, checker, what) => {
+        const promised = history.promisedAfterPowerLoss();
+        const cut = (policy: Parameters<MemFs['crashClone']>[0], how: string): void => {
+          checks++;
+          checker.add(fs.crashClone(policy), promised, `power cut ${how} ${what}`);
+        };
+        cut(LOSE_UNSYNCED, 'loses all');
+        cut(KEEP_UNSYNCED, 'keeps all');
+        for (let i = 0; i < (IS_EXHAUSTIVE ? 6 : 1); i++) {
           const seed = random.u32();
-          image({ seed }, `has of seed ${seed}`);
-          if (random.chance(1, stride(16, 16)))
-            fewOperations(fs, random, IS_EXHAUSTIVE ? Infinity : 2, image);
-        });
-        expect(run.checker.checked).toBeGreaterThan(CHECKED_MIN);
-      },
-      TIMEOUT_MS,
-    );
+          cut({ seed, tearPercent: random.below(2) * 30 }, `seed ${seed}`);
+        }
+        if (random.chance(1, stride(8, 8))) {
+          const { isComplete } = fewOperations(fs, random, IS_EXHAUSTIVE ? Infinity : 3, cut);
+          if (!isComplete) samples++;
+        }
+      });
+      expect(checks).toBeGreaterThan(CUTS_MIN);
+      expect(run.checker.checked).toBeGreaterThan(CHECKED_MIN);
+      if (IS_EXHAUSTIVE) expect(samples, 'operations where not every order was tried').toBe(0);
+    });
+
+    it('keeps all durable writes if only the disk loses power and the machine keeps running', async () => {
+      const random = new Prng(SEED);
+      const run = await runReference(durability, 2, (fs, history, checker, what) => {
+        const promised = history.promisedAfterPowerLoss();
+        const image = (policy: Parameters<MemFs['crashClone']>[0], how: string): void => {
+          checker.add(fs.imageClone(policy), promised, `image that ${how} ${what}`);
+        };
+        image(LOSE_UNSYNCED, 'loses all');
+        const seed = random.u32();
+        image({ seed }, `has of seed ${seed}`);
+        if (random.chance(1, stride(16, 16)))
+          fewOperations(fs, random, IS_EXHAUSTIVE ? Infinity : 2, image);
+      });
+      expect(run.checker.checked).toBeGreaterThan(CHECKED_MIN);
+    });
   },
 );

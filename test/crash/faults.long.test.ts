@@ -13,7 +13,7 @@ import { stride } from '../depth.js';
 import { checkCrashed } from './crash-check.js';
 import { History, namesFile, readContent } from './history.js';
 import { patiently } from './patience.js';
-import { sampler, TIMEOUT_MS } from './sampler.js';
+import { sampler } from './sampler.js';
 import { abandon, type Opened, openOn, SMALL, WORKDIR } from './simulation.js';
 import { faultSteps, type Host, runSteps } from './workload.js';
 
@@ -119,60 +119,49 @@ async function checkOutcome(outcome: Outcome, durability: Durability): Promise<v
 }
 
 describe.each(['os', 'disk'] as const)('durability %s', (durability) => {
-  it.each(['EIO', 'ENOSPC'])(
-    'any single modification of the disk fails with %s',
-    async (errno) => {
-      const clean = await runWithFault(durability, undefined);
-      expect(clean.errors).toEqual([]);
-      const total = clean.last - clean.first;
-      expect(total).toBeGreaterThan(150);
-      const random = new Prng(durability.length * 100 + errno.length);
-      const struck = new Set<string>();
-      const isChosen = sampler(stride(24, 9), random.u32());
-      for (const { index, op } of clean.fs.operations()) {
-        const nth = index - clean.first;
-        if (nth < 1 || nth > total || !isChosen(op)) continue;
-        const applied = random.chance(1, 2);
-        const what = `operation ${nth}, ${applied ? 'applied' : 'not applied'}`;
-        try {
-          const outcome = await runWithFault(durability, { nth, errno, applied });
-          await checkOutcome(outcome, durability);
-          const operation = outcome.fs.operations().find((one) => one.index === index);
-          if (operation !== undefined) struck.add(operation.op);
-        } catch (error) {
-          throw new Error(`${what}: ${error instanceof Error ? error.message : String(error)}`, {
-            cause: error,
-          });
-        }
+  it.each(['EIO', 'ENOSPC'])('any single modification of the disk fails with %s', async (errno) => {
+    const clean = await runWithFault(durability, undefined);
+    expect(clean.errors).toEqual([]);
+    const total = clean.last - clean.first;
+    expect(total).toBeGreaterThan(150);
+    const random = new Prng(durability.length * 100 + errno.length);
+    const struck = new Set<string>();
+    const isChosen = sampler(stride(24, 9), random.u32());
+    for (const { index, op } of clean.fs.operations()) {
+      const nth = index - clean.first;
+      if (nth < 1 || nth > total || !isChosen(op)) continue;
+      const applied = random.chance(1, 2);
+      const what = `operation ${nth}, ${applied ? 'applied' : 'not applied'}`;
+      try {
+        const outcome = await runWithFault(durability, { nth, errno, applied });
+        await checkOutcome(outcome, durability);
+        const operation = outcome.fs.operations().find((one) => one.index === index);
+        if (operation !== undefined) struck.add(operation.op);
+      } catch (error) {
+        throw new Error(`${what}: ${error instanceof Error ? error.message : String(error)}`, {
+          cause: error,
+        });
       }
-      expect(struck.size).toBeGreaterThan(3);
-    },
-    TIMEOUT_MS,
-  );
+    }
+    expect(struck.size).toBeGreaterThan(3);
+  });
 
-  it(
-    'any one read or open fails with EIO',
-    async () => {
-      const reading = ['open', 'read', 'list', 'stat'] as const;
-      const isChosen = sampler(stride(35, 6), durability.length);
-      for (let nth = 1; ; nth++) {
-        if (!isChosen()) continue;
-        const outcome = await runWithFault(durability, { op: reading, nth, errno: 'EIO' });
-        try {
-          await checkOutcome(outcome, durability);
-        } catch (error) {
-          throw new Error(
-            `read ${nth}: ${error instanceof Error ? error.message : String(error)}`,
-            {
-              cause: error,
-            },
-          );
-        }
-        if (outcome.errors.length === 0 && nth > 600) break;
+  it('any one read or open fails with EIO', async () => {
+    const reading = ['open', 'read', 'list', 'stat'] as const;
+    const isChosen = sampler(stride(35, 6), durability.length);
+    for (let nth = 1; ; nth++) {
+      if (!isChosen()) continue;
+      const outcome = await runWithFault(durability, { op: reading, nth, errno: 'EIO' });
+      try {
+        await checkOutcome(outcome, durability);
+      } catch (error) {
+        throw new Error(`read ${nth}: ${error instanceof Error ? error.message : String(error)}`, {
+          cause: error,
+        });
       }
-    },
-    TIMEOUT_MS,
-  );
+      if (outcome.errors.length === 0 && nth > 600) break;
+    }
+  });
 });
 
 describe('a full disk', () => {

@@ -1,9 +1,5 @@
 /** Chooses the cases of an exhaustive test that a shorter run tries. */
 import { Prng } from '../../src/base/prng.js';
-import { IS_FULL } from '../depth.js';
-
-/** A test that tries all its cases may take hours. */
-export const TIMEOUT_MS = IS_FULL ? 7_200_000 : 300_000;
 
 /**
  * Returns a function that accepts the first case of each kind, and then one in `stride` on average. Cases are of one kind if their

@@ -160,21 +160,17 @@ async function runSeed(seed: number): Promise<void> {
 }
 
 describe('everything in flight', () => {
-  it(
-    'keeps its guarantees across crashes',
-    async () => {
-      const failures: string[] = [];
-      for (const seed of SEEDS) {
-        try {
-          await runSeed(seed);
-        } catch (error) {
-          failures.push(error instanceof Error ? error.message : String(error));
-          if (IS_REPLAY) throw error;
-          if (failures.length >= 8) break;
-        }
+  it('keeps its guarantees across crashes', async () => {
+    const failures: string[] = [];
+    for (const seed of SEEDS) {
+      try {
+        await runSeed(seed);
+      } catch (error) {
+        failures.push(error instanceof Error ? error.message : String(error));
+        if (IS_REPLAY) throw error;
+        if (failures.length >= 8) break;
       }
-      expect(failures).toEqual([]);
-    },
-    60_000 + SEEDS.length * 2000,
-  );
+    }
+    expect(failures).toEqual([]);
+  });
 });

@@ -103,11 +103,7 @@ async function runSeed(seed: number): Promise<void> {
 }
 
 describe('a follower with a flaky disk', () => {
-  it(
-    'shows consistent states of the database that never go backwards',
-    async () => {
-      for (const seed of SEEDS) await runSeed(seed);
-    },
-    60_000 + SEEDS.length * 1000,
-  );
+  it('shows consistent states of the database that never go backwards', async () => {
+    for (const seed of SEEDS) await runSeed(seed);
+  });
 });

@@ -156,11 +156,7 @@ async function runSeed(seed: number): Promise<void> {
 }
 
 describe('random workloads', () => {
-  it(
-    'keep their promises over crashes and restarts',
-    async () => {
-      for (const seed of SEEDS) await runSeed(seed);
-    },
-    60_000 + SEEDS.length * 1000,
-  );
+  it('keep their promises over crashes and restarts', async () => {
+    for (const seed of SEEDS) await runSeed(seed);
+  });
 });

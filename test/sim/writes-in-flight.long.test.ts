@@ -141,11 +141,7 @@ async function runSeed(seed: number): Promise<void> {
 }
 
 describe('writes in flight', () => {
-  it(
-    'keep their guarantees across a crash',
-    async () => {
-      for (const seed of SEEDS) await runSeed(seed);
-    },
-    60_000 + SEEDS.length * 1000,
-  );
+  it('keep their guarantees across a crash', async () => {
+    for (const seed of SEEDS) await runSeed(seed);
+  });
 });

@@ -151,13 +151,9 @@ async function runSeed(seed: number): Promise<number> {
 }
 
 describe('a bank', () => {
-  it(
-    'keeps its total, its receipts and all acknowledged transfers through kills and power losses',
-    async () => {
-      let promised = 0;
-      for (const seed of SEEDS) promised += await runSeed(seed);
-      if (!IS_REPLAY) expect(promised).toBeGreaterThan(10 * SEEDS.length);
-    },
-    60_000 + SEEDS.length * 1000,
-  );
+  it('keeps its total, its receipts and all acknowledged transfers through kills and power losses', async () => {
+    let promised = 0;
+    for (const seed of SEEDS) promised += await runSeed(seed);
+    if (!IS_REPLAY) expect(promised).toBeGreaterThan(10 * SEEDS.length);
+  });
 });

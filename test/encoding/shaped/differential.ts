@@ -1,7 +1,7 @@
 /**
  * Compares the shaped decoders with the general ones on random rows, and on damaged copies of them. For a long run:
  *
- *   NOKV_SHAPED_ROWS=2000000 npx vitest run test/encoding/shaped/differential.long.test.ts
+ *   TEST_DEPTH=100 npx vitest run test/encoding/shaped/differential.long.test.ts
  */
 import { deepStrictEqual } from 'node:assert';
 import { Prng } from '../../../src/base/prng.js';

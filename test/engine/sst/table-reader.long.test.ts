@@ -251,7 +251,7 @@ describe('TableReader.get', () => {
         expectSame(entryAt(cursor), entries[i] as ModelEntry);
       expect(reader.verify()).toEqual([]);
     }
-  }, 60_000);
+  });
 
   it('does not read a block for a key that the filter excludes', () => {
     const entries = randomEntries(new Prng(4), 300, 1, 100);

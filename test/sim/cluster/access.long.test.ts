@@ -13,31 +13,27 @@ const SETTINGS = {
   stormMs: 20_000,
 };
 
-it('enforces revocations and rotates the secret under faults', { timeout: 600_000 }, async () => {
+it('enforces revocations and rotates the secret under faults', async () => {
   const { failure, counts } = await runSeeds(SETTINGS);
   expect(failure).toBeUndefined();
   expect(counts.revocations).toBeGreaterThan(1.5 * SETTINGS.seeds);
   expect(counts.transfers).toBeGreaterThan(1.5 * SETTINGS.seeds);
 });
 
-it(
-  'finds a node that confirms a revocation before it enforces it',
-  { timeout: 600_000 },
-  async () => {
-    const undo = patch(
-      CatalogCopy.prototype,
-      'adopt',
-      (adopt) =>
-        function (this: CatalogCopy, offered) {
-          const isRevocation = /remove|revoke|replace/.test(
-            Buffer.from(offered.bytes).toString('latin1', 0, 16),
-          );
-          return isRevocation ? Promise.resolve() : adopt.call(this, offered);
-        },
-    );
-    onTestFinished(undo);
-    expect((await runSeeds({ ...SETTINGS, seeds: 2 })).failure).toMatchObject({
-      promise: 'access',
-    });
-  },
-);
+it('finds a node that confirms a revocation before it enforces it', async () => {
+  const undo = patch(
+    CatalogCopy.prototype,
+    'adopt',
+    (adopt) =>
+      function (this: CatalogCopy, offered) {
+        const isRevocation = /remove|revoke|replace/.test(
+          Buffer.from(offered.bytes).toString('latin1', 0, 16),
+        );
+        return isRevocation ? Promise.resolve() : adopt.call(this, offered);
+      },
+  );
+  onTestFinished(undo);
+  expect((await runSeeds({ ...SETTINGS, seeds: 2 })).failure).toMatchObject({
+    promise: 'access',
+  });
+});

@@ -49,7 +49,7 @@ function spyOn(prototype: object, key: string | symbol, name: string, unused: Se
   return () => Object.defineProperty(prototype, key, original);
 }
 
-it('has a workload for every public call of the client', { timeout: 300_000 }, async () => {
+it('has a workload for every public call of the client', async () => {
   const unused = new Set<string>();
   const undos = CLASSES.flatMap(({ name, prototype }) =>
     Reflect.ownKeys(prototype)

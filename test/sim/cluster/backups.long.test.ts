@@ -4,7 +4,7 @@ import { runSeeds } from '../../../src/sim/run-seeds.js';
 import { EMBEDDED_BACKUP } from '../../../src/sim/scenarios/backup/embedded/embedded-backup.js';
 import { repetitions } from '../../depth.js';
 
-it('restores backups and points in time exactly', { timeout: 600_000 }, async () => {
+it('restores backups and points in time exactly', async () => {
   const settings = {
     scenario: 'backup',
     seed: 1,
@@ -18,7 +18,7 @@ it('restores backups and points in time exactly', { timeout: 600_000 }, async ()
   expect(counts.restores).toBeGreaterThanOrEqual(4 * settings.seeds);
 });
 
-it('restores one history of a cluster that was rolled back', { timeout: 600_000 }, async () => {
+it('restores one history of a cluster that was rolled back', async () => {
   const settings = {
     scenario: 'rollback',
     seed: 1,
@@ -32,20 +32,16 @@ it('restores one history of a cluster that was rolled back', { timeout: 600_000 
   expect(counts.clones).toBeGreaterThan(0);
 });
 
-it(
-  'restores an embedded database after pauses, ingests and a migration',
-  { timeout: 600_000 },
-  async () => {
-    const settings = {
-      scenario: 'embedded-backup',
-      seed: 1,
-      seeds: repetitions(1, 4),
-      faults: FAULT_KINDS,
-      stormMs: 20_000,
-    };
-    const { failure, counts, hash } = await runSeeds(settings);
-    expect(failure).toBeUndefined();
-    expect(EMBEDDED_BACKUP.mustCount?.filter((name) => counts[name] === 0)).toEqual([]);
-    expect((await runSeeds({ ...settings, seed: settings.seeds, seeds: 1 })).hash).toBe(hash);
-  },
-);
+it('restores an embedded database after pauses, ingests and a migration', async () => {
+  const settings = {
+    scenario: 'embedded-backup',
+    seed: 1,
+    seeds: repetitions(1, 4),
+    faults: FAULT_KINDS,
+    stormMs: 20_000,
+  };
+  const { failure, counts, hash } = await runSeeds(settings);
+  expect(failure).toBeUndefined();
+  expect(EMBEDDED_BACKUP.mustCount?.filter((name) => counts[name] === 0)).toEqual([]);
+  expect((await runSeeds({ ...settings, seed: settings.seeds, seeds: 1 })).hash).toBe(hash);
+});

@@ -13,10 +13,7 @@ const ALL = { faults: FAULT_KINDS, stormMs: 20_000 };
 /** The search ends at the first seed that finds the bug. The rarest bug shows in one of twenty seeds. */
 const SEEDS_FOR_A_BUG = 60;
 
-/** Each seed takes about a second of CPU time, and the machine may be busy. */
-const TIMEOUT = { timeout: 300_000 };
-
-describe('a simulated cluster of stores', TIMEOUT, () => {
+describe('a simulated cluster of stores', () => {
   it('repeats itself event by event from the same seed, and differs from another one', async () => {
     const [hashes, sum] = [new Set<string>(), new Counts()];
     const options = IS_FULL ? ALL : { ...ALL, stormMs: 5000 };

@@ -14,7 +14,7 @@ const SEEDS = Array.from({ length: repetitions(6, 14) }, (_, i) => i + 1).filter
 
 const drill = (seed: number): Promise<void> => runMembershipDrill(new World(seed), FAULT_KINDS);
 
-describe('a membership drill', { timeout: 120_000 }, () => {
+describe('a membership drill', () => {
   it.each(SEEDS)('passes with seed %d', async (seed) => {
     await expect(drill(seed)).resolves.toBeUndefined();
   });
