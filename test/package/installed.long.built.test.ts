@@ -2,8 +2,9 @@
 import { existsSync, readdirSync, readFileSync, renameSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { describe, expect, it } from 'vitest';
-import { ROOT, runNode } from '../cli/spawn.js';
-import { Project } from './project.js';
+import { outputOf, ROOT, runAsync, runNode } from '../cli/spawn.js';
+import { V8_FLAGS } from '../v8-flags.js';
+import { packedFiles, Project } from './project.js';
 import { RELEASED_PROGRAM } from './released-program.js';
 import { TYPED_PROGRAM } from './typed-program.js';
 
@@ -15,6 +16,10 @@ interface Manifest {
 /** The export targets by entry point, and then by condition. */
 interface Targets {
   readonly [name: string]: string | Targets;
+}
+
+interface Packed {
+  readonly files: readonly { readonly path: string }[];
 }
 
 const pathsOf = (target: string | Targets): string[] =>
@@ -43,6 +48,17 @@ describe('package.json', () => {
 });
 
 describe('the package', () => {
+  it('has the same files in these tests as npm packs', async () => {
+    const run = await runAsync(
+      'npm',
+      ['pack', '--dry-run', '--json', '--ignore-scripts'],
+      {},
+      ROOT,
+    );
+    const [packed] = Object.values(JSON.parse(outputOf(run)) as Record<string, Packed>);
+    expect(packedFiles().sort()).toEqual(packed?.files.map(({ path }) => path).sort());
+  });
+
   it('has exactly the source maps that its code names, and each contains its sources', () => {
     const files = readdirSync(project.installed, { recursive: true, encoding: 'utf8' });
     const textOf = (name: string): string => readFileSync(join(project.installed, name), 'utf8');
@@ -168,7 +184,12 @@ describe('types', () => {
     const modules = ['module.mts', 'common.cts', 'entries.mts', 'typed.mts', 'released.mts'];
     const files = ['globals.d.ts', ...modules, ...required];
     const config = project.write('tsconfig.json', JSON.stringify({ compilerOptions, files }));
-    const run = runNode([join(ROOT, 'node_modules', compiler, 'bin/tsc'), '-p', config]);
+    const run = runNode([
+      ...V8_FLAGS,
+      join(ROOT, 'node_modules', compiler, 'bin/tsc'),
+      '-p',
+      config,
+    ]);
     expect(run).toEqual({ status: 0, stdout: '', stderr: '' });
   });
 });

@@ -2,15 +2,10 @@
  * A project outside the checkout that has nokv installed: the files that npm would pack, and no other package. Node's
  * NODE_PATH and the folders above lead to none, either.
  */
-import { spawnSync } from 'node:child_process';
-import { cpSync, writeFileSync } from 'node:fs';
+import { cpSync, readdirSync, readFileSync, statSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { cleanEnv, ROOT, type Run, runNode } from '../cli/spawn.js';
+import { ROOT, type Run, runNode } from '../cli/spawn.js';
 import { suiteDirectory } from '../env/temp-directory.js';
-
-interface Packed {
-  readonly files: readonly { readonly path: string }[];
-}
 
 export class Project {
   readonly path: string;
@@ -38,11 +33,26 @@ export class Project {
   }
 }
 
-/** Returns the files that `npm pack` would include. The build must already exist. */
-function packedFiles(): string[] {
-  const args = ['pack', '--dry-run', '--json', '--ignore-scripts'];
-  const { stdout } = spawnSync('npm', args, { cwd: ROOT, encoding: 'utf8', env: cleanEnv() });
-  const [packed] = Object.values(JSON.parse(stdout) as Record<string, Packed>);
-  if (packed === undefined) throw new Error('npm pack lists no package');
-  return packed.files.map((file) => file.path);
+/** npm packs these files although `files` of package.json does not list them. */
+const ALWAYS_PACKED = ['LICENSE', 'README.md', 'package.json'];
+
+/**
+ * Returns the files that `npm pack` would include. The build must already exist. Even a dry run of npm compresses the package, which takes
+ * seconds, so only installed.long.built.test.ts runs npm, and compares the two lists.
+ */
+export function packedFiles(): string[] {
+  const { files } = JSON.parse(readFileSync(join(ROOT, 'package.json'), 'utf8')) as {
+    files: string[];
+  };
+  return [...new Set([...ALWAYS_PACKED, ...files.flatMap(filesMatching)])];
+}
+
+/** Expands the path of a file or a directory, or a pattern that selects the files of a directory by their ending. */
+function filesMatching(pattern: string): string[] {
+  const [path = '', ending = ''] = pattern.slice(1).split(/(?:\/\*+)+/);
+  if (statSync(join(ROOT, path)).isFile()) return [path];
+  const recursive = ending === '' || pattern.includes('**');
+  return readdirSync(join(ROOT, path), { recursive, encoding: 'utf8' })
+    .map((name) => join(path, name))
+    .filter((file) => file.endsWith(ending) && statSync(join(ROOT, file)).isFile());
 }
