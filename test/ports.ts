@@ -1,13 +1,35 @@
 /** Ports for the servers of a test file. The drivers, which run without vitest, import port-blocks.ts directly. */
-import { beforeAll, vi } from 'vitest';
+import { join } from 'node:path';
+import { afterAll, beforeAll, vi } from 'vitest';
 import { FIRST_PORT, reserve } from './port-blocks.js';
 
 export { freePort, freePorts } from './port-blocks.js';
 
-/** For a test file whose clusters choose their own ports. Such files take turns, or one would take the port of another's stopped node. */
+const LANES = 8;
+const timeout = 600_000;
+
+/** For a test file that needs the default ports. Such files take turns, also across checkouts. */
 export function reserveDefaultPorts(): void {
-  const timeout = 600_000;
   beforeAll(async () => {
     await vi.waitUntil(() => reserve(FIRST_PORT - 1), { timeout });
   }, timeout);
+}
+
+/**
+ * For a test file whose clusters choose their own ports. Its child processes search only a share of the ports (port-lane.cjs), or they
+ * could take the port of another file's stopped node.
+ */
+export function reserveClusterPorts(): void {
+  beforeAll(async () => {
+    let lane = 0;
+    const reserveNext = (): Promise<boolean> => {
+      lane = (lane + 1) % LANES;
+      return reserve(FIRST_PORT - 2 - lane);
+    };
+    await vi.waitUntil(reserveNext, { timeout });
+    const preload = JSON.stringify(join(import.meta.dirname, 'port-lane.cjs'));
+    vi.stubEnv('TEST_PORT_LANE', `${lane}/${LANES}`);
+    vi.stubEnv('NODE_OPTIONS', `${process.env['NODE_OPTIONS'] ?? ''} --require ${preload}`);
+  }, timeout);
+  afterAll(() => void vi.unstubAllEnvs());
 }

@@ -4,12 +4,12 @@ import { once } from 'node:events';
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, it, onTestFinished } from 'vitest';
-import { reserveDefaultPorts } from '../ports.js';
+import { reserveClusterPorts } from '../ports.js';
 import { shellHome } from './in-shell.js';
 import { RUN_JS, runNode } from './spawn.js';
 
 const { home } = shellHome();
-reserveDefaultPorts();
+reserveClusterPorts();
 
 const WITHOUT_PROC = `
   const fs = require('node:fs');

@@ -3,7 +3,7 @@ import { readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { connect } from 'node:net';
 import { join } from 'node:path';
 import { beforeAll, describe, expect, it } from 'vitest';
-import { freePorts, reserveDefaultPorts } from '../ports.js';
+import { freePorts, reserveClusterPorts } from '../ports.js';
 import { shellHome } from './in-shell.js';
 import { NokvProcess, untilFileEnds } from './nokv-process.js';
 import { ROOT, runNode } from './spawn.js';
@@ -14,7 +14,7 @@ const PASSWORD = `${MARKER}-password`;
 const PROFILE = '/debug/pprof/profile?seconds=0.01';
 
 const { home, run } = shellHome();
-reserveDefaultPorts();
+reserveClusterPorts();
 
 const shared = { ...untilFileEnds(), cwd: home };
 const servers: NokvProcess[] = [];

@@ -5,13 +5,13 @@ import { expect, it } from 'vitest';
 import { playgroundAt } from '../cli/playground.js';
 import { nokv, nokvData, ROOT, runNode } from '../cli/spawn.js';
 import { suiteDirectory } from '../env/temp-directory.js';
-import { reserveDefaultPorts } from '../ports.js';
+import { reserveClusterPorts } from '../ports.js';
 
 const project = suiteDirectory();
 const home = playgroundAt(join(project, 'demo', 'shop-cluster'));
 const page = readFileSync(join(ROOT, 'examples/shop/README.md'), 'utf8').replaceAll(/^ {3}/gm, '');
 
-reserveDefaultPorts();
+reserveClusterPorts();
 
 function run(file: string, ...args: string[]): string {
   const options = { cwd: project, timeout: 120_000 };
