@@ -1,7 +1,8 @@
 /** The former name of a flag behaves like the current one, and the help shows only the current one. */
 import { beforeAll, expect, it } from 'vitest';
 import { suiteDirectory } from '../env/temp-directory.js';
-import { nokv, type Run } from './spawn.js';
+import { nokv } from './in-thread.js';
+import type { Run } from './spawn.js';
 
 const base = suiteDirectory();
 

@@ -6,7 +6,9 @@ import { open } from '../../src/index.js';
 import { temporaryDirectory } from '../env/temp-directory.js';
 import { KEYS, startWriter } from './live-writer.js';
 import type { NokvProcess } from './nokv-process.js';
-import { nokv } from './spawn.js';
+import { nokv, spawnOnce } from './in-thread.js';
+
+spawnOnce('backup create', 'backup list', 'backup prune');
 
 let base: string;
 let workdir: string;

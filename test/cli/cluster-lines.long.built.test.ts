@@ -2,7 +2,7 @@ import { createServer } from 'node:net';
 import { join } from 'node:path';
 import { beforeAll, describe, expect, it } from 'vitest';
 import { suiteDirectory } from '../env/temp-directory.js';
-import { nokv } from './spawn.js';
+import { nokv } from './in-thread.js';
 import { nodesOf, playgroundAt, type PlaygroundNode, writeClusterFile } from './playground.js';
 
 const base = suiteDirectory();

@@ -3,9 +3,12 @@ import { join } from 'node:path';
 import { beforeAll, describe, expect, it } from 'vitest';
 import { suiteDirectory } from '../env/temp-directory.js';
 import { NokvProcess, untilFileEnds } from './nokv-process.js';
-import { nokvAsync, type Run } from './spawn.js';
+import { nokvAsync, spawnOnce } from './in-thread.js';
+import type { Run } from './spawn.js';
 import { freePort } from '../ports.js';
 import { nodesOf, playgroundAt, writeClusterFile } from './playground.js';
+
+spawnOnce('regions transfer-leader', 'regions replace-peer', 'regions verify', 'stores rejoin');
 
 const base = suiteDirectory();
 const home = playgroundAt(join(base, 'home'));

@@ -8,7 +8,7 @@ import type { Topology } from '../../src/config/topology.js';
 import { suiteDirectory } from '../env/temp-directory.js';
 import { freePorts } from '../ports.js';
 import { RedisProcess } from './redis-process.js';
-import { nokv, nokvData } from './spawn.js';
+import { nokv, nokvData } from './in-thread.js';
 import { nodesOf, playgroundAt, writeClusterFile } from './playground.js';
 
 const base = suiteDirectory();

@@ -5,8 +5,10 @@ import { describe, expect, it } from 'vitest';
 import { ClusterAdmin } from '../../src/client/admin/cluster-admin.js';
 import { suiteDirectory } from '../env/temp-directory.js';
 import { nodesOf, playgroundAt } from './playground.js';
-import { nokv, nokvData } from './spawn.js';
-import { freePort, reserveDefaultPorts } from '../ports.js';
+import { nokv, nokvData, spawnOnce } from './in-thread.js';
+import { freePort, reserveClusterPorts } from '../ports.js';
+
+spawnOnce('cluster logs', 'regions merge', 'regions split');
 
 const base = suiteDirectory();
 const home = playgroundAt(join(base, 'four'));
@@ -18,7 +20,7 @@ const addresses = (kind: string): string =>
     .map(({ address }) => address)
     .join(',');
 
-reserveDefaultPorts();
+reserveClusterPorts();
 
 describe('a cluster with several regions', () => {
   it('starts with three PD members', () => {

@@ -4,8 +4,11 @@ import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { sharedSecretOf } from '../../src/env/shared-secret.js';
 import { suiteDirectory } from '../env/temp-directory.js';
 import { LoopbackStores } from '../node/loopback-stores.js';
-import { nokvAsync, type Run } from './spawn.js';
+import { nokvAsync, spawnOnce } from './in-thread.js';
+import type { Run } from './spawn.js';
 import { freePort } from '../ports.js';
+
+spawnOnce('regions explain');
 
 const base = suiteDirectory();
 const secretFile = join(base, 'secret');

@@ -4,7 +4,8 @@ import { join } from 'node:path';
 import { Redis } from 'ioredis';
 import { afterAll, describe, expect, it, onTestFinished } from 'vitest';
 import { suiteDirectory } from '../env/temp-directory.js';
-import { freePort, reserveDefaultPorts } from '../ports.js';
+import { freePort, reserveClusterPorts } from '../ports.js';
+import { spawnOnce } from './in-thread.js';
 import { NokvProcess } from './nokv-process.js';
 import { nodesOf } from './playground.js';
 import { nokvAsync, type Run } from './spawn.js';
@@ -29,7 +30,7 @@ function listen(port: number): Promise<Server> {
   });
 }
 
-reserveDefaultPorts();
+reserveClusterPorts();
 
 afterAll(async () => {
   for (const path of homes) await nokv('cluster', 'down', '--yes', '--home', path);
@@ -39,7 +40,8 @@ describe('nokv cluster up', () => {
   it('runs until a signal comes, and stops its nodes then', async () => {
     const path = home('foreground');
     const up = await startUp(path).printed('Ctrl-C');
-    // Listing the nodes takes longer than a command would keep running if it did not wait for a signal.
+    // A process that lists the nodes takes longer than a command would keep running if it did not wait for a signal.
+    spawnOnce('cluster ps');
     expect(nodesOf(path)[0]?.state).toBe('running');
     expect(await up.end('SIGINT')).toBe(0);
     expect(up.stderr).toContain('stopping');

@@ -3,12 +3,15 @@ import { join } from 'node:path';
 import { beforeAll, describe, expect, it } from 'vitest';
 import { suiteDirectory } from '../env/temp-directory.js';
 import { nodesOf, playgroundAt, type PlaygroundNode, writeClusterFile } from './playground.js';
-import { nokv, outputOf, type Run } from './spawn.js';
+import { nokv, spawnOnce } from './in-thread.js';
+import { outputOf, type Run } from './spawn.js';
+
+spawnOnce('config catalog', 'raft dump', 'regions add-peer', 'regions remove-peer');
 
 const base = suiteDirectory();
 const home = playgroundAt(join(base, 'home'));
 
-const run = (...args: string[]): Run => nokv(args, {}, { cwd: base });
+const run = (...args: string[]): Run => nokv(args);
 const output = (...args: string[]): string => outputOf(run(...args));
 
 beforeAll(() => writeClusterFile(home, 3));

@@ -11,7 +11,8 @@ import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { describe, expect, it } from 'vitest';
 import { temporaryDirectory } from '../env/temp-directory.js';
-import { nokv, ROOT, runNode } from './spawn.js';
+import { nokv } from './in-thread.js';
+import { ROOT, runNode, nokv as spawnNokv } from './spawn.js';
 
 interface Manifest {
   readonly commands: Record<string, ManifestCommand>;
@@ -33,9 +34,9 @@ const FOREIGN = /^(help|autocomplete)(:|$)/;
 
 describe('nokv', () => {
   it('prints its version with --version and -V', () => {
-    expect(nokv(['--version'])).toMatchObject({ status: 0, stderr: '' });
-    expect(nokv(['--version']).stdout).toMatch(new RegExp(`^nokv/${pjson.version} `));
-    expect(nokv(['-V']).stdout).toBe(nokv(['--version']).stdout);
+    expect(spawnNokv(['--version'])).toMatchObject({ status: 0, stderr: '' });
+    expect(spawnNokv(['--version']).stdout).toMatch(new RegExp(`^nokv/${pjson.version} `));
+    expect(spawnNokv(['-V']).stdout).toBe(spawnNokv(['--version']).stdout);
   });
 
   it.each([[['--version', '--json']], [['--json', '-V']]])('prints it as JSON by %j', (args) => {
@@ -61,14 +62,14 @@ describe('nokv', () => {
   });
 
   it('exits with status 127 for an unknown command, suggests the nearest, and does not prompt', () => {
-    const text = nokv(['halp']);
+    const text = spawnNokv(['halp']);
     expect(text).toMatchObject({ status: 127, stdout: '' });
     expect(text.stderr).toContain('Unknown command "halp"');
     expect(text.stderr).toContain('Did you mean "nokv help"?');
-    const json = nokv(['halp', '--json']);
+    const json = spawnNokv(['halp', '--json']);
     expect(json).toMatchObject({ status: 127, stderr: '' });
     expect(JSON.parse(json.stdout)).toMatchObject({ ok: false, error: { code: 'NOKV_INVALID' } });
-    expect(nokv(['zzzzzzzz']).stderr).toContain('Run "nokv help"');
+    expect(spawnNokv(['zzzzzzzz']).stderr).toContain('Run "nokv help"');
   });
 
   it.each([
@@ -180,7 +181,7 @@ describe('nokv', () => {
       ['redis compat extra', 'Unexpected argument: extra'],
       ['put k v -w x --ttl soon', '--ttl: Cannot read duration "soon": write it like 250ms'],
     ] as const) {
-      const { status, stderr } = nokv(line.split(' '), color);
+      const { status, stderr } = spawnNokv(line.split(' '), color);
       expect([line, status, stderr.split('\n')[0]]).toEqual([
         line,
         2,
@@ -190,16 +191,16 @@ describe('nokv', () => {
   });
 
   it('does the same whatever NODE_ENV says', () => {
-    const help = nokv(['--help']);
-    expect(nokv(['--help'], { NODE_ENV: 'development' })).toEqual(help);
-    expect(nokv(['--help'], { NODE_ENV: 'test' })).toEqual(help);
+    const help = spawnNokv(['--help']);
+    expect(spawnNokv(['--help'], { NODE_ENV: 'development' })).toEqual(help);
+    expect(spawnNokv(['--help'], { NODE_ENV: 'test' })).toEqual(help);
   });
 
   it.each(['--help', '--version', 'stats --help'])(
     'loads no command for %s, and little else',
     (line) => {
       const coverage = temporaryDirectory();
-      expect(nokv(line.split(' '), { NODE_V8_COVERAGE: coverage }).status).toBe(0);
+      expect(spawnNokv(line.split(' '), { NODE_V8_COVERAGE: coverage }).status).toBe(0);
       const loaded = readdirSync(coverage).flatMap((name) => filesIn(join(coverage, name)));
       expect(loaded).toContain(join(ROOT, 'bin/run.js'));
       expect(loaded.filter((file) => /\/commands\/|node_modules/.test(file))).toEqual([]);

@@ -10,7 +10,9 @@ import { timestampOf } from '../../src/base/time/timestamp.js';
 import { encodeLock, encodeCommitRecord } from '../../src/engine/region/transaction-rows.js';
 import { suiteDirectory } from '../env/temp-directory.js';
 import { playgroundAt, writeClusterFile } from './playground.js';
-import { nokv } from './spawn.js';
+import { nokv, spawnOnce } from './in-thread.js';
+
+spawnOnce('find');
 
 const home = playgroundAt(suiteDirectory());
 const workdir = join(home, 'node-1', 'data');

@@ -3,7 +3,8 @@ import { join } from 'node:path';
 import { beforeAll, describe, expect, it } from 'vitest';
 import { open } from '../../src/index.js';
 import { suiteDirectory } from '../env/temp-directory.js';
-import { nokv, ROOT } from './spawn.js';
+import { nokv } from './in-thread.js';
+import { ROOT } from './spawn.js';
 
 const base = suiteDirectory();
 const SOUND = join(base, 'sound');

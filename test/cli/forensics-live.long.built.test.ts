@@ -6,11 +6,12 @@ import { hasCode } from '../../src/base/errors.js';
 import type { Db } from '../../src/index.js';
 import { checkWorkdir, readManifestState, readStats } from '../../src/diagnose/inspect/workdir.js';
 import { open } from '../../src/index.js';
+import { IS_FULL } from '../depth.js';
 import { temporaryDirectory } from '../env/temp-directory.js';
 import { KEYS, startWriter } from './live-writer.js';
 import type { NokvProcess } from './nokv-process.js';
 
-const LOOK_MS = 2500;
+const LOOK_MS = IS_FULL ? 2500 : 1000;
 
 let workdir: string;
 let writer: NokvProcess;

@@ -16,7 +16,10 @@ import { open } from '../../src/index.js';
 import { type DataCase, runDataDriven } from '../datadriven.js';
 import { suiteDirectory } from '../env/temp-directory.js';
 import { makeWorkdir } from './forensics-workdir.js';
-import { nokv, ROOT } from './spawn.js';
+import { nokv, spawnOnce } from './in-thread.js';
+import { ROOT, nokv as spawnNokv } from './spawn.js';
+
+spawnOnce('manifest', 'manifest check', 'manifest dump', 'space', 'vlog', 'wal check');
 
 const base = suiteDirectory();
 const SOUND = join(base, 'sound');
@@ -234,8 +237,8 @@ describe('vlog gc', () => {
     const workdir = join(base, 'held');
     const db = await open(workdir);
     await db.put('a', '1');
-    expect(nokv(['vlog', 'gc', '--workdir', workdir]).status).toBe(5);
-    expect(nokv(['vlog', 'gc', '--workdir', workdir, '--dry-run']).status).toBe(0);
+    expect(spawnNokv(['vlog', 'gc', '--workdir', workdir]).status).toBe(5);
+    expect(spawnNokv(['vlog', 'gc', '--workdir', workdir, '--dry-run']).status).toBe(0);
     await db.close();
   });
 });

@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { describe, expect, it } from 'vitest';
 import { suiteDirectory } from '../env/temp-directory.js';
 import { NokvProcess } from './nokv-process.js';
-import { nokv } from './spawn.js';
+import { nokv } from './in-thread.js';
 import { freePort } from '../ports.js';
 
 const base = suiteDirectory();

@@ -5,7 +5,7 @@ import { expect, it } from 'vitest';
 import { temporaryDirectory } from '../env/temp-directory.js';
 import { freePorts } from '../ports.js';
 import { NokvProcess } from './nokv-process.js';
-import { nokv } from './spawn.js';
+import { nokv } from './in-thread.js';
 
 it('a migration onto running nodes adds PD', async () => {
   const base = temporaryDirectory();

@@ -2,7 +2,8 @@ import { expect, it } from 'vitest';
 import type { ClusterNode } from '../../src/node/store/node.js';
 import { startThreeStores } from '../node/loopback-stores.js';
 import { regionsCutAt } from '../simulated-world.js';
-import { nokvAsync, type Run } from './spawn.js';
+import { nokvAsync } from './in-thread.js';
+import type { Run } from './spawn.js';
 
 /** The command runs asynchronously, because the stores run in this process. */
 const nokv = (...args: string[]): Promise<Run> => nokvAsync(args);

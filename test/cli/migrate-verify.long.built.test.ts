@@ -5,7 +5,7 @@ import { describe, expect, it } from 'vitest';
 import { SYSTEM_FAMILY } from '../../src/engine/requests.js';
 import { open } from '../../src/index.js';
 import { suiteDirectory } from '../env/temp-directory.js';
-import { nokv } from './spawn.js';
+import { nokv } from './in-thread.js';
 
 const base = suiteDirectory();
 const WORKDIR = join(base, 'data');

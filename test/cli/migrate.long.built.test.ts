@@ -3,9 +3,13 @@ import { join } from 'node:path';
 import { describe, expect, it } from 'vitest';
 import { suiteDirectory } from '../env/temp-directory.js';
 import { playgroundAt } from './playground.js';
-import { nokv, outputOf, type Run } from './spawn.js';
+import { nokv, spawnOnce } from './in-thread.js';
+import { outputOf, type Run } from './spawn.js';
 import { NokvProcess } from './nokv-process.js';
-import { freePorts, reserveDefaultPorts } from '../ports.js';
+import { freePorts, reserveClusterPorts } from '../ports.js';
+
+spawnOnce('migrate plan', 'migrate verify', 'migrate status', 'migrate report', 'migrate rollback');
+spawnOnce('migrate expand', 'migrate remove-peer', 'migrate transfer-leader');
 
 const base = suiteDirectory();
 const workdir = join(base, 'it is data');
@@ -23,7 +27,7 @@ interface Data {
 
 const dataOf = (run: Run): Data => (JSON.parse(run.stdout) as { data: Data }).data;
 
-reserveDefaultPorts();
+reserveClusterPorts();
 
 describe('nokv migrate', () => {
   it('migrates a workdir to a cluster of three and back', () => {

@@ -4,7 +4,7 @@ import { mkdirSync } from 'node:fs';
 import { join } from 'node:path';
 import { newTopology, TOPOLOGY_NAME, writeTopology } from '../../src/config/topology-file.js';
 import { freePorts } from '../ports.js';
-import { nokv, nokvData } from './spawn.js';
+import { nokv, nokvData } from './in-thread.js';
 
 /** A line of `nokv cluster ps`. */
 export interface PlaygroundNode {

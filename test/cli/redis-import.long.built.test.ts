@@ -8,7 +8,7 @@ import { temporaryDirectory } from '../env/temp-directory.js';
 import { hasRedis, RedisProcess as RealRedis } from '../redis/commands/redis-process.js';
 import { askBackend, askRedis, bytesOf, contentsOf, fillSample } from '../redis/rdb/sample-data.js';
 import { exchange, RedisProcess, TLS_CERT, TLS_KEY } from './redis-process.js';
-import { nokv } from './spawn.js';
+import { nokv } from './in-thread.js';
 import { freePort } from '../ports.js';
 
 const LIBRARY = "#!lua name=jobs\nredis.register_function('answer', function() return 42 end)";

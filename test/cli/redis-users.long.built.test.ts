@@ -6,7 +6,9 @@ import { temporaryDirectory } from '../env/temp-directory.js';
 import { freePorts } from '../ports.js';
 import { exchange, RedisProcess } from './redis-process.js';
 import { NokvProcess } from './nokv-process.js';
-import { nokv } from './spawn.js';
+import { nokv, spawnOnce } from './in-thread.js';
+
+spawnOnce('user remove');
 
 const PASSWORD = 'the-password';
 const LOGIN = `AUTH app ${PASSWORD}`;

@@ -5,7 +5,10 @@ import { beforeAll, describe, expect, it, onTestFinished } from 'vitest';
 import { open } from '../../src/index.js';
 import { suiteDirectory } from '../env/temp-directory.js';
 import { NokvProcess } from './nokv-process.js';
-import { cleanEnv, nokv, RUN_JS, runNode } from './spawn.js';
+import { nokv, spawnOnce } from './in-thread.js';
+import { cleanEnv, RUN_JS, runNode, nokv as spawnNokv } from './spawn.js';
+
+spawnOnce('largest');
 
 const base = suiteDirectory();
 const WORKDIR = join(base, 'data');
@@ -16,12 +19,16 @@ const jsonLines = (text: string): unknown[] => text.trimEnd().split('\n').map(js
 
 describe('put, get and del', () => {
   it('create a workdir only when asked to', () => {
-    const refused = nokv(['put', 'a', '1'], env);
+    const refused = spawnNokv(['put', 'a', '1'], env);
     expect(refused).toMatchObject({ status: 3, stdout: '' });
     expect(refused.stderr).toContain('[NOKV_NOT_FOUND]');
     expect(existsSync(WORKDIR)).toBe(false);
-    expect(nokv(['put', 'a', '1', '--create'], env)).toEqual({ status: 0, stdout: '', stderr: '' });
-    expect(nokv(['get', 'a'], env)).toEqual({ status: 0, stdout: '1', stderr: '' });
+    expect(spawnNokv(['put', 'a', '1', '--create'], env)).toEqual({
+      status: 0,
+      stdout: '',
+      stderr: '',
+    });
+    expect(spawnNokv(['get', 'a'], env)).toEqual({ status: 0, stdout: '1', stderr: '' });
   });
 
   it('accept and print keys and values in every format', () => {
@@ -56,7 +63,7 @@ describe('put, get and del', () => {
     const refused = runNode([...get, '--value-format=raw', '--json'], env);
     expect(refused.status).toBe(2);
     expect(refused.stdout).toContain('Cannot print raw bytes with --json');
-    const piped = nokv(['put', 'piped', '--value-file=-', '--json'], env, {
+    const piped = spawnNokv(['put', 'piped', '--value-file=-', '--json'], env, {
       input: 'two\nlines\n',
     });
     expect(json(piped.stdout)).toMatchObject({ ok: true, data: { bytes: 10 } });
@@ -181,7 +188,7 @@ describe('put, get and del', () => {
   it('name the process that holds a locked workdir', async () => {
     const db = await open(WORKDIR);
     try {
-      const refused = nokv(['put', 'a', '2'], env);
+      const refused = spawnNokv(['put', 'a', '2'], env);
       expect(refused.status).toBe(5);
       expect(refused.stderr).toContain('[NOKV_LOCKED]');
       expect(refused.stderr).toContain(String(process.pid));
@@ -258,7 +265,7 @@ describe('standard streams', () => {
       onTestFinished(() => {
         closeSync(full);
       });
-      const { status, stderr } = nokv(args, env, { stdout: full });
+      const { status, stderr } = spawnNokv(args, env, { stdout: full });
       expect(stderr).toBe(
         'Error: Cannot write standard output: no space left [NOKV_NO_SPACE]\n' +
           '  hint: Check the file or device that the output goes to, and run the command again\n',
@@ -275,10 +282,10 @@ describe('standard streams', () => {
     const rows = join(base, 'few.jsonl');
     writeFileSync(rows, '{"key":"few","value":"rows"}\n');
     const workdir = join(base, 'few');
-    const imported = nokv(['import', rows, '-w', workdir], env, { stderr: full });
+    const imported = spawnNokv(['import', rows, '-w', workdir], env, { stderr: full });
     expect(imported.status).toBe(0);
-    expect(nokv(['get', 'few', '-w', workdir]).stdout).toBe('rows');
-    expect(nokv(['get', 'none'], env, { stderr: full }).status).toBe(3);
+    expect(spawnNokv(['get', 'few', '-w', workdir]).stdout).toBe('rows');
+    expect(spawnNokv(['get', 'none'], env, { stderr: full }).status).toBe(3);
   });
 
   it('show no terminal control codes, whatever a message quotes', () => {
@@ -306,14 +313,14 @@ describe('standard streams', () => {
   });
 
   it('do not supply omitted arguments', () => {
-    const inspected = nokv(['sst', 'inspect'], env, { input: 'no-such-file\n' });
+    const inspected = spawnNokv(['sst', 'inspect'], env, { input: 'no-such-file\n' });
     expect(inspected).toMatchObject({ status: 0, stderr: '' });
-    expect(nokv(['get'], env, { input: 'a\n' }).status).toBe(2);
+    expect(spawnNokv(['get'], env, { input: 'a\n' }).status).toBe(2);
     const rows = '{"key":"piped","value":"row"}\n';
     const workdir = join(base, 'piped');
     const args = ['import', '-', '--quiet', '-w', workdir];
-    expect(nokv(args, {}, { input: rows }).status).toBe(0);
-    expect(nokv(['export', '--out', '-', '-w', workdir]).stdout).toBe(rows);
+    expect(spawnNokv(args, {}, { input: rows }).status).toBe(0);
+    expect(spawnNokv(['export', '--out', '-', '-w', workdir]).stdout).toBe(rows);
   });
 });
 
@@ -401,7 +408,7 @@ describe('scan', () => {
   });
 
   it('prints JSON Lines, and a last line that marks the end', () => {
-    const lines = jsonLines(nokv(['scan', '--prefix=row:', '--json'], scanned).stdout);
+    const lines = jsonLines(spawnNokv(['scan', '--prefix=row:', '--json'], scanned).stdout);
     expect(lines).toHaveLength(ROWS + 1);
     expect(lines[0]).toMatchObject({ key_utf8: 'row:00000', value_utf8: 'value of row:00000' });
     expect(lines.at(-1)).toEqual({ end: true, rows: ROWS });

@@ -78,7 +78,10 @@ export function outputOf({ status, stdout, stderr }: Run): string {
   return stdout;
 }
 
+/** Returns the data of a run with --json. @throws if the command has failed */
+export const dataOf = (run: Run): unknown => (JSON.parse(outputOf(run)) as { data: unknown }).data;
+
 /** Runs `nokv ARGS --json`, and returns the data of its result. @throws if the command fails */
 export function nokvData(...args: string[]): unknown {
-  return (JSON.parse(outputOf(nokv([...args, '--json']))) as { data: unknown }).data;
+  return dataOf(nokv([...args, '--json']));
 }

@@ -9,7 +9,10 @@ import { diskOf } from '../engine/golden/golden-disk.js';
 import { suiteDirectory } from '../env/temp-directory.js';
 import { serve } from '../redis/backend/embedded/backend-fixture.js';
 import { run } from '../redis/keyspace/keyspace-fixture.js';
-import { nokv, type Run } from './spawn.js';
+import { nokv, spawnOnce } from './in-thread.js';
+import type { Run } from './spawn.js';
+
+spawnOnce('sst export');
 
 const base = suiteDirectory();
 

@@ -20,7 +20,8 @@ import { open } from '../../src/index.js';
 import { suiteDirectory } from '../env/temp-directory.js';
 import { hasLinux } from '../requires.js';
 import { NokvProcess } from './nokv-process.js';
-import { nokv, type Run } from './spawn.js';
+import { nokv } from './in-thread.js';
+import { type Run, nokv as spawnNokv } from './spawn.js';
 
 const base = suiteDirectory();
 
@@ -117,7 +118,7 @@ describe('import and export', () => {
       await new Promise((resolve) => running.child.stdin?.write(part, resolve));
       expect(await running.end('SIGKILL')).toBe('SIGKILL');
     }
-    const last = nokv(['import', '-', '--workdir', workdir, '--json'], {}, { input: text });
+    const last = spawnNokv(['import', '-', '--workdir', workdir, '--json'], {}, { input: text });
     expect(last.status).toBe(0);
     const { data } = jsonOf(last);
     expect(data['continued_from']).toMatchObject({ line: expect.any(Number) as unknown });
@@ -323,7 +324,7 @@ describe('compact', () => {
     expect(before['entries']).toBeGreaterThanOrEqual(3000);
     expect(after).toMatchObject({ entries: 1000, tombstones: 0, tables: 1 });
     expect(after['table_bytes']).toBeLessThan(before['table_bytes'] as number);
-    const text = nokv(['compact', '--workdir', workdir, '--quiet']);
+    const text = spawnNokv(['compact', '--workdir', workdir, '--quiet']);
     expect(text).toMatchObject({ status: 0, stderr: '' });
     expect(text.stdout).toMatch(/^entries +1,000 +1,000$/m);
     expect(nokv(['export', '--workdir', workdir, '--limit', '1']).stdout).toBe(lineOf(0));
@@ -398,7 +399,7 @@ describe('a corrupt workdir', () => {
     }
     expect(nokv(['repair', '-w', path('nowhere'), '--out', path('none')]).status).toBe(3);
     expect(existsSync(path('none'))).toBe(false);
-    const sound = nokv(['repair', '-w', path('repaired'), '--out', path('again')]);
+    const sound = spawnNokv(['repair', '-w', path('repaired'), '--out', path('again')]);
     expect(sound).toMatchObject({ status: 0, stderr: '' });
     expect(sound.stdout).toMatch(/^2,\d+ rows written to .*again\n$/);
   });

@@ -9,7 +9,10 @@ import { temporaryDirectory } from '../env/temp-directory.js';
 import { freePorts } from '../ports.js';
 import { hasPosix } from '../requires.js';
 import { NokvProcess } from './nokv-process.js';
-import { nokv, ROOT } from './spawn.js';
+import { nokv, spawnOnce } from './in-thread.js';
+import { ROOT } from './spawn.js';
+
+spawnOnce('role add', 'role grant', 'user add', 'user list', 'user export', 'user import');
 
 const [CERT, KEY] = ['cert', 'key'].map((name) =>
   join(ROOT, `test/cli/fixtures/tls/${name}.pem`),
