@@ -1,9 +1,9 @@
 import { expect, it } from 'vitest';
 import { repetitions } from '../depth.js';
-import { reserveDefaultPorts } from '../ports.js';
+import { reserveClusterPorts } from '../ports.js';
 import { DRIVER_TIMEOUT, reportOf } from './run-driver.js';
 
-reserveDefaultPorts();
+reserveClusterPorts();
 
 it('a migration that is killed ends with equal replicas', DRIVER_TIMEOUT, async () => {
   const kills = repetitions(4, 4);
