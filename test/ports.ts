@@ -1,6 +1,6 @@
 /** Ports for the servers of a test file. The drivers, which run without vitest, import port-blocks.ts directly. */
 import { join } from 'node:path';
-import { afterAll, beforeAll, vi } from 'vitest';
+import { beforeAll, vi } from 'vitest';
 import { FIRST_PORT, reserve } from './port-blocks.js';
 
 export { freePort, freePorts } from './port-blocks.js';
@@ -11,7 +11,8 @@ const timeout = 600_000;
 /** For a test file that needs the default ports. Such files take turns, also across checkouts. */
 export function reserveDefaultPorts(): void {
   beforeAll(async () => {
-    await vi.waitUntil(() => reserve(FIRST_PORT - 1), { timeout });
+    const reservation = await vi.waitUntil(() => reserve(FIRST_PORT - 1), { timeout });
+    return () => reservation.close();
   }, timeout);
 }
 
@@ -22,14 +23,14 @@ export function reserveDefaultPorts(): void {
 export function reserveClusterPorts(): void {
   beforeAll(async () => {
     let lane = 0;
-    const reserveNext = (): Promise<boolean> => {
+    const reserveNext = () => {
       lane = (lane + 1) % LANES;
       return reserve(FIRST_PORT - 2 - lane);
     };
-    await vi.waitUntil(reserveNext, { timeout });
+    const reservation = await vi.waitUntil(reserveNext, { timeout });
     const preload = JSON.stringify(join(import.meta.dirname, 'port-lane.cjs'));
     vi.stubEnv('TEST_PORT_LANE', `${lane}/${LANES}`);
     vi.stubEnv('NODE_OPTIONS', `${process.env['NODE_OPTIONS'] ?? ''} --require ${preload}`);
+    return () => reservation.close();
   }, timeout);
-  afterAll(() => void vi.unstubAllEnvs());
 }

@@ -1,12 +1,11 @@
 /**
- * Runs the built command line in a thread that loads it once for the test file, which costs a fraction of a process for each command.
+ * Runs the built command line in a thread that loads it once, which costs a fraction of a process for each command.
  * At the full depth, each command gets a real process instead.
  *
  * Use spawn.ts where the process matters: for signals, pipes, terminals, colors and servers, and for a workdir that the test holds open.
  */
 import { once } from 'node:events';
 import { MessageChannel, receiveMessageOnPort, Worker } from 'node:worker_threads';
-import { afterAll } from 'vitest';
 import { IS_FULL } from '../depth.js';
 import {
   cleanEnv,
@@ -51,6 +50,7 @@ function startThread() {
     stdout: true,
     stderr: true,
   });
+  worker.unref();
   return { worker, port: port1, isDone };
 }
 
@@ -61,8 +61,6 @@ async function stopThread(): Promise<void> {
   thread = undefined;
   await worker?.terminate();
 }
-
-afterAll(stopThread);
 
 function send(args: readonly string[], env?: Variables, input = '') {
   if (thread !== undefined && Atomics.exchange(thread.isDone, 0, 0) === 0)
