@@ -1,4 +1,4 @@
-/** The waits of WriteOrder, with requests that the test settles. pipelined-writes.test.ts checks results on a cluster. */
+/** The waits of WriteOrder, with requests that the test settles. pipelined-writes.long.test.ts checks results on a cluster. */
 import { setImmediate } from 'node:timers/promises';
 import { expect, it } from 'vitest';
 import type { Clock } from '../../src/base/env.js';

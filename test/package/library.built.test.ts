@@ -1,4 +1,4 @@
-/** What the library for bundlers contains, and what it loads when. start-up.built.test.ts covers the build for Node. */
+/** What the library for bundlers contains, and what it loads when. start-up.long.built.test.ts covers the build for Node. */
 import { readFileSync } from 'node:fs';
 import { dirname, join, relative } from 'node:path';
 import ts from 'typescript';
