@@ -43,6 +43,8 @@ async function buildThread(root, external, entry, name, plugins) {
     // Identifiers are not minified, so that stack traces and profiles stay readable.
     minifySyntax: true,
     minifyWhitespace: true,
+    // Node prints the whole line of an uncaught error.
+    lineLimit: 120,
     legalComments: 'none',
     external,
     define: { 'import.meta.url': 'undefined' },

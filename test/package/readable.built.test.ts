@@ -31,6 +31,7 @@ it.each(['worker', 'owner'])('maps the code of the %s thread to its source', (th
   const path = join(ROOT, `dist/env/${thread}-entry.js`);
   const lines = readFileSync(path, 'utf8').split('\n');
   expect(lines.at(-2)).toBe(`//# sourceMappingURL=${thread}-entry.js.map`);
+  expect(Math.max(...lines.map(({ length }) => length))).toBeLessThan(1000);
   const payload = JSON.parse(readFileSync(`${path}.map`, 'utf8')) as SourceMapPayload;
   const code = 'function toIoError(';
   const line = lines.findIndex((text) => text.includes(code));

@@ -32,11 +32,12 @@ function apacheComponent(folder: string, encodedName: string): object {
   };
 }
 
-it('is reproducible: it has no timestamp or serial number, and its packages are sorted', () => {
+it('is reproducible: it has no timestamp, and its packages are sorted', () => {
   expect(header).toEqual({
     $schema: 'http://cyclonedx.org/schema/bom-1.5.schema.json',
     bomFormat: 'CycloneDX',
     specVersion: '1.5',
+    serialNumber: expect.stringMatching(/^urn:uuid:[\da-f]{8}(-[\da-f]{4}){3}-[\da-f]{12}$/),
     version: 1,
     metadata: { component: apacheComponent('.', 'nokv') },
   });
