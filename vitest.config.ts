@@ -70,7 +70,8 @@ function configOf([name, include]: [string, string[]]): TestProjectInlineConfigu
       env: { NOKV_INVARIANTS: '1' },
       pool: 'forks',
       isolate: name.endsWith('isolated'),
-      execArgv: name.endsWith('isolated') ? [] : [...V8_FLAGS],
+      // The flags would override the heap limits of real worker threads.
+      execArgv: name.endsWith('unit') ? [...V8_FLAGS] : [],
       globalSetup: isBuilt ? ['test/build.ts'] : [],
       setupFiles: ['test/cpu-time.ts', 'test/equal-bytes.ts', 'test/setup.ts'],
       // Without this cache, every project of every run would compile the sources again. An entry is named by the content of its source.

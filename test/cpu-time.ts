@@ -17,8 +17,8 @@ function cpuSeconds(): number {
   return (user + system) / 1e6 + (Number(fields[13]) + Number(fields[14])) / TICKS_PER_SECOND;
 }
 
-const log = process.env['TEST_CPU_LOG'];
-if (log !== undefined) {
+const log = process.env['TEST_CPU_LOG'] ?? '';
+if (log !== '') {
   const [start, file] = [cpuSeconds(), relative('.', expect.getState().testPath ?? '')];
   afterAll(() => appendFileSync(log, `${(cpuSeconds() - start).toFixed(1)} ${file}\n`));
 }

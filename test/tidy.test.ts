@@ -76,9 +76,10 @@ const BANS: readonly Ban[] = [
     instead: 'a test runs, or is not there',
   },
   {
-    pattern: /\.skipIf\(|\.runIf\((?!has)|\bskip\(/,
+    pattern: /\.skipIf\(|\.runIf\((?!has|IS_FULL\))|\bskip\(/,
     where: /^test\/(?!tidy|requires)/,
-    instead: 'runIf with a condition of test/requires.ts, which fails in CI',
+    instead:
+      'runIf with a condition of test/requires.ts, which fails in CI, or with IS_FULL of test/depth.ts',
   },
   { pattern: /@ts-(ignore|nocheck)/, where: /^(src|test)\/(?!tidy)/, instead: 'fix the type' },
   { pattern: /\bas any\b|: any\b|<any>/, where: /^src\//, instead: 'name the type, or unknown' },

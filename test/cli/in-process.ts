@@ -1,4 +1,4 @@
-/** Runs a command in this process and captures its output. It changes the process, so the test file needs its own (vitest.config.ts). */
+/** Runs a command from the sources in this process, and captures its output. in-thread.ts runs the built command line. */
 import { vi } from 'vitest';
 import { ROOT } from './spawn.js';
 
@@ -44,9 +44,10 @@ export async function runInProcess(
   } finally {
     process.exitCode = undefined;
     process.stdout.isTTY = isTTY;
-    // Each command adds a listener, as it expects to be the only one in its process.
-    for (const added of process.stdout.listeners('error').slice(listeners.length + 1))
-      process.stdout.off('error', added as () => void);
+    // Each command adds a listener, as it expects to be the only one in its process. exitOnStdoutError is added only once.
+    for (const added of process.stdout.listeners('error') as (() => void)[])
+      if (!listeners.includes(added) && added.name !== 'exitOnStdoutError')
+        process.stdout.off('error', added);
     vi.restoreAllMocks();
   }
 }

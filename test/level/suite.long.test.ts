@@ -25,7 +25,7 @@ function runWithTape(name: string, body: tape.TestCase): Promise<string> {
       .on('end', () => resolve(report));
     harness(name, (test) => {
       speedUpComparisons(test);
-      return body(test);
+      return body(test) as unknown;
     });
   });
 }

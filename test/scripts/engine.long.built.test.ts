@@ -20,7 +20,7 @@ describe('the embedded engine', DRIVER_TIMEOUT, () => {
     expect(report['backups_beside']).toBeGreaterThan(0);
   });
 
-  it.runIf(IS_FULL).each(['', ' --value-log'])(
+  it.each(IS_FULL ? ['', ' --value-log'] : [' --value-log'])(
     'stays within its space and memory in a soak%s',
     async (flag) => {
       const report = await reportOf(

@@ -1,4 +1,4 @@
-/** Particular seeds of the simulator, and planted bugs. test/scripts/seeds.long.built.test.ts runs consecutive seeds. */
+/** Particular seeds of the simulator, and planted bugs. test/scripts/seeds-cluster.long.built.test.ts runs consecutive seeds. */
 import { describe, expect, it } from 'vitest';
 import { Counts } from '../../../src/sim/counts.js';
 import { FAULT_KINDS } from '../../../src/sim/plan.js';
