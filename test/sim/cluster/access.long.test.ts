@@ -8,7 +8,8 @@ import { patch } from '../../patch.js';
 const SETTINGS = {
   scenario: 'access',
   seed: 1,
-  seeds: repetitions(1, 2),
+  // The first seed has no PD, and the second one has PD and several regions.
+  seeds: repetitions(2, 2),
   faults: FAULT_KINDS,
   stormMs: 20_000,
 };
@@ -33,7 +34,7 @@ it('finds a node that confirms a revocation before it enforces it', async () => 
       },
   );
   onTestFinished(undo);
-  expect((await runSeeds({ ...SETTINGS, seeds: 2 })).failure).toMatchObject({
+  expect((await runSeeds(SETTINGS)).failure).toMatchObject({
     promise: 'access',
   });
 });

@@ -7,7 +7,8 @@ it('atomic operations take effect exactly once through faults', async () => {
   const settings = {
     scenario: 'atomic',
     seed: 1,
-    seeds: repetitions(1, 2),
+    // The first seed has no PD, and the second one has PD and several regions.
+    seeds: repetitions(2, 2),
     faults: FAULT_KINDS,
     stormMs: 20_000,
   };

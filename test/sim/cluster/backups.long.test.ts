@@ -2,12 +2,13 @@ import { expect, it } from 'vitest';
 import { FAULT_KINDS } from '../../../src/sim/plan.js';
 import { runSeeds } from '../../../src/sim/run-seeds.js';
 import { EMBEDDED_BACKUP } from '../../../src/sim/scenarios/backup/embedded/embedded-backup.js';
-import { repetitions } from '../../depth.js';
+import { IS_FULL, repetitions } from '../../depth.js';
 
 it('restores backups and points in time exactly', async () => {
   const settings = {
     scenario: 'backup',
-    seed: 1,
+    // Seed 4 has PD, several regions and most kinds of fault.
+    seed: IS_FULL ? 1 : 4,
     seeds: repetitions(1, 4),
     faults: FAULT_KINDS,
     stormMs: 20_000,
@@ -22,7 +23,8 @@ it('restores one history of a cluster that was rolled back', async () => {
   const settings = {
     scenario: 'rollback',
     seed: 1,
-    seeds: repetitions(1, 2),
+    // The first seed has no PD, and the second one has PD and several regions.
+    seeds: repetitions(2, 2),
     faults: FAULT_KINDS,
     stormMs: 10_000,
   };

@@ -7,7 +7,8 @@ it('Redis commands at the leader take effect once and in order', async () => {
   const settings = {
     scenario: 'redis',
     seed: 1,
-    seeds: repetitions(1, 2),
+    // The first seed has no PD, and the second one has PD and several regions.
+    seeds: repetitions(2, 2),
     faults: FAULT_KINDS,
     stormMs: 20_000,
   };
