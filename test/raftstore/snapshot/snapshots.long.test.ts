@@ -4,7 +4,7 @@ import { IoError } from '../../../src/base/errors.js';
 import { FAMILY_DEFAULT } from '../../../src/engine/key.js';
 import type { ClusterDb } from '../../../src/engine/region/cluster-db.js';
 import { problemOf } from '../../../src/raftstore/status/store-status.js';
-import { repetitions } from '../../depth.js';
+import { IS_FULL } from '../../depth.js';
 import { utf8 } from '../../utf8.js';
 import { IDS, startGroup, type StoreGroup } from '../store-group.js';
 
@@ -41,6 +41,18 @@ async function followerBehind(seed: number): Promise<{ group: StoreGroup; behind
   await fill(group, 'second');
   await fill(group, 'third');
   return { group, behind };
+}
+
+const leaderOf = (group: StoreGroup): number => group.leader()?.store.options.storeId as number;
+
+/** Restarts one store after a power loss, and requires that all stores get all rows. */
+async function expectToCatchUp(group: StoreGroup, victim: number, seed: number): Promise<void> {
+  group.kill(victim, seed);
+  await group.start(victim);
+  await group.put('k0', 'later');
+  await group.until(() => IDS.every((id) => rowsOf(group, id)[0] === 'later'), 600);
+  const rows = ['later', ...KEYS.slice(1).map(() => 'third')];
+  for (const id of IDS) expect(rowsOf(group, id), `store ${id}`).toEqual(rows);
 }
 
 describe('a replica that lags behind the truncated log', () => {
@@ -136,25 +148,29 @@ describe('a replica that lags behind the truncated log', () => {
     expect(rowsOf(group, 3)[0]).toBe('later');
   });
 
-  it('restarts the transfer if the sender or the receiver dies', async () => {
-    for (let seed = 2; seed < 2 + repetitions(2, 8); seed++) {
+  it.each(['sender', 'receiver'])('restarts the transfer if the %s dies', async (victim) => {
+    const { group, behind } = await followerBehind(2);
+    let isUnderWay = false;
+    group.isLost = (message) => {
+      const hasData = message.kind === 'snapshot-chunk' && message.note.state === 'data';
+      isUnderWay ||= hasData;
+      return hasData;
+    };
+    group.cutOff.clear();
+    await group.until(() => isUnderWay);
+    expect(eventsOf(group, behind)).not.toContain('snapshot installed');
+    group.isLost = () => false;
+    await expectToCatchUp(group, victim === 'receiver' ? behind : leaderOf(group), 2);
+  });
+
+  // The seeds up to 4 strike before the snapshot is installed, and the others afterwards.
+  it.each(IS_FULL ? [2, 3, 4, 5, 6, 7, 8, 9] : [6])(
+    'catches up whenever the sender or the receiver dies, seed %i',
+    async (seed) => {
       const { group, behind } = await followerBehind(seed);
       group.cutOff.clear();
-      const steps = 2 + ((seed - 2) % 8);
-      for (let i = 0; i < steps; i++) await group.pass(10 * steps);
-      const victim = seed % 2 === 0 ? behind : (group.leader()?.store.options.storeId ?? behind);
-      group.kill(victim, seed);
-      await group.start(victim);
-      await group.put('k0', 'later');
-      const isEqual = (id: number): boolean => rowsOf(group, id)[0] === 'later';
-      await group.until(() => IDS.every(isEqual), 600);
-      for (const id of IDS) {
-        expect(rowsOf(group, id), `seed ${seed}, store ${id}`).toEqual([
-          'later',
-          ...KEYS.slice(1).map(() => 'third'),
-        ]);
-      }
-      await group.closeAll();
-    }
-  });
+      for (let i = 0; i < seed; i++) await group.pass(10 * seed);
+      await expectToCatchUp(group, seed % 2 === 0 ? behind : leaderOf(group), seed);
+    },
+  );
 });
