@@ -6,8 +6,10 @@ import { repetitions } from '../depth.js';
 import { type SimulatedCluster, startCluster } from '../simulated-cluster.js';
 import { END, Follower, rowsOf, writePairs, writeRows } from './watch-follower.js';
 
-/** Something happens to the cluster. */
-async function strike(world: SimulatedCluster, random: Prng): Promise<void> {
+const KINDS = 6;
+
+/** Splits, merges or moves the leader of a region, or restarts PD or a store. The last kind is a power loss. */
+async function strike(world: SimulatedCluster, random: Prng, kind: number): Promise<void> {
   const env = world.clientEnv();
   const ids = [...world.nodes.values()].flatMap(({ store }) =>
     [...store.peers].map(({ regionId }) => regionId),
@@ -15,7 +17,7 @@ async function strike(world: SimulatedCluster, random: Prng): Promise<void> {
   const region = ids[random.below(ids.length)] as number;
   const storeId = 1 + random.below(3);
   const ignore = (): undefined => undefined;
-  switch (random.below(6)) {
+  switch (kind) {
     case 0:
       await world.settled(
         new ClusterAdmin(world.addresses, { env })
@@ -24,7 +26,12 @@ async function strike(world: SimulatedCluster, random: Prng): Promise<void> {
       );
       return;
     case 1:
-      await world.settled(new ClusterAdmin(world.addresses, { env }).merge(region).catch(ignore));
+      // Region 1 can only be the target of a merge.
+      await world.settled(
+        new ClusterAdmin(world.addresses, { env })
+          .merge(region === 1 ? Math.max(...ids) : region)
+          .catch(ignore),
+      );
       return;
     case 2:
       await world.settled(
@@ -37,7 +44,7 @@ async function strike(world: SimulatedCluster, random: Prng): Promise<void> {
       await world.restart('pd');
       return;
     default:
-      world.kill(storeId, random.chance(1, 2) ? random.u32() : undefined);
+      world.kill(storeId, kind === KINDS - 1 ? random.u32() : undefined);
       await world.pass(random.below(3_000));
       await world.restart(storeId);
   }
@@ -61,7 +68,8 @@ it.each(Array.from({ length: repetitions(1, 2) }, (_, i) => i + 1))(
     ]);
     for (let i = 0; i < 8; i++) {
       await world.pass(random.below(1_000));
-      await strike(world, random);
+      // Each kind strikes at least once, and the split comes first, so that there are regions to merge.
+      await strike(world, random, i < KINDS ? i : random.below(KINDS));
     }
     isOver = true;
     const counts = await world.settled(writing);
