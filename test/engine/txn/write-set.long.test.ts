@@ -117,6 +117,8 @@ describe('WriteSet', () => {
         expect(keysOf(writes.sorted())).toEqual(keysOf([...writes.points()]).sort());
         for (const { now, then } of held.splice(0)) expect(now()).toEqual(then);
       }
+      // The last steps may have undone all writes since the first savepoint.
+      put(writes, nameOf(200));
       const { bytes } = writes;
       const first = writes.rollbackTo(marks[0]?.savepoint as Savepoint);
       expect([first, bytes > writes.bytes]).toEqual([true, true]);

@@ -24,6 +24,8 @@ export function randomScript(random: Prng): [script: string, value: Buffer] {
       : pick([number(), number(), 'ARGV[1]', 'true', 'false', 'nil']);
   const bytes = Buffer.from(some(40, () => random.below(256)));
   const fields = some(4, () => pick(FIELDS)).join('');
+  // `c0` takes its size from the previous value. Redis casts that value to size_t, which C leaves undefined for most random floats.
+  const unpacked = fields.replace(/(?<=[fd][x<>!\d]*)c0/g, 'c2');
   const directive = `%${some(2, () => pick('-+ #0')).join('')}${pick(['', '5', '24'])}${pick(['', '.0', '.15'])}${pick('diuoxXfg')}`;
   return pick<[string, Buffer]>([
     [`return cjson.encode(${value(3)})`, bytes],
@@ -35,7 +37,7 @@ export function randomScript(random: Prng): [script: string, value: Buffer] {
     [`return cmsgpack.pack(cmsgpack.unpack(cmsgpack.pack(${value(3)})))`, bytes],
     ['return {cmsgpack.unpack_one(ARGV[1])}', bytes],
     [`return struct.pack('${fields}', ${number()}, ${number()}, ${number()})`, bytes],
-    [`return {struct.unpack('${fields}', ARGV[1], ${random.below(5)})}`, bytes],
+    [`return {struct.unpack('${unpacked}', ARGV[1], ${random.below(5)})}`, bytes],
     [`return bit.${pick(BIT_OPERATIONS)}(${number()}, ${number()})`, bytes],
     [`return string.format('${directive}|%s', ${number()}, ${number()})`, bytes],
   ]);
