@@ -63,8 +63,11 @@ async function stopThread(): Promise<void> {
 }
 
 function send(args: readonly string[], env?: Variables, input = '') {
-  if (thread !== undefined && Atomics.exchange(thread.isDone, 0, 0) === 0)
+  if (thread !== undefined && Atomics.exchange(thread.isDone, 0, 0) === 0) {
+    // The command may hang, and the later test files of this process need a thread too.
+    void stopThread();
     throw new Error('The previous command is still running');
+  }
   thread ??= startThread();
   thread.port.postMessage({ args, env: cleanEnv(env), input });
   return thread;
