@@ -56,6 +56,7 @@ export interface IndexPageOptions<F extends readonly unknown[]> extends PagePosi
 export interface IndexReads<K, V, F extends readonly unknown[], T extends ReadTiming = ReadTiming> {
   /**
    * Returns the row whose indexed fields have these values, or undefined. If several rows match, it returns the one with the first key.
+   * A unique index finds nothing if all values are null.
    * @throws NOKV_CHANGED if the backfill of the index has not finished.
    * @throws NOKV_UNHEALTHY if the index needs a rebuild.
    * @throws NOKV_NOT_FOUND if the index has been dropped.

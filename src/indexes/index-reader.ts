@@ -117,13 +117,15 @@ export class IndexReader implements IndexShape {
     );
   }
 
-  /** A page is empty but has a cursor if its only entry has outlived its row. */
+  /** Returns the result of a lookup from a page. A page is empty but has a cursor if its only entry has outlived its row. */
   #first(
     reads: IndexReads,
     index: LiveIndex,
     prefix: readonly unknown[],
     after?: string,
   ): Awaitable<Row | undefined> {
+    // Any number of rows may lack all the fields, so the first of them would be a stranger, such as a user without a token.
+    if (index.unique && prefix.every((value) => value === null)) return undefined;
     const page = this.#page(reads, index, { prefix, limit: 1, cursor: after });
     return andThen(page, ({ rows, cursor }) =>
       rows.length > 0 || cursor === undefined ? rows[0] : this.#first(reads, index, prefix, cursor),
@@ -238,7 +240,7 @@ export class IndexReader implements IndexShape {
 
 /** A lookup of a value that no row can hold would silently find nothing. */
 function whyNoFieldValue(value: unknown, isJson: boolean): string | undefined {
-  if (value === undefined) return 'is undefined; pass null to find the rows without that field';
+  if (value === undefined) return 'is undefined; a missing field counts as null';
   if (!isIndexable(value)) return 'is an array or an object';
   if (isJson && (typeof value === 'bigint' || (typeof value === 'object' && value !== null)))
     return 'has a type that JSON does not store; pass a date as its toISOString()';

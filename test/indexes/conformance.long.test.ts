@@ -45,6 +45,25 @@ describe.each(FORMS)('on %s', (_name, start) => {
     };
   };
 
+  test('finds no row by a unique lookup whose values are all null', async () => {
+    const { users, byEmail, byCity } = await withIndexes();
+    const byBoth = await users.index('both', { fields: ['email', 'joined'], unique: true });
+    await Promise.all([users.put('a', {}), users.put('b', { email: 'b@x' })]);
+    const found = [
+      await byEmail.get([null]),
+      await byBoth.get([null, null]),
+      await users.transaction((txn) => txn.in(byEmail).get([null])),
+    ];
+    expect(found).toEqual([undefined, undefined, undefined]);
+
+    // In all other reads, null is an ordinary value.
+    expect(await byBoth.get(['b@x', null])).toMatchObject({ key: 'b' });
+    expect(await byCity.get([null, null])).toMatchObject({ key: 'a' });
+    expect(keysOf(await byEmail.page({ prefix: [null] }))).toEqual(['a']);
+    await users.dropIndex('email');
+    expect(await failure(() => byEmail.get([null]))).toMatchObject({ code: 'NOKV_NOT_FOUND' });
+  });
+
   test('refuses a path into the elements of an array, and indexes a position', async () => {
     const users = await defineUsers(form.db);
     const byFirst = await users.index('first', { fields: ['tags.0' as 'email'] });
