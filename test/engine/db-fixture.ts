@@ -48,9 +48,13 @@ export function openSim(options?: OpenOptions, envOptions?: SimEnvOptions): Prom
   return openIn(createDbEnv(1, undefined, envOptions), options);
 }
 
+/** Each process must draw other random numbers than its predecessors, as a real one does, or it would repeat their ids. */
+const nextProcess = (env: OpenedDb['env'], disk: OpenedDb['env']['fs']) =>
+  createDbEnv(env.random.u32(), disk, { clock: env.clock });
+
 /** Opens the same disk in a new process. The old database must be closed. */
 export function reopen({ env }: OpenedDb, options?: OpenOptions): Promise<DisposableDb> {
-  return openIn(createDbEnv(2, env.fs, { clock: env.clock }), options);
+  return openIn(nextProcess(env, env.fs), options);
 }
 
 /** Kills the process without closing the database, and opens its disk in a new process. */
@@ -58,7 +62,7 @@ export function killAndReopen({ env }: OpenedDb, options?: OpenOptions): Promise
   const disk = env.fs.killClone();
   env.fs.halt();
   env.executor.abandon();
-  return openIn(createDbEnv(3, disk, { clock: env.clock }), options);
+  return openIn(nextProcess(env, disk), options);
 }
 
 export function text(bytes: Uint8Array | undefined): string | undefined {
