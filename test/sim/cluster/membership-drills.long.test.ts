@@ -7,7 +7,7 @@ import { World } from '../../../src/sim/world/world.js';
 import { repetitions } from '../../depth.js';
 import { patch } from '../../patch.js';
 
-/** Of any six consecutive seeds, three have a drill, and each has another one. */
+/** Any six consecutive seeds run three different drills. */
 const SEEDS = Array.from({ length: repetitions(6, 14) }, (_, i) => i + 1).filter(
   (seed) => seed % 6 < 3,
 );
