@@ -147,6 +147,7 @@ export class Session implements LinkUser {
     warnOfDifferences(this.#env.log, this.#workdir, this.#given, welcome);
     this.writer.mayShare = welcome.options['hotKeyWriteLimit'] === '0';
     this.#locked = undefined;
+    this.#requests.version = welcome.version;
     this.#requests.connect(channel, welcome.receipts);
     this.#joining?.resolve(welcome);
   }
