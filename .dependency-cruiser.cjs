@@ -86,12 +86,12 @@ const isolationRules = [
     'Locks reach a database or a cluster only through LockHost.',
   ),
   only(
-    'indexes/',
+    'indexes/(?!embedded/)',
     [
       ...['base/', 'encoding/', 'paging/'],
       'engine/(requests|options|key-range|shown-key|txn/attempts)\\.ts$',
     ],
-    'Indexes reach a database or a cluster only through IndexHost.',
+    'Indexes reach a database or a cluster only through IndexHost. Only indexes/embedded knows the write queue.',
   ),
   only('raft/core/', ['base/'], 'The Raft core has no engine, disk or network.'),
   only('raft/log/', ['base/', 'log/', 'raft/'], 'The Raft log does not use the engine.'),

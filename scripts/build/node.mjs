@@ -42,12 +42,13 @@ const FEATURES = Object.entries({
   'read-only': /^src\/engine\/inspect\/read-only-core\.ts/,
   threads: /^src\/engine\/shared\/(reader|shared-reads)\.ts/,
   locks: /^src\/locks\/(lock|election)\.ts/,
+  'embedded-indexes': /^src\/indexes\/embedded\//,
   indexes: /^src\/indexes\/(?!(layout|open-collections)\.ts)/,
   msgpack: /^src\/encoding\/(msgpack|shaped\/shaped-msgpack)\.ts/,
 });
 
 /** The features that applications also load on first use. */
-const ON_FIRST_USE = ['msgpack', 'indexes'];
+const ON_FIRST_USE = ['msgpack', 'indexes', 'embedded-indexes'];
 
 /** These commands run for a long time, during which the package may be upgraded. They load all features at their start. */
 const SERVERS = /^commands\/(serve|pd|redis\/index|cluster\/up|backup\/follow)$/;

@@ -40,5 +40,6 @@ export async function clear(
     expiresAt: NO_EXPIRY,
     version: checkVersion(options.version) ?? 0,
   };
-  await queue.writeBatch([operation], parts.key, durabilityOf(options, db.options.durability));
+  const durability = durabilityOf(options, db.options.durability);
+  await parts.unqueued.covering(queue.writeBatch([operation], parts.key, durability), options);
 }

@@ -65,6 +65,7 @@ export class HandleScope {
     this.#isClosed = true;
     for (const end of this.#resources.values()) end();
     this.#resources.clear();
+    shared.parts.unqueued.run?.seal();
     for (const hold of [...shared.parts.holds]) if (this.#holds.has(hold)) hold.release();
     return runAll('Cannot close cleanly: see errors', [
       // A program may exit after `close`, while the handles of replaced modules keep the database open.

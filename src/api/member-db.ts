@@ -87,7 +87,7 @@ class MemberDb extends Db {
     const { tasks } = this.#member;
     const running = this.#ingester.ingest(paths, options);
     tasks.add(running);
-    return running.finally(() => tasks.delete(running));
+    return this.parts.unqueued.covering(running.finally(() => tasks.delete(running)));
   }
 
   override async followBackup(
@@ -108,6 +108,7 @@ class MemberDb extends Db {
   }
 
   override async settle(): Promise<void> {
+    this.parts.unqueued.run?.seal();
     if (!this.isClosed) await this.#member.writer?.call('settle', undefined);
   }
 

@@ -75,7 +75,10 @@ export async function writeAtomic(
   checkNames(options, NAMES.atomic);
   const operation = atomicOperation(type, key, value, options, parts.env.clock.nowMs());
   const durability = durabilityOf(options, parts.options.durability);
-  const stored = await writeResolved(parts, type, [operation], durability);
+  const stored = await parts.unqueued.covering(
+    writeResolved(parts, type, [operation], durability),
+    options,
+  );
   const { format } = operation.update as NumberUpdate;
   return decodeNumber(stored, format) as number;
 }

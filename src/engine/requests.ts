@@ -318,6 +318,16 @@ export function durabilityOf({ durability }: WriteOptions, initial: Durability):
   throw rangeError(`Cannot write: durability must be os or disk, not ${shownValue(durability)}`);
 }
 
+const IS_OWN_SYNC = Symbol('isOwnSync');
+
+/** The options of an internal write that must be durable, but need not wait for the running `clear` of a defined collection. */
+export const OWN_SYNC = { durability: 'disk', [IS_OWN_SYNC]: true } as WriteOptions;
+
+/** True if a call with these options promises that all earlier calls are durable too. */
+export function coversEarlierWrites(options: WriteOptions | null): boolean {
+  return options?.durability === 'disk' && !(IS_OWN_SYNC in options);
+}
+
 /** Converts a single write to the arguments of `batch`. */
 export function asBatch(
   write: BatchInput,

@@ -1,6 +1,6 @@
 /** Implements `clear`. It must find the entries of every row, so it deletes the rows one by one, in atomic steps. */
 import { NokvError } from '../base/errors.js';
-import type { WriteOptions } from '../engine/requests.js';
+import { OWN_SYNC, type WriteOptions } from '../engine/requests.js';
 import type { CollectionKeys } from './collection-keys.js';
 import type { ByteRange } from './host.js';
 import { RowWriter } from './row-writer.js';
@@ -13,6 +13,7 @@ export async function clearRows(
   range: ByteRange,
   options: WriteOptions,
 ): Promise<void> {
+  const ofStep = options.durability === 'disk' ? OWN_SYNC : options;
   let after: Uint8Array | undefined;
   try {
     do {
@@ -21,7 +22,7 @@ export async function clearRows(
         const deletes = rows.map(({ key }) => plainWrite(Buffer.from(key), undefined));
         await new RowWriter(keys, transaction).apply([deletes]);
         return last;
-      }, options);
+      }, ofStep);
       if (after !== undefined) await keys.host.env.clock.nextTurn();
     } while (after !== undefined);
   } catch (error) {

@@ -3,6 +3,7 @@ import { shownValue } from '../base/arguments.js';
 import { hasCode, NokvError, rangeError, typeError } from '../base/errors.js';
 import { KEY_BYTES_MAX } from '../base/limits.js';
 import { BYTE_ROWS } from '../encoding/call-options.js';
+import { OWN_SYNC } from '../engine/requests.js';
 import { resumeSweep } from './backfill.js';
 import { CollectionKeys, unfinishedAdoption } from './collection-keys.js';
 import { DefinedRows } from './defined-rows.js';
@@ -32,14 +33,11 @@ export async function define(
   let { definition } = found;
   if (!found.isStored) {
     if (definition.isAdopting) await mustBeAdoptable(keys, options);
-    definition = await keys.transaction(
-      async (transaction) => {
-        const now = await inspect(keys, transaction, mayAdopt);
-        if (!now.isStored) transaction.put(keys.definitionKey, encodeDefinition(now.definition));
-        return now.definition;
-      },
-      { durability: 'disk' },
-    );
+    definition = await keys.transaction(async (transaction) => {
+      const now = await inspect(keys, transaction, mayAdopt);
+      if (!now.isStored) transaction.put(keys.definitionKey, encodeDefinition(now.definition));
+      return now.definition;
+    }, OWN_SYNC);
   }
   if (definition.isAdopting) await adopt(keys, options);
   await resumeSweep(keys, definition);

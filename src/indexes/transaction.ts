@@ -31,6 +31,8 @@ const REFUSED_CALLS = ['commit', 'savepoint', 'rollbackTo'];
 class Scope {
   readonly host: IndexHost;
   readonly transaction: ByteTransaction;
+  /** Called with each other defined collection that the transaction uses. */
+  onUse: ((keys: CollectionKeys) => void) | undefined;
   readonly #isReadOnly: boolean;
   /** The writers by the prefix of their collection, so that two handles of a collection share one. */
   readonly #writers = new Map<string, RowWriter>();
@@ -118,6 +120,7 @@ class Scope {
       return this.#plainView(place);
     if (keys.host.database !== this.host.database)
       throw rangeError('Cannot use collection: it belongs to another database');
+    this.onUse?.(keys);
     if (!(place instanceof IndexReader))
       return new DefinedTransactionView(this, place as DefinedPlace);
     return {
@@ -147,8 +150,10 @@ export function runBody<T>(
   transaction: ByteTransaction,
   fn: Body<Awaitable<T>>,
   isReadOnly: boolean,
+  onUse?: Scope['onUse'],
 ): Awaitable<T> {
   const scope = new Scope(place.keys.host, transaction, isReadOnly);
+  scope.onUse = onUse;
   const result = fn(new DefinedTransactionView(scope, place));
   if (isReadOnly) return result;
   return Promise.resolve(result).then((value) => andThen(scope.finish(), () => value));

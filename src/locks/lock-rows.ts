@@ -21,7 +21,7 @@ import {
   typeError,
 } from '../base/errors.js';
 import { isUtf8Text } from '../base/text/utf8.js';
-import type { WriteOptions } from '../engine/requests.js';
+import { OWN_SYNC, type WriteOptions } from '../engine/requests.js';
 import type { LockHost, LockReads, LockWrite } from './host.js';
 import type { LocalEvents } from './local-events.js';
 
@@ -153,7 +153,7 @@ export class LockRows<Txn = unknown> {
     ];
     if (place !== undefined) writes.push({ type: 'del', key: place.key, ...FAMILY });
     // The write is synced, because a token that a power loss has undone could be issued again.
-    return this.#changeHolder(writes, { durability: 'disk' });
+    return this.#changeHolder(writes, OWN_SYNC);
   }
 
   /** Extends the lease. Returns false if the holder has lost it. */

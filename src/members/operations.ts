@@ -86,13 +86,17 @@ export function endOperations(writer: ByteWriter): void {
 }
 
 /** The keys and values are views of the input. */
-export function readOperations(reader: ByteReader, countMax: number): BatchOperation[] {
+export function readOperations(
+  reader: ByteReader,
+  countMax: number,
+  countMin = 1,
+): BatchOperation[] {
   const operations: BatchOperation[] = [];
   for (let kind = reader.u8(); kind !== 0 && reader.ok; kind = reader.u8()) {
     const operation = readOperation(reader, kind);
     if (operations.push(operation) > countMax || !isValid(operation)) reader.ok = false;
   }
-  if (operations.length === 0) reader.ok = false;
+  if (operations.length < countMin) reader.ok = false;
   return operations;
 }
 

@@ -1,4 +1,4 @@
-/** Compares the embedded reads and writes that need no transaction (src/api/direct-rows.ts) with those in a transaction. */
+/** Compares the embedded reads and writes that need no transaction with those in a transaction. */
 import { describe, expect, it } from 'vitest';
 import { openDb } from '../../src/api/open.js';
 import type { NokvError } from '../../src/base/errors.js';
@@ -6,8 +6,8 @@ import { Prng } from '../../src/base/prng.js';
 import type { StoredEntry } from '../../src/engine/read/entry-scan.js';
 import type { RowEntry } from '../../src/engine/requests.js';
 import type { DefinedRows } from '../../src/indexes/defined-rows.js';
-import type { DirectAccess } from '../../src/indexes/host.js';
 import { RowWriter } from '../../src/indexes/row-writer.js';
+import { WriteQueue } from '../../src/indexes/write-queue.js';
 import { WRITE_NAMES, writeOf } from '../../src/indexes/writes.js';
 import { repetitions } from '../depth.js';
 import { newEnv } from '../api/fixture.js';
@@ -80,9 +80,11 @@ describe('a write without a transaction', () => {
   it('has the same results and leaves the same entries as a transaction', async () => {
     const groups = repetitions(100, 300);
     const run = async (isDirect: boolean) => {
-      const [{ env, db, users }, random] = [await start(), new Prng(7)];
-      if (!isDirect)
-        (keysOf(users).host.direct as DirectAccess).write = () => Promise.resolve(undefined);
+      const [{ env, db }, random] = [await start(), new Prng(7)];
+      const { queues } = db.openCollections;
+      // The queue of a cluster client writes each group in a transaction.
+      if (!isDirect) for (const id of queues.keys()) queues.set(id, new WriteQueue());
+      const users = await defineUsers(db);
       const before = db.stats().txns_started;
       const results: unknown[] = [];
       const stored: string[] = [];

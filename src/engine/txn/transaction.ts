@@ -63,6 +63,7 @@ import { Scan, scanPlanOf } from '../read/scan.js';
 import type { Snapshot } from '../read/snapshot.js';
 import type { ValueMemory } from '../read/value-memory.js';
 import { LookupResult } from '../sst/lookup-result.js';
+import type { UnqueuedWrites } from '../write/unqueued-writes.js';
 import type { ValueLogReader } from '../vlog/reader.js';
 import { refusedCommit } from './attempts.js';
 import { EXPIRY_UNKNOWN, ExpiringReads } from '../../base/rows/expiring-reads.js';
@@ -124,6 +125,7 @@ export interface TransactionParts {
   readonly memory: ValueMemory;
   /** A scratch buffer that all calls share. */
   readonly key: KeyBuffer;
+  readonly unqueued: UnqueuedWrites;
   /** undefined once closed. */
   state(): ReadState | undefined;
 }
@@ -510,7 +512,8 @@ export class Transaction {
     } catch (error) {
       return refusedCommit(error, this.#state, this.ticket !== undefined);
     }
-    if (this.ticket !== undefined) this.#outcome.catch(() => undefined);
+    if (this.ticket === undefined) return this.#parts.unqueued.covering(this.#outcome, options);
+    this.#outcome.catch(() => undefined);
     return this.#outcome;
   }
 

@@ -10,6 +10,8 @@
  * - No reservation begins while a write waits for another one. Writes thus pass between two holders, and wait for one lease at most.
  * - A reservation ends with its lease, because the holder may hang. It may yield earlier if the holder has made a write that is in this
  *   queue, because the holder may await that write.
+ *
+ * Writes also wait during a *pause*, which gives the event loop a turn in a long burst of derived batches. A pause counts as no stall.
  */
 import type { Env } from '../../base/env.js';
 import { BusyError } from '../../base/errors.js';
@@ -24,6 +26,8 @@ const BYTES_MAX = GIB;
 const POLL_MS = 50;
 /** A stall for a reservation is logged if it lasts this long. */
 const LONG_STALL_MS = 1000;
+/** The queue pauses after this many rows of derived batches. */
+const ROWS_PER_TURN = 4096;
 const NO_CALLERS: readonly object[] = [];
 const NOTHING = (): undefined => undefined;
 
@@ -50,7 +54,10 @@ export class WriteWaiters {
   readonly #counters: WriteCounters;
   readonly #waiting: Waiter[] = [];
   #bytes = 0;
-  #stallStartMs = 0;
+  /** The monotonic time at which the current stall began. */
+  #stallStartMs: number | undefined = undefined;
+  #rowsSincePause = 0;
+  #isPaused = false;
   /** The first waiter holds the queue: see `hold`. */
   #isHeld = false;
   /** The reservations that are in force. */
@@ -92,11 +99,36 @@ export class WriteWaiters {
     return this.#blocker !== undefined;
   }
 
+  /** True if the first waiter waits only for the next turn of the event loop. */
+  get isPaused(): boolean {
+    return this.#isPaused;
+  }
+
+  /** Returns true if the derived batch that is being placed has to wait for the next turn of the event loop. */
+  mustPause(): boolean {
+    return (this.#isPaused = this.#rowsSincePause >= ROWS_PER_TURN);
+  }
+
+  /** Counts the rows of a derived batch that has been placed. */
+  countWork(rows: number): void {
+    this.#rowsSincePause += rows;
+    if (this.#rowsSincePause < ROWS_PER_TURN) return;
+    void this.#env.clock.nextTurn().then(() => {
+      this.#rowsSincePause = 0;
+      if (this.#isPaused) this.resume();
+    });
+  }
+
   /**
    * Queues a write of `bytes`. `place` retries it, and returns undefined while it has to wait. The commit of a transaction with a
    * reservation passes its `age`. @throws BusyError
    */
-  add(bytes: number, place: () => Promise<void> | undefined, age = Infinity): Promise<void> {
+  add(
+    bytes: number,
+    place: () => Promise<void> | undefined,
+    age = Infinity,
+    callers = this.#callers(),
+  ): Promise<void> {
     if (this.#bytes + bytes > BYTES_MAX && this.#waiting.length > 0) {
       throw new BusyError('Cannot write: too many writes wait for room', {
         queue: 'writes',
@@ -104,16 +136,14 @@ export class WriteWaiters {
         backoffMs: 100,
       });
     }
-    if (this.#waiting.length === 0) {
-      this.#stallStartMs = this.#env.clock.monotonicMs();
-      this.#counters.stalls++;
-    }
+    const sinceMs = this.#env.clock.monotonicMs();
+    if (this.#waiting.length === 0 && !this.#isPaused) this.#beginStall();
     this.#bytes += bytes;
     return new Promise<void>((resolve, reject) => {
       const waiting = this.#waiting;
       let at = age === Infinity ? waiting.length : Number(this.#isHeld);
       while (at < waiting.length && (waiting[at] as Waiter).age < age) at++;
-      waiting.splice(at, 0, { bytes, age, place, resolve, reject, ...this.#caller() });
+      waiting.splice(at, 0, { bytes, age, place, resolve, reject, sinceMs, callers });
       if (age !== Infinity) this.resume();
     });
   }
@@ -130,14 +160,14 @@ export class WriteWaiters {
       place,
       resolve,
       reject,
-      ...this.#caller(),
+      sinceMs: this.#env.clock.monotonicMs(),
+      callers: this.#callers(),
     });
     if (this.#waiting.length === 1) this.resume();
   }
 
-  #caller(): Pick<Waiter, 'sinceMs' | 'callers'> {
-    const { clock, asyncContext } = this.#env;
-    return { sinceMs: clock.monotonicMs(), callers: asyncContext?.tags() ?? NO_CALLERS };
+  #callers(): readonly object[] {
+    return this.#env.asyncContext?.tags() ?? NO_CALLERS;
   }
 
   /** See WriteQueue.reserve. */
@@ -250,6 +280,8 @@ export class WriteWaiters {
 
   /** Retries the waiting writes, because room may have become available or a reservation may have ended. */
   resume(): void {
+    const wasPaused = this.#isPaused;
+    this.#isPaused = false;
     this.#blocker = undefined;
     let placed = 0;
     while (placed < this.#waiting.length && this.#placeWaiter(this.#waiting[placed] as Waiter))
@@ -257,10 +289,19 @@ export class WriteWaiters {
     // Remove them with one splice. A shift for each would take quadratic time on a long queue.
     for (const waiter of this.#waiting.splice(0, placed)) this.#bytes -= waiter.bytes;
     if (!this.isBlocked) this.#onUnblocked(placed + this.#waiting.length);
-    if (this.#waiting.length === 0 && this.#stallStartMs > 0) {
-      this.#counters.stallMs += this.#env.clock.monotonicMs() - this.#stallStartMs;
-      this.#stallStartMs = 0;
-    }
+    if (this.#waiting.length === 0 || this.isPaused) this.#endStall();
+    else if (wasPaused) this.#beginStall();
+  }
+
+  #beginStall(): void {
+    this.#stallStartMs = this.#env.clock.monotonicMs();
+    this.#counters.stalls++;
+  }
+
+  #endStall(): void {
+    if (this.#stallStartMs === undefined) return;
+    this.#counters.stallMs += this.#env.clock.monotonicMs() - this.#stallStartMs;
+    this.#stallStartMs = undefined;
   }
 
   /** Retries one waiter. Returns false if it still has to wait. */
@@ -292,7 +333,7 @@ export class WriteWaiters {
   rejectAll(error: unknown): void {
     const waiters = this.#waiting.length;
     this.#rejectFrom(0, error);
-    this.#isHeld = false;
+    this.#isHeld = this.#isPaused = false;
     this.#blocker = undefined;
     this.#onUnblocked(waiters);
   }

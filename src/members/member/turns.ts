@@ -44,11 +44,11 @@ export class Turns {
   }
 
   release(reservation: Reservation): void {
-    this.#sendRelease(this.take(reservation));
+    this.sendRelease(this.take(reservation));
   }
 
   /** A later owner does not know the turn, and ignores the message. */
-  #sendRelease(id: number): void {
+  sendRelease(id: number): void {
     if (id !== 0) this.#requests.channel?.begin(KIND_RELEASE).varint(id);
   }
 
@@ -72,7 +72,7 @@ export class Turns {
       if (!isCurrent() || turn.hasYielded) return;
       turn.hasYielded =
         turn.isBlocking && reservation.yieldsToOwnWrite(clock.monotonicMs() - sinceMs);
-      if (turn.hasYielded) this.#sendRelease(turn.id);
+      if (turn.hasYielded) this.sendRelease(turn.id);
       else timer = clock.setTimer(GRACE_MS, check);
     };
     let timer = clock.setTimer(GRACE_MS, check);

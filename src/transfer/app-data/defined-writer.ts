@@ -6,11 +6,11 @@ import { assert } from '../../base/assert.js';
 import { NokvError } from '../../base/errors.js';
 import { clearRows } from '../../indexes/clear.js';
 import type { CollectionKeys } from '../../indexes/collection-keys.js';
+import { writesOf } from '../../indexes/collection-writes.js';
 import type { ByteTransaction } from '../../indexes/host.js';
 import { indexedValue } from '../../indexes/entries.js';
 import { RowWriter } from '../../indexes/row-writer.js';
 import { openDefined } from '../../indexes/tools.js';
-import { WriteQueue } from '../../indexes/write-queue.js';
 import { fixedExpiry, plainWrite, type Write } from '../../indexes/writes.js';
 import type { CheckpointAfter } from '../import.js';
 import { fieldBytes } from '../lines/row-line.js';
@@ -47,7 +47,7 @@ export class DefinedWriter {
 
   /** Applies the operations atomically. @throws (rejects) as `DefinedCollection.batch` */
   batch(operations: readonly RowWrite[]): Promise<void> {
-    return WriteQueue.of(this.#keys).write(this.#keys, operations.map(writeOf));
+    return writesOf(this.#keys).write(this.#keys, operations.map(writeOf));
   }
 
   /** Deletes the rows with a stored prefix, in atomic steps. */

@@ -1,0 +1,32 @@
+/**
+ * The writes of defined collections that have been called, but are not in the write queue yet (indexes/embedded). The other calls of the
+ * database consult this object, so that they do not overtake those writes.
+ */
+import { coversEarlierWrites, type WriteOptions } from '../requests.js';
+import type { PlainWriter } from '../txn/remote-writer.js';
+
+/** Calls that will share a batch. A put or a delete without a condition joins them through `write`. */
+export interface OpenRun extends Pick<PlainWriter, 'write'> {
+  /** Queues the batch. Every write that does not join the run calls this first. */
+  seal(): void;
+}
+
+/** A `clear` that works in steps, together with the writes that it holds back. */
+export interface RunningClear {
+  /** Resolves when the calls so far have ended, and their changes are durable. */
+  sync(): Promise<void>;
+}
+
+export class UnqueuedWrites {
+  run: OpenRun | undefined = undefined;
+  readonly clears = new Set<RunningClear>();
+
+  /** Returns the result of a call. If the call has asked for the durability `disk`, its success waits for the clears before it. */
+  covering<T>(result: Promise<T>, options: WriteOptions = { durability: 'disk' }): Promise<T> {
+    if (this.clears.size === 0 || !coversEarlierWrites(options)) return result;
+    const synced = Promise.all([...this.clears].map((clear) => clear.sync()));
+    // If the call itself fails, nothing else handles this promise.
+    synced.catch(() => undefined);
+    return result.then((value) => synced.then(() => value));
+  }
+}

@@ -1,0 +1,127 @@
+/**
+ * The writes to one defined collection of an embedded database. Each gets its place in the order of all writes at its call, unless its
+ * result depends on a running `clear`. Such a write waits for that clear, and so do all later writes to the collection.
+ */
+import { ClosedError, NokvError } from '../../base/errors.js';
+import { Fifo } from '../../base/fifo.js';
+import type { EncodedRange } from '../../base/key-range.js';
+import { spanOf } from '../../engine/encoded-ranges.js';
+import { rangeToClear } from '../../engine/key-range.js';
+import { FAMILY_DEFAULT } from '../../engine/key.js';
+import type { Durability } from '../../engine/options.js';
+import type { DbParts } from '../../engine/parts.js';
+import type { WriteOptions } from '../../engine/requests.js';
+import type { RunningClear } from '../../engine/write/unqueued-writes.js';
+import { clearRows } from '../clear.js';
+import type { CollectionKeys } from '../collection-keys.js';
+import type { CollectionWrites } from '../collection-writes.js';
+import type { ByteRange, DirectAccess } from '../host.js';
+import type { Write } from '../writes.js';
+import { RunBuilder } from './run-builder.js';
+
+const NOTHING = (): undefined => undefined;
+
+interface HeldCall {
+  readonly mustWait: () => boolean;
+  readonly start: () => void;
+}
+
+export class EmbeddedWrites implements CollectionWrites, RunningClear {
+  readonly #parts: DbParts;
+  readonly #runs: RunBuilder;
+  /** The range of the running clear. */
+  #clearing: EncodedRange | undefined = undefined;
+  readonly #held = new Fifo<HeldCall>();
+  /** Resolves when the latest clear has ended, and the writes that it has held back have their places. */
+  #cleared: Promise<void> = Promise.resolve();
+  /** The result of `sync`, until the next clear is called. */
+  #synced: Promise<void> | undefined = undefined;
+
+  constructor(parts: DbParts) {
+    this.#parts = parts;
+    this.#runs = RunBuilder.of(parts);
+  }
+
+  get isClearing(): boolean {
+    return this.#clearing !== undefined;
+  }
+
+  write(keys: CollectionKeys, writes: readonly Write[], durability?: Durability): Promise<void> {
+    if (keys.host.open.isClosed) throw new ClosedError('write');
+    const { unqueued } = this.#parts;
+    const call = { keys, writes };
+    if (unqueued.clears.size === 0) return this.#runs.add(call, durability);
+    const written = this.#inOrder(
+      () => this.#dependsOnClear(keys, writes),
+      async () => this.#runs.add(call, durability),
+    );
+    return durability === undefined ? written : unqueued.covering(written, { durability });
+  }
+
+  clear(keys: CollectionKeys, range: ByteRange, options: WriteOptions): Promise<void> {
+    if (keys.host.open.isClosed) throw new ClosedError('write');
+    const done = this.#inOrder(
+      () => this.isClearing,
+      () => this.#clear(keys, range, options),
+    );
+    this.#cleared = done.catch(NOTHING);
+    this.#synced = undefined;
+    return this.#parts.unqueued.covering(done, options);
+  }
+
+  settled(): Promise<void> | undefined {
+    return this.isClearing ? this.#cleared.then(() => this.#runs.settled()) : this.#runs.settled();
+  }
+
+  sync(): Promise<void> {
+    return (this.#synced ??= this.#cleared.then(() => this.#runs.sync()).catch(failedToSync));
+  }
+
+  /** Calls `start` after the held calls, as soon as `mustWait` returns false. Neither function may throw. */
+  #inOrder(mustWait: () => boolean, start: () => Promise<void>): Promise<void> {
+    if (this.#held.first === undefined && !mustWait()) return start();
+    return new Promise((resolve) => this.#held.push({ mustWait, start: () => resolve(start()) }));
+  }
+
+  async #clear(keys: CollectionKeys, range: ByteRange, options: WriteOptions): Promise<void> {
+    const { clears } = this.#parts.unqueued;
+    this.#clearing = rangeToClear(range);
+    clears.add(this);
+    try {
+      await this.#runs.settled();
+      await clearRows(keys, range, options);
+    } finally {
+      this.#clearing = undefined;
+      clears.delete(this);
+      while (this.#held.first?.mustWait() === false) this.#held.shift()?.start();
+    }
+  }
+
+  #dependsOnClear(keys: CollectionKeys, writes: readonly Write[]): boolean {
+    if (this.#clearing === undefined) return false;
+    const [{ key }, spans] = [this.#parts, [this.#clearing]];
+    for (const write of writes) {
+      key.encode(FAMILY_DEFAULT, write.key);
+      if (spanOf(spans, key.bytes, 0, key.length) !== undefined) return true;
+    }
+    // A row outside the range may need a unique value that the clear has yet to free.
+    return writes.some(({ value }) => value !== undefined) && mayHaveUniqueIndex(keys);
+  }
+}
+
+function mayHaveUniqueIndex(keys: CollectionKeys): boolean {
+  try {
+    const definition = (keys.host.direct as DirectAccess).read().get(keys.definitionKey);
+    return keys.maintainedOf(definition).some(({ unique }) => unique);
+  } catch {
+    // The write reads the definition again, and then reports the error.
+    return true;
+  }
+}
+
+/** The error goes to a caller whose own write has taken effect, so it must not have the outcome `none`. */
+function failedToSync(cause: unknown): never {
+  if (!(cause instanceof NokvError)) throw cause;
+  const { code, message, details } = cause;
+  throw new NokvError(code, message, { details, outcome: 'unknown', cause });
+}
