@@ -28,6 +28,8 @@ const POLL_MS = 50;
 const LONG_STALL_MS = 1000;
 /** The queue pauses after this many rows of derived batches. */
 const ROWS_PER_TURN = 4096;
+/** A row counts this often if it has not waited. Its caller may be a long loop, which must end before any timer can renew a lock. */
+const WEIGHT_AT_CALL = 8;
 const NO_CALLERS: readonly object[] = [];
 const NOTHING = (): undefined => undefined;
 
@@ -111,7 +113,7 @@ export class WriteWaiters {
 
   /** Counts the rows of a derived batch that has been placed. */
   countWork(rows: number): void {
-    this.#rowsSincePause += rows;
+    this.#rowsSincePause += this.#waiting.length === 0 ? WEIGHT_AT_CALL * rows : rows;
     if (this.#rowsSincePause < ROWS_PER_TURN) return;
     void this.#env.clock.nextTurn().then(() => {
       this.#rowsSincePause = 0;
