@@ -12,7 +12,7 @@ export function createNodeHost(): Host {
     name: hostname(),
     openFilesMax: readOpenFilesMax(),
     poolThreads: poolThreads(),
-    // Only servers need this, and loading `node:v8` would delay every `open`.
+    // Few programs need this, and loading `node:v8` would delay every `open`.
     get memory() {
       return (memory ??= memorySize());
     },

@@ -5,6 +5,7 @@ import { KIND_DELETE, KIND_PUT, KIND_RANGE_DELETE } from '../../src/engine/entry
 import { FAMILY_DEFAULT } from '../../src/engine/key.js';
 import { Channel, FRAME_BYTES_MAX } from '../../src/members/channel.js';
 import {
+  FLAG_RUN,
   HELLO,
   KIND_CALL,
   KIND_HELLO,
@@ -16,6 +17,7 @@ import {
   VERSION_MAX,
 } from '../../src/members/protocol.js';
 import { rowsOf } from '../engine/db-fixture.js';
+import { defineUsers, storedKey } from '../indexes/fixture.js';
 import { LocalMachine } from './local-machine.js';
 
 /** Connects as a program that speaks the protocol by hand. */
@@ -72,6 +74,37 @@ test('the write from which the malformed ones differ is accepted', async () => {
   expect([kinds.at(-1), rowsOf(db.scan())]).toEqual([KIND_RESULT, ['key=value']]);
 });
 
+const USERS = '["","users","utf8","json"]';
+const GOOD_RUN = {
+  flags: FLAG_RUN,
+  number: 1,
+  description: USERS,
+  rows: 1,
+  key: storedKey(['users', '\0r'], 'a'),
+};
+
+function writeRun(channel: Channel, fields: Partial<typeof GOOD_RUN>): void {
+  const { flags, number, description, rows, key } = { ...GOOD_RUN, ...fields };
+  const writer = channel.begin(KIND_WRITE);
+  for (const one of [1, 0, flags, 0, 1, number]) writer.varint(one);
+  writer.text(description);
+  for (const one of [rows, KIND_PUT, FAMILY_DEFAULT]) writer.varint(one);
+  writer.sized(key);
+  writer.sized(Buffer.from('{}'));
+  writer.raw(Uint8Array.of(0, 0));
+}
+
+test('the run from which the malformed ones differ is accepted, except in version 1', async () => {
+  const machine = new LocalMachine();
+  const users = await defineUsers((await machine.open()).db as never);
+  for (const version of [1, 2]) {
+    const { channel, end } = await connect(machine, version);
+    writeRun(channel, {});
+    await machine.quiet();
+    expect([end.isClosed, users.has('a')]).toEqual([version === 1, version === 2]);
+  }
+});
+
 type Peer = Awaited<ReturnType<typeof connect>>;
 
 test.each<[string, (peer: Peer) => unknown]>([
@@ -89,6 +122,19 @@ test.each<[string, (peer: Peer) => unknown]>([
   ['a delete with a value', ({ channel }) => write(channel, { kind: KIND_DELETE })],
   ['a range that leaves its family', ({ channel }) => write(channel, { kind: KIND_RANGE_DELETE })],
   ['a TTL without an expiry time', ({ channel }) => write(channel, { rest: [2, 5, 0] })],
+  ['an urgent run', ({ channel }) => writeRun(channel, { flags: FLAG_RUN | 2 })],
+  ['a run with an unknown collection', ({ channel }) => writeRun(channel, { number: 2 })],
+  ['a run with a bad description', ({ channel }) => writeRun(channel, { description: '[1' })],
+  [
+    'a run with a bad encoding',
+    ({ channel }) => writeRun(channel, { description: USERS.replace('json', 'utf8') }),
+  ],
+  ['a run with too few rows', ({ channel }) => writeRun(channel, { rows: 2 })],
+  ['a run with too many rows', ({ channel }) => writeRun(channel, { rows: 0 })],
+  [
+    'a run with a foreign row',
+    ({ channel }) => writeRun(channel, { key: storedKey(['other', '\0r'], 'a') }),
+  ],
   ['a frame beyond the limit', ({ end }) => end.write(Buffer.alloc(8, 0xff))],
   ['a wrong checksum', ({ end }) => end.write(Uint8Array.of(2, 0, 0, 0, 1, 0, 0, 0, 4, 1))],
 ])('%s closes only its own connection, and writes nothing', async (_name, send) => {

@@ -92,6 +92,8 @@ export class LocalMachine {
   readonly owners: SimEnv[] = [];
   /** A test that sets this before the first `open` gets owners that grant leases on an idle head. */
   block: OwnerSite['block'];
+  /** The protocol version of the owners that start from now on. Default: the newest. */
+  version: number | undefined;
   readonly #options: SimEnvOptions;
   readonly #listeners = new Map<string, Accept>();
   readonly #announced = new Set<object>();
@@ -164,7 +166,7 @@ export class LocalMachine {
         this.owners.push(env);
         const stopping = new AbortController();
         const notify: typeof onNotice = (notice) => void setImmediate(() => onNotice(notice));
-        runOwner(env, this.#ownerSite(workdir), start, notify, stopping.signal).then(
+        runOwner(env, this.#ownerSite(workdir), start, notify, stopping.signal, this.version).then(
           () => notify({ type: 'ended', error: undefined }),
           (error: unknown) => notify({ type: 'ended', error: errorToPlain(error) }),
         );

@@ -4,7 +4,7 @@
  * wait, so the order of writes holds.
  */
 import { ByteReader } from '../../base/bytes/byte-reader.js';
-import { ConflictError } from '../../base/errors.js';
+import { ConflictError, NokvError } from '../../base/errors.js';
 import type { BatchOperation, PendingGroups } from '../../engine/batch.js';
 import { encodeKey, FAMILY_DEFAULT } from '../../engine/key.js';
 import type { DbParts } from '../../engine/parts.js';
@@ -49,9 +49,14 @@ function textOf(family: number, key: Uint8Array | string): string {
   return keyText(encoded, 0, encoded.length);
 }
 
+const isFull = (error: unknown): error is NokvError =>
+  error instanceof NokvError && error.code === 'NOKV_NO_SPACE' && error.outcome === 'none';
+
 function keySetsOf({ operations, keysRead = [] }: QueueRows): KeySets<string> {
   const written = new Set(operations.map(({ family, key }) => textOf(family, key)));
-  const read = keysRead.map((key) => textOf(FAMILY_DEFAULT, key)).filter((text) => !written.has(text));
+  const read = keysRead
+    .map((key) => textOf(FAMILY_DEFAULT, key))
+    .filter((text) => !written.has(text));
   return { written: [...written], read, deleted: [], scanned: [] };
 }
 
@@ -86,7 +91,8 @@ export async function emulateRun(
         await sent.promise;
         break;
       } catch (error) {
-        if (!(error instanceof ConflictError) || retry === RETRIES) throw error;
+        if (isFull(error) && run.refusePuts(error)) continue;
+        if (!(error instanceof ConflictError) || retry >= RETRIES) throw error;
       } finally {
         turn = sent.hasTurn ? sent.id : 0;
       }

@@ -50,6 +50,8 @@ interface Joined {
 }
 
 export class MemberServer {
+  /** The newest protocol version that this owner offers. */
+  versionMax = VERSION_MAX;
   readonly #db: Db;
   readonly #site: OwnerSite;
   readonly #host: string;
@@ -130,7 +132,7 @@ export class MemberServer {
   ): Joined | undefined {
     const [min, max] = [reader.read(), reader.read()];
     if (kind !== KIND_HELLO || !reader.ok) throw violation('a malformed greeting');
-    const version = Math.min(max, VERSION_MAX);
+    const version = Math.min(max, this.versionMax);
     if (version < Math.max(min, VERSION_MIN)) {
       this.#refuse(channel, otherVersion(this.#db, min, max));
       return undefined;

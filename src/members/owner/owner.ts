@@ -8,6 +8,7 @@ import type { OwnerNotice, OwnerStart } from '../../base/member-site.js';
 import { runAll } from '../../base/run-all.js';
 import { aborted, sleepUntilAborted, unlessAborted } from '../../base/time/aborted.js';
 import { type Db, openDb } from '../../engine/db.js';
+import { VERSION_MAX } from '../protocol.js';
 import { MemberServer } from './member-server.js';
 import { Publisher } from './publisher.js';
 
@@ -15,7 +16,8 @@ const LOCK_POLL_MS = 20;
 
 /**
  * Competes for the workdir, and serves its members until `stop` aborts or the owner retires. The caller sends the notice `ended`, and must
- * keep the thread alive until then. @throws (rejects) the errors of `open` and `Db.close`
+ * keep the thread alive until then. The simulator lowers `versionMax` to imitate the owner of an earlier release.
+ * @throws (rejects) the errors of `open` and `Db.close`
  */
 export async function runOwner(
   env: Env,
@@ -23,6 +25,7 @@ export async function runOwner(
   start: OwnerStart,
   notify: (notice: OwnerNotice) => void,
   stop: AbortSignal,
+  versionMax = VERSION_MAX,
 ): Promise<void> {
   const db = await compete(env, start, notify, stop);
   if (db === undefined) return;
@@ -38,6 +41,7 @@ export async function runOwner(
       new Publisher(db.parts, queue, head, site.block),
       start.host,
     );
+    server.versionMax = versionMax;
     listener = await site.listen(server.accept);
     notify({ type: 'ready' });
     void site.sweep();

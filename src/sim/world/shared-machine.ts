@@ -18,6 +18,7 @@ import type { Prng } from '../../base/prng.js';
 import { startJob } from '../../engine/jobs.js';
 import { NodeAsyncContext } from '../../env/node-async-context.js';
 import { runOwner } from '../../members/owner/owner.js';
+import { VERSION_MAX, VERSION_MIN } from '../../members/protocol.js';
 import { InlineExecutor, randomSteps } from '../env/inline-executor.js';
 import type { CrashPolicy } from '../env/mem-crash.js';
 import { MemFs } from '../env/mem-fs.js';
@@ -203,7 +204,8 @@ export class SharedMachine implements NetHost {
     const stopping = new AbortController();
     process.post(this.#random.below(START_US_MAX), EVENT_KINDS.timer, () => {
       const site = this.#ownerSite(thread, start.workdir);
-      runOwner(env, site, start, notify, stopping.signal).then(
+      const version = this.#random.chance(1, 4) ? VERSION_MIN : VERSION_MAX;
+      runOwner(env, site, start, notify, stopping.signal, version).then(
         () => end(undefined),
         (error: unknown) => {
           if (!process.isDead) this.onFailure(error);

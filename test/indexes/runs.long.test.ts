@@ -1,0 +1,274 @@
+/** The runs in which an embedded database queues its writes to defined collections. test/conformance has the guarantees that they keep. */
+import { describe, expect, it } from 'vitest';
+import type { Db } from '../../src/api/db.js';
+import { openDb } from '../../src/api/open.js';
+import type { NokvError } from '../../src/base/errors.js';
+import { MIB } from '../../src/base/limits.js';
+import type { DefinedRows } from '../../src/indexes/defined-rows.js';
+import { markForRebuild } from '../../src/indexes/tools.js';
+import { WriteQueue } from '../../src/indexes/write-queue.js';
+import { WRITE_NAMES, writeOf } from '../../src/indexes/writes.js';
+import { LocalMachine } from '../members/local-machine.js';
+import { killOwner } from '../members/owner-death.js';
+import {
+  CITY,
+  defineUsers,
+  EMAIL,
+  ENCODINGS,
+  expectIndexesToMatch,
+  keyAt,
+  putUsers,
+  storedKey,
+  type User,
+  userAt,
+} from './fixture.js';
+
+const codesOf = (calls: Promise<unknown>[]) =>
+  Promise.all(
+    calls.map((call) =>
+      call.then(
+        () => 'ok',
+        (error: unknown) => (error as NokvError).code,
+      ),
+    ),
+  );
+const range = (length: number) => Array.from({ length }, (_, i) => i);
+
+async function join(machine: LocalMachine, options: object) {
+  const process = machine.start();
+  const db = await openDb(process.env, '/db', options);
+  const users = await defineUsers(db);
+  await users.index('email', EMAIL);
+  await users.index('city', CITY);
+  const events = await db.define<string, User>('events', ENCODINGS);
+  return { machine, process, db, users, events, plain: db.collection('plain', ENCODINGS) };
+}
+
+/** `version` is that of the owner's protocol, or undefined for one process. */
+function start(version?: number, options: object = {}) {
+  const machine = Object.assign(new LocalMachine(), { version });
+  return join(machine, { multiProcess: version !== undefined, ...options });
+}
+
+describe.each([
+  ['one process', undefined],
+  ['a member', 2],
+  ['a member with an owner of version 1', 1],
+])('%s', (_name, version) => {
+  it('gives each call of a mixed run its own result, in the order of the calls', async () => {
+    const { db, users, events, plain } = await start(version);
+    const again = await defineUsers(db);
+    const unmet = users.put('z', {}, { ifValue: {} });
+    const codes = await codesOf([
+      unmet,
+      users.put('a', { email: 'x' }),
+      plain.put('p', 1),
+      again.put('b', { email: 'x' }),
+      events.put('e', {}),
+      plain.add('p', 1),
+      users.batch([]),
+      again.del('a'),
+      users.put('b', { email: 'x' }),
+    ]);
+    expect(codes.join(' ')).toBe('NOKV_CONFLICT ok ok NOKV_DUPLICATE ok ok ok ok ok');
+    await expect(unmet).rejects.toMatchObject({ userKey: 'z', collection: 'users' });
+    const rows = await Promise.all([
+      events.getEntry('e'),
+      plain.getEntry('p'),
+      users.getEntry('b'),
+    ]);
+    expect(rows.toSorted((a, b) => a!.version - b!.version).map((row) => row!.value)).toEqual([
+      {},
+      2,
+      { email: 'x' },
+    ]);
+    await expectIndexesToMatch(users);
+  });
+
+  it('fails only the calls of a collection whose definition is gone', async () => {
+    const { db, users, events, plain } = await start(version);
+    await db.del(storedKey(['events', '\0z'], 'def'));
+    const calls = [events.put('a', {}), plain.put('a', 1), users.put('a', {}), events.del('a')];
+    expect(await codesOf(calls)).toEqual(['NOKV_NOT_FOUND', 'ok', 'ok', 'NOKV_NOT_FOUND']);
+  });
+
+  it.each(['os', 'disk'])(
+    'reads a separated value that is not visible yet, with durability %s',
+    async (durability) => {
+      const { users, plain } = await start(version, { valueThreshold: 64, durability });
+      const email = (i: number) => String(i).repeat(200);
+      await Promise.all(
+        range(5).flatMap((i) => [users.put('a', { email: email(i) }), plain.add('n', 1)]),
+      );
+      await expectIndexesToMatch(users);
+    },
+  );
+
+  it('checks a stale unique index against the rows that are not visible yet', async () => {
+    const { db, users, plain } = await start(version, { durability: 'disk' });
+    await users.put('a', { email: 'x' });
+    await markForRebuild(db as never);
+    const apart = (call: Promise<void>) => Promise.all([call, plain.add('n', 1)]);
+    const calls = [
+      apart(users.put('a', { email: 'y' })),
+      apart(users.put('b', { email: 'y' })),
+      apart(users.put('c', { email: 'x' })),
+      db.clear({ prefix: storedKey(['users', '\0r'], 'a') }),
+      users.put('d', { email: 'y' }),
+    ];
+    expect(await codesOf(calls)).toEqual(['ok', 'NOKV_DUPLICATE', 'ok', 'ok', 'ok']);
+  });
+
+  it('renews a lock ahead of a burst of alternating puts', async () => {
+    const { machine, db, events, plain } = await start(version);
+    const lock = await db.lock('job', { ttlMs: 3000 });
+    let done = 0;
+    const burst = range(12_000).map((i) =>
+      (i % 2 ? plain : events).put(keyAt(i), {}).then(() => done++),
+    );
+    // A row takes 0.3 ms, so the burst outlasts the lease.
+    for (let timed = 0; timed < burst.length; await machine.clock.nextTurn()) {
+      machine.clock.advance(Math.floor(0.3 * (done - timed)));
+      timed = done;
+    }
+    await machine.quiet();
+    expect(lock.signal.aborted).toBe(false);
+  });
+
+  it('holds back only the calls that depend on a clear', async () => {
+    const { db, users, events } = await start(version);
+    await putUsers(events, 4000);
+    const ended: string[] = [];
+    const calls = {
+      clear: events.clear({ prefix: 'u' }),
+      outside: events.put('v', {}),
+      lock: db.lock('job'),
+      inside: events.put(keyAt(3999), {}, { ifAbsent: true }),
+      behind: events.put('w', {}),
+      transaction: users.transaction((txn) => txn.in(events).put(keyAt(3998), {})),
+    };
+    await Promise.all(
+      Object.entries(calls).map(([name, call]) => call.then(() => ended.push(name))),
+    );
+    expect(ended.slice(0, 2).sort()).toEqual(['lock', 'outside']);
+    expect((await events.page()).rows.map(({ key }) => key)).toEqual([
+      keyAt(3998),
+      keyAt(3999),
+      'v',
+      'w',
+    ]);
+  });
+
+  it('lets a put take a unique value that an earlier clear frees, and closes after both', async () => {
+    const { machine, db, users } = await start(version);
+    await Promise.all([
+      putUsers(users, 500),
+      users.clear({ prefix: 'u' }, { durability: 'disk' }),
+      users.put('v', userAt(499)),
+      users.clear({ prefix: 'v' }),
+      users.put('w', userAt(499), { durability: 'disk' }),
+      db.close(),
+    ]);
+    expect((await (await join(machine, {})).users.page()).rows).toEqual([
+      { key: 'w', value: userAt(499) },
+    ]);
+  });
+
+  it('deletes on a full disk, although puts of the same run fail', async () => {
+    const { machine, users, plain } = await start(version);
+    await Promise.all([putUsers(users, 2), plain.put('p', 1)]);
+    machine.fs.setCapacity(4 * MIB);
+    await expect(machine.settled(plain.put('large', 'x'.repeat(9 * MIB)))).rejects.toThrow();
+    machine.fs.setCapacity(4 * MIB - machine.fs.freeBytes('/db')! + MIB / 4);
+    const calls = [users.del(keyAt(0)), users.put('b', {}), plain.del('p'), plain.put('q', 1)];
+    expect(await machine.settled(codesOf(calls))).toEqual([
+      'ok',
+      'NOKV_NO_SPACE',
+      'ok',
+      'NOKV_NO_SPACE',
+    ]);
+    await expectIndexesToMatch(users);
+  });
+});
+
+describe('the write queue', () => {
+  it.each(['flush', 'settle'] as const)(
+    'lets %s pass no pause, and counts no stall for it',
+    async (call) => {
+      const { db, events } = await start();
+      const burst = range(6000).map((i) => events.put(keyAt(i), {}));
+      await (db as unknown as Db)[call]();
+      expect([events.has(keyAt(5999)), db.parts.mustWrite('test').counters.stalls]).toEqual([
+        true,
+        0,
+      ]);
+      await Promise.all(burst);
+    },
+  );
+
+  it('derives a run again if a group that it has read fails', async () => {
+    const { machine, users, plain } = await start(undefined, { valueThreshold: 64 });
+    const first = [
+      users.put('a', { email: 'x' }),
+      users.put('large', { email: 'l'.repeat(200) }),
+      plain.add('n', 1),
+    ];
+    machine.fs.injectFault({ errno: 'EIO', times: 1 });
+    // The read of the separated value writes the open group, after the read of the other row.
+    const second = [users.put('a', { email: 'x' }), users.del('large')];
+    expect(await codesOf([...first, ...second])).toEqual([
+      'NOKV_IO',
+      'NOKV_IO',
+      'NOKV_IO',
+      'ok',
+      'ok',
+    ]);
+    await expectIndexesToMatch(users);
+  });
+});
+
+it.each([
+  [2, 2],
+  [2, 1],
+  [1, 2],
+])(
+  'runs keep their results and their order if an owner of version %i yields to one of %i',
+  async (before, after) => {
+    const { machine, process: host } = await start(before);
+    const { process, users, plain } = await join(machine, { multiProcess: true });
+    const round = (i: number) => [
+      users.put(keyAt(i), { email: 'x' }, { ifAbsent: true }),
+      users.put('rival', { email: 'x' }),
+      plain.put('n', 10 * i),
+      users.put(keyAt(i), {}),
+      plain.add('n', 1),
+    ];
+    process.end!.isDeaf = true;
+    const unanswered = codesOf(round(1));
+    await machine.quiet();
+    process.end!.other.isDeaf = true;
+    const unread = codesOf([...round(2), ...round(3)]);
+    await machine.quiet();
+    machine.version = after;
+    await killOwner(machine, host, [host, process]);
+    const codes = (await machine.settled(Promise.all([unanswered, unread]))).flat();
+    expect(codes).toEqual(range(3).flatMap(() => ['ok', 'NOKV_DUPLICATE', 'ok', 'ok', 'ok']));
+    expect(plain.get('n')).toBe(31);
+    await expectIndexesToMatch(users);
+  },
+);
+
+it('the queue of a cluster client refuses only the calls that would exhaust the memory', async () => {
+  const { process, events } = await start();
+  Object.assign(process.env.host, { memory: { heapBytes: 2 * MIB, totalBytes: 8 * MIB } });
+  const [{ keys }, queue] = [events as unknown as DefinedRows, new WriteQueue()];
+  const accepted = async (count: number, value: string) => {
+    const put = async (i: number) =>
+      queue.write(keys, [writeOf(keys, keyAt(i), value, undefined, WRITE_NAMES.put)]);
+    const codes = await codesOf(range(count).map(put));
+    expect(new Set(codes)).toEqual(new Set(['ok', 'NOKV_BUSY']));
+    return codes.indexOf('NOKV_BUSY');
+  };
+  expect(await accepted(3000, '')).toBeGreaterThan(2000);
+  expect(await accepted(10, 'x'.repeat(MIB))).toBe(6);
+});
