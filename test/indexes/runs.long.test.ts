@@ -1,11 +1,12 @@
 /** The runs in which an embedded database queues its writes to defined collections. test/conformance has the guarantees that they keep. */
 import { describe, expect, it } from 'vitest';
+import type { Database } from '../../src/api/database.js';
 import type { Db } from '../../src/api/db.js';
-import { openDb } from '../../src/api/open.js';
+import { openBytes } from '../../src/api/open-bytes.js';
 import type { NokvError } from '../../src/base/errors.js';
 import { MIB } from '../../src/base/limits.js';
 import type { DefinedRows } from '../../src/indexes/defined-rows.js';
-import { markForRebuild } from '../../src/indexes/tools.js';
+import { markCollection } from '../../src/indexes/tools.js';
 import { WriteQueue } from '../../src/indexes/write-queue.js';
 import { WRITE_NAMES, writeOf } from '../../src/indexes/writes.js';
 import { LocalMachine } from '../members/local-machine.js';
@@ -35,13 +36,14 @@ const codesOf = (calls: Promise<unknown>[]) =>
 const range = (length: number) => Array.from({ length }, (_, i) => i);
 
 async function join(machine: LocalMachine, options: object) {
-  const process = machine.start();
-  const db = await openDb(process.env, '/db', options);
+  const program = machine.start();
+  const db = (await openBytes(program.env, '/db', options)) as unknown as Database &
+    Pick<Db, 'flush' | 'settle' | 'parts'>;
   const users = await defineUsers(db);
   await users.index('email', EMAIL);
   await users.index('city', CITY);
   const events = await db.define<string, User>('events', ENCODINGS);
-  return { machine, process, db, users, events, plain: db.collection('plain', ENCODINGS) };
+  return { machine, program, db, users, events, plain: db.collection('plain', ENCODINGS) };
 }
 
 /** `version` is that of the owner's protocol, or undefined for one process. */
@@ -107,7 +109,7 @@ describe.each([
   it('checks a stale unique index against the rows that are not visible yet', async () => {
     const { db, users, plain } = await start(version, { durability: 'disk' });
     await users.put('a', { email: 'x' });
-    await markForRebuild(db as never);
+    await markCollection(db, ['users']);
     const apart = (call: Promise<void>) => Promise.all([call, plain.add('n', 1)]);
     const calls = [
       apart(users.put('a', { email: 'y' })),
@@ -178,7 +180,7 @@ describe.each([
     const { machine, users, plain } = await start(version);
     await Promise.all([putUsers(users, 2), plain.put('p', 1)]);
     machine.fs.setCapacity(4 * MIB);
-    await expect(machine.settled(plain.put('large', 'x'.repeat(9 * MIB)))).rejects.toThrow();
+    await expect(machine.settled(plain.put('large', 'x'.repeat(17 * MIB)))).rejects.toThrow();
     machine.fs.setCapacity(4 * MIB - machine.fs.freeBytes('/db')! + MIB / 4);
     const calls = [users.del(keyAt(0)), users.put('b', {}), plain.del('p'), plain.put('q', 1)];
     expect(await machine.settled(codesOf(calls))).toEqual([
@@ -197,7 +199,7 @@ describe('the write queue', () => {
     async (call) => {
       const { db, events } = await start();
       const burst = range(6000).map((i) => events.put(keyAt(i), {}));
-      await (db as unknown as Db)[call]();
+      await db[call]();
       expect([events.has(keyAt(5999)), db.parts.mustWrite('test').counters.stalls]).toEqual([
         true,
         0,
@@ -234,8 +236,8 @@ it.each([
 ])(
   'runs keep their results and their order if an owner of version %i yields to one of %i',
   async (before, after) => {
-    const { machine, process: host } = await start(before);
-    const { process, users, plain } = await join(machine, { multiProcess: true });
+    const { machine, program: host } = await start(before);
+    const { program, users, plain } = await join(machine, { multiProcess: true });
     const round = (i: number) => [
       users.put(keyAt(i), { email: 'x' }, { ifAbsent: true }),
       users.put('rival', { email: 'x' }),
@@ -243,14 +245,14 @@ it.each([
       users.put(keyAt(i), {}),
       plain.add('n', 1),
     ];
-    process.end!.isDeaf = true;
+    program.end!.isDeaf = true;
     const unanswered = codesOf(round(1));
     await machine.quiet();
-    process.end!.other.isDeaf = true;
+    program.end!.other.isDeaf = true;
     const unread = codesOf([...round(2), ...round(3)]);
     await machine.quiet();
     machine.version = after;
-    await killOwner(machine, host, [host, process]);
+    await killOwner(machine, host, [host, program]);
     const codes = (await machine.settled(Promise.all([unanswered, unread]))).flat();
     expect(codes).toEqual(range(3).flatMap(() => ['ok', 'NOKV_DUPLICATE', 'ok', 'ok', 'ok']));
     expect(plain.get('n')).toBe(31);
@@ -259,8 +261,8 @@ it.each([
 );
 
 it('the queue of a cluster client refuses only the calls that would exhaust the memory', async () => {
-  const { process, events } = await start();
-  Object.assign(process.env.host, { memory: { heapBytes: 2 * MIB, totalBytes: 8 * MIB } });
+  const { program, events } = await start();
+  Object.assign(program.env.host, { memory: { heapBytes: 2 * MIB, totalBytes: 8 * MIB } });
   const [{ keys }, queue] = [events as unknown as DefinedRows, new WriteQueue()];
   const accepted = async (count: number, value: string) => {
     const put = async (i: number) =>
