@@ -66,7 +66,7 @@ export async function openReadOnlyCore(env: Env, workdir: string, options: Optio
   if (fs.stat(fs.join(workdir, CURRENT_NAME)) === undefined) throw notFound(fs, workdir);
   // Recycle the arenas of flushed memtables. Dropped ones would pile up, because the garbage collector does not account for the
   // size of shared buffers.
-  const pool = arenaPoolFor(options, options.memtableCount);
+  const pool = arenaPoolFor(options, options.memtableCount, 'growing');
   const tailer = new WorkdirTailer(readEnv, fs, workdir, options, pool);
   return Promise.resolve(tailer.open());
 }
@@ -373,6 +373,8 @@ class WorkdirTailer implements Tailer {
     mayStop: boolean,
   ): { replayed: ReplayedSegment[]; isWhole: boolean } {
     const { version } = manifest;
+    // The writer may have more memtables than this reader's options say, and a load can hold an old and a new arena for each.
+    this.#pool.keepUpTo(2 * version.wals.size);
     const oldest = Math.min(...stale);
     const wals = new Map([...version.wals].filter(([fileNumber]) => fileNumber >= oldest));
     const segmentsMax = mayStop ? Math.max(1, this.#room(wals.keys())) : wals.size;

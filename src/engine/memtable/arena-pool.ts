@@ -31,32 +31,67 @@ export interface ArenaPoolMetrics {
   readonly bytes: number;
 }
 
+/** No index arena is larger: offsets in it have 31 bits. */
+export const INDEX_BYTES_MAX = 2 ** 31 - 8;
+
+/**
+ * How a pool serves a request that exceeds its usual sizes. A `fixed` pool allocates an arena that it does not recycle. A `growing` pool
+ * raises its usual sizes for good, which suits a reader, because another process decides the size of its memtables.
+ */
+export type ArenaSizing = 'fixed' | 'growing';
+
 export class ArenaPool {
-  readonly #dataBytes: number;
-  readonly #indexBytes: number;
-  readonly #freeMax: number;
+  #dataBytes: number;
+  #indexBytes: number;
+  #freeMax: number;
+  readonly #sizing: ArenaSizing;
   readonly #free: Arena[] = [];
   readonly #used = new Set<Arena>();
 
   /** Sizes in bytes of the arenas that are recycled; `freeMax` is the most that `release` keeps. */
-  constructor(dataBytes: number, indexBytes: number, freeMax: number) {
+  constructor(
+    dataBytes: number,
+    indexBytes: number,
+    freeMax: number,
+    sizing: ArenaSizing = 'fixed',
+  ) {
+    this.#sizing = sizing;
     this.#dataBytes = dataBytes;
     this.#indexBytes = indexBytes;
     this.#freeMax = freeMax;
   }
 
   /**
-   * An arena of at least these sizes: a usual one when that is enough, else a fresh, larger one, which
-   * is not kept when it comes back. Never blocks.
+   * An arena of at least these sizes: a usual one when that is enough, else a fresh, larger one (see ArenaSizing). Never blocks.
    * @throws RangeError when the machine has no such memory.
    */
   acquire(dataBytes = this.#dataBytes, indexBytes = this.#indexBytes): Arena {
     const isUsual = dataBytes <= this.#dataBytes && indexBytes <= this.#indexBytes;
     const arena = isUsual
       ? (this.#free.pop() ?? newArena(this.#dataBytes, this.#indexBytes))
-      : newArena(Math.max(dataBytes, this.#dataBytes), Math.max(indexBytes, this.#indexBytes));
+      : this.#larger(Math.max(dataBytes, this.#dataBytes), Math.max(indexBytes, this.#indexBytes));
     this.#used.add(arena);
     return arena;
+  }
+
+  #larger(dataBytes: number, indexBytes: number): Arena {
+    if (this.#sizing === 'fixed') return newArena(dataBytes, indexBytes);
+    // Each step leaves the smaller arenas to the garbage collector. To keep the steps few, sizes double, and the index grows with the data.
+    const dataFactor = powerOfTwoFrom(dataBytes / this.#dataBytes);
+    const indexFactor = Math.max(dataFactor, powerOfTwoFrom(indexBytes / this.#indexBytes));
+    const arena = newArena(
+      Math.max(dataBytes, Math.min(dataFactor * this.#dataBytes, INDEX_BYTES_MAX)),
+      Math.max(indexBytes, Math.min(indexFactor * this.#indexBytes, INDEX_BYTES_MAX)),
+    );
+    this.#dataBytes = arena.data.byteLength;
+    this.#indexBytes = arena.index.byteLength;
+    this.clear();
+    return arena;
+  }
+
+  /** Raises the limit on the free arenas to `freeMax`, if it is lower. */
+  keepUpTo(freeMax: number): void {
+    this.#freeMax = Math.max(this.#freeMax, freeMax);
   }
 
   /** Takes an arena back. No thread may use it afterwards. */
@@ -81,6 +116,11 @@ export class ArenaPool {
     for (const arena of this.#used) bytes += arena.data.byteLength + arena.index.byteLength;
     return { free: this.#free.length, used: this.#used.size, bytes };
   }
+}
+
+/** Returns the smallest power of two that is at least `ratio`, which must be at least 1. */
+function powerOfTwoFrom(ratio: number): number {
+  return 2 ** (32 - Math.clz32(Math.ceil(ratio) - 1));
 }
 
 const FILTER_WORDS_LOG_MIN = 1;

@@ -34,7 +34,7 @@ import {
 import type { EntryCursor } from '../iterators/entry-cursor.js';
 import { hashEncodedKey, type KeyBuffer } from '../key.js';
 import type { MemtableKind, Options } from '../options.js';
-import { type Arena, ArenaPool } from './arena-pool.js';
+import { type Arena, ArenaPool, type ArenaSizing } from './arena-pool.js';
 import { Art, artBytesFor } from './art.js';
 import { ArtPath } from './art-path.js';
 import { GuardedCursor } from './guarded-cursor.js';
@@ -69,9 +69,6 @@ export interface MemtableDescriptor extends Arena, MemtableMetrics {
   readonly rangeTombstones: readonly number[];
 }
 
-/** No index arena is larger: offsets in it have 31 bits. */
-export const INDEX_BYTES_MAX = 2 ** 31 - 8;
-
 /** Bytes of an index arena that surely takes `entries` keys. */
 export function indexBytesFor(kind: MemtableKind, entries: number): number {
   return kind === 'art' ? artBytesFor(entries) : skipListBytesFor(entries);
@@ -81,9 +78,14 @@ export function indexBytesFor(kind: MemtableKind, entries: number): number {
 const ENTRY_BYTES_USUAL = 100;
 
 /** A pool of arenas that take a memtable as the options ask for it, of which `freeMax` are kept for reuse. */
-export function arenaPoolFor(options: Options, freeMax: number): ArenaPool {
+export function arenaPoolFor(options: Options, freeMax: number, sizing?: ArenaSizing): ArenaPool {
   const entries = Math.ceil(options.memtableBytes / ENTRY_BYTES_USUAL);
-  return new ArenaPool(options.memtableBytes, indexBytesFor(options.memtable, entries), freeMax);
+  return new ArenaPool(
+    options.memtableBytes,
+    indexBytesFor(options.memtable, entries),
+    freeMax,
+    sizing,
+  );
 }
 
 /** What `insert` returns for a range delete; no hash. */

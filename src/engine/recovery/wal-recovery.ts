@@ -15,8 +15,8 @@ import { entryKind, entrySeq, entryValueStart, KIND_VALUE_POINTER } from '../ent
 import { walName } from '../files/file-names.js';
 import type { AddWal } from '../manifest/version-edit.js';
 import type { Version } from '../manifest/version.js';
-import type { ArenaPool } from '../memtable/arena-pool.js';
-import { INDEX_BYTES_MAX, indexBytesFor, Memtable } from '../memtable/memtable.js';
+import { type ArenaPool, INDEX_BYTES_MAX } from '../memtable/arena-pool.js';
+import { indexBytesFor, Memtable } from '../memtable/memtable.js';
 import type { MemtableKind } from '../options.js';
 import { type Crash, crashOf, type LogEnd, searchBehind } from '../../log/record-log-tail.js';
 import { type LogHeader, scanRecords } from '../../log/record-log.js';
