@@ -109,6 +109,14 @@ const DEFAULT_EXPORT_BANNED = {
   message: 'Use a named export; only the class of a command is a default export.',
 };
 
+const SOURCE_SYNTAX_BANNED = [
+  ...SYNTAX_BANNED,
+  {
+    selector: 'NewExpression:matches([callee.name="Worker"], [callee.property.name="Worker"])',
+    message: 'Start a thread with startThread() (src/env/workers/start-thread.ts).',
+  },
+];
+
 export default tseslint.config(
   { ignores: ['dist/**', 'coverage/**', 'demo/**', 'node_modules/**', '.cache/**'] },
   {
@@ -134,13 +142,21 @@ export default tseslint.config(
   },
   {
     files: ['src/**/*.ts'],
-    rules: { 'max-lines-per-function': ['error', { max: 70, IIFEs: true }] },
+    rules: {
+      'max-lines-per-function': ['error', { max: 70, IIFEs: true }],
+      'no-restricted-syntax': ['error', ...SOURCE_SYNTAX_BANNED],
+    },
   },
   {
     files: ['src/**/*.ts'],
     ignores: ['src/commands/**'],
     rules: {
-      'no-restricted-syntax': ['error', ...SYNTAX_BANNED, DEFAULT_EXPORT_BANNED, RETRY_LOOP_BANNED],
+      'no-restricted-syntax': [
+        'error',
+        ...SOURCE_SYNTAX_BANNED,
+        DEFAULT_EXPORT_BANNED,
+        RETRY_LOOP_BANNED,
+      ],
     },
   },
   {
@@ -152,7 +168,7 @@ export default tseslint.config(
       'no-restricted-properties': ['error', MATH_RANDOM],
       'no-restricted-syntax': [
         'error',
-        ...SYNTAX_BANNED,
+        ...SOURCE_SYNTAX_BANNED,
         ...STATE_BANNED,
         DEFAULT_EXPORT_BANNED,
         RETRY_LOOP_BANNED,
@@ -164,7 +180,12 @@ export default tseslint.config(
     files: ['src/sim/**/*.ts'],
     ignores: ['src/sim/env/**'],
     rules: {
-      'no-restricted-syntax': ['error', ...SYNTAX_BANNED, ...STATE_BANNED, DEFAULT_EXPORT_BANNED],
+      'no-restricted-syntax': [
+        'error',
+        ...SOURCE_SYNTAX_BANNED,
+        ...STATE_BANNED,
+        DEFAULT_EXPORT_BANNED,
+      ],
     },
   },
   {

@@ -49,4 +49,5 @@ fs.fdatasyncSync = (descriptor) => {
   fdatasyncSync(descriptor);
 };
 
+require('./preload-in-threads.cjs')(__filename);
 syncBuiltinESMExports();

@@ -21,4 +21,5 @@ fs.fdatasyncSync = (descriptor) => {
   if (!isSkipped(descriptor)) fdatasyncSync(descriptor);
 };
 
+require('./preload-in-threads.cjs')(__filename);
 syncBuiltinESMExports();

@@ -1,6 +1,5 @@
 /** Starts the thread that competes for a shared workdir, and relays its notices and its log. The thread does not keep the process alive. */
 import { join } from 'node:path';
-import { Worker } from 'node:worker_threads';
 import type { Log, LogLevel } from '../../base/env.js';
 import { errorToPlain, NokvError, type PlainError } from '../../base/errors.js';
 import {
@@ -11,6 +10,7 @@ import {
 } from '../../base/member-site.js';
 import { packagePlaces } from '../optional-package.js';
 import type { JobLogLine } from '../workers/job-channel.js';
+import { startThread } from '../workers/start-thread.js';
 import { removeAtExit } from './exit-cleanup.js';
 import { ownerCode } from './owner-code.js';
 
@@ -51,13 +51,11 @@ export function startOwnerThread(
     argv: process.argv,
     packagePlaces: packagePlaces(),
   };
-  const worker = new Worker(
+  const worker = startThread(
     workerUrl === undefined ? RUN_CODE : new URL('owner-entry.js', workerUrl),
     {
-      eval: workerUrl === undefined,
       workerData,
       name: 'nokv-owner',
-      execArgv: [],
       resourceLimits: { maxYoungGenerationSizeMb: YOUNG_GENERATION_MIB },
     },
   );

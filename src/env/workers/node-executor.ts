@@ -8,8 +8,8 @@ import { SILENT_LOG } from '../../base/env.js';
 import { ClosedError } from '../../base/errors.js';
 import type { JobWorkerData } from './job-channel.js';
 import { JobThreads, type Task } from './job-threads.js';
+import { startThread } from './start-thread.js';
 import { workerCode } from './worker-code.js';
-import { workerThreads } from './worker-threads.js';
 
 /**
  * V8 lets the young generation of a thread grow to 48 MiB, and gives nothing back. Jobs work on buffers and make few
@@ -72,18 +72,15 @@ export class NodeExecutor implements Executor {
   }
 }
 
-/** Flags of the process (loaders, inspectors) are not for the worker, which runs plain JavaScript. */
+/** Starts a thread that runs worker-entry.ts. */
 export function startWorker(
   lane: string,
   workerData: JobWorkerData,
   workerUrl: URL | undefined,
 ): Worker {
-  const code = workerUrl ?? workerCode();
-  return new (workerThreads().Worker)(code, {
-    eval: typeof code === 'string',
+  return startThread(workerUrl ?? workerCode(), {
     workerData,
     name: `nokv-${lane}`,
-    execArgv: [],
     resourceLimits: { maxYoungGenerationSizeMb: YOUNG_GENERATION_MIB },
   });
 }
