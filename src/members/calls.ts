@@ -19,7 +19,7 @@ import type { Stats } from '../engine/stats.js';
 import type { CollectOptions, SegmentReport } from '../engine/vlog/gc-picker.js';
 import { LOG_READ, LOG_REPLY, LOG_START } from './log-calls.js';
 import { readRange } from './operations.js';
-import { json } from './protocol.js';
+import { json, WATCHES_MAX } from './protocol.js';
 
 export interface CallType<Argument, Result> {
   readonly argument: Codec<Argument>;
@@ -50,6 +50,14 @@ export interface Pulled {
   /** The token of the position after these changes. */
   readonly token: string;
 }
+
+/** Tells a member that these watches have no changes up to `token`. Their pulls stay open. */
+export interface Progress {
+  readonly token: string;
+  readonly watches: readonly number[];
+}
+
+export const PROGRESS = struct<Progress>({ token: text, watches: list(int, WATCHES_MAX) });
 
 /** The limit on the files of one ingest. */
 export const STAGED_FILES_MAX = 100_000;

@@ -114,7 +114,7 @@ export class Watcher implements Watch, Listener {
   }
 
   get token(): string | undefined {
-    const place = this.#isIdle ? this.#hub.visible : this.#place;
+    const place = this.isIdle ? this.#hub.visible : this.#place;
     return place && tokenOf(place);
   }
 
@@ -124,11 +124,11 @@ export class Watcher implements Watch, Listener {
   }
 
   get neededLog(): number {
-    return this.#isIdle ? Number.POSITIVE_INFINITY : (this.#place?.log ?? 0);
+    return this.isIdle ? Number.POSITIVE_INFINITY : (this.#place?.log ?? 0);
   }
 
-  /** True if every visible change in the range has been delivered. */
-  get #isIdle(): boolean {
+  /** True if every visible change in the range has been delivered. @internal */
+  get isIdle(): boolean {
     return this.#receivesPushes && !this.#isEnded && this.#queue.length === 0 && !this.#isHanding;
   }
 
@@ -149,7 +149,7 @@ export class Watcher implements Watch, Listener {
     if (!this.#receivesPushes) return;
     let last = this.#queue.at(-1);
     if (last?.record !== record) {
-      if (this.#isIdle) this.#place = this.#hub.visible;
+      if (this.isIdle) this.#place = this.#hub.visible;
       last = { record, at: [] };
       this.#queue.push(last);
     }
@@ -159,7 +159,7 @@ export class Watcher implements Watch, Listener {
   }
 
   readOn(): void {
-    if (this.#isIdle) this.#place = this.#hub.visible;
+    if (this.isIdle) this.#place = this.#hub.visible;
     this.#receivesPushes = false;
     this.#queue = [];
     this.#queued = 0;
@@ -168,7 +168,7 @@ export class Watcher implements Watch, Listener {
 
   end(error?: unknown): void {
     if (this.#isEnded) return;
-    if (this.#isIdle && this.#place !== undefined) this.#place = this.#hub.visible;
+    if (this.isIdle && this.#place !== undefined) this.#place = this.#hub.visible;
     this.#isEnded = true;
     this.#error = error;
     this.#queue = [];

@@ -84,6 +84,9 @@ export class Member implements MemberLink {
     }
     session.seenSeq = () => follower.seenSeq;
     session.onRejoin = (isSameDatabase) => (isSameDatabase ? follower.reopen() : follower.stop());
+    session.onProgress = ({ token, watches }) => {
+      for (const id of watches) this.#watches.get(id)?.advance(token);
+    };
     follower.catchUp();
   }
 
@@ -116,10 +119,8 @@ export class Member implements MemberLink {
   }
 
   watch(range: EncodedRange, start: WatchStart): OpenWatch {
-    const [{ writer, alive }, follower] = [
-      this.#session as Session,
-      this.#follower as HeadFollower,
-    ];
+    const [session, follower] = [this.#session as Session, this.#follower as HeadFollower];
+    const { writer, alive } = session;
     if (this.#watches.size >= WATCHES_MAX) {
       const details = { queue: 'watches', limit: WATCHES_MAX, backoffMs: 1000 };
       throw new BusyError(
@@ -133,7 +134,7 @@ export class Member implements MemberLink {
       this.#watches.delete(id);
       writer.call('unwatch', id, 'background').catch(() => undefined);
     };
-    const host = { alive, onEnd, pull: (pull: Pull) => writer.call('pull', pull, 'background') };
+    const host = { alive, onEnd, pull: (pull: Pull) => session.pull(pull) };
     const watch = new RemoteWatch(host, id, range, start, follower.token);
     this.#watches.set(id, watch);
     watch.start();

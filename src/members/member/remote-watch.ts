@@ -11,7 +11,7 @@ import type { KeepAlive } from './keep-alive.js';
 
 export interface WatchHost {
   readonly alive: KeepAlive;
-  /** Resolves to undefined if the watch has been ended meanwhile. */
+  /** Resolves to undefined if the watch has been ended meanwhile, or must pull again because the owner was lost. */
   pull(pull: Pull): Promise<Pulled | undefined>;
   onEnd(id: number): void;
 }
@@ -23,7 +23,7 @@ export class RemoteWatch implements OpenWatch {
   readonly #signal: AbortSignal | undefined;
   readonly #loop: AsyncGenerator<Change, undefined, undefined>;
   /** The next pull. */
-  #pull: Pull;
+  #pull: Pull & { after: string };
   /** The changes that the consumer has yet to take, last first. */
   #changes: Change[] = [];
   #error: unknown = undefined;
@@ -80,6 +80,11 @@ export class RemoteWatch implements OpenWatch {
     this.#wake();
   }
 
+  /** Moves a watch that waits for changes to a position up to which its range has none. */
+  advance(token: string): void {
+    if (this.#pull.skipped === 0) this.token = this.#pull.after = token;
+  }
+
   readonly #onAbort = (): void => this.end(this.#signal?.reason);
 
   async *#run(): AsyncGenerator<Change, undefined, undefined> {
@@ -121,8 +126,8 @@ export class RemoteWatch implements OpenWatch {
       skipped = isInIngest ? (change.token === after ? skipped : 0) + 1 : 0;
       after = change.token;
     }
-    if (changes.length === 0 && skipped === 0) this.token = after = token;
     this.#pull = { ...this.#pull, after, skipped };
+    if (changes.length === 0) this.advance(token);
     this.#changes = changes.map(owned).reverse();
   }
 }

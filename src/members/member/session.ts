@@ -14,11 +14,13 @@ import {
 import { runAll } from '../../base/run-all.js';
 import { newIdentity } from '../../engine/files/unique-identity.js';
 import type { OpenOptions } from '../../engine/options.js';
+import { PROGRESS, type Progress, type Pull, type Pulled } from '../calls.js';
 import type { Channel } from '../channel.js';
 import {
   KIND_BLOCKING,
   KIND_FAILURE,
   KIND_HEARTBEAT,
+  KIND_PROGRESS,
   KIND_RESULT,
   readFailure,
   SILENCE_MS_MAX,
@@ -38,6 +40,9 @@ const UNNAMED_HINT =
 /** No later attempt and no other member can get past these errors. */
 const FINAL_CODES: readonly NokvErrorCode[] = ['NOKV_MODE', 'NOKV_NOT_FOUND'];
 
+/** Ends the pulls that were open at a lost owner. It never reaches the application. */
+const OWNER_LOST = new Error('The owner was lost');
+
 interface Joining {
   readonly resolve: (welcome: Welcome) => void;
   readonly reject: (error: unknown) => void;
@@ -52,6 +57,7 @@ export class Session implements LinkUser {
   /** The highest sequence number that the member has seen, and what to do when an owner has welcomed it again. */
   seenSeq: () => number = () => 0;
   onRejoin: (isSameDatabase: boolean) => void = () => undefined;
+  onProgress: (progress: Progress) => void = () => undefined;
   readonly #env: Env;
   readonly #site: MemberSite;
   readonly #workdir: string;
@@ -99,6 +105,14 @@ export class Session implements LinkUser {
     }
     this.#presence = await this.#site.announce();
     return welcome;
+  }
+
+  /** Implements `WatchHost.pull`. */
+  pull(pull: Pull): Promise<Pulled | undefined> {
+    return this.writer.call('pull', pull, 'background').catch((error: unknown) => {
+      if (error !== OWNER_LOST) throw error;
+      return undefined;
+    });
   }
 
   /** Lets `ms` of waiting pass. */
@@ -161,6 +175,9 @@ export class Session implements LinkUser {
       const length = reader.read();
       const value = length === 0 ? EMPTY_BYTES : reader.raw(length);
       if (reader.ok) requests.succeed(id, seq, value);
+    } else if (kind === KIND_PROGRESS) {
+      const progress = PROGRESS.read(reader);
+      if (reader.ok) this.onProgress(progress);
     } else if (kind === KIND_FAILURE) {
       const [id, hasTurn] = [reader.read(), reader.bool()];
       requests.fail(id, readFailure(reader), hasTurn);
@@ -171,6 +188,11 @@ export class Session implements LinkUser {
   onLoss(): void {
     this.#seqAtLoss = this.seenSeq();
     this.#requests.disconnect();
+    // A watch advances while its pull is open, so the position in that pull may be older than the history of the next owner.
+    this.#requests.abandon(
+      ({ call }) => call === 'pull',
+      () => OWNER_LOST,
+    );
   }
 
   onLocked(error: Error): void {

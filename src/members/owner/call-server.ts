@@ -7,11 +7,12 @@ import {
   type CallName,
   CALLS,
   type CallType,
+  PROGRESS,
   type Pull,
   type Pulled,
   type ResultOf,
 } from '../calls.js';
-import { violation, WATCHES_MAX } from '../protocol.js';
+import { KIND_PROGRESS, violation, WATCHES_MAX } from '../protocol.js';
 import { Feed } from './feed.js';
 import type { IngestServer } from './ingest-server.js';
 import type { LogServer } from './log-server.js';
@@ -40,6 +41,8 @@ export class CallServer {
   readonly #writes: Writes;
   readonly #peer: Peer;
   readonly #shared: SharedServers;
+  /** The version of the protocol that the member speaks. */
+  readonly #version: number;
   readonly #feeds = new Map<number, Feed>();
   #calls = 0;
 
@@ -70,7 +73,8 @@ export class CallServer {
     releaseLog: (follower) => this.#shared.log.release(this.#peer, follower),
   };
 
-  constructor(db: Db, writes: Writes, peer: Peer, shared: SharedServers) {
+  constructor(db: Db, writes: Writes, peer: Peer, shared: SharedServers, version: number) {
+    this.#version = version;
     this.#shared = shared;
     this.#db = db;
     this.#writes = writes;
@@ -95,9 +99,22 @@ export class CallServer {
     else run();
   }
 
-  /** See `Feed.poke`. */
+  /**
+   * Continues the watches after the member's connection was congested, and reports their progress. All idle watches share one message. It
+   * is written at once, so it precedes the responses to their open pulls.
+   */
   poke(): void {
-    for (const feed of this.#feeds.values()) feed.poke();
+    const { channel } = this.#peer;
+    if (channel.isCongested) return;
+    const watches: number[] = [];
+    let token: string | undefined;
+    this.#feeds.forEach((feed, id) => {
+      feed.resume();
+      if (this.#version < 2 || !feed.isIdle) feed.sendToken();
+      else if (feed.advance((token ??= feed.token as string))) watches.push(id);
+    });
+    if (token !== undefined && watches.length > 0)
+      PROGRESS.write(channel.begin(KIND_PROGRESS), { token, watches });
   }
 
   close(): void {

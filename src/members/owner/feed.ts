@@ -58,9 +58,29 @@ export class Feed {
     });
   }
 
-  /** Reports the progress of a watch whose range has no changes, and continues after the member's connection was congested. */
-  poke(): void {
+  /** True if the member waits for changes, and has received all that are visible. All idle feeds have the same `token`. */
+  get isIdle(): boolean {
+    return this.#pull !== undefined && this.#changes.length === 0 && this.#watcher.isIdle;
+  }
+
+  get token(): string | undefined {
+    return this.#watcher.token;
+  }
+
+  /** Notes that the caller reports the `token` of this idle feed to the member. Returns false if the member has it already. */
+  advance(token: string): boolean {
+    const isNew = token !== this.#token;
+    this.#token = token;
+    return isNew;
+  }
+
+  /** Continues after the member's connection was congested. */
+  resume(): void {
     this.#wake();
+  }
+
+  /** Answers the open pull if the token has advanced, even without changes. */
+  sendToken(): void {
     const { token } = this.#watcher;
     if (token !== undefined && token !== this.#token && !this.#isOver) this.#send(token);
   }

@@ -142,7 +142,7 @@ export class MemberServer {
     const peer = new Peer(channel, connection, hello.member, hello.sinceMs);
     const joined = {
       peer,
-      calls: new CallServer(this.#db, this.#writes, peer, this.#shared),
+      calls: new CallServer(this.#db, this.#writes, peer, this.#shared, version),
       isWelcomed: false,
     };
     this.#members.set(hello.member, joined);
