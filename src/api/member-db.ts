@@ -122,10 +122,10 @@ class MemberDb extends Db {
 }
 
 /** @throws the errors of `open` */
-export async function openMember(env: Env, given: string, options: OpenOptions): Promise<Db> {
+export async function openMember(user: Env, given: string, options: OpenOptions): Promise<Db> {
   const { readOnly } = resolveOptions(options);
-  const workdir = settledPath(env.fs, given);
-  if (env.memberSite === undefined) {
+  const workdir = settledPath(user.fs, given);
+  if (user.memberSite === undefined) {
     throw new NokvError(
       'NOKV_INVALID',
       `Cannot open ${given} with multiProcess: no other process can reach it`,
@@ -135,7 +135,9 @@ export async function openMember(env: Env, given: string, options: OpenOptions):
       },
     );
   }
-  const member = new Member(env, await env.memberSite(workdir, env), workdir, options);
+  const site = await user.memberSite(workdir, user);
+  const env = site.clock === undefined ? user : { ...user, clock: site.clock };
+  const member = new Member(env, site, workdir, options);
   let db: Db | undefined;
   try {
     db = await openFor(

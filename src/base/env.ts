@@ -405,6 +405,8 @@ export interface AsyncContext {
 
 /** A shared workdir, as one of its members reaches it (member-site.ts). Only `keepAlive` keeps the process alive. @internal */
 export interface MemberSite {
+  /** Replaces `Env.clock` in the member, if that clock may disagree with the owner's about the wall time. */
+  readonly clock?: Clock;
   /** Connects to the owner, like `Net.dial`. @throws (rejects) IoError; ENOENT or ECONNREFUSED prove that no owner listens */
   dial(open: (connection: Connection) => ConnectionHandler): Promise<void>;
   /** Opens the head file for reading. Returns undefined if there is none. @throws IoError */
@@ -415,6 +417,8 @@ export interface MemberSite {
   livingMembers(): Promise<string[]>;
   /** Describes the process that holds the workdir's lock. Returns undefined if none is known to. */
   holder(): string | undefined;
+  /** Resolves to true if the workdir's lock appears to have a living holder. That is a hint and no proof. It never rejects. */
+  isHolderAlive(): Promise<boolean>;
   /** Starts a thread that competes for the workdir. `onNotice` is never called synchronously. */
   startOwner(start: OwnerStart, onNotice: (notice: OwnerNotice) => void): OwnerThread;
   keepAlive(isOn: boolean): void;

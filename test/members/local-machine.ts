@@ -92,6 +92,8 @@ export class LocalMachine {
   readonly owners: SimEnv[] = [];
   /** A test that sets this before the first `open` gets owners that grant leases on an idle head. */
   block: OwnerSite['block'];
+  /** A test sets this while the members should see a living holder of the lock. */
+  isHolderAlive = false;
   readonly #options: SimEnvOptions;
   readonly #listeners = new Map<string, Accept>();
   readonly #announced = new Set<object>();
@@ -159,6 +161,7 @@ export class LocalMachine {
       },
       livingMembers: async () => [...this.#announced].map(() => 'a simulated member'),
       holder: () => 'a simulated process',
+      isHolderAlive: async () => this.isHolderAlive,
       startOwner: (start, onNotice) => {
         const env = createDbEnv(++this.#seed, this.fs, this.#options);
         this.owners.push(env);

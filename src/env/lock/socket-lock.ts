@@ -12,11 +12,15 @@ import type { Server } from 'node:net';
 /** 'held': another socket has the name. 'unavailable': this platform or sandbox has no such sockets. */
 export type SocketLock = Server | 'held' | 'unavailable';
 
+/** Returns the abstract name on which the holder of a directory's lock listens. */
+export function socketLockName(realPath: string): string {
+  return `\0nokv-${createHash('sha256').update(realPath).digest('hex').slice(0, 40)}`;
+}
+
 /** Tries to take the lock of a directory, given by its real path. */
 export function trySocketLock(realPath: string): SocketLock {
   if (process.platform !== 'linux') return 'unavailable';
-  const digest = createHash('sha256').update(realPath).digest('hex').slice(0, 40);
-  const server = bindSocket(`\0nokv-${digest}`);
+  const server = bindSocket(socketLockName(realPath));
   if (server !== undefined) return server;
   const probe = bindSocket(`\0nokv-probe-${randomUUID()}`);
   if (probe === undefined) return 'unavailable';

@@ -7,6 +7,8 @@ import { holderOf, isSharedDisk } from '../lock/directory-lock.js';
 import { NodeNet } from '../net/node-net.js';
 import { clearTimeout, setTimeout } from '../real-timers.js';
 import { openHead } from './head-file.js';
+import { isHolderAlive } from './holder-probe.js';
+import { withMachineTime } from './machine-clock.js';
 import { atOwnerSocket } from './owner-socket.js';
 import { startOwnerThread, type ThreadSettings } from './owner-thread.js';
 import { announce, livingMembers } from './presence.js';
@@ -33,6 +35,7 @@ export function openMemberSite(workdir: string, user: Env, settings: SiteSetting
   // The timer exists only to be referenced. One that has fired would not keep the process alive.
   const anchor: NodeJS.Timeout = setTimeout(() => anchor.refresh(), FOREVER_MS).unref();
   return {
+    clock: withMachineTime(user.clock),
     dial: (open) =>
       atOwnerSocket(workdir, (path) =>
         net.dial({ path }, undefined, DIAL_MS, (connection) => {
@@ -44,6 +47,7 @@ export function openMemberSite(workdir: string, user: Env, settings: SiteSetting
     announce: () => announce(workdir),
     livingMembers: () => livingMembers(workdir),
     holder: () => holderOf(workdir, user.host),
+    isHolderAlive: () => isHolderAlive(workdir, user.host),
     startOwner: (start, onNotice) => startOwnerThread(start, settings, user.log, onNotice),
     keepAlive: (isOn) => {
       if (isOn) anchor.ref();

@@ -23,8 +23,10 @@ import {
   type Welcome,
 } from '../protocol.js';
 
-/** After the loss of the owner, a member waits this long for each member of a lower rank. */
+/** After the loss of the owner, a member waits at most this long for each member of a lower rank. */
 const RANK_MS = 400;
+/** No member waits this long beside a lock without a living holder, because all members of lower ranks may be dead or stopped. */
+const VACANCY_MS_MAX = 1000;
 const DIAL_MS_MIN = 2;
 const DIAL_MS_MAX = 25;
 /** The pause after a thread has failed, or an owner has refused the member. It doubles with each failure in a row. */
@@ -62,7 +64,10 @@ export class OwnerLink {
   #timer: Timer | undefined = undefined;
   #thread: OwnerThread | undefined = undefined;
   #rank = 0;
-  /** The monotonic time from which the member may start a thread. */
+  /** The monotonic times at which the member lost the owner, and at which it last saw a living holder of the lock. */
+  #lostAtMs = -Infinity;
+  #heldAtMs = -Infinity;
+  /** The monotonic time at which the pause after a failed thread ends. */
   #competeAtMs = 0;
   #failures = 0;
   #onEnded: ((error: Error | undefined) => void) | undefined = undefined;
@@ -163,7 +168,7 @@ export class OwnerLink {
     const wasWelcomed = this.#isWelcomed;
     this.#isWelcomed = false;
     if (wasWelcomed) {
-      this.#competeAtMs = this.#env.clock.monotonicMs() + RANK_MS * this.#rank;
+      this.#competeAtMs = this.#lostAtMs = this.#heldAtMs = this.#env.clock.monotonicMs();
       this.#user.onLoss();
     }
     if (reason !== undefined) this.#dialAfter(this.#fail(reason as Error));
@@ -178,9 +183,22 @@ export class OwnerLink {
     return backoffMs(++this.#failures, FAILURE_MS_MIN, FAILURE_MS_MAX);
   }
 
+  /** A living holder is usually closing or recovering the database, and further threads would only take CPU time from it. */
+  #yieldsToLowerRanks(nowMs: number): boolean {
+    const rankMs = RANK_MS * this.#rank;
+    if (nowMs >= this.#lostAtMs + rankMs) return false;
+    void this.#site.isHolderAlive().then((isAlive) => {
+      if (isAlive) this.#heldAtMs = nowMs;
+    });
+    // This delay is RANK_MS for rank 1, and approaches VACANCY_MS_MAX in ever smaller steps.
+    const vacancyMs = (VACANCY_MS_MAX * rankMs) / (rankMs + VACANCY_MS_MAX - RANK_MS);
+    return nowMs < this.#heldAtMs + vacancyMs;
+  }
+
   #compete(): void {
     if (this.#isClosed || this.#thread !== undefined) return;
-    if (this.#env.clock.monotonicMs() < this.#competeAtMs) return;
+    const nowMs = this.#env.clock.monotonicMs();
+    if (nowMs < this.#competeAtMs || this.#yieldsToLowerRanks(nowMs)) return;
     const start = {
       workdir: this.#workdir,
       options: this.#user.ownerOptions(),

@@ -177,6 +177,7 @@ export class SharedMachine implements NetHost {
       },
       livingMembers: () => Promise.resolve([...this.#announced].map(({ name }) => name)),
       holder: () => this.host?.process.name,
+      isHolderAlive: () => Promise.resolve(this.host !== undefined),
       startOwner: (start, onNotice) => this.#startOwner(program, start, onNotice),
       keepAlive: () => undefined,
       close: () => undefined,
