@@ -94,6 +94,8 @@ export class LocalMachine {
   block: OwnerSite['block'];
   /** The protocol version of the owners that start from now on. Default: the newest. */
   version: number | undefined;
+  /** A test sets this while the members should see a living holder of the lock. */
+  isHolderAlive = false;
   readonly #options: SimEnvOptions;
   readonly #listeners = new Map<string, Accept>();
   readonly #announced = new Set<object>();
@@ -161,6 +163,7 @@ export class LocalMachine {
       },
       livingMembers: async () => [...this.#announced].map(() => 'a simulated member'),
       holder: () => 'a simulated process',
+      isHolderAlive: async () => this.isHolderAlive,
       startOwner: (start, onNotice) => {
         const env = createDbEnv(++this.#seed, this.fs, this.#options);
         this.owners.push(env);
