@@ -12,7 +12,7 @@ import {
   type Pulled,
   type ResultOf,
 } from '../calls.js';
-import { KIND_PROGRESS, violation, WATCHES_MAX } from '../protocol.js';
+import { KIND_PROGRESS, VERSION_PROGRESS, violation, WATCHES_MAX } from '../protocol.js';
 import { Feed } from './feed.js';
 import type { IngestServer } from './ingest-server.js';
 import type { LogServer } from './log-server.js';
@@ -41,8 +41,6 @@ export class CallServer {
   readonly #writes: Writes;
   readonly #peer: Peer;
   readonly #shared: SharedServers;
-  /** The version of the protocol that the member speaks. */
-  readonly #version: number;
   readonly #feeds = new Map<number, Feed>();
   #calls = 0;
 
@@ -73,8 +71,7 @@ export class CallServer {
     releaseLog: (follower) => this.#shared.log.release(this.#peer, follower),
   };
 
-  constructor(db: Db, writes: Writes, peer: Peer, shared: SharedServers, version: number) {
-    this.#version = version;
+  constructor(db: Db, writes: Writes, peer: Peer, shared: SharedServers) {
     this.#shared = shared;
     this.#db = db;
     this.#writes = writes;
@@ -110,7 +107,7 @@ export class CallServer {
     let token: string | undefined;
     this.#feeds.forEach((feed, id) => {
       feed.resume();
-      if (this.#version < 2 || !feed.isIdle) feed.sendToken();
+      if (this.#peer.version < VERSION_PROGRESS || !feed.isIdle) feed.sendToken();
       else if (feed.advance((token ??= feed.token as string))) watches.push(id);
     });
     if (token !== undefined && watches.length > 0)

@@ -141,10 +141,10 @@ export class MemberServer {
     if (!reader.ok || !MEMBER_ID.test(hello.member)) throw violation('a malformed greeting');
     const earlier = this.#members.get(hello.member);
     if (earlier !== undefined) this.#forget(earlier);
-    const peer = new Peer(channel, connection, hello.member, hello.sinceMs);
+    const peer = new Peer(channel, connection, hello.member, hello.sinceMs, version);
     const joined = {
       peer,
-      calls: new CallServer(this.#db, this.#writes, peer, this.#shared, version),
+      calls: new CallServer(this.#db, this.#writes, peer, this.#shared),
       isWelcomed: false,
     };
     this.#members.set(hello.member, joined);

@@ -45,6 +45,8 @@ export class Peer {
   readonly channel: Channel;
   readonly member: string;
   readonly sinceMs: number;
+  /** The protocol version of this connection. */
+  readonly version: number;
   readonly ordered = new Fifo<Step>();
   urgent: Step[] = [];
   /** The id of the last ordered write that was evaluated. */
@@ -58,7 +60,14 @@ export class Peer {
   #turns = 0;
   #isPaused = false;
 
-  constructor(channel: Channel, connection: Connection, member: string, sinceMs: number) {
+  constructor(
+    channel: Channel,
+    connection: Connection,
+    member: string,
+    sinceMs: number,
+    version: number,
+  ) {
+    this.version = version;
     this.channel = channel;
     this.#connection = connection;
     this.member = member;
