@@ -2,6 +2,7 @@
  * The transactions that programs use. `ByteTransaction` adds per-call encodings and collections to the engine's transaction.
  * `TransactionView` is a view of it with fixed encodings.
  */
+import { ClosedError } from '../base/errors.js';
 import { settleLayout } from '../base/object-layout.js';
 import { BYTE_ROWS, type CallOptions, isEncoded, storedRange } from '../encoding/call-options.js';
 import { noteFormat } from '../encoding/conflict-key.js';
@@ -25,6 +26,7 @@ import {
   type TxnScanOptions,
 } from '../engine/txn/transaction.js';
 import type { Savepoint } from '../engine/txn/write-set.js';
+import { visitRows } from '../engine/read/visit-rows.js';
 import { notACollection } from '../indexes/layout.js';
 import type { Page } from '../paging/types.js';
 import { RowView } from './row-view.js';
@@ -77,6 +79,13 @@ export class ByteTransaction extends EngineTransaction {
   /** Like `getMany`, but with the version and the expiry time of each row. @internal */
   getEntries(keys: readonly Key[]): (RowEntry | undefined)[] {
     return keys.map((key) => super.getEntry(key));
+  }
+
+  /** Visits the rows of the snapshot that have a prefix, without adding them to the read set. @internal */
+  visitRows(prefix: Uint8Array, visit: (key: Uint8Array, value: Uint8Array) => void): void {
+    const { state = this.#parts.state(), seq, createdMs: nowMs } = this.snapshot;
+    if (state === undefined) throw new ClosedError('scan');
+    visitRows(this.#parts, { state, seq, nowMs }, prefix, visit);
   }
 
   /** Like `del`, but also deletes a row whose custom version is above the sequence numbers, which would hide a plain delete. @internal */

@@ -481,6 +481,16 @@ export class ClusterTransaction implements Attempted<object> {
     return scan;
   }
 
+  /** Visits the rows of the snapshot that have a prefix, without adding them to the read set. @internal */
+  async visitRows(
+    prefix: Uint8Array,
+    visit: (key: Uint8Array, value: Uint8Array) => void,
+  ): Promise<void> {
+    const plan = { family: familyOf({}), isReverse: false, isKeysOnly: false, limit: Infinity };
+    const scan = await this.#openScan({ ...plan, ...keyRangeOf({ prefix }) });
+    for await (const { key, value } of scan) visit(key, value);
+  }
+
   async #openScan(plan: ScanPlan): Promise<ClusterScan> {
     this.#hasRead = true;
     if (this.#snapshot === undefined) {

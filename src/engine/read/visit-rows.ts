@@ -1,0 +1,34 @@
+/** Walks over the rows of a prefix synchronously, without a snapshot object or a read set. */
+import { KIND_VALUE_POINTER } from '../entry.js';
+import type { EntryCursor } from '../iterators/entry-cursor.js';
+import { userKeyOf } from '../key.js';
+import type { DbParts } from '../parts.js';
+import { openFlat, rowQueryOf } from './open-visible.js';
+import type { ReadState } from './read-view.js';
+
+/** Visits the rows that are visible at `seq` and the wall time `nowMs`. `visit` borrows the bytes, and must not use the database. */
+export function visitRows(
+  { valueLog }: Pick<DbParts, 'valueLog'>,
+  {
+    state,
+    seq,
+    nowMs,
+  }: { readonly state: ReadState; readonly seq: number; readonly nowMs: number },
+  prefix: Uint8Array,
+  visit: (key: Uint8Array, value: Uint8Array) => void,
+): void {
+  const cursor: EntryCursor = openFlat(state, rowQueryOf({ prefix }, seq, nowMs));
+  try {
+    for (cursor.first(); cursor.valid; cursor.next()) {
+      const { keyBytes, keyStart, keyLength, valueBytes, valueStart, valueLength } = cursor;
+      visit(
+        userKeyOf(keyBytes.subarray(keyStart, keyStart + keyLength)),
+        cursor.kind === KIND_VALUE_POINTER
+          ? valueLog.read(valueBytes, valueStart)
+          : valueBytes.subarray(valueStart, valueStart + valueLength),
+      );
+    }
+  } finally {
+    cursor.close();
+  }
+}
