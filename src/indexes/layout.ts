@@ -8,7 +8,7 @@
  * The definition sorts last, so an import writes it last. Every database loads this file, so it holds only what plain collections need.
  */
 import { NokvError, typeError } from '../base/errors.js';
-import { INNER, isInternalName, OWN } from '../base/rows/collection-key.js';
+import { COLLECTIONS_MARK, INNER, isInternalName, OWN } from '../base/rows/collection-key.js';
 
 export { isInternalName };
 
@@ -29,6 +29,16 @@ export function definitionKeyOf(prefix: Uint8Array): Uint8Array {
   key.set(prefix);
   key.set(DEFINITION_SUFFIX, prefix.length - 1);
   return key;
+}
+
+/** True if a stored key looks like that of a definition. A byte key of a row can look alike, so the result is only a hint. */
+export function looksLikeDefinitionKey(key: Uint8Array): boolean {
+  const at = key.length - DEFINITION_SUFFIX.length;
+  return (
+    key[0] === COLLECTIONS_MARK[0] &&
+    at > 0 &&
+    DEFINITION_SUFFIX.every((byte, i) => key[at + i] === byte)
+  );
 }
 
 /** Returns the sorted names of the collections in the collection with this prefix, without the parts of a defined collection. */

@@ -7,6 +7,7 @@ import type { Clock, Random } from '../../base/env.js';
 import { keyRangeOf } from '../../engine/key-range.js';
 import { containsKey, intersectRanges, type UserRange } from '../../base/key-range.js';
 import { settleLayout } from '../../base/object-layout.js';
+import { looksLikeDefinitionKey } from '../../indexes/layout.js';
 import type { Unchanged } from '../../rpc/messages/kv.js';
 import { LEASE_MS_MAX, newHolder, type RowKey } from '../../rpc/messages/txn.js';
 import { sizeOfOperations } from '../../rpc/request-cost.js';
@@ -129,8 +130,14 @@ export class Contention {
     const { calls, random } = this.#host;
     // The turn of a large write has no time limit, so it must not hold up the writers of other keys.
     const moving = this.isLarge ? [] : this.#movingRanges;
-    const touched = [...this.#lostOn, ...this.#rows];
     const written = this.#written;
+    // All writers of a defined collection read its definition, so they would take turns if they reserved it. One change of the definition
+    // makes each of them lose once. Only a further loss shows that the call needs a turn on it.
+    const needsDefinition =
+      this.#lostOn.filter(isDefinition).length > 1 || written.some(isDefinition);
+    const touched = [...this.#lostOn, ...this.#rows].filter(
+      (row) => needsDefinition || !isDefinition(row),
+    );
     const request = {
       holder: newHolder(random),
       leaseMs: this.#leaseMs,
@@ -152,6 +159,10 @@ export class Contention {
     this.holder = undefined;
   }
 }
+
+/** True for the read of a defined collection's definition, which a call reserves only if it keeps losing on it. */
+export const isDefinition = ({ rows }: Unchanged): boolean =>
+  'key' in rows && looksLikeDefinitionKey(rows.key);
 
 function endsOf<T>(rows: readonly T[]): readonly T[] {
   if (rows.length <= ROWS_MAX) return rows;

@@ -12,7 +12,7 @@ import { rowName } from '../../base/rows/row-name.js';
 import { hasAtomicOperation, type Unchanged } from '../../rpc/messages/kv.js';
 import { overloaded } from '../routing/backlog.js';
 import type { CallContext } from '../routing/call-context.js';
-import { Contention, type ContentionHost, WAIT_TIMEOUTS_MAX } from './contention.js';
+import { Contention, type ContentionHost, isDefinition, WAIT_TIMEOUTS_MAX } from './contention.js';
 import { STALE_TIME } from '../routing/evaluation-time.js';
 import { lockOf } from '../routing/lock-resolver.js';
 import { asRead } from './reserve-rows.js';
@@ -140,8 +140,9 @@ export class WriteTurns {
   }
 
   #onLoss({ write }: TurnPlan, contention: Contention, key: Uint8Array, startMs: number): void {
-    const lostOn = write.operations.filter((one) => compareArrays(one.key, key) === 0);
-    contention.onConflict(write, lostOn.map(asRead), this.#host.clock.monotonicMs() - startMs);
+    const written = write.operations.filter((one) => compareArrays(one.key, key) === 0);
+    const lostOn = [...written.map(asRead), ...readsOf(write, key).filter(isDefinition)];
+    contention.onConflict(write, lostOn, this.#host.clock.monotonicMs() - startMs);
     contention.release();
   }
 }
