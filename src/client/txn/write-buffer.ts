@@ -1,7 +1,6 @@
 /** The write buffer of a transaction: the last write of each key, the deleted ranges, and an undo log for savepoints. */
-import { compareArrays } from '../../base/bytes/bytes.js';
 import { NokvError, TransactionTooLargeError } from '../../base/errors.js';
-import { containsKey, type RowRange, type UserRange } from '../../base/key-range.js';
+import { FIRST_KEY, type RowRange, type UserRange } from '../../base/key-range.js';
 import { rowName } from '../../base/rows/row-name.js';
 import {
   CLEAR_RANGES_MAX,
@@ -13,6 +12,9 @@ import { combinedWrite, type OwnWrite } from './own-write.js';
 import { RangeSet } from './range-set.js';
 
 export { rowName };
+
+/** With more new keys than this, sorting all keys is cheaper than inserting each. */
+const INSERTED_MAX = 1024;
 
 interface Undo {
   readonly name: string;
@@ -33,6 +35,8 @@ interface Saved {
 
 export class WriteBuffer {
   readonly #writes = new Map<string, OwnWrite>();
+  /** The names of the writes in key order, as of the last call of `within`, and the names that have been added since. */
+  #order: { readonly sorted: string[]; readonly added: string[] } | undefined;
   /** The undo log, which is kept from the first savepoint on. */
   readonly #undo: Undo[] = [];
   readonly #savepoints: Saved[] = [];
@@ -76,6 +80,7 @@ export class WriteBuffer {
       throw new TransactionTooLargeError({ bytes, operations });
     }
     if (this.#savepoints.length > 0) this.#undo.push({ name, before });
+    if (before === undefined) this.#order?.added.push(name);
     this.#writes.set(name, operation);
     this.#bytes = bytes;
   }
@@ -95,9 +100,16 @@ export class WriteBuffer {
 
   /** Returns the writes within a range of one family, in key order. */
   within(family: number, range: UserRange): OwnWrite[] {
-    const isIn = (one: RowOperation): boolean =>
-      one.family === family && containsKey(range, one.key);
-    return this.operations.filter(isIn).sort((a, b) => compareArrays(a.key, b.key));
+    if (this.#order === undefined || this.#order.added.length > INSERTED_MAX)
+      this.#order = { sorted: [...this.#writes.keys()].sort(), added: [] };
+    const { sorted, added } = this.#order;
+    for (const name of added.splice(0)) sorted.splice(placeOf(sorted, name), 0, name);
+    const start = rowName(family, range.start ?? FIRST_KEY);
+    const end =
+      range.end === undefined ? String.fromCharCode(family + 1) : rowName(family, range.end);
+    return sorted
+      .slice(placeOf(sorted, start), placeOf(sorted, end))
+      .map((name) => this.#writes.get(name) as OwnWrite);
   }
 
   savepoint(): ClusterSavepoint {
@@ -118,13 +130,26 @@ export class WriteBuffer {
     for (const { name, before } of this.#undo.splice(found.undoLength).reverse()) {
       const now = this.#writes.get(name);
       this.#bytes -= now === undefined ? 0 : sizeOf(now);
-      if (before === undefined) this.#writes.delete(name);
-      else {
+      if (before === undefined) {
+        this.#writes.delete(name);
+        this.#order = undefined;
+      } else {
         this.#writes.set(name, before);
         this.#bytes += sizeOf(before);
       }
     }
   }
+}
+
+/** Returns the index of the first name that is not before `name`. */
+function placeOf(sorted: readonly string[], name: string): number {
+  let [low, high] = [0, sorted.length];
+  while (low < high) {
+    const middle = (low + high) >>> 1;
+    if ((sorted[middle] as string) < name) low = middle + 1;
+    else high = middle;
+  }
+  return low;
 }
 
 function sizeOf(operation: RowOperation): number {

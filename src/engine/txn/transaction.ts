@@ -690,11 +690,11 @@ export class Transaction {
     return { ...write, value: updatedValue(write, stored, key), expiresAt: row.expiresAt };
   }
 
-  /** Returns all own writes in key order, with the updates in [lower, upper) applied to the snapshot. */
+  /** Returns at least the own writes in [lower, upper), in key order, with the updates in that range applied to the snapshot. */
   #sortedAsRead(lower: Uint8Array, upper: Uint8Array): readonly PendingWrite[] {
-    const sorted = this.writes.sorted();
-    if (!this.writes.hasUpdates) return sorted;
     const [from, to] = [keyText(lower, 0, lower.length), keyText(upper, 0, upper.length)];
+    const sorted = this.writes.sortedAround(from, to);
+    if (!this.writes.hasUpdates) return sorted;
     return sorted.map((write) =>
       write.update !== undefined && write.text >= from && write.text < to
         ? this.#appliedToSnapshot(write)

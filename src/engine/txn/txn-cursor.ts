@@ -36,7 +36,7 @@ export interface TxnCursorOptions {
   /** The half-open range of encoded keys, the same as that of the row cursor. The bounds are not copied. */
   readonly lower: Uint8Array;
   readonly upper: Uint8Array;
-  /** All own writes, in key order. */
+  /** The own writes in key order, at least those of the range. */
   readonly own: readonly PendingWrite[];
   /** Ranges deleted: sorted, disjoint. */
   readonly deleted: readonly EncodedRange[];

@@ -63,6 +63,8 @@ const POOLED_VALUES_MAX = 8;
 
 /** If a rollback undoes more changes than this, the sorted list is rebuilt instead of updated. */
 const PLACED_MAX = 64;
+/** A scan of a range with more own writes than this shares the sorted list. */
+const COPIED_MAX = 1024;
 
 /** A point in a transaction that `rollbackTo` can return to. It is valid only in that transaction. */
 export interface Savepoint {
@@ -172,6 +174,13 @@ export class WriteSet {
     const sorted = this.#inOrder();
     this.#isSortedShared = true;
     return sorted;
+  }
+
+  /** Like `sorted`, but may leave out the writes outside of [from, to). A short range is copied, so that the next write copies nothing. */
+  sortedAround(from: string, to: string): readonly PendingWrite[] {
+    const sorted = this.#inOrder();
+    const [first, end] = [firstWriteAt(sorted, from), firstWriteAt(sorted, to)];
+    return end - first <= COPIED_MAX ? sorted.slice(first, end) : this.sorted();
   }
 
   /** Sets a key; copies key and value. @throws TransactionTooLargeError: nothing was changed */
