@@ -57,7 +57,7 @@ export interface IndexReads<K, V, F extends readonly unknown[], T extends ReadTi
   /**
    * Returns the row whose indexed fields have these values, or undefined. If several rows match, it returns the one with the first key.
    * A unique index finds nothing if all values are null.
-   * @throws NOKV_CHANGED if the backfill of the index has not finished.
+   * @throws NOKV_CHANGED if the first backfill of the index, or the rebuild of an unhealthy one, has not finished.
    * @throws NOKV_UNHEALTHY if the index needs a rebuild.
    * @throws NOKV_NOT_FOUND if the index has been dropped.
    * @throws NOKV_CORRUPTION if an entry contradicts its row.
@@ -203,8 +203,8 @@ export interface DefinedMethods<K, V, T extends ReadTiming, R> extends DefinedRe
    */
   check(options?: StepOptions): Promise<CollectionCheck>;
   /**
-   * Builds the index that the option `index` names again, or all indexes. Writes continue, but an index cannot be read until it is done.
-   * @throws NOKV_DUPLICATE or NOKV_ENCODING if a row cannot be indexed. That index stays unreadable, so fix the row and call this again.
+   * Builds the index that the option `index` names again, or all indexes. Writes continue, and so do the reads of a healthy index.
+   * @throws NOKV_DUPLICATE or NOKV_ENCODING if a row cannot be indexed. That index is then unreadable, so fix the row and call this again.
    * @throws NOKV_NOT_FOUND if there is no index with that name.
    */
   rebuild(

@@ -2,11 +2,12 @@
  * Creates, rebuilds and drops indexes while other programs write.
  *
  * An index is stored before its backfill starts. Every writer validates the definition at its commit, so from then on all writes
- * maintain the index, and the backfill needs to visit each row only once. Each step is a transaction that also stores its position, so
- * any program can resume the backfill, and several can run it at once.
+ * maintain the index, and the backfill needs to visit only the rows up to the key that was then the last. Each step is a transaction that
+ * also stores its position, so any program can resume the backfill. Of several that run it at once, one works (backfill-position.ts).
  */
 import { hasCode, NokvError } from '../base/errors.js';
 import { INDEXES_MAX } from '../base/limits.js';
+import { BackfillWorker, type Position, positionOf } from './backfill-position.js';
 import { type CollectionKeys, idOf, type LiveIndex } from './collection-keys.js';
 import {
   type Definition,
@@ -15,25 +16,24 @@ import {
   type IndexShape,
   isBackfilling,
   isSameShape,
+  readableIdOf,
   type StoredIndex,
+  withUnhealthyRebuilds,
 } from './definition.js';
 import { duplicate, entryOf, indexedValue, unindexable } from './entries.js';
 import type { ByteTransaction } from './host.js';
 import { missingIndex, unreadableIndex } from './index-errors.js';
-import { readStep, STEP_ROWS, type StepRow } from './steps.js';
+import { readStep, type Step, STEP_ROWS, type StepRow } from './steps.js';
 import { alterWithStoredIds } from './stored-ids.js';
 import type { IndexInfo, StepOptions } from './types.js';
 import { fixedExpiry } from './writes.js';
 
-/** The progress of a backfill. It has a row of its own, because a write of the definition would make all writers conflict. */
-interface Position {
-  /** The encoded key of the last indexed row, in Base64. */
-  readonly after: string;
+/** The position after a step. `overtaken` means that the step has done nothing, because another worker has advanced the position. */
+interface StepResult {
+  readonly id: number;
   readonly rows: number;
+  readonly outcome: 'advanced' | 'overtaken' | 'done';
 }
-
-const positionOf = (bytes: Uint8Array | undefined): Position | undefined =>
-  bytes && (JSON.parse(Buffer.from(bytes).toString()) as Position);
 
 /** Stores the index unless it exists, and finishes its backfill. It writes nothing if the index is ready or stale. */
 export async function ensureIndex(
@@ -47,9 +47,14 @@ export async function ensureIndex(
     declaredIn(keys, stored, shape) ??
     declaredIn(keys, (await alterWithStoredIds(keys, add)).indexes, shape);
   if (index === undefined || !isBackfilling(index)) return;
+  const worker = new BackfillWorker(keys);
   try {
-    await backfill(keys, index, options);
+    await backfill(keys, index, options, worker);
   } catch (error) {
+    if (lacksWriteAccess(error) && readableIdOf(index) !== undefined) return;
+    // The other worker drops a new index if a row stops it. This call must name that row too.
+    if (worker.hasWaited && index.state === 'building' && isMissingIndex(error))
+      return ensureIndex(keys, shape, options);
     if (isCausedByRow(error))
       await drop(keys, ({ id, state }) => id === index.id && state === 'building');
     throw error;
@@ -90,24 +95,49 @@ function withIndex(keys: CollectionKeys, definition: Definition, shape: IndexSha
 }
 
 /** True if a row is a duplicate or cannot be indexed, so that another attempt would fail too. */
-const isCausedByRow = (error: unknown): boolean =>
+export const isCausedByRow = (error: unknown): boolean =>
   error instanceof NokvError && (hasCode(error, 'NOKV_DUPLICATE') || 'field' in error.details);
 
 const isMissingIndex = (error: unknown): boolean =>
   error instanceof NokvError && error.code === 'NOKV_NOT_FOUND' && 'index' in error.details;
 
+const lacksWriteAccess = (error: unknown): boolean =>
+  hasCode(error, 'NOKV_READ_ONLY') || hasCode(error, 'NOKV_DENIED');
+
 async function backfill(
   keys: CollectionKeys,
   index: StoredIndex,
-  { signal, onProgress }: StepOptions,
+  options: StepOptions,
+  worker = new BackfillWorker(keys),
 ): Promise<void> {
-  for (let isDone = false; !isDone;) {
+  try {
+    await worker.run(() => runSteps(keys, index, options, worker));
+  } catch (error) {
+    // Such a row has bypassed the index, so the previous entries are not complete after all.
+    if (isCausedByRow(error) && readableIdOf(index) !== undefined)
+      await keys.alter((now) => withUnhealthyRebuilds(now, ({ name }) => name === index.name));
+    throw error;
+  }
+}
+
+async function runSteps(
+  keys: CollectionKeys,
+  index: StoredIndex,
+  { signal, onProgress }: StepOptions,
+  worker: BackfillWorker,
+): Promise<void> {
+  const report = (rows: number): void => onProgress?.({ index: index.name, rows });
+  for (;;) {
     signal?.throwIfAborted();
-    const step = await keys.transaction((transaction) => backfillStep(keys, index, transaction));
+    const step = await keys.transaction((transaction) =>
+      backfillStep(keys, index, worker, transaction),
+    );
     if (step === undefined) return;
-    onProgress?.({ index: index.name, rows: step.rows });
-    isDone = step.isDone;
-    if (!isDone) await keys.host.env.clock.nextTurn();
+    report(step.rows);
+    if (step.outcome === 'done') break;
+    worker.note(step.id, step.rows);
+    if (step.outcome === 'overtaken') await worker.wait(step.id, signal, report);
+    else await keys.host.env.clock.nextTurn();
   }
   await sweep(keys, keys.definitionOf(await keys.host.store.get(keys.definitionKey)));
 }
@@ -116,35 +146,69 @@ async function backfill(
 async function backfillStep(
   keys: CollectionKeys,
   wanted: StoredIndex,
+  worker: BackfillWorker,
   transaction: ByteTransaction,
-): Promise<{ readonly rows: number; readonly isDone: boolean } | undefined> {
+): Promise<StepResult | undefined> {
   const bytes = await transaction.get(keys.definitionKey);
   // A concurrent rebuild gives the index a new id, under which this backfill continues.
   const index = keys.indexesOf(bytes).find(({ name }) => name === wanted.name);
   if (index === undefined || !isSameShape(index, wanted)) throw missingIndex(keys, wanted.name);
   if (index.state === 'ready') return undefined;
   if (index.state === 'stale') throw unreadableIndex(keys, index);
-  const positionKey = keys.positionKey(index.id);
+  const { id } = index;
+  const positionKey = keys.positionKey(id);
   const position = positionOf(await transaction.get(positionKey));
-  const { prefix } = keys.format;
-  const after = position && keys.rowKey(Buffer.from(position.after, 'base64'));
+  const before = position?.rows ?? 0;
+  if (worker.note(id, before)) return { id, rows: before, outcome: 'overtaken' };
+  const end = position?.end ?? (await lastKeyOf(keys));
   const limit = keys.host.env.simulation?.knob('backfillRows', STEP_ROWS);
-  const step = await readStep(transaction, { prefix }, after, undefined, limit);
+  const step = await readBetween(keys, transaction, position?.after, end, limit);
   await putEntries(keys, index, step.rows, transaction);
-  const rows = (position?.rows ?? 0) + step.rows.length;
+  const rows = before + step.rows.length;
   if (step.last !== undefined) {
-    const next = { after: Buffer.from(step.last.subarray(prefix.length)).toString('base64'), rows };
+    const next: Position = { after: base64Of(keys, step.last), rows, end };
     transaction.put(positionKey, Buffer.from(JSON.stringify(next)));
-    return { rows, isDone: false };
+    return { id, rows, outcome: 'advanced' };
   }
   const definition = keys.definitionOf(bytes);
   const indexes = definition.indexes.map((one): StoredIndex =>
-    one.id === index.id ? { ...one, state: 'ready', previousId: undefined } : one,
+    one.id === index.id
+      ? { ...one, state: 'ready', previousId: undefined, healthyRebuildId: undefined }
+      : one,
   );
   const garbage = [...definition.garbage, ...idsOf(index).slice(1)];
   transaction.put(keys.definitionKey, encodeDefinition({ ...definition, indexes, garbage }));
   transaction.del(positionKey);
-  return { rows, isDone: true };
+  return { id, rows, outcome: 'done' };
+}
+
+const base64Of = ({ format }: CollectionKeys, stored: Uint8Array): string =>
+  Buffer.from(stored.subarray(format.prefix.length)).toString('base64');
+
+/**
+ * Returns the key of the last row in Base64. The read has its own snapshot, because in the transaction of a step it would conflict with
+ * every append. That snapshot is later than the one in which the step has found the index, so all rows beyond the key get their entries.
+ */
+async function lastKeyOf(keys: CollectionKeys): Promise<string | undefined> {
+  const options = { prefix: keys.format.prefix, reverse: true, limit: 1, keysOnly: true };
+  const [row] = await keys.host.store.view((reads) => reads.scan(options).take(1));
+  return row && base64Of(keys, row.key);
+}
+
+/** Reads the first rows in the range (after, end]. Without `end`, the collection was empty. */
+async function readBetween(
+  keys: CollectionKeys,
+  transaction: ByteTransaction,
+  after: string | undefined,
+  end: string | undefined,
+  limit: number | undefined,
+): Promise<Step> {
+  const [gt, lte] = [after, end].map((key) =>
+    key === undefined ? undefined : keys.rowKey(Buffer.from(key, 'base64')),
+  );
+  if (lte === undefined || (gt !== undefined && Buffer.compare(gt, lte) >= 0))
+    return { rows: [], last: undefined };
+  return readStep(transaction, { prefix: keys.format.prefix, lte }, gt, undefined, limit);
 }
 
 async function putEntries(
@@ -218,9 +282,12 @@ export async function rebuild(
     const garbage = [...definition.garbage];
     const indexes = definition.indexes.map((index): StoredIndex => {
       if (!isSelected(index)) return index;
-      const previousId = index.unique ? (index.previousId ?? index.id) : undefined;
-      if (previousId !== index.id) garbage.push(index.id);
-      return { ...index, id: nextId++, state: 'rebuilding', previousId };
+      const [id, readableId] = [nextId++, readableIdOf(index)];
+      // Writers of release 0.7.0 check only entries, so even incomplete unique ones are kept.
+      const previousId = readableId ?? (index.unique ? (index.previousId ?? index.id) : undefined);
+      garbage.push(...idsOf(index).filter((old) => old !== previousId));
+      const healthyRebuildId = readableId === undefined ? undefined : id;
+      return { ...index, id, state: 'rebuilding', previousId, healthyRebuildId };
     });
     return { ...definition, nextId, indexes, garbage };
   });
@@ -228,7 +295,7 @@ export async function rebuild(
   const failures: unknown[] = [];
   for (const index of after.indexes.filter(isSelected)) {
     await backfill(keys, index, options).catch((error: unknown) => {
-      // Another program has dropped this index. The remaining ones cannot be read until their backfills have run.
+      // Another program has dropped this index. The remaining ones still need their backfills.
       if (name === undefined && isMissingIndex(error)) return;
       if (!isCausedByRow(error)) throw error;
       failures.push(error);
@@ -240,7 +307,7 @@ export async function rebuild(
 /** Finishes an interrupted drop, unless this program may only read. */
 export async function resumeSweep(keys: CollectionKeys, definition: Definition): Promise<void> {
   await sweep(keys, definition).catch((error: unknown) => {
-    if (!hasCode(error, 'NOKV_READ_ONLY') && !hasCode(error, 'NOKV_DENIED')) throw error;
+    if (!lacksWriteAccess(error)) throw error;
   });
 }
 

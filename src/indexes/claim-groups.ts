@@ -2,10 +2,9 @@
  * Orders the writes of rows that wait for each other's unique values. The result is only a plan: the transaction of each group still
  * checks the claims.
  */
-import { type CollectionKeys, idOf } from './collection-keys.js';
-import { type Entry, entryOf, indexedValue } from './entries.js';
-
-const READ_CLAIMS = 1000;
+import type { CollectionKeys } from './collection-keys.js';
+import { entryOf, indexedValue } from './entries.js';
+import { STEP_ROWS } from './steps.js';
 
 interface Row {
   readonly key: Uint8Array;
@@ -30,31 +29,30 @@ export async function groupsOf<R extends Row>(
 ): Promise<R[][]> {
   const { store } = keys.host;
   const indexes = keys.maintainedOf(await store.get(keys.definitionKey));
-  const nodes = new Map<string, Node<R>>();
-  const needs: { readonly node: Node<R>; readonly claim: Entry }[] = [];
-  for (const row of rows) {
-    const node: Node<R> = { row, waiters: [], holders: [] };
-    const own = row.key.subarray(keys.format.prefix.length);
-    nodes.set(idOf(own), node);
-    const value = row.value && indexedValue(keys, row.value);
-    for (const index of indexes) {
-      const entry = entryOf(index, row.key, value);
-      if (entry?.claim !== undefined) needs.push({ node, claim: entry });
-    }
+  const claimsOf = (key: Uint8Array, bytes: Uint8Array | undefined): string[] => {
+    const value = bytes && indexedValue(keys, bytes);
+    return indexes.flatMap((index) => entryOf(index, key, value)?.claim ?? []);
+  };
+  const nodes = rows.map((row): Node<R> => ({ row, waiters: [], holders: [] }));
+  // The holders come from the stored rows, because a stale index may lack their entries.
+  const holders = new Map<string, Node<R>>();
+  for (let at = 0; at < nodes.length; at += STEP_ROWS) {
+    const some = nodes.slice(at, at + STEP_ROWS);
+    const stored = await store.getMany(some.map(({ row }) => row.key));
+    for (const [i, node] of some.entries())
+      for (const claim of claimsOf(node.row.key, stored[i])) holders.set(claim, node);
   }
-  for (let at = 0; at < needs.length; at += READ_CLAIMS) {
-    const some = needs.slice(at, at + READ_CLAIMS);
-    const owners = await store.getMany(some.map(({ claim }) => claim.key));
-    some.forEach(({ node }, i) => {
-      const holder = owners[i] && nodes.get(idOf(owners[i]));
-      if (holder === undefined) return;
+  for (const node of nodes) {
+    for (const claim of claimsOf(node.row.key, node.row.value)) {
+      const holder = holders.get(claim);
+      if (holder === undefined) continue;
       holder.waiters.push(node);
       node.holders.push(holder);
-    });
+    }
   }
   // Kosaraju's algorithm yields the strongly connected components, with each holder before its waiters.
   const [ordered, grouped] = [new Set<Node<R>>(), new Set<Node<R>>()];
-  return [...nodes.values()]
+  return nodes
     .reverse()
     .flatMap((node) => postOrder(node, 'waiters', ordered))
     .reverse()

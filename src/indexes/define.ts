@@ -15,7 +15,7 @@ import {
 } from './definition.js';
 import type { ByteReads, ByteTransaction, IndexHost } from './host.js';
 import { internalPrefixOf } from './layout.js';
-import { checkStepOptions, readStep, stepsOf } from './steps.js';
+import { checkStepOptions, hasRows, readStep, stepsOf } from './steps.js';
 import type { DefineOptions } from './types.js';
 import { fixedExpiry } from './writes.js';
 
@@ -104,15 +104,6 @@ async function inspect(
     definition: { format: DEFINITION_FORMAT, ...keys.encodings, ...empty },
     isStored: false,
   };
-}
-
-async function hasRows(reads: ByteReads, prefix: Uint8Array): Promise<boolean> {
-  const scan = reads.scan({ prefix, limit: 1, keysOnly: true });
-  try {
-    return (await scan.next()) !== undefined;
-  } finally {
-    scan.close();
-  }
 }
 
 /** Decodes every plain row before the first one moves, because the stored encodings can never be changed. */

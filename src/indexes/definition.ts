@@ -24,10 +24,15 @@ export interface StoredIndex extends IndexShape {
   readonly id: number;
   readonly state: IndexState;
   /**
-   * The id that a unique index had before its unfinished rebuild. Writers maintain those entries too, because the new ones cannot refuse
-   * a duplicate of a row that the backfill has not reached.
+   * The id that the index had before its unfinished rebuild. Writers maintain those entries too, because the new ones can neither serve
+   * reads nor refuse a duplicate of a row that the backfill has not reached.
    */
   readonly previousId?: number | undefined;
+  /**
+   * Equals `id` if this rebuild began from a healthy index, so that the entries of `previousId` are complete. It is no boolean, because
+   * release 0.7.0 copies unknown fields when it marks an index and rebuilds it. That rebuild takes a new id, which voids this field.
+   */
+  readonly healthyRebuildId?: number | undefined;
 }
 
 export interface Definition extends Encodings {
@@ -124,14 +129,45 @@ export function isSameShape(a: IndexShape, b: IndexShape): boolean {
 export const isSameEncodings = (a: Encodings, b: Encodings): boolean =>
   a.keyEncoding === b.keyEncoding && a.valueEncoding === b.valueEncoding;
 
-export const withStaleIndexes = (definition: Definition): Definition => ({
+export const withStaleIndexes = (
+  definition: Definition,
+  isSelected: (index: StoredIndex) => boolean = () => true,
+): Definition => ({
   ...definition,
-  indexes: definition.indexes.map((index): StoredIndex => ({ ...index, state: 'stale' })),
+  indexes: definition.indexes.map((index): StoredIndex =>
+    isSelected(index) ? { ...index, state: 'stale' } : index,
+  ),
 });
 
 /** Returns the ids under which an index has entries. */
 export const idsOf = ({ id, previousId }: StoredIndex): number[] =>
   previousId === undefined ? [id] : [id, previousId];
+
+/** Returns the id of the entries that are known to be complete, or undefined if the index cannot be read. */
+export function readableIdOf({
+  state,
+  id,
+  previousId,
+  healthyRebuildId,
+}: StoredIndex): number | undefined {
+  if (state === 'ready') return id;
+  return state === 'rebuilding' && healthyRebuildId === id ? previousId : undefined;
+}
+
+/** True for a unique index whose entries may be missing or wrong. A `building` index promises nothing yet: a duplicate drops it. */
+export const needsRowCheck = (index: StoredIndex): boolean =>
+  index.unique && index.state !== 'building' && readableIdOf(index) === undefined;
+
+/** Stops the reads of the previous entries of the selected indexes. */
+export const withUnhealthyRebuilds = (
+  definition: Definition,
+  isSelected: (index: StoredIndex) => boolean,
+): Definition => ({
+  ...definition,
+  indexes: definition.indexes.map((index) =>
+    isSelected(index) ? { ...index, healthyRebuildId: undefined } : index,
+  ),
+});
 
 export const isBackfilling = ({ state }: StoredIndex): boolean =>
   state === 'building' || state === 'rebuilding';

@@ -1,10 +1,11 @@
 /**
  * Lets `StoredWriter` find out which rows the indexes would refuse, without a write. The changes of claims go into a map, from which later
- * reads are answered. All other writes are dropped, which is enough if each row is written at most once.
+ * reads are answered. All other writes are dropped, which is enough if each row is written at most once. If an index is checked
+ * against the rows, the map holds the changed rows too.
  */
 import { MIB } from '../base/limits.js';
 import { CollectionKeys, idOf } from './collection-keys.js';
-import { type Definition, idsOf } from './definition.js';
+import { type Definition, idsOf, needsRowCheck } from './definition.js';
 import type { ByteReads, ByteStore, ByteTransaction } from './host.js';
 
 const CLAIM_BYTES_MAX = 64 * MIB;
@@ -14,7 +15,7 @@ export class DryRun {
   /** The keys of the same collection, whose transactions write nothing. */
   readonly keys: CollectionKeys;
   readonly #prefixes: readonly string[];
-  /** Maps a changed claim to its owner, or to undefined if it has been deleted. */
+  /** Maps a changed claim to its owner, and a changed row to its value. A deleted key maps to undefined. */
   readonly #claims = new Map<string, string | undefined>();
   #bytes = 0;
 
@@ -22,7 +23,8 @@ export class DryRun {
     // The host gets no direct access, which would bypass the store that drops the writes.
     const { store, direct: _direct, ...others } = real.host;
     const ids = indexes.filter(({ unique }) => unique).flatMap(idsOf);
-    this.#prefixes = ids.map((id) => idOf(real.entriesPrefix(id)));
+    const rows = indexes.some(needsRowCheck) ? [real.format.prefix] : [];
+    this.#prefixes = [...ids.map((id) => real.entriesPrefix(id)), ...rows].map(idOf);
     const dry: Pick<ByteStore, 'get' | 'getMany' | 'transaction'> = {
       get: (key) => store.get(key),
       getMany: (keys) => this.#getMany(store, keys),
@@ -49,6 +51,15 @@ export class DryRun {
       },
       getMany: (keys) => this.#getMany(reads, keys),
       hasReached: (expiresAt) => reads.hasReached(expiresAt),
+      visitRows: (prefix, visit) => {
+        const start = idOf(prefix);
+        for (const [id, value] of this.#claims)
+          if (value !== undefined && id.startsWith(start))
+            visit(Buffer.from(id, 'latin1'), Buffer.from(value, 'latin1'));
+        return reads.visitRows(prefix, (key, value) => {
+          if (!this.#claims.has(idOf(key))) visit(key, value);
+        });
+      },
       put: (key, owner) => this.#write(key, owner),
       del: (key) => this.#write(key, undefined),
     };

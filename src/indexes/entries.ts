@@ -21,6 +21,9 @@ export interface Entry {
   readonly claim: string | undefined;
 }
 
+/** The entries of a row, in the order of the indexes. */
+export type Entries = readonly (Entry | undefined)[];
+
 /** Stands for the value of a row that cannot be decoded. Such a row has no entries. */
 const UNREADABLE = Symbol('unreadable');
 

@@ -63,8 +63,8 @@ export class IndexReader implements IndexShape {
   }
 
   /**
-   * A lookup of a claim needs no snapshot. A row that has the fields proves a hit. An absent claim proves a miss if the index was ready
-   * under the same id before and after the read, because an index never becomes ready twice under one id.
+   * A lookup of a claim needs no snapshot. A row that has the fields proves a hit. An absent claim proves a miss if the index was readable
+   * under the same id before and after the read, because an index never becomes readable twice under one id.
    */
   async #getLater(given: unknown): Promise<Row | undefined> {
     const fields = this.#tupleOf(copied(given), true);
@@ -105,9 +105,30 @@ export class IndexReader implements IndexShape {
 
   getIn(transaction: ByteReads, given: unknown): Awaitable<Row | undefined> {
     const fields = this.#tupleOf(given, true);
-    return andThen(transaction.get(this.keys.definitionKey), (definition) =>
-      this.#first(readsOf(transaction), this.#ready(definition), fields),
-    );
+    return andThen(transaction.get(this.keys.definitionKey), (definition) => {
+      const index = this.#ready(definition);
+      return index.unique && !fields.includes(null)
+        ? this.#holderIn(transaction, index, fields)
+        : this.#first(readsOf(transaction), index, fields);
+    });
+  }
+
+  /** Looks up a claim with point reads. Unlike a scan, they need no sorted list of the transaction's writes. */
+  #holderIn(
+    transaction: ByteReads,
+    index: LiveIndex,
+    fields: readonly unknown[],
+  ): Awaitable<Row | undefined> {
+    const { bytes, length } = this.#claimOf(index, fields);
+    const key = detach(bytes, 0, length);
+    return andThen(transaction.getEntry(key), (claim) => {
+      if (claim === undefined) return undefined;
+      const stored = this.keys.rowKey(claim.value);
+      return andThen(transaction.get(stored), (value) => {
+        const entry = joinedEntry(transaction, { key, expiresAt: claim.expiresAt }, stored, value);
+        return this.#verified(index, entry, this.#decode(entry));
+      });
+    });
   }
 
   pageIn(transaction: ByteReads, given: unknown = {}): Awaitable<Page<unknown, unknown>> {
@@ -176,14 +197,15 @@ export class IndexReader implements IndexShape {
     return index;
   }
 
-  /** @throws NokvError unless the definition has this index in the state `ready` */
+  /** @throws NokvError unless the definition has complete entries of this index, which during a rebuild are the previous ones */
   #ready(definition: Uint8Array | undefined): LiveIndex {
-    const indexes = this.keys.indexesOf(definition);
+    const indexes = this.keys.maintainedOf(definition);
     if (this.#known !== undefined && indexes.includes(this.#known)) return this.#known;
     const index = indexes.find(({ name }) => name === this.name);
     if (index === undefined || !isSameShape(index, this)) throw missingIndex(this.keys, this.name);
-    if (index.state !== 'ready') throw unreadableIndex(this.keys, index);
-    return (this.#known = index);
+    const readable = indexes.find(({ name, isReadable }) => isReadable && name === this.name);
+    if (readable === undefined) throw unreadableIndex(this.keys, index);
+    return (this.#known = readable);
   }
 
   /** The key of an entry may continue after its fields, so `lte` and `gt` must lie behind all keys that begin with their tuple. */

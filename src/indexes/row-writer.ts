@@ -18,6 +18,7 @@ import { andThen, type Awaitable } from './awaitable.js';
 import { type CollectionKeys, idOf, type LiveIndex } from './collection-keys.js';
 import {
   duplicate,
+  type Entries,
   type Entry,
   entryOf,
   indexedValue,
@@ -25,22 +26,14 @@ import {
   unindexable,
 } from './entries.js';
 import type { Expiry, RowAccess } from './host.js';
+import { type Change, RowClaims } from './row-claims.js';
 import { fixedExpiry, type Write } from './writes.js';
-
-/** The entries of a row, in the order of the indexes. */
-type Entries = readonly (Entry | undefined)[];
 
 interface RowState {
   readonly value: Uint8Array | undefined;
   /** It is 0 after a write of this transaction, so that no `ifVersion` matches. */
   readonly version: number;
   readonly expiry: Expiry | undefined;
-  readonly entries: Entries;
-}
-
-/** The effect of a call on one row. */
-interface Change {
-  readonly write: Write;
   readonly entries: Entries;
 }
 
@@ -53,6 +46,8 @@ type Claims = Map<string, Uint8Array>;
 const NO_ENTRIES: Entries = new Array<Entry>(0);
 const ABSENT: RowState = { value: undefined, version: 0, expiry: undefined, entries: NO_ENTRIES };
 
+const isCheckedInRows = (index: LiveIndex): boolean => index.needsRowCheck;
+
 export class RowWriter {
   readonly #keys: CollectionKeys;
   readonly #transaction: RowAccess;
@@ -61,6 +56,8 @@ export class RowWriter {
   readonly #rows = new Map<string, RowState>();
   /** Maps a claim to the id of the row that holds it, or to undefined if it is free. */
   readonly #owners = new Map<string, string | undefined>();
+  /** Undefined unless an index has `needsRowCheck`. */
+  #rowClaims: RowClaims | undefined;
   /** The TTLs of the buffered puts by stored key. Undefined until there is one. */
   #ttls: Map<string, number> | undefined;
 
@@ -91,6 +88,8 @@ export class RowWriter {
     for (const key of needed.values()) wanted.push(key);
     return andThen(this.#transaction.getEntries(wanted), (found) => {
       const indexes = (this.#indexes ??= this.#keys.maintainedOf(found[unread.length]?.value));
+      if (indexes.some(isCheckedInRows))
+        this.#rowClaims ??= new RowClaims(this.#keys, this.#transaction, indexes);
       const claims: Claims = new Map();
       for (let i = 0; i < unread.length; i++)
         this.#noteStored(indexes, unread[i] as Write, found[i], claims);
@@ -99,7 +98,9 @@ export class RowWriter {
         if (claims.delete(claim) || !this.#owners.has(claim)) this.#noteOwner(claim, own);
       }
       const current = indexes === expected ? plans : this.#planAll(indexes, calls, claims);
-      return andThen(this.#readOwners(claims), () => this.#applyAll(indexes, calls, current));
+      return andThen(this.#readHolders(claims, current), () =>
+        this.#applyAll(indexes, calls, current),
+      );
     });
   }
 
@@ -126,7 +127,7 @@ export class RowWriter {
     row: RowEntry | undefined,
     claims: Claims,
   ): void {
-    if (row === undefined) return;
+    if (row === undefined) return this.#rowClaims?.note(id, NO_ENTRIES);
     const value = indexes.length === 0 ? undefined : indexedValue(this.#keys, row.value);
     const entries = new Array<Entry | undefined>(indexes.length);
     for (let i = 0; i < indexes.length; i++) {
@@ -138,7 +139,12 @@ export class RowWriter {
       else claims.set(entry.claim, entry.key);
     }
     const expiry = fixedExpiry(row.expiresAt);
-    this.#rows.set(id, { value: row.value, version: row.version, expiry, entries });
+    this.#setState(id, { value: row.value, version: row.version, expiry, entries });
+  }
+
+  #setState(id: string, state: RowState): void {
+    this.#rows.set(id, state);
+    this.#rowClaims?.note(id, state.entries);
   }
 
   /** Computes the entries of the last write of each row in a call, and adds their unknown claims to `claims`. */
@@ -164,6 +170,15 @@ export class RowWriter {
     return changes;
   }
 
+  /** Reads the entries of the claims, and then the rows if those entries prove nothing. */
+  #readHolders(claims: Claims, plans: readonly Plan[]): Awaitable<void> {
+    const reading = this.#readOwners(claims);
+    const rowClaims = this.#rowClaims;
+    if (rowClaims === undefined) return reading;
+    const changes = plans.flatMap((plan) => (Array.isArray(plan) ? plan : []));
+    return andThen(reading, () => rowClaims.findHolders(changes, this.#owners));
+  }
+
   #readOwners(claims: Claims): Awaitable<void> {
     if (claims.size === 0) return undefined;
     return andThen(this.#transaction.getMany([...claims.values()]), (found) => {
@@ -181,7 +196,10 @@ export class RowWriter {
     writes: readonly Write[],
     changes: readonly Change[],
   ): Error | undefined {
-    const refusal = this.#unmetCondition(writes) ?? this.#duplicate(indexes, changes);
+    const refusal =
+      this.#unmetCondition(writes) ??
+      this.#duplicate(indexes, changes) ??
+      this.#rowClaims?.duplicateIn(changes);
     if (refusal !== undefined) return refusal;
     // All old entries go first, so that the rows of a batch can exchange their claims.
     for (const change of changes) this.#deleteOldEntries(change);
@@ -215,7 +233,7 @@ export class RowWriter {
     for (const { write, entries } of changes) {
       for (let i = 0; i < entries.length; i++) {
         const { claim } = entries[i] as Entry;
-        if (claim === undefined) continue;
+        if (claim === undefined || (indexes[i] as LiveIndex).needsRowCheck) continue;
         const stored = this.#owners.get(claim);
         const isFree =
           stored === undefined || stored === write.id || batch?.rows.has(stored) === true;
@@ -251,7 +269,7 @@ export class RowWriter {
     const { key, value } = write;
     if (value === undefined) {
       this.#del(key);
-      this.#rows.set(write.id, ABSENT);
+      this.#setState(write.id, ABSENT);
       return;
     }
     const expiry = write.keepsExpiry && old.value !== undefined ? old.expiry : write.expiry;
@@ -267,11 +285,22 @@ export class RowWriter {
       // Only a ready index is sure to have the old entry.
       if (isLasting && indexes[i]?.state === 'ready' && isSameEntry(entry, old.entries[i]))
         continue;
+      // A stored duplicate must leave the entry to its owner. A backfill that has passed the owner would otherwise miss the duplicate.
+      if (
+        indexes[i]?.needsRowCheck === true &&
+        isSameEntry(entry, old.entries[i]) &&
+        this.#belongsToOther(entry, write)
+      )
+        continue;
       this.#put(entry.key, own, expiry);
       if (entry.claim !== undefined)
         this.#owners.set(entry.claim, isExpired ? undefined : write.id);
     }
-    this.#rows.set(write.id, isExpired ? ABSENT : { value, version: 0, expiry, entries });
+    this.#setState(write.id, isExpired ? ABSENT : { value, version: 0, expiry, entries });
+  }
+
+  #belongsToOther({ claim }: Entry, { id }: Write): boolean {
+    return claim !== undefined && (this.#owners.get(claim) ?? id) !== id;
   }
 
   #del(key: Uint8Array): void {

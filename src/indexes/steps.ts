@@ -60,6 +60,15 @@ export async function* stepsOf(
   }
 }
 
+export async function hasRows(reads: ByteReads, prefix: Uint8Array): Promise<boolean> {
+  const scan = reads.scan({ prefix, limit: 1, keysOnly: true });
+  try {
+    return (await scan.next()) !== undefined;
+  } finally {
+    scan.close();
+  }
+}
+
 /** Validates the options of a call that also accepts the options `others`. @throws TypeError */
 export function checkStepOptions(options: StepOptions, ...others: string[]): void {
   checkNames(options, new Set(['signal', 'onProgress', ...others]));

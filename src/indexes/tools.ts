@@ -5,6 +5,7 @@
 import { intersectRanges, overlaps, type UserRange } from '../base/key-range.js';
 import { COLLECTIONS_MARK, splitCollectionKey } from '../base/rows/collection-key.js';
 import { collectionPrefix } from '../encoding/collection-prefix.js';
+import { isCausedByRow, rebuild } from './backfill.js';
 import { CollectionKeys, idOf } from './collection-keys.js';
 import { DefinedRows } from './defined-rows.js';
 import { decodeDefinition, definitionIfReadable, withStaleIndexes } from './definition.js';
@@ -140,6 +141,29 @@ export async function markAfterChanges(
     else if (indexes.length > 0) marked.push({ path, indexes });
   }
   return marked;
+}
+
+/**
+ * Rebuilds the indexes of a collection that a command has marked, once that command has made its last write. Returns the names of those
+ * that a row has stopped. They are marked again, because an unfinished rebuild would make `index` fail at the next start of a program.
+ */
+export async function rebuildMarked(
+  place: object,
+  path: readonly string[],
+  signal: AbortSignal | undefined,
+): Promise<string[]> {
+  const keys = await keysOf(hostOf(place), path);
+  if (keys === undefined) return [];
+  try {
+    await rebuild(keys, undefined, signal ? { signal } : {});
+    return [];
+  } catch (error) {
+    if (!isCausedByRow(error)) throw error;
+    const { indexes } = await keys.alter((now) =>
+      withStaleIndexes(now, ({ state }) => state === 'rebuilding'),
+    );
+    return indexes.filter(({ state }) => state === 'stale').map(({ name }) => name);
+  }
 }
 
 /** Marks the indexes of one collection, and returns their names. Returns undefined if the definition is absent or malformed. */

@@ -5,11 +5,11 @@ import type { EncodingName } from '../encoding/encoding.js';
 export type IndexValue = null | boolean | number | string | bigint | Date | Uint8Array;
 
 /**
- * The state of an index. Only a `ready` index can be read, but writes maintain an index in every state.
+ * The state of an index. Writes maintain an index in every state.
  *
  * - `building`: its first backfill has not finished.
- * - `ready`: it has an entry for every row.
- * - `rebuilding`: the backfill of `rebuild` has not finished.
+ * - `ready`: it has an entry for every row, and can be read.
+ * - `rebuilding`: the backfill of `rebuild` has not finished. An index that was `ready` can still be read, unless a row has stopped it.
  * - `stale`: a repair or an ingest may have changed rows or entries, so the index needs a rebuild.
  */
 export type IndexState = 'building' | 'ready' | 'rebuilding' | 'stale';
@@ -48,7 +48,7 @@ export interface IndexInfo {
   readonly fields: readonly string[];
   /** True if the index refuses duplicates. */
   readonly unique: boolean;
-  /** Only a `ready` index can be read. */
+  /** A `ready` index can be read, and so can a healthy one that is `rebuilding`. */
   readonly state: IndexState;
   /** The number of rows that an unfinished backfill has indexed. It is undefined in the states `ready` and `stale`. */
   readonly backfilledRows: number | undefined;

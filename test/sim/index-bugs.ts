@@ -26,9 +26,15 @@ export const INDEX_BUGS: readonly KnownBug[] = [
     'undefined',
   ),
   bug(
-    'a rebuild does not keep the old claims',
-    'backfill.ts',
-    'index.unique ? (index.previousId ?? index.id) : undefined',
-    'undefined',
+    'writers do not maintain the previous entries of a rebuild',
+    'row-writer.ts',
+    'this.#put(entry.key, own, expiry);',
+    'if (indexes[i]?.id !== indexes[i]?.previousId) this.#put(entry.key, own, expiry);',
+  ),
+  bug(
+    'a stale unique index ignores the rows',
+    'row-claims.ts',
+    'if (taken.size === 0) return undefined;',
+    'if (taken.size >= 0) return undefined;',
   ),
 ];

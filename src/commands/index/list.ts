@@ -21,7 +21,8 @@ const COLUMNS = ['COLLECTION', 'INDEX', 'UNIQUE', 'STATE', right('BACKFILLED'), 
 export default class IndexList extends InspectingCommand<typeof IndexList> {
   static override summary = 'List the indexes of defined collections, and their states.';
   static override description =
-    'Only an index in the state ready can be read. An index that is building or rebuilding shows how many rows its backfill has ' +
+    'An index can be read if it is ready, or was so before its rebuild. ' +
+    'An index that is building or rebuilding shows how many rows its backfill has ' +
     'indexed. A stale index needs `nokv index rebuild`. With --json, the result also has the stored encodings. A workdir is opened ' +
     'read-only, so it may be in use.';
   static override examples = [

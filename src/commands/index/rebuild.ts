@@ -19,9 +19,9 @@ interface RebuiltIndex {
 export default class IndexRebuild extends BaseCommand<typeof IndexRebuild> {
   static override summary = 'Build the indexes of a defined collection again from its rows.';
   static override description =
-    'The command rebuilds one index after the other. Writes continue meanwhile, but an index cannot be read until it is done. If two ' +
-    'rows have the same fields in a unique index, the command names them and exits with status 9. After that, and after an ' +
-    'interruption, the index stays unreadable until you run the command again.';
+    'The command rebuilds one index after the other. Writes continue meanwhile, and so do the reads of a healthy index. If two ' +
+    'rows have the same fields in a unique index, the command names them and exits with status 9. That index is then ' +
+    'unreadable until you run the command again. Run it again after an interruption too.';
   static override examples = [
     '<%= config.bin %> index rebuild --collection users --workdir ./data',
     '<%= config.bin %> index rebuild email --collection users --cluster 127.0.0.1:20170',

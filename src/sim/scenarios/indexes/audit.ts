@@ -9,7 +9,7 @@ import type { DefinedRows } from '../../../indexes/defined-rows.js';
 import { IndexReader } from '../../../indexes/index-reader.js';
 import { Violation } from '../../violation.js';
 import type { CallHistory } from './call-history.js';
-import { EMAIL, INDEXES, type IndexPlan, type User, type Users } from './schema.js';
+import { EMAIL, INDEXES, type IndexPlan, isStale, type User, type Users } from './schema.js';
 
 interface Row {
   readonly key: string;
@@ -46,7 +46,7 @@ export function audit(users: Users, history: CallHistory, limit: number): Promis
   });
 }
 
-/** Returns all rows of an index, or undefined if it is absent or unfinished. */
+/** Returns all rows of an index, or undefined if it is absent, stale or unfinished. */
 async function readIndex(view: View, reader: Reader, limit: number): Promise<Row[] | undefined> {
   const rows: Row[] = [];
   let cursor: string | undefined;
@@ -60,7 +60,7 @@ async function readIndex(view: View, reader: Reader, limit: number): Promise<Row
   } catch (error) {
     if (hasCode(error, 'NOKV_CORRUPTION')) throw new Violation('indexes', String(error));
     const isDropped = hasCode(error, 'NOKV_NOT_FOUND') && reader.name !== EMAIL.name;
-    if (isDropped || hasCode(error, 'NOKV_CHANGED')) return undefined;
+    if (isDropped || isStale(error) || hasCode(error, 'NOKV_CHANGED')) return undefined;
     throw error;
   }
 }

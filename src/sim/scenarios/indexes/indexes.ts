@@ -1,7 +1,7 @@
 /**
- * The scenario `indexes`. Writers compete for the rows and unique values of a defined collection, while two other programs create, rebuild
- * and drop its indexes. The cluster suffers faults, splits, merges and lost replies, and the programs are killed and paused. An auditor
- * compares the indexes with a full scan all the while.
+ * The scenario `indexes`. Writers compete for the rows and unique values of a defined collection, while two other programs create, rebuild,
+ * damage and drop its indexes. The cluster suffers faults, splits, merges and lost replies, and the programs are killed and paused. An
+ * auditor compares the indexes with a full scan all the while.
  */
 import type { Env } from '../../../base/env.js';
 import { hasCode } from '../../../base/errors.js';
@@ -27,6 +27,8 @@ import {
   ENCODINGS,
   FIRST_CUTS,
   INDEXES,
+  isStale,
+  loseEmailEntries,
   openProgram,
   OPTIONAL_INDEXES,
 } from './schema.js';
@@ -44,10 +46,11 @@ const { attempt: attemptCheck } = retryOn(
   (error) => isExpected(error) || hasCode(error, 'NOKV_HISTORY_GONE'),
   50,
 );
-/** The other maintainer may drop an index during its backfill, and a new unique index may meet duplicates. */
+/** The other maintainer may drop or mark an index during its backfill, and a new unique index may meet duplicates. */
 const { attempt: attemptChange } = retryOn(
   (error) =>
     isExpected(error) ||
+    isStale(error) ||
     (isNokvError(error) &&
       ['NOKV_NOT_FOUND', 'NOKV_DUPLICATE'].includes(error.code) &&
       OPTIONAL_INDEXES.some(({ name }) => name === error.details.index)),
@@ -193,9 +196,14 @@ async function maintain({ run, isOver }: Shared, env: Env, name: string): Promis
   const create = (): Promise<unknown> => declareIndex(users, pick(random, ...INDEXES));
   const drop = (): Promise<unknown> => users.dropIndex(pick(random, ...OPTIONAL_INDEXES).name);
   const rebuild = (): Promise<unknown> => users.rebuild({ index: pick(random, ...INDEXES).name });
+  const repair = async (): Promise<void> => {
+    await loseEmailEntries(users);
+    await env.clock.sleep(random.below(1000));
+    await users.rebuild({ index: EMAIL.name });
+  };
   while (!isOver()) {
     await attemptChange(env, async () => {
-      await pick(random, create, create, create, drop, rebuild, rebuild)();
+      await pick(random, create, create, create, drop, rebuild, rebuild, repair)();
       run.counts.indexChanges++;
     }).catch((error: unknown) => {
       // Only the backfill of an optional index may meet a duplicate, and `attemptChange` tolerates that.
@@ -216,7 +224,10 @@ async function keepAuditing(
     const indexes = await attempt(env, () => audit(users, history, pick(random, 10, 100)));
     run.counts.indexAudits += indexes ?? 0;
     const report = random.chance(1, 8) ? await attemptCheck(env, () => users.check()) : undefined;
-    if (report?.isConsistent === false)
+    const isWrong = report?.indexes.some(
+      ({ state, missing, extra }) => state !== 'stale' && missing + extra > 0,
+    );
+    if (isWrong === true || (report?.strayRows ?? 0) > 0)
       throw new Violation('indexes', `check reports ${JSON.stringify(report)}`);
     await env.clock.sleep(random.below(300));
   }
@@ -229,6 +240,8 @@ async function auditFinally(run: SimRun, env: Env, history: CallHistory): Promis
   // Duplicates may keep the unique one of these indexes from ever becoming ready.
   for (const index of OPTIONAL_INDEXES.filter(({ unique }) => unique))
     await insist(env, () => users.dropIndex(index.name));
+  for (const { name, state } of await insist(env, () => users.indexes()))
+    if (state === 'stale') await insist(env, () => users.rebuild({ index: name }));
   const kept = INDEXES.filter((index) => index === EMAIL || !index.unique);
   for (const index of kept) await insist(env, () => declareIndex(users, index));
   const readable = await insist(env, () => audit(users, history, 100));

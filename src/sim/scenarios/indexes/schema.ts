@@ -1,8 +1,16 @@
 /** The defined collection of the scenario `indexes`: its rows, its indexes, and the keys at which its regions are split. */
 import type { DefinedCollection } from '../../../api/database.js';
 import type { Env } from '../../../base/env.js';
+import { hasCode, type NokvError } from '../../../base/errors.js';
 import { type ClusterClient, connectWithEnv } from '../../../client/index.js';
 import { collectionPrefix } from '../../../encoding/collection-prefix.js';
+import type { DefinedRows } from '../../../indexes/defined-rows.js';
+import {
+  encodeDefinition,
+  idsOf,
+  type StoredIndex,
+  withStaleIndexes,
+} from '../../../indexes/definition.js';
 import { ENTRIES_NAME, internalPrefixOf, META_NAME, ROWS_NAME } from '../../../indexes/layout.js';
 import { isExpected, retryOn } from '../../retry.js';
 import type { SimRun } from '../../run.js';
@@ -64,6 +72,23 @@ export async function openProgram({ cluster, plan }: SimRun, env: Env): Promise<
   const users = await insist(env, () => client.define<string, User>('users', ENCODINGS));
   return { client, users };
 }
+
+/** Deletes the first entries of `EMAIL` and marks that index, as a repair would. */
+export function loseEmailEntries(users: Users): Promise<void> {
+  const { keys } = users as unknown as DefinedRows;
+  const isEmail = ({ name }: StoredIndex): boolean => name === EMAIL.name;
+  return keys.transaction(async (transaction) => {
+    const definition = keys.definitionOf(await transaction.get(keys.definitionKey));
+    for (const id of definition.indexes.filter(isEmail).flatMap(idsOf))
+      for await (const { key } of transaction.scan({ prefix: keys.entriesPrefix(id), limit: 20 }))
+        transaction.del(key);
+    transaction.put(keys.definitionKey, encodeDefinition(withStaleIndexes(definition, isEmail)));
+  });
+}
+
+/** True for the error that follows `loseEmailEntries`. */
+export const isStale = (error: unknown): boolean =>
+  hasCode(error, 'NOKV_UNHEALTHY') && (error as NokvError).details.index === EMAIL.name;
 
 export const declareIndex = (users: Users, { name, ...options }: IndexPlan): Promise<unknown> =>
   users.index(name, options);

@@ -11,14 +11,14 @@ import type { SimRun } from '../../run.js';
 import { Violation } from '../../violation.js';
 import { type Reader, readerOf } from './audit.js';
 import type { CallHistory } from './call-history.js';
-import { EMAIL, ENCODINGS, type Program, SHARED_KEYS, type User } from './schema.js';
+import { EMAIL, ENCODINGS, isStale, type Program, SHARED_KEYS, type User } from './schema.js';
 
 export const TTL_MS_MAX = 1500;
 const CALLS_MAX = 5;
 const THINK_MS_MAX = 300;
 const KINDS = ['put', 'put', 'put', 'del', 'insert', 'own', 'batch', 'transaction'] as const;
 
-const { attempt } = retryOn(isExpected, 50);
+const { attempt } = retryOn((error) => isExpected(error) || isStale(error), 50);
 
 export class Writer {
   readonly #run: SimRun;
