@@ -89,7 +89,7 @@ it.each([
   },
 );
 
-it('restores a deleted definition with marked indexes, and leaves an adopted collection alone', async () => {
+it('restores a deleted definition and rebuilds its indexes, and leaves an adopted collection alone', async () => {
   const { db, settled, undo, now, left, marked } = await stage();
   const scenario = async (): Promise<void> => {
     const users = await defineUsers(db);
@@ -102,11 +102,32 @@ it('restores a deleted definition with marked indexes, and leaves an adopted col
     expect(await undo({ asOf })).toMatchObject({ restored: 4, deleted: 0, refused: 2 });
     expect(left()).toEqual(['k redefined', 'k redefined']);
     expect(await adopted.check()).toMatchObject({ isConsistent: true, rows: 1 });
-    expect(marked).toEqual([{ path: ['users'], indexes: ['email'] }]);
-    await expect(byEmail.get(['0@x'])).rejects.toMatchObject({ code: 'NOKV_UNHEALTHY' });
-    await users.rebuild();
+    expect(marked).toEqual([]);
+    expect((await byEmail.get(['0@x']))?.key).toBe(keyAt(0));
     await expectIndexesToMatch(users);
     expect(await users.count()).toBe(3);
+  };
+  await settled(scenario());
+});
+
+it('keeps the mark of an index whose rebuild meets a duplicate, and undoes a swap under it', async () => {
+  const { db, settled, undo, now, left, marked } = await stage();
+  const scenario = async (): Promise<void> => {
+    const users = await defineUsers(db);
+    await expectIndexesToMatch(users);
+    await putUsers(users, 3);
+    await db.put(storedKey(['users', '\0r'], 'twin'), JSON.stringify(userAt(2)));
+    const beforeClear = await now();
+    await db.clear({ prefix: storedKey(['users']).subarray(0, -1) });
+    await undo({ asOf: beforeClear });
+    expect(marked).toEqual([{ path: ['users'], indexes: ['email'] }]);
+    expect(await users.indexes()).toMatchObject([{ state: 'stale' }, { state: 'ready' }]);
+    const asOf = await now();
+    for (const i of [0, 1])
+      await db.put(storedKey(['users', '\0r'], keyAt(i)), JSON.stringify(userAt(1 - i)));
+    for (const isDryRun of [true, false])
+      expect(await undo({ asOf, isDryRun })).toMatchObject({ restored: 2 });
+    expect([left(), await users.get(keyAt(0))]).toEqual([[], userAt(0)]);
   };
   await settled(scenario());
 });

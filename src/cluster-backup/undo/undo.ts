@@ -26,7 +26,7 @@ import { FAMILY_DEFAULT, FAMILY_REPLICATED_SYSTEM } from '../../engine/key.js';
 import type { FamilyName } from '../../engine/options.js';
 import { familyOf } from '../../engine/requests.js';
 import type { Encodings } from '../../indexes/definition.js';
-import { classifyKey, type MarkedIndexes } from '../../indexes/tools.js';
+import { classifyKey, type MarkedIndexes, rebuildMarked } from '../../indexes/tools.js';
 import { lastTimestampOf, TIMESTAMP_MIN } from '../../base/time/timestamp.js';
 import type { ClusterRecord } from '../../rpc/messages/cluster-record.js';
 import { historyMsOf } from '../../rpc/messages/history-window.js';
@@ -93,7 +93,7 @@ export interface UndoOptions {
   readonly onStart?: (untilMs: number, asOfMs: number) => void;
   /** Called for every key that is left alone although the mistake has changed it. The undo waits for the result. */
   readonly onLeftAlone?: (key: LeftKey) => Promise<unknown>;
-  /** Called when the undo has marked the indexes of a collection for a rebuild. */
+  /** Called at the end, also after a failure, for the indexes that the undo has marked but could not rebuild. */
   readonly onMarked?: (marked: MarkedIndexes) => void;
   readonly onProgress?: (counts: UndoCounts) => void;
   readonly bytesPerSecond?: number | undefined;
@@ -243,7 +243,7 @@ async function chooseEnd(
   });
 }
 
-/** Counts and confirms if the options require it, and then writes. */
+/** Counts and confirms if the options require it, writes, and then rebuilds the indexes that it has marked. */
 async function runPasses(
   env: Env,
   place: object,
@@ -270,7 +270,18 @@ async function runPasses(
     if (isStrict && planned.tooLarge > 0) throw tooLarge(planned.tooLarge);
     if (planned.restored + planned.deleted > 0) await confirm?.(planned);
   }
-  return pass({});
+  const marked = new Map<string, MarkedIndexes>();
+  try {
+    const counts = await pass({ onMarked: (one) => marked.set(JSON.stringify(one.path), one) });
+    for (const [id, { path }] of options.isDryRun === true ? [] : marked) {
+      const indexes = await rebuildMarked(place, path, options.signal);
+      if (indexes.length === 0) marked.delete(id);
+      else marked.set(id, { path, indexes });
+    }
+    return counts;
+  } finally {
+    for (const one of marked.values()) options.onMarked?.(one);
+  }
 }
 
 function falseIfGone(error: unknown): false {
