@@ -384,3 +384,26 @@ it('a backup is restored into both shapes, and a cluster takes an undo, an impor
   ).toContain(REBUILD);
   await expectMarks(users);
 });
+
+describe('an import of a defined collection beside plain rows of the same name', () => {
+  const plainOf = (db: Database) => db.collection('users', ENCODINGS);
+
+  it('stops before it writes a key of that collection', async () => {
+    const { target, lines } = await stage(3);
+    await using(target, (db) => plainOf(db).put('own', {}));
+    await expect(importSlowly(target, lines)).rejects.toThrow('plain in the target');
+    expect(
+      await using(target, async (db) => (await defineUsers(db, { adopt: true })).count()),
+    ).toBe(1);
+  });
+
+  it('withholds the definition if the rows have appeared since its start', async () => {
+    const { target, lines } = await stage(3);
+    await expect(importSlowly(target, lines.slice(0, 3))).rejects.toThrow();
+    await using(target, (db) => plainOf(db).put('own', {}));
+    await expect(importSlowly(target, lines)).rejects.toThrow('Cannot import the definition');
+    await using(target, (db) => plainOf(db).del('own'));
+    await importSlowly(target, lines);
+    await withUsers(target, (users) => expectRows(users, 3));
+  });
+});

@@ -4,6 +4,7 @@
  * - If the target defines the collection, the rows go through the index layer. The entries and the definition of the source are skipped.
  * - Otherwise all keys are copied, and the definition is held back until every batch has succeeded. It is stored with its indexes marked
  *   for a rebuild. The mark is removed once a check has passed, because the source may be partial, salvaged or edited.
+ * - A definition is never stored beside plain rows of the same name, because neither `collection` nor `define` could open the result.
  */
 import { hasCode, NokvError } from '../../base/errors.js';
 import { splitCollectionKey } from '../../base/rows/collection-key.js';
@@ -17,7 +18,10 @@ import {
   isSameEncodings,
   isSameShape,
   withStaleIndexes,
+  withUnhealthyRebuilds,
 } from '../../indexes/definition.js';
+import { internalPrefixOf } from '../../indexes/layout.js';
+import { hasRows } from '../../indexes/steps.js';
 import { keysAt, storedDefinitions } from '../../indexes/stored-definitions.js';
 import { type StoredChange, StoredWriter } from '../../indexes/stored-writer.js';
 import {
@@ -129,15 +133,22 @@ export class DefinedImport {
 
   /** Writes the deferred rows and the definitions. Call it when all batches have succeeded. */
   async finish(): Promise<void> {
+    const withheld: string[] = [];
     for (const collection of this.#collections.values()) {
       await collection.writer.finish();
-      if (collection.target === undefined) await this.#publish(collection);
-      else this.#noteDifferences(collection, collection.target);
+      if (collection.target !== undefined) this.#noteDifferences(collection, collection.target);
+      else if (!(await this.#publish(collection))) withheld.push(formatPath(collection.path));
       const { keys, path } = collection;
       const { indexes = [] } = (await keys.readableDefinition(keys.host.store)) ?? {};
       const stale = indexes.filter(({ state }) => state === 'stale').map(({ name }) => name);
       if (stale.length > 0) this.#options.onMarked({ path, indexes: stale });
     }
+    if (withheld.length === 0) return;
+    const message = `Cannot import the definition of ${withheld.join(', ')}: a plain collection of the same name has rows`;
+    throw new NokvError('NOKV_INVALID', message, {
+      hint: 'Save and delete the plain rows, in the source too if it has them, and import again',
+      details: { source: this.#options.source },
+    });
   }
 
   #openPlace(): Promise<object> {
@@ -175,8 +186,14 @@ export class DefinedImport {
     const bare = keysAt(place, path);
     const target = await bare.transaction(async (transaction) => {
       const found = await bare.readableDefinition(transaction);
-      if (found === undefined && isClaiming && kind !== 'definition')
-        transaction.put(line.key, line.value, fixedExpiry(line.expiresAt));
+      if (found !== undefined || !isClaiming) return found;
+      // After an earlier run, the plain rows may be those of an unfinished adoption in the source, so `#publish` decides.
+      if (
+        (await hasRows(transaction, bare.plainPrefix)) &&
+        !(await hasRows(transaction, internalPrefixOf(bare.plainPrefix)))
+      )
+        throw this.#refusal(line.line, path, 'is defined in the source, but plain in the target');
+      if (kind !== 'definition') transaction.put(line.key, line.value, fixedExpiry(line.expiresAt));
       return found;
     });
     const keys = keysAt(place, path, target);
@@ -242,16 +259,20 @@ export class DefinedImport {
     }
   }
 
-  async #publish({ keys: bare, path, source }: Collection): Promise<void> {
+  /** Stores the definition of the source. Returns false if plain rows prevent that. */
+  async #publish({ keys: bare, path, source }: Collection): Promise<boolean> {
     const { signal, onWarning } = this.#options;
     const place = await this.#openPlace();
     const marked = source && encodeDefinition(withStaleIndexes(source));
-    const isTaken = await bare.transaction(async (transaction) => {
-      if ((await bare.readableDefinition(transaction)) !== undefined) return true;
+    const found = await bare.transaction(async (transaction) => {
+      if ((await bare.readableDefinition(transaction)) !== undefined) return 'definition';
+      if (source?.isAdopting === false && (await hasRows(transaction, bare.plainPrefix)))
+        return 'plain rows';
       if (marked !== undefined) transaction.put(bare.definitionKey, marked);
-      return false;
+      return 'nothing';
     });
-    if (isTaken) {
+    if (found === 'plain rows') return false;
+    if (found === 'definition') {
       await markCollection(place, path);
     } else if (source === undefined) {
       onWarning(
@@ -263,10 +284,13 @@ export class DefinedImport {
       await markCollection(place, path);
       const { indexes } = await check(keys, signal ? { signal } : {});
       const isSound = indexes.every(({ missing, extra }) => missing + extra === 0);
+      // The check has not seen the previous entries of an unfinished rebuild.
+      const checked = withUnhealthyRebuilds(source, () => true);
       if (isSound)
         await keys.alter((now) =>
-          Buffer.from(marked ?? []).equals(encodeDefinition(now)) ? source : now,
+          Buffer.from(marked ?? []).equals(encodeDefinition(now)) ? checked : now,
         );
     }
+    return true;
   }
 }
