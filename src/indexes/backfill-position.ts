@@ -26,6 +26,7 @@ export const positionOf = (bytes: Uint8Array | undefined): Position | undefined 
   bytes && (JSON.parse(Buffer.from(bytes).toString()) as Position);
 
 /** The workers of each database object. They wake each other, so that the calls of one program depend on no timer, which may be fake. */
+// eslint-disable-next-line no-restricted-syntax -- Each set belongs to its key, the only object that all handles of a database share.
 const WORKERS = new WeakMap<object, Set<BackfillWorker>>();
 
 /** One call that runs the backfill of an index, or waits for it. */

@@ -2,6 +2,14 @@
 const BITS_LOG2 = 26;
 const PROBES = 4;
 
+/** The claims that the passes over the rows under one version of the definition have seen. */
+export interface SeenClaims {
+  readonly version: number;
+  readonly filter: ClaimFilter;
+  /** True once a pass has reached its end. */
+  isComplete: boolean;
+}
+
 export class ClaimFilter {
   readonly #bits = new Uint8Array(2 ** BITS_LOG2 / 8);
 

@@ -9,7 +9,7 @@
  *   bypasses the indexes again. Such a command writes its mark, which gives the definition a new version.
  */
 import { andThen, type Awaitable } from './awaitable.js';
-import { ClaimFilter } from './claim-filter.js';
+import { ClaimFilter, type SeenClaims } from './claim-filter.js';
 import { type CollectionKeys, idOf, type LiveIndex } from './collection-keys.js';
 import { duplicate, type Entries, entryOf, indexedValue } from './entries.js';
 import type { RowAccess } from './host.js';
@@ -20,17 +20,6 @@ export interface Change {
   readonly write: Write;
   readonly entries: Entries;
 }
-
-/** The claims that the passes under one version of the definition have seen. */
-interface Seen {
-  readonly version: number;
-  readonly filter: ClaimFilter;
-  /** True once a pass has reached its end. */
-  isComplete: boolean;
-}
-
-/** The key is the result of `maintainedOf`, so a filter is freed when its handle reads another definition. */
-const SEEN = new WeakMap<readonly LiveIndex[], Seen>();
 
 export class RowClaims {
   readonly #keys: CollectionKeys;
@@ -125,15 +114,15 @@ export class RowClaims {
   }
 
   /** The version 0 is unknown, and matches no earlier pass. */
-  #seenAt(version: number): Seen {
-    const last = SEEN.get(this.#indexes);
+  #seenAt(version: number): SeenClaims {
+    const last = this.#keys.seenClaims;
     if (version !== 0 && last?.version === version) return last;
     const seen = { version, filter: new ClaimFilter(), isComplete: false };
-    SEEN.set(this.#indexes, seen);
+    this.#keys.seenClaims = seen;
     return seen;
   }
 
-  #pass(taken: ReadonlySet<string>, seen: Seen): Awaitable<void> {
+  #pass(taken: ReadonlySet<string>, seen: SeenClaims): Awaitable<void> {
     const indexes = this.#indexes.filter(({ needsRowCheck }) => needsRowCheck);
     const visiting = this.#access.visitRows(this.#keys.format.prefix, (key, bytes) => {
       const value = indexedValue(this.#keys, bytes);
