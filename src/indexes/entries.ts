@@ -11,7 +11,7 @@ import { INDEX_ENTRY_BYTES_MAX } from '../base/limits.js';
 import { isBytes, isError } from '../base/realms.js';
 import { KeyWriter } from '../encoding/key-writer.js';
 import { appendBytes, appendElement, beginTuple, encodeOrdered } from '../encoding/ordered.js';
-import { type CollectionKeys, joined, type LiveIndex } from './collection-keys.js';
+import { type CollectionLayout, joined, type LiveIndex } from './collection-keys.js';
 import type { JoinedEntry } from './host.js';
 import { keyDetail } from './index-errors.js';
 
@@ -20,6 +20,9 @@ export interface Entry {
   /** The key as a string (see `idOf`), or undefined unless the entry is a claim. Only claims are looked up in maps, to find their owner. */
   readonly claim: string | undefined;
 }
+
+/** The entries of a row, in the order of the indexes. */
+export type Entries = readonly (Entry | undefined)[];
 
 /** Stands for the value of a row that cannot be decoded. Such a row has no entries. */
 const UNREADABLE = Symbol('unreadable');
@@ -123,7 +126,7 @@ function encodeEntry(
 }
 
 /** Decodes a stored value for `entryOf`. It never throws, so that a row which a raw write has spoilt can still be replaced or deleted. */
-export function indexedValue({ format }: CollectionKeys, bytes: Uint8Array): unknown {
+export function indexedValue({ format }: CollectionLayout, bytes: Uint8Array): unknown {
   try {
     return format.valueFrom(bytes, undefined);
   } catch {
@@ -133,7 +136,7 @@ export function indexedValue({ format }: CollectionKeys, bytes: Uint8Array): unk
 
 /** Returns the error that explains why `entryOf` has returned undefined. `stored` is the stored key of the row. */
 export function unindexable(
-  keys: CollectionKeys,
+  keys: CollectionLayout,
   index: LiveIndex,
   stored: Uint8Array,
   value: unknown,
@@ -174,7 +177,7 @@ export function unindexable(
 
 /** Returns the error for a row whose claim belongs to another row. Both keys are stored keys. */
 export function duplicate(
-  keys: CollectionKeys,
+  keys: CollectionLayout,
   index: LiveIndex,
   stored: Uint8Array,
   storedOwner: Uint8Array,

@@ -1,11 +1,11 @@
 /** The errors of an index that cannot be read, and the form in which the errors of indexes give a key. */
 import { NokvError } from '../base/errors.js';
-import type { CollectionKeys } from './collection-keys.js';
+import type { CollectionLayout } from './collection-keys.js';
 import type { StoredIndex } from './definition.js';
 
 const REBUILD = 'Call rebuild on the collection';
 
-export function missingIndex({ name: collection }: CollectionKeys, index: string): NokvError {
+export function missingIndex({ name: collection }: CollectionLayout, index: string): NokvError {
   return new NokvError(
     'NOKV_NOT_FOUND',
     `Cannot use index "${index}": it has been dropped, or never existed`,
@@ -16,7 +16,7 @@ export function missingIndex({ name: collection }: CollectionKeys, index: string
   );
 }
 
-export function unreadableIndex(keys: CollectionKeys, { name, state }: StoredIndex): NokvError {
+export function unreadableIndex(keys: CollectionLayout, { name, state }: StoredIndex): NokvError {
   const details = { collection: keys.name, index: name, state };
   if (state === 'stale') {
     return new NokvError(
@@ -37,14 +37,18 @@ export function unreadableIndex(keys: CollectionKeys, { name, state }: StoredInd
 }
 
 /** Returns the key of a row for `details`: the key itself if it is a string or a finite number, and otherwise its text in messages. */
-export function keyDetail(keys: CollectionKeys, stored: Uint8Array): string | number {
+export function keyDetail(keys: CollectionLayout, stored: Uint8Array): string | number {
   const key = keys.format.nameOf(stored) === undefined ? undefined : keys.format.keyFrom(stored);
   const isPlain = typeof key === 'string' || Number.isFinite(key);
   return isPlain ? (key as string | number) : keys.shownKey(stored);
 }
 
 /** `stored` is the stored key of the row that the entry names. */
-export function contradiction(keys: CollectionKeys, index: string, stored: Uint8Array): NokvError {
+export function contradiction(
+  keys: CollectionLayout,
+  index: string,
+  stored: Uint8Array,
+): NokvError {
   const key = keys.shownKey(stored);
   return new NokvError(
     'NOKV_CORRUPTION',

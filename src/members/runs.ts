@@ -7,7 +7,7 @@ import { isNumberUpdate, KEEP_EXPIRY } from '../base/rows/row-update.js';
 import { type BatchOperation, expiryAt, readsRow } from '../engine/batch.js';
 import { KIND_DELETE, KIND_PUT, KIND_RANGE_DELETE, NO_EXPIRY } from '../engine/entry.js';
 import { FAMILY_DEFAULT } from '../engine/key.js';
-import type { CollectionKeys } from '../indexes/collection-keys.js';
+import type { CollectionLayout } from '../indexes/collection-keys.js';
 import { isDefinedCall, type Refusals, type RunCall } from '../indexes/embedded/run.js';
 import { fixedExpiry, type Write } from '../indexes/writes.js';
 import { readOperations } from './operations.js';
@@ -46,8 +46,8 @@ function operationOf(
 }
 
 /** Writes the list of calls, which the operations must follow. Returns the collections that the list names. */
-export function writeCalls(writer: ByteWriter, calls: readonly RunCall[]): CollectionKeys[] {
-  const collections: CollectionKeys[] = [];
+export function writeCalls(writer: ByteWriter, calls: readonly RunCall[]): CollectionLayout[] {
+  const collections: CollectionLayout[] = [];
   writer.varint(calls.length);
   for (const call of calls) {
     if (!isDefinedCall(call)) {
@@ -65,11 +65,11 @@ export function writeCalls(writer: ByteWriter, calls: readonly RunCall[]): Colle
 /** Reads the list of calls, and the operations. `collectionOf` returns undefined for a malformed description. */
 export function readRun(
   reader: ByteReader,
-  collectionOf: (description: string) => CollectionKeys | undefined,
+  collectionOf: (description: string) => CollectionLayout | undefined,
 ): { readonly calls: RunCall[]; readonly operations: readonly BatchOperation[] } {
   const count = reader.read();
-  const collections: (CollectionKeys | undefined)[] = [undefined];
-  const listed: { keys: CollectionKeys | undefined; rows: number }[] = [];
+  const collections: (CollectionLayout | undefined)[] = [undefined];
+  const listed: { keys: CollectionLayout | undefined; rows: number }[] = [];
   let total = 0;
   reader.ok &&= count <= CALLS_MAX;
   while (listed.length < count && reader.ok) {
@@ -98,7 +98,7 @@ export function readRun(
 }
 
 /** True if a call to the collection, or a plain call, can have this operation. */
-function fits(operation: BatchOperation, keys: CollectionKeys | undefined): boolean {
+function fits(operation: BatchOperation, keys: CollectionLayout | undefined): boolean {
   if (operation.kind === KIND_RANGE_DELETE) return false;
   if (keys === undefined) return !readsRow(operation);
   const { family, key, version, update } = operation;

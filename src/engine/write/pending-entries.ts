@@ -3,6 +3,7 @@
  * arena, but are not in its index. A group is indexed on its first lookup, so writes pay nothing while no update or condition needs one.
  */
 import { compareBytes } from '../../base/bytes/bytes.js';
+import type { EncodedRange } from '../../base/key-range.js';
 import {
   entryBytes,
   entryExpiresAt,
@@ -14,7 +15,7 @@ import {
   entryVersion,
   KIND_RANGE_DELETE,
 } from '../entry.js';
-import type { KeyBuffer } from '../key.js';
+import { type KeyBuffer, userKeyOf } from '../key.js';
 import { keyText } from '../txn/write-set.js';
 import type { WriteGroup } from './write-group.js';
 
@@ -57,6 +58,12 @@ class GroupIndex {
     return newest;
   }
 
+  /** Returns the `keyText` of each key that the group puts or deletes. */
+  texts(): Iterable<string> {
+    this.#extend();
+    return this.#points.keys();
+  }
+
   #extend(): void {
     const { data, view } = this.#group.memtable;
     for (; this.#indexed < this.#group.entries; this.#indexed++) {
@@ -81,6 +88,24 @@ function newerOf(view: DataView, a: number, b: number): number {
 // eslint-disable-next-line no-restricted-syntax -- each entry belongs to one group, and is collected with it
 const indexes = new WeakMap<WriteGroup, GroupIndex>();
 
+function indexOf(group: WriteGroup): GroupIndex {
+  let index = indexes.get(group);
+  if (index === undefined) indexes.set(group, (index = new GroupIndex(group)));
+  return index;
+}
+
+/** Returns the user keys in a range that the groups put or delete. */
+export function pendingKeys(
+  groups: readonly WriteGroup[],
+  { lower, upper }: EncodedRange,
+): Uint8Array[] {
+  const [from, to] = [keyText(lower, 0, lower.length), keyText(upper, 0, upper.length)];
+  const texts = new Set(groups.flatMap((group) => [...indexOf(group).texts()]));
+  return [...texts]
+    .filter((text) => text >= from && text < to)
+    .map((text) => userKeyOf(Buffer.from(text, 'latin1')));
+}
+
 /** `groups` are in the order in which they were opened. No batch may be in the middle of being encoded. */
 export function findPending(
   groups: readonly WriteGroup[],
@@ -90,9 +115,7 @@ export function findPending(
   const text = keyText(key.bytes, 0, key.length);
   let [newest, newestAt, version]: [WriteGroup | undefined, number, number] = [undefined, 0, 0];
   for (const group of groups) {
-    let index = indexes.get(group);
-    if (index === undefined) indexes.set(group, (index = new GroupIndex(group)));
-    const at = index.find(key, text);
+    const at = indexOf(group).find(key, text);
     if (at === 0 || entryVersion(group.memtable.view, at) < version) continue;
     [newest, newestAt, version] = [group, at, entryVersion(group.memtable.view, at)];
   }

@@ -5,9 +5,13 @@ import { TransactionTooLargeError } from '../../base/errors.js';
 import { BATCH_BYTES_MAX, SEQ_MAX } from '../../base/limits.js';
 import { type BatchOperation, expiryAt, type PendingGroups } from '../../engine/batch.js';
 import { KIND_DELETE, KIND_PUT, NO_EXPIRY } from '../../engine/entry.js';
+import { rangeToClear } from '../../engine/key-range.js';
 import { FAMILY_DEFAULT } from '../../engine/key.js';
 import type { DbParts } from '../../engine/parts.js';
+import type { ReadState } from '../../engine/read/read-view.js';
+import { visitRows } from '../../engine/read/visit-rows.js';
 import type { RowEntry } from '../../engine/requests.js';
+import { findPending, pendingKeys } from '../../engine/write/pending-entries.js';
 import { rowInQueue } from '../../engine/write/resolve-batch.js';
 import type { WriteGroup } from '../../engine/write/write-group.js';
 import type { Expiry, RowAccess } from '../host.js';
@@ -56,6 +60,22 @@ export class QueueRows implements RowAccess {
 
   getMany(keys: readonly Uint8Array[]): (Uint8Array | undefined)[] {
     return this.getEntries(keys).map((row) => row?.value);
+  }
+
+  visitRows(prefix: Uint8Array, visit: (key: Uint8Array, value: Uint8Array) => void): void {
+    const parts = this.#parts;
+    // A group that has been written can only fail with the whole queue.
+    this.#pending.writeOpen();
+    const groups = this.#pending.groups();
+    const at = { state: parts.state() as ReadState, seq: this.#seqMax, nowMs: this.#nowMs };
+    visitRows(parts, at, prefix, (key, value) => {
+      parts.key.encode(FAMILY_DEFAULT, key);
+      if (findPending(groups, parts.key) === undefined) visit(key, value);
+    });
+    for (const key of pendingKeys(groups, rangeToClear({ prefix }))) {
+      const row = this.#read(key, false);
+      if (row !== undefined) visit(key, row.value);
+    }
   }
 
   hasReached(expiresAt: number): boolean {

@@ -7,14 +7,14 @@ import { KIND_PUT } from '../../engine/entry.js';
 import type { Durability } from '../../engine/options.js';
 import type { DbParts } from '../../engine/parts.js';
 import type { WriteGroup } from '../../engine/write/write-group.js';
-import type { CollectionKeys } from '../collection-keys.js';
+import type { CollectionLayout } from '../collection-keys.js';
 import { RowWriter } from '../row-writer.js';
 import type { Write } from '../writes.js';
 import { QueueRows } from './queue-rows.js';
 
 /** A `put`, `del` or `batch` of a defined collection. */
 export interface DefinedCall {
-  readonly keys: CollectionKeys;
+  readonly keys: CollectionLayout;
   readonly writes: readonly Write[];
 }
 
@@ -89,7 +89,7 @@ export class Run implements DerivedBatch<WriteGroup> {
   }
 
   /** Returns the writes of the calls of one handle that follow each other from the position `from` on. */
-  #consecutive(keys: CollectionKeys, from: number): (readonly Write[])[] {
+  #consecutive(keys: CollectionLayout, from: number): (readonly Write[])[] {
     const together: (readonly Write[])[] = [];
     for (let at = from; at < this.calls.length; at++) {
       const call = this.calls[at] as RunCall;
@@ -107,7 +107,7 @@ type Writers = Map<string, RowWriter | Error>;
 function apply(
   writers: Writers,
   rows: QueueRows,
-  keys: CollectionKeys,
+  keys: CollectionLayout,
   calls: readonly (readonly Write[])[],
 ): Refusals {
   const { length } = rows.operations;

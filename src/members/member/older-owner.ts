@@ -9,7 +9,7 @@ import type { BatchOperation, PendingGroups } from '../../engine/batch.js';
 import { encodeKey, FAMILY_DEFAULT } from '../../engine/key.js';
 import type { DbParts } from '../../engine/parts.js';
 import { keyText } from '../../engine/txn/write-set.js';
-import type { CollectionKeys } from '../../indexes/collection-keys.js';
+import type { CollectionLayout } from '../../indexes/collection-keys.js';
 import { QueueRows } from '../../indexes/embedded/queue-rows.js';
 import { Run } from '../../indexes/embedded/run.js';
 import type { KeySets } from '../operations.js';
@@ -64,7 +64,7 @@ function keySetsOf({ operations, keysRead = [] }: QueueRows): KeySets<string> {
 export async function emulateRun(
   parts: DbParts,
   request: Request,
-  collections: readonly CollectionKeys[],
+  collections: readonly CollectionLayout[],
   sender: AttemptSender,
 ): Promise<Uint8Array> {
   const { clock } = parts.env;
