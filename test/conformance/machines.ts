@@ -1,14 +1,29 @@
-/** The machines that the conformance suite runs on: the simulated one, and the real disk with jobs inline. */
+/**
+ * Creates every machine that the conformance suite runs on. The forms of forms.ts run in a simulated world. The tests of the engine's own
+ * calls use MACHINES, whose clocks they move by hand, so that they also run on the real disk.
+ */
 import { join } from 'node:path';
 import type { Clock, Env } from '../../src/base/env.js';
 import { type Db, openDb } from '../../src/engine/db.js';
 import { startJob } from '../../src/engine/jobs.js';
 import type { OpenOptions } from '../../src/engine/options.js';
 import { InlineExecutor } from '../../src/sim/env/inline-executor.js';
+import { SharedMachine } from '../../src/sim/world/shared-machine.js';
 import { createNodeEnv } from '../../src/env/node-env.js';
 import { createDbEnv } from '../engine/db-fixture.js';
 import { temporaryDirectory } from '../env/temp-directory.js';
 import { LocalMachine } from '../members/local-machine.js';
+import { type SimulatedCluster, startCluster, timesOf } from '../simulated-cluster.js';
+import { regionsCutAt, type SimulatedWorld } from '../simulated-world.js';
+
+const SYNC_US_MAX = 2000;
+
+/** Returns the machine of an embedded database, on which any number of processes share one disk. */
+export const startMachine = ({ world, net }: SimulatedWorld): SharedMachine => new SharedMachine(world, net, SYNC_US_MAX);
+
+/** Starts PD and three stores, each of which has a replica of every region. */
+export const startStores = (cuts: readonly Uint8Array[], tickMs: number): Promise<SimulatedCluster> =>
+  startCluster({ regions: regionsCutAt(cuts, [1, 2, 3]), times: timesOf(tickMs) });
 
 /** One workdir on one machine. */
 export interface Machine {

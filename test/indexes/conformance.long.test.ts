@@ -413,20 +413,4 @@ describe.each(FORMS)('on %s', (_name, start) => {
     for (let i = 0; i < INDEXES_MAX; i++) await users.index(`i${i}`, CITY);
     await expect(users.index('more', CITY)).rejects.toThrow(`at most ${INDEXES_MAX} indexes`);
   });
-
-  it('finishes the queued writes in sync and close', async () => {
-    const db = (await form.join?.()) ?? (await start()).db;
-    const run = async (): Promise<void> => {
-      await db.clear();
-      const users = await defineUsers(db);
-      const early = users.put('a', {});
-      await db.sync();
-      expect(await users.has('a')).toBe(true);
-      const late = Array.from({ length: 300 }, (_, i) => users.put(keyAt(i), {}));
-      const closing = db.close();
-      expect(await rejectionOf(users.put('b', {}))).toMatchObject({ code: 'NOKV_CLOSED' });
-      await Promise.all([early, ...late, closing]);
-    };
-    await form.settled(run());
-  });
 });

@@ -1,16 +1,12 @@
 /** The forms of database on which defined collections must behave alike, and the data that their tests share. */
-import { randomUUID } from 'node:crypto';
 import { expect } from 'vitest';
 import type { Database, DefinedCollection } from '../../src/api/database.js';
 import type { Index } from '../../src/api/defined.js';
-import { openDb } from '../../src/api/open.js';
 import type { Prng } from '../../src/base/prng.js';
 import { hasCode } from '../../src/base/errors.js';
-import { collectionPrefix } from '../../src/encoding/collection-prefix.js';
-import { newEnv } from '../api/fixture.js';
-import { LocalMachine } from '../members/local-machine.js';
-import { type SimulatedCluster, startCluster, timesOf } from '../simulated-cluster.js';
-import { regionsCutAt } from '../simulated-world.js';
+import { type ClusterForm, ENCODINGS, type Form, startClusterForm, startEmbedded, storedKey } from '../conformance/forms.js';
+
+export { ENCODINGS, type Form, storedKey };
 
 export interface User {
   readonly email?: string | null;
@@ -19,71 +15,20 @@ export interface User {
 }
 export type Users = DefinedCollection<string, User>;
 
-export const ENCODINGS = { keyEncoding: 'utf8', valueEncoding: 'json' } as const;
 export const EMAIL = { fields: ['email'], unique: true } as const;
 export const CITY = { fields: ['address.city', 'joined'] } as const;
 
 export const defineUsers = (db: Database, options?: object): Promise<Users> =>
   db.define<string, User>('users', { ...ENCODINGS, ...options });
 
-/** Returns the stored key of `own` in the collection at `path`. */
-export const storedKey = (path: readonly string[], own = ''): Uint8Array =>
-  Buffer.concat([path.reduce(collectionPrefix, new Uint8Array(0)), Buffer.from(own)]);
-
-export interface Form {
-  readonly db: Database;
-  /** Another program on the same data. Where the form allows it, this one has a write queue of its own. */
-  readonly other: Database;
-  /** Opens a further handle, which the test may close. An unshared embedded database has none. */
-  readonly join?: () => Promise<Database>;
-  readonly advance: (ms: number) => Promise<void>;
-  readonly settled: <T>(promise: Promise<T>) => Promise<T>;
-}
-
-async function embedded(kind: 'alone' | 'shared' | 'multiProcess'): Promise<Form> {
-  const machine = new LocalMachine();
-  const own = kind === 'multiProcess' ? undefined : newEnv();
-  const clock = own?.clock ?? machine.clock;
-  const options = kind === 'alone' ? {} : { [kind]: true };
-  // Shared databases are registered by their path for the whole process, which runs several test files.
-  const path = `/${kind}-${randomUUID()}`;
-  const join = (): Promise<Database> => openDb(own ?? machine.start().env, path, options);
-  const db = await join();
-  return {
-    db,
-    ...(kind === 'alone' ? { other: db } : { other: await join(), join }),
-    advance: (ms) => Promise.resolve(clock.advance(ms)),
-    async settled(promise) {
-      let isSettled = false;
-      const note = (): void => void (isSettled = true);
-      promise.then(note, note);
-      for (let turns = 1; !isSettled; turns++) {
-        await clock.nextTurn();
-        if (turns % 10 === 0) clock.advance(1);
-      }
-      return promise;
-    },
-  };
-}
-
 /** The first index, the other indexes, the rows and the definition of `users` each have a region. */
-export async function cluster(): Promise<Form & { readonly world: SimulatedCluster }> {
-  const cuts = ['\0i2', '\0r', '\0z'].map((part) => storedKey(['users', part]));
-  const world = await startCluster({ regions: regionsCutAt(cuts, [1, 2, 3]), times: timesOf(200) });
-  return {
-    world,
-    db: await world.connect({}, world.addresses),
-    other: await world.connect({}, world.addresses),
-    join: () => world.connect(),
-    advance: (ms) => world.nap(ms),
-    settled: (promise) => world.settled(promise),
-  };
-}
+export const cluster = (): Promise<ClusterForm> =>
+  startClusterForm({ cuts: ['\0i2', '\0r', '\0z'].map((part) => storedKey(['users', part])) });
 
 export const FORMS: readonly (readonly [string, () => Promise<Form>])[] = [
-  ['an embedded database', () => embedded('alone')],
-  ['a shared handle', () => embedded('shared')],
-  ['a member of a shared database', () => embedded('multiProcess')],
+  ['an embedded database', () => startEmbedded('one process')],
+  ['a shared handle', () => startEmbedded('a shared handle')],
+  ['a member of a shared database', () => startEmbedded('another member')],
   ['a cluster', cluster],
 ];
 

@@ -1,0 +1,142 @@
+/** Runs one test on plain and defined collections in every form, each time on a new database. */
+import { describe, expect, it } from 'vitest';
+import type { Database, DatabaseCollection, DefinedCollection, DefinedTransaction } from '../../../src/api/database.js';
+import type { Db } from '../../../src/api/open.js';
+import type { NokvError } from '../../../src/base/errors.js';
+import { type ClusterForm, ENCODINGS, type Form, type FormOptions, startForm, storedKey } from '../forms.js';
+import { type Difference, DIFFERENCES, type Kind } from './differences.js';
+
+/** A defined collection has an index on `n`. */
+export interface Row {
+  readonly n: number;
+  readonly text?: string;
+}
+/** A collection of either kind. A plain one has all calls of this type, except those for indexes. */
+export type Rows = DefinedCollection<string, Row>;
+export type Txn = DefinedTransaction<string, Row>;
+
+export interface Program {
+  readonly db: Database;
+  /** The collection under test. On a cluster, its keys below "m" and its other keys lie in different regions. */
+  readonly rows: Rows;
+  /** Another collection of the same kind, in another region. */
+  readonly second: Rows;
+  /** A collection that is always plain. */
+  readonly plain: DatabaseCollection<string, number>;
+}
+
+export interface Scene extends Program, Pick<Form, 'advance' | 'nowMs'> {
+  readonly form: Form;
+  readonly other: Program;
+  readonly differs: (difference: Difference) => boolean;
+  /** Starts a further program. */
+  readonly join: (options?: object) => Promise<Program>;
+  /** Starts the form again after a crash. */
+  readonly restart: () => Promise<Scene>;
+}
+
+interface Options extends FormOptions {
+  /** The guarantee does not apply where one of these differences does. */
+  readonly unless?: readonly Difference[];
+}
+
+const FORMS = ['one process', 'the owner', 'another member', 'a cluster'] as const;
+const ROWS = { plain: ['rows'], defined: ['rows', '\0r'] } as const;
+
+async function programOf(db: Database, kind: Kind): Promise<Program> {
+  const open = async (name: string): Promise<Rows> => {
+    if (kind === 'plain') return db.collection(name, ENCODINGS) as unknown as Rows;
+    const rows = await db.define<string, Row>(name, ENCODINGS);
+    await rows.index('n', { fields: ['n'] });
+    return rows;
+  };
+  const plain = db.collection<string, number>('plain', ENCODINGS);
+  return { db, plain, rows: await open('rows'), second: await open('second') };
+}
+
+/** Plays a test, and then checks that the index has kept up with whatever the test did. */
+async function play(form: Form, kind: Kind, differs: Scene['differs'], body: (scene: Scene) => Promise<void>): Promise<void> {
+  const newScene = async (): Promise<Scene> => ({
+    ...(await programOf(form.db, kind)),
+    other: await programOf(form.other, kind),
+    form,
+    differs,
+    advance: form.advance,
+    nowMs: form.nowMs,
+    join: async (options) => programOf(await form.join(options), kind),
+    restart: async () => (scene = await form.start().then(newScene)),
+  });
+  let scene = await newScene();
+  await body(scene);
+  if (kind === 'defined' && !scene.db.isClosed) expect(await scene.rows.check()).toMatchObject({ isConsistent: true });
+}
+
+/** Returns a variant of `guarantee` with options. */
+export const guaranteeWith =
+  ({ unless = [], ...options }: Options) =>
+  (title: string, body: (scene: Scene) => Promise<void>): void => {
+    describe(title, () => {
+      for (const name of FORMS) {
+        for (const kind of ['plain', 'defined'] as const) {
+          const differs = (difference: Difference): boolean => DIFFERENCES[difference][0](name, kind);
+          if (unless.some(differs)) continue;
+          it(`${kind}, ${name}`, async () => {
+            const cuts = [storedKey(ROWS[kind]), storedKey(ROWS[kind], 'm'), storedKey(['second'])];
+            const form = await startForm(name, { cuts, ...options });
+            await form.settled(play(form, kind, differs, body));
+          });
+        }
+      }
+    });
+  };
+
+export const guarantee = guaranteeWith({});
+export const guaranteeUnless = (...unless: Difference[]): typeof guarantee => guaranteeWith({ unless });
+
+// These casts serve the tests that a difference restricts to some combinations.
+export const asPlain = (rows: Rows) => rows as unknown as DatabaseCollection<string, Row>;
+export const asCluster = (form: Form) => form as ClusterForm;
+export const asDb = (db: Database) => db as Db;
+
+export const range = (length: number): number[] => Array.from({ length }, (_, i) => i);
+export const times = <T>(count: number, run: (i: number) => Promise<T>): Promise<T[]> => Promise.all(range(count).map(run));
+/** Returns keys that sort like their numbers. */
+export const keysOf = (count: number, prefix = 'k'): string[] => range(count).map((i) => `${prefix}${10_000 + i}`);
+
+/** Puts all keys in one batch. A string stands for its letters. */
+export const fill = (rows: Rows, keys: Iterable<string>, n = 1, expiry: object = {}): Promise<void> =>
+  rows.batch(Array.from(keys, (key) => ({ type: 'put', key, value: { n }, ...expiry })));
+
+export const show = (rows: readonly { key: string; value: Row }[]): string => rows.map(({ key, value }) => `${key}=${value.n}`).join(' ');
+/** Returns all rows in the form "a=1 z=2". */
+export const contentOf = async (rows: Rows | Txn): Promise<string> => show(await rows.scan().take(10_000));
+
+export async function increment(txn: Txn, key: string): Promise<void> {
+  txn.put(key, { n: ((await txn.get(key))?.n ?? 0) + 1 });
+}
+
+/** Resolves to "ok", or to the code and the outcome of the failure. */
+export const endOf = (call: Promise<unknown>): Promise<string> =>
+  call.then(
+    () => 'ok',
+    (error: NokvError) => `${error.code ?? error.message} ${error.outcome}`,
+  );
+export const CONFLICT = 'NOKV_CONFLICT none';
+
+/** Makes one attempt at a transaction, and runs `meanwhile` between its function and its commit. Returns the `endOf` the attempt. */
+export function attempt(rows: Rows, body: (txn: Txn) => unknown, meanwhile: () => Promise<unknown>, options: object = {}): Promise<string> {
+  const run = async (txn: Txn): Promise<void> => {
+    await body(txn);
+    await meanwhile();
+  };
+  return endOf(rows.transaction(run, { retries: 0, ...options }));
+}
+
+/** Repeats `step` until the promise settles, and returns the number of steps. */
+export async function during(work: Promise<unknown>, step: () => Promise<unknown>): Promise<number> {
+  let [isSettled, steps] = [false, 0];
+  void endOf(work).then(() => (isSettled = true));
+  for (; !isSettled; steps++) await step();
+  await work;
+  return steps;
+}
