@@ -8,12 +8,16 @@ import type { SimulatedWorld } from '../simulated-world.js';
 import { text } from '../utf8.js';
 
 /** `handle` lets the store do the request. */
-type Interceptor = (call: Call, handle: () => Promise<RpcResponse>) => Promise<RpcResponse>;
+type Interceptor = (
+  call: Call,
+  handle: () => Promise<RpcResponse>,
+  regionId: number,
+) => Promise<RpcResponse>;
 
 /** Lasts until the end of the test, or until the returned function is called. */
 export function intercept(interceptor: Interceptor): () => void {
   const undo = wrapMethod(Store.prototype, 'handle', function (original, request, isGone) {
-    return interceptor(request.call, () => original.call(this, request, isGone));
+    return interceptor(request.call, () => original.call(this, request, isGone), request.regionId);
   });
   onTestFinished(undo);
   return undo;

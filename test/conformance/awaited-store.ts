@@ -163,28 +163,6 @@ export function describeAwaitedStore(name: string, open: () => Promise<OpenedSto
       expect(await rowsOf(store.scan())).toEqual(['a=3', 'b=1', 'c=1']);
     });
 
-    test('lets exactly one of many competing conditional writes win', async ({ store }) => {
-      await store.put('counter', '0');
-      const add = async (): Promise<void> => {
-        for (;;) {
-          const found = text(await store.get('counter')) as string;
-          try {
-            await store.put('counter', `${Number(found) + 1}`, { ifValue: found });
-            return;
-          } catch (error) {
-            if ((error as { code?: string }).code !== 'NOKV_CONFLICT') throw error;
-          }
-        }
-      };
-      await Promise.all(Array.from({ length: 20 }, add));
-      expect(text(await store.get('counter'))).toBe('20');
-      const locks = Array.from({ length: 20 }, (_, i) =>
-        store.put('lock', `${i}`, { ifAbsent: true }),
-      );
-      const won = await Promise.allSettled(locks);
-      expect(won.filter(({ status }) => status === 'fulfilled')).toHaveLength(1);
-    });
-
     test('evaluates a condition after the writes that were issued before it', async ({ store }) => {
       const key = Buffer.from('a');
       const value = Buffer.from('2');

@@ -3,10 +3,12 @@
  * deterministic simulation, whose time passes only within `settled`.
  */
 import type { Database } from '../../src/api/database.js';
+// `open` loads this module on its first use, and simulated time would not wait for that.
+import '../../src/api/member-db.js';
 import { openDb } from '../../src/api/open.js';
 import type { Env } from '../../src/base/env.js';
 import { PACKAGE_VERSION } from '../../src/base/version.js';
-import { type ConnectOptions, connectWithEnv } from '../../src/client/index.js';
+import { connectWithEnv } from '../../src/client/index.js';
 import { collectionPrefix } from '../../src/encoding/collection-prefix.js';
 import type { OpenOptions } from '../../src/engine/options.js';
 import { type CrashPolicy, LOSE_UNSYNCED } from '../../src/sim/env/mem-crash.js';
@@ -18,15 +20,16 @@ import type { SimulatedCluster } from '../simulated-cluster.js';
 import { SimulatedWorld } from '../simulated-world.js';
 import { startMachine, startStores } from './machines.js';
 
-export type FormName = 'one process' | 'a shared handle' | 'the owner' | 'another member' | 'a cluster';
+export type FormName =
+  'one process' | 'a shared handle' | 'the owner' | 'another member' | 'a cluster';
 
 export interface FormOptions {
   /** The options of an embedded database. */
   readonly open?: OpenOptions;
-  /** The options of a cluster's clients. */
-  readonly connect?: ConnectOptions;
   /** The keys at which a cluster is split into regions. */
   readonly cuts?: readonly Uint8Array[];
+  /** The ids of a cluster's stores. Default 1, 2 and 3. */
+  readonly stores?: readonly number[];
   /** The Raft tick of a cluster. Default 200. */
   readonly tickMs?: number;
 }
@@ -51,7 +54,10 @@ export abstract class Form {
   /** Another program on the same data. It has a process of its own if the form has several processes. */
   other!: Database;
   /** The process of each open database. */
-  protected readonly programs = new Map<Database, { readonly process: SimProcess; readonly env: Env }>();
+  protected readonly programs = new Map<
+    Database,
+    { readonly process: SimProcess; readonly env: Env }
+  >();
 
   /** Resolves after `ms` of simulated time. */
   readonly advance = (ms: number): Promise<void> => this.world.nap(ms);
@@ -78,8 +84,8 @@ export abstract class Form {
   abstract freezeWriters(ms: number): void;
   /** Resolves when the writes of `db` have begun to stall for STALL_MS, before the database evaluates them. */
   abstract stall(): Promise<void>;
-  /** Replaces the processes that apply the writes, as far as `db` can outlive them. `other` may die. */
-  abstract failOver(): Promise<void>;
+  /** Kills the owner or a leader, if the form has one. `db` lives on, but `other` may die. */
+  abstract failOver(): void;
 
   /** Cuts the power, which loses everything that is not synced. */
   cutPower(): void {
@@ -165,7 +171,8 @@ export class EmbeddedForm extends Form {
       void this.other.transaction(
         async (txn) => {
           txn.put('hot', 'slow');
-          if (++attempts === 1) return this.advance(BEFORE_STALL_MS - 50).then(() => this.db.put('hot', 'rival'));
+          if (++attempts === 1)
+            return this.advance(BEFORE_STALL_MS - 50).then(() => this.db.put('hot', 'rival'));
           reserved();
           await this.advance(STALL_MS);
         },
@@ -175,7 +182,7 @@ export class EmbeddedForm extends Form {
     void this.db.put('hot', 'stalled');
   }
 
-  async failOver(): Promise<void> {
+  failOver(): void {
     const { host } = this.#machine;
     if (host === undefined) return;
     if (host === this.#programOf(this.db)) this.#machine.killOwner(host);
@@ -189,12 +196,10 @@ export class EmbeddedForm extends Form {
 
 export class ClusterForm extends Form {
   readonly world: SimulatedCluster;
-  readonly #options: ConnectOptions | undefined;
 
-  constructor(world: SimulatedCluster, { connect }: FormOptions) {
+  constructor(world: SimulatedCluster) {
     super();
     this.world = world;
-    this.#options = connect;
   }
 
   get disks(): MemFs[] {
@@ -202,6 +207,8 @@ export class ClusterForm extends Form {
   }
 
   async start(): Promise<this> {
+    for (const db of this.programs.keys()) this.kill(db);
+    this.programs.clear();
     await this.startNodes();
     [this.db, this.other] = [await this.join(), await this.join()];
     return this;
@@ -211,13 +218,16 @@ export class ClusterForm extends Form {
   async startNodes(): Promise<void> {
     const { world } = this;
     const stores = world.storeIds.filter((id) => !world.nodes.has(id));
-    await Promise.all([...stores.map((id) => world.startStore(id)), ...(world.pd ? [] : [world.startPd()])]);
+    await Promise.all([
+      ...stores.map((id) => world.startStore(id)),
+      ...(world.pd ? [] : [world.startPd()]),
+    ]);
   }
 
   async join(options: object = {}): Promise<Database> {
     const { world } = this;
     const env = world.clientEnv();
-    const db = await connectWithEnv(env, world.addresses, { ...this.#options, ...options });
+    const db = await connectWithEnv(env, world.addresses, options);
     this.programs.set(db, { env, process: world.machineAt(env.host.name).process! });
     return db;
   }
@@ -244,12 +254,9 @@ export class ClusterForm extends Form {
     void this.advance(STALL_MS).then(() => this.startNodes());
   }
 
-  /** Restarts one store after another, so that each region changes its leader. */
-  async failOver(): Promise<void> {
-    for (const id of this.world.storeIds) {
-      this.world.kill(id);
-      await this.world.startStore(id);
-    }
+  /** Kills the store that leads the second region. */
+  failOver(): void {
+    this.world.kill(this.world.leader(2));
   }
 }
 
@@ -259,9 +266,8 @@ export function startEmbedded(name: FormName, options: FormOptions = {}): Promis
 }
 
 export async function startClusterForm(options: FormOptions = {}): Promise<ClusterForm> {
-  const form = new ClusterForm(await startStores(options.cuts ?? [], options.tickMs ?? 200), options);
+  const form = new ClusterForm(
+    await startStores(options.cuts ?? [], options.stores ?? [1, 2, 3], options.tickMs ?? 200),
+  );
   return form.settled(form.start());
 }
-
-export const startForm = (name: FormName, options?: FormOptions): Promise<Form> =>
-  name === 'a cluster' ? startClusterForm(options) : startEmbedded(name, options);

@@ -19,11 +19,21 @@ import { regionsCutAt, type SimulatedWorld } from '../simulated-world.js';
 const SYNC_US_MAX = 2000;
 
 /** Returns the machine of an embedded database, on which any number of processes share one disk. */
-export const startMachine = ({ world, net }: SimulatedWorld): SharedMachine => new SharedMachine(world, net, SYNC_US_MAX);
+export const startMachine = ({ world, net }: SimulatedWorld): SharedMachine =>
+  new SharedMachine(world, net, SYNC_US_MAX);
 
-/** Starts PD and three stores, each of which has a replica of every region. */
-export const startStores = (cuts: readonly Uint8Array[], tickMs: number): Promise<SimulatedCluster> =>
-  startCluster({ regions: regionsCutAt(cuts, [1, 2, 3]), times: timesOf(tickMs) });
+/** Starts PD and the stores, each of which has a replica of every region. */
+export const startStores = (
+  cuts: readonly Uint8Array[],
+  stores: readonly number[],
+  tickMs: number,
+): Promise<SimulatedCluster> =>
+  startCluster({
+    stores,
+    regions: regionsCutAt(cuts, stores),
+    times: timesOf(tickMs),
+    pd: { times: timesOf(tickMs) },
+  });
 
 /** One workdir on one machine. */
 export interface Machine {

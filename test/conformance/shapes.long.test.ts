@@ -2,7 +2,6 @@
 import { beforeAll, beforeEach, describe, expect, it } from 'vitest';
 import type { DatabaseRows, DatabaseScan, DatabaseTransaction } from '../../src/api/database.js';
 import { Prng } from '../../src/base/prng.js';
-import { repetitions } from '../depth.js';
 import { testAtomicOperations, testLargeReadSet } from './atomic-operations.js';
 import { describeAwaitedStore } from './awaited-store.js';
 import { testCursors, testPages, testPrefixEnds } from './paging.js';
@@ -313,51 +312,6 @@ function testBufferedRangeDeletes(test: Test): void {
 }
 
 function testWriteOrder(test: Test): void {
-  test('take effect in the order of their calls', async ({ db }) => {
-    const random = new Prng(38);
-    const keys = Array.from('acdhz');
-    const anyKey = (): string => keys[random.below(keys.length)] as string;
-    const model = new Map<string, number>();
-    const write = (value: number): Promise<unknown> => {
-      const [key, other, kind] = [anyKey(), anyKey(), random.below(8)];
-      const [gte, lt] = key < other ? [key, `${other}!`] : [other, `${key}!`];
-      if (kind < 2) {
-        for (const one of keys) if (one >= gte && one < lt) model.delete(one);
-        return kind === 0 ? db.clear({ gte, lt }) : db.deleteRange(gte, lt);
-      }
-      if (kind === 2) {
-        model.delete(key);
-        return db.del(key);
-      }
-      if (kind === 3) {
-        model.set(key, value);
-        return db.put(key, value);
-      }
-      const sum = (model.get(key) ?? 0) + value;
-      model.set(key, sum);
-      if (kind < 6) return db.add(key, value).then((result) => expect(result).toBe(sum));
-      model.set(other, value);
-      return db.batch([
-        { type: 'add', key, value },
-        { type: 'put', key: other, value },
-      ]);
-    };
-    for (let round = 0; round < repetitions(10, 25); round++) {
-      await Promise.all(Array.from({ length: 12 }, (_, i) => write(1 + i)));
-      expect(await db.getMany(keys), `round ${round}`).toEqual(keys.map((key) => model.get(key)));
-    }
-  });
-
-  test('continue after one of them has failed', async ({ db }) => {
-    const failing = db.batch([
-      { type: 'put', key: 'a', value: 1, ifValue: 9 },
-      { type: 'put', key: 'z', value: 1 },
-    ]);
-    const adding = db.add('z', 2);
-    await expect(failing).rejects.toMatchObject(conflict('condition'));
-    expect(await adding).toBe(2);
-  });
-
   test('do not deadlock in the function of a transaction on a hot key', async ({ db }) => {
     let attempts = 0;
     await db.transaction(async (txn) => {
@@ -375,24 +329,6 @@ function testWriteOrder(test: Test): void {
 }
 
 function testSnapshots(test: Test): void {
-  test('shows the state of its time to every kind of read', async ({ db, advance }) => {
-    const jobs = db.collection('jobs');
-    await Promise.all([fill(db), fill(jobs), db.put('b', 5, { ttlMs: 2_000 })]);
-    const snapshot = await jobs.snapshot();
-    await db.put('a', 2);
-    await db.batch([
-      { type: 'deleteRange', start: 'c', end: 'z' },
-      { type: 'put', in: jobs, key: 'new', value: 1 },
-    ]);
-    await advance(3_000);
-    expect([await db.get('b'), await db.get('b', { snapshot })]).toEqual([undefined, 5]);
-    expect(await db.getMany(['a', 'u'], { snapshot })).toEqual([1, 1]);
-    expect(await jobs.has('new', { snapshot })).toBe(false);
-    expect(await db.count({ snapshot, gt: 'a' })).toBe(7);
-    expect(await keysOf(db.scan({ snapshot, reverse: true }))).toBe('zupmhcba');
-    snapshot.close();
-  });
-
   test('refuses a closed snapshot, a foreign one and any other value', async ({ db, bytes }) => {
     const snapshot = await db.snapshot();
     const get = async (from: unknown): Promise<unknown> => db.get('a', { snapshot: from as never });

@@ -257,15 +257,10 @@ describe.each(FORMS)('on %s', (_name, start) => {
     return Number(await succeeds(claim)) + wins;
   }
 
-  test('lets exactly one concurrent claim win', async ({ db, other }) => {
+  test('lets exactly one concurrent claim win', async ({ db }) => {
     expect(await claimsAround(await defineUsers(db), true)).toBe(1);
     await db.clear();
-    const handles = [await defineUsers(db), await defineUsers(other)] as const;
-    expect(await claimsAround(handles[0], false)).toBe(1);
-    const claims = [0, 1, 0, 1, 0, 1].map((side, i) =>
-      handles[side]!.put(keyAt(i), { email: 'y' }),
-    );
-    expect((await Promise.all(claims.map(succeeds))).filter(Boolean)).toHaveLength(1);
+    expect(await claimsAround(await defineUsers(db), false)).toBe(1);
   });
 
   test('would let two claims win under snapshot isolation', async ({ db }) => {

@@ -4,7 +4,14 @@ import type { Database, DefinedCollection } from '../../src/api/database.js';
 import type { Index } from '../../src/api/defined.js';
 import type { Prng } from '../../src/base/prng.js';
 import { hasCode } from '../../src/base/errors.js';
-import { type ClusterForm, ENCODINGS, type Form, startClusterForm, startEmbedded, storedKey } from '../conformance/forms.js';
+import {
+  type ClusterForm,
+  ENCODINGS,
+  type Form,
+  startClusterForm,
+  startEmbedded,
+  storedKey,
+} from '../conformance/forms.js';
 
 export { ENCODINGS, type Form, storedKey };
 

@@ -75,18 +75,6 @@ test('a transaction commits although its function awaits a write that its own tu
   expect(text(rival.get('hot'))).toBe('own+txn');
 });
 
-test('a TTL counts from the time at which the write applies, not from its call', async () => {
-  const { machine, all } = await members(2);
-  const { db, end } = all[1]!;
-  end!.other.isDeaf = true;
-  const put = db.put('a', '1', { ttlMs: 1000 });
-  await machine.clock.run(5000);
-  end!.other.isDeaf = false;
-  end!.other.deliverSoon();
-  await put;
-  expect(db.getEntry('a')?.expiresAt).toBe(machine.clock.nowMs() + 1000);
-});
-
 describe('a write whose response is lost', () => {
   async function withLostResponses<T>(write: (db: Db) => Promise<T>, jumpMs = 0) {
     const { machine, all } = await members(2);

@@ -3,10 +3,13 @@ import { join } from 'node:path';
 import { expect, it } from 'vitest';
 import { DIFFERENCES } from './differences.js';
 
-const read = (...path: string[]): string => readFileSync(join(import.meta.dirname, ...path), 'utf8').replace(/\s+/g, ' ');
+const read = (...path: string[]): string =>
+  readFileSync(join(import.meta.dirname, ...path), 'utf8').replace(/\s+/g, ' ');
 
 it('the manual states every difference between the forms', () => {
-  const unstated = Object.entries(DIFFERENCES).filter(([, [, page, sentence]]) => !read('../../..', page).includes(sentence));
+  const unstated = Object.entries(DIFFERENCES).filter(
+    ([, [, page, sentence]]) => !read('../../..', page).includes(sentence),
+  );
   expect(unstated).toEqual([]);
 });
 

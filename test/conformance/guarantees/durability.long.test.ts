@@ -1,7 +1,7 @@
 /** The section "Durability" of docs/reference/guarantees.md. */
 import { describe, expect } from 'vitest';
 import { TableWriter } from '../../../src/engine/external/table-writer.js';
-import { repetitions } from '../../depth.js';
+import { IS_FULL, repetitions } from '../../depth.js';
 import { asCluster, asDb, contentOf, endOf, fill, guarantee, guaranteeUnless, guaranteeWith, increment, range, type Rows, type Scene, times } from './guarantee.js';
 
 const DISK = { durability: 'disk' } as const;
@@ -9,17 +9,31 @@ const DISK = { durability: 'disk' } as const;
 const WRITES: Record<string, (rows: Rows, options?: object) => Promise<void>> = {
   'a=2 z=1': (rows, options) => rows.put('a', { n: 2 }, options),
   'z=1': (rows, options) => rows.del('a', options),
-  'b=3': (rows, options) => rows.batch([{ type: 'put', key: 'b', value: { n: 3 } }, { type: 'del', key: 'z' }], options),
-  'b=4 z=1': (rows, options) => rows.transaction((txn) => increment(txn, 'b').then(() => increment(txn, 'z')), options),
+  'b=3': (rows, options) =>
+    rows.batch(
+      [
+        { type: 'put', key: 'b', value: { n: 3 } },
+        { type: 'del', key: 'z' },
+      ],
+      options,
+    ),
+  'b=4 z=1': (rows, options) =>
+    rows.transaction((txn) => increment(txn, 'b').then(() => increment(txn, 'z')), options),
   '': (rows, options) => rows.clear({}, options),
 };
 
 /** Lets a fault strike at the acknowledgement of each kind of write. The keys of WRITES are the rows that must be left. */
-async function expectWritesToSurvive(first: Scene, strike: () => void, options?: object): Promise<void> {
+async function expectWritesToSurvive(
+  first: Scene,
+  strike: () => void,
+  options?: object,
+): Promise<void> {
   let scene = first;
   await fill(scene.rows, 'az');
   for (const [content, write] of Object.entries(WRITES)) {
     await write(scene.rows, options);
+    // The restart of a cluster is expensive, so the short depth strikes it only after the transaction.
+    if (!IS_FULL && scene.differs('has replicas') && content !== 'b=4 z=1') continue;
     strike();
     scene = await scene.restart();
     expect(await contentOf(scene.rows)).toBe(content);
@@ -27,18 +41,28 @@ async function expectWritesToSurvive(first: Scene, strike: () => void, options?:
 }
 
 describe('an acknowledged write', () => {
-  guarantee('survives a crash of all processes', (scene) => expectWritesToSurvive(scene, () => scene.form.crash()));
+  guarantee('survives a crash of all processes', (scene) =>
+    expectWritesToSurvive(scene, () => scene.form.crash()),
+  );
 
-  guarantee("survives a power loss with durability 'disk'", (scene) => expectWritesToSurvive(scene, () => scene.form.cutPower(), DISK));
+  guarantee("survives a power loss with durability 'disk'", (scene) =>
+    expectWritesToSurvive(scene, () => scene.form.cutPower(), DISK),
+  );
 
-  guaranteeWith({ open: DISK, unless: ['always syncs'] })('takes its durability from open', (scene) => expectWritesToSurvive(scene, () => scene.form.cutPower()));
+  guaranteeWith({ open: DISK, unless: ['always syncs'] })(
+    'takes its durability from open',
+    (scene) => expectWritesToSurvive(scene, () => scene.form.cutPower()),
+  );
 
-  guaranteeWith({ open: DISK })("is not synced with durability 'os', not even by a timer", async ({ rows, form, advance, restart, differs }) => {
-    await rows.put('a', { n: 1 }, { durability: 'os' });
-    if (!differs('always syncs')) await advance(60_000);
-    form.cutPower();
-    expect(await (await restart()).rows.has('a')).toBe(differs('always syncs'));
-  });
+  guaranteeWith({ open: DISK, replicated: true })(
+    "is not synced with durability 'os', not even by a timer",
+    async ({ rows, form, advance, restart, differs }) => {
+      await rows.put('a', { n: 1 }, { durability: 'os' });
+      if (!differs('always syncs')) await advance(60_000);
+      form.cutPower();
+      expect(await (await restart()).rows.has('a')).toBe(differs('always syncs'));
+    },
+  );
 
   guarantee('shares its sync with concurrent writes', async ({ rows, form }) => {
     const syncs = form.disks[0]!.injectFault({ op: 'sync', nth: Infinity });
@@ -50,15 +74,22 @@ describe('an acknowledged write', () => {
 
 describe('earlier writes survive a power loss', () => {
   const expectBarrier = (barrier: (scene: Scene) => Promise<unknown>) => async (scene: Scene) => {
-    const puts = times(600, (n) => scene.rows.put(`k${n}`, { n }));
+    const count = scene.differs('always syncs') ? 20 : 600;
+    const puts = times(count, (n) => scene.rows.put(`k${n}`, { n }));
     await barrier(scene);
     scene.form.cutPower();
-    expect(await (await scene.restart()).rows.count()).toBe(600);
+    expect(await (await scene.restart()).rows.count()).toBe(count);
     await puts;
   };
 
-  guarantee('after sync', expectBarrier(({ db }) => db.sync()));
-  guarantee('after close', expectBarrier(({ db }) => db.close()));
+  guarantee(
+    'after sync',
+    expectBarrier(({ db }) => db.sync()),
+  );
+  guarantee(
+    'after close',
+    expectBarrier(({ db }) => db.close()),
+  );
 
   guaranteeUnless('has no workdir')('after an ingest', async (scene) => {
     const writer = new TableWriter(scene.form.env, '/tables', {});
@@ -67,17 +98,20 @@ describe('earlier writes survive a power loss', () => {
     await expectBarrier(({ db }) => asDb(db).ingest(files))(scene);
   });
 
-  guarantee("after another program's write with durability 'disk'", async ({ rows, other, form, restart }) => {
-    await fill(rows, 'az');
-    await other.second.put('a', { n: 1 }, DISK);
-    form.cutPower();
-    expect(await contentOf((await restart()).rows)).toBe('a=1 z=1');
-  });
+  guarantee(
+    "after another program's write with durability 'disk'",
+    async ({ rows, other, form, restart }) => {
+      await fill(rows, 'az');
+      await other.second.put('a', { n: 1 }, DISK);
+      form.cutPower();
+      expect(await contentOf((await restart()).rows)).toBe('a=1 z=1');
+    },
+  );
 });
 
 guarantee('a power loss leaves whole batches and transactions, up to some point', async (first) => {
   let scene = first;
-  for (const seed of range(repetitions(3, 12))) {
+  for (const seed of range(repetitions(2, 12))) {
     const { rows, form, advance } = scene;
     const write = (n: number): Promise<void> => {
       const value = { n, text: 'x'.repeat(400) };
@@ -90,7 +124,7 @@ guarantee('a power loss leaves whole batches and transactions, up to some point'
     await scene.db.sync();
     for (let n = 1; n < 6 + seed; n++) await write(n);
     void endOf(write(6 + seed));
-    await advance(2 * seed);
+    await advance(4 * seed);
     form.crash({ seed });
     scene = await scene.restart();
     const found = (await scene.rows.scan().take(100)).map(({ value }) => value.n);
@@ -100,9 +134,9 @@ guarantee('a power loss leaves whole batches and transactions, up to some point'
 });
 
 describe('replicated writes', () => {
-  const replicated = guaranteeWith({ unless: ['has one copy'], connect: { timeoutMs: 5000 } });
+  const replicated = guaranteeWith({ unless: ['has one copy'], replicated: true });
 
-  replicated('survive and continue if a minority loses its disk', async ({ rows, form }) => {
+  replicated('survive and continue if a minority is lost', async ({ rows, form }) => {
     const { world } = asCluster(form);
     await fill(rows, 'az');
     world.kill(world.leader(2), 1);

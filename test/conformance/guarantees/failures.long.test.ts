@@ -1,14 +1,12 @@
 /** The section "Failures" of docs/reference/guarantees.md, and "When a process fails" of docs/guides/several-processes.md. */
 import { describe, expect } from 'vitest';
-import { inDoubt, intercept, refusal } from '../../client/intercept.js';
+import { inDoubt, refusal } from '../../client/intercept.js';
 import { rejectionOf } from '../../outcomes.js';
-import { asCluster, CONFLICT, contentOf, endOf, fill, guarantee, guaranteeUnless, guaranteeWith, increment, keysOf, range, type Scene } from './guarantee.js';
+import { asCluster, asDb, CONFLICT, contentOf, endOf, fill, guarantee, guaranteeUnless, guaranteeWith, increment, interceptStores, isWrite, keysOf, range, type Scene } from './guarantee.js';
 
 const DISK = { durability: 'disk' } as const;
 const LARGE = { n: 1, text: 'x'.repeat(20_000) };
 const UNCOMPRESSED = { compression: 'none', memtableBytes: 65_536 } as const;
-
-const isWrite = ({ kind }: { kind: string }): boolean => kind === 'write' || kind === 'prewrite';
 
 /** Checks the rows now, and again after a crash, because a write with the outcome `none` must never appear. */
 async function expectForGood({ rows, form, restart }: Scene, content: string): Promise<void> {
@@ -19,38 +17,56 @@ async function expectForGood({ rows, form, restart }: Scene, content: string): P
 
 describe('nothing is written', () => {
   guarantee('after NOKV_CONFLICT, so an id makes a batch safe to repeat', async (scene) => {
-    const deposit = (n: number) => scene.rows.batch([{ type: 'put', key: 'z', value: { n } }, { type: 'put', key: 'id', value: { n }, ifAbsent: true }]);
+    const deposit = (n: number) =>
+      scene.rows.batch([
+        { type: 'put', key: 'z', value: { n } },
+        { type: 'put', key: 'id', value: { n }, ifAbsent: true },
+      ]);
     await deposit(1);
-    await expect(deposit(2)).rejects.toMatchObject({ code: 'NOKV_CONFLICT', outcome: 'none', retryable: false });
+    await expect(deposit(2)).rejects.toMatchObject({
+      code: 'NOKV_CONFLICT',
+      outcome: 'none',
+      retryable: false,
+    });
     await expectForGood(scene, 'id=1 z=1');
   });
 
-  guaranteeWith({ open: { hotKeyWriteLimit: 8 }, connect: { timeoutMs: 3000 } })('after NOKV_BUSY, and a retry succeeds', async ({ rows, advance }) => {
-    await fill(rows, 'a', 0);
-    const undo = intercept((call, handle) => isWrite(call) ? refusal('NOKV_BUSY', { isRetryable: true, backoffMs: 500 }) : handle());
-    let [n, error]: [number, unknown] = [0, undefined];
-    while (error === undefined && n < 100) error = await rejectionOf(rows.put('a', { n: ++n }));
-    expect(error).toMatchObject({ code: 'NOKV_BUSY', outcome: 'none', retryable: true });
-    undo();
-    await advance((error as { details: { backoffMs: number } }).details.backoffMs + 1);
-    await rows.put('a', { n }, { ifValue: { n: n - 1 } });
-  });
+  guaranteeWith({ open: { hotKeyWriteLimit: 8 } })(
+    'after an overload, and a retry succeeds',
+    async ({ rows, advance, differs }) => {
+      await fill(rows, 'a', 0);
+      const undo = interceptStores((call, handle) =>
+        isWrite(call) ? refusal('NOKV_BUSY', { isRetryable: true }) : handle(),
+      );
+      let [n, error]: [number, unknown] = [0, undefined];
+      while (error === undefined && n < 100) error = await rejectionOf(rows.put('a', { n: ++n }));
+      const code = differs('retries a busy store') ? 'NOKV_TIMEOUT' : 'NOKV_BUSY';
+      expect(error).toMatchObject({ code, outcome: 'none', retryable: code === 'NOKV_BUSY' });
+      undo();
+      if (code === 'NOKV_BUSY')
+        await advance((error as { details: { backoffMs: number } }).details.backoffMs + 1);
+      await rows.put('a', { n }, { ifValue: { n: n - 1 } });
+    },
+  );
 
-  guaranteeWith({ open: UNCOMPRESSED })('after NOKV_NO_SPACE, while reads and deletes work', async ({ rows, form, advance }) => {
-    await fill(rows, 'abcz');
-    for (const disk of form.disks) disk.setCapacity(disk.usedBytes + 600_000);
-    await advance(2000);
-    let [count, end] = [0, 'ok'];
-    while (end === 'ok') end = await endOf(rows.put(`k${count++}`, LARGE));
-    expect([end, await rows.count({ prefix: 'k' })]).toEqual(['NOKV_NO_SPACE none', count - 1]);
-    await rows.del('a');
-    await rows.batch(['b', 'z'].map((key) => ({ type: 'del', key })));
-    await rows.clear({ lt: 'd' });
-    for (const disk of form.disks) disk.setCapacity(undefined);
-    await advance(2000);
-    await rows.put(`k${count - 1}`, LARGE, { ifAbsent: true });
-    expect(await rows.count()).toBe(count);
-  });
+  guaranteeWith({ open: UNCOMPRESSED })(
+    'after NOKV_NO_SPACE, while reads and deletes work',
+    async ({ rows, form, advance }) => {
+      await fill(rows, 'abcz');
+      for (const disk of form.disks) disk.setCapacity(disk.usedBytes + 600_000);
+      await advance(2000);
+      let [count, end] = [0, 'ok'];
+      while (end === 'ok') end = await endOf(rows.put(`k${count++}`, LARGE));
+      expect([end, await rows.count({ prefix: 'k' })]).toEqual(['NOKV_NO_SPACE none', count - 1]);
+      await rows.del('a');
+      await rows.batch(['b', 'z'].map((key) => ({ type: 'del', key })));
+      await rows.clear({ lt: 'd' });
+      for (const disk of form.disks) disk.setCapacity(undefined);
+      await advance(2000);
+      await rows.put(`k${count - 1}`, LARGE, { ifAbsent: true });
+      expect(await rows.count()).toBe(count);
+    },
+  );
 
   guarantee('after a wrong argument or an exceeded limit', async ({ rows }) => {
     const keys = ['a', 'z'.repeat(65_536)];
@@ -60,53 +76,85 @@ describe('nothing is written', () => {
       rows.transaction((txn) => keys.forEach((key) => txn.put(key, { n: 1 }))),
       fill(rows, 'b'),
     ];
-    expect(await Promise.all(calls.map(endOf))).toEqual([...range(3).map(() => 'NOKV_INVALID none'), 'ok']);
+    expect(await Promise.all(calls.map(endOf))).toEqual([
+      ...range(3).map(() => 'NOKV_INVALID none'),
+      'ok',
+    ]);
     expect(await contentOf(rows)).toBe('b=1');
   });
 
-  guarantee('after NOKV_CLOSED, but close finishes the earlier writes', async ({ db, rows, form, restart }) => {
-    const calls = [fill(rows, 'a'), db.close(), fill(rows, 'b'), rows.transaction((txn) => increment(txn, 'c'))];
-    expect(await Promise.all(calls.map(endOf))).toEqual(['ok', 'ok', 'NOKV_CLOSED none', 'NOKV_CLOSED none']);
-    form.crash();
-    expect(await contentOf((await restart()).rows)).toBe('a=1');
-  });
+  guarantee(
+    'after NOKV_CLOSED, but close finishes the earlier writes',
+    async ({ db, rows, form, restart }) => {
+      const calls = [
+        fill(rows, 'a'),
+        db.close(),
+        fill(rows, 'b'),
+        rows.transaction((txn) => increment(txn, 'c')),
+      ];
+      expect(await Promise.all(calls.map(endOf))).toEqual([
+        'ok',
+        'ok',
+        'NOKV_CLOSED none',
+        'NOKV_CLOSED none',
+      ]);
+      form.crash();
+      expect(await contentOf((await restart()).rows)).toBe('a=1');
+    },
+  );
 
-  guarantee("after an error of a transaction's function, which is not retried", async ({ rows }) => {
-    const error = new Error('mine');
-    let attempts = 0;
-    const failing = rows.transaction(async (txn) => {
-      attempts++;
-      await increment(txn, 'a');
-      throw error;
-    });
-    await expect(failing).rejects.toBe(error);
-    expect([attempts, await contentOf(rows)]).toEqual([1, '']);
-  });
+  guarantee(
+    "after an error of a transaction's function, which is not retried",
+    async ({ db, rows, differs }) => {
+      const error = new Error('mine');
+      let attempts = 0;
+      const failing = rows.transaction(async (txn) => {
+        attempts++;
+        await increment(txn, 'a');
+        throw error;
+      });
+      await expect(failing).rejects.toBe(error);
+      expect([attempts, await contentOf(rows)]).toEqual([1, '']);
+      if (!differs('has no workdir')) expect(asDb(db).stats().txns_active).toBe(0);
+    },
+  );
 
-  guaranteeUnless('has replicas')('after the disk has refused a write, and later writes succeed', async (scene) => {
-    scene.form.disks[0]!.injectFault({ op: 'write', path: '.wal', errno: 'EIO', applied: true });
-    expect(await endOf(fill(scene.rows, 'az'))).toBe('NOKV_IO none');
-    await scene.rows.put('a', { n: 2 }, { ifAbsent: true });
-    await expectForGood(scene, 'a=2');
-  });
+  guaranteeUnless('has replicas')(
+    'after the disk has refused a write, and later writes succeed',
+    async (scene) => {
+      scene.form.disks[0]!.injectFault({ op: 'write', path: '.wal', errno: 'EIO', applied: true });
+      expect(await endOf(fill(scene.rows, 'az'))).toBe('NOKV_IO none');
+      await scene.rows.transaction((txn) => increment(txn, 'z'));
+      await scene.rows.put('a', { n: 2 }, { ifAbsent: true });
+      await expectForGood(scene, 'a=2 z=1');
+    },
+  );
 
   guaranteeUnless('has no workdir')('by a read-only process', async ({ rows, join }) => {
     const reader = await join({ readOnly: true });
-    expect([await endOf(fill(reader.rows, 'a')), await contentOf(rows)]).toEqual(['NOKV_READ_ONLY none', '']);
+    expect([await endOf(fill(reader.rows, 'a')), await contentOf(rows)]).toEqual([
+      'NOKV_READ_ONLY none',
+      '',
+    ]);
   });
 
-  guaranteeUnless('has one copy')('after a timeout without a store to send to', async ({ rows, form, advance }) => {
-    for (const store of [1, 2, 3]) asCluster(form).world.kill(store);
-    await advance(100);
-    expect(await endOf(rows.put('a', { n: 1 }))).toBe('NOKV_TIMEOUT none');
-    await asCluster(form).startNodes();
-    expect(await contentOf(rows)).toBe('');
-  });
+  guaranteeUnless('has one copy')(
+    'after a timeout without a store to send to',
+    async ({ rows, form, advance }) => {
+      for (const store of asCluster(form).world.storeIds) asCluster(form).world.kill(store);
+      await advance(100);
+      expect(await endOf(rows.put('a', { n: 1 }))).toBe('NOKV_TIMEOUT none');
+      await asCluster(form).startNodes();
+      expect(await contentOf(rows)).toBe('');
+    },
+  );
 
   guaranteeUnless('has one copy')('after NOKV_DENIED and NOKV_REFUSED', async ({ rows }) => {
     for (const code of ['NOKV_DENIED', 'NOKV_REFUSED'] as const) {
       let writes = 0;
-      const undo = intercept((call, handle) => (isWrite(call) && ++writes > 1 ? refusal(code) : handle()));
+      const undo = interceptStores((call, handle) =>
+        isWrite(call) && ++writes > 1 ? refusal(code) : handle(),
+      );
       expect(await endOf(fill(rows, 'az'))).toBe(`${code} none`);
       undo();
       expect(await contentOf(rows)).toBe('');
@@ -115,48 +163,67 @@ describe('nothing is written', () => {
 });
 
 describe('the outcome is unknown', () => {
-  guaranteeUnless('has replicas')('after a failed sync, which makes the database read-only until it is opened again', async ({ rows, other, form, restart }) => {
-    await rows.put('a', { n: 1 }, DISK);
-    form.disks[0]!.injectFault({ op: 'sync', path: '.wal', errno: 'EIO' });
-    expect(await endOf(rows.put('b', { n: 1 }, DISK))).toMatch(/^NOKV_(IO|READ_ONLY) unknown/);
-    for (const writer of [rows, other.rows]) expect(await endOf(fill(writer, 'c'))).toBe('NOKV_READ_ONLY none');
-    expect(await contentOf(other.rows)).toBe('a=1');
-    form.crash();
-    const after = await restart();
-    await fill(after.rows, 'd');
-    expect(['a=1 d=1', 'a=1 b=1 d=1']).toContain(await contentOf(after.rows));
-  });
+  guaranteeUnless('has replicas')(
+    'after a failed sync, which makes the database read-only until it is opened again',
+    async ({ rows, other, form, restart }) => {
+      await rows.put('a', { n: 1 }, DISK);
+      form.disks[0]!.injectFault({ op: 'sync', path: '.wal', errno: 'EIO' });
+      expect(await endOf(rows.put('b', { n: 1 }, DISK))).toMatch(/^NOKV_(IO|READ_ONLY) unknown/);
+      for (const writer of [rows, other.rows])
+        expect(await endOf(fill(writer, 'c'))).toBe('NOKV_READ_ONLY none');
+      expect(await contentOf(other.rows)).toBe('a=1');
+      form.crash();
+      const after = await restart();
+      await fill(after.rows, 'd');
+      expect(['a=1 d=1', 'a=1 b=1 d=1']).toContain(await contentOf(after.rows));
+    },
+  );
 
-  guarantee('if the commit gets no response, and the transaction is not repeated', async ({ rows, form, advance, differs }) => {
-    let attempts = 0;
-    const end = await endOf(
-      rows.transaction(async (txn) => {
-        await increment(txn, 'a');
-        if (++attempts === 1) form.freezeWriters(40_000);
-      }),
-    );
-    expect(end).toMatch(differs('never times out') ? /^ok/ : /^NOKV_TIMEOUT/);
-    await advance(35_000);
-    const allowed = { ok: ['a=1'], 'NOKV_TIMEOUT none': [''], 'NOKV_TIMEOUT unknown': ['', 'a=1'] }[end];
-    expect(allowed).toContain(await contentOf(rows));
-    expect(attempts).toBe(1);
-  });
+  guarantee(
+    'if the commit gets no response, and the transaction is not repeated',
+    async ({ rows, form, advance, differs }) => {
+      let attempts = 0;
+      const end = await endOf(
+        rows.transaction(async (txn) => {
+          await increment(txn, 'a');
+          if (++attempts === 1) form.freezeWriters(40_000);
+        }),
+      );
+      expect(end).toMatch(differs('never times out') ? /^ok/ : /^NOKV_TIMEOUT/);
+      await advance(35_000);
+      const allowed = {
+        ok: ['a=1'],
+        'NOKV_TIMEOUT none': [''],
+        'NOKV_TIMEOUT unknown': ['', 'a=1'],
+      }[end];
+      expect(allowed).toContain(await contentOf(rows));
+      expect(attempts).toBe(1);
+    },
+  );
 
-  guaranteeUnless('has one copy')('if a later step of a clear fails, and another clear finishes it', async ({ rows, other }) => {
-    const keys = [...keysOf(300, 'a'), ...keysOf(300, 'z')];
-    await fill(rows, keys);
-    let hasBegun = false;
-    const undo = intercept(async (call, handle) => {
-      if (hasBegun && isWrite(call)) return refusal('NOKV_REFUSED');
-      hasBegun ||= call.kind === 'write' || (call.kind === 'resolve' && call.step.startsWith('commit'));
-      return handle();
-    });
-    const end = await endOf(rows.clear());
-    undo();
-    expect([end, await other.rows.has(keys[0]!)]).toEqual(['NOKV_REFUSED unknown', false]);
-    await rows.clear();
-    expect(await rows.count()).toBe(0);
-  });
+  guaranteeWith({ unless: ['has one copy'], spoils: true })(
+    'if a later step of a clear fails, and another clear finishes it',
+    async ({ rows, other, advance, differs }) => {
+      // A step takes 200 rows of a defined collection, or 1 MiB of the keys of a plain one.
+      const keys = differs('clears rows in steps')
+        ? keysOf(210)
+        : keysOf(20).map((key) => key.padEnd(60_000));
+      await fill(rows, keys);
+      await advance(200);
+      let hasBegun = false;
+      const undo = interceptStores(async (call, handle) => {
+        if (hasBegun && isWrite(call)) return refusal('NOKV_REFUSED');
+        hasBegun ||=
+          call.kind === 'write' || (call.kind === 'resolve' && call.step.startsWith('commit'));
+        return handle();
+      });
+      const end = await endOf(rows.clear());
+      undo();
+      expect([end, await other.rows.has(keys[0]!)]).toEqual(['NOKV_REFUSED unknown', false]);
+      await rows.clear();
+      expect(await rows.count()).toBe(0);
+    },
+  );
 });
 
 describe('a write applies once and returns its own result', () => {
@@ -171,42 +238,60 @@ describe('a write applies once and returns its own result', () => {
     expect([await contentOf(rows), await plain.get('sum')]).toEqual(['a=1 z=1', 1]);
   };
 
-  guaranteeUnless('has no other process')('if the owner or the leader dies before it responds', async (scene) => {
-    const resume = scene.form.holdSyncs();
-    await Promise.all([write(scene), scene.advance(50).then(resume).then(() => scene.form.failOver())]);
-  });
+  guaranteeWith({ unless: ['has no other process'], replicated: true })(
+    'if the owner or the leader dies before it responds',
+    async (scene) => {
+      const resume = scene.form.holdSyncs();
+      await Promise.all([
+        write(scene),
+        scene
+          .advance(50)
+          .then(resume)
+          .then(() => scene.form.failOver()),
+      ]);
+    },
+  );
 
   guaranteeUnless('has one copy')('if the client sends it several times', async (scene) => {
     let writes = 0;
-    intercept((call, handle) => (isWrite(call) && ++writes < 10 ? handle().then(inDoubt) : handle()));
+    interceptStores((call, handle) =>
+      isWrite(call) && ++writes < 10 ? handle().then(inDoubt) : handle(),
+    );
     await write(scene);
   });
 });
 
-guaranteeUnless('has no other process')('the batch of a killed program applies entirely or not at all', async ({ rows, form, join, advance }) => {
-  for (const [n, ms] of [0, 0.3, 4, 8].entries()) {
-    const victim = await join();
-    void endOf(fill(victim.rows, 'az', n));
-    await advance(ms);
-    form.kill(victim.db);
-    await advance(20);
-    const [a, z] = await rows.getMany(['a', 'z']);
-    expect(a).toEqual(z);
-  }
-});
+guaranteeUnless('has no other process')(
+  'the batch of a killed program applies entirely or not at all',
+  async ({ rows, form, join, advance }) => {
+    for (const [n, ms] of [0, 0.3, 4, 8].entries()) {
+      const victim = await join();
+      void endOf(fill(victim.rows, 'az', n));
+      await advance(ms);
+      form.kill(victim.db);
+      await advance(20);
+      const [a, z] = await rows.getMany(['a', 'z']);
+      expect(a).toEqual(z);
+    }
+  },
+);
 
-guaranteeWith({ open: UNCOMPRESSED })('a read of damaged bytes fails, unless another replica answers', async ({ rows, form, advance, restart, differs }) => {
-  const keys = keysOf(200);
-  const value = { n: 1, text: 'x'.repeat(900) };
-  for (const i of range(10)) await rows.batch(keys.slice(20 * i, 20 * i + 20).map((key) => ({ type: 'put', key, value })));
-  await advance(500);
-  form.crash();
-  const after = await restart();
-  await after.rows.get('a');
-  const disk = form.disks[differs('has replicas') ? asCluster(form).world.leader(2) - 1 : 0]!;
-  disk.flipReads(1, (path) => /\.(sst|vlog)$/.test(path));
-  const read = after.rows.getManyAsync(keys);
-  if (differs('has replicas')) expect(await read).toEqual(keys.map(() => value));
-  else await expect(read).rejects.toMatchObject({ code: 'NOKV_CORRUPTION' });
-  disk.flipReads(0);
-});
+guaranteeWith({ open: UNCOMPRESSED, spoils: true, replicated: true })(
+  'a read of damaged bytes fails, unless another replica answers',
+  async ({ rows, form, advance, restart, differs }) => {
+    const keys = keysOf(200);
+    const value = { n: 1, text: 'x'.repeat(900) };
+    for (const i of range(10))
+      await rows.batch(keys.slice(20 * i, 20 * i + 20).map((key) => ({ type: 'put', key, value })));
+    await advance(500);
+    form.crash();
+    const after = await restart();
+    await after.rows.get('a');
+    const disk = form.disks[differs('has replicas') ? asCluster(form).world.leader(2) - 1 : 0]!;
+    disk.flipReads(1, (path) => /\.(sst|vlog)$/.test(path));
+    const read = after.rows.getManyAsync(keys);
+    if (differs('has replicas')) expect(await read).toEqual(keys.map(() => value));
+    else await expect(read).rejects.toMatchObject({ code: 'NOKV_CORRUPTION' });
+    disk.flipReads(0);
+  },
+);

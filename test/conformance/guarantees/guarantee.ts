@@ -1,9 +1,25 @@
-/** Runs one test on plain and defined collections in every form, each time on a new database. */
+/** Runs one test on plain and defined collections in every form, each time on an empty database. */
 import { describe, expect, it } from 'vitest';
-import type { Database, DatabaseCollection, DefinedCollection, DefinedTransaction } from '../../../src/api/database.js';
+import type {
+  Database,
+  DatabaseCollection,
+  DefinedCollection,
+  DefinedTransaction,
+} from '../../../src/api/database.js';
 import type { Db } from '../../../src/api/open.js';
 import type { NokvError } from '../../../src/base/errors.js';
-import { type ClusterForm, ENCODINGS, type Form, type FormOptions, startForm, storedKey } from '../forms.js';
+import { PD_REGION } from '../../../src/rpc/pd-region.js';
+import { intercept } from '../../client/intercept.js';
+import { IS_FULL } from '../../depth.js';
+import {
+  type ClusterForm,
+  ENCODINGS,
+  type Form,
+  type FormOptions,
+  startClusterForm,
+  startEmbedded,
+  storedKey,
+} from '../forms.js';
 import { type Difference, DIFFERENCES, type Kind } from './differences.js';
 
 /** A defined collection has an index on `n`. */
@@ -35,7 +51,11 @@ export interface Scene extends Program, Pick<Form, 'advance' | 'nowMs'> {
   readonly restart: () => Promise<Scene>;
 }
 
-interface Options extends FormOptions {
+interface Options extends Pick<FormOptions, 'open'> {
+  /** The test leaves lasting damage, so that no later test can use its cluster. */
+  readonly spoils?: boolean;
+  /** The test needs a cluster of three stores. At the short depth, the other tests get one store, which saves most of their CPU time. */
+  readonly replicated?: boolean;
   /** The guarantee does not apply where one of these differences does. */
   readonly unless?: readonly Difference[];
 }
@@ -55,7 +75,12 @@ async function programOf(db: Database, kind: Kind): Promise<Program> {
 }
 
 /** Plays a test, and then checks that the index has kept up with whatever the test did. */
-async function play(form: Form, kind: Kind, differs: Scene['differs'], body: (scene: Scene) => Promise<void>): Promise<void> {
+async function play(
+  form: Form,
+  kind: Kind,
+  differs: Scene['differs'],
+  body: (scene: Scene) => Promise<void>,
+): Promise<void> {
   const newScene = async (): Promise<Scene> => ({
     ...(await programOf(form.db, kind)),
     other: await programOf(form.other, kind),
@@ -68,7 +93,31 @@ async function play(form: Form, kind: Kind, differs: Scene['differs'], body: (sc
   });
   let scene = await newScene();
   await body(scene);
-  if (kind === 'defined' && !scene.db.isClosed) expect(await scene.rows.check()).toMatchObject({ isConsistent: true });
+  if (kind === 'defined' && !scene.db.isClosed)
+    expect(await scene.rows.check()).toMatchObject({ isConsistent: true });
+}
+
+const spareClusters = new Map<string, { readonly file: unknown; readonly form: ClusterForm }>();
+
+/** Starting a cluster costs more than most tests. A test that passes therefore leaves its nodes to the next test of its file. */
+async function withCluster(
+  kind: Kind,
+  { spoils = false, replicated = IS_FULL }: Options,
+  run: (form: Form) => Promise<void>,
+): Promise<void> {
+  const stores = replicated ? [1, 2, 3] : [1];
+  const layout = `${kind} on ${stores.length}`;
+  const [file, spare] = [expect.getState().testPath, spareClusters.get(layout)];
+  spareClusters.delete(layout);
+  const cuts = [storedKey(ROWS[kind]), storedKey(ROWS[kind], 'm'), storedKey(['second'])];
+  const form =
+    spare && spare.file === file
+      ? await spare.form.settled(spare.form.start())
+      : await startClusterForm({ cuts, stores });
+  // These calls also wait for the elections and for PD, and give both clients their routes.
+  await form.settled(Promise.all([form.db.clear(), form.other.clear({ columnFamily: 'lock' })]));
+  await run(form);
+  if (!spoils) spareClusters.set(layout, { file, form });
 }
 
 /** Returns a variant of `guarantee` with options. */
@@ -78,12 +127,14 @@ export const guaranteeWith =
     describe(title, () => {
       for (const name of FORMS) {
         for (const kind of ['plain', 'defined'] as const) {
-          const differs = (difference: Difference): boolean => DIFFERENCES[difference][0](name, kind);
+          const differs = (difference: Difference): boolean =>
+            DIFFERENCES[difference][0](name, kind);
           if (unless.some(differs)) continue;
           it(`${kind}, ${name}`, async () => {
-            const cuts = [storedKey(ROWS[kind]), storedKey(ROWS[kind], 'm'), storedKey(['second'])];
-            const form = await startForm(name, { cuts, ...options });
-            await form.settled(play(form, kind, differs, body));
+            const run = (form: Form) => form.settled(play(form, kind, differs, body));
+            await (name === 'a cluster'
+              ? withCluster(kind, options, run)
+              : run(await startEmbedded(name, options)));
           });
         }
       }
@@ -91,7 +142,8 @@ export const guaranteeWith =
   };
 
 export const guarantee = guaranteeWith({});
-export const guaranteeUnless = (...unless: Difference[]): typeof guarantee => guaranteeWith({ unless });
+export const guaranteeUnless = (...unless: Difference[]): typeof guarantee =>
+  guaranteeWith({ unless });
 
 // These casts serve the tests that a difference restricts to some combinations.
 export const asPlain = (rows: Rows) => rows as unknown as DatabaseCollection<string, Row>;
@@ -99,20 +151,42 @@ export const asCluster = (form: Form) => form as ClusterForm;
 export const asDb = (db: Database) => db as Db;
 
 export const range = (length: number): number[] => Array.from({ length }, (_, i) => i);
-export const times = <T>(count: number, run: (i: number) => Promise<T>): Promise<T[]> => Promise.all(range(count).map(run));
+export const times = <T>(count: number, run: (i: number) => Promise<T>): Promise<T[]> =>
+  Promise.all(range(count).map(run));
 /** Returns keys that sort like their numbers. */
-export const keysOf = (count: number, prefix = 'k'): string[] => range(count).map((i) => `${prefix}${10_000 + i}`);
+export const keysOf = (count: number, prefix = 'k'): string[] =>
+  range(count).map((i) => `${prefix}${10_000 + i}`);
 
 /** Puts all keys in one batch. A string stands for its letters. */
-export const fill = (rows: Rows, keys: Iterable<string>, n = 1, expiry: object = {}): Promise<void> =>
+export const fill = (
+  rows: Rows,
+  keys: Iterable<string>,
+  n = 1,
+  expiry: object = {},
+): Promise<void> =>
   rows.batch(Array.from(keys, (key) => ({ type: 'put', key, value: { n }, ...expiry })));
 
-export const show = (rows: readonly { key: string; value: Row }[]): string => rows.map(({ key, value }) => `${key}=${value.n}`).join(' ');
+export const show = (rows: readonly { key: string; value: Row }[]): string =>
+  rows.map(({ key, value }) => `${key}=${value.n}`).join(' ');
 /** Returns all rows in the form "a=1 z=2". */
-export const contentOf = async (rows: Rows | Txn): Promise<string> => show(await rows.scan().take(10_000));
+export const contentOf = async (rows: Rows | Txn): Promise<string> =>
+  show(await rows.scan().take(10_000));
 
 export async function increment(txn: Txn, key: string): Promise<void> {
   txn.put(key, { n: ((await txn.get(key))?.n ?? 0) + 1 });
+}
+
+/** Returns a watch that has passed a marker, because a new watch of a cluster may also deliver some earlier writes. */
+export async function watchFromNow(
+  { rows, nowMs }: Scene,
+  range?: { gte: string },
+): Promise<ReturnType<Rows['watch']>> {
+  const [watch, key] = [rows.watch(range), `marker ${nowMs()}`];
+  await fill(rows, [key]);
+  for (;;) {
+    const change = (await watch.next()).value!;
+    if (change.type === 'put' && change.key === key) return watch;
+  }
 }
 
 /** Resolves to "ok", or to the code and the outcome of the failure. */
@@ -124,7 +198,12 @@ export const endOf = (call: Promise<unknown>): Promise<string> =>
 export const CONFLICT = 'NOKV_CONFLICT none';
 
 /** Makes one attempt at a transaction, and runs `meanwhile` between its function and its commit. Returns the `endOf` the attempt. */
-export function attempt(rows: Rows, body: (txn: Txn) => unknown, meanwhile: () => Promise<unknown>, options: object = {}): Promise<string> {
+export function attempt(
+  rows: Rows,
+  body: (txn: Txn) => unknown,
+  meanwhile: () => Promise<unknown>,
+  options: object = {},
+): Promise<string> {
   const run = async (txn: Txn): Promise<void> => {
     await body(txn);
     await meanwhile();
@@ -132,8 +211,19 @@ export function attempt(rows: Rows, body: (txn: Txn) => unknown, meanwhile: () =
   return endOf(rows.transaction(run, { retries: 0, ...options }));
 }
 
+/** Intercepts the requests to the stores of a cluster, but not those of PD to its own region. */
+export const interceptStores: typeof intercept = (interceptor) =>
+  intercept((call, handle, regionId) =>
+    regionId === PD_REGION ? handle() : interceptor(call, handle, regionId),
+  );
+export const isWrite = ({ kind }: { kind: string }): boolean =>
+  kind === 'write' || kind === 'prewrite';
+
 /** Repeats `step` until the promise settles, and returns the number of steps. */
-export async function during(work: Promise<unknown>, step: () => Promise<unknown>): Promise<number> {
+export async function during(
+  work: Promise<unknown>,
+  step: () => Promise<unknown>,
+): Promise<number> {
   let [isSettled, steps] = [false, 0];
   void endOf(work).then(() => (isSettled = true));
   for (; !isSettled; steps++) await step();

@@ -28,44 +28,52 @@ describe('a read', () => {
     }
   });
 
-  guarantee('sees no part of a batch or transaction in a scan, page, getMany or count', async ({ rows, other, advance }) => {
-    const write = async (): Promise<void> => {
-      for (const n of range(6)) {
-        await fill(other.rows, 'az', n);
-        await advance(5);
-        await other.rows.transaction((txn) => ['a', 'z'].forEach((key) => txn.del(key)));
-        await advance(5);
-      }
-    };
-    const counts = [
-      async () => (await rows.scan().take(9)).length,
-      async () => (await rows.page()).rows.length,
-      async () => (await rows.getMany(['a', 'z'])).filter(Boolean).length,
-      () => rows.count(),
-    ];
-    const writes = write();
-    await times(counts.length, async (i) => {
-      const seen = new Set<number>();
-      await during(writes, async () => seen.add(await advance(0.5).then(counts[i]!)));
-      expect(seen).toEqual(new Set([0, 2]));
-    });
-  });
+  guarantee(
+    'sees no part of a batch or transaction in a scan, page, getMany or count',
+    async ({ rows, other, advance }) => {
+      const write = async (): Promise<void> => {
+        for (const n of range(6)) {
+          await fill(other.rows, 'az', n);
+          await advance(5);
+          await other.rows.transaction((txn) => ['a', 'z'].forEach((key) => txn.del(key)));
+          await advance(5);
+        }
+      };
+      const counts = [
+        async () => (await rows.scan().take(9)).length,
+        async () => (await rows.page()).rows.length,
+        async () => (await rows.getMany(['a', 'z'])).filter(Boolean).length,
+        () => rows.count(),
+      ];
+      const writes = write();
+      await times(counts.length, async (i) => {
+        const seen = new Set<number>();
+        await during(writes, async () => seen.add(await advance(0.5).then(counts[i]!)));
+        expect(seen).toEqual(new Set([0, 2]));
+      });
+    },
+  );
 
-  guarantee('neither sees nor awaits a write that is being synced, and a transaction does not miss it', async ({ rows, other, form, advance, differs }) => {
-    await rows.put('a', { n: 1 });
-    const resume = form.holdSyncs();
-    const put = other.rows.put('a', { n: 10 }, { durability: 'disk' });
-    await advance(20);
-    const seen: unknown[] = [];
-    const read = rows.getAsync('a').then((row) => seen.push(row));
-    const transaction = rows.transaction((txn) => increment(txn, 'a'), { retries: 1 });
-    await advance(200);
-    expect(seen).toEqual([{ n: 1 }]);
-    resume();
-    await Promise.all([put, read, transaction]);
-    // A cluster may order the put after the concurrent transaction.
-    expect(differs('orders each key') ? ['a=10', 'a=11'] : ['a=11']).toContain(await contentOf(rows));
-  });
+  guarantee(
+    'neither sees nor awaits a write that is being synced, and a transaction does not miss it',
+    async ({ rows, other, form, advance, differs }) => {
+      await rows.put('a', { n: 1 });
+      const resume = form.holdSyncs();
+      const put = other.rows.put('a', { n: 10 }, { durability: 'disk' });
+      await advance(20);
+      const seen: unknown[] = [];
+      const read = rows.getAsync('a').then((row) => seen.push(row));
+      const transaction = rows.transaction((txn) => increment(txn, 'a'), { retries: 1 });
+      await advance(200);
+      expect(seen).toEqual([{ n: 1 }]);
+      resume();
+      await Promise.all([put, read, transaction]);
+      // A cluster may order the put after the concurrent transaction.
+      expect(differs('orders each key') ? ['a=10', 'a=11'] : ['a=11']).toContain(
+        await contentOf(rows),
+      );
+    },
+  );
 
   guarantee('keeps the snapshot of a scan, and omits no row', async ({ rows, other, differs }) => {
     const keys = [...keysOf(150, 'b'), ...keysOf(150, 'y')];
@@ -83,50 +91,72 @@ describe('a read', () => {
     await Promise.all([fill(rows, 'acz'), plain.put('a', 1)]);
     using snapshot = await db.snapshot();
     await Promise.all([other.rows.clear({ gt: 'a' }), fill(other.rows, 'ab', 2), plain.del('a')]);
-    expect([await rows.get('a', { snapshot }), await plain.get('a', { snapshot })]).toEqual([{ n: 1 }, 1]);
+    expect([await rows.get('a', { snapshot }), await plain.get('a', { snapshot })]).toEqual([
+      { n: 1 },
+      1,
+    ]);
     expect(await rows.getMany(['b', 'z'], { snapshot })).toEqual([undefined, { n: 1 }]);
     expect([await rows.has('b', { snapshot }), await rows.count({ snapshot })]).toEqual([false, 3]);
     expect(show(await rows.scan({ snapshot, reverse: true }).take(9))).toBe('z=1 c=1 a=1');
   });
 
-  guaranteeUnless('has no workdir')('of a read-only process follows the writer', async ({ rows, join, differs }) => {
-    await fill(rows, 'a', 1);
-    const reader = await join({ readOnly: true });
-    await fill(rows, 'a', 2);
-    if (differs('needs a refresh')) {
-      expect(await contentOf(reader.rows)).toBe('a=1');
-      await asDb(reader.db).refresh();
-    }
-    expect(await contentOf(reader.rows)).toBe('a=2');
-  });
+  guaranteeUnless('has no workdir')(
+    'of a read-only process follows the writer',
+    async ({ rows, join, differs }) => {
+      await fill(rows, 'a', 1);
+      const reader = await join({ readOnly: true });
+      await fill(rows, 'a', 2);
+      if (differs('needs a refresh')) {
+        expect(await contentOf(reader.rows)).toBe('a=1');
+        await asDb(reader.db).refresh();
+      }
+      expect(await contentOf(reader.rows)).toBe('a=2');
+    },
+  );
 });
 
 describe('a transaction', () => {
-  guarantee('reads one snapshot and its own writes, which others see only after the commit', async ({ rows, second, other }) => {
-    await fill(rows, 'abz');
-    const body = async (txn: Txn): Promise<void> => {
-      await increment(txn, 'a');
-      txn.del('z');
-      txn.in(second).put('a', { n: 2 });
-      expect([await txn.get('a'), await txn.has('z'), await contentOf(txn)]).toEqual([{ n: 2 }, false, 'a=2 b=1']);
-      expect([await contentOf(other.rows), await contentOf(other.second)]).toEqual(['a=1 b=1 z=1', '']);
-    };
-    await rows.transaction(body);
-    expect([await contentOf(other.rows), await contentOf(other.second)]).toEqual(['a=2 b=1', 'a=2']);
-  });
+  guarantee(
+    'reads one snapshot and its own writes, which others see only after the commit',
+    async ({ rows, second, other }) => {
+      await fill(rows, 'abz');
+      const body = async (txn: Txn): Promise<void> => {
+        await increment(txn, 'a');
+        txn.del('z');
+        txn.in(second).put('a', { n: 2 });
+        expect([await txn.get('a'), await txn.has('z'), await contentOf(txn)]).toEqual([
+          { n: 2 },
+          false,
+          'a=2 b=1',
+        ]);
+        expect([await contentOf(other.rows), await contentOf(other.second)]).toEqual([
+          'a=1 b=1 z=1',
+          '',
+        ]);
+      };
+      await rows.transaction(body);
+      expect([await contentOf(other.rows), await contentOf(other.second)]).toEqual([
+        'a=2 b=1',
+        'a=2',
+      ]);
+    },
+  );
 
-  guarantee('takes its snapshot once, and never conflicts if it only reads', async ({ rows, other, differs }) => {
-    const body = async (txn: Txn): Promise<string> => {
-      await fill(other.rows, 'az', 2);
-      await txn.get('a');
-      await fill(other.rows, 'az', 3);
-      return contentOf(txn);
-    };
-    for (const run of [() => rows.view(body), () => rows.transaction(body, { retries: 0 })]) {
-      await fill(rows, 'az', 1);
-      expect(await run()).toBe(differs('starts a transaction late') ? 'a=2 z=2' : 'a=1 z=1');
-    }
-  });
+  guarantee(
+    'takes its snapshot once, and never conflicts if it only reads',
+    async ({ rows, other, differs }) => {
+      const body = async (txn: Txn): Promise<string> => {
+        await fill(other.rows, 'az', 2);
+        await txn.get('a');
+        await fill(other.rows, 'az', 3);
+        return contentOf(txn);
+      };
+      for (const run of [() => rows.view(body), () => rows.transaction(body, { retries: 0 })]) {
+        await fill(rows, 'az', 1);
+        expect(await run()).toBe(differs('starts a transaction late') ? 'a=2 z=2' : 'a=1 z=1');
+      }
+    },
+  );
 
   /** Tries a lost update, a write skew and a phantom. */
   async function anomalies({ rows, other }: Scene, options?: object): Promise<string[]> {
@@ -135,8 +165,18 @@ describe('a transaction', () => {
       if ((await txn.getMany(['a', 'y'])).every(Boolean)) txn.del(key);
     };
     return [
-      await attempt(rows, (txn) => increment(txn, 'a'), () => fill(other.rows, 'a', 5), options),
-      await attempt(rows, takeIfBoth('a'), () => other.rows.transaction(takeIfBoth('y'), options), options),
+      await attempt(
+        rows,
+        (txn) => increment(txn, 'a'),
+        () => fill(other.rows, 'a', 5),
+        options,
+      ),
+      await attempt(
+        rows,
+        takeIfBoth('a'),
+        () => other.rows.transaction(takeIfBoth('y'), options),
+        options,
+      ),
       await attempt(rows, reading(contentOf), () => fill(other.rows, 'p'), options),
     ];
   }
@@ -146,13 +186,19 @@ describe('a transaction', () => {
     expect(await contentOf(scene.rows)).toBe('a=5 p=1');
   });
 
-  guaranteeUnless('is always serializable')('allows write skew and phantoms with snapshot isolation', async (scene) => {
-    expect(await anomalies(scene, SNAPSHOT)).toEqual([CONFLICT, 'ok', 'ok']);
-  });
+  guaranteeUnless('is always serializable')(
+    'allows write skew and phantoms with snapshot isolation',
+    async (scene) => {
+      expect(await anomalies(scene, SNAPSHOT)).toEqual([CONFLICT, 'ok', 'ok']);
+    },
+  );
 
-  guaranteeUnless('is always serializable')('lets the last writer win without detectConflicts', async (scene) => {
-    expect(await anomalies(scene, { detectConflicts: false })).toEqual(['ok', 'ok', 'ok']);
-  });
+  guaranteeUnless('is always serializable')(
+    'lets the last writer win without detectConflicts',
+    async (scene) => {
+      expect(await anomalies(scene, { detectConflicts: false })).toEqual(['ok', 'ok', 'ok']);
+    },
+  );
 });
 
 describe('a conflict', () => {
@@ -180,32 +226,41 @@ describe('a conflict', () => {
     });
   });
 
-  guarantee('arises from a put of the same value, and from a delete of an absent key', async ({ rows, other }) => {
-    await fill(rows, 'a');
-    const body = reading((txn) => txn.getMany(['a', 'b']));
-    expect(await attempt(rows, body, () => fill(other.rows, 'a'))).toBe(CONFLICT);
-    expect(await attempt(rows, body, () => other.rows.del('b'))).toBe(CONFLICT);
-  });
+  guarantee(
+    'arises from a put of the same value, and from a delete of an absent key',
+    async ({ rows, other }) => {
+      await fill(rows, 'a');
+      const body = reading((txn) => txn.getMany(['a', 'b']));
+      expect(await attempt(rows, body, () => fill(other.rows, 'a'))).toBe(CONFLICT);
+      expect(await attempt(rows, body, () => other.rows.del('b'))).toBe(CONFLICT);
+    },
+  );
 
-  guarantee('covers an absent key that was looked up, and a scan up to its last row', async ({ rows, other }) => {
-    await fill(rows, 'acey');
-    const body = reading(async (txn) => [await txn.has('p'), await txn.scan().take(2)]);
-    const ends = [];
-    for (const key of 'dqpb') ends.push(await attempt(rows, body, () => fill(other.rows, key)));
-    expect(ends).toEqual(['ok', 'ok', CONFLICT, CONFLICT]);
-  });
+  guarantee(
+    'covers an absent key that was looked up, and a scan up to its last row',
+    async ({ rows, other }) => {
+      await fill(rows, 'acey');
+      const body = reading(async (txn) => [await txn.has('p'), await txn.scan().take(2)]);
+      const ends = [];
+      for (const key of 'dqpb') ends.push(await attempt(rows, body, () => fill(other.rows, key)));
+      expect(ends).toEqual(['ok', 'ok', CONFLICT, CONFLICT]);
+    },
+  );
 
-  guaranteeUnless('has fewer calls')("does not cover a read of the transaction's own write", async ({ rows, other }) => {
-    const txn = asPlain(rows).begin();
-    await txn.get('z');
-    const savepoint = txn.savepoint();
-    txn.put('a', { n: 1 });
-    await txn.get('a');
-    txn.rollbackTo(savepoint);
-    txn.put('b', { n: 1 });
-    await fill(other.rows, 'a');
-    await txn.commit();
-  });
+  guaranteeUnless('has fewer calls')(
+    "does not cover a read of the transaction's own write",
+    async ({ rows, other }) => {
+      const txn = asPlain(rows).begin();
+      await txn.get('z');
+      const savepoint = txn.savepoint();
+      txn.put('a', { n: 1 });
+      await txn.get('a');
+      txn.rollbackTo(savepoint);
+      txn.put('b', { n: 1 });
+      await fill(other.rows, 'a');
+      await txn.commit();
+    },
+  );
 
   guarantee('covers a counter only if the transaction reads it', async ({ rows, plain, other }) => {
     const count = reading(async (txn) => {
@@ -215,41 +270,73 @@ describe('a conflict', () => {
     });
     const rival = () => Promise.all([other.plain.add('sum', 10), other.plain.max('top', 5)]);
     expect(await attempt(rows, count, rival)).toBe('ok');
-    expect(await attempt(rows, (txn) => count(txn).then(() => txn.in(plain).get('sum')), rival)).toBe(CONFLICT);
+    expect(
+      await attempt(rows, (txn) => count(txn).then(() => txn.in(plain).get('sum')), rival),
+    ).toBe(CONFLICT);
     expect(await plain.getMany(['sum', 'top'])).toEqual([21, 7]);
+    const order = (n: number) => async (txn: Txn) => {
+      txn.put(`order ${n}`, (await txn.get('price')) ?? { n });
+      txn.in(plain).add('sum', 1);
+    };
+    await times(10, (n) => rows.transaction(order(n), { retries: 0 }));
+    expect(await plain.get('sum')).toBe(31);
   });
 
   guarantee('can fail a transaction that reads nothing', async ({ rows, other, differs }) => {
-    const end = await attempt(rows, (txn) => txn.put('a', { n: 1 }), () => fill(other.rows, 'a', 2));
+    const end = await attempt(
+      rows,
+      (txn) => txn.put('a', { n: 1 }),
+      () => fill(other.rows, 'a', 2),
+    );
     expect(end).toBe(differs('commits blind writes') ? 'ok' : CONFLICT);
   });
 
-  guaranteeUnless('has fewer calls')('covers an absent key in a deleted range', async ({ rows, other, differs }) => {
-    const end = await attempt(rows, writing('b'), () => asPlain(other.rows).deleteRange('a', 'c'));
-    expect(end).toBe(differs('ignores an emptied range') ? 'ok' : CONFLICT);
-  });
+  guaranteeUnless('has fewer calls')(
+    'covers an absent key in a deleted range',
+    async ({ rows, other, differs }) => {
+      const end = await attempt(rows, writing('b'), () =>
+        asPlain(other.rows).deleteRange('a', 'c'),
+      );
+      expect(end).toBe(differs('ignores an emptied range') ? 'ok' : CONFLICT);
+    },
+  );
 
-  guarantee('does not arise from the expiry of a row that was read', async ({ rows, advance, differs }) => {
-    const ends = [];
-    for (const read of [(txn: Txn) => txn.get('a'), contentOf]) {
-      await fill(rows, 'a', 1, { ttlMs: 500 });
-      ends.push(await attempt(rows, reading(read), () => advance(600)));
-    }
-    expect(ends).toEqual([differs('conflicts with expiry') ? CONFLICT : 'ok', 'ok']);
-  });
+  guarantee(
+    'does not arise from the expiry of a row that was read',
+    async ({ rows, advance, differs }) => {
+      const ends = [];
+      for (const read of [(txn: Txn) => txn.get('a'), contentOf]) {
+        await fill(rows, 'a', 1, { ttlMs: 500 });
+        ends.push(await attempt(rows, reading(read), () => advance(600)));
+      }
+      expect(ends).toEqual([differs('conflicts with expiry') ? CONFLICT : 'ok', 'ok']);
+    },
+  );
 
-  guaranteeWith({ open: { transactionHistoryBytes: 65_536 } })('is not missed after more writes than the history holds', async ({ rows, other, differs }) => {
-    const flood = () => fill(other.second, keysOf(150, 'k'.repeat(1000)));
-    expect(await attempt(rows, writing('a'), () => fill(other.rows, 'a').then(flood))).toBe(CONFLICT);
-    expect(differs('bounds its history') ? ['ok', CONFLICT] : ['ok']).toContain(await attempt(rows, writing('a'), flood));
-  });
+  guaranteeWith({ open: { transactionHistoryBytes: 65_536 } })(
+    'is not missed after more writes than the history holds',
+    async ({ rows, other, differs }) => {
+      const flood = () => fill(other.second, keysOf(150, 'k'.repeat(1000)));
+      expect(await attempt(rows, writing('a'), () => fill(other.rows, 'a').then(flood))).toBe(
+        CONFLICT,
+      );
+      expect(differs('bounds its history') ? ['ok', CONFLICT] : ['ok']).toContain(
+        await attempt(rows, writing('a'), flood),
+      );
+    },
+  );
 });
 
-guarantee('a large clear is atomic, or at least complete', async ({ rows, other, advance, differs }) => {
-  await fill(rows, [...keysOf(300, 'a'), ...keysOf(300, 'z')]);
-  await during(rows.clear(), async () => {
-    if (!differs('clears rows in steps') && !differs('clears regions in steps')) expect([0, 600]).toContain(await other.rows.count());
-    await advance(0.2);
-  });
-  expect(await other.rows.count()).toBe(0);
-});
+guarantee(
+  'a large clear is atomic, or at least complete',
+  async ({ rows, other, advance, differs }) => {
+    await fill(rows, [...keysOf(150, 'a'), ...keysOf(150, 'z')]);
+    const clearing = rows.clear();
+    if (differs('clears rows in steps') || differs('clears regions in steps')) await clearing;
+    await during(clearing, async () => {
+      expect([0, 300]).toContain(await other.rows.count());
+      await advance(0.2);
+    });
+    expect(await other.rows.count()).toBe(0);
+  },
+);

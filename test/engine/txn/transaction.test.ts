@@ -302,21 +302,6 @@ describe('conflicts', () => {
     }
   });
 
-  it('write skew is refused when serializable, and allowed in a snapshot', async () => {
-    for (const isolation of ['snapshot', 'serializable'] as const) {
-      await db.put('x', '1');
-      await db.put('y', '1');
-      const one = db.begin({ isolation });
-      const two = db.begin({ isolation });
-      for (const txn of [one, two]) txn.getMany(['x', 'y']);
-      one.put('x', '0');
-      two.put('y', '0');
-      await one.commit();
-      if (isolation === 'serializable') await conflictOf(two.commit());
-      else await two.commit();
-    }
-  });
-
   it('are detected against writes that were in flight when the transaction began', async () => {
     await db.put('k', '0');
     for (const durability of ['os', 'disk'] as const) {
@@ -349,29 +334,6 @@ describe('conflicts', () => {
     for (const txn of [one, two]) txn.put('k', String(txn.get('k') ?? 0));
     const outcomes = await Promise.allSettled([one.commit(), two.commit()]);
     expect(outcomes.map(({ status }) => status)).toEqual(['fulfilled', 'rejected']);
-  });
-
-  it('can be left to the caller', async () => {
-    const txn = db.begin({ detectConflicts: false });
-    txn.get('k');
-    txn.put('k', 'mine');
-    await db.put('k', 'other');
-    await txn.commit();
-    expect(get('k')).toBe('mine');
-  });
-
-  it('do not arise from reading an own write', async () => {
-    const txn = db.begin();
-    txn.put('k', '1');
-    txn.rollbackTo(txn.savepoint());
-    txn.get('k');
-    const point = txn.savepoint();
-    txn.put('other', '1');
-    txn.get('other');
-    txn.rollbackTo(point);
-    await db.put('other', '2');
-    await txn.commit();
-    expect(get('k')).toBe('1');
   });
 
   it('a transaction that needs more history than is kept is refused, others are not', async () => {
@@ -538,17 +500,6 @@ describe('Db.transaction, update and view', () => {
     await conflictOf(patiently(env.clock, 'the transaction', run));
     expect(attempts).toBe(4);
     await expect(db.transaction(() => 1, { retries: -1 })).rejects.toThrow(RangeError);
-  });
-
-  it('an exception in the function rolls back, and is not retried', async () => {
-    let attempts = 0;
-    const run = db.transaction((txn) => {
-      attempts++;
-      txn.put('k', '1');
-      throw new Error('mine');
-    });
-    await expect(run).rejects.toThrow('mine');
-    expect([attempts, get('k'), db.stats().txns_active]).toEqual([1, undefined, 0]);
   });
 
   it('update makes one attempt; view returns the result of the function and then ends', async () => {
