@@ -1,7 +1,25 @@
 /** The promises on contention in the guides to transactions, several processes, indexes, overload and locks. All times are simulated. */
 import { describe, expect } from 'vitest';
 import { Prng } from '../../../src/base/prng.js';
-import { asPlain, CONFLICT, contentOf, during, endOf, fill, guarantee, guaranteeUnless, increment, interceptStores, isWrite, keysOf, type Program, range, type Scene, times, type Txn } from './guarantee.js';
+import {
+  asPlain,
+  CONFLICT,
+  contentOf,
+  during,
+  endOf,
+  fill,
+  guarantee,
+  guaranteeUnless,
+  increment,
+  interceptStores,
+  isWrite,
+  keysOf,
+  type Program,
+  range,
+  type Scene,
+  times,
+  type Txn,
+} from './guarantee.js';
 
 const never = (): Promise<never> => new Promise(() => undefined);
 /** Spreads calls over the two programs. */

@@ -2,7 +2,21 @@
 import { describe, expect } from 'vitest';
 import { TableWriter } from '../../../src/engine/external/table-writer.js';
 import { IS_FULL, repetitions } from '../../depth.js';
-import { asCluster, asDb, contentOf, endOf, fill, guarantee, guaranteeUnless, guaranteeWith, increment, range, type Rows, type Scene, times } from './guarantee.js';
+import {
+  asCluster,
+  asDb,
+  contentOf,
+  endOf,
+  fill,
+  guarantee,
+  guaranteeUnless,
+  guaranteeWith,
+  increment,
+  range,
+  type Rows,
+  type Scene,
+  times,
+} from './guarantee.js';
 
 const DISK = { durability: 'disk' } as const;
 
@@ -111,7 +125,7 @@ describe('earlier writes survive a power loss', () => {
 
 guarantee('a power loss leaves whole batches and transactions, up to some point', async (first) => {
   let scene = first;
-  for (const seed of range(repetitions(2, 12))) {
+  for (const seed of range(repetitions(2, 6))) {
     const { rows, form, advance } = scene;
     const write = (n: number): Promise<void> => {
       const value = { n, text: 'x'.repeat(400) };

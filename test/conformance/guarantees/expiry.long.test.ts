@@ -3,7 +3,21 @@ import { describe, expect, onTestFinished } from 'vitest';
 import { MachineClock } from '../../../src/sim/world/machine-clock.js';
 import { wrapMethod } from '../../patch.js';
 import { BEFORE_STALL_MS, STALL_MS } from '../forms.js';
-import { asDb, attempt, CONFLICT, contentOf, endOf, fill, guarantee, guaranteeWith, type Rows, show, times, type Txn, watchFromNow } from './guarantee.js';
+import {
+  asDb,
+  attempt,
+  CONFLICT,
+  contentOf,
+  endOf,
+  fill,
+  guarantee,
+  guaranteeWith,
+  type Rows,
+  show,
+  times,
+  type Txn,
+  watchFromNow,
+} from './guarantee.js';
 
 const HOUR_MS = 3_600_000;
 const SHORT = { ttlMs: 500 };

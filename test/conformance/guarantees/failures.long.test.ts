@@ -2,7 +2,23 @@
 import { describe, expect } from 'vitest';
 import { inDoubt, refusal } from '../../client/intercept.js';
 import { rejectionOf } from '../../outcomes.js';
-import { asCluster, asDb, CONFLICT, contentOf, endOf, fill, guarantee, guaranteeUnless, guaranteeWith, increment, interceptStores, isWrite, keysOf, range, type Scene } from './guarantee.js';
+import {
+  asCluster,
+  asDb,
+  CONFLICT,
+  contentOf,
+  endOf,
+  fill,
+  guarantee,
+  guaranteeUnless,
+  guaranteeWith,
+  increment,
+  interceptStores,
+  isWrite,
+  keysOf,
+  range,
+  type Scene,
+} from './guarantee.js';
 
 const DISK = { durability: 'disk' } as const;
 const LARGE = { n: 1, text: 'x'.repeat(20_000) };

@@ -12,7 +12,7 @@ import { PD_REGION } from '../../../src/rpc/pd-region.js';
 import { intercept } from '../../client/intercept.js';
 import { IS_FULL } from '../../depth.js';
 import {
-  type ClusterForm,
+  ClusterForm,
   ENCODINGS,
   type Form,
   type FormOptions,
@@ -147,7 +147,8 @@ export const guaranteeUnless = (...unless: Difference[]): typeof guarantee =>
 
 // These casts serve the tests that a difference restricts to some combinations.
 export const asPlain = (rows: Rows) => rows as unknown as DatabaseCollection<string, Row>;
-export const asCluster = (form: Form) => form as ClusterForm;
+export const asCluster = (form: Form): ClusterForm =>
+  form instanceof ClusterForm ? form : expect.fail('the test needs a cluster');
 export const asDb = (db: Database) => db as Db;
 
 export const range = (length: number): number[] => Array.from({ length }, (_, i) => i);
@@ -193,7 +194,10 @@ export async function watchFromNow(
 export const endOf = (call: Promise<unknown>): Promise<string> =>
   call.then(
     () => 'ok',
-    (error: NokvError) => `${error.code ?? error.message} ${error.outcome}`,
+    (error: unknown) => {
+      const { code, message, outcome } = error as Partial<NokvError>;
+      return `${code ?? message} ${outcome}`;
+    },
   );
 export const CONFLICT = 'NOKV_CONFLICT none';
 

@@ -1,6 +1,25 @@
 /** The section "Isolation" of docs/reference/guarantees.md. */
 import { describe, expect } from 'vitest';
-import { asDb, asPlain, attempt, CONFLICT, contentOf, during, fill, guarantee, guaranteeUnless, guaranteeWith, increment, keysOf, range, type Rows, type Scene, show, times, type Txn } from './guarantee.js';
+import {
+  asDb,
+  asPlain,
+  attempt,
+  CONFLICT,
+  contentOf,
+  during,
+  fill,
+  guarantee,
+  guaranteeUnless,
+  guaranteeWith,
+  increment,
+  keysOf,
+  range,
+  type Rows,
+  type Scene,
+  show,
+  times,
+  type Txn,
+} from './guarantee.js';
 
 const SNAPSHOT = { isolation: 'snapshot' } as const;
 
@@ -48,7 +67,7 @@ describe('a read', () => {
       const writes = write();
       await times(counts.length, async (i) => {
         const seen = new Set<number>();
-        await during(writes, async () => seen.add(await advance(0.5).then(counts[i]!)));
+        await during(writes, async () => seen.add(await advance(0.5).then(() => counts[i]!())));
         expect(seen).toEqual(new Set([0, 2]));
       });
     },
@@ -108,7 +127,7 @@ describe('a read', () => {
       await fill(rows, 'a', 2);
       if (differs('needs a refresh')) {
         expect(await contentOf(reader.rows)).toBe('a=1');
-        await asDb(reader.db).refresh();
+        asDb(reader.db).refresh();
       }
       expect(await contentOf(reader.rows)).toBe('a=2');
     },

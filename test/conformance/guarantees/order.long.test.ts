@@ -3,7 +3,28 @@ import { describe, expect } from 'vitest';
 import { Prng } from '../../../src/base/prng.js';
 import { repetitions } from '../../depth.js';
 import { storedKey } from '../forms.js';
-import { asCluster, asDb, asPlain, CONFLICT, contentOf, during, endOf, fill, guarantee, guaranteeUnless, guaranteeWith, increment, keysOf, range, type Row, type Rows, type Scene, show, times, watchFromNow } from './guarantee.js';
+import {
+  asCluster,
+  asDb,
+  asPlain,
+  CONFLICT,
+  contentOf,
+  during,
+  endOf,
+  fill,
+  guarantee,
+  guaranteeUnless,
+  guaranteeWith,
+  increment,
+  keysOf,
+  range,
+  type Row,
+  type Rows,
+  type Scene,
+  show,
+  times,
+  watchFromNow,
+} from './guarantee.js';
 
 const DISK = { durability: 'disk' } as const;
 /** A defined collection needs many steps to clear this number of rows. */
