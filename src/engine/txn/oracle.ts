@@ -226,6 +226,9 @@ export class Oracle implements TransactionHost {
       // The owner has combined the conflict of an attempt without a reservation with the reservation for its retry.
       if (reservation !== undefined && writer.holds(reservation))
         this.#reserved.set(reservation, writer);
+      // A slow function also retries without a reservation, so it waits in the lines of this process.
+      if (ticket !== undefined && reservation?.isQuick === false)
+        wantContendedKeys(ticket, this.#recent, snapshot.seq, transaction);
       throw conflict;
     }
   }
@@ -241,9 +244,12 @@ export class Oracle implements TransactionHost {
     return queue.isRemote ? undefined : queue.untilVisible();
   }
 
-  /** True if the reservation has been requested or granted, and not released. */
-  isReserved(reservation: Reservation): boolean {
-    return this.#reserved.has(reservation);
+  /**
+   * True if even the first retry takes the reservation. A quick function of a member does, because only a reservation puts it in line with
+   * the transactions of other members. @throws like `emptyCalls`
+   */
+  reservesEarly(reservation: Reservation): boolean {
+    return reservation.isQuick && this.#host.writer('transaction').isRemote;
   }
 
   /**

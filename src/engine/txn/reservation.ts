@@ -88,9 +88,14 @@ export class Reservation implements ReservedKeys {
     return Math.min(leaseMsFor(this.#longestMs), LEASE_MS_MAX);
   }
 
-  /** True during the commit of a first attempt that was so short that a reservation for its retry would hardly stall other writes. */
+  /** True if the function is so short that a reservation for its retry would hardly stall other writes. */
+  get isQuick(): boolean {
+    return this.#longestMs <= GRACE_MS;
+  }
+
+  /** True during the commit of a first attempt that was quick. */
   get isFirstAndQuick(): boolean {
-    return this.#keys === undefined && this.#longestMs <= GRACE_MS;
+    return this.#keys === undefined && this.isQuick;
   }
 
   /** What the failed attempts have read and written. The keys are encoded keys as latin-1 strings. */

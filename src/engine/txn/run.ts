@@ -80,7 +80,8 @@ export async function runTransaction<T>(
       // A reservation can stall other writes, so the first retry relies on its turn alone. A function that has outlasted a lease
       // probably awaits a write that its own reservation stalls, and would do so again. The last attempt has nothing else to try.
       const isDue = retry === plan.retries || (retry > 1 && !reservation.hasOverrun);
-      const reserves = (isDue && !reservation.isTooSlow) || oracle.isReserved(reservation);
+      const reserves =
+        (isDue && !reservation.isTooSlow) || (retry === 1 && oracle.reservesEarly(reservation));
       reservation.isLast = retry === plan.retries;
       // The last attempt never reserves all keys, because it would fail if its function awaits a write of any key.
       reservation.coversAll = retry < plan.retries && reservation.losses >= LOSSES_MAX;

@@ -59,6 +59,11 @@ export class WaitLines {
     return ++this.#lastAge;
   }
 
+  /** True if the key has a holder or a waiter. */
+  has(key: string): boolean {
+    return this.#lines.has(key);
+  }
+
   isHeld(key: string): boolean {
     return this.#lines.get(key)?.holder !== undefined;
   }

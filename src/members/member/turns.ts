@@ -8,6 +8,7 @@
 import type { Env } from '../../base/env.js';
 import { GRACE_MS, type Reservation } from '../../engine/txn/reservation.js';
 import { KIND_RELEASE } from '../protocol.js';
+import { Places } from './places.js';
 import type { Requests } from './requests.js';
 
 interface Turn {
@@ -18,6 +19,7 @@ interface Turn {
 }
 
 export class Turns {
+  readonly places: Places;
   readonly #env: Env;
   readonly #requests: Requests;
   readonly #held = new Map<object, Turn>();
@@ -25,6 +27,7 @@ export class Turns {
   constructor(env: Env, requests: Requests) {
     this.#env = env;
     this.#requests = requests;
+    this.places = new Places(env.clock, requests);
   }
 
   has(reservation: Reservation): boolean {
@@ -33,13 +36,16 @@ export class Turns {
 
   add(reservation: Reservation, id: number): void {
     this.#held.set(reservation, { id, isBlocking: false, hasYielded: false });
+    this.places.startLease(reservation);
   }
 
-  /** Forgets a turn that a commit ends. Returns its id, or 0 if the reservation has none. */
+  /** Forgets a turn that a commit ends, and frees its place. Returns its id, or 0 if the reservation has none. */
   take(reservation: Reservation | undefined): number {
-    const turn = reservation && this.#held.get(reservation);
+    if (reservation === undefined) return 0;
+    this.places.leave(reservation);
+    const turn = this.#held.get(reservation);
     if (turn === undefined) return 0;
-    this.#held.delete(reservation as Reservation);
+    this.#held.delete(reservation);
     return turn.hasYielded ? 0 : turn.id;
   }
 
@@ -72,8 +78,10 @@ export class Turns {
       if (!isCurrent() || turn.hasYielded) return;
       turn.hasYielded =
         turn.isBlocking && reservation.yieldsToOwnWrite(clock.monotonicMs() - sinceMs);
-      if (turn.hasYielded) this.sendRelease(turn.id);
-      else timer = clock.setTimer(GRACE_MS, check);
+      if (turn.hasYielded) {
+        this.sendRelease(turn.id);
+        this.places.leave(reservation);
+      } else timer = clock.setTimer(GRACE_MS, check);
     };
     let timer = clock.setTimer(GRACE_MS, check);
     const isWithheld = (): boolean =>

@@ -1,0 +1,170 @@
+import { describe, expect, onTestFinished, test, vi } from 'vitest';
+import type { Db } from '../../src/api/db.js';
+import { leaseMsFor } from '../../src/engine/txn/wait-lines.js';
+import { Places } from '../../src/members/member/places.js';
+import { Turn } from '../../src/members/owner/turns.js';
+import { SILENCE_MS_MAX } from '../../src/members/protocol.js';
+import { LocalMachine } from './local-machine.js';
+
+const ENCODINGS = { keyEncoding: 'utf8', valueEncoding: 'json' } as const;
+const LEASE_MS = leaseMsFor(0);
+/** More transactions than the window of a member has requests. */
+const MANY = 300;
+
+interface Rows {
+  get(key: string): { n: number } | undefined;
+  put(key: string, value: { n: number }): unknown;
+}
+
+interface Counters extends Rows {
+  transaction(fn: (txn: Rows) => unknown, options?: { retries: number }): Promise<unknown>;
+}
+
+const times = <T>(length: number, make: (i: number) => T): T[] =>
+  Array.from({ length }, (_, i) => make(i));
+
+function increment(
+  rows: Counters,
+  key: string,
+  meanwhile?: (txn: Rows) => unknown,
+  retries = 10,
+): Promise<unknown> {
+  return rows.transaction(
+    async (txn) => {
+      const n = txn.get(key)?.n ?? 0;
+      await meanwhile?.(txn);
+      txn.put(key, { n: n + 1 });
+    },
+    { retries },
+  );
+}
+
+async function countersOf(db: Db, kind: string): Promise<Counters> {
+  if (kind === 'plain') return db.collection<string, { n: number }>('counters', ENCODINGS);
+  const rows = await db.define<string, { n: number }>('counters', ENCODINGS);
+  await rows.index('n', { fields: ['n'] });
+  return rows;
+}
+
+async function twoMembers(kind = 'plain') {
+  const machine = new LocalMachine();
+  const open = async () => {
+    const member = await machine.open();
+    return Object.assign(member, { rows: await machine.settled(countersOf(member.db, kind)) });
+  };
+  const msOf = async (work: Promise<unknown>, stepMs = 50): Promise<number> => {
+    const sinceMs = machine.clock.monotonicMs();
+    await machine.settled(work, stepMs);
+    return machine.clock.monotonicMs() - sinceMs;
+  };
+  onTestFinished(() => void vi.restoreAllMocks());
+  return { machine, msOf, host: await open(), guest: await open() };
+}
+
+/** Starts transactions on the key "hot" in the guest, which stops receiving during the first retry. */
+async function withStoppedGuest(kind?: string) {
+  const all = await twoMembers(kind);
+  const { rows, end } = all.guest;
+  let attempts = 0;
+  const waiting = times(20, () =>
+    increment(rows, 'hot', () => (end!.isDeaf ||= ++attempts === 21)),
+  );
+  await all.machine.quiet();
+  expect(end!.isDeaf).toBe(true);
+  return { waiting, ...all };
+}
+
+/** Runs transactions that each read all of `keys` rows, and write one of the last twelve. */
+async function shareQuota(kind: string, keys: number, retries: number): Promise<void> {
+  const { machine, host, guest } = await twoMembers(kind);
+  const sum = (txn: Rows): number =>
+    times(keys, (i) => txn.get(`k${i}`)?.n ?? 0).reduce((a, b) => a + b);
+  const calls = times(24, (i) =>
+    increment((i < 12 ? host : guest).rows, `k${keys - 1 - (i % 12)}`, sum, retries),
+  );
+  await machine.settled(Promise.all(calls), 1);
+  expect(sum(host.rows)).toBe(24);
+}
+
+describe.each(['plain', 'defined'])('transactions of a %s collection', (kind) => {
+  test('wait for one lease of a stopped member, however many of its transactions are in line', async () => {
+    const { machine, msOf, host, guest, waiting } = await withStoppedGuest(kind);
+    const three = async (): Promise<void> => {
+      for (let i = 0; i < 3; i++) await increment(host.rows, 'hot');
+    };
+    expect(await msOf(three())).toBeLessThan(2 * LEASE_MS);
+    guest.end!.isDeaf = false;
+    guest.end!.deliverSoon();
+    await machine.settled(Promise.all(waiting));
+    expect(host.rows.get('hot')).toEqual({ n: 23 });
+  });
+
+  test('keep their places through a takeover', async () => {
+    const { machine, host, guest, waiting } = await withStoppedGuest(kind);
+    await machine.settled(host.db.close());
+    guest.end!.destroy();
+    await machine.settled(Promise.all(waiting));
+    expect(guest.rows.get('hot')).toEqual({ n: 20 });
+  });
+
+  test('need one retry if each reads what the others write', () => shareQuota(kind, 110, 1));
+});
+
+test('transactions need two retries if the owner grants turns beside their rivals, as 0.7.0 does', async () => {
+  vi.spyOn(Turn.prototype, 'dependsOn').mockReturnValue(false);
+  await shareQuota('plain', 12, 2);
+});
+
+test('a transaction waits for one lease of a stopped member that has many places, as in 0.7.0', async () => {
+  vi.spyOn(Places.prototype, 'tryTake').mockReturnValue(true);
+  const { msOf, host } = await withStoppedGuest();
+  expect(await msOf(increment(host.rows, 'hot'))).toBeLessThan(2 * LEASE_MS);
+});
+
+test.each([1, MANY])(
+  'transactions that wait for %i keys do not hold back the writes of their member',
+  async (keys) => {
+    const { machine, host, guest } = await twoMembers();
+    let resume!: () => void;
+    const paused = new Promise<void>((resolve) => (resume = resolve));
+    let attempts = 0;
+    const holders = times(2 * keys, (i) =>
+      increment(host.rows, `k${i % keys}`, () => ++attempts > 2 * keys && paused),
+    );
+    await machine.quiet();
+    const waiting = times(MANY, (i) => increment(guest.rows, `k${i % keys}`));
+    await machine.quiet();
+    const put = guest.db.put('unrelated', '');
+    await machine.quiet();
+    expect(host.db.has('unrelated')).toBe(true);
+    resume();
+    await Promise.all([put, ...holders, ...waiting]);
+  },
+);
+
+test('a function that hangs loses its place in its member', async () => {
+  const { msOf, guest } = await twoMembers();
+  let attempts = 0;
+  const calls = times(3, () =>
+    increment(guest.rows, 'hot', () => ++attempts === 4 && new Promise(() => undefined)),
+  );
+  expect(await msOf(Promise.race(calls.slice(1)))).toBeLessThan(2 * LEASE_MS);
+});
+
+test('functions that are too slow for a reservation take turns in their member', async () => {
+  const { machine, guest } = await twoMembers();
+  await machine.settled(
+    Promise.all(times(5, () => increment(guest.rows, 'hot', () => machine.clock.sleep(6000), 2))),
+    500,
+  );
+  expect(guest.rows.get('hot')).toEqual({ n: 5 });
+});
+
+test('the waiting transactions time out together when the owner is silent, and leave their line', async () => {
+  const { machine, msOf, guest, waiting } = await withStoppedGuest();
+  expect(await msOf(Promise.allSettled(waiting), 100)).toBeLessThan(1.5 * SILENCE_MS_MAX);
+  await expect(waiting.at(-1)).rejects.toMatchObject({ code: 'NOKV_TIMEOUT', outcome: 'none' });
+  guest.end!.destroy();
+  await machine.settled(Promise.all(times(3, () => increment(guest.rows, 'hot'))));
+  expect(guest.rows.get('hot')).toEqual({ n: 5 });
+});
