@@ -1,4 +1,5 @@
 import { describe, expect, onTestFinished, test, vi } from 'vitest';
+import type { DefinedCollection } from '../../src/api/database.js';
 import type { Db } from '../../src/api/db.js';
 import { leaseMsFor } from '../../src/engine/txn/wait-lines.js';
 import { Places } from '../../src/members/member/places.js';
@@ -40,8 +41,12 @@ function increment(
 }
 
 async function countersOf(db: Db, kind: string): Promise<Counters> {
-  if (kind === 'plain') return db.collection<string, { n: number }>('counters', ENCODINGS);
-  const rows = await db.define<string, { n: number }>('counters', ENCODINGS);
+  if (kind === 'plain') return db.collection('counters', ENCODINGS) as unknown as Counters;
+  const rows = (await db.define('counters', ENCODINGS)) as DefinedCollection<
+    string,
+    { n: number },
+    'sync'
+  >;
   await rows.index('n', { fields: ['n'] });
   return rows;
 }

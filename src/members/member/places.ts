@@ -11,7 +11,7 @@ import { Fifo } from '../../base/fifo.js';
 import { runSoon } from '../../base/time/microtask.js';
 import { mergeSpans } from '../../engine/encoded-ranges.js';
 import type { Reservation } from '../../engine/txn/reservation.js';
-import { type Turn as Place, WaitLines } from '../../engine/txn/wait-lines.js';
+import { CONTENDED_KEYS_MAX, type Turn as Place, WaitLines } from '../../engine/txn/wait-lines.js';
 import type { KeySets } from '../operations.js';
 import { linesOf } from '../turn-lines.js';
 import { type Request, type Requests, WINDOW_BYTES, WINDOW_REQUESTS } from './requests.js';
@@ -29,6 +29,8 @@ export class Places {
   readonly #held = new Map<Reservation, Place>();
   /** The requests that have got their lines, and wait for room in the window. */
   readonly #unsent = new Fifo<Request>();
+  /** The only place of the member. It joins its lines only when a second place appears, which saves that work in most commits. */
+  #lone: Place | undefined = undefined;
   #inFlight = 0;
   #bytesInFlight = 0;
 
@@ -40,16 +42,20 @@ export class Places {
   /** Takes the lines of a commit if they are free. Returns true if the commit may then request a turn for its retry. */
   tryTake(reservation: Reservation, sets: KeySets<string>, valueBytes: number): boolean {
     if (this.#held.size >= COMMITS_MAX) return false;
-    const ranges = mergeSpans([...sets.deleted, ...sets.scanned]);
+    const { written, read, deleted, scanned } = sets;
+    const ranges = deleted.length === 0 ? scanned : mergeSpans([...deleted, ...scanned]);
     let bytes = valueBytes;
-    for (const key of sets.written) bytes += key.length;
-    for (const key of sets.read) bytes += key.length;
+    for (const key of written) bytes += key.length;
+    for (const key of read) bytes += key.length;
     for (const { lower, upper } of ranges) bytes += lower.length + upper.length;
     if (bytes > COMMIT_BYTES_MAX) return false;
-    const keys = linesOf(sets.written, ranges, false);
-    if (keys.some((key) => this.#lines.has(key))) return false;
+    const isSimple = ranges.length === 0 && written.length <= CONTENDED_KEYS_MAX;
+    const keys = isSimple ? written : linesOf(written, ranges, false);
     const place = { age: 0, keys, start: NO_WAIT, untilMs: Infinity };
-    this.#lines.join(place);
+    this.#joinLone();
+    if (this.#lines.isEmpty) this.#lone = place;
+    else if (keys.some((key) => this.#lines.has(key))) return false;
+    else this.#lines.join(place);
     this.#held.set(reservation, place);
     return true;
   }
@@ -74,7 +80,13 @@ export class Places {
       start: () => runSoon(begin),
       untilMs: Infinity,
     };
+    this.#joinLone();
     this.#lines.join(place);
+  }
+
+  #joinLone(): void {
+    if (this.#lone !== undefined) this.#lines.join(this.#lone);
+    this.#lone = undefined;
   }
 
   #sendWaiting(): void {
@@ -104,6 +116,7 @@ export class Places {
     const place = this.#held.get(reservation);
     if (place === undefined) return;
     this.#held.delete(reservation);
-    this.#lines.release(place);
+    if (place === this.#lone) this.#lone = undefined;
+    else this.#lines.release(place);
   }
 }
