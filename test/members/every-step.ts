@@ -2,10 +2,12 @@
 import { LOSE_UNSYNCED } from '../../src/sim/env/mem-crash.js';
 import { ENGINE } from '../../src/sim/nodes/workdir.js';
 import { runSeed, type SimRun } from '../../src/sim/run.js';
+import { DefinedPipelines } from '../../src/sim/scenarios/members/defined.js';
 import { CALM_MS, Group, type Life } from '../../src/sim/scenarios/members/group.js';
 import { MEMBERS } from '../../src/sim/scenarios/members/members.js';
 import { Bank } from '../../src/sim/scenarios/members/transactions.js';
 import type { Violation } from '../../src/sim/violation.js';
+import { IS_FULL } from '../depth.js';
 
 export type Death = 'kill' | 'power';
 
@@ -27,8 +29,10 @@ export async function dieAtStep(
       writers: WRITERS,
       options: { ...ENGINE, durability: death === 'power' ? 'disk' : 'os' },
       restartMs: () => 10,
-      async work(user, workloads) {
+      async work(user, all) {
         if (user.slot === 0) return;
+        // The definition of a collection and its indexes adds many steps.
+        const workloads = all.filter((one) => IS_FULL || !(one instanceof DefinedPipelines));
         // These transfers share a snapshot, so a new owner must not accept one whose rival the previous owner has committed.
         const rivals = [new Bank(), new Bank()];
         await Promise.all([...workloads, ...rivals].map((workload) => workload.step(user)));

@@ -6,8 +6,8 @@
  * one epoch.
  */
 import { openMember } from '../../../api/member-db.js';
+import { openBytes } from '../../../api/open-bytes.js';
 import { hasCode } from '../../../base/errors.js';
-import { openDb } from '../../../engine/db.js';
 import { startJob } from '../../../engine/jobs.js';
 import type { OpenOptions } from '../../../engine/options.js';
 import type { CrashPolicy } from '../../env/mem-crash.js';
@@ -18,6 +18,7 @@ import { type Guarantee, violationOf } from '../../violation.js';
 import { EVENT_KINDS } from '../../world/event-kind.js';
 import { isThreadKilled, type Program, SharedMachine } from '../../world/shared-machine.js';
 import { SharedCounter } from './counter.js';
+import { DefinedPipelines } from './defined.js';
 import { Bulk, DurableRows } from './durable.js';
 import { Pipelines, Registers } from './registers.js';
 import { Bank, Locks, Recorded } from './transactions.js';
@@ -158,8 +159,8 @@ export class Group {
     for (const { workloads, disk } of this.#ended) {
       disk.syncMode = 'microtask';
       const env = createSimEnv(1, disk, { startJob });
-      const db = await openDb(env, WORKDIR, this.#plan.options);
-      for (const workload of workloads) workload.audit?.(db);
+      const db = await openBytes(env, WORKDIR, this.#plan.options);
+      for (const workload of workloads) await workload.audit?.(db);
       await db.close();
     }
   }
@@ -170,7 +171,7 @@ export class Group {
     const workloads = [
       ...[counter, new Registers(prefix, this.#run.counts), new Pipelines(prefix)],
       ...[new Bank(), new Recorded(prefix), new Locks(prefix, this.#plan.writers)],
-      ...[this.#durable, new Bulk()],
+      ...[this.#durable, new Bulk(), new DefinedPipelines(this.#ended.length)],
     ];
     return { counter, workloads };
   }

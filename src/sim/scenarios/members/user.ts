@@ -3,7 +3,6 @@ import type { Db } from '../../../api/db.js';
 import type { Clock } from '../../../base/env.js';
 import { hasCode, NokvError, TransactionDoneError } from '../../../base/errors.js';
 import type { Prng } from '../../../base/prng.js';
-import type { Db as EngineDb } from '../../../engine/db.js';
 import { SILENCE_MS_MAX } from '../../../members/protocol.js';
 import type { Counts, Outcome } from '../../counts.js';
 import { stackOf, Violation } from '../../violation.js';
@@ -15,7 +14,7 @@ export interface Workload {
   /** Reads synchronously. This may happen between any two steps of the owner. */
   look?(user: User): void;
   /** Checks the whole history against the final state, which a program without `multiProcess` has opened. */
-  audit?(db: EngineDb): void;
+  audit?(db: Db): Promise<void> | void;
 }
 
 /** The wall times until which faults have lasted, or will last. */
