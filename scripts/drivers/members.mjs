@@ -1,6 +1,6 @@
 /**
- * Runs a bank, counters and a watch in four processes that share one database, and kills or stops one of them every few seconds.
- * It needs Linux, for /proc.
+ * Runs a bank, counters, a defined collection and a watch in four processes that share one database, and kills or stops one of them
+ * every few seconds. It needs Linux, for /proc.
  *
  *   npm run test:members -- --seconds 600
  *
@@ -8,6 +8,7 @@
  *
  *   - a call fails, or a process ends by itself;
  *   - a write is lost, applied twice, or out of order, also one of a process that was killed;
+ *   - a write to the defined collection has the wrong result, a refused one has an effect, or an index differs from the rows;
  *   - a snapshot has the wrong total, or a final balance differs from the one that the stored transfers give;
  *   - a read misses a write that another process has had acknowledged;
  *   - a watch skips or repeats a change, also when it resumes in the successor of a killed process;
@@ -18,7 +19,7 @@
  * The table of pauses has the longest wait for a write, in the other processes, after each fault.
  *
  *   --seconds N   default 600
- *   --rate N      writes per second of each process, default 100
+ *   --rate N      plain writes per second of each process, default 100; half as many go to the defined collection
  *   --every N     seconds between the faults, default 3
  */
 import { integer, runDriver, settingsOf } from './chaos/flags.mjs';

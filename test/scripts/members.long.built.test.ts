@@ -9,6 +9,7 @@ describe.runIf(hasLinux())('several processes', DRIVER_TIMEOUT, () => {
     expect(await reportOf(`members --seconds ${repetitions(1, 10)} --every 1`)).toMatchObject({
       problem: '',
       transfers: POSITIVE,
+      defined_writes: POSITIVE,
       pauses: { 'kill owner': { count: POSITIVE } },
     });
   });

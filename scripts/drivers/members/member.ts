@@ -5,6 +5,16 @@ import { createRequire } from 'node:module';
 import { setTimeout as sleep } from 'node:timers/promises';
 import type * as Library from '../../../src/index.js';
 import {
+  checkResult,
+  checkRows,
+  claimAddress,
+  definePeople,
+  type People,
+  ROUND_CALLS,
+  startCall,
+  withIndexes,
+} from '../../../src/sim/scenarios/members/defined-rounds.js';
+import {
   ACCOUNTS,
   type Command,
   type Journal,
@@ -20,13 +30,14 @@ const JOURNAL_CHARS = 400;
 const FILLER_ROWS = 1000;
 /** The increments that a life starts without waiting. Their results show whether they have kept their order. */
 const BURST = 4;
+const CLAIMS_PER_LIFE = 2 ** 32;
 
 const plan = JSON.parse(process.argv[2]!) as Plan;
 const { life } = plan;
 const { open } = createRequire(import.meta.url)(plan.library) as typeof Library;
 const journal: Journal = {
-  started: { transfers: 0, count: 0, share: 0 },
-  acknowledged: { transfers: 0, count: 0, share: 0 },
+  started: { transfers: 0, count: 0, share: 0, defined: 0 },
+  acknowledged: { transfers: 0, count: 0, share: 0, defined: 0 },
   watch: plan.watch,
 };
 const journalFile = openSync(plan.journalPath, 'w');
@@ -34,6 +45,7 @@ const save = (): void =>
   void writeSync(journalFile, JSON.stringify(journal).padEnd(JOURNAL_CHARS), 0);
 
 let db: Library.Db<string, unknown>;
+let people: People;
 let watching: Promise<void>;
 let loops: Promise<void>[] = [];
 let isResting = true;
@@ -41,6 +53,7 @@ let pauseMs = 0;
 
 async function join(): Promise<void> {
   db = await open(plan.workdir, OPTIONS);
+  people = await withIndexes(await definePeople(db));
   const { token } = journal.watch;
   const watch = db.watch({ prefix: 'total', ...(token !== undefined && { after: token }) });
   journal.watch.token = watch.token;
@@ -65,7 +78,7 @@ async function journalled(kind: Kind, write: (number: number) => Promise<void>):
   const number = ++journal.started[kind];
   save();
   await write(number);
-  journal.acknowledged[kind] = number;
+  journal.acknowledged[kind] = Math.max(journal.acknowledged[kind], number);
   save();
 }
 
@@ -114,6 +127,23 @@ const addToTotal = (): Promise<void> =>
     ]);
   });
 
+async function writeRound(): Promise<void> {
+  const writer = String(life);
+  const round = journal.started.defined / ROUND_CALLS;
+  const calls = [claimAddress(people, life * CLAIMS_PER_LIFE + round)];
+  for (let i = 0; i < ROUND_CALLS; i++) {
+    // The calls of one tick share a request, so each round divides them differently.
+    if ((round + i) % 4 === 0) await new Promise(setImmediate);
+    calls.push(
+      journalled('defined', async (number) =>
+        checkResult(writer, number, await startCall(people, writer, number)),
+      ),
+    );
+  }
+  await Promise.all(calls);
+  checkRows(people, writer, journal.started.defined);
+}
+
 function audit(): void {
   const snapshot = db.snapshot();
   const sumOf = (prefix: string): number =>
@@ -135,6 +165,7 @@ function run(): void {
     loop(third, transfer),
     loop(third / BURST, burst),
     loop(third, addToTotal),
+    loop(plan.rate / 2 / ROUND_CALLS, writeRound),
     loop(4, audit),
   ];
 }

@@ -4,6 +4,12 @@ import { createRequire } from 'node:module';
 import { join } from 'node:path';
 import { buildSync } from 'esbuild';
 import type * as Library from '../../../src/index.js';
+import {
+  checkIndexes,
+  checkRows,
+  definePeople,
+  withIndexes,
+} from '../../../src/sim/scenarios/members/defined-rounds.js';
 import { THIS_BUILD } from '../../lib/cluster-plan.js';
 import { check, checkEqual, percentiles, range, type Run } from '../chaos/run.js';
 import { levelsOf, type Sample, sampleOf } from '../memory/levels.js';
@@ -172,6 +178,7 @@ export async function test(run: Run, settings: Settings): Promise<void> {
   const members = new Members(run, settings);
   const db = await open(members.workdir, { ...OPTIONS, multiProcess: false });
   for (const account of range(ACCOUNTS)) await db.put(`account:${account}`, OPENING_BALANCE);
+  await withIndexes(await definePeople(db));
   await db.close();
   await Promise.all(range(MEMBERS).map(() => members.start({ value: 0, token: undefined })));
   await Promise.all(members.running.map((life) => life.ask({ name: 'run' })));
@@ -202,7 +209,8 @@ async function checkTotals(run: Run, { workdir, lives }: Members): Promise<void>
   const db = await open(workdir, { ...OPTIONS, multiProcess: false });
   const stored = (key: string): number => (db.get(key) as number | undefined) ?? 0;
   const balances = range(ACCOUNTS).map(() => OPENING_BALANCE);
-  const sums = { transfers: 0, count: 0, share: 0 };
+  const sums = { transfers: 0, count: 0, share: 0, defined: 0 };
+  const people = await definePeople(db);
   let inFlight = 0;
   for (const life of lives) {
     const { started, acknowledged } = life.journal();
@@ -216,6 +224,8 @@ async function checkTotals(run: Run, { workdir, lives }: Members): Promise<void>
       sums[kind] += found;
       inFlight += max - min;
     }
+    checkRows(people, String(number), acknowledged.defined, started.defined);
+    sums.defined += acknowledged.defined;
     for (const i of range(stored(`transfers:${number}`))) {
       const { from, to, amount } = transferOf(run.settings.seed, number, i + 1);
       balances[from]! -= amount;
@@ -228,16 +238,18 @@ async function checkTotals(run: Run, { workdir, lives }: Members): Promise<void>
     'the balances',
   );
   checkEqual(stored('total'), sums.share, 'the total');
+  await checkIndexes(people);
   await db.close();
   Object.assign(run.report, {
     processes: lives.length,
     transfers: sums.transfers,
     increments: sums.count,
     watched_changes: sums.share,
+    defined_writes: sums.defined,
     in_flight_at_kills: inFlight,
   });
   check(
-    KINDS.every((kind) => sums[kind] > lives.length),
+    Object.values(sums).every((sum) => sum > lives.length),
     () => 'void: too few writes',
   );
 }

@@ -7,6 +7,8 @@
  *   total            a counter that all lives increment and watch
  *   share:LIFE       the life's part of that total
  *   filler:N         rows that cause flushes and compactions
+ *
+ * Each life is also a writer of a defined collection (src/sim/scenarios/members/defined-rounds.ts).
  */
 import { Prng } from '../../../src/base/prng.js';
 
@@ -21,8 +23,9 @@ export const OPTIONS = {
   cacheBytes: 2 ** 20,
 } as const;
 
+/** The kinds of writes that a row counts. */
 export const KINDS = ['transfers', 'count', 'share'] as const;
-export type Kind = (typeof KINDS)[number];
+export type Kind = (typeof KINDS)[number] | 'defined';
 
 /** The last value of `total` that a watch has delivered, and the token of that change. */
 export interface Position {
