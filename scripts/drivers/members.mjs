@@ -9,6 +9,7 @@
  *   - a call fails, or a process ends by itself;
  *   - a write is lost, applied twice, or out of order, also one of a process that was killed;
  *   - a write to the defined collection has the wrong result, a refused one has an effect, or an index differs from the rows;
+ *   - a plain put overtakes earlier writes to the defined collection;
  *   - a snapshot has the wrong total, or a final balance differs from the one that the stored transfers give;
  *   - a read misses a write that another process has had acknowledged;
  *   - a watch skips or repeats a change, also when it resumes in the successor of a killed process;

@@ -140,8 +140,10 @@ async function writeRound(): Promise<void> {
       ),
     );
   }
-  await Promise.all(calls);
+  // The checkpoint follows the calls, so their rows must be there although only the checkpoint has been awaited.
+  await db.put(`checkpoint:${life}`, journal.started.defined);
   checkRows(people, writer, journal.started.defined);
+  await Promise.all(calls);
 }
 
 function audit(): void {

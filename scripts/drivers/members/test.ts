@@ -224,7 +224,8 @@ async function checkTotals(run: Run, { workdir, lives }: Members): Promise<void>
       sums[kind] += found;
       inFlight += max - min;
     }
-    checkRows(people, String(number), acknowledged.defined, started.defined);
+    const least = Math.max(acknowledged.defined, stored(`checkpoint:${number}`));
+    checkRows(people, String(number), least, started.defined);
     sums.defined += acknowledged.defined;
     for (const i of range(stored(`transfers:${number}`))) {
       const { from, to, amount } = transferOf(run.settings.seed, number, i + 1);

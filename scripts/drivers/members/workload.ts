@@ -6,6 +6,7 @@
  *   count:LIFE       a counter that only this life increments
  *   total            a counter that all lives increment and watch
  *   share:LIFE       the life's part of that total
+ *   checkpoint:LIFE  the number of calls to the defined collection that the life had started before this put
  *   filler:N         rows that cause flushes and compactions
  *
  * Each life is also a writer of a defined collection (src/sim/scenarios/members/defined-rounds.ts).

@@ -1,4 +1,7 @@
-/** The workload on a defined collection. Each step is a new writer that makes one round of calls (defined-rounds.ts). */
+/**
+ * The workload on a defined collection. Each step is a new writer that makes one round of calls (defined-rounds.ts). After some calls, it
+ * puts their number into a plain row without awaiting them. Such a *checkpoint* must never be visible before those calls.
+ */
 import type { Db } from '../../../api/db.js';
 import {
   checkIndexes,
@@ -11,7 +14,7 @@ import {
   startCall,
   withIndexes,
 } from './defined-rounds.js';
-import { call, type User, type Workload } from './user.js';
+import { call, numberOf, type User, type Workload } from './user.js';
 
 interface Progress {
   started: number;
@@ -45,20 +48,20 @@ export class DefinedPipelines implements Workload {
 
   look(user: User): void {
     const people = this.#handles.get(user);
-    if (people !== undefined) this.#check(people, `w${this.#steps}`);
+    if (people !== undefined) this.#check(user.db, people, `w${this.#steps}`);
   }
 
   async audit(db: Db): Promise<void> {
     if (this.#steps === 0) return;
     const people = await definePeople(db, this.#name);
-    for (const writer of this.#writers.keys()) this.#check(people, writer);
+    for (const writer of this.#writers.keys()) this.#check(db, people, writer);
     await checkIndexes(people);
   }
 
   async #round(user: User, people: People, writer: string): Promise<void> {
     const progress = { started: 0, acknowledged: 0 };
     this.#writers.set(writer, progress);
-    const calls: Promise<void>[] = [];
+    const calls: Promise<unknown>[] = [];
     while (progress.started < ROUND_CALLS) {
       const number = ++progress.started;
       const checked = call(user, () => startCall(people, writer, number)).then((result) => {
@@ -66,17 +69,29 @@ export class DefinedPipelines implements Workload {
         else if (this.#writers.has(writer)) checkResult(writer, number, result.value);
         progress.acknowledged = Math.max(progress.acknowledged, number);
       });
+      const checkpoint = (): Promise<void> =>
+        user.db.put(this.#checkpointOf(writer), String(number));
+      const both = Promise.all([
+        checked,
+        user.random.chance(1, 4) ? call(user, checkpoint) : undefined,
+      ]);
       // The failure is reported below.
-      checked.catch(() => undefined);
-      calls.push(checked);
+      both.catch(() => undefined);
+      calls.push(both);
       if (user.random.chance(1, 4)) await user.clock.nextTurn();
     }
     await Promise.all(calls);
-    this.#check(people, writer);
+    this.#check(user.db, people, writer);
   }
 
-  #check(people: People, writer: string): void {
+  #checkpointOf(writer: string): string {
+    return `checkpoint/${this.#name}/${writer}`;
+  }
+
+  #check(db: Db, people: People, writer: string): void {
     const progress = this.#writers.get(writer);
-    if (progress !== undefined) checkRows(people, writer, progress.acknowledged, progress.started);
+    if (progress === undefined) return;
+    const checkpoint = numberOf(db.get(this.#checkpointOf(writer)));
+    checkRows(people, writer, Math.max(progress.acknowledged, checkpoint), progress.started);
   }
 }
