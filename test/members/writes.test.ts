@@ -4,6 +4,7 @@ import type { OpenOptions } from '../../src/engine/options.js';
 import { SILENCE_MS_MAX } from '../../src/members/protocol.js';
 import { PROOF_MS } from '../../src/members/receipts.js';
 import { LOSE_UNSYNCED } from '../../src/sim/env/mem-crash.js';
+import { definePeople } from '../../src/sim/scenarios/members/defined-rounds.js';
 import { filesBelow, rowsOf, text, TINY } from '../engine/db-fixture.js';
 import { LocalMachine } from './local-machine.js';
 
@@ -241,3 +242,16 @@ test.each([false, true])(
     });
   },
 );
+
+test('a takeover repeats the write that a defined write waits for at an owner of version 1', async () => {
+  const machine = new LocalMachine();
+  machine.version = 1;
+  const [host, { db, end }] = [await machine.open(), await machine.open()];
+  const people = await machine.settled(definePeople(db));
+  end!.other.isDeaf = true;
+  const writes = [db.add('n', 1), people.put('a', { email: 'a@x', call: 1 })].map(track);
+  await machine.quiet();
+  await machine.settled(host.db.close());
+  await machine.settled(machine.clock.sleep(2000), 100);
+  expect(writes).toEqual([{ isDone: true }, { isDone: true }]);
+});
