@@ -96,6 +96,7 @@ export interface CommitQueue {
     guard: BatchGuard<WriteGroup>,
   ): Promise<void>;
   track(tracker: WriteTracker): void;
+  endsAt(seq: number): boolean;
   untilVisible(): Promise<void>;
   reserve(keys: ReservedKeys): Promise<void>;
   release(keys: ReservedKeys): void;
@@ -183,7 +184,7 @@ export class Oracle implements TransactionHost {
     if (queue.isRemote) return this.#writeRemotely(queue, transaction, version, durability);
     const written = queue.writeBatch(transaction.operations(version), this.#host.key, durability, {
       reservationAge: isReserved ? reservation.age : undefined,
-      validate: () => this.validate(transaction),
+      validate: () => this.#validate(transaction, queue),
       resolve: transaction.writes.hasUpdates
         ? (operations, pending, nowMs) => resolveBatch(this.#host, operations, pending, nowMs)
         : undefined,
@@ -293,10 +294,13 @@ export class Oracle implements TransactionHost {
   }
 
   /** Checks a transaction for conflicts. It must not have been unpinned yet. @throws ConflictError */
-  validate(transaction: Transaction): void {
+  #validate(transaction: Transaction, queue: CommitQueue): void {
     const { settings, snapshot, writes, reads, ticket } = transaction;
     if (!settings.detectsConflicts) return;
-    let conflict = findConflict(this.#recent, snapshot.seq, writes, reads);
+    // `recent` also holds failed writes, and no retry gets a snapshot beyond them until another write succeeds.
+    let conflict = queue.endsAt(snapshot.seq)
+      ? undefined
+      : findConflict(this.#recent, snapshot.seq, writes, reads);
     const hasLost = conflict !== undefined;
     conflict ??= this.#findNewerVersion(transaction);
     conflict ??= findYield(ticket, snapshot.seq, transaction);

@@ -138,9 +138,12 @@ describe('nothing is written', () => {
   guaranteeUnless('has replicas')(
     'after the disk has refused a write, and later writes succeed',
     async (scene) => {
+      // While a transaction is open, the database remembers the refused write for its checks of conflicts.
+      const open = asDb(scene.db).begin();
       scene.form.disks[0]!.injectFault({ op: 'write', path: '.wal', errno: 'EIO', applied: true });
       expect(await endOf(fill(scene.rows, 'az'))).toBe('NOKV_IO none');
       await scene.rows.transaction((txn) => increment(txn, 'z'));
+      open.rollback();
       await scene.rows.put('a', { n: 2 }, { ifAbsent: true });
       await expectForGood(scene, 'a=2 z=1');
     },
