@@ -49,6 +49,8 @@ export class RunningCalls {
 export class ClusterCalls {
   readonly timestamps: Timestamps;
   readonly scopes: SnapshotScopes;
+  /** The timeout, if the option `strictTimeout` is set. */
+  readonly strictTimeoutMs: number | undefined;
   readonly #order: WriteOrder;
   readonly #turnSlots: TurnSlots;
   readonly #queue: CallQueue;
@@ -65,6 +67,7 @@ export class ClusterCalls {
   /** `isTimeoutStrict` is the option `strictTimeout` of `connect`. */
   constructor(env: Env, queue: CallQueue, nodes: Nodes, isTimeoutStrict = false) {
     this.#queue = queue;
+    this.strictTimeoutMs = isTimeoutStrict ? queue.timeoutMs : undefined;
     this.#nodes = nodes;
     this.#regions = new RegionCalls(env, queue, nodes);
     this.#reads = new ClusterReads(this.#regions);

@@ -631,7 +631,10 @@ export class ClusterClient {
   }
 
   /** The part of the host of defined collections that involves no encodings. @internal */
-  get byteIndexHost(): Pick<IndexHost, 'env' | 'isEmbedded' | 'open' | 'store' | 'database'> {
+  get byteIndexHost(): Pick<
+    IndexHost,
+    'env' | 'isEmbedded' | 'open' | 'store' | 'database' | 'strictTimeoutMs'
+  > {
     const store = this as unknown as IndexHost['store'];
     return {
       env: this.#env,
@@ -639,6 +642,7 @@ export class ClusterClient {
       open: this.#openCollections,
       store,
       database: this,
+      strictTimeoutMs: this.#calls.strictTimeoutMs,
     };
   }
 

@@ -306,14 +306,12 @@ describe('under overload', () => {
       const { rows, second } = await scene.join({ timeoutMs: TIMEOUT_MS });
       const undo = interceptStores((_, handle, regionId) => (regionId === 2 ? never() : handle()));
       const stuck = times(600, (n) => endOf(rows.put('a', { n })));
-      expect(
-        await durationOf(
-          scene,
-          Promise.all([fill(second, 'a'), second.transaction((txn) => increment(txn, 'b'))]),
-        ),
-      ).toBeLessThan(TIMEOUT_MS / 2);
+      const others = [fill(second, 'a'), second.transaction((txn) => increment(txn, 'b'))];
+      const unhindered = scene.differs('awaits earlier writes') ? others.slice(0, 1) : others;
+      expect(await durationOf(scene, Promise.all(unhindered))).toBeLessThan(TIMEOUT_MS / 2);
       expect(await durationOf(scene, stuck)).toBeLessThan(2.1 * TIMEOUT_MS);
       expect((await stuck).filter((end) => !end.startsWith('NOKV_TIMEOUT'))).toEqual([]);
+      await Promise.all(others);
       undo();
     },
   );

@@ -59,6 +59,11 @@ export const DIFFERENCES = {
     INDEXES,
     'The transaction is serializable, and its reads of an index see its own writes.',
   ],
+  'awaits earlier writes': [
+    defined,
+    INDEXES,
+    "It begins when the program's earlier puts, deletes and batches of all defined collections have ended",
+  ],
   'commits blind writes': [
     cluster,
     GUARANTEES,
