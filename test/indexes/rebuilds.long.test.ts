@@ -31,7 +31,7 @@ const outcomesOf = (calls: Promise<unknown>[]): Promise<string[]> =>
     calls.map((call) =>
       call.then(
         () => 'ok',
-        ({ code }: { code: string }) => code,
+        (error: unknown) => (error as { code: string }).code,
       ),
     ),
   );
