@@ -29,10 +29,12 @@ type Attempt = <T>(body: (onUse?: (keys: CollectionKeys) => void) => Awaitable<T
 /**
  * Calls `transact` when the earlier writes have settled, so that a transaction does not overtake a write that was not awaited. A clear may
  * take minutes, so the transaction waits only for those of the collections that it uses. It learns these as it runs: an attempt that has
- * used a collection too early is rolled back, and the transaction begins again after the clear.
+ * used a collection too early is rolled back, and the transaction begins again after the clear. Without `retries`, the
+ * function must run only once, so the transaction waits for all clears.
  */
 export async function afterEarlierWrites<T>(
   { host, plainPrefix }: CollectionKeys,
+  retries: number,
   transact: (attempt: Attempt) => Promise<T>,
 ): Promise<T> {
   const clears = new Map<string, Promise<void>>();
@@ -40,7 +42,7 @@ export async function afterEarlierWrites<T>(
   for (const [id, queue] of host.open.queues) {
     const settled = queue.settled();
     if (settled === undefined) continue;
-    if (queue.isClearing && id !== idOf(plainPrefix)) clears.set(id, settled);
+    if (retries > 0 && queue.isClearing && id !== idOf(plainPrefix)) clears.set(id, settled);
     else awaited.push(settled);
   }
   const onUse = (keys: CollectionKeys): void => {

@@ -161,6 +161,19 @@ describe.each([
     ]);
   });
 
+  it('runs the function of a transaction without retries only once, after a clear', async () => {
+    const { users, events } = await start(version);
+    await putUsers(events, 500);
+    const seen: boolean[] = [];
+    await Promise.all([
+      events.clear(),
+      users.transaction(async (txn) => seen.push(await txn.in(events).has(keyAt(499))), {
+        retries: 0,
+      }),
+    ]);
+    expect(seen).toEqual([false]);
+  });
+
   it('lets a put take a unique value that an earlier clear frees, and closes after both', async () => {
     const { machine, db, users } = await start(version);
     await Promise.all([
