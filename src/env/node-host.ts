@@ -2,6 +2,7 @@
 import { readFileSync } from 'node:fs';
 import { hostname, totalmem } from 'node:os';
 import type { Host } from '../base/env.js';
+import { MIB } from '../base/limits.js';
 import type { MemorySize } from '../base/memory-size.js';
 
 export function createNodeHost(): Host {
@@ -69,6 +70,13 @@ export function memorySize(): MemorySize {
       process.getBuiltinModule('node:v8').getHeapStatistics().heap_size_limit,
       totalBytes,
     ),
+    oldHeapBytes: oldHeapBytesOf([process.env['NODE_OPTIONS'], ...process.execArgv].join(' ')),
     totalBytes,
   };
+}
+
+/** Finds the limit of the old generation in Node's flags, because V8 reports only the sum of both generations. The last flag applies. */
+export function oldHeapBytesOf(flags: string): number | undefined {
+  const last = [...flags.matchAll(/--max[-_]old[-_]space[-_]size="?(\d+)/g)].at(-1);
+  return Number(last?.[1]) * MIB || undefined;
 }

@@ -275,7 +275,9 @@ it.each([
 
 it('the queue of a cluster client refuses only the calls that would exhaust the memory', async () => {
   const { program, events } = await start();
-  Object.assign(program.env.host, { memory: { heapBytes: 2 * MIB, totalBytes: 8 * MIB } });
+  Object.assign(program.env.host, {
+    memory: { heapBytes: 66 * MIB, oldHeapBytes: 18 * MIB, totalBytes: 8 * MIB },
+  });
   const [{ keys }, queue] = [events as unknown as DefinedRows, new WriteQueue()];
   const accepted = async (count: number, value: string) => {
     const put = async (i: number) =>
