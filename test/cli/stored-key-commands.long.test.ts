@@ -397,6 +397,19 @@ describe('an import of a defined collection beside plain rows of the same name',
     ).toBe(1);
   });
 
+  it('copies a source that has both, and warns', async () => {
+    const { home, source, target } = await stage(3);
+    const [file, stray] = [join(home, 'strays.jsonl'), storedKey(['users'], 'stray')];
+    await using(source, (db) => db.put(stray, '{}'));
+    await run(Export, ['--workdir', source, '--out', file]);
+    expect((await run(Import, [file, '--workdir', target])).stderr).toContain('stray rows');
+    await using(target, async (db) => {
+      expect(db.has(stray)).toBe(true);
+      await db.del(stray);
+    });
+    await withUsers(target, (users) => expectRows(users, 3));
+  });
+
   it('withholds the definition if the rows have appeared since its start', async () => {
     const { target, lines } = await stage(3);
     await expect(importSlowly(target, lines.slice(0, 3))).rejects.toThrow();

@@ -4,7 +4,8 @@
  * - If the target defines the collection, the rows go through the index layer. The entries and the definition of the source are skipped.
  * - Otherwise all keys are copied, and the definition is held back until every batch has succeeded. It is stored with its indexes marked
  *   for a rebuild. The mark is removed once a check has passed, because the source may be partial, salvaged or edited.
- * - A definition is never stored beside plain rows of the same name, because neither `collection` nor `define` could open the result.
+ * - A definition is not stored beside the target's plain rows of that name, because neither `collection` nor `define` could open them.
+ *   A source that has such stray rows itself is copied as it is, because it may be the only copy of the collection.
  */
 import { hasCode, NokvError } from '../../base/errors.js';
 import { splitCollectionKey } from '../../base/rows/collection-key.js';
@@ -72,6 +73,8 @@ export class DefinedImport {
   readonly #collections = new Map<string, Collection>();
   /** The plain collections of the current batch. */
   readonly #plain = new Map<string, { readonly path: readonly string[]; readonly line: number }>();
+  /** The paths of the plain collections that have rows in the source, as JSON. */
+  readonly #plainInSource = new Set<string>();
   /** The prefix of the latest plain collection, which spares its other rows the parsing of their keys. */
   #plainPrefix: Buffer | undefined;
   #place: Promise<object> | undefined;
@@ -97,6 +100,7 @@ export class DefinedImport {
     const split = splitCollectionKey(key);
     if (split === undefined) return undefined;
     this.#plainPrefix = Buffer.from(key.subarray(0, key.length - split.key.length));
+    this.#plainInSource.add(JSON.stringify(split.names));
     this.#plain.set(this.#plainPrefix.toString('latin1'), { path: split.names, line });
     return undefined;
   }
@@ -146,7 +150,7 @@ export class DefinedImport {
     if (withheld.length === 0) return;
     const message = `Cannot import the definition of ${withheld.join(', ')}: a plain collection of the same name has rows`;
     throw new NokvError('NOKV_INVALID', message, {
-      hint: 'Save and delete the plain rows, in the source too if it has them, and import again',
+      hint: 'Save and delete the plain rows, and import again',
       details: { source: this.#options.source },
     });
   }
@@ -264,14 +268,24 @@ export class DefinedImport {
     const { signal, onWarning } = this.#options;
     const place = await this.#openPlace();
     const marked = source && encodeDefinition(withStaleIndexes(source));
+    const isPlainToo = this.#plainInSource.has(JSON.stringify(path));
     const found = await bare.transaction(async (transaction) => {
       if ((await bare.readableDefinition(transaction)) !== undefined) return 'definition';
-      if (source?.isAdopting === false && (await hasRows(transaction, bare.plainPrefix)))
+      if (
+        source?.isAdopting === false &&
+        !isPlainToo &&
+        (await hasRows(transaction, bare.plainPrefix))
+      )
         return 'plain rows';
       if (marked !== undefined) transaction.put(bare.definitionKey, marked);
       return 'nothing';
     });
     if (found === 'plain rows') return false;
+    if (source?.isAdopting === false && isPlainToo) {
+      onWarning(
+        `the source has stray rows in the collection ${formatPath(path)}, so define refuses it; "nokv index check" says how to reach them`,
+      );
+    }
     if (found === 'definition') {
       await markCollection(place, path);
     } else if (source === undefined) {
