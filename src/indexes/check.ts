@@ -12,8 +12,15 @@ export async function check(keys: CollectionKeys, options: StepOptions): Promise
   const snapshot = await host.store.snapshot();
   try {
     const at = { snapshot };
-    const stored = keys.indexesOf((await host.store.getEntry(keys.definitionKey, at))?.value);
-    const matches = new Map(stored.filter((one) => !isBackfilling(one)).map((one) => [one, 0]));
+    const bytes = (await host.store.getEntry(keys.definitionKey, at))?.value;
+    // During a rebuild, the previous entries may be the ones that serve reads.
+    const readable = keys.maintainedOf(bytes).filter(({ isReadable }) => isReadable);
+    const stored = keys
+      .indexesOf(bytes)
+      .map((index) => readable.find(({ name }) => name === index.name) ?? index);
+    const matches = new Map(
+      stored.filter((one) => one.isReadable || !isBackfilling(one)).map((one) => [one, 0]),
+    );
     let rows = 0;
     for await (const step of stepsOf(host, { prefix: keys.format.prefix }, options, at)) {
       const values = step.map(({ value }) => indexedValue(keys, value));

@@ -54,7 +54,7 @@ export interface IndexInfo {
   readonly backfilledRows: number | undefined;
 }
 
-/** What `check` has found in one index. An index with an unfinished backfill is not compared, so its counts are 0. */
+/** What `check` has found in one index. An index that is unreadable until its backfill ends is not compared, so its counts are 0. */
 export interface IndexCheck {
   /** The name of the index. */
   readonly name: string;

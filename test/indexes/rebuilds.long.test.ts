@@ -130,6 +130,18 @@ describe.each(FORMS.filter(([name]) => name !== 'a shared handle'))('on %s', (_n
     expect(await db.count()).toBe(3 * 202 + 1);
   });
 
+  test('check compares the entries that serve reads during a rebuild', async ({ db }) => {
+    const users = await defineUsers(db);
+    await users.index('email', EMAIL);
+    await putUsers(users, 201);
+    await putRaw(db, 'z', userAt(300));
+    await expect(users.rebuild(stoppingEarly())).rejects.toThrow('stopped');
+    expect(await users.check()).toMatchObject({
+      isConsistent: false,
+      indexes: [{ state: 'rebuilding', entries: 201, missing: 1, extra: 0 }],
+    });
+  });
+
   test('a backfill ends at the key that was the last at its start', async ({ db }) => {
     const users = await defineUsers(db);
     await putUsers(users, 201);

@@ -32,7 +32,8 @@ export default class IndexCheckCommand extends InspectingCommand<typeof IndexChe
   static override description =
     'The command reads one snapshot of each collection, and writes nothing. It counts the rows that lack their entry, and the entries ' +
     'that match no row. It exits with status 4 if it finds any, if an index is stale, or if a plain collection with the same name has ' +
-    'rows. An index with an unfinished backfill is not compared. A workdir is opened read-only, so it may be in use.';
+    'rows. An index with an unfinished backfill shows counts only if it serves reads and differs from its rows. ' +
+    'A workdir is opened read-only, so it may be in use.';
   static override examples = [
     '<%= config.bin %> index check --workdir ./data',
     '<%= config.bin %> index check --collection users --cluster 127.0.0.1:20170 --json',
@@ -74,8 +75,8 @@ export default class IndexCheckCommand extends InspectingCommand<typeof IndexChe
     const shown = (count: number): string => (this.isTerminal ? formatCount(count) : `${count}`);
     if (indexes.length === 0) return [[name, '-', '-', shown(rows), '-', '-', '-']];
     return indexes.map(({ name: index, state, entries, missing, extra }) => {
-      const isCompared = state === 'ready' || state === 'stale';
-      const counts = [entries, missing, extra].map((count) => (isCompared ? shown(count) : '-'));
+      const hasCounts = state === 'ready' || state === 'stale' || missing + extra > 0;
+      const counts = [entries, missing, extra].map((count) => (hasCounts ? shown(count) : '-'));
       return [name, index, state, shown(rows), ...counts];
     });
   }
