@@ -56,13 +56,23 @@ export class RowClaims {
     this.#otherHolders.clear();
     const taken = this.#takenBy(changes);
     if (taken.size === 0) return undefined;
-    return andThen(this.#access.getEntries([this.#keys.definitionKey]), ([definition]) => {
+    const otherOwnerOf = (claim: string): string | undefined => {
+      const owner = owners.get(claim);
+      return owner === undefined || this.#known.has(owner) ? undefined : owner;
+    };
+    // Most entries are still right, so the rows that they name prove most duplicates.
+    const named = [...taken]
+      .flatMap((claim) => otherOwnerOf(claim) ?? [])
+      .map((id) => Buffer.from(id, 'latin1'));
+    const reading = this.#access.getEntries([this.#keys.definitionKey, ...named]);
+    return andThen(reading, ([definition, ...rows]) => {
+      for (const [i, row] of rows.entries())
+        if (row !== undefined) this.#visit(named[i] as Buffer, row.value, taken);
       const seen = this.#seenAt(definition?.version ?? 0);
-      const mayBeHeld = (claim: string): boolean => {
-        const owner = owners.get(claim);
-        return (owner !== undefined && !this.#known.has(owner)) || seen.filter.mayHave(claim);
-      };
-      return !seen.isComplete || [...taken].some(mayBeHeld) ? this.#pass(taken, seen) : undefined;
+      const isUncertain = (claim: string): boolean =>
+        !this.#otherHolders.has(claim) &&
+        (!seen.isComplete || otherOwnerOf(claim) !== undefined || seen.filter.mayHave(claim));
+      return [...taken].some(isUncertain) ? this.#pass(taken, seen) : undefined;
     });
   }
 
@@ -123,17 +133,25 @@ export class RowClaims {
   }
 
   #pass(taken: ReadonlySet<string>, seen: SeenClaims): Awaitable<void> {
-    const indexes = this.#indexes.filter(({ needsRowCheck }) => needsRowCheck);
-    const visiting = this.#access.visitRows(this.#keys.format.prefix, (key, bytes) => {
-      const value = indexedValue(this.#keys, bytes);
-      for (const index of indexes) {
-        const claim = entryOf(index, key, value)?.claim;
-        if (claim === undefined) continue;
-        seen.filter.add(claim);
-        if (taken.has(claim) && !this.#known.has(idOf(key)))
-          this.#otherHolders.set(claim, idOf(key));
-      }
-    });
+    const visiting = this.#access.visitRows(this.#keys.format.prefix, (key, bytes) =>
+      this.#visit(key, bytes, taken, seen.filter),
+    );
     return andThen(visiting, () => void (seen.isComplete = true));
+  }
+
+  /** Records a stored row as the holder of its claims among `taken`, and adds all its claims to `filter`. */
+  #visit(
+    key: Uint8Array,
+    bytes: Uint8Array,
+    taken: ReadonlySet<string>,
+    filter?: ClaimFilter,
+  ): void {
+    const value = indexedValue(this.#keys, bytes);
+    for (const index of this.#indexes) {
+      const claim = index.needsRowCheck ? entryOf(index, key, value)?.claim : undefined;
+      if (claim === undefined) continue;
+      filter?.add(claim);
+      if (taken.has(claim) && !this.#known.has(idOf(key))) this.#otherHolders.set(claim, idOf(key));
+    }
   }
 }

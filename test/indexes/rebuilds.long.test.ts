@@ -96,6 +96,17 @@ describe.each(FORMS.filter(([name]) => name !== 'a shared handle'))('on %s', (_n
     expect(visits).toHaveBeenCalledTimes(9);
   });
 
+  test('a stale index needs no pass for a duplicate whose entry is intact', async ({ db }) => {
+    const users = await staleUsers(db, 3);
+    await users.put('a', userAt(7));
+    const visits = vi.spyOn(ClaimFilter.prototype, 'add');
+    onTestFinished(() => visits.mockRestore());
+    await expect(users.put('b', userAt(7))).rejects.toMatchObject({
+      details: { existingKey: 'a' },
+    });
+    expect(visits).toHaveBeenCalledTimes(0);
+  });
+
   test('the rebuild of a stale index serves no reads, and finds a duplicate that was edited', async ({
     db,
   }) => {
