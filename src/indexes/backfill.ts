@@ -35,7 +35,7 @@ interface StepResult {
   readonly outcome: 'advanced' | 'overtaken' | 'done';
 }
 
-/** Stores the index unless it exists, and finishes its backfill. It writes nothing if the index is ready or stale. */
+/** Stores the index unless it exists, and backfills it until `mayLeave` or the end. It writes nothing if the index is ready or stale. */
 export async function ensureIndex(
   keys: CollectionKeys,
   shape: IndexShape,
@@ -47,7 +47,7 @@ export async function ensureIndex(
     declaredIn(keys, stored, shape) ??
     declaredIn(keys, (await alterWithStoredIds(keys, add)).indexes, shape);
   if (index === undefined || !isBackfilling(index)) return;
-  const worker = new BackfillWorker(keys);
+  const worker = new BackfillWorker(keys, index, 'index');
   try {
     await backfill(keys, index, options, worker);
   } catch (error) {
@@ -108,7 +108,7 @@ async function backfill(
   keys: CollectionKeys,
   index: StoredIndex,
   options: StepOptions,
-  worker = new BackfillWorker(keys),
+  worker = new BackfillWorker(keys, index, 'rebuild'),
 ): Promise<void> {
   try {
     await worker.run(() => runSteps(keys, index, options, worker));
@@ -129,6 +129,7 @@ async function runSteps(
   const report = (rows: number): void => onProgress?.({ index: index.name, rows });
   for (;;) {
     signal?.throwIfAborted();
+    if (await worker.mayLeave()) return;
     const step = await keys.transaction((transaction) =>
       backfillStep(keys, index, worker, transaction),
     );
@@ -166,7 +167,8 @@ async function backfillStep(
   await putEntries(keys, index, step.rows, transaction);
   const rows = before + step.rows.length;
   if (step.last !== undefined) {
-    const next: Position = { after: base64Of(keys, step.last), rows, end };
+    const rebuilt = worker.leads(id) ? rows : position?.rebuilt;
+    const next: Position = { after: base64Of(keys, step.last), rows, end, rebuilt };
     transaction.put(positionKey, Buffer.from(JSON.stringify(next)));
     return { id, rows, outcome: 'advanced' };
   }

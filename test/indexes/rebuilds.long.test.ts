@@ -184,6 +184,23 @@ describe.each(FORMS.filter(([name]) => name !== 'a shared handle'))('on %s', (_n
     expect(await db.count()).toBe(2 * 1400 + 1);
   });
 
+  test('a program that starts does not wait for the running rebuild of healthy indexes', async ({
+    db,
+    other,
+  }) => {
+    const [users, late] = [await defineUsers(db), await defineUsers(other)];
+    const declare = (one: Users) =>
+      Promise.all([one.index('email', EMAIL), one.index('city', CITY)]);
+    await declare(users);
+    await putUsers(users, 2000);
+    const stop = new AbortController();
+    let starting: Promise<unknown> | undefined;
+    const onProgress = (): void => void (starting ??= declare(late).finally(() => stop.abort()));
+    await outcomesOf([users.rebuild({ signal: stop.signal, onProgress })]);
+    await starting;
+    expect(await users.indexes()).toMatchObject([{ state: 'rebuilding' }, { state: 'rebuilding' }]);
+  });
+
   test('every worker learns of the duplicate that stops a new index', async ({ db, other }) => {
     const workers = [await defineUsers(db), await defineUsers(other)];
     await putUsers(workers[0]!, 600);
