@@ -52,11 +52,13 @@ export async function ensureIndex(
     await backfill(keys, index, options, worker);
   } catch (error) {
     if (lacksWriteAccess(error) && readableIdOf(index) !== undefined) return;
-    // The other worker drops a new index if a row stops it. This call must name that row too.
-    if (worker.hasWaited && index.state === 'building' && isMissingIndex(error))
-      return ensureIndex(keys, shape, options);
+    // The other worker drops a new index if a row stops it. This call must name that row too, but must not undo a `dropIndex`.
+    if (worker.hasWaited && index.state === 'building' && isMissingIndex(error)) {
+      const { failedId = 0 } = keys.definitionOf(await keys.host.store.get(keys.definitionKey));
+      if (failedId >= index.id) return ensureIndex(keys, shape, options);
+    }
     if (isCausedByRow(error))
-      await drop(keys, ({ id, state }) => id === index.id && state === 'building');
+      await drop(keys, ({ id, state }) => id === index.id && state === 'building', true);
     throw error;
   }
 }
@@ -244,13 +246,15 @@ async function putEntries(
 export async function drop(
   keys: CollectionKeys,
   isSelected: (index: StoredIndex) => boolean,
+  hasFailed = false,
 ): Promise<boolean> {
   let ids: number[] = [];
   const after = await keys.alter((definition) => {
     ids = definition.indexes.filter(isSelected).flatMap(idsOf);
     if (ids.length === 0) return definition;
     const indexes = definition.indexes.filter(({ id }) => !ids.includes(id));
-    return { ...definition, indexes, garbage: [...definition.garbage, ...ids] };
+    const failedId = hasFailed ? Math.max(definition.failedId ?? 0, ...ids) : definition.failedId;
+    return { ...definition, indexes, failedId, garbage: [...definition.garbage, ...ids] };
   });
   await sweep(keys, after);
   return ids.length > 0;

@@ -41,6 +41,8 @@ export interface Definition extends Encodings {
   readonly indexes: readonly StoredIndex[];
   /** The ids whose entries have yet to be deleted. */
   readonly garbage: readonly number[];
+  /** The highest id of a new index that has been dropped because a row stopped its backfill. */
+  readonly failedId?: number | undefined;
   /** True while the rows of the plain collection are being moved. */
   readonly isAdopting: boolean;
 }

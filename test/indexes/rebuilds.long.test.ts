@@ -239,6 +239,18 @@ describe('an embedded database', () => {
     expect(() => byEmail.get(['0@x'])).toThrow('has not finished');
   });
 
+  it('lets no waiting worker create an index again that has been dropped', async () => {
+    const users = await defineUsers(await openDb(newEnv(), '/db'));
+    await putUsers(users, 2000);
+    let dropping: Promise<unknown> | undefined;
+    const onProgress = ({ rows }: { rows: number }): void => {
+      if (rows >= 800) dropping ??= users.dropIndex('email');
+    };
+    await outcomesOf([0, 1].map(() => users.index('email', { ...EMAIL, onProgress })));
+    await dropping;
+    expect(await users.indexes()).toEqual([]);
+  });
+
   it('finishes concurrent declarations while the clock stands still', async () => {
     const { users } = await cancelledRebuild();
     await outcomesOf(
