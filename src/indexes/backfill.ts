@@ -35,7 +35,7 @@ interface StepResult {
   readonly outcome: 'advanced' | 'overtaken' | 'done';
 }
 
-/** Stores the index unless it exists, and finishes its backfill. It writes nothing if the index is ready or stale. */
+/** Stores the index unless it exists, and backfills it until `mayLeave` or the end. It writes nothing if the index is ready or stale. */
 export async function ensureIndex(
   keys: CollectionKeys,
   shape: IndexShape,
@@ -47,16 +47,18 @@ export async function ensureIndex(
     declaredIn(keys, stored, shape) ??
     declaredIn(keys, (await alterWithStoredIds(keys, add)).indexes, shape);
   if (index === undefined || !isBackfilling(index)) return;
-  const worker = new BackfillWorker(keys);
+  const worker = new BackfillWorker(keys, index, 'index');
   try {
     await backfill(keys, index, options, worker);
   } catch (error) {
     if (lacksWriteAccess(error) && readableIdOf(index) !== undefined) return;
-    // The other worker drops a new index if a row stops it. This call must name that row too.
-    if (worker.hasWaited && index.state === 'building' && isMissingIndex(error))
-      return ensureIndex(keys, shape, options);
+    // The other worker drops a new index if a row stops it. This call must name that row too, but must not undo a `dropIndex`.
+    if (worker.hasWaited && index.state === 'building' && isMissingIndex(error)) {
+      const { failedId = 0 } = keys.definitionOf(await keys.host.store.get(keys.definitionKey));
+      if (failedId >= index.id) return ensureIndex(keys, shape, options);
+    }
     if (isCausedByRow(error))
-      await drop(keys, ({ id, state }) => id === index.id && state === 'building');
+      await drop(keys, ({ id, state }) => id === index.id && state === 'building', true);
     throw error;
   }
 }
@@ -108,7 +110,7 @@ async function backfill(
   keys: CollectionKeys,
   index: StoredIndex,
   options: StepOptions,
-  worker = new BackfillWorker(keys),
+  worker = new BackfillWorker(keys, index, 'rebuild'),
 ): Promise<void> {
   try {
     await worker.run(() => runSteps(keys, index, options, worker));
@@ -129,6 +131,7 @@ async function runSteps(
   const report = (rows: number): void => onProgress?.({ index: index.name, rows });
   for (;;) {
     signal?.throwIfAborted();
+    if (await worker.mayLeave()) return;
     const step = await keys.transaction((transaction) =>
       backfillStep(keys, index, worker, transaction),
     );
@@ -166,7 +169,8 @@ async function backfillStep(
   await putEntries(keys, index, step.rows, transaction);
   const rows = before + step.rows.length;
   if (step.last !== undefined) {
-    const next: Position = { after: base64Of(keys, step.last), rows, end };
+    const rebuilt = worker.leads(id) ? rows : position?.rebuilt;
+    const next: Position = { after: base64Of(keys, step.last), rows, end, rebuilt };
     transaction.put(positionKey, Buffer.from(JSON.stringify(next)));
     return { id, rows, outcome: 'advanced' };
   }
@@ -242,13 +246,15 @@ async function putEntries(
 export async function drop(
   keys: CollectionKeys,
   isSelected: (index: StoredIndex) => boolean,
+  hasFailed = false,
 ): Promise<boolean> {
   let ids: number[] = [];
   const after = await keys.alter((definition) => {
     ids = definition.indexes.filter(isSelected).flatMap(idsOf);
     if (ids.length === 0) return definition;
     const indexes = definition.indexes.filter(({ id }) => !ids.includes(id));
-    return { ...definition, indexes, garbage: [...definition.garbage, ...ids] };
+    const failedId = hasFailed ? Math.max(definition.failedId ?? 0, ...ids) : definition.failedId;
+    return { ...definition, indexes, failedId, garbage: [...definition.garbage, ...ids] };
   });
   await sweep(keys, after);
   return ids.length > 0;

@@ -96,6 +96,17 @@ describe.each(FORMS.filter(([name]) => name !== 'a shared handle'))('on %s', (_n
     expect(visits).toHaveBeenCalledTimes(9);
   });
 
+  test('a stale index needs no pass for a duplicate whose entry is intact', async ({ db }) => {
+    const users = await staleUsers(db, 3);
+    await users.put('a', userAt(7));
+    const visits = vi.spyOn(ClaimFilter.prototype, 'add');
+    onTestFinished(() => visits.mockRestore());
+    await expect(users.put('b', userAt(7))).rejects.toMatchObject({
+      details: { existingKey: 'a' },
+    });
+    expect(visits).toHaveBeenCalledTimes(0);
+  });
+
   test('the rebuild of a stale index serves no reads, and finds a duplicate that was edited', async ({
     db,
   }) => {
@@ -130,6 +141,18 @@ describe.each(FORMS.filter(([name]) => name !== 'a shared handle'))('on %s', (_n
     expect(await db.count()).toBe(3 * 202 + 1);
   });
 
+  test('check compares the entries that serve reads during a rebuild', async ({ db }) => {
+    const users = await defineUsers(db);
+    await users.index('email', EMAIL);
+    await putUsers(users, 201);
+    await putRaw(db, 'z', userAt(300));
+    await expect(users.rebuild(stoppingEarly())).rejects.toThrow('stopped');
+    expect(await users.check()).toMatchObject({
+      isConsistent: false,
+      indexes: [{ state: 'rebuilding', entries: 201, missing: 1, extra: 0 }],
+    });
+  });
+
   test('a backfill ends at the key that was the last at its start', async ({ db }) => {
     const users = await defineUsers(db);
     await putUsers(users, 201);
@@ -159,6 +182,23 @@ describe.each(FORMS.filter(([name]) => name !== 'a shared handle'))('on %s', (_n
     // Each contest for the backfill costs the losers a step.
     expect(decoded).toBeLessThanOrEqual(1400 + 4 * 200);
     expect(await db.count()).toBe(2 * 1400 + 1);
+  });
+
+  test('a program that starts does not wait for the running rebuild of healthy indexes', async ({
+    db,
+    other,
+  }) => {
+    const [users, late] = [await defineUsers(db), await defineUsers(other)];
+    const declare = (one: Users) =>
+      Promise.all([one.index('email', EMAIL), one.index('city', CITY)]);
+    await declare(users);
+    await putUsers(users, 2000);
+    const stop = new AbortController();
+    let starting: Promise<unknown> | undefined;
+    const onProgress = (): void => void (starting ??= declare(late).finally(() => stop.abort()));
+    await outcomesOf([users.rebuild({ signal: stop.signal, onProgress })]);
+    await starting;
+    expect(await users.indexes()).toMatchObject([{ state: 'rebuilding' }, { state: 'rebuilding' }]);
   });
 
   test('every worker learns of the duplicate that stops a new index', async ({ db, other }) => {
@@ -197,6 +237,18 @@ describe('an embedded database', () => {
       indexes: indexes.map((index) => ({ ...index, id: nextId })),
     }));
     expect(() => byEmail.get(['0@x'])).toThrow('has not finished');
+  });
+
+  it('lets no waiting worker create an index again that has been dropped', async () => {
+    const users = await defineUsers(await openDb(newEnv(), '/db'));
+    await putUsers(users, 2000);
+    let dropping: Promise<unknown> | undefined;
+    const onProgress = ({ rows }: { rows: number }): void => {
+      if (rows >= 800) dropping ??= users.dropIndex('email');
+    };
+    await outcomesOf([0, 1].map(() => users.index('email', { ...EMAIL, onProgress })));
+    await dropping;
+    expect(await users.indexes()).toEqual([]);
   });
 
   it('finishes concurrent declarations while the clock stands still', async () => {
