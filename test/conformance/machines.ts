@@ -54,7 +54,8 @@ function simulatedMachine(): Machine {
   const first = createDbEnv();
   const { clock, fs } = first;
   return {
-    open: (options, directory = '/db') => openDb(createDbEnv(1, fs, { clock }), directory, options),
+    open: (options, directory = '/db') =>
+      openDb(createDbEnv(first.random.u32(), fs, { clock }), directory, options),
     advance: (ms) => clock.advance(ms),
     nowMs: () => clock.nowMs(),
   };

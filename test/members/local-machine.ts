@@ -99,9 +99,11 @@ export class LocalMachine {
   readonly #options: SimEnvOptions;
   readonly #listeners = new Map<string, Accept>();
   readonly #announced = new Set<object>();
-  #seed = 0;
+  #seed: number;
 
-  constructor(fs?: MemFs, options: SimEnvOptions = {}) {
+  /** A machine on a used disk needs another `seed` than its predecessors, or its processes would repeat their ids. */
+  constructor(fs?: MemFs, options: SimEnvOptions = {}, seed = fs === undefined ? 0 : 1_000_000) {
+    this.#seed = seed;
     this.clock = options.clock ?? new SimClock();
     this.#options = { ...options, clock: this.clock };
     this.fs = createDbEnv(1, fs, this.#options).fs;

@@ -588,7 +588,7 @@ class DbRun {
     const seed = this.#random.u32();
     const options = { startJob, clock, policy: randomSteps(seed, 1 + this.#random.below(8)) };
     const { isMember, receipts } = this.#model;
-    this.#member = isMember ? new MemberProcess(disk, options, receipts) : undefined;
+    this.#member = isMember ? new MemberProcess(seed, disk, options, receipts) : undefined;
     this.#env = this.#member?.env ?? createSimEnv(seed, disk, options);
     const opened =
       this.#member?.open(WORKDIR, this.#options) ?? openDb(this.#env, WORKDIR, this.#options);

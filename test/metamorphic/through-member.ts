@@ -15,8 +15,13 @@ export class MemberProcess {
   readonly #machine: LocalMachine;
 
   /** Adds the sequence number of every receipt that reaches a WAL segment to `receipts`. */
-  constructor(disk: MemFs | undefined, options: SimEnvOptions, receipts: Set<number>) {
-    this.#machine = new LocalMachine(disk, options);
+  constructor(
+    seed: number,
+    disk: MemFs | undefined,
+    options: SimEnvOptions,
+    receipts: Set<number>,
+  ) {
+    this.#machine = new LocalMachine(disk, options, seed);
     this.env = this.#machine.start().env;
     const { fs } = this.#machine;
     fs.onOperation = ({ op, path, offset }, when) => {
