@@ -3,8 +3,9 @@ import { existsSync, readdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, it } from 'vitest';
 import { Level } from '../../src/level/index.js';
+import { LOSE_UNSYNCED } from '../../src/sim/env/mem-crash.js';
 import { temporaryDirectory } from '../env/temp-directory.js';
-import { machine, MemberLevel, SimLevel } from './sim-level.js';
+import { disks, machine, MemberLevel, SimLevel } from './sim-level.js';
 
 it.each([
   [{}, []],
@@ -21,6 +22,24 @@ it.each([
   const keys = await db.keys().all();
   await db.close();
   expect(keys).toEqual(left);
+});
+
+it.each<[string, (db: SimLevel, options: object) => Promise<void>]>([
+  ['put', (db, options) => db.put('b', '', options)],
+  ['del', (db, options) => db.del('b', options)],
+  ['batch', (db, options) => db.batch([{ type: 'del', key: 'b' }], options)],
+  ['chained batch', (db, options) => db.batch().del('b').write(options)],
+])('a %s makes the writes survive a power loss only with sync', async (name, write) => {
+  for (const sync of [false, true]) {
+    const db = new SimLevel(`/${name} ${sync}`);
+    await db.put('a', '1');
+    await write(db, { sync });
+    disks.set(db.location, disks.get(db.location)!.crashClone(LOSE_UNSYNCED));
+    await db.close();
+    await db.open();
+    expect(await db.get('a')).toBe(sync ? '1' : undefined);
+    await db.close();
+  }
 });
 
 it('shares its location with another process', async () => {

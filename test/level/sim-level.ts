@@ -5,7 +5,8 @@ import { Level, type LevelOpenOptions } from '../../src/level/index.js';
 import { createDbEnv } from '../engine/db-fixture.js';
 import { LocalMachine } from '../members/local-machine.js';
 
-const disks = new Map<string, MemFs>();
+/** The disk of each location. */
+export const disks = new Map<string, MemFs>();
 let processes = 0;
 
 export class SimLevel<K = string, V = string> extends Level<K, V> {
