@@ -139,6 +139,7 @@ describe('transactions on a hot key', () => {
         await advance(30);
       });
       await Promise.all(writes);
+      expect(await contentOf(rows)).toBe('a=1');
     },
   );
 
@@ -292,12 +293,12 @@ describe('under overload', () => {
   client('a put ends within twice a strict timeout', async (scene) => {
     const { rows } = await scene.join({ timeoutMs: TIMEOUT_MS, strictTimeout: true });
     slowDown(scene, 0.4 * TIMEOUT_MS);
-    expect(
-      await durationOf(
-        scene,
-        times(2100, (n) => endOf(rows.put('a', { n }))),
-      ),
-    ).toBeLessThanOrEqual(2 * TIMEOUT_MS);
+    const puts = times(2100, (n) => endOf(rows.put('a', { n })));
+    expect(await durationOf(scene, puts)).toBeLessThanOrEqual(2 * TIMEOUT_MS);
+    const ends = await puts;
+    expect(ends[0]).toBe('ok');
+    expect(ends.filter((end) => !/^(ok|NOKV_TIMEOUT|NOKV_BUSY)/.test(end))).toEqual([]);
+    expect(ends[(await rows.get('a'))!.n]).not.toMatch(/none$/);
   });
 
   client(

@@ -10,10 +10,12 @@ type Where = (form: FormName, kind: Kind) => boolean;
 const cluster: Where = (form) => form === 'a cluster';
 const embedded: Where = (form) => form !== 'a cluster';
 const oneProcess: Where = (form) => form === 'one process';
+const plain: Where = (_, kind) => kind === 'plain';
 const defined: Where = (_, kind) => kind === 'defined';
 
 const GUARANTEES = 'docs/reference/guarantees.md';
 const INDEXES = 'docs/guides/indexes.md';
+const LIMITS = 'docs/reference/limits.md';
 const PROCESSES = 'docs/guides/several-processes.md';
 const TRANSACTIONS = 'docs/guides/transactions.md';
 
@@ -90,10 +92,32 @@ export const DIFFERENCES = {
     'A defined collection has no `add`, `min`, `max`, `update` or `deleteRange`',
   ],
   'clears rows in steps': [defined, INDEXES, '`clear` works in steps'],
-  'clears regions in steps': [
+  'clears at once': [
+    plain,
+    GUARANTEES,
+    'follow the rules above, with one exception. Its `clear` works in steps',
+  ],
+  'holds all writes for a clear': [
     cluster,
     GUARANTEES,
-    'Two operations are atomic in an embedded database, but work in steps on a cluster',
+    'On a cluster, all writes to the collection wait.',
+  ],
+  'has no history window': [embedded, GUARANTEES, 'or on a cluster with [`asOf` or `staleMs`]'],
+  'writes only with PD': [
+    defined,
+    'docs/operations/control-plane.md',
+    'They fail with `NOKV_TIMEOUT`, because each is a transaction that reads.',
+  ],
+  'merges no reads': [
+    embedded,
+    LIMITS,
+    '| Keys and ranges that a serializable transaction reads | 4,194,304.',
+  ],
+  'has small transactions': [cluster, LIMITS, '| Keys and values of one write | 16 MiB |'],
+  'bounds its queue by memory': [
+    defined,
+    LIMITS,
+    '| Waiting writes of defined collections | 70 % of the heap or of the memory.',
   ],
   'orders each key': [
     cluster,
@@ -146,7 +170,7 @@ export const DIFFERENCES = {
     '`lock.transaction` refuses a [defined collection](indexes.md), like any plain transaction.',
   ],
   'has no indexes': [
-    (_, kind) => kind === 'plain',
+    plain,
     INDEXES,
     'Indexes belong to a *defined collection*, which `define` returns.',
   ],

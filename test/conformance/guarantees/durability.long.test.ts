@@ -1,6 +1,5 @@
 /** The section "Durability" of docs/reference/guarantees.md. */
 import { describe, expect } from 'vitest';
-import { TableWriter } from '../../../src/engine/external/table-writer.js';
 import { IS_FULL, repetitions } from '../../depth.js';
 import {
   asCluster,
@@ -15,6 +14,7 @@ import {
   range,
   type Rows,
   type Scene,
+  tablesOf,
   times,
 } from './guarantee.js';
 
@@ -106,9 +106,7 @@ describe('earlier writes survive a power loss', () => {
   );
 
   guaranteeUnless('has no workdir')('after an ingest', async (scene) => {
-    const writer = new TableWriter(scene.form.env, '/tables', {});
-    writer.put('ingested', '');
-    const files = (await writer.finish()).map(({ file }) => file);
+    const files = await tablesOf(scene.form, ['ingested']);
     await expectBarrier(({ db }) => asDb(db).ingest(files))(scene);
   });
 

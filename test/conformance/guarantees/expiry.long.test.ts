@@ -138,17 +138,24 @@ describe('an expired row', () => {
     },
   );
 
-  guarantee('is not revived by a transaction that has read it', async ({ rows, advance }) => {
-    for (const read of [(txn: Txn) => txn.get('a'), contentOf]) {
-      await fill(rows, 'a', 1, SHORT);
-      const update = async (txn: Txn): Promise<void> => {
-        await read(txn);
-        txn.put('a', { n: 2 }, { keepExpiry: true });
-      };
-      expect(['ok', CONFLICT]).toContain(await attempt(rows, update, () => advance(600)));
-      expect(await contentOf(rows)).toBe('');
-    }
-  });
+  guarantee(
+    'is not revived by a transaction that has read it',
+    async ({ rows, advance, differs }) => {
+      const levels = differs('is always serializable') ? [{}] : [{}, { isolation: 'snapshot' }];
+      for (const level of levels)
+        for (const read of [(txn: Txn) => txn.get('a'), contentOf]) {
+          await fill(rows, 'a', 1, SHORT);
+          const update = async (txn: Txn): Promise<void> => {
+            await read(txn);
+            txn.put('a', { n: 2 }, { keepExpiry: true });
+          };
+          expect(['ok', CONFLICT]).toContain(
+            await attempt(rows, update, () => advance(600), level),
+          );
+          expect(await contentOf(rows)).toBe('');
+        }
+    },
+  );
 
   guarantee(
     'is not revived by a write whose condition has matched it',

@@ -1,5 +1,7 @@
 /** The section "Failures" of docs/reference/guarantees.md, and "When a process fails" of docs/guides/several-processes.md. */
-import { describe, expect } from 'vitest';
+import { describe, expect, vi } from 'vitest';
+import { BATCH_BYTES_MAX, MIB } from '../../../src/base/limits.js';
+import { WriteSet } from '../../../src/engine/txn/write-set.js';
 import { inDoubt, refusal } from '../../client/intercept.js';
 import { rejectionOf } from '../../outcomes.js';
 import {
@@ -97,6 +99,52 @@ describe('nothing is written', () => {
       'ok',
     ]);
     expect(await contentOf(rows)).toBe('b=1');
+  });
+
+  guarantee('after NOKV_TXN_TOO_LARGE, which is not retried', async ({ db, rows, differs }) => {
+    // Filling the gigabyte of an embedded transaction would take seconds.
+    const bytes = vi
+      .spyOn(WriteSet.prototype, 'bytes', 'get')
+      .mockReturnValue(BATCH_BYTES_MAX - 10_000);
+    let attempts = 0;
+    const end = await endOf(
+      rows.transaction((txn) => {
+        txn.put('a', { n: 1 });
+        attempts++;
+        if (differs('has small transactions'))
+          txn.in(db.collection('bytes')).put('a', new Uint8Array(16 * MIB - 10_000));
+        txn.put('z', LARGE);
+      }),
+    );
+    bytes.mockRestore();
+    expect([end, attempts, await contentOf(rows)]).toEqual(['NOKV_TXN_TOO_LARGE none', 1, '']);
+  });
+
+  guaranteeUnless('has no client queues')("after the client's own NOKV_BUSY", async (scene) => {
+    const { form, advance, differs } = scene;
+    const byMemory = differs('bounds its queue by memory');
+    if (byMemory) Object.assign(form.env.host, { memory: { heapBytes: MIB, totalBytes: MIB } });
+    const { rows } = byMemory ? scene : await scene.join({ timeoutMs: 2000, strictTimeout: true });
+    const value = { n: 1, text: 'x'.repeat(byMemory ? MIB / 4 : 0) };
+    const write = (own: string) =>
+      rows.batch(['a', own].map((key) => ({ type: 'put', key, value })));
+    const undo = interceptStores((call, handle) =>
+      isWrite(call) ? handle().finally(() => advance(1200)) : handle(),
+    );
+    const writes: Promise<unknown>[] = [];
+    let error: unknown;
+    while (error === undefined && writes.length < 30) {
+      writes.push(rejectionOf(write(`k${writes.length + 1}`)));
+      error = await Promise.race([writes.at(-1), advance(200)]);
+    }
+    undo();
+    expect(error).toMatchObject({ code: 'NOKV_BUSY', outcome: 'none', retryable: true });
+    await Promise.all([
+      ...writes,
+      advance((error as { details: { backoffMs: number } }).details.backoffMs),
+    ]);
+    await rows.put('a', { n: 2 });
+    expect(await rows.has(`k${writes.length}`)).toBe(false);
   });
 
   guarantee(
@@ -283,7 +331,8 @@ describe('a write applies once and returns its own result', () => {
 guaranteeUnless('has no other process')(
   'the batch of a killed program applies entirely or not at all',
   async ({ rows, form, join, advance }) => {
-    for (const [n, ms] of [0, 0.3, 4, 8].entries()) {
+    const applied = new Set<boolean>();
+    for (const [n, ms] of [0, 0.3, 4, 8, 50].entries()) {
       const victim = await join();
       void endOf(fill(victim.rows, 'az', n));
       await advance(ms);
@@ -291,7 +340,9 @@ guaranteeUnless('has no other process')(
       await advance(20);
       const [a, z] = await rows.getMany(['a', 'z']);
       expect(a).toEqual(z);
+      applied.add(a?.n === n);
     }
+    expect(applied).toContain(true);
   },
 );
 

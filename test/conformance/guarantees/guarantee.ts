@@ -1,5 +1,6 @@
 /** Runs one test on plain and defined collections in every form, each time on an empty database. */
-import { describe, expect, it } from 'vitest';
+import { AsyncLocalStorage } from 'node:async_hooks';
+import { describe, expect, it, onTestFinished } from 'vitest';
 import type {
   Database,
   DatabaseCollection,
@@ -8,9 +9,11 @@ import type {
 } from '../../../src/api/database.js';
 import type { Db } from '../../../src/api/open.js';
 import type { NokvError } from '../../../src/base/errors.js';
+import { TableWriter } from '../../../src/engine/external/table-writer.js';
 import { PD_REGION } from '../../../src/rpc/pd-region.js';
 import { intercept } from '../../client/intercept.js';
 import { IS_FULL } from '../../depth.js';
+import { wrapMethod } from '../../patch.js';
 import {
   ClusterForm,
   ENCODINGS,
@@ -61,17 +64,40 @@ interface Options extends Pick<FormOptions, 'open'> {
 }
 
 const FORMS = ['one process', 'the owner', 'another member', 'a cluster'] as const;
+const LOCKS = { columnFamily: 'lock' } as const;
 const ROWS = { plain: ['rows'], defined: ['rows', '\0r'] } as const;
 
 async function programOf(db: Database, kind: Kind): Promise<Program> {
-  const open = async (name: string): Promise<Rows> => {
-    if (kind === 'plain') return db.collection(name, ENCODINGS) as unknown as Rows;
-    const rows = await db.define<string, Row>(name, ENCODINGS);
-    await rows.index('n', { fields: ['n'] });
-    return rows;
-  };
+  const open = (name: string): Rows | Promise<Rows> =>
+    kind === 'plain'
+      ? (db.collection(name, ENCODINGS) as unknown as Rows)
+      : db.define<string, Row>(name, ENCODINGS);
   const plain = db.collection<string, number>('plain', ENCODINGS);
   return { db, plain, rows: await open('rows'), second: await open('second') };
+}
+
+/** The stored rows of a database that has only the two defined collections and their indexes. */
+let definitions: Promise<{ type: 'put'; key: Uint8Array; value: Uint8Array }[]> | undefined;
+
+/** Creating an index takes several transactions, which cost more than most tests. Each test therefore gets a copy of their result. */
+async function createDefinitions(): NonNullable<typeof definitions> {
+  const { db, settled } = await startEmbedded('one process');
+  const { rows, second } = await settled(programOf(db, 'defined'));
+  for (const one of [rows, second]) await settled(one.index('n', { fields: ['n'] }));
+  return (await db.scan().take(99)).map(({ key, value }) => ({ type: 'put', key, value }));
+}
+
+/** A transaction that never ends leaves its AsyncLocalStorage enabled, which would slow down every promise of all later tests. */
+function disableStoragesAfterTest(): void {
+  const storages = new Set<AsyncLocalStorage<unknown>>();
+  const undo = wrapMethod(AsyncLocalStorage.prototype, 'run', function (original, ...args) {
+    storages.add(this);
+    return original.apply(this, args);
+  });
+  onTestFinished(() => {
+    undo();
+    for (const storage of storages) storage.disable();
+  });
 }
 
 /** Plays a test, and then checks that the index has kept up with whatever the test did. */
@@ -93,8 +119,10 @@ async function play(
   });
   let scene = await newScene();
   await body(scene);
-  if (kind === 'defined' && !scene.db.isClosed)
-    expect(await scene.rows.check()).toMatchObject({ isConsistent: true });
+  if (kind === 'plain' || scene.db.isClosed) return;
+  const result = await scene.rows.check();
+  expect(result).toMatchObject({ isConsistent: true });
+  expect(result.indexes[0]).toMatchObject({ name: 'n' });
 }
 
 const spareClusters = new Map<string, { readonly file: unknown; readonly form: ClusterForm }>();
@@ -115,7 +143,8 @@ async function withCluster(
       ? await spare.form.settled(spare.form.start())
       : await startClusterForm({ cuts, stores });
   // These calls also wait for the elections and for PD, and give both clients their routes.
-  await form.settled(Promise.all([form.db.clear(), form.other.clear({ columnFamily: 'lock' })]));
+  const [, locks] = await form.settled(Promise.all([form.db.clear(), form.other.count(LOCKS)]));
+  if (locks > 0) await form.settled(form.other.clear(LOCKS));
   await run(form);
   if (!spoils) spareClusters.set(layout, { file, form });
 }
@@ -131,7 +160,12 @@ export const guaranteeWith =
             DIFFERENCES[difference][0](name, kind);
           if (unless.some(differs)) continue;
           it(`${kind}, ${name}`, async () => {
-            const run = (form: Form) => form.settled(play(form, kind, differs, body));
+            disableStoragesAfterTest();
+            const stored = kind === 'defined' && (await (definitions ??= createDefinitions()));
+            const run = async (form: Form): Promise<void> => {
+              if (stored) await form.settled(form.db.batch(stored, { durability: 'disk' }));
+              await form.settled(play(form, kind, differs, body));
+            };
             await (name === 'a cluster'
               ? withCluster(kind, options, run)
               : run(await startEmbedded(name, options)));
@@ -166,6 +200,20 @@ export const fill = (
   expiry: object = {},
 ): Promise<void> =>
   rows.batch(Array.from(keys, (key) => ({ type: 'put', key, value: { n }, ...expiry })));
+
+/** Returns the stored key of a row of `rows`. */
+export const rowKeyOf = ({ differs }: Scene, key: string): Uint8Array =>
+  storedKey(ROWS[differs('has no indexes') ? 'plain' : 'defined'], key);
+
+/** Writes tables for an ingest, in which each of the stored keys has the row with n = 1. */
+export async function tablesOf(
+  { env }: Form,
+  keys: readonly (string | Uint8Array)[],
+): Promise<string[]> {
+  const writer = new TableWriter(env, '/tables', {});
+  for (const key of keys) writer.put(key, '{"n":1}');
+  return (await writer.finish()).map(({ file }) => file);
+}
 
 export const show = (rows: readonly { key: string; value: Row }[]): string =>
   rows.map(({ key, value }) => `${key}=${value.n}`).join(' ');

@@ -1,5 +1,10 @@
 /** The section "Isolation" of docs/reference/guarantees.md. */
-import { describe, expect } from 'vitest';
+import { describe, expect, vi } from 'vitest';
+import { Prng } from '../../../src/base/prng.js';
+import { ReadSet } from '../../../src/client/txn/read-set.js';
+import { FAMILY_DEFAULT } from '../../../src/engine/key.js';
+import { UNCHANGED_BYTES_MAX } from '../../../src/rpc/messages/kv.js';
+import { SeedHooks } from '../../../src/sim/hooks.js';
 import {
   asDb,
   asPlain,
@@ -7,6 +12,7 @@ import {
   CONFLICT,
   contentOf,
   during,
+  endOf,
   fill,
   guarantee,
   guaranteeUnless,
@@ -14,11 +20,14 @@ import {
   increment,
   keysOf,
   range,
+  rowKeyOf,
   type Rows,
   type Scene,
   show,
+  tablesOf,
   times,
   type Txn,
+  watchFromNow,
 } from './guarantee.js';
 
 const SNAPSHOT = { isolation: 'snapshot' } as const;
@@ -118,6 +127,27 @@ describe('a read', () => {
     expect([await rows.has('b', { snapshot }), await rows.count({ snapshot })]).toEqual([false, 3]);
     expect(show(await rows.scan({ snapshot, reverse: true }).take(9))).toBe('z=1 c=1 a=1');
   });
+
+  guaranteeUnless('has no history window')(
+    'returns an older state with asOf or staleMs',
+    async ({ rows, other, advance, nowMs }) => {
+      await fill(rows, 'acz');
+      await advance(500);
+      const asOf = nowMs();
+      await advance(500);
+      await Promise.all([other.rows.del('z'), fill(other.rows, 'abd', 2)]);
+      for (const past of [{ asOf }, { staleMs: 800 }] as object[]) {
+        expect([await rows.get('a', past), ...(await rows.getMany(['b', 'z'], past))]).toEqual([
+          { n: 1 },
+          undefined,
+          { n: 1 },
+        ]);
+        expect([await rows.has('b', past), await rows.count(past)]).toEqual([false, 3]);
+        expect(show(await rows.scan(past).take(9))).toBe('a=1 c=1 z=1');
+        expect(show((await rows.page(past)).rows)).toBe('a=1 c=1 z=1');
+      }
+    },
+  );
 
   guaranteeUnless('has no workdir')(
     'of a read-only process follows the writer',
@@ -278,6 +308,7 @@ describe('a conflict', () => {
       txn.put('b', { n: 1 });
       await fill(other.rows, 'a');
       await txn.commit();
+      expect(await contentOf(rows)).toBe('a=1 b=1');
     },
   );
 
@@ -332,30 +363,96 @@ describe('a conflict', () => {
     },
   );
 
+  guaranteeUnless('has no workdir')('arises from an ingest', async (scene) => {
+    await fill(scene.rows, 'a');
+    const files = await tablesOf(scene.form, [rowKeyOf(scene, 'a')]);
+    const body = reading((txn) => txn.get('a'));
+    expect(await attempt(scene.rows, body, () => asDb(scene.other.db).ingest(files))).toBe(
+      CONFLICT,
+    );
+  });
+
+  guaranteeUnless('merges no reads')(
+    'is not missed after more reads than a commit holds',
+    async ({ rows, other }) => {
+      // Reading 16 MiB of keys would take seconds, so the test adds one range with long bounds to the read set until it overflows.
+      const long = { start: Buffer.alloc(60_000, 'a'), end: Buffer.alloc(60_000, 'b') };
+      const keys = keysOf(300);
+      const body = reading(async (txn) => {
+        const addKey = vi.spyOn(ReadSet.prototype, 'addKey');
+        await txn.getMany(keys);
+        const reads = addKey.mock.contexts[0] as ReadSet;
+        addKey.mockRestore();
+        for (let bytes = 0; bytes < UNCHANGED_BYTES_MAX; bytes += 120_000)
+          reads.addRange(FAMILY_DEFAULT, long);
+      });
+      expect(await attempt(rows, body, () => fill(other.second, 'a'))).toBe('ok');
+      expect(await attempt(rows, body, () => fill(other.rows, ['k10100']))).toBe(CONFLICT);
+      const between = () =>
+        fill(
+          other.rows,
+          [0, 150, 298].map((i) => `${keys[i]}!`),
+        );
+      expect(await attempt(rows, body, between)).toBe(CONFLICT);
+    },
+  );
+
   guaranteeWith({ open: { transactionHistoryBytes: 65_536 } })(
     'is not missed after more writes than the history holds',
     async ({ rows, other, differs }) => {
-      const flood = () => fill(other.second, keysOf(150, 'k'.repeat(1000)));
+      // The history is dropped in segments, the first of which has 256 keys.
+      const flood = () =>
+        other.plain.batch(
+          keysOf(260, 'k'.repeat(300)).map((key) => ({ type: 'put', key, value: 1 })),
+        );
       expect(await attempt(rows, writing('a'), () => fill(other.rows, 'a').then(flood))).toBe(
         CONFLICT,
       );
-      expect(differs('bounds its history') ? ['ok', CONFLICT] : ['ok']).toContain(
-        await attempt(rows, writing('a'), flood),
+      expect(await attempt(rows, writing('a'), flood)).toBe(
+        differs('bounds its history') ? CONFLICT : 'ok',
       );
     },
   );
 });
 
 guarantee(
-  'a large clear is atomic, or at least complete',
+  'a clear across regions is atomic, or complete if it works in steps',
   async ({ rows, other, advance, differs }) => {
     await fill(rows, [...keysOf(150, 'a'), ...keysOf(150, 'z')]);
     const clearing = rows.clear();
-    if (differs('clears rows in steps') || differs('clears regions in steps')) await clearing;
+    if (differs('clears rows in steps')) await clearing;
     await during(clearing, async () => {
       expect([0, 300]).toContain(await other.rows.count());
       await advance(0.2);
     });
     expect(await other.rows.count()).toBe(0);
+  },
+);
+
+guaranteeWith({ unless: ['has no history window'], spoils: true })(
+  'beyond the history window, a scan and asOf fail, and a watch skips nothing',
+  async ({ form, advance, nowMs, restart }) => {
+    form.world.world.simulation = new SeedHooks({ historyMs: 1500, scanPageRows: 1 }, new Prng(1));
+    form.crash();
+    const scene = await restart();
+    const { rows } = scene;
+    const watch = await watchFromNow(scene);
+    await fill(rows, 'abcdez');
+    const after = (await watch.next()).value!.token;
+    await watch.return();
+    const scan = rows.scan();
+    await scan.next();
+    await fill(rows, 'ez', 2);
+    const past = { asOf: nowMs() } as object;
+    for (const key of 'ez')
+      while ((await endOf(rows.getAsync(key, past))) === 'ok')
+        await fill(rows, 'ez', 3).then(() => advance(3000));
+    await expect(scan.take(9)).rejects.toMatchObject({ code: 'NOKV_CHANGED' });
+    await expect(rows.get('z', past)).rejects.toMatchObject({ code: 'NOKV_CHANGED' });
+    // The store still has these changes, so the watch must deliver them although later writes have replaced their rows.
+    form.crash();
+    const resumed = (await restart()).rows.watch({ after });
+    for (const key of 'bcdez')
+      expect((await resumed.next()).value).toMatchObject({ key, value: { n: 1 } });
   },
 );

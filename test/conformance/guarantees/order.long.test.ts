@@ -1,8 +1,8 @@
 /** The section "Order" of docs/reference/guarantees.md. */
 import { describe, expect } from 'vitest';
 import { Prng } from '../../../src/base/prng.js';
+import { STEP_ROWS } from '../../../src/indexes/steps.js';
 import { repetitions } from '../../depth.js';
-import { storedKey } from '../forms.js';
 import {
   asCluster,
   asDb,
@@ -19,9 +19,11 @@ import {
   keysOf,
   range,
   type Row,
+  rowKeyOf,
   type Rows,
   type Scene,
   show,
+  tablesOf,
   times,
   watchFromNow,
 } from './guarantee.js';
@@ -41,11 +43,11 @@ const chain = (rows: Rows, from: number, count: number): Promise<unknown> =>
   times(count, (i) => rows.put('c', { n: from + i + 1 }, { ifValue: { n: from + i } }));
 
 /** Splits the region of the key "c", merges it again, and replaces the owner or the leaders. */
-async function disturb({ form, differs, advance }: Scene): Promise<void> {
+async function disturb(scene: Scene): Promise<void> {
+  const { form, differs, advance } = scene;
   if (differs('has replicas')) {
     const admin = asCluster(form).world.admin();
-    const path = differs('has no indexes') ? ['rows'] : ['rows', '\0r'];
-    const { region, newRegion } = await admin.split(storedKey(path, 'b'));
+    const { region, newRegion } = await admin.split(rowKeyOf(scene, 'b'));
     await admin.merge(newRegion, region);
   }
   await advance(0.6);
@@ -169,7 +171,9 @@ describe('writes that are not awaited', () => {
 
 describe('a clear that is not awaited', () => {
   guarantee('does not freeze other collections', async ({ rows, second, plain, differs }) => {
-    await fill(rows, keysOf(differs('clears rows in steps') ? CLEARED : 10));
+    // A step on a cluster takes as long as the other writes, so three steps outlast them.
+    const count = differs('has replicas') ? 2 * STEP_ROWS + 1 : CLEARED;
+    await fill(rows, keysOf(differs('clears rows in steps') ? count : 10));
     const clearing = rows.clear();
     await Promise.all([
       plain.put('a', 1),
@@ -181,8 +185,64 @@ describe('a clear that is not awaited', () => {
     await clearing;
   });
 
+  const inSteps = guaranteeUnless('clears at once');
+  /** A defined collection needs a second step to clear the last of these keys. */
+  const KEYS = keysOf(STEP_ROWS + 1);
+  const LAST = KEYS.at(-1)!;
+
+  inSteps(
+    'deletes the rows of earlier calls, and holds back the writes from the first one in its range',
+    async ({ rows, differs }) => {
+      const calls = [fill(rows, KEYS), rows.clear({ prefix: 'k' })];
+      let isCleared = false;
+      calls.push(calls[1]!.then(() => void (isCleared = true)));
+      const waited = ['a', LAST, 'z'].map((key) =>
+        rows.put(key, { n: 2 }, { ifAbsent: true }).then(() => isCleared),
+      );
+      expect(await Promise.all(waited)).toEqual([
+        differs('holds all writes for a clear'),
+        true,
+        true,
+      ]);
+      await Promise.all(calls);
+      expect(await contentOf(rows)).toBe(`a=2 ${LAST}=2 z=2`);
+    },
+  );
+
+  inSteps(
+    'holds back the transactions that use its collection, also through txn.in',
+    async ({ rows, second }) => {
+      await fill(rows, KEYS, 7);
+      const once = { retries: 0 };
+      await Promise.all([
+        rows.clear(),
+        rows.transaction((txn) => increment(txn, 'x'), once),
+        second.transaction((txn) => txn.in(rows).put('y', { n: 1 }), once),
+        second.transaction(
+          (txn) => increment(txn, 'a').then(() => increment(txn.in(rows), LAST)),
+          once,
+        ),
+        second.transaction(
+          async (txn) => expect(await txn.in(rows).has(KEYS[0]!)).toBe(false),
+          once,
+        ),
+      ]);
+      expect([await contentOf(rows), await contentOf(second)]).toEqual([
+        `${LAST}=1 x=1 y=1`,
+        'a=1',
+      ]);
+    },
+  );
+
+  inSteps('holds back any put if an index is unique', async ({ rows }) => {
+    await rows.index('text', { fields: ['text'], unique: true });
+    await rows.put('a', { n: 1, text: 'taken' });
+    await Promise.all([rows.clear({ lt: 'b' }), rows.put('z', { n: 2, text: 'taken' })]);
+    expect(await contentOf(rows)).toBe('z=2');
+  });
+
   const expectToPrecede = (barrier: (scene: Scene) => Promise<void>) => async (scene: Scene) => {
-    await fill(scene.rows, keysOf(scene.differs('orders each key') ? 150 : CLEARED));
+    await fill(scene.rows, scene.differs('orders each key') ? KEYS : keysOf(CLEARED));
     void endOf(Promise.all([scene.rows.clear(), fill(scene.rows, 'a')]));
     await barrier(scene);
     scene.form.cutPower();
@@ -263,6 +323,41 @@ describe('a watch', () => {
         'b=2',
       ]);
   });
+
+  guaranteeUnless('has no workdir')(
+    'repeats an ingest if it resumes in the middle of it',
+    async (scene) => {
+      const { db, rows, form } = scene;
+      // An ingest does not maintain indexes, so it repeats the values that the rows have.
+      await fill(rows, 'abc');
+      const watch = await watchFromNow(scene);
+      await asDb(db).ingest(
+        await tablesOf(
+          form,
+          Array.from('abc', (key) => rowKeyOf(scene, key)),
+        ),
+      );
+      await fill(rows, 'z');
+      const { changes, texts } = await take(watch, 'z=1');
+      expect(texts).toEqual(['a=1', 'b=1', 'c=1', 'z=1']);
+      expect((await take(rows.watch({ after: changes[1]!.token }), 'z=1')).texts).toEqual(texts);
+    },
+  );
+
+  guaranteeUnless('has one copy', 'writes only with PD')(
+    'keeps the order within each region while PD is down',
+    async (scene) => {
+      const { rows, form } = scene;
+      const watch = await watchFromNow(scene);
+      asCluster(form).world.kill('pd');
+      for (const key of 'czbyax') await fill(rows, key);
+      let keys = '';
+      for await (const change of watch)
+        if (change.type === 'put' && (keys += change.key).length === 6) break;
+      expect([keys.replace(/[x-z]/g, ''), keys.replace(/[a-c]/g, '')]).toEqual(['cba', 'zyx']);
+      await asCluster(form).startNodes();
+    },
+  );
 
   guaranteeWith({ unless: ['has no workdir'], open: { changeHistoryMs: 1000 } })(
     'fails if the changes after its token are gone',
