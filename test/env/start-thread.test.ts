@@ -1,7 +1,8 @@
 import { once } from 'node:events';
 import { mkdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { afterEach, expect, test, vi } from 'vitest';
+import { afterEach, expect, onTestFinished, test, vi } from 'vitest';
+import { ModuleThread } from '../../src/env/workers/module-thread.js';
 import { startThread } from '../../src/env/workers/start-thread.js';
 import { temporaryDirectory } from './temp-directory.js';
 
@@ -32,3 +33,20 @@ test.each(['', '--title=app'])(
     expect(await evaluateInThread('globalThis.hasYarn', nodeOptions)).toBe(true);
   },
 );
+
+test.each([
+  { execArgv: '-r agent --tls-min-v1.3 --title=app --dns-result-order ipv4first', nodeOptions: '' },
+  { execArgv: '', nodeOptions: '-r agent --tls-min-v1.3 --title=app --dns-result-order ipv4first' },
+])('the thread of a module connects by the settings in %j', async ({ execArgv, nodeOptions }) => {
+  const original = process.execArgv;
+  onTestFinished(() => void (process.execArgv = original));
+  process.execArgv = execArgv.split(' ');
+  vi.stubEnv('NODE_OPTIONS', nodeOptions);
+  const code = `
+    import dns from 'node:dns';
+    import tls from 'node:tls';
+    import { parentPort } from 'node:worker_threads';
+    export const serve = () => parentPort.postMessage({ result: [tls.DEFAULT_MIN_VERSION, dns.getDefaultResultOrder()] });`;
+  const thread = new ModuleThread(`data:text/javascript,${encodeURIComponent(code)}`);
+  expect(await thread.call(undefined)).toEqual(['TLSv1.3', 'ipv4first']);
+});

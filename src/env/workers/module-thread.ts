@@ -5,7 +5,7 @@
  */
 import type { Worker } from 'node:worker_threads';
 import { errorFromPlain, NokvError, type PlainError } from '../../base/errors.js';
-import { startThread } from './start-thread.js';
+import { commandLineSettings, startThread } from './start-thread.js';
 
 const START = `import(process.getBuiltinModule('node:worker_threads').workerData).then((module) => module.serve());`;
 
@@ -26,7 +26,9 @@ export class ModuleThread {
   /** `module` is the URL of the module to run, or a new worker that calls `serveCalls`. */
   constructor(module: string | Worker, name = '') {
     this.#worker =
-      typeof module === 'string' ? startThread(START, { workerData: module, name }) : module;
+      typeof module === 'string'
+        ? startThread(START, { workerData: module, name, execArgv: commandLineSettings() })
+        : module;
     this.#worker.on('message', (reply: Reply) => {
       const call = this.#calls.shift();
       if ('error' in reply) call?.reject(errorFromPlain(reply.error));

@@ -1,29 +1,51 @@
 /**
- * Starts every thread of nokv. A thread must work however the application was started, so it takes none of the flags on Node's command
- * line, runs none of the application's preloads, and needs no current directory.
+ * Starts every thread of nokv. A thread must work however the application was started, so by default it takes none of the flags on Node's
+ * command line, runs none of the application's preloads, and needs no current directory.
  */
 import { realpathSync } from 'node:fs';
 import type { Worker, WorkerOptions } from 'node:worker_threads';
 import { errnoOf } from '../system-error.js';
 import { workerThreads } from './worker-threads.js';
 
-export type ThreadOptions = Pick<WorkerOptions, 'name' | 'workerData' | 'resourceLimits'>;
+export type ThreadOptions = Pick<
+  WorkerOptions,
+  'name' | 'workerData' | 'resourceLimits' | 'execArgv'
+>;
 
 /** A word of NODE_OPTIONS. Spaces separate words, except between double quotes, where a backslash escapes the next character. */
 const WORD = /(?:[^ "]|"(?:\\.|[^"\\])*")+/g;
 const PRELOAD = /^"?(-r|--require|--import|--(experimental[-_])?loader)"?[= ]/;
 /** Under Yarn's Plug'n'Play, a thread needs these preloads to find any package, such as the one for the kernel lock. */
 const YARN_PRELOAD = /[\\/]\.pnp\.(c?js|loader\.mjs)"?$/;
+/** These flags decide how a thread connects, finds packages and warns, and what it may access. Node accepts them for a thread. */
+const SETTINGS = [
+  /^"?--(tls-(min-v|max-v|keylog)|dns-result-order|(no-)?network-family-autoselection)/,
+  /^"?--(no-warnings|preserve-symlinks|(experimental-)?permission|allow-(fs-|net|worker|addons))/,
+];
+
+const isSetting = (flag: string): boolean => SETTINGS.some((pattern) => pattern.test(flag));
+
+/** Returns the SETTINGS on Node's command line, as the `execArgv` of a thread that loads modules and opens connections. */
+export function commandLineSettings(): string[] {
+  let isKept = false;
+  // A word that is no flag is the value of the flag before it.
+  return process.execArgv.filter(
+    (word) => (isKept = word.startsWith('-') ? isSetting(word) : isKept),
+  );
+}
 
 /** `code` is the URL of a file, or a text that is valid both as a script and as a module. @throws the errors of `new Worker` */
 export function startThread(code: string | URL, options: ThreadOptions): Worker {
   const isText = typeof code === 'string';
   const isCwdDeleted = isCurrentDirectoryDeleted();
-  const execArgv = isCwdDeleted ? flagsForDeletedDirectory(isText) : [];
+  const execArgv = [
+    ...(options.execArgv ?? []),
+    ...(isCwdDeleted ? flagsForDeletedDirectory(isText) : []),
+  ];
   const start = (flags?: readonly string[]): Worker => {
     const env = flags && { ...process.env, NODE_OPTIONS: flags.join(' ') };
     // eslint-disable-next-line no-restricted-syntax -- This is the one place that starts threads.
-    return new (workerThreads().Worker)(code, { eval: isText, execArgv, env, ...options });
+    return new (workerThreads().Worker)(code, { ...options, eval: isText, execArgv, env });
   };
   const flags = flagsOf(process.env['NODE_OPTIONS'] ?? '');
   if (!flags.some((flag) => PRELOAD.test(flag))) return start();
@@ -34,7 +56,7 @@ export function startThread(code: string | URL, options: ThreadOptions): Worker 
   } catch (error) {
     // Node refuses flags that apply to the whole process, such as --title, and has no list of them.
     if ((error as NodeJS.ErrnoException).code !== 'ERR_WORKER_INVALID_EXEC_ARGV') throw error;
-    return start(yarnFlags);
+    return start([...yarnFlags, ...flags.filter(isSetting)]);
   }
 }
 
