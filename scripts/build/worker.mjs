@@ -53,7 +53,8 @@ async function buildThread(root, external, entry, name, plugins) {
   });
   const textOf = (ending) => outputFiles.find(({ path }) => path.endsWith(ending)).text;
   const file = { code: textOf('.js'), map: textOf('.map') };
-  return { code: `${file.code}//# sourceURL=nokv-${name}.js\n`, file, metafile };
+  // With source maps enabled, Node 20 finds the form with `#` even inside a string, and then fails if the current directory is deleted.
+  return { code: `${file.code}//@ sourceURL=nokv-${name}.js\n`, file, metafile };
 }
 
 /** Returns a plugin that embeds the worker's code in every bundle that contains the executor. */

@@ -24,11 +24,13 @@ describe.runIf(hasPosix())('a member', () => {
     expect(await member.run(`db.has('a')`)).toBe(false);
   });
 
-  it('owns and flushes the database after its directory has been deleted, along with a preload', async () => {
+  it('owns and flushes the database after its directory has been deleted, with a preload and source maps', async () => {
     const member = new MemberProcess(temporaryDirectory());
-    await member.run(`process.chdir(${JSON.stringify(temporaryDirectory())})`);
+    // A call of `process.cwd` would fill its cache, and so hide the deletion from the main thread.
+    const directory = JSON.stringify(temporaryDirectory());
+    await member.run(`process.setSourceMapsEnabled(true), process.chdir(${directory})`);
     await member.run(`process.env.NODE_OPTIONS = '--require ./agent.cjs --require ./.pnp.cjs'`);
-    await member.run(`require('node:fs').rmdirSync(process.cwd()), open()`);
+    await member.run(`require('node:fs').rmdirSync(${directory}), open()`);
     await member.run(`db.put('a', 1).then(() => db.flush())`);
     expect([await member.run(`db.get('a')`), member.stderr]).toEqual([1, '']);
   });
