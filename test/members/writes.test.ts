@@ -243,3 +243,44 @@ test('a takeover repeats the write that a defined write waits for at an owner of
   await machine.settled(machine.clock.sleep(2000), 100);
   expect(writes).toEqual([{ isDone: true }, { isDone: true }]);
 });
+
+describe('a defined write that has timed out at an owner of version 1', () => {
+  const person = (key: string, call = 1) => ({ email: `${key}@x`, call });
+
+  async function timedOutPut() {
+    const machine = Object.assign(new LocalMachine(), { version: 1 });
+    const [host, { db, end }] = [await machine.open(), await machine.open()];
+    const people = await machine.settled(definePeople(db));
+    await people.index('email', { fields: ['email'], unique: true });
+    await people.put('a', person('old'));
+    end!.isDeaf = end!.other.isDeaf = true;
+    const put = machine.settled(people.put('a', person('a')), 500);
+    await expect(put).rejects.toMatchObject({ code: 'NOKV_TIMEOUT', outcome: 'unknown' });
+    const resume = async (): Promise<void> => {
+      await machine.quiet();
+      end!.isDeaf = end!.other.isDeaf = false;
+      end!.other.deliverSoon();
+      await machine.quiet();
+    };
+    return { machine, host, db, people, resume };
+  }
+
+  test('frees its unique value before a later put takes it', async () => {
+    const { people, resume } = await timedOutPut();
+    await Promise.all([people.put('b', person('old')), resume()]);
+    expect(await people.get('b')).toEqual(person('old'));
+  });
+
+  test('applies before a later plain write, although it waits for a turn', async () => {
+    const { machine, host, db, people, resume } = await timedOutPut();
+    const others = await machine.settled(definePeople(host.db));
+    const later = db.put('done', '1').then(() => people.get('a'));
+    let attempts = 0;
+    await others.transaction(async (txn) => {
+      await txn.get('a');
+      txn.put('b', person('b'));
+      await (attempts++ === 0 ? others.put('b', person('b', 2)) : resume());
+    });
+    expect(await later).toEqual(person('a'));
+  });
+});

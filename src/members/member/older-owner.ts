@@ -1,6 +1,6 @@
 /**
  * Writes a run through an owner of protocol version 1, which cannot derive index entries. The member derives the batch from its own
- * engine, and the owner validates it like the commit of a transaction. All earlier writes of the member have settled, and its later ones
+ * engine, and the owner validates it like the commit of a transaction. No earlier write of the member is in flight, and its later ones
  * wait, so the order of writes holds.
  */
 import { ByteReader } from '../../base/bytes/byte-reader.js';
