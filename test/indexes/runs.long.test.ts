@@ -174,6 +174,22 @@ describe.each([
     expect(seen).toEqual([false]);
   });
 
+  it.each([true, false])(
+    "waits for a clear in a function's own commit to disk (awaited: %s)",
+    async (isAwaited) => {
+      const { events, plain } = await start(version);
+      await putUsers(events, 2000);
+      const clearing = events.clear();
+      await plain.transaction((txn) => {
+        txn.put('done', 1);
+        const committed = txn.commit({ durability: 'disk' });
+        return isAwaited ? committed : undefined;
+      });
+      expect(await events.count()).toBe(0);
+      await clearing;
+    },
+  );
+
   it('lets a put take a unique value that an earlier clear frees, and closes after both', async () => {
     const { machine, db, users } = await start(version);
     await Promise.all([

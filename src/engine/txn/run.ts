@@ -2,7 +2,7 @@
 import type { Env } from '../../base/env.js';
 import { isPromiseLike } from '../../base/realms.js';
 import type { Durability } from '../options.js';
-import { checkNames, durabilityOf } from '../requests.js';
+import { checkNames, durabilityOf, OWN_SYNC } from '../requests.js';
 import { type AttemptsEnv, checkBody, retriesOf, runAttempts } from './attempts.js';
 import type { BeginOptions, Oracle } from './oracle.js';
 import { Reservation } from './reservation.js';
@@ -65,10 +65,9 @@ export async function runTransaction<T>(
   checkNames(options, RUN_NAMES);
   const { retries, durability } = options;
   const begin = { ...options };
-  const plan = {
-    retries: retriesOf(retries),
-    commit: durability === undefined ? {} : { durability },
-  };
+  const commit = durability === undefined ? {} : { durability };
+  // `Db.transaction` waits for the running clears. The commit must not, because it may be a step of one.
+  const plan = { retries: retriesOf(retries), commit: durability === 'disk' ? OWN_SYNC : commit };
   durabilityOf(plan.commit, 'os');
   const reservation = new Reservation();
   let latest: Transaction | undefined;

@@ -512,7 +512,11 @@ export class Transaction {
     } catch (error) {
       return refusedCommit(error, this.#state, this.ticket !== undefined);
     }
-    if (this.ticket === undefined) return this.#parts.unqueued.covering(this.#outcome, options);
+    const [committed, { ticket }] = [this.#outcome, this];
+    this.#outcome = this.#parts.unqueued.covering(committed, options);
+    if (ticket === undefined) return this.#outcome;
+    // A clear may take minutes, and may itself wait in line for a key of this transaction.
+    if (this.#outcome !== committed) committed.then(() => ticket.leave()).catch(() => undefined);
     this.#outcome.catch(() => undefined);
     return this.#outcome;
   }
