@@ -268,7 +268,7 @@ describe('a defined write that has timed out at an owner of version 1', () => {
   test('frees its unique value before a later put takes it', async () => {
     const { people, resume } = await timedOutPut();
     await Promise.all([people.put('b', person('old')), resume()]);
-    expect(await people.get('b')).toEqual(person('old'));
+    expect(people.get('b')).toEqual(person('old'));
   });
 
   test('applies before a later plain write, although it waits for a turn', async () => {
@@ -277,7 +277,7 @@ describe('a defined write that has timed out at an owner of version 1', () => {
     const later = db.put('done', '1').then(() => people.get('a'));
     let attempts = 0;
     await others.transaction(async (txn) => {
-      await txn.get('a');
+      txn.get('a');
       txn.put('b', person('b'));
       await (attempts++ === 0 ? others.put('b', person('b', 2)) : resume());
     });
