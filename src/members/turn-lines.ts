@@ -1,4 +1,6 @@
-/** Names the wait lines of a turn. A member and the owner use the same names, so that the member has one place in each line of the owner. */
+/**
+ * Names the wait lines of a turn. A member and the owner use the same names, so that the member has one place in each line of the owner.
+ */
 import type { EncodedRange } from '../base/key-range.js';
 import { CONTENDED_KEYS_MAX } from '../engine/txn/wait-lines.js';
 import { keyText } from '../engine/txn/write-set.js';

@@ -117,7 +117,7 @@ export const DIFFERENCES = {
   'bounds its queue by memory': [
     defined,
     LIMITS,
-    '| Waiting writes of defined collections | 70 % of the heap or of the memory.',
+    '| Waiting writes of defined collections | 75 % of the heap (`--max-old-space-size` less 16 MiB) or of the memory.',
   ],
   'orders each key': [
     cluster,
