@@ -25,6 +25,7 @@ const OF_INDEXES = [
   'ClusterClient.byteIndexHost',
   'ClusterTransaction.getEntries',
   'ClusterTransaction.hasReached',
+  'ClusterTransaction.visitRows',
 ];
 /** The scenario `locks` calls these methods. */
 const IN_SCENARIO = ['ClusterClient.lock', 'ClusterClient.tryLock', 'ClusterClient.election'];
