@@ -36,8 +36,6 @@ const WORKERS = new WeakMap<object, Set<BackfillWorker>>();
 
 /** One call that runs the backfill of an index, or waits for it. */
 export class BackfillWorker {
-  /** True once this worker has waited for another one. */
-  hasWaited = false;
   readonly #keys: CollectionKeys;
   readonly #patience = new Backoff(PATIENCE_MS_MIN, PATIENCE_MS_MAX);
   /** The position that this worker has seen or written last. */
@@ -106,7 +104,6 @@ export class BackfillWorker {
   ): Promise<void> {
     const { store, env } = this.#keys.host;
     const pace = { delayMs: POLL_MS, timeoutMs: this.#patience.nextMs() };
-    this.hasWaited = true;
     for (let poller = new Poller(env.clock, pace); !poller.isOver;) {
       signal?.throwIfAborted();
       if ((await this.mayLeave()) || this.#isWoken) break;

@@ -53,7 +53,7 @@ export async function ensureIndex(
   } catch (error) {
     if (lacksWriteAccess(error) && readableIdOf(index) !== undefined) return;
     // The other worker drops a new index if a row stops it. This call must name that row too, but must not undo a `dropIndex`.
-    if (worker.hasWaited && index.state === 'building' && isMissingIndex(error)) {
+    if (index.state === 'building' && isMissingIndex(error)) {
       const { failedId = 0 } = keys.definitionOf(await keys.host.store.get(keys.definitionKey));
       if (failedId >= index.id) return ensureIndex(keys, shape, options);
     }
