@@ -190,6 +190,49 @@ it('stores that start before PD count the time that they were down', async () =>
   expect(await world.settled(db.get('a/lease'))).toBeUndefined();
 });
 
+describe('a region whose voters started before PD with clocks that are ahead', () => {
+  async function startAhead(homes: number[][], stores: number[], aheadMs: number) {
+    const world = new TimeWorld(9, homes);
+    const db = await world.begin();
+    for (const key of ['a', 'z']) await world.settled(db.put(key, 'valid', { ttlMs: 100_000 }));
+    world.killAll();
+    world.jumpClocks(stores, aheadMs);
+    await world.restart(...world.storeIds);
+    await world.pass(4_000);
+    const restartPd = async () => {
+      await world.restart('pd');
+      await world.pass(3_000);
+    };
+    // A read across regions gets its snapshot from PD.
+    const readBoth = () => world.settled(db.transaction((txn) => txn.getMany(['a', 'z'])));
+    return { world, db, restartPd, readBoth };
+  }
+
+  it.each(['before', 'after'])(
+    'keeps a row expired that it reported %s the return of PD',
+    async (when) => {
+      const { world, db, restartPd, readBoth } = await startAhead([ALL, ALL], [1, 2], 150_000);
+      if (when === 'after') await restartPd();
+      expect(await world.settled(db.get('a'))).toBeUndefined();
+      if (when === 'before') await restartPd();
+      expect(await readBoth()).toEqual([undefined, undefined]);
+    },
+  );
+
+  it.each([
+    ['it has a single voter', [[1], [2]], [1], 150_000],
+    ['its lead exceeds a day', [[1, 2], [3]], [1, 2], 2 * DAY_MS],
+  ])(
+    'serves on and leaves the time of other regions alone if %s',
+    async (_, homes, stores, aheadMs) => {
+      const { world, db, restartPd, readBoth } = await startAhead(homes, stores, aheadMs);
+      await restartPd();
+      await world.settled(db.put('a', 'new'));
+      expect(await readBoth()).toEqual(['new', 'valid']);
+    },
+  );
+});
+
 it('a region with one replica takes the time from PD when its store restarts with a wrong clock', async () => {
   const world = new TimeWorld(7, [[1], [2]]);
   const db = await world.begin();

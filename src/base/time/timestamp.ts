@@ -8,6 +8,8 @@ export const EPOCH_MS = 1_577_836_800_000;
 const PER_MS = 4096;
 /** Clocks are followed up to this time, which leaves a year before the timestamps of earlier releases run out in 2054. */
 export const TIME_MS_MAX = EPOCH_MS + 2 ** 40 - 2 ** 35;
+/** A request may move PD's timestamps ahead by at most a day, so that one store with wrong versions cannot drag the cluster along. */
+export const LEAP_MS_MAX = 86_400_000;
 
 /** In 2089. The 2^42 versions above it are left for writes under a clock that is later still. */
 const MS_MAX = 2 ** 41 - 2 ** 30;

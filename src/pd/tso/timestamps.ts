@@ -10,7 +10,7 @@
  */
 import { assert } from '../../base/assert.js';
 import { BusyError, NokvError } from '../../base/errors.js';
-import { EPOCH_MS, timestampOf, wallMsOf } from '../../base/time/timestamp.js';
+import { EPOCH_MS, LEAP_MS_MAX, timestampOf, wallMsOf } from '../../base/time/timestamp.js';
 import { RegionClock, type TimeSource } from '../../raftstore/time/region-clock.js';
 
 /** A request for consecutive timestamps. */
@@ -24,8 +24,6 @@ export interface TimestampDemand {
 export const TIMESTAMPS_MAX = 1_000_000;
 /** 500 ms as a difference of timestamps. `until` is raised this far ahead, which also bounds the jump of timestamps at a failover. */
 const AHEAD = timestampOf(EPOCH_MS + 500);
-/** A request may move the timestamps ahead by at most a day, so that one store with wrong versions cannot drag the cluster along. */
-const LEAP_MS_MAX = 86_400_000;
 /**
  * One second as a difference of timestamps. A millisecond holds only 4096 timestamps, so large requests can outrun the clock. A
  * request for more than MANY timestamps is refused as busy if it would get this far ahead of the clock.

@@ -17,7 +17,8 @@ import {
   WRITE_OPERATIONS_MAX,
 } from '../../rpc/messages/kv.js';
 import type { DiskSpace } from '../fitness/disk-space.js';
-import { CLOCK_LAG_MS_MAX, type RegionReader, TIME_UNKNOWN } from '../read/region-reader.js';
+import { CLOCK_LAG_MS_MAX } from '../time/region-clock.js';
+import { type RegionReader, TIME_UNKNOWN } from '../read/region-reader.js';
 import { spanHolds } from '../region/ingest.js';
 import type { RegionMeta } from '../region/metadata.js';
 import { wallMsOf } from '../../base/time/timestamp.js';

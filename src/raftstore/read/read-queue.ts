@@ -63,15 +63,10 @@ import {
   checkReadSetInRegion,
   checkSnapshotRegion,
 } from '../region-checks.js';
-import type { RegionClock } from '../time/region-clock.js';
+import { CLOCK_LAG_MS_MAX, type RegionClock } from '../time/region-clock.js';
 import type { HeldLock } from '../txn/lock-table.js';
 import { isRefused, type TimestampAssigner } from '../write/timestamp-assignment.js';
-import {
-  CLOCK_LAG_MS_MAX,
-  type ReadTimes,
-  type RegionReader,
-  TIME_UNKNOWN,
-} from './region-reader.js';
+import { type ReadTimes, type RegionReader, TIME_UNKNOWN } from './region-reader.js';
 import type { PendingRequest } from '../write/write-requests.js';
 
 export interface ReadQueueHost {
@@ -427,8 +422,9 @@ export class ReadQueue {
   #settledMs(): number {
     const { region, order, usesPdTimestamps } = this.#host;
     if (!usesPdTimestamps || order.isLocalOrder) return region.nowMs;
-    const issuedMs = wallMsOf(order.highest(region));
-    return Math.max(Math.min(region.nowMs, issuedMs), region.nowMs - CLOCK_LAG_MS_MAX);
+    const issuedMs = Math.min(region.nowMs, wallMsOf(order.highest(region)));
+    // The lead over PD is bounded only after this leader has received a timestamp (leader-timestamps.ts).
+    return order.isSyncedWithPd ? Math.max(issuedMs, region.nowMs - CLOCK_LAG_MS_MAX) : issuedMs;
   }
 
   #readAt(call: GetCall | ScanCall, at: ReadSnapshot | undefined, times: ReadTimes): Found {

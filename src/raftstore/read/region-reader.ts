@@ -29,6 +29,7 @@ import {
 } from '../../rpc/messages/kv.js';
 import type { RegionMeta } from '../region/metadata.js';
 import type { TrafficMeter } from '../status/traffic-meter.js';
+import { CLOCK_LAG_MS_MAX } from '../time/region-clock.js';
 
 /** @throws NokvError NOKV_INVALID for a column family that clients may not access */
 export function familyNameOf(family: number): FamilyName {
@@ -47,9 +48,6 @@ export interface ReadTimes {
   /** The region time by the leader's clock. */
   readonly leaderMs: number;
 }
-
-/** A read waits at most this long for another clock, which is the leader's or PD's, to reach a time. */
-export const CLOCK_LAG_MS_MAX = 1_000;
 
 /** A read of no keys. It succeeds only after a quorum has confirmed the leader. */
 export const NO_ROWS: GetCall = {

@@ -6,6 +6,8 @@ import type { Clock } from '../../base/env.js';
 
 /** The speed of this clock while it is ahead of its source, so that a small lead decays. */
 const PACE = 0.999;
+/** A read waits at most this long for another clock, which is the leader's or PD's, to reach a time. */
+export const CLOCK_LAG_MS_MAX = 1_000;
 
 /** Wall and monotonic milliseconds. A source that does not know the time yet returns 0 from `nowMs`. */
 export type TimeSource = Pick<Clock, 'nowMs' | 'monotonicMs'>;

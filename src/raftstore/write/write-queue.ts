@@ -34,6 +34,7 @@ import {
   type Reply,
   written,
 } from '../responses.js';
+import { leaderTimestamps } from '../time/leader-timestamps.js';
 import type { StoreTimestamps } from '../time/store-timestamps.js';
 import type { Proposal, Waiter } from './proposals.js';
 import { type EvaluatorHost, RequestEvaluator } from './request-evaluator.js';
@@ -224,9 +225,9 @@ export class WriteQueue implements AdminProposer {
   }
 
   async afterPdCatchesUp(pd: StoreTimestamps, propose: () => void): Promise<void> {
-    const { order, region, wake, term } = this.#host;
+    const { wake, term } = this.#host;
     this.#isPaused = true;
-    const timestamp = await pd.next(1, order.highest(region));
+    const timestamp = await leaderTimestamps(pd, this.#host, 1);
     this.#isPaused = false;
     if (timestamp > 0 && this.#host.term === term) propose();
     wake();
@@ -330,12 +331,13 @@ export class WriteQueue implements AdminProposer {
   }
 
   #requestTimestamps(batch: TimestampBatch): void {
-    const { timestamps, order, region, wake } = this.#host;
+    const { timestamps, wake } = this.#host;
     batch.isAnswered = false;
+    if (timestamps === undefined) return;
     const bytes = batch.writes.reduce((sum, write) => sum + write.bytes, 0);
     // Each entry needs its own timestamp, and this is an upper estimate of the number of entries.
     batch.count = 1 + 2 * Math.ceil(bytes / ENTRY_BYTES);
-    void timestamps?.next(batch.count, order.highest(region)).then((timestamp) => {
+    void leaderTimestamps(timestamps, this.#host, batch.count).then((timestamp) => {
       batch.timestamp = timestamp;
       batch.isAnswered = true;
       wake();
