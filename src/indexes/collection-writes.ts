@@ -51,7 +51,12 @@ export async function afterEarlierWrites<T>(
     clears.delete(id);
   };
   for (;;) {
-    if (awaited.length > 0) await Promise.all(awaited.splice(0));
+    if (awaited.length > 0) {
+      const waiter = { clock: host.env.clock };
+      host.open.waiting.add(waiter);
+      await Promise.all(awaited.splice(0));
+      host.open.waiting.delete(waiter);
+    }
     if (clears.size === 0) return transact((body) => body());
     try {
       return await transact(async (body) => {

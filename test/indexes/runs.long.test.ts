@@ -205,6 +205,27 @@ describe.each([
     ]);
   });
 
+  it.each([false, true])(
+    'commits at close a transaction that waits only for a put (awaited: %s)',
+    async (isAwaited) => {
+      const { machine, db, users } = await start(version);
+      const put = users.put('a', userAt(0));
+      const codes = codesOf([
+        users.transaction(async (txn) => {
+          if ((await txn.get('a')) !== undefined) txn.put('b', userAt(1));
+        }),
+        users.transaction(async (txn) => {
+          txn.put('c', userAt(2));
+          await db.close();
+        }),
+      ]);
+      if (isAwaited) await put;
+      await db.close();
+      expect(await codes).toEqual(['ok', 'NOKV_TXN_DONE']);
+      expect(await (await join(machine, {})).users.count()).toBe(2);
+    },
+  );
+
   it('deletes on a full disk, although puts of the same run fail', async () => {
     const { machine, users, plain } = await start(version);
     await Promise.all([putUsers(users, 2), plain.put('p', 1)]);
