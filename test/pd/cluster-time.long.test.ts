@@ -219,6 +219,27 @@ describe('a region whose voters started before PD with clocks that are ahead', (
     },
   );
 
+  it('serves on if PD refuses its lead after catching up with another region', async () => {
+    const world = new TimeWorld(9, [
+      [1, 2],
+      [3, 4],
+    ]);
+    const db = await world.begin();
+    world.killAll();
+    world.jumpClocks([1, 2], 0.5 * DAY_MS);
+    world.jumpClocks([3, 4], 1.25 * DAY_MS);
+    await world.restart(...world.storeIds);
+    await world.pass(4_000);
+    await world.settled(db.getMany(['a']).then(() => db.get('z')));
+    world.jumpClocks([1, 2], -0.5 * DAY_MS);
+    world.jumpClocks([3, 4], -1.25 * DAY_MS);
+    await world.restart('pd');
+    await world.pass(3_000);
+    for (const key of ['a', 'z']) await world.settled(db.put(key, 'new'));
+    const both = db.transaction((txn) => txn.getMany(['a', 'z']));
+    expect(await world.settled(both)).toEqual(['new', 'new']);
+  });
+
   it.each([
     ['it has a single voter', [[1], [2]], [1], 150_000],
     ['its lead exceeds a day', [[1, 2], [3]], [1, 2], 2 * DAY_MS],

@@ -3,6 +3,7 @@
  * ahead of PD's time. Rows may have expired by the region's time, so PD has to catch up: a transaction judges expiry by its timestamp, and
  * would see those rows again. See docs/internals/placement-driver.md.
  */
+import { hasCode } from '../../base/errors.js';
 import { LEAP_MS_MAX, timestampOf, wallMsOf } from '../../base/time/timestamp.js';
 import { type RegionMeta, voterStores } from '../region/metadata.js';
 import type { TimestampAssigner } from '../write/timestamp-assignment.js';
@@ -27,5 +28,9 @@ export async function leaderTimestamps(
   if (first === 0 || leadMs <= CLOCK_LAG_MS_MAX) return first;
   // PD would refuse a larger leap. No other clock has confirmed the time of a single voter, which must not expire the rows of all regions.
   if (leadMs >= LEAP_MS_MAX || voterStores(region).length === 1) return first;
-  return pd.next(count, timestampOf(order.nowMs()));
+  // PD counts its earlier leaps towards the limit, so it may still refuse. That is no outage: in local order, the region would write
+  // versions that PD refuses too.
+  return pd
+    .allocate(count, timestampOf(order.nowMs()))
+    .catch((error: unknown) => (hasCode(error, 'NOKV_INVALID') ? first : 0));
 }
