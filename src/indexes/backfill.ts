@@ -28,6 +28,9 @@ import { alterWithStoredIds } from './stored-ids.js';
 import type { IndexInfo, StepOptions } from './types.js';
 import { fixedExpiry } from './writes.js';
 
+/** Bounds the size of the definition. A worker that has missed more failures reports its index as missing. */
+const FAILED_IDS_MAX = 64;
+
 /** The position after a step. `overtaken` means that the step has done nothing, because another worker has advanced the position. */
 interface StepResult {
   readonly id: number;
@@ -54,8 +57,8 @@ export async function ensureIndex(
     if (lacksWriteAccess(error) && readableIdOf(index) !== undefined) return;
     // The other worker drops a new index if a row stops it. This call must name that row too, but must not undo a `dropIndex`.
     if (index.state === 'building' && isMissingIndex(error)) {
-      const { failedId = 0 } = keys.definitionOf(await keys.host.store.get(keys.definitionKey));
-      if (failedId >= index.id) return ensureIndex(keys, shape, options);
+      const { failedIds = [] } = keys.definitionOf(await keys.host.store.get(keys.definitionKey));
+      if (failedIds.includes(index.id)) return ensureIndex(keys, shape, options);
     }
     if (isCausedByRow(error))
       await drop(keys, ({ id, state }) => id === index.id && state === 'building', true);
@@ -253,8 +256,10 @@ export async function drop(
     ids = definition.indexes.filter(isSelected).flatMap(idsOf);
     if (ids.length === 0) return definition;
     const indexes = definition.indexes.filter(({ id }) => !ids.includes(id));
-    const failedId = hasFailed ? Math.max(definition.failedId ?? 0, ...ids) : definition.failedId;
-    return { ...definition, indexes, failedId, garbage: [...definition.garbage, ...ids] };
+    const failedIds = hasFailed
+      ? [...(definition.failedIds ?? []), ...ids].slice(-FAILED_IDS_MAX)
+      : definition.failedIds;
+    return { ...definition, indexes, failedIds, garbage: [...definition.garbage, ...ids] };
   });
   await sweep(keys, after);
   return ids.length > 0;

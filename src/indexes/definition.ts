@@ -41,8 +41,8 @@ export interface Definition extends Encodings {
   readonly indexes: readonly StoredIndex[];
   /** The ids whose entries have yet to be deleted. */
   readonly garbage: readonly number[];
-  /** The highest id of a new index that has been dropped because a row stopped its backfill. */
-  readonly failedId?: number | undefined;
+  /** The ids of the latest new indexes that have been dropped because a row stopped their backfill. */
+  readonly failedIds?: readonly number[] | undefined;
   /** True while the rows of the plain collection are being moved. */
   readonly isAdopting: boolean;
 }
@@ -96,6 +96,7 @@ function isWellFormed(found: Partial<Definition>): boolean {
     VALUE_ENCODINGS.includes(found.valueEncoding) &&
     Number.isInteger(found.nextId) &&
     isListOf(found.garbage, Number.isInteger) &&
+    isListOf(found.failedIds ?? [], Number.isInteger) &&
     isListOf(found.indexes, (index) => isIndex(index ?? {}))
   );
 }

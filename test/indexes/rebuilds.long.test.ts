@@ -251,6 +251,23 @@ describe('an embedded database', () => {
     expect(await users.indexes()).toEqual([]);
   });
 
+  it('keeps an index dropped although a younger one fails before its next step', async () => {
+    const env = newEnv();
+    const users = await defineUsers(await openDb(env, '/db'));
+    await putUsers(users, 600);
+    const nextTurn = vi.spyOn(env.clock, 'nextTurn');
+    const onProgress = vi.fn().mockImplementationOnce(() => {
+      nextTurn.mockImplementationOnce(async () => {
+        await users.dropIndex('email');
+        const younger = users.index('city', { fields: ['address.city'], unique: true });
+        await expect(younger).rejects.toMatchObject({ code: DUPLICATE.code });
+      });
+    });
+    const declared = users.index('email', { ...EMAIL, onProgress });
+    expect(await outcomesOf([declared])).toEqual(['NOKV_NOT_FOUND']);
+    expect(await users.indexes()).toEqual([]);
+  });
+
   it('finishes concurrent declarations while the clock stands still', async () => {
     const { users } = await cancelledRebuild();
     await outcomesOf(
