@@ -6,13 +6,12 @@
 import { hasCode } from '../../base/errors.js';
 import { LEAP_MS_MAX, timestampOf, wallMsOf } from '../../base/time/timestamp.js';
 import { type RegionMeta, voterStores } from '../region/metadata.js';
-import type { TimestampAssigner } from '../write/timestamp-assignment.js';
 import { CLOCK_LAG_MS_MAX } from './region-clock.js';
 import type { StoreTimestamps } from './store-timestamps.js';
 
 interface Leader {
   readonly region: RegionMeta;
-  readonly order: Pick<TimestampAssigner, 'nowMs' | 'highest'>;
+  readonly order: { nowMs(): number; highest(region: RegionMeta): number };
 }
 
 /** Allocates `count` timestamps above the region's versions and not far behind its time. Returns the first, or 0 if PD is unreachable. */
