@@ -179,6 +179,7 @@ export class PeerRequests {
       reader,
       execution: this.#execution,
       clock: this.#host.env.clock,
+      clocks: this.#host.clocks,
       db: this.#host.db,
       space: this.#host.space,
       cluster: this.#host.cluster,

@@ -219,6 +219,14 @@ describe('a region whose voters started before PD with clocks that are ahead', (
     },
   );
 
+  it('leaves the time of other regions alone when its single voter is joined by a second', async () => {
+    const { world, db, restartPd, readBoth } = await startAhead([[1], [2, 3]], [1], 150_000);
+    await restartPd();
+    await world.settled(world.admin().addPeer({ region: 1, store: 2, wait: 30_000 }));
+    await world.settled(db.put('a', 'new'));
+    expect(await readBoth()).toEqual(['new', 'valid']);
+  });
+
   it('serves on if PD refuses its lead after catching up with another region', async () => {
     const world = new TimeWorld(9, [
       [1, 2],
@@ -231,11 +239,16 @@ describe('a region whose voters started before PD with clocks that are ahead', (
     await world.restart(...world.storeIds);
     await world.pass(4_000);
     await world.settled(db.getMany(['a']).then(() => db.get('z')));
-    world.jumpClocks([1, 2], -0.5 * DAY_MS);
+    // PD would follow four wrong clocks of its own accord, so only two are wrong at a time.
     world.jumpClocks([3, 4], -1.25 * DAY_MS);
     await world.restart('pd');
     await world.pass(3_000);
-    for (const key of ['a', 'z']) await world.settled(db.put(key, 'new'));
+    await world.settled(db.put('a', 'new'));
+    world.jumpClocks([1, 2], -0.5 * DAY_MS);
+    await world.pass(3_000);
+    world.jumpClocks([3, 4], 1.25 * DAY_MS);
+    await world.pass(3_000);
+    await world.settled(db.put('z', 'new'));
     const both = db.transaction((txn) => txn.getMany(['a', 'z']));
     expect(await world.settled(both)).toEqual(['new', 'new']);
   });

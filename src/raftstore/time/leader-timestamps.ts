@@ -6,30 +6,34 @@
 import { hasCode } from '../../base/errors.js';
 import { LEAP_MS_MAX, timestampOf, wallMsOf } from '../../base/time/timestamp.js';
 import { type RegionMeta, voterStores } from '../region/metadata.js';
+import type { NodeClocks } from './node-clocks.js';
 import { CLOCK_LAG_MS_MAX } from './region-clock.js';
 import type { StoreTimestamps } from './store-timestamps.js';
 
 interface Leader {
   readonly region: RegionMeta;
+  readonly clocks: NodeClocks;
   readonly order: { nowMs(): number; highest(region: RegionMeta): number };
 }
 
 /** Allocates `count` timestamps above the region's versions and not far behind its time. Returns the first, or 0 if PD is unreachable. */
 export async function leaderTimestamps(
   pd: StoreTimestamps,
-  { region, order }: Leader,
+  { region, order, clocks }: Leader,
   count: number,
 ): Promise<number> {
   const regionMs = order.nowMs();
   const first = await pd.next(count, order.highest(region));
-  const leadMs = regionMs - wallMsOf(first);
-  // Reads wait out a small lead. If PD followed that too, the cluster time would run as fast as the fastest monotonic clock.
-  if (first === 0 || leadMs <= CLOCK_LAG_MS_MAX) return first;
-  // PD would refuse a larger leap. No other clock has confirmed the time of a single voter, which must not expire the rows of all regions.
-  if (leadMs >= LEAP_MS_MAX || voterStores(region).length === 1) return first;
+  // Reads wait out a small lead.
+  if (first === 0 || regionMs - wallMsOf(first) <= CLOCK_LAG_MS_MAX) return first;
+  // The lead may stem from one wrong clock, which must not expire the rows of all regions. Several clocks therefore have to confirm it now.
+  const voters = voterStores(region);
+  const confirmedMs = Math.min(order.nowMs(), clocks.confirmedBy(() => voters).nowMs());
+  const leadMs = confirmedMs - wallMsOf(first);
+  if (voters.length === 1 || leadMs <= CLOCK_LAG_MS_MAX || leadMs >= LEAP_MS_MAX) return first;
   // PD counts its earlier leaps towards the limit, so it may still refuse. That is no outage: in local order, the region would write
   // versions that PD refuses too.
   return pd
-    .allocate(count, timestampOf(order.nowMs()))
+    .allocate(count, timestampOf(confirmedMs))
     .catch((error: unknown) => (hasCode(error, 'NOKV_INVALID') ? first : 0));
 }

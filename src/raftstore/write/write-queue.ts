@@ -35,6 +35,7 @@ import {
   written,
 } from '../responses.js';
 import { leaderTimestamps } from '../time/leader-timestamps.js';
+import type { NodeClocks } from '../time/node-clocks.js';
 import type { StoreTimestamps } from '../time/store-timestamps.js';
 import type { Proposal, Waiter } from './proposals.js';
 import { type EvaluatorHost, RequestEvaluator } from './request-evaluator.js';
@@ -61,6 +62,7 @@ interface TimestampBatch {
 export interface WriteQueueHost extends EvaluatorHost {
   /** The term in which this peer leads, or 0 if it is not the leader. */
   readonly term: number;
+  readonly clocks: NodeClocks;
   /** Proposes an entry to the Raft core. Returns the encoded entry, or the refusal. */
   propose(entry: RegionEntry): Uint8Array | Reply;
   /** Schedules an iteration of the Raft loop for this peer. */
