@@ -11,6 +11,7 @@ import { newWasmMemory } from '../base/bytes/wasm-memory.js';
 import { MIB } from '../base/limits.js';
 import { readSoftLimit } from './node-host.js';
 import { writeAt } from './pooled-calls.js';
+import { HAS_DESCRIPTOR_PATHS } from './platform/files.js';
 
 /** O_DIRECT needs aligned positions, lengths and addresses. This size is a multiple of every block size and page size. */
 const PIECE_BYTES = MIB;
@@ -71,7 +72,7 @@ export async function writeDirect(
  * path, its name in /proc cannot lead to another file.
  */
 function openDirect(descriptor: number): number | undefined {
-  if (process.platform !== 'linux') return undefined;
+  if (!HAS_DESCRIPTOR_PATHS) return undefined;
   const path = `/proc/self/fd/${descriptor}`;
   try {
     // The permissions of the link show whether the descriptor is open for writing.

@@ -35,12 +35,12 @@ import { DRAFT_PREFIX } from '../base/files/marker-names.js';
 import { applyAccess, withEntry } from './node-access.js';
 import { errnoOf } from './system-error.js';
 import { foreignWorkdirOf, inheritedAccess } from './workdir-owner.js';
+import { HAS_DESCRIPTOR_PATHS } from './platform/files.js';
 
 /** The errors of a path that is a link or has vanished, and of a file system that keeps no owners or does not trust root. */
 const IMPOSSIBLE =
   /^(ELOOP|EMLINK|ENOENT|ENOTDIR|ENXIO|EPERM|EACCES|EINVAL|ENOTSUP|EOPNOTSUPP|ENOSYS)$/;
 
-const IS_LINUX = process.platform === 'linux';
 /** The flag with which Linux opens an entry of any type without using it. Node has no constant for it. */
 const O_PATH = 0o10000000;
 
@@ -99,7 +99,7 @@ export function createDirectory(path: string, mode: number, limit?: FileAccess):
   try {
     withEntryOfRoot(draft, constants.O_RDONLY | constants.O_DIRECTORY, (descriptor) => {
       // A directory with content is another one of root, which was renamed to the draft.
-      if (readdirSync(IS_LINUX ? linkTo(descriptor) : draft).length === 0)
+      if (readdirSync(HAS_DESCRIPTOR_PATHS ? linkTo(descriptor) : draft).length === 0)
         handOverToDirectory(descriptor, draft);
     });
     renameSync(draft, path);
@@ -121,7 +121,7 @@ export function handOverToDirectory(descriptor: number, path: string): void {
 
 /** Like `handOverToDirectory`, for a socket that the caller has just bound. It works only on Linux, which can open a socket. */
 export function handOverSocket(path: string): void {
-  if (!IS_LINUX || !isRoot()) return;
+  if (!HAS_DESCRIPTOR_PATHS || !isRoot()) return;
   withEntryOfRoot(path, O_PATH, (descriptor, found) => {
     const access = inheritedAccess(found, dirname(placeOf(descriptor, path)));
     if (access === undefined || !found.isSocket()) return;
@@ -178,7 +178,7 @@ function linkTo(descriptor: number): string {
 
 /** Returns the real path of an open file. Only Linux tells it without resolving the path a second time. */
 function placeOf(descriptor: number, path: string): string {
-  return IS_LINUX ? readlinkSync(linkTo(descriptor)) : realpathSync(path);
+  return HAS_DESCRIPTOR_PATHS ? readlinkSync(linkTo(descriptor)) : realpathSync(path);
 }
 
 /** Returns undefined if the system refuses the work, or the permission model of Node or Deno does. */

@@ -14,8 +14,8 @@ import type { FileAccess } from '../base/env.js';
 import { IoError } from '../base/errors.js';
 import { limitedMode, SET_GROUP_ID } from '../base/files/file-access.js';
 import { errnoOf } from './system-error.js';
+import { ALWAYS_INHERITS_GROUP, HAS_MODES } from './platform/files.js';
 
-const HAS_MODES = process.platform !== 'win32';
 /** The errors of a file system without owners or permissions, such as FAT and many FUSE mounts. */
 const UNSUPPORTED = new Set(['ENOTSUP', 'EOPNOTSUPP', 'ENOSYS']);
 
@@ -35,7 +35,7 @@ export function accessOf(path: string): FileAccess | undefined {
 export function creationMode(path: string, mode: number, limit: FileAccess | undefined): number {
   const parent = limit === undefined ? undefined : accessOf(dirname(path));
   if (parent === undefined) return limitedMode(mode, NaN, limit);
-  const inheritsGroup = process.platform !== 'linux' || (parent.mode & SET_GROUP_ID) !== 0;
+  const inheritsGroup = ALWAYS_INHERITS_GROUP || (parent.mode & SET_GROUP_ID) !== 0;
   return limitedMode(mode, inheritsGroup ? parent.gid : (process.getegid?.() ?? NaN), limit);
 }
 

@@ -7,8 +7,6 @@ import {
   closeSync,
   constants,
   existsSync,
-  fsync,
-  fsyncSync,
   linkSync,
   lstatSync,
   openSync,
@@ -20,7 +18,6 @@ import {
   unlinkSync,
 } from 'node:fs';
 import { dirname, join, sep } from 'node:path';
-import { promisify } from 'node:util';
 import type {
   DirectoryLock,
   DirectoryThreads,
@@ -34,7 +31,6 @@ import type {
 import { IoError } from '../base/errors.js';
 import { createDirectory, createFile, handOver, isForeignLink } from './hand-over.js';
 import { type DirectoryLockOptions, takeDirectoryLock } from './lock/directory-lock.js';
-import { isFileAt } from './lock/lock-file.js';
 import { LeasedFile, type LockLease } from './lock/lock-lease.js';
 import { sortNames } from './names.js';
 import { accessOf, creationMode, setAccess } from './node-access.js';
@@ -42,6 +38,8 @@ import { FILE_MODE, NodeFile } from './node-file.js';
 import { createNodeHost } from './node-host.js';
 import { realPathOf } from './real-path.js';
 import { errnoOf, toIoError } from './system-error.js';
+import { syncDirectory, syncDirectoryBlocking } from './directory-sync.js';
+import { isFileAt, OPEN_FILES_HOLD_NAMES, retryWhileInUse } from './platform/files.js';
 
 export interface NodeFsOptions {
   /** Leave the access times of files that are opened for reading alone, where the system can. Default false. */
@@ -77,12 +75,6 @@ function mkdirWithParents(directory: string, limit?: FileAccess, isParent = fals
     mkdirWithParents(parent, limit, true);
     create();
   }
-}
-
-/** Swallows the errors with which some file systems refuse to sync a directory. @throws IoError for any other error */
-function passUnsupportedSync(directory: string, error: unknown): void {
-  const errno = errnoOf(error);
-  if (errno !== 'EINVAL' && errno !== 'EISDIR') throw toIoError('syncdir', directory, error);
 }
 
 const OPEN_FLAGS: Readonly<Record<OpenMode, number>> = {
@@ -209,7 +201,7 @@ export class NodeFs implements Fs {
     this.#mustLeadTo(to, 'rename');
     this.#mustHold(to);
     try {
-      renameSync(from, to);
+      retryWhileInUse(() => renameSync(from, to));
     } catch (error) {
       throw toIoError('rename', from, error);
     }
@@ -234,7 +226,7 @@ export class NodeFs implements Fs {
     this.#mustLeadTo(path, 'remove');
     this.#mustHold(path);
     try {
-      unlinkSync(path);
+      retryWhileInUse(() => unlinkSync(path));
     } catch (error) {
       throw toIoError('remove', path, error);
     }
@@ -249,9 +241,10 @@ export class NodeFs implements Fs {
 
   /**
    * Unlinks the file in this thread, because the path could lead to another directory by the time the thread pool runs. The slow
-   * part, freeing the blocks, happens in the asynchronous close.
+   * part, freeing the blocks, happens in the asynchronous close, unless that descriptor would keep the name in its directory.
    */
   async #removeOpen(path: string): Promise<void> {
+    if (OPEN_FILES_HOLD_NAMES) return this.remove(path);
     let descriptor: number;
     try {
       descriptor = openSync(path, constants.O_RDONLY);
@@ -272,39 +265,25 @@ export class NodeFs implements Fs {
     this.#mustLeadTo(directory, 'remove');
     this.#mustHold(directory);
     try {
-      rmdirSync(directory);
+      retryWhileInUse(() => rmdirSync(directory));
     } catch (error) {
       throw toIoError('remove', directory, error);
     }
   }
 
-  /** Windows cannot open a directory for this. */
   syncDirectory(directory: string): void {
-    if (process.platform === 'win32') return;
     try {
-      const descriptor = openSync(directory, constants.O_RDONLY);
-      try {
-        fsyncSync(descriptor);
-      } finally {
-        closeSync(descriptor);
-      }
+      syncDirectoryBlocking(directory);
     } catch (error) {
-      passUnsupportedSync(directory, error);
+      throw toIoError('syncdir', directory, error);
     }
   }
 
-  /** Opens the directory in this thread, because the path could lead to another one by the time the thread pool runs. */
   async syncDirectoryLater(directory: string): Promise<void> {
-    if (process.platform === 'win32') return;
     try {
-      const descriptor = openSync(directory, constants.O_RDONLY);
-      try {
-        await promisify(fsync)(descriptor);
-      } finally {
-        closeSync(descriptor);
-      }
+      await syncDirectory(directory);
     } catch (error) {
-      passUnsupportedSync(directory, error);
+      throw toIoError('syncdir', directory, error);
     }
   }
 
@@ -399,7 +378,7 @@ class HeldPlace {
 
   /** Returns undefined if the directory cannot be opened, and on Windows, which does not move a directory with open files. */
   static of(directory: string): HeldPlace | undefined {
-    if (process.platform === 'win32') return undefined;
+    if (OPEN_FILES_HOLD_NAMES) return undefined;
     try {
       return new HeldPlace(directory, openSync(directory, constants.O_RDONLY));
     } catch {

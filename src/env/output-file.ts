@@ -7,13 +7,13 @@
  * A pid is valid only in one pid namespace during one boot, so the first half of RANDOM is a hash of those.
  */
 import { createHash, randomBytes } from 'node:crypto';
+import { renameSync } from 'node:fs';
 import {
   open,
   readdir,
   readFile,
   readlink,
   realpath,
-  rename,
   rm,
   stat,
   type FileHandle,
@@ -24,6 +24,8 @@ import type { FileAccess } from '../base/env.js';
 import { limitedMode } from '../base/files/file-access.js';
 import { handOverNew } from './hand-over.js';
 import { accessOf, creationMode, setAccess } from './node-access.js';
+import { syncDirectory } from './directory-sync.js';
+import { retryWhileInUse } from './platform/files.js';
 
 /** The number of characters to buffer before a write. */
 const BATCH_LENGTH = 512 * 1024;
@@ -118,13 +120,14 @@ export class OutputFile {
    */
   async commit(prepare?: () => Promise<void>): Promise<void> {
     await this.#flush();
-    if (this.#partial === undefined) return;
+    const partial = this.#partial;
+    if (partial === undefined) return;
     try {
       await this.#handle.sync();
-      if (prepare !== undefined) await prepare().then(() => this.#syncDirectory());
-      await rename(this.#partial, this.#path);
+      if (prepare !== undefined) await prepare().then(() => syncDirectory(dirname(this.#path)));
+      retryWhileInUse(() => renameSync(partial, this.#path));
       this.#isCommitted = true;
-      await this.#syncDirectory();
+      await syncDirectory(dirname(this.#path));
     } catch (error) {
       throw withPath(error, this.#path);
     }
@@ -134,11 +137,6 @@ export class OutputFile {
   async dispose(): Promise<void> {
     await this.#handle.close();
     if (this.#partial !== undefined && !this.#isCommitted) await rm(this.#partial, { force: true });
-  }
-
-  async #syncDirectory(): Promise<void> {
-    const directory = await open(dirname(this.#path), 'r');
-    await directory.sync().finally(() => directory.close());
   }
 
   async #flush(): Promise<void> {

@@ -4,6 +4,7 @@ import { mkdirSync, renameSync, rmSync, statSync, writeFileSync } from 'node:fs'
 import { dirname } from 'node:path';
 import { accessOf, creationMode, setAccess } from './node-access.js';
 import { toIoError } from './system-error.js';
+import { HAS_MODES, retryWhileInUse } from './platform/files.js';
 
 export interface NewFile {
   readonly path: string;
@@ -41,7 +42,8 @@ export function replaceFiles(files: readonly NewFile[]): void {
           setAccess(path + suffix, { ...replaced, mode: replaced.mode & mode });
       });
     }
-    for (const { path } of files) attempt(path, () => renameSync(path + suffix, path));
+    for (const { path } of files)
+      attempt(path, () => retryWhileInUse(() => renameSync(path + suffix, path)));
   } catch (error) {
     for (const path of started) attempt(path, () => rmSync(path, { force: true }));
     throw error;
@@ -53,7 +55,7 @@ export function replaceFiles(files: readonly NewFile[]): void {
  * Always false on Windows, which has no such permission bits.
  */
 export function isReadableByAll(path: string): boolean {
-  if (process.platform === 'win32') return false;
+  if (!HAS_MODES) return false;
   try {
     const file = statSync(path);
     return (

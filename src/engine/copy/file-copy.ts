@@ -15,6 +15,7 @@ import { TableReader } from '../sst/table-reader.js';
 import type { TableMeta } from '../table-meta.js';
 import { VALUE_LOG_HEADER_BYTES } from '../vlog/format.js';
 import { readRecords, ValueLogFile } from '../vlog/reader.js';
+import { syncOrRemoveLink } from '../../base/files/hard-links.js';
 
 export type CopyFs = Pick<Fs, 'open' | 'link' | 'remove' | 'stat'>;
 
@@ -68,12 +69,13 @@ export function* runBackupFile(
     };
   }
   let isDone = false;
-  const isLinked = job.mayLink && maybeLink(fs, from, to);
   try {
+    // The database may not have synced the linked file yet.
+    const isLinked = job.mayLink && maybeLink(fs, from, to) && syncOrRemoveLink(fs, to);
     const isCopy = !isLinked && from !== to && copiedCrc32 === undefined;
     const range = { from, start, to, bytes, limit };
     const written = isCopy ? yield* copyFile(fs, range, mustGoOn) : copiedCrc32;
-    const read = yield* readBack(fs, job, to, isLinked, mustGoOn);
+    const read = yield* readBack(fs, job, to, mustGoOn);
     if (written !== undefined && written !== read) {
       const what = 'the copy has a different checksum when it is read back';
       throw new CorruptionError(what, {
@@ -186,7 +188,6 @@ function* readBack(
   fs: CopyFs,
   { from, bytes }: BackupFileJob,
   to: string,
-  isLinked: boolean,
   mustGoOn: () => void,
 ): Generator<void, number, void> {
   const file = fs.open(to, 'read');
@@ -201,8 +202,6 @@ function* readBack(
         actual,
       });
     }
-    // The database may not have synced the linked file yet.
-    if (isLinked) file.syncBlocking();
     return yield* pieces(file, 0, bytes, mustGoOn);
   } finally {
     file.close();

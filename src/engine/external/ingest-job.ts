@@ -7,16 +7,17 @@
  * On any error, the created files are removed and the sources are unchanged. On success, the files and the directory are durable.
  */
 import { compareArrays } from '../../base/bytes/bytes.js';
-import type { FsFile, JobEnv } from '../../base/env.js';
+import type { JobEnv } from '../../base/env.js';
 import { ClosedError, IoError, NokvError } from '../../base/errors.js';
 import { writeWhole } from '../../base/files/write-whole.js';
 import { MIB } from '../../base/limits.js';
 import { BlockCache } from '../cache/block-cache.js';
-import { discardFiles, readBack, syncAndClose } from '../files/new-files.js';
+import { discardFiles, readBack } from '../files/new-files.js';
 import { FAMILY_DEFAULT, FAMILY_SYSTEM } from '../key.js';
 import type { ExternalFacts } from '../sst/external-facts.js';
 import { TableReader } from '../sst/table-reader.js';
 import type { TableMeta } from '../table-meta.js';
+import { isLinkRefused, syncOrRemoveLink } from '../../base/files/hard-links.js';
 
 export interface IngestSource {
   readonly path: string;
@@ -50,15 +51,6 @@ export interface PlacedTable extends IngestSource {
 }
 
 const PIECE_BYTES = MIB;
-/** The errors of link() for which a copy is made instead: hard links are unsupported or not allowed, or the source is a symlink. */
-const NO_LINK: ReadonlySet<string> = new Set([
-  'EXDEV',
-  'EPERM',
-  'EMLINK',
-  'ENOTSUP',
-  'ENOSYS',
-  'EACCES',
-]);
 
 /** Runs the job; the generator's return value is its result. */
 export function* runIngest(job: IngestJob, env: JobEnv): Generator<void, PlacedTable[], void> {
@@ -176,22 +168,13 @@ function maybeLink(env: JobEnv, { path, target }: IngestSource, created: string[
   try {
     fs.link(path, target);
   } catch (error) {
-    if (error instanceof IoError && NO_LINK.has(error.errno)) return false;
+    if (error instanceof IoError && isLinkRefused(error.errno)) return false;
     throw error;
   }
   created.push(target);
-  let file: FsFile;
-  try {
-    file = fs.open(target, 'update');
-  } catch (error) {
-    if (!(error instanceof IoError) || !NO_LINK.has(error.errno)) throw error;
-    // The file may be read-only or belong to another user, so it cannot be synced. A copy can.
-    fs.remove(target);
-    created.pop();
-    return false;
-  }
-  syncAndClose(file);
-  return true;
+  if (syncOrRemoveLink(fs, target)) return true;
+  created.pop();
+  return false;
 }
 
 function* copy(

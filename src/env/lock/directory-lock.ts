@@ -28,6 +28,7 @@ import { trySocketLock } from './socket-lock.js';
 import type { SocketLock } from './socket-lock.js';
 import { errnoOf, toIoError } from '../system-error.js';
 import { isSocketName, removeIfThere, WorkdirSocket } from './workdir-socket.js';
+import { IS_DISK_KNOWN } from '../platform/locks.js';
 
 /** The heartbeat interval. Another process may take over the lock after DEAD_BEATS missed heartbeats. */
 const BEAT_MS = 2000;
@@ -131,7 +132,7 @@ export class HeldDirectory implements DirectoryLock {
   take(workdir: string, host: Host, options: DirectoryLockOptions): void {
     const { isShared = isSharedDisk(this.#realPath), beatMs = BEAT_MS } = options;
     const listen = (): string => {
-      if (isShared || process.platform !== 'linux') return '';
+      if (isShared || !IS_DISK_KNOWN) return '';
       this.#socket ??= WorkdirSocket.open(this.#realPath);
       return this.#socket?.name ?? '';
     };
@@ -261,7 +262,7 @@ function removeStray(path: string, name: string, workdir: string, site: LockSite
  * shared with a VM host. Outside Linux the type is unavailable, and the result is false.
  */
 export function isSharedDisk(directory: string): boolean {
-  if (process.platform !== 'linux') return false;
+  if (!IS_DISK_KNOWN) return false;
   try {
     // Some platforms extend the sign of 32 bits.
     return !OWN_DISKS.has(statfsSync(directory).type >>> 0);

@@ -5,13 +5,7 @@
  */
 import { closeSync, existsSync, openSync } from 'node:fs';
 import { loadOptional } from '../optional-package.js';
-
-/**
- * The lock covers the whole file (0, 0), which is all that macOS offers. On Windows it covers one byte far beyond the content,
- * because a locked range cannot be read there, and other processes must be able to read the holder's name.
- */
-const LOCK_OFFSET = process.platform === 'win32' ? 1 << 30 : 0;
-const LOCK_LENGTH = process.platform === 'win32' ? 1 : 0;
+import { ADDON_FOLDER, KERNEL_LOCK_RANGE } from '../platform/locks.js';
 
 /** The errors of a file system that has no locks. Any other failure counts as a held lock. */
 const NO_LOCKS = new Set(['ENOLCK', 'ENOTSUP', 'EOPNOTSUPP', 'ENOSYS', 'EINVAL']);
@@ -35,7 +29,9 @@ export function tryKernelLock(descriptor: number): KernelLock {
   const tryLock = loadTryLock();
   if (tryLock === undefined) return 'unavailable';
   try {
-    return tryLock(descriptor, LOCK_OFFSET, LOCK_LENGTH) ? 'taken' : 'held';
+    return tryLock(descriptor, KERNEL_LOCK_RANGE.offset, KERNEL_LOCK_RANGE.length)
+      ? 'taken'
+      : 'held';
   } catch (error) {
     return NO_LOCKS.has(String((error as NodeJS.ErrnoException).code)) ? 'unavailable' : 'held';
   }
@@ -78,7 +74,7 @@ function loadPackage(): TryLock | undefined {
 function loadAddon(): TryLock | undefined {
   const manifest = loadOptional(`${PACKAGE}/package.json`) as { version?: string } | undefined;
   if (manifest?.version !== ADDON_VERSION || existsSync('/etc/alpine-release')) return undefined;
-  const path = `${PACKAGE}/prebuilds/${process.platform}-${process.arch}/${PACKAGE}.node`;
+  const path = `${PACKAGE}/prebuilds/${ADDON_FOLDER}/${PACKAGE}.node`;
   const addon = loadOptional(path) as Addon | undefined;
   if (addon === undefined) return undefined;
   return (descriptor, offset, length) => {

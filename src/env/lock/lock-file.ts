@@ -45,6 +45,9 @@ import { handOverToDirectory } from '../hand-over.js';
 import { FILE_MODE } from '../node-file.js';
 import { errnoOf } from '../system-error.js';
 import { isSocketName, removeIfThere } from './workdir-socket.js';
+import { isLinkRefused } from '../../base/files/hard-links.js';
+import { isFileAt, mayBeInUse, retryWhileInUse } from '../platform/files.js';
+import { IS_DISK_KNOWN } from '../platform/locks.js';
 
 /** A torn lock file of this age or less may be one that is just being written. */
 const TORN_AGE_MS_MAX = 10_000;
@@ -54,17 +57,8 @@ const TORN_RETRY_MS = 250;
 const ATTEMPTS_MAX = 40;
 const PAUSE_MS = 2;
 
-/**
- * True on Linux, the only system that reveals whether a disk is shared (`isSharedDisk`). Elsewhere any disk may be shared, so a
- * different inode number or a refused socket does not prove that the holder is dead.
- */
-export const IS_DISK_KNOWN = process.platform === 'linux';
-
 /** The maximum nesting of guards. Each further level requires a crash during a takeover. */
 const GUARD_DEPTH_MAX = 3;
-
-/** No hard links on this file system: the file is then created in place. */
-const NO_LINKS = new Set(['EPERM', 'ENOTSUP', 'EOPNOTSUPP', 'ENOSYS', 'EINVAL', 'EMLINK', 'EXDEV']);
 
 /** The directory of a lock file, and the process that requests the lock. */
 export interface LockSite {
@@ -129,9 +123,11 @@ export class LockFile {
     this.#descriptor = -1;
     leftBehind.add(keyOf(this.record));
     try {
-      if (!isFileAt(this.#path, descriptor)) return;
-      unlinkSync(this.#path);
-      leftBehind.delete(keyOf(this.record));
+      retryWhileInUse(() => {
+        if (!isFileAt(this.#path, descriptor)) return;
+        unlinkSync(this.#path);
+        leftBehind.delete(keyOf(this.record));
+      });
     } catch (error) {
       // A file that stays behind is stale once this process ends; closing must still happen.
       if (errnoOf(error) === undefined) throw error;
@@ -204,7 +200,9 @@ function tryTake(
   const draft = writeDraft(path, site);
   let kept = false;
   try {
-    const isOurs = publish(draft, path) || replaceDead(draft, path, workdir, site, depth);
+    const claim = (): boolean =>
+      publish(draft, path) || replaceDead(draft, path, workdir, site, depth);
+    const isOurs = depth === 0 ? claimWhenUnused(claim, path, workdir) : claim();
     if (!isOurs) return undefined;
     // Replacing the dead holder's file has freed space, so try again to write the record.
     const isNameless = draft.isNameless && !maybeWriteRecord(path, draft);
@@ -213,6 +211,23 @@ function tryTake(
   } finally {
     if (!kept) closeSync(draft.descriptor);
     removeIfThere(draft.path);
+  }
+}
+
+/**
+ * Repeats `claim` while another program has the lock file or its guard open, which on Windows keeps the file from being replaced. Each
+ * attempt judges the holder again. @throws LockedError if the file stays in use, so that a caller with a lock timeout keeps trying
+ */
+function claimWhenUnused(claim: () => boolean, path: string, workdir: string): boolean {
+  try {
+    return retryWhileInUse(claim);
+  } catch (error) {
+    if (!mayBeInUse(error)) throw error;
+    const hint = `Close the program that reads ${path}, or wait for it with lockTimeoutMs. If there is none, check the file's permissions`;
+    throw new LockedError(
+      { workdir, holder: 'a program that has its lock file open' },
+      { hint, cause: error },
+    );
   }
 }
 
@@ -281,7 +296,8 @@ function publish(draft: Draft, path: string): boolean {
   } catch (error) {
     const errno = errnoOf(error);
     if (errno === 'EEXIST' || errno === 'ENOENT') return false;
-    if (errno !== undefined && NO_LINKS.has(errno)) return reserveAndRename(draft, path);
+    // Windows also refuses the name of a deleted file that is still open. Where links work, others would not respect a reservation.
+    if (isLinkRefused(errno) && !hasLinks(draft)) return reserveAndRename(draft, path);
     throw lockIoError(path, error);
   }
 }
@@ -302,7 +318,7 @@ function reserveAndRename(draft: Draft, path: string): boolean {
     if (errnoOf(error) === 'EEXIST') return false;
     throw lockIoError(path, error);
   }
-  system(path, () => renameSync(draft.path, path));
+  system(path, () => retryWhileInUse(() => renameSync(draft.path, path)));
   return true;
 }
 
@@ -412,7 +428,8 @@ function judgeTorn(
 
 /** True if the file system supports hard links, in which case lock files appear atomically. */
 function hasLinks(draft: Draft): boolean {
-  const path = `${draft.path}.link`;
+  // On Windows, the name of an earlier probe may stay blocked while the draft is open.
+  const path = `${draft.path}.link-${randomUUID().slice(0, 8)}`;
   try {
     linkSync(draft.path, path);
     unlinkSync(path);
@@ -497,14 +514,6 @@ function isCopied({ inode }: LockRecord, descriptor: number): boolean {
 
 function inodeOf(descriptor: number): string {
   return String(fstatSync(descriptor, { bigint: true }).ino);
-}
-
-/** True when `path` still names the open file, or directory. */
-export function isFileAt(path: string, descriptor: number): boolean {
-  const named = statSync(path, { bigint: true, throwIfNoEntry: false });
-  if (named === undefined) return false;
-  const open = fstatSync(descriptor, { bigint: true });
-  return named.ino === open.ino && named.dev === open.dev;
 }
 
 function system<T>(path: string, call: () => T): T {

@@ -8,6 +8,7 @@
 import { createHash, randomUUID } from 'node:crypto';
 import { createServer } from 'node:net';
 import type { Server } from 'node:net';
+import { HAS_ABSTRACT_SOCKETS } from '../platform/locks.js';
 
 /** 'held': another socket has the name. 'unavailable': this platform or sandbox has no such sockets. */
 export type SocketLock = Server | 'held' | 'unavailable';
@@ -19,7 +20,7 @@ export function socketLockName(realPath: string): string {
 
 /** Tries to take the lock of a directory, given by its real path. */
 export function trySocketLock(realPath: string): SocketLock {
-  if (process.platform !== 'linux') return 'unavailable';
+  if (!HAS_ABSTRACT_SOCKETS) return 'unavailable';
   const server = bindSocket(socketLockName(realPath));
   if (server !== undefined) return server;
   const probe = bindSocket(`\0nokv-probe-${randomUUID()}`);

@@ -143,7 +143,7 @@ export class MemFile implements FsFile {
 
   /** Makes the file durable. Writes made while the sync is running are not covered. */
   async sync(): Promise<void> {
-    this.#mustBeOpen('sync');
+    this.#mustBeSyncable();
     await this.#startSync();
   }
 
@@ -185,7 +185,7 @@ export class MemFile implements FsFile {
   }
 
   syncBlocking(): void {
-    this.#mustBeOpen('sync');
+    this.#mustBeSyncable();
     const operation = this.#fs.begin('sync', this.path, '', 0, 0);
     const rule = this.#fs.strike('sync', this.path);
     this.#finishSync(operation, this.#fs.currentStamp(), rule?.errno ?? '', rule?.applied ?? false);
@@ -209,6 +209,12 @@ export class MemFile implements FsFile {
     this.#node.handles--;
     this.#fs.countOpen(-1);
     this.#node.maybeFree();
+  }
+
+  /** Only Windows refuses to sync a read-only handle. Every simulated disk does, so that each test finds that mistake. */
+  #mustBeSyncable(): void {
+    this.#mustBeOpen('sync');
+    if (!this.#writable) throw this.#error('sync', 'EPERM');
   }
 
   #mustBeOpen(op: MemOperationName): void {
