@@ -3,6 +3,7 @@ import type { Env } from '../src/base/env.js';
 import { startJob } from '../src/engine/jobs.js';
 import type { InitialRegion } from '../src/raftstore/region/initial-regions.js';
 import type { Link } from '../src/sim/net/link.js';
+import type { SimPlatform } from '../src/sim/env/mem-fs.js';
 import { Machine, type MachineOptions } from '../src/sim/world/machine.js';
 import { SimNet } from '../src/sim/net/sim-net.js';
 import { World } from '../src/sim/world/world.js';
@@ -19,6 +20,8 @@ export const ENGINE = {
 export class SimulatedWorld {
   readonly world: World;
   readonly net: SimNet;
+  /** The platform of the machines that are created from now on. */
+  platform: SimPlatform = {};
   readonly #machines: Map<string, Machine>;
   readonly #clients: Env[];
 
@@ -36,7 +39,7 @@ export class SimulatedWorld {
   machineAt(host: string, options: MachineOptions = { startJob }, name = host): Machine {
     const known = this.#machines.get(host);
     if (known !== undefined) return known;
-    const machine = new Machine(this.world, this.net, name, host, options);
+    const machine = new Machine(this.world, this.net, name, host, { platform: this.platform, ...options });
     this.#machines.set(host, machine);
     return machine;
   }

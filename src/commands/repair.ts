@@ -1,4 +1,4 @@
-import { relative, resolve } from 'node:path';
+import { isAbsolute, relative, resolve } from 'node:path';
 import { string } from '@oclif/core/flags';
 import { NokvError } from '../base/errors.js';
 import { BaseCommand } from '../cli/command/base-command.js';
@@ -71,7 +71,8 @@ function mustBeApart(workdir: string, out: string): void {
     relative(resolve(workdir), resolve(out)),
     relative(resolve(out), resolve(workdir)),
   ];
-  if (between.every((path) => path.startsWith('..'))) return;
+  // On Windows, the path from one drive to another is absolute.
+  if (between.every((path) => path.startsWith('..') || isAbsolute(path))) return;
   throw new NokvError('NOKV_INVALID', 'Cannot repair into the workdir itself', {
     hint: 'Choose a directory outside the workdir',
     details: { workdir, out },

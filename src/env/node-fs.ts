@@ -10,12 +10,9 @@ import {
   linkSync,
   lstatSync,
   openSync,
-  readdirSync,
   renameSync,
-  rmdirSync,
   statfsSync,
   statSync,
-  unlinkSync,
 } from 'node:fs';
 import { dirname, join, sep } from 'node:path';
 import type {
@@ -40,6 +37,7 @@ import { realPathOf } from './real-path.js';
 import { errnoOf, toIoError } from './system-error.js';
 import { syncDirectory, syncDirectoryBlocking } from './directory-sync.js';
 import { isFileAt, OPEN_FILES_HOLD_NAMES, retryWhileInUse } from './platform/files.js';
+import { deleteDirectory, deleteFile, listUndeleted } from './platform/deletion.js';
 
 export interface NodeFsOptions {
   /** Leave the access times of files that are opened for reading alone, where the system can. Default false. */
@@ -69,9 +67,11 @@ function mkdirWithParents(directory: string, limit?: FileAccess, isParent = fals
     create();
   } catch (error) {
     const errno = errnoOf(error);
-    if (errno === 'EEXIST' && statSync(directory).isDirectory()) return;
+    // Windows reports EPERM for the root of a drive.
+    const exists = errno === 'EEXIST' || (errno === 'EPERM' && existsSync(directory));
+    if (exists && statSync(directory).isDirectory()) return;
     const parent = dirname(directory);
-    if (errno !== 'ENOENT' || existsSync(parent)) throw error;
+    if (errno !== 'ENOENT' || parent === directory || existsSync(parent)) throw error;
     mkdirWithParents(parent, limit, true);
     create();
   }
@@ -181,7 +181,7 @@ export class NodeFs implements Fs {
 
   list(directory: string): string[] {
     try {
-      return sortNames(readdirSync(directory));
+      return sortNames(listUndeleted(directory));
     } catch (error) {
       throw toIoError('list', directory, error);
     }
@@ -226,7 +226,7 @@ export class NodeFs implements Fs {
     this.#mustLeadTo(path, 'remove');
     this.#mustHold(path);
     try {
-      retryWhileInUse(() => unlinkSync(path));
+      retryWhileInUse(() => deleteFile(path));
     } catch (error) {
       throw toIoError('remove', path, error);
     }
@@ -241,10 +241,9 @@ export class NodeFs implements Fs {
 
   /**
    * Unlinks the file in this thread, because the path could lead to another directory by the time the thread pool runs. The slow
-   * part, freeing the blocks, happens in the asynchronous close, unless that descriptor would keep the name in its directory.
+   * part, freeing the blocks, happens in the asynchronous close.
    */
   async #removeOpen(path: string): Promise<void> {
-    if (OPEN_FILES_HOLD_NAMES) return this.remove(path);
     let descriptor: number;
     try {
       descriptor = openSync(path, constants.O_RDONLY);
@@ -265,7 +264,7 @@ export class NodeFs implements Fs {
     this.#mustLeadTo(directory, 'remove');
     this.#mustHold(directory);
     try {
-      retryWhileInUse(() => rmdirSync(directory));
+      retryWhileInUse(() => deleteDirectory(directory));
     } catch (error) {
       throw toIoError('remove', directory, error);
     }

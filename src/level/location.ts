@@ -1,7 +1,7 @@
 /** Directories of `Level` databases: opening, deleting and repairing them. */
 import { type Db, openDb, openShared } from '../api/open.js';
 import type { Env, Fs } from '../base/env.js';
-import { hasCode, typeError } from '../base/errors.js';
+import { IoError, hasCode, typeError } from '../base/errors.js';
 import { hasHadMembers, mustHaveNoMembers } from '../base/files/living-members.js';
 import { isMemberFileName } from '../base/member-site.js';
 import {
@@ -137,8 +137,12 @@ function namesIn(fs: Fs, directory: string): string[] {
 }
 
 function removeIfEmpty(fs: Fs, directory: string): void {
-  if (fs.stat(directory)?.isDirectory === true && fs.list(directory).length === 0) {
+  if (fs.stat(directory)?.isDirectory !== true || fs.list(directory).length > 0) return;
+  try {
     fs.removeDirectory(directory);
+  } catch (error) {
+    // On Windows, a deleted file may stay in its directory while a reader has it open.
+    if (!(error instanceof IoError && error.errno === 'ENOTEMPTY')) throw error;
   }
 }
 

@@ -12,7 +12,7 @@ import { connectWithEnv } from '../../src/client/index.js';
 import { collectionPrefix } from '../../src/encoding/collection-prefix.js';
 import type { OpenOptions } from '../../src/engine/options.js';
 import { type CrashPolicy, LOSE_UNSYNCED } from '../../src/sim/env/mem-crash.js';
-import type { MemFs } from '../../src/sim/env/mem-fs.js';
+import type { MemFs, SimPlatform } from '../../src/sim/env/mem-fs.js';
 import type { SimProcess } from '../../src/sim/world/process.js';
 import type { Program, SharedMachine } from '../../src/sim/world/shared-machine.js';
 import { WORLD_START_MS } from '../../src/sim/world/world.js';
@@ -32,6 +32,8 @@ export interface FormOptions {
   readonly stores?: readonly number[];
   /** The Raft tick of a cluster. Default 200. */
   readonly tickMs?: number;
+  /** The platform of all machines. Default: Linux. */
+  readonly platform?: SimPlatform;
 }
 
 export const ENCODINGS = { keyEncoding: 'utf8', valueEncoding: 'json' } as const;
@@ -111,14 +113,15 @@ export abstract class Form {
 
 export class EmbeddedForm extends Form {
   readonly world = new SimulatedWorld(1);
-  readonly #machine: SharedMachine = startMachine(this.world);
+  readonly #machine: SharedMachine;
   readonly #name: FormName;
   readonly #options: OpenOptions;
   /** The shared databases of each process. */
   readonly #tables = new Map<Program, Map<string, unknown>>();
 
-  constructor(name: FormName, { open }: FormOptions) {
+  constructor(name: FormName, { open, platform }: FormOptions) {
     super();
+    this.#machine = startMachine(this.world, platform);
     this.#name = name;
     const sharing = name === 'a shared handle' ? { shared: true } : { multiProcess: true };
     this.#options = { ...SMALL, ...(name !== 'one process' && sharing), ...open };
@@ -267,7 +270,7 @@ export function startEmbedded(name: FormName, options: FormOptions = {}): Promis
 
 export async function startClusterForm(options: FormOptions = {}): Promise<ClusterForm> {
   const form = new ClusterForm(
-    await startStores(options.cuts ?? [], options.stores ?? [1, 2, 3], options.tickMs ?? 200),
+    await startStores(options.cuts ?? [], options.stores ?? [1, 2, 3], options.tickMs ?? 200, options.platform),
   );
   return form.settled(form.start());
 }

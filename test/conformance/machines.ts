@@ -8,32 +8,37 @@ import { type Db, openDb } from '../../src/engine/db.js';
 import { startJob } from '../../src/engine/jobs.js';
 import type { OpenOptions } from '../../src/engine/options.js';
 import { InlineExecutor } from '../../src/sim/env/inline-executor.js';
+import type { SimPlatform } from '../../src/sim/env/mem-fs.js';
 import { SharedMachine } from '../../src/sim/world/shared-machine.js';
 import { createNodeEnv } from '../../src/env/node-env.js';
 import { createDbEnv } from '../engine/db-fixture.js';
 import { temporaryDirectory } from '../env/temp-directory.js';
 import { LocalMachine } from '../members/local-machine.js';
-import { type SimulatedCluster, startCluster, timesOf } from '../simulated-cluster.js';
+import { SimulatedCluster, timesOf } from '../simulated-cluster.js';
 import { regionsCutAt, type SimulatedWorld } from '../simulated-world.js';
 
 const SYNC_US_MAX = 2000;
 
 /** Returns the machine of an embedded database, on which any number of processes share one disk. */
-export const startMachine = ({ world, net }: SimulatedWorld): SharedMachine =>
-  new SharedMachine(world, net, SYNC_US_MAX);
+export const startMachine = ({ world, net }: SimulatedWorld, platform?: SimPlatform): SharedMachine =>
+  new SharedMachine(world, net, SYNC_US_MAX, platform);
 
 /** Starts PD and the stores, each of which has a replica of every region. */
-export const startStores = (
+export function startStores(
   cuts: readonly Uint8Array[],
   stores: readonly number[],
   tickMs: number,
-): Promise<SimulatedCluster> =>
-  startCluster({
+  platform: SimPlatform = {},
+): Promise<SimulatedCluster> {
+  const cluster = new SimulatedCluster({
     stores,
     regions: regionsCutAt(cuts, stores),
     times: timesOf(tickMs),
     pd: { times: timesOf(tickMs) },
   });
+  cluster.platform = platform;
+  return cluster.start();
+}
 
 /** One workdir on one machine. */
 export interface Machine {

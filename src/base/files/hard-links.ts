@@ -1,6 +1,7 @@
 /** Hard links, which some file systems lack and some permissions forbid. Every caller needs a way to do without them. */
 import type { Fs, FsFile } from '../env.js';
 import { IoError } from '../errors.js';
+import { copyInSteps } from './copy-file.js';
 
 /** On Windows, exFAT refuses a link with ERROR_INVALID_FUNCTION, which libuv reports as EISDIR (src/win/error.c). */
 const REFUSALS = /^(EPERM|EACCES|ENOTSUP|EOPNOTSUPP|ENOSYS|EINVAL|EMLINK|EXDEV|EISDIR)$/;
@@ -29,5 +30,27 @@ export function syncOrRemoveLink(fs: Pick<Fs, 'open' | 'remove'>, link: string):
     return true;
   } finally {
     file.close();
+  }
+}
+
+/**
+ * Links a synced file. If that is refused, it copies a file of up to `copyBytesMax`, which blocks the thread. Returns the number of
+ * copied bytes. The caller syncs the directory. @throws IoError, and then leaves no copy unless its removal fails too
+ */
+export function linkOrCopy(fs: Fs, from: string, to: string, copyBytesMax: () => number): number {
+  try {
+    fs.link(from, to);
+    return 0;
+  } catch (error) {
+    if (!(error instanceof IoError && isLinkRefused(error.errno))) throw error;
+    if ((fs.stat(from)?.bytes ?? 0) > copyBytesMax()) throw error;
+  }
+  let copied: number | undefined;
+  try {
+    for (const bytes of copyInSteps(fs, from, to)) copied = bytes;
+    return copied ?? 0;
+  } catch (error) {
+    if (copied !== undefined) fs.remove(to);
+    throw error;
   }
 }

@@ -9,8 +9,6 @@
 import { compareArrays } from '../../base/bytes/bytes.js';
 import type { JobEnv } from '../../base/env.js';
 import { ClosedError, IoError, NokvError } from '../../base/errors.js';
-import { writeWhole } from '../../base/files/write-whole.js';
-import { MIB } from '../../base/limits.js';
 import { BlockCache } from '../cache/block-cache.js';
 import { discardFiles, readBack } from '../files/new-files.js';
 import { FAMILY_DEFAULT, FAMILY_SYSTEM } from '../key.js';
@@ -18,6 +16,7 @@ import type { ExternalFacts } from '../sst/external-facts.js';
 import { TableReader } from '../sst/table-reader.js';
 import type { TableMeta } from '../table-meta.js';
 import { isLinkRefused, syncOrRemoveLink } from '../../base/files/hard-links.js';
+import { copyInSteps } from '../../base/files/copy-file.js';
 
 export interface IngestSource {
   readonly path: string;
@@ -50,7 +49,6 @@ export interface PlacedTable extends IngestSource {
   readonly facts: ExternalFacts;
 }
 
-const PIECE_BYTES = MIB;
 
 /** Runs the job; the generator's return value is its result. */
 export function* runIngest(job: IngestJob, env: JobEnv): Generator<void, PlacedTable[], void> {
@@ -183,25 +181,9 @@ function* copy(
   job: IngestJob,
   created: string[],
 ): Generator<void, void, void> {
-  const from = env.fs.open(path, 'read');
-  try {
-    const to = env.fs.open(target, 'create');
-    created.push(target);
-    try {
-      const piece = new Uint8Array(PIECE_BYTES);
-      let at = 0;
-      for (let count = from.read(piece, 0, PIECE_BYTES, 0); count > 0;) {
-        writeWhole(to, piece, 0, count, at);
-        at += count;
-        yield;
-        mustGoOn(job);
-        count = from.read(piece, 0, PIECE_BYTES, at);
-      }
-      to.syncBlocking();
-    } finally {
-      to.close();
-    }
-  } finally {
-    from.close();
+  for (const copied of copyInSteps(env.fs, path, target)) {
+    if (copied === 0) created.push(target);
+    else yield;
+    mustGoOn(job);
   }
 }

@@ -94,7 +94,8 @@ export async function placeSources(
  * @throws NokvError NOKV_INVALID
  */
 export function checkForeign(tree: Tree, { path, meta }: Pick<PlacedTable, 'path' | 'meta'>): void {
-  const name = path.split(/[\\/]/).at(-1);
+  // The disks of Windows and macOS ignore the case of a name.
+  const name = path.split(/[\\/]/).at(-1)?.toLowerCase();
   const isOwn = tree.manifest.version.levels.some((metas) =>
     metas.some((own) => own.identity === meta.identity && tableName(own.fileNumber) === name),
   );

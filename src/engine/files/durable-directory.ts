@@ -5,8 +5,12 @@ import { isForbidden } from '../../base/files/file-access.js';
 /** Creates a directory and any missing parents, and syncs the new entries. `limit` is that of `Fs.makeDirectory`. @throws IoError */
 export function makeDurableDirectory(fs: Fs, directory: string, limit?: FileAccess): void {
   const parents: string[] = [];
-  for (let path = directory; fs.stat(path) === undefined; path = parents.at(-1) as string)
-    parents.push(fs.join(path, '..'));
+  for (let path = directory; fs.stat(path) === undefined; path = parents.at(-1) as string) {
+    const parent = fs.join(path, '..');
+    parents.push(parent);
+    // On Windows, even the root is missing if its drive is not connected.
+    if (parent === path) break;
+  }
   if (parents.length === 0) return;
   fs.makeDirectory(directory, limit);
   for (const parent of parents) fs.syncDirectory(parent);

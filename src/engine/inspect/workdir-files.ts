@@ -20,6 +20,7 @@ import {
   VALUE_LOG_DIRECTORY,
 } from '../files/file-names.js';
 import { isStrayName } from '../../base/files/stray-names.js';
+import { isForbidden } from '../../base/files/file-access.js';
 
 export type WorkdirFileKind =
   FileKind | 'current' | 'lock' | 'mode' | 'temporary' | 'raftLog' | 'copy' | 'changes' | 'foreign';
@@ -125,7 +126,13 @@ function statOf(
   parts: readonly string[],
   name: string,
 ): FileStat | undefined {
-  const own = fs.lstat(path);
+  let own: FileStat | undefined;
+  try {
+    own = fs.lstat(path);
+  } catch (error) {
+    // Windows does not even describe the system folder in the root of a drive.
+    if (!isStrayName(name) || !isForbidden(error)) throw error;
+  }
   if (own === undefined || own.isFile || own.isDirectory) return own;
   const isOurs =
     isOurDirectory(parts, name) || classify(parts, name, { isFile: true }).kind !== 'foreign';

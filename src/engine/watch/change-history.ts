@@ -1,6 +1,6 @@
 /**
  * Retains flushed WAL segments, so that watchers can resume from a past position. Before a segment is deleted, it is hard-linked
- * into the directory `changes`, where `index.json` lists the complete ones.
+ * into the directory `changes`, where `index.json` lists the complete ones. On a file system without hard links, it is copied.
  *
  * Retention starts with the first `watch`, and stops `changeHistoryMs` after the last watcher has gone. Outside that period this
  * class does nothing. Segments are dropped oldest first: when they are older than `changeHistoryMs` and no watcher still needs
@@ -47,6 +47,7 @@ import { decodeLedger, encodeLedger, LEDGER_NAME } from './ledger-file.js';
 import { recoverSpans } from './ledger-recovery.js';
 import type { Place } from './place.js';
 import { SequenceLedger } from './sequence-ledger.js';
+import { linkOrCopy } from '../../base/files/hard-links.js';
 
 /** The history that the owner of a shared database keeps without watchers. */
 const STANDBY_MS = 30_000;
@@ -369,7 +370,7 @@ export class ChangeHistory {
       const end = wal ?? this.#parts.logs().sealedWals.get(log);
       env.fs.makeDirectory(this.#directory);
       const path = this.pathOf(walName(log));
-      if (env.fs.stat(path) === undefined) env.fs.link(env.fs.join(workdir, walName(log)), path);
+      if (env.fs.stat(path) === undefined) linkOrCopy(env.fs, env.fs.join(workdir, walName(log)), path, () => this.#bytesMax());
       const { bytes, chain } = end ?? { bytes: 0, chain: 0 };
       if (bytes === 0) throw new IoError({ op: 'link', path, errno: 'ENOENT' });
       const keptMs = env.clock.nowMs();
@@ -405,8 +406,10 @@ export class ChangeHistory {
     this.#try(() => {
       const { fs } = this.#parts.env;
       fs.makeDirectory(this.#directory);
+      let copied = 0;
+      const room = (): number => this.#bytesMax() - copied;
       for (const { fileNumber } of tables)
-        fs.link(pending.pathOf(fileNumber), this.pathOf(ingestName(fileNumber)));
+        copied += linkOrCopy(fs, pending.pathOf(fileNumber), this.pathOf(ingestName(fileNumber)), room);
       this.#ingests.push({ log, seq, tables });
       this.#save();
     });
@@ -450,15 +453,18 @@ export class ChangeHistory {
     this.#remove(gone);
   }
 
-  #trim(oldestMs: number): string[] {
-    const { env, workdir } = this.#parts;
-    const needed = this.audience?.neededLog ?? Number.POSITIVE_INFINITY;
-    let { bytes } = this;
-    const bytesMax = Math.min(
+  #bytesMax(): number {
+    return Math.min(
       this.#limits.changeHistoryBytes,
       this.#isWatched ? Infinity : STANDBY_BYTES,
-      freeBytes(env, workdir),
+      freeBytes(this.#parts.env, this.#parts.workdir),
     );
+  }
+
+  #trim(oldestMs: number): string[] {
+    const needed = this.audience?.neededLog ?? Number.POSITIVE_INFINITY;
+    let { bytes } = this;
+    const bytesMax = this.#bytesMax();
     const gone: string[] = [];
     for (let first = this.#logs[0]; first !== undefined; first = this.#logs[0]) {
       const isOld = first.keptMs < oldestMs && first.log < needed;

@@ -19,7 +19,6 @@ import {
   readFileSync,
   renameSync,
   statSync,
-  unlinkSync,
   writeSync,
 } from 'node:fs';
 import { randomUUID } from 'node:crypto';
@@ -48,6 +47,7 @@ import { isSocketName, removeIfThere } from './workdir-socket.js';
 import { isLinkRefused } from '../../base/files/hard-links.js';
 import { isFileAt, mayBeInUse, retryWhileInUse } from '../platform/files.js';
 import { IS_DISK_KNOWN } from '../platform/locks.js';
+import { deleteFile } from '../platform/deletion.js';
 
 /** A torn lock file of this age or less may be one that is just being written. */
 const TORN_AGE_MS_MAX = 10_000;
@@ -125,7 +125,7 @@ export class LockFile {
     try {
       retryWhileInUse(() => {
         if (!isFileAt(this.#path, descriptor)) return;
-        unlinkSync(this.#path);
+        deleteFile(this.#path);
         leftBehind.delete(keyOf(this.record));
       });
     } catch (error) {
@@ -428,11 +428,10 @@ function judgeTorn(
 
 /** True if the file system supports hard links, in which case lock files appear atomically. */
 function hasLinks(draft: Draft): boolean {
-  // On Windows, the name of an earlier probe may stay blocked while the draft is open.
-  const path = `${draft.path}.link-${randomUUID().slice(0, 8)}`;
+  const path = `${draft.path}.link`;
   try {
     linkSync(draft.path, path);
-    unlinkSync(path);
+    removeIfThere(path);
     return true;
   } catch (error) {
     if (errnoOf(error) === undefined) throw error;

@@ -9,13 +9,14 @@
  * Socket paths are limited to 107 bytes. Longer paths are reached through an open descriptor of the directory.
  */
 import { randomUUID } from 'node:crypto';
-import { closeSync, constants, openSync, renameSync, unlinkSync } from 'node:fs';
+import { closeSync, constants, openSync, renameSync } from 'node:fs';
 import { connect, type Server, type Socket } from 'node:net';
 import { join } from 'node:path';
 import { DRAFT_PREFIX } from '../../base/files/marker-names.js';
 import { handOverSocket } from '../hand-over.js';
 import { bindSocket } from './socket-lock.js';
 import { errnoOf } from '../system-error.js';
+import { deleteFile } from '../platform/deletion.js';
 
 const PATH_BYTES_MAX = 107;
 const NAME_PATTERN = /^LOCK\.socket-[0-9a-f]{8}$/;
@@ -67,7 +68,7 @@ export class WorkdirSocket {
 /** Removes a file of the lock, such as the socket of a holder that is dead or closing. */
 export function removeIfThere(path: string): void {
   try {
-    unlinkSync(path);
+    deleteFile(path);
   } catch (error) {
     // The file was removed manually.
     if (errnoOf(error) === undefined) throw error;

@@ -17,6 +17,7 @@ export interface MemDisk {
   readonly onAsyncRead: ((complete: () => void, bytes: number) => void) | undefined;
   blockingReads: number;
   readonly isHalted: boolean;
+  readonly isWindows: boolean;
   /** Called before each operation that changes nothing. @throws IoError when a fault strikes or the process is dead. */
   enter(op: MemOperationName, path: string): void;
   /** Runs a mutation between the `before` and `after` hooks. A fault either prevents the mutation, or fails the call after it. */
@@ -44,6 +45,8 @@ export interface MemDisk {
   nextStamp(): number;
   /** The stamp of the last change. */
   currentStamp(): number;
+  /** Called when the sync of a file begins. If that sync also covers directories, the returned function makes them durable. */
+  prepareJournalCommit(): (() => void) | undefined;
   /** A file was opened, or closed (-1). */
   countOpen(change: 1 | -1): void;
   /** Sets the time of the last change of content. */
@@ -128,7 +131,7 @@ export class MemFile implements FsFile {
   truncate(size: number): void {
     this.#mustBeOpen('truncate');
     if (!Number.isSafeInteger(size) || size < 0) throw new RangeError(`Size out of range: ${size}`);
-    if (!this.#writable) throw this.#error('truncate', 'EINVAL');
+    if (!this.#writable) throw this.#error('truncate', this.#fs.isWindows ? 'EPERM' : 'EINVAL');
     this.#fs.mutate('truncate', this.path, '', 0, size, () => {
       this.#node.truncate(size, this.#fs.nextStamp());
       this.#fs.touch(this.#node);
@@ -151,12 +154,13 @@ export class MemFile implements FsFile {
     const operation = this.#fs.begin('sync', this.path, '', 0, 0);
     const rule = this.#fs.strike('sync', this.path);
     const upTo = this.#fs.currentStamp();
+    const commit = this.#fs.prepareJournalCommit();
     this.#node.syncs++;
     return new Promise((resolve, reject) => {
       const finish = (errno: string, applied: boolean): void => {
         this.#node.syncs--;
         try {
-          this.#finishSync(operation, upTo, errno, applied);
+          this.#finishSync(operation, upTo, commit, errno, applied);
           resolve();
         } catch (error) {
           reject(toError(error));
@@ -188,13 +192,14 @@ export class MemFile implements FsFile {
     this.#mustBeSyncable();
     const operation = this.#fs.begin('sync', this.path, '', 0, 0);
     const rule = this.#fs.strike('sync', this.path);
-    this.#finishSync(operation, this.#fs.currentStamp(), rule?.errno ?? '', rule?.applied ?? false);
+    this.#finishSync(operation, this.#fs.currentStamp(), this.#fs.prepareJournalCommit(), rule?.errno ?? '', rule?.applied ?? false);
   }
 
-  #finishSync(operation: MemOperation, upTo: number, errno: string, applied: boolean): void {
+  #finishSync(operation: MemOperation, upTo: number, commit: (() => void) | undefined, errno: string, applied: boolean): void {
     if (this.#fs.isHalted) throw this.#error('sync', 'EIO');
     if (errno === '' || applied) this.#node.sync(upTo);
     else this.#fs.loseDirty(this.#node, upTo);
+    if (errno === '') commit?.();
     this.#fs.end(operation);
     if (errno !== '') throw this.#error('sync', errno);
   }

@@ -36,8 +36,21 @@ import type {
 import { MemDirectoryNode, MemTree } from './mem-tree.js';
 import type { Location, MemNode } from './mem-tree.js';
 import { sortNames } from '../../env/names.js';
+import { isDeletedName } from '../../base/files/stray-names.js';
+import { RenamingDeleter } from '../../env/platform/deletion.js';
+import { WindowsNames } from './mem-windows.js';
+
+/** The options that make a simulated machine differ from Linux on ext4. */
+export type SimPlatform = Pick<MemFsOptions, 'isWindows' | 'hasHardLinks' | 'hasBootId'>;
 
 export interface MemFsOptions {
+  /**
+   * Follows the rules of Windows (mem-windows.ts). `syncDirectory` then does nothing. Instead, the sync of any file commits the journal,
+   * and with it the earlier changes of all directories. Default false.
+   */
+  readonly isWindows?: boolean;
+  /** If false, every link fails, as on exFAT. Default true. */
+  readonly hasHardLinks?: boolean;
   /** Seeds random faults and read errors. Default 1. */
   readonly seed?: number;
   /** The capacity in bytes, allocated in whole sectors. Default: unlimited. */
@@ -79,6 +92,9 @@ export class MemFs implements Fs, MemDisk {
   /** Boots of the machine and processes on it so far; a power loss adds to both, a kill to the second. */
   readonly bootCount: number;
   readonly processCount: number;
+  readonly isWindows: boolean;
+  readonly #windows: WindowsNames | undefined;
+  readonly #deleter: RenamingDeleter | undefined;
   readonly #options: MemFsOptions;
   readonly #tree: MemTree;
   readonly #space: Space;
@@ -104,11 +120,26 @@ export class MemFs implements Fs, MemDisk {
     this.processCount = machine?.processCount ?? 1;
     this.#options = options;
     this.#space = space;
-    this.#tree = machine?.tree ?? new MemTree();
+    this.isWindows = options.isWindows ?? false;
+    this.#windows = this.isWindows ? new WindowsNames() : undefined;
+    this.#deleter = this.isWindows ? this.#createDeleter() : undefined;
+    this.#tree = machine?.tree ?? new MemTree(this.isWindows);
     this.#faults = new MemFaults(seed);
     this.#random = new Prng(seed + 1);
     this.#operationCount = machine?.operationCount ?? 0;
     this.#stamp = machine?.stamp ?? 0;
+  }
+
+  /** The simulated Windows deletes with the code that NodeFs uses on the real one. */
+  #createDeleter(): RenamingDeleter {
+    return new RenamingDeleter({
+      isFile: (path) => this.#tree.find(path)?.kind === 'file',
+      list: (directory) => this.listAll(directory),
+      rename: (from, to) => this.rename(from, to),
+      unlink: (path) => this.unlink(path),
+      join: (...parts) => this.join(...parts),
+      uniqueId: () => String(this.#operationCount),
+    });
   }
 
   // --- Fs -------------------------------------------------------------------------------------
@@ -150,7 +181,10 @@ export class MemFs implements Fs, MemDisk {
   stat(path: string): FileStat | undefined {
     this.enter('stat', path);
     const node = this.#tree.find(path);
-    if (node === undefined) return undefined;
+    if (node === undefined) {
+      if (this.#refusalOf(path) === 'EPERM') throw ioError('stat', path, 'EPERM');
+      return undefined;
+    }
     if (node.kind === 'directory') {
       return { bytes: 0, isDirectory: true, isFile: false, modifiedMs: 0 };
     }
@@ -164,8 +198,18 @@ export class MemFs implements Fs, MemDisk {
   }
 
   list(directory: string): string[] {
+    const names = this.listAll(directory);
+    return this.isWindows ? names.filter((name) => !isDeletedName(name)) : names;
+  }
+
+  /** Lists a directory as the system call does. On Windows, that includes the deleted files that are still open. */
+  listAll(directory: string): string[] {
     this.enter('list', directory);
-    return sortNames([...this.#mustFindDirectory('list', directory).entries.keys()]);
+    return sortNames(this.#namesIn(this.#mustFindDirectory('list', directory)));
+  }
+
+  #namesIn(directory: MemDirectoryNode): string[] {
+    return [...directory.entries.keys(), ...(this.#windows?.pendingIn(directory) ?? [])];
   }
 
   makeDirectory(directory: string): void {
@@ -189,6 +233,7 @@ export class MemFs implements Fs, MemDisk {
     const node = source.parent.entries.get(source.name);
     if (node === undefined) throw ioError('rename', from, 'ENOENT');
     const replaced = target.parent.entries.get(target.name);
+    if (this.#windows?.refusesRename(node, replaced) === true) throw ioError('rename', from, 'EPERM');
     const errno = renameError(from, to, node, replaced);
     if (errno !== '') throw ioError('rename', from, errno);
     this.mutate('rename', from, to, 0, 0, () => {
@@ -203,16 +248,24 @@ export class MemFs implements Fs, MemDisk {
     if (node.kind === 'directory') throw ioError('link', from, 'EPERM');
     const { parent, name } = this.#locate('link', to);
     if (parent.entries.has(name)) throw ioError('link', from, 'EEXIST');
+    if (this.#options.hasHardLinks === false) throw ioError('link', from, this.isWindows ? 'EISDIR' : 'EPERM');
     this.mutate('link', from, to, 0, 0, () => this.#tree.add('link', to, parent, name, node));
   }
 
   remove(path: string): void {
+    if (this.#deleter === undefined) this.unlink(path);
+    else this.#deleter.remove(path);
+  }
+
+  /** Deletes a file as the system call does. On Windows, an open file keeps its name. */
+  unlink(path: string): void {
     const { parent, name } = this.#locate('remove', path);
     const node = parent.entries.get(name);
     if (node === undefined) throw ioError('remove', path, 'ENOENT');
     if (node.kind === 'directory') throw ioError('remove', path, 'EISDIR');
     this.mutate('remove', path, '', 0, 0, () => {
       this.#tree.drop('remove', path, parent, name);
+      this.#windows?.noteDeleted({ parent, name }, node);
       node.maybeFree();
     });
   }
@@ -231,7 +284,8 @@ export class MemFs implements Fs, MemDisk {
     const node = parent.entries.get(name);
     if (node === undefined) throw ioError('remove', directory, 'ENOENT');
     if (node.kind !== 'directory') throw ioError('remove', directory, 'ENOTDIR');
-    if (node.entries.size > 0) throw ioError('remove', directory, 'ENOTEMPTY');
+    this.#deleter?.sweep(directory);
+    if (this.#namesIn(node).length > 0) throw ioError('remove', directory, 'ENOTEMPTY');
     this.mutate('rmdir', directory, '', 0, 0, () =>
       this.#tree.drop('rmdir', directory, parent, name),
     );
@@ -239,6 +293,7 @@ export class MemFs implements Fs, MemDisk {
 
   syncDirectory(directory: string): void {
     const node = this.#mustFindDirectory('syncdir', directory);
+    if (this.isWindows) return;
     this.mutate('syncdir', directory, '', 0, 0, () => this.#tree.sync(node));
   }
 
@@ -422,6 +477,10 @@ export class MemFs implements Fs, MemDisk {
 
   // --- MemDisk: what MemFile asks ---------------------------------------------------------------
 
+  prepareJournalCommit(): (() => void) | undefined {
+    return this.isWindows ? this.#tree.prepareCommit() : undefined;
+  }
+
   countOpen(change: 1 | -1): void {
     this.#openFiles += change;
   }
@@ -512,12 +571,25 @@ export class MemFs implements Fs, MemDisk {
     if (this.#halted) throw ioError(op, path, 'EIO');
     const found = this.#tree.locate(path);
     if (typeof found === 'string') throw ioError(op, path, found);
+    this.#mustBeUsable(op, path);
     return found;
+  }
+
+  #refusalOf(path: string): string {
+    if (this.#windows === undefined) return '';
+    const found = this.#tree.locate(path);
+    return typeof found === 'string' ? '' : this.#windows.refusalOf(found);
+  }
+
+  #mustBeUsable(op: string, path: string): void {
+    const errno = this.#refusalOf(path);
+    if (errno !== '') throw ioError(op, path, errno);
   }
 
   #mustFind(op: string, path: string): MemNode {
     const node = this.#tree.find(path);
     if (node !== undefined) return node;
+    this.#mustBeUsable(op, path);
     const found = this.#tree.locate(path);
     throw ioError(op, path, typeof found === 'string' ? found : 'ENOENT');
   }

@@ -4,6 +4,8 @@
  * as a whole, independently of the others, until its directory is synced. A rename between two
  * directories is one operation until one of the two is synced.
  *
+ * A tree with the rules of Windows ignores the case of names. Like the journal of NTFS, it also makes its changes durable in their order.
+ *
  * Paths are POSIX; a relative path starts at the root.
  */
 import { posix } from 'node:path';
@@ -50,13 +52,25 @@ export interface Location {
 export class MemTree {
   #root = new MemDirectoryNode();
   #unsynced: UnsyncedChange[] = [];
+  readonly #isWindows: boolean;
+
+  constructor(isWindows = false) {
+    this.#isWindows = isWindows;
+  }
+
+  /** Returns the spelling with which a directory stores a name. */
+  #storedName({ entries }: MemDirectoryNode, name: string): string {
+    if (!this.#isWindows || entries.has(name)) return name;
+    const lower = name.toLowerCase();
+    return [...entries.keys()].find((other) => other.toLowerCase() === lower) ?? name;
+  }
 
   /** Returns the node at a path, or undefined if it is missing or the path continues below a file. */
   find(path: string): MemNode | undefined {
     let node: MemNode | undefined = this.#root;
     for (const name of partsOf(path)) {
       if (node?.kind !== 'directory') return undefined;
-      node = node.entries.get(name);
+      node = node.entries.get(this.#storedName(node, name));
     }
     return node;
   }
@@ -68,12 +82,12 @@ export class MemTree {
     if (name === undefined) return 'EBUSY';
     let parent: MemNode = this.#root;
     for (const part of parts) {
-      const next: MemNode | undefined = parent.entries.get(part);
+      const next: MemNode | undefined = parent.entries.get(this.#storedName(parent, part));
       if (next === undefined) return 'ENOENT';
       if (next.kind !== 'directory') return 'ENOTDIR';
       parent = next;
     }
-    return { parent, name };
+    return { parent, name: this.#storedName(parent, name) };
   }
 
   /** Adds an entry: of a new node, or (link) of a file that has one. Requires: the name is free. */
@@ -128,6 +142,18 @@ export class MemTree {
     this.#unsynced = this.#unsynced.filter((change) => change.effects.length > 0);
   }
 
+  /** Returns a function that makes the changes durable which all directories have had up to now. */
+  prepareCommit(): () => void {
+    const last = this.#unsynced.at(-1);
+    return () => {
+      const committed = this.#unsynced.splice(0, last === undefined ? 0 : this.#unsynced.indexOf(last) + 1);
+      for (const { directory, name, node } of committed.flatMap(({ effects }) => effects)) {
+        if (node === null) directory.durable.delete(name);
+        else directory.durable.set(name, node);
+      }
+    };
+  }
+
   /** Makes everything durable: a starting point for a test. */
   syncAll(upTo: number): void {
     syncNode(this.#root, upTo);
@@ -148,7 +174,7 @@ export class MemTree {
 
   /** Copies everything, unsynced states included. */
   clone(space: Space): MemTree {
-    const copy = new MemTree();
+    const copy = new MemTree(this.#isWindows);
     const copies = new Map<MemNode, MemNode>();
     copy.#root = cloneNode(this.#root, space, copies) as MemDirectoryNode;
     copy.#unsynced = this.#unsynced.map((change) => ({
@@ -172,13 +198,15 @@ export class MemTree {
       return entries;
     };
     for (const { change, path, to, effects } of this.#unsynced) {
-      if (!chooser.keepChange(change, path, to)) continue;
+      const isKept = chooser.keepChange(change, path, to);
+      if (!isKept && this.#isWindows) break;
+      if (!isKept) continue;
       for (const { directory, name, node } of effects) {
         if (node === null) entriesOf(directory).delete(name);
         else entriesOf(directory).set(name, node);
       }
     }
-    const copy = new MemTree();
+    const copy = new MemTree(this.#isWindows);
     const copies = new Map<MemNode, MemNode>();
     const build = (node: MemNode, path: string): MemNode => {
       const known = copies.get(node);

@@ -10,7 +10,7 @@ import { InlineExecutor, randomSteps } from '../env/inline-executor.js';
 import { INLINE_HASHES } from '../../env/node-hashes.js';
 import type { StartJob } from '../../env/workers/job-channel.js';
 import { type CrashPolicy, KEEP_UNSYNCED } from '../env/mem-crash.js';
-import { MemFs } from '../env/mem-fs.js';
+import { MemFs, type SimPlatform } from '../env/mem-fs.js';
 import type { PendingSync } from '../env/mem-operation.js';
 import { EVENT_KINDS } from './event-kind.js';
 import { MachineClock, type TimeOfMachine } from './machine-clock.js';
@@ -30,6 +30,8 @@ export interface MachineOptions {
   readonly startJob?: StartJob;
   /** The disk capacity. Default: unlimited. */
   readonly diskBytes?: number;
+  /** Default: Linux. */
+  readonly platform?: SimPlatform;
 }
 
 /** How a process dies: by a kill, or by a power loss, in which `policy` decides what unsynced data is lost. */
@@ -221,11 +223,12 @@ export class Machine implements NetHost {
   }
 
   #emptyDisk(): MemFs {
-    const { diskBytes } = this.#options;
+    const { diskBytes, platform } = this.#options;
     return new MemFs({
       seed: this.#random.u32(),
       nowMs: () => WORLD_START_MS + Math.floor(this.#world.nowUs / 1000),
       syncMode: 'manual',
+      ...platform,
       ...(diskBytes === undefined ? {} : { capacity: diskBytes }),
     });
   }

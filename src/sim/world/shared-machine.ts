@@ -21,7 +21,7 @@ import { runOwner } from '../../members/owner/owner.js';
 import { VERSION_MAX, VERSION_MIN } from '../../members/protocol.js';
 import { InlineExecutor, randomSteps } from '../env/inline-executor.js';
 import type { CrashPolicy } from '../env/mem-crash.js';
-import { MemFs } from '../env/mem-fs.js';
+import { MemFs, type SimPlatform } from '../env/mem-fs.js';
 import { ProcessFs } from '../env/process-fs.js';
 import type { NetHost, SimNet } from '../net/sim-net.js';
 import { EVENT_KINDS } from './event-kind.js';
@@ -72,13 +72,13 @@ export class SharedMachine implements NetHost {
   readonly #announced = new Set<SimProcess>();
   #starts = 0;
 
-  constructor(world: World, net: SimNet, syncUsMax: number) {
+  constructor(world: World, net: SimNet, syncUsMax: number, platform: SimPlatform = {}) {
     this.#world = world;
     this.#net = net;
     this.#random = world.random('shared machine');
     this.syncUsMax = syncUsMax;
     const nowMs = (): number => this.nowMs;
-    this.disk = this.#mount(new MemFs({ seed: this.#random.u32(), nowMs, syncMode: 'manual' }));
+    this.disk = this.#mount(new MemFs({ seed: this.#random.u32(), nowMs, syncMode: 'manual', ...platform }));
     net.addHost(this);
   }
 

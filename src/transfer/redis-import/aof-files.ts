@@ -10,6 +10,7 @@ import type { Fs } from '../../base/env.js';
 import { NokvError } from '../../base/errors.js';
 import { readInputFile } from '../../env/input-file.js';
 import { splitInline } from '../../redis/protocol/inline-split.js';
+import { isStrayName } from '../../base/files/stray-names.js';
 
 export interface AofFiles {
   /** In the order in which they were written. */
@@ -38,7 +39,7 @@ export function findAofFiles(fs: Fs, path: string): AofFiles | undefined {
 }
 
 function manifestIn(fs: Fs, directory: string): string {
-  const names = fs.list(directory).filter((name) => /^(?!temp-).*\.manifest$/.test(name));
+  const names = fs.list(directory).filter((name) => /^(?!temp-).*\.manifest$/.test(name) && !isStrayName(name));
   if (names.length === 1) return fs.join(directory, names[0] as string);
   const isEmpty = names.length === 0;
   throw new NokvError(

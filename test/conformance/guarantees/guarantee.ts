@@ -24,6 +24,7 @@ import {
   storedKey,
 } from '../forms.js';
 import { type Difference, DIFFERENCES, type Kind } from './differences.js';
+import { type PlatformName, PLATFORMS, platformsAt } from '../../platforms.js';
 
 /** A defined collection has an index on `n`. */
 export interface Row {
@@ -130,23 +131,33 @@ const spareClusters = new Map<string, { readonly file: unknown; readonly form: C
 /** Starting a cluster costs more than most tests. A test that passes therefore leaves its nodes to the next test of its file. */
 async function withCluster(
   kind: Kind,
+  platform: PlatformName,
   { spoils = false, replicated = IS_FULL }: Options,
   run: (form: Form) => Promise<void>,
 ): Promise<void> {
   const stores = replicated ? [1, 2, 3] : [1];
-  const layout = `${kind} on ${stores.length}`;
+  const layout = `${kind} on ${stores.length} with ${platform}`;
   const [file, spare] = [expect.getState().testPath, spareClusters.get(layout)];
   spareClusters.delete(layout);
   const cuts = [storedKey(ROWS[kind]), storedKey(ROWS[kind], 'm'), storedKey(['second'])];
   const form =
     spare && spare.file === file
       ? await spare.form.settled(spare.form.start())
-      : await startClusterForm({ cuts, stores });
+      : await startClusterForm({ cuts, stores, platform: PLATFORMS[platform] });
   // These calls also wait for the elections and for PD, and give both clients their routes.
   const [, locks] = await form.settled(Promise.all([form.db.clear(), form.other.count(LOCKS)]));
   if (locks > 0) await form.settled(form.other.clear(LOCKS));
   await run(form);
   if (!spoils) spareClusters.set(layout, { file, form });
+}
+
+/**
+ * Returns the platforms of one combination. At the short depth, the embedded combinations of a test take turns, so that the test meets
+ * every platform at no extra cost. A cluster is reused by later tests, so its platform depends only on the kind.
+ */
+function platformsOf(title: string, name: (typeof FORMS)[number], kind: Kind): readonly PlatformName[] {
+  if (name === 'a cluster') return IS_FULL ? ['Linux', 'Windows'] : [kind === 'plain' ? 'Windows' : 'Linux'];
+  return platformsAt(title.length + 2 * FORMS.indexOf(name) + Number(kind === 'defined'));
 }
 
 /** Returns a variant of `guarantee` with options. */
@@ -159,7 +170,7 @@ export const guaranteeWith =
           const differs = (difference: Difference): boolean =>
             DIFFERENCES[difference][0](name, kind);
           if (unless.some(differs)) continue;
-          it(`${kind}, ${name}`, async () => {
+          it.each(platformsOf(title, name, kind))(`${kind}, ${name}, %s`, async (platform) => {
             disableStoragesAfterTest();
             const stored = kind === 'defined' && (await (definitions ??= createDefinitions()));
             const run = async (form: Form): Promise<void> => {
@@ -167,8 +178,8 @@ export const guaranteeWith =
               await form.settled(play(form, kind, differs, body));
             };
             await (name === 'a cluster'
-              ? withCluster(kind, options, run)
-              : run(await startEmbedded(name, options)));
+              ? withCluster(kind, platform, options, run)
+              : run(await startEmbedded(name, { platform: PLATFORMS[platform], ...options })));
           });
         }
       }
