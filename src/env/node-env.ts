@@ -15,6 +15,7 @@ import { NodeLog } from './node-log.js';
 import { NodeMemory } from './node-memory.js';
 import { NodeRandom } from './node-random.js';
 import { LazyNet } from './net/lazy-net.js';
+import { shareBootId } from './platform/boot-id.js';
 import { openS3 } from './s3/open-s3.js';
 import { NodeThreads } from './workers/node-threads.js';
 
@@ -53,6 +54,7 @@ export function createNodeEnv(options: NodeEnvOptions = {}): Env {
     // Under Node's permission model, a program may have no right to start threads.
     const { permission } = process as { readonly permission?: { has(scope: string): boolean } };
     if (permission?.has('worker') === false) return undefined;
+    shareBootId();
     const program = { argv: process.argv, packagePlaces: packagePlaces() };
     return openDirectoryThreads(resolve(directory), () =>
       startWorker('directory', { logLevel, program }, options.workerUrl),
@@ -73,6 +75,7 @@ export function createNodeEnv(options: NodeEnvOptions = {}): Env {
     threads: new NodeThreads(),
     memberSite: async (workdir, user) => {
       const { openMemberSite } = await import('./members/node-member-site.js');
+      shareBootId();
       return openMemberSite(workdir, user, { fs, logLevel, ...workerUrl });
     },
     asyncContext: new NodeAsyncContext(),

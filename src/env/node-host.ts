@@ -4,11 +4,15 @@ import { hostname, totalmem } from 'node:os';
 import type { Host } from '../base/env.js';
 import { MIB } from '../base/limits.js';
 import type { MemorySize } from '../base/memory-size.js';
+import { bootIdSource } from './platform/boot-id.js';
 
 export function createNodeHost(): Host {
+  const bootId = bootIdSource();
   let memory: MemorySize | undefined;
   return {
-    bootId: readBootId(),
+    get bootId() {
+      return bootId();
+    },
     pid: process.pid,
     name: hostname(),
     openFilesMax: readOpenFilesMax(),
@@ -40,20 +44,6 @@ export function readSoftLimit(name: 'open files' | 'address space'): number | un
     return soft === undefined ? undefined : Number(soft);
   } catch {
     return undefined;
-  }
-}
-
-/**
- * Linux names every boot. Elsewhere '' (not known): a time of boot computed from the uptime moves
- * with the wall clock, and an identity that changes under a living process would make its lock
- * look abandoned.
- */
-function readBootId(): string {
-  try {
-    const id = readFileSync('/proc/sys/kernel/random/boot_id', 'latin1').trim();
-    return /^[\x21-\x7e]{1,64}$/.test(id) ? id : '';
-  } catch {
-    return '';
   }
 }
 

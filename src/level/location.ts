@@ -127,7 +127,9 @@ function removeFiles({ fs }: Env, location: string): void {
 
 function removeDataFiles(fs: Fs, directory: string): void {
   for (const name of namesIn(fs, directory)) {
-    const original = name.endsWith(SET_ASIDE_SUFFIX) ? name.split('.', 2).join('.') : name;
+    const original = name.endsWith(SET_ASIDE_SUFFIX)
+      ? name.slice(0, -SET_ASIDE_SUFFIX.length).replace(/\.\d+(?:-[0-9a-f]{8})?$/, '')
+      : name;
     if (parseFileName(original) !== undefined) fs.remove(fs.join(directory, name));
   }
 }

@@ -26,7 +26,7 @@ import {
  * - 'process': the machine stayed up, so the operating system still has every written byte. The exception is a disk that was rolled
  *   back or reattached, on which unsynced blocks are missing or zeroed (lost-blocks.ts).
  * - 'power': any unsynced data may be lost, in any order.
- * - 'unknown': either of the two.
+ * - 'unknown': either of the two. The rules of a power loss apply, and the engine keeps a copy of what they drop.
  */
 export type Crash = 'process' | 'power' | 'unknown';
 
@@ -50,6 +50,8 @@ export interface TailContext {
   readonly sealed?: LogEnd | undefined;
   /** A length that another file proves to be durable. A shorter valid prefix is corruption. */
   readonly syncedAtLeast?: number | undefined;
+  /** If true, an unknown crash does not explain a bad record that valid records follow, because it could just as well be bit rot. */
+  readonly isStrict?: boolean;
 }
 
 export interface Tail {
@@ -103,9 +105,7 @@ function judgeBad(scanner: RecordScanner, context: TailContext): void {
       behind.syncedThrough,
     );
   }
-  // Without boot ids, a bad record counts as torn only if no valid record follows it. Otherwise it could just as well be bit rot
-  // in a log that lost nothing.
-  if (context.crash === 'unknown' && !isLost && behind.count > 0) {
+  if (context.isStrict === true && context.crash === 'unknown' && !isLost && behind.count > 0) {
     throw damage(scanner, context.file, 'record checksum mismatch before whole records');
   }
 }

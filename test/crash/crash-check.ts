@@ -6,6 +6,7 @@
  */
 import { parseFileName, SET_ASIDE_SUFFIX } from '../../src/engine/files/file-names.js';
 import type { OpenOptions } from '../../src/engine/options.js';
+import { isKeptTail } from '../../src/engine/recovery/kept-tails.js';
 import type { MemFs } from '../../src/sim/env/mem-fs.js';
 import { filesBelow } from '../engine/db-fixture.js';
 import { type Content, type History, type Promised, readContent } from './history.js';
@@ -103,6 +104,8 @@ export async function checkCrashed(
   const opened = await openOn(fs, options);
   const found = history.match(readContent(opened.db), promised);
   if (typeof found === 'string') throw new Error(found);
+  if (fs.bootCount === 1 && filesBelow(fs, '/db').some(isKeptTail))
+    throw new Error('a tail was kept without a power loss');
   numbers.mustBeFresh(opened.db.recovery.isNew);
   const again = fs.killClone();
   abandon(opened);
@@ -113,6 +116,8 @@ export async function checkCrashed(
   mustMatch(history, content, exactly, 'opened twice');
   // A flush may have been ahead of the writes that the WAL has kept. Its table is then their only copy, and recovery sets it aside.
   if (found < promised.operations) removeSetAside(again);
+  // Without a boot id, recovery also keeps what a power loss has torn. A kill must leave no such file.
+  if (fs.bootId === '' && fs.bootCount > 1) removeSetAside(again);
   await goOn(second, again, options, content);
   return found;
 }

@@ -29,6 +29,19 @@ const OPERATIONS_MIN = IS_EXHAUSTIVE ? 2000 : 400;
 const CUTS_MIN = (IS_EXHAUSTIVE ? 4000 : 900) / PARTS / STRIDE;
 const CHECKED_MIN = (IS_EXHAUSTIVE ? 1000 : 300) / PARTS / STRIDE;
 
+interface Variant {
+  readonly durability: Durability;
+  readonly hasBootId: boolean;
+}
+
+/** The short depth leaves out the last variant, which has the least unsynced data. */
+const VARIANTS: readonly Variant[] = [
+  { durability: 'os', hasBootId: true },
+  { durability: 'disk', hasBootId: true },
+  { durability: 'os', hasBootId: false },
+  { durability: 'disk', hasBootId: false },
+];
+
 interface Run {
   readonly history: History;
   readonly checker: CrashChecker;
@@ -37,11 +50,11 @@ interface Run {
 
 /** Runs the reference workload; `crash` may take copies of the disk before each operation of the sample with this number. */
 async function runReference(
-  durability: Durability,
+  { durability, hasBootId }: Variant,
   sample: number,
   crash: (fs: MemFs, history: History, checker: CrashChecker, what: string) => void,
 ): Promise<Run> {
-  const fs = new MemFs();
+  const fs = new MemFs({ hasBootId });
   const history = new History();
   const options = { ...SMALL, compression: 'lz4', durability } as const;
   const checker = new CrashChecker(history, options);
@@ -74,7 +87,7 @@ const count = (run: Run, op: string, part: string): number =>
 
 describe('the reference workload', () => {
   it('exercises every kind of file change', async () => {
-    const run = await runReference('os', 0, () => undefined);
+    const run = await runReference({ durability: 'os', hasBootId: true }, 0, () => undefined);
     expect(run.operations.length).toBeGreaterThan(OPERATIONS_MIN);
     expect(count(run, 'create', '.wal')).toBeGreaterThan(8);
     expect(count(run, 'create', '.sst')).toBeGreaterThan(8);
@@ -86,11 +99,11 @@ describe('the reference workload', () => {
   });
 });
 
-describe.each(['os', 'disk'] as const)(
-  'a crash before every operation, durability %s',
-  (durability) => {
+describe.each(VARIANTS.slice(0, repetitions(3, 4)))(
+  'a crash before every operation, durability $durability, boot id $hasBootId',
+  (variant) => {
     it('keeps all acknowledged writes after a kill', async () => {
-      const run = await runReference(durability, 0, (fs, history, checker, what) => {
+      const run = await runReference(variant, 0, (fs, history, checker, what) => {
         checker.add(fs.killClone(), history.promisedAfterKill(), `kill ${what}`);
       });
       expect(run.operations.length).toBeGreaterThan(OPERATIONS_MIN);
@@ -101,7 +114,7 @@ describe.each(['os', 'disk'] as const)(
       const random = new Prng(SEED);
       let checks = 0;
       let samples = 0;
-      const run = await runReference(durability, 1, (fs, history, checker, what) => {
+      const run = await runReference(variant, 1, (fs, history, checker, what) => {
         const promised = history.promisedAfterPowerLoss();
         const cut = (policy: Parameters<MemFs['crashClone']>[0], how: string): void => {
           checks++;
@@ -123,9 +136,12 @@ describe.each(['os', 'disk'] as const)(
       if (IS_EXHAUSTIVE) expect(samples, 'operations where not every order was tried').toBe(0);
     });
 
+    // Without a boot id, this is the same as a power loss.
+    if (!variant.hasBootId) return;
+
     it('keeps all durable writes if only the disk loses power and the machine keeps running', async () => {
       const random = new Prng(SEED);
-      const run = await runReference(durability, 2, (fs, history, checker, what) => {
+      const run = await runReference(variant, 2, (fs, history, checker, what) => {
         const promised = history.promisedAfterPowerLoss();
         const image = (policy: Parameters<MemFs['crashClone']>[0], how: string): void => {
           checker.add(fs.imageClone(policy), promised, `image that ${how} ${what}`);

@@ -13,7 +13,6 @@ const ADDRESS = { host: '127.0.0.1', port: 6380 };
 export const FACTS: ServerFacts = {
   nokvVersion: '0.0.0',
   pid: 7,
-  bootId: 'boot',
   port: ADDRESS.port,
   workdir: '/data',
   os: 'test',

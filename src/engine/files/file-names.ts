@@ -17,7 +17,7 @@ export const INCOMING_DIRECTORY = 'incoming';
 export const OUTGOING_DIRECTORY = 'outgoing';
 /** Where a cluster store keeps corrupt files until their replicas are repaired. */
 export const CORRUPT_DIRECTORY = 'corrupt';
-/** Ends the name of a table or segment that recovery has neither used nor deleted (recovery/orphans.ts). */
+/** Ends the name of a file whose bytes recovery has neither used nor deleted (recovery/orphans.ts, recovery/kept-tails.ts). */
 export const SET_ASIDE_SUFFIX = '.set-aside';
 /** Logs that are kept for watchers. */
 export const CHANGES_DIRECTORY = 'changes';
@@ -118,4 +118,9 @@ export function parseBucketName(name: string): number | undefined {
 /** Path of a value-log segment. */
 export function segmentPath(fs: Fs, workdir: string, fileNumber: number, bucket: number): string {
   return fs.join(workdir, VALUE_LOG_DIRECTORY, bucketName(bucket), valueLogName(fileNumber));
+}
+
+/** Returns the directory of a file in a workdir. */
+export function directoryOf(path: string): string {
+  return path.replace(/[\\/][^\\/]*$/, '');
 }

@@ -15,6 +15,7 @@ import {
 } from '../entry.js';
 import { segmentPath, SET_ASIDE_SUFFIX } from '../files/file-names.js';
 import { isEncodedKey } from '../key.js';
+import { isKeptTail } from '../recovery/kept-tails.js';
 import { checkLeftOverLogs, followsActiveLog } from '../recovery/left-over-logs.js';
 import {
   checkManifestContinues,
@@ -279,6 +280,9 @@ const PART_OF_COPY =
 const SET_ASIDE =
   'set aside by recovery, because the manifest did not name it; delete it if no rows are missing';
 
+const KEPT_TAIL =
+  'the end of a log, set aside by recovery after a power loss or corruption; delete it if no rows are missing';
+
 /** Adds findings for orphaned files and for foreign files. */
 export function listStrays(inspection: Inspection): void {
   const { findings, version } = inspection;
@@ -288,7 +292,8 @@ export function listStrays(inspection: Inspection): void {
     const what = isNew
       ? 'newer than the manifest: a writer at work, or an orphan'
       : 'nothing refers to it';
-    if (file.name.endsWith(SET_ASIDE_SUFFIX)) findings.add('foreign', file.name, 0, SET_ASIDE);
+    if (isKeptTail(file.name)) findings.add('foreign', file.name, 0, KEPT_TAIL);
+    else if (file.name.endsWith(SET_ASIDE_SUFFIX)) findings.add('foreign', file.name, 0, SET_ASIDE);
     else if (file.kind === 'foreign')
       findings.add('foreign', file.name, 0, 'not a file of this database');
     else if (file.kind === 'copy') findings.add('orphan', file.name, 0, PART_OF_COPY);

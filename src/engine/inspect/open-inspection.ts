@@ -244,7 +244,7 @@ class Opening {
     const { wals, sealedWals, valueLog } = this.#version;
     for (const wal of wals.values()) {
       if (this.#walPath(wal.fileNumber) !== path) continue;
-      const isOtherBoot = wal.bootId !== this.#env.host.bootId;
+      const isOtherBoot = crashOf(wal.bootId, this.#env.host.bootId) !== 'process';
       return isOtherBoot && !wal.isSynced && !sealedWals.has(wal.fileNumber);
     }
     for (const [fileNumber, state] of valueLog) {

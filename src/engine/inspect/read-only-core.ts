@@ -272,6 +272,7 @@ class WorkdirTailer implements Tailer {
     const newSegments: ValueLogFile[] = [];
     try {
       this.#checkNothingIngested(manifest);
+      this.#reportDoubts(manifest, replayed);
       const version = this.#withSegmentsOf(manifest, pointedTo);
       this.#checkFollows(version);
       this.#openSegments(manifest, version, newSegments);
@@ -283,6 +284,23 @@ class WorkdirTailer implements Tailer {
       // new.
       this.#stamp = '';
       throw error;
+    }
+  }
+
+  /**
+   * Logs the ends of logs that an open for writing would set aside.
+   * @throws ChangedError if a writer is at work, because values that it has moved meanwhile only seem to be lost
+   */
+  #reportDoubts(manifest: LoadedManifest, replayed: readonly ReplayedSegment[]): void {
+    for (const { isInDoubt, path } of [manifest, ...replayed]) {
+      if (!isInDoubt) continue;
+      if (this.#stampNow() !== stampOf(manifest))
+        throw new ChangedError('a log was read while its files changed', {
+          workdir: this.#workdir,
+        });
+      this.#env.log.write('warn', 'ignored the end of a log after a power loss or corruption', {
+        file: path,
+      });
     }
   }
 
@@ -404,6 +422,7 @@ class WorkdirTailer implements Tailer {
       checkHeader: (header) => checkManifestContinues(manifest, header),
       isGrowing: true,
       segmentsMax,
+      latestVersion: () => this.#readManifest()?.version,
     });
   }
 
@@ -450,7 +469,8 @@ class WorkdirTailer implements Tailer {
       if (open?.has(fileNumber) === true) continue;
       const file = segmentPath(this.#fs, this.#workdir, fileNumber, bucket);
       const bytes = this.#fs.stat(file)?.bytes;
-      if (bytes === undefined && manifest.isOtherBoot && mayBeLost(version, fileNumber)) continue;
+      if (bytes === undefined && manifest.crash !== 'process' && mayBeLost(version, fileNumber))
+        continue;
       if (bytes === undefined) throw new CorruptionError(FILE_MISSING, { file, offset: 0 });
       if (sealedBytes !== undefined && sealedBytes !== bytes) {
         const what = 'value-log segment has another length than it was sealed with';

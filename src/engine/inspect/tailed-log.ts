@@ -34,24 +34,26 @@ export class TailedLog {
   readonly valueLogs: Set<number>;
   /** Undefined if the segment has no header or is lost. */
   readonly #header: LogHeader | undefined;
+  /** True if the segment is known to have been created since the machine has booted. */
   readonly isOfThisBoot: boolean;
+  /** False if a power loss has or may have ended the segment. Tailing would not notice the values that were lost with it. */
+  readonly #canTail: boolean;
   /** The offset after the last complete record. */
   #end: number;
   #chain: number;
   /** The file offset at which #chain is stored. Undefined if the file has no header yet. */
   #chainAt: number | undefined;
 
-  /**
-   * `bootId` is the current boot id. Only a segment from this boot can still have a live writer, so only such a segment is
-   * tailed.
-   */
+  /** `bootId` is the current boot id. */
   constructor(segment: ReplayedSegment, memtable: LoggedMemtable | undefined, bootId: string) {
     const { header } = segment;
     this.memtable = memtable;
     this.bytes = segment.bytes + segment.tornBytes;
     this.maxSeq = segment.maxSeq;
     this.valueLogs = new Set(segment.valueLogs.keys());
-    this.isOfThisBoot = header !== undefined && crashOf(header.bootId, bootId) === 'process';
+    const crash = header && crashOf(header.bootId, bootId);
+    this.isOfThisBoot = crash === 'process';
+    this.#canTail = crash !== 'power' && !segment.isInDoubt;
     this.#header = header;
     this.#end = segment.bytes;
     this.#chain = segment.chain;
@@ -75,7 +77,7 @@ export class TailedLog {
    */
   readOn(fs: Fs, path: string, expected: { bytes: number; chain: number } | undefined): boolean {
     const { memtable } = this;
-    if (memtable === undefined || !this.isOfThisBoot) return false;
+    if (memtable === undefined || !this.#canTail) return false;
     const length = this.#load(fs, path, memtable.data);
     return length !== undefined && this.#index(memtable, path, length, expected, NOTHING);
   }

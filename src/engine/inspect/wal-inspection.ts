@@ -82,7 +82,8 @@ export function inspectWal(
   findings: FindingList,
 ): WalInspection {
   let loaded: LoadedWal | undefined;
-  const isPowerLoss = facts.wal !== undefined && facts.wal.bootId !== facts.bootId;
+  const isPowerLoss =
+    facts.wal !== undefined && crashOf(facts.wal.bootId, facts.bootId) !== 'process';
   let kept = new Uint8Array(0);
   findings.attempt(() => {
     const allocate = (bytes: number): Uint8Array => (kept = new Uint8Array(bytes));

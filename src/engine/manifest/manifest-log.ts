@@ -137,7 +137,7 @@ export class ManifestLog {
     try {
       if (tail.tornBytes > 0) file.truncate(tail.bytes);
       // Skip this for a manifest of an earlier boot, which is replaced anyway, and for a cleanly closed one, which was synced.
-      if (!loaded.isOtherBoot && !loaded.version.isCleanClose) writeAgain(file, 0);
+      if (loaded.crash !== 'power' && !loaded.version.isCleanClose) writeAgain(file, 0);
       file.syncBlocking();
       fs.syncDirectory(workdir);
     } catch (error) {
@@ -154,7 +154,7 @@ export class ManifestLog {
       syncedBytes: tail.bytes,
     });
     const isOlderFormat = header.formatVersion < FORMAT_VERSION_WRITTEN_MIN;
-    const isWorn = loaded.isOtherBoot || tail.tornBytes > 0 || isOlderFormat;
+    const isWorn = loaded.crash !== 'process' || tail.tornBytes > 0 || isOlderFormat;
     const { version, snapshotEnd } = loaded;
     return new ManifestLog(
       fs,

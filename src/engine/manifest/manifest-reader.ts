@@ -49,8 +49,10 @@ export interface LoadedManifest {
   readonly removed: Set<number>;
   /** The tables whose rows did not come from the WAL, by their numbers. Shared like `chains`. */
   readonly unloggedTables: Map<number, UnloggedTable>;
-  /** True unless the header's boot id is known to be the current one. */
-  readonly isOtherBoot: boolean;
+  /** The kind of crash that may have happened since the file was created. */
+  readonly crash: Crash;
+  /** True if the torn tail may also be corruption: the crash is unknown, and the tail is more than an incomplete record. */
+  readonly isInDoubt: boolean;
 }
 
 /**
@@ -85,7 +87,8 @@ export function loadManifest(
     // CURRENT is swapped only after the first record was synced.
     throw new CorruptionError('manifest has no snapshot', { file: path, offset: LOG_HEADER_BYTES });
   }
-  return { fileNumber, header, tail, isOtherBoot: crash !== 'process', ...replayed };
+  const isInDoubt = crash === 'unknown' && scanner.scanEnd === 'bad';
+  return { fileNumber, header, tail, crash, isInDoubt, ...replayed };
 }
 
 /**
@@ -99,7 +102,8 @@ export function readOnManifest(
   before: LoadedManifest,
 ): LoadedManifest | undefined {
   const { fileNumber, path, header, tail, lastRecordAt } = before;
-  if (before.isOtherBoot || readCurrent(fs, workdir) !== fileNumber) return undefined;
+  if (before.crash === 'power' || before.isInDoubt || readCurrent(fs, workdir) !== fileNumber)
+    return undefined;
   const bytes = readBehind(fs, path, lastRecordAt, tail.bytes);
   // A recreated workdir reuses file numbers, and one restored from a copy may have diverged. The chain values detect both.
   if (bytes === undefined || headerOf(bytes, fileNumber, path).chain !== header.chain)
@@ -171,7 +175,7 @@ export function stampOf({ fileNumber, tail, header }: LoadedManifest): string {
   return `${fileNumber} ${tail.bytes + tail.tornBytes} ${header.chain}`;
 }
 
-type Replayed = Omit<LoadedManifest, 'fileNumber' | 'header' | 'tail' | 'isOtherBoot'>;
+type Replayed = Omit<LoadedManifest, 'fileNumber' | 'header' | 'tail' | 'crash' | 'isInDoubt'>;
 
 /** Applies the scanner's records to the state before them; notes their ends in its `chains`. */
 function replayEdits(scanner: RecordScanner, before: Replayed): Replayed {

@@ -27,6 +27,8 @@ interface LogStart {
 }
 
 /**
+ * Returns true if the manifest lacks the edit of a segment, and it is unknown whether a power loss explains that.
+ *
  * A caller that inspects the workdir while another process may be writing passes `reread`, which reloads the manifest. A segment
  * that fails the check is then checked again, against a manifest that was read after the segment.
  * @throws CorruptionError naming the manifest and its end offset; IoError
@@ -36,8 +38,9 @@ export function checkLeftOverLogs(
   workdir: string,
   loaded: LoadedManifest,
   reread?: () => LoadedManifest | undefined,
-): void {
+): boolean {
   const { fs, host } = env;
+  let isInDoubt = false;
   let manifest = loaded;
   for (const name of fs.list(workdir)) {
     const parsed = parseFileName(name);
@@ -48,27 +51,29 @@ export function checkLeftOverLogs(
     const start = startOf(fs, path, name, parsed.fileNumber);
     if (start === undefined) continue;
     try {
-      checkLeftOver(manifest, start, host.bootId);
+      if (checkLeftOver(manifest, start, host.bootId)) isInDoubt = true;
     } catch (error) {
       const later = reread?.();
       if (later === undefined || stampOf(later) === stampOf(manifest)) throw error;
       manifest = later;
       if (!manifest.version.wals.has(parsed.fileNumber)) {
-        checkLeftOver(manifest, start, host.bootId);
+        if (checkLeftOver(manifest, start, host.bootId)) isInDoubt = true;
       }
     }
   }
+  return isInDoubt;
 }
 
-function checkLeftOver(manifest: LoadedManifest, start: LogStart, bootId: string): void {
+function checkLeftOver(manifest: LoadedManifest, start: LogStart, bootId: string): boolean {
   const { fileNumber, header, hasRecord, name } = start;
   checkManifestContinues(manifest, header);
   // The number of a prepared segment is allocated early, so edits that precede its own may have raised nextFileNumber above it.
   const { version } = manifest;
   const isNewer = fileNumber >= version.nextFileNumber || followsActiveLog(version, fileNumber);
   // Any other segment has been flushed or dropped. The check below excludes power losses, which can drop an unsynced edit.
-  if (!isNewer || !hasRecord) return;
-  if (crashOf(header.bootId, bootId) !== 'process') return;
+  if (!isNewer || !hasRecord) return false;
+  const crash = crashOf(header.bootId, bootId);
+  if (crash !== 'process') return crash === 'unknown';
   throw new CorruptionError(`manifest has lost the edit that names ${name}, which holds records`, {
     file: manifest.path,
     offset: manifest.tail.bytes,

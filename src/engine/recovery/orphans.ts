@@ -13,11 +13,16 @@
  *
  * Any other file is set aside under a name that later opens ignore. That includes the table of an interrupted ingest, which looks exactly
  * like that of an acknowledged ingest whose edit is lost.
+ *
+ * If recovery drops records that may have been durable (kept-tails.ts), they may name any file. Only an edit then proves that a file is
+ * left over, and WAL segments are set aside too.
  */
 import type { Env, Fs } from '../../base/env.js';
 import { CorruptionError, NokvError } from '../../base/errors.js';
+import { LOG_HEADER_BYTES } from '../../log/record-log.js';
 import { BlockCache } from '../cache/block-cache.js';
 import {
+  directoryOf,
   type FileName,
   INCOMING_DIRECTORY,
   isOwnFileName,
@@ -26,6 +31,7 @@ import {
 } from '../files/file-names.js';
 import type { LoadedManifest } from '../manifest/manifest-reader.js';
 import { TableReader } from '../sst/table-reader.js';
+import { endsAtKeptTail } from './kept-tails.js';
 
 interface Orphan extends FileName {
   readonly path: string;
@@ -33,20 +39,28 @@ interface Orphan extends FileName {
 
 /**
  * Renames the orphans that are not provably left over, and logs each. `lastSeq` is the sequence number of the last recovered write. Call it
- * before the next edit, which erases the mark of a clean close. @throws IoError
+ * before the next edit, which erases the mark of a clean close. `hasLogInDoubt` is true if the WAL shows a loss that may be
+ * corruption. @throws IoError
  */
 export function setAsideUnproven(
   { fs, log }: Pick<Env, 'fs' | 'log'>,
   workdir: string,
   orphans: readonly Orphan[],
-  { version, removed, isOtherBoot }: LoadedManifest,
+  manifest: LoadedManifest,
   lastSeq: number,
+  hasLogInDoubt: boolean,
 ): void {
+  const { version, removed, crash } = manifest;
+  const unexplained = orphans.filter(
+    ({ fileNumber }) => !removed.has(fileNumber) && !version.wals.has(fileNumber),
+  );
+  if (unexplained.length === 0) return;
+  const isInDoubt = hasLogInDoubt || endsAtKeptTail(fs, workdir, manifest);
   // A clean close syncs its deletions, but those of earlier releases did not, so a power loss may have undone them.
   const mayBeOfCrash = ({ fileNumber }: Orphan): boolean =>
-    !version.isCleanClose || (isOtherBoot && fileNumber < version.nextFileNumber);
-  const unexplained = orphans.filter(({ fileNumber }) => !removed.has(fileNumber));
-  const incoming = unexplained.length === 0 ? new Set<string>() : incomingIdentities(fs, workdir);
+    !isInDoubt &&
+    (!version.isCleanClose || (crash !== 'process' && fileNumber < version.nextFileNumber));
+  const incoming = incomingIdentities(fs, workdir);
   const tables = unexplained.filter(
     (file) =>
       file.kind === 'table' && !(mayBeOfCrash(file) && isLeftOver(fs, file, lastSeq, incoming)),
@@ -54,12 +68,18 @@ export function setAsideUnproven(
   const segments = unexplained.filter(
     (file) => file.kind === 'valueLog' && (tables.length > 0 || !mayBeOfCrash(file)),
   );
-  for (const { path } of [...tables, ...segments]) {
+  const mayHoldWrites = ({ kind, fileNumber, path }: Orphan): boolean =>
+    kind === 'wal' &&
+    fileNumber >= version.minWalNumber &&
+    (fs.stat(path)?.bytes ?? 0) > LOG_HEADER_BYTES;
+  const logs = isInDoubt ? unexplained.filter(mayHoldWrites) : [];
+  // Each kind of file can be the reason to keep the kinds before it, so this order lets an interrupted open reach the same decision.
+  for (const { path } of [...segments, ...tables, ...logs]) {
     let target = `${path}${SET_ASIDE_SUFFIX}`;
     for (let copy = 2; fs.stat(target) !== undefined; copy++)
       target = `${path}.${copy}${SET_ASIDE_SUFFIX}`;
     fs.rename(path, target);
-    fs.syncDirectory(path.replace(/[\\/][^\\/]*$/, ''));
+    fs.syncDirectory(directoryOf(path));
     log.write('warn', 'set aside a file that the manifest does not name', { file: target });
   }
 }

@@ -30,6 +30,8 @@ import {
 } from '../files/file-names.js';
 import { FORMAT_OPEN_RANGES } from '../write/format-gate.js';
 import { FrugalFs } from '../files/frugal-fs.js';
+import { keepTail } from './kept-tails.js';
+import { VALUE_LOG_HEADER_BYTES } from '../vlog/format.js';
 import { checkLeftOverLogs } from './left-over-logs.js';
 import { setAsideUnproven } from './orphans.js';
 import { ManifestLog } from '../manifest/manifest-log.js';
@@ -203,10 +205,11 @@ async function openLocked(
   }
   watch.mark('manifest');
   const files = listFiles(env, workdir);
-  if (loaded !== undefined) checkLeftOverLogs(env, workdir, loaded);
+  const hasUnnamedLog = loaded !== undefined && checkLeftOverLogs(env, workdir, loaded);
   const pool = arenaPoolFor(options, options.memtableCount);
   const replayed = loaded === undefined ? [] : replayLogs(env, workdir, options, loaded, pool);
   watch.mark('wal');
+  if (loaded?.isInDoubt === true) keepTail(env, loaded.path, loaded.tail.bytes);
   const rewriteBytes = options.manifestRewriteBytes;
   const manifest =
     loaded === undefined
@@ -226,7 +229,7 @@ async function openLocked(
     tree = new Tree({ env, frugal, workdir, manifest, blockCache, tableCache, pruning });
     watch.mark('tables');
     const report = reportOf(loaded, replayed, manifest.version);
-    await repair(env, tree, files, replayed, loaded, report);
+    await repair(env, tree, { files, replayed, loaded, hasUnnamedLog }, report);
     watch.mark('repair');
     report.steps = watch.steps;
     const opened = { ...parts, env, pool, tree, blockCache, tableCache, report };
@@ -367,6 +370,15 @@ function isKept({ isLost, memtable }: ReplayedSegment): boolean {
   return !isLost && memtable !== undefined;
 }
 
+/** What recovery has read from the workdir. */
+interface FoundState {
+  readonly files: readonly FoundFile[];
+  readonly replayed: readonly ReplayedSegment[];
+  readonly loaded: LoadedManifest | undefined;
+  /** The result of `checkLeftOverLogs`. */
+  readonly hasUnnamedLog: boolean;
+}
+
 /**
  * Makes the recovered state durable, then deletes the orphaned files that orphans.ts has not set aside. The next file number is raised
  * past the orphans first, so that no number is used twice.
@@ -374,14 +386,15 @@ function isKept({ isLost, memtable }: ReplayedSegment): boolean {
 async function repair(
   env: Env,
   tree: Tree,
-  files: readonly FoundFile[],
-  replayed: readonly ReplayedSegment[],
-  loaded: LoadedManifest | undefined,
+  { files, replayed, loaded, hasUnnamedLog }: FoundState,
   report: RecoveryReport,
 ): Promise<void> {
   const version = tree.manifest.version;
-  const mayLackFiles = loaded?.isOtherBoot ?? false;
-  const ends = endOpenSegments(env, tree, version, replayed, mayLackFiles);
+  const crash = loaded?.crash ?? 'process';
+  const ends = endOpenSegments(env, tree, version, replayed, crash !== 'process');
+  const logsInDoubt = replayed.filter(({ isInDoubt }) => isInDoubt);
+  for (const { path, bytes } of logsInDoubt) keepTail(env, path, bytes);
+  if (crash === 'unknown') keepLostSegments(env, tree, ends.lost);
   const orphansBeside = (wals: Iterable<number>): FoundFile[] => {
     const kept = keptFiles(tree, version, wals);
     return files.filter(
@@ -389,10 +402,12 @@ async function repair(
     );
   };
   const lastSeq = Math.max(version.lastSeq, ...replayed.filter(isKept).map(({ maxSeq }) => maxSeq));
-  if (loaded !== undefined) setAsideUnproven(env, tree.workdir, orphansBeside([]), loaded, lastSeq);
+  const hasLogInDoubt = hasUnnamedLog || logsInDoubt.length > 0;
+  if (loaded !== undefined)
+    setAsideUnproven(env, tree.workdir, orphansBeside([]), loaded, lastSeq, hasLogInDoubt);
   const highest = highestNumber(files, version);
-  const sealWal = settleLogs(env, version, replayed, mayLackFiles);
-  settleValues(env, tree, version, replayed, mayLackFiles);
+  const sealWal = settleLogs(env, version, replayed, crash === 'power');
+  settleValues(env, tree, version, replayed, crash === 'power');
   const edit: VersionEdit = {
     timeMs: env.clock.nowMs(),
     reason: 'open',
@@ -452,7 +467,7 @@ async function applyOrOwe(
  * cache. It must reach the disk now, because tables that replace these segments, and synced segments that follow them, will
  * depend on it. A plain sync is not enough: if a sync failed in the previous process, the page cache may show data that the disk
  * lacks and that no later sync would write. So everything that is not known to be durable is written again. That is unnecessary
- * after a reboot (`isOtherBoot`), when reads show what is on the disk.
+ * after a proven reboot (`isOtherBoot`), when reads show what is on the disk.
  *
  * Truncates torn tails, and returns the final end position of each segment.
  */
@@ -571,6 +586,15 @@ function endOpenSegments(
     }
   }
   return ends;
+}
+
+/** Keeps a copy of each value-log segment that is dropped for its bad header, unless it is too short to hold a value. */
+function keepLostSegments(env: Env, tree: Tree, lost: readonly number[]): void {
+  for (const [fileNumber, { bucket }] of tree.manifest.version.valueLog) {
+    if (!lost.includes(fileNumber)) continue;
+    const path = tree.segmentPath(fileNumber, bucket);
+    if ((env.fs.stat(path)?.bytes ?? 0) > VALUE_LOG_HEADER_BYTES) keepTail(env, path, 0);
+  }
 }
 
 /** `wals`: the logs that are still needed. */

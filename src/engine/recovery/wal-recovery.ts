@@ -19,7 +19,7 @@ import { type ArenaPool, INDEX_BYTES_MAX } from '../memtable/arena-pool.js';
 import { indexBytesFor, Memtable } from '../memtable/memtable.js';
 import type { MemtableKind } from '../options.js';
 import { type Crash, crashOf, type LogEnd, searchBehind } from '../../log/record-log-tail.js';
-import { type LogHeader, scanRecords } from '../../log/record-log.js';
+import { LOG_HEADER_BYTES, type LogHeader, scanRecords } from '../../log/record-log.js';
 import { ValueProbe } from './value-probe.js';
 import { pointerFileNumber, pointerStart } from '../vlog/value-pointer.js';
 import { type LoadedWal, loadWal, replayWal, type WalContext } from '../wal/reader.js';
@@ -50,6 +50,8 @@ export interface ReplayedSegment {
   readonly valueLogs: ReadonlyMap<number, number>;
   /** Dropped, because an earlier segment lost records. */
   readonly isLost: boolean;
+  /** True if corruption may be why the bytes after the valid prefix are dropped: the crash is unknown, and a kill does not explain it. */
+  readonly isInDoubt: boolean;
 }
 
 export interface ReplayContext {
@@ -63,6 +65,8 @@ export interface ReplayContext {
   readonly keepsEmpty?: boolean;
   /** Read no more segments than this. Default: all. */
   readonly segmentsMax?: number;
+  /** Rereads the manifest. A live writer may have added value-log segments since the version was read, and their values are not lost. */
+  readonly latestVersion?: () => Version | undefined;
 }
 
 /** Replays the segments of the version, up to `segmentsMax`, oldest first. @throws CorruptionError */
@@ -78,7 +82,7 @@ export function replaySegments(
   const { segmentsMax = wals.length } = context;
   wals.slice(0, segmentsMax).forEach((wal, i) => {
     if (hasLoss) {
-      segments.push(lostSegment(env, workdir, wal.fileNumber));
+      segments.push(lostSegment(env, workdir, wal));
       return;
     }
     const segment = replayOne(env, workdir, version, wal, wals[i + 1], context);
@@ -96,8 +100,9 @@ export function writtenEnd(wal: AddWal, successor: AddWal | undefined): LogEnd |
   return { bytes: successor.previousBytes, chain: successor.previousChain };
 }
 
-function lostSegment(env: Env, workdir: string, fileNumber: number): ReplayedSegment {
+function lostSegment(env: Env, workdir: string, { fileNumber, bootId }: AddWal): ReplayedSegment {
   const path = env.fs.join(workdir, walName(fileNumber));
+  const length = env.fs.stat(path)?.bytes ?? 0;
   return {
     fileNumber,
     path,
@@ -109,11 +114,12 @@ function lostSegment(env: Env, workdir: string, fileNumber: number): ReplayedSeg
     records: 0,
     entries: 0,
     // A tailer compares a segment's length with the bytes it has seen to detect new records, so count the whole file as seen.
-    tornBytes: env.fs.stat(path)?.bytes ?? 0,
+    tornBytes: length,
     maxSeq: 0,
     minValueLog: Number.POSITIVE_INFINITY,
     valueLogs: new Map(),
     isLost: true,
+    isInDoubt: length > LOG_HEADER_BYTES && crashOf(bootId, env.host.bootId) === 'unknown',
   };
 }
 
@@ -138,8 +144,15 @@ function replayOne(
       }
       return new Uint8Array(arena.data, 0, arena.data.byteLength);
     };
-    const isOtherBoot = crashOf(wal.bootId, env.host.bootId) === 'power';
-    const loaded = loadWal(env.fs, path, wal.fileNumber, wal.isSynced, allocate, isOtherBoot);
+    const crash = crashOf(wal.bootId, env.host.bootId);
+    const loaded = loadWal(
+      env.fs,
+      path,
+      wal.fileNumber,
+      wal.isSynced,
+      allocate,
+      crash !== 'process',
+    );
     const found = readEntries(env, workdir, version, wal, successor, loaded, context);
     const { length } = found.entries;
     const indexNeeded = indexBytesFor(context.kind, length);
@@ -170,6 +183,7 @@ function replayOne(
       minValueLog: found.minValueLog,
       valueLogs: found.valueLogs,
       isLost: false,
+      isInDoubt: crash === 'unknown' && found.hasBadEnd,
     };
   } catch (error) {
     pool.release(arena);
@@ -186,14 +200,16 @@ function missingSegment(
   path: string,
 ): ReplayedSegment {
   const isSealed = version.sealedWals.has(wal.fileNumber);
-  if (wal.isSynced || isSealed || wal.bootId === env.host.bootId) {
+  if (wal.isSynced || isSealed || crashOf(wal.bootId, env.host.bootId) === 'process') {
     throw new CorruptionError('file is missing', { file: path, offset: 0 });
   }
-  return lostSegment(env, workdir, wal.fileNumber);
+  return lostSegment(env, workdir, wal);
 }
 
 interface FoundEntries {
   readonly entries: number[];
+  /** True if the entries end before a bad record, or before one whose value was lost. */
+  readonly hasBadEnd: boolean;
   readonly bytes: number;
   readonly chain: number;
   readonly chainAt: number;
@@ -227,13 +243,17 @@ function readEntries(
   const found = collectEntries(loaded, { bootId, sealed });
   const durable = sealed === undefined ? found.syncedThrough : found.bytes;
   if (sealed !== undefined || header === undefined) return withValueLogs(found, loaded, durable);
-  const probe = new ValueProbe(env.fs, workdir, version);
+  const crash = crashOf(header.bootId, bootId);
+  const latest = crash === 'unknown' ? context.latestVersion?.() : undefined;
+  const valueLog =
+    latest === undefined ? version.valueLog : new Map([...latest.valueLog, ...version.valueLog]);
+  const probe = new ValueProbe(env.fs, workdir, { valueLog });
   try {
     const facts = { ...found, bytes: loaded.bytes, view: viewOf(loaded.bytes) };
-    const lost = firstLostValue(facts, crashOf(header.bootId, bootId), probe);
+    const lost = firstLostValue(facts, crash, probe);
     if (lost === undefined) return withValueLogs(found, loaded, durable);
     const cut = { ...loaded, length: recordToCut(loaded, header, lost) };
-    return withValueLogs(collectEntries(cut, { bootId }), cut, durable);
+    return withValueLogs({ ...collectEntries(cut, { bootId }), hasBadEnd: true }, cut, durable);
   } finally {
     probe.close();
   }
@@ -256,9 +276,9 @@ function collectEntries(loaded: LoadedWal, walContext: WalContext): FoundEntries
     },
   });
   const records = replay.counts.records.reduce((sum, count) => sum + count, 0);
-  const { chainAt, syncedThrough } = replay;
+  const { chainAt, syncedThrough, hasBadEnd } = replay;
   const { bytes, chain } = replay.tail;
-  return { entries, bytes, chain, chainAt, records, maxSeq, syncedThrough };
+  return { entries, hasBadEnd, bytes, chain, chainAt, records, maxSeq, syncedThrough };
 }
 
 /** The facts about a WAL segment that are needed to find its lost values. */

@@ -61,6 +61,8 @@ export interface WalVisitor {
 
 export interface WalReplay {
   readonly tail: Tail;
+  /** True if the torn tail is more than the incomplete write that a killed process leaves. */
+  readonly hasBadEnd: boolean;
   /** Where the file holds the chain value of the tail: at its last record, or in its header. */
   readonly chainAt: number;
   readonly counts: RecordCounts;
@@ -109,7 +111,7 @@ export function readWalStart(
 /**
  * Reads a segment into `allocate(length of the file)`, which must be at least that long and may be a
  * part of an arena. `wasSynced`: the manifest refers to the segment, so that its creation was complete.
- * `isPowerLoss`: the manifest says that it was created under another boot, so that a header that was never
+ * `isPowerLoss`: the segment may have been created under another boot, so that a header that was never
  * synced may be gone.
  * @throws CorruptionError, FormatError, IoError
  */
@@ -157,7 +159,8 @@ export function replayWal(wal: LoadedWal, context: WalContext, visitor: WalVisit
       });
     }
     const tail = { bytes: 0, chain: 0, tornBytes: wal.length };
-    return { tail, chainAt: HEADER_CHAIN_AT, counts, entries: 0, syncedThrough: 0 };
+    const hasBadEnd = wal.length > LOG_HEADER_BYTES;
+    return { tail, hasBadEnd, chainAt: HEADER_CHAIN_AT, counts, entries: 0, syncedThrough: 0 };
   }
   const scanner = scanRecords(wal.bytes, wal.length, wal.header);
   const batch = new BatchScanner(wal.path, scanner.view);
@@ -185,10 +188,10 @@ export function replayWal(wal: LoadedWal, context: WalContext, visitor: WalVisit
     syncedAtLeast: context.syncedAtLeast,
   });
   const chainAt = scanner.count > 0 ? scanner.recordStart : HEADER_CHAIN_AT;
+  const hasBadEnd = scanner.scanEnd === 'bad';
   // Records after a torn one still show how much of the log was synced.
-  if (scanner.scanEnd === 'bad')
-    syncedThrough = Math.max(syncedThrough, searchBehind(scanner).syncedThrough);
-  return { tail, chainAt, counts, entries, syncedThrough };
+  if (hasBadEnd) syncedThrough = Math.max(syncedThrough, searchBehind(scanner).syncedThrough);
+  return { tail, hasBadEnd, chainAt, counts, entries, syncedThrough };
 }
 
 function checkType(scanner: RecordScanner, file: string): void {

@@ -12,6 +12,7 @@ import { readFileSync, readlinkSync } from 'node:fs';
 import type { Host } from '../../base/env.js';
 import { LockedError } from '../../base/errors.js';
 import { jsonLine, parseObject } from '../../base/files/json-file.js';
+import { hasOnePidSpacePerBoot } from '../platform/boot-id.js';
 import { commandLine } from '../process-facts.js';
 import { errnoOf } from '../system-error.js';
 
@@ -126,7 +127,7 @@ export type HolderState = 'alive' | 'dead' | 'unknown';
 export function holderState(record: LockRecord, host: Host): HolderState {
   if (isFromPidSpace(record)) {
     if (record.bootId !== host.bootId || record.pidSpace !== ownPidSpace()) return 'unknown';
-  } else {
+  } else if (!sharesPidsByBoot(record, host)) {
     if (record.host !== host.name) return 'unknown';
     if (isOtherBoot(record, host)) return 'dead';
   }
@@ -135,6 +136,11 @@ export function holderState(record: LockRecord, host: Host): HolderState {
   if (startTime === ENDED) return 'dead';
   if (startTime === undefined || record.startTime === '') return 'alive';
   return startTime === record.startTime ? 'alive' : 'dead';
+}
+
+/** True if the boot id alone proves that the holder's pid is valid here. The host name of a Mac changes with its network. */
+function sharesPidsByBoot({ bootId }: LockRecord, host: Host): boolean {
+  return hasOnePidSpacePerBoot() && bootId !== '' && bootId === host.bootId;
 }
 
 /** The holder ran before this machine was started, or on another one. */

@@ -370,7 +370,6 @@ export class RedisNode {
     return {
       nokvVersion: this.#options.nokvVersion,
       pid: this.#env.host.pid,
-      bootId: this.#env.host.bootId,
       get port() {
         return port();
       },

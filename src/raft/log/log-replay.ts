@@ -111,7 +111,8 @@ function replaySegment(
   const { synced } = context;
   const syncedAtLeast = synced?.fileNumber === header.fileNumber ? synced.bytes : 0;
   const crash = crashOf(header.bootId, context.bootId);
-  const tail = judgeTail(scanner, { file: path, crash, syncedAtLeast });
+  // A replica that forgets a vote or an acknowledged entry endangers its whole group, and a copy of the bytes would not prevent that.
+  const tail = judgeTail(scanner, { file: path, crash, syncedAtLeast, isStrict: true });
   if (!isLast && tail.tornBytes > 0) {
     throw new CorruptionError('bad record before the last segment', {
       file: path,

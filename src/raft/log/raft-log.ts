@@ -25,6 +25,7 @@ import {
   MAGIC_RAFT,
   RECORD_HEADER_BYTES,
 } from '../../log/record-log.js';
+import { crashOf } from '../../log/record-log-tail.js';
 import { writeAgain } from '../../base/files/write-whole.js';
 import { type Entries, HardState } from '../core/index.js';
 import { RAFT_DIRECTORY, segmentName } from '../../log/raft-log-files.js';
@@ -566,7 +567,7 @@ function finishSegment({ fs, host }: LogEnv, { path, tail, header }: ReplayedSeg
   const file = fs.open(path, 'update');
   try {
     if (tail.tornBytes > 0) file.truncate(Math.max(tail.bytes, LOG_HEADER_BYTES));
-    if (header.bootId === host.bootId) writeAgain(file, 0);
+    if (crashOf(header.bootId, host.bootId) !== 'power') writeAgain(file, 0);
     file.syncBlocking();
   } finally {
     file.close();

@@ -149,7 +149,6 @@ export interface ProcessMetrics {
 export interface ServerFacts {
   readonly nokvVersion: string;
   readonly pid: number;
-  readonly bootId: string;
   /** The port of the first TCP listener, or 0 if there is none. */
   readonly port: number;
   readonly workdir: string;

@@ -48,6 +48,8 @@ export interface MemFsOptions {
   readonly owner?: string;
   /** microtask: `sync()` ends by itself. manual: the test ends it, see `pendingSyncs`. Default microtask. */
   readonly syncMode?: SyncMode;
+  /** If false, the machine has no boot id, like one that runs Windows. Default true. */
+  readonly hasBootId?: boolean;
 }
 
 /** The operation log keeps at least this many of the last operations. */
@@ -322,6 +324,11 @@ export class MemFs implements Fs, MemDisk {
   }
 
   // --- what a test sees and does ----------------------------------------------------------------
+
+  /** The `Host.bootId` of the processes on this disk's machine. */
+  get bootId(): string {
+    return this.#options.hasBootId === false ? '' : `sim-boot-${this.bootCount}`;
+  }
 
   /** Mutating operations begun so far. */
   get operationCount(): number {

@@ -94,5 +94,5 @@ export function createSimEnv(seed: number, fs?: MemFs, options: SimEnvOptions = 
 const noJobs: StartJob = () => unreachable('sim-env: a job was run, pass startJob to createSimEnv');
 
 function hostOf(disk: MemFs): Host {
-  return { bootId: `sim-boot-${disk.bootCount}`, pid: 100 + disk.processCount, name: 'sim' };
+  return { bootId: disk.bootId, pid: 100 + disk.processCount, name: 'sim' };
 }

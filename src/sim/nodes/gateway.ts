@@ -35,7 +35,6 @@ const SERVER: RedisServer = {
 const FACTS: ServerFacts = {
   nokvVersion: 'simulated',
   pid: 1,
-  bootId: 'simulated',
   port: ADDRESS.port,
   workdir: '',
   os: 'simulated',

@@ -138,7 +138,7 @@ export class Machine implements NetHost {
       random: this.#world.random(`program ${name}`),
       fs: disk,
       log,
-      host: { bootId: `sim-boot-${disk.bootCount}`, pid: 100 + disk.processCount, name: this.name },
+      host: { bootId: disk.bootId, pid: 100 + disk.processCount, name: this.name },
       net: this.#net.netOf(process, this),
       hashes: INLINE_HASHES,
       ...(simulation && { simulation, failpoints: simulation }),

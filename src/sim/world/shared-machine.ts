@@ -148,7 +148,7 @@ export class SharedMachine implements NetHost {
     const env = {
       random: world.random(`program ${name}`),
       executor: new InlineExecutor(startJob, jobEnv, randomSteps(random.u32(), 16)),
-      host: { bootId: `sim-boot-${this.disk.bootCount}`, pid: process.id, name: 'shared' },
+      host: { bootId: this.disk.bootId, pid: process.id, name: 'shared' },
       net: this.#net.netOf(process, this),
       ...jobEnv,
     };

@@ -8,11 +8,15 @@ import { MemFs } from '../../../src/sim/env/mem-fs.js';
 import { readContent } from '../../crash/history.js';
 import { openOn, SMALL } from '../../crash/simulation.js';
 
-describe.each(['MANIFEST', '.wal', '.vlog'])('a failed sync of %s', (path) => {
+const CASES = ['MANIFEST', '.wal', '.vlog'].flatMap((path) =>
+  [true, false].map((hasBootId) => ({ path, hasBootId })),
+);
+
+describe.each(CASES)('a failed sync of $path, boot id $hasBootId', ({ path, hasBootId }) => {
   it.each(['at once', 'after a flush', 'after a close'])(
     'is repaired by the next open: %s',
     async (when) => {
-      const fs = new MemFs({ seed: 1 });
+      const fs = new MemFs({ seed: 1, hasBootId });
       const first = await openOn(fs, SMALL);
       await first.db.put('a', 'old', { durability: 'disk' });
       await first.db.put('v', Buffer.alloc(9000, 'v'), { durability: 'disk' });

@@ -52,7 +52,7 @@ it('sets aside the files that appear after a clean close, and overwrites none of
   const paths = [`${WORKDIR}/00900.sst`, `${WORKDIR}/vlog/bucket-000/00901.vlog`];
   for (const suffix of ['.set-aside', '.2.set-aside']) {
     for (const path of paths) replaceFile(env.fs, path, Uint8Array.of(1, 2, 3));
-    expect(await recover(env.fs)).toEqual(paths.map((path) => path + suffix));
+    expect((await recover(env.fs)).sort()).toEqual(paths.map((path) => path + suffix));
   }
 });
 

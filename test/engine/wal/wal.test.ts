@@ -276,13 +276,10 @@ describe('replayWal', () => {
     });
   });
 
-  it('without boot ids truncates only corruption that extends to the end', () => {
+  it('without boot ids applies the rules of a power loss', () => {
     const good = segment();
     eachDamage(good.bytes, (bad, at) => {
-      const result = recover(bad, NO_BOOT, good);
-      if (at < (good.ends[3] as number))
-        expect(result, `byte ${at}`).toBeInstanceOf(CorruptionError);
-      else expect(result).toMatchObject({ records: 3 });
+      expect(recover(bad, NO_BOOT, good), `byte ${at}`).toEqual(recover(bad, OTHER_BOOT, good));
     });
     const zeroTail = good.bytes.slice().fill(0, good.ends[1]);
     expect(recover(zeroTail, NO_BOOT, good)).toMatchObject({ records: 1 });

@@ -1,0 +1,68 @@
+/**
+ * Keeps a copy of the bytes that recovery drops while it cannot tell a power loss from corruption, because a boot id is unknown. See
+ * "Without a boot id" in docs/internals/formats/record-log.md.
+ *
+ * The copy of FILE from OFFSET on is named `FILE.OFFSET-CRC.set-aside`. The name follows from the bytes, so a repeated recovery replaces
+ * its own copy, which may be incomplete, and no other.
+ */
+import { crc32 } from '../../base/bytes/crc32.js';
+import type { Env, Fs } from '../../base/env.js';
+import { writeDraft } from '../../base/files/replace-file.js';
+import { MIB } from '../../base/limits.js';
+import { directoryOf, manifestName, SET_ASIDE_SUFFIX } from '../files/file-names.js';
+import type { LoadedManifest } from '../manifest/manifest-reader.js';
+
+/** A longer tail is kept in several files, because each is held in memory. */
+const COPY_BYTES_MAX = 256 * MIB;
+
+/**
+ * Durably copies the bytes of a file from `start` on, and logs that. The caller may then drop them.
+ * @throws IoError, also if the disk is full. The caller must then leave the file as it is.
+ */
+export function keepTail({ fs, log }: Pick<Env, 'fs' | 'log'>, path: string, start: number): void {
+  const file = fs.open(path, 'read');
+  try {
+    const size = file.size();
+    for (let offset = start; offset < size; offset += COPY_BYTES_MAX) {
+      const buffer = new Uint8Array(Math.min(size - offset, COPY_BYTES_MAX));
+      const bytes = file.read(buffer, 0, buffer.length, offset);
+      const checksum = (crc32(buffer, 0, bytes) >>> 0).toString(16).padStart(8, '0');
+      const copy = `${path}.${offset}-${checksum}${SET_ASIDE_SUFFIX}`;
+      writeCopy(fs, copy, buffer.subarray(0, bytes), path);
+      log.write('warn', 'set aside the end of a log after a power loss or corruption', {
+        file: path,
+        offset,
+        bytes,
+        copy,
+      });
+    }
+  } finally {
+    file.close();
+  }
+}
+
+function writeCopy(fs: Fs, copy: string, bytes: Uint8Array, original: string): void {
+  try {
+    writeDraft(fs, copy, bytes, original);
+  } catch (error) {
+    // An incomplete copy would take the last space of a full disk.
+    if (fs.stat(copy) !== undefined) fs.remove(copy);
+    throw error;
+  }
+  fs.syncDirectory(directoryOf(copy));
+}
+
+/** True for the name of a copy that `keepTail` has made. */
+export function isKeptTail(name: string): boolean {
+  return name.endsWith(SET_ASIDE_SUFFIX) && /\.\d+-[0-9a-f]{8}\.[^.]+$/.test(name);
+}
+
+/** True if the manifest ends where a kept tail begins. The open that truncated it may have ended before it set the orphans aside. */
+export function endsAtKeptTail(
+  fs: Fs,
+  workdir: string,
+  { fileNumber, tail }: LoadedManifest,
+): boolean {
+  const prefix = `${manifestName(fileNumber)}.${tail.bytes}-`;
+  return fs.list(workdir).some((name) => name.startsWith(prefix) && isKeptTail(name));
+}
