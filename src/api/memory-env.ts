@@ -1,5 +1,5 @@
 /** The environment of a database in memory. The engine is unchanged: it writes its WAL, tables and value log to files in memory. */
-import type { Env } from '../base/env.js';
+import type { Env, Host } from '../base/env.js';
 import { startJob } from '../engine/jobs.js';
 import { MemoryFs } from '../env/memory/memory-fs.js';
 import { InlineExecutor, type StepPolicy } from '../env/workers/inline-executor.js';
@@ -12,5 +12,17 @@ export function inMemory(env: Env, workdir: string): Env {
   const { clock, log } = env;
   const fs = new MemoryFs(workdir, env.fs, clock);
   const executor = new InlineExecutor(startJob, { clock, fs, log }, SHORT_SLICES);
-  return { ...env, fs, executor, threads: undefined, memory: undefined, memberSite: undefined };
+  // These files never outlive the process, so they need no boot id, for which macOS would run a program. A spread would read the id.
+  const host = new Proxy({} as Host, {
+    get: (_, name: keyof Host) => (name === 'bootId' ? '' : env.host[name]),
+  });
+  return {
+    ...env,
+    host,
+    fs,
+    executor,
+    threads: undefined,
+    memory: undefined,
+    memberSite: undefined,
+  };
 }

@@ -97,6 +97,8 @@ it('destroy removes the files that an open has set aside', async () => {
     writeFileSync(join(location, '00900.sst'), 'rows');
   }
   expect(readdirSync(location).filter((name) => name.endsWith('.set-aside'))).toHaveLength(2);
+  for (const log of ['MANIFEST-000001', '00002.wal'])
+    writeFileSync(join(location, `${log}.128-0a1b2c3d.set-aside`), 'tail');
   await Level.destroy(location);
   expect(existsSync(location)).toBe(false);
 });

@@ -131,7 +131,7 @@ async function live(
 async function runSeed(seed: number): Promise<void> {
   const random = new Prng(seed);
   const history = new History();
-  let fs = new MemFs({ seed });
+  let fs = new MemFs({ seed, hasBootId: seed % 3 !== 0 });
   for (let life = 0; life < LIVES; life++) {
     const { disk, promised, isKill, durable, how } = await live(
       random,

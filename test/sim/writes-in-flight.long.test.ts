@@ -39,7 +39,7 @@ class Life {
 
   constructor(seed: number) {
     this.random = new Prng(seed);
-    this.fs = new MemFs({ seed });
+    this.fs = new MemFs({ seed, hasBootId: seed % 3 !== 0 });
     this.options = {
       ...SMALL,
       memtableCount: 2 + this.random.below(4),

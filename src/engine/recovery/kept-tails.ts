@@ -7,6 +7,7 @@
  */
 import { crc32 } from '../../base/bytes/crc32.js';
 import type { Env, Fs } from '../../base/env.js';
+import { refineHint } from '../../base/errors.js';
 import { writeDraft } from '../../base/files/replace-file.js';
 import { MIB } from '../../base/limits.js';
 import { directoryOf, manifestName, SET_ASIDE_SUFFIX } from '../files/file-names.js';
@@ -47,7 +48,8 @@ function writeCopy(fs: Fs, copy: string, bytes: Uint8Array, original: string): v
   } catch (error) {
     // An incomplete copy would take the last space of a full disk.
     if (fs.stat(copy) !== undefined) fs.remove(copy);
-    throw error;
+    const hint = `Free ${bytes.length} bytes for a copy of the damaged end of ${original}, or open the database with readOnly`;
+    throw refineHint(error, 'NOKV_NO_SPACE', hint);
   }
   fs.syncDirectory(directoryOf(copy));
 }

@@ -305,7 +305,8 @@ export class MemFs implements Fs, MemDisk {
   imageClone(policy: CrashPolicy): MemFs {
     const chooser = createChooser({ ...policy, fill: 'zeros' });
     chooser.tear = () => SECTOR_BYTES;
-    return this.#copy((space) => this.#tree.crash(space, chooser), 0, 1);
+    // Without a boot id, nothing distinguishes this from a reboot.
+    return this.#copy((space) => this.#tree.crash(space, chooser), this.bootId === '' ? 1 : 0, 1);
   }
 
   #copy(makeTree: (space: Space) => MemTree, boots: number, processes: number): MemFs {

@@ -2,11 +2,12 @@ import { describe, expect, it } from 'vitest';
 import { CorruptionError, IoError } from '../../../src/base/errors.js';
 import { Prng } from '../../../src/base/prng.js';
 import { createSimEnv } from '../../../src/sim/env/sim-env.js';
-import type { MemFs } from '../../../src/sim/env/mem-fs.js';
+import { MemFs } from '../../../src/sim/env/mem-fs.js';
 import type { LogPosition } from '../../../src/log/record-log.js';
 import { Entry, HardState } from '../../../src/raft/core/index.js';
 import { RaftLog } from '../../../src/raft/log/raft-log.js';
 import { seeds } from '../../depth.js';
+import { overwrite } from '../../files.js';
 import { utf8 } from '../../utf8.js';
 
 const SMALL = { segmentBytes: 2000, cacheBytes: 1500 };
@@ -56,6 +57,23 @@ describe('RaftLog', () => {
     for (let seed = 0; seed < 20; seed++) {
       expect(openLog(env.fs.crashClone({ seed }), log.position).log.region(1).lastIndex()).toBe(31);
     }
+  });
+
+  it('refuses a bad record before valid ones on a machine without a boot id', () => {
+    const fs = new MemFs({ hasBootId: false });
+    fs.makeDirectory('/store');
+    const { log } = openLog(fs);
+    for (let index = 1; index <= 3; index++) {
+      log.append(1, entries(index, 1, 1), undefined);
+      log.write();
+    }
+    overwrite(
+      fs,
+      fs.join('/store/raft', fs.list('/store/raft').at(-1) ?? ''),
+      200,
+      utf8('old bytes'),
+    );
+    expect(() => openLog(fs.killClone())).toThrow('before whole records');
   });
 
   it('recovers entries, hard state and offset after a kill', async () => {
