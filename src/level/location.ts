@@ -1,7 +1,7 @@
 /** Directories of `Level` databases: opening, deleting and repairing them. */
 import { type Db, openDb, openShared } from '../api/open.js';
 import type { Env, Fs } from '../base/env.js';
-import { IoError, hasCode, typeError } from '../base/errors.js';
+import { hasCode, IoError, typeError } from '../base/errors.js';
 import { hasHadMembers, mustHaveNoMembers } from '../base/files/living-members.js';
 import { isMemberFileName } from '../base/member-site.js';
 import {

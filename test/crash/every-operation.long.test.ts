@@ -19,6 +19,7 @@ import { fewOperations } from './reorderings.js';
 import { sampler } from './sampler.js';
 import { openOn, SMALL } from './simulation.js';
 import { type Host, referenceSteps, ROUNDS_LONG, ROUNDS_SHORT, runSteps } from './workload.js';
+import { type PlatformName, PLATFORMS } from '../platforms.js';
 
 const IS_EXHAUSTIVE = repetitions(0, 1) >= 100;
 const STRIDE = stride(12, 1);
@@ -31,15 +32,17 @@ const CHECKED_MIN = (IS_EXHAUSTIVE ? 1000 : 300) / PARTS / STRIDE;
 
 interface Variant {
   readonly durability: Durability;
-  readonly hasBootId: boolean;
+  readonly platform: PlatformName;
 }
 
-/** The short depth leaves out the last variant, which has the least unsynced data. */
+/** The short depth runs the first three. The workload creates no hard links. */
 const VARIANTS: readonly Variant[] = [
-  { durability: 'os', hasBootId: true },
-  { durability: 'disk', hasBootId: true },
-  { durability: 'os', hasBootId: false },
-  { durability: 'disk', hasBootId: false },
+  { durability: 'os', platform: 'Linux' },
+  { durability: 'disk', platform: 'Linux' },
+  { durability: 'os', platform: 'Windows' },
+  { durability: 'disk', platform: 'Windows' },
+  { durability: 'os', platform: 'POSIX without a boot id' },
+  { durability: 'disk', platform: 'POSIX without a boot id' },
 ];
 
 interface Run {
@@ -50,11 +53,11 @@ interface Run {
 
 /** Runs the reference workload; `crash` may take copies of the disk before each operation of the sample with this number. */
 async function runReference(
-  { durability, hasBootId }: Variant,
+  { durability, platform }: Variant,
   sample: number,
   crash: (fs: MemFs, history: History, checker: CrashChecker, what: string) => void,
 ): Promise<Run> {
-  const fs = new MemFs({ hasBootId });
+  const fs = new MemFs(PLATFORMS[platform]);
   const history = new History();
   const options = { ...SMALL, compression: 'lz4', durability } as const;
   const checker = new CrashChecker(history, options);
@@ -87,7 +90,7 @@ const count = (run: Run, op: string, part: string): number =>
 
 describe('the reference workload', () => {
   it('exercises every kind of file change', async () => {
-    const run = await runReference({ durability: 'os', hasBootId: true }, 0, () => undefined);
+    const run = await runReference({ durability: 'os', platform: 'Linux' }, 0, () => undefined);
     expect(run.operations.length).toBeGreaterThan(OPERATIONS_MIN);
     expect(count(run, 'create', '.wal')).toBeGreaterThan(8);
     expect(count(run, 'create', '.sst')).toBeGreaterThan(8);
@@ -99,8 +102,8 @@ describe('the reference workload', () => {
   });
 });
 
-describe.each(VARIANTS.slice(0, repetitions(3, 4)))(
-  'a crash before every operation, durability $durability, boot id $hasBootId',
+describe.each(VARIANTS.slice(0, repetitions(3, VARIANTS.length)))(
+  'a crash before every operation, durability $durability, on $platform',
   (variant) => {
     it('keeps all acknowledged writes after a kill', async () => {
       const run = await runReference(variant, 0, (fs, history, checker, what) => {
@@ -137,7 +140,7 @@ describe.each(VARIANTS.slice(0, repetitions(3, 4)))(
     });
 
     // Without a boot id, this is the same as a power loss.
-    if (!variant.hasBootId) return;
+    if (variant.platform !== 'Linux') return;
 
     it('keeps all durable writes if only the disk loses power and the machine keeps running', async () => {
       const random = new Prng(SEED);

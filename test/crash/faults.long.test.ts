@@ -9,13 +9,14 @@ import type { Durability } from '../../src/engine/options.js';
 import { LOSE_UNSYNCED } from '../../src/sim/env/mem-crash.js';
 import type { FaultRule } from '../../src/sim/env/mem-faults.js';
 import { MemFs } from '../../src/sim/env/mem-fs.js';
-import { stride } from '../depth.js';
+import { repetitions, stride } from '../depth.js';
 import { checkCrashed } from './crash-check.js';
 import { History, namesFile, readContent } from './history.js';
 import { patiently } from './patience.js';
 import { sampler } from './sampler.js';
 import { abandon, type Opened, openOn, SMALL, WORKDIR } from './simulation.js';
 import { faultSteps, type Host, runSteps } from './workload.js';
+import { type PlatformName, PLATFORMS } from '../platforms.js';
 
 interface Outcome {
   readonly fs: MemFs;
@@ -35,9 +36,10 @@ interface Outcome {
 /** Runs the workload with one fault, and advances the clock during every wait. */
 async function runWithFault(
   durability: Durability,
+  platform: PlatformName,
   fault: FaultRule | undefined,
 ): Promise<Outcome> {
-  const fs = new MemFs();
+  const fs = new MemFs(PLATFORMS[platform]);
   fs.makeDirectory(WORKDIR);
   fs.syncAll();
   const history = new History();
@@ -118,9 +120,11 @@ async function checkOutcome(outcome: Outcome, durability: Durability): Promise<v
   abandon(opened);
 }
 
-describe.each(['os', 'disk'] as const)('durability %s', (durability) => {
+const VARIANTS = [['os', 'Linux'], ['disk', 'Windows'], ['disk', 'Linux'], ['os', 'Windows']] as const;
+
+describe.each(VARIANTS.slice(0, repetitions(2, VARIANTS.length)))('durability %s on %s', (durability, platform) => {
   it.each(['EIO', 'ENOSPC'])('any single modification of the disk fails with %s', async (errno) => {
-    const clean = await runWithFault(durability, undefined);
+    const clean = await runWithFault(durability, platform, undefined);
     expect(clean.errors).toEqual([]);
     const total = clean.last - clean.first;
     expect(total).toBeGreaterThan(150);
@@ -133,7 +137,7 @@ describe.each(['os', 'disk'] as const)('durability %s', (durability) => {
       const applied = random.chance(1, 2);
       const what = `operation ${nth}, ${applied ? 'applied' : 'not applied'}`;
       try {
-        const outcome = await runWithFault(durability, { nth, errno, applied });
+        const outcome = await runWithFault(durability, platform, { nth, errno, applied });
         await checkOutcome(outcome, durability);
         const operation = outcome.fs.operations().find((one) => one.index === index);
         if (operation !== undefined) struck.add(operation.op);
@@ -151,7 +155,7 @@ describe.each(['os', 'disk'] as const)('durability %s', (durability) => {
     const isChosen = sampler(stride(35, 6), durability.length);
     for (let nth = 1; ; nth++) {
       if (!isChosen()) continue;
-      const outcome = await runWithFault(durability, { op: reading, nth, errno: 'EIO' });
+      const outcome = await runWithFault(durability, platform, { op: reading, nth, errno: 'EIO' });
       try {
         await checkOutcome(outcome, durability);
       } catch (error) {

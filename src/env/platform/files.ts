@@ -14,7 +14,7 @@ import { errnoOf } from '../system-error.js';
 const IS_WINDOWS = process.platform === 'win32';
 const IS_LINUX = process.platform === 'linux';
 
-/** True if files have owners and permission bits. On Windows, libuv makes them up (src/win/fs.c, fs__stat_assign_statbuf). */
+/** True if files have owners and permission bits. On Windows, libuv makes them up (src/win/fs.c). */
 export const HAS_MODES: boolean = !IS_WINDOWS;
 
 /** True if a new file always gets the group of its directory. On Linux, that takes the set-group-ID bit (open(2) of Linux and Darwin). */

@@ -9,10 +9,15 @@ import { OutputFile } from '../../../src/env/output-file.js';
 import { lockSite } from '../fixtures/lock-site.js';
 import { temporaryDirectory } from '../temp-directory.js';
 
-const disk = vi.hoisted(() => {
+const disk = await vi.hoisted(async () => {
+  // This module must learn the real platform, to find the temporary directory.
+  await import('node:os');
+  const { platform } = process;
   Object.defineProperty(process, 'platform', { value: 'win32' });
-  return { hasLinks: true, refusedRenames: 0 };
+  return { platform, hasLinks: true, refusedRenames: 0 };
 });
+// The imported modules have chosen their rules by now.
+Object.defineProperty(process, 'platform', { value: disk.platform });
 
 vi.mock('node:fs', async (original) => {
   const fs = await original<typeof Calls>();

@@ -17,6 +17,7 @@ class Side {
   readonly #fs: Fs;
   readonly #root: string;
   readonly #files: (FsFile | undefined)[];
+  readonly #isWritable: boolean[] = [];
 
   constructor(fs: Fs, root: string) {
     this.#fs = fs;
@@ -64,7 +65,8 @@ class Side {
         file?.truncate(position);
         return file?.size();
       case 8:
-        file?.syncBlocking();
+        // The simulated disk refuses a sync in read mode on purpose, although Linux allows it.
+        if (this.#isWritable[slot] === true) file?.syncBlocking();
         return this.#fs.rename(path, other);
       case 9:
         return this.#fs.remove(path);
@@ -88,6 +90,7 @@ class Side {
     const opened = this.#fs.open(path, mode);
     this.#files[slot]?.close();
     this.#files[slot] = opened;
+    this.#isWritable[slot] = mode !== 'read';
   }
 
   /** A directory can be opened on the real disk, but not read: not compared. */

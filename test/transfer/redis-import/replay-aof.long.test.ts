@@ -110,6 +110,8 @@ it('finds the files of a manifest in order, and refuses a missing or foreign one
     writeFileSync(join(directory, 'a.manifest'), manifest);
     return findAofFiles(fs, directory)?.paths;
   };
+  // macOS keeps the attributes of a manifest in such a file.
+  writeFileSync(join(directory, '._a.manifest'), '');
   expect(() => findAofFiles(fs, directory)).toThrow('no AOF manifest');
   const paths = ['the base', 'a.1.incr.aof'].map((name) => join(directory, name));
   for (const path of paths) writeFileSync(path, '');
