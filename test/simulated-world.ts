@@ -39,7 +39,10 @@ export class SimulatedWorld {
   machineAt(host: string, options: MachineOptions = { startJob }, name = host): Machine {
     const known = this.#machines.get(host);
     if (known !== undefined) return known;
-    const machine = new Machine(this.world, this.net, name, host, { platform: this.platform, ...options });
+    const machine = new Machine(this.world, this.net, name, host, {
+      platform: this.platform,
+      ...options,
+    });
     this.#machines.set(host, machine);
     return machine;
   }

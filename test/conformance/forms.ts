@@ -270,7 +270,12 @@ export function startEmbedded(name: FormName, options: FormOptions = {}): Promis
 
 export async function startClusterForm(options: FormOptions = {}): Promise<ClusterForm> {
   const form = new ClusterForm(
-    await startStores(options.cuts ?? [], options.stores ?? [1, 2, 3], options.tickMs ?? 200, options.platform),
+    await startStores(
+      options.cuts ?? [],
+      options.stores ?? [1, 2, 3],
+      options.tickMs ?? 200,
+      options.platform,
+    ),
   );
   return form.settled(form.start());
 }

@@ -20,8 +20,10 @@ import { regionsCutAt, type SimulatedWorld } from '../simulated-world.js';
 const SYNC_US_MAX = 2000;
 
 /** Returns the machine of an embedded database, on which any number of processes share one disk. */
-export const startMachine = ({ world, net }: SimulatedWorld, platform?: SimPlatform): SharedMachine =>
-  new SharedMachine(world, net, SYNC_US_MAX, platform);
+export const startMachine = (
+  { world, net }: SimulatedWorld,
+  platform?: SimPlatform,
+): SharedMachine => new SharedMachine(world, net, SYNC_US_MAX, platform);
 
 /** Starts PD and the stores, each of which has a replica of every region. */
 export function startStores(

@@ -120,53 +120,71 @@ async function checkOutcome(outcome: Outcome, durability: Durability): Promise<v
   abandon(opened);
 }
 
-const VARIANTS = [['os', 'Linux'], ['disk', 'Windows'], ['disk', 'Linux'], ['os', 'Windows']] as const;
+const VARIANTS = [
+  ['os', 'Linux'],
+  ['disk', 'Windows'],
+  ['disk', 'Linux'],
+  ['os', 'Windows'],
+] as const;
 
-describe.each(VARIANTS.slice(0, repetitions(2, VARIANTS.length)))('durability %s on %s', (durability, platform) => {
-  it.each(['EIO', 'ENOSPC'])('any single modification of the disk fails with %s', async (errno) => {
-    const clean = await runWithFault(durability, platform, undefined);
-    expect(clean.errors).toEqual([]);
-    const total = clean.last - clean.first;
-    expect(total).toBeGreaterThan(150);
-    const random = new Prng(durability.length * 100 + errno.length);
-    const struck = new Set<string>();
-    const isChosen = sampler(stride(24, 9), random.u32());
-    for (const { index, op } of clean.fs.operations()) {
-      const nth = index - clean.first;
-      if (nth < 1 || nth > total || !isChosen(op)) continue;
-      const applied = random.chance(1, 2);
-      const what = `operation ${nth}, ${applied ? 'applied' : 'not applied'}`;
-      try {
-        const outcome = await runWithFault(durability, platform, { nth, errno, applied });
-        await checkOutcome(outcome, durability);
-        const operation = outcome.fs.operations().find((one) => one.index === index);
-        if (operation !== undefined) struck.add(operation.op);
-      } catch (error) {
-        throw new Error(`${what}: ${error instanceof Error ? error.message : String(error)}`, {
-          cause: error,
-        });
-      }
-    }
-    expect(struck.size).toBeGreaterThan(3);
-  });
+describe.each(VARIANTS.slice(0, repetitions(2, VARIANTS.length)))(
+  'durability %s on %s',
+  (durability, platform) => {
+    it.each(['EIO', 'ENOSPC'])(
+      'any single modification of the disk fails with %s',
+      async (errno) => {
+        const clean = await runWithFault(durability, platform, undefined);
+        expect(clean.errors).toEqual([]);
+        const total = clean.last - clean.first;
+        expect(total).toBeGreaterThan(150);
+        const random = new Prng(durability.length * 100 + errno.length);
+        const struck = new Set<string>();
+        const isChosen = sampler(stride(24, 9), random.u32());
+        for (const { index, op } of clean.fs.operations()) {
+          const nth = index - clean.first;
+          if (nth < 1 || nth > total || !isChosen(op)) continue;
+          const applied = random.chance(1, 2);
+          const what = `operation ${nth}, ${applied ? 'applied' : 'not applied'}`;
+          try {
+            const outcome = await runWithFault(durability, platform, { nth, errno, applied });
+            await checkOutcome(outcome, durability);
+            const operation = outcome.fs.operations().find((one) => one.index === index);
+            if (operation !== undefined) struck.add(operation.op);
+          } catch (error) {
+            throw new Error(`${what}: ${error instanceof Error ? error.message : String(error)}`, {
+              cause: error,
+            });
+          }
+        }
+        expect(struck.size).toBeGreaterThan(3);
+      },
+    );
 
-  it('any one read or open fails with EIO', async () => {
-    const reading = ['open', 'read', 'list', 'stat'] as const;
-    const isChosen = sampler(stride(35, 6), durability.length);
-    for (let nth = 1; ; nth++) {
-      if (!isChosen()) continue;
-      const outcome = await runWithFault(durability, platform, { op: reading, nth, errno: 'EIO' });
-      try {
-        await checkOutcome(outcome, durability);
-      } catch (error) {
-        throw new Error(`read ${nth}: ${error instanceof Error ? error.message : String(error)}`, {
-          cause: error,
+    it('any one read or open fails with EIO', async () => {
+      const reading = ['open', 'read', 'list', 'stat'] as const;
+      const isChosen = sampler(stride(35, 6), durability.length);
+      for (let nth = 1; ; nth++) {
+        if (!isChosen()) continue;
+        const outcome = await runWithFault(durability, platform, {
+          op: reading,
+          nth,
+          errno: 'EIO',
         });
+        try {
+          await checkOutcome(outcome, durability);
+        } catch (error) {
+          throw new Error(
+            `read ${nth}: ${error instanceof Error ? error.message : String(error)}`,
+            {
+              cause: error,
+            },
+          );
+        }
+        if (outcome.errors.length === 0 && nth > 600) break;
       }
-      if (outcome.errors.length === 0 && nth > 600) break;
-    }
-  });
-});
+    });
+  },
+);
 
 describe('a full disk', () => {
   it.each([0, 700, 5000, 40_000, 90_000])(

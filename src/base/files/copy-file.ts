@@ -9,13 +9,17 @@ const PIECE_BYTES = MIB;
  * Creates `target` and syncs its content, but not its directory. It yields the number of copied bytes, first when the target exists and
  * then after each piece. The caller removes an unfinished copy. @throws IoError
  */
-export function* copyInSteps(fs: Pick<Fs, 'open'>, source: string, target: string): Generator<number, void, void> {
+export function* copyInSteps(
+  fs: Pick<Fs, 'open'>,
+  source: string,
+  target: string,
+): Generator<number, void, void> {
   const from = fs.open(source, 'read');
   try {
     const to = fs.open(target, 'create');
     try {
       const piece = new Uint8Array(PIECE_BYTES);
-      for (let at = 0; ; ) {
+      for (let at = 0; ;) {
         yield at;
         const count = from.read(piece, 0, PIECE_BYTES, at);
         if (count === 0) break;

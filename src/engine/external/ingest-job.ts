@@ -49,7 +49,6 @@ export interface PlacedTable extends IngestSource {
   readonly facts: ExternalFacts;
 }
 
-
 /** Runs the job; the generator's return value is its result. */
 export function* runIngest(job: IngestJob, env: JobEnv): Generator<void, PlacedTable[], void> {
   const placed: PlacedTable[] = [];

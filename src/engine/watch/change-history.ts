@@ -370,7 +370,8 @@ export class ChangeHistory {
       const end = wal ?? this.#parts.logs().sealedWals.get(log);
       env.fs.makeDirectory(this.#directory);
       const path = this.pathOf(walName(log));
-      if (env.fs.stat(path) === undefined) linkOrCopy(env.fs, env.fs.join(workdir, walName(log)), path, () => this.#bytesMax());
+      if (env.fs.stat(path) === undefined)
+        linkOrCopy(env.fs, env.fs.join(workdir, walName(log)), path, () => this.#bytesMax());
       const { bytes, chain } = end ?? { bytes: 0, chain: 0 };
       if (bytes === 0) throw new IoError({ op: 'link', path, errno: 'ENOENT' });
       const keptMs = env.clock.nowMs();
@@ -409,7 +410,12 @@ export class ChangeHistory {
       let copied = 0;
       const room = (): number => this.#bytesMax() - copied;
       for (const { fileNumber } of tables)
-        copied += linkOrCopy(fs, pending.pathOf(fileNumber), this.pathOf(ingestName(fileNumber)), room);
+        copied += linkOrCopy(
+          fs,
+          pending.pathOf(fileNumber),
+          this.pathOf(ingestName(fileNumber)),
+          room,
+        );
       this.#ingests.push({ log, seq, tables });
       this.#save();
     });

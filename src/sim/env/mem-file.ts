@@ -192,10 +192,22 @@ export class MemFile implements FsFile {
     this.#mustBeSyncable();
     const operation = this.#fs.begin('sync', this.path, '', 0, 0);
     const rule = this.#fs.strike('sync', this.path);
-    this.#finishSync(operation, this.#fs.currentStamp(), this.#fs.prepareJournalCommit(), rule?.errno ?? '', rule?.applied ?? false);
+    this.#finishSync(
+      operation,
+      this.#fs.currentStamp(),
+      this.#fs.prepareJournalCommit(),
+      rule?.errno ?? '',
+      rule?.applied ?? false,
+    );
   }
 
-  #finishSync(operation: MemOperation, upTo: number, commit: (() => void) | undefined, errno: string, applied: boolean): void {
+  #finishSync(
+    operation: MemOperation,
+    upTo: number,
+    commit: (() => void) | undefined,
+    errno: string,
+    applied: boolean,
+  ): void {
     if (this.#fs.isHalted) throw this.#error('sync', 'EIO');
     if (errno === '' || applied) this.#node.sync(upTo);
     else this.#fs.loseDirty(this.#node, upTo);

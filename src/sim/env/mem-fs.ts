@@ -235,7 +235,8 @@ export class MemFs implements Fs, MemDisk {
     const node = source.parent.entries.get(source.name);
     if (node === undefined) throw ioError('rename', from, 'ENOENT');
     const replaced = target.parent.entries.get(target.name);
-    if (this.#windows?.refusesRename(node, replaced) === true) throw ioError('rename', from, 'EPERM');
+    if (this.#windows?.refusesRename(node, replaced) === true)
+      throw ioError('rename', from, 'EPERM');
     const errno = renameError(from, to, node, replaced);
     if (errno !== '') throw ioError('rename', from, errno);
     this.mutate('rename', from, to, 0, 0, () => {
@@ -250,7 +251,8 @@ export class MemFs implements Fs, MemDisk {
     if (node.kind === 'directory') throw ioError('link', from, 'EPERM');
     const { parent, name } = this.#locate('link', to);
     if (parent.entries.has(name)) throw ioError('link', from, 'EEXIST');
-    if (this.#options.hasHardLinks === false) throw ioError('link', from, this.isWindows ? 'EISDIR' : 'EPERM');
+    if (this.#options.hasHardLinks === false)
+      throw ioError('link', from, this.isWindows ? 'EISDIR' : 'EPERM');
     this.mutate('link', from, to, 0, 0, () => this.#tree.add('link', to, parent, name, node));
   }
 

@@ -146,7 +146,10 @@ export class MemTree {
   prepareCommit(): () => void {
     const last = this.#unsynced.at(-1);
     return () => {
-      const committed = this.#unsynced.splice(0, last === undefined ? 0 : this.#unsynced.indexOf(last) + 1);
+      const committed = this.#unsynced.splice(
+        0,
+        last === undefined ? 0 : this.#unsynced.indexOf(last) + 1,
+      );
       for (const { directory, name, node } of committed.flatMap(({ effects }) => effects)) {
         if (node === null) directory.durable.delete(name);
         else directory.durable.set(name, node);

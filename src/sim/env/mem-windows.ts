@@ -37,6 +37,9 @@ export class WindowsNames {
 
   #isOpen(node: MemNode): boolean {
     if (node.kind === 'file') return node.handles > 0;
-    return this.pendingIn(node).length > 0 || [...node.entries.values()].some((child) => this.#isOpen(child));
+    return (
+      this.pendingIn(node).length > 0 ||
+      [...node.entries.values()].some((child) => this.#isOpen(child))
+    );
   }
 }

@@ -39,7 +39,9 @@ export function findAofFiles(fs: Fs, path: string): AofFiles | undefined {
 }
 
 function manifestIn(fs: Fs, directory: string): string {
-  const names = fs.list(directory).filter((name) => /^(?!temp-).*\.manifest$/.test(name) && !isStrayName(name));
+  const names = fs
+    .list(directory)
+    .filter((name) => /^(?!temp-).*\.manifest$/.test(name) && !isStrayName(name));
   if (names.length === 1) return fs.join(directory, names[0] as string);
   const isEmpty = names.length === 0;
   throw new NokvError(

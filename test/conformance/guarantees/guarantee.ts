@@ -155,8 +155,13 @@ async function withCluster(
  * Returns the platforms of one combination. At the short depth, the embedded combinations of a test take turns, so that the test meets
  * every platform at no extra cost. A cluster is reused by later tests, so its platform depends only on the kind.
  */
-function platformsOf(title: string, name: (typeof FORMS)[number], kind: Kind): readonly PlatformName[] {
-  if (name === 'a cluster') return IS_FULL ? ['Linux', 'Windows'] : [kind === 'plain' ? 'Windows' : 'Linux'];
+function platformsOf(
+  title: string,
+  name: (typeof FORMS)[number],
+  kind: Kind,
+): readonly PlatformName[] {
+  if (name === 'a cluster')
+    return IS_FULL ? ['Linux', 'Windows'] : [kind === 'plain' ? 'Windows' : 'Linux'];
   return platformsAt(title.length + 2 * FORMS.indexOf(name) + Number(kind === 'defined'));
 }
 

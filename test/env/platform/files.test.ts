@@ -27,8 +27,10 @@ vi.mock('node:fs', async (original) => {
   return {
     ...fs,
     fsync: () => fail('EPERM'),
-    linkSync: (from: string, to: string) => (disk.hasLinks ? fs.linkSync(from, to) : fail('EISDIR')),
-    renameSync: (from: string, to: string) => fs.existsSync(to) && disk.refusedRenames-- > 0 ? fail('EPERM') : fs.renameSync(from, to),
+    linkSync: (from: string, to: string) =>
+      disk.hasLinks ? fs.linkSync(from, to) : fail('EISDIR'),
+    renameSync: (from: string, to: string) =>
+      fs.existsSync(to) && disk.refusedRenames-- > 0 ? fail('EPERM') : fs.renameSync(from, to),
     statSync: (path: string, options?: Calls.StatSyncOptions) => {
       const found = fs.statSync(path, options);
       return found && Object.assign(found, { dev: -1 });
@@ -46,13 +48,16 @@ beforeEach(() => {
   directory = temporaryDirectory();
 });
 
-it.each([true, false])('holds and releases a lock although stat reports another device (hard links: %s)', (hasLinks) => {
-  disk.hasLinks = hasLinks;
-  const held = take();
-  expect(take).toThrow(expect.objectContaining({ code: 'NOKV_LOCKED' }));
-  held.release();
-  expect(readdirSync(directory)).toEqual([]);
-});
+it.each([true, false])(
+  'holds and releases a lock although stat reports another device (hard links: %s)',
+  (hasLinks) => {
+    disk.hasLinks = hasLinks;
+    const held = take();
+    expect(take).toThrow(expect.objectContaining({ code: 'NOKV_LOCKED' }));
+    held.release();
+    expect(readdirSync(directory)).toEqual([]);
+  },
+);
 
 it('waits briefly for the reader of a stale lock file, and then reports a held lock', () => {
   writeFileSync(at('LOCK'), '');
@@ -69,7 +74,9 @@ it('repeats a rename over a file that is in use, but not forever', () => {
   const fs = new NodeFs();
   for (const name of ['new', 'old']) writeFileSync(at(name), name);
   disk.refusedRenames = Infinity;
-  expect(() => fs.rename(at('new'), at('old'))).toThrow(expect.objectContaining({ errno: 'EPERM' }));
+  expect(() => fs.rename(at('new'), at('old'))).toThrow(
+    expect.objectContaining({ errno: 'EPERM' }),
+  );
   disk.refusedRenames = 3;
   fs.rename(at('new'), at('old'));
   expect(readFileSync(at('old'), 'utf8')).toBe('new');

@@ -17,7 +17,10 @@ async function openWithTable(platform: PlatformName) {
   const ingest = async (key: string) => {
     const writer = new TableWriter(env, '/in', {});
     writer.put(key, '1');
-    return db.ingest((await writer.finish()).map(({ file }) => file), { move: true });
+    return db.ingest(
+      (await writer.finish()).map(({ file }) => file),
+      { move: true },
+    );
   };
   return { fs, db, env, ingest, [Symbol.asyncDispose]: () => db.close() };
 }
@@ -63,7 +66,8 @@ it('copies a table into a backup if it may not open the link for a sync', async 
   await using opened = await openWithTable('Linux');
   const { fs, db } = opened;
   fs.onOperation = ({ op, to }, when) => {
-    if (op === 'link' && when === 'after') fs.injectFault({ op: 'open', path: to, errno: 'EACCES' });
+    if (op === 'link' && when === 'after')
+      fs.injectFault({ op: 'open', path: to, errno: 'EACCES' });
   };
   await db.backup(BACKUPS);
   expect(await restoredRows(fs)).toEqual(rowsOf(db));
