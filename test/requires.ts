@@ -1,16 +1,19 @@
 /**
  * Conditions for `it.runIf` and `describe.runIf`, for tests that need more than Node. If a requirement is missing, the tests are
- * reported as skipped, with the reason. If the variable CI is set, a missing requirement fails instead, so CI cannot lose coverage
- * unnoticed. Call these functions while tests are collected, not inside a test.
+ * reported as skipped, with the reason. On Linux with the variable CI set, a missing requirement fails instead, so CI cannot lose coverage
+ * unnoticed. Windows and macOS always skip, because only .ci/run installs the programs, and it runs on Linux.
+ * Call these functions while tests are collected, not inside a test.
  */
 import { spawnSync } from 'node:child_process';
 import { existsSync } from 'node:fs';
 import { delimiter, join } from 'node:path';
 import { it } from 'vitest';
 
+const MUST_NOT_SKIP = process.platform === 'linux' && (process.env['CI'] ?? '') !== '';
+
 /** Returns `isPresent`. If it is false, also adds a test that names the missing requirement. */
 export function has(requirement: string, isPresent: boolean): boolean {
-  if ((process.env['CI'] ?? '') === '' || isPresent) return hasOptional(requirement, isPresent);
+  if (!MUST_NOT_SKIP || isPresent) return hasOptional(requirement, isPresent);
   it(`requires ${requirement}`, () => {
     throw new Error(`${requirement} is not available, and CI must not skip tests`);
   });
@@ -44,6 +47,13 @@ export function hasS3Server(): boolean {
 
 export const hasFile = (path: string): boolean => has(path, existsSync(path));
 
-export const hasLinux = (): boolean => has('Linux', process.platform === 'linux');
+const hasSystem = (system: string, feature: string | undefined, isPresent: boolean): boolean =>
+  has(feature === undefined ? system : `${system} (for ${feature})`, isPresent);
 
-export const hasPosix = (): boolean => has('a POSIX system', process.platform !== 'win32');
+/** Skips on Windows and macOS. `feature` is what the test needs of Linux, such as "/proc", and becomes part of the reason. */
+export const hasLinux = (feature?: string): boolean =>
+  hasSystem('Linux', feature, process.platform === 'linux');
+
+/** Skips on Windows. `feature` is what the test needs of POSIX, such as "file modes", and becomes part of the reason. */
+export const hasPosix = (feature?: string): boolean =>
+  hasSystem('a POSIX system', feature, process.platform !== 'win32');
