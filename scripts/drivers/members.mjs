@@ -1,6 +1,6 @@
 /**
  * Runs a bank, counters, a defined collection and a watch in four processes that share one database, and kills or stops one of them
- * every few seconds. It needs Linux, for /proc.
+ * every few seconds. Windows cannot stop a process, and only Linux reports memory and descriptors.
  *
  *   npm run test:members -- --seconds 600
  *
@@ -20,6 +20,7 @@
  * The table of pauses has the longest wait for a write, in the other processes, after each fault.
  *
  *   --seconds N   default 600
+ *   --kills N     kills the owner N times, instead of the two parts
  *   --rate N      plain writes per second of each process, default 100; half as many go to the defined collection
  *   --every N     seconds between the faults, default 3
  */
@@ -27,6 +28,7 @@ import { integer, runDriver, settingsOf } from './chaos/flags.mjs';
 
 const settings = settingsOf(import.meta.url, {
   seconds: integer(600, 1),
+  kills: integer(undefined, 1),
   rate: integer(100, 1),
   every: integer(3, 1),
 });

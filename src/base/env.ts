@@ -407,8 +407,10 @@ export interface AsyncContext {
 export interface MemberSite {
   /** Replaces `Env.clock` in the member, if that clock may disagree with the owner's about the wall time. */
   readonly clock?: Clock;
-  /** Connects to the owner, like `Net.dial`. @throws (rejects) IoError; ENOENT or ECONNREFUSED prove that no owner listens */
+  /** Connects to the owner, like `Net.dial`. @throws (rejects) IoError */
   dial(open: (connection: Connection) => ConnectionHandler): Promise<void>;
+  /** True if there is proof that no owner listens. It writes nothing. @throws (rejects) IoError */
+  isOwnerless(): Promise<boolean>;
   /** Opens the head file for reading. Returns undefined if there is none. @throws IoError */
   openHead(): FsFile | undefined;
   /** Shows other processes that a member lives, until the result is closed or the thread ends. @throws (rejects) IoError */

@@ -7,10 +7,16 @@ import type { PlainError } from './errors.js';
 /** The names of the files that members keep in a workdir. */
 export const OWNER_SOCKET_NAME = 'LOCK.owner';
 export const HEAD_NAME = 'LOCK.head';
-const MEMBER_SOCKET_PREFIX = 'LOCK.member-';
+export const OWNER_KEY_PREFIX = 'LOCK.owner-';
+export const JOIN_KEY_PREFIX = 'LOCK.join-';
+const PREFIXES = ['LOCK.member-', OWNER_KEY_PREFIX, JOIN_KEY_PREFIX];
 
 export function isMemberFileName(name: string): boolean {
-  return name === OWNER_SOCKET_NAME || name === HEAD_NAME || name.startsWith(MEMBER_SOCKET_PREFIX);
+  return (
+    name === OWNER_SOCKET_NAME ||
+    name === HEAD_NAME ||
+    PREFIXES.some((prefix) => name.startsWith(prefix))
+  );
 }
 
 /** What a member passes to the thread that competes for the workdir. It is plain data. */

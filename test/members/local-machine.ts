@@ -157,6 +157,7 @@ export class LocalMachine {
     const head = `${workdir}/${HEAD_NAME}`;
     return {
       dial: async (open) => void (process.end = await this.dial(open, workdir)),
+      isOwnerless: async () => !this.#listeners.has(workdir),
       openHead: () => (this.fs.stat(head) === undefined ? undefined : this.fs.open(head, 'read')),
       announce: async () => {
         const presence = { close: async () => void this.#announced.delete(presence) };

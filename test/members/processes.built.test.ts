@@ -1,6 +1,6 @@
 /** Members in real processes, which come and go. The long tier has the rarer cases, and those that need root. */
 import { once } from 'node:events';
-import { readdirSync } from 'node:fs';
+import { closeSync, linkSync, openSync, readdirSync, statSync } from 'node:fs';
 import { connect } from 'node:net';
 import { join } from 'node:path';
 import { describe, expect, it } from 'vitest';
@@ -8,7 +8,7 @@ import { temporaryDirectory } from '../env/temp-directory.js';
 import { hasPosix } from '../requires.js';
 import { MemberProcess, numbers, ownerPid, startAdds } from './member-process.js';
 
-describe.runIf(hasPosix())('members in real processes', () => {
+describe('members in real processes', () => {
   it('read while the owner is stopped, and apply each write once after it is killed', async () => {
     const workdir = temporaryDirectory();
     const owner = await MemberProcess.open(workdir);
@@ -16,11 +16,13 @@ describe.runIf(hasPosix())('members in real processes', () => {
     await member.run(`void (globalThis.watch = db.watch())`);
     await owner.run(`db.add('n', 1)`);
 
-    await owner.stop();
+    // Windows cannot stop a process.
+    const canStop = process.platform !== 'win32';
+    if (canStop) await owner.stop();
     await member.run(startAdds(20));
-    expect(await member.run(`db.get('n')`)).toBe(1);
+    if (canStop) expect(await member.run(`db.get('n')`)).toBe(1);
     expect(ownerPid(workdir)).toBe(owner.child.pid);
-    owner.child.kill('SIGCONT');
+    if (canStop) owner.child.kill('SIGCONT');
     expect(await member.run('Promise.all(adds)')).toEqual(numbers(2, 21));
 
     // The owner dies while the last of these writes are on their way.
@@ -62,7 +64,7 @@ describe.runIf(hasPosix())('members in real processes', () => {
     expect(entries.filter((entry) => entry.isSocket()).map(({ name }) => name)).toEqual([]);
   });
 
-  it('lose only the connection that has sent garbage', async () => {
+  it.runIf(hasPosix('Unix sockets'))('lose only the connection that has sent garbage', async () => {
     const workdir = temporaryDirectory();
     const owner = await MemberProcess.open(workdir);
     const badChecksum = Buffer.from([1, 0, 0, 0, 0, 0, 0, 0, 1]);
@@ -77,6 +79,18 @@ describe.runIf(hasPosix())('members in real processes', () => {
     expect(silent.closed).toBe(false);
     silent.destroy();
     expect(owner.stderr).toContain('bad request');
+  });
+
+  it('replace a head that has gained a second name while they have it open', async () => {
+    const workdir = temporaryDirectory();
+    const member = await MemberProcess.open(workdir);
+    await member.run('db.close()');
+    const head = join(workdir, 'LOCK.head');
+    linkSync(head, join(temporaryDirectory(), 'copy'));
+    const reader = openSync(head, 'r');
+    await member.run('open()').finally(() => closeSync(reader));
+    expect(await member.run(`db.add('n', 1).then(() => db.get('n'))`)).toBe(1);
+    expect(statSync(head).nlink).toBe(1);
   });
 
   it('name the option in NOKV_LOCKED, whichever side lacks it', async () => {

@@ -8,7 +8,7 @@ import { temporaryDirectory } from '../env/temp-directory.js';
 import { hasPosix } from '../requires.js';
 import { MemberProcess } from './member-process.js';
 
-describe.runIf(hasPosix())('a member', () => {
+describe('a member', () => {
   it("reads and writes by the machine's clock while Date is faked", async () => {
     const member = new MemberProcess(temporaryDirectory());
     const startMs = Date.now();
@@ -24,16 +24,19 @@ describe.runIf(hasPosix())('a member', () => {
     expect(await member.run(`db.has('a')`)).toBe(false);
   });
 
-  it('owns and flushes the database after its directory has been deleted, with a preload and source maps', async () => {
-    const member = new MemberProcess(temporaryDirectory());
-    // A call of `process.cwd` would fill its cache, and so hide the deletion from the main thread.
-    const directory = JSON.stringify(temporaryDirectory());
-    await member.run(`process.setSourceMapsEnabled(true), process.chdir(${directory})`);
-    await member.run(`process.env.NODE_OPTIONS = '--require ./agent.cjs --require ./.pnp.cjs'`);
-    await member.run(`require('node:fs').rmdirSync(${directory}), open()`);
-    await member.run(`db.put('a', 1).then(() => db.flush())`);
-    expect([await member.run(`db.get('a')`), member.stderr]).toEqual([1, '']);
-  });
+  it.runIf(hasPosix('deleting the current directory'))(
+    'owns and flushes the database after its directory has been deleted, with a preload and source maps',
+    async () => {
+      const member = new MemberProcess(temporaryDirectory());
+      // A call of `process.cwd` would fill its cache, and so hide the deletion from the main thread.
+      const directory = JSON.stringify(temporaryDirectory());
+      await member.run(`process.setSourceMapsEnabled(true), process.chdir(${directory})`);
+      await member.run(`process.env.NODE_OPTIONS = '--require ./agent.cjs --require ./.pnp.cjs'`);
+      await member.run(`require('node:fs').rmdirSync(${directory}), open()`);
+      await member.run(`db.put('a', 1).then(() => db.flush())`);
+      expect([await member.run(`db.get('a')`), member.stderr]).toEqual([1, '']);
+    },
+  );
 
   it('sees whether the lock has a holder', async () => {
     const [workdir, host] = [realpathSync(temporaryDirectory()), createNodeHost()];

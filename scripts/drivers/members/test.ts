@@ -27,15 +27,19 @@ const MEMBERS = 4;
 const STOP_MS_MIN = 300;
 const STOP_MS_MAX = 1500;
 const LEVEL_SECONDS_MIN = 300;
+const CAN_STOP = process.platform !== 'win32';
+const CAN_SAMPLE = process.platform === 'linux';
 const LIBRARY = join(THIS_BUILD, 'entry/index.cjs');
 const { open } = createRequire(import.meta.url)(LIBRARY) as typeof Library;
 
 interface Settings {
   readonly seconds: number;
+  readonly kills?: number;
   readonly rate: number;
   readonly every: number;
 }
 
+type Samples = Record<'member' | 'owner', Sample[]>;
 type Fault = `${'kill' | 'stop'} ${'owner' | 'member'}`;
 
 /** Each part of the run repeats its faults in this order, so that a short run has all of them. */
@@ -103,7 +107,7 @@ class Members {
   async disturb(
     seconds: number,
     faults: readonly Fault[],
-    survivor: Life,
+    survivor: Life | undefined,
     sample: () => void,
   ): Promise<void> {
     const run = this.#run;
@@ -111,6 +115,7 @@ class Members {
     for (let i = 0; i < faults.length || performance.now() < endMs; i++) {
       const nextMs = performance.now() + 1000 * this.#settings.every;
       const fault = faults[i % faults.length]!;
+      if (fault.startsWith('stop') && !CAN_STOP) continue;
       const owner = this.owner();
       const others = this.running.filter((life) => life !== owner && life !== survivor);
       const victim = fault.endsWith('owner') ? owner : run.random.pick(others);
@@ -183,26 +188,45 @@ export async function test(run: Run, settings: Settings): Promise<void> {
   await Promise.all(range(MEMBERS).map(() => members.start({ value: 0, token: undefined })));
   await Promise.all(members.running.map((life) => life.ask({ name: 'run' })));
 
-  const samples: Record<'member' | 'owner', Sample[]> = { member: [], owner: [] };
-  const survivor = members.running.find((life) => life !== members.owner())!;
-  run.progress('killing owners');
-  await members.disturb((settings.seconds * 2) / 3, TAKEOVERS, survivor, () => {
-    // The owner's thread has its own heap and files.
-    if (members.owner() !== survivor) samples.member.push(sampleOf(survivor.child.pid!, undefined));
-  });
-  const owner = members.owner();
-  run.progress('keeping one owner');
-  await members.disturb(settings.seconds / 3, ONE_OWNER, owner, () => {
-    check(members.owner() === owner, () => 'a living owner has lost the database');
-    samples.owner.push(sampleOf(owner.child.pid!, undefined));
-  });
+  const samples: Samples = { member: [], owner: [] };
+  if (settings.kills === undefined) await runBothParts(run, members, settings.seconds, samples);
+  else
+    await members.disturb(
+      0,
+      Array<Fault>(settings.kills).fill('kill owner'),
+      undefined,
+      () => undefined,
+    );
   await members.finish();
 
   for (const [name, pauses] of members.pauses) run.table('pauses')[name] = percentiles(pauses);
   await checkTotals(run, members);
-  const growing = reportLevels(run, samples);
+  const growing = samples.owner.length === 0 ? [] : reportLevels(run, samples);
   if (settings.seconds >= LEVEL_SECONDS_MIN)
     check(growing.length === 0, () => `still growing: ${growing.join(', ')}`);
+}
+
+async function runBothParts(
+  run: Run,
+  members: Members,
+  seconds: number,
+  samples: Samples,
+): Promise<void> {
+  const sample = (series: Sample[], { child }: Life): void => {
+    if (CAN_SAMPLE) series.push(sampleOf(child.pid!, undefined));
+  };
+  const survivor = members.running.find((life) => life !== members.owner())!;
+  run.progress('killing owners');
+  await members.disturb((seconds * 2) / 3, TAKEOVERS, survivor, () => {
+    // The owner's thread has its own heap and files.
+    if (members.owner() !== survivor) sample(samples.member, survivor);
+  });
+  const owner = members.owner();
+  run.progress('keeping one owner');
+  await members.disturb(seconds / 3, ONE_OWNER, owner, () => {
+    check(members.owner() === owner, () => 'a living owner has lost the database');
+    sample(samples.owner, owner);
+  });
 }
 
 async function checkTotals(run: Run, { workdir, lives }: Members): Promise<void> {

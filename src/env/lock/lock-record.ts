@@ -183,7 +183,7 @@ export function seesAllPids(): boolean {
 }
 
 /** Signal 0 only tests for existence. EPERM means that the process belongs to another user. */
-function processExists(pid: number): boolean {
+export function processExists(pid: number): boolean {
   try {
     process.kill(pid, 0);
     return true;

@@ -47,11 +47,13 @@ export function createHead(workdir: string): FsFile {
 }
 
 function openExisting(path: string): number | undefined {
+  // Windows has no O_NOFOLLOW.
+  if (lstatSync(path, { throwIfNoEntry: false })?.isFile() !== true) return undefined;
   let descriptor: number;
   try {
     descriptor = openSync(path, constants.O_RDWR | SAFELY);
   } catch (error) {
-    if (/^(ENOENT|ELOOP|EMLINK|ENXIO|EACCES)$/.test(errnoOf(error) ?? '')) return undefined;
+    if (/^(ENOENT|ELOOP|EMLINK|ENXIO|EACCES|EPERM)$/.test(errnoOf(error) ?? '')) return undefined;
     throw error;
   }
   const found = fstatSync(descriptor);
@@ -59,6 +61,19 @@ function openExisting(path: string): number | undefined {
   if (found.isFile() && found.nlink === 1) return descriptor;
   closeSync(descriptor);
   return undefined;
+}
+
+/** Windows refuses to replace a file that members have open, but lets that file move. They treat a missing head like an empty one. */
+function renameOver(draft: string, path: string): void {
+  try {
+    renameSync(draft, path);
+  } catch (error) {
+    if (errnoOf(error) !== 'EPERM' || lstatSync(path).isDirectory()) throw error;
+    const old = `${draft}-old`;
+    renameSync(path, old);
+    renameSync(draft, path);
+    removeIfThere(old);
+  }
 }
 
 function replace(workdir: string, path: string): number {
@@ -74,7 +89,7 @@ function replace(workdir: string, path: string): number {
       descriptor,
       0o444 | admitWriters(workdir, (uid, gid) => fchownSync(descriptor, uid, gid)),
     );
-    renameSync(draft, path);
+    renameOver(draft, path);
     return descriptor;
   } catch (error) {
     closeSync(descriptor);

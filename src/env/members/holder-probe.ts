@@ -3,6 +3,7 @@ import { connect } from 'node:net';
 import type { Host } from '../../base/env.js';
 import { holderOf } from '../lock/directory-lock.js';
 import { socketLockName } from '../lock/socket-lock.js';
+import { HAS_ABSTRACT_SOCKETS } from '../platform/sockets.js';
 import { errnoOf } from '../system-error.js';
 
 /**
@@ -10,7 +11,7 @@ import { errnoOf } from '../system-error.js';
  * holder in a worker thread or in another container. `workdir` is a real path.
  */
 export function isHolderAlive(workdir: string, host: Host): Promise<boolean> {
-  if (process.platform !== 'linux') return Promise.resolve(holderOf(workdir, host) !== undefined);
+  if (!HAS_ABSTRACT_SOCKETS) return Promise.resolve(holderOf(workdir, host) !== undefined);
   return new Promise((resolve) => {
     const socket = connect(socketLockName(workdir), () => {
       socket.destroy();

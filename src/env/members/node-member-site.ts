@@ -4,17 +4,14 @@ import { dirname } from 'node:path';
 import type { Env, Fs, MemberSite } from '../../base/env.js';
 import { NokvError } from '../../base/errors.js';
 import { holderOf, isSharedDisk } from '../lock/directory-lock.js';
-import { NodeNet } from '../net/node-net.js';
 import { clearTimeout, setTimeout } from '../real-timers.js';
 import { openHead } from './head-file.js';
 import { isHolderAlive } from './holder-probe.js';
 import { withMachineTime } from './machine-clock.js';
-import { atOwnerSocket } from './owner-socket.js';
 import { startOwnerThread, type ThreadSettings } from './owner-thread.js';
 import { announce, livingMembers } from './presence.js';
+import { openTransport } from './transport.js';
 
-/** A local connection is accepted or refused at once, so this only bounds a thread that is blocked. */
-const DIAL_MS = 60_000;
 const FOREVER_MS = 2 ** 31 - 1;
 
 export interface SiteSettings extends ThreadSettings {
@@ -31,21 +28,16 @@ export function openMemberSite(workdir: string, user: Env, settings: SiteSetting
       hint: 'Open it in one process without the option, or serve it to the others with "nokv redis"',
     });
   }
-  const net = new NodeNet(user.log);
+  const transport = openTransport(workdir, user);
   // The timer exists only to be referenced. One that has fired would not keep the process alive.
   const anchor: NodeJS.Timeout = setTimeout(() => anchor.refresh(), FOREVER_MS).unref();
   return {
     clock: withMachineTime(user.clock),
-    dial: (open) =>
-      atOwnerSocket(workdir, (path) =>
-        net.dial({ path }, undefined, DIAL_MS, (connection) => {
-          connection.unref?.();
-          return open(connection);
-        }),
-      ),
+    dial: (open) => transport.dial(open),
+    isOwnerless: () => transport.isOwnerless(),
     openHead: () => openHead(workdir),
-    announce: () => announce(workdir),
-    livingMembers: () => livingMembers(workdir),
+    announce: () => announce(transport),
+    livingMembers: () => livingMembers(transport),
     holder: () => holderOf(workdir, user.host),
     isHolderAlive: () => isHolderAlive(workdir, user.host),
     startOwner: (start, onNotice) => startOwnerThread(start, settings, user.log, onNotice),
@@ -58,7 +50,6 @@ export function openMemberSite(workdir: string, user: Env, settings: SiteSetting
 }
 
 function obstacleIn(workdir: string, user: Env, { fs }: SiteSettings): string | undefined {
-  if (process.platform === 'win32') return 'Windows is not supported';
   // All fields of the real file system are private, so an own property is a method that the program has replaced.
   if (user.fs !== fs || Object.keys(fs).length > 0)
     return 'the environment has its own file system, which other processes would bypass';

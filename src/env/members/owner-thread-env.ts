@@ -4,7 +4,6 @@ import { assert } from '../../base/assert.js';
 import type { Env, OwnerSite } from '../../base/env.js';
 import type { PlainError } from '../../base/errors.js';
 import type { OwnerNotice, OwnerStart } from '../../base/member-site.js';
-import { NodeNet } from '../net/node-net.js';
 import { NodeClock } from '../node-clock.js';
 import { NodeFs } from '../node-fs.js';
 import { createNodeHost } from '../node-host.js';
@@ -14,9 +13,9 @@ import { inheritPackagePlaces } from '../optional-package.js';
 import { forwardingLog } from '../workers/job-channel.js';
 import { NodeExecutor } from '../workers/node-executor.js';
 import { createHead } from './head-file.js';
-import { publishOwnerSocket } from './owner-socket.js';
 import type { OwnerThreadData } from './owner-thread.js';
 import { livingMembers, sweep } from './presence.js';
+import { openTransport } from './transport.js';
 
 export interface OwnerThreadParts {
   readonly env: Env;
@@ -52,18 +51,16 @@ export function enterOwnerThread(): OwnerThreadParts {
     memory: new NodeMemory(),
   };
   const { workdir } = start;
+  const transport = openTransport(workdir, env);
   const site: OwnerSite = {
-    listen: (accept) =>
-      publishOwnerSocket(workdir, log, (path) =>
-        new NodeNet(log).listen({ path }, undefined, accept),
-      ),
+    listen: (accept) => transport.listen(accept),
     createHead: () => createHead(workdir),
     // Putting the thread to sleep and waking it would take longer.
     block: (ms) => {
       for (const endMs = env.clock.monotonicMs() + ms; env.clock.monotonicMs() < endMs;);
     },
-    livingMembers: () => livingMembers(workdir),
-    sweep: () => sweep(workdir),
+    livingMembers: () => livingMembers(transport),
+    sweep: () => sweep(transport),
   };
   const stopping = new AbortController();
   // The listener also keeps the thread alive.

@@ -3,7 +3,7 @@
  *
  * A thread cannot set the umask, which decides the permissions of a new socket. A socket is therefore bound in a private directory, gets
  * its owner and its permissions there, and only then moves to its name. Node does not know that name, so it leaves the file behind when the
- * process exits. A refused connection then proves that the listener is dead.
+ * process exits. Connections to it are then refused.
  *
  * The path of a socket has about 100 bytes at most. A longer one is reached through an open descriptor of its directory on Linux, and
  * through a temporary symbolic link elsewhere.
@@ -29,11 +29,10 @@ import { basename, join } from 'node:path';
 import type { Listener } from '../../base/env.js';
 import { hasCode, IoError } from '../../base/errors.js';
 import { removeIfThere } from '../lock/workdir-socket.js';
+import { SOCKET_PATH_BYTES_MAX } from '../platform/sockets.js';
 import { errnoOf, toIoError } from '../system-error.js';
 import { admitWriters } from './writer-access.js';
 
-/** The limit of macOS, which is the lower one. */
-const PATH_BYTES_MAX = 103;
 /** The lock removes its own drafts after seconds, so the private directories have another prefix. */
 export const SOCKET_DRAFT_PREFIX = 'LOCK.draft-';
 
@@ -140,7 +139,7 @@ export async function atSocket<T>(
   try {
     if (lstatSync(path, { throwIfNoEntry: false })?.isSocket() !== true)
       throw new IoError({ op: 'connect', path, errno: 'ENOENT' });
-    if (Buffer.byteLength(path) <= PATH_BYTES_MAX) return await connect(path);
+    if (Buffer.byteLength(path) <= SOCKET_PATH_BYTES_MAX) return await connect(path);
     return await inDirectory(workdir, (directory) => connect(join(directory, name)));
   } catch (error) {
     throw error instanceof IoError

@@ -12,6 +12,7 @@
  */
 import type { LookupAddress } from 'node:dns';
 import { clearTimeout, setTimeout } from '../real-timers.js';
+import { USES_ADDRCONFIG } from '../platform/sockets.js';
 
 export type Addresses = readonly LookupAddress[];
 export type Lookup = (name: string) => Promise<Addresses>;
@@ -130,7 +131,7 @@ function forgetOldest(names: Set<string> | Map<string, Addresses>): void {
 /** Looks a name up with the hints that `net.connect` uses. */
 function systemLookup(name: string): Promise<Addresses> {
   const dns = process.getBuiltinModule('node:dns');
-  const hints = process.platform === 'win32' ? 0 : dns.ADDRCONFIG;
+  const hints = USES_ADDRCONFIG ? dns.ADDRCONFIG : 0;
   return new Promise((resolve, reject) => {
     dns.lookup(name, { all: true, hints }, (error, addresses) =>
       error === null ? resolve(addresses) : reject(error),

@@ -29,13 +29,16 @@ import { NetInput } from './net-input.js';
 import { NetOutbox, NO_DESCRIPTOR } from './net-outbox.js';
 import { contextOptionsOf, followReplacements } from './server-context.js';
 import { NodeClock } from '../node-clock.js';
+import {
+  HAS_NAMED_PIPES,
+  HAS_SOCKET_DESCRIPTORS,
+  SOCKET_PATH_BYTES_MAX,
+} from '../platform/sockets.js';
 import { realPathOf } from '../real-path.js';
 import { setImmediate } from '../real-timers.js';
 
 /** A client that does not finish its TLS handshake is cut off after this. */
 const HANDSHAKE_MS_MAX = 10_000;
-/** The maximum length of a socket path, without its terminating NUL. */
-const SOCKET_PATH_BYTES_MAX = process.platform === 'linux' ? 107 : 103;
 /** The idle time before TCP keepalive probes start. Redis uses keepalive too. */
 const KEEP_ALIVE_MS = 60_000;
 /** The connections that the system queues until they are accepted. Linux caps this at net.core.somaxconn, by default 4096. */
@@ -148,8 +151,7 @@ async function tlsSocket(
  * closes. A name in Linux's abstract namespace begins with NUL and is left alone.
  */
 function settledAddress(address: ListenAddress): ListenAddress {
-  if (!('path' in address) || process.platform === 'win32' || /^(?:\0|$)/.test(address.path))
-    return address;
+  if (!('path' in address) || HAS_NAMED_PIPES || /^(?:\0|$)/.test(address.path)) return address;
   const path = join(realPathOf(dirname(address.path)), basename(address.path));
   return Buffer.byteLength(path) > SOCKET_PATH_BYTES_MAX ? address : { path };
 }
@@ -217,7 +219,7 @@ function badCertificate(call: 'listen' | 'connect', cause: unknown): NokvError {
  * that the system would misinterpret or reject with a misleading error
  */
 async function preparePath(path: string): Promise<void> {
-  if (process.platform === 'win32') return;
+  if (HAS_NAMED_PIPES) return;
   const bytes = Buffer.byteLength(path);
   // The path must fit in sockaddr_un, or libuv would truncate it.
   if (bytes > SOCKET_PATH_BYTES_MAX) {
@@ -242,6 +244,7 @@ async function preparePath(path: string): Promise<void> {
     });
   }
   const { connect } = await import('node:net');
+  // On BSD systems, a stopped server with a full backlog refuses too, and no file names its process. It loses only its address here.
   const isDead = await new Promise<boolean>((resolve) => {
     const socket = connect(path);
     socket.on('connect', () => {
@@ -322,7 +325,7 @@ function handleOf(socket: Socket): SystemHandle | undefined {
   const handle = (socket as unknown as { _handle?: SystemHandle | null })._handle;
   const isKnown =
     typeof handle?.useUserBuffer === 'function' && typeof handle.readStart === 'function';
-  return isKnown && process.platform !== 'win32' ? handle : undefined;
+  return isKnown && HAS_SOCKET_DESCRIPTORS ? handle : undefined;
 }
 
 function descriptorOf(handle: SystemHandle | undefined): number {

@@ -3,7 +3,7 @@
  * to the owner (session.ts). A read-only member has no session. See docs/internals/members.md.
  */
 import type { Env, MemberSite, Timer } from '../../base/env.js';
-import { BusyError, IoError, NokvError } from '../../base/errors.js';
+import { BusyError, NokvError } from '../../base/errors.js';
 import type { EncodedRange } from '../../base/key-range.js';
 import { runAll } from '../../base/run-all.js';
 import type { MemberLink, OpenWatch, WatchStart } from '../../engine/member-link.js';
@@ -92,16 +92,11 @@ export class Member implements MemberLink {
 
   /** True if no owner listens. All that the engine has loaded is then complete, while the head may date from before a power loss. */
   async #isProvenOwnerless(): Promise<boolean> {
-    const ignore = (): void => undefined;
     this.#site.keepAlive(true);
     try {
-      await this.#site.dial((connection) => {
-        connection.destroy();
-        return { onData: ignore, onDrain: ignore, onEnd: ignore, onClose: ignore };
-      });
-      return false;
-    } catch (error) {
-      return error instanceof IoError && /^(ENOENT|ECONNREFUSED)$/.test(error.errno);
+      if (!(await this.#site.isOwnerless())) return false;
+      // Without a boot id, only a member that has outlived its owner shows that the head is of this boot.
+      return this.#env.host.bootId !== '' || (await this.#site.livingMembers()).length === 0;
     } finally {
       this.#site.keepAlive(false);
     }

@@ -4,12 +4,10 @@
  *
  * A *step* of an owner is a change of the disk, or a message that it sends. `onStep` is called before each, and may kill the owner there.
  */
-import { unreachable } from '../../base/assert.js';
 import type { Connection, Env, MemberSite, Net, OwnerSite } from '../../base/env.js';
 import { errorToPlain, NokvError } from '../../base/errors.js';
 import {
   HEAD_NAME,
-  OWNER_SOCKET_NAME,
   type OwnerNotice,
   type OwnerStart,
   type OwnerThread,
@@ -27,11 +25,11 @@ import type { NetHost, SimNet } from '../net/sim-net.js';
 import { EVENT_KINDS } from './event-kind.js';
 import { StoryLog } from './machine.js';
 import { MachineClock } from './machine-clock.js';
+import { simTransport } from './member-transport.js';
 import type { SimProcess } from './process.js';
 import { type World, WORLD_START_MS } from './world.js';
 
 const THREAD_KILLED = 'Cannot own the database: its thread was killed';
-const DIAL_MS = 60_000;
 /** A thread takes up to this long to start, and its messages to and from its process take up to NOTICE_US. */
 const START_US_MAX = 40_000;
 const NOTICE_US = 100;
@@ -61,6 +59,8 @@ export class SharedMachine implements NetHost {
   disk: MemFs;
   /** A sync takes up to this many microseconds. */
   syncUsMax: number;
+  /** True if the members use named pipes, as on Windows. Set it before the first process starts. */
+  hasPipes = false;
   onStep: (host: Program, what: string) => void = () => undefined;
   /** Called when an owner begins to listen. */
   onOwner: () => void = () => undefined;
@@ -164,11 +164,12 @@ export class SharedMachine implements NetHost {
   }
 
   #memberSite(program: Program, workdir: string): MemberSite {
-    const { fs, net } = program.env;
-    const [head, path] = [fs.join(workdir, HEAD_NAME), fs.join(workdir, OWNER_SOCKET_NAME)];
+    const { fs } = program.env;
+    const head = fs.join(workdir, HEAD_NAME);
+    const transport = simTransport(program.env, workdir, this.hasPipes);
     return {
-      dial: (open) =>
-        net.dial?.({ path }, undefined, DIAL_MS, open) ?? unreachable('sim: the network dials'),
+      dial: (open) => transport.dial(open),
+      isOwnerless: () => transport.isOwnerless(),
       openHead: () => (fs.stat(head) === undefined ? undefined : fs.open(head, 'read')),
       announce: () => {
         this.#announced.add(program.process);
@@ -217,8 +218,10 @@ export class SharedMachine implements NetHost {
     return { stop: () => void process.post(NOTICE_US, EVENT_KINDS.data, () => stopping.abort()) };
   }
 
-  #ownerSite({ process, env: { fs, net } }: Thread, workdir: string): OwnerSite {
-    const [head, path] = [fs.join(workdir, HEAD_NAME), fs.join(workdir, OWNER_SOCKET_NAME)];
+  #ownerSite({ process, env }: Thread, workdir: string): OwnerSite {
+    const { fs } = env;
+    const transport = simTransport(env, workdir, this.hasPipes);
+    const head = fs.join(workdir, HEAD_NAME);
     const stepped = (connection: Connection): Connection => {
       const write = connection.write.bind(connection);
       connection.write = (bytes) => {
@@ -229,10 +232,10 @@ export class SharedMachine implements NetHost {
     };
     return {
       listen: async (accept) => {
-        fs.change('listen', path);
+        fs.change('listen', workdir);
         this.#world.note(`${process.name} is the owner`);
         this.onOwner();
-        return net.listen({ path }, undefined, (connection) => accept(stepped(connection)));
+        return transport.listen((connection) => accept(stepped(connection)));
       },
       createHead: () => fs.open(head, fs.stat(head) === undefined ? 'create' : 'update'),
       // A real wait ends a little late. An exact one would leave the end of a lease to rounding.
