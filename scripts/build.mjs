@@ -26,6 +26,7 @@ import { fileURLToPath } from 'node:url';
 import { bundledPackages } from './build/bundled-packages.mjs';
 import { buildCommandLine, writeManifest } from './build/command-line.mjs';
 import { writeCommandReference } from './build/command-reference.mjs';
+import { checkExports } from './build/exports.mjs';
 import { filesBelow } from './build/files.mjs';
 import { buildLibrary, libraryEntries } from './build/library.mjs';
 import { embedLua } from './build/lua.mjs';
@@ -100,6 +101,7 @@ async function buildAll() {
   ]);
   writeNotices(root, packages);
   writeSbom(root, pjson, packages);
+  checkExports(root, pjson);
 }
 
 async function buildForDevelopment() {

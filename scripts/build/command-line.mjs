@@ -86,7 +86,7 @@ const plainTemplates = {
 const withoutCollation = {
   name: 'without-collation',
   setup(builder) {
-    builder.onLoad({ filter: /@oclif\/core\/lib\/config\/plugin\.js$/ }, ({ path }) => {
+    builder.onLoad({ filter: /@oclif[\\/]core[\\/]lib[\\/]config[\\/]plugin\.js$/ }, ({ path }) => {
       const text = readFileSync(path, 'utf8');
       const contents = text.replace('a.id.localeCompare(b.id)', '(a.id < b.id ? -1 : 1)');
       if (contents === text) throw new Error(`${path} sorts its commands in another way`);

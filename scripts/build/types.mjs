@@ -18,10 +18,11 @@ export function buildTypes(root, entries) {
   const { status } = spawnSync(process.execPath, [compiler, ...flags], { stdio: 'inherit' });
   if (status !== 0) process.exit(status ?? 1);
   const types = join(root, 'dist', 'types');
-  for (const [file, text] of reachable(entries.map((name) => join(all, `${name}.d.ts`)))) {
+  const entryFiles = entries.map((name) => join(all, `${name}.d.ts`));
+  for (const [file, text] of reachable([...entryFiles])) {
     const target = join(types, relative(all, file));
     mkdirSync(dirname(target), { recursive: true });
-    const isEntry = entries.includes(relative(all, file).slice(0, -'.d.ts'.length));
+    const isEntry = entryFiles.includes(file);
     const declared =
       (isEntry ? HEAD : '') + withPackages(root, types, target, forOlderCompilers(text));
     writeFileSync(target, declared);
