@@ -5,7 +5,8 @@ import { join } from 'node:path';
 /** @typedef {string | { [condition: string]: Target }} Target */
 
 /** @type {(target: Target) => string[]} */
-const pathsOf = (target) => (typeof target === 'string' ? [target] : Object.values(target).flatMap(pathsOf));
+const pathsOf = (target) =>
+  typeof target === 'string' ? [target] : Object.values(target).flatMap(pathsOf);
 
 /**
  * @param {string} root
@@ -14,5 +15,6 @@ const pathsOf = (target) => (typeof target === 'string' ? [target] : Object.valu
  */
 export function checkExports(root, pjson) {
   const missing = pathsOf(pjson.exports).filter((path) => !existsSync(join(root, path)));
-  if (missing.length > 0) throw new Error(`The build lacks files that package.json exports: ${missing.join(', ')}`);
+  if (missing.length > 0)
+    throw new Error(`The build lacks files that package.json exports: ${missing.join(', ')}`);
 }

@@ -2,7 +2,7 @@ import { spawnSync } from 'node:child_process';
 import { readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, it } from 'vitest';
-import { hasProgram } from '../requires.js';
+import { hasLinux, hasProgram } from '../requires.js';
 
 const ROOT = join(import.meta.dirname, '../..');
 const FILES = readdirSync(join(ROOT, 'test'), { recursive: true, encoding: 'utf8' })
@@ -21,7 +21,17 @@ it('every entry of .ci/areas selects a file', () => {
   expect(FILTERS.filter((filter) => !FILES.some((file) => file.includes(filter)))).toEqual([]);
 });
 
-it.runIf(hasProgram('bash')).each(['--ful', 'engine', '--full engine engin', '--full #'])(
+it.runIf(hasProgram('actionlint'))('the GitHub workflow passes actionlint', () => {
+  const result = spawnSync('actionlint', ['.github/workflows/ci.yml'], {
+    cwd: ROOT,
+    encoding: 'utf8',
+  });
+  expect(result).toMatchObject({ status: 0, stdout: '' });
+});
+
+it
+  .runIf(hasLinux('.ci/run') && hasProgram('bash'))
+  .each(['--ful', 'engine', '--full engine engin', '--full #'])(
   '.ci/run %s is refused with the list of areas',
   (line) => {
     const result = spawnSync('bash', ['.ci/run', ...line.split(' ')], {

@@ -11,7 +11,7 @@ import { V8_FLAGS } from '../v8-flags.js';
 export const DRIVER_TIMEOUT = { timeout: timeoutOf(900_000) };
 
 /** The drivers that may install packages. The registry may need the machine's extra certificates. */
-const INSTALLS = /\b(package|upgrade|compat|frameworks)\.mjs$/;
+const INSTALLS = /\b(package|upgrade|compat|frameworks|wine)\.mjs$/;
 const extraCertificates = process.env['NODE_EXTRA_CA_CERTS'];
 
 /** Requires the exit status 0, which a driver withholds after a violation and after a run in which too little happened. */

@@ -1,0 +1,46 @@
+/**
+ * Makes NoKV take its code paths for macOS, on Linux. Preload it with NODE_OPTIONS="--require FILE", so that it also reaches threads and
+ * child processes. The kernel and the file system remain those of Linux.
+ */
+const fs = require('node:fs');
+const Module = require('node:module');
+
+const CALLS_WITH_PATH = [
+  'access',
+  'exists',
+  'lstat',
+  'open',
+  'readdir',
+  'readFile',
+  'readlink',
+  'realpath',
+  'stat',
+];
+const ONLY_ON_LINUX = /^\/(proc|sys|dev\/full|dev\/shm)(\/|$)/;
+
+/** Passes the arguments of a function through `change`. A proxy keeps properties such as `realpathSync.native`. */
+function changeArguments(owner, name, change) {
+  if (owner[name] === undefined) return;
+  owner[name] = new Proxy(owner[name], {
+    apply: (call, self, args) => Reflect.apply(call, self, change(...args)),
+  });
+}
+
+const hidePath = (path, ...rest) => [
+  typeof path === 'string' && ONLY_ON_LINUX.test(path) ? `/nonexistent${path}` : path,
+  ...rest,
+];
+for (const name of CALLS_WITH_PATH) {
+  changeArguments(fs, name, hidePath);
+  changeArguments(fs, `${name}Sync`, hidePath);
+  changeArguments(fs.promises, name, hidePath);
+}
+
+// The Linux builds of native packages, such as the add-on for locks, stand in for those of macOS.
+changeArguments(Module, '_resolveFilename', (name, ...rest) => [
+  name.replace(`darwin-${process.arch}`, `linux-${process.arch}`),
+  ...rest,
+]);
+
+Module.syncBuiltinESMExports();
+Object.defineProperty(process, 'platform', { value: 'darwin' });
