@@ -6,6 +6,7 @@ import { IoError } from '../../src/base/errors.js';
 import { NodeFs } from '../../src/env/node-fs.js';
 import { expectError, thrownBy } from '../outcomes.js';
 import { temporaryDirectory } from './temp-directory.js';
+import { hasLinux, hasPosix } from '../requires.js';
 
 function errnoFrom(call: () => unknown): string {
   const error = thrownBy(call);
@@ -57,8 +58,16 @@ describe('NodeFs files', () => {
     other.close();
     fs.syncDirectory(directory);
     await fs.syncDirectoryLater(directory);
-    const absent = fs.syncDirectoryLater(fs.join(directory, 'absent'));
-    await expect(absent).rejects.toMatchObject({ op: 'syncdir', errno: 'ENOENT' });
+  });
+
+  it.runIf(hasPosix('syncs of directories'))('fail to sync an absent directory', async () => {
+    const fs = new NodeFs();
+    const absent = fs.join(temporaryDirectory(), 'absent');
+    expect(errnoFrom(() => fs.syncDirectory(absent))).toBe('ENOENT');
+    await expect(fs.syncDirectoryLater(absent)).rejects.toMatchObject({
+      op: 'syncdir',
+      errno: 'ENOENT',
+    });
   });
 
   it('answer EBADF once closed, and close twice without complaint', async () => {
@@ -109,14 +118,13 @@ describe('NodeFs errors', () => {
     expect(errnoFrom(() => fs.list(absent))).toBe('ENOENT');
     expect(errnoFrom(() => fs.remove(absent))).toBe('ENOENT');
     expect(errnoFrom(() => fs.rename(absent, path))).toBe('ENOENT');
-    expect(errnoFrom(() => fs.syncDirectory(absent))).toBe('ENOENT');
     expect(errnoFrom(() => fs.removeDirectory(directory))).toBe('ENOTEMPTY');
     expect(errnoFrom(() => fs.makeDirectory(path))).toBe('EEXIST');
     expect(errnoFrom(() => fs.freeBytes(absent))).toBe('ENOENT');
     expect(() => fs.open(absent, 'read')).toThrow(`Cannot open ${absent}: ENOENT`);
   });
 
-  it('make a full disk NOKV_NO_SPACE', () => {
+  it.runIf(hasLinux('/dev/full'))('make a full disk NOKV_NO_SPACE', () => {
     const file = new NodeFs().open('/dev/full', 'update');
     try {
       file.write(new Uint8Array(10), 0, 10, 0);
@@ -133,10 +141,10 @@ describe('NodeFs directories', () => {
   it('list names in the order of their bytes', () => {
     const fs = new NodeFs();
     const directory = temporaryDirectory();
-    for (const name of ['b', 'a', 'B', '\u{10000}', '\uff5e', 'aa', 'é']) {
+    for (const name of ['b', 'a', 'C', '\u{10000}', '\uff5e', 'aa', 'é']) {
       writeFileSync(join(directory, name), '');
     }
-    expect(fs.list(directory)).toEqual(['B', 'a', 'aa', 'b', 'é', '\uff5e', '\u{10000}']);
+    expect(fs.list(directory)).toEqual(['C', 'a', 'aa', 'b', 'é', '\uff5e', '\u{10000}']);
   });
 
   it('report the kind of a path', () => {
@@ -164,19 +172,20 @@ describe('NodeFs directories', () => {
     expect(Buffer.from(fs.readFile(to)).toString()).toBe('content');
   });
 
-  it('link refuses a symlink, whose second name would end with the file it points to', () => {
-    const fs = new NodeFs();
-    const directory = temporaryDirectory();
-    const [file, symlink, to] = ['file', 'symlink', 'to'].map((name) => join(directory, name)) as [
-      string,
-      string,
-      string,
-    ];
-    writeFileSync(file, 'content');
-    symlinkSync(file, symlink);
-    expect(errnoFrom(() => fs.link(symlink, to))).toBe('ENOTSUP');
-    expect(fs.list(directory)).toEqual(['file', 'symlink']);
-  });
+  it.runIf(hasPosix('symbolic links'))(
+    'link refuses a symlink, whose second name would end with the file it points to',
+    () => {
+      const fs = new NodeFs();
+      const directory = temporaryDirectory();
+      const [file, symlink, to] = ['file', 'symlink', 'to'].map((name) =>
+        join(directory, name),
+      ) as [string, string, string];
+      writeFileSync(file, 'content');
+      symlinkSync(file, symlink);
+      expect(errnoFrom(() => fs.link(symlink, to))).toBe('ENOTSUP');
+      expect(fs.list(directory)).toEqual(['file', 'symlink']);
+    },
+  );
 
   it('rename over a file, remove files and directories', () => {
     const fs = new NodeFs();
@@ -193,7 +202,7 @@ describe('NodeFs directories', () => {
   });
 });
 
-describe('NodeFs keepAccessTimes', () => {
+describe.runIf(hasLinux('O_NOATIME and /proc'))('NodeFs keepAccessTimes', () => {
   it('reads without touching the access time', () => {
     const directory = temporaryDirectory();
     const path = join(directory, 'file');
@@ -214,7 +223,6 @@ describe('NodeFs keepAccessTimes', () => {
 
   it('gives up making a directory where the file system has no room for it, as /proc', () => {
     const fs = new NodeFs();
-    // Elsewhere than on Linux the parent is not there either, and the root may not be written to.
     expect(() => fs.makeDirectory('/proc/nokv-is-not-a-process/data')).toThrow(IoError);
   });
 });

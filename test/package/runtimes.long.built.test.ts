@@ -1,4 +1,4 @@
-/** Runs programs with the installed package on Bun and Deno. The README says what is supported there. */
+/** Runs programs with the installed package on Bun and Deno. docs/reference/platforms.md says what is supported there. */
 import { mkdirSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, expect, it } from 'vitest';

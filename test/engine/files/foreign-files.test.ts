@@ -125,7 +125,7 @@ describe('a foreign directory that cannot be read', () => {
     }
 
     override list(directory: string): string[] {
-      if (!directory.endsWith(this.directory)) return super.list(directory);
+      if (!directory.endsWith(join(this.directory))) return super.list(directory);
       throw new IoError({ op: 'list', path: directory, errno: this.errno });
     }
   }

@@ -64,7 +64,7 @@ describe('a database opened by a relative path', () => {
   });
 });
 
-describe('a database opened through a link', () => {
+describe.runIf(hasPosix('symbolic links'))('a database opened through a link', () => {
   it('keeps its directory when the link is retargeted, also while the link is missing', async () => {
     const { base } = twoPlaces();
     const link = join(base, 'current');
@@ -104,7 +104,6 @@ describe('other stored paths', () => {
     go('two');
     const { tables, leftBehind } = await ingesting;
     expect([tables[0]?.file, leftBehind]).toEqual(['tables/table-000001.sst', []]);
-    expect(readdirSync(join(base, 'one', 'tables'))).toEqual([]);
 
     go('one');
     const exporting = db.exportTables({}, 'out');
@@ -113,6 +112,8 @@ describe('other stored paths', () => {
     expect(existsSync(join(base, 'one', 'out', 'default-000001.sst'))).toBe(true);
     expect(readdirSync(join(base, 'two'))).toEqual([]);
     await db.close();
+    // Windows may list a deleted name until the file is closed.
+    expect(readdirSync(join(base, 'one', 'tables'))).toEqual([]);
   });
 
   it('are resolved for an options file before its parser is loaded', async () => {
@@ -147,7 +148,7 @@ describe('other stored paths', () => {
   );
 });
 
-describe('settledFile', () => {
+describe.runIf(hasPosix('symbolic links'))('settledFile', () => {
   it('keeps the last path component, even a link, and resolves the directories before it', () => {
     const { base, go } = twoPlaces();
     symlinkSync('one', join(base, 'link'));
