@@ -7,20 +7,14 @@ import {
   closeSync,
   constants,
   existsSync,
-  fsync,
-  fsyncSync,
   linkSync,
   lstatSync,
   openSync,
-  readdirSync,
   renameSync,
-  rmdirSync,
   statfsSync,
   statSync,
-  unlinkSync,
 } from 'node:fs';
 import { dirname, join, sep } from 'node:path';
-import { promisify } from 'node:util';
 import type {
   DirectoryLock,
   DirectoryThreads,
@@ -34,7 +28,6 @@ import type {
 import { IoError } from '../base/errors.js';
 import { createDirectory, createFile, handOver, isForeignLink } from './hand-over.js';
 import { type DirectoryLockOptions, takeDirectoryLock } from './lock/directory-lock.js';
-import { isFileAt } from './lock/lock-file.js';
 import { LeasedFile, type LockLease } from './lock/lock-lease.js';
 import { sortNames } from './names.js';
 import { accessOf, creationMode, setAccess } from './node-access.js';
@@ -42,6 +35,9 @@ import { FILE_MODE, NodeFile } from './node-file.js';
 import { createNodeHost } from './node-host.js';
 import { realPathOf } from './real-path.js';
 import { errnoOf, toIoError } from './system-error.js';
+import { syncDirectory, syncDirectoryBlocking } from './directory-sync.js';
+import { isFileAt, OPEN_FILES_HOLD_NAMES, retryWhileInUse } from './platform/files.js';
+import { deleteDirectory, deleteFile, listUndeleted } from './platform/deletion.js';
 
 export interface NodeFsOptions {
   /** Leave the access times of files that are opened for reading alone, where the system can. Default false. */
@@ -71,18 +67,14 @@ function mkdirWithParents(directory: string, limit?: FileAccess, isParent = fals
     create();
   } catch (error) {
     const errno = errnoOf(error);
-    if (errno === 'EEXIST' && statSync(directory).isDirectory()) return;
+    // Windows reports EPERM for the root of a drive.
+    const exists = errno === 'EEXIST' || (errno === 'EPERM' && existsSync(directory));
+    if (exists && statSync(directory).isDirectory()) return;
     const parent = dirname(directory);
-    if (errno !== 'ENOENT' || existsSync(parent)) throw error;
+    if (errno !== 'ENOENT' || parent === directory || existsSync(parent)) throw error;
     mkdirWithParents(parent, limit, true);
     create();
   }
-}
-
-/** Swallows the errors with which some file systems refuse to sync a directory. @throws IoError for any other error */
-function passUnsupportedSync(directory: string, error: unknown): void {
-  const errno = errnoOf(error);
-  if (errno !== 'EINVAL' && errno !== 'EISDIR') throw toIoError('syncdir', directory, error);
 }
 
 const OPEN_FLAGS: Readonly<Record<OpenMode, number>> = {
@@ -189,7 +181,7 @@ export class NodeFs implements Fs {
 
   list(directory: string): string[] {
     try {
-      return sortNames(readdirSync(directory));
+      return sortNames(listUndeleted(directory));
     } catch (error) {
       throw toIoError('list', directory, error);
     }
@@ -209,7 +201,7 @@ export class NodeFs implements Fs {
     this.#mustLeadTo(to, 'rename');
     this.#mustHold(to);
     try {
-      renameSync(from, to);
+      retryWhileInUse(() => renameSync(from, to));
     } catch (error) {
       throw toIoError('rename', from, error);
     }
@@ -234,7 +226,7 @@ export class NodeFs implements Fs {
     this.#mustLeadTo(path, 'remove');
     this.#mustHold(path);
     try {
-      unlinkSync(path);
+      retryWhileInUse(() => deleteFile(path));
     } catch (error) {
       throw toIoError('remove', path, error);
     }
@@ -272,39 +264,25 @@ export class NodeFs implements Fs {
     this.#mustLeadTo(directory, 'remove');
     this.#mustHold(directory);
     try {
-      rmdirSync(directory);
+      retryWhileInUse(() => deleteDirectory(directory));
     } catch (error) {
       throw toIoError('remove', directory, error);
     }
   }
 
-  /** Windows cannot open a directory for this. */
   syncDirectory(directory: string): void {
-    if (process.platform === 'win32') return;
     try {
-      const descriptor = openSync(directory, constants.O_RDONLY);
-      try {
-        fsyncSync(descriptor);
-      } finally {
-        closeSync(descriptor);
-      }
+      syncDirectoryBlocking(directory);
     } catch (error) {
-      passUnsupportedSync(directory, error);
+      throw toIoError('syncdir', directory, error);
     }
   }
 
-  /** Opens the directory in this thread, because the path could lead to another one by the time the thread pool runs. */
   async syncDirectoryLater(directory: string): Promise<void> {
-    if (process.platform === 'win32') return;
     try {
-      const descriptor = openSync(directory, constants.O_RDONLY);
-      try {
-        await promisify(fsync)(descriptor);
-      } finally {
-        closeSync(descriptor);
-      }
+      await syncDirectory(directory);
     } catch (error) {
-      passUnsupportedSync(directory, error);
+      throw toIoError('syncdir', directory, error);
     }
   }
 
@@ -399,7 +377,7 @@ class HeldPlace {
 
   /** Returns undefined if the directory cannot be opened, and on Windows, which does not move a directory with open files. */
   static of(directory: string): HeldPlace | undefined {
-    if (process.platform === 'win32') return undefined;
+    if (OPEN_FILES_HOLD_NAMES) return undefined;
     try {
       return new HeldPlace(directory, openSync(directory, constants.O_RDONLY));
     } catch {

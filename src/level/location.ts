@@ -1,7 +1,7 @@
 /** Directories of `Level` databases: opening, deleting and repairing them. */
 import { type Db, openDb, openShared } from '../api/open.js';
 import type { Env, Fs } from '../base/env.js';
-import { hasCode, typeError } from '../base/errors.js';
+import { IoError, hasCode, typeError } from '../base/errors.js';
 import { hasHadMembers, mustHaveNoMembers } from '../base/files/living-members.js';
 import { isMemberFileName } from '../base/member-site.js';
 import {
@@ -127,7 +127,9 @@ function removeFiles({ fs }: Env, location: string): void {
 
 function removeDataFiles(fs: Fs, directory: string): void {
   for (const name of namesIn(fs, directory)) {
-    const original = name.endsWith(SET_ASIDE_SUFFIX) ? name.split('.', 2).join('.') : name;
+    const original = name.endsWith(SET_ASIDE_SUFFIX)
+      ? name.slice(0, -SET_ASIDE_SUFFIX.length).replace(/\.\d+(?:-[0-9a-f]{8})?$/, '')
+      : name;
     if (parseFileName(original) !== undefined) fs.remove(fs.join(directory, name));
   }
 }
@@ -137,8 +139,12 @@ function namesIn(fs: Fs, directory: string): string[] {
 }
 
 function removeIfEmpty(fs: Fs, directory: string): void {
-  if (fs.stat(directory)?.isDirectory === true && fs.list(directory).length === 0) {
+  if (fs.stat(directory)?.isDirectory !== true || fs.list(directory).length > 0) return;
+  try {
     fs.removeDirectory(directory);
+  } catch (error) {
+    // On Windows, a deleted file may stay in its directory while a reader has it open.
+    if (!(error instanceof IoError && error.errno === 'ENOTEMPTY')) throw error;
   }
 }
 
