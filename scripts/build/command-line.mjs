@@ -116,6 +116,22 @@ const withoutPasswdEntry = {
   },
 };
 
+/**
+ * Removes oclif's search for the user's shell, which starts PowerShell twice for each command on Windows. oclif needs the result only
+ * for examples of several lines, and `nokv completion` takes the shell as an argument.
+ */
+const withoutShellSearch = {
+  name: 'without-shell-search',
+  setup(builder) {
+    builder.onLoad({ filter: /@oclif[\\/]core[\\/]lib[\\/]util[\\/]os\.js$/ }, ({ path }) => {
+      const text = readFileSync(path, 'utf8');
+      const contents = text.replace('await determineWindowsShell()', `'unknown'`);
+      if (contents === text) throw new Error(`${path} finds the shell in another way`);
+      return { contents, loader: 'js' };
+    });
+  },
+};
+
 /** Leaves out the prompts that `nokv` never shows. The one for an editor alone has 660 KB of character sets. */
 const onlyConfirmPrompt = {
   name: 'only-confirm-prompt',
@@ -135,6 +151,7 @@ export function commandLinePlugins(plugins) {
     globalProcess,
     plainTemplates,
     withoutCollation,
+    withoutShellSearch,
     onlyConfirmPrompt,
   ];
 }
