@@ -1,8 +1,11 @@
 /** Processes that run this program again: nodes of a playground, which outlive the one that starts them, and helpers, which do not. */
-import { spawn, spawnSync } from 'node:child_process';
-import { closeSync, openSync, readFileSync, rmSync } from 'node:fs';
+import { spawn } from 'node:child_process';
+import { closeSync, openSync, rmdirSync, rmSync } from 'node:fs';
 import { createServer } from 'node:net';
 import { resolve as resolvePath, sep } from 'node:path';
+import { inspectProcess, PS_PREFIX } from './platform/processes.js';
+import { STOP_FILE_VARIABLE } from './stop-file.js';
+import { errnoOf, toIoError } from './system-error.js';
 
 export interface KnownProcess {
   readonly pid: number;
@@ -11,17 +14,16 @@ export interface KnownProcess {
 }
 
 const PID_MAX = 2 ** 31 - 1;
-const PS_PREFIX = 'ps:';
-const PS_TIMEOUT_MS = 5_000;
 
 /** The start times of this process's children, by pid. The system cannot reuse the pid of a child before its exit event. */
 const children = new Map<number, string>();
 
-/** Starts this program as a detached process with other arguments. Its output is appended to `logPath`. */
+/** Starts this program as a detached process with other arguments. It appends its output to `logPath`, and stops once `stopFile` exists. */
 export function startDetached(
   args: readonly string[],
   logPath: string,
   directory: string,
+  stopFile: string,
 ): KnownProcess {
   const log = openSync(logPath, 'a');
   try {
@@ -29,11 +31,12 @@ export function startDetached(
       detached: true,
       stdio: ['ignore', log, log],
       cwd: directory,
-      env: withoutFlags(process.env),
+      env: { ...withoutFlags(process.env), [STOP_FILE_VARIABLE]: stopFile },
+      windowsHide: true,
     });
     child.unref();
     const pid = child.pid ?? 0;
-    const { start } = inspect(pid);
+    const { start } = inspectProcess(pid);
     children.set(pid, start);
     child.once('exit', () => children.delete(pid));
     return { pid, start };
@@ -49,6 +52,7 @@ export function runAgain(args: readonly string[], signal: AbortSignal): Promise<
   return new Promise((resolve, reject) => {
     const child = spawn(process.execPath, [process.argv[1] ?? '', ...args], {
       stdio: ['ignore', 'pipe', 'inherit'],
+      windowsHide: true,
       env: withoutFlags(process.env),
     });
     const end = (): void => void child.kill();
@@ -64,9 +68,9 @@ export function runAgain(args: readonly string[], signal: AbortSignal): Promise<
   });
 }
 
-/** Removes the NOKV_* variables, because they set flags of the parent command and must not reach the child. */
+/** Removes the NOKV_* variables, because they set flags of the parent command and must not reach the child. Windows ignores their case. */
 function withoutFlags(env: NodeJS.ProcessEnv): NodeJS.ProcessEnv {
-  return Object.fromEntries(Object.entries(env).filter(([name]) => !name.startsWith('NOKV_')));
+  return Object.fromEntries(Object.entries(env).filter(([name]) => !/^NOKV_/i.test(name)));
 }
 
 /**
@@ -83,7 +87,7 @@ export function processState({ pid, start }: KnownProcess): ProcessState {
     if ((error as NodeJS.ErrnoException).code !== 'EPERM') return 'ended';
   }
   if (children.has(pid)) return children.get(pid) === start ? 'running' : 'ended';
-  const found = inspect(pid);
+  const found = inspectProcess(pid);
   if (found.isZombie) return 'ended';
   const isSameSource = found.start.startsWith(PS_PREFIX) === start.startsWith(PS_PREFIX);
   if (start === '' || found.start === '' || !isSameSource) return 'unverified';
@@ -97,30 +101,6 @@ export function signalProcess(known: KnownProcess, signal: 'SIGTERM' | 'SIGKILL'
     process.kill(known.pid, signal);
   } catch (error) {
     if ((error as NodeJS.ErrnoException).code !== 'ESRCH') throw error;
-  }
-}
-
-/** Reads the start time from /proc, in clock ticks since boot. Without /proc it asks ps, which gives a date. */
-function inspect(pid: number): { readonly start: string; readonly isZombie: boolean } {
-  const stat = statOf(pid);
-  if (stat.length > 0) return { start: stat[19] ?? '', isZombie: stat[0] === 'Z' };
-  const { status, stdout } = spawnSync('ps', ['-o', 'stat=', '-o', 'lstart=', '-p', String(pid)], {
-    encoding: 'utf8',
-    // The date must not depend on the settings of the caller.
-    env: { PATH: process.env['PATH'], LC_ALL: 'C', TZ: 'UTC' },
-    timeout: PS_TIMEOUT_MS,
-  });
-  const [state = '', ...date] = status === 0 ? stdout.trim().split(/\s+/) : [];
-  return { start: date.length === 0 ? '' : PS_PREFIX + date.join('-'), isZombie: state[0] === 'Z' };
-}
-
-/** Returns the fields of /proc/PID/stat after the program name, which may contain any character. */
-function statOf(pid: number): readonly string[] {
-  try {
-    const text = readFileSync(`/proc/${pid}/stat`, 'utf8');
-    return text.slice(text.lastIndexOf(')') + 2).split(' ');
-  } catch {
-    return [];
   }
 }
 
@@ -143,9 +123,20 @@ export function isFree(port: number): Promise<boolean> {
   });
 }
 
-/** A folder with everything in it. */
+/** Removes a folder with everything in it. It retries, because Windows closes the files of a process shortly after its exit. */
 export function removeTree(path: string): void {
-  rmSync(path, { recursive: true, force: true });
+  rmSync(path, { recursive: true, force: true, maxRetries: 5 });
+}
+
+/** Returns false if the folder stays, because it has entries or is in use. On Windows, the current directory of any process is in use. */
+export function removeIfEmpty(path: string): boolean {
+  try {
+    rmdirSync(path);
+  } catch (error) {
+    if (/^(ENOTEMPTY|EEXIST|EBUSY)$/.test(errnoOf(error) ?? '')) return false;
+    if (errnoOf(error) !== 'ENOENT') throw toIoError('remove', path, error);
+  }
+  return true;
 }
 
 /** True if `path`, which may be relative to the absolute `parent`, lies below that directory. */

@@ -3,6 +3,7 @@
 import * as os from 'node:os';
 import { findSecrets, type FoundSecret, hideSecrets } from '../base/text/secrets.js';
 import { availableMemory, readOpenFilesMax } from './node-host.js';
+import { shellDescriptorLimit } from './platform/processes.js';
 
 export interface MemoryFigures {
   /** The resident set size of the process in bytes. */
@@ -44,14 +45,6 @@ export function usedMemoryShare(): number {
  */
 export function descriptorLimit(): number {
   return readOpenFilesMax() ?? shellDescriptorLimit();
-}
-
-/** For systems without /proc. A child process inherits the limit. */
-function shellDescriptorLimit(): number {
-  if (process.platform === 'win32') return Infinity;
-  const { spawnSync } = process.getBuiltinModule('node:child_process');
-  const { stdout } = spawnSync('/bin/sh', ['-c', 'ulimit -n'], { encoding: 'latin1' });
-  return Number(stdout) || Infinity;
 }
 
 /** Processor time of the whole process so far, seconds. */

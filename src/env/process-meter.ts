@@ -1,6 +1,7 @@
 /** Measures this process's time, memory, CPU use and written bytes, for the benchmark harness. */
 import { type Dirent, readFileSync, readdirSync, rmSync, statSync } from 'node:fs';
 import { join } from 'node:path';
+import { allocatedBytesOf } from './platform/processes.js';
 
 export class ProcessMeter {
   /** Monotonic, fractional milliseconds. */
@@ -61,9 +62,6 @@ export class ProcessMeter {
   }
 }
 
-/** Bytes per unit of `st_blocks`. */
-const BLOCK_UNIT = 512;
-
 function entriesOf(directory: string): Dirent[] {
   try {
     return readdirSync(directory, { withFileTypes: true });
@@ -75,8 +73,7 @@ function entriesOf(directory: string): Dirent[] {
 /** Files come and go while a database works: one that has gone counts as nothing. */
 function allocatedBytes(path: string): number {
   const stat = statSync(path, { throwIfNoEntry: false });
-  if (stat === undefined) return 0;
-  return process.platform === 'win32' ? stat.size : stat.blocks * BLOCK_UNIT;
+  return stat === undefined ? 0 : allocatedBytesOf(stat);
 }
 
 function numberAfter(text: string, label: string): number {

@@ -3,7 +3,7 @@
  * start a node twice, or lose track of a process. The lock is released when its process exits.
  */
 import type { DirectoryLock } from '../base/env.js';
-import { LockedError } from '../base/errors.js';
+import { IoError, LockedError } from '../base/errors.js';
 import { Poller } from '../base/time/poll.js';
 import { createNodeEnv } from '../env/node-env.js';
 
@@ -20,7 +20,7 @@ const POLL_MS = 50;
  * Creates the home folder if it is missing. @throws LockedError if another command holds the lock too long; IoError; what `work`
  * throws
  */
-export async function withHomeLock<T>(home: string, work: () => Promise<T>): Promise<T> {
+export async function withHomeLock<T>(home: string, work: () => T | Promise<T>): Promise<T> {
   const lock = await takeLock(home);
   try {
     return await work();
@@ -37,5 +37,10 @@ function takeLock(home: string): Promise<DirectoryLock> {
     return fs.lockDirectory(path);
   };
   const poller = new Poller(clock, { timeoutMs: LOCK_TIMEOUT_MS, delayMs: POLL_MS });
-  return poller.retry(take, (error) => error instanceof LockedError);
+  return poller.retry(take, (error) => error instanceof LockedError || isFolderGone(error));
+}
+
+/** `cluster down` removes the folder after it has released the lock, and thus possibly in the middle of an attempt. */
+function isFolderGone(error: unknown): boolean {
+  return error instanceof IoError && error.op === 'lock' && error.errno === 'ENOENT';
 }

@@ -13,6 +13,7 @@
  *   data                  its workdir
  *   log                   its output
  *   pid                   its process id, and the start time of that process
+ *   stop                  asks the node to stop, where no signal can; the next start removes it
  *   member                marks that the node has been bootstrapped; from then on, an empty workdir means a lost disk
  */
 import { NokvError } from '../base/errors.js';
@@ -22,14 +23,7 @@ import { hasDatabase } from '../engine/files/mode-file.js';
 import { settledPath } from '../engine/files/settled-path.js';
 import { limitOfWorkdir } from '../engine/files/workdir-access.js';
 import { createNodeEnv } from '../env/node-env.js';
-import {
-  isInside,
-  type KnownProcess,
-  processState,
-  signalProcess,
-  startDetached,
-} from '../env/node-processes.js';
-import { writeWhole } from '../base/files/write-whole.js';
+import { isInside } from '../env/node-processes.js';
 import { isPdStore, PD_REGION, pdStoreId } from '../rpc/pd-region.js';
 import { ClusterAdmin } from '../client/admin/cluster-admin.js';
 import { CACHE_FILE_NAME, cacheFileText, readCacheFile } from './cache-file.js';
@@ -42,7 +36,10 @@ import {
 } from './local-topology.js';
 import { LogTail } from './log-tail.js';
 import { healthProblem } from '../diagnose/readiness.js';
-import { mustBeHome, removeHome } from './remove-home.js';
+import { type NodePlace, NodeProcess } from './node-process.js';
+import { mustBeHome, removeCluster, removeEmptyHome } from './remove-home.js';
+import { stopNodes } from './stop-nodes.js';
+import { writeText } from './text-file.js';
 import type { Statuses } from '../client/admin/cluster-status.js';
 import { resolvePd, type ResolvedStore, resolveStore, type Topology } from '../config/topology.js';
 import {
@@ -53,7 +50,7 @@ import {
 } from '../config/topology-file.js';
 import { isStrayName } from '../base/files/stray-names.js';
 
-const { fs, clock, log } = createNodeEnv();
+const { fs, clock } = createNodeEnv();
 
 /** Another process may take a port between the search and its use. A new cluster then tries other ports, up to this many times. */
 const PORT_ATTEMPTS = 8;
@@ -154,7 +151,7 @@ export class Playground {
       // Only a new cluster may move to other ports, because applications may know the addresses of an existing one.
       const isNew = !cluster.#hasMembers();
       for (let attempt = 1; ; attempt++) {
-        const started = await cluster.#startAll();
+        const started = cluster.#startAll();
         const problem = await cluster.untilHealthy(waitMs, undefined, signal);
         const isLast = !isNew || attempt === PORT_ATTEMPTS || signal.aborted;
         if (isLast || !cluster.#hasLostPort()) return { cluster, started, problem };
@@ -244,7 +241,7 @@ export class Playground {
     if (text === readCacheFile(fs, this.home)) return;
     if (this.nodes().some(({ redis, state }) => redis !== null && state === 'running')) {
       throw new NokvError('NOKV_INVALID', 'Cannot change --maxmemory while the cluster runs', {
-        hint: `Run "nokv cluster stop --home ${this.home}" first`,
+        hint: `Run "nokv cluster stop --home ${shellWord(this.home)}" first`,
       });
     }
     writeText(fs.join(this.home, CACHE_FILE_NAME), text);
@@ -262,10 +259,10 @@ export class Playground {
 
   nodes(): PlaygroundNode[] {
     return this.#known.map(({ storeId: _id, command: _command, ...node }) => {
-      const pid = this.#pidOf(node.name);
-      const isRunning = pid !== undefined && processState(pid) !== 'ended';
-      const state = isRunning ? 'running' : pid === undefined ? 'stopped' : 'dead';
-      return { ...node, pid: isRunning ? pid.pid : null, state };
+      const found = NodeProcess.find(this.home, node);
+      const isRunning = found !== undefined && !found.hasEnded();
+      const state = isRunning ? 'running' : found === undefined ? 'stopped' : 'dead';
+      return { ...node, pid: isRunning ? found.pid : null, state };
     });
   }
 
@@ -275,8 +272,7 @@ export class Playground {
     return withHomeLock(this.home, () => this.#startAll(name));
   }
 
-  async #startAll(name?: string): Promise<readonly string[]> {
-    await this.#forgetForeignPids(this.#named(name));
+  #startAll(name?: string): readonly string[] {
     const due = this.#named(name).filter(({ state }) => state !== 'running');
     for (const node of due) {
       this.#started.set(node.name, fs.stat(this.logFile(node.name))?.bytes ?? 0);
@@ -285,51 +281,21 @@ export class Playground {
     return due.map((node) => node.name);
   }
 
-  /** Stops nodes with SIGTERM, and with SIGKILL after `graceMs`. Killing a node loses no acknowledged write. */
+  /** Asks the named nodes, or all nodes, to stop, and kills them after `graceMs`. @throws (rejects) the errors of `stopNodes` */
   stop(names: readonly string[] | undefined, graceMs: number): Promise<readonly string[]> {
-    const named = (): readonly PlaygroundNode[] =>
-      names === undefined ? this.nodes() : names.flatMap((name) => this.#named(name));
-    named();
-    return withHomeLock(this.home, () => this.#stopNodes(named(), graceMs));
+    const nodes = names?.flatMap((name) => this.#named(name)) ?? this.#known;
+    // Another command may have deleted the cluster, and taking the lock would create its folder again.
+    if (fs.stat(this.home) === undefined) return Promise.resolve([]);
+    return withHomeLock(this.home, () => this.#stopNodes(nodes, graceMs));
   }
 
-  async #stopNodes(nodes: readonly PlaygroundNode[], graceMs: number): Promise<readonly string[]> {
-    const foreign = await this.#forgetForeignPids(nodes);
-    const running = nodes.filter(({ state, name }) => state === 'running' && !foreign.has(name));
-    for (const { name } of running) this.#signal(name, 'SIGTERM');
-    const poller = new Poller(clock, { timeoutMs: graceMs, delayMs: 50 });
-    const isLeft = (): boolean => running.some((node) => this.#isRunning(node.name));
-    while (isLeft() && !poller.isOver) await poller.sleep();
-    for (const node of running) {
-      this.#signal(node.name, 'SIGKILL');
-      if (fs.stat(this.#file(node.name, 'pid')) !== undefined)
-        fs.remove(this.#file(node.name, 'pid'));
-    }
-    return running.map((node) => node.name);
-  }
-
-  #signal(name: string, signal: 'SIGTERM' | 'SIGKILL'): void {
-    const pid = this.#pidOf(name);
-    if (pid !== undefined) signalProcess(pid, signal);
-  }
-
-  /**
-   * If the system cannot verify a recorded pid, the pid counts as the node's only while the node answers at its address. This
-   * method deletes the other unverified pid files, and returns the names of their nodes.
-   */
-  async #forgetForeignPids(nodes: readonly PlaygroundNode[]): Promise<ReadonlySet<string>> {
-    const unverified = nodes.filter(({ name }) => {
-      const pid = this.#pidOf(name);
-      return pid !== undefined && processState(pid) === 'unverified';
-    });
-    if (unverified.length === 0) return new Set();
-    const statuses = await this.statuses();
-    const silent = unverified.filter(({ name }) => statuses.get(name) === undefined);
-    for (const { name, pid } of silent) {
-      log.write('warn', 'unverified_pid_ignored', { node: name, pid: pid ?? 0 });
-      fs.remove(this.#file(name, 'pid'));
-    }
-    return new Set(silent.map(({ name }) => name));
+  #stopNodes(nodes: readonly NodePlace[], graceMs: number): Promise<readonly string[]> {
+    const recorded = nodes.flatMap((node) => NodeProcess.find(this.home, node) ?? []);
+    return stopNodes(
+      recorded,
+      graceMs,
+      async (name) => (await this.statuses(name)).get(name) !== undefined,
+    );
   }
 
   /**
@@ -400,12 +366,14 @@ export class Playground {
     }
   }
 
-  /** Returns the status of each node by name, or undefined for a node that does not answer. */
-  async statuses(): Promise<Statuses> {
+  /** Returns the status of each node, or of the node `only`, by name. It is undefined for a node that does not answer. */
+  async statuses(only?: string): Promise<Statuses> {
     const { cluster_id: clusterId } = this.topology;
     const admin = new ClusterAdmin([]);
-    const asked = this.#known.map(async ({ name, address, storeId }) => {
-      if (!this.#isRunning(name)) return [name, undefined] as const;
+    const nodes = this.#known.filter(({ name }) => name === (only ?? name));
+    const asked = nodes.map(async ({ name, workdir, address, storeId }) => {
+      if (NodeProcess.find(this.home, { name, workdir })?.hasEnded() ?? true)
+        return [name, undefined] as const;
       // A node of another cluster may have taken the port.
       const expected = { clusterId, storeId };
       // Without the id of its own region, a PD member would report the regions of the stores.
@@ -422,14 +390,15 @@ export class Playground {
 
   /**
    * Stops all nodes, and deletes the cluster with all data. Returns the names of the other files in the home folder, which stay.
-   * @throws (rejects) the errors of `mustBeHome`
+   * @throws (rejects) the errors of `mustBeHome` and `stopNodes`
    */
   async down(graceMs: number): Promise<readonly string[]> {
     mustBeHome(fs, this.home, this.#known);
-    return withHomeLock(this.home, async () => {
-      await this.#stopNodes(this.nodes(), graceMs);
-      return removeHome(fs, this.home, this.#known);
+    await withHomeLock(this.home, async () => {
+      await this.#stopNodes(this.#known, graceMs);
+      removeCluster(fs, this.home, this.#known);
     });
+    return removeEmptyHome(fs, this.home);
   }
 
   #named(name: string | undefined): readonly PlaygroundNode[] {
@@ -442,31 +411,17 @@ export class Playground {
     });
   }
 
-  #isRunning(name: string): boolean {
-    const pid = this.#pidOf(name);
-    return pid !== undefined && processState(pid) !== 'ended';
-  }
-
   #file(name: string, file: string): string {
     return fs.join(this.home, name, file);
   }
 
   #spawn({ name, redis }: PlaygroundNode): void {
-    fs.makeDirectory(fs.join(this.home, name));
     const config = fs.join(this.home, TOPOLOGY_NAME);
     const { command = [] } = this.#known.find((node) => node.name === name) ?? {};
     const args = [...command, '--config', config];
     if (redis !== null) args.push(...(readCacheFile(fs, this.home).match(/\S+/g) ?? []));
     if (fs.stat(this.#file(name, 'member')) === undefined) args.push('--init');
-    const { pid, start } = startDetached(args, this.#file(name, 'log'), this.home);
-    writeText(this.#file(name, 'pid'), `${pid} ${start}\n`);
-  }
-
-  #pidOf(name: string): KnownProcess | undefined {
-    const path = this.#file(name, 'pid');
-    if (fs.stat(path) === undefined) return undefined;
-    const [pid, start = ''] = new TextDecoder().decode(fs.readFile(path)).trim().split(' ');
-    return { pid: Number(pid), start };
+    NodeProcess.start(this.home, name, args);
   }
 }
 
@@ -514,18 +469,4 @@ function checkHome(path: string): void {
   throw new NokvError('NOKV_INVALID', `Cannot create a cluster in ${path}: it holds other files`, {
     hint: 'Name a new folder with --home',
   });
-}
-
-/** Replaces a small file atomically, so that a concurrent reader sees either the old or the new content. */
-function writeText(path: string, text: string): void {
-  const draft = `${path}.new`;
-  if (fs.stat(draft) !== undefined) fs.remove(draft);
-  const file = fs.open(draft, 'create');
-  try {
-    const bytes = new TextEncoder().encode(text);
-    if (bytes.length > 0) writeWhole(file, bytes, 0, bytes.length, 0);
-  } finally {
-    file.close();
-  }
-  fs.rename(draft, path);
 }

@@ -6,8 +6,7 @@ import type { Fs } from '../base/env.js';
 import { NokvError } from '../base/errors.js';
 import { isStrayName } from '../base/files/stray-names.js';
 import { TOPOLOGY_NAME } from '../config/topology-file.js';
-import { LOCK_NAME } from '../engine/files/file-names.js';
-import { removeTree, removeTreeInside } from '../env/node-processes.js';
+import { removeIfEmpty, removeTree, removeTreeInside } from '../env/node-processes.js';
 import { CACHE_FILE_NAME } from './cache-file.js';
 import { HOME_LOCK_NAME } from './home-lock.js';
 
@@ -37,18 +36,22 @@ export function mustBeHome(fs: Fs, home: string, nodes: readonly HomeNode[]): vo
 }
 
 /**
- * Deletes the files of the playground, and the folder if nothing else is in it. A workdir outside the folder stays. The caller holds the
- * lock of the folder, and has stopped the nodes. Returns the names that remain in the folder.
+ * Deletes the files of the playground. A workdir outside the folder stays. The caller holds the lock of the folder, and has stopped the
+ * nodes.
  */
-export function removeHome(fs: Fs, home: string, nodes: readonly HomeNode[]): readonly string[] {
+export function removeCluster(fs: Fs, home: string, nodes: readonly HomeNode[]): void {
   for (const { name, workdir } of nodes.filter((node) => wasStarted(fs, home, node))) {
     removeTreeInside(home, workdir);
     removeTree(fs.join(home, name));
   }
   for (const name of FILES) removeTree(fs.join(home, name));
-  const lock = fs.join(home, HOME_LOCK_NAME);
-  if (fs.list(lock).every((name) => name.startsWith(LOCK_NAME))) removeTree(lock);
-  const kept = fs.list(home).sort();
-  if (kept.length === 0) removeTree(home);
-  return kept;
+}
+
+/**
+ * Removes the lock's folder and the home folder if they are empty, and returns the names that remain. The caller has released the lock,
+ * because Windows cannot remove a folder with an open file. Another command may hold the lock by now, so no file is deleted here.
+ */
+export function removeEmptyHome(fs: Fs, home: string): readonly string[] {
+  removeIfEmpty(fs.join(home, HOME_LOCK_NAME));
+  return removeIfEmpty(home) ? [] : fs.list(home).sort();
 }

@@ -22,6 +22,7 @@ import { harmless, harmlessJson } from '../../base/text/harmless-text.js';
 import { isLogged, logLine } from '../../base/text/log-line.js';
 import { reloadAll } from '../../base/reload.js';
 import { formatBytes } from '../../base/text/units.js';
+import { HAS_SIGNALS } from '../../env/platform/processes.js';
 import { inGroup, toggle } from '../flags/flag-builders.js';
 import { isTruthy, JSON_SCHEMA } from '../format/envelope.js';
 import { type ProgressOptions, startProgress } from '../io/progress.js';
@@ -148,8 +149,12 @@ export abstract class BaseCommand<T extends typeof Command> extends Command {
     else await output.line('stopped');
   }
 
-  /** Makes SIGHUP reload what is registered in base/reload.ts. The server keeps running, also when its terminal has closed. */
+  /**
+   * Makes SIGHUP reload what is registered in base/reload.ts. The server keeps running, also when its terminal has closed. Windows
+   * cannot send the signal, so a server reads those files only at its start there.
+   */
   protected reloadOnHangup(): void {
+    if (!HAS_SIGNALS) return;
     const log: Log = { write: (level, event, fields) => this.logEvent(event, level, fields) };
     process.on('SIGHUP', () => reloadAll(log));
   }

@@ -1,9 +1,11 @@
 /**
  * Turns SIGINT and SIGTERM into an AbortSignal, so that a long command can release its resources. A second signal kills the
  * process immediately. That also works during a system call that Node cannot cancel, such as opening a named pipe that has no
- * writer.
+ * writer. The stop signals of Windows count as SIGTERM, and so does the stop file of a node in a local cluster.
  */
 import { isatty } from 'node:tty';
+import { STOP_SIGNALS } from '../../env/platform/processes.js';
+import { watchStopFile } from '../../env/stop-file.js';
 import { EXIT_SIGINT, EXIT_SIGTERM } from './exit-status.js';
 import { Interrupted } from './failure.js';
 
@@ -12,10 +14,12 @@ export class InterruptSource {
   readonly #controller = new AbortController();
   readonly #onSigint = (): void => this.#interrupt('SIGINT', EXIT_SIGINT);
   readonly #onSigterm = (): void => this.#interrupt('SIGTERM', EXIT_SIGTERM);
+  readonly #endWatch = watchStopFile(() => this.#controller.abort(new Interrupted(EXIT_SIGTERM)));
+  #hasSignal = false;
 
   constructor() {
     process.on('SIGINT', this.#onSigint);
-    process.on('SIGTERM', this.#onSigterm);
+    for (const name of STOP_SIGNALS) process.on(name, this.#onSigterm);
   }
 
   get signal(): AbortSignal {
@@ -24,15 +28,17 @@ export class InterruptSource {
 
   dispose(): void {
     process.off('SIGINT', this.#onSigint);
-    process.off('SIGTERM', this.#onSigterm);
+    for (const name of STOP_SIGNALS) process.off(name, this.#onSigterm);
+    this.#endWatch();
   }
 
   #interrupt(name: 'SIGINT' | 'SIGTERM', exit: number): void {
-    if (this.#controller.signal.aborted) {
+    if (this.#hasSignal) {
       // This listener runs after the other exit listeners, which restore the terminal.
       process.on('exit', () => killThisProcess(name));
       process.exit(exit);
     }
+    this.#hasSignal = true;
     this.#controller.abort(new Interrupted(exit));
   }
 }

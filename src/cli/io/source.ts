@@ -5,6 +5,7 @@ import { Socket } from 'node:net';
 import { resolve } from 'node:path';
 import { addAbortSignal } from 'node:stream';
 import { NokvError } from '../../base/errors.js';
+import { CAN_POLL_FIFO } from '../../env/platform/processes.js';
 
 const CHUNK_BYTES = 1024 * 1024;
 const STDIN = '-';
@@ -41,7 +42,7 @@ export async function openSource(call: string, file: string, signal: AbortSignal
     const chunks = addAbortSignal(signal, process.stdin);
     return { name: STDIN, chunks, bytes: undefined, close: () => Promise.resolve() };
   }
-  if (process.platform === 'linux' && (await isPipe(file))) return openPipe(file, signal);
+  if (CAN_POLL_FIFO && (await isPipe(file))) return openPipe(file, signal);
   const handle = await openFile(file);
   const found = await handle.stat();
   if (found.isDirectory()) {
@@ -112,7 +113,7 @@ function isPipe(file: string): Promise<boolean> {
 
 /**
  * Opens a named pipe as a non-blocking socket. As a regular file, both the open and the reads would block and could not be
- * cancelled. This is safe only on Linux, which reports no end of file before the first writer has connected; other systems may.
+ * cancelled.
  */
 function openPipe(file: string, signal: AbortSignal): Source {
   const descriptor = openSync(file, constants.O_RDONLY | constants.O_NONBLOCK);

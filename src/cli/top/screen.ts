@@ -1,5 +1,6 @@
 /** A full-screen terminal view. The terminal is restored by `close`, on exit, and on a fatal signal. */
 import { harmless } from '../../base/text/harmless-text.js';
+import { FATAL_SIGNALS } from '../../env/platform/processes.js';
 
 /**
  * Switches to the alternate screen, hides the cursor and disables wrapping, so the terminal clips lines even with wide
@@ -11,8 +12,6 @@ const HOME = '\x1b[H';
 const CLEAR_LINE = '\x1b[2K';
 /** Includes Ctrl-C and Ctrl-D, which arrive as ordinary keys in raw mode. */
 const QUIT_KEYS = ['q', 'Q', '\x03', '\x04'];
-/** These signals kill a process without an exit event. The command itself handles SIGINT and SIGTERM. */
-const FATAL_SIGNALS = ['SIGHUP', 'SIGQUIT'] as const;
 
 /** True if standard output is a terminal that supports the full-screen view. */
 export function hasScreen(): boolean {
