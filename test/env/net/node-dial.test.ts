@@ -3,10 +3,10 @@ import { readFileSync } from 'node:fs';
 import { createServer } from 'node:net';
 import { describe, expect, it, onTestFinished } from 'vitest';
 import type { ClientTls, ListenAddress, Listener, TlsMaterial } from '../../../src/base/env.js';
+import { LookupQueue, NameResolver } from '../../../src/env/net/name-resolver.js';
 import { NodeNet } from '../../../src/env/net/node-net.js';
-import { join } from 'node:path';
-import { temporaryDirectory } from '../temp-directory.js';
 import { RecordedEnd } from './recorded-end.js';
+import { socketPath } from './socket-path.js';
 
 const LOOPBACK: ListenAddress = { host: '127.0.0.1', port: 0 };
 const pem = (name: string): Buffer => readFileSync(`test/cli/fixtures/tls/${name}.pem`);
@@ -28,9 +28,10 @@ async function dial(
   address: ListenAddress,
   tls?: ClientTls,
   timeoutMs = 5_000,
+  names?: NameResolver,
 ): Promise<RecordedEnd> {
   const ends: RecordedEnd[] = [];
-  await new NodeNet().dial(address, tls, timeoutMs, (connection) => {
+  await new NodeNet(undefined, names).dial(address, tls, timeoutMs, (connection) => {
     const end = new RecordedEnd(connection);
     ends.push(end);
     return end;
@@ -56,7 +57,7 @@ describe('NodeNet.dial', () => {
     const end = await dial({ host: '127.0.0.1', port });
     expect(end.connection.remoteAddress).toBe(`127.0.0.1:${port}`);
     await talk(end);
-    const path = join(temporaryDirectory(), 'socket');
+    const path = socketPath();
     await serve(undefined, { path });
     await talk(await dial({ path }));
   });
@@ -84,8 +85,9 @@ describe('NodeNet.dial', () => {
       code: 'NOKV_INVALID',
     });
     // The certificate is for another name.
-    const { port } = await serve({ cert, key: pem('key') }, { host: '127.0.0.2', port: 0 });
-    const wrongName = dial({ host: '127.0.0.2', port }, { ca: cert });
+    const { port } = await serve({ cert, key: pem('key') });
+    const names = new NameResolver(new LookupQueue(async () => [{ address: '127.0.0.1', family: 4 }]));
+const wrongName = dial({ host: 'other.invalid', port }, { ca: cert }, 5_000, names);
     await expect(wrongName).rejects.toMatchObject({ code: 'NOKV_REFUSED' });
     const plain = await serve();
     const noTls = dial({ host: 'localhost', port: plain.port }, { ca: cert });

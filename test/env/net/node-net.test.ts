@@ -6,9 +6,10 @@ import { afterEach, describe, expect, it, onTestFinished } from 'vitest';
 import type { Connection, ListenAddress, Listener, TlsMaterial } from '../../../src/base/env.js';
 import { NetInput } from '../../../src/env/net/net-input.js';
 import { NodeNet } from '../../../src/env/net/node-net.js';
-import { hasLinux } from '../../requires.js';
+import { hasLinux, hasPosix } from '../../requires.js';
 import { temporaryDirectory } from '../temp-directory.js';
 import { RecordedEnd } from './recorded-end.js';
+import { socketPath } from './socket-path.js';
 
 const listeners: Listener[] = [];
 
@@ -159,8 +160,8 @@ describe('NodeNet', () => {
     client.destroy();
   });
 
-  it('also listens on a Unix socket', async () => {
-    const { open, listener } = await serve({ path: join(temporaryDirectory(), 'socket') });
+  it('also listens on a Unix socket or a named pipe', async () => {
+    const { open, listener } = await serve({ path: socketPath() });
     const { client, peer } = await open();
     client.write('by path');
     await peer.until(() => peer.text === 'by path');
@@ -171,7 +172,7 @@ describe('NodeNet', () => {
     await peer.until(() => peer.events.includes('close'));
   });
 
-  it('refuses an unsuitable socket path, and changes nothing there', async () => {
+  it.runIf(hasPosix('Unix sockets'))('refuses an unsuitable socket path, and changes nothing there', async () => {
     const directory = temporaryDirectory();
     writeFileSync(join(directory, 'file'), 'mine');
     const long = join(directory, 'x'.repeat(108));
