@@ -74,7 +74,8 @@ export function isFileAt(path: string, descriptor: number): boolean {
   const named = identityOf(path);
   if (named === undefined) return false;
   const open = fstatSync(descriptor, { bigint: true });
-  return named.ino === open.ino && named.dev === open.dev;
+  // Wine reports the device 0 for a file that was renamed while it was open.
+  return named.ino === open.ino && (named.dev === open.dev || (IS_WINDOWS && open.dev === 0n));
 }
 
 /**
