@@ -59,8 +59,6 @@ export class SharedMachine implements NetHost {
   disk: MemFs;
   /** A sync takes up to this many microseconds. */
   syncUsMax: number;
-  /** True if the members use named pipes, as on Windows. Set it before the first process starts. */
-  hasPipes = false;
   onStep: (host: Program, what: string) => void = () => undefined;
   /** Called when an owner begins to listen. */
   onOwner: () => void = () => undefined;
@@ -166,7 +164,7 @@ export class SharedMachine implements NetHost {
   #memberSite(program: Program, workdir: string): MemberSite {
     const { fs } = program.env;
     const head = fs.join(workdir, HEAD_NAME);
-    const transport = simTransport(program.env, workdir, this.hasPipes);
+    const transport = simTransport(program.env, workdir, this.disk.isWindows);
     return {
       dial: (open) => transport.dial(open),
       isOwnerless: () => transport.isOwnerless(),
@@ -220,7 +218,7 @@ export class SharedMachine implements NetHost {
 
   #ownerSite({ process, env }: Thread, workdir: string): OwnerSite {
     const { fs } = env;
-    const transport = simTransport(env, workdir, this.hasPipes);
+    const transport = simTransport(env, workdir, this.disk.isWindows);
     const head = fs.join(workdir, HEAD_NAME);
     const stepped = (connection: Connection): Connection => {
       const write = connection.write.bind(connection);

@@ -11,7 +11,7 @@ import { hasCode } from '../../../base/errors.js';
 import { startJob } from '../../../engine/jobs.js';
 import type { OpenOptions } from '../../../engine/options.js';
 import type { CrashPolicy } from '../../env/mem-crash.js';
-import type { MemFs } from '../../env/mem-fs.js';
+import type { MemFs, SimPlatform } from '../../env/mem-fs.js';
 import { createSimEnv } from '../../env/sim-env.js';
 import type { SimRun } from '../../run.js';
 import { type Guarantee, violationOf } from '../../violation.js';
@@ -32,6 +32,8 @@ export interface GroupPlan {
   /** The number of members that write. */
   readonly writers: number;
   readonly options: OpenOptions;
+  /** Default: Linux. On Windows, the members use named pipes. */
+  readonly platform?: SimPlatform;
   /** The time after which a slot gets its next process. */
   restartMs(): number;
   /** What a member that writes does. It must return soon after `isOver` has become true. */
@@ -65,7 +67,7 @@ export class Group {
   constructor(run: SimRun, plan: GroupPlan) {
     this.#run = run;
     this.#plan = plan;
-    this.machine = new SharedMachine(run.world, run.cluster.net, 4 * run.plan.syncUs);
+    this.machine = new SharedMachine(run.world, run.cluster.net, 4 * run.plan.syncUs, plan.platform);
     this.machine.onOwner = () => run.counts.owners++;
     this.machine.onFailure = (error) => this.#fail(error, 'store-runs', 'an owner');
     // A thread that is killed in a disk call still unwinds its stack.

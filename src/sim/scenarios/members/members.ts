@@ -26,11 +26,10 @@ export const MEMBERS: Scenario = {
   drawPlan: drawMembersPlan,
   async run(run) {
     const random = run.world.random('members');
-    const plan = drawGroupPlan(run.plan, random);
+    const isWindows = run.world.random('platform').chance(1, 3);
+    const plan = { platform: { isWindows, hasBootId: !isWindows }, ...drawGroupPlan(run.plan, random) };
     run.world.note(JSON.stringify(plan));
     const group = new Group(run, plan);
-    group.machine.hasPipes = run.world.random('pipes').chance(1, 3);
-    if (group.machine.hasPipes) run.world.note('the members use named pipes');
     for (let slot = 0; slot <= plan.writers; slot++) group.start(slot, random.below(50));
     await new Storm(run, group, random).blow();
     await group.finish();
