@@ -43,7 +43,9 @@ function readFileOrPipe(
 ): Uint8Array {
   const found = fs.stat(path);
   if (found !== undefined && found.bytes > bytesMax) throw tooLarge(path, bytesMax);
-  if (found === undefined || found.isFile || found.isDirectory) return fs.readFile(path);
+  // A directory has the size 0 on some file systems, and would be read as an empty file.
+  if (found?.isDirectory === true) throw new IoError({ op: 'read', path, errno: 'EISDIR' });
+  if (found === undefined || found.isFile) return fs.readFile(path);
   try {
     const { dev, ino } = statSync(path, { bigint: true });
     const content = drained.get(`${dev}:${ino}`) ?? readStream(path, bytesMax);

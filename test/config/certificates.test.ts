@@ -8,6 +8,7 @@ import {
   writeNodeCertificate,
 } from '../../src/config/certificates.js';
 import { temporaryDirectory } from '../env/temp-directory.js';
+import { hasPosix } from '../requires.js';
 
 const parse = (path: string): X509Certificate => new X509Certificate(readFileSync(path));
 const [SERVER_AUTH, CLIENT_AUTH] = ['1.3.6.1.5.5.7.3.1', '1.3.6.1.5.5.7.3.2'];
@@ -35,6 +36,12 @@ it('a node certificate names its hosts and loopback, and a client certificate it
     '#a,b=c',
   ]);
   expect(Date.parse(ofNode.validTo)).toBe(node.expires_ms);
+});
+
+it.runIf(hasPosix('file modes'))('only their owner can read the keys', async () => {
+  const options = await newCa();
+  const node = await writeNodeCertificate(options, ['db1.example.com']);
+  const client = await writeClientCertificate(options, 'ada');
   for (const path of [options.dir, join(options.dir, 'ca.key'), node.key, client.key])
     expect(statSync(path).mode & 0o077, path).toBe(0);
 });

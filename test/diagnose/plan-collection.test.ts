@@ -1,5 +1,5 @@
 import { cpSync, readdirSync, unlinkSync } from 'node:fs';
-import { join } from 'node:path';
+import { join, sep } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { expect, it } from 'vitest';
 import { planCollection } from '../../src/diagnose/inspect/workdir.js';
@@ -11,7 +11,7 @@ const FIXTURE = fileURLToPath(new URL('../cli/testdata/workdir', import.meta.url
 function copyTo(workdir: string, ending: string): string[] {
   cpSync(FIXTURE, workdir, { recursive: true });
   const names = readdirSync(workdir, { recursive: true, encoding: 'utf8' });
-  return names.filter((name) => name.endsWith(ending));
+  return names.filter((name) => name.endsWith(ending)).map((name) => name.replaceAll(sep, '/'));
 }
 
 it.each(['.vlog', '.sst'])('a planned collection reports a missing %s file', (ending) => {

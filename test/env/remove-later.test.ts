@@ -6,8 +6,9 @@ import { promisify } from 'node:util';
 import { expect, it } from 'vitest';
 import { createNodeEnv } from '../../src/env/node-env.js';
 import { temporaryDirectory } from './temp-directory.js';
+import { hasPosix } from '../requires.js';
 
-it('removes no file of a restored copy, while the thread pool is busy', async () => {
+it.runIf(hasPosix('renaming a folder with open files'))('removes no file of a restored copy, while the thread pool is busy', async () => {
   const base = realpathSync(temporaryDirectory());
   const [workdir, copy] = [join(base, 'db'), join(base, 'copy')];
   const names = ['00007.sst', '00008.sst'];

@@ -46,6 +46,11 @@ describe.runIf(hasLinux('Wine') && hasWine())('under Wine', DRIVER_TIMEOUT, () =
       expect(report['kills']).toBeGreaterThanOrEqual(50);
     });
 
+    it('four members keep exact totals through 20 takeovers', async () => {
+      const report = await reportOf('wine --copy scripts/drivers/members.mjs --kills 20 --every 1 --rate 20');
+      expect(report).toMatchObject({ problem: '', pauses: { 'kill owner': { count: 20 } } });
+    });
+
     it('the tests of the guarantees pass', async () => {
       const vitest = 'node_modules/vitest/vitest.mjs run --maxWorkers=1';
       const output = await runDriver(`wine --copy ${vitest} test/conformance/guarantees`);

@@ -2,6 +2,7 @@
  * Makes NoKV take its code paths for macOS, on Linux. Preload it with NODE_OPTIONS="--require FILE", so that it also reaches threads and
  * child processes. The kernel and the file system remain those of Linux.
  */
+const childProcess = require('node:child_process');
 const fs = require('node:fs');
 const Module = require('node:module');
 
@@ -35,6 +36,10 @@ for (const name of CALLS_WITH_PATH) {
   changeArguments(fs, `${name}Sync`, hidePath);
   changeArguments(fs.promises, name, hidePath);
 }
+
+// The boot id of Linux stands in for the sysctl of macOS.
+changeArguments(childProcess, 'execFileSync', (file, args, ...rest) =>
+  file === '/usr/sbin/sysctl' && args.includes('kern.bootsessionuuid') ? ['/bin/cat', ['/proc/sys/kernel/random/boot_id'], ...rest] : [file, args, ...rest]);
 
 // The Linux builds of native packages, such as the add-on for locks, stand in for those of macOS.
 changeArguments(Module, '_resolveFilename', (name, ...rest) => [

@@ -7,6 +7,7 @@ import { MemFs } from '../../../src/sim/env/mem-fs.js';
 import { NodeFs } from '../../../src/env/node-fs.js';
 import { repetitions } from '../../depth.js';
 import { temporaryDirectory } from '../../env/temp-directory.js';
+import { hasLinux } from '../../requires.js';
 
 const SEEDS = Array.from({ length: repetitions(8, 8) }, (_, i) => i + 1);
 const STEPS = 400;
@@ -108,7 +109,7 @@ class Side {
   }
 }
 
-describe('MemFs', () => {
+describe.runIf(hasLinux('its error codes'))('MemFs', () => {
   it.each(SEEDS)('does what the real disk does (seed %i)', (seed) => {
     const mem = new MemFs();
     mem.makeDirectory('/root');
