@@ -42,6 +42,6 @@ function notStopped(nodes: readonly NodeProcess[]): NokvError {
   const files = nodes.map(({ pidFile }) => pidFile).join(', ');
   return new NokvError('NOKV_TIMEOUT', `Cannot confirm the end of ${named}`, {
     hint: `Try again, or end the process yourself. If its pid now belongs to another program, delete its record: ${files}`,
-    details: { nodes: nodes.map(({ name }) => name) },
+    details: { nodes: nodes.map(({ name }) => name).join(',') },
   });
 }
