@@ -1,6 +1,6 @@
 /** The work of `nokv cert`: keeps a CA in a directory, and writes the certificates of nodes and clients beside it. */
 import { NokvError } from '../base/errors.js';
-import { readInputFile } from '../env/input-file.js';
+import { readPemFile } from '../env/input-file.js';
 import { createNodeEnv } from '../env/node-env.js';
 import { replaceFiles } from '../env/private-files.js';
 import { createCa, type Issued, issueCertificate, type Period } from '../env/x509/issue.js';
@@ -78,7 +78,7 @@ async function writeSigned(
 ): Promise<WrittenCertificate> {
   const { fs } = createNodeEnv();
   const read = (path: string): string => {
-    if (fs.stat(path) !== undefined) return new TextDecoder().decode(readInputFile(fs, path));
+    if (fs.stat(path) !== undefined) return new TextDecoder().decode(readPemFile(fs, path));
     throw new NokvError('NOKV_NOT_FOUND', `Cannot create a certificate: there is no ${path}`, {
       hint: 'Give the directory of the CA with --dir, or create one with "nokv cert create-ca"',
       details: { path },

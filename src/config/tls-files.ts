@@ -8,7 +8,7 @@ import type { ClientTls, Env, TlsMaterial } from '../base/env.js';
 import { compareArrays } from '../base/bytes/bytes.js';
 import { NokvError } from '../base/errors.js';
 import { onReload } from '../base/reload.js';
-import { readInputFile } from '../env/input-file.js';
+import { readPemFile } from '../env/input-file.js';
 import { createNodeEnv } from '../env/node-env.js';
 import { badFiles, checkTlsTexts, nodeProblemsOf, type TlsTexts } from '../env/x509/inspect.js';
 import { hostOf } from '../rpc/address.js';
@@ -88,7 +88,7 @@ export function tlsOf(
       },
     );
   }
-  const read = (path: string): Uint8Array => readInputFile(env.fs, path);
+  const read = (path: string): Uint8Array => readPemFile(env.fs, path);
   // Open connections would hide a certificate that the other nodes refuse, until the next restart cuts this node off.
   const tls = loadTls(
     env,
@@ -109,7 +109,7 @@ export function clientTlsOf(flags: ClientTlsFlags): ClientTls | undefined {
     });
   }
   const env = createNodeEnv();
-  const read = (path: string): Uint8Array => readInputFile(env.fs, path);
+  const read = (path: string): Uint8Array => readPemFile(env.fs, path);
   return loadTls(env, { certFile, caFile }, (): ClientTls => {
     if (certFile === undefined || keyFile === undefined) return { ca: read(caFile) };
     return { cert: read(certFile), key: read(keyFile), ca: read(caFile) };

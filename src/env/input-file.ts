@@ -5,6 +5,7 @@
 import { closeSync, openSync, readSync, statSync } from 'node:fs';
 import type { Fs } from '../base/env.js';
 import { IoError, NokvError } from '../base/errors.js';
+import { decodeText } from '../base/text/text.js';
 import { errnoOf, toIoError } from './system-error.js';
 
 const MIB = 1024 * 1024;
@@ -34,6 +35,11 @@ export function readInputFile(
     const hint = `Check that ${source} names an existing file`;
     throw new IoError({ op, path, errno }, { hint, cause });
   }
+}
+
+/** Returns a PEM file as UTF-8. OpenSSL cannot read UTF-16, which the `>` of Windows PowerShell writes. @throws as `readInputFile` */
+export function readPemFile(fs: Pick<Fs, 'stat' | 'readFile'>, path: string): Uint8Array {
+  return new TextEncoder().encode(decodeText(readInputFile(fs, path), path, true));
 }
 
 function readFileOrPipe(

@@ -15,11 +15,10 @@ import type {
   TlsMaterial,
 } from '../../base/env.js';
 import { NokvError } from '../../base/errors.js';
-import { decodeText } from '../../base/text/text.js';
 import { loadTls } from '../../config/tls-files.js';
 import { tlsStats } from '../../config/tls-stats.js';
 import { openAuditFile } from '../../env/audit-file.js';
-import { readInputFile } from '../../env/input-file.js';
+import { readPemFile } from '../../env/input-file.js';
 import { clientsRoom } from '../../env/net/descriptor-budget.js';
 import { createNodeEnv } from '../../env/node-env.js';
 import {
@@ -462,5 +461,5 @@ function readPem(fs: Fs, path: string): Uint8Array {
       hint: 'Give PEM files with --tls-cert and --tls-key',
     });
   }
-  return new TextEncoder().encode(decodeText(readInputFile(fs, path), path, true));
+  return readPemFile(fs, path);
 }

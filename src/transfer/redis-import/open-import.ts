@@ -1,6 +1,6 @@
 /** Opens the source and the target of `nokv redis import` according to its flags. */
 import { NokvError } from '../../base/errors.js';
-import { readInputFile } from '../../env/input-file.js';
+import { readPemFile } from '../../env/input-file.js';
 import { createNodeEnv } from '../../env/node-env.js';
 import { type RowPlace, workdirOf } from '../rows/open-rows.js';
 import {
@@ -67,7 +67,7 @@ export function downloadFrom<T>(
   const env = createNodeEnv();
   const files = [flags['source-tls-ca'], flags['source-tls-cert'], flags['source-tls-key']];
   const [ca, cert, key] = files.map((file) =>
-    file === undefined ? undefined : readInputFile(env.fs, file),
+    file === undefined ? undefined : readPemFile(env.fs, file),
   );
   if ((cert === undefined) !== (key === undefined) || (!url.hasTls && (ca ?? cert) !== undefined)) {
     throw new NokvError('NOKV_INVALID', 'Cannot connect to the source with these TLS flags', {
