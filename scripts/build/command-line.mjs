@@ -117,15 +117,15 @@ const withoutPasswdEntry = {
 };
 
 /**
- * Removes oclif's search for the user's shell, which starts PowerShell twice for each command on Windows. oclif needs the result only
- * for examples of several lines, and `nokv completion` takes the shell as an argument.
+ * Removes oclif's search for the user's shell, which starts PowerShell twice for each command on Windows. The result is only the
+ * default of `nokv autocomplete`, which does not support cmd.exe.
  */
 const withoutShellSearch = {
   name: 'without-shell-search',
   setup(builder) {
     builder.onLoad({ filter: /@oclif[\\/]core[\\/]lib[\\/]util[\\/]os\.js$/ }, ({ path }) => {
       const text = readFileSync(path, 'utf8');
-      const contents = text.replace('await determineWindowsShell()', `'unknown'`);
+      const contents = text.replace('await determineWindowsShell()', `'powershell'`);
       if (contents === text) throw new Error(`${path} finds the shell in another way`);
       return { contents, loader: 'js' };
     });

@@ -4,6 +4,7 @@ import { WHOLE_REGION } from '../base/cluster-ids.js';
 import { NokvError } from '../base/errors.js';
 import { byStart, compareStarts, type UserRange } from '../base/key-range.js';
 import { readableKey, unescapeText } from '../base/text/escaped-text.js';
+import { shellWord } from '../base/text/shell-word.js';
 import { KEY_BYTES_MAX } from '../base/limits.js';
 import { hostOf, isWildcard } from '../rpc/address.js';
 import { isLoopback } from '../rpc/net/server.js';
@@ -51,7 +52,7 @@ export function checkTopology(topology: Topology, file: string): void {
   throw invalid(file, 'regions', 'a cluster with several regions needs "pd", which is missing', {
     hint:
       'Add "pd": { "addr": "127.0.0.1:20270", "work_dir": "./nokv-pd" }. PD issues the timestamps that order writes across regions. ' +
-      `Start it with: nokv pd --config ${file} --id 1 --init`,
+      `Start it with: nokv pd --config ${shellWord(file)} --id 1 --init`,
   });
 }
 

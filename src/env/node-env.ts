@@ -15,6 +15,7 @@ import { NodeLog } from './node-log.js';
 import { NodeMemory } from './node-memory.js';
 import { NodeRandom } from './node-random.js';
 import { LazyNet } from './net/lazy-net.js';
+import { usePlatformQuoting } from './platform/shells.js';
 import { openS3 } from './s3/open-s3.js';
 import { NodeThreads } from './workers/node-threads.js';
 
@@ -43,6 +44,7 @@ export type LogOptions = Pick<NodeEnvOptions, 'logLevel' | 'raftDebugLog'>;
  * @throws NokvError NOKV_INVALID if the variable NOKV_FAILPOINTS is malformed
  */
 export function createNodeEnv(options: NodeEnvOptions = {}): Env {
+  usePlatformQuoting();
   const logLevel = options.logLevel ?? 'info';
   const log = options.log ?? new NodeLog({ level: logLevel });
   const host = createNodeHost();

@@ -22,7 +22,8 @@ import { harmless, harmlessJson } from '../../base/text/harmless-text.js';
 import { isLogged, logLine } from '../../base/text/log-line.js';
 import { reloadAll } from '../../base/reload.js';
 import { formatBytes } from '../../base/text/units.js';
-import { HAS_SIGNALS } from '../../env/platform/processes.js';
+import { HAS_SIGNALS, isClosedPipe } from '../../env/platform/processes.js';
+import { usePlatformQuoting } from '../../env/platform/shells.js';
 import { inGroup, toggle } from '../flags/flag-builders.js';
 import { isTruthy, JSON_SCHEMA } from '../format/envelope.js';
 import { type ProgressOptions, startProgress } from '../io/progress.js';
@@ -67,6 +68,7 @@ export abstract class BaseCommand<T extends typeof Command> extends Command {
   protected override async init(): Promise<void> {
     await super.init();
     guardStreams();
+    usePlatformQuoting();
     const { flags, strict, enableJsonFlag } = this.ctor;
     const { baseFlags } = BaseCommand;
     const args = withoutStdin(this.ctor.args);
@@ -321,9 +323,9 @@ function guardStreams(): void {
   process.stderr.on('error', () => undefined);
 }
 
-/** Exits with the status of a failed write to standard output. EPIPE is not an error; io/output.ts handles it. */
+/** Exits with the status of a failed write to standard output. A closed pipe is not an error; io/output.ts handles it. */
 function exitOnStdoutError(cause: NodeJS.ErrnoException): void {
-  if (cause.code === 'EPIPE') return;
+  if (isClosedPipe(cause)) return;
   const info = { op: 'write', path: 'standard output', errno: cause.code ?? 'EIO' };
   const hint = 'Check the file or device that the output goes to, and run the command again';
   const failure = failureOf(new IoError(info, { cause, hint }));

@@ -3,6 +3,7 @@
  * the next batch reports that to the caller. A signal ends the wait for a stalled reader.
  */
 import { harmless } from '../../base/text/harmless-text.js';
+import { isClosedPipe } from '../../env/platform/processes.js';
 
 /** The number of characters to buffer before a write. */
 const BATCH_LENGTH = 32 * 1024;
@@ -24,7 +25,7 @@ export class Output {
     this.#stream = stream;
     this.#signal = signal;
     stream.on('error', (error: NodeJS.ErrnoException) => {
-      if (error.code !== 'EPIPE') throw error;
+      if (!isClosedPipe(error)) throw error;
       this.#isClosed = true;
     });
   }

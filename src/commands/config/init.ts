@@ -1,4 +1,5 @@
 import { integer, option, string } from '@oclif/core/flags';
+import { shellWord } from '../../base/text/shell-word.js';
 import {
   initialRegionFlags,
   configFlag,
@@ -73,9 +74,9 @@ export default class ConfigInit extends InspectingCommand<typeof ConfigInit> {
     await this.text(`wrote ${config}: ${nodes} stores${found}, cluster ${topology.cluster_id}`);
     if (pdCount > 0) {
       const id = pdCount === 1 ? '1' : 'N';
-      await this.text(`start PD with: nokv pd --config ${config} --id ${id} --init`);
+      await this.text(`start PD with: nokv pd --config ${shellWord(config)} --id ${id} --init`);
     }
-    await this.text(`start each with: nokv serve --config ${config} --store N --init`);
+    await this.text(`start each with: nokv serve --config ${shellWord(config)} --store N --init`);
     return { file: config, topology };
   }
 

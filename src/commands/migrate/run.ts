@@ -115,7 +115,8 @@ export default class MigrateRun extends BaseCommand<typeof MigrateRun> {
       );
       const [first] = migrated.stores;
       const place = `--workdir ${shellWord(migrated.workdir)} --store ${first?.store_id} --addr ${flags.addr}`;
-      const pd = options.pdNodes === undefined ? '' : ` --pd ${options.pdNodes.join(',')}`;
+      const pd =
+        options.pdNodes === undefined ? '' : ` --pd ${shellWord(options.pdNodes.join(','))}`;
       const open = flags['let-everybody-in'] ? ' --let-everybody-in' : '';
       const start = `${bin} serve ${place}${pd}${accessArguments(flags)}${open}`;
       return this.#serveUntilSignal(migrated, start, () => node.stop());

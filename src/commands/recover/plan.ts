@@ -104,7 +104,7 @@ export default class RecoverPlan extends InspectingCommand<typeof RecoverPlan> {
     );
     const more = (empty > 0 ? ' --allow-empty-ranges' : '') + accessArguments(this.flags);
     await this.text(
-      `  ${this.config.bin} recover apply ${shellWord(this.flags.out)} --cluster ${this.flags.cluster} --yes${more}`,
+      `  ${this.config.bin} recover apply ${shellWord(this.flags.out)} --cluster ${shellWord(this.flags.cluster ?? 'ADDRESSES')} --yes${more}`,
     );
   }
 }

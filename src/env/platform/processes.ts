@@ -26,6 +26,14 @@ export const FATAL_SIGNALS: readonly NodeJS.Signals[] = IS_WINDOWS ? [] : ['SIGH
  */
 export const CAN_POLL_FIFO: boolean = process.platform === 'linux';
 
+/**
+ * True if a write has failed because the reader has closed the pipe. On Windows, versions of libuv without
+ * `uv_translate_write_sys_error` (src/win/error.c) may report that as EOF.
+ */
+export function isClosedPipe({ code }: NodeJS.ErrnoException): boolean {
+  return code === 'EPIPE' || (IS_WINDOWS && code === 'EOF');
+}
+
 /** Marks a start time that comes from ps. It cannot be compared with one from /proc. */
 export const PS_PREFIX = 'ps:';
 const PS_TIMEOUT_MS = 5_000;
