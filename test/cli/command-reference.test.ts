@@ -1,6 +1,7 @@
 /** The generated command reference, and the parts of docs/reference/cli.md that repeat the code. Needs no build. */
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
+import { pathToFileURL } from 'node:url';
 import { expect, it } from 'vitest';
 import { EXIT_STATUS } from '../../src/cli/command/exit-status.js';
 import { ROOT } from './spawn.js';
@@ -12,7 +13,7 @@ const { commands } = JSON.parse(read('oclif.manifest.json')) as {
 
 it('docs/reference/commands.md is what the build generates from the manifest', async () => {
   const { commandReference, REFERENCE_FILE } = (await import(
-    join(ROOT, 'scripts/build/command-reference.mjs')
+    pathToFileURL(join(ROOT, 'scripts/build/command-reference.mjs')).href
   )) as { commandReference: (root: string) => string; REFERENCE_FILE: string };
   expect(read(REFERENCE_FILE), 'run npm run build').toBe(commandReference(ROOT));
 });

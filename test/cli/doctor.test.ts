@@ -1,5 +1,6 @@
 /** Tests the findings for processes and clusters. doctor-workdir.long.built.test.ts tests those for workdirs. */
 import { describe, expect, it } from 'vitest';
+import { shellWord } from '../../src/base/text/shell-word.js';
 import { diagnoseCluster } from '../../src/diagnose/checks/cluster-checks.js';
 import { diagnosisLines } from '../../src/cli/doctor/diagnosis-text.js';
 import { diagnoseProcess } from '../../src/diagnose/checks/process-checks.js';
@@ -225,7 +226,7 @@ describe('diagnoseCluster', () => {
       flags,
     );
     expect(findings[0]?.commands).toEqual([
-      `nokv regions explain 1 --cluster '[::1]:1' --tls-ca 'my ca.pem'`,
+      `nokv regions explain 1 --cluster ${shellWord('[::1]:1')} --tls-ca ${shellWord('my ca.pem')}`,
     ]);
   });
 });

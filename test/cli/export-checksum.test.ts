@@ -9,7 +9,7 @@ import { canonicalLines } from '../../src/transfer/lines/canonical-lines.js';
 import { OutputFile } from '../../src/env/output-file.js';
 import { openSource } from '../../src/cli/io/source.js';
 import { suiteDirectory } from '../env/temp-directory.js';
-import { hasLinux } from '../requires.js';
+import { hasLinux, hasPosix } from '../requires.js';
 
 const directory = suiteDirectory();
 const LINES = [
@@ -62,19 +62,22 @@ it('refuses a file that was cut off or changed, and a checksum that it cannot re
   await check(path, '');
 });
 
-it('imports a file without a path, and one beside the checksum of another program', async () => {
-  const path = await exportTo('foreign');
-  await expect(check(path, `${LINES[0]}\n`)).rejects.toThrow('it has 1 row');
-  writeFileSync(`${path}.checksum`, `${'9f'.repeat(32)}  foreign\n`);
-  await check(path, `${LINES[0]}\n`);
-  const source = await openSource('import', path, new AbortController().signal);
-  for (const name of [path, `${path}.checksum`]) rmSync(name);
-  onTestFinished(source.close);
-  await checkExport(source, canonicalLines, true);
-  expect(await textOf(source.chunks)).toBe(`${LINES[0]}\n`);
-});
+it.runIf(hasPosix('open files without a path'))(
+  'imports a file without a path, and one beside the checksum of another program',
+  async () => {
+    const path = await exportTo('foreign');
+    await expect(check(path, `${LINES[0]}\n`)).rejects.toThrow('it has 1 row');
+    writeFileSync(`${path}.checksum`, `${'9f'.repeat(32)}  foreign\n`);
+    await check(path, `${LINES[0]}\n`);
+    const source = await openSource('import', path, new AbortController().signal);
+    for (const name of [path, `${path}.checksum`]) rmSync(name);
+    onTestFinished(source.close);
+    await checkExport(source, canonicalLines, true);
+    expect(await textOf(source.chunks)).toBe(`${LINES[0]}\n`);
+  },
+);
 
-it.runIf(hasLinux())('exports into a pipe without a path', async () => {
+it.runIf(hasLinux('/dev/fd'))('exports into a pipe without a path', async () => {
   const fifo = join(directory, 'fifo');
   execFileSync('mkfifo', [fifo]);
   const pipe = await open(fifo, 'r+');
@@ -85,7 +88,7 @@ it.runIf(hasLinux())('exports into a pipe without a path', async () => {
   expect(buffer.toString('utf8', 0, bytesRead)).toBe(TEXT);
 });
 
-it('never leaves the checksum of an earlier export', async () => {
+it.runIf(hasPosix('symbolic links'))('never leaves the checksum of an earlier export', async () => {
   const path = await exportTo('again');
   symlinkSync(path, join(directory, 'link'));
   const link = await exportTo('link', LINES.slice(1));

@@ -6,10 +6,15 @@ import { openDb } from '../../src/engine/db.js';
 import { REPLICATED_SYSTEM_FAMILY, SYSTEM_FAMILY } from '../../src/engine/requests.js';
 import { createNodeEnv } from '../../src/env/node-env.js';
 import { EMPTY_KEY } from '../../src/redis/backend/embedded/layout.js';
-import { shellHome } from './in-shell.js';
+import { suiteDirectory } from '../env/temp-directory.js';
+import { nokv, nokvAsync } from './in-thread.js';
 import { startSmallCluster } from './small-cluster.js';
+import { outputOf } from './spawn.js';
 
-const { home, run } = shellHome();
+const home = suiteDirectory();
+const at = (name: string): string => join(home, name);
+const workdir = (name: string): string[] => ['--workdir', at(name)];
+const run = async (...args: string[]): Promise<string> => outputOf(await nokvAsync(args));
 const { address } = await startSmallCluster();
 const REDIS = '{"key":"","value":"of Redis","expires_at":9000000000000,"redis":true}\n';
 const PLAIN = '{"key":"","value":"plain"}\n';
@@ -25,26 +30,28 @@ beforeAll(async () => {
 });
 
 it('travels from a workdir to a cluster and back, beside the plain empty key', async () => {
-  const { stdout } = await run(`nokv export --workdir db | nokv import - --cluster ${address} >&2
-    nokv export --cluster ${address} | nokv import - --workdir back >&2
-    nokv export --workdir back`);
-  expect(stdout).toBe(ALL);
+  const cluster = ['--cluster', address];
+  await run('export', ...workdir('db'), '--out', at('first'));
+  await run('import', at('first'), ...cluster);
+  const input = await run('export', ...cluster);
+  outputOf(nokv(['import', '-', ...workdir('back')], {}, { input }));
+  expect(await run('export', ...workdir('back'))).toBe(ALL);
   const client = await connect(address);
   expect(await client.has(EMPTY_KEY, { columnFamily: REPLICATED_SYSTEM_FAMILY })).toBe(true);
   await client.close();
 });
 
 it('is part of an export that skips corrupt data', async () => {
-  const { stdout } = await run('nokv export --workdir db --skip-damaged --limit 2');
+  const stdout = await run('export', ...workdir('db'), '--skip-damaged', '--limit', '2');
   expect(stdout).toBe(REDIS + PLAIN);
 });
 
 it('outlives a repair', async () => {
-  const line = 'nokv repair --workdir db --out new >&2 && nokv export --workdir new';
-  expect((await run(line)).stdout).toBe(ALL);
+  await run('repair', ...workdir('db'), '--out', at('new'));
+  expect(await run('export', ...workdir('new'))).toBe(ALL);
 });
 
-it('is refused by sst build, whose tables cannot hold it', async () => {
-  const { stderr } = await run(`echo '${REDIS}' | nokv sst build - --out tables`);
+it('is refused by sst build, whose tables cannot hold it', () => {
+  const { stderr } = nokv(['sst', 'build', '-', '--out', at('tables')], {}, { input: REDIS });
   expect(stderr).toContain('empty key of Redis');
 });

@@ -2,6 +2,7 @@
 import { existsSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, it } from 'vitest';
+import { shellWord } from '../../src/base/text/shell-word.js';
 import Serve from '../../src/commands/serve.js';
 import { temporaryDirectory } from '../env/temp-directory.js';
 import { runInProcess } from './in-process.js';
@@ -16,9 +17,9 @@ it('prints the whole command with the given flags, quoted for a shell', async ()
   const base = temporaryDirectory();
   const workdir = join(base, "Jo's $new");
   const text = await errorOf('--workdir', workdir, '--addr=127.0.0.1:0');
-  expect(text).toContain(
-    `: nokv serve --workdir '${base}/Jo'\\''s $new' --addr=127.0.0.1:0 --store 1 --init\n`,
-  );
+  // On Windows, the quoting depends on the shell that runs the tests.
+  const quoted = process.platform === 'win32' ? shellWord(workdir) : `'${base}/Jo'\\''s $new'`;
+  expect(text).toContain(`: nokv serve --workdir ${quoted} --addr=127.0.0.1:0 --store 1 --init\n`);
   expect(text).toContain('nokv cluster up');
   expect(existsSync(workdir)).toBe(false);
 });

@@ -177,7 +177,8 @@ describe('the history of the shell', () => {
     for (const line of ['get a', `put token 's3 cret' --ttl 5m`, ' get hidden', ''])
       history.add(line);
     expect(readFileSync(path, 'utf8')).toBe('get a\nput token\n');
-    expect(statSync(path).mode & 0o077).toBe(0);
+    // Windows has no permission bits.
+    if (process.platform !== 'win32') expect(statSync(path).mode & 0o077).toBe(0);
     expect(new ShellHistory(path).read()).toEqual(['put token', 'get a']);
     writeFileSync(path, Array.from({ length: 3000 }, (_, i) => `get ${i}\n`).join(''));
     expect(history.read().length).toBe(1000);

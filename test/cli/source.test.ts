@@ -27,7 +27,7 @@ function openWriter(path: string): number {
   return writer;
 }
 
-describe.runIf(hasLinux())('openSource of a named pipe', () => {
+describe.runIf(hasLinux('polling a named pipe'))('openSource of a named pipe', () => {
   const never = new AbortController().signal;
 
   it('returns its bytes until the last writer closes', async () => {

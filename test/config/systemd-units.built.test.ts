@@ -7,7 +7,7 @@ import { hasLinux } from '../requires.js';
 
 const NODE = `process.stdin.on('data', () => process.on('SIGHUP', () => process.exit(7)))`;
 
-it.runIf(hasLinux()).each(['store', 'pd'])(
+it.runIf(hasLinux('/proc')).each(['store', 'pd'])(
   'a reload waits until the %s can take it',
   async (kind) => {
     const unit = readFileSync(

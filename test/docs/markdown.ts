@@ -17,7 +17,7 @@ export const PAGES: readonly string[] = [
   'SECURITY.md',
   ...readdirSync(join(ROOT, 'docs'), { recursive: true, encoding: 'utf8' })
     .filter((name) => name.endsWith('.md'))
-    .map((name) => join('docs', name)),
+    .map((name) => `docs/${name.replaceAll('\\', '/')}`),
 ];
 
 export const read = (page: string): string => readFileSync(join(ROOT, page), 'utf8');

@@ -3,6 +3,7 @@ import { describe, expect, it } from 'vitest';
 import { crc32 } from '../../src/base/bytes/crc32.js';
 import { IoError } from '../../src/base/errors.js';
 import { MIB } from '../../src/base/limits.js';
+import { shellWord } from '../../src/base/text/shell-word.js';
 import { openDb } from '../../src/engine/db.js';
 import { writeMode } from '../../src/engine/files/mode-file.js';
 import type { MemFs } from '../../src/sim/env/mem-fs.js';
@@ -13,7 +14,7 @@ import { createDbEnv } from '../engine/db-fixture.js';
 import { createFile } from '../files.js';
 
 const WORKDIR = '/it is data';
-const PLACE = "--workdir '/it is data'";
+const PLACE = `--workdir ${shellWord(WORKDIR)}`;
 const REPAIR = `"nokv check ${PLACE}" shows all of it, "nokv repair ${PLACE} --out NEW" saves the rest`;
 const FACTS: PlanFacts = {
   holder: undefined,

@@ -1,6 +1,6 @@
 /** What the library for bundlers contains, and what it loads when. start-up.long.built.test.ts covers the build for Node. */
 import { readFileSync } from 'node:fs';
-import { dirname, join, relative } from 'node:path';
+import { join, posix } from 'node:path';
 import ts from 'typescript';
 import { describe, expect, it } from 'vitest';
 import { ROOT } from '../cli/spawn.js';
@@ -21,7 +21,7 @@ function modulesFrom(file: string, onDemand: boolean): string[] {
     const text = onDemand ? source : source.replaceAll(/\bimport\(/g, 'later(');
     for (const { fileName } of ts.preProcessFile(text).importedFiles) {
       const isOurs = fileName.startsWith('.');
-      pending.push(isOurs ? relative(ROOT, join(dirname(path), fileName)) : fileName);
+      pending.push(isOurs ? posix.join(posix.dirname(next), fileName) : fileName);
     }
   }
   return [...modules];

@@ -10,8 +10,9 @@ describe('an uncaught error', () => {
   function printedLine(...flags: string[]): string {
     const script = `require('./entry/index.cjs').open('package.json/data')`;
     const { status, stderr } = runNode([...flags, '--eval', script], {}, { cwd: ROOT });
-    expect([status, stderr]).toEqual([1, expect.stringContaining('ENOTDIR')]);
-    return stderr.split('\n')[1] ?? '';
+    const errno = process.platform === 'win32' ? 'ENOENT' : 'ENOTDIR';
+    expect([status, stderr]).toEqual([1, expect.stringContaining(errno)]);
+    return stderr.split(/\r?\n/)[1] ?? '';
   }
 
   it('shows a formatted line with --enable-source-maps', () => {

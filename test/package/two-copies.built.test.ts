@@ -2,6 +2,7 @@
  * A process with two copies of the library, as a development server has: here the build for bundlers, and the one for Node. The process
  * also lacks the globals that Jest's jsdom environment lacks.
  */
+import { pathToFileURL } from 'node:url';
 import { expect, it } from 'vitest';
 import { ROOT, runNode } from '../cli/spawn.js';
 import { temporaryDirectory } from '../env/temp-directory.js';
@@ -43,6 +44,12 @@ await (await two.open(workdir)).close();
 `;
 
 it('shares databases, error classes and bounds between the copies', () => {
-  const run = runNode(['--input-type=module', '--eval', PROGRAM, ROOT, temporaryDirectory()]);
+  const run = runNode([
+    '--input-type=module',
+    '--eval',
+    PROGRAM,
+    pathToFileURL(ROOT).href,
+    temporaryDirectory(),
+  ]);
   expect(run).toEqual({ status: 0, stdout: '', stderr: '' });
 });

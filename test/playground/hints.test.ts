@@ -16,7 +16,8 @@ it('quotes a home whose path has a space', () => {
     workdirTemplate: './node-{id}/data',
   });
   writeTopology(join(home, TOPOLOGY_NAME), topology);
-  expect(Playground.open(home).unhealthy('node-1 does not answer').hint).toContain(
-    `--home '${home}'`,
-  );
+  // Windows uses double quotes.
+  expect(
+    Playground.open(home).unhealthy('node-1 does not answer').hint.replaceAll('"', "'"),
+  ).toContain(`--home '${home}'`);
 });
