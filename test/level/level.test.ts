@@ -91,10 +91,11 @@ it.each([true, false])(
 it('destroy removes the files that an open has set aside', async () => {
   const location = join(temporaryDirectory(), 'db');
   const db = new Level(location);
-  for (let i = 0; i < 3; i++) {
+  for (let i = 0; i < 2; i++) {
     await db.open();
     await db.close();
-    writeFileSync(join(location, '00900.sst'), 'rows');
+    // The usual name is taken, so the next open must choose a numbered one.
+    for (const name of ['00900.sst', '00900.sst.set-aside']) writeFileSync(join(location, name), 'rows');
   }
   expect(readdirSync(location).filter((name) => name.endsWith('.set-aside'))).toHaveLength(2);
   for (const log of ['MANIFEST-000001', '00002.wal'])

@@ -1,7 +1,7 @@
 /** Runs NoKV with the Windows build of Node under Wine, and in an imitation of macOS. docs/reference/platforms.md says what that proves. */
 import { existsSync, readdirSync, readFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
-import { describe, expect, it } from 'vitest';
+import { describe, expect, it, vi } from 'vitest';
 import { outputOf, ROOT, runAsync } from '../cli/spawn.js';
 import { IS_FULL } from '../depth.js';
 import { freePorts } from '../ports.js';
@@ -52,6 +52,8 @@ describe.runIf(hasLinux('Wine') && hasWine())('under Wine', DRIVER_TIMEOUT, () =
     });
 
     it('the tests of the guarantees pass', async () => {
+      // The full depth only adds simulated cases, which are the same on every platform.
+      vi.stubEnv('TEST_DEPTH', 'short');
       const vitest = 'node_modules/vitest/vitest.mjs run --maxWorkers=1';
       const output = await runDriver(`wine --copy ${vitest} test/conformance/guarantees`);
       expect(output).toMatch(/Tests +\d+ passed/);
