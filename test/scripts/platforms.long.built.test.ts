@@ -1,7 +1,7 @@
 /** Runs NoKV with the Windows build of Node under Wine, and in an imitation of macOS. docs/reference/platforms.md says what that proves. */
 import { existsSync, readdirSync, readFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
-import { describe, expect, it } from 'vitest';
+import { describe, expect, it, vi } from 'vitest';
 import { outputOf, ROOT, runAsync } from '../cli/spawn.js';
 import { IS_FULL } from '../depth.js';
 import { freePorts } from '../ports.js';
@@ -46,7 +46,14 @@ describe.runIf(hasLinux('Wine') && hasWine())('under Wine', DRIVER_TIMEOUT, () =
       expect(report['kills']).toBeGreaterThanOrEqual(50);
     });
 
+    it('four members keep exact totals through 20 takeovers', async () => {
+      const report = await reportOf('wine --copy scripts/drivers/members.mjs --kills 20 --every 1 --rate 20');
+      expect(report).toMatchObject({ problem: '', pauses: { 'kill owner': { count: 20 } } });
+    });
+
     it('the tests of the guarantees pass', async () => {
+      // The full depth only adds simulated cases, which are the same on every platform.
+      vi.stubEnv('TEST_DEPTH', 'short');
       const vitest = 'node_modules/vitest/vitest.mjs run --maxWorkers=1';
       const output = await runDriver(`wine --copy ${vitest} test/conformance/guarantees`);
       expect(output).toMatch(/Tests +\d+ passed/);
