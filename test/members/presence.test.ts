@@ -17,7 +17,7 @@ vi.mock('../../src/env/platform/sockets.js', async (importOriginal) => ({
   IS_REFUSAL_PROOF: false,
 }));
 
-const UNUSED_PID = 2 ** 30;
+const DEAD_NAME = `LOCK.member-${2 ** 30}-00000000`;
 const OWN_NAME = `LOCK.member-${process.pid}-00000000`;
 
 function start() {
@@ -35,10 +35,11 @@ const addRefusingSocket = (workdir: string, name: string): Promise<void> =>
 
 it('a member counts as alive while it listens, also under many probes at once', async () => {
   const { workdir, transport } = start();
-  writeFileSync(join(workdir, OWN_NAME), '');
+  writeFileSync(join(workdir, DEAD_NAME), '');
   const presence = await announce(transport);
-  await Promise.all(Array.from({ length: 10 }, () => sweep(transport)));
-  expect(await livingMembers(transport)).toEqual([`pid ${process.pid}`]);
+  await sweep(transport);
+  const probes = Array.from({ length: 10 }, () => livingMembers(transport));
+  for (const living of await Promise.all(probes)) expect(living).toEqual([`pid ${process.pid}`]);
   await presence.close();
   expect(readdirSync(workdir)).toEqual([]);
 });
@@ -46,8 +47,7 @@ it('a member counts as alive while it listens, also under many probes at once', 
 describe.runIf(hasPosix('Unix sockets'))('a refusal that may stem from a full backlog', () => {
   it('proves the end of a member only if its process has ended', async () => {
     const { workdir, transport } = start();
-    for (const name of [OWN_NAME, `LOCK.member-${UNUSED_PID}-00000000`])
-      await addRefusingSocket(workdir, name);
+    for (const name of [OWN_NAME, DEAD_NAME]) await addRefusingSocket(workdir, name);
     expect(await livingMembers(transport)).toEqual([`pid ${process.pid}`]);
     await sweep(transport);
     expect(readdirSync(workdir)).toEqual([OWN_NAME]);

@@ -47,7 +47,7 @@ export async function sweep(transport: Transport): Promise<void> {
   try {
     for (const name of namesIn(workdir)) {
       const pid = NAME.exec(name)?.[1];
-      if (pid !== undefined && (await transport.isDead(name, Number(pid))))
+      if (pid !== undefined && (await transport.isSweepable(name, Number(pid))))
         removeIfThere(join(workdir, name));
       else if (name.startsWith(SOCKET_DRAFT_PREFIX)) removeOldDraft(join(workdir, name), name);
     }

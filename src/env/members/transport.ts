@@ -30,6 +30,8 @@ export interface Transport
   publish(name: string): Promise<Closable>;
   /** True if there is proof that the listener which the process `pid` has published has ended. */
   isDead(name: string, pid: number): Promise<boolean>;
+  /** Like `isDead`, but it may miss a death rather than wait for a listener. */
+  isSweepable(name: string, pid: number): Promise<boolean>;
 }
 
 type TransportEnv = Pick<Env, 'fs' | 'host' | 'log'>;
@@ -40,6 +42,8 @@ export function openTransport(workdir: string, env: TransportEnv): Transport {
 
 function overSockets(workdir: string, { host, log }: TransportEnv): Transport {
   const net = new NodeNet(log);
+  const isDead = (name: string, pid: number): Promise<boolean> =>
+    provesEnd(atSocket(workdir, name, probe), () => !processExists(pid));
   return {
     workdir,
     listen: (accept) =>
@@ -54,7 +58,8 @@ function overSockets(workdir: string, { host, log }: TransportEnv): Transport {
     isOwnerless: () =>
       provesEnd(atOwnerSocket(workdir, probe), () => holderOf(workdir, host) === undefined),
     publish: (name) => publishSocket(workdir, name, (path) => bind(workdir, path)),
-    isDead: (name, pid) => provesEnd(atSocket(workdir, name, probe), () => !processExists(pid)),
+    isDead,
+    isSweepable: isDead,
   };
 }
 
@@ -86,6 +91,8 @@ function overPipes(workdir: string, { fs, log }: TransportEnv): Transport {
     },
     // A stranger may have taken the name of a dead process's pipe.
     isDead: async (name, pid) => !processExists(pid) || (await isGone(pathOf(name))),
+    // The wait for the busy pipe of a blocked member cannot be cancelled, and would keep the owner's thread from ending.
+    isSweepable: (_name, pid) => Promise.resolve(!processExists(pid)),
   };
 }
 

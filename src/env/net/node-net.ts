@@ -140,7 +140,9 @@ async function tlsSocket(
     const { secureContext, own } = await clientContextOf(tls);
     const socket = connect({ ...options, secureContext });
     // In Node 20 and 22, tls.connect() ignores the options noDelay and keepAlive.
-    return { socket: socket.setNoDelay(true).setKeepAlive(true), own };
+    // Under Wine, keepalive on a socket that is not connected yet makes the connection fail.
+    socket.once('connect', () => socket.setKeepAlive(true));
+    return { socket: socket.setNoDelay(true), own };
   } catch (cause) {
     throw badCertificate('connect', cause);
   }

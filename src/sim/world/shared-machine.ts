@@ -76,7 +76,9 @@ export class SharedMachine implements NetHost {
     this.#random = world.random('shared machine');
     this.syncUsMax = syncUsMax;
     const nowMs = (): number => this.nowMs;
-    this.disk = this.#mount(new MemFs({ seed: this.#random.u32(), nowMs, syncMode: 'manual', ...platform }));
+    this.disk = this.#mount(
+      new MemFs({ seed: this.#random.u32(), nowMs, syncMode: 'manual', ...platform }),
+    );
     net.addHost(this);
   }
 

@@ -86,8 +86,10 @@ describe('NodeNet.dial', () => {
     });
     // The certificate is for another name.
     const { port } = await serve({ cert, key: pem('key') });
-    const names = new NameResolver(new LookupQueue(async () => [{ address: '127.0.0.1', family: 4 }]));
-const wrongName = dial({ host: 'other.invalid', port }, { ca: cert }, 5_000, names);
+    const names = new NameResolver(
+      new LookupQueue(async () => [{ address: '127.0.0.1', family: 4 }]),
+    );
+    const wrongName = dial({ host: 'other.invalid', port }, { ca: cert }, 5_000, names);
     await expect(wrongName).rejects.toMatchObject({ code: 'NOKV_REFUSED' });
     const plain = await serve();
     const noTls = dial({ host: 'localhost', port: plain.port }, { ca: cert });

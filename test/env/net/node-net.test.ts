@@ -172,22 +172,25 @@ describe('NodeNet', () => {
     await peer.until(() => peer.events.includes('close'));
   });
 
-  it.runIf(hasPosix('Unix sockets'))('refuses an unsuitable socket path, and changes nothing there', async () => {
-    const directory = temporaryDirectory();
-    writeFileSync(join(directory, 'file'), 'mine');
-    const long = join(directory, 'x'.repeat(108));
-    for (const [path, code, message] of [
-      [join(directory, 'file'), 'NOKV_INVALID', /it is no socket/],
-      [directory, 'NOKV_INVALID', /it is no socket/],
-      [join(directory, 'none', 'socket'), 'NOKV_NOT_FOUND', /no such directory/],
-      [long, 'NOKV_INVALID', /too long/],
-    ] as const) {
-      const error: unknown = await serve({ path }).catch((one: unknown) => one);
-      expect(error).toMatchObject({ code, message: expect.stringMatching(message) as string });
-    }
-    expect(readdirSync(directory)).toEqual(['file']);
-    expect(readFileSync(join(directory, 'file'), 'utf8')).toBe('mine');
-  });
+  it.runIf(hasPosix('Unix sockets'))(
+    'refuses an unsuitable socket path, and changes nothing there',
+    async () => {
+      const directory = temporaryDirectory();
+      writeFileSync(join(directory, 'file'), 'mine');
+      const long = join(directory, 'x'.repeat(108));
+      for (const [path, code, message] of [
+        [join(directory, 'file'), 'NOKV_INVALID', /it is no socket/],
+        [directory, 'NOKV_INVALID', /it is no socket/],
+        [join(directory, 'none', 'socket'), 'NOKV_NOT_FOUND', /no such directory/],
+        [long, 'NOKV_INVALID', /too long/],
+      ] as const) {
+        const error: unknown = await serve({ path }).catch((one: unknown) => one);
+        expect(error).toMatchObject({ code, message: expect.stringMatching(message) as string });
+      }
+      expect(readdirSync(directory)).toEqual(['file']);
+      expect(readFileSync(join(directory, 'file'), 'utf8')).toBe('mine');
+    },
+  );
 
   it('reports what is wrong with the TLS files', async () => {
     const read = (name: string): Buffer => readFileSync(`test/cli/fixtures/tls/${name}.pem`);

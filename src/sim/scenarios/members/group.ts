@@ -67,7 +67,12 @@ export class Group {
   constructor(run: SimRun, plan: GroupPlan) {
     this.#run = run;
     this.#plan = plan;
-    this.machine = new SharedMachine(run.world, run.cluster.net, 4 * run.plan.syncUs, plan.platform);
+    this.machine = new SharedMachine(
+      run.world,
+      run.cluster.net,
+      4 * run.plan.syncUs,
+      plan.platform,
+    );
     this.machine.onOwner = () => run.counts.owners++;
     this.machine.onFailure = (error) => this.#fail(error, 'store-runs', 'an owner');
     // A thread that is killed in a disk call still unwinds its stack.

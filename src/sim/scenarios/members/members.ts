@@ -27,7 +27,10 @@ export const MEMBERS: Scenario = {
   async run(run) {
     const random = run.world.random('members');
     const isWindows = run.world.random('platform').chance(1, 3);
-    const plan = { platform: { isWindows, hasBootId: !isWindows }, ...drawGroupPlan(run.plan, random) };
+    const plan = {
+      platform: { isWindows, hasBootId: !isWindows },
+      ...drawGroupPlan(run.plan, random),
+    };
     run.world.note(JSON.stringify(plan));
     const group = new Group(run, plan);
     for (let slot = 0; slot <= plan.writers; slot++) group.start(slot, random.below(50));
