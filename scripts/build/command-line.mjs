@@ -86,7 +86,7 @@ const plainTemplates = {
 const withoutCollation = {
   name: 'without-collation',
   setup(builder) {
-    builder.onLoad({ filter: /@oclif\/core\/lib\/config\/plugin\.js$/ }, ({ path }) => {
+    builder.onLoad({ filter: /@oclif[\\/]core[\\/]lib[\\/]config[\\/]plugin\.js$/ }, ({ path }) => {
       const text = readFileSync(path, 'utf8');
       const contents = text.replace('a.id.localeCompare(b.id)', '(a.id < b.id ? -1 : 1)');
       if (contents === text) throw new Error(`${path} sorts its commands in another way`);
@@ -116,6 +116,22 @@ const withoutPasswdEntry = {
   },
 };
 
+/**
+ * Removes oclif's search for the user's shell, which starts PowerShell twice for each command on Windows. The result is only the
+ * default of `nokv autocomplete`, which does not support cmd.exe.
+ */
+const withoutShellSearch = {
+  name: 'without-shell-search',
+  setup(builder) {
+    builder.onLoad({ filter: /@oclif[\\/]core[\\/]lib[\\/]util[\\/]os\.js$/ }, ({ path }) => {
+      const text = readFileSync(path, 'utf8');
+      const contents = text.replace('await determineWindowsShell()', `'powershell'`);
+      if (contents === text) throw new Error(`${path} finds the shell in another way`);
+      return { contents, loader: 'js' };
+    });
+  },
+};
+
 /** Leaves out the prompts that `nokv` never shows. The one for an editor alone has 660 KB of character sets. */
 const onlyConfirmPrompt = {
   name: 'only-confirm-prompt',
@@ -135,6 +151,7 @@ export function commandLinePlugins(plugins) {
     globalProcess,
     plainTemplates,
     withoutCollation,
+    withoutShellSearch,
     onlyConfirmPrompt,
   ];
 }

@@ -5,6 +5,7 @@
 import { closeSync, openSync, readSync, statSync } from 'node:fs';
 import type { Fs } from '../base/env.js';
 import { IoError, NokvError } from '../base/errors.js';
+import { decodeText } from '../base/text/text.js';
 import { errnoOf, toIoError } from './system-error.js';
 
 const MIB = 1024 * 1024;
@@ -36,6 +37,11 @@ export function readInputFile(
   }
 }
 
+/** Returns a PEM file as UTF-8. OpenSSL cannot read UTF-16, which the `>` of Windows PowerShell writes. @throws as `readInputFile` */
+export function readPemFile(fs: Pick<Fs, 'stat' | 'readFile'>, path: string): Uint8Array {
+  return new TextEncoder().encode(decodeText(readInputFile(fs, path), path, true));
+}
+
 function readFileOrPipe(
   fs: Pick<Fs, 'stat' | 'readFile'>,
   path: string,
@@ -43,7 +49,9 @@ function readFileOrPipe(
 ): Uint8Array {
   const found = fs.stat(path);
   if (found !== undefined && found.bytes > bytesMax) throw tooLarge(path, bytesMax);
-  if (found === undefined || found.isFile || found.isDirectory) return fs.readFile(path);
+  // A directory has the size 0 on some file systems, and would be read as an empty file.
+  if (found?.isDirectory === true) throw new IoError({ op: 'read', path, errno: 'EISDIR' });
+  if (found === undefined || found.isFile) return fs.readFile(path);
   try {
     const { dev, ino } = statSync(path, { bigint: true });
     const content = drained.get(`${dev}:${ino}`) ?? readStream(path, bytesMax);

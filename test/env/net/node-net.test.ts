@@ -6,9 +6,10 @@ import { afterEach, describe, expect, it, onTestFinished } from 'vitest';
 import type { Connection, ListenAddress, Listener, TlsMaterial } from '../../../src/base/env.js';
 import { NetInput } from '../../../src/env/net/net-input.js';
 import { NodeNet } from '../../../src/env/net/node-net.js';
-import { hasLinux } from '../../requires.js';
+import { hasLinux, hasPosix } from '../../requires.js';
 import { temporaryDirectory } from '../temp-directory.js';
 import { RecordedEnd } from './recorded-end.js';
+import { socketPath } from './socket-path.js';
 
 const listeners: Listener[] = [];
 
@@ -159,8 +160,8 @@ describe('NodeNet', () => {
     client.destroy();
   });
 
-  it('also listens on a Unix socket', async () => {
-    const { open, listener } = await serve({ path: join(temporaryDirectory(), 'socket') });
+  it('also listens on a Unix socket or a named pipe', async () => {
+    const { open, listener } = await serve({ path: socketPath() });
     const { client, peer } = await open();
     client.write('by path');
     await peer.until(() => peer.text === 'by path');
@@ -171,22 +172,25 @@ describe('NodeNet', () => {
     await peer.until(() => peer.events.includes('close'));
   });
 
-  it('refuses an unsuitable socket path, and changes nothing there', async () => {
-    const directory = temporaryDirectory();
-    writeFileSync(join(directory, 'file'), 'mine');
-    const long = join(directory, 'x'.repeat(108));
-    for (const [path, code, message] of [
-      [join(directory, 'file'), 'NOKV_INVALID', /it is no socket/],
-      [directory, 'NOKV_INVALID', /it is no socket/],
-      [join(directory, 'none', 'socket'), 'NOKV_NOT_FOUND', /no such directory/],
-      [long, 'NOKV_INVALID', /too long/],
-    ] as const) {
-      const error: unknown = await serve({ path }).catch((one: unknown) => one);
-      expect(error).toMatchObject({ code, message: expect.stringMatching(message) as string });
-    }
-    expect(readdirSync(directory)).toEqual(['file']);
-    expect(readFileSync(join(directory, 'file'), 'utf8')).toBe('mine');
-  });
+  it.runIf(hasPosix('Unix sockets'))(
+    'refuses an unsuitable socket path, and changes nothing there',
+    async () => {
+      const directory = temporaryDirectory();
+      writeFileSync(join(directory, 'file'), 'mine');
+      const long = join(directory, 'x'.repeat(108));
+      for (const [path, code, message] of [
+        [join(directory, 'file'), 'NOKV_INVALID', /it is no socket/],
+        [directory, 'NOKV_INVALID', /it is no socket/],
+        [join(directory, 'none', 'socket'), 'NOKV_NOT_FOUND', /no such directory/],
+        [long, 'NOKV_INVALID', /too long/],
+      ] as const) {
+        const error: unknown = await serve({ path }).catch((one: unknown) => one);
+        expect(error).toMatchObject({ code, message: expect.stringMatching(message) as string });
+      }
+      expect(readdirSync(directory)).toEqual(['file']);
+      expect(readFileSync(join(directory, 'file'), 'utf8')).toBe('mine');
+    },
+  );
 
   it('reports what is wrong with the TLS files', async () => {
     const read = (name: string): Buffer => readFileSync(`test/cli/fixtures/tls/${name}.pem`);

@@ -26,7 +26,11 @@ export const MEMBERS: Scenario = {
   drawPlan: drawMembersPlan,
   async run(run) {
     const random = run.world.random('members');
-    const plan = drawGroupPlan(run.plan, random);
+    const isWindows = run.world.random('platform').chance(1, 3);
+    const plan = {
+      platform: { isWindows, hasBootId: !isWindows },
+      ...drawGroupPlan(run.plan, random),
+    };
     run.world.note(JSON.stringify(plan));
     const group = new Group(run, plan);
     for (let slot = 0; slot <= plan.writers; slot++) group.start(slot, random.below(50));
