@@ -9,10 +9,15 @@ import { OutputFile } from '../../../src/env/output-file.js';
 import { lockSite } from '../fixtures/lock-site.js';
 import { temporaryDirectory } from '../temp-directory.js';
 
-const disk = vi.hoisted(() => {
+const disk = await vi.hoisted(async () => {
+  // This module must learn the real platform, to find the temporary directory.
+  await import('node:os');
+  const { platform } = process;
   Object.defineProperty(process, 'platform', { value: 'win32' });
-  return { hasLinks: true, refusedRenames: 0 };
+  return { platform, hasLinks: true, refusedRenames: 0 };
 });
+// The imported modules have chosen their rules by now.
+Object.defineProperty(process, 'platform', { value: disk.platform });
 
 vi.mock('node:fs', async (original) => {
   const fs = await original<typeof Calls>();
@@ -22,8 +27,10 @@ vi.mock('node:fs', async (original) => {
   return {
     ...fs,
     fsync: () => fail('EPERM'),
-    linkSync: (from: string, to: string) => (disk.hasLinks ? fs.linkSync(from, to) : fail('EISDIR')),
-    renameSync: (from: string, to: string) => fs.existsSync(to) && disk.refusedRenames-- > 0 ? fail('EPERM') : fs.renameSync(from, to),
+    linkSync: (from: string, to: string) =>
+      disk.hasLinks ? fs.linkSync(from, to) : fail('EISDIR'),
+    renameSync: (from: string, to: string) =>
+      fs.existsSync(to) && disk.refusedRenames-- > 0 ? fail('EPERM') : fs.renameSync(from, to),
     statSync: (path: string, options?: Calls.StatSyncOptions) => {
       const found = fs.statSync(path, options);
       return found && Object.assign(found, { dev: -1 });
@@ -41,13 +48,16 @@ beforeEach(() => {
   directory = temporaryDirectory();
 });
 
-it.each([true, false])('holds and releases a lock although stat reports another device (hard links: %s)', (hasLinks) => {
-  disk.hasLinks = hasLinks;
-  const held = take();
-  expect(take).toThrow(expect.objectContaining({ code: 'NOKV_LOCKED' }));
-  held.release();
-  expect(readdirSync(directory)).toEqual([]);
-});
+it.each([true, false])(
+  'holds and releases a lock although stat reports another device (hard links: %s)',
+  (hasLinks) => {
+    disk.hasLinks = hasLinks;
+    const held = take();
+    expect(take).toThrow(expect.objectContaining({ code: 'NOKV_LOCKED' }));
+    held.release();
+    expect(readdirSync(directory)).toEqual([]);
+  },
+);
 
 it('waits briefly for the reader of a stale lock file, and then reports a held lock', () => {
   writeFileSync(at('LOCK'), '');
@@ -64,7 +74,9 @@ it('repeats a rename over a file that is in use, but not forever', () => {
   const fs = new NodeFs();
   for (const name of ['new', 'old']) writeFileSync(at(name), name);
   disk.refusedRenames = Infinity;
-  expect(() => fs.rename(at('new'), at('old'))).toThrow(expect.objectContaining({ errno: 'EPERM' }));
+  expect(() => fs.rename(at('new'), at('old'))).toThrow(
+    expect.objectContaining({ errno: 'EPERM' }),
+  );
   disk.refusedRenames = 3;
   fs.rename(at('new'), at('old'));
   expect(readFileSync(at('old'), 'utf8')).toBe('new');
