@@ -95,7 +95,8 @@ it('destroy removes the files that an open has set aside', async () => {
     await db.open();
     await db.close();
     // The usual name is taken, so the next open must choose a numbered one.
-    for (const name of ['00900.sst', '00900.sst.set-aside']) writeFileSync(join(location, name), 'rows');
+    for (const name of ['00900.sst', '00900.sst.set-aside'])
+      writeFileSync(join(location, name), 'rows');
   }
   expect(readdirSync(location).filter((name) => name.endsWith('.set-aside'))).toHaveLength(2);
   for (const log of ['MANIFEST-000001', '00002.wal'])

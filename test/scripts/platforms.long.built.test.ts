@@ -47,7 +47,9 @@ describe.runIf(hasLinux('Wine') && hasWine())('under Wine', DRIVER_TIMEOUT, () =
     });
 
     it('four members keep exact totals through 20 takeovers', async () => {
-      const report = await reportOf('wine --copy scripts/drivers/members.mjs --kills 20 --every 1 --rate 20');
+      const report = await reportOf(
+        'wine --copy scripts/drivers/members.mjs --kills 20 --every 1 --rate 20',
+      );
       expect(report).toMatchObject({ problem: '', pauses: { 'kill owner': { count: 20 } } });
     });
 

@@ -39,7 +39,10 @@ for (const name of CALLS_WITH_PATH) {
 
 // The boot id of Linux stands in for the sysctl of macOS.
 changeArguments(childProcess, 'execFileSync', (file, args, ...rest) =>
-  file === '/usr/sbin/sysctl' && args.includes('kern.bootsessionuuid') ? ['/bin/cat', ['/proc/sys/kernel/random/boot_id'], ...rest] : [file, args, ...rest]);
+  file === '/usr/sbin/sysctl' && args.includes('kern.bootsessionuuid')
+    ? ['/bin/cat', ['/proc/sys/kernel/random/boot_id'], ...rest]
+    : [file, args, ...rest],
+);
 
 // The Linux builds of native packages, such as the add-on for locks, stand in for those of macOS.
 changeArguments(Module, '_resolveFilename', (name, ...rest) => [
