@@ -1,5 +1,6 @@
 /** Quotes the paths and names in a command that a message offers to copy. */
 
+// eslint-disable-next-line no-restricted-syntax -- The shell is a fact of the process, and changes only the text of hints.
 let quote: (text: string) => string = posixWord;
 
 /** Returns the text as one word of the user's shell. */
