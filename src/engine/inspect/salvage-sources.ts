@@ -4,7 +4,9 @@
  * the newest entry of a key, whichever file holds it.
  */
 import { CorruptionError } from '../../base/errors.js';
+import { LOG_HEADER_BYTES } from '../../log/record-log.js';
 import { BlockCache } from '../cache/block-cache.js';
+import { isNewerLog } from '../recovery/left-over-logs.js';
 import { TableReader } from '../sst/table-reader.js';
 import type { TableMeta } from '../table-meta.js';
 import { decodeValueLogHeader, VALUE_LOG_HEADER_BYTES } from '../vlog/format.js';
@@ -52,10 +54,18 @@ export function openSalvageSources(inspection: Inspection): SalvageSources {
 }
 
 /** Returns true if the manifest is missing or has lost edits. */
-export function isManifestCut({ manifest }: Inspection): boolean {
-  const { path, findings } = manifest;
+export function isManifestCut({ manifest, files }: Inspection): boolean {
+  const { path, findings, version } = manifest;
+  const has = (wanted: string): boolean =>
+    findings.some(({ kind, file }) => kind === wanted && file === path);
+  if (path === undefined || has('damage')) return true;
+  // A segment takes records only after its edit is synced, so a newer one shows that the torn end was once complete.
   return (
-    path === undefined || findings.some(({ kind, file }) => kind === 'damage' && file === path)
+    has('tail') &&
+    files.some(
+      ({ kind, fileNumber, bytes }) =>
+        kind === 'wal' && bytes > LOG_HEADER_BYTES && isNewerLog(version, fileNumber),
+    )
   );
 }
 

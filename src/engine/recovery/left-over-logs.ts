@@ -15,7 +15,7 @@ import {
 } from '../manifest/manifest-reader.js';
 import type { Version } from '../manifest/version.js';
 import { crashOf } from '../../log/record-log-tail.js';
-import type { LogHeader } from '../../log/record-log.js';
+import { LOG_HEADER_BYTES, type LogHeader, scanRecords } from '../../log/record-log.js';
 import { readWalStart } from '../wal/reader.js';
 
 /** What is known of a log that the manifest does not name. */
@@ -24,6 +24,8 @@ interface LogStart {
   readonly fileNumber: number;
   readonly header: LogHeader;
   readonly hasRecord: boolean;
+  /** Reads the whole segment. */
+  readonly hasSyncedRecord: () => boolean;
 }
 
 /**
@@ -67,17 +69,22 @@ export function checkLeftOverLogs(
 function checkLeftOver(manifest: LoadedManifest, start: LogStart, bootId: string): boolean {
   const { fileNumber, header, hasRecord, name } = start;
   checkManifestContinues(manifest, header);
-  // The number of a prepared segment is allocated early, so edits that precede its own may have raised nextFileNumber above it.
-  const { version } = manifest;
-  const isNewer = fileNumber >= version.nextFileNumber || followsActiveLog(version, fileNumber);
   // Any other segment has been flushed or dropped. The check below excludes power losses, which can drop an unsynced edit.
-  if (!isNewer || !hasRecord) return false;
+  if (!isNewerLog(manifest.version, fileNumber) || !hasRecord) return false;
   const crash = crashOf(header.bootId, bootId);
-  if (crash !== 'process') return crash === 'unknown';
+  if (crash === 'power') return false;
+  // The manifest is synced before the WAL, so a synced record proves that the edit was durable.
+  if (crash === 'unknown' && !start.hasSyncedRecord()) return true;
   throw new CorruptionError(`manifest has lost the edit that names ${name}, which holds records`, {
     file: manifest.path,
     offset: manifest.tail.bytes,
   });
+}
+
+/** True if the edit that names a segment can only come after `version`. */
+export function isNewerLog(version: Version, fileNumber: number): boolean {
+  // The number of a prepared segment is allocated early, so edits that precede its own may have raised nextFileNumber above it.
+  return fileNumber >= version.nextFileNumber || followsActiveLog(version, fileNumber);
 }
 
 /**
@@ -92,10 +99,23 @@ export function followsActiveLog({ wals, sealedWals }: Version, fileNumber: numb
 /** Reads the start of a segment. Returns undefined if its creation was interrupted, or if it has been deleted since. */
 function startOf(fs: Fs, path: string, name: string, fileNumber: number): LogStart | undefined {
   try {
-    return { name, fileNumber, ...readWalStart(fs, path, fileNumber) };
+    const start = readWalStart(fs, path, fileNumber);
+    return {
+      name,
+      fileNumber,
+      ...start,
+      hasSyncedRecord: () => declaresSync(fs.readFile(path), start.header),
+    };
   } catch (error) {
     if (hasCode(error, 'NOKV_CORRUPTION') || hasCode(error, 'NOKV_FORMAT')) return undefined;
     if (error instanceof IoError && error.errno === 'ENOENT') return undefined;
     throw error;
   }
+}
+
+/** True if a record of a segment says that an earlier record was synced. */
+function declaresSync(bytes: Uint8Array, header: LogHeader): boolean {
+  const scanner = scanRecords(bytes, bytes.length, header);
+  while (scanner.next()) if (scanner.syncedThrough > LOG_HEADER_BYTES) return true;
+  return false;
 }

@@ -1,6 +1,10 @@
 /** A machine without a boot id cannot tell a power loss from corruption. It opens the database, and keeps whatever it drops. */
 import { describe, expect, it } from 'vitest';
 import { checkWorkdir } from '../../../src/engine/inspect/check-workdir.js';
+import { openInspection } from '../../../src/engine/inspect/open-inspection.js';
+import { Salvage } from '../../../src/engine/inspect/salvage.js';
+import { FAMILY_DEFAULT } from '../../../src/engine/key.js';
+import { rangeOf } from '../../../src/engine/requests.js';
 import { type LoadedManifest, loadManifest } from '../../../src/engine/manifest/manifest-reader.js';
 import { openDb } from '../../../src/engine/db.js';
 import { LOSE_UNSYNCED } from '../../../src/sim/env/mem-crash.js';
@@ -126,6 +130,23 @@ it('keeps a value-log segment with a bad header, and the records that point into
 });
 
 describe('a manifest that loses the edit of a WAL segment', () => {
+  it('is corrupt if a record says that the segment was synced, and a repair finds its rows', async () => {
+    const { fs } = await killedWriter();
+    const { path, lastRecordAt } = manifestOf(fs);
+    overwrite(fs, path, lastRecordAt + 22, OLD_BYTES);
+    const inspection = openInspection(createDbEnv(1, fs), WORKDIR, {});
+    const salvage = new Salvage(inspection, false);
+    expect.soft([...salvage.read(rangeOf(FAMILY_DEFAULT, {}))]).toHaveLength(4);
+    salvage.close();
+    inspection.close();
+    const before = fingerprint(fs);
+    for (const options of [READ_ONLY, SMALL])
+      await expect(openOn(fs, options).then(() => 'opened')).rejects.toMatchObject({
+        code: 'NOKV_CORRUPTION',
+      });
+    expect(fingerprint(fs)).toBe(before);
+  });
+
   it.each(['torn', 'cut'])('keeps that segment if the edit is %s', async (how) => {
     const { db, env } = await openOn(new MemFs({ hasBootId: false }), SMALL);
     await db.put('a', 'synced');
