@@ -71,7 +71,8 @@ export function* runBackupFile(
   let isDone = false;
   try {
     // The database may not have synced the linked file yet.
-    const isLinked = job.mayLink && maybeLink(fs, from, to) && syncOrRemoveLink(fs, to);
+    const isLinked =
+      job.mayLink && maybeLink(fs, from, to) && syncOrRemoveLink(fs, to, ['update', 'read']);
     const isCopy = !isLinked && from !== to && copiedCrc32 === undefined;
     const range = { from, start, to, bytes, limit };
     const written = isCopy ? yield* copyFile(fs, range, mustGoOn) : copiedCrc32;

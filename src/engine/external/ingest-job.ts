@@ -169,7 +169,7 @@ function maybeLink(env: JobEnv, { path, target }: IngestSource, created: string[
     throw error;
   }
   created.push(target);
-  if (syncOrRemoveLink(fs, target)) return true;
+  if (syncOrRemoveLink(fs, target, ['update'])) return true;
   created.pop();
   return false;
 }

@@ -370,8 +370,11 @@ export class ChangeHistory {
       const end = wal ?? this.#parts.logs().sealedWals.get(log);
       env.fs.makeDirectory(this.#directory);
       const path = this.pathOf(walName(log));
-      if (env.fs.stat(path) === undefined)
+      if (this.find(log) === undefined) {
+        // A file that the history does not list may be an interrupted copy.
+        if (env.fs.stat(path) !== undefined) env.fs.remove(path);
         linkOrCopy(env.fs, env.fs.join(workdir, walName(log)), path, () => this.#bytesMax());
+      }
       const { bytes, chain } = end ?? { bytes: 0, chain: 0 };
       if (bytes === 0) throw new IoError({ op: 'link', path, errno: 'ENOENT' });
       const keptMs = env.clock.nowMs();

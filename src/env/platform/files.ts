@@ -2,7 +2,7 @@
  * The rules of files that differ between platforms, each with its source. The functions throw system errors.
  *
  * Three differences need no test of the platform:
- *  - Windows syncs and truncates only a handle that is open for writing (Win32, FlushFileBuffers), so NoKV never syncs another one.
+ *  - Windows syncs and truncates only a handle that is open for writing (Win32, FlushFileBuffers), so NoKV relies on no other one.
  *  - On macOS, fsync(2) leaves data in the drive's cache. libuv uses F_FULLFSYNC instead, also for fdatasync (src/unix/fs.c, uv__fs_fsync).
  *  - Every platform has file systems without hard links (base/files/hard-links.ts).
  */

@@ -73,6 +73,42 @@ it('copies a table into a backup if it may not open the link for a sync', async 
   expect(await restoredRows(fs)).toEqual(rowsOf(db));
 });
 
+it('links a read-only table into a backup if the system syncs files in read mode', async () => {
+  await using opened = await openWithTable('Linux');
+  const { fs, db } = opened;
+  const open = fs.open.bind(fs);
+  const syncBlocking = vi.fn();
+  fs.open = (path, mode, limit) => {
+    if (!path.startsWith(BACKUPS) || mode === 'create') return open(path, mode, limit);
+    if (mode === 'update') throw new IoError({ op: 'open', path, errno: 'EACCES' });
+    return Object.assign(open(path, mode), { syncBlocking });
+  };
+  expect((await db.backup(BACKUPS)).linkedBytes).toBeGreaterThan(0);
+  expect(syncBlocking).toHaveBeenCalledOnce();
+});
+
+it('does not take an interrupted copy of a WAL segment into the change history', async () => {
+  await using opened = await openWithTable('Windows without hard links');
+  const after = opened.db.watch().token;
+  await opened.db.put('b', '1');
+  const disks: MemFs[] = [];
+  opened.fs.onOperation = ({ op, path }) => {
+    if (op === 'write' && /changes.*\.wal$/.test(path)) disks.push(opened.fs.killClone());
+  };
+  await opened.db.flush();
+  const fs = disks[0]!;
+  // The open would otherwise delete the copy.
+  fs.injectFault({
+    op: ['rename', 'remove'],
+    times: 2,
+    path: (path) => /changes.*\.wal$/.test(path),
+    errno: 'EBUSY',
+  });
+  await using db = (await openOn(fs, 2)).db;
+  await db.flush();
+  expect((await db.watch({ after }).next()).value).toMatchObject({ type: 'put' });
+});
+
 it('refuses to move its own table under a name in another case', async () => {
   await using opened = await openWithTable('Windows');
   const { tables } = await opened.ingest('b');
