@@ -3,6 +3,7 @@ import { readdirSync, realpathSync, renameSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, expect, it, vi } from 'vitest';
 import { SILENT_LOG } from '../../src/base/env.js';
+import { encodeLockRecord, ownLockRecord } from '../../src/env/lock/lock-record.js';
 import { bindSocket } from '../../src/env/lock/socket-lock.js';
 import { announce, livingMembers, sweep } from '../../src/env/members/presence.js';
 import { openTransport } from '../../src/env/members/transport.js';
@@ -60,5 +61,14 @@ describe.runIf(hasPosix('Unix sockets'))('a refusal that may stem from a full ba
     expect(await transport.isOwnerless()).toBe(false);
     lock.release();
     expect(await transport.isOwnerless()).toBe(true);
+  });
+
+  it('proves the end of an owner of an earlier boot, although the host name has changed', async () => {
+    const { workdir, fs } = start();
+    const host = { ...createNodeHost(), bootId: 'second' };
+    await addRefusingSocket(workdir, 'LOCK.owner');
+    const record = { ...ownLockRecord(host), bootId: 'first', host: 'other.local', pidSpace: '' };
+    writeFileSync(join(workdir, 'LOCK'), encodeLockRecord(record));
+    expect(await openTransport(workdir, { fs, host, log: SILENT_LOG }).isOwnerless()).toBe(true);
   });
 });

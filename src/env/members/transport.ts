@@ -2,10 +2,11 @@
 import { closeSync, openSync } from 'node:fs';
 import { connect } from 'node:net';
 import { join } from 'node:path';
-import type { Env, MemberSite, OwnerSite } from '../../base/env.js';
+import type { Env, Host, MemberSite, OwnerSite } from '../../base/env.js';
 import { IoError } from '../../base/errors.js';
-import { holderOf } from '../lock/directory-lock.js';
-import { processExists } from '../lock/lock-record.js';
+import { LOCK_NAME } from '../../base/files/marker-names.js';
+import { readLockRecord } from '../lock/lock-file.js';
+import { holderState, isOtherBoot, processExists } from '../lock/lock-record.js';
 import { bindSocket } from '../lock/socket-lock.js';
 import { removeIfThere } from '../lock/workdir-socket.js';
 import { NodeNet } from '../net/node-net.js';
@@ -56,11 +57,17 @@ function overSockets(workdir: string, { host, log }: TransportEnv): Transport {
         }),
       ),
     isOwnerless: () =>
-      provesEnd(atOwnerSocket(workdir, probe), () => holderOf(workdir, host) === undefined),
+      provesEnd(atOwnerSocket(workdir, probe), () => hasNoLocalHolder(workdir, host)),
     publish: (name) => publishSocket(workdir, name, (path) => bind(workdir, path)),
     isDead,
     isSweepable: isDead,
   };
+}
+
+/** A holder with another boot id cannot listen on this machine, whatever its host name is. That of a Mac changes with its network. */
+function hasNoLocalHolder(workdir: string, host: Host): boolean {
+  const record = readLockRecord(join(workdir, LOCK_NAME));
+  return record === undefined || isOtherBoot(record, host) || holderState(record, host) === 'dead';
 }
 
 function overPipes(workdir: string, { fs, log }: TransportEnv): Transport {
