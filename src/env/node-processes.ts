@@ -1,6 +1,6 @@
 /** Processes that run this program again: nodes of a playground, which outlive the one that starts them, and helpers, which do not. */
 import { spawn } from 'node:child_process';
-import { closeSync, openSync, rmdirSync, rmSync } from 'node:fs';
+import { closeSync, openSync, readdirSync, rmdirSync, rmSync } from 'node:fs';
 import { createServer } from 'node:net';
 import { resolve as resolvePath, sep } from 'node:path';
 import { inspectProcess, PS_PREFIX } from './platform/processes.js';
@@ -131,6 +131,8 @@ export function removeTree(path: string): void {
 /** Returns false if the folder stays, because it has entries or is in use. On Windows, the current directory of any process is in use. */
 export function removeIfEmpty(path: string): boolean {
   try {
+    // `rmdir` would report a missing permission even for a folder that has to stay.
+    if (readdirSync(path).length > 0) return false;
     rmdirSync(path);
   } catch (error) {
     if (/^(ENOTEMPTY|EEXIST|EBUSY)$/.test(errnoOf(error) ?? '')) return false;

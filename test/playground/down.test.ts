@@ -1,10 +1,15 @@
 /** `nokv cluster down` deletes what the playground has created, and nothing else in its home folder. */
-import { existsSync, mkdirSync, readdirSync, writeFileSync } from 'node:fs';
+import { existsSync, mkdirSync, readdirSync, rmdirSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
-import { expect, it } from 'vitest';
+import { expect, it, onTestFinished, vi } from 'vitest';
 import { newTopology, TOPOLOGY_NAME, writeTopology } from '../../src/config/topology-file.js';
 import { Playground } from '../../src/playground/playground.js';
 import { temporaryDirectory } from '../env/temp-directory.js';
+
+vi.mock(import('node:fs'), async (original) => {
+  const real = await original();
+  return { ...real, rmdirSync: vi.fn(real.rmdirSync) };
+});
 
 /** Creates a folder with a topology of two stores that do not run, and with the given files. */
 function homeWith(workdirTemplate: string, files: readonly string[]): string {
@@ -32,6 +37,16 @@ it('keeps other files, and the workdirs of nodes that it never started', async (
   const kept = await Playground.open(home).down(0);
   expect(others.filter((file) => existsSync(join(home, file)))).toEqual(others);
   expect(kept).toEqual(['backups', 'lock', 'nokv-store-2']);
+});
+
+it('succeeds in a folder with other files, although the user may not remove that folder', async () => {
+  const home = homeWith('./node-{id}/data', ['node-1/log', 'lock/notes.txt']);
+  // The system checks the permission before it looks for entries.
+  const denied = vi.mocked(rmdirSync).mockImplementation(() => {
+    throw Object.assign(new Error('denied'), { code: 'EACCES', errno: -13, syscall: 'rmdir' });
+  });
+  onTestFinished(() => void denied.mockReset());
+  expect(await Playground.open(home).down(0)).toEqual(['lock']);
 });
 
 it('refuses a project that only has a topology file of "nokv config init"', async () => {
