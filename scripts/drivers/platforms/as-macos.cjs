@@ -5,6 +5,7 @@
 const childProcess = require('node:child_process');
 const fs = require('node:fs');
 const Module = require('node:module');
+const threads = require('node:worker_threads');
 
 const CALLS_WITH_PATH = [
   'access',
@@ -49,6 +50,14 @@ changeArguments(Module, '_resolveFilename', (name, ...rest) => [
   name.replace(`darwin-${process.arch}`, `linux-${process.arch}`),
   ...rest,
 ]);
+
+// NoKV removes the preloads in NODE_OPTIONS from its own threads, such as that of the owner.
+threads.Worker = class extends threads.Worker {
+  constructor(code, options = {}) {
+    const execArgv = options.execArgv && [...options.execArgv, '--require', __filename];
+    super(code, { ...options, execArgv });
+  }
+};
 
 Module.syncBuiltinESMExports();
 Object.defineProperty(process, 'platform', { value: 'darwin' });
