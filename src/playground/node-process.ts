@@ -92,11 +92,9 @@ export class NodeProcess {
     }
   }
 
-  /** Kills the process if it is proven to be the node, and returns whether it was. */
-  async kill(answers: () => Promise<boolean>): Promise<boolean> {
-    const isNode = await this.#isNode(answers);
-    if (isNode) signalProcess(this.#known, 'SIGKILL');
-    return isNode;
+  /** Kills the process if it is proven to be the node. */
+  async kill(answers: () => Promise<boolean>): Promise<void> {
+    if (await this.#isNode(answers)) signalProcess(this.#known, 'SIGKILL');
   }
 
   /** Marks the node as stopped. The caller must have seen `hasEnded`. */

@@ -23,9 +23,9 @@ export async function stopNodes(
   // All nodes get the request. Where the lock is the only evidence, a node that has not taken it yet looks as if it had ended.
   await Promise.all(nodes.map((node) => node.requestStop(() => answers(node.name))));
   await waitUntil(() => running.every((node) => node.isGone()), graceMs);
-  const killed: NodeProcess[] = [];
-  for (const node of running) if (await node.kill(() => answers(node.name))) killed.push(node);
-  await waitUntil(() => killed.every((node) => node.hasEnded()), KILL_MS);
+  for (const node of running) await node.kill(() => answers(node.name));
+  // A node that is starting or exiting holds no lock, so `kill` may have spared it. It ends by itself.
+  await waitUntil(() => running.every((node) => node.hasEnded()), KILL_MS);
   const left = running.filter((node) => !node.hasEnded());
   for (const node of running) if (!left.includes(node)) node.forget();
   if (left.length > 0) throw notStopped(left);

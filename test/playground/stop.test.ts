@@ -6,6 +6,7 @@ import { beforeEach, expect, it, onTestFinished, vi } from 'vitest';
 import { InterruptSource } from '../../src/cli/command/interrupt.js';
 import { newTopology, TOPOLOGY_NAME, writeTopology } from '../../src/config/topology-file.js';
 import { encodeLockRecord, ownLockRecord } from '../../src/env/lock/lock-record.js';
+import { NodeClock } from '../../src/env/node-clock.js';
 import { createNodeEnv } from '../../src/env/node-env.js';
 import { STOP_FILE_VARIABLE } from '../../src/env/stop-file.js';
 import { NodeProcess } from '../../src/playground/node-process.js';
@@ -43,6 +44,17 @@ function holdLock(): void {
 
 function leaveLockFile(kernelLock: boolean): void {
   writeFileSync(at('data/LOCK'), encodeLockRecord(ownLockRecord(host, { kernelLock })));
+}
+
+/** Makes each sleep call `meanwhile`, and pass at once. */
+function skipSleeps(meanwhile?: () => void): void {
+  let nowMs = 0;
+  vi.spyOn(NodeClock.prototype, 'monotonicMs').mockImplementation(() => nowMs);
+  vi.spyOn(NodeClock.prototype, 'sleep').mockImplementation(async (ms) => {
+    nowMs += ms;
+    meanwhile?.();
+  });
+  onTestFinished(() => void vi.restoreAllMocks());
 }
 
 beforeEach(async () => {
@@ -93,7 +105,13 @@ it.each([true, false])(
   },
 );
 
+it('waits for a node that has released its lock when the grace ends', async () => {
+  skipSleeps(() => (system.hasPid = false));
+  expect([await cluster.stop(undefined, 0), system.signals]).toEqual([['node-1'], []]);
+});
+
 it('neither signals, forgets, restarts nor deletes a node that has not taken its lock yet', async () => {
+  skipSleeps();
   leaveLockFile(true);
   await expect(cluster.down(0)).rejects.toMatchObject({ code: 'NOKV_TIMEOUT' });
   expect([await cluster.start(), system.signals]).toEqual([[], []]);
@@ -101,6 +119,7 @@ it('neither signals, forgets, restarts nor deletes a node that has not taken its
 });
 
 it('kills a node without a kernel lock only if it answers', async () => {
+  skipSleeps();
   leaveLockFile(false);
   const node = NodeProcess.find(cluster.home, { name: 'node-1', workdir: at('data') })!;
   await expect(stopNodes([node], 0, () => Promise.resolve(false))).rejects.toThrow('node-1');
