@@ -10,6 +10,7 @@ import { createNodeHost } from '../node-host.js';
 import { NodeMemory } from '../node-memory.js';
 import { NodeRandom } from '../node-random.js';
 import { inheritPackagePlaces } from '../optional-package.js';
+import { usePlatformQuoting } from '../platform/shells.js';
 import { forwardingLog } from '../workers/job-channel.js';
 import { NodeExecutor } from '../workers/node-executor.js';
 import { createHead } from './head-file.js';
@@ -34,6 +35,7 @@ export function enterOwnerThread(): OwnerThreadParts {
   const { start, logLevel, workerUrl, argv, packagePlaces } = workerData as OwnerThreadData;
   process.argv = argv;
   inheritPackagePlaces(packagePlaces);
+  usePlatformQuoting();
   const log = forwardingLog(port, logLevel);
   const host = { ...createNodeHost(), isOwner: true };
   const executor = new NodeExecutor({
