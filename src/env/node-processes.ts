@@ -141,6 +141,11 @@ export function removeIfEmpty(path: string): boolean {
   return true;
 }
 
+/** Returns the absolute form of a path in a process that was started in `directory`. */
+export function pathSeenFrom(directory: string, path: string): string {
+  return resolvePath(directory, path);
+}
+
 /** True if `path`, which may be relative to the absolute `parent`, lies below that directory. */
 export function isInside(parent: string, path: string): boolean {
   return resolvePath(parent, path).startsWith(parent + sep);

@@ -10,6 +10,7 @@ import { lockOfPid } from '../env/lock/held-by-pid.js';
 import { createNodeEnv } from '../env/node-env.js';
 import {
   type KnownProcess,
+  pathSeenFrom,
   processState,
   signalProcess,
   startDetached,
@@ -33,7 +34,7 @@ export class NodeProcess {
   private constructor(home: string, { name, workdir }: NodePlace, known: KnownProcess) {
     this.name = name;
     this.#home = home;
-    this.#workdir = workdir;
+    this.#workdir = pathSeenFrom(home, workdir);
     this.#known = known;
   }
 

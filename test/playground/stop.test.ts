@@ -60,7 +60,7 @@ function skipSleeps(meanwhile?: () => void): void {
 beforeEach(async () => {
   Object.assign(system, { hasPid: true, isLogOpen: true, signals: [] });
   const home = temporaryDirectory();
-  const workdirTemplate = join(home, 'node-{id}', 'data');
+  const workdirTemplate = './node-{id}/data';
   writeTopology(
     join(home, TOPOLOGY_NAME),
     newTopology({ nodes: 1, host: '127.0.0.1', ports: [1], workdirTemplate }),
@@ -89,6 +89,7 @@ it.each([true, false])(
   'kills a silent node that holds its lock (log open: %s)',
   async (isLogOpen) => {
     system.isLogOpen = isLogOpen;
+    skipSleeps();
     holdLock();
     expect(await cluster.stop(undefined, 0)).toEqual(['node-1']);
     expect([state(), system.signals]).toEqual(['stopped', ['SIGKILL']]);
