@@ -10,6 +10,7 @@ import { lockOfPid } from '../env/lock/held-by-pid.js';
 import { createNodeEnv } from '../env/node-env.js';
 import {
   type KnownProcess,
+  pathSeenFrom,
   processState,
   signalProcess,
   startDetached,
@@ -33,7 +34,7 @@ export class NodeProcess {
   private constructor(home: string, { name, workdir }: NodePlace, known: KnownProcess) {
     this.name = name;
     this.#home = home;
-    this.#workdir = workdir;
+    this.#workdir = pathSeenFrom(home, workdir);
     this.#known = known;
   }
 
@@ -92,11 +93,9 @@ export class NodeProcess {
     }
   }
 
-  /** Kills the process if it is proven to be the node, and returns whether it was. */
-  async kill(answers: () => Promise<boolean>): Promise<boolean> {
-    const isNode = await this.#isNode(answers);
-    if (isNode) signalProcess(this.#known, 'SIGKILL');
-    return isNode;
+  /** Kills the process if it is proven to be the node. */
+  async kill(answers: () => Promise<boolean>): Promise<void> {
+    if (await this.#isNode(answers)) signalProcess(this.#known, 'SIGKILL');
   }
 
   /** Marks the node as stopped. The caller must have seen `hasEnded`. */
