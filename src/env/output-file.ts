@@ -8,16 +8,7 @@
  */
 import { createHash, randomBytes } from 'node:crypto';
 import { renameSync } from 'node:fs';
-import {
-  open,
-  readdir,
-  readFile,
-  readlink,
-  realpath,
-  rm,
-  stat,
-  type FileHandle,
-} from 'node:fs/promises';
+import { open, readdir, readFile, readlink, rm, stat, type FileHandle } from 'node:fs/promises';
 import { hostname } from 'node:os';
 import { basename, dirname, join } from 'node:path';
 import type { FileAccess } from '../base/env.js';
@@ -25,7 +16,7 @@ import { limitedMode } from '../base/files/file-access.js';
 import { handOverNew } from './hand-over.js';
 import { accessOf, creationMode, setAccess } from './node-access.js';
 import { syncDirectory } from './directory-sync.js';
-import { retryWhileInUse } from './platform/files.js';
+import { existingRealPath, retryWhileInUse } from './platform/files.js';
 
 /** The number of characters to buffer before a write. */
 const BATCH_LENGTH = 512 * 1024;
@@ -57,7 +48,7 @@ export class OutputFile {
     // The pipe behind /dev/stdout has no real path.
     if (found !== undefined && !found.isFile())
       return new OutputFile(path, undefined, await open(path, 'w'));
-    const target = found === undefined ? path : await realpath(path);
+    const target = found === undefined ? path : existingRealPath(path);
     const space = await pidSpaceId();
     await removeAbandonedFiles(target, space);
     const partial = `${target}.${process.pid}-${space}${randomBytes(4).toString('hex')}.partial`;

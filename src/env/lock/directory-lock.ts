@@ -12,7 +12,7 @@
  * All of them end with the process, even after kill -9. Manual cleanup is needed only if 3 to 6 cannot tell whether the holder is
  * alive. The lock is then refused with an error that says so.
  */
-import { readdirSync, realpathSync, rmdirSync, statfsSync, statSync, unlinkSync } from 'node:fs';
+import { readdirSync, rmdirSync, statfsSync, statSync, unlinkSync } from 'node:fs';
 import type { Server } from 'node:net';
 import { dirname, join } from 'node:path';
 import { LockedError, NokvError } from '../../base/errors.js';
@@ -28,6 +28,7 @@ import { trySocketLock } from './socket-lock.js';
 import type { SocketLock } from './socket-lock.js';
 import { errnoOf, toIoError } from '../system-error.js';
 import { isSocketName, removeIfThere, WorkdirSocket } from './workdir-socket.js';
+import { existingRealPath } from '../platform/files.js';
 import { IS_DISK_KNOWN } from '../platform/locks.js';
 
 /** The heartbeat interval. Another process may take over the lock after DEAD_BEATS missed heartbeats. */
@@ -191,7 +192,7 @@ function closeSocket(socket: SocketLock): void {
 
 function resolve(directory: string): string {
   try {
-    return realpathSync.native(directory);
+    return existingRealPath(directory);
   } catch (error) {
     throw toIoError('lock', directory, error);
   }

@@ -6,7 +6,15 @@
  *  - On macOS, fsync(2) leaves data in the drive's cache. libuv uses F_FULLFSYNC instead, also for fdatasync (src/unix/fs.c, uv__fs_fsync).
  *  - Every platform has file systems without hard links (base/files/hard-links.ts).
  */
-import { type BigIntStats, closeSync, constants, fstatSync, openSync, statSync } from 'node:fs';
+import {
+  type BigIntStats,
+  closeSync,
+  constants,
+  fstatSync,
+  openSync,
+  realpathSync,
+  statSync,
+} from 'node:fs';
 import { IoError } from '../../base/errors.js';
 import { backoffMs } from '../../base/time/backoff.js';
 import { errnoOf } from '../system-error.js';
@@ -66,6 +74,20 @@ export function retryWhileInUse<T>(call: () => T): T {
     }
     const pauseMs = backoffMs(attempt, 1, IN_USE_PAUSE_MS_MAX);
     Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, pauseMs);
+  }
+}
+
+/**
+ * Returns the absolute path of an existing file without symlinks. Windows cannot resolve a path on a drive that bypasses its volume
+ * manager, as some RAM disks do (libuv, docs/src/fs.rst, uv_fs_realpath). Node's own resolver can, but keeps the caller's letter case.
+ */
+export function existingRealPath(path: string): string {
+  try {
+    return realpathSync.native(path);
+  } catch (error) {
+    const errno = errnoOf(error);
+    if (IS_WINDOWS && (errno === 'EISDIR' || errno === 'UNKNOWN')) return realpathSync(path);
+    throw error;
   }
 }
 

@@ -3,6 +3,7 @@ import type * as Calls from 'node:fs';
 import { readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { beforeEach, expect, it, vi } from 'vitest';
+import { takeDirectoryLock } from '../../../src/env/lock/directory-lock.js';
 import { takeLockFile } from '../../../src/env/lock/lock-file.js';
 import { NodeFs } from '../../../src/env/node-fs.js';
 import { OutputFile } from '../../../src/env/output-file.js';
@@ -14,7 +15,7 @@ const disk = await vi.hoisted(async () => {
   await import('node:os');
   const { platform } = process;
   Object.defineProperty(process, 'platform', { value: 'win32' });
-  return { platform, hasLinks: true, refusedRenames: 0 };
+  return { platform, hasLinks: true, refusedRenames: 0, realPathError: '' };
 });
 // The imported modules have chosen their rules by now.
 Object.defineProperty(process, 'platform', { value: disk.platform });
@@ -29,6 +30,10 @@ vi.mock('node:fs', async (original) => {
     fsync: () => fail('EPERM'),
     linkSync: (from: string, to: string) =>
       disk.hasLinks ? fs.linkSync(from, to) : fail('EISDIR'),
+    realpathSync: Object.assign((path: string) => fs.realpathSync(path), {
+      native: (path: string) =>
+        disk.realPathError === '' ? fs.realpathSync.native(path) : fail(disk.realPathError),
+    }),
     renameSync: (from: string, to: string) =>
       fs.existsSync(to) && disk.refusedRenames-- > 0 ? fail('EPERM') : fs.renameSync(from, to),
     statSync: (path: string, options?: Calls.StatSyncOptions) => {
@@ -43,7 +48,7 @@ const at = (name: string): string => join(directory, name);
 const take = () => takeLockFile(at('LOCK'), directory, lockSite());
 
 beforeEach(() => {
-  Object.assign(disk, { hasLinks: true, refusedRenames: 0 });
+  Object.assign(disk, { hasLinks: true, refusedRenames: 0, realPathError: '' });
   vi.spyOn(Atomics, 'wait').mockReturnValue('timed-out');
   directory = temporaryDirectory();
 });
@@ -54,6 +59,18 @@ it.each([true, false])(
     disk.hasLinks = hasLinks;
     const held = take();
     expect(take).toThrow(expect.objectContaining({ code: 'NOKV_LOCKED' }));
+    held.release();
+    expect(readdirSync(directory)).toEqual([]);
+  },
+);
+
+it.each(['EISDIR', 'UNKNOWN'])(
+  'locks a directory on a drive whose realpath fails with %s',
+  (code) => {
+    disk.realPathError = code;
+    const lock = () => takeDirectoryLock(directory, lockSite().host);
+    const held = lock();
+    expect(lock).toThrow(expect.objectContaining({ code: 'NOKV_LOCKED' }));
     held.release();
     expect(readdirSync(directory)).toEqual([]);
   },
