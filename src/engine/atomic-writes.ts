@@ -49,7 +49,7 @@ export async function writeResolved(
     });
   } catch (error) {
     await earlierWrites;
-    await queue.emptyCalls.spend();
+    await queue.turnBudget.spend();
     throw error;
   }
   return stored[0]?.value ?? EMPTY_BYTES;

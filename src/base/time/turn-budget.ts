@@ -12,9 +12,10 @@ export class TurnBudget {
     this.#callsPerTurn = callsPerTurn;
   }
 
-  /** Counts one call. Once the budget is used up, it returns a promise of the next turn of the event loop, which all callers share. */
-  spend(): Promise<void> | undefined {
-    if (this.#calls++ < this.#callsPerTurn) return undefined;
+  /** Counts work, measured in small calls. Once the budget is used up, it returns a promise of the next turn, which all callers share. */
+  spend(calls = 1): Promise<void> | undefined {
+    this.#calls += calls;
+    if (this.#calls <= this.#callsPerTurn) return undefined;
     return (this.#turn ??= this.#clock.nextTurn().then(() => {
       this.#calls = 0;
       this.#turn = undefined;

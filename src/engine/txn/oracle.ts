@@ -88,7 +88,7 @@ export interface TransactionCounters {
 /** The part of the write queue (write-queue.ts) that commits use. */
 export interface CommitQueue {
   readonly isRemote: false;
-  readonly emptyCalls: TurnBudget;
+  readonly turnBudget: TurnBudget;
   writeBatch(
     operations: readonly BatchOperation[],
     key: KeyBuffer,
@@ -234,12 +234,12 @@ export class Oracle implements TransactionHost {
     }
   }
 
-  /** See WriteQueue.emptyCalls. @throws ClosedError, ReadOnlyError */
-  get emptyCalls(): TurnBudget {
-    return this.#host.writer('begin').emptyCalls;
+  /** See WriteQueue.turnBudget. @throws ClosedError, ReadOnlyError */
+  get turnBudget(): TurnBudget {
+    return this.#host.writer('begin').turnBudget;
   }
 
-  /** Resolves when the write that has caused a conflict is visible. An owner reports a conflict only then. @throws like `emptyCalls` */
+  /** Resolves when the write that has caused a conflict is visible. An owner reports a conflict only then. @throws like `turnBudget` */
   untilVisible(): Promise<void> | undefined {
     const queue = this.#host.writer('transaction');
     return queue.isRemote ? undefined : queue.untilVisible();
@@ -247,7 +247,7 @@ export class Oracle implements TransactionHost {
 
   /**
    * True if even the first retry takes the reservation. A quick function of a member does, because only a reservation puts it in line with
-   * the transactions of other members. @throws like `emptyCalls`
+   * the transactions of other members. @throws like `turnBudget`
    */
   reservesEarly(reservation: Reservation): boolean {
     return reservation.isQuick && this.#host.writer('transaction').isRemote;

@@ -7,7 +7,7 @@ import type { Footprint, Reservation } from './reservation.js';
 
 /** The unconditional writes, as the write queue (write/write-queue.ts) defines them. */
 export interface PlainWriter {
-  readonly emptyCalls: TurnBudget;
+  readonly turnBudget: TurnBudget;
   write(
     kind: number,
     key: KeyBuffer,

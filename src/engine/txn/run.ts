@@ -92,11 +92,11 @@ export async function runTransaction<T>(
     reservation.attempt === transaction && env.asyncContext !== undefined
       ? env.asyncContext.run(reservation, () => fn(transaction))
       : fn(transaction);
-  const { emptyCalls } = oracle;
+  const { turnBudget } = oracle;
   try {
     return await runAttempts(env, source, attempt, plan);
   } finally {
     oracle.release(reservation);
-    if (latest?.commitSeq === 0) await emptyCalls.spend();
+    if (latest?.commitSeq === 0) await turnBudget.spend();
   }
 }

@@ -132,7 +132,7 @@ export class RunBuilder implements OpenRun {
     const { results, writer } = draft;
     const onFailure = async (error: unknown): Promise<void> => {
       // A program that repeats a refused write must not starve what would end the refusal.
-      await writer.emptyCalls.spend();
+      await writer.turnBudget.spend();
       results.reject(error);
       this.#onSettled(results);
     };

@@ -1,4 +1,4 @@
-/** A loop of calls that write nothing yields to the event loop, as a loop of successful writes does. */
+/** A loop of awaited writes yields to the event loop by the work that it has done, even if its calls write nothing. */
 import { expect, it } from 'vitest';
 import type { Db } from '../../../src/engine/db.js';
 import { openSim } from '../db-fixture.js';
@@ -25,4 +25,32 @@ it.each(Object.entries(calls))('lets other tasks run between repeats of %s', asy
   await Promise.all([loop(), loop(), loop()]);
   expect(repeats).toBeLessThan(40);
   expect(db.stats().write.entries_total).toBe(written);
+});
+
+const batchOf = (rows: number, bytes: number) => {
+  const value = new Uint8Array(bytes);
+  return Array.from({ length: rows }, (_, i) => ({ type: 'put' as const, key: `k${i}`, value }));
+};
+
+it.each([
+  ['one small row', batchOf(1, 10), 32],
+  ['many rows', batchOf(1500, 10), 3],
+  ['a value for the value log', batchOf(1, 2 ** 20), 4],
+  ['more than a group may hold', batchOf(9000, 500), 1],
+])('lets other tasks run between batches of %s', async (_, batch, expected) => {
+  const { db } = await openSim({ memtableBytes: 2 ** 25 });
+  let [hasRun, repeats] = [false, 0];
+  setImmediate(() => (hasRun = true));
+  for (; !hasRun && repeats < 40; repeats++) await db.batch(batch);
+  expect(repeats).toBe(expected);
+});
+
+it('acknowledges a small write after the large one that made the queue yield', async () => {
+  const { db } = await openSim({ memtableBytes: 2 ** 25 });
+  const order: string[] = [];
+  await Promise.all([
+    db.batch(batchOf(9000, 500)).then(() => order.push('large')),
+    db.put('k', '').then(() => order.push('small')),
+  ]);
+  expect(order).toEqual(['large', 'small']);
 });
