@@ -38,7 +38,7 @@ import { join, resolve } from 'node:path';
 import { ask, killAll, takeTurns } from '../lib/children.mjs';
 import { ROOT } from '../lib/nokv.mjs';
 import { inTemporaryDirectory, median, printTable } from '../lib/rounds.mjs';
-import { flagsOf, integerOf, orUsage } from '../lib/usage.mjs';
+import { flagsOf, integerOf, namesOf, orUsage } from '../lib/usage.mjs';
 import { mustBeBuilt } from '../lib/ycsb.mjs';
 import { ENGINES } from './app-reads/engines.mjs';
 
@@ -62,15 +62,11 @@ const settings = orUsage(import.meta.url, () => {
   const known = Object.keys(ENGINES).filter(
     (name) => name !== 'better-sqlite3' || sqlite !== undefined,
   );
-  const [dataSets, engines] = [flags.data.split(','), flags.engines?.split(',') ?? known];
-  if (!engines.every((name) => known.includes(name)))
-    throw new RangeError(`--engines takes ${known.join(', ')}`);
+  const [dataSets, engines] = [flags.data.split(','), namesOf(flags, 'engines', known)];
   if (!dataSets.every((name) => ['logins', 'orders'].includes(name) || existsSync(name)))
     throw new RangeError('--data takes logins, orders, or the path of a file');
   const all = Object.keys(WARM_ROUNDS);
-  const chosen = flags.workloads?.split(',') ?? all;
-  if (!chosen.every((name) => all.includes(name)))
-    throw new RangeError(`--workloads takes ${all.join(', ')}`);
+  const chosen = namesOf(flags, 'workloads', all);
   const workloads = all.filter((name) => chosen.includes(name));
   mustBeBuilt(ROOT);
   if (flags.baseline !== undefined) mustBeBuilt(resolve(flags.baseline));

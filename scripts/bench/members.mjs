@@ -29,7 +29,7 @@ import { join, resolve } from 'node:path';
 import { ask, killAll } from '../lib/children.mjs';
 import { ROOT } from '../lib/nokv.mjs';
 import { alternate, inTemporaryDirectory, mapValues, printTable } from '../lib/rounds.mjs';
-import { flagsOf, integerOf, orUsage } from '../lib/usage.mjs';
+import { flagsOf, integerOf, namesOf, orUsage } from '../lib/usage.mjs';
 import { mustBeBuilt } from '../lib/ycsb.mjs';
 
 const PROCESSES = 4;
@@ -46,11 +46,10 @@ const flags = flagsOf(import.meta.url, {
 const settings = orUsage(import.meta.url, () => {
   const sqlite = flags['better-sqlite3'];
   const known = ['NoKV', 'lmdb', ...(sqlite === undefined ? [] : ['better-sqlite3'])];
-  const [workloads, engines] = [flags.workloads.split(','), flags.engines?.split(',') ?? known];
-  if (!workloads.every((name) => WORKLOADS.includes(name)))
-    throw new RangeError(`--workloads takes ${WORKLOADS.join(', ')}`);
-  if (!engines.every((name) => known.includes(name)))
-    throw new RangeError(`--engines takes ${known.join(', ')}`);
+  const [workloads, engines] = [
+    namesOf(flags, 'workloads', WORKLOADS),
+    namesOf(flags, 'engines', known),
+  ];
   mustBeBuilt(ROOT);
   const [seconds, rounds] = [
     integerOf(flags, 'seconds', 1, 600),

@@ -82,6 +82,18 @@ describe.runIf(IS_FULL)('the benchmarks', DRIVER_TIMEOUT, () => {
     expect(Object.keys(rows['NoKV'] ?? {})).toEqual(workloads);
   });
 
+  it.runIf(hasLinux())(
+    'bench:dead-rows reads the same rows in every engine and workload',
+    async () => {
+      const tables = await tablesOf(
+        'dead-rows --other-rows 100 --operations 200',
+        '--engines',
+        'NoKV,lmdb sync',
+      );
+      expect(tables.map((rows) => Object.keys(rows))).toEqual(Array(3).fill(['NoKV', 'lmdb sync']));
+    },
+  );
+
   it('bench:start-up measures both loaders and the command line', async () => {
     const [rows = {}] = await tablesOf('start-up');
     expect(rows['nokv, import']?.['ratio to lmdb']).toBeGreaterThan(0);
