@@ -7,6 +7,7 @@ import { MemFs } from '../../../src/sim/env/mem-fs.js';
 import { NodeFs } from '../../../src/env/node-fs.js';
 import { repetitions } from '../../depth.js';
 import { temporaryDirectory } from '../../env/temp-directory.js';
+import { hasLinux } from '../../requires.js';
 
 const SEEDS = Array.from({ length: repetitions(8, 8) }, (_, i) => i + 1);
 const STEPS = 400;
@@ -17,6 +18,7 @@ class Side {
   readonly #fs: Fs;
   readonly #root: string;
   readonly #files: (FsFile | undefined)[];
+  readonly #isWritable: boolean[] = [];
 
   constructor(fs: Fs, root: string) {
     this.#fs = fs;
@@ -64,7 +66,8 @@ class Side {
         file?.truncate(position);
         return file?.size();
       case 8:
-        file?.syncBlocking();
+        // The simulated disk refuses a sync in read mode on purpose, although Linux allows it.
+        if (this.#isWritable[slot] === true) file?.syncBlocking();
         return this.#fs.rename(path, other);
       case 9:
         return this.#fs.remove(path);
@@ -88,6 +91,7 @@ class Side {
     const opened = this.#fs.open(path, mode);
     this.#files[slot]?.close();
     this.#files[slot] = opened;
+    this.#isWritable[slot] = mode !== 'read';
   }
 
   /** A directory can be opened on the real disk, but not read: not compared. */
@@ -108,7 +112,7 @@ class Side {
   }
 }
 
-describe('MemFs', () => {
+describe.runIf(hasLinux('its error codes'))('MemFs', () => {
   it.each(SEEDS)('does what the real disk does (seed %i)', (seed) => {
     const mem = new MemFs();
     mem.makeDirectory('/root');
