@@ -197,6 +197,8 @@ export class Core {
       throw nothingWritten(error);
     }
     this.#unsyncedLogs.push(wal);
+    // A full segment takes no value of the new memtable, which therefore must not keep it from being collected.
+    this.valueLog.maybeRotate();
     const memtable = Memtable.create(options.memtable, arena, env.random);
     return new LoggedMemtable(
       memtable,

@@ -9,6 +9,7 @@ import { KIB, MIB } from '../base/limits.js';
 import { type BackupFileJob, runBackupFile } from './copy/file-copy.js';
 import { type RangeTable, type RangeTableJob, runRangeTable } from './copy/range-table-job.js';
 import { BlockCache } from './cache/block-cache.js';
+import { cutsOf } from './compaction/cold-ranges.js';
 import { runCompaction } from './compaction/job.js';
 import type { CompactionJob, FlushJob, TableSettings } from './compaction/job-spec.js';
 import { runSalvage, type SalvageJob } from './compaction/salvage-job.js';
@@ -82,10 +83,8 @@ function startIn(memory: JobMemory, job: Job, outer: JobEnv): Generator<void, un
       const spec = job as FlushJob;
       return runFlush(spec, env, tableAccess(env, memory, spec.table, READAHEAD_BYTES_MAX));
     }
-    case 'compaction': {
-      const spec = job as CompactionJob;
-      return runCompaction(spec, env, tableAccess(env, memory, spec.table, readaheadBytes(spec)));
-    }
+    case 'compaction':
+      return compact(job as CompactionJob, env, memory);
     case 'salvage': {
       const spec = job as SalvageJob;
       const access = tableAccess(env, memory, spec.table, READAHEAD_BYTES_MAX);
@@ -111,6 +110,19 @@ function startIn(memory: JobMemory, job: Job, outer: JobEnv): Generator<void, un
     default:
       return unreachable(`jobs: unknown kind ${job.kind}`);
   }
+}
+
+function* compact(
+  job: CompactionJob,
+  env: JobEnv,
+  memory: JobMemory,
+): Generator<void, unknown, void> {
+  const spec = { ...job, cuts: cutsOf(job, env.fs, memory.cache) };
+  return yield* runCompaction(
+    spec,
+    env,
+    tableAccess(env, memory, spec.table, readaheadBytes(spec)),
+  );
 }
 
 /** A job reads its inputs once and sequentially, so it reads many blocks at a time. */

@@ -48,7 +48,7 @@ export interface TableMeta {
    */
   readonly seqBase?: number;
   /**
-   * Predicts when data in the table becomes garbage. Only tables of a cluster store have it. It is stored in the table's
+   * Predicts when data in the table becomes garbage. Up to 0.7.0, only cluster stores wrote it. It is stored in the table's
    * properties, because older builds would reject it in the manifest. Tree.readForecasts loads it.
    */
   readonly forecast?: GarbageForecast;

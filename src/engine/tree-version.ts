@@ -7,6 +7,7 @@ import { compareArrays, indexAbove } from '../base/bytes/bytes.js';
 import type { KeyBuffer } from './key.js';
 import type { Version } from './manifest/version.js';
 import { RangeTombstones } from './range-tombstones.js';
+import { DeadKeyCosts } from './read/dead-key-costs.js';
 import { ScanPruning } from './read/scan-pruning.js';
 import type { TableReader } from './sst/table-reader.js';
 import { dataBytes, type TableMeta } from './table-meta.js';
@@ -20,11 +21,14 @@ export class OpenTable {
   readonly meta: TableMeta;
   readonly reader: TableReader;
   references = 0;
+  /** False while the file may have a forecast that `meta` lacks. */
+  isForecastRead: boolean;
   #tombstones: RangeTombstones | undefined = undefined;
 
   constructor(meta: TableMeta, reader: TableReader) {
     this.meta = meta;
     this.reader = reader;
+    this.isForecastRead = meta.forecast !== undefined;
   }
 
   /** Returns the table's range tombstones, which are read and indexed on first use. @throws CorruptionError */
@@ -85,6 +89,8 @@ export class TreeVersion {
   readonly pruning: ScanPruning;
   /** Counts what L0 costs scans. Each version takes it over from the previous one. */
   readonly l0Seeks: L0Seeks;
+  /** Counts what dead keys cost scans. Each version takes it over from the previous one. */
+  readonly deadKeyCosts: DeadKeyCosts;
   /** The range tombstones of the tables, grouped by sorted run. Runs without tombstones are omitted. */
   readonly tombstones: readonly TombstoneRun[];
   /** The combined range tombstones of L0. The next version reuses them if the L0 tables with tombstones are the same. */
@@ -128,6 +134,7 @@ export class TreeVersion {
     ];
     this.pruning = pruning;
     this.l0Seeks = previous?.l0Seeks ?? new L0Seeks();
+    this.deadKeyCosts = previous?.deadKeyCosts ?? new DeadKeyCosts();
     this.#references = 1;
     this.#onRelease = onRelease;
   }
@@ -186,8 +193,7 @@ function sortedRunsOf(runs: readonly OpenTable[]): Level[] {
 
 /**
  * Counts the seeks into L0 that scans would not have needed if L0 had been compacted. The picker compacts L0 once these seeks have
- * cost as much as the compaction would (compaction/picker.ts). Steps over dead keys count too (read/dead-keys.ts). All versions of a
- * tree share one instance.
+ * cost as much as the compaction would (compaction/picker.ts). All versions of a tree share one instance.
  */
 class L0Seeks {
   /** The seeks since a compaction last took tables out of L0. */

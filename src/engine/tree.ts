@@ -187,9 +187,17 @@ export class Tree {
     this.#owed = undefined;
   }
 
-  /** Loads the garbage forecasts from the table properties when a cluster store opens. A corrupt table is skipped. */
-  readForecasts(): void {
-    for (const { meta, reader } of this.#current.tables()) {
+  /** Returns the reader of an open table. */
+  readerOf(fileNumber: number): TableReader | undefined {
+    return this.#tables.get(fileNumber)?.reader;
+  }
+
+  /** Loads the garbage forecasts of the wanted tables from their properties, once for each table. A corrupt table is skipped. */
+  readForecasts(isWanted: (meta: TableMeta) => boolean = () => true): void {
+    for (const table of this.#current.tables()) {
+      const { meta, reader } = table;
+      if (table.isForecastRead || !isWanted(meta)) continue;
+      table.isForecastRead = true;
       try {
         const { forecast } = reader.properties().meta;
         if (forecast !== undefined) Object.assign(meta, { forecast });

@@ -13,6 +13,9 @@ import type { Env, Timer } from '../../base/env.js';
 import { ClosedError, CorruptionError, hasCode, NokvError } from '../../base/errors.js';
 import { unreadableFileOf } from '../inspect/bad-sectors.js';
 import { KIB } from '../../base/limits.js';
+import type { Core } from '../core.js';
+import { Alarm } from './alarm.js';
+import { mayHoldGarbage, UNDER_LOAD } from './memtable-garbage.js';
 import { hidesMuch, mayHideMuch } from './hidden-bytes.js';
 import type { LoggedMemtable } from '../write/logged-memtable.js';
 import type { Options } from '../options.js';
@@ -120,6 +123,7 @@ export class Background {
   onCorruption: ((error: CorruptionError) => boolean) | undefined;
   readonly #env: Env;
   readonly #options: Options;
+  readonly #core: Core;
   readonly #tree: Tree;
   readonly #host: BackgroundHost;
   readonly #flushRunner: FlushRunner;
@@ -136,8 +140,10 @@ export class Background {
   /** Detects that writes have paused, to start an idle compaction. */
   #idleTimer: Timer | undefined = undefined;
   #hiddenTimer: Timer | undefined = undefined;
-  /** Defers the pick that scans ask for until the current read is over. */
-  #seeksTimer: Timer | undefined;
+  /** Defers a pick until the read or write that asked for it is over. */
+  #soonTimer: Timer | undefined;
+  readonly #expiryAlarm: Alarm;
+  readonly #historyAlarm: Alarm;
   #isIdle = false;
   #isClosing = false;
   /** The number of callers that have paused automatic compaction. Several may be waiting for their turn. */
@@ -156,13 +162,15 @@ export class Background {
   constructor(
     env: Env,
     options: Options,
-    tree: Tree,
+    core: Core,
     flushRunner: FlushRunner,
     compactionRunner: CompactionRunner,
     host: BackgroundHost,
   ) {
     this.#env = env;
     this.#options = options;
+    const { tree, history } = core;
+    this.#core = core;
     this.#tree = tree;
     this.#flushRunner = flushRunner;
     this.#compactionRunner = compactionRunner;
@@ -170,7 +178,22 @@ export class Background {
     compactionRunner.onMove(() => {
       this.kick();
     });
-    tree.current.l0Seeks.listener = () => this.#onL0Seeks();
+    tree.current.l0Seeks.listener = () => this.#kickSoon();
+    if (options.autoCompaction) tree.current.deadKeyCosts.listener = () => this.#kickSoon();
+    this.#expiryAlarm = this.#newAlarm(() => {
+      this.kick();
+      this.#watchForIdle();
+    });
+    this.#historyAlarm = this.#newAlarm(() => {
+      history.expire(false);
+      history.onChange(false);
+    });
+    history.onChange = (hasShrunk) => {
+      if (!this.#isClosing) this.#historyAlarm.set(history.dueTimes());
+      // The dropped segments may have kept value-log segments from being collected.
+      if (hasShrunk) this.#kickSoon();
+    };
+    history.onChange(false);
   }
 
   get failure(): NokvError | undefined {
@@ -307,6 +330,16 @@ export class Background {
     if (this.#options.autoCompaction && this.#pauses === 0) this.#maybeCompact();
   }
 
+  /** Schedules the checks for garbage in a memtable that has just taken a write. */
+  onWrite(memtable: LoggedMemtable): void {
+    if (!mayHoldGarbage(memtable) || this.#compactionRunner.movesOn) return;
+    this.#watchForIdle();
+    const { separatedBytes, examinedBytes } = memtable;
+    if (4 * (separatedBytes - examinedBytes) < Math.max(UNDER_LOAD.bytes, examinedBytes)) return;
+    memtable.examinedBytes = separatedBytes;
+    this.#kickSoon();
+  }
+
   /** Schedules a check of whether range tombstones hide enough data to justify a flush or compaction, even while writes continue. */
   watchRangeDeletes(): void {
     if (this.#hiddenTimer !== undefined || this.#isClosing || !this.#options.autoCompaction) return;
@@ -422,7 +455,9 @@ export class Background {
     this.#idleTimer?.cancel();
     this.#idleTimer = undefined;
     this.#hiddenTimer?.cancel();
-    this.#seeksTimer?.cancel();
+    this.#soonTimer?.cancel();
+    this.#expiryAlarm.set([]);
+    this.#historyAlarm.set([]);
     this.#compactionRunner.cancel();
     await this.#compacting;
     while (this.#flushing !== undefined) await this.#flushing;
@@ -482,7 +517,9 @@ export class Background {
     const isIdle = this.#isIdle;
     this.#isIdle = false;
     if (this.#compactNext(isIdle)) return;
-    this.#watchForIdle();
+    const { runs, version } = this.#tree.current;
+    if (runs.length > 0 || version.valueLog.size > 0 || this.#compactionRunner.movesOn)
+      this.#watchForIdle();
     this.watchRangeDeletes();
   }
 
@@ -490,8 +527,41 @@ export class Background {
   #compactNext(isIdle: boolean): boolean {
     const plan = this.#compactionRunner.pick(isIdle);
     if (plan !== undefined) this.#compacting = this.#compactOnce(plan);
-    else return isIdle && this.#flushForSpace();
+    else if (this.#compactionRunner.hasEmptySegments())
+      this.#compacting = this.#finishJob(this.#dropEmptySegments());
+    else if (!isIdle || !(this.#flushForSpace() || this.#flushForGarbage(true))) {
+      // The end of a pending flush leads here again.
+      const active = this.#sealed.length === 0 ? this.#host.writer()?.active : undefined;
+      if (active !== undefined) this.#expiryAlarm.set(this.#compactionRunner.dueTimes(active));
+      return false;
+    }
     return true;
+  }
+
+  /** Returns an alarm that stays silent once the database has failed, or once its path leads to the files of another database. */
+  #newAlarm(onDue: () => void): Alarm {
+    return new Alarm(this.#env.clock, this.#compactionRunner.time, () => {
+      try {
+        if (this.#host.writer()?.refusal() === undefined && !this.#core.isDisplaced) onDue();
+      } catch (error) {
+        if (!(error instanceof NokvError)) throw error;
+        this.#env.log.write('warn', 'expired data not freed', { message: error.message });
+      }
+    });
+  }
+
+  /** Flushes the active memtable if it keeps much garbage on disk. Returns true if it did. */
+  #flushForGarbage(isIdle: boolean): boolean {
+    const writer = this.#host.writer();
+    if (
+      writer === undefined ||
+      writer.refusal() !== undefined ||
+      !this.#mayCompact() ||
+      this.#sealed.length > 0
+    )
+      return false;
+    const garbage = this.#compactionRunner.garbageHeldBy(writer.active, isIdle);
+    return garbage !== undefined && this.#rotate(writer, garbage === 'values');
   }
 
   /** Flushes the active memtable if it shadows much table data, so that a compaction can reclaim that. Returns true if it did. */
@@ -508,12 +578,13 @@ export class Background {
     if (!this.#mayCompact() || this.#sealed.length > 0) return;
     if (!this.#compactionRunner.isFlushPaid(writer.active)) return;
     // If the rotation fails, for example on a full disk, the scans have to pay again for the next attempt.
-    writer.active.deadKeySeeks = 0;
-    this.#rotate(writer);
+    if (!this.#rotate(writer))
+      this.#tree.current.deadKeyCosts.seeks.delete(writer.active.logNumber);
   }
 
-  #rotate(writer: Writer): boolean {
+  #rotate(writer: Writer, sealsValueLog = false): boolean {
     try {
+      if (sealsValueLog) writer.sealValueLogSegment();
       return writer.rotate();
     } catch (error) {
       if (!(error instanceof NokvError)) throw error;
@@ -539,12 +610,13 @@ export class Background {
     }
   }
 
-  #onL0Seeks(): void {
+  #kickSoon(): void {
     if (!this.#options.autoCompaction || !this.#mayCompact()) return;
-    this.#seeksTimer ??= this.#env.clock.setTimer(0, () => {
-      this.#seeksTimer = undefined;
+    this.#soonTimer ??= this.#env.clock.setTimer(0, () => {
+      this.#soonTimer = undefined;
       this.kick();
       this.#flushForScans();
+      this.#flushForGarbage(false);
     });
   }
 
@@ -559,18 +631,20 @@ export class Background {
 
   /** Arms a timer that starts an idle compaction once writes have paused. */
   #watchForIdle(): void {
-    const hasWork = this.#tree.current.runs.length > 0 || this.#compactionRunner.movesOn;
-    if (this.#idleTimer !== undefined || !hasWork) return;
+    if (this.#idleTimer !== undefined || this.#isClosing || !this.#options.autoCompaction) return;
     const before = this.#writesSoFar();
     this.#idleTimer = this.#env.clock.setTimer(IDLE_MS, () => {
       this.#idleTimer = undefined;
       this.#isIdle = this.#writesSoFar() === before;
       if (this.#isIdle) this.#compactWhenIdle();
-      else this.#watchForIdle();
+      else {
+        this.#watchForIdle();
+        this.#flushForGarbage(false);
+      }
     });
   }
 
-  /** Tries one idle compaction. If there is nothing to reclaim, the next try waits for new tables. */
+  /** Tries one idle compaction. If there is nothing to reclaim, the next try waits for new tables or for an alarm. */
   #compactWhenIdle(): void {
     if (!this.#mayCompact()) return;
     this.#isIdle = false;
@@ -578,9 +652,19 @@ export class Background {
   }
 
   /** Never rejects. */
-  async #compactOnce(plan: CompactionPlan): Promise<void> {
+  #compactOnce(plan: CompactionPlan): Promise<void> {
+    return this.#finishJob(this.#runCompaction(plan));
+  }
+
+  async #dropEmptySegments(): Promise<void> {
+    await this.#compactionRunner.dropEmptySegments();
+    this.#compactionFailure = undefined;
+  }
+
+  /** Waits for an automatic job in the compaction lane, and starts the next one. Never rejects. */
+  async #finishJob(job: Promise<void>): Promise<void> {
     try {
-      await this.#runCompaction(plan);
+      await job;
     } catch (error) {
       if (!this.#isClosing) this.#onJobFailure('compaction', error);
     }

@@ -6,7 +6,8 @@ import type { Env } from '../../base/env.js';
 import type { EncodedRange } from '../../base/key-range.js';
 import { LEVEL_COUNT } from '../../base/limits.js';
 import { Claims } from '../compaction/claims.js';
-import { GarbageJudge } from '../compaction/garbage.js';
+import type { Retention } from '../compaction/drop-rules.js';
+import { expiryDueMs, GarbageJudge } from '../compaction/garbage.js';
 import {
   ALL_KEYS,
   type CompactionJob,
@@ -29,7 +30,17 @@ import { treeShape, type TreeShape } from '../compaction/score.js';
 import type { Core } from '../core.js';
 import { freeBytes } from '../write/free-bytes.js';
 import { bucketName, VALUE_LOG_DIRECTORY } from '../files/file-names.js';
+import { CautiousClock } from './alarm.js';
+import { NEVER, QUARTER } from './garbage-forecast.js';
 import { HiddenBytes } from './hidden-bytes.js';
+import {
+  type FlushRule,
+  logDueMs,
+  UNDER_LOAD,
+  valuesDueMs,
+  WHEN_IDLE,
+} from './memtable-garbage.js';
+import { TableOverlaps } from './table-overlaps.js';
 import type { VersionEdit } from '../manifest/version-edit.js';
 import type { LoggedMemtable } from '../write/logged-memtable.js';
 import type { Memtable } from '../memtable/memtable.js';
@@ -104,19 +115,32 @@ export class CompactionRunner {
   /** The highest version that each memtable had when `isFlushWorth` first examined it. */
   readonly #began = new WeakMap<Memtable, number>();
   readonly #hidden = new HiddenBytes();
+  readonly #overlaps: TableOverlaps;
+  /** The time by which expiry starts background work. */
+  readonly time: CautiousClock;
 
   constructor(env: Env, options: Options, core: Core, host: CompactionHost) {
     this.#env = env;
     this.#options = options;
     this.#core = core;
     this.#host = host;
+    this.#overlaps = new TableOverlaps(core.tree);
+    this.time = new CautiousClock(env.clock);
   }
 
   /** Returns the most useful compaction, or undefined. With `isIdle`, reclaiming space is enough to justify one. */
   pick(isIdle: boolean): CompactionPlan | undefined {
     const options = this.#pickOptions();
-    const l0Seeks = this.#core.tree.current.l0Seeks.total;
-    const context = { ...this.#pickContext(this.#garbageToCollect(isIdle), isIdle), l0Seeks };
+    const { tree } = this.#core;
+    const { l0Seeks, deadKeyCosts, version } = tree.current;
+    deadKeyCosts.prune((file) => file >= version.minWalNumber || tree.readerOf(file) !== undefined);
+    const context = {
+      ...this.#pickContext(this.#garbageToCollect(isIdle), isIdle),
+      retention: this.#cautiousRetention(),
+      l0Seeks: l0Seeks.total,
+      deadKeySeeks: deadKeyCosts.seeks,
+      touches: this.#overlaps.touches,
+    };
     const plan = pickCompaction(this.#version(), options, context);
     const isCrowded = this.#core.tree.current.runs.length >= this.#options.l0SlowdownTrigger;
     if (plan !== undefined || !isCrowded) return plan;
@@ -130,7 +154,7 @@ export class CompactionRunner {
    * @throws CorruptionError, IoError
    */
   pickHiding(): { plan: CompactionPlan | undefined; isPinned: boolean } {
-    const context = this.#pickContext(new Set(), false);
+    const context = { ...this.#pickContext(new Set(), false), touches: this.#overlaps.touches };
     const { bytes, isPinned } = this.#hidden.ofTables(this.#core.tree.current, context.retention);
     return { plan: pickHiding(this.#version(), this.#pickOptions(), context, bytes), isPinned };
   }
@@ -215,13 +239,67 @@ export class CompactionRunner {
    * True if the dead keys of the memtable have cost scans as much as its flush and the compaction after that would. Under a safe point
    * neither job could drop the keys yet. A full L0 takes no further table, so that scans never cause a write stall.
    */
-  isFlushPaid({ deadKeySeeks, usedBytes }: LoggedMemtable): boolean {
-    const { compactionPolicy, l0CompactionTrigger, tableBytes } = this.#options;
+  isFlushPaid({ logNumber, usedBytes }: LoggedMemtable): boolean {
+    const { compactionPolicy, l0CompactionTrigger } = this.#options;
     const tree = this.#core.tree.current;
     if (this.movesOn || compactionPolicy === 'tiered' || tree.runs.length >= l0CompactionTrigger)
       return false;
-    const treeBytes = tree.sortedRuns.reduce((sum, run) => sum + run.dataBytes, 0);
-    return bytesPaidBy(deadKeySeeks) >= usedBytes + Math.min(treeBytes, tableBytes);
+    return bytesPaidBy(tree.deadKeyCosts.seeks.get(logNumber) ?? 0) >= 2 * usedBytes;
+  }
+
+  /** Says whether garbage in the value log or in the WAL justifies a flush now. Requires that no memtable is sealed. */
+  garbageHeldBy(active: LoggedMemtable, isIdle: boolean): 'values' | 'log' | undefined {
+    if (this.movesOn) return undefined;
+    const { nowMs, pinnedSeqs } = this.#cautiousRetention();
+    if (this.#valuesDueMs(active, isIdle ? WHEN_IDLE : UNDER_LOAD, pinnedSeqs[0] ?? 0) <= nowMs)
+      return 'values';
+    return isIdle && logDueMs(active) <= nowMs ? 'log' : undefined;
+  }
+
+  /**
+   * Returns the wall times from which an idle database without snapshots has space to reclaim. A cluster store has none, because its
+   * safe point wakes it. Requires that no memtable is sealed.
+   */
+  dueTimes(active: LoggedMemtable): number[] {
+    if (this.movesOn) return [];
+    const tables = this.#core.tree.current.tables().filter(({ meta }) => meta.earliestExpiry !== 0);
+    const times = tables.map(({ meta, isForecastRead }) =>
+      isForecastRead ? expiryDueMs(meta, QUARTER) : meta.earliestExpiry,
+    );
+    return [...times, logDueMs(active), this.#valuesDueMs(active, WHEN_IDLE, Infinity)];
+  }
+
+  /** True if automatic collection is on, and `dropEmptySegments` has something to remove. */
+  hasEmptySegments(): boolean {
+    if (!this.#options.valueLogGc || this.#version().valueLog.size === 0) return false;
+    return this.report(1).some(({ verdict }) => verdict === 'remove');
+  }
+
+  #valuesDueMs(active: LoggedMemtable, { share, bytes }: FlushRule, seqMax: number): number {
+    const { valueLogGc, valueLogGcRatio } = this.#options;
+    if (!valueLogGc || this.#version().valueLog.size === 0) return NEVER;
+    return valuesDueMs(
+      active,
+      this.report(1),
+      { share: Math.max(share, valueLogGcRatio), bytes },
+      seqMax,
+    );
+  }
+
+  /** A forecast matters only once an entry of its table has expired, so an open need not read the others. */
+  #readForecasts(): void {
+    const nowMs = this.#env.clock.nowMs();
+    this.#core.tree.readForecasts(
+      ({ earliestExpiry }) => earliestExpiry !== 0 && earliestExpiry <= nowMs,
+    );
+  }
+
+  /** Returns the retention by which automatic work is chosen. The time of a cluster has its own protection against leaps. */
+  #cautiousRetention(): Retention {
+    const retention = this.#host.retention.current();
+    return this.movesOn
+      ? retention
+      : { ...retention, nowMs: Math.min(retention.nowMs, this.time.nowMs()) };
   }
 
   shape(): TreeShape {
@@ -240,6 +318,8 @@ export class CompactionRunner {
       // A failed job uses up the seeks too, so that scans cannot make it run again and again, for example on a full disk.
       if (plan.inputs[0]?.level === 0 && plan.outputLevel > 0)
         this.#core.tree.current.l0Seeks.reset();
+      for (const { meta } of plan.inputs)
+        this.#core.tree.current.deadKeyCosts.seeks.delete(meta.fileNumber);
     }
     await this.dropEmptySegments();
   }
@@ -273,6 +353,7 @@ export class CompactionRunner {
   }
 
   #pickContext(valueLogsToEmpty: ReadonlySet<number>, isIdle: boolean): PickContext {
+    this.#readForecasts();
     return {
       claims: this.claims,
       retention: this.#host.retention.current(),
@@ -383,6 +464,8 @@ export class CompactionRunner {
       targetTableBytes: plan.targetTableBytes,
       fileNumbers: { first, count: plan.outputsMax },
       olderRanges: plan.olderRanges,
+      cuts: plan.cuts,
+      splittable: plan.splittable,
       ...(valueLog === undefined ? {} : { valueLog }),
     };
   }

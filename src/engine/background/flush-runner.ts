@@ -73,6 +73,7 @@ export class FlushRunner {
       if (table !== undefined) tree.abandon([tree.tablePath(table.fileNumber)]);
       throw error;
     }
+    if (table !== undefined) tree.current.deadKeyCosts.inherit(logNumber, table.fileNumber);
   }
 
   #job(memtable: LoggedMemtable): FlushJob {

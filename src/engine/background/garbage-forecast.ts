@@ -1,8 +1,8 @@
 /**
- * Predicts when the entries of a table become garbage. The forecast is computed while the table is written, in a cluster store,
- * where the safe point advances by itself. A version becomes garbage when the safe point reaches the next newer version of its
- * key, a tombstone in the bottom level when the safe point reaches the tombstone, and a value when it expires. With the forecast,
- * the compaction picker knows what a rewrite would free without reading the table.
+ * Predicts when the entries of a table become garbage. The forecast is computed while the table is written. A value becomes garbage when
+ * it expires. In a cluster store, where the safe point advances by itself, a version also becomes garbage when the safe point reaches the
+ * next newer version of its key, and a tombstone in the bottom level when the safe point reaches the tombstone. With the forecast, the
+ * compaction picker knows what a rewrite would free without reading the table.
  */
 
 /**
@@ -31,6 +31,11 @@ export function dueOf(points: readonly number[], now: number): number {
   return due;
 }
 
+/** Returns a lower bound for the share of the table, from 0 to 1, that is garbage at `now`. */
+export function shareOf(points: readonly number[], now: number): number {
+  return SHARES[dueOf(points, now) - 1] ?? 0;
+}
+
 /** Validates a forecast that was read from a file. Returns undefined if it is malformed. */
 export function forecastOf(json: unknown): GarbageForecast | undefined {
   const { versions, times } = (json ?? {}) as Partial<Record<keyof GarbageForecast, unknown>>;
@@ -47,7 +52,12 @@ function isPointList(json: unknown): json is number[] {
 /** Makes the forecast of a table that is being written. */
 export class ForecastBuilder {
   readonly #versions = new BytesByPoint();
-  readonly #times = new BytesByPoint();
+  readonly #times: BytesByPoint;
+
+  /** The forecast of expiry is most precise near the wall time `createdMs`. */
+  constructor(createdMs?: number) {
+    this.#times = new BytesByPoint(createdMs);
+  }
 
   /**
    * Records that an entry of `bytes`, including its separated value, becomes garbage at safe point `version` or at time `atMs`.
@@ -66,25 +76,34 @@ export class ForecastBuilder {
   }
 }
 
-const SLOTS_MAX = 64;
+/** A slot spans about 4 % of its distance from the origin. */
+const SLOTS_PER_DOUBLING = 16;
 
 /**
- * A histogram of bytes by version or time, whose slots widen as needed. A point is rounded up to the end of its slot, so the
- * forecast is never too early.
+ * A histogram of bytes by version or time. Its slots widen with their distance from an origin, so that one row that lives for years does
+ * not blur the forecast of those that live for minutes. A slot counts at its highest point, so the forecast is never too early.
  */
 class BytesByPoint {
-  #slots = new Map<number, number>();
-  /** A power of two. */
-  #width = 1;
+  readonly #slots = new Map<number, { last: number; bytes: number }>();
+  #origin: number | undefined;
   #first = NEVER;
-  #last = 0;
+
+  /** The default origin is the point that is added first. */
+  constructor(origin?: number) {
+    this.#origin = origin;
+  }
 
   add(point: number, bytes: number): void {
     if (point < this.#first) this.#first = point;
-    if (point > this.#last) this.#last = point;
-    const slot = Math.ceil(point / this.#width);
-    this.#slots.set(slot, (this.#slots.get(slot) ?? 0) + bytes);
-    while (this.#slots.size > SLOTS_MAX) this.#widen();
+    const distance = point - (this.#origin ??= point);
+    const index =
+      (Math.sign(distance) * SLOTS_PER_DOUBLING * Math.log2(1 + Math.abs(distance))) | 0;
+    const slot = this.#slots.get(index);
+    if (slot === undefined) this.#slots.set(index, { last: point, bytes });
+    else {
+      slot.bytes += bytes;
+      if (point > slot.last) slot.last = point;
+    }
   }
 
   /** Returns the point at which each of SHARES is reached, omitting those that never are. */
@@ -92,21 +111,10 @@ class BytesByPoint {
     if (this.#slots.size === 0) return [];
     const points = [this.#first];
     let sum = 0;
-    for (const [slot, bytes] of [...this.#slots].sort(([a], [b]) => a - b)) {
+    for (const { last, bytes } of [...this.#slots.values()].sort((a, b) => a.last - b.last)) {
       sum += bytes;
-      while (sum >= (SHARES[points.length] ?? NEVER) * total)
-        points.push(Math.min(slot * this.#width, this.#last));
+      while (sum >= (SHARES[points.length] ?? NEVER) * total) points.push(last);
     }
     return points;
-  }
-
-  #widen(): void {
-    const slots = new Map<number, number>();
-    for (const [slot, bytes] of this.#slots) {
-      const wider = Math.ceil(slot / 2);
-      slots.set(wider, (slots.get(wider) ?? 0) + bytes);
-    }
-    this.#slots = slots;
-    this.#width *= 2;
   }
 }

@@ -69,8 +69,8 @@ export interface Retention {
   /** Wall milliseconds of the oldest reader, or now: what expired by then is gone for all readers. */
   readonly nowMs: number;
   /**
-   * True if `keepVersionsFrom` (the safe point) and `nowMs` advance by themselves, as in a cluster. Tables then record a forecast
-   * of future garbage. Default: false.
+   * True if `keepVersionsFrom` (the safe point) and `nowMs` advance by themselves, as in a cluster. The forecast of a table
+   * then covers old versions too. Default: false.
    */
   readonly movesOn?: boolean;
 }
@@ -94,7 +94,7 @@ export class DropRules {
   isStale = false;
   /** With `movesOn`, the value of `keepVersionsFrom` at which the entry just decided becomes garbage. NEVER if none is known. */
   goesFrom: number = NEVER;
-  /** Like goesFrom, but the value of `nowMs` at which the entry becomes garbage. */
+  /** The value of `nowMs` at which the entry just decided expires, or NEVER. */
   goesAtMs: number = NEVER;
 
   /**
@@ -154,7 +154,7 @@ export class DropRules {
     }
     const isExpired = expiresAt !== NO_EXPIRY && expiresAt <= this.#retention.nowMs;
     const isGone = kind === KIND_DELETE || isExpired;
-    this.goesAtMs = this.#movesOn && !isGone && expiresAt !== NO_EXPIRY ? expiresAt : NEVER;
+    this.goesAtMs = !isGone && expiresAt !== NO_EXPIRY ? expiresAt : NEVER;
     if (!isGone) return KEEP;
     const canVanish = !isManaged || version <= this.#retention.tombstoneFloor;
     if (this.#keyIsBottom && this.#movesOn) this.goesFrom = Math.min(this.goesFrom, version);

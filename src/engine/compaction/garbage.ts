@@ -1,7 +1,8 @@
 /** Which tables hold garbage that is worth a compaction of its own. Pure; docs/internals/compaction.md has the policy. */
-import { dueOf, HALF, QUARTER, SOME } from '../background/garbage-forecast.js';
+import { LEAP_MARGIN_MS } from '../background/alarm.js';
+import { dueOf, HALF, NEVER, QUARTER, shareOf, SOME } from '../background/garbage-forecast.js';
 import type { MemtableMetrics } from '../memtable/memtable.js';
-import type { TableMeta } from '../table-meta.js';
+import { type TableMeta, valueLogBytes } from '../table-meta.js';
 import type { Retention } from './drop-rules.js';
 import { tablesBytes, tablesOf, type Tree } from './score.js';
 
@@ -9,8 +10,6 @@ import { tablesBytes, tablesOf, type Tree } from './score.js';
 const TOMBSTONE_RATIO = 0.5;
 /** Share of stale bytes that makes a table of the last level worth a rewrite. */
 export const STALE_RATIO = 0.25;
-/** Expired entries wait so long: a table is rewritten for them at most once in this time. */
-const EXPIRY_DELAY_MS = 3_600_000;
 /** L0 may hold this share of the rest when the database is idle. */
 const IDLE_L0_RATIO = 0.2;
 
@@ -36,11 +35,16 @@ export class GarbageJudge {
     );
   }
 
-  isExpired({ earliestExpiry, createdMs, forecast }: TableMeta): boolean {
-    const { nowMs } = this.#retention;
-    if (forecast !== undefined) return dueOf(forecast.times, nowMs) >= this.#worthDue;
-    if (earliestExpiry === 0) return false;
-    return Math.max(earliestExpiry, createdMs) + EXPIRY_DELAY_MS <= nowMs;
+  isExpired(table: TableMeta): boolean {
+    return expiryDueMs(table, this.#worthDue) <= this.#retention.nowMs;
+  }
+
+  /** Returns a lower bound for the expired bytes of the tables, including their separated values. */
+  expiredBytes(tables: readonly TableMeta[]): number {
+    let bytes = 0;
+    for (const table of tables)
+      bytes += shareOf(table.forecast?.times ?? [], this.#retention.nowMs) * diskBytes([table]);
+    return bytes;
   }
 
   /**
@@ -100,6 +104,40 @@ export class GarbageJudge {
     const oldest = this.#retention.pinnedSeqs[0];
     return oldest !== undefined && table.maxSeq <= oldest;
   }
+}
+
+/**
+ * Returns the wall time from which the share `due` of a table has expired, or NEVER. A table without a forecast is rewritten once,
+ * an hour after its first expiry, and the output has a forecast.
+ */
+export function expiryDueMs(
+  { earliestExpiry, createdMs, forecast }: TableMeta,
+  due: number,
+): number {
+  if (forecast !== undefined) return forecast.times[due - 1] ?? NEVER;
+  return earliestExpiry === 0 ? NEVER : Math.max(earliestExpiry, createdMs) + LEAP_MARGIN_MS;
+}
+
+/** Returns the size of the tables together with the value-log records that they point to. */
+export function diskBytes(tables: readonly TableMeta[]): number {
+  return tables.reduce((sum, table) => sum + table.bytes + valueLogBytes(table), 0);
+}
+
+/** Estimates what merging the tables frees through their tombstones, if each of those deletes a row of average size. */
+export function deletedBytes(tables: readonly TableMeta[]): number {
+  const tombstones = tables.reduce((sum, table) => sum + table.tombstones, 0);
+  return diskBytes(tables) * Math.min(1, tombstones / Math.max(1, entriesOf(tables) - tombstones));
+}
+
+/** Estimates the value-log bytes of `older` that the entries of `newer` hide, if each of those replaces a row of average size. */
+export function replacedValueBytes(
+  newer: readonly TableMeta[],
+  older: readonly TableMeta[],
+): number {
+  return (
+    (diskBytes(older) - tablesBytes(older)) *
+    Math.min(1, entriesOf(newer) / Math.max(1, entriesOf(older)))
+  );
 }
 
 function entriesOf(tables: readonly TableMeta[]): number {

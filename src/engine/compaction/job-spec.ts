@@ -88,6 +88,10 @@ export interface CompactionJob extends RewriteJob {
   readonly fileNumbers: { readonly first: number; readonly count: number };
   /** Where tables that are not inputs may hold older data of the same keys; sorted, disjoint. */
   readonly olderRanges: readonly EncodedRange[];
+  /** Ascending keys that no output may span. Each needs a file number. Default: none. */
+  readonly cuts?: readonly Uint8Array[] | undefined;
+  /** The file numbers of the inputs whose cold parts get tables of their own (cold-ranges.ts). Default: none. */
+  readonly splittable?: readonly number[] | undefined;
   /** Sorted, disjoint ranges in which all entries and range tombstones are dropped. Default: none. */
   readonly vacated?: readonly EncodedRange[] | undefined;
   readonly valueLog?:

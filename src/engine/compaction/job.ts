@@ -30,6 +30,7 @@ export function* runCompaction(
       identitySeed: spec.identitySeed,
       fileNumbers: spec.fileNumbers,
       targetTableBytes: spec.targetTableBytes,
+      cuts: spec.cuts,
       fragments: new KeptFragments(tombstones, spec.retention, spec.olderRanges),
     });
     const relocation =

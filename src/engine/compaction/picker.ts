@@ -2,7 +2,7 @@
  * Chooses the next compaction. It is a pure function of the tree, the options and the claims of running jobs, and claims nothing.
  * docs/internals/compaction.md describes the policy.
  *
- * Every plan preserves this invariant: of two overlapping tables, the one with older data lies deeper (in L0, further from the
+ * Every plan preserves this invariant: of two tables that share keys, the one with older data lies deeper (in L0, further from the
  * front). Therefore:
  *  - an L0 run moves down only together with every older run that overlaps it;
  *  - runs are merged within L0 only if they are adjacent in age;
@@ -15,8 +15,15 @@ import { hullOf, joinRanges, rangesMeet } from '../encoded-ranges.js';
 import { firstTableAbove } from '../iterators/run-cursor.js';
 import type { TableMeta } from '../table-meta.js';
 import type { Claims } from './claims.js';
+import { coldBytesMin, coldStretches, CUTS_PER_TABLE } from './cold-ranges.js';
 import type { Retention } from './drop-rules.js';
-import { GarbageJudge, STALE_RATIO } from './garbage.js';
+import {
+  deletedBytes,
+  diskBytes,
+  GarbageJudge,
+  replacedValueBytes,
+  STALE_RATIO,
+} from './garbage.js';
 import {
   LAST_LEVEL,
   tablesBytes,
@@ -30,12 +37,16 @@ import { ALL, fitOneTable, type JoinRule, smallNeighbours, WORTH_IT } from './sm
 export type CompactionReason =
   /** Too many L0 runs. */
   | 'l0-runs'
-  /** Too many L0 runs, and the base level is busy: merged within L0. */
+  /** Too many L0 runs, and the base level is busy or far larger: merged within L0. */
   | 'l0-merge'
   /** Tiered policy: L0 runs of similar size. */
   | 'l0-tier'
   /** Scans have spent as much on seeks into L0 as its compaction costs. */
   | 'l0-seeks'
+  /** Scans have spent as much on the dead keys of a table as its compaction costs. */
+  | 'dead-keys'
+  /** L0 may hide far more bytes in the value log than its compaction costs. */
+  | 'l0-values'
   /** A level is above its target. */
   | 'level-size'
   /** Tables with many tombstones, or with range deletes that hide much, go down. */
@@ -71,6 +82,10 @@ export interface PickContext {
   readonly isIdle: boolean;
   /** The seeks into L0 that a compaction would have saved scans (`L0Seeks` in tree-version.ts). Default 0. */
   readonly l0Seeks?: number;
+  /** What the dead keys of each table have cost scans, in seeks by file number. Default: nothing. */
+  readonly deadKeySeeks?: ReadonlyMap<number, number>;
+  /** Returns false only if `table` has nothing within the bounds of `other`. Without it, a job takes all tables in its range. */
+  readonly touches?: (table: TableMeta, other: TableMeta) => boolean;
 }
 
 export interface CompactionInput {
@@ -92,6 +107,10 @@ export interface CompactionPick extends EncodedRange {
   readonly olderRanges: readonly EncodedRange[];
   /** Value-log files to be emptied that the inputs refer to: the job must be told to move their values. */
   readonly valueLogsToEmpty: readonly number[];
+  /** The lower bounds of the cold tables that stay in the output level. No output may span one of these keys. */
+  readonly cuts?: readonly Uint8Array[];
+  /** The file numbers of the inputs whose cold parts get tables of their own. */
+  readonly splittable?: readonly number[];
   /** File numbers to reserve for the outputs. */
   readonly outputsMax: number;
 }
@@ -110,8 +129,12 @@ const TIERED_DOWN_RATIO = 0.5;
 const HYBRID_SCORE = 2;
 /** Tables that one value-log rewrite takes. */
 const VALUE_LOG_TABLES_MAX = 4;
-/** A compaction triggered by range deletes reads at most this many bytes per byte that they cover. */
-const READ_PER_HIDDEN_MAX = 4;
+/** A compaction that only reclaims space reads at most this many bytes per byte that it frees. */
+const READ_PER_FREED_MAX = 4;
+/** The same limit where the gain is uncertain, or also lies in faster reads. It bounds the bytes read per byte that leaves L0 too. */
+const OVERLAP_RATIO_MAX = 20;
+/** Deletes in L0 that free less than this wait for an ordinary compaction. */
+const DELETED_BYTES_MIN = MIB;
 /** A seek reads, verifies and searches at least one block, which costs about as much as compacting this many bytes. */
 const SEEK_BYTES = 4 * KIB;
 /** The fixed cost of a compaction, above all its syncs, expressed in compacted bytes. */
@@ -170,6 +193,24 @@ export function pickHiding(
   return new Picker(tree, options, context).pickHiding(hidden);
 }
 
+function metasOf(plan: CompactionPick): TableMeta[] {
+  return plan.inputs.map(({ meta }) => meta);
+}
+
+/** Returns the table bytes that the job reads. */
+function costOf(plan: CompactionPick): number {
+  return plan.isMove ? 0 : tablesBytes(metasOf(plan));
+}
+
+/** True if a compaction of L0 would rewrite far more than its runs add or delete. */
+function isLopsided(plan: CompactionPick): boolean {
+  const runs = plan.inputs.filter(({ level }) => level === 0).map(({ meta }) => meta);
+  if (runs.some((run) => run.rangeTombstones > 0)) return false;
+  return (
+    costOf(plan) > JOB_BYTES + OVERLAP_RATIO_MAX * (diskBytes(runs) + deletedBytes(metasOf(plan)))
+  );
+}
+
 class Picker {
   readonly #tree: Tree;
   readonly #options: PickOptions;
@@ -196,8 +237,11 @@ class Picker {
       this.#pickByScore() ??
       this.#pickValueLog() ??
       this.#pickGarbage() ??
+      this.#pickL0Garbage() ??
+      this.#pickL0Values() ??
       this.#pickSmall() ??
       this.#pickSought() ??
+      this.#pickDeadKeys() ??
       this.#pickIdle()
     );
   }
@@ -247,7 +291,7 @@ class Picker {
             ? this.#planL0('tombstones', this.#scores[0] as number, tables.slice(i), bytesMax)
             : this.#planDown('tombstones', level, table);
         const read = plan?.inputs.reduce((sum, { meta }) => sum + meta.rawBytes, 0) ?? Infinity;
-        if (read <= READ_PER_HIDDEN_MAX * bytes) return plan;
+        if (read <= READ_PER_FREED_MAX * bytes) return plan;
       }
     }
     return undefined;
@@ -278,7 +322,8 @@ class Picker {
       if (policy === 'tiered' && !this.#isL0Heavy(TIERED_DOWN_RATIO) && score < 2) return undefined;
     }
     const bytesMax = INPUT_TABLES_MAX * this.#options.tableBytes;
-    return this.#planL0('l0-runs', score, tablesOf(this.#tree, 0), bytesMax) ?? this.#pickL0Merge();
+    const plan = this.#planL0('l0-runs', score, tablesOf(this.#tree, 0), bytesMax);
+    return plan === undefined || isLopsided(plan) ? (this.#pickL0Merge() ?? plan) : plan;
   }
 
   /** Returns true if the size of L0 is at least `ratio` times that of the lower levels. */
@@ -344,7 +389,7 @@ class Picker {
     return group;
   }
 
-  /** Picks an intra-L0 compaction of small adjacent runs, for use while the base level is busy. */
+  /** Picks an intra-L0 compaction of small adjacent runs. */
   #pickL0Merge(): CompactionPick | undefined {
     const small = 2 * this.#options.tableBytes;
     let group: TableMeta[] = [];
@@ -449,11 +494,71 @@ class Picker {
     if ([...tables, ...below].some((table) => this.#claims.hasTable(table))) return undefined;
     if (level > 0 && this.#claims.hasRange(level, range)) return undefined;
     if (this.#claims.hasRange(outputLevel, whole)) return undefined;
+    const { touches } = this.#context;
+    const bytesMin = touches === undefined ? Infinity : coldBytesMin(this.#options.tableBytes);
+    const cold = coldStretches(below, bytesMin, (other) =>
+      tables.some((table) => touches?.(table, other)),
+    );
+    const skipped = new Set(cold.flat());
+    const merged = below.filter((table) => !skipped.has(table));
     const inputs = [
       ...tables.map((meta) => ({ level, meta })),
-      ...below.map((meta) => ({ level: outputLevel, meta })),
+      ...merged.map((meta) => ({ level: outputLevel, meta })),
     ];
-    return this.#plan(reason, score, inputs, outputLevel, this.#canMove(inputs, outputLevel));
+    const plan = this.#plan(
+      reason,
+      score,
+      inputs,
+      outputLevel,
+      below.length === 0 && this.#canMove(inputs, outputLevel),
+    );
+    // Each table needs its own cut, because the inputs may have keys between two cold tables.
+    const cuts = [...skipped].map(({ lower }) => lower);
+    const splittable = merged
+      .filter(({ bytes }) => bytes > bytesMin)
+      .map(({ fileNumber }) => fileNumber);
+    return {
+      ...plan,
+      cuts,
+      splittable,
+      outputsMax: plan.outputsMax + cuts.length + CUTS_PER_TABLE * splittable.length,
+    };
+  }
+
+  /** Plans to take a table one level further, with the older runs that must go along. A table of the last level is rewritten. */
+  #planFor(reason: CompactionReason, level: number, table: TableMeta): CompactionPick | undefined {
+    if (level === LAST_LEVEL) return this.#planRewrite(reason, level, [table]);
+    if (level > 0) return this.#planDown(reason, level, table);
+    const byAge = tablesOf(this.#tree, 0).toReversed();
+    const runs = this.#withOlder(byAge, byAge.indexOf(table), new Set());
+    return runs && this.#planMerge(reason, this.#scores[0] as number, 0, runs, this.#baseLevel);
+  }
+
+  /** Takes a table with expired entries down if that pays. Otherwise a rewrite in its level turns those entries into tombstones. */
+  #planExpired(level: number, table: TableMeta): CompactionPick | undefined {
+    const plan = this.#planFor('expired', level, table);
+    if (
+      plan !== undefined &&
+      costOf(plan) <= READ_PER_FREED_MAX * this.#garbage.expiredBytes(metasOf(plan))
+    )
+      return plan;
+    return this.#planRewrite('expired', level, [table]);
+  }
+
+  /** Takes a table of tombstones down, unless they are so sparse that the job would mostly copy live rows. */
+  #planTombstones(level: number, table: TableMeta): CompactionPick | undefined {
+    if (!this.#garbage.isMostlyTombstones(table)) return undefined;
+    const plan = this.#planFor('tombstones', level, table);
+    if (plan === undefined) return undefined;
+    const freed = deletedBytes(metasOf(plan));
+    if (level === 0)
+      return freed >= DELETED_BYTES_MIN && costOf(plan) <= READ_PER_FREED_MAX * freed
+        ? plan
+        : undefined;
+    // A range tombstone slows down every read, and its size says nothing about what it frees.
+    return table.rangeTombstones > 0 || costOf(plan) <= OVERLAP_RATIO_MAX * freed
+      ? plan
+      : undefined;
   }
 
   /** Tables of one level, written again at the same level. */
@@ -522,9 +627,9 @@ class Picker {
   #pickGarbage(): CompactionPick | undefined {
     for (let level = 1; level < LAST_LEVEL; level++) {
       for (const table of tablesOf(this.#tree, level)) {
-        const reason = this.#garbage.isExpired(table) ? 'expired' : 'tombstones';
-        if (reason === 'tombstones' && !this.#garbage.isMostlyTombstones(table)) continue;
-        const plan = this.#planDown(reason, level, table);
+        const plan = this.#garbage.isExpired(table)
+          ? this.#planExpired(level, table)
+          : this.#planTombstones(level, table);
         if (plan !== undefined) return plan;
       }
     }
@@ -535,6 +640,43 @@ class Picker {
       if (plan !== undefined) return plan;
     }
     return undefined;
+  }
+
+  /** Picks a run with many expired entries or, when idle, tombstones. A cluster store waits for its safe point instead (`isL0Worth`). */
+  #pickL0Garbage(): CompactionPick | undefined {
+    if (this.#context.retention.movesOn === true) return undefined;
+    for (const run of tablesOf(this.#tree, 0)) {
+      let plan = this.#garbage.isExpired(run) ? this.#planExpired(0, run) : undefined;
+      if (this.#context.isIdle) plan ??= this.#planTombstones(0, run);
+      if (plan !== undefined) return plan;
+    }
+    return undefined;
+  }
+
+  /**
+   * An overwritten value counts as garbage only once a compaction has dropped its pointer. Tables of pointers are tiny beside their
+   * values, so they are merged early: into the base level if that is cheap, and otherwise within L0.
+   */
+  #pickL0Values(): CompactionPick | undefined {
+    if (this.#context.retention.movesOn === true || this.#options.compactionPolicy === 'tiered')
+      return undefined;
+    const runs = tablesOf(this.#tree, 0);
+    const [newest] = runs;
+    if (
+      newest === undefined ||
+      !this.#tree.levels.flat().some((table) => table.valueLog.length > 0)
+    )
+      return undefined;
+    const down = this.#planFor('l0-values', 0, newest);
+    if (down === undefined) return undefined;
+    const pays = (plan: CompactionPick): boolean =>
+      replacedValueBytes([newest], metasOf(plan).slice(1)) >=
+      Math.max(JOB_BYTES, OVERLAP_RATIO_MAX * costOf(plan));
+    if (pays(down)) return down;
+    // Runs that do not overlap hide nothing from each other.
+    if (down.inputs[1]?.level !== 0 || !fitOneTable(runs)) return undefined;
+    const within = this.#planRewrite('l0-values', 0, runs);
+    return within !== undefined && pays(within) ? within : undefined;
   }
 
   #pickSmall(): CompactionPick | undefined {
@@ -573,8 +715,21 @@ class Picker {
     const bytesMax = INPUT_TABLES_MAX * this.#options.tableBytes;
     const runs = tablesOf(this.#tree, 0);
     const plan = this.#planL0('l0-seeks', this.#scores[0] as number, runs, bytesMax);
-    if (plan === undefined || plan.isMove) return plan;
-    return tablesBytes(plan.inputs.map(({ meta }) => meta)) <= paidBytes ? plan : undefined;
+    return plan !== undefined && costOf(plan) <= paidBytes ? plan : undefined;
+  }
+
+  /** Like `#pickSought`, but for a table in any level whose dead keys scans have stepped over. */
+  #pickDeadKeys(): CompactionPick | undefined {
+    if (this.#options.compactionPolicy === 'tiered') return undefined;
+    for (const [level, tables] of this.#tree.levels.entries()) {
+      for (const table of tables) {
+        const paidBytes = bytesPaidBy(this.#context.deadKeySeeks?.get(table.fileNumber) ?? 0);
+        if (paidBytes < 0 || (level === LAST_LEVEL && !this.#garbage.hasGarbage(table))) continue;
+        const plan = this.#planFor('dead-keys', level, table);
+        if (plan !== undefined && costOf(plan) <= paidBytes) return plan;
+      }
+    }
+    return undefined;
   }
 
   #pickIdle(): CompactionPick | undefined {

@@ -1,6 +1,6 @@
 /**
  * The tables that a flush or compaction writes, one after another. A table is created with its first
- * entry, cut between two keys when it has reached its size, then synced and closed before the next one.
+ * entry, cut between two keys when it has reached its size or a planned cut, then synced and closed before the next one.
  *
  * Range tombstones come as fragments known beforehand; at a cut they are clipped, so that each output
  * carries the part that lies between its cuts, and outputs are disjoint half-open ranges:
@@ -33,6 +33,8 @@ export interface TableOutputsPlan {
   readonly identitySeed: number;
   readonly fileNumbers: { readonly first: number; readonly count: number };
   readonly targetTableBytes: number;
+  /** Ascending keys that no output may span. There must be fewer of them than file numbers. */
+  readonly cuts?: readonly Uint8Array[] | undefined;
   readonly fragments: KeptFragments;
 }
 
@@ -58,6 +60,8 @@ export class TableOutputs {
   readonly #oldestSeqs: Float64Array;
   /** Where the last cut was; fragments before it are written. */
   #cutKey: Uint8Array | undefined = undefined;
+  /** The planned cuts that lie ahead, the next one last. */
+  readonly #cuts: Uint8Array[];
   /** Entries added. */
   entries = 0;
 
@@ -65,6 +69,7 @@ export class TableOutputs {
     this.#env = env;
     this.#access = access;
     this.#plan = plan;
+    this.#cuts = plan.cuts?.toReversed() ?? [];
     this.#random = new Prng(plan.identitySeed);
     this.#oldestVersions = new Float64Array(plan.fragments.count).fill(NONE);
     this.#oldestSeqs = new Float64Array(plan.fragments.count).fill(NONE);
@@ -72,8 +77,14 @@ export class TableOutputs {
 
   /** Called before the first output entry of each key. Starts a new table here if the current one is large enough. */
   startKey(keyBytes: Uint8Array, keyStart: number, keyLength: number): void {
+    while (this.#cuts.length > 0) {
+      const cut = this.#cuts[this.#cuts.length - 1] as Uint8Array;
+      if (compareBytes(cut, 0, cut.length, keyBytes, keyStart, keyLength) > 0) break;
+      this.#cutAt(this.#cuts.pop());
+    }
     if (this.#sink === undefined || this.#sink.estimatedBytes < this.#plan.targetTableBytes) return;
-    if (this.#created.length === this.#plan.fileNumbers.count) return; // the last one takes the rest
+    // The table grows beyond its size if the planned cuts need all remaining file numbers.
+    if (this.#created.length + this.#cuts.length >= this.#plan.fileNumbers.count) return;
     this.#closeTable(detach(keyBytes, keyStart, keyLength));
   }
 
@@ -121,8 +132,8 @@ export class TableOutputs {
 
   /** Ends the last table and makes the directory durable. */
   finish(): TableMeta[] {
-    if (this.#sink === undefined && this.#hasTombstones()) this.#openTable();
-    if (this.#sink !== undefined) this.#closeTable(undefined);
+    while (this.#cuts.length > 0) this.#cutAt(this.#cuts.pop());
+    this.#cutAt(undefined);
     if (this.#tables.length > 0) this.#env.fs.syncDirectory(this.#plan.directory);
     if (INVARIANTS) checkDisjoint(this.#tables);
     return this.#tables;
@@ -132,6 +143,13 @@ export class TableOutputs {
   abort(): void {
     this.#file?.close();
     discardFiles(this.#env, this.#created, 'compaction.orphan');
+  }
+
+  /** Writes out everything before `cutKey`, or everything if it is undefined. That may be range tombstones alone, or nothing. */
+  #cutAt(cutKey: Uint8Array | undefined): void {
+    if (this.#sink === undefined && this.#hasTombstones(cutKey)) this.#openTable();
+    if (this.#sink !== undefined) this.#closeTable(cutKey);
+    else this.#cutKey = cutKey;
   }
 
   #openTable(): TableSink {
@@ -187,10 +205,17 @@ export class TableOutputs {
     this.#oldestSeqs[this.#entryAt] = seq;
   }
 
-  /** Returns true if a needed range tombstone has not been written yet. */
-  #hasTombstones(): boolean {
+  /** Returns true if a needed range tombstone before `cutKey` has not been written yet. */
+  #hasTombstones(cutKey: Uint8Array | undefined): boolean {
+    if (
+      cutKey !== undefined &&
+      this.#cutKey !== undefined &&
+      compareArrays(cutKey, this.#cutKey) <= 0
+    )
+      return false;
     const { fragments } = this.#plan;
     for (let at = this.#fragmentAt; at < fragments.count; at++) {
+      if (cutKey !== undefined && compareArrays(fragments.range(at).lower, cutKey) >= 0) break;
       const kept = fragments.kept(at);
       if (kept.seqs.some((_, i) => this.#isNeeded(at, kept, i))) return true;
     }

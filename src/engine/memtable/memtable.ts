@@ -28,6 +28,7 @@ import {
   entryVersion,
   KIND_DELETE,
   KIND_RANGE_DELETE,
+  KIND_VALUE_POINTER,
   NO_EXPIRY,
   setEntryNext,
 } from '../entry.js';
@@ -113,6 +114,8 @@ export class Memtable {
    * it.
    */
   readonly samples: number[] = [];
+  /** The offsets of the entries that point into the value log. Empty in an attached memtable. Callers must not modify it. */
+  readonly pointers: number[] = [];
   /** An upper bound for the versions of all entries except range tombstones. Callers must not modify it. */
   maxEntryVersion: number;
   readonly #isAttached: boolean;
@@ -211,6 +214,10 @@ export class Memtable {
     };
   }
 
+  get hasExpiry(): boolean {
+    return this.#earliestExpiry !== NO_EXPIRY;
+  }
+
   isEmpty(): boolean {
     return this.#entries === 0 && this.rangeTombstones.length === 0;
   }
@@ -260,6 +267,7 @@ export class Memtable {
     this.#entries++;
     if (version > this.maxEntryVersion) this.maxEntryVersion = version;
     if (kind === KIND_DELETE) this.#tombstones++;
+    else if (kind === KIND_VALUE_POINTER) this.pointers.push(at);
     const expiresAt = entryExpiresAt(view, at);
     if (expiresAt !== NO_EXPIRY) this.#noteExpiry(expiresAt);
     if (this.#index(at)) this.#keys++;

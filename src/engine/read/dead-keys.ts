@@ -53,9 +53,9 @@ export class DeadKeys implements DeadKeyObserver {
     const { active, sealed, tree } = this.#state;
     const inMemory = rank === 0 ? active : sealed[rank - 1];
     const run = this.#runs[Math.max(0, rank - 1 - sealed.length)] as Level;
-    if (this.#count % CHARGED_KEYS === 0 && (inMemory !== undefined || run.number === 0)) {
-      if (inMemory !== undefined) inMemory.deadKeySeeks += CHARGED_KEYS / KEYS_PER_SEEK;
-      tree.l0Seeks.add(CHARGED_KEYS / KEYS_PER_SEEK);
+    if (this.#count % CHARGED_KEYS === 0) {
+      const file = inMemory?.logNumber ?? run.metas[run.indexFor(key, start, length)]?.fileNumber;
+      if (file !== undefined) tree.deadKeyCosts.add(file, CHARGED_KEYS / KEYS_PER_SEEK);
     }
     const skip = this.#findSkip(
       key,

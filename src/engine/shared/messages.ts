@@ -32,6 +32,12 @@ export const GREETING = 'nokv reader';
 /** The message with which a reader reports how many more seeks into L0 its scans have made (`L0Seeks`). */
 export type SeeksMessage = number;
 
+/**
+ * Begins the message with which a reader reports what further dead keys have cost its scans. The entries of `DeadKeyCosts.seeks` follow
+ * as JSON. The message is a string, because the other readers take every object for a state.
+ */
+export const DEAD_KEYS = 'dead keys ';
+
 export interface SharedMemtable {
   readonly logNumber: number;
   readonly minValueLog: number;

@@ -31,7 +31,13 @@ import { type Snapshot, SnapshotRegistry } from '../read/snapshot.js';
 import { ROW_BALLAST_WORDS, ValueMemory } from '../read/value-memory.js';
 import type { LookupResult } from '../sst/lookup-result.js';
 import { StateTailer, type TailerOptions } from './state-tailer.js';
-import { type DbHandle, GREETING, type SeeksMessage, SHARED_FORMAT } from './messages.js';
+import {
+  type DbHandle,
+  GREETING,
+  DEAD_KEYS,
+  type SeeksMessage,
+  SHARED_FORMAT,
+} from './messages.js';
 import { type ReadPoint, ReadControl } from './read-control.js';
 import { READERS_MAX, SNAPSHOTS_MAX } from './words.js';
 
@@ -144,10 +150,14 @@ export class Reader {
     this.#tailer = tailer;
     this.#snapshots = new PinnedSnapshots(control);
     this.#points = new PointReader(tailer.tree.valueLog, rows, undefined, () => env.clock.nowMs());
-    const { l0Seeks } = tailer.tree.current;
+    const { l0Seeks, deadKeyCosts } = tailer.tree.current;
     l0Seeks.listener = (seeks: SeeksMessage): void => {
       l0Seeks.reset();
       channel.post(seeks);
+    };
+    deadKeyCosts.listener = (): void => {
+      channel.post(DEAD_KEYS + JSON.stringify([...deadKeyCosts.seeks]));
+      deadKeyCosts.seeks.clear();
     };
     this.#forget = (hash) => rows.remove(hash);
     this.#aliveMs = env.clock.monotonicMs();

@@ -15,6 +15,7 @@ import { DESCRIPTORS_PER_READER } from './file-budget.js';
 import {
   type DbHandle,
   GREETING,
+  DEAD_KEYS,
   type SeeksMessage,
   SHARED_FORMAT,
   type SharedMemtable,
@@ -76,6 +77,10 @@ export class SharedReads {
   #onMessage(message: unknown): void {
     const state = this.#state();
     if (typeof message === 'number') state?.tree.l0Seeks.add(message satisfies SeeksMessage);
+    if (typeof message === 'string' && message.startsWith(DEAD_KEYS)) {
+      const costs = JSON.parse(message.slice(DEAD_KEYS.length)) as [number, number][];
+      for (const [file, seeks] of costs) state?.tree.deadKeyCosts.add(file, seeks);
+    }
     if (message !== GREETING || state === undefined) return;
     this.#makeRoomFor(this.#control.threads().length);
     if (this.#posted.length === 0) {

@@ -115,13 +115,14 @@ export class TableBuilder {
   #rawBytes = 0;
   #staleBytes = 0;
   #earliestExpiry: number = NO_EXPIRY;
-  readonly #forecast = new ForecastBuilder();
+  readonly #forecast: ForecastBuilder;
   #isFinished = false;
 
   /** `file` is empty and open for writing; it stays open. */
   constructor(file: FsFile, options: TableBuilderOptions) {
     this.#file = file;
     this.#options = options;
+    this.#forecast = new ForecastBuilder(options.createdMs);
     this.#blockBytes = options.blockBytes ?? BLOCK_BYTES_DEFAULT;
     this.#bitsPerKey = options.filterBitsPerKey ?? FILTER_BITS_PER_KEY_DEFAULT;
     this.#identityLow = identityLow(options.identity);

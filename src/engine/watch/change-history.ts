@@ -143,6 +143,8 @@ export class ChangeHistory {
   pendingIngest: PendingIngest | undefined = undefined;
   /** Undefined until the first watch in this process. */
   audience: Audience | undefined = undefined;
+  /** Called when `dueTimes` may have changed. `hasShrunk` is true if segments were dropped. It must not call back, except to read. */
+  onChange: (hasShrunk: boolean) => void = () => undefined;
 
   constructor(parts: HistoryParts) {
     this.#parts = parts;
@@ -223,11 +225,13 @@ export class ChangeHistory {
   }
 
   #clear(): void {
+    const hadLogs = this.#logs.length > 0;
     this.#savedLedger = undefined;
     this.#logs = [];
     this.#ingests = [];
     this.#isNoted = false;
     this.#isWatchNoted = false;
+    this.onChange(hadLogs);
   }
 
   /** True if segments are currently being retained. */
@@ -331,10 +335,20 @@ export class ChangeHistory {
     this.#limits = this.#settings = settings;
     this.#mustStoreLimits = true;
     this.#try(() => this.#storeLimits());
+    this.onChange(false);
+  }
+
+  /** Returns the wall times from which `expire` has something to drop, unless a watcher still needs it. */
+  dueTimes(): number[] {
+    if (this.#logs.length + this.#ingests.length === 0) return [];
+    const oldMs = (this.#logs[0]?.keptMs ?? Infinity) + this.#retentionMs() + 1;
+    if (this.#watchers > 0 || this.#isStandingBy) return [oldMs];
+    return [oldMs, this.#watchedMs + this.#limits.changeHistoryMs];
   }
 
   /** Drops the segments that have become too old. With `isUrgent`, a database without watchers also drops its short history. */
   expire(isUrgent: boolean): void {
+    if (!this.isOn && this.#isNoted) this.#try(() => this.#forgetAll());
     const [first] = this.#logs;
     const oldestMs = isUrgent && !this.#isWatched ? Infinity : this.#oldestMs();
     if (first === undefined || first.keptMs >= oldestMs) return;
@@ -343,19 +357,25 @@ export class ChangeHistory {
 
   /** Segments that were retained before this wall time are no longer wanted. */
   #oldestMs(): number {
+    return this.#parts.env.clock.nowMs() - this.#retentionMs();
+  }
+
+  #retentionMs(): number {
     const standbyMs = this.#isStandingBy ? STANDBY_MS : 0;
-    const keptMs = this.#isWatched ? Math.max(this.#limits.changeHistoryMs, standbyMs) : standbyMs;
-    return this.#parts.env.clock.nowMs() - keptMs;
+    return this.#isWatched ? Math.max(this.#limits.changeHistoryMs, standbyMs) : standbyMs;
   }
 
   watchEnded(): void {
     this.#watchers--;
     this.#watchedMs = this.#parts.env.clock.nowMs();
+    this.onChange(false);
   }
 
   /** Retains a segment before the manifest drops it. If that fails, the history is discarded and the flush still succeeds. */
   async keep(flushed: FlushedLog): Promise<void> {
-    const { wal, logNumber: log, minValueLog, separatedBytes: valueBytes } = flushed;
+    const { wal, logNumber: log, separatedBytes: valueBytes } = flushed;
+    // A segment without pointers keeps no value-log file. The values of a recovered memtable, which has no `wal`, were never counted.
+    const minValueLog = wal !== undefined && valueBytes === 0 ? Infinity : flushed.minValueLog;
     if (!this.isOn) {
       if (!this.#isNoted) return;
       this.#try(() => {
@@ -409,6 +429,7 @@ export class ChangeHistory {
         fs.link(pending.pathOf(fileNumber), this.pathOf(ingestName(fileNumber)));
       this.#ingests.push({ log, seq, tables });
       this.#save();
+      this.onChange(false);
     });
     return this.ingestAt(log) !== undefined;
   }
@@ -448,6 +469,7 @@ export class ChangeHistory {
     const gone = this.#trim(oldestMs);
     this.#save();
     this.#remove(gone);
+    this.onChange(gone.length > 0);
   }
 
   #trim(oldestMs: number): string[] {

@@ -48,8 +48,8 @@ export class LoggedMemtable {
   separatedBytes = 0;
   /** Entries written to the log and not yet visible. */
   pendingEntries = 0;
-  /** What the dead keys in here have cost scans, expressed in seeks (read/dead-keys.ts). */
-  deadKeySeeks = 0;
+  /** The value of `separatedBytes` when the scheduler last looked for garbage among the values. */
+  examinedBytes = 0;
   isSealed = false;
   isFlushed = false;
   /** Lowest value-log file that a pointer in here may name. */

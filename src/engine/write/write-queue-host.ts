@@ -38,6 +38,8 @@ export interface WriteQueueHost {
   onFailure(error: unknown): void;
   /** A range delete has become visible. */
   onRangeDelete(): void;
+  /** A group has become visible in this memtable. */
+  onShown(memtable: LoggedMemtable): void;
   readonly logs: SyncedLogs;
   /** The change history, which accounts for every sequence number that the queue gives out (watch/sequence-ledger.ts). */
   readonly history: {

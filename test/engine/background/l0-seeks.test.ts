@@ -57,6 +57,18 @@ describe('scans', () => {
     reader.close();
   });
 
+  it('report the cost of dead keys from other threads', async () => {
+    const { db, env, hub, runsAfter } = await openRuns({
+      compactionPolicy: 'tiered',
+      memtableBytes: 8 << 20,
+    });
+    await db.batch(Array.from({ length: 33_000 }, (_, i) => ({ type: 'del', key: `${i}` })));
+    const reader = attachWith({ ...env, threads: hub.thread(2) }, db.handle, { cacheBytes: 0 });
+    await runsAfter(1, reader);
+    expect(db.parts.tree.current.deadKeyCosts.seeks.size).toBe(1);
+    reader.close();
+  });
+
   it('start no compaction without autoCompaction', async () => {
     const { runsAfter } = await openRuns({ autoCompaction: false });
     expect(await runsAfter(SCANS_TO_PAY)).toBe(RUNS);

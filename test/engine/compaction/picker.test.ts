@@ -5,11 +5,13 @@
  *
  * A table is NUMBER:[LOWER .. UPPER) of one-letter-or-more keys; attributes follow until the next table. Sizes
  * are in MiB. Attributes: bytes (64), seqs=min-max (1-1), entries (100), tombs, rdels, stale (MiB),
- * expiry, created, vlog=FILE,..., goes=VERSION,... and gone=MS,... (the forecast), version (the highest); `busy` marks a table that a running job holds.
+ * expiry, created, vlog=FILE,..., values (MiB in each of those files),
+ * goes=VERSION,... and gone=MS,... (the forecast), version (the highest); `busy` marks a table that a running job holds.
  *
  * Commands: `pick` and `manual` (from=, to=) show the plan; `shape` shows base level, targets and scores.
  * Arguments: l0-trigger (4), base (MiB, 2048), table (MiB, 64), policy, pinned=seq,..., keep-from,
- * floor, now, empty=FILE,..., idle, moves (a safe point moves on), seeks (of scans into L0).
+ * floor, now, empty=FILE,..., idle, moves (a safe point moves on), seeks (of scans into L0),
+ * dead=FILE,SEEKS (the cost of that table's dead keys).
  */
 import { describe, expect, it } from 'vitest';
 import { MIB, SEQ_MAX } from '../../../src/base/limits.js';
@@ -60,7 +62,11 @@ function parseTable(text: string): { meta: TableMeta; isBusy: boolean } {
     maxSeq,
     maxVersion: number('version', maxSeq),
     ...(values.has('goes') || values.has('gone') ? { forecast } : {}),
-    valueLog: files.map((file) => ({ fileNumber: Number(file), bytes: 1, count: 1 })),
+    valueLog: files.map((file) => ({
+      fileNumber: Number(file),
+      bytes: number('values', 0) * MIB || 1,
+      count: 1,
+    })),
   });
   return { meta, isBusy: values.has('busy') };
 }
@@ -110,6 +116,7 @@ function contextOf({ args }: DataCase, busy: readonly CompactionInput[]): PickCo
     valueLogsToEmpty: new Set(numbers('empty', '')),
     isIdle: args.has('idle'),
     l0Seeks: Number(args.get('seeks') ?? 0),
+    deadKeySeeks: new Map([numbers('dead', '0,0') as [number, number]]),
   };
 }
 

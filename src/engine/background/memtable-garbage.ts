@@ -1,0 +1,124 @@
+/**
+ * Predicts when a flush of the active memtable frees enough disk space. Until its flush, a memtable keeps its WAL segment, and every
+ * value-log segment that it may point into. The prediction uses a sample of the entries, and decides only when to flush.
+ */
+import { MIB } from '../../base/limits.js';
+import {
+  entryBytes,
+  entryExpiresAt,
+  entryKeyLength,
+  entryKeyStart,
+  entryNext,
+  entrySeq,
+  entryValueStart,
+  entryVersion,
+  NO_EXPIRY,
+} from '../entry.js';
+import type { Memtable } from '../memtable/memtable.js';
+import { sumOfBytes } from '../table-meta.js';
+import type { SegmentReport } from '../vlog/gc-picker.js';
+import { pointerLength } from '../vlog/value-pointer.js';
+import type { LoggedMemtable } from '../write/logged-memtable.js';
+import { NEVER } from './garbage-forecast.js';
+
+/** The garbage that justifies a flush, as a share of the files and in bytes. Both must be reached. */
+export interface FlushRule {
+  readonly share: number;
+  readonly bytes: number;
+}
+
+export const WHEN_IDLE: FlushRule = { share: 0.5, bytes: MIB };
+/** Under load, a collection moves at most a third of what it frees, and its syncs are spread over many writes. */
+export const UNDER_LOAD: FlushRule = { share: 0.75, bytes: 16 * MIB };
+
+/** The number of entries that are examined. It is small, because this code runs on the main thread. */
+const SAMPLE_MAX = 512;
+const GOLDEN_RATIO = (Math.sqrt(5) - 1) / 2;
+
+interface Sample {
+  readonly bytes: number;
+  /** The wall time from which the entry is garbage. */
+  readonly goesAtMs: number;
+}
+
+/** A quick check: true if the memtable is large enough for a flush to pay, and has entries that can become garbage. */
+export function mayHoldGarbage({ memtable, usedBytes, separatedBytes }: LoggedMemtable): boolean {
+  return separatedBytes >= WHEN_IDLE.bytes || (usedBytes >= WHEN_IDLE.bytes && memtable.hasExpiry);
+}
+
+/** Returns the wall time from which enough of the WAL segment has expired for an idle database to flush it, or NEVER. */
+export function logDueMs({ memtable, usedBytes, view }: LoggedMemtable): number {
+  if (usedBytes < WHEN_IDLE.bytes || !memtable.hasExpiry) return NEVER;
+  const offsets =
+    memtable.metrics().entries <= 4 * SAMPLE_MAX ? allEntries(memtable) : memtable.samples;
+  const samples = thinned(offsets).map((at) => ({
+    bytes: entryBytes(view, at),
+    goesAtMs: expiryOf(view, at),
+  }));
+  return reachedMs(samples, Math.max(WHEN_IDLE.share, WHEN_IDLE.bytes / usedBytes));
+}
+
+/**
+ * Returns the wall time from which the value-log segments that cannot be collected yet hold enough garbage: 0 if they do already, or
+ * NEVER. An overwritten value counts if the newer entry has a sequence number up to `seqMax`. Requires that no memtable is sealed.
+ */
+export function valuesDueMs(
+  active: LoggedMemtable,
+  segments: readonly SegmentReport[],
+  rule: FlushRule,
+  seqMax: number,
+): number {
+  const { memtable, data, view, separatedBytes } = active;
+  const held = segments.filter(({ verdict }) => verdict === 'active' || verdict === 'in-memory');
+  // The report counts the values of the memtable as garbage, because no table points to them.
+  const garbage = held.reduce((sum, { garbageBytes }) => sum + garbageBytes, -separatedBytes);
+  const missing = Math.max(rule.bytes, rule.share * sumOfBytes(held)) - garbage;
+  if (missing <= 0) return 0;
+  if (missing > separatedBytes) return NEVER;
+  const samples = thinned(memtable.pointers).map((at) => {
+    const newest = memtable.find(data, entryKeyStart(view, at), entryKeyLength(view, at));
+    const seq = entrySeq(view, newest);
+    // A custom version does not shadow the older ones.
+    const isShadowed = newest !== at && seq <= seqMax && entryVersion(view, newest) === seq;
+    return {
+      bytes: pointerLength(data, entryValueStart(view, at)),
+      goesAtMs: isShadowed ? 0 : expiryOf(view, at),
+    };
+  });
+  return reachedMs(samples, missing / separatedBytes);
+}
+
+function expiryOf(view: DataView, at: number): number {
+  const expiresAt = entryExpiresAt(view, at);
+  return expiresAt === NO_EXPIRY ? NEVER : expiresAt;
+}
+
+function reachedMs(samples: readonly Sample[], share: number): number {
+  let missing = share * sumOfBytes(samples);
+  const leaving = samples.filter(({ goesAtMs }) => goesAtMs !== NEVER);
+  for (const { bytes, goesAtMs } of leaving.sort((a, b) => a.goesAtMs - b.goesAtMs)) {
+    missing -= bytes;
+    if (missing <= 0) return goesAtMs;
+  }
+  return NEVER;
+}
+
+/** Chooses at most SAMPLE_MAX offsets. A fixed stride could coincide with a periodic write pattern. */
+function thinned(offsets: readonly number[]): readonly number[] {
+  if (offsets.length <= SAMPLE_MAX) return offsets;
+  return Array.from(
+    { length: SAMPLE_MAX },
+    (_, i) => offsets[Math.floor(((i * GOLDEN_RATIO) % 1) * offsets.length)] as number,
+  );
+}
+
+function allEntries(memtable: Memtable): number[] {
+  const offsets: number[] = [];
+  const cursor = memtable.newCursor();
+  for (cursor.first(); cursor.valid; cursor.nextKey()) {
+    const newest = memtable.find(cursor.keyBytes, cursor.keyStart, cursor.keyLength);
+    for (let at = newest; at !== 0; at = entryNext(memtable.view, at)) offsets.push(at);
+  }
+  cursor.close();
+  return offsets;
+}
