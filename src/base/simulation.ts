@@ -17,6 +17,8 @@ export type BuggifyPoint =
 export type Knob =
   /** The rows in one page of a scan. */
   | 'scanPageRows'
+  /** The dead keys in a row after which a scan looks for a range to skip. */
+  | 'deadStrideKeys'
   /** The regions on each side of a key whose routes a client fetches. */
   | 'nearbyRegions'
   /** How long old versions are kept. The safe point moves in steps of a tenth of this time. */
@@ -53,6 +55,7 @@ export const RARE_BRANCHES = [
   'commands run at the leader',
   'read waits for the disk',
   'scan moves to a timestamp',
+  'scan skips a dead range',
   'replicas are compared',
   'request id has expired',
   'write waits for a round',

@@ -58,7 +58,8 @@ export class SeedHooks implements SimulationHooks {
   readonly #random: Prng;
 
   constructor(knobs: Knobs, random: Prng) {
-    this.#knobs = knobs;
+    // The workloads have so few keys that scans would never skip with the production stride.
+    this.#knobs = { deadStrideKeys: 1, ...knobs };
     this.#random = random;
   }
 

@@ -31,6 +31,22 @@ export interface DeadKeyObserver {
   passNewer(key: Uint8Array, start: number, length: number): void;
 }
 
+/** The entry that decides a dead key. */
+export type DeadEntry = Readonly<Pick<EntryCursor, 'keyBytes' | 'keyLength' | 'seq' | 'version' | 'kind' | 'expiresAt'>>;
+
+/** Learns the runs of dead keys that a cursor passes, and lets it skip those that are known (read/dead-runs.ts). */
+export interface DeadRunObserver {
+  /** Must be called before each seek, except that of a skip. */
+  restart(isForward: boolean): void;
+  /**
+   * Must be called for each dead key, which begins at index `start`. `isCovered` says that its source is about to skip the range of a
+   * tombstone. If this returns a target, the cursor must move all its sources there, with `seek` or `seekBefore`.
+   */
+  pass(entry: DeadEntry, start: number, isCovered: boolean): Uint8Array | undefined;
+  /** Ends the run. After `pass`, it must be called at the next row, and at the next entry that is newer than the snapshot. */
+  end(): void;
+}
+
 export interface EntryCursor {
   valid: boolean;
   /** Encoded key: keyBytes[keyStart, keyStart + keyLength). */

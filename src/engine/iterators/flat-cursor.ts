@@ -16,7 +16,7 @@ import { settleLayout } from '../../base/object-layout.js';
 import { KIND_DELETE, NO_EXPIRY } from '../entry.js';
 import type { TombstoneSet } from '../range-tombstones.js';
 import { compareKeyMemory, type KeyMemory } from './key-memory.js';
-import type { DeadKeyObserver, EntryCursor } from './entry-cursor.js';
+import type { DeadKeyObserver, DeadRunObserver, EntryCursor } from './entry-cursor.js';
 import { FlatSource } from './flat-source.js';
 
 /** Selects the rows of a cursor. */
@@ -48,6 +48,7 @@ export class FlatCursor implements EntryCursor {
   valueLength = 0;
   readonly dead: DeadKeyObserver;
 
+  readonly #deadRuns: DeadRunObserver;
   readonly #query: RowQuery;
   readonly #tombstones: readonly TombstoneSet[];
   readonly #onSeek: () => void;
@@ -57,6 +58,8 @@ export class FlatCursor implements EntryCursor {
   readonly #order: FlatSource[];
   /** True if the runner-up is at the same key as the winner. */
   #isKeyShared = false;
+  /** True if `#deadRuns` may have a run that has not ended. */
+  #isInRun = false;
   #isClosed = false;
 
   /** The cursor closes `sources`, of which there must be at least one. `tombstones` must include the visible ones of every source. */
@@ -66,7 +69,9 @@ export class FlatCursor implements EntryCursor {
     query: RowQuery,
     onSeek: () => void,
     dead: DeadKeyObserver,
+    deadRuns: DeadRunObserver,
   ) {
+    this.#deadRuns = deadRuns;
     this.dead = dead;
     this.#query = query;
     this.#tombstones = tombstones;
@@ -75,7 +80,7 @@ export class FlatCursor implements EntryCursor {
     this.#sentinel = FlatSource.sentinel(query.upper);
     this.#order = sources.slice();
     this.#order.push(this.#sentinel);
-    settleLayout(FlatCursor, sources, tombstones, query, onSeek, dead);
+    settleLayout(FlatCursor, sources, tombstones, query, onSeek, dead, deadRuns);
   }
 
   first(): void {
@@ -131,6 +136,7 @@ export class FlatCursor implements EntryCursor {
     const order = this.#order;
     this.valid = false;
     this.#onSeek();
+    this.#deadRuns.restart(true);
     // This is an insertion sort whose sorted part grows from the end of the array.
     let at = sources.length;
     order[at] = this.#sentinel;
@@ -148,8 +154,9 @@ export class FlatCursor implements EntryCursor {
     const { seqMax, versionMax } = this.#query;
     for (;;) {
       const winner = this.#order[0] as FlatSource;
-      if (winner === this.#sentinel) return;
+      if (winner === this.#sentinel) break;
       if (winner.seq > seqMax || winner.version > versionMax) {
+        this.#endRun();
         this.dead.passNewer(winner.keyBytes, 0, winner.keyLength);
         winner.next();
         this.#reorder(winner);
@@ -157,19 +164,41 @@ export class FlatCursor implements EntryCursor {
         this.#leaveDeadKey(winner);
       } else {
         this.#show(winner);
-        return;
+        break;
       }
     }
+    if (this.#isInRun) this.#endRun();
+  }
+
+  #endRun(): void {
+    this.#isInRun = false;
+    this.#deadRuns.end();
   }
 
   #leaveDeadKey(winner: FlatSource): void {
     const dead = this.dead.pass(winner.rank, winner.keyBytes, 0, winner.keyLength);
+    this.#isInRun = true;
+    const target = this.#deadRuns.pass(winner, 0, dead !== undefined);
+    if (target !== undefined) {
+      this.#skipTo(target);
+      return;
+    }
     if (dead === undefined) {
       this.#leaveKey();
       return;
     }
     winner.seek(dead.upper, 0, dead.upper.length);
     this.#reorder(winner);
+  }
+
+  /** Moves the sources that are before `target` there. The target must not lie above the upper bound, where the sentinel is. */
+  #skipTo(target: Uint8Array): void {
+    for (;;) {
+      const winner = this.#order[0] as FlatSource;
+      if (compareBytes(winner.keyBytes, 0, winner.keyLength, target, 0, target.length) >= 0) return;
+      winner.seek(target, 0, target.length);
+      this.#reorder(winner);
+    }
   }
 
   /** Moves every source that is at the winner's key past that key. The winner moves last, because the others are compared with it. */

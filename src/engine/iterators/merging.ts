@@ -164,6 +164,17 @@ export class MergingCursor implements EntryCursor {
     this.#settle(winner);
   }
 
+  /** Like a seek in the direction of the merge, but it leaves the sources alone that have already passed `target`. */
+  skipTo(target: Uint8Array): void {
+    for (const { source, valid, keyBytes, keyStart, keyLength } of this.#heads) {
+      if (!valid) continue;
+      const isBelow = compareBytes(keyBytes, keyStart, keyLength, target, 0, target.length) < 0;
+      if (this.#forward && isBelow) source.seek(target, 0, target.length);
+      if (!this.#forward && !isBelow) source.seekBefore(target, 0, target.length);
+    }
+    this.#rebuild(this.#forward);
+  }
+
   close(): void {
     if (this.#closed) return;
     this.#closed = true;

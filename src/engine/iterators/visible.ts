@@ -21,7 +21,7 @@ import { settleLayout } from '../../base/object-layout.js';
 import { KIND_DELETE, NO_EXPIRY } from '../entry.js';
 import { keySuccessor } from '../key.js';
 import type { TombstoneSet } from '../range-tombstones.js';
-import type { DeadKeyObserver, EntryCursor } from './entry-cursor.js';
+import type { DeadKeyObserver, DeadRunObserver, EntryCursor } from './entry-cursor.js';
 import type { MergingCursor } from './merging.js';
 
 export interface VisibleCursorOptions {
@@ -36,8 +36,9 @@ export interface VisibleCursorOptions {
   readonly upper?: Uint8Array | undefined;
   /** By source, in any order. */
   readonly tombstones: readonly TombstoneSet[];
-  /** Without it, the cursor steps over every gone key. */
+  /** Without these, the cursor steps over every gone key. */
   readonly dead?: DeadKeyObserver;
+  readonly deadRuns?: DeadRunObserver;
 }
 
 export class VisibleCursor implements EntryCursor {
@@ -59,6 +60,7 @@ export class VisibleCursor implements EntryCursor {
   isAtGone = false;
 
   readonly #merge: MergingCursor;
+  readonly #deadRuns: DeadRunObserver | undefined;
   readonly #seqMax: number;
   readonly #versionMax: number;
   readonly #nowMs: number;
@@ -77,11 +79,13 @@ export class VisibleCursor implements EntryCursor {
     this.#upper = options.upper;
     this.#tombstones = options.tombstones;
     this.dead = options.dead;
+    this.#deadRuns = options.deadRuns;
     settleLayout(VisibleCursor, merge, options);
   }
 
   seek(key: Uint8Array, start: number, length: number): void {
     this.valid = false;
+    this.#deadRuns?.restart(true);
     const lower = this.#lower;
     if (lower !== undefined && compareBytes(key, start, length, lower, 0, lower.length) < 0) {
       this.#merge.seek(lower, 0, lower.length);
@@ -93,6 +97,7 @@ export class VisibleCursor implements EntryCursor {
 
   seekBefore(key: Uint8Array, start: number, length: number): void {
     this.valid = false;
+    this.#deadRuns?.restart(false);
     const upper = this.#upper;
     if (upper !== undefined && compareBytes(key, start, length, upper, 0, upper.length) > 0) {
       this.#merge.seekBefore(upper, 0, upper.length);
@@ -104,6 +109,7 @@ export class VisibleCursor implements EntryCursor {
 
   first(): void {
     this.valid = false;
+    this.#deadRuns?.restart(true);
     const lower = this.#lower;
     if (lower === undefined) this.#merge.first();
     else this.#merge.seek(lower, 0, lower.length);
@@ -112,6 +118,7 @@ export class VisibleCursor implements EntryCursor {
 
   last(): void {
     this.valid = false;
+    this.#deadRuns?.restart(false);
     const upper = this.#upper;
     if (upper === undefined) this.#merge.last();
     else this.#merge.seekBefore(upper, 0, upper.length);
@@ -125,6 +132,7 @@ export class VisibleCursor implements EntryCursor {
       this.#merge.nextKey();
     } else {
       const target = keySuccessor(this.#copyOfKey());
+      this.#deadRuns?.restart(true);
       this.#merge.seek(target, 0, target.length);
     }
     this.#findRow(true);
@@ -133,8 +141,12 @@ export class VisibleCursor implements EntryCursor {
   prev(): void {
     assert(this.valid, 'visible cursor: prev needs a current entry');
     this.valid = false;
-    if (this.#forward) this.#merge.seekBefore(this.#copyOfKey(), 0, this.keyLength);
-    else this.#merge.prev();
+    if (this.#forward) {
+      this.#deadRuns?.restart(false);
+      this.#merge.seekBefore(this.#copyOfKey(), 0, this.keyLength);
+    } else {
+      this.#merge.prev();
+    }
     this.#findRow(false);
   }
 
@@ -171,21 +183,30 @@ export class VisibleCursor implements EntryCursor {
           0,
           bound.length,
         );
-        if (isForward ? order >= 0 : order < 0) return;
+        if (isForward ? order >= 0 : order < 0) break;
       }
       if (merge.seq > this.#seqMax || merge.version > this.#versionMax) {
+        this.#deadRuns?.end();
         this.dead?.passNewer(merge.keyBytes, merge.keyStart, merge.keyLength);
         merge.next();
       } else if (this.#isGone()) {
-        if (isForward && this.#stopsHere()) return;
-        const dead = this.dead?.pass(merge.rank, merge.keyBytes, merge.keyStart, merge.keyLength);
-        if (dead === undefined) merge.nextKey();
-        else merge.skipInSource(dead);
+        if (isForward && this.#stopsHere()) break;
+        this.#leaveGoneKey();
       } else {
         this.#show();
-        return;
+        break;
       }
     }
+    this.#deadRuns?.end();
+  }
+
+  #leaveGoneKey(): void {
+    const merge = this.#merge;
+    const dead = this.dead?.pass(merge.rank, merge.keyBytes, merge.keyStart, merge.keyLength);
+    const target = this.#deadRuns?.pass(merge, merge.keyStart, dead !== undefined);
+    if (target !== undefined) merge.skipTo(target);
+    else if (dead === undefined) merge.nextKey();
+    else merge.skipInSource(dead);
   }
 
   /** Counts a gone key against goneMax, and returns true if the cursor must stop at it. */

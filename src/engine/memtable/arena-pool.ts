@@ -11,6 +11,7 @@
  * many free ones it keeps.
  */
 import { assert } from '../../base/assert.js';
+import { journalBytesFor } from './insert-journal.js';
 
 /** The memory of one memtable. Views of it are given their length: V8 is slow with those that could grow. */
 export interface Arena {
@@ -20,6 +21,8 @@ export interface Arena {
   readonly index: SharedArrayBuffer;
   /** The Bloom filter of the keys (memtable.ts). */
   readonly filter: SharedArrayBuffer;
+  /** The latest inserts (insert-journal.ts). A writer of release 0.7.0 or earlier shares no journal with its reader threads. */
+  readonly journal?: SharedArrayBuffer | undefined;
 }
 
 export interface ArenaPoolMetrics {
@@ -139,6 +142,7 @@ function newArena(dataBytes: number, indexBytes: number): Arena {
     data: systemMemory(dataBytes),
     index: systemMemory(indexBytes),
     filter: new SharedArrayBuffer(filterBytesFor(dataBytes)),
+    journal: systemMemory(journalBytesFor(dataBytes)),
   };
 }
 

@@ -39,6 +39,7 @@ import { Art, artBytesFor } from './art.js';
 import { ArtPath } from './art-path.js';
 import { GuardedCursor } from './guarded-cursor.js';
 import type { IndexGuard } from './index-guard.js';
+import { InsertJournal } from './insert-journal.js';
 import { MemtableCursor } from './memtable-cursor.js';
 import { SkipList, skipListBytesFor, SkipListPath } from './skiplist.js';
 
@@ -115,6 +116,10 @@ export class Memtable {
   readonly samples: number[] = [];
   /** An upper bound for the versions of all entries except range tombstones. Callers must not modify it. */
   maxEntryVersion: number;
+  /** The corresponding lower bound. Callers must not modify it. */
+  minEntryVersion: number;
+  /** Lists the latest entries, except range tombstones. */
+  readonly journal: InsertJournal | undefined;
   readonly #isAttached: boolean;
   /** Set in an attached memtable whose creator may still insert. */
   readonly #guard: IndexGuard | undefined;
@@ -165,6 +170,8 @@ export class Memtable {
     // With a guard, inserts may still arrive, so there is no known upper bound.
     this.#maxVersion = guard === undefined ? (from?.maxVersion ?? 0) : SEQ_MAX;
     this.maxEntryVersion = this.#maxVersion;
+    this.minEntryVersion = from === undefined ? SEQ_MAX : 0;
+    this.journal = arena.journal && new InsertJournal(arena.journal, guard);
     this.#earliestExpiry = from?.earliestExpiry ?? NO_EXPIRY;
   }
 
@@ -174,6 +181,7 @@ export class Memtable {
     if (memtable.#art !== undefined) memtable.#art.reset();
     if (memtable.#list !== undefined) memtable.#list.reset();
     memtable.#filter.fill(0);
+    memtable.journal?.reset();
     memtable.#tombstoneWord[0] = 0;
     return memtable;
   }
@@ -183,8 +191,8 @@ export class Memtable {
    * counts are stale.
    */
   static attach(descriptor: MemtableDescriptor, guard?: IndexGuard): Memtable {
-    const { data, index, filter } = descriptor;
-    return new Memtable(descriptor.kind, { data, index, filter }, NO_RANDOM, descriptor, guard);
+    const { data, index, filter, journal } = descriptor;
+    return new Memtable(descriptor.kind, { data, index, filter, journal }, NO_RANDOM, descriptor, guard);
   }
 
   /** Requires that no insert comes while an attached instance is in use without a guard. */
@@ -194,6 +202,7 @@ export class Memtable {
       data: this.arena.data,
       index: this.arena.index,
       filter: this.arena.filter,
+      journal: this.arena.journal,
       rangeTombstones: [...this.rangeTombstones],
       ...this.metrics(),
     };
@@ -259,10 +268,12 @@ export class Memtable {
     }
     this.#entries++;
     if (version > this.maxEntryVersion) this.maxEntryVersion = version;
+    if (version < this.minEntryVersion) this.minEntryVersion = version;
     if (kind === KIND_DELETE) this.#tombstones++;
     const expiresAt = entryExpiresAt(view, at);
     if (expiresAt !== NO_EXPIRY) this.#noteExpiry(expiresAt);
     if (this.#index(at)) this.#keys++;
+    this.journal?.add(at);
     if (this.#entries % SAMPLE_ENTRIES === 0) this.samples.push(at);
     const hash = keyHash ?? this.#hashAt(at);
     if (INVARIANTS) assert(hash === this.#hashAt(at), 'memtable: the hash is that of the key');

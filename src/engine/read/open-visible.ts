@@ -7,6 +7,7 @@ import { FlatSource } from '../iterators/flat-source.js';
 import { MergingCursor } from '../iterators/merging.js';
 import { VisibleCursor } from '../iterators/visible.js';
 import { DeadKeys } from './dead-keys.js';
+import { DeadRuns } from './dead-runs.js';
 import type { ReadState } from './read-view.js';
 import { checkVersion, familyOf, rangeOf, type ScanOptions } from '../requests.js';
 import { ScanSpan } from './scan-span.js';
@@ -30,7 +31,8 @@ export function openVisible(state: ReadState, query: RowQuery): VisibleCursor {
   const merge = new MergingCursor(openCursors(state, runs, limit));
   const tombstones = state.rangeTombstones();
   const dead = new DeadKeys(state, runs, tombstones, query);
-  return new VisibleCursor(merge, { lower, upper, seqMax, versionMax, nowMs, tombstones, dead });
+  const deadRuns = new DeadRuns(state, query);
+  return new VisibleCursor(merge, { lower, upper, seqMax, versionMax, nowMs, tombstones, dead, deadRuns });
 }
 
 /** Opens the flat cursor, which is faster but moves only forward. @throws CorruptionError, IoError */
@@ -53,5 +55,5 @@ export function openFlat(state: ReadState, query: RowQuery): FlatCursor {
   }
   const tombstones = state.rangeTombstones();
   const dead = new DeadKeys(state, runs, tombstones, query);
-  return new FlatCursor(sources, tombstones, query, () => l0Seeks.count(runs), dead);
+  return new FlatCursor(sources, tombstones, query, () => l0Seeks.count(runs), dead, new DeadRuns(state, query));
 }

@@ -29,6 +29,7 @@ import { LookupResult } from '../sst/lookup-result.js';
 import type { TombstoneSet } from '../range-tombstones.js';
 import type { TombstoneRun } from '../tombstone-run.js';
 import type { Level, OpenTable, TreeVersion } from '../tree-version.js';
+import { DeadRanges, type DeadRangeSettings } from './dead-ranges.js';
 import type { LocksInDoubt } from './locks-in-doubt.js';
 import { ValueMemory } from './value-memory.js';
 import { ValueScratch } from './value-scratch.js';
@@ -50,6 +51,8 @@ export class ReadState {
   readonly tree: TreeVersion;
   /** The keys that reads must refuse. Only the read-only database of a store's workdir can have any. */
   readonly inDoubt: LocksInDoubt | undefined;
+  /** What scans have learned about these sources. */
+  readonly deadRanges: DeadRanges;
   readonly #sources: readonly (LoggedMemtable | TreeVersion)[];
 
   constructor(
@@ -57,11 +60,14 @@ export class ReadState {
     sealed: readonly LoggedMemtable[],
     tree: TreeVersion,
     inDoubt?: LocksInDoubt,
+    origin?: DeadRanges | DeadRangeSettings,
   ) {
     this.active = active;
     this.sealed = sealed;
     this.tree = tree;
     this.inDoubt = inDoubt;
+    const memtables = [active, ...sealed].map(({ memtable }) => memtable);
+    this.deadRanges = new DeadRanges(memtables, tree, origin);
     this.#sources = [active, ...sealed, tree];
   }
 

@@ -7,6 +7,7 @@ import { LoggedMemtable } from '../write/logged-memtable.js';
 import { FixedManifest } from '../manifest/fixed-manifest.js';
 import { EMPTY_VERSION, type Version } from '../manifest/version.js';
 import { Memtable, type MemtableDescriptor } from '../memtable/memtable.js';
+import { deadRangeSettings } from '../read/dead-ranges.js';
 import { prefixRulesFor } from '../read/prefix-filters.js';
 import { ReadState } from '../read/read-view.js';
 import { ScanPruning } from '../read/scan-pruning.js';
@@ -96,7 +97,8 @@ export class StateTailer {
     if (this.#tree === undefined) this.#tree = this.#openTree();
     else this.#tree.follow();
     const [active, ...sealed] = next.memtables.map(({ logNumber }) => this.#memtable(logNumber));
-    this.#state = new ReadState(active as LoggedMemtable, sealed, this.#tree.current);
+    const origin = this.#state?.deadRanges ?? deadRangeSettings(this.#env, this.#tree.reads.gate, false);
+    this.#state = new ReadState(active as LoggedMemtable, sealed, this.#tree.current, undefined, origin);
     this.epoch = next.epoch;
     this.#next = undefined;
     this.trimFiles();
