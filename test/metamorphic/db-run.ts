@@ -25,7 +25,7 @@ import { MODEL_FAMILIES } from '../model.js';
 import { type Answer, keyOf, moved, textOf, textOfRows, textOfStored } from './answers.js';
 import { type Burst, DbTransactions } from './db-transactions.js';
 import { ModelRun } from './model-run.js';
-import { drawOptions, hasShortHistory } from './option-sets.js';
+import { drawOptions, hasShortHistory, SKIP_HOOKS } from './option-sets.js';
 import {
   type Program,
   type ReadSpec,
@@ -492,7 +492,7 @@ class DbRun {
     if (step.op === 'openReader') {
       await this.#reader?.close();
       const { fs, clock, host } = this.#env;
-      const env = { ...createSimEnv(this.#random.u32(), fs, { startJob, clock }), host };
+      const env = { ...createSimEnv(this.#random.u32(), fs, { startJob, clock }), host, simulation: SKIP_HOOKS };
       const open = openDb(env, WORKDIR, { ...this.#options, readOnly: true });
       this.#reader = await this.#settle(open, step.op);
       return undefined;
@@ -589,7 +589,7 @@ class DbRun {
     const options = { startJob, clock, policy: randomSteps(seed, 1 + this.#random.below(8)) };
     const { isMember, receipts } = this.#model;
     this.#member = isMember ? new MemberProcess(seed, disk, options, receipts) : undefined;
-    this.#env = this.#member?.env ?? createSimEnv(seed, disk, options);
+    this.#env = this.#member?.env ?? { ...createSimEnv(seed, disk, options), simulation: SKIP_HOOKS };
     const opened =
       this.#member?.open(WORKDIR, this.#options) ?? openDb(this.#env, WORKDIR, this.#options);
     this.#db = await this.#settle(opened, 'open');

@@ -2,6 +2,10 @@
 import { Prng } from '../../src/base/prng.js';
 import type { OpenOptions } from '../../src/engine/options.js';
 import { KIB, MIB } from '../../src/base/limits.js';
+import { SkipHooks } from '../engine/read/skip-hooks.js';
+
+/** Programs have few keys, so their scans would otherwise never skip a dead range. */
+export const SKIP_HOOKS = new SkipHooks();
 
 /** The least there is. */
 const SHORT_HISTORY_BYTES = 64 * KIB;

@@ -9,6 +9,7 @@ import { decodeLogHeader, hasLogHeader, MAGIC_WAL, scanRecords } from '../../src
 import type { MemFs } from '../../src/sim/env/mem-fs.js';
 import type { SimEnv, SimEnvOptions } from '../../src/sim/env/sim-env.js';
 import { LocalMachine } from '../members/local-machine.js';
+import { SKIP_HOOKS } from './option-sets.js';
 
 export class MemberProcess {
   readonly env: SimEnv;
@@ -32,7 +33,7 @@ export class MemberProcess {
   }
 
   open(workdir: string, options: OpenOptions): Promise<Db> {
-    return openMember(this.env, workdir, { ...options, multiProcess: true });
+    return openMember({ ...this.env, simulation: SKIP_HOOKS }, workdir, { ...options, multiProcess: true });
   }
 
   /** Stops the background jobs of the owner. */

@@ -1,4 +1,5 @@
 /** Checks whether a range was written after a given version. Only memtables and tables with a higher maximum version are read. */
+import { assert } from '../../base/assert.js';
 import { compareArrays, compareBytes } from '../../base/bytes/bytes.js';
 import { KIND_DELETE, NO_EXPIRY } from '../entry.js';
 import type { EntryCursor } from '../iterators/entry-cursor.js';
@@ -22,7 +23,7 @@ export function hasNewerEntry(
 ): boolean {
   for (const { memtable } of [state.active, ...state.sealed]) {
     if (memtable.maxVersion() <= since) continue;
-    if (findsNewer(memtable.newCursor(), lower, upper, since, counts)) return true;
+    if (findsNewer(state, memtable.newCursor(), lower, upper, since, counts)) return true;
   }
   const { runs, levels } = state.tree;
   for (const { meta, reader } of [...runs, ...levels.flatMap(({ tables }) => tables)]) {
@@ -31,7 +32,7 @@ export function hasNewerEntry(
       compareBytes(meta.upper, 0, meta.upper.length, lower, 0, lower.length) <= 0 ||
       compareBytes(upper, 0, upper.length, meta.lower, 0, meta.lower.length) <= 0;
     if (isBeside) continue;
-    if (findsNewer(reader.newCursor(), lower, upper, since, counts)) return true;
+    if (findsNewer(state, reader.newCursor(), lower, upper, since, counts)) return true;
   }
   return false;
 }
@@ -58,6 +59,7 @@ export function keysPutSince(
 }
 
 function findsNewer(
+  state: ReadState,
   cursor: EntryCursor,
   lower: Uint8Array,
   upper: Uint8Array,
@@ -65,7 +67,8 @@ function findsNewer(
   counts: ((entry: EntryCursor) => boolean) | undefined,
 ): boolean {
   try {
-    for (cursor.seek(lower, 0, lower.length); cursor.valid; cursor.next()) {
+    cursor.seek(lower, 0, lower.length);
+    for (let steps = 1; cursor.valid; stepOverOld(state, cursor, since, steps++)) {
       const { keyBytes, keyStart, keyLength } = cursor;
       if (compareBytes(keyBytes, keyStart, keyLength, upper, 0, upper.length) >= 0) return false;
       if (cursor.version > since && counts?.(cursor) !== false) return true;
@@ -73,5 +76,30 @@ function findsNewer(
     return false;
   } finally {
     cursor.close();
+  }
+}
+
+/**
+ * Moves a cursor over sources of `state` to its next entry, or past a dead range that has no version above `since`. A transaction that has
+ * read the head of a queue would otherwise pass all its deletes again at the commit. `steps` counts the calls.
+ */
+export function stepOverOld({ deadRanges }: ReadState, cursor: EntryCursor, since: number, steps: number): void {
+  const { strideKeys, checkGate } = deadRanges.settings;
+  const known =
+    steps % strideKeys === 0
+      ? deadRanges.find(cursor.keyBytes, cursor.keyStart, cursor.keyLength, { seqMax: Infinity, versionMax: since, nowMs: Infinity })
+      : undefined;
+  if (known === undefined) {
+    cursor.next();
+    return;
+  }
+  if (checkGate !== undefined) checkAllOld(cursor, known.upper, since);
+  cursor.seek(known.upper, 0, known.upper.length);
+}
+
+function checkAllOld(cursor: EntryCursor, upper: Uint8Array, since: number): void {
+  for (; cursor.valid; cursor.next()) {
+    if (compareBytes(cursor.keyBytes, cursor.keyStart, cursor.keyLength, upper, 0, upper.length) >= 0) return;
+    assert(cursor.version <= since, 'dead ranges: a skip hides a newer entry');
   }
 }

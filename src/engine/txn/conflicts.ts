@@ -10,6 +10,7 @@ import { keySuccessor, userKeyOf } from '../key.js';
 import type { RangeFragment, TombstoneSet } from '../range-tombstones.js';
 import type { ReadState } from '../read/read-view.js';
 import { conflictOn } from '../shown-key.js';
+import { stepOverOld } from '../read/newer-entries.js';
 import { openSources } from '../read/sources.js';
 import { mergeSpans, spanOf } from '../encoded-ranges.js';
 import type { ReadSet } from './read-set.js';
@@ -115,7 +116,7 @@ export function findNewerVersion(
         if (at >= 0) return conflict('version', readVersion, fragment.lower, fragment.versions[at]);
       }
       cursor.seek(lower, 0, lower.length);
-      for (; cursor.valid; cursor.next()) {
+      for (let steps = 1; cursor.valid; stepOverOld(state, cursor, readVersion, steps++)) {
         const { keyBytes, keyStart, keyLength } = cursor;
         if (compareBytes(keyBytes, keyStart, keyLength, upper, 0, upper.length) >= 0) break;
         if (cursor.version <= readVersion || cursor.seq > sinceSeq) continue;

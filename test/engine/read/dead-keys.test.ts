@@ -4,6 +4,7 @@ import type { Db } from '../../../src/engine/db.js';
 import { MemtableCursor } from '../../../src/engine/memtable/memtable-cursor.js';
 import type { OpenOptions } from '../../../src/engine/options.js';
 import { DeadKeys } from '../../../src/engine/read/dead-keys.js';
+import { DeadRanges } from '../../../src/engine/read/dead-ranges.js';
 import { TableCursor } from '../../../src/engine/sst/table-cursor.js';
 import { openSim, rowsOf } from '../db-fixture.js';
 
@@ -14,7 +15,10 @@ const SCANS_TO_PAY = 32;
 async function openFilled(options?: OpenOptions) {
   const { db, env } = await openSim({ memtableBytes: 1 << 20, ...options });
   const passed = vi.spyOn(DeadKeys.prototype, 'pass');
+  // Each scan shall meet the dead keys as if it were the first.
+  const learned = vi.spyOn(DeadRanges.prototype, 'add').mockReturnValue();
   onTestFinished(() => {
+    learned.mockRestore();
     passed.mockRestore();
     return db.close();
   });
