@@ -76,8 +76,14 @@ export class ForecastBuilder {
   }
 }
 
-/** A slot spans about 4 % of its distance from the origin. */
-const SLOTS_PER_DOUBLING = 16;
+const FLOAT = new Float32Array(1);
+const FLOAT_BITS = new Int32Array(FLOAT.buffer);
+
+/** Returns the sign, the exponent and four bits of the mantissa, so a slot spans at most a sixteenth of its distance from the origin. */
+function slotOf(distance: number): number {
+  FLOAT[0] = distance;
+  return (FLOAT_BITS[0] as number) >> 19;
+}
 
 /**
  * A histogram of bytes by version or time. Its slots widen with their distance from an origin, so that one row that lives for years does
@@ -95,9 +101,7 @@ class BytesByPoint {
 
   add(point: number, bytes: number): void {
     if (point < this.#first) this.#first = point;
-    const distance = point - (this.#origin ??= point);
-    const index =
-      (Math.sign(distance) * SLOTS_PER_DOUBLING * Math.log2(1 + Math.abs(distance))) | 0;
+    const index = slotOf(point - (this.#origin ??= point));
     const slot = this.#slots.get(index);
     if (slot === undefined) this.#slots.set(index, { last: point, bytes });
     else {
