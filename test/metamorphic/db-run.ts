@@ -83,6 +83,8 @@ export async function runProgram(
     for (; stepIndex < program.steps.length; stepIndex++) {
       onStep(stepIndex);
       const step = program.steps[stepIndex] as Step;
+      // The other runs keep their caches cold.
+      if (run % 2 === 1 && stepIndex % 4 === 0) dbRun.learnDeadRanges(stepIndex % 8 === 0);
       const answer = await dbRun.answer(step);
       const difference = model.judge(step)(answer);
       if (difference !== undefined) return dbRun.failure(stepIndex, difference);
@@ -157,6 +159,12 @@ class DbRun {
     await this.#reader?.close();
     await this.#settle(this.#db.close(), 'close');
     await this.#checkAfterClose();
+  }
+
+  /** Scans everything, so that the next steps meet known dead ranges. */
+  learnDeadRanges(reverse: boolean): void {
+    for (const columnFamily of MODEL_FAMILIES)
+      Array.from(this.#db.scan({ columnFamily, reverse, keysOnly: true }));
   }
 
   /** Stops all activity of this run. */
@@ -492,7 +500,11 @@ class DbRun {
     if (step.op === 'openReader') {
       await this.#reader?.close();
       const { fs, clock, host } = this.#env;
-      const env = { ...createSimEnv(this.#random.u32(), fs, { startJob, clock }), host, simulation: SKIP_HOOKS };
+      const env = {
+        ...createSimEnv(this.#random.u32(), fs, { startJob, clock }),
+        host,
+        simulation: SKIP_HOOKS,
+      };
       const open = openDb(env, WORKDIR, { ...this.#options, readOnly: true });
       this.#reader = await this.#settle(open, step.op);
       return undefined;
@@ -589,7 +601,10 @@ class DbRun {
     const options = { startJob, clock, policy: randomSteps(seed, 1 + this.#random.below(8)) };
     const { isMember, receipts } = this.#model;
     this.#member = isMember ? new MemberProcess(seed, disk, options, receipts) : undefined;
-    this.#env = this.#member?.env ?? { ...createSimEnv(seed, disk, options), simulation: SKIP_HOOKS };
+    this.#env = this.#member?.env ?? {
+      ...createSimEnv(seed, disk, options),
+      simulation: SKIP_HOOKS,
+    };
     const opened =
       this.#member?.open(WORKDIR, this.#options) ?? openDb(this.#env, WORKDIR, this.#options);
     this.#db = await this.#settle(opened, 'open');

@@ -1,12 +1,11 @@
 import { afterAll, describe, expect, it } from 'vitest';
-import { SEED, seeds } from '../depth.js';
+import { IS_REPLAY, seeds } from '../depth.js';
 import { checkPrograms } from './check-programs.js';
 import { SKIP_HOOKS } from './option-sets.js';
 
 describe('random programs', () => {
   afterAll(() => {
-    console.log('SKIPS', SKIP_HOOKS.skips);
-    if (SEED === undefined) expect(SKIP_HOOKS.skips).toBeGreaterThan(0);
+    if (!IS_REPLAY) expect(SKIP_HOOKS.skips).toBeGreaterThan(0);
   });
 
   it.each(seeds(3, 6))('repeat the history of the model, seed %i', async (seed) => {

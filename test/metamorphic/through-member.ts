@@ -33,7 +33,10 @@ export class MemberProcess {
   }
 
   open(workdir: string, options: OpenOptions): Promise<Db> {
-    return openMember({ ...this.env, simulation: SKIP_HOOKS }, workdir, { ...options, multiProcess: true });
+    return openMember({ ...this.env, simulation: SKIP_HOOKS }, workdir, {
+      ...options,
+      multiProcess: true,
+    });
   }
 
   /** Stops the background jobs of the owner. */

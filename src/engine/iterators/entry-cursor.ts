@@ -32,7 +32,9 @@ export interface DeadKeyObserver {
 }
 
 /** The entry that decides a dead key. */
-export type DeadEntry = Readonly<Pick<EntryCursor, 'keyBytes' | 'keyLength' | 'seq' | 'version' | 'kind' | 'expiresAt'>>;
+export type DeadEntry = Readonly<
+  Pick<EntryCursor, 'keyBytes' | 'keyLength' | 'seq' | 'version' | 'kind' | 'expiresAt'>
+>;
 
 /** Learns the runs of dead keys that a cursor passes, and lets it skip those that are known (read/dead-runs.ts). */
 export interface DeadRunObserver {

@@ -192,7 +192,13 @@ export class Memtable {
    */
   static attach(descriptor: MemtableDescriptor, guard?: IndexGuard): Memtable {
     const { data, index, filter, journal } = descriptor;
-    return new Memtable(descriptor.kind, { data, index, filter, journal }, NO_RANDOM, descriptor, guard);
+    return new Memtable(
+      descriptor.kind,
+      { data, index, filter, journal },
+      NO_RANDOM,
+      descriptor,
+      guard,
+    );
   }
 
   /** Requires that no insert comes while an attached instance is in use without a guard. */

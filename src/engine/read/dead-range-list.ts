@@ -44,14 +44,18 @@ export class DeadRangeList {
   indexOf(key: Uint8Array, start: number, length: number): number {
     const index = indexAbove(this.#uppers, key, start, length);
     const lower = this.#ranges[index]?.lower;
-    return lower !== undefined && compareBytes(lower, 0, lower.length, key, start, length) <= 0 ? index : -1;
+    return lower !== undefined && compareBytes(lower, 0, lower.length, key, start, length) <= 0
+      ? index
+      : -1;
   }
 
   /** True if the range at `index` begins exactly where its predecessor ends. */
   continuesAt(index: number): boolean {
     const before = this.at(index - 1);
     const range = this.at(index);
-    return before !== undefined && range !== undefined && compareArrays(before.upper, range.lower) === 0;
+    return (
+      before !== undefined && range !== undefined && compareArrays(before.upper, range.lower) === 0
+    );
   }
 
   /** Adds a range that is not empty. It replaces the parts of other ranges that it overlaps. */
@@ -111,7 +115,11 @@ export class DeadRangeList {
     let room = LIST_BYTES_MAX / 2;
     const largestFirst = [...this.#ranges].sort((a, b) => b.keys - a.keys);
     const kept = new Set(largestFirst.filter((range) => (room -= bytesOf(range)) >= 0));
-    this.#splice(0, largestFirst.length, this.#ranges.filter((range) => kept.has(range)));
+    this.#splice(
+      0,
+      largestFirst.length,
+      this.#ranges.filter((range) => kept.has(range)),
+    );
   }
 
   #splice(index: number, count: number, added: readonly DeadRange[]): void {
@@ -126,7 +134,11 @@ export class DeadRangeList {
   }
 }
 
-function partOf({ seq, version, nowMs, firstSeq, keys }: DeadRange, lower: Uint8Array, upper: Uint8Array): DeadRange {
+function partOf(
+  { seq, version, nowMs, firstSeq, keys }: DeadRange,
+  lower: Uint8Array,
+  upper: Uint8Array,
+): DeadRange {
   return { lower, upper, seq, version, nowMs, firstSeq, keys: Math.ceil(keys / 2) };
 }
 

@@ -65,7 +65,11 @@ export class DeadRanges {
   #idleInserts = 0;
 
   /** `origin` belongs to the state that this one replaces. The first state gets the settings instead. */
-  constructor(memtables: readonly Memtable[], tree: TreeVersion, origin: DeadRanges | DeadRangeSettings = DEFAULTS) {
+  constructor(
+    memtables: readonly Memtable[],
+    tree: TreeVersion,
+    origin: DeadRanges | DeadRangeSettings = DEFAULTS,
+  ) {
     this.#memtables = memtables;
     this.#tree = tree;
     this.settings = origin instanceof DeadRanges ? origin.settings : origin;
@@ -77,7 +81,12 @@ export class DeadRanges {
   }
 
   /** Returns a range around the key that has no row for `reader`, and an estimate of its dead keys. */
-  find(key: Uint8Array, start: number, length: number, reader: ReadPoint): (EncodedRange & { readonly keys: number }) | undefined {
+  find(
+    key: Uint8Array,
+    start: number,
+    length: number,
+    reader: ReadPoint,
+  ): (EncodedRange & { readonly keys: number }) | undefined {
     const list = this.#list;
     if (!isDeadFor(list.at(list.indexOf(key, start, length)), reader)) return undefined;
     this.#catchUp();
@@ -89,7 +98,11 @@ export class DeadRanges {
     let keys = 0;
     for (let i = from; i <= to; i++) keys += (list.at(i) as DeadRange).keys;
     this.#idleInserts = 0;
-    return { lower: (list.at(from) as DeadRange).lower, upper: (list.at(to) as DeadRange).upper, keys };
+    return {
+      lower: (list.at(from) as DeadRange).lower,
+      upper: (list.at(to) as DeadRange).upper,
+      keys,
+    };
   }
 
   /** Adds a range for which the invariant held at `marks`. */
@@ -102,7 +115,8 @@ export class DeadRanges {
     const { lower, upper } = range;
     const isComplete = this.#visitInserts(marks, this.#marks, (key, start, length) => {
       if (compareBytes(key, start, length, lower, 0, lower.length) < 0) return;
-      if (compareBytes(key, start, length, upper, 0, upper.length) < 0) written.push(rangeOfKey(key, start, length));
+      if (compareBytes(key, start, length, upper, 0, upper.length) < 0)
+        written.push(rangeOfKey(key, start, length));
     });
     if (!isComplete) return;
     this.#list.add(range);
@@ -126,7 +140,11 @@ export class DeadRanges {
   }
 
   /** Visits the keys that were inserted between two marks. Returns false if some of them are unknown. */
-  #visitInserts(from: Marks, to: Marks, visit: (key: Uint8Array, start: number, length: number) => void): boolean {
+  #visitInserts(
+    from: Marks,
+    to: Marks,
+    visit: (key: Uint8Array, start: number, length: number) => void,
+  ): boolean {
     return this.#memtables.every(({ journal, data, view }, i) => {
       const offsets = journal?.between(from[i] as number, to[i] as number);
       if (offsets === undefined) return false;
@@ -142,11 +160,14 @@ export class DeadRanges {
     this.#list.copyFrom(previous.#list);
     this.#idleInserts = previous.#idleInserts;
     // All entries of an added memtable count as new inserts.
-    this.#marks = this.#memtables.map((memtable) => previous.#marks[previous.#memtables.indexOf(memtable)] ?? 0);
+    this.#marks = this.#memtables.map(
+      (memtable) => previous.#marks[previous.#memtables.indexOf(memtable)] ?? 0,
+    );
     if (this.#tree === previous.#tree) return;
     const left = new Set(previous.#tree.tables());
     for (const table of this.#tree.tables()) {
-      const isKnown = left.delete(table) || this.#memtables.some((memtable) => this.#isCopy(table, memtable));
+      const isKnown =
+        left.delete(table) || this.#memtables.some((memtable) => this.#isCopy(table, memtable));
       if (!isKnown) this.#list.remove(table.meta);
     }
     for (const { meta } of left) this.#list.remove(meta);
@@ -155,7 +176,12 @@ export class DeadRanges {
   /** True if all entries of the table come from the memtable. The writer assigns each sequence number once. */
   #isCopy({ meta }: OpenTable, memtable: Memtable): boolean {
     const { minSeq, maxSeq } = memtable.metrics();
-    return this.settings.isWriter && meta.seqBase === undefined && minSeq <= meta.minSeq && meta.maxSeq <= maxSeq;
+    return (
+      this.settings.isWriter &&
+      meta.seqBase === undefined &&
+      minSeq <= meta.minSeq &&
+      meta.maxSeq <= maxSeq
+    );
   }
 
   /**
@@ -179,8 +205,16 @@ function insertsBetween(from: Marks, to: Marks): number {
   return to.reduce((sum, count, i) => sum + count - (from[i] as number), 0);
 }
 
-function isDeadFor(range: DeadRange | undefined, { seqMax, versionMax, nowMs }: ReadPoint): boolean {
-  return range !== undefined && range.seq <= seqMax && range.version <= versionMax && range.nowMs <= nowMs;
+function isDeadFor(
+  range: DeadRange | undefined,
+  { seqMax, versionMax, nowMs }: ReadPoint,
+): boolean {
+  return (
+    range !== undefined &&
+    range.seq <= seqMax &&
+    range.version <= versionMax &&
+    range.nowMs <= nowMs
+  );
 }
 
 function rangeOfKey(key: Uint8Array, start: number, length: number): EncodedRange {

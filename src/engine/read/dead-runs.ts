@@ -11,7 +11,7 @@ import { NokvError } from '../../base/errors.js';
 import type { EncodedRange } from '../../base/key-range.js';
 import { settleLayout } from '../../base/object-layout.js';
 import { KIND_DELETE, NO_EXPIRY } from '../entry.js';
-import type { DeadEntry, DeadRunObserver } from '../iterators/entry-cursor.js';
+import type { DeadEntry, DeadKeyObserver, DeadRunObserver } from '../iterators/entry-cursor.js';
 import type { RowQuery } from '../iterators/flat-cursor.js';
 import { MergingCursor } from '../iterators/merging.js';
 import { VisibleCursor } from '../iterators/visible.js';
@@ -22,6 +22,8 @@ import { openSources } from './sources.js';
 
 /** A skip costs a seek, which pays only for a run of about this many strides. */
 const STRIDES_MIN = 2;
+/** A skip counts as this many keys for an asynchronous scan, which must pause before its fetches exceed the limits of one step. */
+const KEYS_PER_SKIP = 32;
 const NO_MARKS: Marks = [];
 
 /** A copy of a key, in reused memory. */
@@ -45,6 +47,7 @@ class SavedKey {
 export class DeadRuns implements DeadRunObserver {
   readonly #state: ReadState;
   readonly #query: RowQuery;
+  readonly #dead: DeadKeyObserver;
   readonly #stride: number;
   /** The cursor meets every entry that the memtables held at these marks. */
   #marks = NO_MARKS;
@@ -62,11 +65,12 @@ export class DeadRuns implements DeadRunObserver {
   #version = 0;
   #nowMs = -Infinity;
 
-  constructor(state: ReadState, query: RowQuery) {
+  constructor(state: ReadState, query: RowQuery, dead: DeadKeyObserver) {
+    this.#dead = dead;
     this.#state = state;
     this.#query = query;
     this.#stride = state.deadRanges.settings.strideKeys;
-    settleLayout(DeadRuns, state, query);
+    settleLayout(DeadRuns, state, query, dead);
   }
 
   restart(isForward: boolean): void {
@@ -93,11 +97,16 @@ export class DeadRuns implements DeadRunObserver {
     }
     // A single dead key between two rows is common, and is not worth a lookup.
     if (this.#keys++ === 0) this.#sampleAt = Math.min(2, this.#stride);
-    return this.#keys < this.#sampleAt ? undefined : this.#sample(entry.keyBytes, start, entry.keyLength);
+    return this.#keys < this.#sampleAt
+      ? undefined
+      : this.#sample(entry.keyBytes, start, entry.keyLength);
   }
 
   end(): void {
-    if (this.#samples > (this.#skippedTo === undefined ? STRIDES_MIN : 1))
+    if (
+      this.#samples > 1 &&
+      (this.#skippedTo !== undefined || this.#keys >= STRIDES_MIN * this.#stride)
+    )
       this.#addUpTo((this.#lastSample as SavedKey).boundBehind(this.#isForward));
     this.#begin(undefined);
   }
@@ -110,8 +119,14 @@ export class DeadRuns implements DeadRunObserver {
 
   #sample(key: Uint8Array, start: number, length: number): Uint8Array | undefined {
     const known = this.#state.deadRanges.find(key, start, length, this.#query);
-    if (known !== undefined && known.keys >= this.#stride) return this.#skip(known);
-    const sample = this.#samples++ === 0 ? (this.#firstSample ??= new SavedKey()) : (this.#lastSample ??= new SavedKey());
+    if (known !== undefined && known.keys >= this.#stride) {
+      this.#dead.listener?.onProgress(KEYS_PER_SKIP, key, start, length);
+      return this.#skip(known);
+    }
+    const sample =
+      this.#samples++ === 0
+        ? (this.#firstSample ??= new SavedKey())
+        : (this.#lastSample ??= new SavedKey());
     sample.set(key, start, length);
     this.#sampleAt += this.#stride;
     return undefined;
@@ -125,7 +140,8 @@ export class DeadRuns implements DeadRunObserver {
     const { checkGate, simulation } = this.#state.deadRanges.settings;
     simulation?.reach('scan skips a dead range');
     checkGate?.blocking(() => checkNoRows(this.#state, { ...query, lower, upper }));
-    if (this.#samples > 0 || this.#skippedTo !== undefined) this.#addUpTo(this.#isForward ? lower : upper);
+    if (this.#samples > 0 || this.#skippedTo !== undefined)
+      this.#addUpTo(this.#isForward ? lower : upper);
     const target = this.#isForward ? upper : lower;
     this.#begin(target);
     return target;
@@ -136,14 +152,25 @@ export class DeadRuns implements DeadRunObserver {
     const [lower, upper] = this.#isForward ? [from, to] : [to, from];
     if (compareArrays(lower, upper) >= 0) return;
     const seq = this.#seq;
-    const range = { lower, upper, seq, version: this.#version, nowMs: this.#nowMs, firstSeq: seq, keys: this.#keys };
+    const range = {
+      lower,
+      upper,
+      seq,
+      version: this.#version,
+      nowMs: this.#nowMs,
+      firstSeq: seq,
+      keys: this.#keys,
+    };
     this.#state.deadRanges.add(range, this.#marks);
   }
 }
 
 /** Asserts that a scan without any skips finds no row. */
 function checkNoRows(state: ReadState, query: RowQuery): void {
-  const cursor = new VisibleCursor(new MergingCursor(openSources(state)), { tombstones: state.rangeTombstones(), ...query });
+  const cursor = new VisibleCursor(new MergingCursor(openSources(state)), {
+    tombstones: state.rangeTombstones(),
+    ...query,
+  });
   try {
     cursor.first();
     assert(!cursor.valid, 'dead ranges: a skip hides a live row');

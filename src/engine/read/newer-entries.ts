@@ -83,11 +83,20 @@ function findsNewer(
  * Moves a cursor over sources of `state` to its next entry, or past a dead range that has no version above `since`. A transaction that has
  * read the head of a queue would otherwise pass all its deletes again at the commit. `steps` counts the calls.
  */
-export function stepOverOld({ deadRanges }: ReadState, cursor: EntryCursor, since: number, steps: number): void {
+export function stepOverOld(
+  { deadRanges }: ReadState,
+  cursor: EntryCursor,
+  since: number,
+  steps: number,
+): void {
   const { strideKeys, checkGate } = deadRanges.settings;
   const known =
     steps % strideKeys === 0
-      ? deadRanges.find(cursor.keyBytes, cursor.keyStart, cursor.keyLength, { seqMax: Infinity, versionMax: since, nowMs: Infinity })
+      ? deadRanges.find(cursor.keyBytes, cursor.keyStart, cursor.keyLength, {
+          seqMax: Infinity,
+          versionMax: since,
+          nowMs: Infinity,
+        })
       : undefined;
   if (known === undefined) {
     cursor.next();
@@ -99,7 +108,10 @@ export function stepOverOld({ deadRanges }: ReadState, cursor: EntryCursor, sinc
 
 function checkAllOld(cursor: EntryCursor, upper: Uint8Array, since: number): void {
   for (; cursor.valid; cursor.next()) {
-    if (compareBytes(cursor.keyBytes, cursor.keyStart, cursor.keyLength, upper, 0, upper.length) >= 0) return;
+    if (
+      compareBytes(cursor.keyBytes, cursor.keyStart, cursor.keyLength, upper, 0, upper.length) >= 0
+    )
+      return;
     assert(cursor.version <= since, 'dead ranges: a skip hides a newer entry');
   }
 }

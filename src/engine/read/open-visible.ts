@@ -31,8 +31,17 @@ export function openVisible(state: ReadState, query: RowQuery): VisibleCursor {
   const merge = new MergingCursor(openCursors(state, runs, limit));
   const tombstones = state.rangeTombstones();
   const dead = new DeadKeys(state, runs, tombstones, query);
-  const deadRuns = new DeadRuns(state, query);
-  return new VisibleCursor(merge, { lower, upper, seqMax, versionMax, nowMs, tombstones, dead, deadRuns });
+  const deadRuns = new DeadRuns(state, query, dead);
+  return new VisibleCursor(merge, {
+    lower,
+    upper,
+    seqMax,
+    versionMax,
+    nowMs,
+    tombstones,
+    dead,
+    deadRuns,
+  });
 }
 
 /** Opens the flat cursor, which is faster but moves only forward. @throws CorruptionError, IoError */
@@ -55,5 +64,12 @@ export function openFlat(state: ReadState, query: RowQuery): FlatCursor {
   }
   const tombstones = state.rangeTombstones();
   const dead = new DeadKeys(state, runs, tombstones, query);
-  return new FlatCursor(sources, tombstones, query, () => l0Seeks.count(runs), dead, new DeadRuns(state, query));
+  return new FlatCursor(
+    sources,
+    tombstones,
+    query,
+    () => l0Seeks.count(runs),
+    dead,
+    new DeadRuns(state, query, dead),
+  );
 }

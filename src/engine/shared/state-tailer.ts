@@ -97,8 +97,15 @@ export class StateTailer {
     if (this.#tree === undefined) this.#tree = this.#openTree();
     else this.#tree.follow();
     const [active, ...sealed] = next.memtables.map(({ logNumber }) => this.#memtable(logNumber));
-    const origin = this.#state?.deadRanges ?? deadRangeSettings(this.#env, this.#tree.reads.gate, false);
-    this.#state = new ReadState(active as LoggedMemtable, sealed, this.#tree.current, undefined, origin);
+    const origin =
+      this.#state?.deadRanges ?? deadRangeSettings(this.#env, this.#tree.reads.gate, false);
+    this.#state = new ReadState(
+      active as LoggedMemtable,
+      sealed,
+      this.#tree.current,
+      undefined,
+      origin,
+    );
     this.epoch = next.epoch;
     this.#next = undefined;
     this.trimFiles();

@@ -1,5 +1,6 @@
 import { describe, expect, it, onTestFinished, vi } from 'vitest';
 import { ClosedError, CorruptionError } from '../../../src/base/errors.js';
+import type { Db } from '../../../src/engine/db.js';
 import type { Scan } from '../../../src/engine/read/scan.js';
 import { filesOf, openSim, rowsOf, text } from '../db-fixture.js';
 import { KEYS, keyOf, openCold, ROWS, valueOf } from './fixture.js';
@@ -14,6 +15,11 @@ async function collect(
 ): Promise<string[]> {
   for await (const { key, value } of scan) rows.push(`${text(key)}=${text(value)}`);
   return rows;
+}
+
+/** The invariant check of a skipped dead range makes blocking reads, which would hide those of the scan itself. */
+function omitSkipChecks(db: Db): void {
+  Object.assign(db.parts.state()!.deadRanges.settings, { checkGate: undefined });
 }
 
 describe('an asynchronous scan', () => {
@@ -135,6 +141,7 @@ describe.each([false, true])('a scan over dead keys (reverse: %s)', (reverse) =>
       autoCompaction: false,
     });
     onTestFinished(() => db.close());
+    omitSkipChecks(db);
     return { db, env, turns: vi.spyOn(env.clock, 'nextTurn') };
   }
 
@@ -170,6 +177,8 @@ describe.each([false, true])('a scan over dead keys (reverse: %s)', (reverse) =>
         const { db, env, turns } = await openWithDeadKeys((i) => i % gap === 0, isFlushed);
         const rows = await collect(db.scan({ reverse }));
         expect(turns.mock.calls.length).toBeGreaterThanOrEqual(9);
+        // The second scan skips what the first has found dead.
+        expect(await collect(db.scan({ reverse }))).toEqual(rows);
         expect(env.fs.blockingReads).toBe(0);
         expect(rows).toEqual(rowsOf(db.scan({ reverse })));
       }
@@ -239,14 +248,16 @@ describe.each([false, true])('a scan over dead keys (reverse: %s)', (reverse) =>
 
   it('yields in a loop over short pages', async () => {
     const { db, turns } = await openWithDeadKeys(() => false);
-    for (let page = 0; page < 20; page++) await collect(db.scan({ lt: nameOf(500), reverse }));
+    for (let page = 0; page < 20; page++)
+      await collect(db.scan({ gte: nameOf(500 * page), lt: nameOf(500 * (page + 1)), reverse }));
     expect(turns.mock.calls.length).toBeGreaterThanOrEqual(3);
   });
 
   it('follows a seek, a synchronous step and a close that are made while it yields', async () => {
-    const { db } = await openWithDeadKeys((i) => i === 4000 || i === 6000);
     const [first, second] = reverse ? ['06000', '04000'] : ['04000', '06000'];
-    const interrupted = (interrupt: (scan: Scan) => unknown) => {
+    const interrupted = async (interrupt: (scan: Scan) => unknown) => {
+      // Only the first scan of a database passes enough keys to yield.
+      const { db } = await openWithDeadKeys((i) => i === 4000 || i === 6000);
       const scan = db.scan({ reverse });
       const rows = collect(scan);
       interrupt(scan);
@@ -276,6 +287,7 @@ it.each([
       valueThreshold: 8192,
     };
     const { db, env } = await openSim({ ...sizes, compression: 'none', autoCompaction: false });
+    omitSkipChecks(db);
     // The scan steps over the 16 small rows at either end of a range, and then seeks past the blocks of the large ones.
     const valueAt = (row: number) =>
       new Uint8Array(row >= 16 && row < rowsPerRange - 16 ? 4096 : 0);

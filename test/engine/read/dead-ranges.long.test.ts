@@ -57,7 +57,13 @@ class Program {
     this.#turnIterator();
     // The invariants check each skip of this search.
     const [lower, upper] = ['k', 'l'].map((key) => encodeKey(FAMILY_DEFAULT, key));
-    hasNewerEntry(this.#db.parts.state()!, lower!, upper!, this.#db.parts.visibleSeq() - random.below(100), () => false);
+    hasNewerEntry(
+      this.#db.parts.state()!,
+      lower!,
+      upper!,
+      this.#db.parts.visibleSeq() - random.below(100),
+      () => false,
+    );
   }
 
   async finishWrites(): Promise<void> {
@@ -81,12 +87,18 @@ class Program {
     const write = (batch: BatchInput[]): void => {
       const version = this.#version();
       const durability = this.#oneOf(['os', 'disk'] as const);
-      this.#writes.push(db.batch(batch.map((one) => ({ ...one, ...version })), { durability }));
+      this.#writes.push(
+        db.batch(
+          batch.map((one) => ({ ...one, ...version })),
+          { durability },
+        ),
+      );
     };
     const kind = random.below(100);
     if (kind < 35) write([{ type: 'put', key: start, value: 'v' }]);
     else if (kind < 50) write(keys.map((key) => ({ type: 'del', key })));
-    else if (kind < 55) write(keys.map((key) => ({ type: 'put', key, value: 'v', ttlMs: 1 + random.below(20) })));
+    else if (kind < 55)
+      write(keys.map((key) => ({ type: 'put', key, value: 'v', ttlMs: 1 + random.below(20) })));
     else if (kind < 58) write([{ type: 'deleteRange', start, end }]);
     else if (kind < 78) this.#env.clock.jumpWall(random.below(70) - 25);
     else if (kind < 86) this.#replaceSnapshot();
@@ -98,7 +110,8 @@ class Program {
   #replaceSnapshot(): void {
     const { source } = this.#oneOf(this.#newest);
     this.#snapshots.unshift({ source, options: { snapshot: source.snapshot() } });
-    for (const { options } of this.#snapshots.splice(this.#random.below(4))) options.snapshot?.close();
+    for (const { options } of this.#snapshots.splice(this.#random.below(4)))
+      options.snapshot?.close();
   }
 
   /** Ingests a row. Like a Raft snapshot, it may replace a whole range. */
@@ -107,7 +120,10 @@ class Program {
     const writer = new TableWriter(this.#env, `/in${this.#random.u32()}`);
     writer.put(start, 'v');
     const paths = (await writer.finish()).map(({ file }) => file);
-    const range = { lower: encodeKey(FAMILY_DEFAULT, start), upper: encodeKey(FAMILY_DEFAULT, end) };
+    const range = {
+      lower: encodeKey(FAMILY_DEFAULT, start),
+      upper: encodeKey(FAMILY_DEFAULT, end),
+    };
     if (this.#random.chance(1, 2)) await this.#db.ingest(paths);
     else await this.#db.ingester!.replace([range], this.#random.chance(1, 3) ? [] : paths);
   }
@@ -146,17 +162,31 @@ class Program {
   }
 }
 
-it.each(seeds(2, 40))('scans that skip dead ranges agree with point reads, seed %i', async (seed) => {
-  const env = createDbEnv(seed, undefined, { policy: randomSteps(seed) });
-  const hub = new ThreadHub();
-  const hooks = [0, 1, 2].map(() => new SkipHooks([1, 2, 4][seed % 3]));
-  const options = { ...TINY, memtable: seed % 2 === 0 ? 'art' : 'skiplist' } as const;
-  await using db = await openDb({ ...env, threads: hub.thread(WRITER), simulation: hooks[0]! }, WORKDIR, options);
-  const followerEnv = { ...createDbEnv(seed + 1, env.fs, { clock: env.clock }), simulation: hooks[1]! };
-  await using follower = await openDb(followerEnv, WORKDIR, { ...options, readOnly: true });
-  using reader = attachWith({ ...env, threads: hub.thread(2), simulation: hooks[2]! }, db.handle, { cacheBytes: 0 });
-  const program = new Program(new Prng(seed), env, db, follower, reader);
-  for (let i = 0; i < STEPS; i++) await program.step();
-  await program.finishWrites();
-  for (const { skips } of hooks) expect(skips).toBeGreaterThan(0);
-});
+it.each(seeds(2, 40))(
+  'scans that skip dead ranges agree with point reads, seed %i',
+  async (seed) => {
+    const env = createDbEnv(seed, undefined, { policy: randomSteps(seed) });
+    const hub = new ThreadHub();
+    const hooks = [0, 1, 2].map(() => new SkipHooks([1, 2, 4][seed % 3]));
+    const options = { ...TINY, memtable: seed % 2 === 0 ? 'art' : 'skiplist' } as const;
+    await using db = await openDb(
+      { ...env, threads: hub.thread(WRITER), simulation: hooks[0]! },
+      WORKDIR,
+      options,
+    );
+    const followerEnv = {
+      ...createDbEnv(seed + 1, env.fs, { clock: env.clock }),
+      simulation: hooks[1]!,
+    };
+    await using follower = await openDb(followerEnv, WORKDIR, { ...options, readOnly: true });
+    using reader = attachWith(
+      { ...env, threads: hub.thread(2), simulation: hooks[2]! },
+      db.handle,
+      { cacheBytes: 0 },
+    );
+    const program = new Program(new Prng(seed), env, db, follower, reader);
+    for (let i = 0; i < STEPS; i++) await program.step();
+    await program.finishWrites();
+    for (const { skips } of hooks) expect(skips).toBeGreaterThan(0);
+  },
+);

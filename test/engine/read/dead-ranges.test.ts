@@ -13,27 +13,39 @@ import type { SimEnvOptions } from '../../../src/sim/env/sim-env.js';
 import { createDbEnv, openSim, text, TINY, WORKDIR } from '../db-fixture.js';
 import { ThreadHub, WRITER } from '../shared/thread-hub.js';
 
-const keysOf = (prefix: string, length = 200): string[] => Array.from({ length }, (_, i) => `${prefix}${1000 + i}`);
+const keysOf = (prefix: string, length = 200): string[] =>
+  Array.from({ length }, (_, i) => `${prefix}${1000 + i}`);
 const KEYS = keysOf('k');
 /** The steps at both ends of a known range. */
 const FEW = 20;
 
-const putAll = (db: Db, keys: string[], options = {}) => db.batch(keys.map((key) => ({ type: 'put', key, value: '1', ...options })));
+const putAll = (db: Db, keys: string[], options = {}) =>
+  db.batch(keys.map((key) => ({ type: 'put', key, value: '1', ...options })));
 const deleteAll = (db: Db, keys: string[]) => db.batch(keys.map((key) => ({ type: 'del', key })));
 
 describe.each([false, true])('a scan (reverse: %s)', (reverse) => {
   async function open(memtableBytes = 64 * 1024, envOptions?: SimEnvOptions) {
     const [env, hub] = [createDbEnv(1, undefined, envOptions), new ThreadHub()];
-    const db = await openDb({ ...env, threads: hub.thread(WRITER) }, WORKDIR, { ...TINY, memtableBytes, autoCompaction: false });
+    const db = await openDb({ ...env, threads: hub.thread(WRITER) }, WORKDIR, {
+      ...TINY,
+      memtableBytes,
+      autoCompaction: false,
+    });
     const passed = vi.spyOn(DeadKeys.prototype, 'pass');
     onTestFinished(() => {
       passed.mockRestore();
       return db.close().catch(() => undefined);
     });
     /** Expects these keys, and returns the number of dead keys that the scan has stepped over. */
-    const scan = (expected: string[], options: ScanOptions = {}, source: Pick<Db, 'scan'> = db): number => {
+    const scan = (
+      expected: string[],
+      options: ScanOptions = {},
+      source: Pick<Db, 'scan'> = db,
+    ): number => {
       passed.mockClear();
-      expect(Array.from(source.scan({ reverse, ...options }), ({ key }) => text(key)).sort()).toEqual(expected);
+      expect(
+        Array.from(source.scan({ reverse, ...options }), ({ key }) => text(key)).sort(),
+      ).toEqual(expected);
       return passed.mock.calls.length;
     };
     return { db, env, hub, scan };
@@ -110,7 +122,9 @@ describe.each([false, true])('a scan (reverse: %s)', (reverse) => {
 
   it('agrees with get after background jobs, which may drop a delete above a custom version', async () => {
     let isHeld = true;
-    const { db, env, scan } = await open(undefined, { policy: { pause: () => (isHeld ? 'manual' : 'microtask'), steps: () => Infinity } });
+    const { db, env, scan } = await open(undefined, {
+      policy: { pause: () => (isHeld ? 'manual' : 'microtask'), steps: () => Infinity },
+    });
     await db.put('a', '1');
     await deleteAll(db, KEYS);
     const flushed = db.flush();
@@ -131,13 +145,17 @@ describe.each([false, true])('a scan (reverse: %s)', (reverse) => {
     await putAll(other.db, KEYS);
     await deleteAll(db, KEYS);
     using reader = attachWith({ ...env, threads: hub.thread(2) }, db.handle, { cacheBytes: 0 });
-    await using follower = await openDb(createDbEnv(2, env.fs), WORKDIR, { ...TINY, readOnly: true });
+    await using follower = await openDb(createDbEnv(2, env.fs), WORKDIR, {
+      ...TINY,
+      readOnly: true,
+    });
     for (const source of [db, reader, follower]) scan([], {}, source);
     scan(KEYS, {}, other.db);
     await db.put('k1100', '2');
     expect(scan([], {}, follower)).toBeLessThan(FEW);
     follower.refresh();
-    for (const source of [db, reader, follower]) expect(scan(['k1100'], {}, source)).toBeLessThan(2 * FEW);
+    for (const source of [db, reader, follower])
+      expect(scan(['k1100'], {}, source)).toBeLessThan(2 * FEW);
   });
 
   it('reads the head of a queue in a few steps, also at a snapshot that lags behind', async () => {
@@ -155,7 +173,10 @@ describe.each([false, true])('a scan (reverse: %s)', (reverse) => {
   it('remembers a hundred queues', async () => {
     const { db, scan } = await open(1 << 20);
     const queues = keysOf('q', 100);
-    await deleteAll(db, queues.flatMap((prefix) => keysOf(prefix, 30)));
+    await deleteAll(
+      db,
+      queues.flatMap((prefix) => keysOf(prefix, 30)),
+    );
     for (const prefix of queues) scan([], { prefix });
     for (const prefix of queues) expect(scan([], { prefix })).toBeLessThan(FEW);
   });
@@ -167,7 +188,12 @@ it('the search for newer entries skips the dead ranges that are old enough', asy
   await deleteAll(db, KEYS);
   expect([...db.scan()]).toEqual([]);
   const hasNewer = (since: number): boolean =>
-    hasNewerEntry(db.parts.state()!, encodeKey(FAMILY_DEFAULT, 'k'), encodeKey(FAMILY_DEFAULT, 'k1150'), since);
+    hasNewerEntry(
+      db.parts.state()!,
+      encodeKey(FAMILY_DEFAULT, 'k'),
+      encodeKey(FAMILY_DEFAULT, 'k1150'),
+      since,
+    );
   const seq = db.parts.visibleSeq();
   expect(hasNewer(seq - 100)).toBe(true);
   await db.put('z', '1');
@@ -184,7 +210,15 @@ it('a full list keeps the ranges with the most dead keys', () => {
   const boundOf = (text: string): Uint8Array => Buffer.from(text.padEnd(30_000));
   for (const key of KEYS) {
     const keys = key === 'k1003' ? 1000 : 20;
-    list.add({ lower: boundOf(key), upper: boundOf(`${key}~`), seq: 0, firstSeq: 0, version: 0, nowMs: 0, keys });
+    list.add({
+      lower: boundOf(key),
+      upper: boundOf(`${key}~`),
+      seq: 0,
+      firstSeq: 0,
+      version: 0,
+      nowMs: 0,
+      keys,
+    });
     expect(list.bytes).toBeLessThanOrEqual(LIST_BYTES_MAX);
   }
   expect(list.at(list.indexOf(Buffer.from('k1003a'), 0, 6))?.keys).toBe(1000);
