@@ -6,6 +6,7 @@ import { encodeKey, FAMILY_DEFAULT } from '../../../src/engine/key.js';
 import { MemtableCursor } from '../../../src/engine/memtable/memtable-cursor.js';
 import { DeadKeys } from '../../../src/engine/read/dead-keys.js';
 import { DeadRangeList, LIST_BYTES_MAX } from '../../../src/engine/read/dead-range-list.js';
+import { DeadRanges } from '../../../src/engine/read/dead-ranges.js';
 import { hasNewerEntry } from '../../../src/engine/read/newer-entries.js';
 import type { ScanOptions } from '../../../src/engine/requests.js';
 import { attachWith } from '../../../src/engine/shared/reader.js';
@@ -85,6 +86,16 @@ describe.each([false, true])('a scan (reverse: %s)', (reverse) => {
     expect(scan(['k1100'])).toBeLessThan(2 * FEW);
     scan(KEYS, { snapshot: before });
     scan(KEYS, { version: before.seq });
+  });
+
+  it('does not hide from a snapshot the rows that it has skipped under a later clear', async () => {
+    const { db, scan } = await open();
+    await deleteAll(db, KEYS);
+    await db.put('k1100', '2');
+    using snapshot = db.snapshot();
+    await db.deleteRange('k1010', 'k1170');
+    scan([]);
+    scan(['k1100'], { snapshot });
   });
 
   it('does not hide a row that was written while it was open', async () => {
@@ -203,6 +214,25 @@ it('the search for newer entries skips the dead ranges that are old enough', asy
   expect(seeks.mock.calls.length).toBeGreaterThan(1);
   await db.del('k1100');
   expect(hasNewer(seq)).toBe(true);
+});
+
+it('a read state does not inherit the ranges of a table that is gone', async () => {
+  await using opened = await openSim({ ...TINY, autoCompaction: false });
+  const { db } = opened;
+  await deleteAll(db, KEYS);
+  const emptyTree = db.parts.state()!.tree;
+  await db.flush();
+  await db.put('k1100', '2', { version: 1 });
+  expect([...db.scan()]).toEqual([]);
+  const { active, tree, deadRanges } = db.parts.state()!;
+  const key = encodeKey(FAMILY_DEFAULT, 'k1100');
+  const reader = { seqMax: Infinity, versionMax: Infinity, nowMs: Infinity };
+  const isKnown = [tree, emptyTree].map(
+    (next) =>
+      new DeadRanges([active.memtable], next, deadRanges).find(key, 0, key.length, reader) !==
+      undefined,
+  );
+  expect(isKnown).toEqual([true, false]);
 });
 
 it('a full list keeps the ranges with the most dead keys', () => {
