@@ -29,10 +29,12 @@ const STRIDE_KEYS = 8;
 /** Ranges are given up once they have cost this many journal entries per dead key, plus the minimum, without being used. */
 const INSERTS_PER_KEY = 16;
 const INSERTS_MIN = 256;
+/** A cut moves much of the list, so one call makes at most this many. It drops the ranges that further inserts hit. */
+const CUTS_MAX = 256;
 
 /** What all read states of a database or a reader thread have in common. */
 export interface DeadRangeSettings {
-  /** A scan looks for a range, and extends its own, at one of this many dead keys in a row. */
+  /** A scan looks for a range, and extends its own, at one of this many dead keys in a row. A new range needs this many strides. */
   readonly strideKeys: number;
   /** True for the database that writes. Only it sees every state, and can still read a memtable at the moment of its removal. */
   readonly isWriter: boolean;
@@ -114,11 +116,12 @@ export class DeadRanges {
     const written: EncodedRange[] = [];
     const { lower, upper } = range;
     const isComplete = this.#visitInserts(marks, this.#marks, (key, start, length) => {
+      if (written.length > CUTS_MAX) return;
       if (compareBytes(key, start, length, lower, 0, lower.length) < 0) return;
       if (compareBytes(key, start, length, upper, 0, upper.length) < 0)
         written.push(rangeOfKey(key, start, length));
     });
-    if (!isComplete) return;
+    if (!isComplete || written.length > CUTS_MAX) return;
     this.#list.add(range);
     for (const key of written) this.#list.remove(key);
   }
@@ -129,10 +132,13 @@ export class DeadRanges {
     const marks = this.marks();
     if (!list.isEmpty) {
       this.#idleInserts += insertsBetween(this.#marks, marks);
+      let cuts = 0;
       const isKept =
         this.#idleInserts <= insertsWorth(list.keys) &&
         this.#visitInserts(this.#marks, marks, (key, start, length) => {
-          if (list.indexOf(key, start, length) >= 0) list.remove(rangeOfKey(key, start, length));
+          const hit = list.at(list.indexOf(key, start, length));
+          if (hit !== undefined)
+            list.remove(cuts++ < CUTS_MAX ? rangeOfKey(key, start, length) : hit);
         });
       if (!isKept) list.clear();
     }

@@ -20,8 +20,6 @@ import type { Marks } from './dead-ranges.js';
 import type { ReadState } from './read-view.js';
 import { openSources } from './sources.js';
 
-/** A skip costs a seek, which pays only for a run of about this many strides. */
-const STRIDES_MIN = 2;
 /** A skip counts as this many keys for an asynchronous scan, which must pause before its fetches exceed the limits of one step. */
 const KEYS_PER_SKIP = 32;
 const NO_MARKS: Marks = [];
@@ -103,9 +101,10 @@ export class DeadRuns implements DeadRunObserver {
   }
 
   end(): void {
+    // A skip decodes a block again in each table, which costs as much as about 50 steps. Shorter runs are therefore not recorded.
     if (
       this.#samples > 1 &&
-      (this.#skippedTo !== undefined || this.#keys >= STRIDES_MIN * this.#stride)
+      (this.#skippedTo !== undefined || this.#keys >= this.#stride * this.#stride)
     )
       this.#addUpTo((this.#lastSample as SavedKey).boundBehind(this.#isForward));
     this.#begin(undefined);
@@ -119,7 +118,8 @@ export class DeadRuns implements DeadRunObserver {
 
   #sample(key: Uint8Array, start: number, length: number): Uint8Array | undefined {
     const known = this.#state.deadRanges.find(key, start, length, this.#query);
-    if (known !== undefined && known.keys >= this.#stride) {
+    // Each cut halves the estimate, so a range that seems short may be very long. It only delays the skip by one stride.
+    if (known !== undefined && (known.keys >= this.#stride || this.#samples > 0)) {
       this.#dead.listener?.onProgress(KEYS_PER_SKIP, key, start, length);
       return this.#skip(known);
     }

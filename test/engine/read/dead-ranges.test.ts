@@ -173,7 +173,9 @@ describe.each([false, true])('a scan (reverse: %s)', (reverse) => {
     const { db, scan } = await open();
     const jobs = reverse ? [...KEYS].reverse() : KEYS;
     await putAll(db, jobs);
-    for (let i = 0; i + 10 < jobs.length; i += 10) {
+    await deleteAll(db, jobs.slice(0, 70));
+    scan([jobs[70]!], { limit: 1 });
+    for (let i = 70; i + 10 < jobs.length; i += 10) {
       using snapshot = db.snapshot();
       await deleteAll(db, jobs.slice(i, i + 10));
       expect(scan([jobs[i + 10]!], { limit: 1 })).toBeLessThan(2 * FEW);
@@ -181,12 +183,45 @@ describe.each([false, true])('a scan (reverse: %s)', (reverse) => {
     }
   });
 
+  it('keeps skipping a long range while rows appear at one of its ends', async () => {
+    const { db, scan } = await open();
+    await deleteAll(db, KEYS);
+    scan([]);
+    for (const key of (reverse ? KEYS : [...KEYS].reverse()).slice(0, 30)) {
+      await db.put(key, '1');
+      expect(scan([key], { limit: 1 })).toBeLessThan(FEW);
+    }
+  });
+
+  it('gives up a range that is filled again, but keeps the others', async () => {
+    const { db, scan } = await open(1 << 20);
+    const refilled = keysOf('m', 1000);
+    await deleteAll(db, [...KEYS, ...refilled]);
+    for (const prefix of ['k', 'm']) scan([], { prefix });
+    await putAll(db, refilled);
+    const cuts = vi.spyOn(DeadRangeList.prototype, 'remove');
+    onTestFinished(() => cuts.mockRestore());
+    expect(scan([], { prefix: 'k' })).toBeLessThan(FEW);
+    expect(cuts.mock.calls.length).toBeLessThan(refilled.length / 2);
+    await deleteAll(db, refilled.splice(500, 20));
+    scan(refilled, { prefix: 'm' });
+  });
+
+  it('steps over short runs, because a seek would cost more', async () => {
+    const { db, scan } = await open();
+    const live = KEYS.filter((_, i) => i % 40 === 0);
+    await deleteAll(db, KEYS);
+    await putAll(db, live);
+    scan(live);
+    expect(scan(live)).toBe(KEYS.length - live.length);
+  });
+
   it('remembers a hundred queues', async () => {
     const { db, scan } = await open(1 << 20);
     const queues = keysOf('q', 100);
     await deleteAll(
       db,
-      queues.flatMap((prefix) => keysOf(prefix, 30)),
+      queues.flatMap((prefix) => keysOf(prefix, 70)),
     );
     for (const prefix of queues) scan([], { prefix });
     for (const prefix of queues) expect(scan([], { prefix })).toBeLessThan(FEW);
