@@ -170,7 +170,7 @@ describe.each([false, true])('a scan over dead keys (reverse: %s)', (reverse) =>
     return { db, env, turns };
   }
 
-  it.each([0, 1, 15, 16, 17, 700, 1025])(
+  it.each([0, 1, 15, 16, 17, 65, 700, 1025])(
     'yields, and returns each row if every %sth is live',
     async (gap) => {
       for (const isFlushed of [false, true]) {
