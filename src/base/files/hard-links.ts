@@ -1,0 +1,56 @@
+/** Hard links, which some file systems lack and some permissions forbid. Every caller needs a way to do without them. */
+import type { Fs, FsFile } from '../env.js';
+import { IoError } from '../errors.js';
+import { copyInSteps } from './copy-file.js';
+
+/** On Windows, exFAT refuses a link with ERROR_INVALID_FUNCTION, which libuv reports as EISDIR (src/win/error.c). */
+const REFUSALS = /^(EPERM|EACCES|ENOTSUP|EOPNOTSUPP|ENOSYS|EINVAL|EMLINK|EXDEV|EISDIR)$/;
+
+/** True if the errno of a failed link means that this link is unsupported or not allowed, rather than that the disk has failed. */
+export function isLinkRefused(errno: string | undefined): boolean {
+  return REFUSALS.test(errno ?? '');
+}
+
+/**
+ * Syncs a file through a link that the caller has just created. That takes write access. If the file is read-only, belongs to another
+ * user or is reserved by another program, this function removes the link and returns false, and the caller must copy. @throws IoError
+ */
+export function syncOrRemoveLink(fs: Pick<Fs, 'open' | 'remove'>, link: string): boolean {
+  let file: FsFile;
+  try {
+    file = fs.open(link, 'update');
+  } catch (error) {
+    if (!(error instanceof IoError && (isLinkRefused(error.errno) || error.errno === 'EBUSY')))
+      throw error;
+    fs.remove(link);
+    return false;
+  }
+  try {
+    file.syncBlocking();
+    return true;
+  } finally {
+    file.close();
+  }
+}
+
+/**
+ * Links a synced file. If that is refused, it copies a file of up to `copyBytesMax`, which blocks the thread. Returns the number of
+ * copied bytes. The caller syncs the directory. @throws IoError, and then leaves no copy unless its removal fails too
+ */
+export function linkOrCopy(fs: Fs, from: string, to: string, copyBytesMax: () => number): number {
+  try {
+    fs.link(from, to);
+    return 0;
+  } catch (error) {
+    if (!(error instanceof IoError && isLinkRefused(error.errno))) throw error;
+    if ((fs.stat(from)?.bytes ?? 0) > copyBytesMax()) throw error;
+  }
+  let copied: number | undefined;
+  try {
+    for (const bytes of copyInSteps(fs, from, to)) copied = bytes;
+    return copied ?? 0;
+  } catch (error) {
+    if (copied !== undefined) fs.remove(to);
+    throw error;
+  }
+}
