@@ -525,10 +525,13 @@ export class Background {
 
   /** Starts the next compaction, or when idle a flush that reclaims space. Returns false if there is nothing to do. */
   #compactNext(isIdle: boolean): boolean {
+    // This comes first, because a compaction may fail for lack of the space that these segments take.
+    if (this.#compactionRunner.hasEmptySegments()) {
+      this.#compacting = this.#finishJob(this.#dropEmptySegments());
+      return true;
+    }
     const plan = this.#compactionRunner.pick(isIdle);
     if (plan !== undefined) this.#compacting = this.#compactOnce(plan);
-    else if (this.#compactionRunner.hasEmptySegments())
-      this.#compacting = this.#finishJob(this.#dropEmptySegments());
     else if (!isIdle || !(this.#flushForSpace() || this.#flushForGarbage(true))) {
       // The end of a pending flush leads here again.
       const active = this.#sealed.length === 0 ? this.#host.writer()?.active : undefined;

@@ -1,5 +1,6 @@
 /** Garbage leaves the disk without a call, at a cost that is in proportion to the garbage and not to the other data. */
 import { describe, expect, it, onTestFinished, vi } from 'vitest';
+import { NokvError } from '../../../src/base/errors.js';
 import { KIB, MIB } from '../../../src/base/limits.js';
 import { ForecastBuilder } from '../../../src/engine/background/garbage-forecast.js';
 import type { Db } from '../../../src/engine/db.js';
@@ -165,6 +166,25 @@ it.each([true, false])(
     expect(sizeOf(opened)).toBeLessThan(100 * KIB);
   },
 );
+
+it('removes unused value-log segments while compactions fail for lack of space', async () => {
+  await using opened = await openSim({ l0CompactionTrigger: 2 });
+  const { db } = opened;
+  db.parts.core.history.watchBegan();
+  await fill(db, 'k', 50, 30_000, () => MINUTE);
+  await db.flush();
+  await pass(opened, HOUR - 4000);
+  const run = vi.spyOn(db.parts.background().compactionRunner, 'run');
+  run.mockRejectedValue(new NokvError('NOKV_NO_SPACE', 'The disk is full'));
+  for (let i = 0; i < 2; i++) {
+    await db.put('a', '');
+    await db.flush();
+  }
+  expect(sizeOf(opened)).toBeGreaterThan(MIB);
+  await pass(opened, 12_000);
+  expect(run).toHaveBeenCalled();
+  expect(sizeOf(opened)).toBeLessThan(100 * KIB);
+});
 
 describe('cold data', () => {
   it.each([
