@@ -67,6 +67,8 @@ export interface CompactionHost {
   readonly retention: RetentionSource;
   /** Lowest value-log file that an unflushed memtable may point into. */
   minValueLogInMemory(): number;
+  /** Returns the lowest sequence number in the unflushed memtables. */
+  minSeqInMemory(): number;
 }
 
 export interface CompactionCounters {
@@ -359,6 +361,7 @@ export class CompactionRunner {
       retention: this.#host.retention.current(),
       valueLogsToEmpty,
       isIdle,
+      minSeqInMemory: this.#host.minSeqInMemory(),
     };
   }
 

@@ -5,7 +5,7 @@
  * Every plan preserves this invariant: of two tables that share keys, the one with older data lies deeper (in L0, further from the
  * front). Therefore:
  *  - an L0 run moves down only together with every older run that overlaps it;
- *  - runs are merged within L0 only if they are adjacent in age;
+ *  - runs are merged within L0 only if they are adjacent in age, and older than all entries of later runs and memtables;
  *  - only one job at a time writes to a given range of a level.
  */
 import { compareArrays } from '../../base/bytes/bytes.js';
@@ -80,6 +80,8 @@ export interface PickContext {
   readonly valueLogsToEmpty: ReadonlySet<number>;
   /** No writes for a while: work that only saves space may be done. */
   readonly isIdle: boolean;
+  /** The lowest sequence number in the memtables. Default: they are empty. */
+  readonly minSeqInMemory?: number;
   /** The seeks into L0 that a compaction would have saved scans (`L0Seeks` in tree-version.ts). Default 0. */
   readonly l0Seeks?: number;
   /** What the dead keys of each table have cost scans, in seeks by file number. Default: nothing. */
@@ -424,10 +426,17 @@ class Picker {
     return undefined;
   }
 
-  /** `runs`: neighbours in L0, newest first. */
-  #planWithin(reason: CompactionReason, runs: readonly TableMeta[]): CompactionPick {
-    const inputs = runs.map((meta) => ({ level: 0, meta }));
-    return this.#plan(reason, this.#scores[0] as number, inputs, 0, false);
+  /**
+   * Plans to merge neighbours in L0, which come newest first. L0 is ordered by `maxSeq`, and an ingested run may be newer than entries of
+   * a memtable or of a later run. A merge with it would lift old rows above those entries, so the result is then undefined.
+   */
+  #planWithin(reason: CompactionReason, runs: readonly TableMeta[]): CompactionPick | undefined {
+    const newest = runs[0] as TableMeta;
+    const all = tablesOf(this.#tree, 0);
+    const laterSeqs = all.slice(0, all.indexOf(newest)).map(({ minSeq }) => minSeq);
+    if (Math.min(this.#context.minSeqInMemory ?? Infinity, ...laterSeqs) < newest.maxSeq)
+      return undefined;
+    return this.#planRewrite(reason, 0, runs);
   }
 
   /** Picks the table with the lowest ratio of overlapping bytes in the next level to its own garbage-weighted size. */
@@ -675,7 +684,7 @@ class Picker {
     if (pays(down)) return down;
     // Runs that do not overlap hide nothing from each other.
     if (down.inputs[1]?.level !== 0 || !fitOneTable(runs)) return undefined;
-    const within = this.#planRewrite('l0-values', 0, runs);
+    const within = this.#planWithin('l0-values', runs);
     return within !== undefined && pays(within) ? within : undefined;
   }
 

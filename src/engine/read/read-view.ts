@@ -94,6 +94,12 @@ export class ReadState {
     );
   }
 
+  /** Returns the lowest sequence number in the memtables, or SEQ_MAX if they are empty. */
+  minSeqInMemory(): number {
+    const memtables = [this.active, ...this.sealed];
+    return Math.min(...memtables.map(({ memtable }) => memtable.metrics().minSeq));
+  }
+
   /** Pins all sources until `release` is called. If one of them has already been freed, it throws and pins none. */
   retain(): void {
     const sources = this.#sources;

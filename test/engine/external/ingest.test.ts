@@ -53,6 +53,23 @@ describe('Db.ingest', () => {
     expect(all(again.db)).toEqual(['a=1', 'b=newer', 'c=3', 'd=stays']);
   });
 
+  it('does not lift old rows above a delete in the memtable through a merge within L0', async () => {
+    const { db, env } = await openForTest({ compactionPolicy: 'tiered', l0CompactionTrigger: 4 });
+    for (let run = 0; run < 3; run++) {
+      await Promise.all([db.put('a', 'old'), db.put('z', 'old')]);
+      await db.flush();
+    }
+    await db.del('z');
+    await db.put('session', 'x'.repeat(500), { ttlMs: 100 });
+    await db.ingest(files(await build(env, '/in', ['a=new'])));
+    await db.settle();
+    await db.flush();
+    // The expiry starts a compaction of the run with the tombstone.
+    env.clock.advance(200);
+    await db.settle();
+    expect(all(db)).toEqual(['a=new']);
+  });
+
   it('is invisible to earlier snapshots and scans, also after compactions', async () => {
     const { db, env } = await openForTest(TINY);
     await db.batch([
