@@ -94,6 +94,8 @@ export interface Audience {
   /** The oldest segment that any watcher still needs, or Infinity. */
   readonly neededLog: number;
   endAll(): void;
+  /** Announces that the memtable of segment `log` has been flushed. */
+  flushed(log: number): void;
   /** Announces that an ingest into `ranges` has become visible. It is positioned at the start of segment `log`. */
   ingested(log: number, ranges: readonly EncodedRange[]): void;
 }
@@ -375,6 +377,7 @@ export class ChangeHistory {
   /** Retains a segment before the manifest drops it. If that fails, the history is discarded and the flush still succeeds. */
   async keep(flushed: FlushedLog): Promise<void> {
     const { wal, logNumber: log, separatedBytes: valueBytes } = flushed;
+    this.audience?.flushed(log);
     // A segment without pointers keeps no value-log file. The values of a recovered memtable, which has no `wal`, were never counted.
     const minValueLog = wal !== undefined && valueBytes === 0 ? Infinity : flushed.minValueLog;
     if (!this.isOn) {

@@ -55,7 +55,7 @@ export function hubOf(parts: DbParts): WatchHub {
 }
 
 export class WatchHub implements Audience {
-  /** Called with the new end of the visible log, after each group of writes and each ingest. The change log takes its times here. */
+  /** Called with the new end of the visible log, whenever that moves. The change log takes its times here. */
   onAdvance: ((visible: Place) => void) | undefined = undefined;
   readonly #parts: DbParts;
   readonly #listeners = new RangeIndex<Listener>();
@@ -127,8 +127,19 @@ export class WatchHub implements Audience {
     if (this.#visible === undefined) return;
     for (const listener of this.#listeners)
       if (ranges.some(({ lower, upper }) => meets(listener, lower, upper))) listener.readOn();
+    this.#advance(() => this.#reader.start(log));
+  }
+
+  /** Idle watchers stand at `visible` and retain nothing, so it must leave a segment that may be dropped before the next write. */
+  flushed(log: number): void {
+    if (this.#visible === undefined || this.#visible.log > log) return;
+    this.#queue?.syncSegmentName();
+    if (this.#queue?.isFailed === false) this.#advance(() => visibleEnd(this.#parts, this.#reader));
+  }
+
+  #advance(find: () => Place): void {
     try {
-      this.#visible = this.#reader.start(log);
+      this.#visible = find();
       this.onAdvance?.(this.#visible);
     } catch (error) {
       if (!(error instanceof NokvError)) throw error;
@@ -201,7 +212,7 @@ function newSegment(queue: ReturnType<DbParts['mustWrite']>): number {
   );
 }
 
-/** Computes the end of the visible part of the log, for the first listener. */
+/** Computes the end of the visible part of the log. */
 function visibleEnd(parts: DbParts, reader: LogReader): Place {
   const ingestLog = parts.core.history.pendingIngest?.log;
   if (ingestLog !== undefined) return { ...reader.start(ingestLog), bytes: 0 };

@@ -79,3 +79,21 @@ describe('retention settings', () => {
     await db.close();
   });
 });
+
+describe('an idle watch whose last segment has expired', () => {
+  it.each(['stays open', 'is resumed'])('delivers a large batch if it %s', async (how) => {
+    const { db, env } = await openWatched({});
+    let watch = db.watch();
+    await db.put('first', '1');
+    await take(watch, 1);
+    await db.flush();
+    env.clock.advance(2 * HOUR_MS);
+    expect(db.parts.core.history.bytes).toBe(0);
+    if (how === 'is resumed') watch = db.watch({ after: watch.token as string });
+    await db.batch(
+      Array.from({ length: 1100 }, (_, i) => ({ type: 'put', key: `k${i}`, value: '' })),
+    );
+    expect(await take(watch, 2)).toEqual(['k0=', 'k1=']);
+    await db.close();
+  });
+});
