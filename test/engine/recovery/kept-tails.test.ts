@@ -147,6 +147,16 @@ describe('a manifest that loses the edit of a WAL segment', () => {
     expect(fingerprint(fs)).toBe(before);
   });
 
+  it('keeps a synced segment after a known power loss too', async () => {
+    const { fs, wal } = await killedWriter(true);
+    const { path, lastRecordAt } = manifestOf(fs);
+    overwrite(fs, path, lastRecordAt + 22, OLD_BYTES);
+    fs.syncAll();
+    const rebooted = fs.crashClone(LOSE_UNSYNCED);
+    await (await openOn(rebooted, SMALL)).db.close();
+    expect(keptOn(rebooted)).toEqual([contentOf(fs, wal)]);
+  });
+
   it.each(['torn', 'cut'])('keeps that segment if the edit is %s', async (how) => {
     const { db, env } = await openOn(new MemFs({ hasBootId: false }), SMALL);
     await db.put('a', 'synced');
