@@ -45,12 +45,13 @@ it.each([
   expect(repeats).toBe(expected);
 });
 
-it('acknowledges a small write after the large one that made the queue yield', async () => {
+it('resolves later calls after the large write that made the queue yield', async () => {
   const { db } = await openSim({ memtableBytes: 2 ** 25 });
   const order: string[] = [];
   await Promise.all([
     db.batch(batchOf(9000, 500)).then(() => order.push('large')),
     db.put('k', '').then(() => order.push('small')),
+    db.settle().then(() => order.push('settle')),
   ]);
-  expect(order).toEqual(['large', 'small']);
+  expect(order).toEqual(['large', 'small', 'settle']);
 });
