@@ -103,8 +103,9 @@ export default class RecoverPlan extends InspectingCommand<typeof RecoverPlan> {
       0,
     );
     const more = (empty > 0 ? ' --allow-empty-ranges' : '') + accessArguments(this.flags);
+    const cluster = shellWord(this.flags.cluster ?? 'ADDRESSES');
     await this.text(
-      `  ${this.config.bin} recover apply ${shellWord(this.flags.out)} --cluster ${shellWord(this.flags.cluster ?? 'ADDRESSES')} --yes${more}`,
+      `  ${this.config.bin} recover apply ${shellWord(this.flags.out)} --cluster ${cluster} --yes${more}`,
     );
   }
 }

@@ -281,7 +281,7 @@ const SET_ASIDE =
   'set aside by recovery, because the manifest did not name it; delete it if no rows are missing';
 
 const KEPT_TAIL =
-  'the end of a log, set aside by recovery after a power loss or corruption; delete it if no rows are missing';
+  'the end of a log, set aside by recovery after a power loss or corruption; delete it unless synced writes are missing';
 
 /** Adds findings for orphaned files and for foreign files. */
 export function listStrays(inspection: Inspection): void {

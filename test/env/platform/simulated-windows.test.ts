@@ -78,8 +78,8 @@ it('links a read-only table into a backup if the system syncs files in read mode
   const { fs, db } = opened;
   const open = fs.open.bind(fs);
   const syncBlocking = vi.fn();
-  fs.open = (path, mode, limit) => {
-    if (!path.startsWith(BACKUPS) || mode === 'create') return open(path, mode, limit);
+  fs.open = (path, mode) => {
+    if (!path.startsWith(BACKUPS) || mode === 'create') return open(path, mode);
     if (mode === 'update') throw new IoError({ op: 'open', path, errno: 'EACCES' });
     return Object.assign(open(path, mode), { syncBlocking });
   };

@@ -1,5 +1,6 @@
 /** The gateway on an embedded database with all its commands, on a simulated machine. */
-import { describe, expect, it } from 'vitest';
+import { describe, expect, it, onTestFinished, vi } from 'vitest';
+import { DeadRanges } from '../../../../src/engine/read/dead-ranges.js';
 import { MemNet, type MemClient } from '../../mem-net.js';
 import { DATA_COMMANDS } from '../../../../src/redis/commands/data-commands.js';
 import { GatewayConfig } from '../../../../src/redis/config.js';
@@ -195,6 +196,9 @@ describe('a gateway on an embedded database', () => {
   });
 
   it('serves others while it looks for keys among very many that were deleted', async () => {
+    // Each command has to meet the deleted keys as if it were the first.
+    const learned = vi.spyOn(DeadRanges.prototype, 'add').mockReturnValue();
+    onTestFinished(() => learned.mockRestore());
     const served = await serve();
     const { client, gateway } = await connected(served);
     const names = Array.from({ length: 30_000 }, (_, i) => `k${String(i).padStart(5, '0')}`);
