@@ -8,7 +8,7 @@
  *   sessions   An operation reads one of the 2,000 newest sessions and renews its TTL of 30 minutes. Every tenth starts a session instead.
  *   cache      An operation reads one of 5,000 keys, and after a miss stores 16 KiB with a TTL of one minute.
  *
- * Each write is awaited, and none waits for the disk. The wall clock is simulated, and advances by 100 ms per operation, so that every
+ * Each write is awaited, and none waits for the disk. The clock is simulated, and advances by 100 ms per operation, so that every
  * engine sees the same rows expire. The other engines have no TTLs. They store the expiry with the row, and delete the expired rows
  * after every 1,000 operations: SQLite through an index, and the others by a scan.
  *

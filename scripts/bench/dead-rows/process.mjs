@@ -14,8 +14,11 @@ const LOAD_ROWS = 1000;
 
 const settings = JSON.parse(process.argv[2]);
 const { directory, operations, otherRows } = settings;
-let nowMs = Date.now();
-Date.now = () => nowMs;
+// The monotonic clock advances too, because NoKV would otherwise distrust the leaps of the wall clock.
+const [startMs, realMs] = [Date.now(), performance.now.bind(performance)];
+let simulatedMs = 0;
+Date.now = () => startMs + simulatedMs;
+performance.now = () => realMs() + simulatedMs;
 
 /** The bytes that this process has passed to write calls. No engine here writes through a memory map. */
 const writtenBytes = () =>
@@ -44,7 +47,7 @@ let [done, peakBytes] = [0, loadedBytes];
 async function run(count) {
   let sum = 0;
   for (let left = count - 1; left >= 0; left--) {
-    nowMs += MS_PER_OPERATION;
+    simulatedMs += MS_PER_OPERATION;
     sum += await operate(done++);
     if (left % OPERATIONS_PER_TURN === 0) await nextTurn();
     if (left % OPERATIONS_PER_DISK_SAMPLE === 0) peakBytes = Math.max(peakBytes, diskBytes());
