@@ -142,11 +142,12 @@ const isolationRules = [
     'cli/',
     [
       'base/',
+      'env/(platform/(processes|shells)|stop-file)\\.ts$',
       'metrics/stats-fields\\.ts$',
       'diagnose/checks/diagnosis\\.ts$',
       'raftstore/scrub/sweep-limits\\.ts$',
     ],
-    'The presentation layer renders plain data, and every command loads it. It may import any type, because a type loads no code.',
+    'Every command loads the presentation layer, which needs only plain data and the rules of its process. A type loads no code.',
     { dependencyTypesNot: ['type-only'] },
   ),
   rule(

@@ -11,7 +11,7 @@ const PLATFORM = process.platform;
 
 function setPlatform(value: string): void {
   Object.defineProperty(process, 'platform', { value });
-  setEnvironmentData('nokv.bootId', undefined as never);
+  setEnvironmentData('nokv.bootId', undefined);
 }
 
 function imitate(platform: string) {

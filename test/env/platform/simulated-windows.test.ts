@@ -106,7 +106,7 @@ it('does not take an interrupted copy of a WAL segment into the change history',
   });
   await using db = (await openOn(fs, 2)).db;
   await db.flush();
-  expect((await db.watch({ after }).next()).value).toMatchObject({ type: 'put' });
+  expect((await db.watch({ after: after as string }).next()).value).toMatchObject({ type: 'put' });
 });
 
 it('refuses to move its own table under a name in another case', async () => {
@@ -119,7 +119,10 @@ it('refuses to move its own table under a name in another case', async () => {
 it('fails to create a directory on a drive that is not connected', () => {
   const fs = new MemFs();
   let calls = 0;
-  vi.spyOn(fs, 'stat').mockImplementation(() => void expect(++calls).toBeLessThan(10));
+  vi.spyOn(fs, 'stat').mockImplementation(() => {
+    expect(++calls).toBeLessThan(10);
+    return undefined;
+  });
   fs.injectFault({ op: 'mkdir', errno: 'ENOENT' });
   expect(() => makeDurableDirectory(fs, '/data/db')).toThrow(IoError);
 });

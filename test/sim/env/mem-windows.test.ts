@@ -61,7 +61,9 @@ describe('a simulated Windows', () => {
   it('completes the removal of a killed process', () => {
     const fs = diskWithFiles();
     let killed = fs;
-    fs.onOperation = ({ op }) => void (op === 'rename' && (killed = fs.killClone()));
+    fs.onOperation = ({ op }) => {
+      if (op === 'rename') killed = fs.killClone();
+    };
     fs.remove('/d/a');
     expect([killed.list('/d'), killed.paths().length]).toEqual([['b'], 2]);
     killed.remove('/d/b');
