@@ -10,7 +10,7 @@ import { RangeTombstones } from './range-tombstones.js';
 import { DeadKeyCosts } from './read/dead-key-costs.js';
 import { ScanPruning } from './read/scan-pruning.js';
 import type { TableReader } from './sst/table-reader.js';
-import { dataBytes, type TableMeta } from './table-meta.js';
+import { dataBytes, type TableMeta, valueLogBytes } from './table-meta.js';
 import { OverlappingTables, TombstoneRun } from './tombstone-run.js';
 
 /** The listener is called after this many seeks, or after an eighth of the total if that is more, because a pick takes time. */
@@ -85,6 +85,8 @@ export class TreeVersion {
   readonly maxVersion: number;
   /** Number of entries in all tables. */
   readonly entries: number;
+  /** The size of all tables, and of the value-log records that they point to. */
+  readonly diskBytes: number;
   /** Decides which tables a bounded cursor can skip. All versions of the tree share it. */
   readonly pruning: ScanPruning;
   /** Counts what L0 costs scans. Each version takes it over from the previous one. */
@@ -132,6 +134,10 @@ export class TreeVersion {
       ...(this.#overlapping === undefined ? [] : [new TombstoneRun([this.#overlapping])]),
       ...tombstoneRuns(this.levels),
     ];
+    this.diskBytes = this.tables().reduce(
+      (sum, { meta }) => sum + meta.bytes + valueLogBytes(meta),
+      0,
+    );
     this.pruning = pruning;
     this.l0Seeks = previous?.l0Seeks ?? new L0Seeks();
     this.deadKeyCosts = previous?.deadKeyCosts ?? new DeadKeyCosts();

@@ -15,7 +15,7 @@ import { unreadableFileOf } from '../inspect/bad-sectors.js';
 import { KIB } from '../../base/limits.js';
 import type { Core } from '../core.js';
 import { Alarm } from './alarm.js';
-import { mayHoldGarbage, UNDER_LOAD } from './memtable-garbage.js';
+import { mayDeleteMuch, mayHoldGarbage, UNDER_LOAD } from './memtable-garbage.js';
 import { hidesMuch, mayHideMuch } from './hidden-bytes.js';
 import type { LoggedMemtable } from '../write/logged-memtable.js';
 import type { Options } from '../options.js';
@@ -332,7 +332,8 @@ export class Background {
 
   /** Schedules the checks for garbage in a memtable that has just taken a write. */
   onWrite(memtable: LoggedMemtable): void {
-    if (!mayHoldGarbage(memtable) || this.#compactionRunner.movesOn) return;
+    const mayFreeSpace = mayHoldGarbage(memtable) || mayDeleteMuch(this.#tree.current, memtable);
+    if (!mayFreeSpace || this.#compactionRunner.movesOn) return;
     this.#watchForIdle();
     const { separatedBytes, examinedBytes } = memtable;
     if (4 * (separatedBytes - examinedBytes) < Math.max(UNDER_LOAD.bytes, examinedBytes)) return;

@@ -34,6 +34,7 @@ import { CautiousClock } from './alarm.js';
 import { NEVER, QUARTER } from './garbage-forecast.js';
 import { HiddenBytes } from './hidden-bytes.js';
 import {
+  deletesMuch,
   type FlushRule,
   logDueMs,
   UNDER_LOAD,
@@ -249,13 +250,15 @@ export class CompactionRunner {
     return bytesPaidBy(tree.deadKeyCosts.seeks.get(logNumber) ?? 0) >= 2 * usedBytes;
   }
 
-  /** Says whether garbage in the value log or in the WAL justifies a flush now. Requires that no memtable is sealed. */
-  garbageHeldBy(active: LoggedMemtable, isIdle: boolean): 'values' | 'log' | undefined {
+  /** Says whether garbage in the value log, the WAL or the tables justifies a flush now. Requires that no memtable is sealed. */
+  garbageHeldBy(active: LoggedMemtable, isIdle: boolean): 'values' | 'log' | 'tables' | undefined {
     if (this.movesOn) return undefined;
     const { nowMs, pinnedSeqs } = this.#cautiousRetention();
     if (this.#valuesDueMs(active, isIdle ? WHEN_IDLE : UNDER_LOAD, pinnedSeqs[0] ?? 0) <= nowMs)
       return 'values';
-    return isIdle && logDueMs(active) <= nowMs ? 'log' : undefined;
+    if (!isIdle) return undefined;
+    if (logDueMs(active) <= nowMs) return 'log';
+    return deletesMuch(this.#core.tree.current, active) ? 'tables' : undefined;
   }
 
   /**

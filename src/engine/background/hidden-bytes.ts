@@ -13,7 +13,7 @@ import { rawValueLogBytes } from '../table-meta.js';
 import type { Level, OpenTable, TreeVersion } from '../tree-version.js';
 
 /** Fewer hidden bytes than this do not justify a flush or a compaction. */
-const HIDDEN_BYTES_MIN = 8 * MIB;
+export const HIDDEN_BYTES_MIN = 8 * MIB;
 /** The maximum number of ranges examined per memtable or table, because this code runs on the main thread. */
 const FRAGMENTS_MAX = 2048;
 

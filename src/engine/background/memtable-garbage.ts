@@ -2,24 +2,30 @@
  * Predicts when a flush of the active memtable frees enough disk space. Until its flush, a memtable keeps its WAL segment, and every
  * value-log segment that it may point into. The prediction uses a sample of the entries, and decides only when to flush.
  */
+import { compareArrays } from '../../base/bytes/bytes.js';
 import { MIB } from '../../base/limits.js';
+import { diskBytes } from '../compaction/garbage.js';
 import {
   entryBytes,
   entryExpiresAt,
   entryKeyLength,
   entryKeyStart,
+  entryKind,
   entryNext,
   entrySeq,
   entryValueStart,
   entryVersion,
+  KIND_DELETE,
   NO_EXPIRY,
 } from '../entry.js';
 import type { Memtable } from '../memtable/memtable.js';
 import { sumOfBytes } from '../table-meta.js';
+import type { TreeVersion } from '../tree-version.js';
 import type { SegmentReport } from '../vlog/gc-picker.js';
 import { pointerLength } from '../vlog/value-pointer.js';
 import type { LoggedMemtable } from '../write/logged-memtable.js';
 import { NEVER } from './garbage-forecast.js';
+import { HIDDEN_BYTES_MIN } from './hidden-bytes.js';
 
 /** The garbage that justifies a flush, as a share of the files and in bytes. Both must be reached. */
 export interface FlushRule {
@@ -49,9 +55,7 @@ export function mayHoldGarbage({ memtable, usedBytes, separatedBytes }: LoggedMe
 /** Returns the wall time from which enough of the WAL segment has expired for an idle database to flush it, or NEVER. */
 export function logDueMs({ memtable, usedBytes, view }: LoggedMemtable): number {
   if (usedBytes < WHEN_IDLE.bytes || !memtable.hasExpiry) return NEVER;
-  const offsets =
-    memtable.metrics().entries <= 4 * SAMPLE_MAX ? allEntries(memtable) : memtable.samples;
-  const samples = thinned(offsets).map((at) => ({
+  const samples = sampledEntries(memtable).map((at) => ({
     bytes: entryBytes(view, at),
     goesAtMs: expiryOf(view, at),
   }));
@@ -86,6 +90,37 @@ export function valuesDueMs(
     };
   });
   return reachedMs(samples, missing / separatedBytes);
+}
+
+/** A quick check for `deletesMuch`. The picker takes the flushed table down only if it is mostly tombstones. */
+export function mayDeleteMuch(tree: TreeVersion, { memtable }: LoggedMemtable): boolean {
+  return memtable.isMostlyDeletes && tree.diskBytes >= HIDDEN_BYTES_MIN;
+}
+
+/** True if the memtable's deletes hide much data in tables. Each counts as an average row of the tables whose ranges contain its key. */
+export function deletesMuch(tree: TreeVersion, active: LoggedMemtable): boolean {
+  if (!mayDeleteMuch(tree, active)) return false;
+  const { memtable, data, view } = active;
+  const offsets = sampledEntries(memtable);
+  let bytes = 0;
+  for (const at of offsets) {
+    // A row that was also written in this memtable, like a job of a short queue, is probably in no table.
+    if (entryKind(view, at) !== KIND_DELETE || entryNext(view, at) !== 0) continue;
+    const start = entryKeyStart(view, at);
+    const key = data.subarray(start, start + entryKeyLength(view, at));
+    for (const run of tree.sortedRuns) {
+      const meta = run.metas[run.indexFor(key, 0, key.length)];
+      if (meta !== undefined && meta.entries > 0 && compareArrays(meta.lower, key) <= 0)
+        bytes += diskBytes([meta]) / meta.entries;
+    }
+  }
+  return (bytes / offsets.length) * memtable.metrics().entries >= HIDDEN_BYTES_MIN;
+}
+
+function sampledEntries(memtable: Memtable): readonly number[] {
+  return thinned(
+    memtable.metrics().entries <= 4 * SAMPLE_MAX ? allEntries(memtable) : memtable.samples,
+  );
 }
 
 function expiryOf(view: DataView, at: number): number {

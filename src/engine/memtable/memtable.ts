@@ -229,6 +229,11 @@ export class Memtable {
     };
   }
 
+  /** True if there are more than half as many deletes as keys. */
+  get isMostlyDeletes(): boolean {
+    return 2 * this.#tombstones > this.#keys;
+  }
+
   get hasExpiry(): boolean {
     return this.#earliestExpiry !== NO_EXPIRY;
   }

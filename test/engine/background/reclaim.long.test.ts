@@ -142,6 +142,24 @@ describe('expiry', () => {
   });
 });
 
+it('frees a drained backlog, but does not flush for a few deletes or for short-lived rows', async () => {
+  await using opened = await openSim();
+  const { db } = opened;
+  await fill(db, 'k', 40, 256 * KIB);
+  await db.flush();
+  await pass(opened, MINUTE);
+  const passing = `${keyOf('k', 1)}-`;
+  await fill(db, passing, 40, 1);
+  for (let i = 0; i < 40; i++) await db.del(keyOf(passing, i));
+  await db.del(keyOf('k', 0));
+  await pass(opened, MINUTE);
+  expect(db.parts.background().counters.flushes).toBe(1);
+  for (let i = 1; i < 40; i++) await db.del(keyOf('k', i));
+  await pass(opened, MINUTE);
+  expect(sizeOf(opened)).toBeLessThan(100 * KIB);
+  expect(opened.env.clock.pendingTimers).toBe(0);
+});
+
 it('a cache of large values levels off under load', async () => {
   await using opened = await openSim();
   for (let round = 0; round < 50; round++) {
