@@ -29,7 +29,7 @@ interface LogStart {
 }
 
 /**
- * Returns true if the manifest lacks the edit of a segment, and a power loss is not known to explain that.
+ * Returns true if the manifest lacks the edit of a segment, which either a power loss or corruption may explain.
  *
  * A caller that inspects the workdir while another process may be writing passes `reread`, which reloads the manifest. A segment
  * that fails the check is then checked again, against a manifest that was read after the segment.
@@ -69,12 +69,12 @@ export function checkLeftOverLogs(
 function checkLeftOver(manifest: LoadedManifest, start: LogStart, bootId: string): boolean {
   const { fileNumber, header, hasRecord, name } = start;
   checkManifestContinues(manifest, header);
-  // Any other segment has been flushed or dropped. The check below excludes power losses, which can drop an unsynced edit.
+  // Any other segment has been flushed or dropped.
   if (!isNewerLog(manifest.version, fileNumber) || !hasRecord) return false;
   const crash = crashOf(header.bootId, bootId);
-  // The manifest is synced before the WAL, so a synced record proves that the edit was durable. Earlier releases open such a workdir after
-  // a reboot, so it still opens, but the segment is kept.
-  if (crash === 'power') return start.hasSyncedRecord();
+  // Older builds did not sync the edit first, so the workdir must open. The segment is kept, because it may hold synced writes.
+  if (crash === 'power') return true;
+  // The manifest is synced before the WAL, so a synced record proves that the edit was durable.
   if (crash === 'unknown' && !start.hasSyncedRecord()) return true;
   throw new CorruptionError(`manifest has lost the edit that names ${name}, which holds records`, {
     file: manifest.path,

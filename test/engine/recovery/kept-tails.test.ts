@@ -148,7 +148,9 @@ describe('a manifest that loses the edit of a WAL segment', () => {
   });
 
   it('keeps a synced segment after a known power loss too', async () => {
-    const { fs, wal } = await killedWriter(true);
+    const { fs, wal, end } = await killedWriter(true);
+    // No later record says that the first one was synced.
+    truncate(fs, wal, end);
     const { path, lastRecordAt } = manifestOf(fs);
     overwrite(fs, path, lastRecordAt + 22, OLD_BYTES);
     fs.syncAll();
