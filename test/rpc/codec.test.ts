@@ -68,6 +68,9 @@ function drawn(seed: number, count: number): { bytes: Buffer; expected: unknown[
     const which = random.below(3);
     if (which === 0) {
       const request = messages.request();
+      // No column family has the byte 1, which marks a condition on a version.
+      for (const condition of 'conditions' in request.call ? request.call.conditions : [])
+        if (condition.family === 1) Object.assign(condition, { family: 2 });
       writeRequest(writer, id, request);
       expected.push({ id, request });
     } else if (which === 1) {
