@@ -21,6 +21,8 @@ import {
 
 /** A disk that is checked later, because opening it takes event loop turns in which the crashed process must not run. */
 export interface Crashed {
+  /** The files that the check of an earlier crash has rightly set aside. This crash may have interrupted the same recovery. */
+  readonly acceptedAside?: readonly string[];
   readonly fs: MemFs;
   readonly promised: Promised;
   readonly what: string;
@@ -93,7 +95,7 @@ export class CrashChecker {
  * that the first open left has already passed the later checks.
  */
 export async function checkCrashed(
-  { fs, promised }: Crashed,
+  { fs, promised, acceptedAside = [] }: Crashed,
   history: History,
   options: OpenOptions,
   isKnown: (fs: MemFs, found: number) => boolean = () => false,
@@ -118,6 +120,7 @@ export async function checkCrashed(
   if (found < promised.operations) removeSetAside(again);
   // Without a boot id, recovery also keeps what a power loss has torn. A kill must leave no such file.
   if (fs.bootId === '' && fs.bootCount > 1) removeSetAside(again);
+  for (const path of acceptedAside) if (again.stat(path) !== undefined) again.remove(path);
   await goOn(second, again, options, content);
   return found;
 }

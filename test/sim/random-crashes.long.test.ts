@@ -13,6 +13,7 @@ import { History, readContent } from '../crash/history.js';
 import { abandon, type Opened, openOn, SMALL } from '../crash/simulation.js';
 import { type Host, randomSteps, runSteps } from '../crash/workload.js';
 import { seeds } from '../depth.js';
+import { filesBelow } from '../engine/db-fixture.js';
 
 const SEEDS = seeds(10, 30);
 const LIVES = 4;
@@ -132,6 +133,7 @@ async function runSeed(seed: number): Promise<void> {
   const random = new Prng(seed);
   const history = new History();
   let fs = new MemFs({ seed, hasBootId: seed % 3 !== 0 });
+  let acceptedAside: string[] = [];
   for (let life = 0; life < LIVES; life++) {
     const { disk, promised, isKill, durable, how } = await live(
       random,
@@ -141,7 +143,11 @@ async function runSeed(seed: number): Promise<void> {
     );
     try {
       // Writes after the crash never happened, so the history ends at the recovered state.
-      const found = await checkCrashed({ fs: disk.clone(), promised, what: how }, history, SMALL);
+      const crashed = { fs: disk.clone(), promised, what: how, acceptedAside };
+      const found = await checkCrashed(crashed, history, SMALL);
+      acceptedAside = filesBelow(crashed.fs.killClone(), '/db').filter((path) =>
+        path.endsWith('.set-aside'),
+      );
       history.rewind(found, isKill ? durable : found);
     } catch (error) {
       const what = `life ${life}, ${how}: ${error instanceof Error ? error.message : String(error)}`;
