@@ -149,7 +149,7 @@ describe('nokv doctor --workdir', () => {
 
   it('finds space that its suggested commands reclaim', async () => {
     const path = join(home, 'much garbage');
-    const db = await open(path, { compression: 'none' });
+    const db = await open(path, { compression: 'none', autoCompaction: false });
     for (let round = 0; round < 2; round++) {
       for (let i = 0; i < 100; i++)
         await db.put(`k${i}`, new Uint8Array(round === 0 ? 60_000 : 10));
