@@ -118,7 +118,7 @@ const BANS: readonly Ban[] = [
   {
     pattern: /\bgetReport\b|\blookupService\b/,
     where: /^src\//,
-    instead: 'nothing that does reverse DNS; env/process-facts.ts has the limits of the process',
+    instead: 'nothing that does reverse DNS; env/platform/descriptor-limit.ts has that limit',
   },
   {
     pattern: /localeCompare|\.sort\(\)/,

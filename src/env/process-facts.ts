@@ -2,8 +2,7 @@
 // The library uses only a part of this file. With named imports, rollup would warn every application about the unused ones.
 import * as os from 'node:os';
 import { findSecrets, type FoundSecret, hideSecrets } from '../base/text/secrets.js';
-import { availableMemory, readOpenFilesMax } from './node-host.js';
-import { shellDescriptorLimit } from './platform/processes.js';
+import { availableMemory } from './node-host.js';
 
 export interface MemoryFigures {
   /** The resident set size of the process in bytes. */
@@ -37,14 +36,6 @@ export function memoryFigures(): MemoryFigures {
 export function usedMemoryShare(): number {
   const heap = process.getBuiltinModule('node:v8').getHeapStatistics();
   return heap.used_heap_size / heap.heap_size_limit + heap.external_memory / availableMemory();
-}
-
-/**
- * Returns the limit on open descriptors, or Infinity if there is none or it is unknown. `process.report.getReport()` has the limit
- * too, but it blocks the thread for a reverse DNS lookup of every open socket.
- */
-export function descriptorLimit(): number {
-  return readOpenFilesMax() ?? shellDescriptorLimit();
 }
 
 /** Processor time of the whole process so far, seconds. */

@@ -10,13 +10,14 @@ import { compareArrays } from '../../base/bytes/bytes.js';
 import type { JobEnv } from '../../base/env.js';
 import { ClosedError, IoError, NokvError } from '../../base/errors.js';
 import { BlockCache } from '../cache/block-cache.js';
-import { discardFiles, readBack } from '../files/new-files.js';
+import { readBack } from '../files/new-files.js';
 import { FAMILY_DEFAULT, FAMILY_SYSTEM } from '../key.js';
 import type { ExternalFacts } from '../sst/external-facts.js';
 import { TableReader } from '../sst/table-reader.js';
 import type { TableMeta } from '../table-meta.js';
 import { isLinkRefused, syncOrRemoveLink } from '../../base/files/hard-links.js';
 import { copyInSteps } from '../../base/files/copy-file.js';
+import { removeTables } from './remove-tables.js';
 
 export interface IngestSource {
   readonly path: string;
@@ -80,11 +81,6 @@ export function* runIngest(job: IngestJob, env: JobEnv): Generator<void, PlacedT
 function mustGoOn({ cancel }: IngestJob): void {
   if (cancel !== undefined && Atomics.load(new Int32Array(cancel), 0) !== 0)
     throw new ClosedError('finish a background job');
-}
-
-/** Removes tables that nothing refers to; one that stays is an orphan, which the next open removes. */
-export function removeTables(env: Pick<JobEnv, 'fs' | 'log'>, paths: readonly string[]): void {
-  discardFiles(env, paths, 'ingested table left behind');
 }
 
 function checkSource(source: IngestSource, job: IngestJob, env: JobEnv): PlacedTable {

@@ -38,7 +38,8 @@ import {
 } from '../region/range-cut.js';
 import type { Tree } from '../tree.js';
 import type { ChangeHistory } from '../watch/change-history.js';
-import { type IngestSource, type PlacedTable, removeTables } from './ingest-job.js';
+import type { IngestSource, PlacedTable } from './ingest-job.js';
+import { removeTables } from './remove-tables.js';
 import { type IngestPlan, planIngest } from './ingest-plan.js';
 import {
   checkForeign,

@@ -15,7 +15,8 @@ import { NO_EXPIRY } from '../entry.js';
 import type { BuilderMemory } from '../sst/builder-memory.js';
 import { LZ4 } from '../sst/codec.js';
 import { PrefixRules } from '../sst/prefix-rules.js';
-import { type PlacedTable, removeTables } from './ingest-job.js';
+import type { PlacedTable } from './ingest-job.js';
+import { removeTables } from './remove-tables.js';
 import { type KeySpan, PlainTable, PlainTableBuilder } from './plain-table.js';
 
 export interface CheckTableJob {

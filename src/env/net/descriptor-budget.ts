@@ -5,7 +5,7 @@
 import type { Server, Socket } from 'node:net';
 import { performance } from 'node:perf_hooks';
 import { readOpenFilesMax } from '../node-host.js';
-import { descriptorLimit } from '../process-facts.js';
+import { descriptorLimit } from '../platform/descriptor-limit.js';
 
 /** Clients must leave half of the descriptors free, within these bounds. */
 const RESERVE_MIN = 64;

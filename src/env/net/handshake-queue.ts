@@ -4,7 +4,7 @@
  */
 import type { Server, Socket } from 'node:net';
 import { performance } from 'node:perf_hooks';
-import { descriptorLimit } from '../process-facts.js';
+import { descriptorLimit } from '../platform/descriptor-limit.js';
 
 /** The share of the process's descriptors that pending handshakes may use. */
 const SHARE = 1 / 8;

@@ -90,14 +90,6 @@ export function isOpenInAnyProcess(path: string): boolean | undefined {
   }
 }
 
-/** Asks a shell for the limit on open descriptors, which a child process inherits. Windows has no such limit for sockets. */
-export function shellDescriptorLimit(): number {
-  if (IS_WINDOWS) return Infinity;
-  const { spawnSync } = process.getBuiltinModule('node:child_process');
-  const { stdout } = spawnSync('/bin/sh', ['-c', 'ulimit -n'], { encoding: 'latin1' });
-  return Number(stdout) || Infinity;
-}
-
 /** Bytes per unit of `st_blocks`. */
 const BLOCK_UNIT = 512;
 

@@ -7,7 +7,8 @@
  *
  * A staged file is thus never the only copy of its rows, and an owner may remove it whenever the member is not connected.
  */
-import { type PlacedTable, removeTables } from '../../engine/external/ingest-job.js';
+import type { PlacedTable } from '../../engine/external/ingest-job.js';
+import { removeTables } from '../../engine/external/remove-tables.js';
 import {
   checkForeign,
   checkRequest,

@@ -9,7 +9,7 @@
 import { IoError, NokvError } from '../../base/errors.js';
 import { MIB } from '../../base/limits.js';
 import type { Db } from '../../engine/db.js';
-import { removeTables } from '../../engine/external/ingest-job.js';
+import { removeTables } from '../../engine/external/remove-tables.js';
 import type { Ingester } from '../../engine/external/ingest.js';
 import { writeSystemRows } from '../../engine/external/system-rows.js';
 import { ROW_SEQ } from '../../engine/external/table-writer.js';
