@@ -26,7 +26,7 @@
  */
 import { ROOT } from '../lib/nokv.mjs';
 import { alternate, inTemporaryDirectory, mapValues, printTable } from '../lib/rounds.mjs';
-import { flagsOf, integerOf, orUsage } from '../lib/usage.mjs';
+import { flagsOf, integerOf, namesOf, orUsage } from '../lib/usage.mjs';
 import { buildGoProgram, mustBeBuilt, mustHaveGo, runGo, runNokv } from '../lib/ycsb.mjs';
 
 /**
@@ -61,8 +61,8 @@ const flags = flagsOf(import.meta.url, {
 });
 const settings = orUsage(import.meta.url, () => {
   const given = {
-    modes: namesOf('reads', ['borrowed', 'owned']),
-    parts: namesOf('only', Object.keys(PARTS)),
+    modes: namesOf(flags, 'reads', ['borrowed', 'owned']),
+    parts: namesOf(flags, 'only', Object.keys(PARTS)),
     records: integerOf(flags, 'records', 100, 50_000_000),
     operations: integerOf(flags, 'operations', 100, 50_000_000),
     rounds: integerOf(flags, 'rounds', 1, 100),
@@ -79,12 +79,6 @@ const settings = orUsage(import.meta.url, () => {
 const NOKV = { NoKV: [] };
 if (settings.readers > 0)
   NOKV[`NoKV, --readers ${settings.readers}`] = ['--readers', settings.readers];
-
-function namesOf(flag, known) {
-  const names = [...new Set(flags[flag].split(','))];
-  if (names.every((name) => known.includes(name))) return names;
-  throw new RangeError(`--${flag} takes ${known.join(', ')}`);
-}
 
 /** Returns the flags of a part, which both programs understand. An older build may not know --value-data. */
 function argumentsOf({ workloads, valueBytes = 1000, recordsShare = 1, operationsShare = 1 }) {

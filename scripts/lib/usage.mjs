@@ -41,7 +41,7 @@ export function integerOf(flags, name, min, max) {
 
 /** The names in a comma-separated flag, or all of `known` if the flag is absent. Throws a RangeError for another name. */
 export function namesOf(flags, name, known) {
-  const names = flags[name]?.split(',') ?? known;
+  const names = [...new Set(flags[name]?.split(',') ?? known)];
   if (names.every((one) => known.includes(one))) return names;
   throw new RangeError(`--${name} takes ${known.join(', ')}`);
 }
