@@ -198,7 +198,7 @@ const base64Of = ({ format }: CollectionKeys, stored: Uint8Array): string =>
  */
 async function lastKeyOf(keys: CollectionKeys): Promise<string | undefined> {
   const options = { prefix: keys.format.prefix, reverse: true, limit: 1, keysOnly: true };
-  const [row] = await keys.host.store.view((reads) => reads.scan(options).take(1));
+  const [row] = await keys.read((reads) => reads.scan(options).take(1));
   return row && base64Of(keys, row.key);
 }
 
@@ -323,7 +323,7 @@ export async function resumeSweep(keys: CollectionKeys, definition: Definition):
 }
 
 export async function listIndexes(keys: CollectionKeys): Promise<IndexInfo[]> {
-  return keys.host.store.view(async (transaction) => {
+  return keys.read(async (transaction) => {
     const indexes = keys.indexesOf(await transaction.get(keys.definitionKey));
     const positions = await transaction.getMany(indexes.map(({ id }) => keys.positionKey(id)));
     return indexes.map((index, i) => ({

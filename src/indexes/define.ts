@@ -29,7 +29,7 @@ export async function define(
   checkOptions(options);
   const keys = new CollectionKeys(host, name, options);
   const mayAdopt = options.adopt === true;
-  const found = await host.store.view((transaction) => inspect(keys, transaction, mayAdopt));
+  const found = await keys.read((transaction) => inspect(keys, transaction, mayAdopt));
   let { definition } = found;
   if (!found.isStored) {
     if (definition.isAdopting) await mustBeAdoptable(keys, options);

@@ -88,14 +88,14 @@ export class IndexReader implements IndexShape {
   }
 
   #getAtSnapshot(fields: unknown): Awaitable<Row | undefined> {
-    return this.keys.host.store.view((transaction) => this.getIn(transaction, fields));
+    return this.keys.read((transaction) => this.getIn(transaction, fields));
   }
 
   page(given: unknown = {}): Awaitable<Page<unknown, unknown>> {
-    const { store, direct } = this.keys.host;
+    const { direct } = this.keys.host;
     if (direct === undefined) {
       const own = copied(given);
-      return store.view((transaction) => this.pageIn(transaction, own));
+      return this.keys.read((transaction) => this.pageIn(transaction, own));
     }
     // The getters of the options may use the database, so they must run before the direct reads begin.
     const options = this.#pageOptionsOf(given as object);
