@@ -517,12 +517,11 @@ export class ClusterClient {
     const plan = { retries: retriesOf(retries), commit: {} };
     const [calls, { clock, random }] = [this.#calls, this.#env];
     const contention = new Contention({ calls, clock, random });
-    let retriesLeft = plan.retries;
     const source = {
       lines: this.#lines,
-      begin: () => {
+      begin: (attempt: number) => {
         const transaction = this.begin(begin);
-        contention.mayRerun = retriesLeft-- > 0;
+        contention.mayRerun = attempt < plan.retries;
         if (plan.retries > 0) transaction.attempt = new ManagedAttempt(contention, calls);
         return transaction;
       },

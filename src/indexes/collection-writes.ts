@@ -1,9 +1,8 @@
 /** Orders the calls that write to a defined collection. An embedded database and a cluster client each have their own implementation. */
 import type { Durability } from '../engine/options.js';
 import type { WriteOptions } from '../engine/requests.js';
-import type { Awaitable } from './awaitable.js';
 import { type CollectionKeys, idOf } from './collection-keys.js';
-import type { ByteRange } from './host.js';
+import type { ByteRange, IndexHost } from './host.js';
 import type { PendingWrites } from './open-collections.js';
 import { WriteQueue } from './write-queue.js';
 import type { Write } from './writes.js';
@@ -23,52 +22,35 @@ export function writesOf({ host, plainPrefix }: CollectionKeys): CollectionWrite
   return queues.get(id) as CollectionWrites;
 }
 
-/** Runs the function of a transaction, which must pass each defined collection that it uses to `onUse`. */
-type Attempt = <T>(body: (onUse?: (keys: CollectionKeys) => void) => Awaitable<T>) => Awaitable<T>;
+/** Resolves when the calls that are in the queues now have settled. Returns undefined if there are none. */
+export function untilSettled(
+  { env, open }: IndexHost,
+  queues: readonly PendingWrites[],
+): Promise<unknown> | undefined {
+  const pending: Promise<void>[] = [];
+  for (const queue of queues) {
+    const settled = queue.settled();
+    if (settled !== undefined) pending.push(settled);
+  }
+  if (pending.length === 0) return undefined;
+  const waiter = { clock: env.clock };
+  open.waiting.add(waiter);
+  return Promise.all(pending).then(() => open.waiting.delete(waiter));
+}
 
 /**
  * Calls `transact` when the earlier writes have settled, so that a transaction does not overtake a write that was not awaited. A clear may
- * take minutes, so the transaction waits only for those of the collections that it uses. It learns these as it runs: an attempt that has
- * used a collection too early is rolled back, and the transaction begins again after the clear. Without `retries`, the
- * function must run only once, so the transaction waits for all clears.
+ * take minutes, so this function passes the queues of the other collections that are `clearing`, and the transaction waits only for those
+ * that it uses. Without `retries`, the transaction cannot begin again, so this function waits for all clears.
  */
-export async function afterEarlierWrites<T>(
-  { host, plainPrefix }: CollectionKeys,
+export function afterEarlierWrites<T>(
+  keys: CollectionKeys,
   retries: number,
-  transact: (attempt: Attempt) => Promise<T>,
+  transact: (clearing: readonly PendingWrites[]) => Promise<T>,
 ): Promise<T> {
-  const clears = new Map<string, Promise<void>>();
-  const awaited: Promise<void>[] = [];
-  for (const [id, queue] of host.open.queues) {
-    const settled = queue.settled();
-    if (settled === undefined) continue;
-    if (retries > 0 && queue.isClearing && id !== idOf(plainPrefix)) clears.set(id, settled);
-    else awaited.push(settled);
-  }
-  const onUse = (keys: CollectionKeys): void => {
-    const id = idOf(keys.plainPrefix);
-    if (clears.has(id)) awaited.push(clears.get(id) as Promise<void>);
-    clears.delete(id);
-  };
-  for (;;) {
-    if (awaited.length > 0) {
-      const waiter = { clock: host.env.clock };
-      host.open.waiting.add(waiter);
-      await Promise.all(awaited.splice(0));
-      host.open.waiting.delete(waiter);
-    }
-    if (clears.size === 0) return transact((body) => body());
-    try {
-      return await transact(async (body) => {
-        const value = await body(onUse);
-        if (awaited.length === 0) return value;
-        throw new Error(
-          'The transaction begins again, after the clear of a collection that it uses',
-        );
-      });
-    } catch (error) {
-      // An error of the function itself may be due to the rows that the clear has yet to delete.
-      if (awaited.length === 0) throw error;
-    }
-  }
+  const clearing: PendingWrites[] = [];
+  const awaited: PendingWrites[] = [];
+  for (const queue of keys.host.open.queues.values())
+    (retries > 0 && queue.isClearing && queue !== writesOf(keys) ? clearing : awaited).push(queue);
+  return untilSettled(keys.host, awaited)?.then(() => transact(clearing)) ?? transact(clearing);
 }

@@ -9,6 +9,7 @@
  */
 import { NokvError, typeError } from '../base/errors.js';
 import { COLLECTIONS_MARK, INNER, isInternalName, OWN } from '../base/rows/collection-key.js';
+import { isLayered } from '../base/rows/transaction-layer.js';
 
 export { isInternalName };
 
@@ -68,18 +69,11 @@ export function mustBePlain(
   );
 }
 
-/** Returns the error for a value that a plain transaction or batch cannot use as a collection. */
+/** Returns the error for a value that a transaction or batch cannot use as a collection. */
 export function notACollection(place: unknown): TypeError {
-  const { isDefined, fields, unique } = (place ?? {}) as Record<string, unknown>;
-  if (isDefined === true) {
-    return typeError(
-      'Cannot use a defined collection in a plain transaction or batch, or in that of a lock: ' +
-        'use its own transaction, which reaches the others with in',
-    );
-  }
   return typeError(
-    Array.isArray(fields) && typeof unique === 'boolean'
-      ? 'Cannot use an index in a plain transaction or view: use the transaction or view of its collection'
+    isLayered(place)
+      ? 'Cannot write to an index: write to its collection, which maintains the index'
       : 'Cannot use collection: the value is not a collection',
   );
 }

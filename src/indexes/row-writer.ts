@@ -12,7 +12,6 @@
 import { compareArrays } from '../base/bytes/bytes.js';
 import { pooledCopy } from '../base/bytes/pooled-bytes.js';
 import { UsedFormats } from '../encoding/conflict-key.js';
-import type { RowEntry } from '../engine/requests.js';
 import { unmetCondition } from '../engine/shown-key.js';
 import { andThen, type Awaitable } from './awaitable.js';
 import { type CollectionLayout, idOf, type LiveIndex } from './collection-keys.js';
@@ -25,7 +24,7 @@ import {
   isSameEntry,
   unindexable,
 } from './entries.js';
-import type { Expiry, RowAccess } from './host.js';
+import type { Expiry, ReadRow, RowAccess } from './host.js';
 import { type Change, RowClaims } from './row-claims.js';
 import { fixedExpiry, type Write } from './writes.js';
 
@@ -124,7 +123,7 @@ export class RowWriter {
   #noteStored(
     indexes: readonly LiveIndex[],
     { key, id }: Write,
-    row: RowEntry | undefined,
+    row: ReadRow | undefined,
     claims: Claims,
   ): void {
     if (row === undefined) return this.#rowClaims?.note(id, NO_ENTRIES);
@@ -138,7 +137,7 @@ export class RowWriter {
       if (index.state === 'ready' && row.expiresAt === 0) this.#owners.set(entry.claim, id);
       else claims.set(entry.claim, entry.key);
     }
-    const expiry = fixedExpiry(row.expiresAt);
+    const expiry = row.ttlMs === undefined ? fixedExpiry(row.expiresAt) : { ttlMs: row.ttlMs };
     this.#setState(id, { value: row.value, version: row.version, expiry, entries });
   }
 

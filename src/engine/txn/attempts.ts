@@ -4,6 +4,9 @@
  *
  * Before a retry, the loop waits for its turn on the contended keys (wait-lines.ts). From the second retry on, it first backs off
  * exponentially with jitter, because the transaction has then lost to a writer that is not in these lines.
+ *
+ * An attempt that has used a defined collection before an earlier `clear` of it has ended does not count. Whether its function returns or
+ * throws, the transaction begins again after that clear, unless it may run only once.
  */
 import { assert } from '../../base/assert.js';
 import {
@@ -14,6 +17,7 @@ import {
   typeError,
 } from '../../base/errors.js';
 import type { Env } from '../../base/env.js';
+import type { TransactionLayer } from '../../base/rows/transaction-layer.js';
 import { backoffMs, withJitter } from '../../base/time/backoff.js';
 import { rejectedWith } from '../requests.js';
 import { Ticket, type WaitLines } from './wait-lines.js';
@@ -21,6 +25,8 @@ import { Ticket, type WaitLines } from './wait-lines.js';
 /** What an attempt needs of a transaction. */
 export interface Attempted<C> {
   readonly isOpen: boolean;
+  /** @internal */
+  readonly layer?: TransactionLayer | undefined;
   /**
    * Called before the user's function. It promises a call of `conclude`, so the function need not await a commit of its own. A commit
    * that conflicts adds the contended keys to `ticket`.
@@ -38,7 +44,8 @@ export interface Attempted<C> {
 
 export interface AttemptSource<X> {
   readonly lines: WaitLines;
-  begin(): X;
+  /** `attempt` counts from 0. */
+  begin(attempt: number): X;
   /** Called before each retry, once the transaction has its turn. `retry` counts from 1. */
   beforeRetry(retry: number, ticket: Ticket): Promise<void> | undefined;
 }
@@ -93,24 +100,34 @@ export async function runAttempts<T, C, X extends Attempted<C>>(
   const ticket = new Ticket(source.lines);
   try {
     for (let attempt = 0; ; attempt++) {
-      const transaction = source.begin();
+      const transaction = source.begin(attempt);
       transaction.run(ticket);
       // Only the last attempt is sure not to yield, so a caller without one could yield forever, each time on another key.
       ticket.startLease(attempt < retries && retries !== Infinity);
       try {
         const result = await fn(transaction);
         ticket.stopLease();
-        await transaction.conclude(commit);
-        return result;
+        if (!mustRestart(transaction, retries)) {
+          await transaction.conclude(commit);
+          return result;
+        }
+        transaction.rollback();
       } catch (error) {
         ticket.stopLease();
         if (transaction.isOpen) transaction.rollback();
         // `fn` may have started a commit before it threw. Wait for that commit, but report the error of `fn`.
         else await transaction.conclude(commit).catch(() => undefined);
-        if (!(error instanceof ConflictError) || attempt === retries) throw error;
-        // A conflict of some other transaction that `fn` ran is an ordinary error of `fn`, and is not retried.
-        if (!transaction.hasFailedWith(error)) throw error;
-        assert(error.outcome === 'none', 'attempts: a commit in doubt is not repeated');
+        if (!mustRestart(transaction, retries)) {
+          if (!(error instanceof ConflictError) || attempt === retries) throw error;
+          // A conflict of some other transaction that `fn` ran is an ordinary error of `fn`, and is not retried.
+          if (!transaction.hasFailedWith(error)) throw error;
+          assert(error.outcome === 'none', 'attempts: a commit in doubt is not repeated');
+        }
+      }
+      if (mustRestart(transaction, retries)) {
+        await transaction.layer?.untilCleared();
+        attempt = -1;
+        continue;
       }
       ticket.leave();
       // eslint-disable-next-line no-restricted-syntax -- every transaction runs this loop, and most never need a Poller
@@ -125,6 +142,13 @@ export async function runAttempts<T, C, X extends Attempted<C>>(
     ticket.leave();
   }
 }
+
+const mustRestart = ({ layer }: Pick<Attempted<unknown>, 'layer'>, retries: number): boolean =>
+  retries > 0 && layer?.isTooEarly === true;
+
+/** Returns the error for a setting under which a transaction could not keep the indexes correct. */
+export const unfitForLayer = (setting: string): RangeError =>
+  rangeError(`Cannot write to a defined collection in a transaction with ${setting}`);
 
 function delayMs({ random }: AttemptsEnv, attempt: number): number {
   return Math.ceil(withJitter(backoffMs(attempt, BACKOFF_MS_MIN, BACKOFF_MS_MAX), random));

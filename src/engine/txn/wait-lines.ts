@@ -134,6 +134,8 @@ export class WaitLines {
 
 /** The place of one caller in the lines, through all its attempts. */
 export class Ticket {
+  /** The queues of the defined collections whose clears the transaction has waited for. It waits once for each, so it cannot starve. */
+  awaitedQueues: Set<object> | undefined = undefined;
   readonly #lines: WaitLines;
   /** The keys to wait for. Undefined before the first conflict. */
   #keys: Set<string> | undefined = undefined;
