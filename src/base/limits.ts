@@ -41,6 +41,8 @@ export const VALUE_BYTES_MAX = 512 * MIB;
 export const BATCH_BYTES_MAX = GIB;
 /** Entries of one atomic batch. */
 export const BATCH_ENTRIES_MAX = 16 * 1024 * 1024;
+/** The defined collections that one batch may name. */
+export const BATCH_COLLECTIONS_MAX = 4096;
 
 /** The upper limit for the size at which a value-log segment is rotated, in bytes. */
 export const VALUE_LOG_FILE_BYTES_MAX = 2 * GIB;

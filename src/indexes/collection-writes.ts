@@ -5,11 +5,17 @@ import { type CollectionKeys, idOf } from './collection-keys.js';
 import type { ByteRange, IndexHost } from './host.js';
 import type { PendingWrites } from './open-collections.js';
 import { WriteQueue } from './write-queue.js';
-import type { Write } from './writes.js';
+import type { MixedBatch, Write } from './writes.js';
 
 export interface CollectionWrites extends PendingWrites {
   /** Applies the writes atomically, after all earlier calls. @throws ClosedError, ReadOnlyError, BusyError */
   write(keys: CollectionKeys, writes: readonly Write[], durability?: Durability): Promise<void>;
+  /** Like `write`. `queues` has the queue of each element of `batch.defined`. This queue is the first, and all have the same class. */
+  writeMixed(
+    batch: MixedBatch,
+    queues: readonly CollectionWrites[],
+    durability?: Durability,
+  ): Promise<void>;
   /** Deletes the rows that the earlier calls leave in a valid range of stored keys, and no row of a later call. @throws ClosedError */
   clear(keys: CollectionKeys, range: ByteRange, options: WriteOptions): Promise<void>;
 }

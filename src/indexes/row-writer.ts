@@ -26,7 +26,7 @@ import {
 } from './entries.js';
 import type { Expiry, ReadRow, RowAccess } from './host.js';
 import { type Change, RowClaims } from './row-claims.js';
-import { fixedExpiry, type Write } from './writes.js';
+import { fixedExpiry, plainWrite, type Write } from './writes.js';
 
 interface RowState {
   readonly value: Uint8Array | undefined;
@@ -59,6 +59,8 @@ export class RowWriter {
   #rowClaims: RowClaims | undefined;
   /** The TTLs of the buffered puts by stored key. Undefined until there is one. */
   #ttls: Map<string, number> | undefined;
+  /** The ids of the rows that a predecessor may have written. See `succeed`. */
+  #inherited: readonly string[] | undefined;
 
   /** A caller that has already read the definition in this transaction passes its `indexes`, which saves reading it again. */
   constructor(keys: CollectionLayout, transaction: RowAccess, indexes?: readonly LiveIndex[]) {
@@ -67,11 +69,27 @@ export class RowWriter {
     this.#indexes = indexes;
   }
 
+  /**
+   * Takes over from a writer of the same transaction whose memory a rollback has invalidated. A pass over the rows does not see buffered
+   * writes, so this writer must read the rows of its predecessor again.
+   */
+  succeed(other: RowWriter): void {
+    this.#inherited = other.#rowClaims === undefined ? other.#inherited : [...other.#rows.keys()];
+  }
+
+  #withInherited(calls: Calls): Calls {
+    if (this.#inherited === undefined || this.#rowClaims !== undefined) return calls;
+    return [
+      this.#inherited.map((id) => plainWrite(Buffer.from(id, 'latin1'), undefined)),
+      ...calls,
+    ];
+  }
+
   /** Buffers the calls in order, and returns for each the error that refuses it, or undefined. Await the result before the next call. */
   apply(calls: Calls): Awaitable<(Error | undefined)[]> {
     const unread: Write[] = [];
     const wanted: Uint8Array[] = [];
-    for (const writes of calls) {
+    for (const writes of this.#withInherited(calls)) {
       for (const write of writes) {
         if (this.#rows.has(write.id)) continue;
         this.#rows.set(write.id, ABSENT);
@@ -333,7 +351,10 @@ function lastWrites(writes: readonly Write[]): Write[] {
   return [...last.values()];
 }
 
-function holds({ value, version }: NonNullable<Write['condition']>, row: RowState): boolean {
+export function holds(
+  { value, version }: NonNullable<Write['condition']>,
+  row: Pick<RowState, 'value' | 'version'>,
+): boolean {
   if (version !== undefined) return row.version === version;
   if (value === undefined || row.value === undefined) return value === row.value;
   return compareArrays(value, row.value) === 0;

@@ -51,7 +51,7 @@ export class Scope implements TransactionLayer {
   /** Undefined until the first write. */
   #rows: RowAccess | undefined = undefined;
   /** The writers by the description of their collection, so that two handles of a collection share one. */
-  readonly #writers = new Map<string, RowWriter>();
+  readonly #writers = new Map<string, { readonly writer: RowWriter; readonly rollbacks: number }>();
   /** The writes that are not in the buffer of the transaction yet. Marks share this array, so it only grows or is replaced. */
   #log: Logged[] = [];
   #logBytes = 0;
@@ -130,12 +130,13 @@ export class Scope implements TransactionLayer {
   }
 
   #writerOf(keys: CollectionKeys): RowWriter {
-    let writer = this.#writers.get(keys.description);
-    if (writer === undefined) {
-      const rows = this.#rows as RowAccess;
-      writer = new RowWriter(keys, this.host.isEmbedded ? rows : staging(rows, this.#staged));
-      this.#writers.set(keys.description, writer);
-    }
+    const known = this.#writers.get(keys.description);
+    // An older writer remembers rows and claims that a rollback may have undone.
+    if (known?.rollbacks === this.#rollbacks) return known.writer;
+    const rows = this.#rows as RowAccess;
+    const writer = new RowWriter(keys, this.host.isEmbedded ? rows : staging(rows, this.#staged));
+    if (known !== undefined) writer.succeed(known.writer);
+    this.#writers.set(keys.description, { writer, rollbacks: this.#rollbacks });
     return writer;
   }
 
@@ -189,8 +190,6 @@ export class Scope implements TransactionLayer {
     this.#scheduled = 0;
     this.#staged = [];
     this.#rollbacks++;
-    // The writers remember rows and claims that the rollback may have undone.
-    this.#writers.clear();
   }
 
   /** Runs a step of several reads after the earlier steps, so that no write is applied in the middle of it. */

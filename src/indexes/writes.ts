@@ -3,6 +3,7 @@ import { rangeError, typeError } from '../base/errors.js';
 import { KEY_BYTES_MAX } from '../base/limits.js';
 import { writeOptions } from '../encoding/call-options.js';
 import {
+  type BatchInput,
   checkNames,
   conditionOf,
   expiryOf,
@@ -23,6 +24,14 @@ export interface Write {
   readonly expiry: Expiry | undefined;
   readonly keepsExpiry: boolean;
   readonly condition: ReturnType<typeof conditionOf>;
+}
+
+/** A batch for several defined collections, or for defined and plain ones. It owns its keys and values. */
+export interface MixedBatch {
+  /** The writes of each defined collection. There is at least one. */
+  readonly defined: readonly { readonly keys: CollectionKeys; readonly writes: readonly Write[] }[];
+  /** The other operations, with stored keys and values. */
+  readonly plain: readonly BatchInput[];
 }
 
 const namesOf = (text: string): ReadonlySet<string> => new Set(text.split(' '));
@@ -76,7 +85,7 @@ export function plainWrite(key: Buffer, value: Uint8Array | undefined): Write {
 export const fixedExpiry = (expiresAt: number): Expiry | undefined =>
   expiresAt === 0 ? undefined : { expiresAt };
 
-type Operation = PutOptions & Partial<Record<'type' | 'key' | 'value' | 'in', unknown>>;
+type Operation = PutOptions & Partial<Record<'type' | 'key' | 'value', unknown>>;
 
 /** @throws TypeError, RangeError */
 export function batchOf(keys: CollectionKeys, operations: readonly unknown[]): Write[] {
@@ -85,8 +94,6 @@ export function batchOf(keys: CollectionKeys, operations: readonly unknown[]): W
   return Array.from(operations, (given: unknown) => {
     const operation = (given ?? {}) as Operation;
     const { type, key, value } = operation;
-    if (operation.in !== undefined)
-      throw typeError('Cannot write batch: use transaction to write to several collections');
     if (type === 'put') return writeOf(keys, key, value, operation, WRITE_NAMES.batchPut);
     if (type === 'del') return writeOf(keys, key, DELETED, operation, WRITE_NAMES.batchDel);
     throw typeError('Cannot write batch: a defined collection takes only put and del operations');

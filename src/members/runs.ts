@@ -3,6 +3,7 @@ import { ByteReader } from '../base/bytes/byte-reader.js';
 import { ByteWriter } from '../base/bytes/byte-writer.js';
 import { EMPTY_BYTES, equalBytes } from '../base/bytes/bytes.js';
 import { pooledCopy } from '../base/bytes/pooled-bytes.js';
+import { BATCH_COLLECTIONS_MAX } from '../base/limits.js';
 import { isNumberUpdate, KEEP_EXPIRY } from '../base/rows/row-update.js';
 import { type BatchOperation, expiryAt, readsRow } from '../engine/batch.js';
 import { KIND_DELETE, KIND_PUT, KIND_RANGE_DELETE, NO_EXPIRY } from '../engine/entry.js';
@@ -66,18 +67,20 @@ export function writeCalls(writer: ByteWriter, calls: readonly RunCall[]): Colle
 export function readRun(
   reader: ByteReader,
   collectionOf: (description: string) => CollectionLayout | undefined,
+  isAtomic: boolean,
 ): { readonly calls: RunCall[]; readonly operations: readonly BatchOperation[] } {
   const count = reader.read();
   const collections: (CollectionLayout | undefined)[] = [undefined];
   const listed: { keys: CollectionLayout | undefined; rows: number }[] = [];
-  let total = 0;
-  reader.ok &&= count <= CALLS_MAX;
+  let [total, definedCalls] = [0, 0];
+  reader.ok &&= count <= (isAtomic ? REQUEST_ITEMS_MAX : CALLS_MAX);
   while (listed.length < count && reader.ok) {
     const number = reader.read();
     if (number === collections.length) collections.push(collectionOf(reader.text()));
     const keys = collections[number];
     const rows = number === PLAIN ? 1 : reader.read();
     if (number !== PLAIN && keys === undefined) reader.ok = false;
+    if (number !== PLAIN && ++definedCalls > BATCH_COLLECTIONS_MAX) reader.ok = false;
     listed.push({ keys, rows });
     total += rows;
   }
@@ -88,7 +91,7 @@ export function readRun(
     const writes: Write[] = [];
     for (const end = at + rows; at < end; at++) {
       const operation = operations[at] as BatchOperation;
-      if (!fits(operation, keys)) reader.ok = false;
+      if (!(isAtomic && keys === undefined) && !fits(operation, keys)) reader.ok = false;
       if (keys === undefined) calls.push(operation);
       else writes.push(writeOf(operation));
     }

@@ -1,6 +1,7 @@
 /**
  * The writes to one defined collection of an embedded database. Each gets its place in the order of all writes at its call, unless its
- * result depends on a running `clear`. Such a write waits for that clear, and so do all later writes to the collection.
+ * result depends on a running `clear`. Such a write waits for that clear, and so do all later writes to the collection. A mixed batch
+ * waits in the lines of all its collections.
  */
 import { ClosedError, NokvError } from '../../base/errors.js';
 import { Fifo } from '../../base/fifo.js';
@@ -10,18 +11,20 @@ import { rangeToClear } from '../../engine/key-range.js';
 import { FAMILY_DEFAULT } from '../../engine/key.js';
 import type { Durability } from '../../engine/options.js';
 import type { DbParts } from '../../engine/parts.js';
-import type { WriteOptions } from '../../engine/requests.js';
+import { checkOperations, type WriteOptions } from '../../engine/requests.js';
 import type { RunningClear } from '../../engine/write/unqueued-writes.js';
 import { clearRows } from '../clear.js';
 import type { CollectionKeys } from '../collection-keys.js';
 import type { CollectionWrites } from '../collection-writes.js';
 import type { ByteRange, DirectAccess } from '../host.js';
-import type { Write } from '../writes.js';
+import type { MixedBatch, Write } from '../writes.js';
 import { RunBuilder } from './run-builder.js';
 
 const NOTHING = (): undefined => undefined;
 
 interface HeldCall {
+  /** The collections in whose lines the call waits. It starts when it is the first in all of them. */
+  readonly queues: readonly EmbeddedWrites[];
   readonly mustWait: () => boolean;
   readonly start: () => void;
 }
@@ -43,7 +46,7 @@ export class EmbeddedWrites implements CollectionWrites, RunningClear {
   }
 
   get isClearing(): boolean {
-    return this.#clearing !== undefined;
+    return this.#clearing !== undefined || this.#held.first !== undefined;
   }
 
   write(keys: CollectionKeys, writes: readonly Write[], durability?: Durability): Promise<void> {
@@ -58,10 +61,39 @@ export class EmbeddedWrites implements CollectionWrites, RunningClear {
     return durability === undefined ? written : unqueued.covering(written, { durability });
   }
 
+  writeMixed(
+    { defined, plain }: MixedBatch,
+    given: readonly CollectionWrites[],
+    durability?: Durability,
+  ): Promise<void> {
+    const { unqueued, env, key } = this.#parts;
+    const operations = checkOperations(plain, env.clock.nowMs());
+    // This validates the keys.
+    for (const operation of operations) key.encode(operation.family, operation.key);
+    const add = (): Promise<void> => this.#runs.addAtomic([...defined, ...operations], durability);
+    if (unqueued.clears.size === 0) return add();
+    const queues = given as readonly EmbeddedWrites[];
+    const written = this.#inOrder(
+      () =>
+        defined.some(({ keys, writes }, i) =>
+          (queues[i] as EmbeddedWrites).#dependsOnClear(keys, writes),
+        ),
+      async () => add(),
+      [...new Set(queues)],
+    );
+    for (const queue of queues) {
+      if (queue.#held.first === undefined) continue;
+      unqueued.clears.add(queue);
+      queue.#cleared = Promise.allSettled([queue.#cleared, written]).then(NOTHING);
+      queue.#synced = undefined;
+    }
+    return durability === undefined ? written : unqueued.covering(written, { durability });
+  }
+
   clear(keys: CollectionKeys, range: ByteRange, options: WriteOptions): Promise<void> {
     if (keys.host.open.isClosed) throw new ClosedError('write');
     const done = this.#inOrder(
-      () => this.isClearing,
+      () => this.#clearing !== undefined,
       () => this.#clear(keys, range, options),
     );
     this.#cleared = done.catch(NOTHING);
@@ -78,9 +110,34 @@ export class EmbeddedWrites implements CollectionWrites, RunningClear {
   }
 
   /** Calls `start` after the held calls, as soon as `mustWait` returns false. Neither function may throw. */
-  #inOrder(mustWait: () => boolean, start: () => Promise<void>): Promise<void> {
-    if (this.#held.first === undefined && !mustWait()) return start();
-    return new Promise((resolve) => this.#held.push({ mustWait, start: () => resolve(start()) }));
+  #inOrder(
+    mustWait: () => boolean,
+    start: () => Promise<void>,
+    queues: readonly EmbeddedWrites[] = [this],
+  ): Promise<void> {
+    if (queues.every((queue) => queue.#held.first === undefined) && !mustWait()) return start();
+    return new Promise((resolve) => {
+      const call = { queues, mustWait, start: () => resolve(start()) };
+      for (const queue of queues) queue.#held.push(call);
+    });
+  }
+
+  /** Starts the held calls that no longer have to wait. A mixed batch among them may also free the calls of other collections. */
+  #startHeld(): void {
+    const moved: EmbeddedWrites[] = [this];
+    for (let queue = moved.pop(); queue !== undefined; queue = moved.pop()) {
+      if (!queue.isClearing) this.#parts.unqueued.clears.delete(queue);
+      const call = queue.#held.first;
+      if (
+        call === undefined ||
+        call.queues.some((one) => one.#held.first !== call) ||
+        call.mustWait()
+      )
+        continue;
+      for (const one of call.queues) one.#held.shift();
+      call.start();
+      moved.push(...call.queues);
+    }
   }
 
   async #clear(keys: CollectionKeys, range: ByteRange, options: WriteOptions): Promise<void> {
@@ -92,8 +149,7 @@ export class EmbeddedWrites implements CollectionWrites, RunningClear {
       await clearRows(keys, range, options);
     } finally {
       this.#clearing = undefined;
-      clears.delete(this);
-      while (this.#held.first?.mustWait() === false) this.#held.shift()?.start();
+      this.#startHeld();
     }
   }
 

@@ -12,7 +12,7 @@ import type { ReadState } from '../../engine/read/read-view.js';
 import { visitRows } from '../../engine/read/visit-rows.js';
 import type { RowEntry } from '../../engine/requests.js';
 import { findPending, pendingKeys } from '../../engine/write/pending-entries.js';
-import { rowInQueue } from '../../engine/write/resolve-batch.js';
+import { resolveBatch, rowInQueue } from '../../engine/write/resolve-batch.js';
 import type { WriteGroup } from '../../engine/write/write-group.js';
 import type { Expiry, RowAccess } from '../host.js';
 
@@ -76,6 +76,12 @@ export class QueueRows implements RowAccess {
       const row = this.#read(key, false);
       if (row !== undefined) visit(key, row.value);
     }
+  }
+
+  /** Evaluates the conditions and updates of plain operations. A member leaves that to its owner. @throws the errors of `resolveBatch` */
+  resolve(operations: readonly BatchOperation[]): readonly BatchOperation[] {
+    if (this.#seqMax !== SEQ_MAX) return operations;
+    return resolveBatch(this.#parts, operations, this.#pending, this.#nowMs);
   }
 
   hasReached(expiresAt: number): boolean {

@@ -14,7 +14,14 @@ import type { DbParts } from '../../engine/parts.js';
 import type { RemoteWriter } from '../../engine/txn/remote-writer.js';
 import type { OpenRun } from '../../engine/write/unqueued-writes.js';
 import type { WriteQueue } from '../../engine/write/write-queue.js';
-import { type DefinedCall, type Refusals, Run, type RunCall, type RunSender } from './run.js';
+import {
+  type DefinedCall,
+  isDefinedCall,
+  type Refusals,
+  Run,
+  type RunCall,
+  type RunSender,
+} from './run.js';
 
 /** Only a run with a single call can exceed these limits. */
 const RUN_ROWS_MAX = 256;
@@ -89,6 +96,21 @@ export class RunBuilder implements OpenRun {
     // An empty batch syncs only on request, like the commit of a transaction without writes.
     const usual = writes.length === 0 ? 'os' : this.#parts.options.durability;
     return this.#join(draft, call, rows, bytes, durability ?? usual);
+  }
+
+  /** Gives the parts of a mixed batch a run of their own, which takes all of them or none. @throws ClosedError, ReadOnlyError */
+  addAtomic(calls: readonly RunCall[], durability: Durability | undefined): Promise<void> {
+    const draft = this.#open();
+    const { run, results } = draft;
+    run.isAtomic = true;
+    for (const call of calls) {
+      run.calls.push(call);
+      run.rows += isDefinedCall(call) ? call.writes.length : 1;
+      if (!isDefinedCall(call)) run.waitingBytes += call.key.length + call.value.length;
+    }
+    draft.durability = durability ?? this.#parts.options.durability;
+    this.seal();
+    return results.done.then(results.report);
   }
 
   write(

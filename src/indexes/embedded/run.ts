@@ -18,7 +18,7 @@ export interface DefinedCall {
   readonly writes: readonly Write[];
 }
 
-/** A call to a defined collection, or an unconditional put or delete of any other key. */
+/** A call to a defined collection, or an unconditional put or delete of any other key. An atomic run takes every plain operation. */
 export type RunCall = DefinedCall | BatchOperation;
 
 /** The error of each call that was refused, by its position in the run. */
@@ -43,6 +43,8 @@ const hasPut = (call: RunCall): boolean =>
 export class Run implements DerivedBatch<WriteGroup> {
   readonly parts: DbParts;
   readonly calls: RunCall[];
+  /** True if the calls are the parts of one mixed batch. The first refusal then stands for all of them. */
+  isAtomic: boolean;
   rows = 0;
   /** Only the plain writes count towards the limit on waiting writes. */
   waitingBytes = 0;
@@ -50,7 +52,8 @@ export class Run implements DerivedBatch<WriteGroup> {
   refusals: Refusals = [];
   #noSpace: Error | undefined = undefined;
 
-  constructor(parts: DbParts, calls: RunCall[]) {
+  constructor(parts: DbParts, calls: RunCall[], isAtomic = false) {
+    this.isAtomic = isAtomic;
     this.parts = parts;
     this.calls = calls;
   }
@@ -67,6 +70,7 @@ export class Run implements DerivedBatch<WriteGroup> {
 
   /** Returns the operations in the order of the calls. */
   deriveFrom(rows: QueueRows): BatchOperation[] {
+    if (this.isAtomic) return this.#deriveAtomically(rows);
     const { calls } = this;
     const refusals: Refusals = (this.refusals = []);
     const writers: Writers = new Map();
@@ -82,6 +86,26 @@ export class Run implements DerivedBatch<WriteGroup> {
       }
     }
     return rows.operations;
+  }
+
+  #deriveAtomically(rows: QueueRows): BatchOperation[] {
+    const { calls } = this;
+    try {
+      if (this.#noSpace !== undefined && calls.some(hasPut)) throw this.#noSpace;
+      const plain = rows.resolve(
+        calls.filter((call): call is BatchOperation => !isDefinedCall(call)),
+      );
+      const writers: Writers = new Map();
+      for (const { keys, writes } of calls.filter(isDefinedCall)) {
+        const [refusal] = apply(writers, rows, keys, [writes]);
+        if (refusal !== undefined) throw refusal;
+      }
+      this.refusals = [];
+      return rows.operations.concat(plain);
+    } catch (error) {
+      this.refusals = [error as Error];
+      return [];
+    }
   }
 
   #lacksSpace(call: RunCall): boolean {

@@ -13,7 +13,7 @@ import type { CollectionLayout } from '../../indexes/collection-keys.js';
 import { QueueRows } from '../../indexes/embedded/queue-rows.js';
 import { Run } from '../../indexes/embedded/run.js';
 import type { KeySets } from '../operations.js';
-import { FLAG_DISK } from '../protocol.js';
+import { FLAG_ATOMIC, FLAG_DISK } from '../protocol.js';
 import { encodeRefusals, readRun } from '../runs.js';
 import type { Request } from './requests.js';
 
@@ -70,8 +70,13 @@ export async function emulateRun(
   const { clock } = parts.env;
   const reader = new ByteReader(request.body, 0, request.body.length);
   let turn = reader.read();
-  const { calls } = readRun(reader, (text) => collections.find((one) => one.description === text));
-  const run = new Run(parts, calls);
+  const isAtomic = (request.flags & FLAG_ATOMIC) !== 0;
+  const { calls } = readRun(
+    reader,
+    (text) => collections.find((one) => one.description === text),
+    isAtomic,
+  );
+  const run = new Run(parts, calls, isAtomic);
   try {
     // The request may time out during a wait. It must then have no further effect.
     for (let retry = 0; !request.isSettled; retry++) {
@@ -92,7 +97,8 @@ export async function emulateRun(
         break;
       } catch (error) {
         if (isFull(error) && run.refusePuts(error)) continue;
-        if (!(error instanceof ConflictError) || retry >= RETRIES) throw error;
+        // The owner evaluates the plain conditions of a mixed batch, and an unmet one is final.
+        if (!(error instanceof ConflictError) || !error.retryable || retry >= RETRIES) throw error;
       } finally {
         turn = sent.hasTurn ? sent.id : 0;
       }
