@@ -13,11 +13,12 @@ const LAYERS = [
   'paging', // the cursors of `page`, for the embedded database and the client
   'locks', // locks and leader election, for the embedded database and the client
   'indexes', // defined collections and their indexes, for the embedded database and the client
+  'views', // the calls with encodings, for the embedded database and the client
   'env', // Env on the real machine
   'metrics', // the HTTP endpoint, Prometheus text, the profiler
   'backup', // backup targets and formats, the change log and restore
   'members', // one embedded database that several processes share
-  'api', // `open`, its views and the public types
+  'api', // `open`, its handles and the public types
   'index.ts', // what `import 'nokv'` exports
   'raft', // consensus and the Raft log
   'rpc', // messages, codecs, connections
@@ -93,6 +94,11 @@ const isolationRules = [
     ],
     'Indexes reach a database or a cluster only through IndexHost. Only indexes/embedded knows the write queue.',
   ),
+  only(
+    'views/',
+    ['base/', 'encoding/', 'paging/', 'locks/', 'indexes/(?!embedded/)', 'engine/(requests|key-range|txn/attempts)\\.ts$'],
+    'A view reaches a database or a cluster only through the interfaces of views/backend.ts.',
+  ),
   only('raft/core/', ['base/'], 'The Raft core has no engine, disk or network.'),
   only('raft/log/', ['base/', 'log/', 'raft/'], 'The Raft log does not use the engine.'),
   only(
@@ -115,7 +121,7 @@ const isolationRules = [
     [
       ...['base/', 'auth/', 'env/', 'encoding/', 'locks/', 'rpc/', 'raft/core/', 'config/'],
       'engine/(requests|options|key|key-range|shown-key|txn/attempts|txn/wait-lines)\\.ts$',
-      ...['paging/', 'indexes/'],
+      ...['paging/', 'indexes/', 'views/'],
       'api/(database|defined|overloads)\\.ts$',
     ],
     'The client shares only the checks of input and the common interface with the embedded database.',

@@ -26,7 +26,8 @@ import {
 import type { Snapshot } from '../engine/read/snapshot.js';
 import { mustBePlain } from '../indexes/layout.js';
 import type { Page } from '../paging/types.js';
-import { ReadingView } from './row-view.js';
+import { ReadingView } from '../views/row-view.js';
+import { EMBEDDED_BACKEND } from './embedded-backend.js';
 import type { PageOptions, Scan, ScanOptions } from './types.js';
 
 /** The read methods of a database or collection in a worker thread. They behave like the same methods of `Db`. */
@@ -65,7 +66,7 @@ class ReaderView extends ReadingView<EngineReader> {
     checkNames(options, ENCODING_NAMES);
     const format = collectionFormat(this.format, name, options);
     mustBePlain(this.rows, format.prefix, name);
-    return new ReaderView(this.rows, format);
+    return new ReaderView(this.rows, format, EMBEDDED_BACKEND);
   }
 }
 
@@ -91,7 +92,7 @@ export function attachReader(
 ): unknown {
   const format = callFormat(BYTE_ROWS, options);
   const reader = attachWith(env, handle, plainOptions(options));
-  const view = new TypedReader(reader, format);
+  const view = new TypedReader(reader, format, EMBEDDED_BACKEND);
   if (!format.isPlain) return view;
   return Object.assign(reader, {
     page: view.page.bind(view),

@@ -2,8 +2,8 @@
  * Extends the engine's database with collections and per-call encodings. A call without encodings goes straight to the engine.
  * The signatures here use bytes; programs see the generic `Db` interface in open.ts.
  */
+import { forwardMethods } from '../base/forward-methods.js';
 import type { Watch, WatchOptions } from '../base/rows/change.js';
-import type { EncodingOptions } from '../encoding/row-format.js';
 import type { Core } from '../engine/core.js';
 import { Db as EngineDb } from '../engine/db.js';
 import type { FamilyName, Options } from '../engine/options.js';
@@ -20,22 +20,18 @@ import type {
   Value,
   WriteOptions,
 } from '../engine/requests.js';
-import type { RangeEstimate } from '../engine/read/range-estimate.js';
 import type { Scan } from '../engine/read/scan.js';
 import { watch } from '../engine/watch/watch.js';
 import type { Transaction } from '../engine/txn/transaction.js';
 import type { IndexHost } from '../indexes/host.js';
 import { OpenCollections } from '../indexes/open-collections.js';
-import type { DefineOptions } from '../indexes/types.js';
 import { LockElection } from '../locks/election.js';
 import type { LockHost } from '../locks/host.js';
 import { LocalEvents } from '../locks/local-events.js';
 import { acquireLock, tryAcquireLock } from '../locks/lock.js';
 import type { Election, Lock, LockOptions } from '../locks/types.js';
-import type { Page } from '../paging/types.js';
-import type { ClearOptions } from './clear.js';
-import type { CountOptions } from './count.js';
-import { type CollectionView, DbView } from './db-view.js';
+import { HANDLE_VIEW_CALLS } from '../views/handle-view.js';
+import { DbView } from './db-view.js';
 import { BYTE_ROWS, isEncoded, isEncodedBatch } from '../encoding/call-options.js';
 import { overrideEncodedMethods } from '../encoding/encoded-methods.js';
 import { lockHostOf } from './lock-host.js';
@@ -51,6 +47,7 @@ export class EncodedDb extends EngineDb {
   static {
     // The hottest methods are written out below. A shared override would add about 20 ns to each call.
     overrideEncodedMethods(this, (db) => db.#view);
+    forwardMethods(this, [...HANDLE_VIEW_CALLS, 'clear', 'count', 'estimate'], (db) => db.#view);
   }
 
   constructor(env: Env, workdir: string, options: Options, core: Core) {
@@ -70,7 +67,7 @@ export class EncodedDb extends EngineDb {
   }
 
   override has(key: Key, options?: ReadOptions): boolean {
-    return isEncoded(options) ? this.#view.has(key, options) : super.has(key, options);
+    return isEncoded(options) ? (this.#view.has(key, options) as boolean) : super.has(key, options);
   }
 
   override put(key: Key, value: Value, options?: PutOptions): Promise<void> {
@@ -89,23 +86,7 @@ export class EncodedDb extends EngineDb {
 
   override scan(options?: ScanOptions): Scan {
     if (options === undefined || !isEncoded(options)) return super.scan(options);
-    return this.#view.scan(options) as unknown as Scan;
-  }
-
-  page(options?: object): Page<unknown, unknown> {
-    return this.#view.page(options);
-  }
-
-  clear(range?: object, options?: ClearOptions): Promise<void> {
-    return this.#view.clear(range, options);
-  }
-
-  estimate(range?: object): RangeEstimate {
-    return this.#view.estimate(range);
-  }
-
-  count(range?: object, options?: CountOptions): Promise<number> {
-    return this.#view.count(range, options);
+    return this.#view.scan(options) as Scan;
   }
 
   watch(options?: WatchOptions<Key, FamilyName>): Watch {
@@ -138,20 +119,8 @@ export class EncodedDb extends EngineDb {
     return lockHostOf(this, BYTE_ROWS.prefix, (transaction) => transaction);
   }
 
-  collection(name: string, options?: EncodingOptions): CollectionView {
-    return this.#view.collection(name, options);
-  }
-
-  define(name: string, options: DefineOptions): Promise<unknown> {
-    return this.#view.define(name, options);
-  }
-
   /** @internal */
   get indexHost(): IndexHost {
     return this.#view.indexHost;
-  }
-
-  collections(): string[] {
-    return this.#view.collections();
   }
 }

@@ -10,8 +10,9 @@ import type { As, Asked, SomeEncodings, TypedEncodings } from '../encoding/types
 import { NodeNet } from '../env/net/node-net.js';
 import { createNodeEnv } from '../env/node-env.js';
 import { type ConnectOptions, reachCluster } from './reach-cluster.js';
+import { TypedClientView } from './typed/client-view.js';
 import { type ByteClient as ClusterClient, EncodedClient } from './typed/encoded-client.js';
-import { type TypedClient, TypedClientView } from './typed/typed-client.js';
+import type { TypedClient } from './typed/typed-client.js';
 
 type Addresses = string | readonly string[];
 

@@ -1,7 +1,7 @@
 /** Lets the commands use defined collections on a client without encodings. */
 import { BYTE_ROWS } from '../../encoding/call-options.js';
 import type { ClusterClient } from '../cluster-client.js';
-import { ClientView } from './typed-client.js';
+import { ClientView } from './client-view.js';
 
 /** Returns the `place` that the functions of indexes/tools.ts take. */
 export const bytePlaceOf = (client: ClusterClient): object => new ClientView(client, BYTE_ROWS);

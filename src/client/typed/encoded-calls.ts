@@ -1,6 +1,6 @@
 /**
  * The overloads for calls that pass their own encodings, which take their types from those encodings. Each public type of a client, a
- * collection or a transaction is the intersection of an interface in this file and the class that implements the calls.
+ * collection or a transaction is the intersection of an interface in this file and a type with one plain signature for each call.
  * api/overloads.ts declares the methods that the embedded database has in the same form.
  *
  * Each method declares a plain overload next to the generic one, for two reasons:

@@ -2,22 +2,14 @@
  * Adds collections and per-call encodings to the byte-level client, as api/encoded-db.ts does for the engine. A call without encodings
  * goes straight to the base class. The command line uses the base class alone, which saves it from loading the encodings.
  */
-import type { DatabaseOperation, DefinedCollection } from '../../api/database.js';
+import type { DatabaseOperation } from '../../api/database.js';
+import { forwardMethods } from '../../base/forward-methods.js';
 import { BYTE_ROWS, isEncodedBatch } from '../../encoding/call-options.js';
 import { overrideEncodedMethods } from '../../encoding/encoded-methods.js';
-import type { Decoded, EncodingName, EncodingOf } from '../../encoding/encoding.js';
-import type { EncodingOptions } from '../../encoding/row-format.js';
-import type {
-  As,
-  Asked,
-  CallEncodings,
-  CollectionEncodings,
-  TypedEncodings,
-} from '../../encoding/types.js';
 import type { BatchInput, Key, WriteOptions } from '../../engine/requests.js';
 import type { IndexHost } from '../../indexes/host.js';
-import type { DefineOptions } from '../../indexes/types.js';
 import type { Election, Lock, LockOptions } from '../../locks/types.js';
+import { HANDLE_VIEW_CALLS } from '../../views/handle-view.js';
 import { ClusterClient } from '../cluster-client.js';
 import type { ClusterScan } from '../cluster-scan.js';
 import type { ClusterPageOptions, ClusterReadOptions } from '../options.js';
@@ -27,9 +19,10 @@ import type {
   TransactionHost,
 } from '../txn/transaction.js';
 import type { ClusterWatch } from '../watch/cluster-watch.js';
+import { ClientView } from './client-view.js';
 import type { EncodedRowCalls } from './encoded-calls.js';
 import { type ByteTransaction, EncodedTransaction } from './encoded-transaction.js';
-import { ClientView, type ClusterCollection } from './typed-client.js';
+import type { ClientViewCalls } from './typed-client.js';
 import type { ClusterPage } from './typed-scan.js';
 
 type Body<T> = (transaction: ByteTransaction) => T | Promise<T>;
@@ -49,13 +42,34 @@ type OptionsOf<M extends 'transaction' | 'update' | 'view'> = Parameters<Cluster
  * @interface
  */
 export type ByteClient = EncodedRowCalls<Uint8Array, Uint8Array, ClusterScan, ClusterWatch> &
-  EncodedClient;
+  EncodedClient & ForwardedCalls;
+
+/** The calls that `EncodedClient` forwards to its view. */
+export interface ForwardedCalls extends ClientViewCalls<Uint8Array, Uint8Array> {
+  /**
+   * Returns one page of the rows that `scan` would return, and a cursor for the next page. The cursor is undefined after the last page.
+   * Pass it with the same range and direction. Each page reads its own snapshot. See docs/guides/paging.md.
+   * @example
+   * ```ts
+   * for (const name of ['ada', 'alan', 'grace']) await db.put(`user:${name}`, name);
+   * const first = await db.page({ prefix: 'user:', limit: 2 });
+   * console.log(first.rows.map((row) => row.value)); // [ 'ada', 'alan' ]
+   * const { rows, cursor } = await db.page({ prefix: 'user:', limit: 2, cursor: first.cursor });
+   * console.log(rows[0].value, cursor); // grace undefined
+   * ```
+   * @throws NOKV_INVALID if the cursor is malformed, or belongs to another collection, column family or direction.
+   * @throws the errors of `get`
+   */
+  page(options?: ClusterPageOptions): Promise<ClusterPage>;
+
+}
 
 export class EncodedClient extends ClusterClient {
-  readonly #view: ClientView<Uint8Array, Uint8Array> = new ClientView(this, BYTE_ROWS);
+  readonly #view: ClientView = new ClientView(this, BYTE_ROWS);
 
   static {
     overrideEncodedMethods(this, (client) => client.#view);
+    forwardMethods(this, HANDLE_VIEW_CALLS, (client) => client.#view);
   }
 
   /** True if keys and values have no encoding. The Level and keyv adapters accept only such a client or collection. @internal */
@@ -105,24 +119,6 @@ export class EncodedClient extends ClusterClient {
     return super.election(name) as Election<ByteTransaction>;
   }
 
-  /**
-   * Returns one page of the rows that `scan` would return, and a cursor for the next page. The cursor is undefined after the last page.
-   * Pass it with the same range and direction. Each page reads its own snapshot. See docs/guides/paging.md.
-   * @example
-   * ```ts
-   * for (const name of ['ada', 'alan', 'grace']) await db.put(`user:${name}`, name);
-   * const first = await db.page({ prefix: 'user:', limit: 2 });
-   * console.log(first.rows.map((row) => row.value)); // [ 'ada', 'alan' ]
-   * const { rows, cursor } = await db.page({ prefix: 'user:', limit: 2, cursor: first.cursor });
-   * console.log(rows[0].value, cursor); // grace undefined
-   * ```
-   * @throws NOKV_INVALID if the cursor is malformed, or belongs to another collection, column family or direction.
-   * @throws the errors of `get`
-   */
-  page(options?: ClusterPageOptions): Promise<ClusterPage> {
-    return this.#view.page(options);
-  }
-
   /** The same as `get`. */
   getAsync(key: Key, options?: ClusterReadOptions): Promise<Uint8Array | undefined> {
     return this.get(key, options);
@@ -145,62 +141,8 @@ export class EncodedClient extends ClusterClient {
       : super.batch(operations as readonly BatchInput[], options);
   }
 
-  /**
-   * Returns a collection: a named key space with the same calls for rows, transactions, watches and locks. It inherits the encodings that
-   * `options` does not set. A collection is only a key prefix, so it needs no creating or closing. See docs/guides/encodings.md.
-   * @example
-   * ```ts
-   * const users = db.collection('users');
-   * const emails = db.collection('emails', { valueEncoding: 'utf8' });
-   * await db.batch([
-   *   { type: 'put', in: users, key: 'u1', value: { name: 'Ada' } },
-   *   { type: 'put', in: emails, key: 'ada@example.com', value: 'u1' },
-   * ]);
-   * console.log(await emails.get('ada@example.com')); // u1
-   * console.log(await db.has('u1')); // false
-   * ```
-   * @throws NOKV_INVALID if the name does not have 1 to 1,024 bytes, or an encoding is unknown.
-   */
-  collection<KE extends Asked = undefined, VE extends Asked = undefined>(
-    name: string,
-    options?: CallEncodings<KE, VE>,
-  ): ClusterCollection<As<Uint8Array, KE>, As<Uint8Array, VE>>;
-  collection<CK extends Uint8Array, CV extends Uint8Array>(name: string): ClusterCollection<CK, CV>;
-  collection<CK, CV>(
-    name: string,
-    options: CollectionEncodings<Uint8Array, Uint8Array, CK, CV>,
-  ): ClusterCollection<CK, CV>;
-  collection<CK, CV>(name: string, options: TypedEncodings<CK, CV>): ClusterCollection<CK, CV>;
-  collection(name: string, options?: EncodingOptions): unknown {
-    return this.#view.collection(name, options);
-  }
-
-  /**
-   * Returns a defined collection, which stores its encodings and can have indexes. The first call creates it. Later calls write nothing, so
-   * they also work with a read-only role. See docs/guides/indexes.md.
-   * @throws NOKV_INVALID if the collection has other encodings, or if a plain collection of this name has rows and `adopt` is not set.
-   * @throws NOKV_ENCODING if a row to adopt does not have these encodings. Nothing was changed.
-   * @throws NOKV_FORMAT if a newer release has defined the collection in a format that this one does not know.
-   */
-  define<KE extends EncodingName>(
-    name: string,
-    options: DefineOptions<KE>,
-  ): Promise<DefinedCollection<Decoded<KE>, unknown, 'async'>>;
-  define<DK, DV>(
-    name: string,
-    options: DefineOptions<Extract<EncodingOf<DK>, string>>,
-  ): Promise<DefinedCollection<DK, DV, 'async'>>;
-  define(name: string, options: DefineOptions): Promise<unknown> {
-    return this.#view.define(name, options);
-  }
-
   /** @internal */
   get indexHost(): IndexHost {
     return this.#view.indexHost;
-  }
-
-  /** Returns the sorted names of the non-empty collections, without their nested collections. */
-  collections(): Promise<string[]> {
-    return this.#view.collections();
   }
 }

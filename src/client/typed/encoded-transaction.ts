@@ -1,9 +1,11 @@
 /** Adds collections and per-call encodings to the byte-level transaction. A call without encodings goes straight to the base class. */
+import { forwardMethods } from '../../base/forward-methods.js';
 import { settleLayout } from '../../base/object-layout.js';
 import { BYTE_ROWS } from '../../encoding/call-options.js';
 import { overrideEncodedMethods } from '../../encoding/encoded-methods.js';
 import type { Place } from '../../encoding/types.js';
 import type { Key } from '../../engine/requests.js';
+import { TRANSACTION_VIEW_CALLS } from '../../views/transaction-view.js';
 import type { ClusterClient } from '../cluster-client.js';
 import type { ClusterPageOptions, ClusterReadOptions } from '../options.js';
 import {
@@ -12,9 +14,10 @@ import {
   type TransactionHost,
 } from '../txn/transaction.js';
 import type { TransactionScan } from '../txn/transaction-scan.js';
+import { ClientTransactionView } from './client-view.js';
 import type { EncodedTransactionCalls } from './encoded-calls.js';
 import type { ClusterPage } from './typed-scan.js';
-import { TransactionView, type TypedTransaction } from './typed-transaction.js';
+import type { TypedTransaction } from './typed-transaction.js';
 
 /**
  * A group of reads and writes that commits atomically, also across regions. Its reads see one snapshot and its own writes. The client
@@ -22,13 +25,21 @@ import { TransactionView, type TypedTransaction } from './typed-transaction.js';
  * @interface
  */
 export type ByteTransaction = EncodedTransactionCalls<Uint8Array, Uint8Array, TransactionScan> &
-  EncodedTransaction;
+  EncodedTransaction & ForwardedReads;
+
+/** The calls that `EncodedTransaction` forwards to its view. */
+export interface ForwardedReads {
+  /** Returns one page of a range, and a cursor for the next page. See docs/guides/paging.md. */
+  page(options?: ClusterPageOptions): Promise<ClusterPage>;
+
+}
 
 export class EncodedTransaction extends ClusterTransaction {
-  readonly #view: TransactionView<Uint8Array, Uint8Array>;
+  readonly #view: ClientTransactionView;
 
   static {
     overrideEncodedMethods(this, (transaction) => transaction.#view);
+    forwardMethods(this, TRANSACTION_VIEW_CALLS, (transaction) => transaction.#view);
   }
 
   constructor(
@@ -37,19 +48,14 @@ export class EncodedTransaction extends ClusterTransaction {
     options: Required<ClusterBeginOptions>,
   ) {
     super(host, options);
-    this.#view = new TransactionView(client, this, BYTE_ROWS);
+    this.#view = new ClientTransactionView(client, this, BYTE_ROWS);
     // The spare instances must not start timers.
     settleLayout(EncodedTransaction, client, host, { ...options, timeoutMs: 0 });
   }
 
   /** Returns a view of this transaction that reads and writes the rows of a collection. */
   in<CK, CV>(place: Place<CK, CV>): TypedTransaction<CK, CV> {
-    return this.#view.in(place);
-  }
-
-  /** Returns one page of a range, and a cursor for the next page. See docs/guides/paging.md. */
-  page(options?: ClusterPageOptions): Promise<ClusterPage> {
-    return this.#view.page(options);
+    return this.#view.in(place) as unknown as TypedTransaction<CK, CV>;
   }
 
   /** The same as `get`. */

@@ -1,0 +1,19 @@
+/** Connects the reads of the views (src/views) to the engine. */
+import type { Scan } from '../engine/read/scan.js';
+import { encodeCursor } from '../paging/cursor.js';
+import type { Backend } from '../views/backend.js';
+import { DecodedScan } from './row-cursors.js';
+
+export const EMBEDDED_BACKEND: Backend<Scan> = {
+  isAsync: false,
+  decodeScan: (scan, format, isKeysOnly) => new DecodedScan(scan, format, isKeysOnly),
+  readPage(scan, format, plan) {
+    try {
+      const rows = new DecodedScan(scan, format, plan.scan.keysOnly === true).take(plan.limit);
+      const last = scan.lastKeyUnlessFinished();
+      return { rows, cursor: last && encodeCursor(plan, last) };
+    } finally {
+      scan.close();
+    }
+  },
+};

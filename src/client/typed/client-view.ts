@@ -1,0 +1,133 @@
+/**
+ * The views of a cluster client and of its transactions. They add to those of src/views what an embedded database does differently.
+ * Programs see them through the interfaces in typed-client.ts and typed-transaction.ts.
+ */
+import { rangeError } from '../../base/errors.js';
+import { forwardMethods } from '../../base/forward-methods.js';
+import { storedRange } from '../../encoding/call-options.js';
+import { behindName, innerPrefix, nameAt } from '../../encoding/collection-prefix.js';
+import type { RowFormat } from '../../encoding/row-format.js';
+import { mustBeMeant } from '../../engine/key-range.js';
+import type { WriteOptions } from '../../engine/requests.js';
+import type { DecodedReads, IndexHost, PlainView } from '../../indexes/host.js';
+import { listedNames, notACollection } from '../../indexes/layout.js';
+import type { LockHost } from '../../locks/host.js';
+import type { RangeEstimate } from '../../rpc/messages/kv.js';
+import { HandleView } from '../../views/handle-view.js';
+import { TransactionView } from '../../views/transaction-view.js';
+import type { ClusterClient } from '../cluster-client.js';
+import type { ClusterCountOptions } from '../options.js';
+import type { ClusterTransaction } from '../txn/transaction.js';
+import { CLUSTER_BACKEND } from './cluster-backend.js';
+
+export class ClientView extends HandleView<ClusterClient, ClusterTransaction> {
+  /** The name of a collection. It is empty for a client. */
+  readonly name: string;
+  readonly client: ClusterClient;
+
+  constructor(client: ClusterClient, format: RowFormat, name = '') {
+    super(client, format, CLUSTER_BACKEND);
+    this.client = client;
+    this.name = name;
+  }
+
+  /** See `EncodedClient.hasByteRows`. @internal */
+  get hasByteRows(): boolean {
+    return this.format.isBytes;
+  }
+
+  async count(
+    range: object = {},
+    options?: ClusterCountOptions,
+  ): Promise<number> {
+    return this.rows.count(storedRange(this.format, range), options);
+  }
+
+  async estimate(range: object = {}): Promise<RangeEstimate> {
+    return this.rows.estimate(storedRange(this.format, range));
+  }
+
+  async clear(range: object = {}, options?: WriteOptions): Promise<void> {
+    mustBeMeant(range);
+    await this.rows.clear(storedRange(this.format, range), options);
+  }
+
+  protected formatIn(place: unknown): RowFormat {
+    return formatOfPlace(this.client, place);
+  }
+
+  protected viewOf(transaction: ClusterTransaction): ClientTransactionView {
+    return new ClientTransactionView(this.client, transaction, this.format);
+  }
+
+  protected lockHost(): LockHost<ClientTransactionView> {
+    return this.client.lockHost(this.format.prefix, (rows) => this.viewOf(rows));
+  }
+
+  protected collectionOf(format: RowFormat, name: string): ClientView {
+    return new ClientView(this.client, format, name);
+  }
+
+  /** @internal */
+  get indexHost(): IndexHost {
+    const { client, format } = this;
+    return {
+      prefix: format.prefix,
+      viewOf: (other) => new ClientView(client, other) as unknown as PlainView,
+      viewIn: (transaction, place) => this.viewOf(transaction as unknown as ClusterTransaction).in(place) as unknown as DecodedReads,
+      ...client.byteIndexHost,
+    };
+  }
+
+  async collections(): Promise<string[]> {
+    const base = innerPrefix(this.format.prefix);
+    const names: string[] = [];
+    const scan = this.rows.scan({ prefix: base, keysOnly: true });
+    for await (const { key } of scan) {
+      const name = nameAt(key, base.length);
+      if (name === undefined) continue;
+      names.push(name);
+      scan.seek(behindName(base, name));
+    }
+    return listedNames(this.format.prefix, names);
+  }
+}
+
+/** A client that was connected with encodings. */
+export class TypedClientView extends ClientView {
+  static {
+    forwardMethods(this, ['status', 'sync'], (view) => view.client);
+  }
+
+  get isClosed(): boolean {
+    return this.client.isClosed;
+  }
+
+  close(): Promise<void> {
+    return this.client.close();
+  }
+
+  [Symbol.asyncDispose](): Promise<void> {
+    return this.close();
+  }
+}
+
+export class ClientTransactionView extends TransactionView<ClusterTransaction> {
+  readonly client: ClusterClient;
+
+  constructor(client: ClusterClient, rows: ClusterTransaction, format: RowFormat) {
+    super(rows, format, CLUSTER_BACKEND);
+    this.client = client;
+  }
+
+  in(place: unknown): ClientTransactionView {
+    return new ClientTransactionView(this.client, this.rows, formatOfPlace(this.client, place));
+  }
+}
+
+/** @throws TypeError if `place` is not a collection; RangeError if it belongs to another client */
+function formatOfPlace(client: ClusterClient, place: unknown): RowFormat {
+  if (!(place instanceof ClientView || place instanceof ClientTransactionView)) throw notACollection(place);
+  if (place.client === client) return place.format;
+  throw rangeError('Cannot use collection: it belongs to another client');
+}

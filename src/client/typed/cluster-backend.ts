@@ -1,0 +1,19 @@
+/** Connects the reads of the views (src/views) to the cluster client. */
+import { encodeCursor } from '../../paging/cursor.js';
+import type { Backend } from '../../views/backend.js';
+import { type ByteScan, decodeRow, DecodingScan } from './typed-scan.js';
+
+export const CLUSTER_BACKEND: Backend<ByteScan> = {
+  isAsync: true,
+  decodeScan: (scan, format, isKeysOnly) => new DecodingScan(scan, format, isKeysOnly),
+  async readPage(scan, format, plan) {
+    const stored = await scan.take(plan.limit + 1).finally(() => scan.close());
+    const last = stored.length > plan.limit ? stored[plan.limit - 1] : undefined;
+    // The cursor comes first, because a custom decoder may modify the bytes that it is given.
+    const cursor = last && encodeCursor(plan, last.key);
+    // Without encodings, a keys-only row has an empty value, as in a scan of bytes.
+    const hasNoValue = plan.scan.keysOnly === true && !format.isPlain;
+    const rows = stored.slice(0, plan.limit).map((row) => decodeRow(row, format, hasNoValue));
+    return { rows, cursor };
+  },
+};

@@ -1,0 +1,138 @@
+/**
+ * The view of an embedded database or a cluster client on one key space: its top level or a collection. All views of a database delegate to
+ * the same byte-level handle, so batches and transactions that span several views are atomic.
+ *
+ * A call that builds on other calls is written here, once for all handles. docs/internals/architecture.md lists the steps.
+ */
+import type { AtomicOperator } from '../base/rows/row-update.js';
+import { type CallOptions, collectionFormat, ENCODING_NAMES, plainOptions, rangeOptions, storedOperations } from '../encoding/call-options.js';
+import { UsedFormats } from '../encoding/conflict-key.js';
+import { DecodedWatch } from '../encoding/decoded-watch.js';
+import type { EncodingOptions, RowFormat } from '../encoding/row-format.js';
+import { type BatchInput, checkNames, isConditional, rejectedWith, type WriteOptions } from '../engine/requests.js';
+import { define } from '../indexes/define.js';
+import type { IndexHost } from '../indexes/host.js';
+import type { DefineOptions } from '../indexes/types.js';
+import { LockElection } from '../locks/election.js';
+import type { LockHost } from '../locks/host.js';
+import { acquireLock, tryAcquireLock } from '../locks/lock.js';
+import type { Election, Lock, LockOptions } from '../locks/types.js';
+import type { ByteHandle, ByteTransaction } from './backend.js';
+import { RowView } from './row-view.js';
+import type { TransactionView } from './transaction-view.js';
+
+/** The calls that only a view implements. A database or client without encodings forwards them to a view of itself. */
+export const HANDLE_VIEW_CALLS = ['page', 'collection', 'collections', 'define'] as const;
+
+type Body<X extends ByteTransaction> = (transaction: TransactionView<X>) => unknown;
+
+/** `H` is the type of the byte-level handle, and `X` that of its transactions. */
+export abstract class HandleView<H extends ByteHandle<X>, X extends ByteTransaction> extends RowView<H> {
+  /** @internal */
+  abstract get indexHost(): IndexHost;
+  protected abstract lockHost(): LockHost<TransactionView<X>>;
+  /** Returns the view of a transaction on the rows of this view. */
+  protected abstract viewOf(transaction: X): TransactionView<X>;
+  /** Returns the view of a collection inside this one. */
+  protected abstract collectionOf(format: RowFormat, name: string): HandleView<H, X>;
+  /** Returns the format of a collection. @throws TypeError, RangeError unless `place` is one of the same database */
+  protected abstract formatIn(place: unknown): RowFormat;
+
+  override put(key: unknown, value: unknown, options?: CallOptions): Promise<void> {
+    return promised(() => this.#naming(super.put(key, value, options), options));
+  }
+
+  protected override atomic(
+    type: AtomicOperator,
+    key: unknown,
+    operand: number,
+    options: CallOptions | undefined,
+  ): unknown {
+    return promised(() => super.atomic(type, key, operand, options));
+  }
+
+  override del(key: unknown, options?: CallOptions): Promise<void> {
+    return promised(() => this.#naming(super.del(key, options), options));
+  }
+
+  /** Makes the error of a conditional write name the decoded key. Other writes keep the promise that their write group shares. */
+  #naming(write: unknown, options: CallOptions | undefined): unknown {
+    if (typeof options !== 'object' || options === null || !isConditional(options as object))
+      return write;
+    return new UsedFormats().add(this.formatOf(options)).naming(write as Promise<void>);
+  }
+
+  override deleteRange(start: unknown, end: unknown, options?: CallOptions): Promise<void> {
+    return promised(() => super.deleteRange(start, end, options));
+  }
+
+  /** An operation with `in` applies to that collection. Any other applies to this view, with the encodings in `options`. */
+  batch(operations: readonly unknown[], options?: WriteOptions & CallOptions): Promise<void> {
+    return promised(() => {
+      const used = new UsedFormats();
+      const stored = storedOperations(operations, this.formatOf(options), (place) => this.formatIn(place), used);
+      return used.naming(this.rows.batch(stored as BatchInput[], plainOptions(options)));
+    });
+  }
+
+  watch(options?: CallOptions): DecodedWatch {
+    const format = this.formatOf(options);
+    return new DecodedWatch(this.rows.watch(rangeOptions(format, options)), format);
+  }
+
+  snapshot(): unknown {
+    return this.rows.snapshot();
+  }
+
+  begin(options?: object): TransactionView<X> {
+    return this.viewOf(this.rows.begin(options));
+  }
+
+  transaction(fn: Body<X>, options?: object): Promise<unknown> {
+    return this.rows.transaction(this.#bodyOf(fn), options);
+  }
+
+  update(fn: Body<X>, options?: object): Promise<unknown> {
+    return this.rows.update(this.#bodyOf(fn), options);
+  }
+
+  view(fn: Body<X>, options?: object): unknown {
+    return this.rows.view(this.#bodyOf(fn), options);
+  }
+
+  /** Wraps `fn` so that it receives a view. If `fn` is not a function, it is passed on for the byte-level handle to reject. */
+  #bodyOf(fn: Body<X>): (transaction: X) => unknown {
+    if (typeof fn !== 'function') return fn;
+    return (transaction) => fn(this.viewOf(transaction));
+  }
+
+  lock(name: string, options?: LockOptions): Promise<Lock<TransactionView<X>>> {
+    return acquireLock(this.lockHost(), name, options);
+  }
+
+  tryLock(name: string, options?: LockOptions): Promise<Lock<TransactionView<X>> | undefined> {
+    return tryAcquireLock(this.lockHost(), name, options);
+  }
+
+  election(name: string): Election<TransactionView<X>> {
+    return new LockElection(this.lockHost(), name);
+  }
+
+  collection(name: string, options: EncodingOptions = {}): HandleView<H, X> {
+    checkNames(options, ENCODING_NAMES);
+    return this.collectionOf(collectionFormat(this.format, name, options), name);
+  }
+
+  async define(name: string, options: DefineOptions): Promise<unknown> {
+    return define(this.indexHost, name, options);
+  }
+}
+
+/** Runs `call` and turns a synchronous exception into a rejection. */
+function promised(call: () => unknown): Promise<void> {
+  try {
+    return call() as Promise<void>;
+  } catch (error) {
+    return rejectedWith(error);
+  }
+}

@@ -1,0 +1,63 @@
+/** The view of a transaction on one key space, for the embedded database and the cluster client. */
+import { type CallOptions, storedRange } from '../encoding/call-options.js';
+import { noteFormat } from '../encoding/conflict-key.js';
+import type { RowFormat } from '../encoding/row-format.js';
+import { mustBeMeant } from '../engine/key-range.js';
+import type { Backend, ByteTransaction } from './backend.js';
+import { RowView } from './row-view.js';
+
+/** The calls that only a view implements. A transaction without encodings forwards them to a view of itself. */
+export const TRANSACTION_VIEW_CALLS = ['page'] as const;
+
+export abstract class TransactionView<X extends ByteTransaction> extends RowView<X> {
+  constructor(rows: X, format: RowFormat, backend: Backend) {
+    super(rows, format, backend);
+    noteFormat(rows, format);
+  }
+
+  /** Returns the view of this transaction on a collection. @throws TypeError, RangeError unless `place` is one of the same database */
+  abstract in(place: unknown): unknown;
+
+  protected override formatOf(options: CallOptions | undefined): RowFormat {
+    const format = super.formatOf(options);
+    if (format !== this.format) noteFormat(this.rows, format);
+    return format;
+  }
+
+  get isOpen(): boolean {
+    return this.rows.isOpen;
+  }
+
+  clear(range: object = {}, options?: object): void {
+    mustBeMeant(range);
+    this.rows.clear(storedRange(this.format, range), options);
+  }
+
+  savepoint(): object {
+    return this.rows.savepoint();
+  }
+
+  rollbackTo(savepoint: object): void {
+    this.rows.rollbackTo(savepoint);
+  }
+
+  onCommit(callback: () => void): void {
+    this.rows.onCommit(callback);
+  }
+
+  onRollback(callback: (reason: object) => void): void {
+    this.rows.onRollback(callback);
+  }
+
+  commit(options?: object): Promise<void> {
+    return this.rows.commit(options);
+  }
+
+  rollback(): void {
+    this.rows.rollback();
+  }
+
+  [Symbol.dispose](): void {
+    this.rows[Symbol.dispose]();
+  }
+}
