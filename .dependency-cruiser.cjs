@@ -90,13 +90,13 @@ const isolationRules = [
     'indexes/(?!embedded/)',
     [
       ...['base/', 'encoding/', 'paging/'],
-      'engine/(requests|options|key-range|shown-key|txn/attempts)\\.ts$',
+      'engine/(requests|options|key-range|shown-key|txn/attempts|txn/modify)\\.ts$',
     ],
     'Indexes reach a database or a cluster only through IndexHost. Only indexes/embedded knows the write queue.',
   ),
   only(
     'views/',
-    ['base/', 'encoding/', 'paging/', 'locks/', 'indexes/(?!embedded/)', 'engine/(requests|key-range|txn/attempts)\\.ts$'],
+    ['base/', 'encoding/', 'paging/', 'locks/', 'indexes/(?!embedded/)', 'engine/(requests|key-range|txn/attempts|txn/modify)\\.ts$'],
     'A view reaches a database or a cluster only through the interfaces of views/backend.ts.',
   ),
   only('raft/core/', ['base/'], 'The Raft core has no engine, disk or network.'),
@@ -120,7 +120,7 @@ const isolationRules = [
     'client/(?!admin/)',
     [
       ...['base/', 'auth/', 'env/', 'encoding/', 'locks/', 'rpc/', 'raft/core/', 'config/'],
-      'engine/(requests|options|key|key-range|shown-key|txn/attempts|txn/wait-lines)\\.ts$',
+      'engine/(requests|options|key|key-range|shown-key|txn/(attempts|modify|wait-lines))\\.ts$',
       ...['paging/', 'indexes/', 'views/'],
       'api/(database|defined|overloads)\\.ts$',
     ],

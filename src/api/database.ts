@@ -25,6 +25,7 @@ import type {
   ScanOptions,
   WriteOptions,
 } from '../engine/requests.js';
+import type { ModifyOptions } from '../engine/txn/modify.js';
 import type { DefineOptions } from '../indexes/types.js';
 import type { LockCalls } from '../locks/types.js';
 import type { Page, Paged } from '../paging/types.js';
@@ -191,8 +192,8 @@ export interface DatabaseTransaction<K = Uint8Array, V = Uint8Array>
 }
 
 /**
- * The methods that a database and its collections share, apart from `page` and `define`. The adapters take this type, so a program may
- * implement it.
+ * The methods that a database and its collections share, apart from `page`, `modify` and `define`. The adapters take this type, so a
+ * program may implement it.
  */
 export interface DatabaseRows<K = Uint8Array, V = Uint8Array>
   extends
@@ -252,9 +253,39 @@ export interface DatabaseRows<K = Uint8Array, V = Uint8Array>
   collections(): Awaitable<string[]>;
 }
 
+/** The calls that all databases, clients and plain collections declare alike, and that `DatabaseRows` lacks. */
+export interface HandleCalls<K, V, T extends ReadTiming> extends DefineCalls<T> {
+  /**
+   * Replaces the value of a row with the result of `fn` in a transaction, and resolves to the new value. If the row is absent, it resolves
+   * to undefined without calling `fn`. The row keeps its expiry time unless the options set another.
+   *
+   * `fn` may be asynchronous. After a conflict it runs again, so it must have no side effects. Like any transaction, the call is not
+   * ordered with writes that you have not awaited. See docs/reference/guarantees.md.
+   * @example
+   * ```ts
+   * await db.put('ticket:1', { title: 'Crash', status: 'open' });
+   * const closed = await db.modify('ticket:1', (ticket) => ({ ...ticket, status: 'closed' }));
+   * console.log(closed.status); // closed
+   * console.log(await db.modify('ticket:2', (ticket) => ticket)); // undefined
+   * ```
+   * @throws NOKV_INVALID if `fn` returns undefined, or a value that cannot be encoded. Nothing was written.
+   * @throws the errors of `get` and `transaction`
+   */
+  modify<KE extends Asked = undefined, VE extends Asked = undefined>(
+    key: Given<As<K, KE>>,
+    fn: (value: As<V, VE>) => Awaitable<Given<As<V, VE>>>,
+    options: ModifyOptions & SomeEncodings<KE, VE>,
+  ): Promise<As<V, VE> | undefined>;
+  modify(
+    key: Given<K>,
+    fn: (value: V) => Awaitable<Given<V>>,
+    options?: ModifyOptions,
+  ): Promise<V | undefined>;
+}
+
 /** A named key space of an embedded database or a cluster. */
 export interface DatabaseCollection<K = Uint8Array, V = Uint8Array>
-  extends DatabaseRows<K, V>, Pages<K, V, AtSnapshot>, DefineCalls<ReadTiming> {
+  extends DatabaseRows<K, V>, Pages<K, V, AtSnapshot>, HandleCalls<K, V, ReadTiming> {
   /** The name that was passed to `collection`. */
   readonly name: string;
 }
@@ -264,7 +295,7 @@ export interface DatabaseCollection<K = Uint8Array, V = Uint8Array>
  * interface and awaits every read runs on both. docs/reference/open-and-connect.md lists the options that it leaves out.
  */
 export interface Database<K = Uint8Array, V = Uint8Array>
-  extends DatabaseRows<K, V>, Pages<K, V, AtSnapshot>, DefineCalls<ReadTiming> {
+  extends DatabaseRows<K, V>, Pages<K, V, AtSnapshot>, HandleCalls<K, V, ReadTiming> {
   readonly isClosed: boolean;
   /** Resolves when every earlier write that succeeds is on disk. */
   sync(): Promise<void>;

@@ -26,7 +26,7 @@ import type { LockCalls } from '../locks/types.js';
 import type { Page } from '../paging/types.js';
 import type { ClearOptions } from './clear.js';
 import type { CountOptions } from './count.js';
-import type { DefineCalls } from './database.js';
+import type { HandleCalls } from './database.js';
 import type { DeclaredOperation, OperationIn, OwnOperation } from './operations.js';
 import type { BufferedWrites, KeyReads, RowMethods } from './overloads.js';
 import type {
@@ -136,7 +136,7 @@ export interface RowCalls<K, V>
     Reads<K, V, ReadOptions>,
     RowMethods<K, V, RangeEstimate, RowOptions<K, V>>,
     LockCalls<Transaction<K, V>>,
-    DefineCalls<'sync'>,
+    HandleCalls<K, V, 'sync'>,
     Place<K, V> {
   /**
    * Applies all operations atomically and in order, so the last write of a key wins. The keys and values are copied before the call

@@ -4,12 +4,14 @@
  *
  * A call that builds on other calls is written here, once for all handles. docs/internals/architecture.md lists the steps.
  */
+import { isBytes } from '../base/realms.js';
 import type { AtomicOperator } from '../base/rows/row-update.js';
 import { type CallOptions, collectionFormat, ENCODING_NAMES, plainOptions, rangeOptions, storedOperations } from '../encoding/call-options.js';
-import { UsedFormats } from '../encoding/conflict-key.js';
+import { noteFormat, UsedFormats } from '../encoding/conflict-key.js';
 import { DecodedWatch } from '../encoding/decoded-watch.js';
 import type { EncodingOptions, RowFormat } from '../encoding/row-format.js';
-import { type BatchInput, checkNames, isConditional, rejectedWith, type WriteOptions } from '../engine/requests.js';
+import { type BatchInput, checkNames, isConditional, rejectedWith, valueBytes, type WriteOptions } from '../engine/requests.js';
+import { type ModifiedRow, modifyRow } from '../engine/txn/modify.js';
 import { define } from '../indexes/define.js';
 import type { IndexHost } from '../indexes/host.js';
 import type { DefineOptions } from '../indexes/types.js';
@@ -22,7 +24,7 @@ import { RowView } from './row-view.js';
 import type { TransactionView } from './transaction-view.js';
 
 /** The calls that only a view implements. A database or client without encodings forwards them to a view of itself. */
-export const HANDLE_VIEW_CALLS = ['page', 'collection', 'collections', 'define'] as const;
+export const HANDLE_VIEW_CALLS = ['page', 'modify', 'collection', 'collections', 'define'] as const;
 
 type Body<X extends ByteTransaction> = (transaction: TransactionView<X>) => unknown;
 
@@ -73,6 +75,30 @@ export abstract class HandleView<H extends ByteHandle<X>, X extends ByteTransact
       const stored = storedOperations(operations, this.formatOf(options), (place) => this.formatIn(place), used);
       return used.naming(this.rows.batch(stored as BatchInput[], plainOptions(options)));
     });
+  }
+
+  async modify(
+    key: unknown,
+    fn: (value: unknown) => unknown,
+    options?: CallOptions,
+  ): Promise<unknown> {
+    const format = this.formatOf(options);
+    const encoded = format.keyOf(key);
+    // The caller may reuse the bytes of its key as soon as this call returns.
+    const stored = isBytes(encoded) ? new Uint8Array(encoded) : encoded;
+    const row: ModifiedRow<X, Uint8Array> = {
+      transaction: (body, run) =>
+        this.rows.transaction(body, { isolation: 'serializable', ...run }),
+      read: (transaction) => transaction.getEntry(stored),
+      decode: (value) => format.valueFrom(value, key),
+      write: (transaction, result, expiry) => {
+        const value = format.valueOf(result, key);
+        noteFormat(transaction, format);
+        transaction.put(stored, value, expiry);
+        return format.hasByteValues ? valueBytes(value) : result;
+      },
+    };
+    return modifyRow(row, fn, plainOptions(options));
   }
 
   watch(options?: CallOptions): DecodedWatch {

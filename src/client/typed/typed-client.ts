@@ -1,5 +1,5 @@
 /** The types of the cluster client with key and value encodings, and of its collections. client-view.ts implements them. */
-import type { DatabaseOperation, DefineCalls } from '../../api/database.js';
+import type { DatabaseOperation, HandleCalls } from '../../api/database.js';
 import type { Watch } from '../../base/rows/change.js';
 import type { Given } from '../../encoding/encoding.js';
 import type { As, Asked, CallEncodings, CollectionEncodings, TypedEncodings, WithKeys, WithValue } from '../../encoding/types.js';
@@ -134,7 +134,7 @@ export interface CollectionCalls<K, V> extends TypedReads<K, V>, ClientViewCalls
 }
 
 /** The calls that a client without encodings has with the same signatures as a collection. */
-export interface ClientViewCalls<K, V> extends DefineCalls<'async'> {
+export interface ClientViewCalls<K, V> extends HandleCalls<K, V, 'async'> {
   /**
    * Returns a collection: a named key space with the same calls for rows, transactions, watches and locks. It inherits the encodings that
    * `options` does not set. A collection is only a key prefix, so it needs no creating or closing. See docs/guides/encodings.md.
