@@ -37,6 +37,14 @@ import { overrideEncodedMethods } from '../encoding/encoded-methods.js';
 import { lockHostOf } from './lock-host.js';
 import { ByteTransaction } from './transaction.js';
 
+const VIEW_CALLS = [...HANDLE_VIEW_CALLS, 'clear', 'count', 'estimate'] as const;
+/** The name of a method that the database forwards to its view. */
+export type ViewCall = (typeof VIEW_CALLS)[number];
+
+// eslint-disable-next-line @typescript-eslint/no-unsafe-declaration-merging, @typescript-eslint/no-empty-object-type -- see the class
+export interface EncodedDb extends Pick<DbView, ViewCall> {}
+
+// eslint-disable-next-line @typescript-eslint/no-unsafe-declaration-merging -- the static block defines the methods of the interface
 export class EncodedDb extends EngineDb {
   /** @internal */
   readonly lockEvents = new LocalEvents();
@@ -47,7 +55,7 @@ export class EncodedDb extends EngineDb {
   static {
     // The hottest methods are written out below. A shared override would add about 20 ns to each call.
     overrideEncodedMethods(this, (db) => db.#view);
-    forwardMethods(this, [...HANDLE_VIEW_CALLS, 'clear', 'count', 'estimate'], (db) => db.#view);
+    forwardMethods(this, VIEW_CALLS, (db) => db.#view);
   }
 
   constructor(env: Env, workdir: string, options: Options, core: Core) {

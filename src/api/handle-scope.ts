@@ -13,6 +13,7 @@ import { watch } from '../engine/watch/watch.js';
 import { OpenCollections } from '../indexes/open-collections.js';
 import { LocalEvents } from '../locks/local-events.js';
 import type { Db } from './db.js';
+import type { ViewCall } from './encoded-db.js';
 
 /** The methods that return promises. After `close`, they reject. */
 const REJECTING = [
@@ -28,7 +29,7 @@ const THROWING = [
 
 /** The members that a handle implements itself. The compiler checks that the stand-in has all others. */
 type OfHandle =
-'indexHost' | 'lock' | 'tryLock' | 'election' | 'close' | typeof Symbol.asyncDispose;
+ViewCall | 'indexHost' | 'lock' | 'tryLock' | 'election' | 'close' | typeof Symbol.asyncDispose;
 type Guarded = (typeof REJECTING)[number] | (typeof THROWING)[number];
 type Call = (...args: unknown[]) => unknown;
 

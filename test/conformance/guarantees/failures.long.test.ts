@@ -7,6 +7,7 @@ import { rejectionOf } from '../../outcomes.js';
 import {
   asCluster,
   asDb,
+  asPlain,
   CONFLICT,
   contentOf,
   endOf,
@@ -265,6 +266,18 @@ describe('the outcome is unknown', () => {
       }[end];
       expect(allowed).toContain(await contentOf(rows));
       expect(attempts).toBe(1);
+    },
+  );
+
+  guaranteeUnless('has one copy', 'has fewer calls')(
+    'if the response to a modify is lost, and its change applies once',
+    async ({ rows }) => {
+      await fill(rows, 'a');
+      const undo = interceptStores((call, handle) => isWrite(call) ? handle().then(inDoubt) : handle());
+      const fn = vi.fn(({ n }: { n: number }) => ({ n: n + 1 }));
+      expect(await endOf(asPlain(rows).modify('a', fn))).toBe('NOKV_TIMEOUT unknown');
+      undo();
+      expect([fn.mock.calls.length, await contentOf(rows)]).toEqual([1, 'a=2']);
     },
   );
 
