@@ -33,7 +33,7 @@ const PRIMARY = [
 /**
  * The parts of the library that short commands load on first use, together with the modules that only they import. Loading fails if the
  * package has been replaced in the meantime or the process has run out of descriptors. Servers and applications may run for months, so they
- * load these parts at their start. MessagePack, indexes, and all that the source loads with `import()`, still load on first use.
+ * load these parts at their start. MessagePack, indexes, S3, and all that the source loads with `import()`, still load on first use.
  */
 const FEATURES = Object.entries({
   backup: /^src\/backup\/(?!backups\.ts)/,
@@ -44,11 +44,13 @@ const FEATURES = Object.entries({
   locks: /^src\/locks\/(lock|election)\.ts/,
   'embedded-indexes': /^src\/indexes\/embedded\//,
   indexes: /^src\/indexes\/(?!(layout|open-collections)\.ts)/,
+  'index-host': /^src\/(api\/(index-host|direct-rows)|engine\/read\/visit-rows)\.ts/,
+  s3: /^src\/env\/s3\/open-s3\.ts/,
   msgpack: /^src\/encoding\/(msgpack|shaped\/shaped-msgpack)\.ts/,
 });
 
 /** The features that applications also load on first use. */
-const ON_FIRST_USE = ['msgpack', 'indexes', 'embedded-indexes'];
+const ON_FIRST_USE = ['msgpack', 'indexes', 'embedded-indexes', 'index-host', 's3'];
 
 /** These commands run for a long time, during which the package may be upgraded. They load all features at their start. */
 const SERVERS = /^commands\/(serve|pd|redis\/index|cluster\/up|backup\/follow)$/;

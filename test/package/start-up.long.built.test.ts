@@ -56,6 +56,7 @@ describe('the library', () => {
     const { files, sources } = loadedBy(USE, temporaryDirectory());
     expect(sources).toEqual(atImport.sources);
     expect(sources.filter((path) => /^src\/(client|rpc|raft|redis)/.test(path))).toEqual([]);
+    expect(sources.filter((path) => /env\/s3\/|process-facts|index-host/.test(path))).toEqual([]);
     expect(packagesIn(sources)).toEqual([]);
     expect(files.filter((file) => file.startsWith(FOLDER)).length).toBeLessThanOrEqual(25);
     expect(kibOf(files)).toBeLessThan(1550);

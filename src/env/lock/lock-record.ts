@@ -12,8 +12,8 @@ import { readFileSync, readlinkSync } from 'node:fs';
 import type { Host } from '../../base/env.js';
 import { LockedError } from '../../base/errors.js';
 import { jsonLine, parseObject } from '../../base/files/json-file.js';
+import { hideSecrets } from '../../base/text/secrets.js';
 import { hasOnePidSpacePerBoot } from '../platform/boot-id.js';
-import { commandLine } from '../process-facts.js';
 import { errnoOf } from '../system-error.js';
 
 export interface LockRecord {
@@ -57,7 +57,7 @@ export function ownLockRecord(host: Host, signs: Partial<LifeSigns> = {}): LockR
     startTime: ownStartTime(host.pid),
     bootId: host.bootId,
     host: host.name,
-    command: commandLine().join(' ').slice(0, COMMAND_CHARS_MAX),
+    command: hideSecrets(process.argv).join(' ').slice(0, COMMAND_CHARS_MAX),
     since: new Date().toISOString(),
     kernelLock: false,
     pidSpace: ownPidSpace(),
@@ -104,7 +104,7 @@ function textOf(value: unknown): string {
 export function describeHolder(record: LockRecord | undefined): string {
   if (record === undefined) return 'a process that has not said its name';
   // An older release may have recorded the value of --secret.
-  const command = commandLine(record.command.split(' ')).join(' ');
+  const command = hideSecrets(record.command.split(' ')).join(' ');
   return `pid ${record.pid} (${command}) on ${record.host} since ${record.since}`;
 }
 
