@@ -7,6 +7,7 @@ import { describeAwaitedStore } from './awaited-store.js';
 import { testModify } from './modify.js';
 import { testCursors, testPages, testPrefixEnds } from './paging.js';
 import { type Shape, SHAPES } from './shapes.js';
+import { testViews } from './views.js';
 
 type Test = (title: string, body: (shape: Shape) => Promise<void>) => void;
 type Rows = DatabaseRows<string, number>;
@@ -38,6 +39,7 @@ describe.each(SHAPES)('%s', (name, start) => {
 
   describeAwaitedStore(name, () => Promise.resolve({ ...shape, store: shape.bytes }));
   describe('encodings and collections', () => testEncodings(test));
+  describe('views', () => testViews(test));
   describe('seek', () => testSeek(test));
   describe('page', () => testPages(test));
   describe('cursors of page', () => testCursors(test));
