@@ -4,6 +4,7 @@
     BusyError,
     ClosedError,
     ConflictError,
+    DuplicateError,
     IoError,
     NokvError,
     ReadOnlyError,

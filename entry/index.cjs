@@ -9,6 +9,7 @@
     ClosedError,
     ConflictError,
     CorruptionError,
+    DuplicateError,
     FormatError,
     IoError,
     LockedError,

@@ -213,11 +213,18 @@ export type {
 } from './api/database.js';
 export type {
   DefinedOperation,
+  DefinedReadOptions,
+  DefinedScan,
   Index,
   IndexPageOptions,
+  IndexRange,
   IndexReads,
+  IndexScan,
+  IndexScanOptions,
   ReadTiming,
+  Timed,
 } from './api/defined.js';
+export type { SchemaInput, SchemaOutput, StandardSchema } from './indexes/standard-schema.js';
 export type {
   CollectionCheck,
   DefineOptions,
@@ -318,6 +325,7 @@ export {
   ConflictError,
   type ConflictReason,
   CorruptionError,
+  DuplicateError,
   FormatError,
   hasCode,
   IoError,

@@ -25,13 +25,17 @@ import type {
   ScanOptions,
   WriteOptions,
 } from '../engine/requests.js';
+import type { SchemaInput, SchemaOutput, StandardSchema } from '../indexes/standard-schema.js';
 import type { DefineOptions } from '../indexes/types.js';
 import type { LockCalls } from '../locks/types.js';
 import type { Page, Paged } from '../paging/types.js';
+import type { DatabaseRow, DatabaseScan, DatabaseSnapshot } from './database-reads.js';
 import type {
   DefinedMethods,
   DefinedRange,
+  DefinedReadOptions,
   DefinedReads,
+  DefinedScan,
   DefinedWrites,
   Index,
   IndexReads,
@@ -39,20 +43,9 @@ import type {
   Timed,
 } from './defined.js';
 import type { Awaitable, BufferedWrites, KeyReads, RowMethods } from './overloads.js';
+import type { HasView, TakesOperations, ViewBox, ViewOf } from './views.js';
 
-export type { Awaitable };
-
-/** A consistent state of all keys. Close it, because an open snapshot keeps old versions on disk. */
-export interface DatabaseSnapshot {
-  /** The wall time in milliseconds at which reads with this snapshot evaluate expiry. */
-  readonly createdMs: number;
-  /** True until the snapshot or its database is closed. */
-  readonly isOpen: boolean;
-  /** Releases the versions that only this snapshot sees. It may be called repeatedly. */
-  close(): void;
-  /** Calls `close` at the end of a `using` block. */
-  [Symbol.dispose](): void;
-}
+export type { Awaitable, DatabaseRow, DatabaseScan, DatabaseSnapshot };
 
 interface InFamily {
   readonly columnFamily?: FamilyName;
@@ -107,37 +100,17 @@ export type DatabaseOperation<K = Uint8Array, V = Uint8Array> =
 type OperationIn<P, K, V> =
   | OwnOperation<K, V>
   | EncodedOperation
-  | (AnyOperation & { readonly in: P } & (P extends Place<infer PK, infer PV>
-        ? PlainOperation<PK, PV>
-        : never));
+  | (AnyOperation & { readonly in: P } & (P extends TakesOperations<infer O>
+        ? O
+        : P extends Place<infer PK, infer PV>
+          ? PlainOperation<PK, PV>
+          : never));
 
 /** Accepts a declared `DatabaseOperation`, but no literal that names a collection. See `DeclaredOperation` in operations.ts. */
 type DeclaredOperation<K, V> =
   | OwnOperation<K, V>
   | EncodedOperation
   | (AnyOperation & { readonly in: Place<unknown, unknown> & { readonly batch?: never } });
-
-/** A row of a `DatabaseScan`. */
-export interface DatabaseRow<K = Uint8Array, V = Uint8Array> {
-  /** The key of the row. */
-  readonly key: K;
-  /** In a keys-only scan, this is empty, or undefined if the rows have an encoding. */
-  readonly value: V;
-}
-
-/** The rows of a range, read from one snapshot. Iterate with `for await`, or call `next` or `take` and then `close`. */
-export interface DatabaseScan<K = Uint8Array, V = Uint8Array> extends AsyncIterable<
-  DatabaseRow<K, V>
-> {
-  /** Returns the next row. At the end, closes the scan and returns undefined. */
-  next(): Awaitable<DatabaseRow<K, V> | undefined>;
-  /** Returns the next `count` rows, or fewer if the scan ends. */
-  take(count: number): Awaitable<DatabaseRow<K, V>[]>;
-  /** Continues at the first row at or after `key` in scan direction, within the scan's range. A finished scan stays finished. */
-  seek(key: Given<K>): void;
-  close(): void;
-  [Symbol.dispose](): void;
-}
 
 /** The read methods. `R` is the type of the read options. */
 interface Reads<K, V, R> extends KeyReads<K, V, 'either', { get: R; read: R }> {
@@ -174,11 +147,14 @@ type Body<K, V, T> = (transaction: DatabaseTransaction<K, V>) => T | Promise<T>;
 export interface DatabaseTransaction<K = Uint8Array, V = Uint8Array>
   extends Reads<K, V, InFamily>, Pages<K, V, InFamily>, BufferedWrites<K, V, BufferedOptions<K>> {
   readonly isOpen: boolean;
-  /** Returns a view of this transaction on a collection. */
-  in<CK, CV>(place: Place<CK, CV>): DatabaseTransaction<CK, CV>;
+  /** Returns a view of this transaction on a plain collection, a defined collection or an index. */
+  in<CK, CV, B extends ViewBox = [unknown]>(
+    place: Place<CK, CV> | HasView<B>,
+  ): ViewOf<B, DatabaseTransaction<CK, CV>>;
 
   /** Returns an opaque savepoint, to which `rollbackTo` can reset the buffered writes. */
   savepoint(): object;
+  /** Discards the writes to all collections that were made after the savepoint. */
   rollbackTo(savepoint: object): void;
   /** Registers a callback that is called once if the transaction commits. */
   onCommit(callback: () => void): void;
@@ -187,6 +163,7 @@ export interface DatabaseTransaction<K = Uint8Array, V = Uint8Array>
   /** Applies all buffered writes atomically. @throws (rejects) ConflictError if the transaction can be run again */
   commit(options?: WriteOptions): Promise<void>;
   rollback(): void;
+  /** Calls `rollback` at the end of a `using` block. */
   [Symbol.dispose](): void;
 }
 
@@ -272,14 +249,20 @@ export interface Database<K = Uint8Array, V = Uint8Array>
   [Symbol.asyncDispose](): Promise<void>;
 }
 
+/** The type of the keys for the option `keyEncoding`, or `string` without it. `NonNullable` keeps the keys of `define<any, any>` unchecked. */
+type DefinedKey<KE> = KE extends EncodingName ? Decoded<KE> : string | NonNullable<KE>;
+
 /** The method `define` of databases, clients and collections. */
 export interface DefineCalls<T extends ReadTiming> {
   /**
    * Returns a defined collection, which stores its encodings and can have indexes. The first call creates it. Later calls write nothing, so
    * they also work in a read-only database and with a read-only role. See docs/guides/indexes.md.
+   *
+   * TypeScript infers the type of the rows from `schema`. The keys have the type `string` unless `keyEncoding` is given. For other keys,
+   * name their type: `define<number, typeof User>('users', { schema: User })`, or `define<number, User>('users')` without a schema.
    * @example
    * ```ts
-   * const users = await db.define('users', { keyEncoding: 'utf8', valueEncoding: 'json' });
+   * const users = await db.define('users');
    * const byEmail = await users.index('email', { fields: ['email'], unique: true });
    * await users.put('u1', { name: 'Ada', email: 'ada@example.com' });
    * console.log((await byEmail.get(['ada@example.com'])).key); // u1
@@ -288,30 +271,38 @@ export interface DefineCalls<T extends ReadTiming> {
    * @throws NOKV_ENCODING if a row to adopt does not have these encodings. Nothing was changed.
    * @throws NOKV_FORMAT if a newer release has defined the collection in a format that this one does not know.
    */
-  define<KE extends EncodingName>(
+  define<
+    KE extends EncodingName | undefined = undefined,
+    S extends StandardSchema = StandardSchema,
+  >(
     name: string,
-    options: DefineOptions<KE>,
-  ): Promise<DefinedCollection<Decoded<KE>, unknown, T>>;
+    options?: Partial<DefineOptions<KE, S>>,
+  ): Promise<DefinedCollection<DefinedKey<KE>, SchemaOutput<S>, T, SchemaInput<S>>>;
+  define<DK, S extends StandardSchema>(
+    name: string,
+    options: Partial<DefineOptions<Extract<EncodingOf<DK>, string>, S>> & { readonly schema: S },
+  ): Promise<DefinedCollection<DK, SchemaOutput<S>, T, SchemaInput<S>>>;
   define<DK, DV>(
     name: string,
-    options: DefineOptions<Extract<EncodingOf<DK>, string>>,
+    options?: Partial<DefineOptions<Extract<EncodingOf<DK>, string>, StandardSchema<unknown, DV>>>,
   ): Promise<DefinedCollection<DK, DV, T>>;
 }
 
-type DefinedScan<K, V, T extends ReadTiming> = DatabaseScan<K, V> &
-  { sync: Iterable<DatabaseRow<K, V>>; async: unknown }[T];
 type DefinedScanRange<K> = DefinedRange<K> & Pick<ScanOptions, 'limit'>;
-type DefinedReadOptions = Pick<AtSnapshot, 'snapshot'>;
 
 /**
  * A collection with stored encodings and indexes. `define` returns it. Its reads are synchronous in an embedded database (`T` is `sync`).
- * It has no `add`, `min`, `max` and `deleteRange`, and a plain transaction or batch refuses it.
+ * Reads return values of the type `V`, and writes take `I`, which is the input of the schema. It has no `add`, `min` and `max`.
  */
-export interface DefinedCollection<K, V, T extends ReadTiming = ReadTiming>
-  extends DefinedMethods<K, V, T, DefinedReadOptions>, DefineCalls<T> {
+export interface DefinedCollection<K, V, T extends ReadTiming = ReadTiming, I = V>
+  extends
+    DefinedMethods<K, V, T, DefinedReadOptions, I>,
+    DefineCalls<T>,
+    LockCalls<DefinedTransaction<K, V, T, I>>,
+    HasView<[DefinedTransaction<K, V, T, I>]> {
   /** Opens a scan over a range of keys. Close the scan if you do not read it to the end. */
   scan(options?: DefinedReadOptions & DefinedScanRange<K>): DefinedScan<K, V, T>;
-  /** Takes a snapshot of the whole database. Reads of rows that name it see the same rows until it is closed. */
+  /** Takes a snapshot of the whole database. Reads of rows and indexes that name it see the same rows until it is closed. */
   snapshot(): Timed<DatabaseSnapshot, T>;
   /**
    * Runs `fn` in a serializable transaction and commits it. `in` reaches other defined and plain collections. After a conflict, `fn` runs
@@ -319,15 +310,22 @@ export interface DefinedCollection<K, V, T extends ReadTiming = ReadTiming>
    * @throws the errors of `put`, NOKV_CONFLICT if the last retry has conflicted too, and whatever `fn` throws
    */
   transaction<R>(
-    fn: (transaction: DefinedTransaction<K, V, T>) => R | Promise<R>,
+    fn: (transaction: DefinedTransaction<K, V, T, I>) => R | Promise<R>,
     options?: Pick<UpdateOptions, 'timeoutMs' | 'durability'> & {
       /** How often `fn` runs again after a conflict, from 0 to 1000. Default: 10. */
       readonly retries?: number;
     },
   ): Promise<R>;
+  /** Like `transaction`, but makes only one attempt. To change one row, use `modify`. */
+  update<R>(
+    fn: (transaction: DefinedTransaction<K, V, T, I>) => R | Promise<R>,
+    options?: Pick<UpdateOptions, 'timeoutMs' | 'durability'>,
+  ): Promise<R>;
+  /** Begins a serializable transaction, which the caller must end with `commit` or `rollback`. */
+  begin(options?: Pick<BeginOptions, 'readOnly' | 'timeoutMs'>): DefinedTransaction<K, V, T, I>;
   /** Runs `fn` in a read-only transaction, in which rows and indexes are read from one snapshot. */
   view<R>(
-    fn: (transaction: DefinedTransaction<K, V, T>) => R,
+    fn: (transaction: DefinedTransaction<K, V, T, I>) => R,
     options?: Pick<BeginOptions, 'timeoutMs'>,
   ): { sync: R; async: Promise<Awaited<R>> }[T];
   /** Returns a plain collection that is nested in this one. It inherits the encodings that `options` does not set. */
@@ -337,15 +335,19 @@ export interface DefinedCollection<K, V, T extends ReadTiming = ReadTiming>
 }
 
 /** The view of a transaction on a defined collection. Its reads see one snapshot and the writes of the transaction. */
-export interface DefinedTransaction<K, V, T extends ReadTiming = ReadTiming>
-  extends DefinedReads<K, V, T, object>, DefinedWrites<K, V> {
+export interface DefinedTransaction<K, V, T extends ReadTiming = ReadTiming, I = V>
+  extends
+    DefinedReads<K, V, T, object>,
+    DefinedWrites<K, I>,
+    Pick<DatabaseTransaction, 'savepoint' | 'rollbackTo' | 'commit' | typeof Symbol.dispose> {
   /** Opens a scan over a range of keys. The scan ends with the transaction. */
   scan(options?: DefinedScanRange<K>): DefinedScan<K, V, T>;
   /** Returns a view of this transaction on a defined collection, an index, or a plain collection of the same database. */
-  in<CK, CV>(collection: DefinedMethods<CK, CV, ReadTiming, object>): DefinedTransaction<CK, CV, T>;
+  in<CK, CV, CI = CV>(
+    collection: DefinedCollection<CK, CV, ReadTiming, CI>,
+  ): DefinedTransaction<CK, CV, T, CI>;
   in<CK, CV, F extends readonly unknown[]>(index: Index<CK, CV, F>): IndexReads<CK, CV, F, T>;
   in<CK, CV>(
     collection: Place<CK, CV>,
-  ): DefinedReads<CK, CV, T, InFamily> &
-    Omit<DatabaseTransaction<CK, CV>, 'in' | 'commit' | 'savepoint' | 'rollbackTo'>;
+  ): DefinedReads<CK, CV, T, InFamily> & DatabaseTransaction<CK, CV>;
 }

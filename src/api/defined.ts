@@ -4,7 +4,7 @@
  */
 import type { Change, Watch, WatchOptions } from '../base/rows/change.js';
 import type { EncodingName, Given } from '../encoding/encoding.js';
-import type { PrefixOf, Range, WithValue } from '../encoding/types.js';
+import type { Place, PrefixOf, Range, WithValue } from '../encoding/types.js';
 import type {
   PutOptions,
   RowEntry,
@@ -13,31 +13,53 @@ import type {
   WriteOptions,
 } from '../engine/requests.js';
 import type {
+  ArrayFieldNamedInOptionEach,
+  ArrayPath,
   CollectionCheck,
   FieldPath,
   FieldValues,
   IndexInfo,
   IndexOptions,
+  SparseValues,
   StepOptions,
 } from '../indexes/types.js';
+import type { GuardedTransactionOptions } from '../locks/types.js';
 import type { Page, PagePosition } from '../paging/types.js';
+import type { DatabaseRow, DatabaseScan, DatabaseSnapshot } from './database-reads.js';
+import type { HasView } from './views.js';
 
 /** `sync` for an embedded database, whose reads return their results directly, and `async` for a cluster. Both stand for either. */
 export type ReadTiming = 'sync' | 'async';
+/** The result `R` of a read: `R` itself in an embedded database, and a promise of it on a cluster. */
 export type Timed<R, T extends ReadTiming> = { sync: R; async: Promise<R> }[T];
 
+type OneOrMore<T> = readonly [T, ...T[]];
 type ExpiryOptions = Pick<PutOptions, 'ttlMs' | 'expiresAt' | 'keepExpiry'>;
 type Conditions<V> = WithValue<WriteConditions, V>;
 export type DefinedRange<K> = Range<K> & Pick<ScanOptions, 'reverse' | 'keysOnly'>;
 
-/** An operation of `DefinedCollection.batch`. */
-export type DefinedOperation<K, V> =
-  | ({ readonly type: 'put'; readonly key: Given<K>; readonly value: V } & ExpiryOptions &
+/** The options of a read of a defined collection or an index outside a transaction. */
+export interface DefinedReadOptions {
+  /** Reads from this snapshot. Default: the current state. */
+  readonly snapshot?: DatabaseSnapshot;
+}
+
+interface Abortable {
+  /** Stops the count. */
+  readonly signal?: AbortSignal;
+}
+
+/** A row `V` in which some fields have been replaced by those of the schema's input `I`. */
+type Mixed<V, I> = [V] extends [I] ? never : { [P in keyof I]: I[P] | V[P & keyof V] };
+
+/** An operation of `DefinedCollection.batch`. `I` is the type of a written value. */
+export type DefinedOperation<K, V, I = V> =
+  | ({ readonly type: 'put'; readonly key: Given<K>; readonly value: I } & ExpiryOptions &
       Conditions<V>)
   | ({ readonly type: 'del'; readonly key: Given<K> } & Conditions<V>);
 
-/** The range and the options of `Index.page`. A bound has the values of the first fields, and `F` is the tuple of all of them. */
-export interface IndexPageOptions<F extends readonly unknown[]> extends PagePosition {
+/** A range of an index. A bound has the values of the first fields, and `F` is the tuple of all of them. */
+export interface IndexRange<F extends readonly unknown[]> {
   /** Only rows whose first fields have exactly these values. */
   readonly prefix?: Readonly<PrefixOf<F>>;
   /** Only rows whose first fields are greater than or equal to these values. */
@@ -48,12 +70,44 @@ export interface IndexPageOptions<F extends readonly unknown[]> extends PagePosi
   readonly lte?: Readonly<PrefixOf<F>>;
   /** Only rows whose first fields are less than these values. */
   readonly lt?: Readonly<PrefixOf<F>>;
+}
+
+/** The range and the options of `Index.page`. */
+export interface IndexPageOptions<F extends readonly unknown[]>
+  extends IndexRange<F>, PagePosition {
   /** Returns the rows in descending order. Default: false. */
   readonly reverse?: boolean;
 }
 
-/** The reads of an index, outside or inside a transaction. */
-export interface IndexReads<K, V, F extends readonly unknown[], T extends ReadTiming = ReadTiming> {
+/** The range and the options of `Index.scan`. */
+export interface IndexScanOptions<F extends readonly unknown[]> extends IndexRange<F> {
+  /** Returns the rows in descending order. Default: false. */
+  readonly reverse?: boolean;
+  /** The maximum number of rows. Default: no limit. */
+  readonly limit?: number;
+}
+
+type SyncIterable<K, V, T extends ReadTiming> = {
+  sync: Iterable<DatabaseRow<K, V>>;
+  async: unknown;
+}[T];
+
+/** The scan of a defined collection. It is a `DatabaseScan`, which in an embedded database also works with `for...of`. */
+export type DefinedScan<K, V, T extends ReadTiming = ReadTiming> = DatabaseScan<K, V> &
+  SyncIterable<K, V, T>;
+
+/** The scan of an index. It is like a `DefinedScan`, but has no `seek`. */
+export type IndexScan<K, V, T extends ReadTiming = ReadTiming> = Omit<DatabaseScan<K, V>, 'seek'> &
+  SyncIterable<K, V, T>;
+
+/** The reads of an index, outside or inside a transaction. `R` is the type of their options. */
+export interface IndexReads<
+  K,
+  V,
+  F extends readonly unknown[],
+  T extends ReadTiming = ReadTiming,
+  R = unknown,
+> {
   /**
    * Returns the row whose indexed fields have these values, or undefined. If several rows match, it returns the one with the first key.
    * A unique index finds nothing if all values are null.
@@ -62,29 +116,33 @@ export interface IndexReads<K, V, F extends readonly unknown[], T extends ReadTi
    * @throws NOKV_NOT_FOUND if the index has been dropped.
    * @throws NOKV_CORRUPTION if an entry contradicts its row.
    */
-  get(fields: F): Timed<Page<K, V>['rows'][number] | undefined, T>;
+  get(fields: F, options?: R): Timed<Page<K, V>['rows'][number] | undefined, T>;
   /**
    * Returns one page of rows in the order of their indexed fields, and a cursor for the next page. Each page reads its own snapshot.
    * @throws NOKV_INVALID if the cursor is malformed, belongs to another index or direction, or is older than a rebuild.
    * @throws the errors of `get`
    */
-  page(options?: IndexPageOptions<F>): Timed<Page<K, V>, T>;
+  page(options?: IndexPageOptions<F> & R): Timed<Page<K, V>, T>;
+  /**
+   * Opens a scan over the rows of a range, in the order of their indexed fields. It reads one snapshot, and ignores later writes, even
+   * those of its transaction. With `each`, a row appears once for each element in the range. Close the scan if you do not finish it.
+   * @throws the errors of `get`, also while the rows are read
+   */
+  scan(options?: IndexScanOptions<F> & R): IndexScan<K, V, T>;
+  /**
+   * Counts the entries of a range exactly, in one snapshot and without reading rows. With `each`, a row counts once for each element in
+   * the range.
+   * @throws the errors of `get`, and the reason of `options.signal`
+   */
+  count(range?: IndexRange<F> & R, options?: Abortable): Promise<number>;
 }
 
 /** An index of a defined collection. `DefinedCollection.index` returns it. `F` is the tuple of the types of its fields. */
-export interface Index<
-  K,
-  V,
-  F extends readonly unknown[],
-  T extends ReadTiming = ReadTiming,
-> extends IndexReads<K, V, F, T> {
-  /** The name that was passed to `index`. */
-  readonly name: string;
-  /** The paths of the indexed fields. */
-  readonly fields: readonly string[];
-  /** True if the index refuses duplicates. */
-  readonly unique: boolean;
-}
+export interface Index<K, V, F extends readonly unknown[], T extends ReadTiming = ReadTiming>
+  extends
+    IndexReads<K, V, F, T, DefinedReadOptions>,
+    Omit<IndexInfo, 'state' | 'backfilledRows'>,
+    HasView<[IndexReads<K, V, F, T>]> {}
 
 /** The reads of rows. They behave like those of a plain collection. `R` is the type of their options. */
 export interface DefinedReads<K, V, T extends ReadTiming, R> {
@@ -110,7 +168,7 @@ export interface DefinedWrites<K, V> {
   readonly isOpen: boolean;
   /**
    * Buffers a write of a row and of its index entries. A duplicate, or a value that cannot be indexed, fails the whole transaction. An
-   * embedded database also throws that error from this call, and a cluster from the next read.
+   * embedded database also throws that error from this call, and a cluster from the next read or the commit.
    */
   put(key: Given<K>, value: V, options?: ExpiryOptions): void;
   /** Buffers a delete of a row and of its index entries. The key need not exist. */
@@ -124,30 +182,51 @@ export interface DefinedWrites<K, V> {
 }
 
 /** The methods of a defined collection that involve no transaction of the caller. `R` is the type of the read options. */
-export interface DefinedMethods<K, V, T extends ReadTiming, R> extends DefinedReads<K, V, T, R> {
+export interface DefinedMethods<K, V, T extends ReadTiming, R, I = V>
+  extends DefinedReads<K, V, T, R>, Place<K, V> {
   /** The name that was passed to `define`. */
   readonly name: string;
   /** The stored encoding of the keys. */
   readonly keyEncoding: EncodingName;
   /** The stored encoding of the values. */
   readonly valueEncoding: 'json' | 'msgpack';
-  /** Makes the compiler refuse this collection in a plain transaction or batch. It is never set at run time. @hidden */
-  readonly rowTypes?: 'use the transaction of the defined collection';
 
   /**
    * Sets the value of a key, and updates all stored indexes atomically. Writes that are not awaited take effect in their order, except
    * that one which fails with the outcome `unknown` may take effect after later writes of other keys.
    * @throws NOKV_DUPLICATE if another row has the same fields in a unique index. Nothing was written.
-   * @throws NOKV_ENCODING if an indexed field holds an object or an array. `details.field` names it.
+   * @throws NOKV_ENCODING if an indexed field holds an object, or an array without `each`. `details.field` names it.
+   * @throws NOKV_INVALID if the schema refuses the value. `details.field` has the path of the field. Nothing was written.
    * @throws NOKV_INVALID if an index entry would be too large. `details.field` names its longest field.
    * @throws NOKV_CONFLICT if `ifAbsent`, `ifValue` or `ifVersion` does not hold. Nothing was written.
    * @throws the errors of a plain `put`
    */
   put(
     key: Given<K>,
-    value: V,
+    value: I,
     options?: WriteOptions & ExpiryOptions & Conditions<V>,
   ): Promise<void>;
+  /**
+   * Replaces a row by the result of `fn` in a transaction, and resolves to the stored value. If the row is absent, it resolves to
+   * undefined without calling `fn`. The row keeps its expiry time unless the options set one. After a conflict, `fn` runs again.
+   *
+   * With a schema, give each changed field as the schema's input. Unchanged fields are not transformed again, and stored fields that
+   * the schema does not know are kept. The call fails if it cannot ensure that.
+   * @example
+   * ```ts
+   * const tickets = await db.define('tickets');
+   * await tickets.put('t1', { title: 'Crash', status: 'open' });
+   * const closed = await tickets.modify('t1', (ticket) => ({ ...ticket, status: 'closed' }));
+   * console.log(closed.status); // closed
+   * ```
+   * @throws the errors of `put` and `transaction`, and whatever `fn` throws
+   */
+  // As a constraint, `Mixed` does not affect which collections are assignable to each other.
+  modify<Row extends V | I | Mixed<V, I>>(
+    key: Given<K>,
+    fn: (value: V) => Row | Promise<Row>,
+    options?: Pick<PutOptions, 'ttlMs' | 'expiresAt'> & GuardedTransactionOptions,
+  ): Promise<V | undefined>;
   /** Deletes a row and its index entries. The key need not exist. @throws the errors of `put` */
   del(key: Given<K>, options?: WriteOptions & Conditions<V>): Promise<void>;
   /**
@@ -155,20 +234,26 @@ export interface DefinedMethods<K, V, T extends ReadTiming, R> extends DefinedRe
    * can exchange their values.
    * @throws the errors of `put`
    */
-  batch(operations: readonly DefinedOperation<K, V>[], options?: WriteOptions): Promise<void>;
+  batch(operations: readonly DefinedOperation<K, V, I>[], options?: WriteOptions): Promise<void>;
+  /**
+   * Deletes the rows from `start` up to but excluding `end`, and their index entries, in one transaction.
+   * @throws NOKV_INVALID unless `start` sorts before `end`.
+   * @throws NOKV_TXN_TOO_LARGE if the range does not fit into one transaction. Nothing was deleted, so use `clear`.
+   * @throws the errors of `put`
+   */
+  deleteRange(start: Given<K>, end: Given<K>, options?: WriteOptions): Promise<void>;
   /**
    * Deletes the rows of a range, or **all rows** if no range is given. It works in atomic steps, and keeps the indexes defined.
    * @throws the errors of `put`. If a part of the range has been deleted, `error.outcome` is `unknown`, so call `clear` again.
    */
   clear(range?: Range<K>, options?: WriteOptions): Promise<void>;
+  /**
+   * Deletes **all rows**, and then the indexes and the definition. Afterwards, the name can be defined again with other encodings.
+   * @throws the errors of `clear`. Call `drop` again to finish.
+   */
+  drop(): Promise<void>;
   /** Counts the rows of a range exactly, in one snapshot. */
-  count(
-    range?: Range<K> & R,
-    options?: {
-      /** Stops the count. */
-      readonly signal?: AbortSignal;
-    },
-  ): Promise<number>;
+  count(range?: Range<K> & R, options?: Abortable): Promise<number>;
   /** Estimates the number of rows in a range and their size from metadata. The index entries do not count. */
   estimate(range?: Range<K>): Timed<{ readonly rows: number; readonly bytes: number }, T>;
   /** Streams the changes to the rows of a range. Of concurrent writes to one key, it may report only the last. See docs/guides/watch.md. */
@@ -189,10 +274,14 @@ export interface DefinedMethods<K, V, T extends ReadTiming, R> extends DefinedRe
    * @throws NOKV_ENCODING if an existing row cannot be indexed. A new index is then dropped again.
    * @throws NOKV_INVALID if the index exists with other options, or would exceed a limit (docs/reference/limits.md).
    */
-  index<const F extends readonly [FieldPath<V>, ...FieldPath<V>[]]>(
+  index<
+    const F extends OneOrMore<FieldPath<V> | (E & ArrayPath<V>) | ArrayFieldNamedInOptionEach>,
+    E extends string = never,
+    S extends boolean = boolean,
+  >(
     name: string,
-    options: IndexOptions<F>,
-  ): Promise<Index<K, V, FieldValues<V, F>, T>>;
+    options: IndexOptions<F> & { readonly each?: E | F[number]; readonly sparse?: S },
+  ): Promise<Index<K, V, [S] extends [true] ? SparseValues<V, F> : FieldValues<V, F>, T>>;
   /** Lists the stored indexes with their states, and the progress of their backfills. */
   indexes(): Promise<IndexInfo[]>;
   /** Removes an index and deletes its entries, while other programs continue to write. Resolves to false if there was no such index. */

@@ -3,6 +3,7 @@ import type { Unchecked } from '../base/unchecked.js';
 import type { Encoding, Given } from '../encoding/encoding.js';
 import type { AtomicInput } from '../engine/requests.js';
 import type { DeleteOptions, DeleteRangeOptions, Place, PutOptions } from './types.js';
+import type { TakesOperations } from './views.js';
 
 type Put<K, V> = { readonly type: 'put'; readonly key: K; readonly value: V } & Omit<
   PutOptions<V>,
@@ -38,9 +39,11 @@ type EncodedOperation = UncheckedOperation & { readonly in?: Place<unknown, unkn
 export type OperationIn<P, K, V> =
   | OwnOperation<K, V>
   | EncodedOperation
-  | (AnyOperation & { readonly in: P } & (P extends Place<infer PK, infer PV>
-        ? Operation<PK, PV>
-        : never));
+  | (AnyOperation & { readonly in: P } & (P extends TakesOperations<infer O>
+        ? O
+        : P extends Place<infer PK, infer PV>
+          ? Operation<PK, PV>
+          : never));
 
 /**
  * An operation of `Db.batch`, which lists the forms. If it names a collection with `in` and is built outside the call, the compiler does

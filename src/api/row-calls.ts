@@ -44,6 +44,7 @@ import type {
   ScanOptions,
   TxnPutOptions,
 } from './types.js';
+import type { HasView, ViewBox, ViewOf } from './views.js';
 
 interface RowOptions<K, V> {
   put: PutOptions<V>;
@@ -341,6 +342,7 @@ export interface Transaction<K = Uint8Array, V = Uint8Array>
     Reads<K, V, TxnReadOptions, 'snapshot' | 'version' | 'reuse'> {
   /**
    * Returns a view of this transaction that reads and writes the rows of a collection, or of a database that was opened with encodings.
+   * For a defined collection, the view is a `DefinedTransaction`. For an index, it has the calls of `IndexReads`.
    * @example
    * ```ts
    * const users = db.collection('users');
@@ -351,7 +353,9 @@ export interface Transaction<K = Uint8Array, V = Uint8Array>
    * console.log(users.get('u1').name); // Ada
    * ```
    */
-  in<CK, CV>(place: Place<CK, CV>): Transaction<CK, CV>;
+  in<CK, CV, B extends ViewBox = [unknown]>(
+    place: Place<CK, CV> | HasView<B>,
+  ): ViewOf<B, Transaction<CK, CV>>;
 
   /** Like `deleteRange`, but takes the bounds of a scan. Without a range, deletes all keys. @throws the errors of `put` */
   clear<KE extends Asked = undefined>(

@@ -11,7 +11,7 @@ import { isError, matchAcrossCopies } from './realms.js';
 /**
  * The `code` of a `NokvError`. docs/reference/errors.md says what each one means, and what to do.
  *
- * Only a defined collection can also throw NOKV_DUPLICATE, which `hasCode` tests for. That code is not in this union, so that an exhaustive
+ * Only a defined collection can also throw NOKV_DUPLICATE, as a `DuplicateError`. That code is not in this union, so that an exhaustive
  * `switch` of a program without indexes needs no further case.
  */
 export type NokvErrorCode =
@@ -491,6 +491,25 @@ export class ProposalDroppedError extends NokvError {
   }
 }
 
+/** Two rows have the same fields in a unique index. The code is NOKV_DUPLICATE, and the `name` is `NokvError`. */
+export class DuplicateError extends NokvError {
+  /** The index and the two rows. A key that is neither a string nor a number is given as text for display. */
+  declare readonly details: {
+    /** The name of the collection. */
+    readonly collection: string;
+    /** The name of the unique index. */
+    readonly index: string;
+    /** The key of the refused row. */
+    readonly key: string | number;
+    /** The key of the row that already has these fields. */
+    readonly existingKey: string | number;
+  };
+
+  constructor(message: string, init: { readonly details: DuplicateError['details'] }) {
+    super('NOKV_DUPLICATE', message, init);
+  }
+}
+
 matchAcrossCopies({
   NokvError,
   IoError,
@@ -503,6 +522,7 @@ matchAcrossCopies({
   TimeoutError,
   ReadOnlyError,
   ConflictError,
+  DuplicateError,
   TransactionDoneError,
   TransactionTooLargeError,
   ChangedError,
@@ -621,7 +641,10 @@ function rebuild(plain: PlainError): Error {
     case 'ProposalDroppedError':
       return new ProposalDroppedError();
     default:
-      return new NokvError(nokv.code, message);
+      // A DuplicateError has no name of its own.
+      return (nokv.code as string) === 'NOKV_DUPLICATE' && 'existingKey' in details
+        ? new DuplicateError(message, { details: details as DuplicateError['details'] })
+        : new NokvError(nokv.code, message);
   }
 }
 

@@ -92,11 +92,18 @@ export type {
 } from '../api/database.js';
 export type {
   DefinedOperation,
+  DefinedReadOptions,
+  DefinedScan,
   Index,
   IndexPageOptions,
+  IndexRange,
   IndexReads,
+  IndexScan,
+  IndexScanOptions,
   ReadTiming,
+  Timed,
 } from '../api/defined.js';
+export type { SchemaInput, SchemaOutput, StandardSchema } from '../indexes/standard-schema.js';
 export type {
   CollectionCheck,
   DefineOptions,
@@ -165,6 +172,7 @@ export {
   ClosedError,
   ConflictError,
   type ConflictReason,
+  DuplicateError,
   hasCode,
   IoError,
   NokvError,

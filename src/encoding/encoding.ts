@@ -52,6 +52,7 @@ export type EncodingOf<T> =
   | 'msgpack'
   | 'ordered'
   | (string extends T ? 'utf8' : never)
+  | ([T] extends [string] ? 'utf8' : never)
   | (Uint8Array extends T ? 'bytes' : never)
   | Codec<T>;
 

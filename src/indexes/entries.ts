@@ -6,7 +6,7 @@
  */
 import { isDate, isMap, isSet } from 'node:util/types';
 import { equalBytes } from '../base/bytes/bytes.js';
-import { NokvError } from '../base/errors.js';
+import { DuplicateError, NokvError } from '../base/errors.js';
 import { INDEX_ENTRY_BYTES_MAX } from '../base/limits.js';
 import { isBytes, isError } from '../base/realms.js';
 import { KeyWriter } from '../encoding/key-writer.js';
@@ -183,8 +183,7 @@ export function duplicate(
   storedOwner: Uint8Array,
 ): NokvError {
   const [key, existingKey] = [keys.shownKey(stored), keys.shownKey(storedOwner)];
-  return new NokvError(
-    'NOKV_DUPLICATE',
+  return new DuplicateError(
     `Cannot add key ${key} to the unique index "${index.name}": key ${existingKey} has the same ${index.fields.join(' and ')}`,
     {
       details: {

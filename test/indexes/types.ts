@@ -53,9 +53,7 @@ export async function onTransactions(db: Db<string, number>): Promise<unknown[]>
   const trees = await db.collection('forest').define<string, Tree>('trees', ENCODINGS);
   const byEmail = await users.index('email', { fields: ['email'], unique: true });
   const counters = db.collection('counters');
-  // @ts-expect-error a plain transaction refuses a defined collection
   db.begin().in(users);
-  // @ts-expect-error a plain batch refuses a defined collection
   await db.batch([{ type: 'del', in: users, key: 'a' }]);
   const total: number = await users.transaction((txn) => {
     txn.in(trees).put('oak', { name: 'oak' });
@@ -81,7 +79,6 @@ export async function onClients(
   const either: DefinedCollection<string, User> = await typed
     .collection('a')
     .define<string, User>('b', ENCODINGS);
-  // @ts-expect-error a plain transaction refuses a defined collection
   client.begin().in(users);
   return [later, either];
 }

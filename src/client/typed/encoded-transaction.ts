@@ -1,4 +1,5 @@
 /** Adds collections and per-call encodings to the byte-level transaction. A call without encodings goes straight to the base class. */
+import type { HasView, ViewBox, ViewOf } from '../../api/views.js';
 import { settleLayout } from '../../base/object-layout.js';
 import { BYTE_ROWS } from '../../encoding/call-options.js';
 import { overrideEncodedMethods } from '../../encoding/encoded-methods.js';
@@ -42,8 +43,10 @@ export class EncodedTransaction extends ClusterTransaction {
     settleLayout(EncodedTransaction, client, host, { ...options, timeoutMs: 0 });
   }
 
-  /** Returns a view of this transaction that reads and writes the rows of a collection. */
-  in<CK, CV>(place: Place<CK, CV>): TypedTransaction<CK, CV> {
+  /** Returns a view of this transaction on a plain collection, a defined collection or an index. */
+  in<CK, CV, B extends ViewBox = [unknown]>(
+    place: Place<CK, CV> | HasView<B>,
+  ): ViewOf<B, TypedTransaction<CK, CV>> {
     return this.#view.in(place);
   }
 
