@@ -24,7 +24,7 @@ export function buildTypes(root, entries) {
     mkdirSync(dirname(target), { recursive: true });
     const isEntry = entryFiles.includes(file);
     const declared =
-      (isEntry ? HEAD : '') + withPackages(root, types, target, forOlderCompilers(text));
+      (isEntry ? HEAD : '') + withPackages(root, types, target, forOlderCompilers(isEntry ? text : nameable(text)));
     writeFileSync(target, declared);
     // `import` treats a whole CommonJS module as its default export, so an entry with a default export also needs an ES module declaration.
     if (isEntry && text.includes('export default')) {
@@ -47,6 +47,14 @@ function reachable(files) {
     }
   }
   return found;
+}
+
+/**
+ * Exports the interfaces and classes that a module keeps to itself. A program with declaration output must name every type that it infers
+ * from our signatures. If no entry point exports such a type, the compiler imports it through `nokv/internal-types/*` (package.json).
+ */
+function nameable(text) {
+  return text.replace(/^(?=interface |declare (abstract )?class )/gm, 'export ');
 }
 
 /**

@@ -1,5 +1,6 @@
 /** Tests the guarantees of defined collections on every form of database. */
 import { beforeAll, describe, expect, it } from 'vitest';
+import { DuplicateError } from '../../src/base/errors.js';
 import { INDEXES_MAX } from '../../src/base/limits.js';
 import { Prng } from '../../src/base/prng.js';
 import { CollectionKeys } from '../../src/indexes/collection-keys.js';
@@ -157,7 +158,9 @@ describe.each(FORMS)('on %s', (_name, start) => {
     const twins = ['g', 'h'].map(
       (key) => ({ type: 'put', key, value: { email: 'twin' } }) as const,
     );
-    expect(await failure(() => users.batch(twins))).toMatchObject({ code: 'NOKV_DUPLICATE' });
+    const duplicate = await failure(() => users.batch(twins));
+    expect(duplicate).toMatchObject({ code: 'NOKV_DUPLICATE', name: 'NokvError' });
+    expect(duplicate).toBeInstanceOf(DuplicateError);
     expect(await users.count()).toBe(5);
     await expectIndexesToMatch(users);
   });

@@ -31,7 +31,7 @@ const manifest = JSON.parse(
 ) as Manifest;
 /** The names that programs import: 'nokv' and its subpaths. */
 const entries = Object.entries(manifest.exports)
-  .filter(([, target]) => typeof target === 'object')
+  .filter(([name, target]) => typeof target === 'object' && !name.endsWith('*'))
   .map(([name]) => `nokv${name.slice(1)}`);
 
 describe('package.json', () => {
@@ -41,7 +41,7 @@ describe('package.json', () => {
   });
 
   it('exports only files that exist', () => {
-    const paths = pathsOf(manifest.exports);
+    const paths = pathsOf(manifest.exports).map((path) => path.replace('*', 'index'));
     expect(paths.length).toBeGreaterThan(2);
     expect(paths.filter((path) => !existsSync(join(project.installed, path)))).toEqual([]);
   });

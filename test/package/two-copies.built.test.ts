@@ -37,6 +37,14 @@ for (const { endOf } of [one, two, client]) {
   assert.equal(await first.count({ gt: endOf('k') }), 1);
 }
 
+const users = await first.define('users', { keyEncoding: 'utf8', valueEncoding: 'json' });
+await users.index('email', { fields: ['email'], unique: true });
+await users.put('a', { email: 'x' });
+const duplicate = await users.put('b', { email: 'x' }).catch((thrown) => thrown);
+for (const { DuplicateError, NokvError } of [one, two, client]) {
+  assert.ok(duplicate instanceof DuplicateError && duplicate instanceof NokvError && !(error instanceof DuplicateError));
+}
+
 await assert.rejects(two.open(workdir), { code: 'NOKV_LOCKED', hint: /^This process/ });
 await first.close();
 await second.close();

@@ -48,7 +48,7 @@ function compile(root, folder, config) {
 function packageOf(folder, types) {
   const { exports } = JSON.parse(readFileSync(join(folder, 'package.json'), 'utf8'));
   const entries = Object.keys(exports)
-    .filter((key) => key !== './package.json')
+    .filter((key) => key !== './package.json' && !key.endsWith('*'))
     .map((key) => key.slice(2));
   const moduleOf = (entry) => (entry === '' ? 'nokv' : `nokv/${entry}`);
   return {

@@ -26,6 +26,9 @@ const OPTIONS = {
   types: ['node'],
 };
 
+/** The type arguments for the parameters with these constraints. */
+const CONSTRAINED_ARGUMENTS = { ReadTiming: `'sync'`, 'readonly unknown[]': '[string]' };
+
 const resolved = (checker, symbol) =>
   symbol.flags & ts.SymbolFlags.Alias ? checker.getAliasedSymbol(symbol) : symbol;
 
@@ -47,7 +50,8 @@ function usesOf(symbol, name) {
   if (!(symbol.flags & ts.SymbolFlags.Type)) return [`typeof ${name}`];
   const parameters = symbol.declarations[0].typeParameters ?? [];
   if (parameters.length === 0) return [name];
-  const given = (types) => `${name}<${parameters.map((_, i) => types[i % 2]).join(', ')}>`;
+  const argumentOf = (node, free) => CONSTRAINED_ARGUMENTS[node.constraint?.getText()] ?? free;
+  const given = (types) => `${name}<${parameters.map((node, i) => argumentOf(node, types[i % 2])).join(', ')}>`;
   return [
     parameters.every((node) => node.default) ? name : given(['Uint8Array', 'Uint8Array']),
     given(['string', 'number']),
