@@ -12,6 +12,7 @@ import type {
   WriteConditions,
   WriteOptions,
 } from '../engine/requests.js';
+import type { ModifyOptions } from '../engine/txn/modify.js';
 import type {
   ArrayFieldNamedInOptionEach,
   ArrayPath,
@@ -23,10 +24,9 @@ import type {
   SparseValues,
   StepOptions,
 } from '../indexes/types.js';
-import type { GuardedTransactionOptions } from '../locks/types.js';
 import type { Page, PagePosition } from '../paging/types.js';
 import type { DatabaseRow, DatabaseScan, DatabaseSnapshot } from './database-reads.js';
-import type { HasView } from './views.js';
+import type { HasView } from './view-types.js';
 
 /** `sync` for an embedded database, whose reads return their results directly, and `async` for a cluster. Both stand for either. */
 export type ReadTiming = 'sync' | 'async';
@@ -225,7 +225,7 @@ export interface DefinedMethods<K, V, T extends ReadTiming, R, I = V>
   modify<Row extends V | I | Mixed<V, I>>(
     key: Given<K>,
     fn: (value: V) => Row | Promise<Row>,
-    options?: Pick<PutOptions, 'ttlMs' | 'expiresAt'> & GuardedTransactionOptions,
+    options?: ModifyOptions,
   ): Promise<V | undefined>;
   /** Deletes a row and its index entries. The key need not exist. @throws the errors of `put` */
   del(key: Given<K>, options?: WriteOptions & Conditions<V>): Promise<void>;

@@ -3,7 +3,7 @@ import type { Unchecked } from '../base/unchecked.js';
 import type { Encoding, Given } from '../encoding/encoding.js';
 import type { AtomicInput } from '../engine/requests.js';
 import type { DeleteOptions, DeleteRangeOptions, Place, PutOptions } from './types.js';
-import type { TakesOperations } from './views.js';
+import type { TakesOperations } from './view-types.js';
 
 type Put<K, V> = { readonly type: 'put'; readonly key: K; readonly value: V } & Omit<
   PutOptions<V>,
