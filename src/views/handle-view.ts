@@ -6,6 +6,7 @@
  */
 import { isBytes } from '../base/realms.js';
 import type { AtomicOperator } from '../base/rows/row-update.js';
+import { definedPlaceIn } from '../base/rows/transaction-layer.js';
 import { type CallOptions, collectionFormat, ENCODING_NAMES, plainOptions, rangeOptions, storedOperations } from '../encoding/call-options.js';
 import { noteFormat, UsedFormats } from '../encoding/conflict-key.js';
 import { DecodedWatch } from '../encoding/decoded-watch.js';
@@ -72,8 +73,14 @@ export abstract class HandleView<H extends ByteHandle<X>, X extends ByteTransact
   batch(operations: readonly unknown[], options?: WriteOptions & CallOptions): Promise<void> {
     return promised(() => {
       const used = new UsedFormats();
-      const stored = storedOperations(operations, this.formatOf(options), (place) => this.formatIn(place), used);
-      return used.naming(this.rows.batch(stored as BatchInput[], plainOptions(options)));
+      const encode = (plain: readonly unknown[]): readonly unknown[] =>
+        storedOperations(plain, this.formatOf(options), (place) => this.formatIn(place), used);
+      const defined = definedPlaceIn(operations);
+      return used.naming(
+        defined === undefined
+          ? this.rows.batch(encode(operations) as BatchInput[], plainOptions(options))
+          : defined.writeBatch({ host: this.indexHost, encode }, operations, plainOptions(options)),
+      );
     });
   }
 
@@ -142,6 +149,21 @@ export abstract class HandleView<H extends ByteHandle<X>, X extends ByteTransact
 
   election(name: string): Election<TransactionView<X>> {
     return new LockElection(this.lockHost(), name);
+  }
+
+  /** Returns the locks of this view, with transactions that act on a defined collection. @internal */
+  locksFor(place: object): object {
+    const plain = this.lockHost();
+    const host: LockHost<unknown> = {
+      ...plain,
+      transaction: (fn, options) =>
+        plain.transaction((reads, view) => fn(reads, view.in(place)), options),
+    };
+    return {
+      lock: (name: string, options?: LockOptions) => acquireLock(host, name, options),
+      tryLock: (name: string, options?: LockOptions) => tryAcquireLock(host, name, options),
+      election: (name: string) => new LockElection(host, name),
+    };
   }
 
   collection(name: string, options: EncodingOptions = {}): HandleView<H, X> {
