@@ -231,13 +231,8 @@ describe.each(FORMS)('on %s', (_name, start) => {
     });
     expect(await rejectionOf(refused)).toMatchObject({ code: 'NOKV_DUPLICATE' });
     expect([await log.get(1), await counters.get('left')]).toEqual([new Date(5), 1]);
-    for (const call of [
-      () => db.transaction((txn) => txn.in(users as never)),
-      () => db.batch([{ type: 'del', in: users as never, key: 'b' }]),
-    ])
-      expect(await failure(call)).toMatchObject({
-        message: expect.stringContaining('defined collection') as unknown,
-      });
+    await db.transaction((txn) => txn.in(users).put('e', { email: 'e' }));
+    await db.batch([{ type: 'del', in: users, key: 'e', ifValue: { email: 'e' } }]);
     expect(await failure(() => users.view((txn) => txn.del('b')))).toMatchObject({
       code: 'NOKV_READ_ONLY',
     });
@@ -266,11 +261,11 @@ describe.each(FORMS)('on %s', (_name, start) => {
     expect(await claimsAround(await defineUsers(db), false)).toBe(1);
   });
 
-  test('would let two claims win under snapshot isolation', async ({ db }) => {
+  test('lets one claim win even under snapshot isolation', async ({ db }) => {
     const undo = replaceMethod(CollectionKeys.prototype, 'transaction', function (fn) {
       return this.host.store.transaction(fn, { isolation: 'snapshot' as never });
     });
-    expect(await claimsAround(await defineUsers(db), true).finally(undo)).toBe(2);
+    expect(await claimsAround(await defineUsers(db), true).finally(undo)).toBe(1);
   });
 
   test('keeps indexes equal to a scan through writes, TTLs, backfills and drops', async ({

@@ -53,12 +53,8 @@ describe.each(FORMS)('on %s', (_name, start) => {
     const users = await defineUsers(db);
     await expect(users.index('email', ['email'] as never)).rejects.toThrow('{ fields: [');
     const byEmail = await users.index('email', EMAIL);
-    await expect(async () => db.view((txn) => txn.in(byEmail as never))).rejects.toThrow(
-      'Cannot use an index in a plain transaction or view',
-    );
-    await using lock = await db.lock('job');
-    await expect(lock.transaction((txn) => txn.in(users as never))).rejects.toThrow(
-      'that of a lock',
+    await expect(db.batch([{ type: 'del', in: byEmail as never, key: 'a' }])).rejects.toThrow(
+      'Cannot write to an index',
     );
   });
 

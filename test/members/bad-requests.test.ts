@@ -5,6 +5,7 @@ import { KIND_DELETE, KIND_PUT, KIND_RANGE_DELETE } from '../../src/engine/entry
 import { FAMILY_DEFAULT } from '../../src/engine/key.js';
 import { Channel, FRAME_BYTES_MAX } from '../../src/members/channel.js';
 import {
+  FLAG_ATOMIC,
   FLAG_RUN,
   HELLO,
   KIND_CALL,
@@ -122,6 +123,10 @@ test.each<[string, (peer: Peer) => unknown]>([
   ['a delete with a value', ({ channel }) => write(channel, { kind: KIND_DELETE })],
   ['a range that leaves its family', ({ channel }) => write(channel, { kind: KIND_RANGE_DELETE })],
   ['a TTL without an expiry time', ({ channel }) => write(channel, { rest: [2, 5, 0] })],
+  [
+    'an urgent atomic run',
+    ({ channel }) => writeRun(channel, { flags: FLAG_RUN | FLAG_ATOMIC | 2 }),
+  ],
   ['an urgent run', ({ channel }) => writeRun(channel, { flags: FLAG_RUN | 2 })],
   ['a run with an unknown collection', ({ channel }) => writeRun(channel, { number: 2 })],
   ['a run with a bad description', ({ channel }) => writeRun(channel, { description: '[1' })],

@@ -345,26 +345,19 @@ describe('a lock', () => {
   );
 
   guaranteeUnless('has no other process')('fences a holder that was paused', async (scene) => {
-    const { db, other, form, differs } = scene;
+    const { db, other, form } = scene;
     type Lock = Awaited<ReturnType<typeof db.lock>>;
-    const write = ({ rows, plain }: Program, lock: Lock, n: number, pause?: () => Promise<void>) =>
-      differs('fences by hand')
-        ? rows.transaction(async (txn) => {
-            if (((await txn.in(plain).get('token')) ?? 0) > lock.token) throw new Error('fenced');
-            txn.in(plain).put('token', lock.token);
-            txn.put('a', { n });
-            await pause?.();
-          })
-        : lock.transaction(async (txn) => {
-            txn.in(asPlain(rows)).put('a', { n });
-            await pause?.();
-          });
+    const write = ({ rows }: Program, lock: Lock, n: number, pause?: () => Promise<void>) =>
+      lock.transaction(async (txn) => {
+        txn.in(rows).put('a', { n });
+        await pause?.();
+      });
     const old = await other.db.lock('job', { ttlMs: 1000 });
     const late = write(other, old, 1, async () => {
       form.block(other.db, 3000);
       await write(scene, await db.lock('job'), 2);
     });
-    expect(await endOf(late)).toMatch(/^(fenced|NOKV_LOCK_LOST)/);
+    expect(await endOf(late)).toMatch(/^NOKV_LOCK_LOST/);
     expect([old.isHeld, await contentOf(scene.rows)]).toEqual([false, 'a=2']);
   });
 

@@ -164,11 +164,6 @@ export const DIFFERENCES = {
     TRANSACTIONS,
     'Other writes of those keys wait while the function runs, for 5 seconds at most.',
   ],
-  'fences by hand': [
-    defined,
-    'docs/guides/locks.md',
-    '`lock.transaction` refuses a [defined collection](indexes.md), like any plain transaction.',
-  ],
   'has no indexes': [
     plain,
     INDEXES,

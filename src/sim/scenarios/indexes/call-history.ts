@@ -6,7 +6,7 @@ export class CallHistory {
   /** The id of a call is its index. A call that has not settled has the outcome `unknown`. */
   readonly #outcomes: Outcome[] = [];
   readonly #seen = new Set<number>();
-  /** The transactions, each of which adds 1 to a plain counter. */
+  /** The transactions and batches that add 1 to a plain counter. */
   readonly #increments: number[] = [];
 
   /** Returns the id of a new call. */

@@ -16,7 +16,9 @@ import { EMAIL, ENCODINGS, isStale, type Program, SHARED_KEYS, type User } from 
 export const TTL_MS_MAX = 1500;
 const CALLS_MAX = 5;
 const THINK_MS_MAX = 300;
-const KINDS = ['put', 'put', 'put', 'del', 'insert', 'own', 'batch', 'transaction'] as const;
+/** These calls also add 1 to a plain counter. */
+const COUNTED = ['transaction', 'savepoints', 'mixed'] as const;
+const KINDS = ['put', 'put', 'put', 'del', 'insert', 'own', 'batch', ...COUNTED] as const;
 
 const { attempt } = retryOn((error) => isExpected(error) || isStale(error), 50);
 
@@ -51,7 +53,7 @@ export class Writer {
 
   async #call(): Promise<void> {
     const kind = pick(this.#random, ...KINDS);
-    const call = this.#history.begin(kind === 'transaction');
+    const call = this.#history.begin(COUNTED.some((one) => one === kind));
     const { counts } = this.#run;
     try {
       await this.#write(kind, call);
@@ -91,7 +93,41 @@ export class Writer {
         ]);
       case 'transaction':
         return this.#transact(a, this.#user(call), expiry);
+      case 'savepoints':
+        return this.#transactWithSavepoint(a, b, call, expiry);
+      case 'mixed':
+        return this.#program.client.collection('counters', ENCODINGS).batch([
+          { type: 'put', in: users, key: a, value: this.#user(call), ...expiry },
+          { type: 'add', key: 'transactions', value: 1 },
+          { type: 'del', in: users, key: b },
+        ]);
     }
+  }
+
+  /** Runs a transaction of the client under snapshot isolation. The write that it undoes counts as a call with the outcome `none`. */
+  #transactWithSavepoint(a: string, b: string, call: number, expiry: object): Promise<void> {
+    const { client, users } = this.#program;
+    const undone = this.#history.begin(false);
+    this.#history.settle(undone, 'none');
+    return client.collection('counters', ENCODINGS).transaction(
+      async (transaction) => {
+        const rows = transaction.in(users);
+        rows.put(a, this.#user(call), expiry);
+        if (this.#random.chance(1, 2)) await rows.get(a);
+        const savepoint = transaction.savepoint();
+        rows.put(b, this.#user(undone));
+        try {
+          await rows.get(b);
+        } catch (error) {
+          if (!hasCode(error, 'NOKV_DUPLICATE')) throw error;
+        }
+        await this.#env.clock.sleep(this.#random.below(THINK_MS_MAX));
+        transaction.rollbackTo(savepoint);
+        rows.put(a, this.#user(call), { keepExpiry: true });
+        transaction.add('transactions', 1);
+      },
+      { isolation: 'snapshot' },
+    );
   }
 
   /** The pause gives other programs the time to create or rebuild an index that this transaction has not seen. */
