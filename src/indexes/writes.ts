@@ -85,7 +85,7 @@ export function plainWrite(key: Buffer, value: Uint8Array | undefined): Write {
 export const fixedExpiry = (expiresAt: number): Expiry | undefined =>
   expiresAt === 0 ? undefined : { expiresAt };
 
-type Operation = PutOptions & Partial<Record<'type' | 'key' | 'value', unknown>>;
+type Operation = PutOptions & Partial<Record<'type' | 'key' | 'value' | 'in', unknown>>;
 
 /** @throws TypeError, RangeError */
 export function batchOf(keys: CollectionKeys, operations: readonly unknown[]): Write[] {
@@ -94,6 +94,8 @@ export function batchOf(keys: CollectionKeys, operations: readonly unknown[]): W
   return Array.from(operations, (given: unknown) => {
     const operation = (given ?? {}) as Operation;
     const { type, key, value } = operation;
+    if (operation.in !== undefined)
+      throw typeError('Cannot write batch: use db.batch to write to several collections');
     if (type === 'put') return writeOf(keys, key, value, operation, WRITE_NAMES.batchPut);
     if (type === 'del') return writeOf(keys, key, DELETED, operation, WRITE_NAMES.batchDel);
     throw typeError('Cannot write batch: a defined collection takes only put and del operations');

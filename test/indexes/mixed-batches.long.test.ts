@@ -143,23 +143,6 @@ describe.each<readonly [string, () => Promise<Subject>]>([
     }
     expect(await users.count()).toBe(0);
   });
-
-  test('reaches other collections from the batch of a defined one', async ({
-    users,
-    events,
-    plain,
-  }) => {
-    await users.batch([
-      { type: 'put', key: 'a', value: {} },
-      { type: 'put', in: events, key: 'a', value: {} },
-      { type: 'add', in: plain, key: 'a', value: 1 },
-    ]);
-    expect([await users.get('a'), await events.get('a'), await plain.get('a')]).toEqual([
-      {},
-      {},
-      1,
-    ]);
-  });
 });
 
 it('fails the waiting batches together in an outage of a cluster, and then goes on', async () => {

@@ -4,7 +4,6 @@ import type { Database } from '../../src/api/database.js';
 import type { Db } from '../../src/api/open.js';
 import { MIB } from '../../src/base/limits.js';
 import { Prng } from '../../src/base/prng.js';
-import type { DefinedRows } from '../../src/indexes/defined-rows.js';
 import { markCollection } from '../../src/indexes/tools.js';
 import { pick } from '../../src/sim/pick.js';
 import { startEmbedded } from '../conformance/forms.js';
@@ -145,7 +144,7 @@ describe.each(FORMS)('on %s', (formName, start) => {
   test('checks a stale index against the buffered rows after a rollback', async ({ db }) => {
     const { users } = await open(db);
     await users.put('a', { email: 'x' });
-    await MARK;
+    await markCollection(db, ['users']);
     using txn = users.begin();
     txn.del('a');
     await txn.get('a');

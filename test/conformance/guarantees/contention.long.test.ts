@@ -2,7 +2,6 @@
 import { describe, expect } from 'vitest';
 import { Prng } from '../../../src/base/prng.js';
 import {
-  asPlain,
   CONFLICT,
   contentOf,
   during,

@@ -23,6 +23,7 @@ const INTERNAL = [
 /** Only the index layer calls these internal members, and the scenario `indexes` runs that layer. */
 const OF_INDEXES = [
   'ClusterClient.byteIndexHost',
+  'ClusterTransaction.rowsForLayer',
   'ClusterTransaction.getEntries',
   'ClusterTransaction.hasReached',
   'ClusterTransaction.visitRows',
