@@ -71,3 +71,7 @@ assert(
   'limits: a batch and its record fit one buffer',
 );
 assert(VALUE_BYTES_MAX < BATCH_BYTES_MAX, 'limits: a value fits a batch');
+
+/** The rows that the range deletes of one call may remove from a defined collection, and their size. The call reads all of them. */
+export const DEFINED_RANGE_ROWS_MAX = 100_000;
+export const DEFINED_RANGE_BYTES_MAX = 256 * MIB;

@@ -633,7 +633,7 @@ export class ClusterClient {
   /** The part of the host of defined collections that involves no encodings. @internal */
   get byteIndexHost(): Pick<
     IndexHost,
-    'env' | 'isEmbedded' | 'open' | 'store' | 'database' | 'strictTimeoutMs'
+    'env' | 'isEmbedded' | 'open' | 'store' | 'database' | 'strictTimeoutMs' | 'unheldReads'
   > {
     const store = this as unknown as IndexHost['store'];
     return {
@@ -642,6 +642,11 @@ export class ClusterClient {
       open: this.#openCollections,
       store,
       database: this,
+      unheldReads: () =>
+        new ClusterTransaction(
+          { ...this.#host, hold: () => undefined },
+          beginOptionsOf({ readOnly: true }, 'snapshot'),
+        ),
       strictTimeoutMs: this.#calls.strictTimeoutMs,
     };
   }

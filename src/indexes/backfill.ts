@@ -8,6 +8,7 @@
 import { hasCode, NokvError } from '../base/errors.js';
 import { INDEXES_MAX } from '../base/limits.js';
 import { BackfillWorker, type Position, positionOf } from './backfill-position.js';
+import { sweep } from './clear.js';
 import { type CollectionKeys, idOf, type LiveIndex } from './collection-keys.js';
 import {
   type Definition,
@@ -60,8 +61,10 @@ export async function ensureIndex(
       const { failedIds = [] } = keys.definitionOf(await keys.host.store.get(keys.definitionKey));
       if (failedIds.includes(index.id)) return ensureIndex(keys, shape, options);
     }
-    if (isCausedByRow(error))
-      await drop(keys, ({ id, state }) => id === index.id && state === 'building', true);
+    // After a drop of the collection, another index may have this id.
+    const isOwn = (one: StoredIndex): boolean =>
+      one.id === index.id && one.name === index.name && isSameShape(one, index);
+    if (isCausedByRow(error)) await drop(keys, (one) => isOwn(one) && one.state === 'building', true);
     throw error;
   }
 }
@@ -263,20 +266,6 @@ export async function drop(
   });
   await sweep(keys, after);
   return ids.length > 0;
-}
-
-/** Deletes the entries of the ids that the definition lists as garbage. No transaction that writes to them can commit any more. */
-export async function sweep(keys: CollectionKeys, { garbage }: Definition): Promise<void> {
-  if (garbage.length === 0) return;
-  for (const id of garbage) {
-    const position = keys.positionKey(id);
-    await keys.host.store.clear({ prefix: keys.entriesPrefix(id) });
-    await keys.host.store.clear({ gte: position, lte: position });
-  }
-  await keys.alter((definition) => ({
-    ...definition,
-    garbage: definition.garbage.filter((id) => !garbage.includes(id)),
-  }));
 }
 
 /** Backfills one index, or all, under new ids. If a row stops one backfill, the others still finish before the error is thrown. */

@@ -11,8 +11,8 @@ import type { Write } from './writes.js';
 export interface CollectionWrites extends PendingWrites {
   /** Applies the writes atomically, after all earlier calls. @throws ClosedError, ReadOnlyError, BusyError */
   write(keys: CollectionKeys, writes: readonly Write[], durability?: Durability): Promise<void>;
-  /** Deletes the rows that the earlier calls leave in a valid range of stored keys, and no row of a later call. @throws ClosedError */
-  clear(keys: CollectionKeys, range: ByteRange, options: WriteOptions): Promise<void>;
+  /** Runs `steps`, which delete a valid range of stored keys, after the earlier calls and before the later ones. @throws ClosedError */
+  clear(keys: CollectionKeys, range: ByteRange, options: WriteOptions, steps: () => Promise<void>): Promise<void>;
 }
 
 /** Returns the object that all handles of a collection share. */

@@ -43,7 +43,7 @@ export class DeferredScan<R> implements RowScan<R> {
 }
 
 /** The next read of the scan reports a failure, so a scan that is never read must not cause an unhandled rejection. */
-function handled<T>(promise: Promise<T>): Promise<T> {
+export function handled<T>(promise: Promise<T>): Promise<T> {
   promise.catch(() => undefined);
   return promise;
 }

@@ -97,7 +97,8 @@ async function inspect(
         'After a repair or a recovery, see "A lost definition" in docs/operations/disasters.md',
     );
   }
-  const empty = { nextId: 1, indexes: [], garbage: [], isAdopting: hasPlainRows };
+  const generation = keys.host.env.random.u32();
+  const empty = { generation, nextId: 1, indexes: [], garbage: [], isAdopting: hasPlainRows };
   return {
     definition: { format: DEFINITION_FORMAT, ...keys.encodings, ...empty },
     isStored: false,

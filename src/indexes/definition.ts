@@ -37,6 +37,8 @@ export interface StoredIndex extends IndexShape {
 
 export interface Definition extends Encodings {
   readonly format: number;
+  /** A random number that tells this definition from a dropped one, whose index ids it uses again. Release 0.7.0 only preserves it. */
+  readonly generation?: number | undefined;
   readonly nextId: number;
   readonly indexes: readonly StoredIndex[];
   /** The ids whose entries have yet to be deleted. */
@@ -94,6 +96,7 @@ function isWellFormed(found: Partial<Definition>): boolean {
     found.format === DEFINITION_FORMAT &&
     KEY_ENCODINGS.includes(found.keyEncoding) &&
     VALUE_ENCODINGS.includes(found.valueEncoding) &&
+    Number.isInteger(found.generation ?? 0) &&
     Number.isInteger(found.nextId) &&
     isListOf(found.garbage, Number.isInteger) &&
     isListOf(found.failedIds ?? [], Number.isInteger) &&

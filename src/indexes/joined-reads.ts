@@ -1,14 +1,26 @@
-/** Reads index entries together with their rows in a transaction. api/direct-rows.ts does the same without one. */
+/** Reads index entries together with their rows in a transaction or a snapshot. api/direct-rows.ts does the same without one. */
 import type { RowEntry } from '../engine/requests.js';
 import { andThen } from './awaitable.js';
 import { joined } from './collection-keys.js';
-import type { ByteRange, ByteReads, ByteRow, IndexReads, JoinedEntry } from './host.js';
+import type { ByteRange, ByteReads, ByteRow, ByteStore, IndexReads, JoinedEntry, PinnedReads } from './host.js';
+
+/** The store validates the snapshot at each read. */
+export function readsAt(store: ByteStore, snapshot: unknown): ByteReads & PinnedReads {
+  const at = { snapshot };
+  return {
+    get: (key) => store.get(key, at),
+    getAsync: (key) => store.getAsync?.(key, at) ?? store.get(key, at),
+    getEntry: (key) => store.getEntry(key, at),
+    getMany: (keys) => store.getMany(keys, at),
+    scan: (options) => store.scan({ ...at, ...options }),
+  };
+}
 
 export function readsOf(transaction: ByteReads): IndexReads {
   return {
     join(plan, rowPrefix, visit) {
       const scan = transaction.scan(plan.scan as ByteRange);
-      // The end of the transaction closes the scan if this read fails.
+      // A scan whose read has failed holds nothing.
       return andThen(scan.take(plan.limit + 1), (found) => {
         scan.close();
         const entries = found.slice(0, plan.limit);
@@ -25,7 +37,7 @@ export function readsOf(transaction: ByteReads): IndexReads {
 }
 
 export function joinedEntry(
-  reads: ByteReads,
+  reads: Pick<ByteReads, 'getEntry'>,
   { key, expiresAt }: Omit<ByteRow, 'value'>,
   rowKey: Uint8Array,
   bytes: Uint8Array | undefined,

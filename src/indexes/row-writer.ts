@@ -26,6 +26,7 @@ import {
   unindexable,
 } from './entries.js';
 import type { Expiry, RowAccess } from './host.js';
+import { hasRange, withoutRanges } from './range-deletes.js';
 import { type Change, RowClaims } from './row-claims.js';
 import { fixedExpiry, type Write } from './writes.js';
 
@@ -70,6 +71,8 @@ export class RowWriter {
 
   /** Buffers the calls in order, and returns for each the error that refuses it, or undefined. Await the result before the next call. */
   apply(calls: Calls): Awaitable<(Error | undefined)[]> {
+    if (calls.some(hasRange))
+      return andThen(withoutRanges(this.#keys, this.#transaction, calls), (all) => this.apply(all));
     const unread: Write[] = [];
     const wanted: Uint8Array[] = [];
     for (const writes of calls) {

@@ -2,12 +2,14 @@
 import { rangeError, typeError } from '../base/errors.js';
 import { KEY_BYTES_MAX } from '../base/limits.js';
 import { writeOptions } from '../encoding/call-options.js';
+import { FAMILY_DEFAULT } from '../engine/key.js';
 import {
   checkNames,
   conditionOf,
   expiryOf,
   keepsExpiry,
   type PutOptions,
+  rangeToDelete,
   valueBytes,
 } from '../engine/requests.js';
 import type { CollectionKeys } from './collection-keys.js';
@@ -18,6 +20,8 @@ export interface Write {
   readonly key: Buffer;
   /** The stored key as a string. See `idOf`. */
   readonly id: string;
+  /** If set, this write deletes the stored keys in [key, end). See range-deletes.ts. */
+  readonly end?: Buffer;
   /** The encoded value, or undefined for a delete. */
   readonly value: Uint8Array | undefined;
   readonly expiry: Expiry | undefined;
@@ -33,6 +37,7 @@ export const WRITE_NAMES = {
   del: namesOf(`durability ${CONDITIONS}`),
   batchPut: namesOf(`type key value ${EXPIRY} ${CONDITIONS}`),
   batchDel: namesOf(`type key ${CONDITIONS}`),
+  batchRange: namesOf('type start end'),
   transactionPut: namesOf(EXPIRY),
   transactionDel: new Set<string>(),
 };
@@ -73,10 +78,19 @@ export function plainWrite(key: Buffer, value: Uint8Array | undefined): Write {
   return { key, id, value, expiry: undefined, keepsExpiry: false, condition: undefined };
 }
 
+export const rangeWrite = (start: Buffer, end: Buffer): Write => ({ end, ...plainWrite(start, undefined) });
+
+/** Returns the write of `deleteRange`. @throws TypeError; RangeError unless start < end */
+export function rangeWriteOf({ format }: CollectionKeys, start: unknown, end: unknown): Write {
+  const [from, to] = [format.pooledKeyOf(start), format.pooledKeyOf(end)];
+  rangeToDelete(FAMILY_DEFAULT, from, to);
+  return rangeWrite(from, to);
+}
+
 export const fixedExpiry = (expiresAt: number): Expiry | undefined =>
   expiresAt === 0 ? undefined : { expiresAt };
 
-type Operation = PutOptions & Partial<Record<'type' | 'key' | 'value' | 'in', unknown>>;
+type Operation = PutOptions & Partial<Record<'type' | 'key' | 'value' | 'start' | 'end' | 'in', unknown>>;
 
 /** @throws TypeError, RangeError */
 export function batchOf(keys: CollectionKeys, operations: readonly unknown[]): Write[] {
@@ -89,6 +103,9 @@ export function batchOf(keys: CollectionKeys, operations: readonly unknown[]): W
       throw typeError('Cannot write batch: use transaction to write to several collections');
     if (type === 'put') return writeOf(keys, key, value, operation, WRITE_NAMES.batchPut);
     if (type === 'del') return writeOf(keys, key, DELETED, operation, WRITE_NAMES.batchDel);
-    throw typeError('Cannot write batch: a defined collection takes only put and del operations');
+    if (type !== 'deleteRange')
+      throw typeError('Cannot write batch: a defined collection takes only put and del operations, and deleteRange');
+    checkNames(operation, WRITE_NAMES.batchRange);
+    return rangeWriteOf(keys, operation.start, operation.end);
   });
 }

@@ -6,10 +6,10 @@ import { pooledCopy } from '../base/bytes/pooled-bytes.js';
 import { isNumberUpdate, KEEP_EXPIRY } from '../base/rows/row-update.js';
 import { type BatchOperation, expiryAt, readsRow } from '../engine/batch.js';
 import { KIND_DELETE, KIND_PUT, KIND_RANGE_DELETE, NO_EXPIRY } from '../engine/entry.js';
-import { FAMILY_DEFAULT } from '../engine/key.js';
+import { encodeKey, FAMILY_DEFAULT, userKeyOf } from '../engine/key.js';
 import type { CollectionLayout } from '../indexes/collection-keys.js';
 import { isDefinedCall, type Refusals, type RunCall } from '../indexes/embedded/run.js';
-import { fixedExpiry, type Write } from '../indexes/writes.js';
+import { fixedExpiry, rangeWrite, type Write } from '../indexes/writes.js';
 import { readOperations } from './operations.js';
 import { readFailure, REQUEST_ITEMS_MAX, writeFailure } from './protocol.js';
 
@@ -28,14 +28,14 @@ export function operationsOf(calls: readonly RunCall[], nowMs: number): BatchOpe
 }
 
 function operationOf(
-  { key, value, expiry, keepsExpiry, condition }: Write,
+  { key, end, value, expiry, keepsExpiry, condition }: Write,
   nowMs: number,
 ): BatchOperation {
   return {
-    kind: value === undefined ? KIND_DELETE : KIND_PUT,
+    kind: value !== undefined ? KIND_PUT : end === undefined ? KIND_DELETE : KIND_RANGE_DELETE,
     family: FAMILY_DEFAULT,
     key,
-    value: value ?? EMPTY_BYTES,
+    value: end === undefined ? (value ?? EMPTY_BYTES) : encodeKey(FAMILY_DEFAULT, end),
     expiresAt: expiryAt(expiry?.expiresAt ?? NO_EXPIRY, expiry?.ttlMs, nowMs),
     ttlMs: expiry?.ttlMs,
     version: 0,
@@ -99,22 +99,25 @@ export function readRun(
 
 /** True if a call to the collection, or a plain call, can have this operation. */
 function fits(operation: BatchOperation, keys: CollectionLayout | undefined): boolean {
-  if (operation.kind === KIND_RANGE_DELETE) return false;
-  if (keys === undefined) return !readsRow(operation);
-  const { family, key, version, update } = operation;
+  const { kind, family, key, value, version, update } = operation;
+  if (keys === undefined) return kind !== KIND_RANGE_DELETE && !readsRow(operation);
   const { prefix } = keys.format;
   return (
     family === FAMILY_DEFAULT &&
     version === 0 &&
     !isNumberUpdate(update) &&
-    key.length >= prefix.length &&
-    equalBytes(key as Uint8Array, 0, prefix, 0, prefix.length)
+    hasPrefix(key as Uint8Array, prefix) &&
+    (kind !== KIND_RANGE_DELETE || hasPrefix(userKeyOf(value), prefix))
   );
 }
+
+const hasPrefix = (key: Uint8Array, prefix: Uint8Array): boolean =>
+  key.length >= prefix.length && equalBytes(key, 0, prefix, 0, prefix.length);
 
 function writeOf(operation: BatchOperation): Write {
   const { kind, value, ttlMs, expiresAt, update, condition } = operation;
   const key = pooledCopy(operation.key as Uint8Array, 0, operation.key.length);
+  if (kind === KIND_RANGE_DELETE) return rangeWrite(key, Buffer.from(userKeyOf(value)));
   return {
     key,
     id: key.toString('latin1'),

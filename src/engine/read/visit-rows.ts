@@ -1,6 +1,7 @@
-/** Walks over the rows of a prefix synchronously, without a snapshot object or a read set. */
+/** Walks over the rows of a range synchronously, without a snapshot object or a read set. */
 import { KIND_VALUE_POINTER } from '../entry.js';
 import type { EntryCursor } from '../iterators/entry-cursor.js';
+import type { RangeOptions } from '../key-range.js';
 import { userKeyOf } from '../key.js';
 import type { DbParts } from '../parts.js';
 import { openFlat, rowQueryOf } from './open-visible.js';
@@ -14,10 +15,10 @@ export function visitRows(
     seq,
     nowMs,
   }: { readonly state: ReadState; readonly seq: number; readonly nowMs: number },
-  prefix: Uint8Array,
+  range: RangeOptions,
   visit: (key: Uint8Array, value: Uint8Array) => void,
 ): void {
-  const cursor: EntryCursor = openFlat(state, rowQueryOf({ prefix }, seq, nowMs));
+  const cursor: EntryCursor = openFlat(state, rowQueryOf(range, seq, nowMs));
   try {
     for (cursor.first(); cursor.valid; cursor.next()) {
       const { keyBytes, keyStart, keyLength, valueBytes, valueStart, valueLength } = cursor;

@@ -12,7 +12,6 @@ import type { Durability } from '../../engine/options.js';
 import type { DbParts } from '../../engine/parts.js';
 import type { WriteOptions } from '../../engine/requests.js';
 import type { RunningClear } from '../../engine/write/unqueued-writes.js';
-import { clearRows } from '../clear.js';
 import type { CollectionKeys } from '../collection-keys.js';
 import type { CollectionWrites } from '../collection-writes.js';
 import type { ByteRange, DirectAccess } from '../host.js';
@@ -58,11 +57,11 @@ export class EmbeddedWrites implements CollectionWrites, RunningClear {
     return durability === undefined ? written : unqueued.covering(written, { durability });
   }
 
-  clear(keys: CollectionKeys, range: ByteRange, options: WriteOptions): Promise<void> {
+  clear(keys: CollectionKeys, range: ByteRange, options: WriteOptions, steps: () => Promise<void>): Promise<void> {
     if (keys.host.open.isClosed) throw new ClosedError('write');
     const done = this.#inOrder(
       () => this.isClearing,
-      () => this.#clear(keys, range, options),
+      () => this.#clear(range, steps),
     );
     this.#cleared = done.catch(NOTHING);
     this.#synced = undefined;
@@ -83,13 +82,13 @@ export class EmbeddedWrites implements CollectionWrites, RunningClear {
     return new Promise((resolve) => this.#held.push({ mustWait, start: () => resolve(start()) }));
   }
 
-  async #clear(keys: CollectionKeys, range: ByteRange, options: WriteOptions): Promise<void> {
+  async #clear(range: ByteRange, steps: () => Promise<void>): Promise<void> {
     const { clears } = this.#parts.unqueued;
     this.#clearing = rangeToClear(range);
     clears.add(this);
     try {
       await this.#runs.settled();
-      await clearRows(keys, range, options);
+      await steps();
     } finally {
       this.#clearing = undefined;
       clears.delete(this);
@@ -101,6 +100,7 @@ export class EmbeddedWrites implements CollectionWrites, RunningClear {
     if (this.#clearing === undefined) return false;
     const [{ key }, spans] = [this.#parts, [this.#clearing]];
     for (const write of writes) {
+      if (write.end !== undefined) return true;
       key.encode(FAMILY_DEFAULT, write.key);
       if (spanOf(spans, key.bytes, 0, key.length) !== undefined) return true;
     }

@@ -2,10 +2,11 @@
 import { EMPTY_BYTES } from '../../base/bytes/bytes.js';
 import { pooledCopy } from '../../base/bytes/pooled-bytes.js';
 import { TransactionTooLargeError } from '../../base/errors.js';
+import { containsKey, type EncodedRange } from '../../base/key-range.js';
 import { BATCH_BYTES_MAX, SEQ_MAX } from '../../base/limits.js';
 import { type BatchOperation, expiryAt, type PendingGroups } from '../../engine/batch.js';
 import { KIND_DELETE, KIND_PUT, NO_EXPIRY } from '../../engine/entry.js';
-import { rangeToClear } from '../../engine/key-range.js';
+import { keyRangeOf, rangeToClear } from '../../engine/key-range.js';
 import { FAMILY_DEFAULT } from '../../engine/key.js';
 import type { DbParts } from '../../engine/parts.js';
 import type { ReadState } from '../../engine/read/read-view.js';
@@ -14,7 +15,7 @@ import type { RowEntry } from '../../engine/requests.js';
 import { findPending, pendingKeys } from '../../engine/write/pending-entries.js';
 import { rowInQueue } from '../../engine/write/resolve-batch.js';
 import type { WriteGroup } from '../../engine/write/write-group.js';
-import type { Expiry, RowAccess } from '../host.js';
+import type { ByteRange, Expiry, RowAccess } from '../host.js';
 
 /** The memory of an operation, apart from its key and its value. A transaction counts the same (engine/txn/write-set.ts). */
 const OPERATION_BYTES = 600;
@@ -24,6 +25,8 @@ export class QueueRows implements RowAccess {
   readonly operations: BatchOperation[] = [];
   /** If a caller sets this, it collects the keys of all lookups. */
   keysRead: Uint8Array[] | undefined = undefined;
+  /** The ranges of `visitRange`. */
+  rangesRead: EncodedRange[] | undefined = undefined;
   readonly #parts: DbParts;
   readonly #pending: PendingGroups<WriteGroup>;
   readonly #nowMs: number;
@@ -63,16 +66,28 @@ export class QueueRows implements RowAccess {
   }
 
   visitRows(prefix: Uint8Array, visit: (key: Uint8Array, value: Uint8Array) => void): void {
+    this.#visit({ prefix }, visit);
+  }
+
+  visitRange(range: ByteRange, visit: (key: Uint8Array, value: Uint8Array) => void): void {
+    (this.rangesRead ??= []).push(rangeToClear(range));
+    this.#visit(range, visit);
+    const bounds = keyRangeOf(range);
+    for (const { kind, key, value } of this.operations)
+      if (kind === KIND_PUT && typeof key !== 'string' && containsKey(bounds, key)) visit(key, value);
+  }
+
+  #visit(range: ByteRange, visit: (key: Uint8Array, value: Uint8Array) => void): void {
     const parts = this.#parts;
     // A group that has been written can only fail with the whole queue.
     this.#pending.writeOpen();
     const groups = this.#pending.groups();
     const at = { state: parts.state() as ReadState, seq: this.#seqMax, nowMs: this.#nowMs };
-    visitRows(parts, at, prefix, (key, value) => {
+    visitRows(parts, at, range, (key, value) => {
       parts.key.encode(FAMILY_DEFAULT, key);
       if (findPending(groups, parts.key) === undefined) visit(key, value);
     });
-    for (const key of pendingKeys(groups, rangeToClear({ prefix }))) {
+    for (const key of pendingKeys(groups, rangeToClear(range))) {
       const row = this.#read(key, false);
       if (row !== undefined) visit(key, row.value);
     }

@@ -14,6 +14,7 @@ import type { DbParts } from '../../engine/parts.js';
 import type { RemoteWriter } from '../../engine/txn/remote-writer.js';
 import type { OpenRun } from '../../engine/write/unqueued-writes.js';
 import type { WriteQueue } from '../../engine/write/write-queue.js';
+import { hasRange } from '../range-deletes.js';
 import { type DefinedCall, type Refusals, Run, type RunCall, type RunSender } from './run.js';
 
 /** Only a run with a single call can exceed these limits. */
@@ -82,7 +83,8 @@ export class RunBuilder implements OpenRun {
   /** Gives a call its place in the order of writes. @throws ClosedError, ReadOnlyError */
   add(call: DefinedCall, durability: Durability | undefined): Promise<void> {
     const { writes } = call;
-    let bytes = 0;
+    // A range delete may turn out to be too large, and must then fail alone. So it gets a run of its own.
+    let bytes = hasRange(writes) ? RUN_BYTES_MAX : 0;
     for (const { key, value } of writes) bytes += key.length + (value?.length ?? 0);
     const rows = Math.max(1, writes.length);
     const draft = this.#draftWithRoom(rows, bytes) ?? this.#open();

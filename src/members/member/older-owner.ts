@@ -6,6 +6,7 @@
 import { ByteReader } from '../../base/bytes/byte-reader.js';
 import { ConflictError, NokvError } from '../../base/errors.js';
 import type { BatchOperation, PendingGroups } from '../../engine/batch.js';
+import { mergeSpans } from '../../engine/encoded-ranges.js';
 import { encodeKey, FAMILY_DEFAULT } from '../../engine/key.js';
 import type { DbParts } from '../../engine/parts.js';
 import { keyText } from '../../engine/txn/write-set.js';
@@ -52,12 +53,12 @@ function textOf(family: number, key: Uint8Array | string): string {
 const isFull = (error: unknown): error is NokvError =>
   error instanceof NokvError && error.code === 'NOKV_NO_SPACE' && error.outcome === 'none';
 
-function keySetsOf({ operations, keysRead = [] }: QueueRows): KeySets<string> {
+function keySetsOf({ operations, keysRead = [], rangesRead = [] }: QueueRows): KeySets<string> {
   const written = new Set(operations.map(({ family, key }) => textOf(family, key)));
   const read = keysRead
     .map((key) => textOf(FAMILY_DEFAULT, key))
     .filter((text) => !written.has(text));
-  return { written: [...written], read, deleted: [], scanned: [] };
+  return { written: [...written], read, deleted: [], scanned: mergeSpans(rangesRead) };
 }
 
 /** Resolves to the result that a newer owner would give to `request`. */

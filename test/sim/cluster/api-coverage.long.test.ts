@@ -25,6 +25,8 @@ const OF_INDEXES = [
   'ClusterClient.byteIndexHost',
   'ClusterTransaction.getEntries',
   'ClusterTransaction.hasReached',
+  'ClusterTransaction.pinReads',
+  'ClusterTransaction.visitRange',
   'ClusterTransaction.visitRows',
 ];
 /** The scenario `locks` calls these methods. */

@@ -1,0 +1,181 @@
+/** Opens the scan of a range of an index, or counts its entries. Each reads the definition from the same state as the entries. */
+import { checkCallbacks } from '../base/arguments.js';
+import { unlessAborted } from '../base/time/aborted.js';
+import { rangeOptions } from '../encoding/call-options.js';
+import { scanPlanOf } from '../engine/read/scan.js';
+import { checkNames, type ScanOptions } from '../engine/requests.js';
+import { andThen, type Awaitable } from './awaitable.js';
+import type { CollectionKeys, LiveIndex } from './collection-keys.js';
+import { handled } from './deferred-scan.js';
+import type { ByteRange, ByteReads, ByteTransaction, JoinedEntry, RowScan } from './host.js';
+import {
+  ClusterIndexScan,
+  type ClusterSource,
+  EmbeddedIndexScan,
+  type EntryScan,
+  type IndexRow,
+} from './index-scan.js';
+import { joinedEntry, readsAt } from './joined-reads.js';
+
+export type IndexScan = EmbeddedIndexScan | ClusterIndexScan;
+
+/** The options of a read of an index, apart from its bounds. */
+export interface ReadOptions extends Pick<ScanOptions, 'reverse' | 'limit'> {
+  readonly snapshot?: unknown;
+}
+
+/** A transaction, as the reads of an index see it. */
+export interface ReadScope {
+  readonly transaction: ByteTransaction;
+  /** Calls `read` with a copy of the argument, after the writes so far and before all later ones. */
+  readIndex<T>(read: (argument: unknown) => Awaitable<T>, argument: unknown): Awaitable<T>;
+}
+
+/** The checks of an `IndexReader`. */
+interface Checks {
+  /** Returns the index in a stored definition. @throws NokvError unless it can be read */
+  ready(definition: Uint8Array | undefined): LiveIndex;
+  rowOf(index: LiveIndex, entry: JoinedEntry): IndexRow | undefined;
+}
+
+interface CountOptions {
+  readonly signal?: AbortSignal;
+}
+
+const COUNT_NAMES: ReadonlySet<string> = new Set(['signal']);
+/** A count yields to the event loop after this many entries. */
+const TURN_ENTRIES = 1024;
+
+export class IndexRange {
+  readonly #keys: CollectionKeys;
+  readonly #checks: Checks;
+  /** The bounds as tuples, and the direction. */
+  readonly #range: object;
+  readonly #limit: number;
+  readonly #snapshot: unknown;
+
+  /** @throws RangeError */
+  constructor(keys: CollectionKeys, { snapshot, ...options }: ReadOptions, checks: Checks) {
+    const { limit: _, ...range } = options;
+    this.#keys = keys;
+    this.#checks = checks;
+    this.#range = range;
+    this.#limit = scanPlanOf(options).limit;
+    this.#snapshot = snapshot;
+  }
+
+  scan(): IndexScan {
+    const { store, env, unheldReads } = this.#keys.host;
+    const given = this.#snapshot;
+    if (unheldReads !== undefined) {
+      // This call sends no request. It throws at once for a closed client or a bad snapshot, as the scan of a collection does.
+      readsAt(store, given).scan({}).close();
+      const open = (): Awaitable<ClusterSource> => {
+        const reads = given === undefined ? unheldReads() : readsAt(store, given);
+        return this.#openOnCluster(reads, (keys) => reads.getMany(keys));
+      };
+      return new ClusterIndexScan(open, this.#limit, false);
+    }
+    const own = given === undefined ? (store.snapshot() as { close(): void }) : undefined;
+    try {
+      const reads = readsAt(store, own ?? given);
+      const source = this.#open(reads, reads) as EntryScan;
+      return new EmbeddedIndexScan(source, reads, this.#limit, env.clock, own);
+    } catch (error) {
+      own?.close();
+      throw error;
+    }
+  }
+
+  scanIn(scope: ReadScope): IndexScan {
+    const { transaction } = scope;
+    const { direct, env } = this.#keys.host;
+    const { prefix } = this.#keys.format;
+    if (direct !== undefined) {
+      const reads = direct.pinReads(transaction, prefix);
+      const source = scope.readIndex(() => this.#open(transaction, reads), undefined) as EntryScan;
+      return new EmbeddedIndexScan(source, reads, this.#limit, env.clock);
+    }
+    const open = (): Awaitable<ClusterSource> =>
+      this.#openOnCluster(transaction, transaction.pinReads?.(prefix) as ClusterSource['getMany']);
+    const opening = handled(Promise.resolve(scope.readIndex(open, undefined)));
+    return new ClusterIndexScan(() => opening, this.#limit, true);
+  }
+
+  #openOnCluster(reads: ByteReads, getMany: ClusterSource['getMany']): Awaitable<ClusterSource> {
+    return andThen(this.#open(reads, reads), (source) => ({ getMany, ...source }));
+  }
+
+  /** `pinned` reads the expiry time of an entry that contradicts its row. */
+  #open(reads: ByteReads, pinned: Pick<ByteReads, 'getEntry'>): Awaitable<EntryScan> {
+    return this.#withBounds<EntryScan>(reads, (bounds, index) => ({
+      entries: reads.scan(bounds),
+      keyOf: ({ value }) => this.#keys.rowKey(value),
+      rowOf: (entry, key, value) =>
+        this.#checks.rowOf(index, joinedEntry(pinned, entry, key, value)),
+    }));
+  }
+
+  #withBounds<T>(
+    reads: ByteReads,
+    next: (bounds: ByteRange, index: LiveIndex) => Awaitable<T>,
+  ): Awaitable<T> {
+    return andThen(reads.get(this.#keys.definitionKey), (definition) => {
+      const index = this.#checks.ready(definition);
+      return next(rangeOptions(index.format, this.#range), index);
+    });
+  }
+
+  count(options: CountOptions): Awaitable<number> {
+    return abortable(options, async (signal) => {
+      const { store, isEmbedded } = this.#keys.host;
+      const given = this.#snapshot;
+      if (given === undefined && !isEmbedded)
+        return this.#keys.read((reads) => this.#countOf(this.#openKeys(reads), signal));
+      const own = given === undefined ? (store.snapshot() as { close(): void }) : undefined;
+      const at = { snapshot: own ?? given };
+      try {
+        return await this.#withBounds(readsAt(store, at.snapshot), (bounds) =>
+          store.count({ ...at, ...bounds }, options),
+        );
+      } finally {
+        own?.close();
+      }
+    });
+  }
+
+  countIn(scope: ReadScope, options: CountOptions): Awaitable<number> {
+    const open = (): Awaitable<RowScan> => this.#openKeys(scope.transaction);
+    return abortable(options, (signal) => this.#countOf(scope.readIndex(open, undefined), signal));
+  }
+
+  #openKeys(reads: ByteReads): Awaitable<RowScan> {
+    return this.#withBounds(reads, (bounds) => reads.scan({ keysOnly: true, ...bounds }));
+  }
+
+  async #countOf(opening: Awaitable<RowScan>, signal: AbortSignal | undefined): Promise<number> {
+    const scan = await opening;
+    try {
+      for (let count = 0; ; await this.#keys.host.env.clock.nextTurn()) {
+        signal?.throwIfAborted();
+        const { length } = await scan.take(TURN_ENTRIES);
+        count += length;
+        if (length < TURN_ENTRIES) return count;
+      }
+    } finally {
+      scan.close();
+    }
+  }
+}
+
+/** Validates the options of a count, and ends the wait for it when its signal aborts. @throws TypeError, or the reason of the signal */
+function abortable(
+  options: CountOptions,
+  count: (signal: AbortSignal | undefined) => Promise<number>,
+): Promise<number> {
+  checkNames(options, COUNT_NAMES);
+  checkCallbacks(options);
+  const { signal } = options;
+  signal?.throwIfAborted();
+  return signal ? unlessAborted(count(signal), signal) : count(undefined);
+}
