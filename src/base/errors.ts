@@ -442,7 +442,8 @@ const END_MESSAGES: Readonly<Record<TransactionEnd | 'committing', string>> = {
 export class TransactionTooLargeError extends NokvError {
   override readonly name = 'TransactionTooLargeError';
   constructor(details: Details) {
-    super('NOKV_TXN_TOO_LARGE', 'Cannot go on: the transaction is too large', { details });
+    const part = 'field' in details ? ` with the index entries of "${String(details.field)}"` : '';
+    super('NOKV_TXN_TOO_LARGE', `Cannot go on: the transaction is too large${part}`, { details });
   }
 }
 

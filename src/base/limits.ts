@@ -33,6 +33,10 @@ export const INDEX_FIELDS_MAX = 16;
 export const INDEX_NAME_BYTES_MAX = 255;
 /** The maximum size of the encoded key of an index entry, without the prefix of its index. */
 export const INDEX_ENTRY_BYTES_MAX = 4 * KIB;
+/** The maximum number of entries of one row in an index with the option `each`. */
+export const INDEX_ELEMENTS_MAX = 1000;
+/** The maximum size of those entries together, each with the key of the row as its value. */
+export const INDEX_ELEMENTS_BYTES_MAX = MIB;
 
 /** One value, bytes. */
 export const VALUE_BYTES_MAX = 512 * MIB;

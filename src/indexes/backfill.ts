@@ -7,6 +7,7 @@
  */
 import { hasCode, NokvError } from '../base/errors.js';
 import { INDEXES_MAX } from '../base/limits.js';
+import { entryBytesIn } from './array-load.js';
 import { BackfillWorker, type Position, positionOf } from './backfill-position.js';
 import { type CollectionKeys, idOf, type LiveIndex } from './collection-keys.js';
 import {
@@ -20,10 +21,11 @@ import {
   type StoredIndex,
   withUnhealthyRebuilds,
 } from './definition.js';
-import { duplicate, entryOf, indexedValue, unindexable } from './entries.js';
+import { addEntries, duplicate, type Entry, indexedValue, unindexable } from './entries.js';
 import type { ByteTransaction } from './host.js';
 import { missingIndex, unreadableIndex } from './index-errors.js';
-import { readStep, type Step, STEP_ROWS, type StepRow } from './steps.js';
+import { kindOf } from './index-kinds.js';
+import { readStep, type Step, STEP_ROWS, type StepPlan, type StepRow } from './steps.js';
 import { alterWithStoredIds } from './stored-ids.js';
 import type { IndexInfo, StepOptions } from './types.js';
 import { fixedExpiry } from './writes.js';
@@ -66,7 +68,7 @@ export async function ensureIndex(
   }
 }
 
-/** Returns the stored index with the name of `shape`. @throws NokvError NOKV_INVALID if it has other fields */
+/** Returns the stored index with the name of `shape`. @throws NokvError NOKV_INVALID if it has other options */
 function declaredIn(
   keys: CollectionKeys,
   indexes: readonly StoredIndex[],
@@ -75,11 +77,13 @@ function declaredIn(
   const stored = indexes.find(({ name }) => name === shape.name);
   if (stored === undefined || isSameShape(stored, shape)) return stored;
   const { name, fields, unique } = stored;
+  const { ignoreCase, ...others } = kindOf(stored);
+  const kind = { ...others, ...(ignoreCase && { ignoreCase: ignoreCase.join(', ') }) };
   throw new NokvError(
     'NOKV_INVALID',
     `Cannot declare index "${name}": it exists with other options`,
     {
-      details: { collection: keys.name, index: name, fields: fields.join(', '), unique },
+      details: { collection: keys.name, index: name, fields: fields.join(', '), unique, ...kind },
       hint: 'Give the new index another name, and drop the old one when no program declares it',
     },
   );
@@ -168,7 +172,8 @@ async function backfillStep(
   if (worker.note(id, before)) return { id, rows: before, outcome: 'overtaken' };
   const end = position?.end ?? (await lastKeyOf(keys));
   const limit = keys.host.env.simulation?.knob('backfillRows', STEP_ROWS);
-  const step = await readBetween(keys, transaction, position?.after, end, limit);
+  const extraBytes = entryBytesIn(keys, [index]);
+  const step = await readBetween(keys, transaction, position?.after, end, { limit, extraBytes });
   await putEntries(keys, index, step.rows, transaction);
   const rows = before + step.rows.length;
   if (step.last !== undefined) {
@@ -208,14 +213,14 @@ async function readBetween(
   transaction: ByteTransaction,
   after: string | undefined,
   end: string | undefined,
-  limit: number | undefined,
+  plan: StepPlan,
 ): Promise<Step> {
   const [gt, lte] = [after, end].map((key) =>
     key === undefined ? undefined : keys.rowKey(Buffer.from(key, 'base64')),
   );
   if (lte === undefined || (gt !== undefined && Buffer.compare(gt, lte) >= 0))
     return { rows: [], last: undefined };
-  return readStep(transaction, { prefix: keys.format.prefix, lte }, gt, undefined, limit);
+  return readStep(transaction, { prefix: keys.format.prefix, lte }, gt, plan);
 }
 
 async function putEntries(
@@ -224,13 +229,15 @@ async function putEntries(
   rows: readonly StepRow[],
   transaction: ByteTransaction,
 ): Promise<void> {
-  const planned = rows.map((row) => {
+  const planned: { row: StepRow; own: Uint8Array; entry: Entry }[] = [];
+  for (const row of rows) {
     const own = row.key.subarray(keys.format.prefix.length);
     const value = indexedValue(keys, row.value);
-    const entry = entryOf(index, row.key, value);
-    if (entry === undefined) throw unindexable(keys, index, row.key, value);
-    return { row, own, entry };
-  });
+    const entries: Entry[] = [];
+    const fault = addEntries(entries, index, row.key, value);
+    if (fault !== undefined) throw unindexable(keys, index, row.key, value, fault);
+    for (const entry of entries) planned.push({ row, own, entry });
+  }
   const claims = planned.filter(({ entry }) => entry.claim !== undefined);
   const stored = await transaction.getMany(claims.map(({ entry }) => entry.key));
   const owners = new Map<string, Uint8Array>();
@@ -330,6 +337,7 @@ export async function listIndexes(keys: CollectionKeys): Promise<IndexInfo[]> {
       name: index.name,
       fields: [...index.fields],
       unique: index.unique,
+      ...kindOf(index),
       state: index.state,
       backfilledRows: isBackfilling(index) ? (positionOf(positions[i])?.rows ?? 0) : undefined,
     }));

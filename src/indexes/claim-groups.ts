@@ -3,7 +3,7 @@
  * checks the claims.
  */
 import type { CollectionKeys } from './collection-keys.js';
-import { entryOf, indexedValue } from './entries.js';
+import { entriesOf } from './entries.js';
 import { STEP_ROWS } from './steps.js';
 
 interface Row {
@@ -28,11 +28,13 @@ export async function groupsOf<R extends Row>(
   rows: readonly R[],
 ): Promise<R[][]> {
   const { store } = keys.host;
-  const indexes = keys.maintainedOf(await store.get(keys.definitionKey));
-  const claimsOf = (key: Uint8Array, bytes: Uint8Array | undefined): string[] => {
-    const value = bytes && indexedValue(keys, bytes);
-    return indexes.flatMap((index) => entryOf(index, key, value)?.claim ?? []);
-  };
+  const indexes = keys
+    .maintainedOf(await store.get(keys.definitionKey))
+    .filter(({ unique }) => unique);
+  const claimsOf = (key: Uint8Array, bytes: Uint8Array | undefined): string[] =>
+    bytes === undefined
+      ? []
+      : entriesOf(keys, indexes, key, bytes).flatMap(({ claim }) => claim ?? []);
   const nodes = rows.map((row): Node<R> => ({ row, waiters: [], holders: [] }));
   // The holders come from the stored rows, because a stale index may lack their entries.
   const holders = new Map<string, Node<R>>();

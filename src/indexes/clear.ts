@@ -1,6 +1,7 @@
 /** Implements `clear`. It must find the entries of every row, so it deletes the rows one by one, in atomic steps. */
 import { NokvError } from '../base/errors.js';
 import { OWN_SYNC, type WriteOptions } from '../engine/requests.js';
+import { entryBytesIn } from './array-load.js';
 import type { CollectionKeys } from './collection-keys.js';
 import type { ByteRange } from './host.js';
 import { RowWriter } from './row-writer.js';
@@ -18,9 +19,11 @@ export async function clearRows(
   try {
     do {
       after = await keys.transaction(async (transaction) => {
-        const { rows, last } = await readStep(transaction, range, after);
+        const indexes = keys.maintainedOf(await transaction.get(keys.definitionKey));
+        const extraBytes = entryBytesIn(keys, indexes);
+        const { rows, last } = await readStep(transaction, range, after, { extraBytes });
         const deletes = rows.map(({ key }) => plainWrite(Buffer.from(key), undefined));
-        await new RowWriter(keys, transaction).apply([deletes]);
+        await new RowWriter(keys, transaction, indexes).apply([deletes]);
         return last;
       }, ofStep);
       if (after !== undefined) await keys.host.env.clock.nextTurn();

@@ -1,9 +1,25 @@
 /** The stored definition of a collection: one JSON row with its encodings and indexes. docs/internals/indexes.md has the format. */
 import { hasCode, NokvError } from '../base/errors.js';
 import type { EncodingName } from '../encoding/encoding.js';
+import {
+  faultOfKind,
+  type IndexKind,
+  isOrdinary,
+  isSameKind,
+  KIND_OPTIONS,
+} from './index-kinds.js';
 import type { IndexState } from './types.js';
 
 export const DEFINITION_FORMAT = 1;
+/** The format while any index is not ordinary. Release 0.7.0 refuses it, whereas in format 1 it would ignore the options of that index. */
+const KINDS_FORMAT = 2;
+/** All properties that a definition and an index may have in format 2. */
+const PROPERTIES =
+  'format keyEncoding valueEncoding nextId indexes garbage failedIds isAdopting'.split(' ');
+const INDEX_PROPERTIES = [
+  ...'name fields unique id state previousId healthyRebuildId'.split(' '),
+  ...KIND_OPTIONS,
+];
 export const KEY_ENCODINGS: readonly unknown[] = ['bytes', 'utf8', 'ordered', 'json', 'msgpack'];
 export const VALUE_ENCODINGS: readonly unknown[] = ['json', 'msgpack'];
 const STATES: readonly unknown[] = ['building', 'ready', 'rebuilding', 'stale'];
@@ -13,7 +29,7 @@ export interface Encodings {
   readonly valueEncoding: 'json' | 'msgpack';
 }
 
-export interface IndexShape {
+export interface IndexShape extends IndexKind {
   readonly name: string;
   readonly fields: readonly string[];
   readonly unique: boolean;
@@ -47,21 +63,36 @@ export interface Definition extends Encodings {
   readonly isAdopting: boolean;
 }
 
-export const encodeDefinition = (definition: Definition): Uint8Array =>
-  Buffer.from(JSON.stringify(definition));
+/** Chooses the oldest format that can hold the indexes, whatever `definition.format` says. */
+export function encodeDefinition(definition: Definition): Uint8Array {
+  if (definition.indexes.every(isOrdinary))
+    return Buffer.from(JSON.stringify({ ...definition, format: DEFINITION_FORMAT }));
+  // Format 1 may have carried unknown properties, which would make format 2 unreadable.
+  const indexes = definition.indexes.map((index) => only(INDEX_PROPERTIES, index));
+  return Buffer.from(
+    JSON.stringify({ ...only(PROPERTIES, definition), format: KINDS_FORMAT, indexes }),
+  );
+}
+
+const only = (names: readonly string[], object: object): object =>
+  Object.fromEntries(Object.entries(object).filter(([name]) => names.includes(name)));
+
+const hasOnly = (names: readonly string[], object: object): boolean =>
+  Object.keys(object).every((name) => names.includes(name));
 
 /** `collection` is the name for errors. @throws NokvError NOKV_FORMAT, NOKV_CORRUPTION */
 export function decodeDefinition(bytes: Uint8Array, collection: string): Definition {
   const found = parsed(bytes);
+  if (found !== undefined && isWellFormed(found) && fitsItsFormat(found)) return found;
   const details = { collection };
   const what = `Cannot read the definition of collection "${collection}"`;
+  // Whatever this release does not understand in format 2 may come from a newer one, so it is no proof of corruption.
   if (typeof found?.format === 'number' && found.format !== DEFINITION_FORMAT) {
     throw new NokvError('NOKV_FORMAT', `${what}: it has an unknown format`, {
       details: { format: found.format, ...details },
       hint: 'Use the release of nokv that defined this collection, or a newer one',
     });
   }
-  if (found !== undefined && isWellFormed(found)) return found as Definition;
   throw new NokvError('NOKV_CORRUPTION', `${what}: it is malformed`, {
     details,
     hint: 'A raw write has changed the definition; restore it from a backup',
@@ -89,9 +120,18 @@ function parsed(bytes: Uint8Array): Partial<Definition> | undefined {
   }
 }
 
-function isWellFormed(found: Partial<Definition>): boolean {
+function fitsItsFormat(definition: Definition): boolean {
+  const { format, indexes } = definition;
+  if (format === DEFINITION_FORMAT) return indexes.every(isOrdinary);
   return (
-    found.format === DEFINITION_FORMAT &&
+    format === KINDS_FORMAT &&
+    hasOnly(PROPERTIES, definition) &&
+    indexes.every((index) => hasOnly(INDEX_PROPERTIES, index) && faultOfKind(index) === undefined)
+  );
+}
+
+function isWellFormed(found: Partial<Definition>): found is Definition {
+  return (
     KEY_ENCODINGS.includes(found.keyEncoding) &&
     VALUE_ENCODINGS.includes(found.valueEncoding) &&
     Number.isInteger(found.nextId) &&
@@ -125,7 +165,8 @@ export function isSameShape(a: IndexShape, b: IndexShape): boolean {
   return (
     a.unique === b.unique &&
     a.fields.length === b.fields.length &&
-    a.fields.every((field, i) => field === b.fields[i])
+    a.fields.every((field, i) => field === b.fields[i]) &&
+    isSameKind(a, b)
   );
 }
 

@@ -11,7 +11,7 @@
 import { andThen, type Awaitable } from './awaitable.js';
 import { ClaimFilter, type SeenClaims } from './claim-filter.js';
 import { type CollectionLayout, idOf, type LiveIndex } from './collection-keys.js';
-import { duplicate, type Entries, entryOf, indexedValue } from './entries.js';
+import { duplicate, type Entries, entriesOf } from './entries.js';
 import type { RowAccess } from './host.js';
 import type { Write } from './writes.js';
 
@@ -24,9 +24,10 @@ export interface Change {
 export class RowClaims {
   readonly #keys: CollectionLayout;
   readonly #access: RowAccess;
+  /** Only the indexes with `needsRowCheck`. */
   readonly #indexes: readonly LiveIndex[];
   /** The current claims of the rows that the writer has read or written, by the id of the row. */
-  readonly #known = new Map<string, readonly string[]>();
+  readonly #known = new Map<string, ReadonlySet<string>>();
   /** The inverse of `#known`. */
   readonly #knownHolders = new Map<string, Set<string>>();
   /** Maps a claim that the current calls may take to a row outside of `#known` that has it. */
@@ -35,7 +36,7 @@ export class RowClaims {
   constructor(keys: CollectionLayout, access: RowAccess, indexes: readonly LiveIndex[]) {
     this.#keys = keys;
     this.#access = access;
-    this.#indexes = indexes;
+    this.#indexes = indexes.filter(({ needsRowCheck }) => needsRowCheck);
   }
 
   /** Records the entries that a row has now. */
@@ -78,14 +79,12 @@ export class RowClaims {
 
   /** Returns the error for a claim that one call takes, if another row has it after that call. */
   duplicateIn(changes: readonly Change[]): Error | undefined {
-    const after = new Map(changes.map(({ write, entries }) => [write.id, entries]));
+    const after = new Map(changes.map(({ write, entries }) => [write.id, this.#claimsOf(entries)]));
     const takers = new Map<string, string>();
     for (const { write, entries } of changes) {
-      for (const [i, index] of this.#indexes.entries()) {
-        const claim = entries[i]?.claim;
+      for (const { index, claim } of entries) {
         if (!index.needsRowCheck || claim === undefined || this.#has(write.id, claim)) continue;
-        const keeps = (id: string): boolean =>
-          !after.has(id) || after.get(id)?.[i]?.claim === claim;
+        const keeps = (id: string): boolean => after.get(id)?.has(claim) ?? true;
         const holder =
           this.#otherHolders.get(claim) ??
           takers.get(claim) ??
@@ -99,26 +98,29 @@ export class RowClaims {
   }
 
   #has(id: string, claim: string): boolean {
-    return this.#known.get(id)?.includes(claim) === true;
+    return this.#known.get(id)?.has(claim) === true;
   }
 
-  #claimsOf(entries: Entries): string[] {
-    return this.#indexes.flatMap((index, i) =>
-      index.needsRowCheck ? (entries[i]?.claim ?? []) : [],
+  #claimsOf(entries: Entries): Set<string> {
+    return new Set(
+      entries.flatMap(({ index, claim }) => (index.needsRowCheck ? (claim ?? []) : [])),
     );
   }
 
   /** A row may give up a claim in one call and take it back in a later one, so this method follows what each row is sure to keep. */
   #takenBy(changes: readonly Change[]): Set<string> {
     const taken = new Set<string>();
-    const kept = new Map<string, readonly string[]>();
+    const kept = new Map<string, ReadonlySet<string>>();
     for (const { write, entries } of changes) {
-      const before = kept.get(write.id) ?? this.#known.get(write.id) ?? [];
+      const before = kept.get(write.id) ?? this.#known.get(write.id) ?? new Set<string>();
       const claims = this.#claimsOf(entries);
-      for (const claim of claims) if (!before.includes(claim)) taken.add(claim);
+      for (const claim of claims) if (!before.has(claim)) taken.add(claim);
       const expiresAt = write.expiry?.expiresAt;
       const isExpired = expiresAt !== undefined && this.#access.hasReached(expiresAt);
-      kept.set(write.id, isExpired ? [] : before.filter((claim) => claims.includes(claim)));
+      kept.set(
+        write.id,
+        new Set(isExpired ? [] : [...before].filter((claim) => claims.has(claim))),
+      );
     }
     return taken;
   }
@@ -146,9 +148,7 @@ export class RowClaims {
     taken: ReadonlySet<string>,
     filter?: ClaimFilter,
   ): void {
-    const value = indexedValue(this.#keys, bytes);
-    for (const index of this.#indexes) {
-      const claim = index.needsRowCheck ? entryOf(index, key, value)?.claim : undefined;
+    for (const { claim } of entriesOf(this.#keys, this.#indexes, key, bytes)) {
       if (claim === undefined) continue;
       filter?.add(claim);
       if (taken.has(claim) && !this.#known.has(idOf(key))) this.#otherHolders.set(claim, idOf(key));

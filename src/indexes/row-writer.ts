@@ -14,15 +14,17 @@ import { pooledCopy } from '../base/bytes/pooled-bytes.js';
 import { UsedFormats } from '../encoding/conflict-key.js';
 import type { RowEntry } from '../engine/requests.js';
 import { unmetCondition } from '../engine/shown-key.js';
+import { ArrayLoad, hasEach } from './array-load.js';
 import { andThen, type Awaitable } from './awaitable.js';
 import { type CollectionLayout, idOf, type LiveIndex } from './collection-keys.js';
 import {
+  addEntries,
   duplicate,
   type Entries,
+  entriesOf,
   type Entry,
-  entryOf,
+  includesEntry,
   indexedValue,
-  isSameEntry,
   unindexable,
 } from './entries.js';
 import type { Expiry, RowAccess } from './host.js';
@@ -43,7 +45,7 @@ type Plan = Change[] | Error;
 /** The stored keys of claims, by `Entry.claim`. */
 type Claims = Map<string, Uint8Array>;
 
-const NO_ENTRIES: Entries = new Array<Entry>(0);
+const NO_ENTRIES: Entries = [];
 const ABSENT: RowState = { value: undefined, version: 0, expiry: undefined, entries: NO_ENTRIES };
 
 const isCheckedInRows = (index: LiveIndex): boolean => index.needsRowCheck;
@@ -58,6 +60,9 @@ export class RowWriter {
   readonly #owners = new Map<string, string | undefined>();
   /** Undefined unless an index has `needsRowCheck`. */
   #rowClaims: RowClaims | undefined;
+  /** Undefined unless an index has `each`. */
+  #load: ArrayLoad | undefined;
+  #isDivisible = false;
   /** The TTLs of the buffered puts by stored key. Undefined until there is one. */
   #ttls: Map<string, number> | undefined;
 
@@ -68,8 +73,12 @@ export class RowWriter {
     this.#indexes = indexes;
   }
 
-  /** Buffers the calls in order, and returns for each the error that refuses it, or undefined. Await the result before the next call. */
-  apply(calls: Calls): Awaitable<(Error | undefined)[]> {
+  /**
+   * Buffers the calls in order, and returns for each the error that refuses it, or undefined. Await the result before the next call.
+   * A caller that answers NOKV_TXN_TOO_LARGE with smaller transactions passes `isDivisible`, and then gets that error for fewer entries.
+   */
+  apply(calls: Calls, isDivisible = false): Awaitable<(Error | undefined)[]> {
+    this.#isDivisible = isDivisible;
     const unread: Write[] = [];
     const wanted: Uint8Array[] = [];
     for (const writes of calls) {
@@ -82,12 +91,14 @@ export class RowWriter {
     }
     if (this.#indexes === undefined) wanted.push(this.#keys.definitionKey);
     const expected = this.#indexes ?? this.#keys.lastMaintained;
+    this.#beginLoad(expected);
     const needed: Claims = new Map();
     const plans = this.#planAll(expected, calls, needed);
     let at = wanted.length;
     for (const key of needed.values()) wanted.push(key);
     return andThen(this.#transaction.getEntries(wanted), (found) => {
       const indexes = (this.#indexes ??= this.#keys.maintainedOf(found[unread.length]?.value));
+      if (indexes !== expected) this.#beginLoad(indexes);
       if (indexes.some(isCheckedInRows))
         this.#rowClaims ??= new RowClaims(this.#keys, this.#transaction, indexes);
       const claims: Claims = new Map();
@@ -98,10 +109,12 @@ export class RowWriter {
         if (claims.delete(claim) || !this.#owners.has(claim)) this.#noteOwner(claim, own);
       }
       const current = indexes === expected ? plans : this.#planAll(indexes, calls, claims);
-      return andThen(this.#readHolders(claims, current), () =>
-        this.#applyAll(indexes, calls, current),
-      );
+      return andThen(this.#readHolders(claims, current), () => this.#applyAll(calls, current));
     });
+  }
+
+  #beginLoad(indexes: readonly LiveIndex[]): void {
+    if (indexes.some(hasEach)) (this.#load ??= new ArrayLoad(this.#keys.name)).restart();
   }
 
   #planAll(indexes: readonly LiveIndex[], calls: Calls, claims: Claims): Plan[] {
@@ -110,12 +123,16 @@ export class RowWriter {
     return plans;
   }
 
-  #applyAll(indexes: readonly LiveIndex[], calls: Calls, plans: Plan[]): (Error | undefined)[] {
+  #applyAll(calls: Calls, plans: Plan[]): (Error | undefined)[] {
     const refusals: (Error | undefined)[] = [];
-    for (let i = 0; i < plans.length; i++) {
-      const plan = plans[i] as Plan;
-      const writes = calls[i] as readonly Write[];
-      refusals.push(Array.isArray(plan) ? this.#applyCall(indexes, writes, plan) : plan);
+    try {
+      for (let i = 0; i < plans.length; i++) {
+        const plan = plans[i] as Plan;
+        const writes = calls[i] as readonly Write[];
+        refusals.push(Array.isArray(plan) ? this.#applyCall(writes, plan) : plan);
+      }
+    } catch (error) {
+      throw this.#load?.withField(error) ?? error;
     }
     return refusals;
   }
@@ -128,14 +145,12 @@ export class RowWriter {
     claims: Claims,
   ): void {
     if (row === undefined) return this.#rowClaims?.note(id, NO_ENTRIES);
-    const value = indexes.length === 0 ? undefined : indexedValue(this.#keys, row.value);
-    const entries = new Array<Entry | undefined>(indexes.length);
-    for (let i = 0; i < indexes.length; i++) {
-      const index = indexes[i] as LiveIndex;
-      const entry = (entries[i] = entryOf(index, key, value));
-      if (entry?.claim === undefined || this.#owners.has(entry.claim)) continue;
+    const entries = entriesOf(this.#keys, indexes, key, row.value);
+    this.#load?.add(entries, this.#isDivisible);
+    for (const entry of entries) {
+      if (entry.claim === undefined || this.#owners.has(entry.claim)) continue;
       // Another row may hold the claim if a backfill has not reached this row, or if the claim's region has seen it expire first.
-      if (index.state === 'ready' && row.expiresAt === 0) this.#owners.set(entry.claim, id);
+      if (entry.index.state === 'ready' && row.expiresAt === 0) this.#owners.set(entry.claim, id);
       else claims.set(entry.claim, entry.key);
     }
     const expiry = fixedExpiry(row.expiresAt);
@@ -154,18 +169,18 @@ export class RowWriter {
     const changes = new Array<Change>(last.length);
     for (let at = 0; at < last.length; at++) {
       const write = last[at] as Write;
-      const entries = new Array<Entry>(write.value === undefined ? 0 : indexes.length);
+      const entries: Entry[] = [];
       changes[at] = { write, entries };
       if (write.value === undefined || indexes.length === 0) continue;
       // The entries come from the encoded value, because the encoding may change a field, as JSON does with a date.
       const value = indexedValue(keys, write.value);
-      for (let i = 0; i < indexes.length; i++) {
-        const index = indexes[i] as LiveIndex;
-        const entry = entryOf(index, write.key, value);
-        if (entry === undefined) return unindexable(keys, index, write.key, value);
-        const { claim } = (entries[i] = entry);
-        if (claim !== undefined && !this.#owners.has(claim)) claims.set(claim, entry.key);
+      for (const index of indexes) {
+        const fault = addEntries(entries, index, write.key, value);
+        if (fault !== undefined) return unindexable(keys, index, write.key, value, fault);
       }
+      this.#load?.add(entries, this.#isDivisible);
+      for (const { claim, key } of entries)
+        if (claim !== undefined && !this.#owners.has(claim)) claims.set(claim, key);
     }
     return changes;
   }
@@ -191,19 +206,15 @@ export class RowWriter {
     this.#owners.set(claim, own && idOf(this.#keys.rowKey(own)));
   }
 
-  #applyCall(
-    indexes: readonly LiveIndex[],
-    writes: readonly Write[],
-    changes: readonly Change[],
-  ): Error | undefined {
+  #applyCall(writes: readonly Write[], changes: readonly Change[]): Error | undefined {
     const refusal =
       this.#unmetCondition(writes) ??
-      this.#duplicate(indexes, changes) ??
+      this.#duplicate(changes) ??
       this.#rowClaims?.duplicateIn(changes);
     if (refusal !== undefined) return refusal;
     // All old entries go first, so that the rows of a batch can exchange their claims.
     for (const change of changes) this.#deleteOldEntries(change);
-    for (const change of changes) this.#writeRow(indexes, change);
+    for (const change of changes) this.#writeRow(change);
     return undefined;
   }
 
@@ -222,7 +233,7 @@ export class RowWriter {
   }
 
   /** Checks the claims in the state after the whole call, in which its rows have given up their old claims. */
-  #duplicate(indexes: readonly LiveIndex[], changes: readonly Change[]): Error | undefined {
+  #duplicate(changes: readonly Change[]): Error | undefined {
     const batch =
       changes.length === 1
         ? undefined
@@ -232,19 +243,14 @@ export class RowWriter {
           };
     for (const { write, entries } of changes) {
       for (let i = 0; i < entries.length; i++) {
-        const { claim } = entries[i] as Entry;
-        if (claim === undefined || (indexes[i] as LiveIndex).needsRowCheck) continue;
+        const { index, claim } = entries[i] as Entry;
+        if (claim === undefined || index.needsRowCheck) continue;
         const stored = this.#owners.get(claim);
         const isFree =
           stored === undefined || stored === write.id || batch?.rows.has(stored) === true;
         const owner = isFree ? batch?.claims.get(claim) : stored;
         if (owner !== undefined)
-          return duplicate(
-            this.#keys,
-            indexes[i] as LiveIndex,
-            write.key,
-            Buffer.from(owner, 'latin1'),
-          );
+          return duplicate(this.#keys, index, write.key, Buffer.from(owner, 'latin1'));
         batch?.claims.set(claim, write.id);
       }
     }
@@ -254,8 +260,8 @@ export class RowWriter {
   #deleteOldEntries({ write, entries }: Change): void {
     const before = this.#stateOf(write).entries;
     for (let i = 0; i < before.length; i++) {
-      const old = before[i];
-      if (old === undefined || isSameEntry(old, entries[i])) continue;
+      const old = before[i] as Entry;
+      if (includesEntry(entries, old, i)) continue;
       if (old.claim !== undefined) {
         if (this.#owners.get(old.claim) !== write.id) continue;
         this.#owners.set(old.claim, undefined);
@@ -264,7 +270,7 @@ export class RowWriter {
     }
   }
 
-  #writeRow(indexes: readonly LiveIndex[], { write, entries }: Change): void {
+  #writeRow({ write, entries }: Change): void {
     const old = this.#stateOf(write);
     const { key, value } = write;
     if (value === undefined) {
@@ -283,12 +289,12 @@ export class RowWriter {
     for (let i = 0; i < entries.length; i++) {
       const entry = entries[i] as Entry;
       // Only a ready index is sure to have the old entry.
-      if (isLasting && indexes[i]?.state === 'ready' && isSameEntry(entry, old.entries[i]))
+      if (isLasting && entry.index.state === 'ready' && includesEntry(old.entries, entry, i))
         continue;
       // A stored duplicate must leave the entry to its owner. A backfill that has passed the owner would otherwise miss the duplicate.
       if (
-        indexes[i]?.needsRowCheck === true &&
-        isSameEntry(entry, old.entries[i]) &&
+        entry.index.needsRowCheck &&
+        includesEntry(old.entries, entry, i) &&
         this.#belongsToOther(entry, write)
       )
         continue;

@@ -11,19 +11,28 @@ const STEP_BYTES = 2 * MIB;
 
 export type StepRow = Required<ByteRow>;
 
+/** Returns what a row adds to the size of a step, beyond its key and value. */
+export type ExtraBytes = (row: ByteRow) => number;
+
+export interface StepPlan {
+  /** May name a snapshot. */
+  readonly at?: object;
+  readonly limit?: number | undefined;
+  readonly extraBytes?: ExtraBytes | undefined;
+}
+
 export interface Step {
   readonly rows: readonly StepRow[];
   /** The key after which the next step starts. Undefined at the end of the range. */
   readonly last: Uint8Array | undefined;
 }
 
-/** Reads the first rows of a range after the key `after`, with their expiry times. `at` may name a snapshot. */
+/** Reads the first rows of a range after the key `after`, with their expiry times. */
 export async function readStep(
   reads: ByteReads,
   range: ByteRange,
   after: Uint8Array | undefined,
-  at?: object,
-  limit = STEP_ROWS,
+  { at, limit = STEP_ROWS, extraBytes }: StepPlan = {},
 ): Promise<Step> {
   const scan = reads.scan({ limit, ...range, ...(after && { gt: after }), ...at });
   const rows: StepRow[] = [];
@@ -32,7 +41,7 @@ export async function readStep(
       const row = await scan.next();
       if (row === undefined) return { rows, last: undefined };
       const { key, value } = row;
-      bytes += key.length + value.length;
+      bytes += key.length + value.length + (extraBytes?.(row) ?? 0);
       if (bytes > STEP_BYTES && rows.length > 0) break;
       const expiresAt = row.expiresAt ?? (await reads.getEntry(key, at))?.expiresAt;
       // Without a snapshot, the row may have expired since the scan began.
@@ -49,11 +58,11 @@ export async function* stepsOf(
   host: IndexHost,
   range: ByteRange,
   { signal }: StepOptions,
-  at?: object,
+  plan?: StepPlan,
 ): AsyncGenerator<readonly StepRow[], void, void> {
   for (let after: Uint8Array | undefined; ; await host.env.clock.nextTurn()) {
     signal?.throwIfAborted();
-    const { rows, last } = await readStep(host.store, range, after, at);
+    const { rows, last } = await readStep(host.store, range, after, plan);
     yield rows;
     if (last === undefined) return;
     after = last;

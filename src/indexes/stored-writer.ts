@@ -4,7 +4,7 @@
  * The rows arrive in key order, so a row may need a unique value that a later row has yet to give up, and rows may exchange their values.
  * A row that is refused as a duplicate is therefore deferred. `finish` writes the deferred rows in groups that can succeed together.
  */
-import { hasCode } from '../base/errors.js';
+import { hasCode, type NokvError } from '../base/errors.js';
 import { MIB } from '../base/limits.js';
 import { groupsOf } from './claim-groups.js';
 import { type CollectionKeys, idOf } from './collection-keys.js';
@@ -119,15 +119,20 @@ export class StoredWriter<C extends StoredChange> {
     onEnd: StoredWriterOptions<C>['onEnd'],
   ): Promise<void> {
     const apply: Apply<C> = async (transaction, step) =>
-      new RowWriter(this.#keys, transaction).apply(step.map((group) => group.map(writeOf)));
+      new RowWriter(this.#keys, transaction).apply(
+        step.map((group) => group.map(writeOf)),
+        step.length > 1,
+      );
     for (const step of stepsOfGroups(groups)) {
       try {
         await this.#commit(step, apply, onEnd);
       } catch (error) {
-        if (!mayBeTooLarge(error) || 'collection' in (error as { details: object }).details)
-          throw error;
-        if (step.length === 1) await this.bypass(step[0] as Group<C>, onEnd);
-        else for (const group of step) await this.#inSteps([group], onEnd);
+        if (!mayBeTooLarge(error) || isAboutDefinition(error as NokvError)) throw error;
+        const half = step.length >> 1;
+        if (half === 0) await this.bypass(step[0] as Group<C>, onEnd);
+        else
+          for (const part of [step.slice(0, half), step.slice(half)])
+            await this.#inSteps(part, onEnd);
       }
     }
   }
@@ -160,6 +165,9 @@ export class StoredWriter<C extends StoredChange> {
     return new Set(changes.filter((_, i) => results[i] !== true));
   }
 }
+
+const isAboutDefinition = ({ details }: NokvError): boolean =>
+  'collection' in details && !('index' in details);
 
 function writeOf({ key, value, expiresAt }: StoredChange): Write {
   return { ...plainWrite(Buffer.from(key), value), expiry: fixedExpiry(expiresAt) };

@@ -29,7 +29,7 @@ export const INDEX_BUGS: readonly KnownBug[] = [
     'writers do not maintain the previous entries of a rebuild',
     'row-writer.ts',
     'this.#put(entry.key, own, expiry);',
-    'if (indexes[i]?.id !== indexes[i]?.previousId) this.#put(entry.key, own, expiry);',
+    'if (entry.index.id !== entry.index.previousId) this.#put(entry.key, own, expiry);',
   ),
   bug(
     'a stale unique index ignores the rows',

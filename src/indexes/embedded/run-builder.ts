@@ -19,6 +19,8 @@ import { type DefinedCall, type Refusals, Run, type RunCall, type RunSender } fr
 /** Only a run with a single call can exceed these limits. */
 const RUN_ROWS_MAX = 256;
 const RUN_BYTES_MAX = 256 * KIB;
+/** A row counts as this many more for each index of an array. Its entries are unknown until the run is derived, and may be a thousand. */
+const ROWS_PER_ARRAY = 7;
 
 type Writer = WriteQueue | (RemoteWriter & RunSender);
 
@@ -84,7 +86,7 @@ export class RunBuilder implements OpenRun {
     const { writes } = call;
     let bytes = 0;
     for (const { key, value } of writes) bytes += key.length + (value?.length ?? 0);
-    const rows = Math.max(1, writes.length);
+    const rows = Math.max(1, writes.length * (1 + ROWS_PER_ARRAY * call.keys.arrayIndexes));
     const draft = this.#draftWithRoom(rows, bytes) ?? this.#open();
     // An empty batch syncs only on request, like the commit of a transaction without writes.
     const usual = writes.length === 0 ? 'os' : this.#parts.options.durability;

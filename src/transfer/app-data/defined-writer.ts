@@ -97,7 +97,7 @@ export class DefinedWriter {
     const writes = rows.map(writeOf);
     const calls = isSkipping ? writes.map((write) => [write]) : [writes];
     return this.#keys.transaction(async (transaction) => {
-      const errors = await new RowWriter(this.#keys, transaction).apply(calls);
+      const errors = await new RowWriter(this.#keys, transaction).apply(calls, rows.length > 1);
       if (!isSkipping && errors[0] !== undefined) throw errors[0];
       const checkpoint = checkpointOf(errors.filter(Boolean).length);
       if (checkpoint?.type === 'put') {
