@@ -6,6 +6,7 @@
  */
 import { NokvError } from '../base/errors.js';
 import { OWN_SYNC, type WriteOptions } from '../engine/requests.js';
+import { entryBytesIn } from './array-load.js';
 import type { Awaitable } from './awaitable.js';
 import { type CollectionKeys, idOf } from './collection-keys.js';
 import { decodeDefinition, type Definition, encodeDefinition } from './definition.js';
@@ -76,9 +77,11 @@ async function deleteRows(steps: Steps, range: ByteRange, options?: WriteOptions
   let after: Uint8Array | undefined;
   do {
     after = await steps.run(async (transaction, definition) => {
-      const writer = new RowWriter(keys, transaction, keys.maintainedOf(definition));
-      const { rows, last } = await readStep(transaction, range, after);
-      await writer.apply([rows.map(({ key }) => plainWrite(Buffer.from(key), undefined))]);
+      const indexes = keys.maintainedOf(definition);
+      const extraBytes = entryBytesIn(keys, indexes);
+      const { rows, last } = await readStep(transaction, range, after, { extraBytes });
+      const deletes = rows.map(({ key }) => plainWrite(Buffer.from(key), undefined));
+      await new RowWriter(keys, transaction, indexes).apply([deletes]);
       return last;
     }, options);
   } while (after !== undefined);
@@ -144,5 +147,5 @@ function readKeys(
   after: Uint8Array | undefined,
 ): Promise<Step> {
   const range = { prefix, keysOnly: true };
-  return readStep(transaction, range, after, undefined, STEP_KEYS);
+  return readStep(transaction, range, after, { limit: STEP_KEYS });
 }
