@@ -7,7 +7,7 @@ import { checkNames, type ScanOptions } from '../engine/requests.js';
 import { andThen, type Awaitable } from './awaitable.js';
 import type { CollectionKeys, LiveIndex } from './collection-keys.js';
 import { handled } from './deferred-scan.js';
-import type { ByteRange, ByteReads, ByteTransaction, JoinedEntry, RowScan } from './host.js';
+import type { ByteRange, ByteReads, JoinedEntry, RowScan } from './host.js';
 import {
   ClusterIndexScan,
   type ClusterSource,
@@ -16,19 +16,13 @@ import {
   type IndexRow,
 } from './index-scan.js';
 import { joinedEntry, readsAt } from './joined-reads.js';
+import type { Scope } from './scope.js';
 
 export type IndexScan = EmbeddedIndexScan | ClusterIndexScan;
 
 /** The options of a read of an index, apart from its bounds. */
 export interface ReadOptions extends Pick<ScanOptions, 'reverse' | 'limit'> {
   readonly snapshot?: unknown;
-}
-
-/** A transaction, as the reads of an index see it. */
-export interface ReadScope {
-  readonly transaction: ByteTransaction;
-  /** Calls `read` with a copy of the argument, after the writes so far and before all later ones. */
-  readIndex<T>(read: (argument: unknown) => Awaitable<T>, argument: unknown): Awaitable<T>;
 }
 
 /** The checks of an `IndexReader`. */
@@ -87,7 +81,7 @@ export class IndexRange {
     }
   }
 
-  scanIn(scope: ReadScope): IndexScan {
+  scanIn(scope: Scope): IndexScan {
     const { transaction } = scope;
     const { direct, env } = this.#keys.host;
     const { prefix } = this.#keys.format;
@@ -144,7 +138,7 @@ export class IndexRange {
     });
   }
 
-  countIn(scope: ReadScope, options: CountOptions): Awaitable<number> {
+  countIn(scope: Scope, options: CountOptions): Awaitable<number> {
     const open = (): Awaitable<RowScan> => this.#openKeys(scope.transaction);
     return abortable(options, (signal) => this.#countOf(scope.readIndex(open, undefined), signal));
   }

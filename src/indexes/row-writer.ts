@@ -12,7 +12,6 @@
 import { compareArrays } from '../base/bytes/bytes.js';
 import { pooledCopy } from '../base/bytes/pooled-bytes.js';
 import { UsedFormats } from '../encoding/conflict-key.js';
-import type { RowEntry } from '../engine/requests.js';
 import { unmetCondition } from '../engine/shown-key.js';
 import { ArrayLoad, hasEach } from './array-load.js';
 import { andThen, type Awaitable } from './awaitable.js';
@@ -27,7 +26,7 @@ import {
   indexedValue,
   unindexable,
 } from './entries.js';
-import type { Expiry, RowAccess } from './host.js';
+import type { Expiry, ReadRow, RowAccess } from './host.js';
 import { hasRange, withoutRanges } from './range-deletes.js';
 import { type Change, RowClaims } from './row-claims.js';
 import { fixedExpiry, type Write } from './writes.js';
@@ -146,7 +145,7 @@ export class RowWriter {
   #noteStored(
     indexes: readonly LiveIndex[],
     { key, id }: Write,
-    row: RowEntry | undefined,
+    row: ReadRow | undefined,
     claims: Claims,
   ): void {
     if (row === undefined) return this.#rowClaims?.note(id, NO_ENTRIES);
@@ -158,7 +157,7 @@ export class RowWriter {
       if (entry.index.state === 'ready' && row.expiresAt === 0) this.#owners.set(entry.claim, id);
       else claims.set(entry.claim, entry.key);
     }
-    const expiry = fixedExpiry(row.expiresAt);
+    const expiry = row.ttlMs === undefined ? fixedExpiry(row.expiresAt) : { ttlMs: row.ttlMs };
     this.#setState(id, { value: row.value, version: row.version, expiry, entries });
   }
 
