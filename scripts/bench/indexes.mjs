@@ -18,7 +18,13 @@
  *   put 64         64 calls are awaited together; SQLite runs them in one transaction
  *   plain put      like put, into a plain collection or a table without indexes
  *   plain put 64   like put 64, without indexes
+ *   tag count      the number of rows with a tag, which is about a fiftieth of all
+ *   tag page       20 rows with a tag, from a random date
  *
+ * The last two read another collection, whose rows have up to three of 150 tags, and an index on each tag and the date. SQLite has a table
+ * of tags, which a page joins with the rows.
+ *
+ *   --baseline PATH         another built checkout of NoKV, which then takes part too, except in the workloads with tags
  *   --better-sqlite3 PATH   the directory of that package, which is left out by default because it may need a compiler
  *   --rows N                default 20000
  *   --rounds N              default 7, and 3 with --cluster
@@ -40,12 +46,15 @@ import { flagsOf, integerOf, orUsage } from '../lib/usage.mjs';
 import { mustBeBuilt } from '../lib/ycsb.mjs';
 
 const WORKLOADS = ['lookup', 'page', 'put', 'put 64', 'plain put', 'plain put 64'];
+const TAG_WORKLOADS = ['tag count', 'tag page'];
 /** The unmeasured rounds of each workload, which fill the caches and compile the code. */
 const WARM_ROUNDS = 5;
+const BASELINE = 'baseline';
 const SQLITE = 'better-sqlite3';
 
 const flags = flagsOf(import.meta.url, {
   'better-sqlite3': { type: 'string' },
+  baseline: { type: 'string' },
   rows: { type: 'string', default: '20000' },
   rounds: { type: 'string' },
   cluster: { type: 'boolean', default: false },
@@ -55,10 +64,11 @@ const flags = flagsOf(import.meta.url, {
   json: { type: 'boolean', default: false },
 });
 const settings = orUsage(import.meta.url, () => {
-  if (flags.cluster && flags[SQLITE] !== undefined)
-    throw new RangeError('--better-sqlite3 does not apply to --cluster');
+  if (flags.cluster && (flags[SQLITE] ?? flags.baseline) !== undefined)
+    throw new RangeError('--better-sqlite3 and --baseline do not apply to --cluster');
   if (!['1', '4'].includes(flags.regions)) throw new RangeError('--regions must be 1 or 4');
   mustBeBuilt(ROOT);
+  if (flags.baseline !== undefined) mustBeBuilt(resolve(flags.baseline));
   return {
     count: integerOf(flags, 'rows', 200, 10_000_000),
     rounds: integerOf({ rounds: flags.cluster ? '3' : '7', ...flags }, 'rounds', 1, 1000),
@@ -71,19 +81,21 @@ const settings = orUsage(import.meta.url, () => {
 
 async function measure(processes) {
   const table = {};
-  let flushTimes;
-  for (const workload of WORKLOADS) {
-    let flushTime = 0;
-    if (workload.includes('put')) {
-      flushTimes ??= await ask(processes.get('NoKV'), { flush: true });
-      flushTime = flushTimes[workload.startsWith('plain') ? 'plain' : 'indexed'];
+  const flushTimes = new Map();
+  for (const workload of [...WORKLOADS, ...TAG_WORKLOADS]) {
+    const engines = [...processes].filter(([name]) => name !== BASELINE || WORKLOADS.includes(workload));
+    const kind = workload.includes('put') && (workload.startsWith('plain') ? 'plain' : 'indexed');
+    for (const [name, child] of engines) {
+      if (kind && name !== SQLITE && !flushTimes.has(name)) flushTimes.set(name, await ask(child, { flush: true }));
+      if (workload === TAG_WORKLOADS[0]) await ask(child, { loadTags: true });
     }
-    const times = await takeTurns(processes, workload, WARM_ROUNDS, settings.rounds);
-    const [ours, theirs] = [times.get('NoKV').map((us) => us + flushTime), times.get(SQLITE)];
-    (table.NoKV ??= {})[workload] = median(ours);
-    if (theirs === undefined) continue;
-    (table[SQLITE] ??= {})[workload] = median(theirs);
-    (table[`NoKV / ${SQLITE}`] ??= {})[workload] = median(ours.map((us, i) => us / theirs[i]));
+    const times = await takeTurns(engines, workload, WARM_ROUNDS, settings.rounds);
+    const timesOf = (name) => times.get(name).map((us) => us + (flushTimes.get(name)?.[kind] ?? 0));
+    for (const [name] of engines) {
+      const own = timesOf(name);
+      (table[name] ??= {})[workload] = median(own);
+      if (name !== 'NoKV') (table[`NoKV / ${name}`] ??= {})[workload] = median(timesOf('NoKV').map((us, i) => us / own[i]));
+    }
   }
   return table;
 }
@@ -91,8 +103,9 @@ async function measure(processes) {
 async function compare(base) {
   const processes = new Map();
   try {
-    for (const engine of settings.sqlite ? ['NoKV', SQLITE] : ['NoKV']) {
-      const given = JSON.stringify({ ...settings, engine, directory: join(base, engine) });
+    for (const engine of ['NoKV', flags.baseline && BASELINE, settings.sqlite && SQLITE].filter(Boolean)) {
+      const checkout = engine === BASELINE ? resolve(flags.baseline) : ROOT;
+      const given = JSON.stringify({ ...settings, engine, checkout, directory: join(base, engine) });
       processes.set(engine, fork(join(ROOT, 'scripts/bench/indexes/process.mjs'), [given]));
       await ask(processes.get(engine));
     }

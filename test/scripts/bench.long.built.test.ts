@@ -79,7 +79,7 @@ describe.runIf(IS_FULL)('the benchmarks', DRIVER_TIMEOUT, () => {
   it('bench:indexes measures lookups, pages and both kinds of put', async () => {
     const [rows = {}] = await tablesOf('indexes --rows 200');
     const workloads = ['lookup', 'page', 'put', 'put 64', 'plain put', 'plain put 64'];
-    expect(Object.keys(rows['NoKV'] ?? {})).toEqual(workloads);
+    expect(Object.keys(rows['NoKV'] ?? {})).toEqual([...workloads, 'tag count', 'tag page']);
   });
 
   it.runIf(hasLinux())(

@@ -1,14 +1,17 @@
 /**
  * The engines of bench:indexes behind one interface. The tables `indexed` and `plain` have `get`, `put` and `putAll`, which takes pairs
  * of a key and a value. `lookup` returns a row with its key and decoded value, and `page` returns a list of such rows.
+ * `openTagged` creates the table with tags, which has `putAll`, `count` and `page`.
  */
-import { open } from '../../../dist/index.js';
+import { join } from 'node:path';
+import { pathToFileURL } from 'node:url';
 import { MIB, sqliteAt } from '../app-reads/engines.mjs';
-import { collectionsOf, PAGE_ROWS } from './users.mjs';
+import { collectionsOf, ENCODINGS, PAGE_ROWS } from './users.mjs';
 
 const CACHE_MIB = 64;
 
-async function openNokv({ directory }) {
+async function openNokv({ directory, checkout }) {
+  const { open } = await import(pathToFileURL(join(checkout, 'dist/index.js')).href);
   const db = await open(directory, { cacheBytes: CACHE_MIB * MIB });
   const { indexed, plain, byEmail, byCity } = await collectionsOf(db);
   const tableOf = (collection) => ({
@@ -21,9 +24,41 @@ async function openNokv({ directory }) {
     plain: tableOf(plain),
     lookup: (email) => byEmail.get([email]),
     page: (city, from) => byCity.page({ gte: [city, from], lte: [city], limit: PAGE_ROWS }).rows,
+    async openTagged() {
+      const tagged = await db.define('tagged', ENCODINGS);
+      const byTag = await tagged.index('tag', { fields: ['tags', 'joined'], each: 'tags' });
+      return {
+        ...tableOf(tagged),
+        count: (tag) => byTag.count({ prefix: [tag] }),
+        page: (tag, from) => byTag.page({ gte: [tag, from], lte: [tag], limit: PAGE_ROWS }).rows,
+      };
+    },
     flush: () => db.flush(),
     settle: () => db.settle(),
     compact: () => db.compact(),
+  };
+}
+
+const rowOf = (row) => ({ key: row[0], value: JSON.parse(row[1]) });
+
+function taggedInSqlite(db) {
+  db.exec(`
+    CREATE TABLE tagged (id INTEGER PRIMARY KEY, key TEXT UNIQUE, value TEXT);
+    CREATE TABLE tags (tag TEXT, joined INTEGER, id INTEGER, PRIMARY KEY (tag, joined, id)) WITHOUT ROWID`);
+  const putRow = db.prepare('INSERT INTO tagged (key, value) VALUES (?, ?)');
+  const putTag = db.prepare('INSERT INTO tags VALUES (?, ?, ?)');
+  const count = db.prepare('SELECT count(*) FROM tags WHERE tag = ?').pluck();
+  const where = `tag = ? AND joined >= ? ORDER BY joined LIMIT ${PAGE_ROWS}`;
+  const page = db.prepare(`SELECT key, value FROM tags JOIN tagged USING (id) WHERE ${where}`).raw();
+  return {
+    putAll: db.transaction((rows) => {
+      for (const [key, user] of rows) {
+        const id = putRow.run(key, JSON.stringify(user)).lastInsertRowid;
+        for (const tag of user.tags) putTag.run(tag, user.joined, id);
+      }
+    }),
+    count: (tag) => count.get(tag),
+    page: (tag, from) => page.all(tag, from).map(rowOf),
   };
 }
 
@@ -48,7 +83,6 @@ function openSqlite(settings) {
   const query = (rest) => db.prepare(`SELECT key, value FROM users WHERE ${rest}`).raw();
   const byEmail = query('email = ?');
   const byCity = query(`city = ? AND joined >= ? ORDER BY joined LIMIT ${PAGE_ROWS}`);
-  const rowOf = (row) => ({ key: row[0], value: JSON.parse(row[1]) });
   return {
     indexed: tableOf('users', (key, user) =>
       putUser.run(key, JSON.stringify(user), user.email, user.address.city, user.joined),
@@ -56,7 +90,8 @@ function openSqlite(settings) {
     plain: tableOf('plain', (key, user) => putPlain.run(key, JSON.stringify(user))),
     lookup: (email) => rowOf(byEmail.get(email)),
     page: (city, from) => byCity.all(city, from).map(rowOf),
+    openTagged: () => taggedInSqlite(db),
   };
 }
 
-export const ENGINES = { NoKV: openNokv, 'better-sqlite3': openSqlite };
+export const ENGINES = { NoKV: openNokv, baseline: openNokv, 'better-sqlite3': openSqlite };

@@ -3,7 +3,7 @@ import { setImmediate as nextTurn } from 'node:timers/promises';
 import { measure } from '../../lib/children.mjs';
 import { below, randomOf } from '../app-reads/data-sets.mjs';
 import { ENGINES } from './engines.mjs';
-import { keyOf, userOf } from './users.mjs';
+import { keyOf, taggedOf, userOf } from './users.mjs';
 
 const CONCURRENT_PUTS = 64;
 const FILL_ROWS = 1000;
@@ -15,28 +15,31 @@ const { count } = settings;
 const db = await ENGINES[settings.engine](settings);
 /** The number of the next new value. The loaded rows have the numbers below `count`. */
 let serial = count;
+/** The table with tags. It is loaded last, so that it does not affect the other workloads. */
+let tagged;
 
 const listOf = (length, make) => Array.from({ length: Math.ceil(length) }, make);
 const weigh = ({ key, value }) => key.length + value.visits;
 
 /** Writes the first `rows` rows of a scattered order, with the values that they are loaded with, plus `offset`. The stride is a prime. */
-async function fill(table, rows, offset = 0) {
+async function fill(table, rows, offset = 0, valueOf = userOf) {
   for (let at = 0; at < rows; at += FILL_ROWS) {
     const numbers = listOf(
       Math.min(FILL_ROWS, rows - at),
       (_, i) => ((at + i) * 100_000_007) % count,
     );
-    await table.putAll(numbers.map((i) => [keyOf(i), userOf(offset + i)]));
+    await table.putAll(numbers.map((i) => [keyOf(i), valueOf(offset + i)]));
   }
 }
 
 /** Calls `read` with the fields of loaded rows, so the reads must precede all writes. `read` returns a sum over what it has found. */
-function reads(random, calls, callsPerTurn, read) {
-  const users = listOf(calls, () => userOf(below(random, count)));
+function reads(random, calls, callsPerTurn, read, valueOf = userOf) {
+  const users = listOf(calls, () => valueOf(below(random, count)));
   const run = async () => {
     let sum = 0;
     for (let i = 0; i < users.length; i++) {
-      sum += read(users[i]);
+      const found = read(users[i]);
+      sum += typeof found === 'number' ? found : await found;
       if ((i + 1) % callsPerTurn === 0) await nextTurn();
     }
     return sum;
@@ -59,6 +62,8 @@ function puts(random, table, atOnce) {
   return { run, rows: groups.length * atOnce, readBack };
 }
 
+const weighTagPage = ({ tags, joined }) => tagged.page(tags[0], joined).reduce((sum, row) => sum + weigh(row), 0);
+
 const WORKLOADS = {
   lookup: (random) => reads(random, count / 2, 200, ({ email }) => weigh(db.lookup(email))),
   page: (random) =>
@@ -69,6 +74,8 @@ const WORKLOADS = {
   'put 64': (random) => puts(random, db.indexed, CONCURRENT_PUTS),
   'plain put': (random) => puts(random, db.plain, 1),
   'plain put 64': (random) => puts(random, db.plain, CONCURRENT_PUTS),
+  'tag count': (random) => reads(random, count / 25, 10, ({ tags }) => tagged.count(tags[0]), taggedOf),
+  'tag page': (random) => reads(random, count / 25, 10, weighTagPage, taggedOf),
 };
 
 /**
@@ -86,7 +93,12 @@ async function flushTimeOf(table) {
   return us;
 }
 
-async function execute({ flush, workload, round }) {
+async function execute({ flush, loadTags, workload, round }) {
+  if (loadTags) {
+    await fill((tagged = await db.openTagged()), count, 0, taggedOf);
+    await db.compact?.();
+    return {};
+  }
   if (flush) return { indexed: await flushTimeOf(db.indexed), plain: await flushTimeOf(db.plain) };
   const seed = 1_000_000 * Object.keys(WORKLOADS).indexOf(workload) + round;
   return measure(WORKLOADS[workload](randomOf(seed)));

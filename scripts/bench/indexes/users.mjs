@@ -3,6 +3,7 @@ import { below, randomOf } from '../app-reads/data-sets.mjs';
 
 export const ENCODINGS = { keyEncoding: 'utf8', valueEncoding: 'json' };
 export const PAGE_ROWS = 20;
+const TAGS = 150;
 const CITIES = ['London', 'Paris', 'Zürich', 'Lagos', 'Lima'];
 
 /** The strings are flat, as if they came from a request. */
@@ -25,6 +26,13 @@ export function userOf(serial) {
     visits: below(random, 500),
     active: random() < 0.8,
   });
+}
+
+/** Returns a user with up to three different tags. */
+export function taggedOf(serial) {
+  const random = randomOf(~serial);
+  const tags = new Set([0, 1, 2].map(() => `tag${below(random, TAGS)}`));
+  return flat({ ...userOf(serial), tags: [...tags] });
 }
 
 /** Declares the collections in an embedded database or a cluster. */

@@ -57,7 +57,7 @@ async function disturb(scene: Scene): Promise<void> {
 describe('writes that are not awaited', () => {
   guarantee(
     'take effect in the order of their calls if they share a key',
-    async ({ rows, differs }) => {
+    async ({ rows }) => {
       const random = new Prng(38);
       const keys = Array.from('acdpz');
       const anyKey = (): string => keys[random.below(keys.length)]!;
@@ -67,9 +67,7 @@ describe('writes that are not awaited', () => {
         const [gte, lt] = key < other ? [key, `${other}!`] : [other, `${key}!`];
         if (kind < 2) {
           for (const one of keys) if (one >= gte && one < lt) model.delete(one);
-          return kind === 0 || differs('has fewer calls')
-            ? rows.clear({ gte, lt })
-            : asPlain(rows).deleteRange(gte, lt);
+          return kind === 0 ? rows.clear({ gte, lt }) : rows.deleteRange(gte, lt);
         }
         if (kind === 2) {
           model.delete(key);

@@ -56,6 +56,7 @@ async function readIndex(view: View, reader: Reader, limit: number): Promise<Row
       rows.push(...page.rows);
       ({ cursor } = page);
     } while (cursor !== undefined);
+    if (limit > rows.length) await mustScanAlike(view, reader, rows);
     return rows;
   } catch (error) {
     if (hasCode(error, 'NOKV_CORRUPTION')) throw new Violation('indexes', String(error));
@@ -63,6 +64,14 @@ async function readIndex(view: View, reader: Reader, limit: number): Promise<Row
     if (isDropped || isStale(error) || hasCode(error, 'NOKV_CHANGED')) return undefined;
     throw error;
   }
+}
+
+/** Compares a scan and a count with the rows of the pages. */
+async function mustScanAlike(view: View, reader: Reader, rows: readonly Row[]): Promise<void> {
+  const index = view.in(reader);
+  const [scanned, count] = await Promise.all([index.scan({ reverse: true }).take(Infinity), index.count()]);
+  if (count !== rows.length || JSON.stringify(scanned.reverse()) !== JSON.stringify(rows))
+    throw new Violation('indexes', `the scan or the count of ${reader.name} differs from its pages`);
 }
 
 function mustMatch(index: IndexPlan, found: readonly Row[], rows: readonly Row[]): void {

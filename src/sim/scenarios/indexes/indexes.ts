@@ -19,6 +19,7 @@ import type { Machine } from '../../world/machine.js';
 import { startCluster, STEP_MS_MAX } from '../backup/restores.js';
 import { audit } from './audit.js';
 import { CallHistory } from './call-history.js';
+import { defineAndDrop, dropFinally } from './dropper.js';
 import {
   ALL_PARTS,
   CUTS,
@@ -191,7 +192,7 @@ async function write({ run, history, isOver }: Shared, env: Env, name: string): 
 }
 
 async function maintain({ run, isOver }: Shared, env: Env, name: string): Promise<void> {
-  const { users } = await openProgram(run, env);
+  const { client, users } = await openProgram(run, env);
   const random = run.world.random(name);
   const create = (): Promise<unknown> => declareIndex(users, pick(random, ...INDEXES));
   const drop = (): Promise<unknown> => users.dropIndex(pick(random, ...OPTIONAL_INDEXES).name);
@@ -209,7 +210,7 @@ async function maintain({ run, isOver }: Shared, env: Env, name: string): Promis
       // Only the backfill of an optional index may meet a duplicate, and `attemptChange` tolerates that.
       throw hasCode(error, 'NOKV_DUPLICATE') ? new Violation('indexes', String(error)) : error;
     });
-    await env.clock.sleep(random.below(1000));
+    await Promise.all([env.clock.sleep(random.below(1000)), defineAndDrop(env, client, random)]);
   }
 }
 
@@ -237,6 +238,7 @@ async function keepAuditing(
 async function auditFinally(run: SimRun, env: Env, history: CallHistory): Promise<void> {
   await env.clock.sleep(TTL_MS_MAX);
   const { client, users } = await openProgram(run, env);
+  await dropFinally(env, client);
   // Duplicates may keep the unique one of these indexes from ever becoming ready.
   for (const index of OPTIONAL_INDEXES.filter(({ unique }) => unique))
     await insist(env, () => users.dropIndex(index.name));

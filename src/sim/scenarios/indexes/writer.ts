@@ -79,6 +79,8 @@ export class Writer {
       case 'put':
         return users.put(a, this.#user(call), expiry);
       case 'del':
+        // This range has the inserted rows, whose keys continue with digits, but no writer's own row.
+        if (random.chance(1, 3)) return users.deleteRange(a, `${a}/:`);
         return random.chance(1, 8) ? users.clear({ gte: a, lte: a }) : users.del(a);
       case 'insert':
         return users.put(`${a}/${call}`, { call, email: `i${call}` }, { ifAbsent: true, ttlMs });
