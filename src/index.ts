@@ -213,11 +213,18 @@ export type {
 } from './api/database.js';
 export type {
   DefinedOperation,
+  DefinedReadOptions,
+  DefinedScan,
   Index,
   IndexPageOptions,
+  IndexRange,
   IndexReads,
+  IndexScan,
+  IndexScanOptions,
   ReadTiming,
+  Timed,
 } from './api/defined.js';
+export type { SchemaInput, SchemaOutput, StandardSchema } from './indexes/standard-schema.js';
 export type {
   CollectionCheck,
   DefineOptions,
@@ -291,6 +298,7 @@ export type { DbHandle } from './engine/shared/messages.js';
 export type { Snapshot } from './engine/read/snapshot.js';
 export type { BeginOptions } from './engine/txn/oracle.js';
 export type { TransactionOptions, UpdateOptions } from './engine/txn/run.js';
+export type { ModifyOptions } from './engine/txn/modify.js';
 export type {
   CommitOptions,
   Isolation,
@@ -318,6 +326,7 @@ export {
   ConflictError,
   type ConflictReason,
   CorruptionError,
+  DuplicateError,
   FormatError,
   hasCode,
   IoError,

@@ -4,6 +4,7 @@ import { KEY_BYTES_MAX } from '../base/limits.js';
 import { writeOptions } from '../encoding/call-options.js';
 import { FAMILY_DEFAULT } from '../engine/key.js';
 import {
+  type BatchInput,
   checkNames,
   conditionOf,
   expiryOf,
@@ -27,6 +28,14 @@ export interface Write {
   readonly expiry: Expiry | undefined;
   readonly keepsExpiry: boolean;
   readonly condition: ReturnType<typeof conditionOf>;
+}
+
+/** A batch for several defined collections, or for defined and plain ones. It owns its keys and values. */
+export interface MixedBatch {
+  /** The writes of each defined collection. There is at least one. */
+  readonly defined: readonly { readonly keys: CollectionKeys; readonly writes: readonly Write[] }[];
+  /** The other operations, with stored keys and values. */
+  readonly plain: readonly BatchInput[];
 }
 
 const namesOf = (text: string): ReadonlySet<string> => new Set(text.split(' '));
@@ -90,7 +99,7 @@ export function rangeWriteOf({ format }: CollectionKeys, start: unknown, end: un
 export const fixedExpiry = (expiresAt: number): Expiry | undefined =>
   expiresAt === 0 ? undefined : { expiresAt };
 
-type Operation = PutOptions & Partial<Record<'type' | 'key' | 'value' | 'start' | 'end' | 'in', unknown>>;
+type Operation = PutOptions & Partial<Record<'type' | 'key' | 'value' | 'start' | 'end', unknown>>;
 
 /** @throws TypeError, RangeError */
 export function batchOf(keys: CollectionKeys, operations: readonly unknown[]): Write[] {
@@ -99,8 +108,6 @@ export function batchOf(keys: CollectionKeys, operations: readonly unknown[]): W
   return Array.from(operations, (given: unknown) => {
     const operation = (given ?? {}) as Operation;
     const { type, key, value } = operation;
-    if (operation.in !== undefined)
-      throw typeError('Cannot write batch: use transaction to write to several collections');
     if (type === 'put') return writeOf(keys, key, value, operation, WRITE_NAMES.batchPut);
     if (type === 'del') return writeOf(keys, key, DELETED, operation, WRITE_NAMES.batchDel);
     if (type !== 'deleteRange')

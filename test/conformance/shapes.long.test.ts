@@ -4,8 +4,10 @@ import type { DatabaseRows, DatabaseScan, DatabaseTransaction } from '../../src/
 import { Prng } from '../../src/base/prng.js';
 import { testAtomicOperations, testLargeReadSet } from './atomic-operations.js';
 import { describeAwaitedStore } from './awaited-store.js';
+import { testModify } from './modify.js';
 import { testCursors, testPages, testPrefixEnds } from './paging.js';
 import { type Shape, SHAPES } from './shapes.js';
+import { testViews } from './views.js';
 
 type Test = (title: string, body: (shape: Shape) => Promise<void>) => void;
 type Rows = DatabaseRows<string, number>;
@@ -37,9 +39,11 @@ describe.each(SHAPES)('%s', (name, start) => {
 
   describeAwaitedStore(name, () => Promise.resolve({ ...shape, store: shape.bytes }));
   describe('encodings and collections', () => testEncodings(test));
+  describe('views', () => testViews(test));
   describe('seek', () => testSeek(test));
   describe('page', () => testPages(test));
   describe('cursors of page', () => testCursors(test));
+  describe('modify', () => testModify(test));
   describe('endOf', () => testPrefixEnds(test));
   describe('range deletes', () => testRangeDeletes(test));
   describe('range deletes in transactions', () => testBufferedRangeDeletes(test));
