@@ -8,7 +8,7 @@
  */
 import { isDate, isMap, isSet } from 'node:util/types';
 import { equalBytes } from '../base/bytes/bytes.js';
-import { NokvError } from '../base/errors.js';
+import { DuplicateError, NokvError } from '../base/errors.js';
 import {
   INDEX_ELEMENTS_BYTES_MAX,
   INDEX_ELEMENTS_MAX,
@@ -312,8 +312,7 @@ export function duplicate(
   storedOwner: Uint8Array,
 ): NokvError {
   const [key, existingKey] = [keys.shownKey(stored), keys.shownKey(storedOwner)];
-  return new NokvError(
-    'NOKV_DUPLICATE',
+  return new DuplicateError(
     `Cannot add key ${key} to the unique index "${index.name}": key ${existingKey} has the same ${index.fields.join(' and ')}`,
     {
       details: {
