@@ -9,6 +9,7 @@ import { type BatchInput, conditionOf, isAtomic } from '../engine/requests.js';
 import { unmetCondition } from '../engine/shown-key.js';
 import { idOf } from './collection-keys.js';
 import type { ByteTransaction } from './host.js';
+import { hasRange } from './range-deletes.js';
 import { holds, RowWriter } from './row-writer.js';
 import type { MixedBatch } from './writes.js';
 
@@ -36,14 +37,14 @@ export class BatchGroup {
 
   /** Returns the result of the batch, or undefined if the batch needs a new group. An empty group takes any batch. @throws TypeError */
   tryAdd(batch: MixedBatch): Promise<void> | undefined {
-    const hasRange = batch.plain.some(({ type }) => type === 'deleteRange');
-    if (this.#isSealed || (hasRange && this.#commits.length > 0)) return undefined;
+    const isAlone = batch.plain.some(({ type }) => type === 'deleteRange') || batch.defined.some(({ writes }) => hasRange(writes));
+    if (this.#isSealed || (isAlone && this.#commits.length > 0)) return undefined;
     const uses = keyUsesOf(batch);
     for (const [id, onlyAdds] of uses)
       if (this.#uses.has(id) && !(onlyAdds && this.#uses.get(id) === true)) return undefined;
     for (const [id, onlyAdds] of uses) this.#uses.set(id, onlyAdds);
     const committed = this.#started.then(() => commit(batch));
-    this.#isSealed = this.#commits.push(committed) === GROUP_BATCHES_MAX || hasRange;
+    this.#isSealed = this.#commits.push(committed) === GROUP_BATCHES_MAX || isAlone;
     return committed;
   }
 

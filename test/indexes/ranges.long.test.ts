@@ -163,13 +163,14 @@ describe.each(FORMS)('on %s', (name, start) => {
     });
     expect(keysOf(await all(byEmail.scan()))).toEqual(['a', keyAt(4)]);
     const plain = db.collection('plain', ENCODINGS);
-    await db.batch([
-      { ...put('b', 8), in: users },
-      { ...put('b', 8), in: plain },
-      { type: 'deleteRange', start: 'a', end: 'c', in: users },
+    await Promise.all([
+      db.batch([{ ...put('b', 8), in: users }, { ...put('b', 8), in: plain }]),
+      db.batch([{ type: 'deleteRange', start: 'a', end: 'c', in: users }, { ...put('c', 8), in: plain }]),
+      db.batch([{ ...put('bb', 0), in: users }, { ...put('d', 8), in: plain }]),
     ]);
-    expect(await users.check()).toMatchObject({ isConsistent: true, rows: 1 });
-    expect(await plain.count()).toBe(1);
+    expect(keysOf(await all(users.scan()))).toEqual(['bb', keyAt(4)]);
+    expect(await users.check()).toMatchObject({ isConsistent: true, rows: 2 });
+    expect(await plain.count()).toBe(3);
   });
 
   test('a drop leaves only the nested collections, and has its place among the writes', async ({ db }) => {
