@@ -213,6 +213,7 @@ export type {
 } from './api/database.js';
 export type {
   DefinedOperation,
+  DefinedRangeDelete,
   DefinedReadOptions,
   DefinedScan,
   Index,

@@ -58,6 +58,16 @@ export type DefinedOperation<K, V, I = V> =
       Conditions<V>)
   | ({ readonly type: 'del'; readonly key: Given<K> } & Conditions<V>);
 
+/** A range delete in `DefinedCollection.batch`. Unlike a `DefinedOperation`, it has no `key`. */
+export interface DefinedRangeDelete<K> {
+  /** The kind of the operation. */
+  readonly type: 'deleteRange';
+  /** The first key of the range. */
+  readonly start: Given<K>;
+  /** The first key after the range. */
+  readonly end: Given<K>;
+}
+
 /** A range of an index. A bound has the values of the first fields, and `F` is the tuple of all of them. */
 export interface IndexRange<F extends readonly unknown[]> {
   /** Only rows whose first fields have exactly these values. */
@@ -119,13 +129,14 @@ export interface IndexReads<
   get(fields: F, options?: R): Timed<Page<K, V>['rows'][number] | undefined, T>;
   /**
    * Returns one page of rows in the order of their indexed fields, and a cursor for the next page. Each page reads its own snapshot.
-   * @throws NOKV_INVALID if the cursor is malformed, belongs to another index or direction, or is older than a rebuild.
+   * @throws NOKV_INVALID if the cursor is malformed, belongs to another index or direction, or is older than a rebuild or a drop.
    * @throws the errors of `get`
    */
   page(options?: IndexPageOptions<F> & R): Timed<Page<K, V>, T>;
   /**
    * Opens a scan over the rows of a range, in the order of their indexed fields. It reads one snapshot, and ignores later writes, even
    * those of its transaction. With `each`, a row appears once for each element in the range. Close the scan if you do not finish it.
+   * The option `snapshot` must stay open until then.
    * @throws the errors of `get`, also while the rows are read
    */
   scan(options?: IndexScanOptions<F> & R): IndexScan<K, V, T>;
@@ -173,6 +184,8 @@ export interface DefinedWrites<K, V> {
   put(key: Given<K>, value: V, options?: ExpiryOptions): void;
   /** Buffers a delete of a row and of its index entries. The key need not exist. */
   del(key: Given<K>): void;
+  /** Buffers deletes of the rows in [start, end). The commit validates the range. A range that is too large fails the whole transaction. */
+  deleteRange(start: Given<K>, end: Given<K>): void;
   /** Registers a callback that is called once if the transaction commits. */
   onCommit(callback: () => void): void;
   /** Registers a callback that is called once if the transaction ends without a successful commit. */
@@ -234,11 +247,11 @@ export interface DefinedMethods<K, V, T extends ReadTiming, R, I = V>
    * can exchange their values.
    * @throws the errors of `put`
    */
-  batch(operations: readonly DefinedOperation<K, V, I>[], options?: WriteOptions): Promise<void>;
+  batch(operations: readonly (DefinedOperation<K, V, I> | DefinedRangeDelete<K>)[], options?: WriteOptions): Promise<void>;
   /**
-   * Deletes the rows from `start` up to but excluding `end`, and their index entries, in one transaction.
+   * Deletes the rows from `start` up to but excluding `end`, and their index entries, atomically.
    * @throws NOKV_INVALID unless `start` sorts before `end`.
-   * @throws NOKV_TXN_TOO_LARGE if the range does not fit into one transaction. Nothing was deleted, so use `clear`.
+   * @throws NOKV_TXN_TOO_LARGE if the range exceeds its limit (docs/reference/limits.md). Nothing was deleted, so use `clear`.
    * @throws the errors of `put`
    */
   deleteRange(start: Given<K>, end: Given<K>, options?: WriteOptions): Promise<void>;
@@ -249,6 +262,7 @@ export interface DefinedMethods<K, V, T extends ReadTiming, R, I = V>
   clear(range?: Range<K>, options?: WriteOptions): Promise<void>;
   /**
    * Deletes **all rows**, and then the indexes and the definition. Afterwards, the name can be defined again with other encodings.
+   * Nested collections stay. If the collection has been dropped already, this call does nothing.
    * @throws the errors of `clear`. Call `drop` again to finish.
    */
   drop(): Promise<void>;

@@ -93,6 +93,7 @@ export type {
 } from '../api/database.js';
 export type {
   DefinedOperation,
+  DefinedRangeDelete,
   DefinedReadOptions,
   DefinedScan,
   Index,
