@@ -14,6 +14,7 @@ import type { DbParts } from '../../engine/parts.js';
 import type { RemoteWriter } from '../../engine/txn/remote-writer.js';
 import type { OpenRun } from '../../engine/write/unqueued-writes.js';
 import type { WriteQueue } from '../../engine/write/write-queue.js';
+import { hasRange } from '../range-deletes.js';
 import {
   type DefinedCall,
   isDefinedCall,
@@ -26,6 +27,8 @@ import {
 /** Only a run with a single call can exceed these limits. */
 const RUN_ROWS_MAX = 256;
 const RUN_BYTES_MAX = 256 * KIB;
+/** A row counts as this many more for each index of an array. Its entries are unknown until the run is derived, and may be a thousand. */
+const ROWS_PER_ARRAY = 7;
 
 type Writer = WriteQueue | (RemoteWriter & RunSender);
 
@@ -89,9 +92,10 @@ export class RunBuilder implements OpenRun {
   /** Gives a call its place in the order of writes. @throws ClosedError, ReadOnlyError */
   add(call: DefinedCall, durability: Durability | undefined): Promise<void> {
     const { writes } = call;
-    let bytes = 0;
+    // A range delete may turn out to be too large, and must then fail alone. So it gets a run of its own.
+    let bytes = hasRange(writes) ? RUN_BYTES_MAX : 0;
     for (const { key, value } of writes) bytes += key.length + (value?.length ?? 0);
-    const rows = Math.max(1, writes.length);
+    const rows = Math.max(1, writes.length * (1 + ROWS_PER_ARRAY * call.keys.arrayIndexes));
     const draft = this.#draftWithRoom(rows, bytes) ?? this.#open();
     // An empty batch syncs only on request, like the commit of a transaction without writes.
     const usual = writes.length === 0 ? 'os' : this.#parts.options.durability;

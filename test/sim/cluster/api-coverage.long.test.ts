@@ -26,6 +26,8 @@ const OF_INDEXES = [
   'ClusterTransaction.rowsForLayer',
   'ClusterTransaction.getEntries',
   'ClusterTransaction.hasReached',
+  'ClusterTransaction.pinReads',
+  'ClusterTransaction.visitRange',
   'ClusterTransaction.visitRows',
 ];
 /** The scenario `locks` calls these methods. */
