@@ -154,9 +154,14 @@ export class RowWriter {
         refusals.push(Array.isArray(plan) ? this.#applyCall(writes, plan) : plan);
       }
     } catch (error) {
-      throw this.#load?.withField(error) ?? error;
+      throw this.explained(error);
     }
     return refusals;
+  }
+
+  /** Returns the error of a change that the transaction has refused, with the array that may have made the transaction too large. */
+  explained(error: unknown): unknown {
+    return this.#load?.withField(error) ?? error;
   }
 
   /** Records a stored row, and adds to `claims` those of its claims whose owner is uncertain. */

@@ -28,6 +28,14 @@ interface Logged {
   readonly write: Write;
 }
 
+/** The writer of one collection, which is valid until the next rollback. */
+interface Writing {
+  readonly writer: RowWriter;
+  readonly rollbacks: number;
+  /** On a cluster, the changes of the running step. They reach the buffer together, so no savepoint separates a row from its entries. */
+  readonly staged: (() => void)[];
+}
+
 /** The state at a savepoint. The first `length` writes of `log` were waiting, so a rollback removes their effects too. */
 interface Mark {
   readonly log: readonly Logged[];
@@ -51,14 +59,12 @@ export class Scope implements TransactionLayer {
   /** Undefined until the first write. */
   #rows: RowAccess | undefined = undefined;
   /** The writers by the description of their collection, so that two handles of a collection share one. */
-  readonly #writers = new Map<string, { readonly writer: RowWriter; readonly rollbacks: number }>();
+  readonly #writers = new Map<string, Writing>();
   /** The writes that are not in the buffer of the transaction yet. Marks share this array, so it only grows or is replaced. */
   #log: Logged[] = [];
   #logBytes = 0;
   /** The number of writes at the start of the log that belong to a step. */
   #scheduled = 0;
-  /** The changes of the running step. They reach the buffer together, so that no savepoint separates a row from its entries. */
-  #staged: (() => void)[] = [];
   /** Resolves when the steps that have started are over. It never rejects. */
   #tail: Promise<unknown> | undefined = undefined;
   #marks: WeakMap<object, Mark> | undefined = undefined;
@@ -113,7 +119,8 @@ export class Scope implements TransactionLayer {
     this.#rows = this.transaction.rowsForLayer(write.value === undefined ? 'del' : 'put');
     if (this.host.isEmbedded) this.#mustNotHaveFailed();
     try {
-      if (this.host.isEmbedded) mustAccept(this.#writerOf(keys).apply([[write]]) as Error[]);
+      if (this.host.isEmbedded)
+        mustAccept(this.#writingOf(keys).writer.apply([[write]]) as Error[]);
       else this.#append({ keys, write });
     } catch (error) {
       this.#failure ??= { error };
@@ -129,15 +136,17 @@ export class Scope implements TransactionLayer {
     this.#logBytes = bytes;
   }
 
-  #writerOf(keys: CollectionKeys): RowWriter {
+  #writingOf(keys: CollectionKeys): Writing {
     const known = this.#writers.get(keys.description);
     // An older writer remembers rows and claims that a rollback may have undone.
-    if (known?.rollbacks === this.#rollbacks) return known.writer;
+    if (known?.rollbacks === this.#rollbacks) return known;
     const rows = this.#rows as RowAccess;
-    const writer = new RowWriter(keys, this.host.isEmbedded ? rows : staging(rows, this.#staged));
+    const staged: Writing['staged'] = [];
+    const writer = new RowWriter(keys, this.host.isEmbedded ? rows : staging(rows, staged));
     if (known !== undefined) writer.succeed(known.writer);
-    this.#writers.set(keys.description, { writer, rollbacks: this.#rollbacks });
-    return writer;
+    const writing = { writer, rollbacks: this.#rollbacks, staged };
+    this.#writers.set(keys.description, writing);
+    return writing;
   }
 
   /** Applies the waiting writes. @throws (rejects) the error of the first write that this transaction has refused */
@@ -157,17 +166,19 @@ export class Scope implements TransactionLayer {
   /** Moves the first writes of the log into the buffer of the transaction. */
   async #apply(writes: readonly Logged[], rollbacks: number): Promise<void> {
     if (this.#failure !== undefined || rollbacks !== this.#rollbacks) return;
-    const calls = new Map<RowWriter, Write[][]>();
+    const calls = new Map<Writing, Write[][]>();
     for (const { keys, write } of writes) {
-      const writer = this.#writerOf(keys);
-      if (!calls.has(writer)) calls.set(writer, []);
-      calls.get(writer)?.push([write]);
+      const writing = this.#writingOf(keys);
+      if (!calls.has(writing)) calls.set(writing, []);
+      calls.get(writing)?.push([write]);
     }
     try {
-      const refusals = await Promise.all([...calls].map(async ([one, own]) => one.apply(own)));
+      const refusals = await Promise.all(
+        [...calls].map(async ([one, own]) => one.writer.apply(own)),
+      );
       if (rollbacks !== this.#rollbacks) return;
       refusals.forEach(mustAccept);
-      for (const change of this.#staged.splice(0)) change();
+      for (const writing of calls.keys()) bufferStaged(writing);
       this.#log = this.#log.slice(writes.length);
       this.#scheduled -= writes.length;
       for (const { write } of writes) this.#logBytes -= bytesOf(write);
@@ -188,7 +199,6 @@ export class Scope implements TransactionLayer {
     this.#logBytes = logBytes;
     this.#failure = failure;
     this.#scheduled = 0;
-    this.#staged = [];
     this.#rollbacks++;
   }
 
@@ -241,6 +251,14 @@ function staging(rows: RowAccess, staged: (() => void)[]): RowAccess {
     put: (key, value, expiry) => void staged.push(() => rows.put(key, value, expiry)),
     del: (key) => void staged.push(() => rows.del(key)),
   };
+}
+
+function bufferStaged({ writer, staged }: Writing): void {
+  try {
+    for (const change of staged.splice(0)) change();
+  } catch (error) {
+    throw writer.explained(error);
+  }
 }
 
 function mustAccept(refusals: readonly (Error | undefined)[]): void {

@@ -7,7 +7,7 @@ import { Prng } from '../../src/base/prng.js';
 import { markCollection } from '../../src/indexes/tools.js';
 import { pick } from '../../src/sim/pick.js';
 import { startEmbedded } from '../conformance/forms.js';
-import { seeds } from '../depth.js';
+import { IS_FULL, seeds } from '../depth.js';
 import {
   defineUsers,
   EMAIL,
@@ -213,6 +213,19 @@ describe.each(FORMS)('on %s', (formName, start) => {
     });
     expect((await byEmail.page()).rows).toMatchObject([{ key: 'a' }]);
   });
+
+  test('names the array that makes a transaction too large', async ({ db }) => {
+    const posts = await db.define<string, { tags: string[] }>('posts', ENCODINGS);
+    await posts.index('tag', { fields: ['tags'], each: 'tags' });
+    const committed = db.update((txn) => {
+      txn.put('k', Buffer.alloc(16 * MIB - 100));
+      txn.in(posts).put('a', { tags: Array.from('abcdefgh') });
+    });
+    await expect(committed).rejects.toMatchObject({ details: { field: 'tags' } });
+  });
+
+  // This test allocates 256 MiB.
+  if (!IS_FULL) return;
 
   test('limits the writes that wait in a transaction', async ({ db }) => {
     const files = await db.define('files', { keyEncoding: 'utf8', valueEncoding: 'msgpack' });

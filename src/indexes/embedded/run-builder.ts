@@ -95,7 +95,7 @@ export class RunBuilder implements OpenRun {
     // A range delete may turn out to be too large, and must then fail alone. So it gets a run of its own.
     let bytes = hasRange(writes) ? RUN_BYTES_MAX : 0;
     for (const { key, value } of writes) bytes += key.length + (value?.length ?? 0);
-    const rows = Math.max(1, writes.length * (1 + ROWS_PER_ARRAY * call.keys.arrayIndexes));
+    const rows = rowsOf(call);
     const draft = this.#draftWithRoom(rows, bytes) ?? this.#open();
     // An empty batch syncs only on request, like the commit of a transaction without writes.
     const usual = writes.length === 0 ? 'os' : this.#parts.options.durability;
@@ -109,7 +109,7 @@ export class RunBuilder implements OpenRun {
     run.isAtomic = true;
     for (const call of calls) {
       run.calls.push(call);
-      run.rows += isDefinedCall(call) ? call.writes.length : 1;
+      run.rows += isDefinedCall(call) ? rowsOf(call) : 1;
       if (!isDefinedCall(call)) run.waitingBytes += call.key.length + call.value.length;
     }
     draft.durability = durability ?? this.#parts.options.durability;
@@ -234,6 +234,9 @@ export class RunBuilder implements OpenRun {
     return draft.results.done.then(draft.results.report);
   }
 }
+
+const rowsOf = ({ keys, writes }: DefinedCall): number =>
+  Math.max(1, writes.length * (1 + ROWS_PER_ARRAY * keys.arrayIndexes));
 
 function submit({ run, writer, durability, callers }: Draft): Promise<Refusals> {
   if (writer.isRemote) return writer.writeRun(run, durability);
