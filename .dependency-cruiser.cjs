@@ -122,7 +122,7 @@ const isolationRules = [
       ...['base/', 'auth/', 'env/', 'encoding/', 'locks/', 'rpc/', 'raft/core/', 'config/'],
       'engine/(requests|options|key|key-range|shown-key|txn/(attempts|modify|wait-lines))\\.ts$',
       ...['paging/', 'indexes/', 'views/'],
-      'api/(database|defined|overloads)\\.ts$',
+      'api/(database|defined|overloads|view-types)\\.ts$',
     ],
     'The client shares only the checks of input and the common interface with the embedded database.',
   ),

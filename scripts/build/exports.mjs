@@ -14,7 +14,9 @@ const pathsOf = (target) =>
  * @throws Error if a path in `exports`, or the folder of a pattern, does not exist, under any condition
  */
 export function checkExports(root, pjson) {
-  const missing = pathsOf(pjson.exports).filter((path) => !existsSync(join(root, path.replace(/\*.*/, ''))));
+  const missing = pathsOf(pjson.exports).filter(
+    (path) => !existsSync(join(root, path.replace(/\*.*/, ''))),
+  );
   if (missing.length > 0)
     throw new Error(`The build lacks files that package.json exports: ${missing.join(', ')}`);
 }

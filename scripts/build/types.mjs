@@ -24,7 +24,8 @@ export function buildTypes(root, entries) {
     mkdirSync(dirname(target), { recursive: true });
     const isEntry = entryFiles.includes(file);
     const declared =
-      (isEntry ? HEAD : '') + withPackages(root, types, target, forOlderCompilers(isEntry ? text : nameable(text)));
+      (isEntry ? HEAD : '') +
+      withPackages(root, types, target, forOlderCompilers(isEntry ? text : nameable(text)));
     writeFileSync(target, declared);
     // `import` treats a whole CommonJS module as its default export, so an entry with a default export also needs an ES module declaration.
     if (isEntry && text.includes('export default')) {

@@ -41,7 +41,9 @@ const SAMPLES: Error[] = [
   new BusyError('Cannot queue', { queue: 'writes', limit: 3, backoffMs: 10 }),
   new ReadOnlyError('Cannot write', { details: { since: 5 } }),
   new ChangedError('a table vanished', { file: '/db/7.sst' }),
-  new DuplicateError('Cannot add', { details: { collection: 'c', index: 'i', key: 1, existingKey: 2 } }),
+  new DuplicateError('Cannot add', {
+    details: { collection: 'c', index: 'i', key: 1, existingKey: 2 },
+  }),
   new AssertionError('broken'),
   new TypeError('wrong type'),
   new RangeError('out of range'),

@@ -6,7 +6,13 @@ import { type } from 'arktype';
 import * as v from 'valibot';
 import { z } from 'zod';
 import type { ClusterClient, TypedClient } from '../../src/client/index.js';
-import { type Database, type Db, type DefinedCollection, DuplicateError, type Index } from '../../src/index.js';
+import {
+  type Database,
+  type Db,
+  type DefinedCollection,
+  DuplicateError,
+  type Index,
+} from '../../src/index.js';
 
 type Same<A, B> = 0 extends 1 & A ? false : [A, B] extends [B, A] ? true : false;
 /** `typeOf(value).is<T>(true)` compiles only if the value has exactly the type `T`. */
@@ -29,12 +35,22 @@ const draft = { createdAt: new Date(0) };
 export async function tracker(db: Database, id: string) {
   const users = await db.define('users', { schema: User });
   const tickets = await db.define('tickets', { schema: Ticket });
-  const byEmail = await users.index('email', { fields: ['email'], unique: true, ignoreCase: ['email'] });
+  const byEmail = await users.index('email', {
+    fields: ['email'],
+    unique: true,
+    ignoreCase: ['email'],
+  });
   const byTag = await tickets.index('tag', { fields: ['tags', 'createdAt'], each: 'tags' });
   const byClosed = await tickets.index('closed', { fields: ['closedAt'], sparse: true });
 
-  typeOf(await tickets.modify(id, (ticket) => ({ ...ticket, status: 'closed' }))).is<Ticket | undefined>(true);
-  await tickets.modify(id, async (ticket) => ({ ...ticket, status: 'closed', tags: [`${await users.count()}`] }), { ttlMs: 5 });
+  typeOf(await tickets.modify(id, (ticket) => ({ ...ticket, status: 'closed' }))).is<
+    Ticket | undefined
+  >(true);
+  await tickets.modify(
+    id,
+    async (ticket) => ({ ...ticket, status: 'closed', tags: [`${await users.count()}`] }),
+    { ttlMs: 5 },
+  );
   typeOf(await byTag.count({ prefix: ['bug'] })).is<number>(true);
   await db.transaction(async (txn) => {
     const author = await txn.in(byEmail).get(['Ada@Example.com']);
@@ -45,17 +61,31 @@ export async function tracker(db: Database, id: string) {
     { type: 'put', in: tickets, key: id, value: { ...draft, author: 'a', status: 'open' } },
     { type: 'del', in: users, key: id },
   ]);
-  await (await users.lock('a')).transaction((txn) => {
+  await (
+    await users.lock('a')
+  ).transaction((txn) => {
     txn.in(tickets).put(id, { ...draft, author: 'a' });
   });
   const snapshot = await db.snapshot();
-  for await (const { value } of byClosed.scan({ lt: [new Date(0)], limit: 5, snapshot })) typeOf(value).is<Ticket>(true);
+  for await (const { value } of byClosed.scan({ lt: [new Date(0)], limit: 5, snapshot }))
+    typeOf(value).is<Ticket>(true);
   tickets satisfies DefinedCollection<string, Ticket>;
   byTag satisfies Index<string, Ticket, readonly [string, Date]>;
-  return { users, byTag, page: byTag.page({ snapshot }), scan: byTag.scan(), view: db.begin().in(byTag), txn: users.begin() };
+  return {
+    users,
+    byTag,
+    page: byTag.page({ snapshot }),
+    scan: byTag.scan(),
+    view: db.begin().in(byTag),
+    txn: users.begin(),
+  };
 }
 
-export async function timing(db: Db, client: ClusterClient, typed: TypedClient<string, number>): Promise<void> {
+export async function timing(
+  db: Db,
+  client: ClusterClient,
+  typed: TypedClient<string, number>,
+): Promise<void> {
   const local = await db.define('users', { schema: User });
   const byRole = await local.index('role', { fields: ['role'] });
   typeOf(db.begin().in(local).get('a')).is<User | undefined>(true);
@@ -81,11 +111,14 @@ export async function otherSchemas(db: Db): Promise<void> {
 }
 
 export async function keys(db: Db): Promise<void> {
-  const keyOf = <K, V, I>(rows: DefinedCollection<K, V, 'sync', I>) => typeOf(rows.page().rows.map((row) => row.key));
+  const keyOf = <K, V, I>(rows: DefinedCollection<K, V, 'sync', I>) =>
+    typeOf(rows.page().rows.map((row) => row.key));
   keyOf(await db.define('a')).is<string[]>(true);
   keyOf(await db.define<number, User>('a')).is<number[]>(true);
   keyOf(await db.define<number, User>('a', { schema: User })).is<number[]>(true);
-  keyOf(await db.define<Uuid, typeof User>('a', { schema: User, keyEncoding: 'utf8' })).is<Uuid[]>(true);
+  keyOf(await db.define<Uuid, typeof User>('a', { schema: User, keyEncoding: 'utf8' })).is<Uuid[]>(
+    true,
+  );
   keyOf(await db.define<UserId, User>('a', { keyEncoding: 'utf8' })).is<UserId[]>(true);
   const numbered = await db.define<number, typeof User>('a', { schema: User });
   await numbered.put(1, { email: 'a' });
@@ -105,14 +138,19 @@ interface Team extends Links<Person> {
 
 export async function recursiveRows(db: Db): Promise<void> {
   const people = await db.define<string, Person>('people');
-  const index = await people.index('a', { fields: ['a1.b2.name', 'c3.sizes', 'extra.a'], each: 'c3.sizes' });
+  const index = await people.index('a', {
+    fields: ['a1.b2.name', 'c3.sizes', 'extra.a'],
+    each: 'c3.sizes',
+  });
   index.get(['Ada', 5, 'a']);
   // @ts-expect-error Type 'number' is not assignable to type 'string'
   index.get([5, 5, 'a']);
 }
 
 export const takenBy = (error: unknown): string | number | undefined =>
-  error instanceof DuplicateError && error.details.index.startsWith('email') ? error.details.existingKey : undefined;
+  error instanceof DuplicateError && error.details.index.startsWith('email')
+    ? error.details.existingKey
+    : undefined;
 
 export async function mistakes(db: Db): Promise<unknown> {
   const tickets = await db.define('tickets', { schema: Ticket });

@@ -22,7 +22,9 @@ export const WRITTEN_PROGRAMS = {
   },
   // The generator leaves out generic methods, such as `in`, `define` and `index`.
   '0.7.0': {
-    'a wrapper wraps its views': `(x: nokv.DatabaseTransaction, wrap: <K, V>(view: nokv.DatabaseTransaction<K, V>) => typeof view): ` + `typeof x => ({ ...x, in: (place) => wrap(x.in(place)) })`,
+    'a wrapper wraps its views':
+      `(x: nokv.DatabaseTransaction, wrap: <K, V>(view: nokv.DatabaseTransaction<K, V>) => typeof view): ` +
+      `typeof x => ({ ...x, in: (place) => wrap(x.in(place)) })`,
     'a wrapper forwards in': `(x: nokv.Transaction): Pick<typeof x, 'in'> => ({ in: (place) => x.in(place) })`,
     'a mock of in': `(x: nokv.Transaction<any, any>): Pick<typeof x, 'in'> => ({ in: () => x })`,
     'the result of in': `(x: ReturnType<nokv.Transaction['in']>) => x.onRollback((reason) => reason.end)`,
@@ -31,12 +33,18 @@ export const WRITTEN_PROGRAMS = {
     'a generic view': `<K, V, C extends nokv.Collection<K, V>>(x: nokv.Transaction, c: C): nokv.Transaction<K, V> => x.in(c)`,
     'a generic batch': `<V,>(x: nokv.Db, c: nokv.Collection<string, V>, value: V) => x.batch([{ type: 'put', in: c, key: 'a', value }])`,
     'generic rows': `<K, V>(x: nokv.Db, o: nokv.DefineOptions<'json'>): Promise<nokv.DefinedCollection<K, V>> => x.define<K, V>('a', o)`,
-    'rows from the result': `(x: nokv.Db, o: nokv.DefineOptions<'utf8'>): ` + `Promise<nokv.DefinedCollection<string, unknown>> => x.define('a', o)`,
-    'unchecked rows': `async (x: nokv.Db, o: nokv.DefineOptions) => (await x.define<any, any>('a', o)).page().rows.map((r) => ` + `r.key.a + r.value.a)`,
+    'rows from the result':
+      `(x: nokv.Db, o: nokv.DefineOptions<'utf8'>): ` +
+      `Promise<nokv.DefinedCollection<string, unknown>> => x.define('a', o)`,
+    'unchecked rows':
+      `async (x: nokv.Db, o: nokv.DefineOptions) => (await x.define<any, any>('a', o)).page().rows.map((r) => ` +
+      `r.key.a + r.value.a)`,
     'a named encoding': `(x: nokv.Db, o: nokv.DefineOptions<'utf8'>) => x.define<'utf8'>('a', o)`,
     'declared encodings': `(o: nokv.DefineOptions): nokv.EncodingName[] => [o.keyEncoding, o.valueEncoding]`,
     'wider rows': `(x: nokv.DefinedCollection<string, { a: string }>): nokv.DefinedCollection<unknown, unknown> => x`,
-    'a generic index': `<V, F extends [nokv.FieldPath<V>]>(x: nokv.DefinedCollection<string, V>, o: nokv.IndexOptions<F>): ` + `Promise<nokv.Index<string, V, nokv.FieldValues<V, F>>> => x.index('a', o)`,
+    'a generic index':
+      `<V, F extends [nokv.FieldPath<V>]>(x: nokv.DefinedCollection<string, V>, o: nokv.IndexOptions<F>): ` +
+      `Promise<nokv.Index<string, V, nokv.FieldValues<V, F>>> => x.index('a', o)`,
     'a generic field': `<V,>(x: nokv.DefinedCollection<string, V>, field: nokv.FieldPath<V>) => x.index('a', { fields: [field] })`,
     'declared index options': `(x: nokv.DefinedCollection<string, { a: string }>, o: nokv.IndexOptions<['a']>) => x.index<['a']>('a', o)`,
     'wider index options': `(o: nokv.IndexOptions<['a']>): nokv.IndexOptions => o`,

@@ -51,7 +51,8 @@ function usesOf(symbol, name) {
   const parameters = symbol.declarations[0].typeParameters ?? [];
   if (parameters.length === 0) return [name];
   const argumentOf = (node, free) => CONSTRAINED_ARGUMENTS[node.constraint?.getText()] ?? free;
-  const given = (types) => `${name}<${parameters.map((node, i) => argumentOf(node, types[i % 2])).join(', ')}>`;
+  const given = (types) =>
+    `${name}<${parameters.map((node, i) => argumentOf(node, types[i % 2])).join(', ')}>`;
   return [
     parameters.every((node) => node.default) ? name : given(['Uint8Array', 'Uint8Array']),
     given(['string', 'number']),

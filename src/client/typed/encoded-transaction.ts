@@ -26,13 +26,13 @@ import type { TypedTransaction } from './typed-transaction.js';
  * @interface
  */
 export type ByteTransaction = EncodedTransactionCalls<Uint8Array, Uint8Array, TransactionScan> &
-  EncodedTransaction & ForwardedReads;
+  EncodedTransaction &
+  ForwardedReads;
 
 /** The calls that `EncodedTransaction` forwards to its view. */
 export interface ForwardedReads {
   /** Returns one page of a range, and a cursor for the next page. See docs/guides/paging.md. */
   page(options?: ClusterPageOptions): Promise<ClusterPage>;
-
 }
 
 export class EncodedTransaction extends ClusterTransaction {
@@ -55,7 +55,9 @@ export class EncodedTransaction extends ClusterTransaction {
   }
 
   /** Returns a view of this transaction on a plain collection, a defined collection or an index. */
-  in<CK, CV, B extends ViewBox = [unknown]>(place: Place<CK, CV> | HasView<B>): ViewOf<B, TypedTransaction<CK, CV>> {
+  in<CK, CV, B extends ViewBox = [unknown]>(
+    place: Place<CK, CV> | HasView<B>,
+  ): ViewOf<B, TypedTransaction<CK, CV>> {
     return this.#view.in(place) as unknown as TypedTransaction<CK, CV>;
   }
 
