@@ -96,7 +96,14 @@ const isolationRules = [
   ),
   only(
     'views/',
-    ['base/', 'encoding/', 'paging/', 'locks/', 'indexes/(?!embedded/)', 'engine/(requests|key-range|txn/attempts|txn/modify)\\.ts$'],
+    [
+      'base/',
+      'encoding/',
+      'paging/',
+      'locks/',
+      'indexes/(?!embedded/)',
+      'engine/(requests|key-range|txn/attempts|txn/modify)\\.ts$',
+    ],
     'A view reaches a database or a cluster only through the interfaces of views/backend.ts.',
   ),
   only('raft/core/', ['base/'], 'The Raft core has no engine, disk or network.'),

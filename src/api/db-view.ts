@@ -2,7 +2,12 @@
 import type { Watch } from '../base/rows/change.js';
 import { ClosedError, rangeError } from '../base/errors.js';
 import { assert } from '../base/assert.js';
-import { type CallOptions, plainOptions, rangeOptions, storedRange } from '../encoding/call-options.js';
+import {
+  type CallOptions,
+  plainOptions,
+  rangeOptions,
+  storedRange,
+} from '../encoding/call-options.js';
 import { behindName, innerPrefix, nameAt } from '../encoding/collection-prefix.js';
 import type { RowFormat } from '../encoding/row-format.js';
 import type { Db as EngineDb } from '../engine/db.js';

@@ -28,7 +28,10 @@ export interface ByteReads {
 /** The further reads of a backend that is not asynchronous. */
 export interface LocalReads extends ByteReads {
   /** Like `get`, but the result is valid only until the next read. */
-  borrow(key: Key, options?: object): { readonly bytes: Uint8Array; readonly start: number; readonly length: number } | undefined;
+  borrow(
+    key: Key,
+    options?: object,
+  ): { readonly bytes: Uint8Array; readonly start: number; readonly length: number } | undefined;
   getAsync(key: Key, options?: object): Promise<Found>;
   getManyAsync(keys: readonly Key[], options?: object): Promise<Found[]>;
 }

@@ -6,11 +6,25 @@
  */
 import { isBytes } from '../base/realms.js';
 import type { AtomicOperator } from '../base/rows/row-update.js';
-import { type CallOptions, collectionFormat, ENCODING_NAMES, plainOptions, rangeOptions, storedOperations } from '../encoding/call-options.js';
+import {
+  type CallOptions,
+  collectionFormat,
+  ENCODING_NAMES,
+  plainOptions,
+  rangeOptions,
+  storedOperations,
+} from '../encoding/call-options.js';
 import { noteFormat, UsedFormats } from '../encoding/conflict-key.js';
 import { DecodedWatch } from '../encoding/decoded-watch.js';
 import type { EncodingOptions, RowFormat } from '../encoding/row-format.js';
-import { type BatchInput, checkNames, isConditional, rejectedWith, valueBytes, type WriteOptions } from '../engine/requests.js';
+import {
+  type BatchInput,
+  checkNames,
+  isConditional,
+  rejectedWith,
+  valueBytes,
+  type WriteOptions,
+} from '../engine/requests.js';
 import { type ModifiedRow, modifyRow } from '../engine/txn/modify.js';
 import { define } from '../indexes/define.js';
 import type { IndexHost } from '../indexes/host.js';
@@ -29,7 +43,10 @@ export const HANDLE_VIEW_CALLS = ['page', 'modify', 'collection', 'collections',
 type Body<X extends ByteTransaction> = (transaction: TransactionView<X>) => unknown;
 
 /** `H` is the type of the byte-level handle, and `X` that of its transactions. */
-export abstract class HandleView<H extends ByteHandle<X>, X extends ByteTransaction> extends RowView<H> {
+export abstract class HandleView<
+  H extends ByteHandle<X>,
+  X extends ByteTransaction,
+> extends RowView<H> {
   /** @internal */
   abstract get indexHost(): IndexHost;
   protected abstract lockHost(): LockHost<TransactionView<X>>;
@@ -72,7 +89,12 @@ export abstract class HandleView<H extends ByteHandle<X>, X extends ByteTransact
   batch(operations: readonly unknown[], options?: WriteOptions & CallOptions): Promise<void> {
     return promised(() => {
       const used = new UsedFormats();
-      const stored = storedOperations(operations, this.formatOf(options), (place) => this.formatIn(place), used);
+      const stored = storedOperations(
+        operations,
+        this.formatOf(options),
+        (place) => this.formatIn(place),
+        used,
+      );
       return used.naming(this.rows.batch(stored as BatchInput[], plainOptions(options)));
     });
   }

@@ -45,9 +45,16 @@ export class ReadingView<R extends ByteReads> {
     return found === undefined ? undefined : format.valueFrom(found, key);
   }
 
-  protected async getLater(method: 'get' | 'getAsync', key: unknown, options: CallOptions | undefined): Promise<unknown> {
+  protected async getLater(
+    method: 'get' | 'getAsync',
+    key: unknown,
+    options: CallOptions | undefined,
+  ): Promise<unknown> {
     const format = this.formatOf(options);
-    const found = await (this.rows as ByteReads as LocalReads)[method](format.keyOf(key), plainOptions(options));
+    const found = await (this.rows as ByteReads as LocalReads)[method](
+      format.keyOf(key),
+      plainOptions(options),
+    );
     return found && format.valueFrom(found, key);
   }
 
@@ -59,12 +66,18 @@ export class ReadingView<R extends ByteReads> {
     }
   }
 
-  protected getManyWith(method: 'getMany' | 'getManyAsync', keys: readonly unknown[], options: CallOptions | undefined): Awaitable<unknown[]> {
+  protected getManyWith(
+    method: 'getMany' | 'getManyAsync',
+    keys: readonly unknown[],
+    options: CallOptions | undefined,
+  ): Awaitable<unknown[]> {
     const format = this.formatOf(options);
     const given = checkKeys(keys as readonly Key[]);
     const stored = given.map((key) => format.keyOf(key));
-    return decoded((this.rows as ByteReads as LocalReads)[method](stored, plainOptions(options)), (values) =>
-      values.map((found, i) => found && format.valueFrom(found, given[i])));
+    return decoded(
+      (this.rows as ByteReads as LocalReads)[method](stored, plainOptions(options)),
+      (values) => values.map((found, i) => found && format.valueFrom(found, given[i])),
+    );
   }
 
   has(key: unknown, options?: CallOptions): Awaitable<boolean> {
@@ -78,7 +91,11 @@ export class ReadingView<R extends ByteReads> {
   scan(options?: CallOptions): unknown {
     const format = this.formatOf(options);
     const scan = this.rows.scan(rangeOptions(format, options));
-    return this.backend.decodeScan(scan, format, (options as ScanOptions | undefined)?.keysOnly === true);
+    return this.backend.decodeScan(
+      scan,
+      format,
+      (options as ScanOptions | undefined)?.keysOnly === true,
+    );
   }
 
   page(options?: CallOptions): unknown {
@@ -109,14 +126,19 @@ export class RowView<R extends ByteRows> extends ReadingView<R> {
   }
 
   async getManyAsync(keys: readonly unknown[], options?: CallOptions): Promise<unknown[]> {
-    return this.backend.isAsync ? this.getMany(keys, options) : this.getManyWith('getManyAsync', keys, options);
+    return this.backend.isAsync
+      ? this.getMany(keys, options)
+      : this.getManyWith('getManyAsync', keys, options);
   }
 
   getEntry(key: unknown, options?: CallOptions): unknown {
     try {
       const format = this.formatOf(options);
       const entry = this.rows.getEntry(format.keyOf(key), plainOptions(options));
-      return decoded(entry, (found) => found && { ...found, value: format.valueFrom(found.value, key) });
+      return decoded(
+        entry,
+        (found) => found && { ...found, value: format.valueFrom(found.value, key) },
+      );
     } catch (error) {
       return this.failedRead(error);
     }

@@ -8,7 +8,9 @@ type Test = (title: string, body: (shape: Shape) => Promise<void>) => void;
 const increment = (n: number): number => n + 1;
 
 export function testModify(test: Test): void {
-  test('changes a row of a database or collection, and leaves an absent row absent', async ({ db }) => {
+  test('changes a row of a database or collection, and leaves an absent row absent', async ({
+    db,
+  }) => {
     for (const rows of [db, db.collection('jobs')]) {
       const fn = vi.fn(increment);
       expect(await rows.modify('a', fn, { ttlMs: 9000 })).toBeUndefined();
@@ -46,7 +48,10 @@ export function testModify(test: Test): void {
     expect(await expiryAfter({ expiresAt: 0 })).toBe(0);
   });
 
-  test('revives no row that expires or is deleted while its function runs', async ({ db, advance }) => {
+  test('revives no row that expires or is deleted while its function runs', async ({
+    db,
+    advance,
+  }) => {
     await db.put('a', 1, { ttlMs: 1000 });
     const slow = vi.fn(() => advance(2000).then(() => 2));
     await db.modify('a', slow);
@@ -56,7 +61,10 @@ export function testModify(test: Test): void {
     expect(await db.count()).toBe(0);
   });
 
-  test('runs again after a conflict, within its retries and its timeout', async ({ db, advance }) => {
+  test('runs again after a conflict, within its retries and its timeout', async ({
+    db,
+    advance,
+  }) => {
     const overtaken = async (n: number): Promise<number> => {
       if (n === 1) await db.put('a', 10);
       return n + 1;
@@ -64,7 +72,10 @@ export function testModify(test: Test): void {
     await db.put('a', 1);
     expect(await db.modify('a', overtaken)).toBe(11);
     await db.put('a', 1);
-    await expect(db.modify('a', overtaken, { retries: 0 })).rejects.toMatchObject({ code: 'NOKV_CONFLICT', userKey: 'a' });
+    await expect(db.modify('a', overtaken, { retries: 0 })).rejects.toMatchObject({
+      code: 'NOKV_CONFLICT',
+      userKey: 'a',
+    });
     const late = db.modify('a', () => advance(500).then(() => 0), { timeoutMs: 200 });
     await expect(late).rejects.toMatchObject({ code: 'NOKV_TXN_EXPIRED' });
     expect(await db.get('a')).toBe(10);
@@ -87,7 +98,13 @@ export function testModify(test: Test): void {
     await expect(db.modify('a', 2 as never)).rejects.toThrow(/pass a function/);
     await expect(db.modify(1 as never, increment)).rejects.toThrow(TypeError);
     const ofExpiry = [{ ttl: 1 }, { ttlMs: 0 }, { ttlMs: 1, expiresAt: 1 }];
-    for (const options of [null, ...ofExpiry, { retries: -1 }, { timeoutMs: -1 }, { durability: 1 }]) {
+    for (const options of [
+      null,
+      ...ofExpiry,
+      { retries: -1 },
+      { timeoutMs: -1 },
+      { durability: 1 },
+    ]) {
       const call = db.modify('absent', increment, options as never);
       await expect(call).rejects.toMatchObject({ code: 'NOKV_INVALID' });
     }

@@ -36,10 +36,7 @@ export class ClientView extends HandleView<ClusterClient, ClusterTransaction> {
     return this.format.isBytes;
   }
 
-  async count(
-    range: object = {},
-    options?: ClusterCountOptions,
-  ): Promise<number> {
+  async count(range: object = {}, options?: ClusterCountOptions): Promise<number> {
     return this.rows.count(storedRange(this.format, range), options);
   }
 
@@ -74,7 +71,10 @@ export class ClientView extends HandleView<ClusterClient, ClusterTransaction> {
     return {
       prefix: format.prefix,
       viewOf: (other) => new ClientView(client, other) as unknown as PlainView,
-      viewIn: (transaction, place) => this.viewOf(transaction as unknown as ClusterTransaction).in(place) as unknown as DecodedReads,
+      viewIn: (transaction, place) =>
+        this.viewOf(transaction as unknown as ClusterTransaction).in(
+          place,
+        ) as unknown as DecodedReads,
       ...client.byteIndexHost,
     };
   }
@@ -127,7 +127,8 @@ export class ClientTransactionView extends TransactionView<ClusterTransaction> {
 
 /** @throws TypeError if `place` is not a collection; RangeError if it belongs to another client */
 function formatOfPlace(client: ClusterClient, place: unknown): RowFormat {
-  if (!(place instanceof ClientView || place instanceof ClientTransactionView)) throw notACollection(place);
+  if (!(place instanceof ClientView || place instanceof ClientTransactionView))
+    throw notACollection(place);
   if (place.client === client) return place.format;
   throw rangeError('Cannot use collection: it belongs to another client');
 }

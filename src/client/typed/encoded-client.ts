@@ -42,7 +42,8 @@ type OptionsOf<M extends 'transaction' | 'update' | 'view'> = Parameters<Cluster
  * @interface
  */
 export type ByteClient = EncodedRowCalls<Uint8Array, Uint8Array, ClusterScan, ClusterWatch> &
-  EncodedClient & ForwardedCalls;
+  EncodedClient &
+  ForwardedCalls;
 
 /** The calls that `EncodedClient` forwards to its view. */
 export interface ForwardedCalls extends ClientViewCalls<Uint8Array, Uint8Array> {
@@ -61,7 +62,6 @@ export interface ForwardedCalls extends ClientViewCalls<Uint8Array, Uint8Array> 
    * @throws the errors of `get`
    */
   page(options?: ClusterPageOptions): Promise<ClusterPage>;
-
 }
 
 export class EncodedClient extends ClusterClient {

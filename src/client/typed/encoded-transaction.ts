@@ -25,13 +25,13 @@ import type { TypedTransaction } from './typed-transaction.js';
  * @interface
  */
 export type ByteTransaction = EncodedTransactionCalls<Uint8Array, Uint8Array, TransactionScan> &
-  EncodedTransaction & ForwardedReads;
+  EncodedTransaction &
+  ForwardedReads;
 
 /** The calls that `EncodedTransaction` forwards to its view. */
 export interface ForwardedReads {
   /** Returns one page of a range, and a cursor for the next page. See docs/guides/paging.md. */
   page(options?: ClusterPageOptions): Promise<ClusterPage>;
-
 }
 
 export class EncodedTransaction extends ClusterTransaction {

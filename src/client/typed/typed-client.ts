@@ -2,7 +2,15 @@
 import type { DatabaseOperation, HandleCalls } from '../../api/database.js';
 import type { Watch } from '../../base/rows/change.js';
 import type { Given } from '../../encoding/encoding.js';
-import type { As, Asked, CallEncodings, CollectionEncodings, TypedEncodings, WithKeys, WithValue } from '../../encoding/types.js';
+import type {
+  As,
+  Asked,
+  CallEncodings,
+  CollectionEncodings,
+  TypedEncodings,
+  WithKeys,
+  WithValue,
+} from '../../encoding/types.js';
 import type { AtomicOptions, WriteOptions } from '../../engine/requests.js';
 import type { Election, Lock, LockOptions } from '../../locks/types.js';
 import type { RangeEstimate } from '../../rpc/messages/kv.js';
@@ -56,11 +64,7 @@ export interface CollectionCalls<K, V> extends TypedReads<K, V>, ClientViewCalls
   readonly hasByteRows: boolean;
 
   /** Sets the value of a key. See `ClusterClient.put`. */
-  put(
-    key: Given<K>,
-    value: Given<V>,
-    options?: WithValue<ClusterPutOptions, V>,
-  ): Promise<void>;
+  put(key: Given<K>, value: Given<V>, options?: WithValue<ClusterPutOptions, V>): Promise<void>;
 
   /** See `ClusterClient.add`. */
   add(key: Given<K>, operand: number, options?: AtomicOptions): Promise<number>;
@@ -75,23 +79,13 @@ export interface CollectionCalls<K, V> extends TypedReads<K, V>, ClientViewCalls
   del(key: Given<K>, options?: WithValue<ClusterDeleteOptions, V>): Promise<void>;
 
   /** Deletes every key in [start, end) atomically. See `ClusterClient.deleteRange`. */
-  deleteRange(
-    start: Given<K>,
-    end: Given<K>,
-    options?: ClusterDeleteRangeOptions,
-  ): Promise<void>;
+  deleteRange(start: Given<K>, end: Given<K>, options?: ClusterDeleteRangeOptions): Promise<void>;
 
   /** Applies all operations atomically. They may belong to different collections. See `ClusterClient.batch`. */
-  batch(
-    operations: readonly DatabaseOperation<K, V>[],
-    options?: WriteOptions,
-  ): Promise<void>;
+  batch(operations: readonly DatabaseOperation<K, V>[], options?: WriteOptions): Promise<void>;
 
   /** Returns the exact number of rows in a range. See `ClusterClient.count`. */
-  count(
-    range?: WithKeys<ClusterCountRange, K>,
-    options?: ClusterCountOptions,
-  ): Promise<number>;
+  count(range?: WithKeys<ClusterCountRange, K>, options?: ClusterCountOptions): Promise<number>;
 
   /** Estimates the number of rows and bytes in a range. See `ClusterClient.estimate`. */
   estimate(range?: WithKeys<ClusterRange, K>): Promise<RangeEstimate>;
@@ -112,10 +106,7 @@ export interface CollectionCalls<K, V> extends TypedReads<K, V>, ClientViewCalls
   transaction<T>(fn: Body<K, V, T>, options?: ClusterTransactionOptions): Promise<T>;
 
   /** Like `transaction`, but makes only one attempt. */
-  update<T>(
-    fn: Body<K, V, T>,
-    options?: Omit<ClusterTransactionOptions, 'retries'>,
-  ): Promise<T>;
+  update<T>(fn: Body<K, V, T>, options?: Omit<ClusterTransactionOptions, 'retries'>): Promise<T>;
 
   /** Runs `fn` in a read-only transaction and resolves to its result. */
   view<T>(

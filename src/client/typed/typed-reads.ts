@@ -18,19 +18,13 @@ export interface TypedReads<K, V> {
   getEntry(key: Given<K>, options?: ClusterReadOptions): Promise<RowEntry<V> | undefined>;
 
   /** Returns the decoded values of several keys from one snapshot, in the order of the keys. */
-  getMany(
-    keys: readonly Given<K>[],
-    options?: ClusterReadOptions,
-  ): Promise<(V | undefined)[]>;
+  getMany(keys: readonly Given<K>[], options?: ClusterReadOptions): Promise<(V | undefined)[]>;
 
   /** The same as `get`. */
   getAsync(key: Given<K>, options?: ClusterReadOptions): Promise<V | undefined>;
 
   /** The same as `getMany`. */
-  getManyAsync(
-    keys: readonly Given<K>[],
-    options?: ClusterReadOptions,
-  ): Promise<(V | undefined)[]>;
+  getManyAsync(keys: readonly Given<K>[], options?: ClusterReadOptions): Promise<(V | undefined)[]>;
 
   /** Returns true if the key exists. */
   has(key: Given<K>, options?: ClusterReadOptions): Promise<boolean>;

@@ -273,7 +273,9 @@ describe('the outcome is unknown', () => {
     'if the response to a modify is lost, and its change applies once',
     async ({ rows }) => {
       await fill(rows, 'a');
-      const undo = interceptStores((call, handle) => isWrite(call) ? handle().then(inDoubt) : handle());
+      const undo = interceptStores((call, handle) =>
+        isWrite(call) ? handle().then(inDoubt) : handle(),
+      );
       const fn = vi.fn(({ n }: { n: number }) => ({ n: n + 1 }));
       expect(await endOf(asPlain(rows).modify('a', fn))).toBe('NOKV_TIMEOUT unknown');
       undo();
