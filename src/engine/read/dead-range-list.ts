@@ -53,9 +53,9 @@ export class DeadRangeList {
   continuesAt(index: number): boolean {
     const before = this.at(index - 1);
     const range = this.at(index);
-    return (
-      before !== undefined && range !== undefined && compareArrays(before.upper, range.lower) === 0
-    );
+    if (before === undefined || range === undefined) return false;
+    // A range that a scan has continued after a skip shares the array of that bound.
+    return before.upper === range.lower || compareArrays(before.upper, range.lower) === 0;
   }
 
   /** Adds a range that is not empty. It replaces the parts of other ranges that it overlaps. */

@@ -119,7 +119,7 @@ export class DeadRuns implements DeadRunObserver {
   #sample(key: Uint8Array, start: number, length: number): Uint8Array | undefined {
     const known = this.#state.deadRanges.find(key, start, length, this.#query);
     // Each cut halves the estimate, so a range that seems short may be very long. It only delays the skip by one stride.
-    if (known !== undefined && (known.keys >= this.#stride || this.#samples > 0)) {
+    if (known !== undefined && (known.keys >= this.#stride || this.#keys > this.#stride)) {
       this.#dead.listener?.onProgress(KEYS_PER_SKIP, key, start, length);
       return this.#skip(known);
     }
@@ -128,7 +128,8 @@ export class DeadRuns implements DeadRunObserver {
         ? (this.#firstSample ??= new SavedKey())
         : (this.#lastSample ??= new SavedKey());
     sample.set(key, start, length);
-    this.#sampleAt += this.#stride;
+    // The range that an earlier scan has recorded for this run begins directly behind the first sample.
+    this.#sampleAt += this.#samples === 1 && this.#skippedTo === undefined ? 1 : this.#stride;
     return undefined;
   }
 

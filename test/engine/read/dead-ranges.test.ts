@@ -18,7 +18,7 @@ const keysOf = (prefix: string, length = 200): string[] =>
   Array.from({ length }, (_, i) => `${prefix}${1000 + i}`);
 const KEYS = keysOf('k');
 /** The steps at both ends of a known range. */
-const FEW = 20;
+const FEW = 12;
 
 const putAll = (db: Db, keys: string[], options = {}) =>
   db.batch(keys.map((key) => ({ type: 'put', key, value: '1', ...options })));
