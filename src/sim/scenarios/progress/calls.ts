@@ -52,6 +52,7 @@ type Alias =
   | 'min'
   | 'max'
   | 'page'
+  | 'modify'
   | 'collections'
   | 'begin'
   | 'define';
