@@ -3,31 +3,18 @@
  * entries take part because they shadow older entries. Their own bytes are not counted, but their values in the value log are. They
  * are recognized by their sequence numbers, which are above those of every table.
  */
-import { compareBytes, equalBytes } from '../../base/bytes/bytes.js';
+import { equalBytes } from '../../base/bytes/bytes.js';
 import { CorruptionError } from '../../base/errors.js';
 import { SEQ_MAX } from '../../base/limits.js';
-import {
-  entryKeyLength,
-  entryKeyStart,
-  entryKind,
-  entrySeq,
-  entryValueLength,
-  entryValueStart,
-  entryVersion,
-  KIND_DELETE,
-  KIND_RANGE_DELETE,
-  KIND_VALUE_POINTER,
-  NO_EXPIRY,
-} from '../entry.js';
+import { entrySeq, KIND_DELETE, KIND_VALUE_POINTER, NO_EXPIRY } from '../entry.js';
 import type { EntryCursor } from '../iterators/entry-cursor.js';
 import { MergingCursor } from '../iterators/merging.js';
-import { ArenaPool } from '../memtable/arena-pool.js';
-import { indexBytesFor, Memtable } from '../memtable/memtable.js';
-import { type RangeTombstone, RangeTombstones } from '../range-tombstones.js';
+import { RangeTombstones } from '../range-tombstones.js';
 import type { History } from '../read/snapshot.js';
 import type { TableReader } from '../sst/table-reader.js';
 import { pointerFileNumber, pointerLength } from '../vlog/value-pointer.js';
 import type { Inspection } from './open-inspection.js';
+import { memtableOf, tombstonesOfLog } from './wal-entries.js';
 import type { WalInspection } from './wal-inspection.js';
 
 /** Key and value bytes by verdict. */
@@ -204,31 +191,4 @@ function firstSeqOf(wals: readonly WalInspection[]): number {
     for (const at of entries) first = Math.min(first, entrySeq(view, at));
   }
   return first;
-}
-
-/** The entries of a log in order; the bytes are copied into an arena of their own. */
-export function memtableOf(wal: WalInspection, { env }: Inspection): Memtable {
-  const pool = new ArenaPool(wal.length, indexBytesFor('skiplist', wal.entries.length), 0);
-  const arena = pool.acquire();
-  new Uint8Array(arena.data).set(wal.bytes.subarray(0, wal.length));
-  const memtable = Memtable.create('skiplist', arena, env.random);
-  for (const at of wal.entries) memtable.insert(at);
-  return memtable;
-}
-
-/** Its range deletes. */
-export function tombstonesOfLog({ view, bytes, entries }: WalInspection): RangeTombstone[] {
-  return entries
-    .filter((at) => entryKind(view, at) === KIND_RANGE_DELETE)
-    .map((at) => {
-      const keyStart = entryKeyStart(view, at);
-      const valueStart = entryValueStart(view, at);
-      return {
-        lower: bytes.slice(keyStart, keyStart + entryKeyLength(view, at)),
-        upper: bytes.slice(valueStart, valueStart + entryValueLength(view, at)),
-        version: entryVersion(view, at),
-        seq: entrySeq(view, at),
-      };
-    })
-    .filter(({ lower, upper }) => compareBytes(lower, 0, lower.length, upper, 0, upper.length) < 0);
 }

@@ -17,7 +17,7 @@ import { encodeKey, FAMILY_SYSTEM, hashEncodedKey, keySuccessor, userKeyOf } fro
 import { RangeTombstones } from '../range-tombstones.js';
 import type { TableReader } from '../sst/table-reader.js';
 import type { TableMeta } from '../table-meta.js';
-import { memtableOf, tombstonesOfLog } from './entry-judge.js';
+import { memtableOf, tombstonesOfLog } from './wal-entries.js';
 import { type Finding, reportedRangeOf } from './findings.js';
 import type { Inspection } from './open-inspection.js';
 import { isManifestCut, openSalvageSources, type SalvageSources } from './salvage-sources.js';
