@@ -9,7 +9,7 @@ export type IndexValue = null | boolean | number | string | bigint | Date | Uint
  * The state of an index. Writes maintain an index in every state.
  *
  * - `building`: its first backfill has not finished.
- * - `ready`: it has an entry for every row, and can be read.
+ * - `ready`: it has the entries of every row, and can be read.
  * - `rebuilding`: the backfill of `rebuild` has not finished. An index that was `ready` can still be read, unless a row has stopped it.
  * - `stale`: a repair or an ingest may have changed rows or entries, so the index needs a rebuild.
  */
@@ -85,7 +85,7 @@ export interface IndexCheck {
   readonly state: IndexState;
   /** The number of stored entries. */
   readonly entries: number;
-  /** The number of rows that lack their entry. A duplicate in a unique index counts here. */
+  /** The number of entries that rows lack. A duplicate in a unique index counts here, and so does a row that cannot be indexed. */
   readonly missing: number;
   /** The number of entries that match no row. */
   readonly extra: number;

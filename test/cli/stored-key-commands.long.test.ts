@@ -21,6 +21,8 @@ import { openRowsToWrite, type RowPlace } from '../../src/transfer/rows/open-row
 import type { RowStore } from '../../src/transfer/rows/row-store.js';
 import { temporaryDirectory } from '../env/temp-directory.js';
 import {
+  aliasedUserAt as userAt,
+  ALIASES,
   CITY,
   defineUsers,
   EMAIL,
@@ -29,7 +31,6 @@ import {
   keyAt,
   putUsers,
   storedKey,
-  userAt,
   type Users,
 } from '../indexes/fixture.js';
 import { startThreeStores } from '../node/loopback-stores.js';
@@ -51,7 +52,8 @@ const withUsers = <T>(workdir: string, work: (users: Users) => Promise<T>): Prom
 async function fill(users: Users, count: number): Promise<void> {
   await users.index('email', EMAIL);
   await users.index('city', CITY);
-  await putUsers(users, count);
+  await users.index('aliases', ALIASES);
+  await putUsers(users, count, userAt);
 }
 
 async function expectRows(users: Users, count: number): Promise<void> {
@@ -61,7 +63,7 @@ async function expectRows(users: Users, count: number): Promise<void> {
 }
 
 async function expectMarks(users: Users): Promise<void> {
-  expect((await users.indexes()).map(({ state }) => state)).toEqual(['stale', 'stale']);
+  expect((await users.indexes()).map(({ state }) => state)).toEqual(['stale', 'stale', 'stale']);
   await users.rebuild();
   await expectIndexesToMatch(users);
 }

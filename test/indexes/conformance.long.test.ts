@@ -107,7 +107,7 @@ describe.each(FORMS)('on %s', (_name, start) => {
     expect(await failure(() => byEmail.page({ cursor: first.cursor }))).toMatchObject({
       code: 'NOKV_INVALID',
     });
-    for (const wrong of ['4@x', [], [undefined], [new Date(0)], ['a', 'b']])
+    for (const wrong of ['4@x', [], [undefined], [new Date(NaN)], [1n], ['a', 'b']])
       expect(await failure(() => byEmail.get(wrong as never))).toMatchObject({
         code: 'NOKV_INVALID',
       });

@@ -19,11 +19,19 @@ export interface User {
   readonly email?: string | null;
   readonly address?: { readonly city: string };
   readonly joined?: number;
+  readonly aliases?: readonly string[];
 }
 export type Users = DefinedCollection<string, User>;
 
 export const EMAIL = { fields: ['email'], unique: true } as const;
 export const CITY = { fields: ['address.city', 'joined'] } as const;
+export const ALIASES = {
+  fields: ['aliases'],
+  each: 'aliases',
+  ignoreCase: ['aliases'],
+  sparse: true,
+  unique: true,
+} as const;
 
 export const defineUsers = (db: Database, options?: object): Promise<Users> =>
   db.define<string, User>('users', { ...ENCODINGS, ...options });
@@ -46,12 +54,19 @@ export const userAt = (i: number): User => ({
   joined: i,
 });
 
+/** Every second user has two entries in the index `ALIASES`, and the others have none. */
+export const aliasedUserAt = (i: number): User => ({
+  ...userAt(i),
+  ...(i % 2 === 0 && { aliases: [`A${i}`, `a${i}`, `B${i}`] }),
+});
+
 export function putUsers(
   rows: { batch(operations: { type: 'put'; key: string; value: User }[]): Promise<void> },
   count: number,
+  valueAt = userAt,
 ): Promise<void> {
   return rows.batch(
-    Array.from({ length: count }, (_, i) => ({ type: 'put', key: keyAt(i), value: userAt(i) })),
+    Array.from({ length: count }, (_, i) => ({ type: 'put', key: keyAt(i), value: valueAt(i) })),
   );
 }
 

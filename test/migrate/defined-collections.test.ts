@@ -2,6 +2,8 @@
 import { expect, it } from 'vitest';
 import { openDb } from '../../src/api/open.js';
 import {
+  aliasedUserAt,
+  ALIASES,
   CITY,
   defineUsers,
   EMAIL,
@@ -24,12 +26,13 @@ it('keeps the rows, the entries and the definition', async () => {
   const fill = async (users: Users): Promise<void> => {
     await users.index('email', EMAIL);
     await users.index('city', CITY);
-    await putUsers(users, 20);
+    await users.index('aliases', ALIASES);
+    await putUsers(users, 20, aliasedUserAt);
   };
   const verify = async (users: Users): Promise<void> => {
     expect(await users.check()).toMatchObject({
       rows: 20,
-      indexes: [{ entries: 20 }, { entries: 20 }],
+      indexes: [{ entries: 20 }, { entries: 20 }, { entries: 20 }],
     });
     await expectIndexesToMatch(users);
   };

@@ -32,6 +32,18 @@ export const INDEX_BUGS: readonly KnownBug[] = [
     'if (entry.index.id !== entry.index.previousId) this.#put(entry.key, own, expiry);',
   ),
   bug(
+    'a backfill indexes only one element of an array',
+    'backfill.ts',
+    'for (const entry of entries) planned',
+    'for (const entry of entries.slice(0, 1)) planned',
+  ),
+  bug(
+    'an element of an array keeps its case',
+    'entries.ts',
+    '(foldedBits & (1 << at)) === 0',
+    'at === eachAt || (foldedBits & (1 << at)) === 0',
+  ),
+  bug(
     'a stale unique index ignores the rows',
     'row-claims.ts',
     'if (taken.size === 0) return undefined;',

@@ -19,6 +19,8 @@ const EMPTY_KEY = 'It expects an error for the empty key, which programs for 0.4
 const NO_EXPIRY = 'It expects an error for `expiresAt: 0`, which programs for 0.5.0 may pass.';
 const PRIVATE_CLASSES = 'It compares two classes that the package does not export.';
 const PATCHED_CLASS = 'It plants a bug in a class that the package does not export.';
+const JSON_DATE =
+  'It expects an error for a date in a lookup under `json`, which finds the stored text of that date.';
 const HOT_KEY =
   'It expects the writes of a hot key to be refused or to end within twice `timeoutMs`. Programs for 0.6.0 need them to wait.';
 const BESIDE_BURST =
@@ -79,7 +81,10 @@ export const SELECTED_TESTS = [
     ],
     clientTests: ['conformance/shapes.long', 'client/pipelined-writes', 'client/overload.long'],
     programs: ['examples/shop/main.mjs'],
-    excused: { 'would let two claims win under snapshot isolation': PATCHED_CLASS },
+    excused: {
+      'would let two claims win under snapshot isolation': PATCHED_CLASS,
+      'finds rows by a unique index, and pages through a compound one': JSON_DATE,
+    },
     excusedClientTests: {
       'keep their goodput and order, and refuse the excess at once: { keys: 1, factor: 2, clients: 1, writeMs: 0.5, bytesMax: undefined }':
         HOT_KEY,

@@ -22,12 +22,33 @@ type View = DefinedTransaction<string, User, 'async'>;
 export const readerOf = (users: Users, index: IndexPlan): Reader =>
   new IndexReader((users as unknown as DefinedRows).keys, index) as unknown as Reader;
 
-/** All fields are text without spaces, and an index sorts a missing field first. */
-const fieldsOf = ({ fields }: IndexPlan, { value }: Row): string =>
-  fields.map((field) => value[field] ?? '').join(' ');
+/** Returns the fields of each entry of a row. All fields are ASCII text without spaces, and an index sorts a missing field first. */
+function fieldsOf(
+  { fields, ignoreCase = [], sparse = false }: IndexPlan,
+  { value }: Row,
+): string[] {
+  let tuples: string[][] = [[]];
+  for (const field of fields) {
+    const texts = [value[field] ?? (sparse ? [] : '')].flat();
+    const distinct = new Set(
+      texts.map((text) => (ignoreCase.includes(field) ? text.toLowerCase() : text)),
+    );
+    tuples = tuples.flatMap((tuple) => [...distinct].map((text) => [...tuple, text]));
+  }
+  return tuples.map((tuple) => tuple.join(' '));
+}
+
+/** Returns the row of each entry that an index must have, in the order of the index. */
+export const expectedIn = (index: IndexPlan, rows: readonly Row[]): Row[] =>
+  rows
+    .flatMap((row) =>
+      fieldsOf(index, row).map((fields) => ({ row, order: `${fields} ${row.key}` })),
+    )
+    .sort((a, b) => (a.order < b.order ? -1 : 1))
+    .map(({ row }) => row);
 
 const shown = (index: IndexPlan, rows: readonly Row[]): string =>
-  rows.map((row) => `${fieldsOf(index, row)}=${row.key}#${row.value.call}`).join(', ');
+  rows.map((row) => `${fieldsOf(index, row).join('|')}=${row.key}#${row.value.call}`).join(', ');
 
 /** Compares every readable index with a scan of one snapshot. Returns the number of those indexes. @throws Violation */
 export function audit(users: Users, history: CallHistory, limit: number): Promise<number> {
@@ -67,15 +88,13 @@ async function readIndex(view: View, reader: Reader, limit: number): Promise<Row
 
 function mustMatch(index: IndexPlan, found: readonly Row[], rows: readonly Row[]): void {
   if (index.unique) mustBeUnique(index, rows);
-  const sortKeyOf = (row: Row): string => `${fieldsOf(index, row)} ${row.key}`;
-  const sorted = [...rows].sort((a, b) => (sortKeyOf(a) < sortKeyOf(b) ? -1 : 1));
-  const [actual, expected] = [shown(index, found), shown(index, sorted)];
+  const [actual, expected] = [shown(index, found), shown(index, expectedIn(index, rows))];
   if (actual !== expected)
     throw new Violation('indexes', `index ${index.name} has [${actual}] instead of [${expected}]`);
 }
 
 function mustBeUnique(index: IndexPlan, rows: readonly Row[]): void {
-  const claims = rows.map((row) => fieldsOf(index, row)).filter((claim) => claim !== '');
+  const claims = rows.flatMap((row) => fieldsOf(index, row)).filter((claim) => claim !== '');
   if (new Set(claims).size < claims.length)
     throw new Violation('indexes', `index ${index.name} has a duplicate: ${shown(index, rows)}`);
 }

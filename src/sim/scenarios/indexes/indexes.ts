@@ -17,7 +17,7 @@ import { Violation } from '../../violation.js';
 import { startReshaping } from '../../workloads/splitter.js';
 import type { Machine } from '../../world/machine.js';
 import { startCluster, STEP_MS_MAX } from '../backup/restores.js';
-import { audit } from './audit.js';
+import { audit, expectedIn } from './audit.js';
 import { CallHistory } from './call-history.js';
 import {
   ALL_PARTS,
@@ -31,6 +31,7 @@ import {
   loseEmailEntries,
   openProgram,
   OPTIONAL_INDEXES,
+  type User,
 } from './schema.js';
 import { TTL_MS_MAX, Writer } from './writer.js';
 
@@ -237,7 +238,7 @@ async function keepAuditing(
 async function auditFinally(run: SimRun, env: Env, history: CallHistory): Promise<void> {
   await env.clock.sleep(TTL_MS_MAX);
   const { client, users } = await openProgram(run, env);
-  // Duplicates may keep the unique one of these indexes from ever becoming ready.
+  // Duplicates may keep the unique ones of these indexes from ever becoming ready.
   for (const index of OPTIONAL_INDEXES.filter(({ unique }) => unique))
     await insist(env, () => users.dropIndex(index.name));
   for (const { name, state } of await insist(env, () => users.indexes()))
@@ -250,11 +251,14 @@ async function auditFinally(run: SimRun, env: Env, history: CallHistory): Promis
   const counters = client.collection<string, number>('counters', ENCODINGS);
   history.checkCounter((await insist(env, () => counters.get('transactions'))) ?? 0);
   const keys = await insist(env, () => client.scan({ prefix: ALL_PARTS }).take(10_000));
-  const rows = keys.filter(({ key }) => classifyKey(key)?.kind === 'row').length;
-  // Each row has one entry in each index, and the definition is one more key.
-  if (keys.length !== rows * (1 + kept.length) + 1)
+  const rows = keys
+    .filter(({ key }) => classifyKey(key)?.kind === 'row')
+    .map(({ value }) => ({ key: '', value: JSON.parse(Buffer.from(value).toString()) as User }));
+  const entries = kept.flatMap((index) => expectedIn(index, rows));
+  // The definition is one more key.
+  if (keys.length !== rows.length + entries.length + 1)
     throw new Violation(
       'indexes',
-      `${rows} rows with ${kept.length} indexes take ${keys.length} keys`,
+      `${rows.length} rows with ${entries.length} entries take ${keys.length} keys`,
     );
 }

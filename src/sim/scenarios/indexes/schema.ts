@@ -22,6 +22,8 @@ export interface User {
   readonly handle?: string;
   readonly city?: string;
   readonly age?: string;
+  readonly tags?: readonly string[];
+  readonly aliases?: readonly string[];
 }
 export type Users = DefinedCollection<string, User, 'async'>;
 
@@ -29,6 +31,9 @@ export interface IndexPlan {
   readonly name: string;
   readonly fields: readonly [Field, ...Field[]];
   readonly unique: boolean;
+  readonly ignoreCase?: readonly Field[];
+  readonly each?: Field;
+  readonly sparse?: boolean;
 }
 type Field = Exclude<keyof User, 'call'>;
 
@@ -38,6 +43,15 @@ export const EMAIL: IndexPlan = { name: 'email', fields: ['email'], unique: true
 export const OPTIONAL_INDEXES: readonly IndexPlan[] = [
   { name: 'handle', fields: ['handle'], unique: true },
   { name: 'city', fields: ['city', 'age'], unique: false },
+  {
+    name: 'tags',
+    fields: ['tags', 'city'],
+    unique: false,
+    each: 'tags',
+    ignoreCase: ['tags'],
+    sparse: true,
+  },
+  { name: 'aliases', fields: ['aliases'], unique: true, each: 'aliases', ignoreCase: ['aliases'] },
 ];
 export const INDEXES = [EMAIL, ...OPTIONAL_INDEXES];
 
@@ -91,4 +105,4 @@ export const isStale = (error: unknown): boolean =>
   hasCode(error, 'NOKV_UNHEALTHY') && (error as NokvError).details.index === EMAIL.name;
 
 export const declareIndex = (users: Users, { name, ...options }: IndexPlan): Promise<unknown> =>
-  users.index(name, options);
+  (users as unknown as DefinedRows).index(name, options);

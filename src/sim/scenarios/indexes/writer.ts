@@ -105,14 +105,21 @@ export class Writer {
     });
   }
 
-  /** Addresses collide often. Handles collide seldom, so that most backfills of their index succeed. */
+  /** Addresses collide often. Handles and aliases collide seldom, so that most backfills of their indexes succeed. */
   #user(call: number): User {
     const random = this.#random;
+    const words = (choices: number): string[] =>
+      Array.from(
+        { length: random.below(4) },
+        () => `${pick(random, 'w', 'W')}${random.below(choices)}`,
+      );
     return {
       call,
       ...(random.chance(3, 4) && { email: `e${random.below(20)}` }),
       ...(random.chance(1, 2) && { handle: `h${random.below(80)}` }),
       ...(random.chance(3, 4) && { city: `c${random.below(3)}` }),
+      ...(random.chance(3, 4) && { tags: words(4) }),
+      ...(random.chance(1, 3) && { aliases: words(100) }),
       age: String(random.below(4)),
     };
   }
