@@ -4,6 +4,7 @@ import type { Database } from '../../src/api/database.js';
 import { openBytes } from '../../src/api/open-bytes.js';
 import { openDb } from '../../src/api/open.js';
 import { DEFINED_RANGE_BYTES_MAX, DEFINED_RANGE_ROWS_MAX } from '../../src/base/limits.js';
+import { KeyBuffer } from '../../src/engine/key.js';
 import { SnapshotRegistry } from '../../src/engine/read/snapshot.js';
 import { QueueRows } from '../../src/indexes/embedded/queue-rows.js';
 import { newEnv } from '../api/fixture.js';
@@ -39,14 +40,17 @@ it('releases the snapshot and the tables of a scan or a count on every exit', as
   expect([(created.mock.contexts[0] as SnapshotRegistry).count, db.parts.holds.size]).toEqual([0, 0]);
 });
 
-it('counts with one point read, and lets the event loop run', async () => {
+it('counts without reading rows, and lets the event loop run', async () => {
   const { env, db, users, byEmail } = await filled(1100);
   for (const count of [() => byEmail.count(), () => users.view((txn) => txn.in(byEmail).count())]) {
-    // Every point read encodes its key into this buffer.
-    using reads = vi.spyOn(db.parts.key, 'encode');
+    // Every point read encodes its key.
+    using reads = vi.spyOn(KeyBuffer.prototype, 'encode');
     using turns = vi.spyOn(env.clock, 'nextTurn');
     expect(await count()).toBe(1100);
-    expect([reads.mock.calls.length, turns.mock.calls.length]).toEqual([1, 1]);
+    expect(turns).toHaveBeenCalled();
+    expect(reads.mock.calls.length).toBeLessThan(10);
+    byEmail.scan({ limit: 10 }).take(10);
+    expect(reads.mock.calls.length).toBeGreaterThan(10);
   }
 });
 

@@ -3,6 +3,7 @@ import { beforeAll, describe, expect, it, onTestFinished } from 'vitest';
 import { hasCode } from '../../src/base/errors.js';
 import { STEP_KEYS } from '../../src/indexes/clear.js';
 import type { DefinedRows } from '../../src/indexes/defined-rows.js';
+import { startClusterForm } from '../conformance/forms.js';
 import { rejectionOf } from '../outcomes.js';
 import { wrapMethod } from '../patch.js';
 import {
@@ -33,7 +34,9 @@ function beforeTransaction(users: Users, number: number, meanwhile: () => Promis
 describe.each(FORMS)('on %s', (name, start) => {
   let form: Form;
   beforeAll(async () => {
-    form = await start();
+    // One store saves most of a cluster's CPU time. The scenario `indexes` makes these calls with three.
+    const cuts = ['\0r', '\0z'].map((part) => storedKey(['users', part]));
+    form = await (name === 'a cluster' ? startClusterForm({ cuts, stores: [1] }) : start());
   });
   const test = (title: string, body: (form: Form) => Promise<void>): void =>
     it(title, () => form.settled(form.db.clear().then(() => body(form))));

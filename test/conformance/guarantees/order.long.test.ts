@@ -6,7 +6,6 @@ import { repetitions } from '../../depth.js';
 import {
   asCluster,
   asDb,
-  asPlain,
   CONFLICT,
   contentOf,
   during,
