@@ -89,7 +89,12 @@ export class EmbeddedWrites implements CollectionWrites, RunningClear {
     return durability === undefined ? written : unqueued.covering(written, { durability });
   }
 
-  clear(keys: CollectionKeys, range: ByteRange, options: WriteOptions, steps: () => Promise<void>): Promise<void> {
+  clear(
+    keys: CollectionKeys,
+    range: ByteRange,
+    options: WriteOptions,
+    steps: () => Promise<void>,
+  ): Promise<void> {
     if (keys.host.open.isClosed) throw new ClosedError('write');
     const done = this.#inOrder(
       () => this.#clearing !== undefined,
