@@ -280,8 +280,11 @@ export interface Database<K = Uint8Array, V = Uint8Array>
   [Symbol.asyncDispose](): Promise<void>;
 }
 
-/** The type of the keys for the option `keyEncoding`, or `string` without it. `NonNullable` keeps the keys of `define<any, any>` unchecked. */
+/** The type of the keys for the option `keyEncoding`, or `string` without it. `NonNullable` preserves an explicit `any`. */
 type DefinedKey<KE> = KE extends EncodingName ? Decoded<KE> : string | NonNullable<KE>;
+
+/** A schema for rows of the type `V`. If `V` is a schema, an earlier overload has failed, and the message must not blame `schema`. */
+type SchemaFor<V> = StandardSchema<unknown, V> | NoInfer<Extract<V, StandardSchema>>;
 
 /** The method `define` of databases, clients and collections. */
 export interface DefineCalls<T extends ReadTiming> {
@@ -315,7 +318,7 @@ export interface DefineCalls<T extends ReadTiming> {
   ): Promise<DefinedCollection<DK, SchemaOutput<S>, T, SchemaInput<S>>>;
   define<DK, DV>(
     name: string,
-    options?: Partial<DefineOptions<Extract<EncodingOf<DK>, string>, StandardSchema<unknown, DV>>>,
+    options?: Partial<DefineOptions<Extract<EncodingOf<DK>, string>, SchemaFor<DV>>>,
   ): Promise<DefinedCollection<DK, DV, T>>;
 }
 

@@ -18,7 +18,7 @@ export interface HasView<B extends ViewBox> {
 }
 
 /** The result of `in`: the view in `B`, or `Plain` if the argument has no view of its own. */
-export type ViewOf<B extends ViewBox, Plain> = unknown extends B[0] ? Plain : B[0];
+export type ViewOf<B extends ViewBox, Plain> = (unknown extends B[0] ? [Plain] : B)[0];
 
 /** Matches a defined collection whose batches take operations of the type `O`. */
 export interface TakesOperations<O> extends HasView<ViewBox> {

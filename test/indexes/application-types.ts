@@ -172,7 +172,7 @@ export async function mistakes(db: Db): Promise<unknown> {
   byClosed.get([null]);
   // @ts-expect-error Property 'author' is missing
   db.begin().in(tickets).put('a', draft);
-  // @ts-expect-error Property 'author' is missing
+  // @ts-expect-error No overload matches this call
   await db.batch([{ type: 'put', in: tickets, key: 'a', value: draft }]);
   // @ts-expect-error Type 'void' is not assignable
   await tickets.modify('a', (ticket) => {

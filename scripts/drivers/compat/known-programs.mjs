@@ -26,6 +26,7 @@ export const WRITTEN_PROGRAMS = {
       `(x: nokv.DatabaseTransaction, wrap: <K, V>(view: nokv.DatabaseTransaction<K, V>) => typeof view): ` +
       `typeof x => ({ ...x, in: (place) => wrap(x.in(place)) })`,
     'a wrapper forwards in': `(x: nokv.Transaction): Pick<typeof x, 'in'> => ({ in: (place) => x.in(place) })`,
+    'a wrapper reads its view': `(x: nokv.Transaction): Pick<typeof x, 'in'> => ({ in: (p) => ({ ...x.in(p), isOpen: x.in(p).isOpen }) })`,
     'a mock of in': `(x: nokv.Transaction<any, any>): Pick<typeof x, 'in'> => ({ in: () => x })`,
     'the result of in': `(x: ReturnType<nokv.Transaction['in']>) => x.onRollback((reason) => reason.end)`,
     'in takes any': `(x: nokv.Transaction, place: any) => x.in(place).onRollback((reason) => reason.end)`,
@@ -41,7 +42,7 @@ export const WRITTEN_PROGRAMS = {
       `r.key.a + r.value.a)`,
     'a named encoding': `(x: nokv.Db, o: nokv.DefineOptions<'utf8'>) => x.define<'utf8'>('a', o)`,
     'declared encodings': `(o: nokv.DefineOptions): nokv.EncodingName[] => [o.keyEncoding, o.valueEncoding]`,
-    'wider rows': `(x: nokv.DefinedCollection<string, { a: string }>): nokv.DefinedCollection<unknown, unknown> => x`,
+    'wider rows': `(x: nokv.DefinedCollection<string, { a: string }>): nokv.DefinedCollection<string, unknown> => x`,
     'a generic index':
       `<V, F extends [nokv.FieldPath<V>]>(x: nokv.DefinedCollection<string, V>, o: nokv.IndexOptions<F>): ` +
       `Promise<nokv.Index<string, V, nokv.FieldValues<V, F>>> => x.index('a', o)`,
