@@ -185,5 +185,5 @@ export class RowView<R extends ByteRows> extends ReadingView<R> {
 
 /** Decodes the result of a read at once, or when its promise resolves. */
 function decoded<T, U>(result: Awaitable<T>, decode: (stored: T) => U): Awaitable<U> {
-  return isPromiseLike(result) ? (result as Promise<T>).then(decode) : decode(result);
+  return isPromiseLike(result) ? result.then(decode) : decode(result);
 }

@@ -1,5 +1,7 @@
 /** The part of the conformance suite for `modify` of plain handles. */
 import { expect, expectTypeOf, vi } from 'vitest';
+import type { Db } from '../../src/api/open.js';
+import type { TypedClient } from '../../src/client/index.js';
 import { IS_FULL } from '../depth.js';
 import type { Shape } from './shapes.js';
 
@@ -110,4 +112,16 @@ export function testModify(test: Test): void {
     }
     expect(await db.getEntry('a')).toEqual(before);
   });
+}
+
+interface Ticket {
+  readonly status: 'open' | 'closed';
+}
+
+/** Only the compiler checks this function: a literal keeps its type, also on a union of handles. */
+export async function closeTicket(
+  db: Db<string, Ticket> | TypedClient<string, Ticket>,
+): Promise<Ticket | undefined> {
+  await db.modify('a', (ticket) => ({ ...ticket, status: 'open' }), { ttlMs: 1 });
+  return db.modify('a', (ticket) => ({ ...ticket, status: 'closed' }));
 }

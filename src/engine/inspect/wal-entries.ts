@@ -1,6 +1,15 @@
 /** Converts the entries of an inspected WAL segment into the forms that a merge with tables needs. */
 import { compareBytes } from '../../base/bytes/bytes.js';
-import { entryKeyLength, entryKeyStart, entryKind, entrySeq, entryValueLength, entryValueStart, entryVersion, KIND_RANGE_DELETE } from '../entry.js';
+import {
+  entryKeyLength,
+  entryKeyStart,
+  entryKind,
+  entrySeq,
+  entryValueLength,
+  entryValueStart,
+  entryVersion,
+  KIND_RANGE_DELETE,
+} from '../entry.js';
 import { ArenaPool } from '../memtable/arena-pool.js';
 import { indexBytesFor, Memtable } from '../memtable/memtable.js';
 import type { RangeTombstone } from '../range-tombstones.js';
