@@ -21,7 +21,7 @@ export const OPTION_ORDER = words(`
 
 /** The types whose members have their home elsewhere: where their comments say, or in the language's strings and arrays. */
 export const DESCRIBED_ELSEWHERE = words(
-  'Stats Options LevelOptions ClusterLevelOptions FieldPath FieldValues TupleEnd Timed SchemaInput SchemaOutput',
+  'Stats Options LevelOptions ClusterLevelOptions FieldPath FieldValues TupleEnd Timed SchemaInput SchemaOutput DefinedScan IndexScan',
 );
 
 const CONDITIONS = words('ifAbsent ifValue ifVersion');

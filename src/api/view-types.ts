@@ -17,8 +17,13 @@ export interface HasView<B extends ViewBox> {
   readonly viewType: B;
 }
 
-/** The result of `in`: the view in `B`, or `Plain` if the argument has no view of its own. */
-export type ViewOf<B extends ViewBox, Plain> = (unknown extends B[0] ? [Plain] : B)[0];
+/**
+ * The result of `in`: the view in `B`, or `Plain` if the argument has no view of its own. Inside a wrapper, the first member lets the
+ * compiler infer the types of the rows, and the second accepts the wrapper's result.
+ */
+export type ViewOf<B extends ViewBox, Plain> =
+  | (unknown extends B[0] ? Plain : never)
+  | (unknown extends B[0] ? [never] : B)[0];
 
 /** Matches a defined collection whose batches take operations of the type `O`. */
 export interface TakesOperations<O> extends HasView<ViewBox> {

@@ -42,7 +42,7 @@ export const WRITTEN_PROGRAMS = {
       `r.key.a + r.value.a)`,
     'a named encoding': `(x: nokv.Db, o: nokv.DefineOptions<'utf8'>) => x.define<'utf8'>('a', o)`,
     'declared encodings': `(o: nokv.DefineOptions): nokv.EncodingName[] => [o.keyEncoding, o.valueEncoding]`,
-    'wider rows': `(x: nokv.DefinedCollection<string, { a: string }>): nokv.DefinedCollection<string, unknown> => x`,
+    'any collection': `(x: nokv.DefinedCollection<string, { a: string }, 'sync'>): nokv.DefinedCollection<any, any> => x`,
     'a generic index':
       `<V, F extends [nokv.FieldPath<V>]>(x: nokv.DefinedCollection<string, V>, o: nokv.IndexOptions<F>): ` +
       `Promise<nokv.Index<string, V, nokv.FieldValues<V, F>>> => x.index('a', o)`,
