@@ -37,7 +37,9 @@ export class BatchGroup {
 
   /** Returns the result of the batch, or undefined if the batch needs a new group. An empty group takes any batch. @throws TypeError */
   tryAdd(batch: MixedBatch): Promise<void> | undefined {
-    const isAlone = batch.plain.some(({ type }) => type === 'deleteRange') || batch.defined.some(({ writes }) => hasRange(writes));
+    const isAlone =
+      batch.plain.some(({ type }) => type === 'deleteRange') ||
+      batch.defined.some(({ writes }) => hasRange(writes));
     if (this.#isSealed || (isAlone && this.#commits.length > 0)) return undefined;
     const uses = keyUsesOf(batch);
     for (const [id, onlyAdds] of uses)

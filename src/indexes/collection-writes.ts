@@ -17,7 +17,12 @@ export interface CollectionWrites extends PendingWrites {
     durability?: Durability,
   ): Promise<void>;
   /** Runs `steps`, which delete a valid range of stored keys, after the earlier calls and before the later ones. @throws ClosedError */
-  clear(keys: CollectionKeys, range: ByteRange, options: WriteOptions, steps: () => Promise<void>): Promise<void>;
+  clear(
+    keys: CollectionKeys,
+    range: ByteRange,
+    options: WriteOptions,
+    steps: () => Promise<void>,
+  ): Promise<void>;
 }
 
 /** Returns the object that all handles of a collection share. */

@@ -78,7 +78,8 @@ export class Scope implements TransactionLayer {
   }
 
   static of(host: IndexHost, transaction: ByteTransaction): Scope {
-    return (transaction.layer ??= new Scope(host, transaction)) as Scope;
+    const { layer } = transaction;
+    return layer instanceof Scope ? layer : (transaction.layer = new Scope(host, transaction));
   }
 
   /** Records that a transaction of `database` uses a collection, and returns its scope. @throws RangeError */

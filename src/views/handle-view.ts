@@ -171,7 +171,7 @@ export abstract class HandleView<
   /** Returns the locks of this view, with transactions that act on a defined collection. @internal */
   locksFor(place: object): object {
     const plain = this.lockHost();
-    const host: LockHost<unknown> = {
+    const host: LockHost = {
       ...plain,
       transaction: (fn, options) =>
         plain.transaction((reads, view) => fn(reads, view.in(place)), options),

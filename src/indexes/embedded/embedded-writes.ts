@@ -62,7 +62,7 @@ export class EmbeddedWrites implements CollectionWrites, RunningClear {
 
   writeMixed(
     { defined, plain }: MixedBatch,
-    given: readonly CollectionWrites[],
+    queues: readonly EmbeddedWrites[],
     durability?: Durability,
   ): Promise<void> {
     const { unqueued, env, key } = this.#parts;
@@ -71,7 +71,6 @@ export class EmbeddedWrites implements CollectionWrites, RunningClear {
     for (const operation of operations) key.encode(operation.family, operation.key);
     const add = (): Promise<void> => this.#runs.addAtomic([...defined, ...operations], durability);
     if (unqueued.clears.size === 0) return add();
-    const queues = given as readonly EmbeddedWrites[];
     const written = this.#inOrder(
       () =>
         defined.some(({ keys, writes }, i) =>
@@ -89,7 +88,12 @@ export class EmbeddedWrites implements CollectionWrites, RunningClear {
     return durability === undefined ? written : unqueued.covering(written, { durability });
   }
 
-  clear(keys: CollectionKeys, range: ByteRange, options: WriteOptions, steps: () => Promise<void>): Promise<void> {
+  clear(
+    keys: CollectionKeys,
+    range: ByteRange,
+    options: WriteOptions,
+    steps: () => Promise<void>,
+  ): Promise<void> {
     if (keys.host.open.isClosed) throw new ClosedError('write');
     const done = this.#inOrder(
       () => this.#clearing !== undefined,

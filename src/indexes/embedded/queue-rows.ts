@@ -74,7 +74,8 @@ export class QueueRows implements RowAccess {
     this.#visit(range, visit);
     const bounds = keyRangeOf(range);
     for (const { kind, key, value } of this.operations)
-      if (kind === KIND_PUT && typeof key !== 'string' && containsKey(bounds, key)) visit(key, value);
+      if (kind === KIND_PUT && typeof key !== 'string' && containsKey(bounds, key))
+        visit(key, value);
   }
 
   #visit(range: ByteRange, visit: (key: Uint8Array, value: Uint8Array) => void): void {
