@@ -26,7 +26,7 @@ const PROGRAM = `import { open } from 'nokv';
   for await (const line of createInterface({ input: process.stdin }))
     console.log(String(await (async () => eval(line))().then((value) => value ?? 'ok', (error) => error.code ?? error)));
   await db.close();`;
-const ADD_INDEX = `users.index('tags', { fields: ['tags'], each: 'tags', ignoreCase: ['tags'], sparse: true, unique: true }).then(() => {})`;
+const ADD_INDEX = `users.index('t', { fields: ['tags'], each: 'tags', ignoreCase: ['tags'], sparse: true, unique: true }).then(() => {})`;
 const CHECK =
   'users.check().then(({ isConsistent, indexes }) => [isConsistent, ...indexes.map(({ entries }) => entries)])';
 
@@ -83,7 +83,7 @@ for (const role of ['the owner', 'a member']) {
       await current.expect(`users.${duplicate}`, 'NOKV_DUPLICATE');
       await current.expect(`users.put('a', { n: 1, tags: ['ada', 'y', 'z'] })`);
       await current.expect(CHECK, 'true,2,3');
-      await current.expect(`users.dropIndex('tags')`, 'true');
+      await current.expect(`users.dropIndex('t')`, 'true');
       await old.expect(`users.${duplicate}`);
       await old.expect(CHECK, 'true,3');
     },
