@@ -25,6 +25,10 @@ export const COLLECTION_NAME_BYTES_MAX = 1024;
 /** The maximum `limit` of `page`, in rows. */
 export const PAGE_ROWS_MAX = 10_000;
 
+/** The maximum number of a schema's issues that an error lists. */
+export const SCHEMA_ISSUES_MAX = 100;
+/** The maximum nesting of a row that `modify` passes through a schema. */
+export const MODIFY_DEPTH_MAX = 256;
 /** The maximum number of indexes of one defined collection. */
 export const INDEXES_MAX = 32;
 /** The maximum number of fields of one index. */

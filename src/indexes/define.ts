@@ -8,55 +8,74 @@ import { resumeSweep } from './backfill.js';
 import { CollectionKeys, unfinishedAdoption } from './collection-keys.js';
 import { DefinedRows } from './defined-rows.js';
 import {
+  decodeDefinition,
   type Definition,
   DEFINITION_FORMAT,
   encodeDefinition,
+  type Encodings,
   KEY_ENCODINGS,
   VALUE_ENCODINGS,
 } from './definition.js';
 import type { ByteReads, ByteTransaction, IndexHost } from './host.js';
 import { internalPrefixOf } from './layout.js';
+import { checkSchema } from './schema/validate.js';
+import type { StandardSchema } from './standard-schema.js';
 import { checkStepOptions, hasRows, readStep, stepsOf } from './steps.js';
 import type { DefineOptions } from './types.js';
 import { fixedExpiry } from './writes.js';
 
+/** These encodings keep numeric keys in their order, and dates as dates. */
+const DEFAULT_ENCODINGS: Encodings = { keyEncoding: 'ordered', valueEncoding: 'msgpack' };
+
+type Options = Partial<DefineOptions> & { readonly schema?: StandardSchema | undefined };
+
 /** It writes nothing if the collection is already defined, so read-only databases and roles can call it. */
-export async function define(
-  host: IndexHost,
-  name: string,
-  options: DefineOptions,
-): Promise<DefinedRows> {
+export async function define(host: IndexHost, name: string, options: Options = {}): Promise<DefinedRows> {
   checkOptions(options);
-  const keys = new CollectionKeys(host, name, options);
-  const mayAdopt = options.adopt === true;
-  const found = await keys.read((transaction) => inspect(keys, transaction, mayAdopt));
+  const { keyEncoding, valueEncoding, adopt: mayAdopt = false, schema } = options;
+  const request = { keyEncoding, valueEncoding, mayAdopt };
+  const proposed = new CollectionKeys(host, name, encodingsOf(request, DEFAULT_ENCODINGS));
+  const found = await proposed.read((transaction) => inspect(proposed, transaction, request));
   let { definition } = found;
   if (!found.isStored) {
-    if (definition.isAdopting) await mustBeAdoptable(keys, options);
-    definition = await keys.transaction(async (transaction) => {
-      const now = await inspect(keys, transaction, mayAdopt);
-      if (!now.isStored) transaction.put(keys.definitionKey, encodeDefinition(now.definition));
+    if (definition.isAdopting) await mustBeAdoptable(proposed, options);
+    definition = await proposed.transaction(async (transaction) => {
+      const now = await inspect(proposed, transaction, request);
+      if (!now.isStored) transaction.put(proposed.definitionKey, encodeDefinition(now.definition));
       return now.definition;
     }, OWN_SYNC);
   }
+  // Only now are the encodings certain, because another program may have stored its definition first.
+  const keys = new CollectionKeys(host, name, definition, schema);
   if (definition.isAdopting) await adopt(keys, options);
   await resumeSweep(keys, definition);
   return new DefinedRows(keys);
 }
 
-function checkOptions(options: DefineOptions): void {
-  if ((options as DefineOptions | undefined) === undefined)
-    throw typeError(
-      'Cannot define: pass keyEncoding and valueEncoding, which the collection stores',
-    );
-  checkStepOptions(options, 'keyEncoding', 'valueEncoding', 'adopt');
-  const { keyEncoding, valueEncoding, adopt: mayAdopt = false } = options;
-  if (!KEY_ENCODINGS.includes(keyEncoding)) {
+/** What the caller demands of the definition. */
+interface Request {
+  readonly keyEncoding: Encodings['keyEncoding'] | undefined;
+  readonly valueEncoding: Encodings['valueEncoding'] | undefined;
+  readonly mayAdopt: boolean;
+}
+
+const encodingsOf = (request: Request, fallback: Encodings): Encodings => ({
+  keyEncoding: request.keyEncoding ?? fallback.keyEncoding,
+  valueEncoding: request.valueEncoding ?? fallback.valueEncoding,
+});
+
+function checkOptions(options: Options): void {
+  if ('~standard' in Object(options))
+    throw typeError('Cannot define: pass the schema as an option, as in { schema: User }');
+  checkStepOptions(options, 'keyEncoding', 'valueEncoding', 'adopt', 'schema');
+  const { keyEncoding, valueEncoding, adopt: mayAdopt = false, schema } = options;
+  if (schema !== undefined) checkSchema(schema);
+  if (keyEncoding !== undefined && !KEY_ENCODINGS.includes(keyEncoding)) {
     throw typeError(
       `Cannot define: keyEncoding must be one of ${KEY_ENCODINGS.join(', ')}, not ${shownValue(keyEncoding)}`,
     );
   }
-  if (!VALUE_ENCODINGS.includes(valueEncoding))
+  if (valueEncoding !== undefined && !VALUE_ENCODINGS.includes(valueEncoding))
     throw typeError(
       `Cannot define: valueEncoding must be json or msgpack, not ${shownValue(valueEncoding)}`,
     );
@@ -67,8 +86,9 @@ function checkOptions(options: DefineOptions): void {
 async function inspect(
   keys: CollectionKeys,
   reads: ByteReads,
-  mayAdopt: boolean,
+  request: Request,
 ): Promise<{ readonly definition: Definition; readonly isStored: boolean }> {
+  const { mayAdopt } = request;
   const refusal = (reason: string, hint: string): NokvError =>
     new NokvError('NOKV_INVALID', `Cannot define collection "${keys.name}": ${reason}`, {
       details: { collection: keys.name },
@@ -77,7 +97,8 @@ async function inspect(
   const bytes = await reads.get(keys.definitionKey);
   const hasPlainRows = await hasRows(reads, keys.plainPrefix);
   if (bytes !== undefined) {
-    const definition = keys.definitionOf(bytes);
+    const expected = encodingsOf(request, decodeDefinition(bytes, keys.name));
+    const definition = new CollectionKeys(keys.host, keys.name, expected).definitionOf(bytes);
     if (definition.isAdopting && !mayAdopt) throw unfinishedAdoption(keys.name);
     if (definition.isAdopting || !hasPlainRows) return { definition, isStored: true };
     throw refusal(
@@ -89,6 +110,12 @@ async function inspect(
     throw refusal(
       'a plain collection of this name has rows',
       'Stop its writers, and pass adopt: true',
+    );
+  // Bytes often decode under a wrong encoding too: the JSON text 1 is the number 49 in MessagePack.
+  if (hasPlainRows && (request.keyEncoding === undefined || request.valueEncoding === undefined))
+    throw refusal(
+      'adopt needs both keyEncoding and valueEncoding',
+      'Pass the encodings that the rows already have. A plain collection does not store them',
     );
   if (await hasRows(reads, internalPrefixOf(keys.plainPrefix))) {
     throw refusal(
@@ -105,7 +132,7 @@ async function inspect(
 }
 
 /** Decodes every plain row before the first one moves, because the stored encodings can never be changed. */
-async function mustBeAdoptable(keys: CollectionKeys, options: DefineOptions): Promise<void> {
+async function mustBeAdoptable(keys: CollectionKeys, options: Options): Promise<void> {
   const { plainPrefix: prefix } = keys;
   const format = BYTE_ROWS.with(keys.encodings, prefix);
   const keyBytesMax = KEY_BYTES_MAX - (keys.format.prefix.length - prefix.length);
@@ -134,7 +161,7 @@ function undecodable({ name: collection }: CollectionKeys, cause: Error): NokvEr
 }
 
 /** Moves the plain rows in atomic steps. The rows that remain are the position from which an interrupted adoption resumes. */
-async function adopt(keys: CollectionKeys, { signal, onProgress }: DefineOptions): Promise<void> {
+async function adopt(keys: CollectionKeys, { signal, onProgress }: Options): Promise<void> {
   let after: Uint8Array | undefined;
   let rows = 0;
   do {

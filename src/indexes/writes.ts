@@ -12,6 +12,7 @@ import {
 } from '../engine/requests.js';
 import type { CollectionKeys } from './collection-keys.js';
 import type { Expiry } from './host.js';
+import { invalidRow, validate } from './schema/validate.js';
 
 export interface Write {
   /** The stored key of the row. */
@@ -40,18 +41,36 @@ export const WRITE_NAMES = {
 /** Stands for the value of a delete. A put may store `undefined` with the encoding `msgpack`. */
 export const DELETED = Symbol('deleted');
 
-/** `names` lists the options that the call accepts. @throws TypeError, RangeError */
+/** Wraps a value to which `modify` has applied the handle's schema already. */
+export class Validated {
+  readonly value: unknown;
+
+  constructor(value: unknown) {
+    this.value = value;
+  }
+}
+
+function outputOf(keys: CollectionKeys, key: unknown, value: unknown): unknown {
+  if (keys.schema === undefined) return value;
+  if (value instanceof Validated) return value.value;
+  const result = validate(keys.schema, value);
+  if (result.issues) throw invalidRow(keys, key, result.issues);
+  return result.value;
+}
+
+/** `names` lists the options that the call accepts. @throws TypeError, RangeError; NokvError NOKV_INVALID from the schema */
 export function writeOf(
-  { format, host }: CollectionKeys,
+  keys: CollectionKeys,
   key: unknown,
   value: unknown,
   options: PutOptions | undefined,
   names: ReadonlySet<string>,
 ): Write {
+  const { format, host } = keys;
   const stored = format.pooledKeyOf(key);
   if (stored.length > KEY_BYTES_MAX)
     throw rangeError(`Cannot use key: with its collection, it exceeds ${KEY_BYTES_MAX} bytes`);
-  const bytes = value === DELETED ? undefined : valueBytes(Buffer.from(format.valueOf(value, key)));
+  const bytes = value === DELETED ? undefined : valueBytes(Buffer.from(format.valueOf(outputOf(keys, key, value), key)));
   if (options === undefined) return plainWrite(stored, bytes);
   checkNames(options, names);
   const expiresAt = expiryOf(options, host.env.clock.nowMs());

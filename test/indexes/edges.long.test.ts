@@ -62,11 +62,6 @@ describe.each(FORMS)('on %s', (_name, start) => {
     );
   });
 
-  test('names the encodings that define lacks', async ({ db }) => {
-    await expect(db.define('users', undefined as never)).rejects.toThrow(
-      'keyEncoding and valueEncoding',
-    );
-  });
 
   test('finishes a rebuild of all indexes although one is dropped', async ({ db, other }) => {
     const [users, rival] = [await defineUsers(db), await defineUsers(other)];

@@ -1,0 +1,70 @@
+/** Finds out which element of an earlier list each element of a later list stems from. The work is linear in the size of the lists. */
+import { isList, type Tree } from './value-tree.js';
+
+/** The elements that have no partner yet, by their positions. */
+type Unpaired = Map<unknown, Tree>;
+
+/**
+ * Maps positions in `later` to positions in `earlier`. It pairs equal elements first, then objects that share a distinctive field such as
+ * an id, and then the rest in their order. Only the first kind of pair is certain.
+ */
+export function originsOf(earlier: Tree, later: Tree): ReadonlyMap<unknown, unknown> {
+  const origins = new Map<unknown, unknown>();
+  const [sources, targets] = [new Map(earlier.parts), new Map(later.parts)];
+  for (const rule of [samePlace, sameValue, sharedFields, nextInOrder]) {
+    const find = rule(sources);
+    for (const [position, element] of targets) {
+      const origin = find(element, position);
+      if (!sources.delete(origin)) continue;
+      origins.set(position, origin);
+      targets.delete(position);
+    }
+  }
+  return origins;
+}
+
+/** Returns the position of the source of an element, or undefined. */
+type Finder = (element: Tree, position: unknown) => unknown;
+
+function samePlace(sources: Unpaired): Finder {
+  return ({ id }, position) => (sources.get(position)?.id === id ? position : undefined);
+}
+
+function sameValue(sources: Unpaired): Finder {
+  const positions = new Map<number, unknown[]>();
+  for (const [position, { id }] of sources) {
+    const group = positions.get(id) ?? [];
+    positions.set(id, group);
+    group.push(position);
+  }
+  return ({ id }) => positions.get(id)?.pop();
+}
+
+function sharedFields(sources: Unpaired): Finder {
+  const fieldsOf = ({ parts }: Tree): string[] =>
+    Array.from(parts, ([name, { id }]) => `${id} ${String(name)}`);
+  const owners = new Map<string, unknown>();
+  for (const [position, element] of sources)
+    for (const field of fieldsOf(element)) owners.set(field, owners.has(field) ? undefined : position);
+  return (element, position) => {
+    const votes = new Map<unknown, number>();
+    for (const owner of fieldsOf(element).map((field) => owners.get(field)))
+      if (sources.has(owner)) votes.set(owner, (votes.get(owner) ?? 0) + 1);
+    let best = position;
+    for (const [owner, count] of votes) if (count > (votes.get(best) ?? 0)) best = owner;
+    return votes.has(best) ? best : undefined;
+  };
+}
+
+function nextInOrder(sources: Unpaired): Finder {
+  const positions = sources.keys();
+  return () => positions.next().value;
+}
+
+/** True if each part of a schema's output stems from the part of its input with the same key. A schema may sort or filter a list. */
+export function isAligned(input: Tree, output: Tree): boolean {
+  if (input.kind === 'leaf' || input.kind !== output.kind) return false;
+  if (!isList(input) || input.id === output.id) return true;
+  if (input.parts.size !== output.parts.size) return false;
+  return [...originsOf(input, output)].every(([position, origin]) => position === origin);
+}
