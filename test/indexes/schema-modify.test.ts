@@ -1,0 +1,149 @@
+/** Tests the rules by which `modify` applies a schema to a row that is partly stored and partly new. */
+import { beforeAll, describe, expect, it } from 'vitest';
+import { z } from 'zod';
+import { Prng } from '../../src/base/prng.js';
+import type { StandardSchema } from '../../src/indexes/standard-schema.js';
+import { type Form, startEmbedded } from '../conformance/forms.js';
+import { repetitions, SEED } from '../depth.js';
+
+let form: Form;
+beforeAll(async () => {
+  form = await startEmbedded('one process');
+});
+
+/** Returns the row after the call. After a refusal, which must leave the row as it was, it returns the field. */
+function modified<R>(schema: StandardSchema, stored: R, fn: (row: R) => unknown, valueEncoding: 'json' | 'msgpack' = 'msgpack'): Promise<unknown> {
+  const run = async (): Promise<unknown> => {
+    await (await form.db.define(valueEncoding, { valueEncoding })).put('k', stored);
+    const rows = await form.db.define(valueEncoding, { schema });
+    try {
+      await rows.modify('k', (row) => fn(row as R));
+      return await rows.get('k');
+    } catch (error) {
+      expect(error).toMatchObject({ code: 'NOKV_INVALID' });
+      expect(await rows.get('k')).toEqual(stored);
+      return `refused: ${(error as { details: { field?: string } }).details.field ?? String(error)}`;
+    }
+  };
+  return form.settled(run());
+}
+
+const set = (fields: object) => (row: object) => ({ ...row, ...fields });
+const [n, name, cents] = [z.number(), z.string().trim().toLowerCase(), z.number().transform((x) => 100 * x)];
+let ticks = 0;
+const salted = z.string().transform((text) => `${text}#${ticks++}`);
+const slugged = (more = {}) => z.object({ name, ...more }).transform((row) => ({ ...row, slug: `/${row.name}` }));
+const totalled = z.object({ cents, n }).transform((row) => ({ ...row, total: row.cents * row.n }));
+const split = z.object({ n, list: z.string().transform((text) => text.split(',')) });
+const union = z.discriminatedUnion('is', [z.object({ is: z.literal('open'), n }), z.object({ is: z.literal('done') })]);
+
+describe('fields', () => {
+  // prettier-ignore
+  it.each<[string, StandardSchema, object, object, unknown]>([
+    ['transforms only the changed ones', z.object({ a: cents, b: cents }), { a: 100, b: 200 }, { b: 3 }, { a: 100, b: 300 }],
+    ['keeps a value from before a transform', z.object({ name, n }), { name: ' A', n: 1 }, { n: 2 }, { name: ' A', n: 2 }],
+    ['keeps a salted hash', z.object({ salted, name }), { salted: 'x#', name: 'a' }, { name: 'B' }, { salted: 'x#', name: 'b' }],
+    ['adds defaults', z.object({ a: z.object({ n: n.default(7) }) }), { a: { x: 1 } }, {}, { a: { n: 7, x: 1 } }],
+    ['adds a required one', z.object({ name, n }), { name: 'A', x: 1 }, { n: 1 }, { name: 'A', x: 1, n: 1 }],
+    ['repairs an invalid one', z.object({ n }), { n: 'a', x: 1 }, { n: 1 }, { n: 1, x: 1 }],
+    ['names an invalid stored one', z.object({ n }), { n: 'a' }, {}, 'refused: n'],
+    ['coerces', z.object({ at: z.coerce.date() }), { at: new Date(1), x: 1 }, { at: 2 }, { at: new Date(2), x: 1 }],
+    ['keeps what a fallback would replace', z.object({ n: n.catch(0) }), { n: 'a' }, {}, { n: 'a' }],
+    ['strips a new unknown one', z.object({}), { x: 1 }, { y: 2 }, { x: 1 }],
+    ['refuses to change an unknown one', z.object({}), { x: 1 }, { x: 2 }, 'refused: x'],
+    ['removes those set to undefined', z.object({ n: n.optional() }), { n: 1, x: 1, y: 1 }, { n: undefined, x: undefined }, { y: 1 }],
+    ['keeps an omitted unknown one', z.object({ a: z.object({ n: n.optional() }) }), { a: { n: 1, x: 1 } }, { a: {} }, { a: { x: 1 } }],
+    ['obeys a strict object', z.strictObject({}), { x: 1 }, {}, 'refused: '],
+    ['lets no strict object drop one', z.object({ a: z.strictObject({}) }), { a: { x: 1 } }, { a: {} }, 'refused: a.x'],
+    ['removes one from a strict object', z.strictObject({}), { x: 1 }, { x: undefined }, {}],
+    ['switches a union', union, { is: 'open', n: 1, x: 1 }, { is: 'done' }, { is: 'done', x: 1 }],
+    ['updates a derived one', slugged(), { name: 'a', slug: '/a', x: 1 }, { name: 'B' }, { name: 'b', slug: '/b', x: 1 }],
+    ['refuses an outdated derived one', slugged(), { name: 'a', slug: 'old' }, { name: 'b' }, 'refused: slug'],
+    ['derives none beside a second transform', slugged({ cents }), { name: 'a', slug: '/a', cents: 1 }, { name: 'b' }, 'refused: cents'],
+    ['derives none from a second transform', totalled, { cents: 100, n: 1, total: 100 }, { n: 2 }, 'refused: total'],
+    ['sees through a factor of zero', totalled, { cents: 100, n: 0, total: 0 }, { n: 2 }, 'refused: total'],
+    ['adds none from a second transform', totalled, { cents: 100, n: 1 }, {}, 'refused: total'],
+    ['refuses an output that is no input', split, { n: 1, list: ['a'] }, { n: 2 }, 'refused: list'],
+    ['takes the input in its place', split, { n: 1, list: ['a'], x: 1 }, { list: 'a,b' }, { n: 1, list: ['a', 'b'], x: 1 }],
+    ['renames none twice', z.record(z.string().transform((key) => `_${key}`), n), { _a: 1 }, {}, 'refused: __a'],
+  ])('%s', async (_title, schema, stored, fields, expected) => {
+    expect(await modified(schema, stored, set(fields))).toEqual(expected);
+  });
+
+  it('sees changes in place, by the function and by the schema', async () => {
+    const doubling = z.any().transform((row: { n: number }) => Object.assign(row, { n: 2 * row.n }));
+    const result = await modified(doubling, { n: 2, at: new Date(1), bytes: Uint8Array.of(1) }, (row) => {
+      row.at.setTime((row.bytes[0] = 2));
+      return row;
+    });
+    expect(result).toEqual({ n: 2, at: new Date(2), bytes: Uint8Array.of(2) });
+  });
+
+  it('treats __proto__ and constructor as ordinary names', async () => {
+    const stored = JSON.parse('{"n":1,"__proto__":{"x":1},"constructor":2}') as object;
+    for (const fn of [set({ n: 2 }), () => ({ n: 2 })])
+      expect(JSON.stringify(await modified(z.object({ n }), stored, fn, 'json'))).toBe('{"n":2,"__proto__":{"x":1},"constructor":2}');
+  });
+
+  it('gives the schema a date only where it refuses the text of json', async () => {
+    const text = new Date(1).toJSON();
+    const schema = z.object({ a: z.date(), b: z.string(), c: z.coerce.date(), n });
+    const stored = { a: text, b: text, c: text, n: 1 };
+    expect(await modified(schema, stored, set({ n: 2 }), 'json')).toEqual({ ...stored, n: 2 });
+    expect(await modified(schema, stored, set({ n: 'x' }), 'json')).toBe('refused: n');
+  });
+
+  it('refuses a cycle', async () => {
+    expect(await modified(z.any(), {}, (row) => Object.assign(row, { row }))).toContain('a cycle');
+  });
+});
+
+describe('lists', () => {
+  const item = z.object({ id: n, cents, n });
+  const [a, b] = [{ id: 1, cents: 100, n: 0, x: 'a' }, { id: 2, cents: 200, n: 0, x: 'b' }];
+
+  it('follows elements through random insertions, removals, moves and edits', async () => {
+    const random = new Prng(SEED);
+    for (let round = 0; round < repetitions(40, 2000); round++) {
+      const stored = [1, 2, 3, 4].map((id) => ({ id, cents: 100 * (1 + random.below(3)), n: 0, x: random.below(3) }));
+      const isGrowing = random.chance(1, 2);
+      const pairs: [given: object, expected: object][] = isGrowing ? [[{ id: 9, cents: 9, n: 0 }, { id: 9, cents: 900, n: 0 }]] : [];
+      for (const old of stored.filter(() => isGrowing || random.chance(2, 3))) {
+        const [given, expected] = [[{}, {}], [{ n: 1 }, { n: 1 }], [{ cents: 7 }, { cents: 700 }]][random.below(3)]!;
+        pairs.splice(random.below(pairs.length + 1), 0, [{ ...old, ...given }, { ...old, ...expected }]);
+      }
+      const result = await modified(z.array(item), stored, () => pairs.map(([given]) => given));
+      expect(result, JSON.stringify({ stored, pairs })).toEqual(pairs.map(([, expected]) => expected));
+    }
+  });
+
+  it('gives no element the unknown fields of another', async () => {
+    expect(await modified(z.array(item), [a, b], () => [a, { id: 3, cents: 3, n: 0 }])).toBe('refused: 1.x');
+  });
+
+  it('recognizes stored values in another list', async () => {
+    const move = (element: z.ZodType) =>
+      modified(z.record(z.string(), z.array(element)), { todo: [a], done: [] }, set({ todo: [], done: [{ ...a, n: 1 }] }));
+    expect(await move(z.object({ n }))).toEqual({ todo: [], done: [{ ...a, n: 1 }] });
+    expect(await move(item)).toBe('refused: done.0.cents');
+  });
+
+  it('lets the schema sort only a list from which nothing can be lost', async () => {
+    const schema = z.object({ list: z.array(z.object({ id: n })).transform((list) => list.toSorted((p, q) => p.id - q.id)) });
+    const append = (row: { list: object[] }) => ({ list: [...row.list, { id: 0 }] });
+    expect(await modified(schema, { list: [{ id: 1 }], x: 1 }, append)).toEqual({ list: [{ id: 0 }, { id: 1 }], x: 1 });
+    expect(await modified(schema, { list: [a, b] }, append)).toBe('refused: list');
+  });
+
+  it('merges maps and sets, and keeps unknown values of every type', async () => {
+    const schema = z.object({ map: z.map(n, item), set: z.set(cents), dated: z.map(z.date(), cents) });
+    const rest = { dated: new Map([[new Date(1), 100]]), x: [1n, NaN, /a/g, Float32Array.of(1), undefined] };
+    const result = await modified(schema, { map: new Map([[1, a], [2, b]]), set: new Set([100]), ...rest }, (row) => {
+      row.map.delete(1);
+      row.map.get(2)!.n++;
+      row.set.add(2);
+      return row;
+    });
+    expect(result).toEqual({ map: new Map([[2, { ...b, n: 1 }]]), set: new Set([100, 200]), ...rest });
+  });
+});
