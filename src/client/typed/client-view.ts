@@ -4,6 +4,7 @@
  */
 import { rangeError } from '../../base/errors.js';
 import { forwardMethods } from '../../base/forward-methods.js';
+import { isLayered } from '../../base/rows/transaction-layer.js';
 import { storedRange } from '../../encoding/call-options.js';
 import { behindName, innerPrefix, nameAt } from '../../encoding/collection-prefix.js';
 import type { RowFormat } from '../../encoding/row-format.js';
@@ -121,6 +122,8 @@ export class ClientTransactionView extends TransactionView<ClusterTransaction> {
   }
 
   in(place: unknown): ClientTransactionView {
+    if (isLayered(place))
+      return place.joinTransaction(this.rows, this.client) as ClientTransactionView;
     return new ClientTransactionView(this.client, this.rows, formatOfPlace(this.client, place));
   }
 }
