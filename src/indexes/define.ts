@@ -19,18 +19,15 @@ import {
 import type { ByteReads, ByteTransaction, IndexHost } from './host.js';
 import { internalPrefixOf } from './layout.js';
 import { checkSchema } from './schema/validate.js';
-import type { StandardSchema } from './standard-schema.js';
 import { checkStepOptions, hasRows, readStep, stepsOf } from './steps.js';
-import type { DefineOptions } from './types.js';
+import type { AnyDefineOptions } from './types.js';
 import { fixedExpiry } from './writes.js';
 
 /** These encodings keep numeric keys in their order, and dates as dates. */
 const DEFAULT_ENCODINGS: Encodings = { keyEncoding: 'ordered', valueEncoding: 'msgpack' };
 
-type Options = Partial<DefineOptions> & { readonly schema?: StandardSchema | undefined };
-
 /** It writes nothing if the collection is already defined, so read-only databases and roles can call it. */
-export async function define(host: IndexHost, name: string, options: Options = {}): Promise<DefinedRows> {
+export async function define(host: IndexHost, name: string, options: AnyDefineOptions = {}): Promise<DefinedRows> {
   checkOptions(options);
   const { keyEncoding, valueEncoding, adopt: mayAdopt = false, schema } = options;
   const request = { keyEncoding, valueEncoding, mayAdopt };
@@ -64,7 +61,7 @@ const encodingsOf = (request: Request, fallback: Encodings): Encodings => ({
   valueEncoding: request.valueEncoding ?? fallback.valueEncoding,
 });
 
-function checkOptions(options: Options): void {
+function checkOptions(options: AnyDefineOptions): void {
   if ('~standard' in Object(options))
     throw typeError('Cannot define: pass the schema as an option, as in { schema: User }');
   checkStepOptions(options, 'keyEncoding', 'valueEncoding', 'adopt', 'schema');
@@ -132,7 +129,7 @@ async function inspect(
 }
 
 /** Decodes every plain row before the first one moves, because the stored encodings can never be changed. */
-async function mustBeAdoptable(keys: CollectionKeys, options: Options): Promise<void> {
+async function mustBeAdoptable(keys: CollectionKeys, options: AnyDefineOptions): Promise<void> {
   const { plainPrefix: prefix } = keys;
   const format = BYTE_ROWS.with(keys.encodings, prefix);
   const keyBytesMax = KEY_BYTES_MAX - (keys.format.prefix.length - prefix.length);
@@ -161,7 +158,7 @@ function undecodable({ name: collection }: CollectionKeys, cause: Error): NokvEr
 }
 
 /** Moves the plain rows in atomic steps. The rows that remain are the position from which an interrupted adoption resumes. */
-async function adopt(keys: CollectionKeys, { signal, onProgress }: Options): Promise<void> {
+async function adopt(keys: CollectionKeys, { signal, onProgress }: AnyDefineOptions): Promise<void> {
   let after: Uint8Array | undefined;
   let rows = 0;
   do {

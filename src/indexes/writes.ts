@@ -50,21 +50,21 @@ export const WRITE_NAMES = {
 /** Stands for the value of a delete. A put may store `undefined` with the encoding `msgpack`. */
 export const DELETED = Symbol('deleted');
 
-/** Wraps a value to which `modify` has applied the handle's schema already. */
-export class Validated {
-  readonly value: unknown;
+/** A value that `modify` has already passed through the handle's schema and encoded. The write owns the bytes. */
+export class EncodedValue {
+  readonly bytes: Buffer;
 
-  constructor(value: unknown) {
-    this.value = value;
+  constructor(bytes: Buffer) {
+    this.bytes = bytes;
   }
 }
 
-function outputOf(keys: CollectionKeys, key: unknown, value: unknown): unknown {
-  if (keys.schema === undefined) return value;
-  if (value instanceof Validated) return value.value;
-  const result = validate(keys.schema, value);
-  if (result.issues) throw invalidRow(keys, key, result.issues);
-  return result.value;
+/** Encodes the schema's output for a value, or the value itself if the handle has no schema. */
+function encoded(keys: CollectionKeys, key: unknown, value: unknown): Buffer {
+  if (value instanceof EncodedValue) return value.bytes;
+  const result = keys.schema && validate(keys.schema, value);
+  if (result?.issues) throw invalidRow(keys, key, result.issues);
+  return Buffer.from(keys.format.valueOf(result === undefined ? value : result.value, key));
 }
 
 /** `names` lists the options that the call accepts. @throws TypeError, RangeError; NokvError NOKV_INVALID from the schema */
@@ -79,7 +79,7 @@ export function writeOf(
   const stored = format.pooledKeyOf(key);
   if (stored.length > KEY_BYTES_MAX)
     throw rangeError(`Cannot use key: with its collection, it exceeds ${KEY_BYTES_MAX} bytes`);
-  const bytes = value === DELETED ? undefined : valueBytes(Buffer.from(format.valueOf(outputOf(keys, key, value), key)));
+  const bytes = value === DELETED ? undefined : valueBytes(encoded(keys, key, value));
   if (options === undefined) return plainWrite(stored, bytes);
   checkNames(options, names);
   const expiresAt = expiryOf(options, host.env.clock.nowMs());

@@ -126,7 +126,7 @@ class Program {
   async deleteRange(): Promise<void> {
     const gte = this.#key();
     const lt = gte + 1 + this.#random.below(4);
-    await this.#tickets.deleteRange({ gte, lt });
+    await this.#tickets.deleteRange(gte, lt);
     this.#sql.exec(`DELETE FROM tickets WHERE id >= ${gte} AND id < ${lt}`);
   }
 
