@@ -632,7 +632,7 @@ export class ClusterClient {
   /** The part of the host of defined collections that involves no encodings. @internal */
   get byteIndexHost(): Pick<
     IndexHost,
-    'env' | 'isEmbedded' | 'open' | 'store' | 'database' | 'strictTimeoutMs'
+    'env' | 'isEmbedded' | 'open' | 'store' | 'database' | 'strictTimeoutMs' | 'unheldReads'
   > {
     const store = this as unknown as IndexHost['store'];
     return {
@@ -641,6 +641,11 @@ export class ClusterClient {
       open: this.#openCollections,
       store,
       database: this,
+      unheldReads: () =>
+        new ClusterTransaction(
+          { ...this.#host, hold: () => undefined },
+          beginOptionsOf({ readOnly: true }, 'snapshot'),
+        ),
       strictTimeoutMs: this.#calls.strictTimeoutMs,
     };
   }
