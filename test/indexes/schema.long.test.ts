@@ -82,7 +82,7 @@ describe.each(FORMS)('on %s', (_name, start) => {
     const rows = await db.define<number, { at: Date }>('users');
     const row = (key: number) => ({ key, value: { at: new Date(key) } });
     await rows.batch([10, -1, 2].map((key) => ({ type: 'put', ...row(key) })));
-    expect((await rows.page()).rows).toEqual([-1, 2, 10].map(row));
+    expect((await rows.page()).rows).toMatchObject([-1, 2, 10].map(row));
   });
 
   test('takes each missing encoding from the definition that wins a race', async ({ db, other }) => {

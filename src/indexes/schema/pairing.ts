@@ -12,7 +12,7 @@ export function originsOf(earlier: Tree, later: Tree): ReadonlyMap<unknown, unkn
   const origins = new Map<unknown, unknown>();
   const [sources, targets] = [new Map(earlier.parts), new Map(later.parts)];
   for (const rule of [samePlace, sameValue, sharedFields, nextInOrder]) {
-    const find = rule(sources);
+    const find = rule(sources, targets);
     for (const [position, element] of targets) {
       const origin = find(element, position);
       if (!sources.delete(origin)) continue;
@@ -40,20 +40,25 @@ function sameValue(sources: Unpaired): Finder {
   return ({ id }) => positions.get(id)?.pop();
 }
 
-function sharedFields(sources: Unpaired): Finder {
+/** A field that only one source has is a vote for that source. A source goes to the element that has the most votes for it. */
+function sharedFields(sources: Unpaired, targets: Unpaired): Finder {
   const fieldsOf = ({ parts }: Tree): string[] =>
     Array.from(parts, ([name, { id }]) => `${id} ${String(name)}`);
   const owners = new Map<string, unknown>();
   for (const [position, element] of sources)
     for (const field of fieldsOf(element)) owners.set(field, owners.has(field) ? undefined : position);
-  return (element, position) => {
+  const claims = new Map<unknown, { readonly position: unknown; readonly count: number }>();
+  for (const [position, element] of targets) {
     const votes = new Map<unknown, number>();
     for (const owner of fieldsOf(element).map((field) => owners.get(field)))
       if (sources.has(owner)) votes.set(owner, (votes.get(owner) ?? 0) + 1);
     let best = position;
     for (const [owner, count] of votes) if (count > (votes.get(best) ?? 0)) best = owner;
-    return votes.has(best) ? best : undefined;
-  };
+    const count = votes.get(best) ?? 0;
+    if (count > (claims.get(best)?.count ?? 0)) claims.set(best, { position, count });
+  }
+  const origins = new Map(Array.from(claims, ([source, { position }]) => [position, source]));
+  return (_element, position) => origins.get(position);
 }
 
 function nextInOrder(sources: Unpaired): Finder {

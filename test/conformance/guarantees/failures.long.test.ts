@@ -269,13 +269,13 @@ describe('the outcome is unknown', () => {
     },
   );
 
-  guaranteeUnless('has one copy', 'has fewer calls')(
+  guaranteeUnless('has one copy')(
     'if the response to a modify is lost, and its change applies once',
     async ({ rows }) => {
       await fill(rows, 'a');
       const undo = interceptStores((call, handle) => isWrite(call) ? handle().then(inDoubt) : handle());
       const fn = vi.fn(({ n }: { n: number }) => ({ n: n + 1 }));
-      expect(await endOf(asPlain(rows).modify('a', fn))).toBe('NOKV_TIMEOUT unknown');
+      expect(await endOf(rows.modify('a', fn))).toBe('NOKV_TIMEOUT unknown');
       undo();
       expect([fn.mock.calls.length, await contentOf(rows)]).toEqual([1, 'a=2']);
     },

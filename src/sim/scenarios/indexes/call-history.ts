@@ -6,6 +6,7 @@ export class CallHistory {
   /** The id of a call is its index. A call that has not settled has the outcome `unknown`. */
   readonly #outcomes: Outcome[] = [];
   readonly #seen = new Set<number>();
+  readonly #replaced = new Set<string>();
   /** The transactions and batches that add 1 to a plain counter. */
   readonly #increments: number[] = [];
 
@@ -26,6 +27,14 @@ export class CallHistory {
   see(call: number): void {
     this.#seen.add(call);
     this.#check(call);
+  }
+
+  /** Records that a `modify` has replaced the row that `call` wrote. A second one would lose that change. @throws Violation */
+  replace(key: string, call: number): void {
+    const row = `${key} of call ${call}`;
+    if (this.#replaced.has(row)) throw new Violation('outcomes', `two calls of modify have replaced row ${row}`);
+    this.#replaced.add(row);
+    this.see(call);
   }
 
   outcomeOf(call: number): Outcome | undefined {

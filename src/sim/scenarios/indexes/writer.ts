@@ -14,11 +14,12 @@ import type { CallHistory } from './call-history.js';
 import { EMAIL, ENCODINGS, isStale, type Program, SHARED_KEYS, type User } from './schema.js';
 
 export const TTL_MS_MAX = 1500;
+const MODIFIED_KEYS = 3;
 const CALLS_MAX = 5;
 const THINK_MS_MAX = 300;
 /** These calls also add 1 to a plain counter. */
 const COUNTED = ['transaction', 'savepoints', 'mixed'] as const;
-const KINDS = ['put', 'put', 'put', 'del', 'insert', 'own', 'batch', ...COUNTED] as const;
+const KINDS = ['put', 'put', 'put', 'del', 'insert', 'own', 'batch', 'modify', ...COUNTED] as const;
 
 const { attempt } = retryOn((error) => isExpected(error) || isStale(error), 50);
 
@@ -93,6 +94,8 @@ export class Writer {
           { type: 'put', key: a, value: this.#user(call), ...expiry },
           { type: 'put', key: b, value: this.#user(call) },
         ]);
+      case 'modify':
+        return this.#modify(call, random.chance(1, 4) ? { ttlMs } : {});
       case 'transaction':
         return this.#transact(a, this.#user(call), expiry);
       case 'savepoints':
@@ -130,6 +133,19 @@ export class Writer {
       },
       { isolation: 'snapshot' },
     );
+  }
+
+  /** The calls use few keys and pause, so that they overlap. */
+  async #modify(call: number, expiry: object): Promise<void> {
+    const key = pick(this.#random, ...SHARED_KEYS.slice(0, MODIFIED_KEYS));
+    let replaced = -1;
+    const change = async (user: User): Promise<User> => {
+      replaced = user.call;
+      await this.#env.clock.sleep(this.#random.below(THINK_MS_MAX));
+      return { ...user, ...this.#user(call) };
+    };
+    const row = await this.#program.users.modify(key, change, expiry);
+    if (row !== undefined) this.#history.replace(key, replaced);
   }
 
   /** The pause gives other programs the time to create or rebuild an index that this transaction has not seen. */
