@@ -27,7 +27,11 @@ import { fixedExpiry } from './writes.js';
 const DEFAULT_ENCODINGS: Encodings = { keyEncoding: 'ordered', valueEncoding: 'msgpack' };
 
 /** It writes nothing if the collection is already defined, so read-only databases and roles can call it. */
-export async function define(host: IndexHost, name: string, options: AnyDefineOptions = {}): Promise<DefinedRows> {
+export async function define(
+  host: IndexHost,
+  name: string,
+  options: AnyDefineOptions = {},
+): Promise<DefinedRows> {
   checkOptions(options);
   const { keyEncoding, valueEncoding, adopt: mayAdopt = false, schema } = options;
   const request = { keyEncoding, valueEncoding, mayAdopt };
@@ -159,7 +163,10 @@ function undecodable({ name: collection }: CollectionKeys, cause: Error): NokvEr
 }
 
 /** Moves the plain rows in atomic steps. The rows that remain are the position from which an interrupted adoption resumes. */
-async function adopt(keys: CollectionKeys, { signal, onProgress }: AnyDefineOptions): Promise<void> {
+async function adopt(
+  keys: CollectionKeys,
+  { signal, onProgress }: AnyDefineOptions,
+): Promise<void> {
   let after: Uint8Array | undefined;
   let rows = 0;
   do {

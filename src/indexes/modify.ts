@@ -13,7 +13,11 @@ type Row = ModifiedRow<DefinedTransactionView, Uint8Array>;
 const AS_BYTES = { valueEncoding: 'bytes' } as const;
 
 /** The row is read as bytes, because the caller's function may change its argument in place, and the schema needs the original. */
-export function modifiedRow(keys: CollectionKeys, given: unknown, transaction: Row['transaction']): Row {
+export function modifiedRow(
+  keys: CollectionKeys,
+  given: unknown,
+  transaction: Row['transaction'],
+): Row {
   const { format, schema } = keys;
   const key = copied(given);
   const decode = (bytes: Uint8Array): unknown => format.valueFrom(bytes, key);
@@ -22,7 +26,10 @@ export function modifiedRow(keys: CollectionKeys, given: unknown, transaction: R
     read: (view) => view.getEntry(key, AS_BYTES) as Awaitable<RowEntry | undefined>,
     decode,
     write: (view, result, expiry, stored) => {
-      const row = schema === undefined ? result : new Modification(keys, schema, key).rowOf(decode(stored), result);
+      const row =
+        schema === undefined
+          ? result
+          : new Modification(keys, schema, key).rowOf(decode(stored), result);
       const bytes = Buffer.from(format.valueOf(row, key));
       view.put(key, new EncodedValue(bytes), expiry);
       return decode(bytes);

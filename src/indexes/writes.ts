@@ -106,7 +106,10 @@ export function plainWrite(key: Buffer, value: Uint8Array | undefined): Write {
   return { key, id, value, expiry: undefined, keepsExpiry: false, condition: undefined };
 }
 
-export const rangeWrite = (start: Buffer, end: Buffer): Write => ({ end, ...plainWrite(start, undefined) });
+export const rangeWrite = (start: Buffer, end: Buffer): Write => ({
+  end,
+  ...plainWrite(start, undefined),
+});
 
 /** Returns the write of `deleteRange`. @throws TypeError; RangeError unless start < end */
 export function rangeWriteOf({ format }: CollectionKeys, start: unknown, end: unknown): Write {
@@ -130,7 +133,9 @@ export function batchOf(keys: CollectionKeys, operations: readonly unknown[]): W
     if (type === 'put') return writeOf(keys, key, value, operation, WRITE_NAMES.batchPut);
     if (type === 'del') return writeOf(keys, key, DELETED, operation, WRITE_NAMES.batchDel);
     if (type !== 'deleteRange')
-      throw typeError('Cannot write batch: a defined collection takes only put and del operations, and deleteRange');
+      throw typeError(
+        'Cannot write batch: a defined collection takes only put and del operations, and deleteRange',
+      );
     checkNames(operation, WRITE_NAMES.batchRange);
     return rangeWriteOf(keys, operation.start, operation.end);
   });

@@ -58,7 +58,6 @@ describe.each(FORMS)('on %s', (_name, start) => {
     );
   });
 
-
   test('finishes a rebuild of all indexes although one is dropped', async ({ db, other }) => {
     const [users, rival] = [await defineUsers(db), await defineUsers(other)];
     await users.index('city', CITY);

@@ -12,7 +12,12 @@ beforeAll(async () => {
 });
 
 /** Returns the row after the call. After a refusal, which must leave the row as it was, it returns the field. */
-function modified<R>(schema: StandardSchema, stored: R, fn: (row: R) => unknown, valueEncoding: 'json' | 'msgpack' = 'msgpack'): Promise<unknown> {
+function modified<R>(
+  schema: StandardSchema,
+  stored: R,
+  fn: (row: R) => unknown,
+  valueEncoding: 'json' | 'msgpack' = 'msgpack',
+): Promise<unknown> {
   const run = async (): Promise<unknown> => {
     await (await form.db.define(valueEncoding, { valueEncoding })).put('k', stored);
     const rows = await form.db.define(valueEncoding, { schema });
@@ -29,13 +34,21 @@ function modified<R>(schema: StandardSchema, stored: R, fn: (row: R) => unknown,
 }
 
 const set = (fields: object) => (row: object) => ({ ...row, ...fields });
-const [n, name, cents] = [z.number(), z.string().trim().toLowerCase(), z.number().transform((x) => 100 * x)];
+const [n, name, cents] = [
+  z.number(),
+  z.string().trim().toLowerCase(),
+  z.number().transform((x) => 100 * x),
+];
 let ticks = 0;
 const salted = z.string().transform((text) => `${text}#${ticks++}`);
-const slugged = (more = {}) => z.object({ name, ...more }).transform((row) => ({ ...row, slug: `/${row.name}` }));
+const slugged = (more = {}) =>
+  z.object({ name, ...more }).transform((row) => ({ ...row, slug: `/${row.name}` }));
 const totalled = z.object({ cents, n }).transform((row) => ({ ...row, total: row.cents * row.n }));
 const split = z.object({ n, list: z.string().transform((text) => text.split(',')) });
-const union = z.discriminatedUnion('is', [z.object({ is: z.literal('open'), n }), z.object({ is: z.literal('done') })]);
+const union = z.discriminatedUnion('is', [
+  z.object({ is: z.literal('open'), n }),
+  z.object({ is: z.literal('done') }),
+]);
 
 describe('fields', () => {
   // prettier-ignore
@@ -71,18 +84,26 @@ describe('fields', () => {
   });
 
   it('sees changes in place, by the function and by the schema', async () => {
-    const doubling = z.any().transform((row: { n: number }) => Object.assign(row, { n: 2 * row.n }));
-    const result = await modified(doubling, { n: 2, at: new Date(1), bytes: Uint8Array.of(1) }, (row) => {
-      row.at.setTime((row.bytes[0] = 2));
-      return row;
-    });
+    const doubling = z
+      .any()
+      .transform((row: { n: number }) => Object.assign(row, { n: 2 * row.n }));
+    const result = await modified(
+      doubling,
+      { n: 2, at: new Date(1), bytes: Uint8Array.of(1) },
+      (row) => {
+        row.at.setTime((row.bytes[0] = 2));
+        return row;
+      },
+    );
     expect(result).toEqual({ n: 2, at: new Date(2), bytes: Uint8Array.of(2) });
   });
 
   it('treats __proto__ and constructor as ordinary names', async () => {
     const stored = JSON.parse('{"n":1,"__proto__":{"x":1},"constructor":2}') as object;
     for (const fn of [set({ n: 2 }), () => ({ n: 2 })])
-      expect(JSON.stringify(await modified(z.object({ n }), stored, fn, 'json'))).toBe('{"n":2,"__proto__":{"x":1},"constructor":2}');
+      expect(JSON.stringify(await modified(z.object({ n }), stored, fn, 'json'))).toBe(
+        '{"n":2,"__proto__":{"x":1},"constructor":2}',
+      );
   });
 
   it('gives the schema a date only where it refuses the text of json', async () => {
@@ -100,50 +121,107 @@ describe('fields', () => {
 
 describe('lists', () => {
   const item = z.object({ id: n, cents, n });
-  const [a, b] = [{ id: 1, cents: 100, n: 0, x: 'a' }, { id: 2, cents: 200, n: 0, x: 'b' }];
+  const [a, b] = [
+    { id: 1, cents: 100, n: 0, x: 'a' },
+    { id: 2, cents: 200, n: 0, x: 'b' },
+  ];
 
   it('follows elements through random insertions, removals, moves and edits', async () => {
     const random = new Prng(SEED);
     for (let round = 0; round < repetitions(40, 2000); round++) {
-      const stored = [1, 2, 3, 4].map((id) => ({ id, cents: 100 * (1 + random.below(3)), n: 0, x: random.below(3) }));
+      const stored = [1, 2, 3, 4].map((id) => ({
+        id,
+        cents: 100 * (1 + random.below(3)),
+        n: 0,
+        x: random.below(3),
+      }));
       const isGrowing = random.chance(1, 2);
-      const pairs: [given: object, expected: object][] = isGrowing ? [[{ id: 9, cents: 9, n: 0 }, { id: 9, cents: 900, n: 0 }]] : [];
+      const pairs: [given: object, expected: object][] = isGrowing
+        ? [
+            [
+              { id: 9, cents: 9, n: 0 },
+              { id: 9, cents: 900, n: 0 },
+            ],
+          ]
+        : [];
       for (const old of stored.filter(() => isGrowing || random.chance(2, 3))) {
-        const [given, expected] = [[{}, {}], [{ n: 1 }, { n: 1 }], [{ cents: 7 }, { cents: 700 }]][random.below(3)]!;
-        pairs.splice(random.below(pairs.length + 1), 0, [{ ...old, ...given }, { ...old, ...expected }]);
+        const [given, expected] = [
+          [{}, {}],
+          [{ n: 1 }, { n: 1 }],
+          [{ cents: 7 }, { cents: 700 }],
+        ][random.below(3)]!;
+        pairs.splice(random.below(pairs.length + 1), 0, [
+          { ...old, ...given },
+          { ...old, ...expected },
+        ]);
       }
       const result = await modified(z.array(item), stored, () => pairs.map(([given]) => given));
-      expect(result, JSON.stringify({ stored, pairs })).toEqual(pairs.map(([, expected]) => expected));
+      expect(result, JSON.stringify({ stored, pairs })).toEqual(
+        pairs.map(([, expected]) => expected),
+      );
     }
   });
 
   it('gives no element the unknown fields of another', async () => {
-    expect(await modified(z.array(item), [a, b], () => [a, { id: 3, cents: 3, n: 0 }])).toBe('refused: 1.x');
+    expect(await modified(z.array(item), [a, b], () => [a, { id: 3, cents: 3, n: 0 }])).toBe(
+      'refused: 1.x',
+    );
   });
 
   it('recognizes stored values in another list', async () => {
     const move = (element: z.ZodType) =>
-      modified(z.record(z.string(), z.array(element)), { todo: [a], done: [] }, set({ todo: [], done: [{ ...a, n: 1 }] }));
+      modified(
+        z.record(z.string(), z.array(element)),
+        { todo: [a], done: [] },
+        set({ todo: [], done: [{ ...a, n: 1 }] }),
+      );
     expect(await move(z.object({ n }))).toEqual({ todo: [], done: [{ ...a, n: 1 }] });
     expect(await move(item)).toBe('refused: done.0.cents');
   });
 
   it('lets the schema sort only a list from which nothing can be lost', async () => {
-    const schema = z.object({ list: z.array(z.object({ id: n })).transform((list) => list.toSorted((p, q) => p.id - q.id)) });
+    const schema = z.object({
+      list: z.array(z.object({ id: n })).transform((list) => list.toSorted((p, q) => p.id - q.id)),
+    });
     const append = (row: { list: object[] }) => ({ list: [...row.list, { id: 0 }] });
-    expect(await modified(schema, { list: [{ id: 1 }], x: 1 }, append)).toEqual({ list: [{ id: 0 }, { id: 1 }], x: 1 });
+    expect(await modified(schema, { list: [{ id: 1 }], x: 1 }, append)).toEqual({
+      list: [{ id: 0 }, { id: 1 }],
+      x: 1,
+    });
     expect(await modified(schema, { list: [a, b] }, append)).toBe('refused: list');
   });
 
   it('merges maps and sets, and keeps unknown values of every type', async () => {
-    const schema = z.object({ map: z.map(n, item), set: z.set(cents), dated: z.map(z.date(), cents) });
-    const rest = { dated: new Map([[new Date(1), 100]]), x: [1n, NaN, /a/g, Float32Array.of(1), undefined] };
-    const result = await modified(schema, { map: new Map([[1, a], [2, b]]), set: new Set([100]), ...rest }, (row) => {
-      row.map.delete(1);
-      row.map.get(2)!.n++;
-      row.set.add(2);
-      return row;
+    const schema = z.object({
+      map: z.map(n, item),
+      set: z.set(cents),
+      dated: z.map(z.date(), cents),
     });
-    expect(result).toEqual({ map: new Map([[2, { ...b, n: 1 }]]), set: new Set([100, 200]), ...rest });
+    const rest = {
+      dated: new Map([[new Date(1), 100]]),
+      x: [1n, NaN, /a/g, Float32Array.of(1), undefined],
+    };
+    const result = await modified(
+      schema,
+      {
+        map: new Map([
+          [1, a],
+          [2, b],
+        ]),
+        set: new Set([100]),
+        ...rest,
+      },
+      (row) => {
+        row.map.delete(1);
+        row.map.get(2)!.n++;
+        row.set.add(2);
+        return row;
+      },
+    );
+    expect(result).toEqual({
+      map: new Map([[2, { ...b, n: 1 }]]),
+      set: new Set([100, 200]),
+      ...rest,
+    });
   });
 });

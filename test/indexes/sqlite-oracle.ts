@@ -61,7 +61,9 @@ export class Oracle {
 
   /** Replaces or deletes rows atomically. Returns false, and changes nothing, if the result would have a duplicate. */
   write(writes: readonly (readonly [number, Ticket | undefined])[]): boolean {
-    this.exec(`SAVEPOINT write; DELETE FROM tickets WHERE id IN (${writes.map(([id]) => id).join()})`);
+    this.exec(
+      `SAVEPOINT write; DELETE FROM tickets WHERE id IN (${writes.map(([id]) => id).join()})`,
+    );
     try {
       for (const [id, ticket] of new Map(writes))
         if (ticket) this.exec(`INSERT INTO tickets VALUES (${id}, '${JSON.stringify(ticket)}')`);

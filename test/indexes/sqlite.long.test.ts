@@ -8,7 +8,15 @@ import { Prng } from '../../src/base/prng.js';
 import { startClusterForm, startEmbedded } from '../conformance/forms.js';
 import { IS_FULL, seeds } from '../depth.js';
 import { type Form, storedKey } from './fixture.js';
-import { type Bounds, type Field, Oracle, type Shape, SHAPES, type Ticket, type Tuple } from './sqlite-oracle.js';
+import {
+  type Bounds,
+  type Field,
+  Oracle,
+  type Shape,
+  SHAPES,
+  type Ticket,
+  type Tuple,
+} from './sqlite-oracle.js';
 
 const STEPS = 60;
 const ALL = 1000;
@@ -20,7 +28,13 @@ const VALUES: Record<Field, Tuple> = {
   codes: [...'abcdefghijklmABCDEFGHIJKLM'],
 };
 const [text, texts] = [z.string().nullish(), z.array(z.string())];
-const SCHEMA = z.object({ email: text, team: text, rank: z.number().nullish(), tags: texts, codes: texts });
+const SCHEMA = z.object({
+  email: text,
+  team: text,
+  rank: z.number().nullish(),
+  tags: texts,
+  codes: texts,
+});
 
 /** Resolves to false if the call fails with a duplicate. */
 async function isAccepted(call: () => unknown): Promise<boolean> {
@@ -33,7 +47,8 @@ async function isAccepted(call: () => unknown): Promise<boolean> {
   }
 }
 
-const plain = (rows: readonly { key: unknown; value: unknown }[]) => rows.map(({ key, value }) => ({ key, value }));
+const plain = (rows: readonly { key: unknown; value: unknown }[]) =>
+  rows.map(({ key, value }) => ({ key, value }));
 
 /** One of two programs that take turns. Both share the random numbers and the oracle. */
 class Program {
@@ -56,7 +71,10 @@ class Program {
 
   async #index(shape: Shape): Promise<Index<number, Ticket, Tuple>> {
     if (!this.#indexes.has(shape))
-      this.#indexes.set(shape, (await this.#tickets.index(shape.fields.join(), shape as never)) as never);
+      this.#indexes.set(
+        shape,
+        (await this.#tickets.index(shape.fields.join(), shape as never)) as never,
+      );
     return this.#indexes.get(shape)!;
   }
 
@@ -75,13 +93,19 @@ class Program {
   #fields(): Partial<Ticket> {
     const fields = Object.entries(VALUES).map(([name, values]) => {
       const one = () => this.#pick(values);
-      return [name, name === 'tags' ? this.#some(0, 4, one) : name === 'codes' ? this.#some(0, 2, one) : one()];
+      return [
+        name,
+        name === 'tags' ? this.#some(0, 4, one) : name === 'codes' ? this.#some(0, 2, one) : one(),
+      ];
     });
     return Object.fromEntries(fields.filter(() => this.#random.chance(2, 3))) as Partial<Ticket>;
   }
 
   #write(): [number, Ticket | undefined] {
-    return [this.#key(), this.#random.chance(1, 6) ? undefined : { tags: [], codes: [], ...this.#fields() }];
+    return [
+      this.#key(),
+      this.#random.chance(1, 6) ? undefined : { tags: [], codes: [], ...this.#fields() },
+    ];
   }
 
   async step(): Promise<void> {
@@ -98,7 +122,9 @@ class Program {
   async burst(): Promise<void> {
     const tickets = this.#tickets;
     const writes = this.#some(1, 5, () => this.#write());
-    const calls = writes.map(([key, value]) => isAccepted(() => (value ? tickets.put(key, value) : tickets.del(key))));
+    const calls = writes.map(([key, value]) =>
+      isAccepted(() => (value ? tickets.put(key, value) : tickets.del(key))),
+    );
     expect(await Promise.all(calls)).toEqual(writes.map((write) => this.#sql.write([write])));
   }
 
@@ -107,7 +133,11 @@ class Program {
     const [a, b] = this.#sql.rows(`id >= ${this.#key()}`);
     // Two rows may exchange their unique values.
     if (a && b && this.#random.chance(1, 3)) writes.push([a.key, b.value], [b.key, a.value]);
-    const operations = writes.map(([key, value]) => ({ in: this.#tickets, key, ...(value ? { type: 'put', value } : { type: 'del' }) }));
+    const operations = writes.map(([key, value]) => ({
+      in: this.#tickets,
+      key,
+      ...(value ? { type: 'put', value } : { type: 'del' }),
+    }));
     const mark = { type: 'put', key: `batch ${this.#random.below(2 ** 30)}`, value: '' };
     const expected = this.#sql.write(writes);
     expect(await isAccepted(() => this.#db.batch([mark, ...operations] as never))).toBe(expected);
@@ -154,7 +184,9 @@ class Program {
       this.#sql.exec(`ROLLBACK TO s${savepoints.length}`);
       return true;
     };
-    for (const kind of this.#some(3, 12, () => this.#pick(['write', 'write', 'write', 'save', 'save', 'back', 'read']))) {
+    for (const kind of this.#some(3, 12, () =>
+      this.#pick(['write', 'write', 'write', 'save', 'save', 'back', 'read']),
+    )) {
       if (kind === 'save') this.#sql.exec(`SAVEPOINT s${savepoints.push(txn.savepoint())}`);
       else if (kind === 'back') rollBack();
       else if (kind === 'read') {
@@ -180,15 +212,25 @@ class Program {
     const tuple = (): Tuple => shape.fields.map((field) => this.#pick(VALUES[field]));
     const bounds: Bounds<Tuple> = {};
     for (const names of [['prefix'], ['gte', 'gt'], ['lte', 'lt']] as const)
-      if (this.#random.chance(1, 3)) bounds[this.#pick<keyof Bounds<Tuple>>(names)] = tuple().slice(0, 1 + this.#random.below(2));
-    const [reverse, limit, fields] = [this.#random.chance(1, 2), 2 + this.#random.below(8), tuple()];
+      if (this.#random.chance(1, 3))
+        bounds[this.#pick<keyof Bounds<Tuple>>(names)] = tuple().slice(
+          0,
+          1 + this.#random.below(2),
+        );
+    const [reverse, limit, fields] = [
+      this.#random.chance(1, 2),
+      2 + this.#random.below(8),
+      tuple(),
+    ];
     const range: object = { reverse, ...bounds };
     const query = JSON.stringify({ shape, range, limit, fields });
     const rows = this.#sql.range(shape, bounds);
     if (reverse) rows.reverse();
 
     expect(await index.count(bounds as object), query).toBe(rows.length);
-    expect(plain(await index.scan({ limit, ...range }).take(ALL)), query).toEqual(rows.slice(0, limit));
+    expect(plain(await index.scan({ limit, ...range }).take(ALL)), query).toEqual(
+      rows.slice(0, limit),
+    );
     const paged: unknown[] = [];
     let cursor: string | undefined;
     do {
@@ -198,11 +240,16 @@ class Program {
     } while (cursor !== undefined);
     expect(paged, query).toEqual(rows);
     const isVoid = shape.unique === true && fields.every((value) => value === null);
-    expect(await index.get(fields), query).toEqual(isVoid ? undefined : this.#sql.range(shape, { prefix: fields })[0]);
+    expect(await index.get(fields), query).toEqual(
+      isVoid ? undefined : this.#sql.range(shape, { prefix: fields })[0],
+    );
   }
 
   async drop(): Promise<void> {
-    expect(await this.#tickets.check()).toMatchObject({ isConsistent: true, rows: this.#sql.rows().length });
+    expect(await this.#tickets.check()).toMatchObject({
+      isConsistent: true,
+      rows: this.#sql.rows().length,
+    });
     await this.#tickets.drop();
     this.#sql.exec('DELETE FROM tickets');
     expect(await this.#db.count({ gte: Uint8Array.of(255) })).toBe(0);
@@ -225,7 +272,12 @@ const cuts = ['\0i3', '\0r', '\0z'].map((part) => storedKey(['tickets', part]));
 describe.each([
   ['an embedded database', 0, seeds(2, 30), () => startEmbedded('one process')],
   ['the owner and a member', 1, seeds(1, 20), () => startEmbedded('another member')],
-  ['a cluster', 2, seeds(1, 6), () => startClusterForm({ cuts, stores: IS_FULL ? [1, 2, 3] : [1] })],
+  [
+    'a cluster',
+    2,
+    seeds(1, 6),
+    () => startClusterForm({ cuts, stores: IS_FULL ? [1, 2, 3] : [1] }),
+  ],
 ] as const)('on %s', (_name, offset, own, start) => {
   it.each(own)('agrees with SQLite, seed %i', async (seed) => {
     const form = await start();

@@ -13,7 +13,10 @@ const KEEP_OUTPUT = `Use a schema that leaves its own output unchanged, ${USE_PU
 
 const OBSTACLES: Readonly<Record<Obstacle, readonly [message: string, hint: string]>> = {
   transformed: ['the schema would transform a stored value again', KEEP_OUTPUT],
-  derived: ['the schema would transform a stored value again, and may compute another field from the result', KEEP_OUTPUT],
+  derived: [
+    'the schema would transform a stored value again, and may compute another field from the result',
+    KEEP_OUTPUT,
+  ],
   rearranged: [
     'the schema rearranges it, and would transform or drop some of its stored content',
     `Return the field in the order and form of the schema's output, ${USE_PUT}`,
@@ -159,4 +162,5 @@ export class Modification {
   }
 }
 
-const isSameAt = (a: Tree, b: Tree, path: Path): boolean => partAt(a, path).id === partAt(b, path).id;
+const isSameAt = (a: Tree, b: Tree, path: Path): boolean =>
+  partAt(a, path).id === partAt(b, path).id;

@@ -46,7 +46,8 @@ function sharedFields(sources: Unpaired, targets: Unpaired): Finder {
     Array.from(parts, ([name, { id }]) => `${id} ${String(name)}`);
   const owners = new Map<string, unknown>();
   for (const [position, element] of sources)
-    for (const field of fieldsOf(element)) owners.set(field, owners.has(field) ? undefined : position);
+    for (const field of fieldsOf(element))
+      owners.set(field, owners.has(field) ? undefined : position);
   const claims = new Map<unknown, { readonly position: unknown; readonly count: number }>();
   for (const [position, element] of targets) {
     const votes = new Map<unknown, number>();

@@ -23,7 +23,8 @@ export type Obstacle = 'transformed' | 'rearranged' | 'unknown' | 'omitted' | 'd
 type Pairing = 'none' | 'equal' | 'guessed';
 
 /** Identifies a value with the name of its field, wherever it lies. The elements of a list have no name. */
-const labelOf = (key: unknown, { id }: Tree): string => `${id} ${typeof key === 'string' ? key : ''}`;
+const labelOf = (key: unknown, { id }: Tree): string =>
+  `${id} ${typeof key === 'string' ? key : ''}`;
 
 export class RowMerge {
   readonly value: unknown;
@@ -61,7 +62,8 @@ export class RowMerge {
     }
     if (baseline === NONE) return true;
     for (const [name, part] of stored.parts)
-      if (this.#markFragile(name, part, aligned && partOf(aligned, name))) this.#fragile.add(stored);
+      if (this.#markFragile(name, part, aligned && partOf(aligned, name)))
+        this.#fragile.add(stored);
     return this.#fragile.has(stored);
   }
 
@@ -105,7 +107,9 @@ export class RowMerge {
     for (const name of new Set([output, given, stored].flatMap(({ parts }) => [...parts.keys()]))) {
       const [field, own] = [versionsOf(object, name, name), [...path, name]];
       const isOmitted = given.kind === 'object' && !given.parts.has(name) && field.output === NONE;
-      const value = isOmitted ? this.#omitted(field, own, pairing) : this.#merge(field, own, pairing);
+      const value = isOmitted
+        ? this.#omitted(field, own, pairing)
+        : this.#merge(field, own, pairing);
       if (value !== undefined || output.parts.has(name)) fields.push([name, value]);
     }
     return fields;

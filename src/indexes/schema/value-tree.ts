@@ -38,7 +38,9 @@ export class Forest {
     const kind = kindOf(value);
     if (kind === 'leaf') return { kind, value, id: this.#idOf(textOf(value)), parts: NONE.parts };
     if (depth >= MODIFY_DEPTH_MAX)
-      throw rangeError(`Cannot modify: the row has a cycle, or more than ${MODIFY_DEPTH_MAX} levels`);
+      throw rangeError(
+        `Cannot modify: the row has a cycle, or more than ${MODIFY_DEPTH_MAX} levels`,
+      );
     const parts = new Map<unknown, Tree>();
     const texts: string[] = [];
     for (const [key, inner] of partsOf(kind, value as object)) {
@@ -78,7 +80,9 @@ function textOf(leaf: unknown): string {
   if (isDate(leaf)) return `date ${leaf.getTime()}`;
   const view = isAnyArrayBuffer(leaf) ? new Uint8Array(leaf) : leaf;
   if (!ArrayBuffer.isView(view)) return tagOf(leaf) + String(leaf as RegExp | Error);
-  return tagOf(leaf) + Buffer.from(view.buffer, view.byteOffset, view.byteLength).toString('latin1');
+  return (
+    tagOf(leaf) + Buffer.from(view.buffer, view.byteOffset, view.byteLength).toString('latin1')
+  );
 }
 
 /** Builds a value of the same kind as `tree`. Unlike an assignment, `fromEntries` makes `__proto__` an ordinary field. */

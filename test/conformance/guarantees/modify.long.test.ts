@@ -4,14 +4,17 @@ import { contentOf, guarantee, guaranteeUnless, type Row, times } from './guaran
 
 const increment = ({ n }: Row): Row => ({ n: n + 1 });
 
-guarantee('modify loses no change of another program, and creates no row', async ({ rows, other }) => {
-  await rows.put('a', { n: 0 });
-  const results = await times(8, (i) => (i % 2 === 0 ? rows : other.rows).modify('a', increment));
-  expect(new Set(results.map((row) => row?.n)).size).toBe(8);
-  await rows.put('z', { n: 0 });
-  expect(await rows.modify('z', (row) => other.rows.del('z').then(() => row))).toBeUndefined();
-  expect(await contentOf(rows)).toBe('a=8');
-});
+guarantee(
+  'modify loses no change of another program, and creates no row',
+  async ({ rows, other }) => {
+    await rows.put('a', { n: 0 });
+    const results = await times(8, (i) => (i % 2 === 0 ? rows : other.rows).modify('a', increment));
+    expect(new Set(results.map((row) => row?.n)).size).toBe(8);
+    await rows.put('z', { n: 0 });
+    expect(await rows.modify('z', (row) => other.rows.del('z').then(() => row))).toBeUndefined();
+    expect(await contentOf(rows)).toBe('a=8');
+  },
+);
 
 guarantee('modify keeps the expiry time unless it gets a TTL', async ({ rows, advance }) => {
   for (const key of 'az') await rows.put(key, { n: 0 }, { ttlMs: 1000 });

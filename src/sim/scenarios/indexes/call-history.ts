@@ -32,7 +32,8 @@ export class CallHistory {
   /** Records that a `modify` has replaced the row that `call` wrote. A second one would lose that change. @throws Violation */
   replace(key: string, call: number): void {
     const row = `${key} of call ${call}`;
-    if (this.#replaced.has(row)) throw new Violation('outcomes', `two calls of modify have replaced row ${row}`);
+    if (this.#replaced.has(row))
+      throw new Violation('outcomes', `two calls of modify have replaced row ${row}`);
     this.#replaced.add(row);
     this.see(call);
   }
