@@ -121,7 +121,8 @@ export function rangeWriteOf({ format }: CollectionKeys, start: unknown, end: un
 export const fixedExpiry = (expiresAt: number): Expiry | undefined =>
   expiresAt === 0 ? undefined : { expiresAt };
 
-type Operation = PutOptions & Partial<Record<'type' | 'key' | 'value' | 'start' | 'end', unknown>>;
+type Operation = PutOptions &
+  Partial<Record<'type' | 'key' | 'value' | 'start' | 'end' | 'in', unknown>>;
 
 /** @throws TypeError, RangeError */
 export function batchOf(keys: CollectionKeys, operations: readonly unknown[]): Write[] {
@@ -130,6 +131,8 @@ export function batchOf(keys: CollectionKeys, operations: readonly unknown[]): W
   return Array.from(operations, (given: unknown) => {
     const operation = (given ?? {}) as Operation;
     const { type, key, value } = operation;
+    if (operation.in !== undefined)
+      throw typeError('Cannot write batch: use db.batch to write to several collections');
     if (type === 'put') return writeOf(keys, key, value, operation, WRITE_NAMES.batchPut);
     if (type === 'del') return writeOf(keys, key, DELETED, operation, WRITE_NAMES.batchDel);
     if (type !== 'deleteRange')

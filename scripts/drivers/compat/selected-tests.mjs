@@ -21,6 +21,8 @@ const PRIVATE_CLASSES = 'It compares two classes that the package does not expor
 const PATCHED_CLASS = 'It plants a bug in a class that the package does not export.';
 const DEFINED_IN_PLAIN =
   'It expects an error for a defined collection in `db.transaction` and `db.batch`, which now reach it.';
+const JSON_DATE =
+  'It expects an error for a date in a lookup under `json`, which finds the stored text of that date.';
 const HOT_KEY =
   'It expects the writes of a hot key to be refused or to end within twice `timeoutMs`. Programs for 0.6.0 need them to wait.';
 const BESIDE_BURST =
@@ -84,6 +86,7 @@ export const SELECTED_TESTS = [
     excused: {
       'would let two claims win under snapshot isolation': PATCHED_CLASS,
       'runs transactions across defined and plain collections': DEFINED_IN_PLAIN,
+      'finds rows by a unique index, and pages through a compound one': JSON_DATE,
     },
     excusedClientTests: {
       'keep their goodput and order, and refuse the excess at once: { keys: 1, factor: 2, clients: 1, writeMs: 0.5, bytesMax: undefined }':
