@@ -41,7 +41,7 @@ it('releases the snapshot and the tables of a scan or a count on every exit', as
 });
 
 it('counts without reading rows, and lets the event loop run', async () => {
-  const { env, db, users, byEmail } = await filled(1100);
+  const { env, users, byEmail } = await filled(1100);
   for (const count of [() => byEmail.count(), () => users.view((txn) => txn.in(byEmail).count())]) {
     // Every point read encodes its key.
     using reads = vi.spyOn(KeyBuffer.prototype, 'encode');

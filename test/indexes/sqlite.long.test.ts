@@ -25,7 +25,7 @@ const VALUES: Record<Field, Tuple> = {
   team: [null, 'red', 'Red', 'reds', 'blue', ''],
   rank: [null, -1, 0, 0.5, 2, 10],
   tags: ['bug', 'Bug', 'bugs', 'UI', 'ui', ''],
-  codes: [...'abcdefghijklmABCDEFGHIJKLM'],
+  codes: Array.from('abcdefghijklmABCDEFGHIJKLM'),
 };
 const [text, texts] = [z.string().nullish(), z.array(z.string())];
 const SCHEMA = z.object({

@@ -79,7 +79,7 @@ function textOf(leaf: unknown): string {
   if (!isObject(leaf)) return `${typeof leaf} ${String(leaf)}`;
   if (isDate(leaf)) return `date ${leaf.getTime()}`;
   const view = isAnyArrayBuffer(leaf) ? new Uint8Array(leaf) : leaf;
-  if (!ArrayBuffer.isView(view)) return tagOf(leaf) + String(leaf as RegExp | Error);
+  if (!ArrayBuffer.isView(view)) return tagOf(leaf) + (leaf as RegExp | Error).toString();
   return (
     tagOf(leaf) + Buffer.from(view.buffer, view.byteOffset, view.byteLength).toString('latin1')
   );

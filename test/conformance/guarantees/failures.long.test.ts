@@ -7,7 +7,6 @@ import { rejectionOf } from '../../outcomes.js';
 import {
   asCluster,
   asDb,
-  asPlain,
   CONFLICT,
   contentOf,
   endOf,
@@ -273,8 +272,9 @@ describe('the outcome is unknown', () => {
     'if the response to a modify is lost, and its change applies once',
     async ({ rows }) => {
       await fill(rows, 'a');
+      // A row and its index entry lie in different regions, so their transaction is decided by its second phase.
       const undo = interceptStores((call, handle) =>
-        isWrite(call) ? handle().then(inDoubt) : handle(),
+        call.kind === 'write' || call.kind === 'commit' ? handle().then(inDoubt) : handle(),
       );
       const fn = vi.fn(({ n }: { n: number }) => ({ n: n + 1 }));
       expect(await endOf(rows.modify('a', fn))).toBe('NOKV_TIMEOUT unknown');
