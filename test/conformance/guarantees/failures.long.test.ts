@@ -274,7 +274,9 @@ describe('the outcome is unknown', () => {
       await fill(rows, 'a');
       // A row and its index entry lie in different regions, so their transaction is decided by its second phase.
       const undo = interceptStores((call, handle) =>
-        call.kind === 'write' || call.kind === 'commit' ? handle().then(inDoubt) : handle(),
+        call.kind === 'write' || (call.kind === 'resolve' && call.step.startsWith('commit'))
+          ? handle().then(inDoubt)
+          : handle(),
       );
       const fn = vi.fn(({ n }: { n: number }) => ({ n: n + 1 }));
       expect(await endOf(rows.modify('a', fn))).toBe('NOKV_TIMEOUT unknown');
