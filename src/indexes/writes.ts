@@ -15,6 +15,7 @@ import {
 } from '../engine/requests.js';
 import type { CollectionKeys } from './collection-keys.js';
 import type { Expiry } from './host.js';
+import { invalidRow, validate } from './schema/validate.js';
 
 export interface Write {
   /** The stored key of the row. */
@@ -54,18 +55,36 @@ export const WRITE_NAMES = {
 /** Stands for the value of a delete. A put may store `undefined` with the encoding `msgpack`. */
 export const DELETED = Symbol('deleted');
 
-/** `names` lists the options that the call accepts. @throws TypeError, RangeError */
+/** A value that `modify` has already passed through the handle's schema and encoded. The write owns the bytes. */
+export class EncodedValue {
+  readonly bytes: Buffer;
+
+  constructor(bytes: Buffer) {
+    this.bytes = bytes;
+  }
+}
+
+/** Encodes the schema's output for a value, or the value itself if the handle has no schema. */
+function encoded(keys: CollectionKeys, key: unknown, value: unknown): Buffer {
+  if (value instanceof EncodedValue) return value.bytes;
+  const result = keys.schema && validate(keys.schema, value);
+  if (result?.issues) throw invalidRow(keys, key, result.issues);
+  return Buffer.from(keys.format.valueOf(result === undefined ? value : result.value, key));
+}
+
+/** `names` lists the options that the call accepts. @throws TypeError, RangeError; NokvError NOKV_INVALID from the schema */
 export function writeOf(
-  { format, host }: CollectionKeys,
+  keys: CollectionKeys,
   key: unknown,
   value: unknown,
   options: PutOptions | undefined,
   names: ReadonlySet<string>,
 ): Write {
+  const { format, host } = keys;
   const stored = format.pooledKeyOf(key);
   if (stored.length > KEY_BYTES_MAX)
     throw rangeError(`Cannot use key: with its collection, it exceeds ${KEY_BYTES_MAX} bytes`);
-  const bytes = value === DELETED ? undefined : valueBytes(Buffer.from(format.valueOf(value, key)));
+  const bytes = value === DELETED ? undefined : valueBytes(encoded(keys, key, value));
   if (options === undefined) return plainWrite(stored, bytes);
   checkNames(options, names);
   const expiresAt = expiryOf(options, host.env.clock.nowMs());
