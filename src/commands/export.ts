@@ -4,6 +4,7 @@ import { BaseCommand } from '../cli/command/base-command.js';
 import { formatFor, jsonEncodingsOf, viewFlags } from '../cli/flags/app-flags.js';
 import { keepDoubtfulFlag, targetFlags } from '../cli/flags/common-flags.js';
 import { formatBytes, formatCountOf } from '../base/text/units.js';
+import { shellWord } from '../base/text/shell-word.js';
 import { toggle } from '../cli/flags/flag-builders.js';
 import { type FlagRange, rangeOfFlags, rangeFlags } from '../cli/flags/range-flags.js';
 import { damagedCollectionLines, salvageError, salvageLines } from '../cli/reports/salvage-text.js';
@@ -12,6 +13,7 @@ import { rateLimitFlag } from '../cli/flags/rate-flag.js';
 import { commitExport } from '../cli/io/export-checksum.js';
 import { gapFields, gapLines } from '../cli/reports/store-gaps.js';
 import { createExportFile } from '../transfer/export-file.js';
+import { CSV_NAME } from '../transfer/import-format.js';
 import { type AppView, shownPages, type ViewFlags } from '../transfer/app-data/app-view.js';
 import { collectionNotes, exportOmissions } from '../transfer/app-data/collection-notes.js';
 import type { ScanSource } from '../transfer/app-data/collections.js';
@@ -94,6 +96,12 @@ export default class Export extends BaseCommand<typeof Export> {
     const out = this.#outFile();
     // Bad flags are reported before the target is opened.
     await this.#select(this.flags);
+    if (out !== undefined && CSV_NAME.test(out)) {
+      this.caution(
+        `the export writes JSON Lines, which a spreadsheet cannot read. Give --out ${shellWord(out.replace(CSV_NAME, '.jsonl'))}; ` +
+          'docs/guides/application-data.md shows how to convert that file to CSV',
+      );
+    }
     if (this.flags['skip-damaged']) return this.#salvage(out);
     const source = await openSnapshot(this.flags);
     try {

@@ -63,6 +63,8 @@ export default class Import extends BaseCommand<typeof Import> {
     'missing database is created.\n\n' +
     'In CSV or in lines of other JSON objects, --key-column names the key, and the value is an object of all columns. Cells stay ' +
     'text unless --column-type says otherwise. The delimiter and the charset are detected. See docs/guides/application-data.md.\n\n' +
+    'With --collection, the command first compares the start of the file with the stored rows and the indexes. It warns of columns and ' +
+    'keys whose case or type differs, names the fix, and then imports the file as it is.\n\n' +
     'Each batch is recorded with its position in the file. After an interruption, a full disk or kill -9, the same command resumes ' +
     'from there. An invalid line stops the import with status 2 and its line number; the rows before it stay written. If those rows ' +
     'have been deleted or changed since, a resumed import writes the rest and then fails; --restart writes them again.\n\n' +
@@ -77,6 +79,7 @@ export default class Import extends BaseCommand<typeof Import> {
     '<%= config.bin %> import rows.jsonl --workdir ./data',
     'zcat rows.jsonl.gz | <%= config.bin %> import - --workdir ./data --durability disk',
     '<%= config.bin %> import products.csv --key-column sku --column-type price=number --collection products --workdir ./data',
+    '<%= config.bin %> import users.csv --key-column id --column-type joined=date --date-order dmy --collection users --workdir ./data',
   ];
   static override args = {
     file: string({ description: 'the file to read; - means standard input', required: true }),
@@ -167,6 +170,8 @@ export default class Import extends BaseCommand<typeof Import> {
     const mustStayPlain = plainCheckOf(store, flags);
     // Only the first rows of the collection are checked, so that a refusal leaves it unchanged. A resumed import is past those rows.
     let isChecked = false;
+    // A role that may not read the definition has a narrow grant, and a denied sample would go to the audit log.
+    let needsComparison = flags.collection !== undefined && flags.isDefinitionDenied !== true;
     this.#defined = await this.#openDefined(store, source.name);
     try {
       return await importLines(store, input.lines, {
@@ -181,12 +186,17 @@ export default class Import extends BaseCommand<typeof Import> {
         signal: this.signal,
         checkBatch: async (operations) => {
           isChecked ||= await guard.check('import', operations);
+          if (needsComparison && operations.length > 0) {
+            needsComparison = false;
+            const { compareImport } = await import('../transfer/app-data/import-comparison.js');
+            for (const text of await compareImport(store, flags, input.format, operations)) this.caution(text);
+          }
           await checkRedisRows(store, operations);
           await mustStayPlain();
         },
         onStart: async (from) => {
           if (from.offset > 0) {
-            isChecked = true;
+            isChecked = from.rows > 0;
             const byte =
               input.sourceBytes === undefined ? `, byte ${formatCount(from.offset)}` : '';
             this.note(`resuming after line ${formatCount(from.line)}${byte}`);

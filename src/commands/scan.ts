@@ -3,7 +3,7 @@ import { formatsFor, viewFlags } from '../cli/flags/app-flags.js';
 import { targetFlags, valueFormatFlag } from '../cli/flags/common-flags.js';
 import { rangeOfFlags, listingFlags, rangeFlags } from '../cli/flags/range-flags.js';
 import { readTimeFlag } from '../cli/flags/time-flag.js';
-import { collectionNotes } from '../transfer/app-data/collection-notes.js';
+import { collectionNotes, hideCollections } from '../transfer/app-data/collection-notes.js';
 import { withDefinition } from '../transfer/app-data/definitions.js';
 import { EncodingGuard } from '../transfer/app-data/encoding-guard.js';
 import { openAppView } from '../transfer/app-data/open-view.js';
@@ -14,7 +14,8 @@ export default class Scan extends ListingCommand<typeof Scan> {
   static override summary = 'Print keys and values in key order.';
   static override description =
     'Each line has a key, a tab and a value. A row that expires has its expiry time in a third column. With --json, each line is ' +
-    'an object that `nokv import` can read, and the last line is {"end":true}. A workdir is opened read-only, so it may be in use.';
+    'an object that `nokv import` can read, and the last line is {"end":true}. A workdir is opened read-only, so it may be in use.\n\n' +
+    'On a terminal and without --collection, the command names the collections instead of printing their stored keys.';
   static override examples = [
     '<%= config.bin %> scan --prefix user: --limit 10 --workdir ./data',
     '<%= config.bin %> scan --from a --to b --reverse --keys-only --workdir ./data',
@@ -43,7 +44,9 @@ export default class Scan extends ListingCommand<typeof Scan> {
         reverse: flags.reverse,
         keysOnly: flags['keys-only'],
       };
-      const rows = await this.printRows(view.scan(store, range), {
+      const isForReading = process.stdout.isTTY && !this.jsonEnabled();
+      const hidden = isForReading ? await hideCollections(store, flags, range) : undefined;
+      const rows = await this.printRows(view.scan(store, { ...range, ...hidden?.bound }), {
         ...formats,
         isKeyOnly: range.keysOnly,
         decodedJson: view.isDecoding ? encodeListedRow : undefined,
@@ -51,6 +54,7 @@ export default class Scan extends ListingCommand<typeof Scan> {
       if (rows === undefined) return;
       if (this.jsonEnabled()) await this.jsonLine({ end: true, rows });
       await this.output.flush();
+      if (hidden !== undefined) this.note(hidden.note);
       for (const note of await collectionNotes(store, flags, range, rows > 0)) this.note(note);
       if (this.#needsSample(rows)) {
         for (const note of await new EncodingGuard(store, flags).notes(!range.keysOnly))

@@ -3,7 +3,7 @@ import { string } from '@oclif/core/flags';
 import { unlessAborted } from '../base/time/aborted.js';
 import { BaseCommand } from '../cli/command/base-command.js';
 import { failureOf } from '../cli/command/failure.js';
-import { formatFor, viewFlags } from '../cli/flags/app-flags.js';
+import { formatsFor, viewFlags } from '../cli/flags/app-flags.js';
 import {
   columnFamilyFlag,
   durabilityFlag,
@@ -14,13 +14,13 @@ import {
   valueFormatFlag,
 } from '../cli/flags/common-flags.js';
 import { toggle } from '../cli/flags/flag-builders.js';
+import type { TextFormat } from '../cli/format/key-format.js';
 import { completeLine } from '../cli/shell/completion.js';
 import { ShellHistory } from '../cli/shell/history.js';
 import { CommandStopped, promptForCommands } from '../cli/shell/prompt.js';
 import { runScript } from '../cli/shell/script.js';
 import { Shell as Interpreter, type ShellMode } from '../cli/shell/shell.js';
 import { openShellStore, type ShellRowStore } from '../transfer/rows/shell-store.js';
-import { encodeListedRow } from '../transfer/lines/row-line.js';
 
 /** The row limit of an interactive scan without --limit. */
 const SCAN_ROWS = 100;
@@ -30,6 +30,7 @@ export default class Shell extends BaseCommand<typeof Shell> {
   static override description =
     'The shell has get, put, del, scan, count, collections, begin, commit and rollback; .help lists all commands. Tab completes ' +
     'commands and keys. Piped input runs as a script, which stops at the first error and reports its line.\n\n' +
+    '`use NAME` switches to a collection. There, `indexes` lists its indexes, and scan and count read one with --index NAME.\n\n' +
     'The shell locks the workdir unless you give --read-only. If another process holds the lock, the shell only reads. It ' +
     'joins a database that several processes share, and can write to it. See docs/reference/cli.md.';
   static override examples = [
@@ -37,6 +38,7 @@ export default class Shell extends BaseCommand<typeof Shell> {
     "<%= config.bin %> shell --cluster 127.0.0.1:20170 --exec 'get user:42'",
     '<%= config.bin %> shell --workdir ./data < changes.txt',
     '<%= config.bin %> shell --workdir ./data --collection users --value-encoding json',
+    "<%= config.bin %> shell --workdir ./data --exec 'use users' --exec 'scan --index email ada@example.com'",
   ];
   static readonly changesRows = { unaffectedBy: [] };
   static override flags = {
@@ -101,13 +103,13 @@ export default class Shell extends BaseCommand<typeof Shell> {
 
   async #prompt(store: ShellRowStore): Promise<void> {
     const shell = this.#interpreter(store, true);
-    const format = this.flags['key-format'];
+    const format = (): TextFormat => (shell.store.view.isKeyJson === true ? 'utf8' : this.flags['key-format']);
     this.note(`${store.place}: .help lists the commands, Ctrl-D ends the shell`);
     await promptForCommands(
       {
         execute: (line, signal) => this.#execute(shell, line, signal),
-        complete: (line) => completeLine(line, format, (prefix) => store.candidates(prefix)),
-        prompt: () => (shell.isInTransaction ? 'nokv (transaction)> ' : 'nokv> '),
+        complete: (line) => completeLine(line, format(), (prefix) => shell.store.candidates(prefix), shell.store),
+        prompt: () => shell.prompt,
         history: new ShellHistory(this.flags.history),
         input: process.stdin,
         output: process.stdout.isTTY ? process.stdout : process.stderr,
@@ -146,11 +148,12 @@ export default class Shell extends BaseCommand<typeof Shell> {
         this.note(text);
       },
     };
+    // This refuses a format for keys or values that are written as JSON.
+    formatsFor(this.flags, store.view);
     return new Interpreter(store, sink, {
       mode: this.jsonEnabled() ? 'json' : mode,
-      keyFormat: formatFor('key', this.flags['key-format'], store.view.isKeyJson),
-      valueFormat: formatFor('value', this.flags['value-format'], store.view.isValueJson),
-      decodedJson: store.view.isDecoding ? encodeListedRow : undefined,
+keyFormat: this.flags['key-format'],
+valueFormat: this.flags['value-format'],
       isTerminal,
       scanLimit: isInteractive ? SCAN_ROWS : Infinity,
       isTimed: false,

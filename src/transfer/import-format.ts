@@ -1,6 +1,13 @@
 /** How `nokv import` makes rows of CSV records or plain JSON objects. The flags produce these options, and this folder applies them. */
+import { shown } from './lines/row-line.js';
 
-export type ColumnType = 'text' | 'number' | 'boolean' | 'json';
+export const DEFAULT_KEY_COLUMN = 'key';
+export const COLUMN_TYPES = ['text', 'number', 'boolean', 'date', 'json'] as const;
+/** Workbooks are included, so that the CSV reader explains how to save them. */
+export const CSV_NAME = /\.(csv|tsv|xlsx?|ods)$/i;
+const SHOWN_NAMES = 12;
+
+export type ColumnType = (typeof COLUMN_TYPES)[number];
 
 export interface CsvOptions {
   /** Several columns make a tuple. Default: the column "key". */
@@ -11,6 +18,12 @@ export interface CsvOptions {
   readonly columns?: readonly string[] | undefined;
   readonly types?: readonly (readonly [column: string, type: ColumnType])[] | undefined;
   readonly decimal?: 'point' | 'comma' | undefined;
+  /** Whether the day or the month comes first in a date that ends with its year. Default: such a date is refused. */
+  readonly dateOrder?: 'dmy' | 'mdy' | undefined;
+  /** The zone of the cells that name none. Default: a day begins at midnight UTC, and a time of day is refused. */
+  readonly timeZone?: string | undefined;
+  /** If true, an empty text cell becomes null, like the empty cells of other types. */
+  readonly isEmptyNull?: boolean | undefined;
   /** One ASCII character. Default: that of the file's sep= line or header. */
   readonly delimiter?: string | undefined;
   readonly charset?: string | undefined;
@@ -22,3 +35,14 @@ export interface ObjectFields {
   /** Default: the whole object is the value. */
   readonly valueField?: string | undefined;
 }
+
+export function isSameName(a: string, b: string): boolean {
+  return a.trim().normalize().toLowerCase() === b.trim().normalize().toLowerCase();
+}
+
+export function listedNames(names: readonly string[]): string {
+  return (
+    names.slice(0, SHOWN_NAMES).map(shown).join(', ') + (names.length > SHOWN_NAMES ? ', ...' : '')
+  );
+}
+

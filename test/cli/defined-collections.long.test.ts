@@ -2,9 +2,7 @@
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, expect, it, onTestFinished, vi } from 'vitest';
-import type { Database } from '../../src/api/database.js';
 import { NokvError } from '../../src/base/errors.js';
-import { connect } from '../../src/client/index.js';
 import Collections from '../../src/commands/collections.js';
 import Count from '../../src/commands/count.js';
 import Del from '../../src/commands/del.js';
@@ -19,14 +17,12 @@ import Put from '../../src/commands/put.js';
 import Scan from '../../src/commands/scan.js';
 import Shell from '../../src/commands/shell.js';
 import Watch from '../../src/commands/watch.js';
-import { open } from '../../src/index.js';
 import { markForRebuild } from '../../src/indexes/tools.js';
 import { DefinedWriter } from '../../src/transfer/app-data/defined-writer.js';
 import { plainCheckOf, withDefinition } from '../../src/transfer/app-data/definitions.js';
 import { EncodingGuard } from '../../src/transfer/app-data/encoding-guard.js';
 import { DbRows } from '../../src/transfer/rows/db-rows.js';
 import { openShellStore, type ShellPlace } from '../../src/transfer/rows/shell-store.js';
-import { temporaryDirectory } from '../env/temp-directory.js';
 import {
   CITY,
   defineUsers,
@@ -38,11 +34,10 @@ import {
   storedKey,
   userAt,
 } from '../indexes/fixture.js';
-import { LoopbackStores } from '../node/loopback-stores.js';
 import { wrapMethod } from '../patch.js';
+import { commandTarget, type Shape } from './command-target.js';
 import { type Answer, runInProcess, type Runnable } from './in-process.js';
 
-type Shape = 'a workdir' | 'a workdir with a member' | 'a cluster';
 
 const hexOf = (path: readonly string[], own?: string): string =>
   Buffer.from(storedKey(path, own)).toString('hex');
@@ -55,21 +50,7 @@ function expectFailure({ status, stderr }: Answer, expected: number, text: strin
 
 /** Creates the defined collection users, with two indexes and three rows. */
 async function shop(shape: Shape) {
-  const home = temporaryDirectory();
-  let target = ['--workdir', join(home, 'db')];
-  let running: Database | undefined;
-  if (shape === 'a cluster') {
-    const stores = new LoopbackStores(home);
-    onTestFinished(() => stores.close());
-    await stores.add(1, 0, { stores: [{ storeId: 1, address: '127.0.0.1:1' }] });
-    target = ['--cluster', `127.0.0.1:${stores.nodes[0]?.server.port}`];
-    running = await connect(target[1] as string);
-  } else if (shape !== 'a workdir') running = await open(join(home, 'db'), { multiProcess: true });
-  onTestFinished(() => running?.close());
-  const program = async <T>(work: (db: Database) => Promise<T>): Promise<T> => {
-    const db = running ?? (await open(join(home, 'db')));
-    return work(db).finally(() => (running === undefined ? db.close() : undefined));
-  };
+  const { home, target, program } = await commandTarget(shape);
   await program(async (db) => {
     const users = await defineUsers(db);
     await users.index('email', EMAIL);

@@ -5,7 +5,7 @@ import type { TextFormat } from '../format/key-format.js';
 import type { JsonEncodings } from '../io/export-checksum.js';
 import { inGroup, toggle } from './flag-builders.js';
 
-const ENCODINGS = ['bytes', 'utf8', 'json', 'msgpack', 'ordered'] as const;
+export const ENCODINGS = ['bytes', 'utf8', 'json', 'msgpack', 'ordered'] as const;
 const GROUP = 'APPLICATION DATA';
 
 export const encodingFlags = inGroup(GROUP, {

@@ -2,21 +2,16 @@
 import { option, string } from '@oclif/core/flags';
 import type { InferredFlags } from '@oclif/core/interfaces';
 import { NokvError } from '../../base/errors.js';
-import type { CsvOptions, ObjectFields } from '../../transfer/import-format.js';
+import { COLUMN_TYPES, type ColumnType, CSV_NAME, type CsvOptions, type ObjectFields } from '../../transfer/import-format.js';
 import { textChunks } from '../../base/text/text.js';
 import type { Source } from '../io/source.js';
-import { inGroup } from './flag-builders.js';
+import { inGroup, toggle } from './flag-builders.js';
 
 /** The number of leading bytes that tell JSON objects from CSV. */
 export const FORMAT_HEAD_BYTES = 16;
 const GROUP = 'CSV';
-const COLUMN_TYPES = ['text', 'number', 'boolean', 'json'] as const;
-/** Workbooks are included, so that the CSV reader explains how to save them. */
-const CSV_NAME = /\.(csv|tsv|xlsx?|ods)$/i;
 /** Matches a row of JSON Lines anywhere in a text. A quoted cell of CSV cannot match, because its quotes are doubled. */
 const ROW_LINE = /^\{ *"(key|value)(_base64)?" *:/m;
-
-type ColumnType = (typeof COLUMN_TYPES)[number];
 
 /** These flags apply to the columns of CSV, and to the fields of JSON objects. */
 const fieldFlags = inGroup(GROUP, {
@@ -66,6 +61,20 @@ const csvOnlyFlags = inGroup(GROUP, {
     env: 'NOKV_CSV_DECIMAL',
     options: ['point', 'comma'] as const,
   })(),
+  'date-order': option({
+    description: 'order of day, month and year in dates such as 01/02/2026 (default: such dates are refused)',
+    env: 'NOKV_CSV_DATE_ORDER',
+    options: ['dmy', 'mdy'] as const,
+  })(),
+  'time-zone': string({
+    description: 'zone of the dates that name none, such as UTC or Europe/Berlin (default: UTC for a day; a time of day is refused)',
+    env: 'NOKV_CSV_TIME_ZONE',
+    helpValue: 'ZONE',
+  }),
+  'empty-as-null': toggle({
+    description: 'import the empty cells of text columns as null',
+    env: 'NOKV_CSV_EMPTY_AS_NULL',
+  }),
 });
 
 export const csvFlags = {
@@ -92,7 +101,7 @@ export async function importFormatOf(
   head: Buffer,
 ): Promise<CsvOptions | ObjectFields | undefined> {
   const given = (Object.keys(csvOnlyFlags) as (keyof typeof csvOnlyFlags)[]).find(
-    (name) => flags[name] !== undefined,
+    (name) => flags[name] !== undefined && flags[name] !== false,
   );
   if (flags.format === 'jsonl' && given !== undefined)
     throw invalid(given, 'it applies only to CSV', 'Omit it, or omit --format jsonl');
@@ -110,6 +119,9 @@ export async function importFormatOf(
     columns: flags.columns?.split(','),
     types: flags['column-type']?.map(parseColumnType),
     decimal: flags.decimal,
+dateOrder: flags['date-order'],
+timeZone: flags['time-zone'],
+isEmptyNull: flags['empty-as-null'],
     delimiter: flags.delimiter === undefined ? undefined : parseDelimiter(flags.delimiter),
     charset: flags.charset,
   };

@@ -1,5 +1,6 @@
-/** Tab completion in the shell, for commands, options, fixed words and existing keys. */
-import { readableKey } from '../../base/text/escaped-text.js';
+/** Tab completion in the shell, for commands, options, fixed words, collections, indexes and existing keys. */
+import { isUnprintable, readableKey } from '../../base/text/escaped-text.js';
+import { ENCODINGS } from '../flags/app-flags.js';
 import { formatKey, type TextFormat } from '../format/key-format.js';
 import { SHELL_COMMANDS, shellCommand } from './help.js';
 import { keyOfWord } from './shell.js';
@@ -10,7 +11,13 @@ export type Completion = [readonly string[], string];
 
 export type KeySource = (prefix: Uint8Array) => Promise<readonly Uint8Array[]>;
 
-/** How long a Tab waits for the key lookup. */
+export interface NameSource {
+  /** Returns the names of the collections directly within `parent`. */
+  collectionNames(parent: readonly string[], signal: AbortSignal): Promise<readonly string[]>;
+  indexNames(): Promise<readonly string[]>;
+}
+
+/** How long a Tab waits for a lookup. */
 const KEYS_MS = 150;
 
 /** Completes `line`, which is the text up to the cursor. Never rejects. */
@@ -18,6 +25,7 @@ export async function completeLine(
   line: string,
   format: TextFormat,
   keys: KeySource,
+  names?: NameSource,
 ): Promise<Completion> {
   const words = wordsOf(line);
   const isNew = words.length === 0 || (/\s$/.test(line) && words.at(-1)?.isClosed === true);
@@ -36,6 +44,14 @@ export async function completeLine(
   }
   if (typeof command.words !== 'string') return beginning(command.words);
   const last = before.at(-1)?.text ?? '';
+  if (/^--(key|value)-encoding$/.test(last)) return beginning(ENCODINGS);
+  if (names !== undefined && (command.words === 'collection' || last === '--index')) {
+    const parent = before.slice(1).map(({ text }) => text);
+    const lookup = last === '--index' ? names.indexNames() : names.collectionNames(parent, AbortSignal.timeout(KEYS_MS));
+    const found = await withinDeadline(lookup).catch(() => []);
+    return beginning(found.filter((one) => !isUnprintable(one)).map(asWord));
+  }
+  if (before.some(({ text }) => text.startsWith('--index'))) return [[], part];
   const isKey = command.words === 'keys' || before.length === 1 || /^--(from|to)$/.test(last);
   if (!isKey) return [[], part];
   try {
@@ -55,15 +71,17 @@ export async function completeLine(
   }
 }
 
-async function withinDeadline(
-  keys: Promise<readonly Uint8Array[]>,
-): Promise<readonly Uint8Array[]> {
+function asWord(name: string): string {
+  return /^(['"]|--)|\s/.test(name) ? `'${name.replaceAll("'", "''")}'` : name;
+}
+
+async function withinDeadline<T>(lookup: Promise<readonly T[]>): Promise<readonly T[]> {
   let timer: NodeJS.Timeout | undefined;
-  const late = new Promise<readonly Uint8Array[]>((resolve) => {
+  const late = new Promise<readonly T[]>((resolve) => {
     timer = setTimeout(() => resolve([]), KEYS_MS);
   });
   try {
-    return await Promise.race([keys, late]);
+    return await Promise.race([lookup, late]);
   } finally {
     clearTimeout(timer);
   }

@@ -6,10 +6,10 @@ export interface ShellCommand {
   readonly help: string;
   readonly options: OptionNames;
   /** What the command's arguments are, or the list of words that it accepts. */
-  readonly words: 'keys' | 'key and value' | 'prefix' | readonly string[];
+  readonly words: 'keys' | 'key and value' | 'prefix' | 'collection' | readonly string[];
 }
 
-const RANGE = { from: 'value', to: 'value' } as const;
+const RANGE = { from: 'value', to: 'value', index: 'value' } as const;
 
 export const SHELL_COMMANDS: Readonly<Record<string, ShellCommand>> = {
   get: { usage: 'get KEY...', help: 'prints values', options: {}, words: 'keys' },
@@ -38,6 +38,13 @@ export const SHELL_COMMANDS: Readonly<Record<string, ShellCommand>> = {
     options: {},
     words: [],
   },
+  use: {
+    usage: 'use [COLLECTION...] [--key-encoding NAME] [--value-encoding NAME]',
+    help: 'switches to a collection, or without a name to the rows outside collections',
+    options: { 'key-encoding': 'value', 'value-encoding': 'value' },
+    words: 'collection',
+  },
+  indexes: { usage: 'indexes', help: 'lists the indexes of the collection', options: {}, words: [] },
   begin: { usage: 'begin', help: 'starts a transaction', options: {}, words: [] },
   commit: { usage: 'commit', help: 'commits the transaction', options: {}, words: [] },
   rollback: { usage: 'rollback', help: 'discards the transaction', options: {}, words: [] },
@@ -82,7 +89,8 @@ export function helpLines(): string[] {
   return [
     ...lines,
     '',
+    'With --index NAME, scan and count take the values of the first fields: scan --index city London',
     'Type keys as they are printed: \\\\ is a backslash, \\x00 a byte. Quote words that contain spaces.',
-    'Tab completes commands and keys. Ctrl-C stops a command.',
+    'Tab completes commands, names and keys. Ctrl-C stops a command.',
   ];
 }

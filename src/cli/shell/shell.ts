@@ -5,10 +5,15 @@
 import { closestName } from '../../base/text/closest-name.js';
 import { unescapeText } from '../../base/text/escaped-text.js';
 import { NokvError } from '../../base/errors.js';
+import { harmlessCell } from '../../base/text/harmless-text.js';
 import { formatTime } from '../../base/text/time-text.js';
 import { formatCountOf, formatDuration, parseDuration } from '../../base/text/units.js';
-import type { ShownRange, ShownRow } from '../../transfer/app-data/app-view.js';
+import type { EncodingFlags, ShownPages, ShownRange, ShownRow } from '../../transfer/app-data/app-view.js';
+import { formatPath } from '../../transfer/app-data/collections.js';
+import type { IndexQuery } from '../../transfer/app-data/index-rows.js';
+import { encodeListedRow } from '../../transfer/lines/row-line.js';
 import type { ShellRowStore, ShellRowTransaction } from '../../transfer/rows/shell-store.js';
+import { ENCODINGS } from '../flags/app-flags.js';
 import { checkJsonBytes } from '../format/json-limit.js';
 import {
   formatKey,
@@ -20,6 +25,7 @@ import {
 import { jsonRowPieces } from '../format/row-json.js';
 import { valueFormatOf, valuePieces } from '../format/row-text.js';
 import { shortened, tableLines } from '../format/table.js';
+import { fieldsText, listedIndex } from '../reports/index-text.js';
 import { helpLines, SHELL_COMMANDS, shellCommand } from './help.js';
 import { type Argument, type ParsedWords, parseWords, wordsOf } from './words.js';
 
@@ -35,6 +41,7 @@ export interface ShellSink {
 
 export interface ShellSettings {
   readonly mode: ShellMode;
+  /** The formats of the keys and values that are not written as JSON. */
   readonly keyFormat: TextFormat;
   readonly valueFormat: TextFormat;
   /** If true, control characters are escaped. */
@@ -42,8 +49,6 @@ export interface ShellSettings {
   /** The row limit of a scan without --limit. It may be Infinity. */
   readonly scanLimit: number;
   readonly isTimed: boolean;
-  /** Returns the JSON of a row whose key and value are decoded. Without it, JSON has them as base64. */
-  readonly decodedJson?: ((row: ShownRow, isKeyOnly: boolean) => string) | undefined;
 }
 
 /** The maximum number of characters of a value in a table cell. */
@@ -53,7 +58,10 @@ const TYPE_LENGTH = 6;
 const JSON_HINT = 'Choose another .mode';
 
 export class Shell {
-  readonly #store: ShellRowStore;
+  #store: ShellRowStore;
+  readonly #chosen: Pick<ShellSettings, 'keyFormat' | 'valueFormat'>;
+  /** The encodings of each plain collection so far. They never carry over to another one, whose rows they could make unreadable. */
+  readonly #plainSelections = new Map<string, EncodingFlags>();
   readonly #sink: ShellSink;
   #settings: ShellSettings;
   #transaction: ShellRowTransaction | undefined = undefined;
@@ -62,6 +70,19 @@ export class Shell {
     this.#store = store;
     this.#sink = sink;
     this.#settings = settings;
+    this.#chosen = settings;
+    this.#enter(store);
+  }
+
+  /** The store of the current collection. */
+  get store(): ShellRowStore {
+    return this.#store;
+  }
+
+  get prompt(): string {
+    const { collection = [] } = this.#store.selection;
+    const place = collection.length === 0 ? '' : ` ${formatPath(collection)}`;
+    return `nokv${place}${this.isInTransaction ? ' (transaction)' : ''}> `;
   }
 
   get isInTransaction(): boolean {
@@ -96,6 +117,7 @@ export class Shell {
 
   async #run(name: string, given: ParsedWords, signal: AbortSignal): Promise<boolean> {
     const { words } = given;
+    const prefixWords = given.options.has('index') ? Infinity : 1;
     switch (name) {
       case 'get':
         checkArgumentCount(name, words, 1, Infinity);
@@ -107,14 +129,19 @@ export class Shell {
         checkArgumentCount(name, words, 1, Infinity);
         return this.#del(words);
       case 'scan':
-        checkArgumentCount(name, words, 0, 1);
+        checkArgumentCount(name, words, 0, prefixWords);
         return this.#scan(given, signal);
       case 'count':
-        checkArgumentCount(name, words, 0, 1);
+        checkArgumentCount(name, words, 0, prefixWords);
         return this.#count(given, signal);
       case 'collections':
         checkArgumentCount(name, words, 0, 0);
         return this.#collections(signal);
+      case 'use':
+        return this.#use(given, signal);
+      case 'indexes':
+        checkArgumentCount(name, words, 0, 0);
+        return this.#indexes();
       case '.help':
         for (const text of helpLines()) await this.#sink.line([text]);
         return true;
@@ -224,9 +251,8 @@ export class Shell {
       throw new NokvError('NOKV_INVALID', `Cannot scan: "${text}" is not a number of rows`);
     }
     const keysOnly = options.has('keys-only');
-    const range = { ...this.#range(given), reverse: options.has('reverse'), keysOnly };
     // Read one extra row to learn whether the listing is truncated.
-    const pages = this.#rows.scan(limit === Infinity ? range : { ...range, limit: limit + 1 });
+    const { pages, note } = await this.#select(given, limit + 1, keysOnly);
     const seen: { isTruncated: boolean } = { isTruncated: false };
     const rows = (async function* () {
       let left = limit;
@@ -243,6 +269,7 @@ export class Shell {
     if (seen.isTruncated && text === undefined) {
       await this.#sink.note(`the first ${formatCountOf(limit, 'row')}; --limit gives more`);
     }
+    if (note !== undefined) await this.#sink.note(note);
     return shouldContinue;
   }
 
@@ -281,13 +308,74 @@ export class Shell {
     return true;
   }
 
+  /** Returns the rows of a scan or count, and a note if they leave out the collections. */
+  async #select(given: ParsedWords, limit: number, keysOnly: boolean): Promise<{ pages: ShownPages; note?: string | undefined }> {
+    const [rows, { isTerminal, mode }] = [this.#rows, this.#settings];
+    const query = indexQueryOf(given, limit);
+    if (query !== undefined) return { pages: (await rows.indexes()).scan(query, keysOnly) };
+    const range = { ...this.#range(given), reverse: given.options.has('reverse'), keysOnly, ...(limit < Infinity && { limit }) };
+    const hidden = isTerminal && mode !== 'json' ? await rows.hideCollections(range) : undefined;
+    return { pages: rows.scan({ ...range, ...hidden?.bound }), note: hidden?.note };
+  }
+
   async #count(given: ParsedWords, signal: AbortSignal): Promise<boolean> {
+    const query = indexQueryOf(given, Infinity);
     let rows = 0;
-    for await (const page of this.#rows.scan({ ...this.#range(given), keysOnly: true })) {
-      rows += page.length;
-      await checkInterrupt(signal);
+    if (query !== undefined) rows = await (await this.#rows.indexes()).count(query, signal);
+    else {
+      const { pages, note } = await this.#select(given, Infinity, true);
+      for await (const page of pages) {
+        rows += page.length;
+        await checkInterrupt(signal);
+      }
+      if (note !== undefined) await this.#sink.note(note);
     }
     return this.#sink.line([this.#settings.mode === 'json' ? JSON.stringify({ rows }) : `${rows}`]);
+  }
+
+  async #use({ words, options }: ParsedWords, signal: AbortSignal): Promise<true> {
+    if (this.#transaction !== undefined) {
+      throw new NokvError('NOKV_INVALID', 'Cannot switch collections: a transaction is open', {
+        hint: 'End it with commit or rollback',
+      });
+    }
+    const collection = words.length === 0 ? undefined : words.map(({ text }) => text);
+    const earlier = this.#plainSelections.get(JSON.stringify(collection ?? []));
+    const encodingOf = (name: 'key-encoding' | 'value-encoding'): EncodingFlags[typeof name] => {
+      const word = options.get(name);
+      if (word !== undefined) return oneOf(`--${name}`, [word], ENCODINGS);
+      return earlier?.[name];
+    };
+    const store = await this.#store.use({ collection, 'key-encoding': encodingOf('key-encoding'), 'value-encoding': encodingOf('value-encoding') });
+    const notes = [...(await store.notes()), ...(await store.encodingNotes())];
+    // After Ctrl-C, the user already types further lines for the collection that the prompt shows.
+    signal.throwIfAborted();
+    this.#enter(store);
+    for (const note of notes) await this.#sink.note(note);
+    return true;
+  }
+
+  #enter(store: ShellRowStore): void {
+    const { view, selection } = store;
+    this.#store = store;
+    this.#settings = {
+      ...this.#settings,
+      keyFormat: view.isKeyJson === true ? 'json' : this.#chosen.keyFormat,
+      valueFormat: view.isValueJson === true ? 'json' : this.#chosen.valueFormat,
+    };
+    if (selection.isDefined !== true) this.#plainSelections.set(JSON.stringify(selection.collection ?? []), selection);
+  }
+
+  async #indexes(): Promise<boolean> {
+    const { mode } = this.#settings;
+    const indexes = (await (await this.#rows.indexes()).list()).map(listedIndex);
+    const cells = indexes.map((one) => [one.name, one.unique ? 'yes' : 'no', one.state, fieldsText(one)].map(harmlessCell));
+    const lines =
+      mode === 'table'
+        ? tableLines(['INDEX', 'UNIQUE', 'STATE', 'FIELDS'], cells)
+        : mode === 'json' ? indexes.map((one) => JSON.stringify(one)) : cells.map((row) => row.join('\t'));
+    for await (const line of lines) if (!(await this.#sink.line([line]))) return false;
+    return true;
   }
 
   async #collections(signal: AbortSignal): Promise<boolean> {
@@ -318,10 +406,7 @@ export class Shell {
 
   *#jsonOf(row: ShownRow, isKeyOnly: boolean): Generator<string, void, void> {
     if (!isKeyOnly) checkJsonBytes(row.value.length, JSON_HINT);
-    const { decodedJson } = this.#settings;
-    yield* decodedJson === undefined
-      ? jsonRowPieces(row, isKeyOnly)
-      : [decodedJson(row, isKeyOnly)];
+    yield* this.#store.view.isDecoding ? [encodeListedRow(row, isKeyOnly)] : jsonRowPieces(row, isKeyOnly);
   }
 
   #mustWrite(name: string): void {
@@ -342,6 +427,14 @@ export function keyOfWord(text: string, format: TextFormat): Uint8Array {
     });
   }
   return parseKey(text, 'escaped');
+}
+
+/** Returns undefined without --index. */
+function indexQueryOf({ words, options }: ParsedWords, limit: number): IndexQuery | undefined {
+  const [index, from, to] = ['index', 'from', 'to'].map((name) => options.get(name));
+  if (index === undefined) return undefined;
+  const jsonOf = (word: Argument): string => Buffer.from(parseText(textOf(word, 'json'), 'json')).toString();
+  return { index: index.text, values: words.map(jsonOf), from: from && jsonOf(from), to: to && jsonOf(to), limit, reverse: options.has('reverse') };
 }
 
 /** Yields to the event loop, so that Ctrl-C can arrive. */

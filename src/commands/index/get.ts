@@ -19,6 +19,8 @@ export default class IndexGet extends ListingCommand<typeof IndexGet> {
     'The command prints the rows whose first indexed fields have the given values, in the order of the index and in the format of ' +
     '`nokv scan`. Values are written as JSON, and a word that is not JSON is a string. null finds the rows that lack a field. If ' +
     'every field has a value and no row matches, the command exits with status 3.\n\n' +
+    'An index with the option each takes one element as the value, and lists a row once for each matching element. A sparse index ' +
+    'has no rows with null.\n\n' +
     '--from and --to take a JSON array with the values of the first fields, or the value of the first field. A long listing reads ' +
     'several snapshots. A workdir is opened read-only, so it may be in use.';
   static override examples = [
@@ -67,7 +69,7 @@ export default class IndexGet extends ListingCommand<typeof IndexGet> {
         throw new NokvError(
           'NOKV_NOT_FOUND',
           `Cannot get row: no row has this ${fields.join(' and ')}`,
-          { hint: `Check the types of the values: 7 is a number, and '"7"' is a string` },
+          { hint: `Check the types of the values: 7 is a number, '"7"' is a string, and '{"$date":"2026-01-31"}' is a date` },
         );
       }
       if (rows !== undefined && this.jsonEnabled()) await this.jsonLine({ end: true, rows });

@@ -3,7 +3,7 @@ import { InspectingCommand } from '../../cli/command/inspecting-command.js';
 import { definedCollectionFlag } from '../../cli/flags/app-flags.js';
 import { targetFlags } from '../../cli/flags/common-flags.js';
 import { right } from '../../cli/format/table.js';
-import type { IndexInfo } from '../../indexes/types.js';
+import { fieldsText, type ListedIndex, listedIndex } from '../../cli/reports/index-text.js';
 import { type CollectionPath, formatPath } from '../../transfer/app-data/collections.js';
 import { openCollections } from '../../transfer/app-data/index-rows.js';
 import { openRowsToRead } from '../../transfer/rows/open-rows.js';
@@ -13,7 +13,7 @@ interface ListedCollection {
   collection: CollectionPath;
   key_encoding: string;
   value_encoding: string;
-  indexes: (Omit<IndexInfo, 'backfilledRows'> & { backfilled_rows: number | null })[];
+  indexes: ListedIndex[];
 }
 
 const COLUMNS = ['COLLECTION', 'INDEX', 'UNIQUE', 'STATE', right('BACKFILLED'), 'FIELDS'];
@@ -21,7 +21,7 @@ const COLUMNS = ['COLLECTION', 'INDEX', 'UNIQUE', 'STATE', right('BACKFILLED'), 
 export default class IndexList extends InspectingCommand<typeof IndexList> {
   static override summary = 'List the indexes of defined collections, and their states.';
   static override description =
-    'An index can be read if it is ready, or was so before its rebuild. ' +
+    'The options ignoreCase, each and sparse follow the fields. An index can be read if it is ready, or was so before its rebuild. ' +
     'An index that is building or rebuilding shows how many rows its backfill has ' +
     'indexed. A stale index needs `nokv index rebuild`. With --json, the result also has the stored encodings. A workdir is opened ' +
     'read-only, so it may be in use.';
@@ -33,17 +33,11 @@ export default class IndexList extends InspectingCommand<typeof IndexList> {
 
   override async run(): Promise<{ collections: ListedCollection[] }> {
     const collections = await this.#list();
+    const progressOf = (done: number | null): string | number => done === null ? '-' : this.isTerminal ? formatCount(done) : done;
     const rows = collections.flatMap(({ collection, indexes }) =>
       indexes.length === 0
         ? [[formatPath(collection), '-', '-', '-', '-', '-']]
-        : indexes.map(({ name, unique, state, backfilled_rows: done, fields }) => [
-            formatPath(collection),
-            name,
-            unique ? 'yes' : 'no',
-            state,
-            done === null ? '-' : this.isTerminal ? formatCount(done) : done,
-            fields.join(','),
-          ]),
+        : indexes.map((index) => [formatPath(collection), index.name, index.unique ? 'yes' : 'no', index.state, progressOf(index.backfilled_rows), fieldsText(index)]),
     );
     if (rows.length === 0 && this.isTerminal) await this.text('There are no defined collections.');
     else await this.table(COLUMNS, rows);
@@ -59,10 +53,7 @@ export default class IndexList extends InspectingCommand<typeof IndexList> {
           collection: path,
           key_encoding: rows.keyEncoding,
           value_encoding: rows.valueEncoding,
-          indexes: (await rows.indexes()).map(({ backfilledRows, ...index }) => ({
-            ...index,
-            backfilled_rows: backfilledRows ?? null,
-          })),
+          indexes: (await rows.indexes()).map(listedIndex),
         });
       }
       return listed;

@@ -63,6 +63,15 @@ export interface RowCodec extends AppView {
   shownRow(row: StoredRow, isKeyOnly: boolean): ShownRow;
 }
 
+export function isShownAsJson(encoding: EncodingName | undefined): boolean {
+  return encoding === 'json' || keepsTypes(encoding);
+}
+
+/** True for the encodings that store dates and the other types that JSON lacks. */
+export function keepsTypes(encoding: EncodingName | undefined): boolean {
+  return encoding === 'msgpack' || encoding === 'ordered';
+}
+
 /** Converts pages of stored rows. An error is thrown after the rows that precede it. */
 export async function* shownPages(
   codec: RowCodec,

@@ -39,16 +39,8 @@ export async function definedImportOptions(
 ): Promise<Partial<ImportOptions>> {
   const writer = await definedWriterOf(store, flags);
   if (writer !== undefined) {
-    let isFirst = true;
     return {
-      writeRows: async (rows, isSkipping, checkpointAfter) => {
-        // All rows of a CSV file have the same columns, so the first one stands for the others.
-        if (isFirst && rows[0] !== undefined) {
-          isFirst = false;
-          for (const one of await writer.flattenedFields(rows[0])) onWarning(flattenedText(one));
-        }
-        return writer.writeRows(rows, isSkipping, checkpointAfter);
-      },
+      writeRows: writer.writeRows.bind(writer),
       batchBytes: BATCH_BYTES,
       isHoldingHeads: false,
     };
@@ -57,12 +49,4 @@ export async function definedImportOptions(
   if (known.isDefined === true) throw definitionChanged(flags);
   warnIfDenied(known, onWarning);
   return {};
-}
-
-function flattenedText({ index, field }: { index: string; field: string }): string {
-  const [parent] = field.split('.');
-  return (
-    `the index "${index}" does not see the column "${field}", because a name with dots does not become a nested field. ` +
-    `Put the whole object into a column "${parent}", and for CSV give --column-type ${parent}=json`
-  );
 }

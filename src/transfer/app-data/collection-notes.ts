@@ -3,6 +3,7 @@
  * whose name may be misspelt. A search that fails, for example for lack of permission, never fails the command.
  */
 import { NokvError } from '../../base/errors.js';
+import { COLLECTIONS_MARK } from '../../base/rows/collection-key.js';
 import type { FamilyName } from '../../engine/options.js';
 import type { ShownRange, ViewFlags } from './app-view.js';
 import {
@@ -16,7 +17,8 @@ import {
   prefixOfPath,
   type ScanSource,
 } from './collections.js';
-import { isPlain } from './open-view.js';
+import { sampleOr } from './encoding-sample.js';
+import { isPlain, isRedisView } from './open-view.js';
 
 /** A note names at most this many collections. */
 const NAMED_MAX = 20;
@@ -60,6 +62,28 @@ export async function collectionNotes(
     if (error instanceof NokvError) return [];
     throw error;
   }
+}
+
+/** The end of a listing on a terminal, and the note that names the collections behind it. */
+export interface HiddenCollections {
+  readonly bound: { readonly lt: Uint8Array };
+  readonly note: string;
+}
+
+/**
+ * Keeps the stored keys of collections, which include index entries, out of a scan or count on a terminal. Returns undefined if `range`
+ * does not run into any collection, or asks for their keys. `advice` says how to select a collection.
+ */
+export async function hideCollections(
+  source: ScanSource,
+  flags: ViewFlags,
+  range: ShownRange,
+  advice = 'Give --collection NAME to read a collection, or pipe the output to include all stored keys',
+): Promise<HiddenCollections | undefined> {
+  if (!isPlain(flags) || isRedisView(flags) || !isOpenEnded(range)) return undefined;
+  const found = await sampleOr<Found | undefined>(undefined, find(source, [], range.columnFamily ?? 'default'));
+  if (found === undefined || found.paths.length === 0) return undefined;
+  return { bound: { lt: COLLECTIONS_MARK }, note: `the result leaves out ${described(found)}. ${advice}` };
 }
 
 /** Finds the collections that a user could expect in the export of `range`, but that its flags leave out. */

@@ -1,6 +1,6 @@
 /** Finds the collections of a database or a cluster. A collection is only a key prefix, so it exists while it has rows. */
 import type { RowRange, StoredRow } from '../rows/row-store.js';
-import { splitCollectionKey } from '../../base/rows/collection-key.js';
+import { OWN, splitCollectionKey } from '../../base/rows/collection-key.js';
 import { readableKey } from '../../base/text/escaped-text.js';
 import { COLLECTION_NAME_BYTES_MAX } from '../../base/limits.js';
 import {
@@ -56,7 +56,7 @@ export async function firstRows(
 
 /**
  * Yields the collections that lie within `parent` at any depth and have rows of their own, in key order. It reads one row of each.
- * It yields undefined for each other key in their range, which a program that uses byte keys may have written.
+ * It yields undefined for other keys in their range, which a program that uses byte keys may have written.
  */
 export async function* collectionsIn(
   source: ScanSource,
@@ -71,6 +71,8 @@ export async function* collectionsIn(
     for (const { key } of rows) {
       const path = pathOf(key);
       yield path;
+      // No name begins with this byte, so no collection follows. The elements of Redis lie there, and may be many.
+      if (key[prefix.length] === OWN) return;
       if (path === undefined) next = { gt: key, limit: STRAY_PAGE_ROWS };
       else {
         // This skips no other collection, because nested collections and longer names sort before a collection's own rows.

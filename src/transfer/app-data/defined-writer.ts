@@ -8,7 +8,6 @@ import { clearRows } from '../../indexes/clear.js';
 import type { CollectionKeys } from '../../indexes/collection-keys.js';
 import { writesOf } from '../../indexes/collection-writes.js';
 import type { ByteTransaction } from '../../indexes/host.js';
-import { indexedValue } from '../../indexes/entries.js';
 import { RowWriter } from '../../indexes/row-writer.js';
 import { openDefined } from '../../indexes/tools.js';
 import { fixedExpiry, plainWrite, type Write } from '../../indexes/writes.js';
@@ -106,20 +105,6 @@ export class DefinedWriter {
       }
       return errors as (NokvError | undefined)[];
     });
-  }
-
-  /** Returns the indexed paths with dots that the value of a row has as plain property names. Their indexes see null instead. */
-  async flattenedFields(row: RowWrite): Promise<{ index: string; field: string }[]> {
-    const keys = this.#keys;
-    const value = row.type === 'put' ? indexedValue(keys, fieldBytes(row.value)) : undefined;
-    if (typeof value !== 'object' || value === null) return [];
-    const dotted = Object.keys(value).filter((name) => name.includes('.'));
-    if (dotted.length === 0) return [];
-    return keys
-      .indexesOf(await keys.host.store.get(keys.definitionKey))
-      .flatMap(({ name: index, fields }) =>
-        fields.filter((field) => dotted.includes(field)).map((field) => ({ index, field })),
-      );
   }
 
   /**

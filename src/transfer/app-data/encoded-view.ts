@@ -12,6 +12,7 @@ import type { FamilyName } from '../../engine/options.js';
 import { compactJson } from '../lines/json-text.js';
 import {
   type EncodingFlags,
+  isShownAsJson,
   type RowCodec,
   type RowSource,
   type ShownPages,
@@ -129,10 +130,6 @@ export class EncodedView implements RowCodec {
     const start = key.subarray(0, SHOWN_BYTES);
     return this.isKeyJson ? Buffer.from(start).toString() : readableKey(start);
   }
-}
-
-function isShownAsJson(encoding: EncodingName): boolean {
-  return encoding !== 'bytes' && encoding !== 'utf8';
 }
 
 /** Returns the application's value for the shown bytes. */

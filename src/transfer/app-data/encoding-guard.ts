@@ -7,7 +7,6 @@
  */
 import { NokvError } from '../../base/errors.js';
 import { isCollectionKey } from '../../encoding/collection-prefix.js';
-import { NodeClock } from '../../env/node-clock.js';
 import { fieldBytes } from '../lines/row-line.js';
 import type { ViewFlags } from './app-view.js';
 import { formatPath, prefixOfPath } from './collections.js';
@@ -16,12 +15,11 @@ import {
   SAMPLE_ROWS,
   type SampledEncodings,
   sampleEncodings,
+  sampleOr,
   type SampleSource,
 } from './encoding-sample.js';
 import { isRedisView } from './open-view.js';
 
-/** The time limit of the sample, which may need other regions of a cluster than the write does. */
-const SAMPLE_MS = 3000;
 const NOTHING_FOUND: SampledEncodings = { hasOrderedKeys: false, hasMsgpackValues: false };
 const ENCODING_OF = { key: 'ordered', value: 'msgpack' } as const;
 
@@ -87,19 +85,11 @@ export class EncodingGuard {
     return unnamed.filter((part) => (part === 'key' ? hasOrderedKeys : hasMsgpackValues));
   }
 
-  async #takeSample(): Promise<SampledEncodings> {
+  #takeSample(): Promise<SampledEncodings> {
     const { 'column-family': columnFamily = 'default', 'value-encoding': named } = this.#flags;
     const hasMsgpackValues = named === undefined ? undefined : named === 'msgpack';
     const scope = { prefix: this.#prefix, columnFamily, hasMsgpackValues };
-    return new Promise<SampledEncodings>((resolve, reject) => {
-      const timer = new NodeClock().setTimer(SAMPLE_MS, () => resolve(NOTHING_FOUND));
-      void sampleEncodings(this.#source, scope)
-        .then(resolve, reject)
-        .finally(() => timer.cancel());
-    }).catch((error: unknown) => {
-      if (error instanceof NokvError) return NOTHING_FOUND;
-      throw error;
-    });
+    return sampleOr(NOTHING_FOUND, sampleEncodings(this.#source, scope));
   }
 
   #finding(parts: readonly Part[]): string {

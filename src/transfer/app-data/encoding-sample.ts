@@ -5,14 +5,18 @@
  * encodings by chance. Every sampled row must decode, and the sample must also contain something that text and binary data rarely do.
  */
 import { isUtf8 } from 'node:buffer';
+import { NokvError } from '../../base/errors.js';
 import { printableText } from '../../base/text/escaped-text.js';
 import { COLLECTIONS_MARK } from '../../encoding/collection-prefix.js';
 import { coderOf } from '../../encoding/encoding.js';
 import type { FamilyName } from '../../engine/options.js';
+import { NodeClock } from '../../env/node-clock.js';
 import type { RowSource } from './app-view.js';
 import { firstRows } from './collections.js';
 
 export const SAMPLE_ROWS = 16;
+/** The time limit of a sample, which may need other regions of a cluster than the write does. */
+const SAMPLE_MS = 3000;
 /** No further value is read once the sampled values have this size. */
 const SAMPLE_BYTES = 1024 * 1024;
 /** A shorter string could be a 32-bit number or an IPv4 address whose first byte happens to be the head of a string. */
@@ -44,16 +48,32 @@ export async function sampleEncodings(
   scope: SampleScope,
 ): Promise<SampledEncodings> {
   const { prefix, columnFamily } = scope;
-  const bounds = prefix.length === 0 ? { lt: COLLECTIONS_MARK } : { prefix };
-  const range = { ...bounds, columnFamily, limit: SAMPLE_ROWS / 2 };
-  const first = await firstRows(source, range);
-  const gt = first.at(-1)?.key;
-  const last = gt === undefined ? [] : await firstRows(source, { ...range, gt, reverse: true });
-  const keys = [...first, ...last].map(({ key }) => key);
+  const keys = await sampleKeys(source, scope, SAMPLE_ROWS);
   const hasMsgpackValues =
     scope.hasMsgpackValues ?? (await holdMsgpackObjects(source, keys, columnFamily));
   const ownKeys = keys.map((key) => key.subarray(prefix.length));
   return { hasOrderedKeys: areOrderedKeys(ownKeys, hasMsgpackValues), hasMsgpackValues };
+}
+
+/** Returns up to `count` stored keys, half of them from each end. */
+export async function sampleKeys(source: SampleSource, { prefix, columnFamily }: Pick<SampleScope, 'prefix' | 'columnFamily'>, count: number): Promise<Uint8Array[]> {
+  const bounds = prefix.length === 0 ? { lt: COLLECTIONS_MARK } : { prefix };
+  const range = { ...bounds, columnFamily, limit: count / 2 };
+  const first = await firstRows(source, range);
+  const gt = first.at(-1)?.key;
+  const last = gt === undefined ? [] : await firstRows(source, { ...range, gt, reverse: true });
+  return [...first, ...last].map(({ key }) => key);
+}
+
+/** Resolves to `fallback` if the sample fails with a NokvError or takes too long, because a sample must never stop a command. */
+export function sampleOr<T>(fallback: NoInfer<T>, sample: Promise<T>): Promise<T> {
+  return new Promise<T>((resolve, reject) => {
+    const timer = new NodeClock().setTimer(SAMPLE_MS, () => resolve(fallback));
+    void sample.then(resolve, reject).finally(() => timer.cancel());
+  }).catch((error: unknown) => {
+    if (error instanceof NokvError) return fallback;
+    throw error;
+  });
 }
 
 /** Returns the decoded items, or undefined if one of them is invalid in the encoding, or if all of them are text. */

@@ -6,7 +6,7 @@ import { objectParser } from '../lines/object-line.js';
 import type { ImportOptions } from '../import.js';
 import { type ParsedLine, parseLine } from '../lines/parse-line.js';
 import { fieldBytes } from '../lines/row-line.js';
-import type { EncodingFlags, RowCodec } from './app-view.js';
+import { type EncodingFlags, keepsTypes, type RowCodec } from './app-view.js';
 
 export interface InputSource {
   readonly name: string;
@@ -17,6 +17,7 @@ export interface ImportInput {
   /** The input and the options for `importLines`. */
   readonly lines: AsyncIterable<Uint8Array>;
   readonly options: Pick<ImportOptions, 'parse' | 'variant'>;
+  readonly format: CsvOptions | ObjectFields | undefined;
   /** Returns how many bytes of the source have been read. It exists only if the lines are not the source's own. */
   readonly sourceBytes?: () => number;
   close(): Promise<void>;
@@ -38,7 +39,7 @@ export async function openImportInput(
   if (format === undefined || isObjects) {
     const parse = format && objectParser(format, codec);
     const options = optionsOf((reader) => parseLine(reader, codec, parse));
-    return { lines: chunks, options, close: () => Promise.resolve() };
+    return { lines: chunks, options, format, close: () => Promise.resolve() };
   }
   const { openCsvLines, parseCsvLine } = await import('../csv/csv-lines.js');
   let bytes = 0;
@@ -53,9 +54,12 @@ export async function openImportInput(
     await counted.return();
   };
   try {
-    const lines = await openCsvLines({ name, chunks: counted, onWarning }, format, codec);
+    const lines = await openCsvLines({ name, chunks: counted, onWarning }, format, {
+isKeyJson: codec.isKeyJson === true, isValueJson: codec.isValueJson === true,
+hasKeyDates: keepsTypes(flags['key-encoding']), hasValueDates: keepsTypes(flags['value-encoding'])});
     return {
       lines,
+format,
       options: optionsOf((reader) => parseCsvLine(reader, codec)),
       sourceBytes: () => bytes,
       close,

@@ -2,6 +2,7 @@
 import { assert } from '../../base/assert.js';
 import { NokvError } from '../../base/errors.js';
 import type { DefinedRows } from '../../indexes/defined-rows.js';
+import type { ByteTransaction } from '../../indexes/host.js';
 import { definedPaths, openDefined, openIndex } from '../../indexes/tools.js';
 import { fieldBytes } from '../lines/row-line.js';
 import { placeOf, type RowStore, type StoredRow } from '../rows/row-store.js';
@@ -20,8 +21,8 @@ export interface OpenedCollection {
 export interface IndexQuery {
   readonly index: string;
   readonly values: readonly string[];
-  readonly from: string | undefined;
-  readonly to: string | undefined;
+  readonly from?: string | undefined;
+  readonly to?: string | undefined;
   readonly limit: number;
   readonly reverse: boolean;
 }
@@ -50,22 +51,24 @@ export async function openCollections(
 }
 
 /**
- * Returns the fields of the index, and the stored rows that match the query in non-empty pages. Each page has its own snapshot.
+ * Returns the fields of the index, and the stored rows that match the query in non-empty pages. Each page has its own snapshot, unless
+ * the query reads `within` a transaction.
  * @throws (rejects) NokvError NOKV_INVALID for a value that no row can have; the errors of `Index.page`
  */
 export async function queryIndex(
   rows: DefinedRows,
   query: IndexQuery,
+  within?: object,
 ): Promise<{ fields: readonly string[]; pages: AsyncIterable<readonly StoredRow[]> }> {
   const reader = await openIndex(rows, query.index);
   const { fields } = reader;
-  const { format, host } = rows.keys;
+  const { format } = rows.keys;
   const range = rangeOf(query, fields);
   async function* pages(): AsyncGenerator<readonly StoredRow[], void, void> {
     let cursor: string | undefined;
     for (let left = query.limit; left > 0;) {
       const options = { ...range, cursor, limit: Math.min(left, PAGE_ROWS) };
-      const page = await host.store.view(async (transaction) => {
+      const page = await readIn(rows, within, async (transaction) => {
         const found = await orInvalid(async () => reader.pageIn(transaction, options));
         cursor = found.cursor;
         // The stored rows have the expiry times, and JSON numbers with all their digits.
@@ -80,6 +83,21 @@ export async function queryIndex(
     }
   }
   return { fields, pages: pages() };
+}
+
+/** Returns the number of entries that match the query. @throws as `queryIndex` */
+export async function countIndex(rows: DefinedRows, query: IndexQuery, signal: AbortSignal, within?: object): Promise<number> {
+  let count = 0;
+  for await (const page of (await queryIndex(rows, query, within)).pages) {
+    count += page.length;
+    await rows.keys.host.env.clock.nextTurn();
+    signal.throwIfAborted();
+  }
+  return count;
+}
+
+async function readIn<T>(rows: DefinedRows, within: object | undefined, read: (transaction: ByteTransaction) => Promise<T>): Promise<T> {
+  return within === undefined ? rows.keys.host.store.view(read) : read(within as ByteTransaction);
 }
 
 function rangeOf(

@@ -5,30 +5,26 @@
 import { parseBoolean } from '../../base/text/boolean-text.js';
 import { closestName } from '../../base/text/closest-name.js';
 import { NokvError } from '../../base/errors.js';
-import type { ColumnType, CsvOptions } from '../import-format.js';
+import { timeText } from '../../base/text/time-text.js';
+import { type ColumnType, type CsvOptions, DEFAULT_KEY_COLUMN, isSameName, listedNames } from '../import-format.js';
 import { compactJson, problemOfSize } from '../lines/json-text.js';
 import { type JsonParts, shown } from '../lines/row-line.js';
+import { DateReader } from './dates.js';
 
-export const DEFAULT_KEY_COLUMN = 'key';
 /** The limit of Excel and LibreOffice. */
 const COLUMNS_MAX = 16_384;
-const SHOWN_NAMES = 12;
 const NUMBER = /^-?(0|[1-9]\d*)(\.\d+)?(e[+-]?\d+)?$/i;
 /** Matches a number such as 1.234. Its point separates thousands in the countries whose spreadsheets put semicolons between cells. */
 const MAYBE_THOUSANDS = /^-?[1-9]\d{0,2}\.\d{3}$/;
 
+/** How the encodings take keys and values. An encoding without dates gets the ISO text of a date, as from JSON.stringify. */
+export interface CsvParts extends JsonParts {
+  readonly hasKeyDates: boolean;
+  readonly hasValueDates: boolean;
+}
+
 /** A clause that says why a record is not a row. */
 export class BadRecord extends Error {}
-
-export function isSameName(a: string, b: string): boolean {
-  return a.trim().normalize().toLowerCase() === b.trim().normalize().toLowerCase();
-}
-
-export function listedNames(names: readonly string[]): string {
-  return (
-    names.slice(0, SHOWN_NAMES).map(shown).join(', ') + (names.length > SHOWN_NAMES ? ', ...' : '')
-  );
-}
 
 /** pandas and R write the index of a table into leading columns without a name. This function names them column1, column2 and so on. */
 export function withIndexNames(header: readonly string[]): string[] {
@@ -55,17 +51,21 @@ export class Columns {
   readonly #expiry: number | undefined;
   /** A record may lack the columns without a name at the end of the header. */
   readonly #cellsMin: number;
-  readonly #parts: JsonParts;
+  readonly #parts: CsvParts;
+  readonly #dates: DateReader;
+  readonly #isEmptyNull: boolean;
   readonly #decimal: 'point' | 'comma' | 'unknown';
   readonly #where: string;
 
   /** `where` names the header in errors. @throws NokvError NOKV_INVALID if the header does not fit the options */
-  constructor(header: readonly string[], options: CsvOptions, parts: JsonParts, where: string) {
+  constructor(header: readonly string[], options: CsvOptions, parts: CsvParts, where: string) {
     const names = withIndexNames(header);
     this.#header = header.map((name) => name.trim());
     this.#names = names;
     this.#parts = parts;
     this.#where = where;
+    this.#dates = new DateReader(options);
+    this.#isEmptyNull = options.isEmptyNull === true;
     this.#decimal = options.decimal ?? (options.delimiter === ';' ? 'unknown' : 'point');
     if (names.length > COLUMNS_MAX)
       throw this.#refusal(
@@ -115,7 +115,7 @@ export class Columns {
     const value =
       this.#value === undefined
         ? this.#objectOf(cells)
-        : this.#fieldOf(cells, this.#value, this.#parts.isValueJson);
+        : this.#fieldOf(cells, this.#value, this.#parts.isValueJson, this.#parts.hasValueDates);
     return `{"key":${this.#keyOf(cells)},"value":${value}${this.#expiryOf(cells)}}`;
   }
 
@@ -123,7 +123,7 @@ export class Columns {
     const parts = this.#keys.map((i) => {
       if (cells[i]?.trim() === '')
         throw new BadRecord(`its key column ${shown(this.#names[i])} is empty`);
-      return this.#fieldOf(cells, i, this.#parts.isKeyJson);
+      return this.#fieldOf(cells, i, this.#parts.isKeyJson, this.#parts.hasKeyDates);
     });
     return parts.length === 1 ? parts.join('') : `[${parts.join(',')}]`;
   }
@@ -134,7 +134,7 @@ export class Columns {
       const member = this.#members[i];
       // A table that does not begin in the first column of its sheet has empty cells where others have an index.
       if (this.#header[i] === '' && cell.trim() === '') continue;
-      if (member !== undefined) members.push(member + this.#jsonOf(cell, i));
+      if (member !== undefined) members.push(member + this.#jsonOf(cell, i, this.#parts.hasValueDates));
     }
     return `{${members.join(',')}}`;
   }
@@ -145,20 +145,26 @@ export class Columns {
     return text === '' ? '' : `,"expires_at":${/^\d+$/.test(text) ? Number(text) : '""'}`;
   }
 
-  /** Returns a cell as a whole key or value. Without an encoding that takes JSON, a typed cell is stored as its JSON text. */
-  #fieldOf(cells: readonly string[], i: number, isJson: boolean | undefined): string {
-    const json = this.#jsonOf(cells[i] ?? '', i);
-    return isJson === true || this.#types[i] === 'text' ? json : JSON.stringify(json);
+  /** Returns a cell as a whole key or value. Without an encoding that takes JSON, any cell but text or a date is stored as its JSON. */
+  #fieldOf(cells: readonly string[], i: number, isJson: boolean | undefined, hasDates: boolean): string {
+    const json = this.#jsonOf(cells[i] ?? '', i, hasDates);
+    const isText = this.#types[i] !== 'json' && json.startsWith('"');
+    return isJson === true || isText ? json : JSON.stringify(json);
   }
 
-  #jsonOf(cell: string, i: number): string {
+  #jsonOf(cell: string, i: number, hasDates: boolean): string {
     const type = this.#types[i] ?? 'text';
-    if (type === 'text') return JSON.stringify(cell);
+    if (type === 'text') return this.#isEmptyNull && cell.trim() === '' ? 'null' : JSON.stringify(cell);
     const text = cell.trim();
     if (text === '') return 'null';
     const bad = (what: string): BadRecord =>
       new BadRecord(`${shown(text)} in column ${shown(this.#names[i])} ${what}`);
     if (type === 'number') return this.#numberOf(text, bad);
+    if (type === 'date') {
+      const ms = this.#dates.read(text);
+      if (typeof ms === 'string') throw bad(ms);
+      return hasDates ? `{"$date":"${timeText(ms)}"}` : `"${timeText(ms)}"`;
+    }
     if (type === 'boolean') {
       const value = parseBoolean(text);
       if (value === undefined) throw bad('is not true or false');

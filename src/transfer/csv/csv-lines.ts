@@ -13,7 +13,7 @@ import { type ParsedLine, parseLine } from '../lines/parse-line.js';
 import type { JsonParts } from '../lines/row-line.js';
 import { CellDecoder, openCsvBytes, readAhead, resumed, UTF8_BOM } from './charset.js';
 import type { CsvOptions } from '../import-format.js';
-import { BadRecord, Columns } from './columns.js';
+import { BadRecord, Columns, type CsvParts } from './columns.js';
 import { findLayout, HEAD_BYTES } from './layout.js';
 import { type CsvRecord, readRecords } from './records.js';
 
@@ -37,7 +37,7 @@ export interface CsvInput {
 export async function openCsvLines(
   { name, chunks, onWarning }: CsvInput,
   options: CsvOptions,
-  parts: JsonParts,
+  parts: CsvParts,
 ): Promise<AsyncIterable<Uint8Array>> {
   const bytes = await openCsvBytes(chunks, name, options.charset);
   const head = await readAhead(bytes.chunks, HEAD_BYTES + UTF8_BOM.length);

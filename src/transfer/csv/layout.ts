@@ -5,10 +5,10 @@
  */
 import { parse } from 'csv-parse/sync';
 import { NokvError } from '../../base/errors.js';
-import type { CsvOptions } from '../import-format.js';
+import { type CsvOptions, DEFAULT_KEY_COLUMN, isSameName, listedNames } from '../import-format.js';
 import { MIB } from '../../base/limits.js';
 import { CellDecoder, UTF8_BOM } from './charset.js';
-import { DEFAULT_KEY_COLUMN, isSameName, listedNames, withIndexNames } from './columns.js';
+import { withIndexNames } from './columns.js';
 import { type Dialect, parserOptions } from './records.js';
 
 /** The header must begin within this many bytes, and within HEADER_LINES_MAX lines that are not blank. */

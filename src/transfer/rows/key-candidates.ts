@@ -11,6 +11,8 @@ interface KeySource {
 
 /** More candidates than this would not be useful on a screen. */
 const CANDIDATES_MAX = 40;
+/** Matches a string that would be read as other JSON, or that needs escapes. */
+const NEEDS_QUOTES = /^\s*(-?[\d.]+([eE][+-]?\d+)?|true|false|null)?\s*$|^\s*['[{]|["\\\p{C}]/u;
 const SEPARATORS = new Set(new TextEncoder().encode(':/|#\0'));
 
 /**
@@ -39,6 +41,19 @@ export async function keyCandidates(
   }
   // A partial list could have a common prefix that the remaining keys do not share.
   return [];
+}
+
+/**
+ * Like `keyCandidates`, for the strings among `ordered` keys, which `rows` shows as JSON. The prefix and the candidates are plain text.
+ * A string such as "7" is left out, because without its quotes it names another key.
+ */
+export async function stringKeyCandidates(rows: KeySource, typed: Uint8Array): Promise<Uint8Array[]> {
+  const prefix = Buffer.from(JSON.stringify(Buffer.from(typed).toString()));
+  const keys: Uint8Array[] = [];
+  for await (const page of rows.scan({ prefix, limit: CANDIDATES_MAX, keysOnly: true })) keys.push(...page.map(({ key }) => key));
+  const last = await oneKey(rows, { prefix, reverse: true });
+  const all = [...keys, ...(last === undefined ? [] : [last])].map((key): unknown => JSON.parse(Buffer.from(key).toString()));
+  return [...new Set(all)].flatMap((key) => (typeof key === 'string' && !NEEDS_QUOTES.test(key) ? [Buffer.from(key)] : []));
 }
 
 const within = (prefix: Uint8Array) => (prefix.length === 0 ? {} : { prefix });

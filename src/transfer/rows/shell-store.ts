@@ -7,10 +7,11 @@ import { type Db, openDb } from '../../engine/db.js';
 import type { FamilyName } from '../../engine/options.js';
 import { createNodeEnv } from '../../env/node-env.js';
 import { DbRows } from './db-rows.js';
-import { keyCandidates } from './key-candidates.js';
+import { keyCandidates, stringKeyCandidates } from './key-candidates.js';
 import type { RowStore, RowWrite } from './row-store.js';
 import type {
   AppView,
+  EncodingFlags,
   RowCodec,
   RowSource,
   ShownPages,
@@ -18,7 +19,7 @@ import type {
   ShownRow,
   ViewFlags,
 } from '../app-data/app-view.js';
-import { collectionNotes } from '../app-data/collection-notes.js';
+import { collectionNotes, type HiddenCollections, hideCollections } from '../app-data/collection-notes.js';
 import { formatPath, listCollections, type ListedCollection } from '../app-data/collections.js';
 import type { DefinedWriter } from '../app-data/defined-writer.js';
 import {
@@ -30,6 +31,7 @@ import {
 import { EncodingGuard } from '../app-data/encoding-guard.js';
 import { isRedisView, openAppView, openRowCodec } from '../app-data/open-view.js';
 import { refuseRawWrites } from '../app-data/raw-writes.js';
+import { ShellIndexes } from './shell-indexes.js';
 import { type ReadingTransaction, readsOf } from './transaction-reads.js';
 import { type RowPlace, workdirOf } from './open-rows.js';
 import { openWorkdir, type OwnOptions } from '../../api/open-workdir.js';
@@ -76,20 +78,24 @@ export async function openShellStore(
   await openAppView(given);
   const opened = await openTarget(place);
   try {
-    const flags = await withDefinition(opened.rows, given);
-    if (onWarning !== undefined && opened.refusal === undefined) warnIfDenied(flags, onWarning);
-    return new ShellRowStore(opened, {
-      columnFamily: place.columnFamily,
-      flags,
-      view: await openAppView(flags),
-      codec: await openRowCodec(flags),
-      writer: opened.refusal === undefined ? await definedWriterOf(opened.rows, flags) : undefined,
-      mustStayPlain: plainCheckOf(opened.rows, flags),
-    });
+    return new ShellRowStore(opened, await scopeOf(opened, given, onWarning), onWarning);
   } catch (error) {
     await opened.rows.close();
     throw error;
   }
+}
+
+async function scopeOf({ rows, refusal }: Opened, given: ViewFlags, onWarning: ((text: string) => void) | undefined): Promise<Scope> {
+  const flags = await withDefinition(rows, given);
+  if (onWarning !== undefined && refusal === undefined) warnIfDenied(flags, onWarning);
+  return {
+    columnFamily: flags['column-family'] ?? 'default',
+    flags,
+    view: await openAppView(flags),
+    codec: await openRowCodec(flags),
+    writer: refusal === undefined ? await definedWriterOf(rows, flags) : undefined,
+    mustStayPlain: plainCheckOf(rows, flags),
+  };
 }
 
 async function openTarget(place: ShellPlace): Promise<Opened> {
@@ -198,6 +204,10 @@ async function listed(
   return paths.map((one) => ({ ...one, text: formatPath(one.path) }));
 }
 
+function hidden(source: RowSource, { flags, columnFamily }: Scope, range: ShownRange): Promise<HiddenCollections | undefined> {
+  return hideCollections(source, flags, { ...range, columnFamily }, '"use NAME" switches to a collection');
+}
+
 export class ShellRowStore {
   readonly place: string;
   readonly refusal: Refusal | undefined;
@@ -205,14 +215,48 @@ export class ShellRowStore {
   readonly #opened: Opened;
   readonly #guard: EncodingGuard;
   readonly #scope: Scope;
+  readonly #onWarning: ((text: string) => void) | undefined;
 
-  constructor(opened: Opened, scope: Scope) {
+  constructor(opened: Opened, scope: Scope, onWarning?: (text: string) => void) {
+this.#onWarning = onWarning;
     this.place = opened.name;
     this.refusal = opened.refusal;
     this.view = scope.view;
     this.#opened = opened;
     this.#guard = new EncodingGuard(opened.rows, scope.flags);
     this.#scope = scope;
+  }
+
+  /** The collection and its encodings. */
+  get selection(): EncodingFlags {
+    return this.#scope.flags;
+  }
+
+  /**
+   * Returns a store for another collection. Both stores share the database, so only one of them is closed.
+   * @throws (rejects) as `openAppView` and `withDefinition`
+   */
+  async use(selection: EncodingFlags): Promise<ShellRowStore> {
+    const { flags, columnFamily } = this.#scope;
+    const given = { ...selection, redis: flags.redis, 'redis-db': flags['redis-db'], 'column-family': columnFamily };
+    await openAppView(given);
+    this.#opened.follow?.();
+    return new ShellRowStore(this.#opened, await scopeOf(this.#opened, given, this.#onWarning), this.#onWarning);
+  }
+
+  indexes(): Promise<ShellIndexes> {
+    this.#opened.follow?.();
+    return Promise.resolve(new ShellIndexes(this.#opened.rows, this.#scope));
+  }
+
+  hideCollections(range: ShownRange): Promise<HiddenCollections | undefined> {
+    this.#opened.follow?.();
+    return hidden(this.#opened.rows, this.#scope, range);
+  }
+
+  /** Returns a note if the rows seem to have encodings that the shell has not been given. */
+  encodingNotes(): Promise<string[]> {
+    return this.#guard.notes(true);
   }
 
   get(key: Uint8Array): Promise<ShownRow | undefined> {
@@ -270,12 +314,22 @@ export class ShellRowStore {
     const transaction = this.#opened.begin(this.#scope.writer ? { isolation: 'serializable' } : {});
     return new ShellRowTransaction(
       transaction,
-      readsOf(transaction, this.#opened.rows.notes),
+this.#opened.rows,
       this.#scope,
     );
   }
 
+  async collectionNames(parent: readonly string[], signal: AbortSignal): Promise<string[]> {
+    const within = (await this.collections(signal)).filter(({ path }) => parent.every((name, i) => path[i] === name));
+    return [...new Set(within.flatMap(({ path }) => path[parent.length] ?? []))];
+  }
+
+  async indexNames(): Promise<string[]> {
+    return (await (await this.indexes()).list()).map(({ name }) => name);
+  }
+
   candidates(prefix: Uint8Array): Promise<readonly Uint8Array[]> {
+    if (this.selection['key-encoding'] === 'ordered') return stringKeyCandidates(this, prefix);
     // The start of a JSON text is not a key.
     if (this.view.isKeyJson === true) return Promise.resolve([]);
     const { clock } = createNodeEnv();
@@ -290,6 +344,7 @@ export class ShellRowStore {
 
 export class ShellRowTransaction {
   readonly #transaction: TransactionRows;
+  readonly #store: RowStore;
   readonly #reads: RowSource;
   readonly #scope: Scope;
   readonly #writeDefined: ReturnType<DefinedWriter['writerIn']> | undefined;
@@ -297,9 +352,10 @@ export class ShellRowTransaction {
   #lastWrite: Promise<unknown> = Promise.resolve();
   #hasPlainWrites = false;
 
-  constructor(transaction: TransactionRows, reads: RowSource, scope: Scope) {
+  constructor(transaction: TransactionRows, store: RowStore, scope: Scope) {
     this.#transaction = transaction;
-    this.#reads = reads;
+    this.#store = store;
+this.#reads = readsOf(transaction, store.notes);
     this.#writeDefined = scope.writer?.writerIn(transaction);
     this.#scope = scope;
   }
@@ -347,6 +403,16 @@ export class ShellRowTransaction {
 
   collections(signal: AbortSignal): Promise<NamedCollection[]> {
     return listed(this.#reads, this.#scope, signal);
+  }
+
+  async indexes(): Promise<ShellIndexes> {
+    await this.#lastWrite;
+    return new ShellIndexes(this.#store, this.#scope, this.#transaction);
+  }
+
+  /** The search reads outside the transaction, so that writes to the collections do not conflict with it. */
+  hideCollections(range: ShownRange): Promise<HiddenCollections | undefined> {
+    return hidden(this.#store, this.#scope, range);
   }
 
   async commit(): Promise<void> {

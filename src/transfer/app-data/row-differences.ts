@@ -1,0 +1,274 @@
+/**
+ * Describes how the names and types in the rows of a file differ from the stored rows and the indexes of a collection. Each warning names
+ * its fix. No warning quotes a value, because a value may be a secret.
+ */
+import { isDate, isMap, isSet } from 'node:util/types';
+import { shellWord } from '../../base/text/shell-word.js';
+import type { IndexInfo } from '../../indexes/types.js';
+import { type ColumnType, type CsvOptions, DEFAULT_KEY_COLUMN, isSameName, listedNames } from '../import-format.js';
+import { shown } from '../lines/row-line.js';
+import { type EncodingFlags, isShownAsJson, keepsTypes } from './app-view.js';
+
+export const WRONG_KEYS = 'Another import does not replace the rows with the wrong keys, so delete those with "nokv del"';
+/** The text that JSON.stringify makes of a date. */
+const JSON_DATE = /^\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d\.\d{3}Z$/;
+
+/** The types of values, each with the column type and the JSON that produce it. */
+const TYPES = {
+  text: ['text', '"7"'],
+  numbers: ['number', '7'],
+  booleans: ['boolean', 'true'],
+  dates: ['date', '{"$date":"2026-01-31T12:00:00Z"}'],
+  'ISO times': ['date', '"2026-01-31T12:00:00.000Z"'],
+  arrays: ['json', '["a","b"]'],
+  objects: ['json', '{"a":1}'],
+  bigints: ['json', '{"$bigint":"7"}'],
+  bytes: ['json', '{"$bytes":"AP8="}'],
+  maps: ['json', '{"$map":[["a",1]]}'],
+  sets: ['json', '{"$set":["a"]}'],
+} as const satisfies Record<string, readonly [ColumnType, string]>;
+
+type Type = keyof typeof TYPES;
+type Mismatch = readonly [given: Type, wanted: Type];
+/** The values of each top-level field. */
+type Fields = ReadonlyMap<string, readonly unknown[]>;
+
+export interface DecodedRow {
+  readonly key: unknown;
+  /** Undefined if the value has not been decoded. */
+  readonly value: unknown;
+}
+
+export interface Comparison {
+  readonly file: readonly DecodedRow[];
+  readonly stored: readonly DecodedRow[];
+  readonly indexes: readonly IndexInfo[];
+  /** Undefined if the file has lines of JSON. */
+  readonly csv: CsvOptions | undefined;
+  readonly flags: EncodingFlags;
+}
+
+export function rowDifferences(comparison: Comparison): string[] {
+  return [...keyWarnings(comparison), ...valueWarnings(comparison), ...new FieldComparison(comparison).warnings()];
+}
+
+function keyWarnings({ file, stored, csv, flags }: Comparison): string[] {
+  const [given, found] = [file.map(({ key }) => key), stored.map(({ key }) => key)];
+  const columns = csv === undefined ? [] : (csv.keyColumns ?? [DEFAULT_KEY_COLUMN]);
+  const hasDates = keepsTypes(flags['key-encoding']);
+  const warning = (where: string, [type, wanted]: Mismatch, fix: string): string =>
+    `${where} the file has ${type}, but the stored rows have ${wanted}. ${fix}. ${WRONG_KEYS}`;
+  const whole = mismatchOf(given, found, hasDates);
+  if (whole !== undefined) {
+    const isTuple = csv !== undefined && (whole[1] === 'arrays' || columns.length > 1);
+    const fix = isTuple ? 'Give one --key-column for each part of a stored key' : fixOf(whole[1], columns[0]);
+    return [warning('as keys,', whole, fix)];
+  }
+  const partsAt = (keys: readonly unknown[], i: number): unknown[] =>
+    keys.map((key) => (Array.isArray(key) ? (key[i] as unknown) : undefined));
+  return (Array.isArray(given[0]) ? given[0] : []).flatMap((_, i) => {
+    const part = mismatchOf(partsAt(given, i), partsAt(found, i), hasDates);
+    const column = columns.length > 1 ? columns[i] : undefined;
+    return part === undefined ? [] : [warning(`in part ${i + 1} of the keys,`, part, fixOf(part[1], column))];
+  });
+}
+
+/** Compares whole values. Without an encoding they are only bytes, which have no type. */
+function valueWarnings({ file, stored, csv, flags }: Comparison): string[] {
+  const encoding = flags['value-encoding'];
+  const [given, found] = [file.map(({ value }) => value), stored.map(({ value }) => value)];
+  const mismatch = mismatchOf(given, found, keepsTypes(encoding));
+  if (mismatch === undefined || !isShownAsJson(encoding)) return [];
+  const [type, wanted] = mismatch;
+  const isWholeRecord = csv !== undefined && csv.valueColumn === undefined && type === 'objects';
+  const fix = isWholeRecord
+    ? 'Name the column of the values with --value-column'
+    : fixOf(wanted, csv && (csv.valueColumn ?? 'value'));
+  return [`as values, the file has ${type}, but the stored rows have ${wanted}. ${fix}`];
+}
+
+class FieldComparison {
+  readonly #comparison: Comparison;
+  readonly #given: Fields;
+  readonly #stored: Fields;
+  /** For each field of the file, the name that the collection has for it. */
+  readonly #targets = new Map<string, string>();
+  /** True if the fields are the columns of a CSV file, and not those of JSON in one of its cells. */
+  readonly #hasColumns: boolean;
+  readonly #noun: string;
+
+  constructor(comparison: Comparison) {
+    const { file, stored, indexes } = comparison;
+    this.#comparison = comparison;
+    this.#given = fieldsOf(file);
+    this.#stored = fieldsOf(stored);
+    const names = [...this.#given.keys()];
+    this.#hasColumns = comparison.csv?.valueColumn === undefined && names.some((name) => this.#isKeyColumn(name));
+    this.#noun = this.#hasColumns ? 'column' : 'field';
+    const indexed = indexes.flatMap(({ fields }) => fields.map(topOf));
+    const [ofIndexes, ofRows] = [spellerOf(indexed), spellerOf([...this.#stored.keys()])];
+    for (const name of names) {
+      // The indexes decide first, because an earlier import may have stored rows with the wrong name.
+      const target = ofIndexes(name) ?? ofRows(name) ?? name;
+      this.#targets.set(name, this.#hasColumns && this.#given.has(target) ? name : target);
+    }
+  }
+
+  warnings(): string[] {
+    if (this.#given.size === 0) return [];
+    const cells = [...this.#targets].flatMap(
+      ([name, target]) => this.#wrongType(name, target) ?? this.#emptyCells(name, target) ?? [],
+    );
+    return [...this.#misspelt(), ...this.#flattened(), ...this.#missing(), ...cells];
+  }
+
+  #misspelt(): string[] {
+    const pairs = [...this.#targets].filter(([name, target]) => name !== target);
+    if (pairs.length === 0) return [];
+    const [names, targets] = [pairs.map(([name]) => name), pairs.map(([, target]) => target)];
+    const header = this.#comparison.csv?.columns === undefined ? 'the header' : '--columns';
+    return [
+      `the file has ${this.#named(names)}, but the collection has ${listedNames(targets)}. ${this.#harm(targets)}` +
+        `Write ${listedNames(targets)} in ${this.#hasColumns ? header : 'the file'}, and import it again`,
+    ];
+  }
+
+  #flattened(): string[] {
+    const columnOf = spellerOf([...this.#given.keys()].filter((name) => name.includes('.')));
+    return this.#comparison.indexes.flatMap(({ name, fields }) =>
+      fields
+        .filter((field) => field.includes('.') && columnOf(field) !== undefined)
+        .map(
+          (field) =>
+            `the index "${name}" does not see the column ${shown(columnOf(field))}, because a name with dots does not become a nested ` +
+            `field. Put the whole object into a column "${topOf(field)}", and for CSV give ${typeFlag(topOf(field), 'json')}`,
+        ),
+    );
+  }
+
+  /** Finds the indexed fields that the file lacks. A field that a stored row lacks too, or that has a sparse index, is optional. */
+  #missing(): string[] {
+    const { indexes, stored } = this.#comparison;
+    const given = new Set([...this.#targets.values()].map(topOf));
+    const indexed = new Set(indexes.flatMap(({ fields, sparse }) => (sparse === true ? [] : fields.map(topOf))));
+    const names = [...indexed].filter(
+      (name) => !given.has(name) && (this.#stored.get(name) ?? []).filter(isPresent).length === stored.length,
+    );
+    if (names.length === 0) return [];
+    return [`the file lacks ${this.#named(names)}. ${this.#harm(names)}Add or rename ${this.#noun}s, and import it again`];
+  }
+
+  #wrongType(name: string, target: string): string | undefined {
+    const { flags, stored } = this.#comparison;
+    const [given, hasDates] = [this.#given.get(name) ?? [], keepsTypes(flags['value-encoding'])];
+    const found = (this.#stored.get(target) ?? []).filter(isPresent);
+    const mismatch = mismatchOf(given, found.length > 0 ? found : this.#containersAt(target), hasDates);
+    if (mismatch === undefined) return undefined;
+    const [type, wanted] = mismatch;
+    // The flag names the column as the corrected header will.
+    let fix = fixOf(wanted, this.#hasColumns ? target : undefined);
+    // The type of a key column applies to the key as well.
+    if (this.#hasColumns && this.#isKeyColumn(name) && isShownAsJson(flags['key-encoding'])) {
+      const types = typesOf(stored.flatMap(({ key }) => key), keepsTypes(flags['key-encoding']));
+      if (types.length > 0 && !types.some((one) => TYPES[one][0] === TYPES[wanted][0]))
+        fix = `The keys have another type, so copy the column, and name the copy with --key-column. ${fix}`;
+    }
+    const other = found.length > 0 ? 'the stored rows have' : 'an index expects';
+    return `${this.#named([name])} has ${type}, but ${other} ${wanted}. ${fix}`;
+  }
+
+  #emptyCells(name: string, target: string): string | undefined {
+    const found = this.#stored.get(target) ?? [];
+    if (!this.#hasColumns || this.#given.get(name)?.includes('') !== true || found.includes('')) return undefined;
+    const index = this.#indexesOn([target]).find(({ unique, sparse }) => unique || sparse === true);
+    if (index === undefined && !found.includes(null)) return undefined;
+    const reason = index === undefined ? 'but the stored rows have null' : `which the index "${index.name}" takes for a value`;
+    return `the empty cells of ${this.#named([name])} become empty text, ${reason}. Give --empty-as-null`;
+  }
+
+  /** Returns an example of each container that the indexes look into at a top-level field. */
+  #containersAt(name: string): unknown[] {
+    return this.#comparison.indexes.flatMap(({ fields, each }) =>
+      fields.flatMap((field): unknown[] => {
+        const [top, inner] = field.split('.');
+        if (top !== name) return [];
+        if (inner === undefined) return each === field ? [[]] : [];
+        return /^\d+$/.test(inner) ? [[], {}] : [{}];
+      }),
+    );
+  }
+
+  /** Returns a sentence about the indexes that miss these fields, or '' if there are none. */
+  #harm(names: readonly string[]): string {
+    const indexes = this.#indexesOn(names);
+    if (indexes.length === 0) return '';
+    const subject = `The ${indexes.length > 1 ? 'indexes' : 'index'} ${listedNames(indexes.map(({ name }) => name))}`;
+    return `${subject} will not find the imported rows${indexes.some(({ unique }) => unique) ? ', nor refuse duplicates' : ''}. `;
+  }
+
+  #indexesOn(names: readonly string[]): IndexInfo[] {
+    return this.#comparison.indexes.filter(({ fields }) => fields.some((field) => names.includes(topOf(field))));
+  }
+
+  #isKeyColumn(name: string): boolean {
+    const { csv } = this.#comparison;
+    return csv !== undefined && (csv.keyColumns ?? [DEFAULT_KEY_COLUMN]).some((one) => isSameName(one, name));
+  }
+
+  #named(names: readonly string[]): string {
+    return `the ${this.#noun}${names.length > 1 ? 's' : ''} ${listedNames(names)}`;
+  }
+}
+
+const isPresent = (value: unknown): boolean => value !== undefined && value !== null;
+const topOf = (path: string): string => path.split('.')[0] ?? '';
+const typeFlag = (column: string, type: ColumnType): string => `--column-type ${shellWord(`${column}=${type}`)}`;
+
+/** Returns a function that finds a name among `known`, regardless of case and separators: "Created At" finds createdAt. */
+function spellerOf(known: readonly string[]): (name: string) => string | undefined {
+  const folded = (name: string): string => name.normalize().toLowerCase().replaceAll(/(?<!^)[\s_-]/g, '');
+  const [exact, similar] = [new Set(known), new Map(known.map((name) => [folded(name), name]))];
+  return (name) => (exact.has(name) ? name : similar.get(folded(name)));
+}
+
+function fieldsOf(rows: readonly DecodedRow[]): Fields {
+  const fields = new Map<string, unknown[]>();
+  for (const { value } of rows) {
+    if (!isPresent(value) || typeOf(value, true) !== 'objects') continue;
+    for (const [name, field] of Object.entries(value as object)) {
+      if (!fields.has(name)) fields.set(name, []);
+      fields.get(name)?.push(field);
+    }
+  }
+  return fields;
+}
+
+/** Returns a type that only the file has, and the first stored type. `hasDates` is false if the encoding stores dates as text. */
+function mismatchOf(given: readonly unknown[], stored: readonly unknown[], hasDates: boolean): Mismatch | undefined {
+  const known = typesOf(stored, hasDates);
+  if (known.includes('text')) known.push('ISO times');
+  const type = typesOf(given, hasDates).find((one) => !known.includes(one));
+  return type === undefined || known[0] === undefined ? undefined : [type, known[0]];
+}
+
+function typesOf(values: readonly unknown[], hasDates: boolean): Type[] {
+  return [...new Set(values.filter(isPresent).map((value) => typeOf(value, hasDates)))];
+}
+
+function typeOf(value: unknown, hasDates: boolean): Type {
+  if (typeof value === 'string') return !hasDates && JSON_DATE.test(value) ? 'ISO times' : 'text';
+  if (typeof value === 'number') return 'numbers';
+  if (typeof value === 'boolean') return 'booleans';
+  if (typeof value === 'bigint') return 'bigints';
+  if (Array.isArray(value)) return 'arrays';
+  if (ArrayBuffer.isView(value)) return 'bytes';
+  if (isDate(value)) return 'dates';
+  return isMap(value) ? 'maps' : isSet(value) ? 'sets' : 'objects';
+}
+
+/** `column` is undefined if the values come from JSON. */
+function fixOf(wanted: Type, column: string | undefined): string {
+  const [type, example] = TYPES[wanted];
+  if (column === undefined) return `Write them like ${example}`;
+  return `Give ${typeFlag(column, type)}${type === 'json' ? `, with cells like ${example}` : ''}`;
+}

@@ -1,0 +1,51 @@
+/** The shell's reads of the indexes of its collection. The index layer loads at the first of them. */
+import { NokvError } from '../../base/errors.js';
+import type { DefinedRows } from '../../indexes/defined-rows.js';
+import type { IndexInfo } from '../../indexes/types.js';
+import { type RowCodec, shownPages, type ShownRow, type ViewFlags } from '../app-data/app-view.js';
+import type { IndexQuery } from '../app-data/index-rows.js';
+import type { RowStore } from './row-store.js';
+
+export interface IndexScope {
+  readonly flags: ViewFlags;
+  readonly codec: RowCodec;
+}
+
+export class ShellIndexes {
+  readonly #store: RowStore;
+  readonly #scope: IndexScope;
+  readonly #transaction: object | undefined;
+
+  /** With `transaction`, the reads see its snapshot and its writes. */
+  constructor(store: RowStore, scope: IndexScope, transaction?: object) {
+    this.#store = store;
+    this.#scope = scope;
+    this.#transaction = transaction;
+  }
+
+  async list(): Promise<readonly IndexInfo[]> {
+    return (await this.#open()).indexes();
+  }
+
+  async *scan(query: IndexQuery, isKeyOnly: boolean): AsyncGenerator<readonly ShownRow[], void, void> {
+    const { queryIndex } = await import('../app-data/index-rows.js');
+    const { pages } = await queryIndex(await this.#open(), query, this.#transaction);
+    yield* shownPages(this.#scope.codec, pages, isKeyOnly);
+  }
+
+  async count(query: IndexQuery, signal: AbortSignal): Promise<number> {
+    const { countIndex } = await import('../app-data/index-rows.js');
+    return countIndex(await this.#open(), query, signal, this.#transaction);
+  }
+
+  async #open(): Promise<DefinedRows> {
+    const { collection = [], isDefined } = this.#scope.flags;
+    if (isDefined !== true) {
+      throw new NokvError('NOKV_INVALID', 'Cannot read indexes: the shell is not in a defined collection', {
+        hint: '"collections" lists the collections, and "use NAME" switches to one',
+      });
+    }
+    const { openCollection } = await import('../app-data/index-rows.js');
+    return openCollection(this.#store, collection);
+  }
+}
