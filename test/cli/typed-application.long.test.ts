@@ -96,6 +96,7 @@ describe.each<Shape>(['a workdir', 'a workdir with a member', 'a cluster'])('on 
     ];
     const printed = await out(Shell, '', ...script(...session.map(([line]) => line!)));
     expect(printed.trimEnd().split('\n')).toEqual(session.flatMap((step) => step.slice(1)));
+    expect(await out(Shell, '--read-only', ...script('use users', 'begin', 'count --index email', 'rollback'))).toBe('1\n');
     const named = answer(0, 'leaves out the collections plain, tickets, users. ');
     expect(await onTerminal(Scan, '--reverse --limit 1')).toEqual({ ...named, stdout: 'top\tv\n' });
     expect(await onTerminal(Count, '')).toEqual({ ...named, stdout: '1\n' });

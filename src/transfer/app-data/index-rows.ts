@@ -63,7 +63,7 @@ export async function queryIndex(
   const reader = await openIndex(rows, query.index);
   const { fields } = reader;
   const { format } = rows.keys;
-  const range = rangeOf(query, fields);
+  const range = { reverse: query.reverse, ...rangeOf(query, fields) };
   async function* pages(): AsyncGenerator<readonly StoredRow[], void, void> {
     let cursor: string | undefined;
     for (let left = query.limit; left > 0;) {
@@ -85,8 +85,12 @@ export async function queryIndex(
   return { fields, pages: pages() };
 }
 
-/** Returns the number of entries that match the query. @throws as `queryIndex` */
+/** Returns the number of entries that match the query. Outside a transaction, it reads no rows. @throws as `queryIndex` */
 export async function countIndex(rows: DefinedRows, query: IndexQuery, signal: AbortSignal, within?: object): Promise<number> {
+  if (within === undefined) {
+    const reader = await openIndex(rows, query.index);
+    return orInvalid(() => reader.count(rangeOf(query, reader.fields), { signal }));
+  }
   let count = 0;
   for await (const page of (await queryIndex(rows, query, within)).pages) {
     count += page.length;
@@ -101,7 +105,7 @@ async function readIn<T>(rows: DefinedRows, within: object | undefined, read: (t
 }
 
 function rangeOf(
-  { index, values, from, to, reverse }: IndexQuery,
+  { index, values, from, to }: IndexQuery,
   fields: readonly string[],
 ): object {
   const invalid = (reason: string, cause?: unknown): NokvError =>
@@ -122,7 +126,7 @@ function rangeOf(
   const bounds = Object.entries({ prefix, gte: boundOf(from), lt: boundOf(to) });
   if (bounds.some(([, tuple = []]) => tuple.length > fields.length))
     throw invalid('there are more values than fields');
-  return { reverse, ...Object.fromEntries(bounds.filter(([, tuple]) => tuple !== undefined)) };
+  return Object.fromEntries(bounds.filter(([, tuple]) => tuple !== undefined));
 }
 
 /** Reports the TypeError or RangeError of a bad bound as wrong usage. */

@@ -88,6 +88,8 @@ export async function openShellStore(
 async function scopeOf({ rows, refusal }: Opened, given: ViewFlags, onWarning: ((text: string) => void) | undefined): Promise<Scope> {
   const flags = await withDefinition(rows, given);
   if (onWarning !== undefined && refusal === undefined) warnIfDenied(flags, onWarning);
+  // A transaction of a workdir can read indexes only if it begins after this call.
+  if (flags.isDefined === true) await rows.openPlace?.();
   return {
     columnFamily: flags['column-family'] ?? 'default',
     flags,
