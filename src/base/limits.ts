@@ -45,6 +45,8 @@ export const VALUE_BYTES_MAX = 512 * MIB;
 export const BATCH_BYTES_MAX = GIB;
 /** Entries of one atomic batch. */
 export const BATCH_ENTRIES_MAX = 16 * 1024 * 1024;
+/** The defined collections that one batch may name. */
+export const BATCH_COLLECTIONS_MAX = 4096;
 
 /** The upper limit for the size at which a value-log segment is rotated, in bytes. */
 export const VALUE_LOG_FILE_BYTES_MAX = 2 * GIB;
@@ -75,3 +77,7 @@ assert(
   'limits: a batch and its record fit one buffer',
 );
 assert(VALUE_BYTES_MAX < BATCH_BYTES_MAX, 'limits: a value fits a batch');
+
+/** The rows that the range deletes of one call may remove from a defined collection, and their size. The call reads all of them. */
+export const DEFINED_RANGE_ROWS_MAX = 100_000;
+export const DEFINED_RANGE_BYTES_MAX = 256 * MIB;

@@ -15,7 +15,7 @@ export const DEFINITION_FORMAT = 1;
 const KINDS_FORMAT = 2;
 /** All properties that a definition and an index may have in format 2. */
 const PROPERTIES =
-  'format keyEncoding valueEncoding nextId indexes garbage failedIds isAdopting'.split(' ');
+  'format keyEncoding valueEncoding generation nextId indexes garbage failedIds isAdopting'.split(' ');
 const INDEX_PROPERTIES = [
   ...'name fields unique id state previousId healthyRebuildId'.split(' '),
   ...KIND_OPTIONS,
@@ -53,6 +53,8 @@ export interface StoredIndex extends IndexShape {
 
 export interface Definition extends Encodings {
   readonly format: number;
+  /** A random number that tells this definition from a dropped one, whose index ids it uses again. Release 0.7.0 only preserves it. */
+  readonly generation?: number | undefined;
   readonly nextId: number;
   readonly indexes: readonly StoredIndex[];
   /** The ids whose entries have yet to be deleted. */
@@ -134,6 +136,7 @@ function isWellFormed(found: Partial<Definition>): found is Definition {
   return (
     KEY_ENCODINGS.includes(found.keyEncoding) &&
     VALUE_ENCODINGS.includes(found.valueEncoding) &&
+    Number.isInteger(found.generation ?? 0) &&
     Number.isInteger(found.nextId) &&
     isListOf(found.garbage, Number.isInteger) &&
     isListOf(found.failedIds ?? [], Number.isInteger) &&

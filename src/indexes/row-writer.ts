@@ -12,7 +12,6 @@
 import { compareArrays } from '../base/bytes/bytes.js';
 import { pooledCopy } from '../base/bytes/pooled-bytes.js';
 import { UsedFormats } from '../encoding/conflict-key.js';
-import type { RowEntry } from '../engine/requests.js';
 import { unmetCondition } from '../engine/shown-key.js';
 import { ArrayLoad, hasEach } from './array-load.js';
 import { andThen, type Awaitable } from './awaitable.js';
@@ -27,9 +26,10 @@ import {
   indexedValue,
   unindexable,
 } from './entries.js';
-import type { Expiry, RowAccess } from './host.js';
+import type { Expiry, ReadRow, RowAccess } from './host.js';
+import { hasRange, withoutRanges } from './range-deletes.js';
 import { type Change, RowClaims } from './row-claims.js';
-import { fixedExpiry, type Write } from './writes.js';
+import { fixedExpiry, plainWrite, type Write } from './writes.js';
 
 interface RowState {
   readonly value: Uint8Array | undefined;
@@ -65,6 +65,8 @@ export class RowWriter {
   #isDivisible = false;
   /** The TTLs of the buffered puts by stored key. Undefined until there is one. */
   #ttls: Map<string, number> | undefined;
+  /** The ids of the rows that a predecessor may have written. See `succeed`. */
+  #inherited: readonly string[] | undefined;
 
   /** A caller that has already read the definition in this transaction passes its `indexes`, which saves reading it again. */
   constructor(keys: CollectionLayout, transaction: RowAccess, indexes?: readonly LiveIndex[]) {
@@ -74,14 +76,34 @@ export class RowWriter {
   }
 
   /**
+   * Takes over from a writer of the same transaction whose memory a rollback has invalidated. A pass over the rows does not see buffered
+   * writes, so this writer must read the rows of its predecessor again.
+   */
+  succeed(other: RowWriter): void {
+    this.#inherited = other.#rowClaims === undefined ? other.#inherited : [...other.#rows.keys()];
+  }
+
+  #withInherited(calls: Calls): Calls {
+    if (this.#inherited === undefined || this.#rowClaims !== undefined) return calls;
+    return [
+      this.#inherited.map((id) => plainWrite(Buffer.from(id, 'latin1'), undefined)),
+      ...calls,
+    ];
+  }
+
+  /**
    * Buffers the calls in order, and returns for each the error that refuses it, or undefined. Await the result before the next call.
    * A caller that answers NOKV_TXN_TOO_LARGE with smaller transactions passes `isDivisible`, and then gets that error for fewer entries.
    */
   apply(calls: Calls, isDivisible = false): Awaitable<(Error | undefined)[]> {
+    if (calls.some(hasRange)) {
+      const reading = withoutRanges(this.#keys, this.#transaction, calls);
+      return andThen(reading, (single) => this.apply(single, isDivisible));
+    }
     this.#isDivisible = isDivisible;
     const unread: Write[] = [];
     const wanted: Uint8Array[] = [];
-    for (const writes of calls) {
+    for (const writes of this.#withInherited(calls)) {
       for (const write of writes) {
         if (this.#rows.has(write.id)) continue;
         this.#rows.set(write.id, ABSENT);
@@ -141,7 +163,7 @@ export class RowWriter {
   #noteStored(
     indexes: readonly LiveIndex[],
     { key, id }: Write,
-    row: RowEntry | undefined,
+    row: ReadRow | undefined,
     claims: Claims,
   ): void {
     if (row === undefined) return this.#rowClaims?.note(id, NO_ENTRIES);
@@ -153,7 +175,7 @@ export class RowWriter {
       if (entry.index.state === 'ready' && row.expiresAt === 0) this.#owners.set(entry.claim, id);
       else claims.set(entry.claim, entry.key);
     }
-    const expiry = fixedExpiry(row.expiresAt);
+    const expiry = row.ttlMs === undefined ? fixedExpiry(row.expiresAt) : { ttlMs: row.ttlMs };
     this.#setState(id, { value: row.value, version: row.version, expiry, entries });
   }
 
@@ -340,7 +362,10 @@ function lastWrites(writes: readonly Write[]): Write[] {
   return [...last.values()];
 }
 
-function holds({ value, version }: NonNullable<Write['condition']>, row: RowState): boolean {
+export function holds(
+  { value, version }: NonNullable<Write['condition']>,
+  row: Pick<RowState, 'value' | 'version'>,
+): boolean {
   if (version !== undefined) return row.version === version;
   if (value === undefined || row.value === undefined) return value === row.value;
   return compareArrays(value, row.value) === 0;

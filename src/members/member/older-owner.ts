@@ -6,6 +6,7 @@
 import { ByteReader } from '../../base/bytes/byte-reader.js';
 import { ConflictError, NokvError } from '../../base/errors.js';
 import type { BatchOperation, PendingGroups } from '../../engine/batch.js';
+import { mergeSpans } from '../../engine/encoded-ranges.js';
 import { encodeKey, FAMILY_DEFAULT } from '../../engine/key.js';
 import type { DbParts } from '../../engine/parts.js';
 import { keyText } from '../../engine/txn/write-set.js';
@@ -13,7 +14,7 @@ import type { CollectionLayout } from '../../indexes/collection-keys.js';
 import { QueueRows } from '../../indexes/embedded/queue-rows.js';
 import { Run } from '../../indexes/embedded/run.js';
 import type { KeySets } from '../operations.js';
-import { FLAG_DISK } from '../protocol.js';
+import { FLAG_ATOMIC, FLAG_DISK } from '../protocol.js';
 import { encodeRefusals, readRun } from '../runs.js';
 import type { Request } from './requests.js';
 
@@ -52,12 +53,12 @@ function textOf(family: number, key: Uint8Array | string): string {
 const isFull = (error: unknown): error is NokvError =>
   error instanceof NokvError && error.code === 'NOKV_NO_SPACE' && error.outcome === 'none';
 
-function keySetsOf({ operations, keysRead = [] }: QueueRows): KeySets<string> {
+function keySetsOf({ operations, keysRead = [], rangesRead = [] }: QueueRows): KeySets<string> {
   const written = new Set(operations.map(({ family, key }) => textOf(family, key)));
   const read = keysRead
     .map((key) => textOf(FAMILY_DEFAULT, key))
     .filter((text) => !written.has(text));
-  return { written: [...written], read, deleted: [], scanned: [] };
+  return { written: [...written], read, deleted: [], scanned: mergeSpans(rangesRead) };
 }
 
 /** Resolves to the result that a newer owner would give to `request`. */
@@ -70,8 +71,13 @@ export async function emulateRun(
   const { clock } = parts.env;
   const reader = new ByteReader(request.body, 0, request.body.length);
   let turn = reader.read();
-  const { calls } = readRun(reader, (text) => collections.find((one) => one.description === text));
-  const run = new Run(parts, calls);
+  const isAtomic = (request.flags & FLAG_ATOMIC) !== 0;
+  const { calls } = readRun(
+    reader,
+    (text) => collections.find((one) => one.description === text),
+    isAtomic,
+  );
+  const run = new Run(parts, calls, isAtomic);
   try {
     // The request may time out during a wait. It must then have no further effect.
     for (let retry = 0; !request.isSettled; retry++) {
@@ -92,7 +98,8 @@ export async function emulateRun(
         break;
       } catch (error) {
         if (isFull(error) && run.refusePuts(error)) continue;
-        if (!(error instanceof ConflictError) || retry >= RETRIES) throw error;
+        // The owner evaluates the plain conditions of a mixed batch, and an unmet one is final.
+        if (!(error instanceof ConflictError) || !error.retryable || retry >= RETRIES) throw error;
       } finally {
         turn = sent.hasTurn ? sent.id : 0;
       }
