@@ -76,7 +76,9 @@ export default class Get extends BaseCommand<typeof Get> {
         const range = { prefix: key, columnFamily: flags['column-family'] };
         for (const note of await collectionNotes(rows, flags, range, false)) this.note(note);
         throw new NokvError('NOKV_NOT_FOUND', 'Cannot get key: it does not exist', {
-...(view.isKeyJson === true && { hint: `Check the type of the key: 7 is a number, and '"7"' is a string. "nokv scan" lists the keys` }),
+          ...(view.isKeyJson === true && {
+            hint: `Check the type of the key: 7 is a number, and '"7"' is a string. "nokv scan" lists the keys`,
+          }),
           details: { key: formatKey(key, view.isKeyJson === true ? 'json' : 'auto', true) },
         });
       }

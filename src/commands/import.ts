@@ -189,7 +189,8 @@ export default class Import extends BaseCommand<typeof Import> {
           if (needsComparison && operations.length > 0) {
             needsComparison = false;
             const { compareImport } = await import('../transfer/app-data/import-comparison.js');
-            for (const text of await compareImport(store, flags, input.format, operations)) this.caution(text);
+            for (const text of await compareImport(store, flags, input.format, operations))
+              this.caution(text);
           }
           await checkRedisRows(store, operations);
           await mustStayPlain();

@@ -103,12 +103,14 @@ export default class Shell extends BaseCommand<typeof Shell> {
 
   async #prompt(store: ShellRowStore): Promise<void> {
     const shell = this.#interpreter(store, true);
-    const format = (): TextFormat => (shell.store.view.isKeyJson === true ? 'utf8' : this.flags['key-format']);
+    const format = (): TextFormat =>
+      shell.store.view.isKeyJson === true ? 'utf8' : this.flags['key-format'];
     this.note(`${store.place}: .help lists the commands, Ctrl-D ends the shell`);
     await promptForCommands(
       {
         execute: (line, signal) => this.#execute(shell, line, signal),
-        complete: (line) => completeLine(line, format(), (prefix) => shell.store.candidates(prefix), shell.store),
+        complete: (line) =>
+          completeLine(line, format(), (prefix) => shell.store.candidates(prefix), shell.store),
         prompt: () => shell.prompt,
         history: new ShellHistory(this.flags.history),
         input: process.stdin,
@@ -152,8 +154,8 @@ export default class Shell extends BaseCommand<typeof Shell> {
     formatsFor(this.flags, store.view);
     return new Interpreter(store, sink, {
       mode: this.jsonEnabled() ? 'json' : mode,
-keyFormat: this.flags['key-format'],
-valueFormat: this.flags['value-format'],
+      keyFormat: this.flags['key-format'],
+      valueFormat: this.flags['value-format'],
       isTerminal,
       scanLimit: isInteractive ? SCAN_ROWS : Infinity,
       isTimed: false,

@@ -45,4 +45,3 @@ export function listedNames(names: readonly string[]): string {
     names.slice(0, SHOWN_NAMES).map(shown).join(', ') + (names.length > SHOWN_NAMES ? ', ...' : '')
   );
 }
-

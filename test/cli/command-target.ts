@@ -26,5 +26,5 @@ export async function commandTarget(shape: Shape) {
     const db = running ?? (await open(join(home, 'db')));
     return work(db).finally(() => (running === undefined ? db.close() : undefined));
   };
-return { home, target, program };
+  return { home, target, program };
 }

@@ -38,7 +38,6 @@ import { wrapMethod } from '../patch.js';
 import { commandTarget, type Shape } from './command-target.js';
 import { type Answer, runInProcess, type Runnable } from './in-process.js';
 
-
 const hexOf = (path: readonly string[], own?: string): string =>
   Buffer.from(storedKey(path, own)).toString('hex');
 const lineAt = (i: number, value: object = userAt(i)): string =>

@@ -23,7 +23,9 @@ import { type Answer, runInProcess, type Runnable } from './in-process.js';
 
 const ENCODINGS = { keyEncoding: 'ordered', valueEncoding: 'msgpack' } as const;
 const ADA = '{"id":"u1","email":"Ada@x"}';
-const TICKET_TYPES = ['id=number', 'tags=json', 'createdAt=date', 'closedAt=date'].map((type) => `--column-type ${type}`).join(' ');
+const TICKET_TYPES = ['id=number', 'tags=json', 'createdAt=date', 'closedAt=date']
+  .map((type) => `--column-type ${type}`)
+  .join(' ');
 
 /** Only one ticket in the middle is closed, so the rows at the ends do not show the type of closedAt. */
 const ticketAt = (id: number) => ({
@@ -37,7 +39,8 @@ const script = (...lines: string[]): string[] => lines.flatMap((line) => ['-e', 
 
 /** Returns a sheet as Excel saves it, with a byte order mark and CRLF. */
 function sheetOf(records: readonly (readonly string[])[], delimiter: string): string {
-  const quoted = (cell: string): string => (/["\n]/.test(cell) || cell.includes(delimiter) ? `"${cell.replaceAll('"', '""')}"` : cell);
+  const quoted = (cell: string): string =>
+    /["\n]/.test(cell) || cell.includes(delimiter) ? `"${cell.replaceAll('"', '""')}"` : cell;
   return `\uFEFF${records.map((cells) => `${cells.map(quoted).join(delimiter)}\r\n`).join('')}`;
 }
 
@@ -54,8 +57,10 @@ async function tracker(shape: Shape) {
     await db.collection('plain', ENCODINGS).put('first', { n: 1 });
     await db.put('top', 'v');
   });
-  const runner = (isTerminal: boolean) => (command: Runnable, line: string, ...more: string[]): Promise<Answer> =>
-    runInProcess(command, [...line.split(' ').filter(Boolean), ...more, ...target], isTerminal);
+  const runner =
+    (isTerminal: boolean) =>
+    (command: Runnable, line: string, ...more: string[]): Promise<Answer> =>
+      runInProcess(command, [...line.split(' ').filter(Boolean), ...more, ...target], isTerminal);
   const run = runner(false);
   const out = async (command: Runnable, line: string, ...more: string[]): Promise<string> => {
     const { status, stdout, stderr } = await run(command, line, ...more);
@@ -64,12 +69,20 @@ async function tracker(shape: Shape) {
   };
   const load = (content: string | Buffer, line: string, ...more: string[]): Promise<Answer> => {
     writeFileSync(join(home, 'sheet.csv'), content);
-    return run(Import, `--quiet --key-column id --collection ${line}`, ...more, join(home, 'sheet.csv'));
+    return run(
+      Import,
+      `--quiet --key-column id --collection ${line}`,
+      ...more,
+      join(home, 'sheet.csv'),
+    );
   };
   return { home, target, program, run, onTerminal: runner(true), out, load };
 }
 
-const answer = (status: number, text: string) => ({ status, stderr: expect.stringContaining(text) as string });
+const answer = (status: number, text: string) => ({
+  status,
+  stderr: expect.stringContaining(text) as string,
+});
 const SILENT = { status: 0, stderr: '' };
 
 describe.each<Shape>(['a workdir', 'a workdir with a member', 'a cluster'])('on %s', (shape) => {
@@ -96,11 +109,20 @@ describe.each<Shape>(['a workdir', 'a workdir with a member', 'a cluster'])('on 
     ];
     const printed = await out(Shell, '', ...script(...session.map(([line]) => line!)));
     expect(printed.trimEnd().split('\n')).toEqual(session.flatMap((step) => step.slice(1)));
-    expect(await out(Shell, '--read-only', ...script('use users', 'begin', 'count --index email', 'rollback'))).toBe('1\n');
+    expect(
+      await out(
+        Shell,
+        '--read-only',
+        ...script('use users', 'begin', 'count --index email', 'rollback'),
+      ),
+    ).toBe('1\n');
     const named = answer(0, 'leaves out the collections plain, tickets, users. ');
     expect(await onTerminal(Scan, '--reverse --limit 1')).toEqual({ ...named, stdout: 'top\tv\n' });
     expect(await onTerminal(Count, '')).toEqual({ ...named, stdout: '1\n' });
-    expect(await onTerminal(Shell, '-e scan -e count')).toEqual({ ...named, stdout: 'top\tv\n1\n' });
+    expect(await onTerminal(Shell, '-e scan -e count')).toEqual({
+      ...named,
+      stdout: 'top\tv\n1\n',
+    });
     // There are 44 rows, 7 entries and 2 definitions.
     expect(await run(Count, '')).toEqual({ ...SILENT, stdout: '53\n' });
     expect(await out(Shell, '-e count')).toBe('53\n');
@@ -111,19 +133,30 @@ describe.each<Shape>(['a workdir', 'a workdir with a member', 'a cluster'])('on 
   it('an import warns of names, types and keys, and the fixes that it names work', async () => {
     const { out, load } = await tracker(shape);
     const record = ['41', '["new"]', '2026-02-01', '2026-02-02', ''];
-    const first = await load(sheetOf([['ID', 'Tags', 'Created_At', 'closedAt', 'note'], record], ';'), 'tickets');
+    const first = await load(
+      sheetOf([['ID', 'Tags', 'Created_At', 'closedAt', 'note'], record], ';'),
+      'tickets',
+    );
     expect(first).toMatchObject(answer(0, 'Write "id", "tags", "createdAt" in the header'));
     expect(first.stderr).toContain('as keys, the file has text, but the stored rows have numbers');
     await out(Shell, '', ...script('use tickets', 'del "41"'));
     const fixes = first.stderr.match(/--column-type \w+=\w+|--empty-as-null/g)?.join(' ');
-    expect(await load(sheetOf([Object.keys(ticketAt(1)), record], ';'), `tickets ${fixes}`)).toMatchObject(SILENT);
+    expect(
+      await load(sheetOf([Object.keys(ticketAt(1)), record], ';'), `tickets ${fixes}`),
+    ).toMatchObject(SILENT);
     expect(await out(IndexGet, 'tag new --collection tickets')).toBe(
       '41\t{"id":41,"tags":["new"],"createdAt":{"$date":"2026-02-01T00:00:00.000Z"},' +
         '"closedAt":{"$date":"2026-02-02T00:00:00.000Z"},"note":null}\n',
     );
-    expect(await load('id,Email\nu2,ada@x\n', 'users')).toMatchObject(answer(0, 'nor refuse duplicates'));
-    expect(await load('id,email\nU3,c@x\n', 'users')).toMatchObject(answer(0, 'Change the keys of the file to lower case'));
-    expect(await load('id,email\nU1,d@x\n', 'users')).toMatchObject(answer(0, '"U1" differs only in case from the stored key "u1"'));
+    expect(await load('id,Email\nu2,ada@x\n', 'users')).toMatchObject(
+      answer(0, 'nor refuse duplicates'),
+    );
+    expect(await load('id,email\nU3,c@x\n', 'users')).toMatchObject(
+      answer(0, 'Change the keys of the file to lower case'),
+    );
+    expect(await load('id,email\nU1,d@x\n', 'users')).toMatchObject(
+      answer(0, '"U1" differs only in case from the stored key "u1"'),
+    );
     expect(await load('id,email\nu1,ada@x\nu2,b@x\n', 'users')).toMatchObject(SILENT);
   });
 });
@@ -132,16 +165,26 @@ it('rows survive a round trip through an export, and through sheets of several c
   const { home, run, out, load } = await tracker('a workdir');
   const before = await out(Export, '--collection tickets');
   const file = join(home, 'tickets.CSV');
-  expect(await run(Export, '--collection tickets --quiet --out', file)).toMatchObject(answer(0, 'writes JSON Lines'));
+  expect(await run(Export, '--collection tickets --quiet --out', file)).toMatchObject(
+    answer(0, 'writes JSON Lines'),
+  );
   expect(await run(Import, '--collection tickets --quiet', file)).toMatchObject(SILENT);
-  expect(await run(Export, '--collection tickets --quiet --out', `${file}.jsonl`)).toMatchObject(SILENT);
+  expect(await run(Export, '--collection tickets --quiet --out', `${file}.jsonl`)).toMatchObject(
+    SILENT,
+  );
   for (const [locale, timeZone, order, delimiter, charset] of [
     ['de-DE', 'Europe/Berlin', 'dmy', ';', 'utf8'],
     ['en-US', 'America/New_York', 'mdy', ',', 'utf8'],
     ['en-GB', 'Asia/Kolkata', 'dmy', '\t', 'utf16le'],
   ] as const) {
     const cellOf = (field: unknown): string =>
-      field instanceof Date ? field.toLocaleString(locale, { timeZone }) : typeof field === 'string' ? field : field === null ? '' : JSON.stringify(field);
+      field instanceof Date
+        ? field.toLocaleString(locale, { timeZone })
+        : typeof field === 'string'
+          ? field
+          : field === null
+            ? ''
+            : JSON.stringify(field);
     const records = [1, 20, 40].map((id) => Object.values(ticketAt(id)).map(cellOf));
     const sheet = Buffer.from(sheetOf([Object.keys(ticketAt(1)), ...records], delimiter), charset);
     await out(Shell, '--collection tickets', ...script('del 1 20 40'));
@@ -154,12 +197,21 @@ it('rows survive a round trip through an export, and through sheets of several c
 
 it('the commands show, check and rebuild every kind of index, and keep the types of keys', async () => {
   const { run, out } = await tracker('a workdir');
-  expect(await out(IndexList, '')).toMatch(/tags,createdAt \(each: tags\)\n.* closedAt \(sparse\)\n.* email \(ignoreCase: email\)\n$/);
+  expect(await out(IndexList, '')).toMatch(
+    /tags,createdAt \(each: tags\)\n.* closedAt \(sparse\)\n.* email \(ignoreCase: email\)\n$/,
+  );
   expect(JSON.parse(await out(IndexList, '--json'))).toMatchObject({
-    data: { collections: [{ indexes: [{ each: 'tags' }, { sparse: true }] }, { indexes: [{ ignore_case: ['email'] }] }] },
+    data: {
+      collections: [
+        { indexes: [{ each: 'tags' }, { sparse: true }] },
+        { indexes: [{ ignore_case: ['email'] }] },
+      ],
+    },
   });
   await out(IndexRebuild, '--collection tickets');
-  expect(await out(IndexCheck, '')).toMatch(/tag +ready +40 +4 +0 +0\n.*closed +ready +40 +1 +0 +0\n/);
+  expect(await out(IndexCheck, '')).toMatch(
+    /tag +ready +40 +4 +0 +0\n.*closed +ready +40 +1 +0 +0\n/,
+  );
   expect(await out(IndexGet, 'tag --keys-only --collection tickets')).toBe('20\n40\n20\n40\n');
   expect((await run(Put, 'u2 {"email":"ADA@X"} --collection users')).status).toBe(9);
   expect(await out(Get, 'u1 --collection users')).toBe(`${ADA}\n`);
@@ -187,7 +239,14 @@ it('the shell completes names, and stays in its collection unless a switch succe
   const store = await openShellStore(place as unknown as ShellPlace);
   onTestFinished(() => store.close());
   const sink = { line: () => Promise.resolve(true), note: () => Promise.resolve() };
-  const shell = new Interpreter(store, sink, { mode: 'table', keyFormat: 'auto', valueFormat: 'auto', isTerminal: true, scanLimit: 9, isTimed: false });
+  const shell = new Interpreter(store, sink, {
+    mode: 'table',
+    keyFormat: 'auto',
+    valueFormat: 'auto',
+    isTerminal: true,
+    scanLimit: 9,
+    isTimed: false,
+  });
   const { signal } = new AbortController();
   const run = (line: string) => shell.execute(line, signal);
   await expect(run('scan --index email')).rejects.toThrow('not in a defined collection');
@@ -209,6 +268,11 @@ it('the shell completes names, and stays in its collection unless a switch succe
   const indexes = await shell.store.indexNames();
   const keys = await shell.store.candidates(new Uint8Array(0));
   const names = { collectionNames: async () => collections, indexNames: async () => indexes };
-  const complete = async (line: string) => (await completeLine(line, 'utf8', async () => keys, names))[0];
-  expect(await Promise.all(['use t', 'scan --index ', 'get '].map(complete))).toEqual([['tickets '], ['email '], ['u1']]);
+  const complete = async (line: string) =>
+    (await completeLine(line, 'utf8', async () => keys, names))[0];
+  expect(await Promise.all(['use t', 'scan --index ', 'get '].map(complete))).toEqual([
+    ['tickets '],
+    ['email '],
+    ['u1'],
+  ]);
 });

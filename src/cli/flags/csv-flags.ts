@@ -2,7 +2,13 @@
 import { option, string } from '@oclif/core/flags';
 import type { InferredFlags } from '@oclif/core/interfaces';
 import { NokvError } from '../../base/errors.js';
-import { COLUMN_TYPES, type ColumnType, CSV_NAME, type CsvOptions, type ObjectFields } from '../../transfer/import-format.js';
+import {
+  COLUMN_TYPES,
+  type ColumnType,
+  CSV_NAME,
+  type CsvOptions,
+  type ObjectFields,
+} from '../../transfer/import-format.js';
 import { textChunks } from '../../base/text/text.js';
 import type { Source } from '../io/source.js';
 import { inGroup, toggle } from './flag-builders.js';
@@ -62,12 +68,14 @@ const csvOnlyFlags = inGroup(GROUP, {
     options: ['point', 'comma'] as const,
   })(),
   'date-order': option({
-    description: 'order of day, month and year in dates such as 01/02/2026 (default: such dates are refused)',
+    description:
+      'order of day, month and year in dates such as 01/02/2026 (default: such dates are refused)',
     env: 'NOKV_CSV_DATE_ORDER',
     options: ['dmy', 'mdy'] as const,
   })(),
   'time-zone': string({
-    description: 'zone of the dates that name none, such as UTC or Europe/Berlin (default: UTC for a day; a time of day is refused)',
+    description:
+      'zone of the dates that name none, such as UTC or Europe/Berlin (default: UTC for a day; a time of day is refused)',
     env: 'NOKV_CSV_TIME_ZONE',
     helpValue: 'ZONE',
   }),
@@ -119,9 +127,9 @@ export async function importFormatOf(
     columns: flags.columns?.split(','),
     types: flags['column-type']?.map(parseColumnType),
     decimal: flags.decimal,
-dateOrder: flags['date-order'],
-timeZone: flags['time-zone'],
-isEmptyNull: flags['empty-as-null'],
+    dateOrder: flags['date-order'],
+    timeZone: flags['time-zone'],
+    isEmptyNull: flags['empty-as-null'],
     delimiter: flags.delimiter === undefined ? undefined : parseDelimiter(flags.delimiter),
     charset: flags.charset,
   };

@@ -9,7 +9,13 @@ export interface ListedIndex extends Pick<IndexInfo, 'name' | 'fields' | 'unique
   readonly backfilled_rows: number | null;
 }
 
-export function listedIndex({ backfilledRows, ignoreCase = [], each, sparse, ...index }: IndexInfo): ListedIndex {
+export function listedIndex({
+  backfilledRows,
+  ignoreCase = [],
+  each,
+  sparse,
+  ...index
+}: IndexInfo): ListedIndex {
   return {
     ...index,
     ...(ignoreCase.length > 0 && { ignore_case: ignoreCase }),

@@ -47,7 +47,10 @@ export async function completeLine(
   if (/^--(key|value)-encoding$/.test(last)) return beginning(ENCODINGS);
   if (names !== undefined && (command.words === 'collection' || last === '--index')) {
     const parent = before.slice(1).map(({ text }) => text);
-    const lookup = last === '--index' ? names.indexNames() : names.collectionNames(parent, AbortSignal.timeout(KEYS_MS));
+    const lookup =
+      last === '--index'
+        ? names.indexNames()
+        : names.collectionNames(parent, AbortSignal.timeout(KEYS_MS));
     const found = await withinDeadline(lookup).catch(() => []);
     return beginning(found.filter((one) => !isUnprintable(one)).map(asWord));
   }

@@ -44,7 +44,12 @@ export const SHELL_COMMANDS: Readonly<Record<string, ShellCommand>> = {
     options: { 'key-encoding': 'value', 'value-encoding': 'value' },
     words: 'collection',
   },
-  indexes: { usage: 'indexes', help: 'lists the indexes of the collection', options: {}, words: [] },
+  indexes: {
+    usage: 'indexes',
+    help: 'lists the indexes of the collection',
+    options: {},
+    words: [],
+  },
   begin: { usage: 'begin', help: 'starts a transaction', options: {}, words: [] },
   commit: { usage: 'commit', help: 'commits the transaction', options: {}, words: [] },
   rollback: { usage: 'rollback', help: 'discards the transaction', options: {}, words: [] },

@@ -8,7 +8,12 @@ import { NokvError } from '../../base/errors.js';
 import { harmlessCell } from '../../base/text/harmless-text.js';
 import { formatTime } from '../../base/text/time-text.js';
 import { formatCountOf, formatDuration, parseDuration } from '../../base/text/units.js';
-import type { EncodingFlags, ShownPages, ShownRange, ShownRow } from '../../transfer/app-data/app-view.js';
+import type {
+  EncodingFlags,
+  ShownPages,
+  ShownRange,
+  ShownRow,
+} from '../../transfer/app-data/app-view.js';
 import { formatPath } from '../../transfer/app-data/collections.js';
 import type { IndexQuery } from '../../transfer/app-data/index-rows.js';
 import { encodeListedRow } from '../../transfer/lines/row-line.js';
@@ -309,11 +314,20 @@ export class Shell {
   }
 
   /** Returns the rows of a scan or count, and a note if they leave out the collections. */
-  async #select(given: ParsedWords, limit: number, keysOnly: boolean): Promise<{ pages: ShownPages; note?: string | undefined }> {
+  async #select(
+    given: ParsedWords,
+    limit: number,
+    keysOnly: boolean,
+  ): Promise<{ pages: ShownPages; note?: string | undefined }> {
     const [rows, { isTerminal, mode }] = [this.#rows, this.#settings];
     const query = indexQueryOf(given, limit);
     if (query !== undefined) return { pages: (await rows.indexes()).scan(query, keysOnly) };
-    const range = { ...this.#range(given), reverse: given.options.has('reverse'), keysOnly, ...(limit < Infinity && { limit }) };
+    const range = {
+      ...this.#range(given),
+      reverse: given.options.has('reverse'),
+      keysOnly,
+      ...(limit < Infinity && { limit }),
+    };
     const hidden = isTerminal && mode !== 'json' ? await rows.hideCollections(range) : undefined;
     return { pages: rows.scan({ ...range, ...hidden?.bound }), note: hidden?.note };
   }
@@ -346,7 +360,11 @@ export class Shell {
       if (word !== undefined) return oneOf(`--${name}`, [word], ENCODINGS);
       return earlier?.[name];
     };
-    const store = await this.#store.use({ collection, 'key-encoding': encodingOf('key-encoding'), 'value-encoding': encodingOf('value-encoding') });
+    const store = await this.#store.use({
+      collection,
+      'key-encoding': encodingOf('key-encoding'),
+      'value-encoding': encodingOf('value-encoding'),
+    });
     const notes = [...(await store.notes()), ...(await store.encodingNotes())];
     // After Ctrl-C, the user already types further lines for the collection that the prompt shows.
     signal.throwIfAborted();
@@ -363,17 +381,22 @@ export class Shell {
       keyFormat: view.isKeyJson === true ? 'json' : this.#chosen.keyFormat,
       valueFormat: view.isValueJson === true ? 'json' : this.#chosen.valueFormat,
     };
-    if (selection.isDefined !== true) this.#plainSelections.set(JSON.stringify(selection.collection ?? []), selection);
+    if (selection.isDefined !== true)
+      this.#plainSelections.set(JSON.stringify(selection.collection ?? []), selection);
   }
 
   async #indexes(): Promise<boolean> {
     const { mode } = this.#settings;
     const indexes = (await (await this.#rows.indexes()).list()).map(listedIndex);
-    const cells = indexes.map((one) => [one.name, one.unique ? 'yes' : 'no', one.state, fieldsText(one)].map(harmlessCell));
+    const cells = indexes.map((one) =>
+      [one.name, one.unique ? 'yes' : 'no', one.state, fieldsText(one)].map(harmlessCell),
+    );
     const lines =
       mode === 'table'
         ? tableLines(['INDEX', 'UNIQUE', 'STATE', 'FIELDS'], cells)
-        : mode === 'json' ? indexes.map((one) => JSON.stringify(one)) : cells.map((row) => row.join('\t'));
+        : mode === 'json'
+          ? indexes.map((one) => JSON.stringify(one))
+          : cells.map((row) => row.join('\t'));
     for await (const line of lines) if (!(await this.#sink.line([line]))) return false;
     return true;
   }
@@ -406,7 +429,9 @@ export class Shell {
 
   *#jsonOf(row: ShownRow, isKeyOnly: boolean): Generator<string, void, void> {
     if (!isKeyOnly) checkJsonBytes(row.value.length, JSON_HINT);
-    yield* this.#store.view.isDecoding ? [encodeListedRow(row, isKeyOnly)] : jsonRowPieces(row, isKeyOnly);
+    yield* this.#store.view.isDecoding
+      ? [encodeListedRow(row, isKeyOnly)]
+      : jsonRowPieces(row, isKeyOnly);
   }
 
   #mustWrite(name: string): void {
@@ -433,8 +458,16 @@ export function keyOfWord(text: string, format: TextFormat): Uint8Array {
 function indexQueryOf({ words, options }: ParsedWords, limit: number): IndexQuery | undefined {
   const [index, from, to] = ['index', 'from', 'to'].map((name) => options.get(name));
   if (index === undefined) return undefined;
-  const jsonOf = (word: Argument): string => Buffer.from(parseText(textOf(word, 'json'), 'json')).toString();
-  return { index: index.text, values: words.map(jsonOf), from: from && jsonOf(from), to: to && jsonOf(to), limit, reverse: options.has('reverse') };
+  const jsonOf = (word: Argument): string =>
+    Buffer.from(parseText(textOf(word, 'json'), 'json')).toString();
+  return {
+    index: index.text,
+    values: words.map(jsonOf),
+    from: from && jsonOf(from),
+    to: to && jsonOf(to),
+    limit,
+    reverse: options.has('reverse'),
+  };
 }
 
 /** Yields to the event loop, so that Ctrl-C can arrive. */

@@ -69,7 +69,9 @@ export default class IndexGet extends ListingCommand<typeof IndexGet> {
         throw new NokvError(
           'NOKV_NOT_FOUND',
           `Cannot get row: no row has this ${fields.join(' and ')}`,
-          { hint: `Check the types of the values: 7 is a number, '"7"' is a string, and '{"$date":"2026-01-31"}' is a date` },
+          {
+            hint: `Check the types of the values: 7 is a number, '"7"' is a string, and '{"$date":"2026-01-31"}' is a date`,
+          },
         );
       }
       if (rows !== undefined && this.jsonEnabled()) await this.jsonLine({ end: true, rows });

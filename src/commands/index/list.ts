@@ -33,11 +33,19 @@ export default class IndexList extends InspectingCommand<typeof IndexList> {
 
   override async run(): Promise<{ collections: ListedCollection[] }> {
     const collections = await this.#list();
-    const progressOf = (done: number | null): string | number => done === null ? '-' : this.isTerminal ? formatCount(done) : done;
+    const progressOf = (done: number | null): string | number =>
+      done === null ? '-' : this.isTerminal ? formatCount(done) : done;
     const rows = collections.flatMap(({ collection, indexes }) =>
       indexes.length === 0
         ? [[formatPath(collection), '-', '-', '-', '-', '-']]
-        : indexes.map((index) => [formatPath(collection), index.name, index.unique ? 'yes' : 'no', index.state, progressOf(index.backfilled_rows), fieldsText(index)]),
+        : indexes.map((index) => [
+            formatPath(collection),
+            index.name,
+            index.unique ? 'yes' : 'no',
+            index.state,
+            progressOf(index.backfilled_rows),
+            fieldsText(index),
+          ]),
     );
     if (rows.length === 0 && this.isTerminal) await this.text('There are no defined collections.');
     else await this.table(COLUMNS, rows);

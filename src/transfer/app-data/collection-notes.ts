@@ -81,9 +81,15 @@ export async function hideCollections(
   advice = 'Give --collection NAME to read a collection, or pipe the output to include all stored keys',
 ): Promise<HiddenCollections | undefined> {
   if (!isPlain(flags) || isRedisView(flags) || !isOpenEnded(range)) return undefined;
-  const found = await sampleOr<Found | undefined>(undefined, find(source, [], range.columnFamily ?? 'default'));
+  const found = await sampleOr<Found | undefined>(
+    undefined,
+    find(source, [], range.columnFamily ?? 'default'),
+  );
   if (found === undefined || found.paths.length === 0) return undefined;
-  return { bound: { lt: COLLECTIONS_MARK }, note: `the result leaves out ${described(found)}. ${advice}` };
+  return {
+    bound: { lt: COLLECTIONS_MARK },
+    note: `the result leaves out ${described(found)}. ${advice}`,
+  };
 }
 
 /** Finds the collections that a user could expect in the export of `range`, but that its flags leave out. */

@@ -56,7 +56,11 @@ export async function sampleEncodings(
 }
 
 /** Returns up to `count` stored keys, half of them from each end. */
-export async function sampleKeys(source: SampleSource, { prefix, columnFamily }: Pick<SampleScope, 'prefix' | 'columnFamily'>, count: number): Promise<Uint8Array[]> {
+export async function sampleKeys(
+  source: SampleSource,
+  { prefix, columnFamily }: Pick<SampleScope, 'prefix' | 'columnFamily'>,
+  count: number,
+): Promise<Uint8Array[]> {
   const bounds = prefix.length === 0 ? { lt: COLLECTIONS_MARK } : { prefix };
   const range = { ...bounds, columnFamily, limit: count / 2 };
   const first = await firstRows(source, range);

@@ -36,9 +36,13 @@ export async function compareImport(
 ): Promise<string[]> {
   const sampler = new Sampler(store, flags, await openRowCodec(flags));
   const file = await sampler.decode(
-    writes.slice(0, FILE_ROWS).flatMap((write) =>
-      write.type === 'put' ? [{ key: fieldBytes(write.key), value: fieldBytes(write.value), expiresAt: 0 }] : [],
-    ),
+    writes
+      .slice(0, FILE_ROWS)
+      .flatMap((write) =>
+        write.type === 'put'
+          ? [{ key: fieldBytes(write.key), value: fieldBytes(write.value), expiresAt: 0 }]
+          : [],
+      ),
   );
   const { indexes, lastRows } = await indexesOf(store, flags);
   const [ends, indexed] = await Promise.all([
@@ -66,7 +70,12 @@ async function indexesOf(
   const indexes = await rows.indexes();
   async function* lastRows(): AsyncGenerator<StoredRow, void, void> {
     for (const { name } of indexes.filter(({ state }) => state === 'ready')) {
-      const { pages } = await queryIndex(rows, { index: name, values: [], limit: 1, reverse: true });
+      const { pages } = await queryIndex(rows, {
+        index: name,
+        values: [],
+        limit: 1,
+        reverse: true,
+      });
       for await (const page of pages) yield* page;
     }
   }
@@ -103,7 +112,8 @@ class Sampler {
       try {
         const { key, value } = this.#codec.shownRow(row, isKeyOnly);
         decoded.push({
-          key: this.#codec.isKeyJson === true ? jsonIn(key, keepsTypes(keyEncoding)) : decodeUtf8(key),
+          key:
+            this.#codec.isKeyJson === true ? jsonIn(key, keepsTypes(keyEncoding)) : decodeUtf8(key),
           value: isKeyOnly ? undefined : jsonIn(value, keepsTypes(valueEncoding)),
         });
       } catch {
@@ -115,10 +125,15 @@ class Sampler {
   }
 
   /** Warns if a key of the file is stored only in another case, or if the two sides have their keys in opposite cases. */
-  async keyCaseWarnings(file: readonly DecodedRow[], stored: readonly DecodedRow[]): Promise<string[]> {
+  async keyCaseWarnings(
+    file: readonly DecodedRow[],
+    stored: readonly DecodedRow[],
+  ): Promise<string[]> {
     const pair = await this.#storedInOtherCase(file, stored);
     if (pair !== undefined) {
-      const [given, found] = pair.map((key) => (typeof key === 'string' ? shown(key) : formatTaggedJson(key)));
+      const [given, found] = pair.map((key) =>
+        typeof key === 'string' ? shown(key) : formatTaggedJson(key),
+      );
       return [
         `the key ${given} differs only in case from the stored key ${found}, so it becomes a second row. ` +
           `Spell the keys of the file like the stored ones. ${WRONG_KEYS}`,
@@ -133,7 +148,10 @@ class Sampler {
   }
 
   /** Looks up each key in lower case, in upper case, and as the sample spells it. Returns the first key and spelling that differ. */
-  async #storedInOtherCase(file: readonly DecodedRow[], stored: readonly DecodedRow[]): Promise<unknown[] | undefined> {
+  async #storedInOtherCase(
+    file: readonly DecodedRow[],
+    stored: readonly DecodedRow[],
+  ): Promise<unknown[] | undefined> {
     const foldedOf = (key: unknown): string => formatTaggedJson(inCase(key, CASES.lower));
     const sampled = new Map(stored.map(({ key }) => [foldedOf(key), key]));
     // A file that has both spellings means them to be two rows.
@@ -157,9 +175,14 @@ class Sampler {
   async #firstStored(keys: readonly unknown[]): Promise<number> {
     const codec = this.#codec;
     const stored = keys.map((key) =>
-      codec.storedKey(Buffer.from(codec.isKeyJson === true ? formatTaggedJson(key) : (key as string))),
+      codec.storedKey(
+        Buffer.from(codec.isKeyJson === true ? formatTaggedJson(key) : (key as string)),
+      ),
     );
-    const values = await this.#store.notes?.valuesOf(stored, this.#flags['column-family'] ?? 'default');
+    const values = await this.#store.notes?.valuesOf(
+      stored,
+      this.#flags['column-family'] ?? 'default',
+    );
     return values?.findIndex((value) => value !== undefined) ?? -1;
   }
 }
@@ -181,7 +204,10 @@ function inCase(key: unknown, convert: (text: string) => string): unknown {
 
 /** Returns undefined if the keys have no letters, or letters of both cases. */
 function caseOfKeys(rows: readonly DecodedRow[]): keyof typeof CASES | undefined {
-  const text = rows.flatMap(({ key }) => key).filter((part) => typeof part === 'string').join(' ');
+  const text = rows
+    .flatMap(({ key }) => key)
+    .filter((part) => typeof part === 'string')
+    .join(' ');
   const [isLower, isUpper] = [CASES.lower(text) === text, CASES.upper(text) === text];
   return isLower === isUpper ? undefined : isLower ? 'lower' : 'upper';
 }

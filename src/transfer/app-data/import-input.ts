@@ -55,11 +55,14 @@ export async function openImportInput(
   };
   try {
     const lines = await openCsvLines({ name, chunks: counted, onWarning }, format, {
-isKeyJson: codec.isKeyJson === true, isValueJson: codec.isValueJson === true,
-hasKeyDates: keepsTypes(flags['key-encoding']), hasValueDates: keepsTypes(flags['value-encoding'])});
+      isKeyJson: codec.isKeyJson === true,
+      isValueJson: codec.isValueJson === true,
+      hasKeyDates: keepsTypes(flags['key-encoding']),
+      hasValueDates: keepsTypes(flags['value-encoding']),
+    });
     return {
       lines,
-format,
+      format,
       options: optionsOf((reader) => parseCsvLine(reader, codec)),
       sourceBytes: () => bytes,
       close,

@@ -86,7 +86,12 @@ export async function queryIndex(
 }
 
 /** Returns the number of entries that match the query. Outside a transaction, it reads no rows. @throws as `queryIndex` */
-export async function countIndex(rows: DefinedRows, query: IndexQuery, signal: AbortSignal, within?: object): Promise<number> {
+export async function countIndex(
+  rows: DefinedRows,
+  query: IndexQuery,
+  signal: AbortSignal,
+  within?: object,
+): Promise<number> {
   if (within === undefined) {
     const reader = await openIndex(rows, query.index);
     return orInvalid(() => reader.count(rangeOf(query, reader.fields), { signal }));
@@ -100,14 +105,15 @@ export async function countIndex(rows: DefinedRows, query: IndexQuery, signal: A
   return count;
 }
 
-async function readIn<T>(rows: DefinedRows, within: object | undefined, read: (transaction: ByteTransaction) => Promise<T>): Promise<T> {
+async function readIn<T>(
+  rows: DefinedRows,
+  within: object | undefined,
+  read: (transaction: ByteTransaction) => Promise<T>,
+): Promise<T> {
   return within === undefined ? rows.keys.host.store.view(read) : read(within as ByteTransaction);
 }
 
-function rangeOf(
-  { index, values, from, to }: IndexQuery,
-  fields: readonly string[],
-): object {
+function rangeOf({ index, values, from, to }: IndexQuery, fields: readonly string[]): object {
   const invalid = (reason: string, cause?: unknown): NokvError =>
     new NokvError('NOKV_INVALID', `Cannot read index "${index}": ${reason}`, {
       hint: `Give at most one value for each of its fields, in this order: ${fields.join(', ')}`,

@@ -5,11 +5,18 @@
 import { isDate, isMap, isSet } from 'node:util/types';
 import { shellWord } from '../../base/text/shell-word.js';
 import type { IndexInfo } from '../../indexes/types.js';
-import { type ColumnType, type CsvOptions, DEFAULT_KEY_COLUMN, isSameName, listedNames } from '../import-format.js';
+import {
+  type ColumnType,
+  type CsvOptions,
+  DEFAULT_KEY_COLUMN,
+  isSameName,
+  listedNames,
+} from '../import-format.js';
 import { shown } from '../lines/row-line.js';
 import { type EncodingFlags, isShownAsJson, keepsTypes } from './app-view.js';
 
-export const WRONG_KEYS = 'Another import does not replace the rows with the wrong keys, so delete those with "nokv del"';
+export const WRONG_KEYS =
+  'Another import does not replace the rows with the wrong keys, so delete those with "nokv del"';
 /** The text that JSON.stringify makes of a date. */
 const JSON_DATE = /^\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d\.\d{3}Z$/;
 
@@ -49,7 +56,11 @@ export interface Comparison {
 }
 
 export function rowDifferences(comparison: Comparison): string[] {
-  return [...keyWarnings(comparison), ...valueWarnings(comparison), ...new FieldComparison(comparison).warnings()];
+  return [
+    ...keyWarnings(comparison),
+    ...valueWarnings(comparison),
+    ...new FieldComparison(comparison).warnings(),
+  ];
 }
 
 function keyWarnings({ file, stored, csv, flags }: Comparison): string[] {
@@ -61,7 +72,9 @@ function keyWarnings({ file, stored, csv, flags }: Comparison): string[] {
   const whole = mismatchOf(given, found, hasDates);
   if (whole !== undefined) {
     const isTuple = csv !== undefined && (whole[1] === 'arrays' || columns.length > 1);
-    const fix = isTuple ? 'Give one --key-column for each part of a stored key' : fixOf(whole[1], columns[0]);
+    const fix = isTuple
+      ? 'Give one --key-column for each part of a stored key'
+      : fixOf(whole[1], columns[0]);
     return [warning('as keys,', whole, fix)];
   }
   const partsAt = (keys: readonly unknown[], i: number): unknown[] =>
@@ -69,7 +82,9 @@ function keyWarnings({ file, stored, csv, flags }: Comparison): string[] {
   return (Array.isArray(given[0]) ? given[0] : []).flatMap((_, i) => {
     const part = mismatchOf(partsAt(given, i), partsAt(found, i), hasDates);
     const column = columns.length > 1 ? columns[i] : undefined;
-    return part === undefined ? [] : [warning(`in part ${i + 1} of the keys,`, part, fixOf(part[1], column))];
+    return part === undefined
+      ? []
+      : [warning(`in part ${i + 1} of the keys,`, part, fixOf(part[1], column))];
   });
 }
 
@@ -103,7 +118,8 @@ class FieldComparison {
     this.#given = fieldsOf(file);
     this.#stored = fieldsOf(stored);
     const names = [...this.#given.keys()];
-    this.#hasColumns = comparison.csv?.valueColumn === undefined && names.some((name) => this.#isKeyColumn(name));
+    this.#hasColumns =
+      comparison.csv?.valueColumn === undefined && names.some((name) => this.#isKeyColumn(name));
     this.#noun = this.#hasColumns ? 'column' : 'field';
     const indexed = indexes.flatMap(({ fields }) => fields.map(topOf));
     const [ofIndexes, ofRows] = [spellerOf(indexed), spellerOf([...this.#stored.keys()])];
@@ -150,26 +166,39 @@ class FieldComparison {
   #missing(): string[] {
     const { indexes, stored } = this.#comparison;
     const given = new Set([...this.#targets.values()].map(topOf));
-    const indexed = new Set(indexes.flatMap(({ fields, sparse }) => (sparse === true ? [] : fields.map(topOf))));
+    const indexed = new Set(
+      indexes.flatMap(({ fields, sparse }) => (sparse === true ? [] : fields.map(topOf))),
+    );
     const names = [...indexed].filter(
-      (name) => !given.has(name) && (this.#stored.get(name) ?? []).filter(isPresent).length === stored.length,
+      (name) =>
+        !given.has(name) &&
+        (this.#stored.get(name) ?? []).filter(isPresent).length === stored.length,
     );
     if (names.length === 0) return [];
-    return [`the file lacks ${this.#named(names)}. ${this.#harm(names)}Add or rename ${this.#noun}s, and import it again`];
+    return [
+      `the file lacks ${this.#named(names)}. ${this.#harm(names)}Add or rename ${this.#noun}s, and import it again`,
+    ];
   }
 
   #wrongType(name: string, target: string): string | undefined {
     const { flags, stored } = this.#comparison;
     const [given, hasDates] = [this.#given.get(name) ?? [], keepsTypes(flags['value-encoding'])];
     const found = (this.#stored.get(target) ?? []).filter(isPresent);
-    const mismatch = mismatchOf(given, found.length > 0 ? found : this.#containersAt(target), hasDates);
+    const mismatch = mismatchOf(
+      given,
+      found.length > 0 ? found : this.#containersAt(target),
+      hasDates,
+    );
     if (mismatch === undefined) return undefined;
     const [type, wanted] = mismatch;
     // The flag names the column as the corrected header will.
     let fix = fixOf(wanted, this.#hasColumns ? target : undefined);
     // The type of a key column applies to the key as well.
     if (this.#hasColumns && this.#isKeyColumn(name) && isShownAsJson(flags['key-encoding'])) {
-      const types = typesOf(stored.flatMap(({ key }) => key), keepsTypes(flags['key-encoding']));
+      const types = typesOf(
+        stored.flatMap(({ key }) => key),
+        keepsTypes(flags['key-encoding']),
+      );
       if (types.length > 0 && !types.some((one) => TYPES[one][0] === TYPES[wanted][0]))
         fix = `The keys have another type, so copy the column, and name the copy with --key-column. ${fix}`;
     }
@@ -179,10 +208,14 @@ class FieldComparison {
 
   #emptyCells(name: string, target: string): string | undefined {
     const found = this.#stored.get(target) ?? [];
-    if (!this.#hasColumns || this.#given.get(name)?.includes('') !== true || found.includes('')) return undefined;
+    if (!this.#hasColumns || this.#given.get(name)?.includes('') !== true || found.includes(''))
+      return undefined;
     const index = this.#indexesOn([target]).find(({ unique, sparse }) => unique || sparse === true);
     if (index === undefined && !found.includes(null)) return undefined;
-    const reason = index === undefined ? 'but the stored rows have null' : `which the index "${index.name}" takes for a value`;
+    const reason =
+      index === undefined
+        ? 'but the stored rows have null'
+        : `which the index "${index.name}" takes for a value`;
     return `the empty cells of ${this.#named([name])} become empty text, ${reason}. Give --empty-as-null`;
   }
 
@@ -207,12 +240,17 @@ class FieldComparison {
   }
 
   #indexesOn(names: readonly string[]): IndexInfo[] {
-    return this.#comparison.indexes.filter(({ fields }) => fields.some((field) => names.includes(topOf(field))));
+    return this.#comparison.indexes.filter(({ fields }) =>
+      fields.some((field) => names.includes(topOf(field))),
+    );
   }
 
   #isKeyColumn(name: string): boolean {
     const { csv } = this.#comparison;
-    return csv !== undefined && (csv.keyColumns ?? [DEFAULT_KEY_COLUMN]).some((one) => isSameName(one, name));
+    return (
+      csv !== undefined &&
+      (csv.keyColumns ?? [DEFAULT_KEY_COLUMN]).some((one) => isSameName(one, name))
+    );
   }
 
   #named(names: readonly string[]): string {
@@ -222,11 +260,16 @@ class FieldComparison {
 
 const isPresent = (value: unknown): boolean => value !== undefined && value !== null;
 const topOf = (path: string): string => path.split('.')[0] ?? '';
-const typeFlag = (column: string, type: ColumnType): string => `--column-type ${shellWord(`${column}=${type}`)}`;
+const typeFlag = (column: string, type: ColumnType): string =>
+  `--column-type ${shellWord(`${column}=${type}`)}`;
 
 /** Returns a function that finds a name among `known`, regardless of case and separators: "Created At" finds createdAt. */
 function spellerOf(known: readonly string[]): (name: string) => string | undefined {
-  const folded = (name: string): string => name.normalize().toLowerCase().replaceAll(/(?<!^)[\s_-]/g, '');
+  const folded = (name: string): string =>
+    name
+      .normalize()
+      .toLowerCase()
+      .replaceAll(/(?<!^)[\s_-]/g, '');
   const [exact, similar] = [new Set(known), new Map(known.map((name) => [folded(name), name]))];
   return (name) => (exact.has(name) ? name : similar.get(folded(name)));
 }
@@ -244,7 +287,11 @@ function fieldsOf(rows: readonly DecodedRow[]): Fields {
 }
 
 /** Returns a type that only the file has, and the first stored type. `hasDates` is false if the encoding stores dates as text. */
-function mismatchOf(given: readonly unknown[], stored: readonly unknown[], hasDates: boolean): Mismatch | undefined {
+function mismatchOf(
+  given: readonly unknown[],
+  stored: readonly unknown[],
+  hasDates: boolean,
+): Mismatch | undefined {
   const known = typesOf(stored, hasDates);
   if (known.includes('text')) known.push('ISO times');
   const type = typesOf(given, hasDates).find((one) => !known.includes(one));

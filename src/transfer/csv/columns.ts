@@ -6,7 +6,13 @@ import { parseBoolean } from '../../base/text/boolean-text.js';
 import { closestName } from '../../base/text/closest-name.js';
 import { NokvError } from '../../base/errors.js';
 import { timeText } from '../../base/text/time-text.js';
-import { type ColumnType, type CsvOptions, DEFAULT_KEY_COLUMN, isSameName, listedNames } from '../import-format.js';
+import {
+  type ColumnType,
+  type CsvOptions,
+  DEFAULT_KEY_COLUMN,
+  isSameName,
+  listedNames,
+} from '../import-format.js';
 import { compactJson, problemOfSize } from '../lines/json-text.js';
 import { type JsonParts, shown } from '../lines/row-line.js';
 import { DateReader } from './dates.js';
@@ -134,7 +140,8 @@ export class Columns {
       const member = this.#members[i];
       // A table that does not begin in the first column of its sheet has empty cells where others have an index.
       if (this.#header[i] === '' && cell.trim() === '') continue;
-      if (member !== undefined) members.push(member + this.#jsonOf(cell, i, this.#parts.hasValueDates));
+      if (member !== undefined)
+        members.push(member + this.#jsonOf(cell, i, this.#parts.hasValueDates));
     }
     return `{${members.join(',')}}`;
   }
@@ -146,7 +153,12 @@ export class Columns {
   }
 
   /** Returns a cell as a whole key or value. Without an encoding that takes JSON, any cell but text or a date is stored as its JSON. */
-  #fieldOf(cells: readonly string[], i: number, isJson: boolean | undefined, hasDates: boolean): string {
+  #fieldOf(
+    cells: readonly string[],
+    i: number,
+    isJson: boolean | undefined,
+    hasDates: boolean,
+  ): string {
     const json = this.#jsonOf(cells[i] ?? '', i, hasDates);
     const isText = this.#types[i] !== 'json' && json.startsWith('"');
     return isJson === true || isText ? json : JSON.stringify(json);
@@ -154,7 +166,8 @@ export class Columns {
 
   #jsonOf(cell: string, i: number, hasDates: boolean): string {
     const type = this.#types[i] ?? 'text';
-    if (type === 'text') return this.#isEmptyNull && cell.trim() === '' ? 'null' : JSON.stringify(cell);
+    if (type === 'text')
+      return this.#isEmptyNull && cell.trim() === '' ? 'null' : JSON.stringify(cell);
     const text = cell.trim();
     if (text === '') return 'null';
     const bad = (what: string): BadRecord =>

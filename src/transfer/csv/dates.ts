@@ -12,7 +12,9 @@ const DAY_MS = 86_400_000;
 /** No date is longer, so the patterns never search a large cell. */
 const LENGTH_MAX = 80;
 const MONTHS =
-  'january february march april may june july august september october november december'.split(' ');
+  'january february march april may june july august september october november december'.split(
+    ' ',
+  );
 /** In the second form, --date-order says whether the day is `first` or `second`. */
 const DAY_FORMS = [
   /^(?<year>\d{4})[-/.](?<month>\d\d?)[-/.](?<day>\d\d?)/,
@@ -82,7 +84,8 @@ export class DateReader {
     if (hours > (half === undefined ? 23 : 12) || Number(minute) > 59 || Number(second) > 59)
       return 'has an invalid time of day';
     if (half !== undefined) hours = (hours % 12) + (half.toLowerCase() === 'p' ? 12 : 0);
-    const clockMs = dayMs + msOf(hours, minute, second) + Number(fraction.padEnd(3, '0').slice(0, 3));
+    const clockMs =
+      dayMs + msOf(hours, minute, second) + Number(fraction.padEnd(3, '0').slice(0, 3));
     if (offset !== '') {
       const offsetMs = offsetOf(offset);
       return offsetMs === undefined ? NO_DATE : clockMs - offsetMs;

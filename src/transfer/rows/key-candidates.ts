@@ -47,13 +47,21 @@ export async function keyCandidates(
  * Like `keyCandidates`, for the strings among `ordered` keys, which `rows` shows as JSON. The prefix and the candidates are plain text.
  * A string such as "7" is left out, because without its quotes it names another key.
  */
-export async function stringKeyCandidates(rows: KeySource, typed: Uint8Array): Promise<Uint8Array[]> {
+export async function stringKeyCandidates(
+  rows: KeySource,
+  typed: Uint8Array,
+): Promise<Uint8Array[]> {
   const prefix = Buffer.from(JSON.stringify(Buffer.from(typed).toString()));
   const keys: Uint8Array[] = [];
-  for await (const page of rows.scan({ prefix, limit: CANDIDATES_MAX, keysOnly: true })) keys.push(...page.map(({ key }) => key));
+  for await (const page of rows.scan({ prefix, limit: CANDIDATES_MAX, keysOnly: true }))
+    keys.push(...page.map(({ key }) => key));
   const last = await oneKey(rows, { prefix, reverse: true });
-  const all = [...keys, ...(last === undefined ? [] : [last])].map((key): unknown => JSON.parse(Buffer.from(key).toString()));
-  return [...new Set(all)].flatMap((key) => (typeof key === 'string' && !NEEDS_QUOTES.test(key) ? [Buffer.from(key)] : []));
+  const all = [...keys, ...(last === undefined ? [] : [last])].map((key): unknown =>
+    JSON.parse(Buffer.from(key).toString()),
+  );
+  return [...new Set(all)].flatMap((key) =>
+    typeof key === 'string' && !NEEDS_QUOTES.test(key) ? [Buffer.from(key)] : [],
+  );
 }
 
 const within = (prefix: Uint8Array) => (prefix.length === 0 ? {} : { prefix });

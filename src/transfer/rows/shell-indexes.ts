@@ -27,7 +27,10 @@ export class ShellIndexes {
     return (await this.#open()).indexes();
   }
 
-  async *scan(query: IndexQuery, isKeyOnly: boolean): AsyncGenerator<readonly ShownRow[], void, void> {
+  async *scan(
+    query: IndexQuery,
+    isKeyOnly: boolean,
+  ): AsyncGenerator<readonly ShownRow[], void, void> {
     const { queryIndex } = await import('../app-data/index-rows.js');
     const { pages } = await queryIndex(await this.#open(), query, this.#transaction);
     yield* shownPages(this.#scope.codec, pages, isKeyOnly);
@@ -41,9 +44,13 @@ export class ShellIndexes {
   async #open(): Promise<DefinedRows> {
     const { collection = [], isDefined } = this.#scope.flags;
     if (isDefined !== true) {
-      throw new NokvError('NOKV_INVALID', 'Cannot read indexes: the shell is not in a defined collection', {
-        hint: '"collections" lists the collections, and "use NAME" switches to one',
-      });
+      throw new NokvError(
+        'NOKV_INVALID',
+        'Cannot read indexes: the shell is not in a defined collection',
+        {
+          hint: '"collections" lists the collections, and "use NAME" switches to one',
+        },
+      );
     }
     const { openCollection } = await import('../app-data/index-rows.js');
     return openCollection(this.#store, collection);

@@ -19,7 +19,11 @@ import type {
   ShownRow,
   ViewFlags,
 } from '../app-data/app-view.js';
-import { collectionNotes, type HiddenCollections, hideCollections } from '../app-data/collection-notes.js';
+import {
+  collectionNotes,
+  type HiddenCollections,
+  hideCollections,
+} from '../app-data/collection-notes.js';
 import { formatPath, listCollections, type ListedCollection } from '../app-data/collections.js';
 import type { DefinedWriter } from '../app-data/defined-writer.js';
 import {
@@ -85,7 +89,11 @@ export async function openShellStore(
   }
 }
 
-async function scopeOf({ rows, refusal }: Opened, given: ViewFlags, onWarning: ((text: string) => void) | undefined): Promise<Scope> {
+async function scopeOf(
+  { rows, refusal }: Opened,
+  given: ViewFlags,
+  onWarning: ((text: string) => void) | undefined,
+): Promise<Scope> {
   const flags = await withDefinition(rows, given);
   if (onWarning !== undefined && refusal === undefined) warnIfDenied(flags, onWarning);
   // A transaction of a workdir can read indexes only if it begins after this call.
@@ -206,8 +214,17 @@ async function listed(
   return paths.map((one) => ({ ...one, text: formatPath(one.path) }));
 }
 
-function hidden(source: RowSource, { flags, columnFamily }: Scope, range: ShownRange): Promise<HiddenCollections | undefined> {
-  return hideCollections(source, flags, { ...range, columnFamily }, '"use NAME" switches to a collection');
+function hidden(
+  source: RowSource,
+  { flags, columnFamily }: Scope,
+  range: ShownRange,
+): Promise<HiddenCollections | undefined> {
+  return hideCollections(
+    source,
+    flags,
+    { ...range, columnFamily },
+    '"use NAME" switches to a collection',
+  );
 }
 
 export class ShellRowStore {
@@ -220,7 +237,7 @@ export class ShellRowStore {
   readonly #onWarning: ((text: string) => void) | undefined;
 
   constructor(opened: Opened, scope: Scope, onWarning?: (text: string) => void) {
-this.#onWarning = onWarning;
+    this.#onWarning = onWarning;
     this.place = opened.name;
     this.refusal = opened.refusal;
     this.view = scope.view;
@@ -240,10 +257,19 @@ this.#onWarning = onWarning;
    */
   async use(selection: EncodingFlags): Promise<ShellRowStore> {
     const { flags, columnFamily } = this.#scope;
-    const given = { ...selection, redis: flags.redis, 'redis-db': flags['redis-db'], 'column-family': columnFamily };
+    const given = {
+      ...selection,
+      redis: flags.redis,
+      'redis-db': flags['redis-db'],
+      'column-family': columnFamily,
+    };
     await openAppView(given);
     this.#opened.follow?.();
-    return new ShellRowStore(this.#opened, await scopeOf(this.#opened, given, this.#onWarning), this.#onWarning);
+    return new ShellRowStore(
+      this.#opened,
+      await scopeOf(this.#opened, given, this.#onWarning),
+      this.#onWarning,
+    );
   }
 
   indexes(): Promise<ShellIndexes> {
@@ -314,15 +340,13 @@ this.#onWarning = onWarning;
     this.#opened.follow?.();
     // Under snapshot isolation, a commit would not notice a new index, or a claim that another writer has made.
     const transaction = this.#opened.begin(this.#scope.writer ? { isolation: 'serializable' } : {});
-    return new ShellRowTransaction(
-      transaction,
-this.#opened.rows,
-      this.#scope,
-    );
+    return new ShellRowTransaction(transaction, this.#opened.rows, this.#scope);
   }
 
   async collectionNames(parent: readonly string[], signal: AbortSignal): Promise<string[]> {
-    const within = (await this.collections(signal)).filter(({ path }) => parent.every((name, i) => path[i] === name));
+    const within = (await this.collections(signal)).filter(({ path }) =>
+      parent.every((name, i) => path[i] === name),
+    );
     return [...new Set(within.flatMap(({ path }) => path[parent.length] ?? []))];
   }
 
@@ -357,7 +381,7 @@ export class ShellRowTransaction {
   constructor(transaction: TransactionRows, store: RowStore, scope: Scope) {
     this.#transaction = transaction;
     this.#store = store;
-this.#reads = readsOf(transaction, store.notes);
+    this.#reads = readsOf(transaction, store.notes);
     this.#writeDefined = scope.writer?.writerIn(transaction);
     this.#scope = scope;
   }

@@ -57,11 +57,27 @@ it.each(['Mars/Olympus', 'BST', ''])('refuses the zone "%s"', (timeZone) => {
 
 it('writes a date as each encoding stores it, and an empty text as null only on request', () => {
   const iso = '2026-01-31T00:00:00.000Z';
-  const rowOf = (isKeyJson: boolean, hasKeyDates: boolean, hasValueDates: boolean, isEmptyNull: boolean): unknown => {
+  const rowOf = (
+    isKeyJson: boolean,
+    hasKeyDates: boolean,
+    hasValueDates: boolean,
+    isEmptyNull: boolean,
+  ): unknown => {
     const options: CsvOptions = { keyColumns: ['day'], types: [['day', 'date']], isEmptyNull };
-    const columns = new Columns(['day', 'note'], options, { isKeyJson, hasKeyDates, hasValueDates }, '');
+    const columns = new Columns(
+      ['day', 'note'],
+      options,
+      { isKeyJson, hasKeyDates, hasValueDates },
+      '',
+    );
     return JSON.parse(columns.lineOf(['2026-01-31', '']));
   };
-  expect(rowOf(false, false, true, false)).toEqual({ key: iso, value: { day: { $date: iso }, note: '' } });
-  expect(rowOf(true, true, false, true)).toEqual({ key: { $date: iso }, value: { day: iso, note: null } });
+  expect(rowOf(false, false, true, false)).toEqual({
+    key: iso,
+    value: { day: { $date: iso }, note: '' },
+  });
+  expect(rowOf(true, true, false, true)).toEqual({
+    key: { $date: iso },
+    value: { day: iso, note: null },
+  });
 });

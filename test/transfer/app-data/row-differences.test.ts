@@ -3,35 +3,105 @@ import { expect, it } from 'vitest';
 import type { IndexInfo } from '../../../src/indexes/types.js';
 import { type Comparison, rowDifferences } from '../../../src/transfer/app-data/row-differences.js';
 
-const rows = (...values: object[]) => values.map((value) => ({ key: 'a', value: { id: 'a', ...value } }));
+const rows = (...values: object[]) =>
+  values.map((value) => ({ key: 'a', value: { id: 'a', ...value } }));
 const keyed = (key: unknown, value: unknown = {}) => [{ key, value }];
-const indexOn = (field: string, more: Partial<IndexInfo> = {}) => [{ name: 'by', fields: [field], unique: false, state: 'ready', ...more } as IndexInfo];
+const indexOn = (field: string, more: Partial<IndexInfo> = {}) => [
+  { name: 'by', fields: [field], unique: false, state: 'ready', ...more } as IndexInfo,
+];
 const JSON_VALUES = { 'value-encoding': 'json' } as const;
 const ISO = '2026-01-31T00:00:00.000Z';
 
 it.each<[string, Partial<Comparison>, ...string[]]>([
   ['a new field', { file: rows({ a: 1 }), stored: rows({ b: 1 }) }],
-  ['a field with several types', { file: rows({ a: 1 }, { a: null }), stored: rows({ a: 'x' }, { a: 2 }) }],
+  [
+    'a field with several types',
+    { file: rows({ a: 1 }, { a: null }), stored: rows({ a: 'x' }, { a: 2 }) },
+  ],
   ['two fields that differ in case', { file: rows({ a: 1, A: 1 }), stored: rows({ a: 1 }) }],
-  ['a name that an earlier import has stored', { file: rows({ A: 1 }), stored: rows({ A: 1 }), indexes: indexOn('a') }, 'Write "a" in the header'],
+  [
+    'a name that an earlier import has stored',
+    { file: rows({ A: 1 }), stored: rows({ A: 1 }), indexes: indexOn('a') },
+    'Write "a" in the header',
+  ],
   ['its correction', { file: rows({ a: 1 }), stored: rows({ A: 1 }), indexes: indexOn('a') }],
-  ['a name in --columns', { file: rows({ A: 1 }), indexes: indexOn('a'), csv: { keyColumns: ['id'], columns: ['id', 'A'] } }, 'in --columns'],
-  ['an indexed field without a column', { file: rows({ mail: 'x' }), indexes: indexOn('email') }, 'lacks the column "email"'],
-  ['an optional indexed field', { file: rows({}), stored: rows({ a: 1 }, {}), indexes: [...indexOn('a'), ...indexOn('b', { sparse: true })] }],
-  ['text for an array', { file: rows({ a: 'x' }), indexes: indexOn('a', { each: 'a' }) }, 'a=json, with cells like ["a","b"]'],
+  [
+    'a name in --columns',
+    {
+      file: rows({ A: 1 }),
+      indexes: indexOn('a'),
+      csv: { keyColumns: ['id'], columns: ['id', 'A'] },
+    },
+    'in --columns',
+  ],
+  [
+    'an indexed field without a column',
+    { file: rows({ mail: 'x' }), indexes: indexOn('email') },
+    'lacks the column "email"',
+  ],
+  [
+    'an optional indexed field',
+    {
+      file: rows({}),
+      stored: rows({ a: 1 }, {}),
+      indexes: [...indexOn('a'), ...indexOn('b', { sparse: true })],
+    },
+  ],
+  [
+    'text for an array',
+    { file: rows({ a: 'x' }), indexes: indexOn('a', { each: 'a' }) },
+    'a=json, with cells like ["a","b"]',
+  ],
   ['text for an object', { file: rows({ a: '{}' }), indexes: indexOn('a.b') }, 'expects objects'],
-  ['an empty cell in a unique index', { file: rows({ a: '' }), indexes: indexOn('a', { unique: true }) }, '--empty-as-null'],
-  ['an empty cell like the stored ones', { file: rows({ a: '' }), stored: rows({ a: '' }, { a: null }) }],
-  ['a day for a JSON date', { file: rows({ a: '2026-01-31' }), stored: rows({ a: ISO }), flags: JSON_VALUES }, 'a=date'],
-  ['a JSON date for text', { file: rows({ a: ISO }), stored: rows({ a: 'x' }), flags: JSON_VALUES }],
-  ['text for a date in JSON Lines', { file: rows({ a: ISO }), stored: rows({ a: new Date(0) }), csv: undefined }, 'like {"$date"'],
-  ['a key whose field has another type', { file: rows({}), stored: rows({ id: 1 }) }, 'copy the column'],
-  ['a single key for a tuple', { file: keyed('a'), stored: keyed(['a', 1]) }, 'one --key-column for each part'],
-  ['a part of a tuple', { file: keyed(['a', '1']), stored: keyed(['a', 1]), csv: { keyColumns: ['id', 'n'] } }, 'n=number'],
+  [
+    'an empty cell in a unique index',
+    { file: rows({ a: '' }), indexes: indexOn('a', { unique: true }) },
+    '--empty-as-null',
+  ],
+  [
+    'an empty cell like the stored ones',
+    { file: rows({ a: '' }), stored: rows({ a: '' }, { a: null }) },
+  ],
+  [
+    'a day for a JSON date',
+    { file: rows({ a: '2026-01-31' }), stored: rows({ a: ISO }), flags: JSON_VALUES },
+    'a=date',
+  ],
+  [
+    'a JSON date for text',
+    { file: rows({ a: ISO }), stored: rows({ a: 'x' }), flags: JSON_VALUES },
+  ],
+  [
+    'text for a date in JSON Lines',
+    { file: rows({ a: ISO }), stored: rows({ a: new Date(0) }), csv: undefined },
+    'like {"$date"',
+  ],
+  [
+    'a key whose field has another type',
+    { file: rows({}), stored: rows({ id: 1 }) },
+    'copy the column',
+  ],
+  [
+    'a single key for a tuple',
+    { file: keyed('a'), stored: keyed(['a', 1]) },
+    'one --key-column for each part',
+  ],
+  [
+    'a part of a tuple',
+    { file: keyed(['a', '1']), stored: keyed(['a', 1]), csv: { keyColumns: ['id', 'n'] } },
+    'n=number',
+  ],
   ['records for numbers', { file: rows({}), stored: keyed('a', 1) }, '--value-column'],
   ['text for numbers', { file: keyed('a', '1'), stored: keyed('a', 1), csv: {} }, 'value=number'],
 ])('%s', (_, comparison, ...expected) => {
   const flags = { 'key-encoding': 'ordered', 'value-encoding': 'msgpack' } as const;
-  const warnings = rowDifferences({ file: [], stored: [], indexes: [], csv: { keyColumns: ['id'] }, flags, ...comparison });
+  const warnings = rowDifferences({
+    file: [],
+    stored: [],
+    indexes: [],
+    csv: { keyColumns: ['id'] },
+    flags,
+    ...comparison,
+  });
   expect(warnings).toEqual(expected.map((text): unknown => expect.stringContaining(text)));
 });
