@@ -76,7 +76,10 @@ function keyWarnings({ file, stored, csv, flags }: Comparison): string[] {
       ? 'Give one --key-column for each part of a stored key'
       : fixOf(whole[1], columns[0]);
     // Without the inner quotes, the command would delete the application's own row.
-    const quoting = whole[0] === 'text' && whole[1] === 'numbers' ? `, where a text key is written like '"7"'` : '';
+    const quoting =
+      whole[0] === 'text' && whole[1] === 'numbers'
+        ? `, where a text key is written like '"7"'`
+        : '';
     return [warning('as keys,', whole, fix) + quoting];
   }
   const partsAt = (keys: readonly unknown[], i: number): unknown[] =>
