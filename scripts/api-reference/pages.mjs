@@ -54,7 +54,7 @@ export const PAGES = [
     module: 'nokv',
     source: 'src/index.ts',
     main: words(`
-      open Db Transaction Scan DbIterator Snapshot Watch Collection Lock Election Leadership attach Reader
+      open Db DefinedCollection Index Transaction Scan DbIterator Snapshot Watch Collection Lock Election Leadership attach Reader
       restoreBackup listBackups describeBackups verifyBackups pruneBackups BackupFollower openTableWriter TableWriter NokvError hasCode`),
     sameCalls: {
       Collection: 'Db',
@@ -64,7 +64,7 @@ export const PAGES = [
       ...COMMON_INTERFACE('Db', 'Transaction', 'Scan'),
     },
     examples: [
-      ...words('open attach restoreBackup hasCode'),
+      ...words('open attach restoreBackup hasCode Db.define DefinedCollection.index'),
       ...callsOf('Db', `${MAIN_CALLS} iterator backup followBackup stats`),
     ],
   },
@@ -73,8 +73,8 @@ export const PAGES = [
     module: 'nokv/client',
     source: 'src/client/index.ts',
     main: words(`
-      connect ClusterClient TypedClient ClusterTransaction ClusterScan ClusterSnapshot ClusterWatch ClusterCollection
-      Lock Election Leadership NokvError hasCode`),
+      connect ClusterClient TypedClient DefinedCollection Index ClusterTransaction ClusterScan ClusterSnapshot ClusterWatch
+      ClusterCollection Lock Election Leadership NokvError hasCode`),
     sameCalls: {
       TypedClient: 'ClusterClient',
       ClusterCollection: 'ClusterClient',

@@ -1,6 +1,6 @@
 /**
  * Installs nokv into projects outside the checkout, as its users do, and uses it there: from a tarball and from git (what is
- * committed), with webpack, rollup, Jest and vitest. Needs the registry; takes some minutes. Status 1 when something fails.
+ * committed), with webpack, rollup, Jest, vitest and examples/tracker. Needs the registry; takes some minutes. Status 1 when something fails.
  *
  *   node scripts/drivers/package.mjs [--keep] [--without-git]
  *
@@ -102,6 +102,7 @@ const project = newProject('from-tarball');
 run('tarball installed', project, 'npm', [...INSTALL, join(base, tarball)]);
 tryAlone('tarball', project);
 tryTools(project);
+run('examples/tracker', project, process.execPath, ['tracker.mjs', ROOT]);
 if (!flags['without-git']) {
   const clone = newProject('from-git');
   run('git address installed', clone, 'npm', [...INSTALL, `git+file://${ROOT}`]);

@@ -1,12 +1,14 @@
 /**
- * Turns the `js` blocks of a page into programs, and runs them.
+ * Turns the `js` and `ts` blocks of a page into programs, and runs them.
  *
  * - A block with an `import` starts a program. The blocks after it continue that program, each in a scope inside the previous one.
  * - The programs of a page run one after another in one directory, so a later one sees what an earlier one has stored.
+ * - A program with a `ts` block is TypeScript. embedded-guides.long.built.test.ts also compiles it.
  * - A comment after `console.log(...);` states the output. If the call runs several times, commas separate its lines.
  */
 import { mkdirSync, mkdtempSync, symlinkSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
+import { transformSync } from 'esbuild';
 import { expect } from 'vitest';
 import { ROOT, runNode } from '../cli/spawn.js';
 import { suiteDirectory } from '../env/temp-directory.js';
@@ -22,6 +24,9 @@ const IMPORTS_OTHER_STORE = /from '(better-sqlite3|classic-level|lmdb)'/;
 
 const EXAMPLE_PAGES = [...GUIDES, 'docs/reference/client.md', 'docs/reference/guarantees.md'];
 
+const TYPED = '// This block is TypeScript.\n';
+export const isTyped = (program: string): boolean => program.includes(TYPED);
+
 function programOf(blocks: readonly string[]): string {
   // Only the first block shows how to open the database, so the page cannot close it after the last.
   const close = /^const db = await /m.test(blocks[0] ?? '') ? 'await db.close();\n' : '';
@@ -31,9 +36,9 @@ function programOf(blocks: readonly string[]): string {
 export function programsOf(page: string): string[] {
   const programs: string[][] = [];
   for (const { language, code } of blocksOf(page)) {
-    if (language !== 'js') continue;
+    if (language !== 'js' && language !== 'ts') continue;
     if (programs.length === 0 || /^import /m.test(code)) programs.push([]);
-    programs.at(-1)?.push(code);
+    programs.at(-1)?.push(language === 'ts' ? `${TYPED}${code}` : code);
   }
   return programs.map(programOf).filter((program) => !IMPORTS_OTHER_STORE.test(program));
 }
@@ -60,19 +65,20 @@ export function onCluster(program: string, address: string): string {
   return `import { connect } from 'nokv/client';\n${connected}`;
 }
 
-/** Creates a project that can import the built package and keyv. Returns a function that adds an empty directory to it. */
+/** Creates a project that can import the built package, keyv and zod. Returns a function that adds an empty directory to it. */
 export function exampleProject(): () => string {
   const project = suiteDirectory();
   const modules = join(project, 'node_modules');
   mkdirSync(modules);
   symlinkSync(ROOT, join(modules, 'nokv'));
-  symlinkSync(join(ROOT, 'node_modules', 'keyv'), join(modules, 'keyv'));
+  for (const name of ['keyv', 'zod', '@types']) symlinkSync(join(ROOT, 'node_modules', name), join(modules, name));
   return () => mkdtempSync(join(project, 'page-'));
 }
 
 /** Runs a program in a directory, and checks that it prints what its comments say. */
 export function checkProgram(program: string, cwd: string): void {
-  writeFileSync(join(cwd, 'example.mjs'), program);
+  const code = isTyped(program) ? transformSync(program, { loader: 'ts' }).code : program;
+  writeFileSync(join(cwd, 'example.mjs'), code);
   // An example of node:test reports into a file, and fails through its exit status.
   const args = ['--test-reporter=tap', '--test-reporter-destination=report.tap', 'example.mjs'];
   const { status, stdout, stderr } = runNode(args, {}, { cwd, timeout: 120_000 });

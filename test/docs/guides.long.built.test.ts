@@ -24,6 +24,7 @@ const ON_BOTH_SHAPES = [
   'docs/guides/indexes.md',
   'docs/guides/locks.md',
   'docs/guides/scans.md',
+  'docs/guides/schemas.md',
   'docs/guides/transactions.md',
   'docs/guides/watch.md',
   'docs/reference/guarantees.md',

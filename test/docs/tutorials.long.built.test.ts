@@ -1,7 +1,7 @@
 /**
  * Runs the README, the tutorials and the Redis guides in a project that has the package installed.
  *
- * - A `js` block is saved under the file name in its first line.
+ * - A `js` or `ts` block is saved under the file name in its first line.
  * - A `sh` block runs in `sh -e`, and its exported variables carry over to the next block.
  * - A `text` block after a `sh` block is the expected output, in which `...` matches any text.
  * - A `sh` block that says "keeps running" is a server. The next block starts once the server has printed its expected output.
@@ -32,8 +32,9 @@ interface Tutorial {
 const CLUSTER_PORTS = [20170, 20171, 20172, 23170];
 const GATEWAY = { ports: [6380], programs: ['redis-cli'] };
 const TUTORIALS: readonly Tutorial[] = [
-  { page: 'README.md', ports: CLUSTER_PORTS, outputs: 0, programs: [] },
+  { page: 'README.md', ports: CLUSTER_PORTS, outputs: 1, programs: [] },
   { page: 'docs/start/embedded.md', ports: [], outputs: 3, programs: [] },
+  { page: 'docs/start/typescript.md', ports: [], outputs: 3, programs: [] },
   { page: 'docs/start/cluster.md', ports: CLUSTER_PORTS, outputs: 8, programs: [] },
   { page: 'docs/start/redis.md', outputs: 3, ...GATEWAY },
   { page: 'docs/guides/redis-scripts.md', outputs: 3, ...GATEWAY },
@@ -68,13 +69,15 @@ const manifest = JSON.parse(read('package.json')) as {
   scripts: Record<string, string>;
 };
 const project = new Project();
-symlinkSync(join(ROOT, 'node_modules', 'ioredis'), join(project.path, 'node_modules', 'ioredis'));
+for (const name of ['ioredis', 'zod']) symlinkSync(join(ROOT, 'node_modules', name), join(project.path, 'node_modules', name));
 reserveDefaultPorts();
 
 // This npx starts the installed command directly. The real one is slow, and would ask the registry if the command were missing.
 const bin = join(project.path, 'bin');
 mkdirSync(bin);
 symlinkSync(join(project.installed, manifest.bin.nokv), join(bin, 'nokv'));
+symlinkSync(join(ROOT, 'node_modules/.bin/tsx'), join(bin, 'tsx'));
+symlinkSync(join(ROOT, 'node_modules/typescript7/bin/tsc'), join(bin, 'tsc'));
 writeFileSync(join(bin, 'npx'), '#!/bin/sh\nexec "$@"\n', { mode: 0o755 });
 
 const cleanups: (() => unknown)[] = [];
@@ -109,7 +112,7 @@ async function follow({ page, end }: Tutorial): Promise<number> {
   const blocks = blocksOf(page, end);
   let outputs = 0;
   for (const [i, { language, code }] of blocks.entries()) {
-    if (language === 'js') writeFileSync(join(cwd, /^\/\/ (\S+)/.exec(code)?.[1] ?? ''), code);
+    if (language === 'js' || language === 'ts') writeFileSync(join(cwd, /^\/\/ (\S+)/.exec(code)?.[1] ?? ''), code);
     if (language !== 'sh') continue;
     const run = start(code.replaceAll(SETUP_LINE, ''), cwd);
     if (!code.includes('keeps running')) {
@@ -149,6 +152,8 @@ it('has install and test lines that match package.json', () => {
     'mkdir ../shop && cd ../shop',
     'npm init --yes',
     `npm install ../${manifest.name}-${manifest.version}.tgz`,
+    'npm install zod tsx',
+    'npm install zod tsx typescript',
   ]);
   // `npm ci` builds through the prepare script.
   expect(Object.keys(manifest.scripts)).toEqual(

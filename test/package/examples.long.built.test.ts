@@ -1,5 +1,5 @@
 /**
- * Runs the examples of the introductory pages in a project that has nokv installed. A comment after `console.log` states the expected
+ * Runs the examples of the API overview in a project that has nokv installed. A comment after `console.log` states the expected
  * output. The examples of a page build on each other: the first is the top level, and each later one has its own scope.
  */
 import { readFileSync, rmSync } from 'node:fs';
@@ -35,8 +35,8 @@ function promisedBy(examples: readonly string[]): string[] {
 
 const isCommonJs = (code: string): boolean => code.includes('require(');
 
-describe.each(['README.md', 'docs/reference/api.md'])('%s', (page) => {
-  const examples = examplesOf(page);
+describe('docs/reference/api.md', () => {
+  const examples = examplesOf('docs/reference/api.md');
   afterAll(() => rmSync(join(project.path, 'data'), { recursive: true }));
 
   it('has examples that print what they say', () => {

@@ -95,9 +95,9 @@ describe.each([
     return result.stdout;
   }
 
-  it("runs the README's program", async () => {
-    const { code } = blocksOf('README.md').find((block) => block.code.startsWith('// app.mjs'))!;
-    expect(await run('readme', code)).toBe('Ada\nuser:42 Ada\nuser:43 Grace\n');
+  it('runs the first program of the embedded tutorial', async () => {
+    const { code } = blocksOf('docs/start/embedded.md').find(({ language }) => language === 'js')!;
+    expect(await run('tutorial', code)).toBe('account:ada 100\naccount:grace 50\n');
   });
 
   it('locks, compacts, backs up and restores a workdir', async () => {

@@ -1,7 +1,10 @@
 import { expect, it } from 'vitest';
+import { reserveClusterPorts } from '../ports.js';
 import { DRIVER_TIMEOUT, runDriver } from './run-driver.js';
 
+reserveClusterPorts();
+
 // The driver installs these tools from the npm registry.
-it('the tarball works with webpack, rollup, Jest and vitest', DRIVER_TIMEOUT, async () => {
-  expect(await runDriver('package --without-git')).toContain('passed  vitest');
+it('the tarball works with bundlers, test runners and the tracker', DRIVER_TIMEOUT, async () => {
+  expect(await runDriver('package --without-git')).toContain('passed  vitest\npassed  examples/tracker');
 });

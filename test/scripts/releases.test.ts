@@ -20,6 +20,7 @@ it.each([
   ['oclif.manifest.json', /^ {2}"version": "(.*)"/gm],
   ['deploy/kubernetes/kustomization.yaml', /newTag: (\S+)/g],
   ['docs/operations/deployment.md', /nokv-(\d\S*)\.tgz/g],
+  ['README.md', /nokv-(\d\S*)\.tgz/g],
   ['docs/start/embedded.md', /nokv-(\d\S*)\.tgz/g],
 ])('%s names the version of the package', (file, pattern) => {
   const named = Array.from(read(file).matchAll(pattern), ([, version]) => version);

@@ -1,0 +1,52 @@
+/** Uses each function of the tracker. With the address of a store as its argument, it runs on that cluster. */
+import { NokvError, open } from 'nokv';
+import { connect } from 'nokv/client';
+import { openTracker } from './tracker.mjs';
+
+const [address] = process.argv.slice(2);
+const db = await (address ? connect(address) : open('./demo/tracker'));
+const tracker = await openTracker(db);
+const daysAgo = (days: number) => new Date(Date.now() - days * 86_400_000);
+
+for (const email of ['ada@example.com', 'ADA@example.com']) {
+  console.log(email, (await tracker.signUp({ name: 'Ada', email })) ? 'signed up' : 'is taken');
+}
+
+const token = await tracker.logIn('Ada@Example.com');
+const user = await tracker.userOf(token);
+if (user === undefined) throw new Error('The session has ended');
+console.log(`Logged in as ${user.name}`);
+
+const file = (title: string, days: number, ...tags: string[]) =>
+  tracker.file(user.email, { title, tags, createdAt: daysAgo(days) });
+const [crash, , typo, slow] = await Promise.all([
+  file('Crash', 90, 'bug'),
+  file('Dark mode', 80, 'ui'),
+  file('Typo', 5, 'bug', 'ui'),
+  file('Slow search', 2),
+]);
+try {
+  await file('  ', 0);
+} catch (error) {
+  if (!(error instanceof NokvError && error.code === 'NOKV_INVALID')) throw error;
+  console.log('The schema refused the field', error.details.field);
+}
+
+// Neither of these concurrent changes overwrites the other.
+await Promise.all([tracker.addTag(slow, 'bug'), tracker.addTag(slow, 'search')]);
+await tracker.close(crash, daysAgo(60));
+await tracker.close(typo);
+console.log('Before the purge:', await tracker.counts());
+await tracker.purge(daysAgo(30));
+console.log('After the purge:', await tracker.counts());
+
+let cursor: string | undefined;
+do {
+  const page = await tracker.tagged('bug', cursor);
+  console.log(`A page of bugs: ${page.rows.map(({ value }) => value.title).join(', ')}`);
+  cursor = page.cursor;
+} while (cursor !== undefined);
+
+await tracker.logOut(token);
+console.log('The user after the logout:', await tracker.userOf(token));
+await db.close();
