@@ -25,6 +25,10 @@ export const COLLECTION_NAME_BYTES_MAX = 1024;
 /** The maximum `limit` of `page`, in rows. */
 export const PAGE_ROWS_MAX = 10_000;
 
+/** The maximum number of a schema's issues that an error lists. */
+export const SCHEMA_ISSUES_MAX = 100;
+/** The maximum nesting of a row that `modify` passes through a schema. */
+export const MODIFY_DEPTH_MAX = 256;
 /** The maximum number of indexes of one defined collection. */
 export const INDEXES_MAX = 32;
 /** The maximum number of fields of one index. */
@@ -33,6 +37,10 @@ export const INDEX_FIELDS_MAX = 16;
 export const INDEX_NAME_BYTES_MAX = 255;
 /** The maximum size of the encoded key of an index entry, without the prefix of its index. */
 export const INDEX_ENTRY_BYTES_MAX = 4 * KIB;
+/** The maximum number of entries of one row in an index with the option `each`. */
+export const INDEX_ELEMENTS_MAX = 1000;
+/** The maximum size of those entries together, each with the key of the row as its value. */
+export const INDEX_ELEMENTS_BYTES_MAX = MIB;
 
 /** One value, bytes. */
 export const VALUE_BYTES_MAX = 512 * MIB;
@@ -41,6 +49,8 @@ export const VALUE_BYTES_MAX = 512 * MIB;
 export const BATCH_BYTES_MAX = GIB;
 /** Entries of one atomic batch. */
 export const BATCH_ENTRIES_MAX = 16 * 1024 * 1024;
+/** The defined collections that one batch may name. */
+export const BATCH_COLLECTIONS_MAX = 4096;
 
 /** The upper limit for the size at which a value-log segment is rotated, in bytes. */
 export const VALUE_LOG_FILE_BYTES_MAX = 2 * GIB;
@@ -71,3 +81,7 @@ assert(
   'limits: a batch and its record fit one buffer',
 );
 assert(VALUE_BYTES_MAX < BATCH_BYTES_MAX, 'limits: a value fits a batch');
+
+/** The rows that the range deletes of one call may remove from a defined collection, and their size. The call reads all of them. */
+export const DEFINED_RANGE_ROWS_MAX = 100_000;
+export const DEFINED_RANGE_BYTES_MAX = 256 * MIB;

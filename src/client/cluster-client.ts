@@ -517,12 +517,11 @@ export class ClusterClient {
     const plan = { retries: retriesOf(retries), commit: {} };
     const [calls, { clock, random }] = [this.#calls, this.#env];
     const contention = new Contention({ calls, clock, random });
-    let retriesLeft = plan.retries;
     const source = {
       lines: this.#lines,
-      begin: () => {
+      begin: (attempt: number) => {
         const transaction = this.begin(begin);
-        contention.mayRerun = retriesLeft-- > 0;
+        contention.mayRerun = attempt < plan.retries;
         if (plan.retries > 0) transaction.attempt = new ManagedAttempt(contention, calls);
         return transaction;
       },
@@ -633,7 +632,7 @@ export class ClusterClient {
   /** The part of the host of defined collections that involves no encodings. @internal */
   get byteIndexHost(): Pick<
     IndexHost,
-    'env' | 'isEmbedded' | 'open' | 'store' | 'database' | 'strictTimeoutMs'
+    'env' | 'isEmbedded' | 'open' | 'store' | 'database' | 'strictTimeoutMs' | 'unheldReads'
   > {
     const store = this as unknown as IndexHost['store'];
     return {
@@ -642,6 +641,11 @@ export class ClusterClient {
       open: this.#openCollections,
       store,
       database: this,
+      unheldReads: () =>
+        new ClusterTransaction(
+          { ...this.#host, hold: () => undefined },
+          beginOptionsOf({ readOnly: true }, 'snapshot'),
+        ),
       strictTimeoutMs: this.#calls.strictTimeoutMs,
     };
   }

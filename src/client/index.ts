@@ -10,8 +10,9 @@ import type { As, Asked, SomeEncodings, TypedEncodings } from '../encoding/types
 import { NodeNet } from '../env/net/node-net.js';
 import { createNodeEnv } from '../env/node-env.js';
 import { type ConnectOptions, reachCluster } from './reach-cluster.js';
+import { TypedClientView } from './typed/client-view.js';
 import { type ByteClient as ClusterClient, EncodedClient } from './typed/encoded-client.js';
-import { type TypedClient, TypedClientView } from './typed/typed-client.js';
+import type { TypedClient } from './typed/typed-client.js';
 
 type Addresses = string | readonly string[];
 
@@ -92,11 +93,19 @@ export type {
 } from '../api/database.js';
 export type {
   DefinedOperation,
+  DefinedRangeDelete,
+  DefinedReadOptions,
+  DefinedScan,
   Index,
   IndexPageOptions,
+  IndexRange,
   IndexReads,
+  IndexScan,
+  IndexScanOptions,
   ReadTiming,
+  Timed,
 } from '../api/defined.js';
+export type { SchemaInput, SchemaOutput, StandardSchema } from '../indexes/standard-schema.js';
 export type {
   CollectionCheck,
   DefineOptions,
@@ -150,6 +159,7 @@ export type {
   Lock,
   LockOptions,
 } from '../locks/types.js';
+export type { ModifyOptions } from '../engine/txn/modify.js';
 export type { ClientTls } from '../base/env.js';
 export type { Member, NodeStatus, RegionStatus, StoreAddress } from '../rpc/messages/status.js';
 export type {
@@ -165,6 +175,7 @@ export {
   ClosedError,
   ConflictError,
   type ConflictReason,
+  DuplicateError,
   hasCode,
   IoError,
   NokvError,

@@ -3,13 +3,14 @@ import { ByteReader } from '../base/bytes/byte-reader.js';
 import { ByteWriter } from '../base/bytes/byte-writer.js';
 import { EMPTY_BYTES, equalBytes } from '../base/bytes/bytes.js';
 import { pooledCopy } from '../base/bytes/pooled-bytes.js';
+import { BATCH_COLLECTIONS_MAX } from '../base/limits.js';
 import { isNumberUpdate, KEEP_EXPIRY } from '../base/rows/row-update.js';
 import { type BatchOperation, expiryAt, readsRow } from '../engine/batch.js';
 import { KIND_DELETE, KIND_PUT, KIND_RANGE_DELETE, NO_EXPIRY } from '../engine/entry.js';
-import { FAMILY_DEFAULT } from '../engine/key.js';
+import { encodeKey, FAMILY_DEFAULT, userKeyOf } from '../engine/key.js';
 import type { CollectionLayout } from '../indexes/collection-keys.js';
 import { isDefinedCall, type Refusals, type RunCall } from '../indexes/embedded/run.js';
-import { fixedExpiry, type Write } from '../indexes/writes.js';
+import { fixedExpiry, rangeWrite, type Write } from '../indexes/writes.js';
 import { readOperations } from './operations.js';
 import { readFailure, REQUEST_ITEMS_MAX, writeFailure } from './protocol.js';
 
@@ -28,14 +29,14 @@ export function operationsOf(calls: readonly RunCall[], nowMs: number): BatchOpe
 }
 
 function operationOf(
-  { key, value, expiry, keepsExpiry, condition }: Write,
+  { key, end, value, expiry, keepsExpiry, condition }: Write,
   nowMs: number,
 ): BatchOperation {
   return {
-    kind: value === undefined ? KIND_DELETE : KIND_PUT,
+    kind: value !== undefined ? KIND_PUT : end === undefined ? KIND_DELETE : KIND_RANGE_DELETE,
     family: FAMILY_DEFAULT,
     key,
-    value: value ?? EMPTY_BYTES,
+    value: end === undefined ? (value ?? EMPTY_BYTES) : encodeKey(FAMILY_DEFAULT, end),
     expiresAt: expiryAt(expiry?.expiresAt ?? NO_EXPIRY, expiry?.ttlMs, nowMs),
     ttlMs: expiry?.ttlMs,
     version: 0,
@@ -66,18 +67,20 @@ export function writeCalls(writer: ByteWriter, calls: readonly RunCall[]): Colle
 export function readRun(
   reader: ByteReader,
   collectionOf: (description: string) => CollectionLayout | undefined,
+  isAtomic: boolean,
 ): { readonly calls: RunCall[]; readonly operations: readonly BatchOperation[] } {
   const count = reader.read();
   const collections: (CollectionLayout | undefined)[] = [undefined];
   const listed: { keys: CollectionLayout | undefined; rows: number }[] = [];
-  let total = 0;
-  reader.ok &&= count <= CALLS_MAX;
+  let [total, definedCalls] = [0, 0];
+  reader.ok &&= count <= (isAtomic ? REQUEST_ITEMS_MAX : CALLS_MAX);
   while (listed.length < count && reader.ok) {
     const number = reader.read();
     if (number === collections.length) collections.push(collectionOf(reader.text()));
     const keys = collections[number];
     const rows = number === PLAIN ? 1 : reader.read();
     if (number !== PLAIN && keys === undefined) reader.ok = false;
+    if (number !== PLAIN && ++definedCalls > BATCH_COLLECTIONS_MAX) reader.ok = false;
     listed.push({ keys, rows });
     total += rows;
   }
@@ -88,7 +91,7 @@ export function readRun(
     const writes: Write[] = [];
     for (const end = at + rows; at < end; at++) {
       const operation = operations[at] as BatchOperation;
-      if (!fits(operation, keys)) reader.ok = false;
+      if (!(isAtomic && keys === undefined) && !fits(operation, keys)) reader.ok = false;
       if (keys === undefined) calls.push(operation);
       else writes.push(writeOf(operation));
     }
@@ -99,22 +102,25 @@ export function readRun(
 
 /** True if a call to the collection, or a plain call, can have this operation. */
 function fits(operation: BatchOperation, keys: CollectionLayout | undefined): boolean {
-  if (operation.kind === KIND_RANGE_DELETE) return false;
-  if (keys === undefined) return !readsRow(operation);
-  const { family, key, version, update } = operation;
+  const { kind, family, key, value, version, update } = operation;
+  if (keys === undefined) return kind !== KIND_RANGE_DELETE && !readsRow(operation);
   const { prefix } = keys.format;
   return (
     family === FAMILY_DEFAULT &&
     version === 0 &&
     !isNumberUpdate(update) &&
-    key.length >= prefix.length &&
-    equalBytes(key as Uint8Array, 0, prefix, 0, prefix.length)
+    hasPrefix(key as Uint8Array, prefix) &&
+    (kind !== KIND_RANGE_DELETE || hasPrefix(userKeyOf(value), prefix))
   );
 }
+
+const hasPrefix = (key: Uint8Array, prefix: Uint8Array): boolean =>
+  key.length >= prefix.length && equalBytes(key, 0, prefix, 0, prefix.length);
 
 function writeOf(operation: BatchOperation): Write {
   const { kind, value, ttlMs, expiresAt, update, condition } = operation;
   const key = pooledCopy(operation.key as Uint8Array, 0, operation.key.length);
+  if (kind === KIND_RANGE_DELETE) return rangeWrite(key, Buffer.from(userKeyOf(value)));
   return {
     key,
     id: key.toString('latin1'),

@@ -89,7 +89,7 @@ export const DIFFERENCES = {
   'has fewer calls': [
     defined,
     INDEXES,
-    'A defined collection has no `add`, `min`, `max`, `update` or `deleteRange`',
+    'A defined collection has no `add`, `min` or `max`',
   ],
   'clears rows in steps': [defined, INDEXES, '`clear` works in steps'],
   'clears at once': [
@@ -163,11 +163,6 @@ export const DIFFERENCES = {
     cluster,
     TRANSACTIONS,
     'Other writes of those keys wait while the function runs, for 5 seconds at most.',
-  ],
-  'fences by hand': [
-    defined,
-    'docs/guides/locks.md',
-    '`lock.transaction` refuses a [defined collection](indexes.md), like any plain transaction.',
   ],
   'has no indexes': [
     plain,

@@ -14,9 +14,12 @@ import type { CallHistory } from './call-history.js';
 import { EMAIL, ENCODINGS, isStale, type Program, SHARED_KEYS, type User } from './schema.js';
 
 export const TTL_MS_MAX = 1500;
+const MODIFIED_KEYS = 3;
 const CALLS_MAX = 5;
 const THINK_MS_MAX = 300;
-const KINDS = ['put', 'put', 'put', 'del', 'insert', 'own', 'batch', 'transaction'] as const;
+/** These calls also add 1 to a plain counter. */
+const COUNTED = ['transaction', 'savepoints', 'mixed'] as const;
+const KINDS = ['put', 'put', 'put', 'del', 'insert', 'own', 'batch', 'modify', ...COUNTED] as const;
 
 const { attempt } = retryOn((error) => isExpected(error) || isStale(error), 50);
 
@@ -51,7 +54,7 @@ export class Writer {
 
   async #call(): Promise<void> {
     const kind = pick(this.#random, ...KINDS);
-    const call = this.#history.begin(kind === 'transaction');
+    const call = this.#history.begin(COUNTED.some((one) => one === kind));
     const { counts } = this.#run;
     try {
       await this.#write(kind, call);
@@ -79,6 +82,8 @@ export class Writer {
       case 'put':
         return users.put(a, this.#user(call), expiry);
       case 'del':
+        // This range has the inserted rows, whose keys continue with digits, but no writer's own row.
+        if (random.chance(1, 3)) return users.deleteRange(a, `${a}/:`);
         return random.chance(1, 8) ? users.clear({ gte: a, lte: a }) : users.del(a);
       case 'insert':
         return users.put(`${a}/${call}`, { call, email: `i${call}` }, { ifAbsent: true, ttlMs });
@@ -89,9 +94,58 @@ export class Writer {
           { type: 'put', key: a, value: this.#user(call), ...expiry },
           { type: 'put', key: b, value: this.#user(call) },
         ]);
+      case 'modify':
+        return this.#modify(call, random.chance(1, 4) ? { ttlMs } : {});
       case 'transaction':
         return this.#transact(a, this.#user(call), expiry);
+      case 'savepoints':
+        return this.#transactWithSavepoint(a, b, call, expiry);
+      case 'mixed':
+        return this.#program.client.collection('counters', ENCODINGS).batch([
+          { type: 'put', in: users, key: a, value: this.#user(call), ...expiry },
+          { type: 'add', key: 'transactions', value: 1 },
+          { type: 'del', in: users, key: b },
+        ]);
     }
+  }
+
+  /** Runs a transaction of the client under snapshot isolation. The write that it undoes counts as a call with the outcome `none`. */
+  #transactWithSavepoint(a: string, b: string, call: number, expiry: object): Promise<void> {
+    const { client, users } = this.#program;
+    const undone = this.#history.begin(false);
+    this.#history.settle(undone, 'none');
+    return client.collection('counters', ENCODINGS).transaction(
+      async (transaction) => {
+        const rows = transaction.in(users);
+        rows.put(a, this.#user(call), expiry);
+        if (this.#random.chance(1, 2)) await rows.get(a);
+        const savepoint = transaction.savepoint();
+        rows.put(b, this.#user(undone));
+        try {
+          await rows.get(b);
+        } catch (error) {
+          if (!hasCode(error, 'NOKV_DUPLICATE')) throw error;
+        }
+        await this.#env.clock.sleep(this.#random.below(THINK_MS_MAX));
+        transaction.rollbackTo(savepoint);
+        rows.put(a, this.#user(call), { keepExpiry: true });
+        transaction.add('transactions', 1);
+      },
+      { isolation: 'snapshot' },
+    );
+  }
+
+  /** The calls use few keys and pause, so that they overlap. */
+  async #modify(call: number, expiry: object): Promise<void> {
+    const key = pick(this.#random, ...SHARED_KEYS.slice(0, MODIFIED_KEYS));
+    let replaced = -1;
+    const change = async (user: User): Promise<User> => {
+      replaced = user.call;
+      await this.#env.clock.sleep(this.#random.below(THINK_MS_MAX));
+      return { ...user, ...this.#user(call) };
+    };
+    const row = await this.#program.users.modify(key, change, expiry);
+    if (row !== undefined) this.#history.replace(key, replaced);
   }
 
   /** The pause gives other programs the time to create or rebuild an index that this transaction has not seen. */
