@@ -24,7 +24,11 @@ export async function openTracker(db: Database) {
   const sessions = await db.define('sessions', { schema: Session });
   const tickets = await db.define<UUID, typeof Ticket>('tickets', { schema: Ticket });
 
-  const byEmail = await users.index('email', { fields: ['email'], unique: true, ignoreCase: ['email'] });
+  const byEmail = await users.index('email', {
+    fields: ['email'],
+    unique: true,
+    ignoreCase: ['email'],
+  });
   const byStatus = await tickets.index('status', { fields: ['status'] });
   const byTag = await tickets.index('tag', { fields: ['tags', 'createdAt'], each: 'tags' });
   // An open ticket has no `closedAt`, so this index leaves it out, and a purge cannot find it.
@@ -76,7 +80,8 @@ export async function openTracker(db: Database) {
       tickets.modify(id, (ticket) => ({ ...ticket, status: 'closed', closedAt })),
 
     /** Returns a page of the tickets with a tag, newest first. */
-    tagged: (tag: string, cursor?: string) => byTag.page({ prefix: [tag], reverse: true, limit: 3, cursor }),
+    tagged: (tag: string, cursor?: string) =>
+      byTag.page({ prefix: [tag], reverse: true, limit: 3, cursor }),
 
     /** Counts the tickets in one snapshot. */
     counts: () =>
@@ -88,7 +93,7 @@ export async function openTracker(db: Database) {
 
     /** Deletes the tickets that were closed before `cutoff`. Each page is a transaction, so a ticket that is reopened meanwhile stays. */
     async purge(cutoff: Date) {
-      for (let hasMore = true; hasMore; ) {
+      for (let hasMore = true; hasMore;) {
         hasMore = await db.transaction(async (txn) => {
           const { rows, cursor } = await txn.in(byClosedAt).page({ lt: [cutoff] });
           for (const { key } of rows) txn.in(tickets).del(key);

@@ -3,7 +3,14 @@ import { copyFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, it } from 'vitest';
 import { ROOT, runNode } from '../cli/spawn.js';
-import { checkProgram, EMBEDDED_EXAMPLES, exampleProject, GUIDES, isTyped, programsOf } from './examples.js';
+import {
+  checkProgram,
+  EMBEDDED_EXAMPLES,
+  exampleProject,
+  GUIDES,
+  isTyped,
+  programsOf,
+} from './examples.js';
 import { read } from './markdown.js';
 
 const newDirectory = exampleProject();
@@ -28,5 +35,9 @@ it('the TypeScript of the README and the guides compiles with the strict options
       writeFileSync(join(cwd, `${page.replaceAll('/', '-')}-${i}.mts`), program);
   copyFileSync(join(ROOT, 'examples/tracker/tsconfig.json'), join(cwd, 'tsconfig.json'));
   const args = [join(ROOT, 'node_modules/typescript7/bin/tsc'), '--noEmit'];
-  expect(runNode(args, {}, { cwd, timeout: 120_000 })).toEqual({ status: 0, stdout: '', stderr: '' });
+  expect(runNode(args, {}, { cwd, timeout: 120_000 })).toEqual({
+    status: 0,
+    stdout: '',
+    stderr: '',
+  });
 });

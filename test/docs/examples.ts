@@ -71,7 +71,8 @@ export function exampleProject(): () => string {
   const modules = join(project, 'node_modules');
   mkdirSync(modules);
   symlinkSync(ROOT, join(modules, 'nokv'));
-  for (const name of ['keyv', 'zod', '@types']) symlinkSync(join(ROOT, 'node_modules', name), join(modules, name));
+  for (const name of ['keyv', 'zod', '@types'])
+    symlinkSync(join(ROOT, 'node_modules', name), join(modules, name));
   return () => mkdtempSync(join(project, 'page-'));
 }
 

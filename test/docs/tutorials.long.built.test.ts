@@ -69,7 +69,8 @@ const manifest = JSON.parse(read('package.json')) as {
   scripts: Record<string, string>;
 };
 const project = new Project();
-for (const name of ['ioredis', 'zod']) symlinkSync(join(ROOT, 'node_modules', name), join(project.path, 'node_modules', name));
+for (const name of ['ioredis', 'zod'])
+  symlinkSync(join(ROOT, 'node_modules', name), join(project.path, 'node_modules', name));
 reserveDefaultPorts();
 
 // This npx starts the installed command directly. The real one is slow, and would ask the registry if the command were missing.
@@ -112,7 +113,8 @@ async function follow({ page, end }: Tutorial): Promise<number> {
   const blocks = blocksOf(page, end);
   let outputs = 0;
   for (const [i, { language, code }] of blocks.entries()) {
-    if (language === 'js' || language === 'ts') writeFileSync(join(cwd, /^\/\/ (\S+)/.exec(code)?.[1] ?? ''), code);
+    if (language === 'js' || language === 'ts')
+      writeFileSync(join(cwd, /^\/\/ (\S+)/.exec(code)?.[1] ?? ''), code);
     if (language !== 'sh') continue;
     const run = start(code.replaceAll(SETUP_LINE, ''), cwd);
     if (!code.includes('keeps running')) {

@@ -6,5 +6,7 @@ reserveClusterPorts();
 
 // The driver installs these tools from the npm registry.
 it('the tarball works with bundlers, test runners and the tracker', DRIVER_TIMEOUT, async () => {
-  expect(await runDriver('package --without-git')).toContain('passed  vitest\npassed  examples/tracker');
+  expect(await runDriver('package --without-git')).toContain(
+    'passed  vitest\npassed  examples/tracker',
+  );
 });
