@@ -27,7 +27,7 @@ const page = readFileSync('tracker/README.md', 'utf8').replaceAll(/^ {3}/gm, '')
 const [before, after] = Array.from(page.matchAll(/^```text\n(.*?)^```$/gms), ([, text]) => text);
 assert.equal(node('tracker/dist/main.mjs'), before);
 try {
-  const flags = ['--workdir', 'demo/tracker', ...HOME, '--nodes', '1', '--detach', '--json'];
+  const flags = ['--workdir', 'demo/tracker', ...HOME, '--replicas', '1', '--detach', '--json'];
   const { data } = JSON.parse(node(NOKV, 'migrate', 'run', ...flags));
   assert.equal(node('tracker/dist/main.mjs', data.stores[0].addr), after);
 } finally {
