@@ -89,7 +89,7 @@ export const DIFFERENCES = {
   'has fewer calls': [
     defined,
     INDEXES,
-    'A defined collection has no `add`, `min`, `max`, `update` or `deleteRange`',
+    'A defined collection has no `add`, `min` or `max`',
   ],
   'clears rows in steps': [defined, INDEXES, '`clear` works in steps'],
   'clears at once': [
