@@ -18,12 +18,14 @@ export interface HasView<B extends ViewBox> {
 }
 
 /**
- * The result of `in`: the view in `B`, or `Plain` if the argument has no view of its own. Inside a wrapper, the first member lets the
- * compiler infer the types of the rows, and the second accepts the wrapper's result.
+ * The result of `in`: the view in `B`, or `Plain` if the argument has no view of its own. Inside a wrapper, `B` is not known yet. The
+ * compiler then evaluates a distributive condition with the constraint of `B`, so the wrapper can read and return a `Plain`.
  */
-export type ViewOf<B extends ViewBox, Plain> =
-  | (unknown extends B[0] ? Plain : never)
-  | (unknown extends B[0] ? [never] : B)[0];
+export type ViewOf<B extends ViewBox, Plain> = (B extends unknown
+  ? unknown extends B[0]
+    ? [Plain]
+    : B
+  : never)[0];
 
 /** Matches a defined collection whose batches take operations of the type `O`. */
 export interface TakesOperations<O> extends HasView<ViewBox> {

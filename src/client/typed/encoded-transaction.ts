@@ -58,7 +58,7 @@ export class EncodedTransaction extends ClusterTransaction {
   in<CK, CV, B extends ViewBox = [unknown]>(
     place: Place<CK, CV> | HasView<B>,
   ): ViewOf<B, TypedTransaction<CK, CV>> {
-    return this.#view.in(place);
+    return this.#view.in(place) as unknown as TypedTransaction<CK, CV>;
   }
 
   /** The same as `get`. */
