@@ -83,10 +83,13 @@ async function measure(processes) {
   const table = {};
   const flushTimes = new Map();
   for (const workload of [...WORKLOADS, ...TAG_WORKLOADS]) {
-    const engines = [...processes].filter(([name]) => name !== BASELINE || WORKLOADS.includes(workload));
+    const engines = [...processes].filter(
+      ([name]) => name !== BASELINE || WORKLOADS.includes(workload),
+    );
     const kind = workload.includes('put') && (workload.startsWith('plain') ? 'plain' : 'indexed');
     for (const [name, child] of engines) {
-      if (kind && name !== SQLITE && !flushTimes.has(name)) flushTimes.set(name, await ask(child, { flush: true }));
+      if (kind && name !== SQLITE && !flushTimes.has(name))
+        flushTimes.set(name, await ask(child, { flush: true }));
       if (workload === TAG_WORKLOADS[0]) await ask(child, { loadTags: true });
     }
     const times = await takeTurns(engines, workload, WARM_ROUNDS, settings.rounds);
@@ -94,7 +97,10 @@ async function measure(processes) {
     for (const [name] of engines) {
       const own = timesOf(name);
       (table[name] ??= {})[workload] = median(own);
-      if (name !== 'NoKV') (table[`NoKV / ${name}`] ??= {})[workload] = median(timesOf('NoKV').map((us, i) => us / own[i]));
+      if (name !== 'NoKV')
+        (table[`NoKV / ${name}`] ??= {})[workload] = median(
+          timesOf('NoKV').map((us, i) => us / own[i]),
+        );
     }
   }
   return table;
@@ -103,9 +109,16 @@ async function measure(processes) {
 async function compare(base) {
   const processes = new Map();
   try {
-    for (const engine of ['NoKV', flags.baseline && BASELINE, settings.sqlite && SQLITE].filter(Boolean)) {
+    for (const engine of ['NoKV', flags.baseline && BASELINE, settings.sqlite && SQLITE].filter(
+      Boolean,
+    )) {
       const checkout = engine === BASELINE ? resolve(flags.baseline) : ROOT;
-      const given = JSON.stringify({ ...settings, engine, checkout, directory: join(base, engine) });
+      const given = JSON.stringify({
+        ...settings,
+        engine,
+        checkout,
+        directory: join(base, engine),
+      });
       processes.set(engine, fork(join(ROOT, 'scripts/bench/indexes/process.mjs'), [given]));
       await ask(processes.get(engine));
     }

@@ -247,7 +247,10 @@ export interface DefinedMethods<K, V, T extends ReadTiming, R, I = V>
    * can exchange their values.
    * @throws the errors of `put`
    */
-  batch(operations: readonly (DefinedOperation<K, V, I> | DefinedRangeDelete<K>)[], options?: WriteOptions): Promise<void>;
+  batch(
+    operations: readonly (DefinedOperation<K, V, I> | DefinedRangeDelete<K>)[],
+    options?: WriteOptions,
+  ): Promise<void>;
   /**
    * Deletes the rows from `start` up to but excluding `end`, and their index entries, atomically.
    * @throws NOKV_INVALID unless `start` sorts before `end`.

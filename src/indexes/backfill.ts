@@ -66,7 +66,8 @@ export async function ensureIndex(
     // After a drop of the collection, another index may have this id.
     const isOwn = (one: StoredIndex): boolean =>
       one.id === index.id && one.name === index.name && isSameShape(one, index);
-    if (isCausedByRow(error)) await drop(keys, (one) => isOwn(one) && one.state === 'building', true);
+    if (isCausedByRow(error))
+      await drop(keys, (one) => isOwn(one) && one.state === 'building', true);
     throw error;
   }
 }

@@ -15,7 +15,9 @@ export const DEFINITION_FORMAT = 1;
 const KINDS_FORMAT = 2;
 /** All properties that a definition and an index may have in format 2. */
 const PROPERTIES =
-  'format keyEncoding valueEncoding generation nextId indexes garbage failedIds isAdopting'.split(' ');
+  'format keyEncoding valueEncoding generation nextId indexes garbage failedIds isAdopting'.split(
+    ' ',
+  );
 const INDEX_PROPERTIES = [
   ...'name fields unique id state previousId healthyRebuildId'.split(' '),
   ...KIND_OPTIONS,

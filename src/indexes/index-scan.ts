@@ -212,7 +212,11 @@ export class ClusterIndexScan implements AsyncIterable<IndexRow> {
   readonly #rethrow = (cause: unknown): never => {
     if (this.#isInTransaction || !hasCode(cause, 'NOKV_CONFLICT')) throw cause;
     const hint = 'Start the scan again. A long scan needs the option snapshot';
-    throw new ChangedError('the cluster no longer serves the snapshot of this scan', {}, { cause, hint });
+    throw new ChangedError(
+      'the cluster no longer serves the snapshot of this scan',
+      {},
+      { cause, hint },
+    );
   };
 
   async #fetch(wanted: number): Promise<void> {

@@ -2,7 +2,15 @@
 import type { RowEntry } from '../engine/requests.js';
 import { andThen } from './awaitable.js';
 import { joined } from './collection-keys.js';
-import type { ByteRange, ByteReads, ByteRow, ByteStore, IndexReads, JoinedEntry, PinnedReads } from './host.js';
+import type {
+  ByteRange,
+  ByteReads,
+  ByteRow,
+  ByteStore,
+  IndexReads,
+  JoinedEntry,
+  PinnedReads,
+} from './host.js';
 
 /** The store validates the snapshot at each read. */
 export function readsAt(store: ByteStore, snapshot: unknown): ByteReads & PinnedReads {

@@ -34,7 +34,14 @@ export function planPage(format: RowFormat, options: object = {}, generation = 0
   const scan: StoredScan = rangeOptions(format, others);
   scan.limit = limit + 1;
   const isReverse = Boolean(scan.reverse);
-  const plan = { family: familyOf(scan), prefix: format.prefix, generation, isReverse, limit, scan };
+  const plan = {
+    family: familyOf(scan),
+    prefix: format.prefix,
+    generation,
+    isReverse,
+    limit,
+    scan,
+  };
   if (cursor === undefined || cursor === null || cursor === '') return plan;
 
   const key = decodeCursor(plan, cursor);

@@ -49,7 +49,9 @@ function taggedInSqlite(db) {
   const putTag = db.prepare('INSERT INTO tags VALUES (?, ?, ?)');
   const count = db.prepare('SELECT count(*) FROM tags WHERE tag = ?').pluck();
   const where = `tag = ? AND joined >= ? ORDER BY joined LIMIT ${PAGE_ROWS}`;
-  const page = db.prepare(`SELECT key, value FROM tags JOIN tagged USING (id) WHERE ${where}`).raw();
+  const page = db
+    .prepare(`SELECT key, value FROM tags JOIN tagged USING (id) WHERE ${where}`)
+    .raw();
   return {
     putAll: db.transaction((rows) => {
       for (const [key, user] of rows) {

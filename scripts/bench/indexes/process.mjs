@@ -62,7 +62,8 @@ function puts(random, table, atOnce) {
   return { run, rows: groups.length * atOnce, readBack };
 }
 
-const weighTagPage = ({ tags, joined }) => tagged.page(tags[0], joined).reduce((sum, row) => sum + weigh(row), 0);
+const weighTagPage = ({ tags, joined }) =>
+  tagged.page(tags[0], joined).reduce((sum, row) => sum + weigh(row), 0);
 
 const WORKLOADS = {
   lookup: (random) => reads(random, count / 2, 200, ({ email }) => weigh(db.lookup(email))),
@@ -74,7 +75,8 @@ const WORKLOADS = {
   'put 64': (random) => puts(random, db.indexed, CONCURRENT_PUTS),
   'plain put': (random) => puts(random, db.plain, 1),
   'plain put 64': (random) => puts(random, db.plain, CONCURRENT_PUTS),
-  'tag count': (random) => reads(random, count / 25, 10, ({ tags }) => tagged.count(tags[0]), taggedOf),
+  'tag count': (random) =>
+    reads(random, count / 25, 10, ({ tags }) => tagged.count(tags[0]), taggedOf),
   'tag page': (random) => reads(random, count / 25, 10, weighTagPage, taggedOf),
 };
 

@@ -86,11 +86,7 @@ export const DIFFERENCES = {
     GUARANTEES,
     'or if the writes since its start exceed `transactionHistoryBytes`',
   ],
-  'has fewer calls': [
-    defined,
-    INDEXES,
-    'A defined collection has no `add`, `min` or `max`',
-  ],
+  'has fewer calls': [defined, INDEXES, 'A defined collection has no `add`, `min` or `max`'],
   'clears rows in steps': [defined, INDEXES, '`clear` works in steps'],
   'clears at once': [
     plain,

@@ -54,38 +54,33 @@ async function disturb(scene: Scene): Promise<void> {
 }
 
 describe('writes that are not awaited', () => {
-  guarantee(
-    'take effect in the order of their calls if they share a key',
-    async ({ rows }) => {
-      const random = new Prng(38);
-      const keys = Array.from('acdpz');
-      const anyKey = (): string => keys[random.below(keys.length)]!;
-      const model = new Map<string, Row>();
-      const write = (n: number): Promise<unknown> => {
-        const [key, other, kind] = [anyKey(), anyKey(), random.below(8)];
-        const [gte, lt] = key < other ? [key, `${other}!`] : [other, `${key}!`];
-        if (kind < 2) {
-          for (const one of keys) if (one >= gte && one < lt) model.delete(one);
-          return kind === 0 ? rows.clear({ gte, lt }) : rows.deleteRange(gte, lt);
-        }
-        if (kind === 2) {
-          model.delete(key);
-          return rows.del(key);
-        }
-        const ifValue = model.get(key);
-        model.set(key, { n });
-        if (kind < 6) return rows.put(key, { n }, kind === 3 ? {} : { ifValue });
-        model.set(other, { n });
-        return fill(rows, [key, other], n);
-      };
-      for (const round of range(repetitions(6, 25))) {
-        await times(12, (i) => write(12 * round + i));
-        expect(await rows.getMany(keys), `round ${round}`).toEqual(
-          keys.map((key) => model.get(key)),
-        );
+  guarantee('take effect in the order of their calls if they share a key', async ({ rows }) => {
+    const random = new Prng(38);
+    const keys = Array.from('acdpz');
+    const anyKey = (): string => keys[random.below(keys.length)]!;
+    const model = new Map<string, Row>();
+    const write = (n: number): Promise<unknown> => {
+      const [key, other, kind] = [anyKey(), anyKey(), random.below(8)];
+      const [gte, lt] = key < other ? [key, `${other}!`] : [other, `${key}!`];
+      if (kind < 2) {
+        for (const one of keys) if (one >= gte && one < lt) model.delete(one);
+        return kind === 0 ? rows.clear({ gte, lt }) : rows.deleteRange(gte, lt);
       }
-    },
-  );
+      if (kind === 2) {
+        model.delete(key);
+        return rows.del(key);
+      }
+      const ifValue = model.get(key);
+      model.set(key, { n });
+      if (kind < 6) return rows.put(key, { n }, kind === 3 ? {} : { ifValue });
+      model.set(other, { n });
+      return fill(rows, [key, other], n);
+    };
+    for (const round of range(repetitions(6, 25))) {
+      await times(12, (i) => write(12 * round + i));
+      expect(await rows.getMany(keys), `round ${round}`).toEqual(keys.map((key) => model.get(key)));
+    }
+  });
 
   guaranteeUnless('has fewer calls')(
     'include counter operations in that order',

@@ -90,9 +90,15 @@ async function readIndex(view: View, reader: Reader, limit: number): Promise<Row
 /** Compares a scan and a count with the rows of the pages. */
 async function mustScanAlike(view: View, reader: Reader, rows: readonly Row[]): Promise<void> {
   const index = view.in(reader);
-  const [scanned, count] = await Promise.all([index.scan({ reverse: true }).take(Infinity), index.count()]);
+  const [scanned, count] = await Promise.all([
+    index.scan({ reverse: true }).take(Infinity),
+    index.count(),
+  ]);
   if (count !== rows.length || JSON.stringify(scanned.reverse()) !== JSON.stringify(rows))
-    throw new Violation('indexes', `the scan or the count of ${reader.name} differs from its pages`);
+    throw new Violation(
+      'indexes',
+      `the scan or the count of ${reader.name} differs from its pages`,
+    );
 }
 
 function mustMatch(index: IndexPlan, found: readonly Row[], rows: readonly Row[]): void {

@@ -33,11 +33,15 @@ const { attempt } = retryOn(
 export async function defineAndDrop(env: Env, client: ClusterClient, random: Prng): Promise<void> {
   const valueEncoding = pick(random, ...VALUE_ENCODINGS);
   await attempt(env, async () => {
-    const rows = await client.define<string, { n: number }>(NAME, { keyEncoding: 'utf8', valueEncoding });
+    const rows = await client.define<string, { n: number }>(NAME, {
+      keyEncoding: 'utf8',
+      valueEncoding,
+    });
     await rows.index('n', { fields: ['n'] });
     await rows.put(`k${random.below(4)}`, { n: random.below(4) });
     const report = await rows.check();
-    if (!report.isConsistent) throw new Violation('indexes', `check of ${NAME} reports ${JSON.stringify(report)}`);
+    if (!report.isConsistent)
+      throw new Violation('indexes', `check of ${NAME} reports ${JSON.stringify(report)}`);
     await (random.chance(1, 3) ? rows.dropIndex('n') : rows.drop());
   });
 }
@@ -46,7 +50,9 @@ export async function defineAndDrop(env: Env, client: ClusterClient, random: Prn
 export async function dropFinally(env: Env, client: ClusterClient): Promise<void> {
   for (const valueEncoding of VALUE_ENCODINGS) {
     try {
-      const rows = await insist(env, () => client.define(NAME, { keyEncoding: 'utf8', valueEncoding }));
+      const rows = await insist(env, () =>
+        client.define(NAME, { keyEncoding: 'utf8', valueEncoding }),
+      );
       await insist(env, () => rows.drop());
       break;
     } catch (error) {
