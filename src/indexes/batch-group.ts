@@ -1,12 +1,13 @@
 /**
  * The mixed batches of a cluster client, each of which is one transaction. A *group* of them has one place in the queue of each of its
  * collections, and starts when it has reached the head of all. It takes these places at one instant, so two groups never wait for each
- * other. The batches of a group share no key, so they commit side by side.
+ * other. The batches of a group share no key, so they commit side by side, unless they share a unique value (claim-order.ts).
  */
 import { hasCode, typeError } from '../base/errors.js';
 import { isBytes } from '../base/realms.js';
 import { type BatchInput, conditionOf, isAtomic } from '../engine/requests.js';
 import { unmetCondition } from '../engine/shown-key.js';
+import { ClaimOrder, type MayCommit } from './claim-order.js';
 import { idOf } from './collection-keys.js';
 import type { ByteTransaction } from './host.js';
 import { hasRange } from './range-deletes.js';
@@ -21,6 +22,7 @@ type KeyUses = Map<string, boolean>;
 export class BatchGroup {
   readonly queueCount: number;
   readonly #uses: KeyUses = new Map();
+  readonly #order = new ClaimOrder();
   readonly #commits: Promise<void>[] = [];
   readonly #started: Promise<void>;
   #start!: () => void;
@@ -45,7 +47,9 @@ export class BatchGroup {
     for (const [id, onlyAdds] of uses)
       if (this.#uses.has(id) && !(onlyAdds && this.#uses.get(id) === true)) return undefined;
     for (const [id, onlyAdds] of uses) this.#uses.set(id, onlyAdds);
-    const committed = this.#started.then(() => commit(batch));
+    const committed = this.#started.then(() =>
+      this.#order.run((mayCommit) => commit(batch, mayCommit)),
+    );
     this.#isSealed = this.#commits.push(committed) === GROUP_BATCHES_MAX || isAlone;
     return committed;
   }
@@ -83,15 +87,19 @@ function keyUsesOf({ defined, plain }: MixedBatch): KeyUses {
   return uses;
 }
 
-function commit({ defined, plain }: MixedBatch): Promise<void> {
+function commit({ defined, plain }: MixedBatch, mayCommit: MayCommit): Promise<void> {
   const { keys: first } = defined[0] as MixedBatch['defined'][number];
   return first.transaction(async (transaction) => {
+    const parts = defined.map(({ keys, writes }) => ({
+      writer: new RowWriter(keys, transaction),
+      writes,
+    }));
     const refusals = await Promise.all([
       ...plain.map((operation) => refusalOf(transaction, operation)),
-      ...defined.map(
-        async ({ keys, writes }) => (await new RowWriter(keys, transaction).apply([writes]))[0],
-      ),
+      ...parts.map(async ({ writer, writes }) => (await writer.apply([writes]))[0]),
     ]);
+    if (!(await mayCommit(parts.flatMap(({ writer }) => writer.claims))))
+      return transaction.rollback();
     for (const refusal of refusals) if (refusal !== undefined) throw refusal;
     for (const operation of plain) buffer(transaction, operation);
   });

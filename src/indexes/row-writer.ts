@@ -83,6 +83,11 @@ export class RowWriter {
     this.#inherited = other.#rowClaims === undefined ? other.#inherited : [...other.#rows.keys()];
   }
 
+  /** The claims of the old and the new rows of all calls so far. */
+  get claims(): string[] {
+    return [...this.#owners.keys()];
+  }
+
   #withInherited(calls: Calls): Calls {
     if (this.#inherited === undefined || this.#rowClaims !== undefined) return calls;
     return [

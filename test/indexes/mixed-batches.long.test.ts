@@ -70,6 +70,13 @@ describe.each<readonly [string, () => Promise<Subject>]>([
     ]).toEqual([1, 2, 3, 2]);
   });
 
+  test('keeps the order of batches that share only a unique value', async ({ signUp, byEmail }) => {
+    await signUp('a', 'x');
+    const calls = [signUp('b', 'x'), signUp('a', 'y', 't'), signUp('c', 'x'), signUp('d', 'x')];
+    expect(await codesOf(calls)).toEqual(['NOKV_DUPLICATE', 'ok', 'ok', 'NOKV_DUPLICATE']);
+    expect(await byEmail.get(['x'])).toMatchObject({ key: 'c' });
+  });
+
   test('takes every plain operation, and swaps unique values across handles', async ({
     db,
     users,
