@@ -56,6 +56,10 @@ export class Scope implements TransactionLayer {
   clearingAtCall: readonly PendingWrites[] | undefined = undefined;
   /** The queues of the collections that the transaction has used before their clears had ended. */
   #clearing: Set<PendingWrites> | undefined = undefined;
+  /** The collections to which a manual transaction has written. It takes its place among the clears at the call of its commit. */
+  #written: Set<CollectionKeys> | undefined = undefined;
+  /** The queue of a clear for which the commit has had to wait. */
+  #heldBy: PendingWrites | undefined = undefined;
   /** Undefined until the first write. */
   #rows: RowAccess | undefined = undefined;
   /** The writers by the description of their collection, so that two handles of a collection share one. */
@@ -118,6 +122,7 @@ export class Scope implements TransactionLayer {
   /** @throws TransactionDoneError, ReadOnlyError, RangeError, TransactionTooLargeError; in an embedded database, the errors of `flush` */
   write(keys: CollectionKeys, write: Write): void {
     this.#rows = this.transaction.rowsForLayer(write.value === undefined ? 'del' : 'put');
+    if (this.transaction.ticket === undefined) (this.#written ??= new Set()).add(keys);
     if (this.host.isEmbedded) this.#mustNotHaveFailed();
     try {
       if (this.host.isEmbedded)
@@ -239,9 +244,22 @@ export class Scope implements TransactionLayer {
 
   /** A clear would delete the rows of a commit that overtakes it, so a transaction that cannot begin again waits here. */
   finish(): Awaitable<void> {
+    this.#written?.forEach((keys) => this.#noteClear(writesOf(keys)));
     const cleared = this.isTooEarly && this.hasWrites ? this.untilCleared() : undefined;
+    if (cleared !== undefined) [this.#heldBy] = this.#clearing ?? [];
     this.#clearing = undefined;
     return andThen(cleared, () => this.flush());
+  }
+
+  track(commit: Promise<void>): Promise<void> {
+    if (this.host.isEmbedded && this.#heldBy === undefined) return commit;
+    const { commits } = this.host.open;
+    const forget = (): void => void commits.delete(ended);
+    const ended = commit.then(forget, forget);
+    commits.add(ended);
+    this.#heldBy?.syncAfter?.(ended);
+    // The failure of a commit that nobody awaits must remain an unhandled rejection.
+    return commit.then();
   }
 }
 

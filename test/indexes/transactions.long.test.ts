@@ -189,6 +189,32 @@ describe.each(FORMS)('on %s', (formName, start) => {
     expect((await users.page()).rows).toMatchObject([{ key: 'z' }]);
   });
 
+  test('commits after a clear that was called after begin', async ({ db }) => {
+    const { users } = await open(db);
+    await putUsers(users, 3);
+    const txn = db.begin().in(users);
+    const ended: string[] = [];
+    const cleared = users.clear().then(() => ended.push('clear'));
+    txn.put('z', {});
+    await Promise.all([cleared, txn.commit().then(() => ended.push('commit'))]);
+    expect([ended, (await users.page()).rows]).toMatchObject([['clear', 'commit'], [{ key: 'z' }]]);
+  });
+
+  test('lets sync wait for a commit that has not been sent yet', async ({ db }) => {
+    const { users } = await open(db);
+    for (const key of ['alone', 'behind a clear']) {
+      const cleared = key === 'alone' ? undefined : users.clear();
+      const txn = db.begin();
+      let isCommitted = false;
+      txn.in(users).put(key, {});
+      txn.onCommit(() => (isCommitted = true));
+      const committed = txn.commit();
+      await db.sync();
+      expect(isCommitted, key).toBe(true);
+      await Promise.all([cleared, committed]);
+    }
+  });
+
   test('waits only once for the clears of a collection', async ({ db }) => {
     const { users } = await open(db);
     const clears: Promise<void>[] = [];

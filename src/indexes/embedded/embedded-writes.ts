@@ -112,6 +112,16 @@ export class EmbeddedWrites implements CollectionWrites, RunningClear {
     return (this.#synced ??= this.#cleared.then(() => this.#runs.sync()).catch(failedToSync));
   }
 
+  syncAfter(ended: Promise<void>): void {
+    const { clears } = this.#parts.unqueued;
+    let synced: Promise<void> | undefined;
+    const held: RunningClear = {
+      sync: () => (synced ??= ended.then(() => this.#runs.sync()).catch(failedToSync)),
+    };
+    clears.add(held);
+    void ended.then(() => clears.delete(held));
+  }
+
   /** Calls `start` after the held calls, as soon as `mustWait` returns false. Neither function may throw. */
   #inOrder(
     mustWait: () => boolean,
