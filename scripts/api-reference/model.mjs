@@ -34,7 +34,7 @@ const SIMPLER_TYPES = [
   [/\bAs<\w+, ([KV])E>/g, 'C$1'],
   [/\b[KV]E\b/g, 'Encoding'],
   [/\bByte(Client|Transaction)\b/g, 'Cluster$1'],
-  [/\bDeclaredOperation\b/g, 'BatchInput'],
+  [/\bOperationThatFitsItsCollection\b/g, 'BatchInput'],
   [/\bAddresses\b/g, 'string | readonly string[]'],
 ];
 

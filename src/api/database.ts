@@ -107,11 +107,14 @@ type OperationIn<P, K, V> =
           ? PlainOperation<PK, PV>
           : never));
 
-/** Accepts a declared `DatabaseOperation`, but no literal that names a collection. See `DeclaredOperation` in operations.ts. */
-type DeclaredOperation<K, V> =
+/** Accepts a declared `DatabaseOperation`, but no literal that names a collection. See its namesake in operations.ts. */
+type OperationThatFitsItsCollection<K, V> =
   | OwnOperation<K, V>
   | EncodedOperation
   | (AnyOperation & { readonly in: Place<unknown, unknown> & { readonly batch?: never } });
+
+/** The key encoding of `define`. The compiler shows this name for `define<number>(…)`, which lacks the type of the rows or the schema. */
+type EncodingNameOrGiveBothKeyAndRowType = EncodingName | undefined;
 
 /** The read methods. `R` is the type of the read options. */
 interface Reads<K, V, R> extends KeyReads<K, V, 'either', { get: R; read: R }> {
@@ -192,7 +195,10 @@ export interface DatabaseRows<K = Uint8Array, V = Uint8Array>
     operations: readonly DatabaseOperation<As<K, KE>, As<V, VE>>[],
     options: WriteOptions & SomeEncodings<KE, VE>,
   ): Promise<void>;
-  batch(operations: readonly DeclaredOperation<K, V>[], options?: WriteOptions): Promise<void>;
+  batch(
+    operations: readonly OperationThatFitsItsCollection<K, V>[],
+    options?: WriteOptions,
+  ): Promise<void>;
 
   /** Streams the changes to a range, starting now or after the token `after`. See docs/guides/watch.md. */
   watch<KE extends Asked = undefined, VE extends Asked = undefined>(
@@ -306,7 +312,7 @@ export interface DefineCalls<T extends ReadTiming> {
    * @throws NOKV_FORMAT if a newer release has defined the collection in a format that this one does not know.
    */
   define<
-    KE extends EncodingName | undefined = undefined,
+    KE extends EncodingNameOrGiveBothKeyAndRowType = undefined,
     S extends StandardSchema = StandardSchema,
   >(
     name: string,

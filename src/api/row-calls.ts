@@ -27,7 +27,7 @@ import type { Page } from '../paging/types.js';
 import type { ClearOptions } from './clear.js';
 import type { CountOptions } from './count.js';
 import type { HandleCalls } from './database.js';
-import type { DeclaredOperation, OperationIn, OwnOperation } from './operations.js';
+import type { OperationThatFitsItsCollection, OperationIn, OwnOperation } from './operations.js';
 import type { BufferedWrites, KeyReads, RowMethods } from './overloads.js';
 import type {
   CountRange,
@@ -170,7 +170,10 @@ export interface RowCalls<K, V>
     operations: readonly OwnOperation<As<K, KE>, As<V, VE>>[],
     options: WriteOptions & CallEncodings<KE, VE>,
   ): Promise<void>;
-  batch(operations: readonly DeclaredOperation<K, V>[], options?: WriteOptions): Promise<void>;
+  batch(
+    operations: readonly OperationThatFitsItsCollection<K, V>[],
+    options?: WriteOptions,
+  ): Promise<void>;
 
   /**
    * Streams the committed changes to a range in order, starting now or after the token `after`. The loop ends when the database closes. See

@@ -285,6 +285,7 @@ export function checkNames(options: object, names: ReadonlySet<string>): void {
 }
 
 function suggestionFor(name: string, names: ReadonlySet<string>): string {
+  if (name === '0') return '; pass an object instead of an array';
   // A condition is no typo. The name closest to `ifVersion` is `version`, which would write unconditionally.
   if (isConditional({ [name]: true }))
     return '; only a put or del outside a transaction takes a condition. In a transaction, read the key with get or getEntry and compare';

@@ -62,6 +62,7 @@ describe('Db', () => {
     ['batch', [[{ type: 'put', key: 'k', value: 'v', durability: 'disk' }]], '"durability"'],
     ['batch', [[{ type: 'del', key: 'k', ttlMs: 5 }]], 'unknown name "ttlMs"'],
     ['batch', [[{ type: 'delete', key: 'k' }]], 'unknown operation type "delete"'],
+    ['del', ['k', ['bug']], 'pass an object instead of an array'],
     ['put', ['k', 'v', { limit: 5 }], 'unknown name "limit"'],
     ['collectValueLog', [null], 'options: they must be an object'],
     ['collectValueLog', [{ dryrun: true }], 'unknown name "dryrun"; did you mean "dryRun"?'],

@@ -172,8 +172,10 @@ export async function mistakes(db: Db): Promise<unknown> {
   byClosed.get([null]);
   // @ts-expect-error Property 'author' is missing
   db.begin().in(tickets).put('a', draft);
-  // @ts-expect-error No overload matches this call
+  // @ts-expect-error OperationThatFitsItsCollection
   await db.batch([{ type: 'put', in: tickets, key: 'a', value: draft }]);
+  // @ts-expect-error GiveBothKeyAndRowType
+  await db.define<number>('a', { schema: Ticket });
   // @ts-expect-error Type 'void' is not assignable
   await tickets.modify('a', (ticket) => {
     ticket.status = 'closed';
