@@ -8,6 +8,7 @@
     IoError,
     NokvError,
     ReadOnlyError,
+    SchemaError,
     TimeoutError,
     TransactionDoneError,
     TransactionTooLargeError,

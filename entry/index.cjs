@@ -16,6 +16,7 @@
     ModeError,
     NokvError,
     ReadOnlyError,
+    SchemaError,
     TimeoutError,
     TransactionDoneError,
     TransactionTooLargeError,

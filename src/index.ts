@@ -336,6 +336,7 @@ export {
   NokvError,
   type NokvErrorCode,
   ReadOnlyError,
+  SchemaError,
   TimeoutError,
   TransactionDoneError,
   type TransactionEnd,

@@ -511,6 +511,21 @@ export class DuplicateError extends NokvError {
   }
 }
 
+/** The schema of a defined collection has refused a write. The code is NOKV_INVALID, and the `name` is `NokvError`. */
+export class SchemaError extends NokvError {
+  /** The row and its problems. */
+  declare readonly details: Details & {
+    /** The name of the collection. */
+    readonly collection: string;
+    /** The key of the row, as in a `DuplicateError`. */
+    readonly key: string | number;
+    /** The path of the first issue. */
+    readonly field: string;
+    /** The problems. A path looks like `tags.1`, and is empty for the whole row. */
+    readonly issues: readonly { readonly path: string; readonly message: string }[];
+  };
+}
+
 matchAcrossCopies({
   NokvError,
   IoError,
@@ -524,6 +539,7 @@ matchAcrossCopies({
   ReadOnlyError,
   ConflictError,
   DuplicateError,
+  SchemaError,
   TransactionDoneError,
   TransactionTooLargeError,
   ChangedError,
@@ -642,7 +658,8 @@ function rebuild(plain: PlainError): Error {
     case 'ProposalDroppedError':
       return new ProposalDroppedError();
     default:
-      // A DuplicateError has no name of its own.
+      // These two classes have no name of their own.
+      if ('issues' in details) return new SchemaError(nokv.code, message);
       return (nokv.code as string) === 'NOKV_DUPLICATE' && 'existingKey' in details
         ? new DuplicateError(message, { details: details as DuplicateError['details'] })
         : new NokvError(nokv.code, message);

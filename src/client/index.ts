@@ -181,6 +181,7 @@ export {
   NokvError,
   type NokvErrorCode,
   ReadOnlyError,
+  SchemaError,
   TimeoutError,
   TransactionDoneError,
   type TransactionEnd,

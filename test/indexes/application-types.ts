@@ -11,6 +11,7 @@ import {
   type Db,
   type DefinedCollection,
   DuplicateError,
+  SchemaError,
   type Index,
 } from '../../src/index.js';
 
@@ -151,6 +152,9 @@ export const takenBy = (error: unknown): string | number | undefined =>
   error instanceof DuplicateError && error.details.index.startsWith('email')
     ? error.details.existingKey
     : undefined;
+
+export const refusedPaths = (error: unknown): string[] =>
+  error instanceof SchemaError ? error.details.issues.map(({ path }) => path) : [];
 
 export async function mistakes(db: Db): Promise<unknown> {
   const tickets = await db.define('tickets', { schema: Ticket });

@@ -1,8 +1,9 @@
 /** Runs the Standard Schema of a handle, and turns its issues into errors. */
-import { type Details, NokvError, typeError } from '../../base/errors.js';
+import { type Details, SchemaError, typeError } from '../../base/errors.js';
 import { SCHEMA_ISSUES_MAX } from '../../base/limits.js';
 import { isPromiseLike } from '../../base/realms.js';
 import type { CollectionLayout } from '../collection-keys.js';
+import { keyDetail } from '../index-errors.js';
 import type { SchemaIssue, SchemaResult, StandardSchema } from '../standard-schema.js';
 
 /** The names and positions that lead from a row to a field. In a `Map`, a step is the key. */
@@ -48,14 +49,14 @@ export function invalidRow(
   key: unknown,
   found: readonly SchemaIssue[],
   hint = 'Correct the fields that details.issues lists',
-): NokvError {
+): SchemaError {
   const issues = found
     .slice(0, SCHEMA_ISSUES_MAX)
     .map((issue) => ({ path: dotted(pathOf(issue)), message: issue.message }));
   const { path: field, message } = issues[0] ?? { path: '', message: 'the schema refuses it' };
-  const row = { collection: layout.name, key: layout.shownKey(layout.format.pooledKeyOf(key)) };
+  const row = { collection: layout.name, key: keyDetail(layout, layout.format.pooledKeyOf(key)) };
   const what = field === '' ? 'the row' : `field "${field}"`;
-  return new NokvError(
+  return new SchemaError(
     'NOKV_INVALID',
     `Cannot write ${what} to collection "${row.collection}": ${message}`,
     { details: { field, issues, ...row } as unknown as Details, hint },
