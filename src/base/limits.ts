@@ -29,6 +29,8 @@ export const PAGE_ROWS_MAX = 10_000;
 export const SCHEMA_ISSUES_MAX = 100;
 /** The maximum nesting of a row that `modify` passes through a schema. */
 export const MODIFY_DEPTH_MAX = 256;
+/** How often `modify` may run a schema to find out whether it knows the fields that a row loses. */
+export const MODIFY_PROBES_MAX = 256;
 /** The maximum number of indexes of one defined collection. */
 export const INDEXES_MAX = 32;
 /** The maximum number of fields of one index. */

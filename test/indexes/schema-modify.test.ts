@@ -1,6 +1,7 @@
 /** Tests the rules by which `modify` applies a schema to a row that is partly stored and partly new. */
 import { beforeAll, describe, expect, it } from 'vitest';
 import { z } from 'zod';
+import { SchemaError } from '../../src/base/errors.js';
 import { Prng } from '../../src/base/prng.js';
 import type { StandardSchema } from '../../src/indexes/standard-schema.js';
 import { type Form, startEmbedded } from '../conformance/forms.js';
@@ -27,7 +28,7 @@ function modified<R>(
     } catch (error) {
       expect(error).toMatchObject({ code: 'NOKV_INVALID' });
       expect(await rows.get('k')).toEqual(stored);
-      return `refused: ${(error as { details: { field?: string } }).details.field ?? String(error)}`;
+      return `refused: ${error instanceof SchemaError ? error.details.field : String(error)}`;
     }
   };
   return form.settled(run());
@@ -49,6 +50,21 @@ const union = z.discriminatedUnion('is', [
   z.object({ is: z.literal('open'), n }),
   z.object({ is: z.literal('done') }),
 ]);
+const priced = z.object({ cents, n });
+const compared = priced.transform((row) => ({ ...row, over: row.cents > row.n }));
+const capped = priced.transform((row) => ({ ...row, n: Math.min(row.n, row.cents) }));
+const covered = priced.refine((row) => row.n <= row.cents);
+const prefixed = z
+  .object({ id: z.string().transform((id) => `u:${id}`), owner: z.string() })
+  .transform((row) => ({ ...row, own: row.id === row.owner }));
+const hashed = z.object({
+  hash: z.string().transform((text) => btoa(text)),
+  old: z.string(),
+  n: n.default(1),
+});
+const reused = hashed.transform((row) => ({ ...row, same: row.hash === row.old }));
+const looseUnion = z.union([union.options[0].loose(), union.options[1]]);
+const loose = z.object({ a: z.looseObject({ n: n.optional() }) });
 
 describe('fields', () => {
   // prettier-ignore
@@ -76,6 +92,20 @@ describe('fields', () => {
     ['derives none from a second transform', totalled, { cents: 100, n: 1, total: 100 }, { n: 2 }, 'refused: total'],
     ['sees through a factor of zero', totalled, { cents: 100, n: 0, total: 0 }, { n: 2 }, 'refused: total'],
     ['adds none from a second transform', totalled, { cents: 100, n: 1 }, {}, 'refused: total'],
+    ['keeps no comparison with a second transform', compared, { cents: 100, n: 50, over: true }, { n: 500 }, 'refused: over'],
+    ['keeps no comparison that has changed', compared, { cents: 100, n: 500, over: false }, { n: 50 }, 'refused: over'],
+    ['keeps a comparison that still holds', compared, { cents: 100, n: 50, over: true }, { n: 9 }, { cents: 100, n: 9, over: true }],
+    ['compares none with a second prefix', prefixed, { id: 'u:1', owner: '', own: false }, { owner: 'u:1' }, 'refused: own'],
+    ['keeps a hash', hashed, { hash: 'YQ==', old: '', n: 1, x: 1 }, { old: 'a' }, { hash: 'YQ==', old: 'a', n: 1, x: 1 }],
+    ['compares none with a second hash', reused, { hash: 'YQ==', old: '', n: 1, same: false }, { old: 'YQ==' }, 'refused: hash'],
+    ['caps none by a second transform', capped, { cents: 100, n: 1 }, { n: 500 }, 'refused: n'],
+    ['passes no refinement by a second transform', covered, { cents: 100, n: 1 }, { n: 500 }, 'refused: cents'],
+    ['passes a refinement that holds', covered, { cents: 1999, n: 1 }, { n: 500 }, { cents: 1999, n: 500 }],
+    ['drops no extra of a loose variant', looseUnion, { is: 'open', n: 1, x: 1 }, { is: 'done' }, 'refused: x'],
+    ['switches from a loose variant', looseUnion, { is: 'open', n: 1, x: 1 }, { is: 'done', x: undefined }, { is: 'done' }],
+    ['drops no omitted extra of a loose object', loose, { a: { x: 1 } }, { a: { n: 2 } }, 'refused: a.x'],
+    ['removes a known one from a loose object', loose, { a: { n: 1, x: 1 } }, { a: { x: 1 } }, { a: { x: 1 } }],
+    ['replaces free-form data', z.object({ a: z.record(name, z.unknown()) }), { a: { x: 1 } }, { a: { y: 1 } }, { a: { y: 1 } }],
     ['refuses an output that is no input', split, { n: 1, list: ['a'] }, { n: 2 }, 'refused: list'],
     ['takes the input in its place', split, { n: 1, list: ['a'], x: 1 }, { list: 'a,b' }, { n: 1, list: ['a', 'b'], x: 1 }],
     ['renames none twice', z.record(z.string().transform((key) => `_${key}`), n), { _a: 1 }, {}, 'refused: __a'],
@@ -166,6 +196,20 @@ describe('lists', () => {
     expect(await modified(z.array(item), [a, b], () => [a, { id: 3, cents: 3, n: 0 }])).toBe(
       'refused: 1.x',
     );
+  });
+
+  it('runs the schema a fixed number of times if every element loses a field', async () => {
+    let runs = 0;
+    const list = z.array(z.looseObject({ id: n, n: n.optional() }));
+    const counted = z
+      .any()
+      .refine(() => ++runs > 0)
+      .pipe(list);
+    const ids = Array.from({ length: 300 }, (_, id) => ({ id }));
+    expect(await modified(counted, ids.map(set({ n: 1 })), () => ids)).toEqual(ids);
+    expect(runs).toBe(6);
+    const [records, emptied] = [ids.map(({ id }) => ({ [id]: 1 })), ids.map(() => ({}))];
+    expect(await modified(z.array(z.record(name, n)), records, () => emptied)).toEqual(emptied);
   });
 
   it('recognizes stored values in another list', async () => {

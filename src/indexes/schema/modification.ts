@@ -4,9 +4,23 @@
  */
 import type { CollectionKeys } from '../collection-keys.js';
 import type { SchemaIssue, SchemaResult, StandardSchema } from '../standard-schema.js';
-import { type Obstacle, RowMerge } from './row-merge.js';
+import { lostField, MARK } from './loose-fields.js';
+import { originalInput } from './original-input.js';
+import { type Obstacle, RowMerge, type Versions } from './row-merge.js';
 import { invalidRow, type Path, pathOf, validate } from './validate.js';
-import { copyOf, type Edit, Forest, leavesOf, NONE, partAt, type Tree } from './value-tree.js';
+import {
+  copyOf,
+  differencesOf,
+  type Edit,
+  Forest,
+  leavesOf,
+  NONE,
+  partAt,
+  type Tree,
+} from './value-tree.js';
+
+/** A union reports only its discriminator at first, so each level of nested unions takes one more run to report its fields. */
+const CHECK_ROUNDS = 8;
 
 const USE_PUT = 'or replace the whole row with put';
 const KEEP_OUTPUT = `Use a schema that leaves its own output unchanged, ${USE_PUT}`;
@@ -24,6 +38,10 @@ const OBSTACLES: Readonly<Record<Obstacle, readonly [message: string, hint: stri
   unknown: [
     'modify has changed it, but the schema does not know it',
     'Add the field to the schema, leave it unchanged, or set it to undefined to remove it',
+  ],
+  lost: [
+    'the row would lose it, and the schema may not know it',
+    'Set the field to undefined to remove it. To keep it, copy it with a spread; in a union, the new variant must accept it too',
   ],
   omitted: [
     'modify has left it out, and the schema may not know it',
@@ -56,32 +74,47 @@ export class Modification {
       const isOld = this.#probe(stored)?.issues !== undefined;
       throw this.#error(result.issues, isOld ? STORED_ROW_HINT : undefined);
     }
-    const baseline = this.#baselineOf(stored, given);
+    const { input, baseline } = this.#baselineOf(stored, given);
+    let row = result.value;
     // In the usual case, the schema neither transforms nor drops anything in the stored row.
-    if (baseline?.id === stored.id) return result.value;
-    const output = this.#asStored(result.value);
-    const merge = new RowMerge({ stored, baseline, given, output }, (obstacle, path) =>
-      this.#refusal(obstacle, path),
+    if (baseline?.id !== stored.id) {
+      const versions = { stored, baseline, given, output: this.#asStored(row) };
+      const merge = this.#merge(versions);
+      this.#verify(merge, versions, input);
+      row = merge.value;
+    }
+    const treeOf = (value: unknown): Tree => this.#forest.treeOf(value);
+    const lost = lostField(stored, given, treeOf(row), (edits) =>
+      this.#probe(treeOf(copyOf(input, edits)), treeOf),
     );
-    this.#verify(merge, given, output);
-    return merge.value;
+    if (lost !== undefined) throw this.#refusal('lost', lost);
+    return row;
   }
 
-  /** If the stored row lacks required fields that the function has added, the schema gets the row with those fields. */
-  #baselineOf(stored: Tree, given: Tree): Tree | undefined {
+  #merge(versions: Versions): RowMerge {
+    return new RowMerge(versions, (obstacle, path) => this.#refusal(obstacle, path));
+  }
+
+  /** If the stored row lacks required fields that the function has added, the schema's `input` is the row with those fields. */
+  #baselineOf(stored: Tree, given: Tree): { input: Tree; baseline: Tree | undefined } {
     const result = this.#probe(stored);
-    if (!result?.issues) return result?.value;
+    if (!result?.issues) return { input: stored, baseline: result?.value };
     const missing = result.issues.map(pathOf).filter((path) => partAt(stored, path) === NONE);
-    return this.#outputWith(stored, missing, given);
+    const input = this.#forest.treeOf(copyOf(stored, editsFrom(given, missing)));
+    return { input, baseline: this.#outputOf(input, []) };
   }
 
-  /** Refuses a merge with a field whose right value is not known. */
-  #verify(merge: RowMerge, given: Tree, output: Tree): void {
-    const tainted = this.#taintedFields(merge, given, output);
+  /** Refuses a merge with a field whose right value is not known. `input` is the row from which the baseline stems. */
+  #verify(merge: RowMerge, versions: Versions, input: Tree): void {
+    const { given, output } = versions;
+    const tainted = [
+      ...this.#taintedFields(merge, given, output),
+      ...this.#misledFields(merge, versions, input),
+    ];
     if (merge.disputed.length + tainted.length === 0) return;
     // A salt or a timestamp differs between any two runs, which says nothing about its inputs. This run must be the last one, so that it
     // sees every tick of the clock that the others have seen.
-    const repeated = this.#outputWith(given, [], NONE) ?? output;
+    const repeated = this.#outputOf(given, []) ?? output;
     const isRepeatable = (path: Path): boolean => isSameAt(output, repeated, path);
     const [disputed, derived] = [merge.disputed.find(isRepeatable), tainted.find(isRepeatable)];
     if (disputed !== undefined) throw this.#refusal('transformed', disputed);
@@ -97,25 +130,85 @@ export class Modification {
     const computed = [...derived, ...added, ...transformed];
     const mayBeRenamed = unknown.length > 0 && added.length > 0;
     if (computed.length === 0 || (kept.length === 0 && !mayBeRenamed)) return [];
-    const again = this.#outputWith(given, [...kept, ...unknown, ...added], output);
+    const again = this.#outputOf(given, editsFrom(output, [...kept, ...unknown, ...added]));
     if (again === undefined) return computed;
     // A derived field can hide its dependency, as a comparison does. Beside one, no kept field may drift either.
     const steady = derived.length > 0 ? [...computed, ...kept] : computed;
     return steady.filter((path) => !isSameAt(output, again, path));
   }
 
-  /** Returns the schema's output for `row` with the fields at `paths` taken from `source`, or undefined if the schema refuses that. */
-  #outputWith(row: Tree, paths: readonly Path[], source: Tree): Tree | undefined {
-    const edits = paths.map((path): Edit => [path, partAt(source, path).value]);
+  /**
+   * A comparison, a cap or a refinement can give the same wrong answer for a value that is transformed twice or three times. So the merge
+   * is repeated with the original inputs of the kept fields, for which such a rule sees the stored values. Both merges must agree.
+   */
+  #misledFields(merge: RowMerge, versions: Versions, input: Tree): readonly Path[] {
+    const { stored, baseline, given } = versions;
+    const { drifting, edits } = this.#undo(given, versions.output, merge.kept);
+    if (drifting.length === 0 || baseline === undefined) return [];
+    const output = edits.length === 0 ? versions.output : this.#outputOf(given, edits);
+    if (output === undefined) return edits.map(([path]) => path);
+    // Beside a value whose input is not known, such as a hash, no computed field can be trusted.
+    const opaque = drifting.filter((path) => !isSameAt(given, output, path));
+    const doubts = opaque.length > 0 && this.#computesField(given, versions.output) ? opaque : [];
+    if (edits.length === 0) return doubts;
+    const undone = this.#undo(input, baseline, [...differencesOf(input, baseline)]);
+    const original = this.#outputOf(input, undone.edits) ?? baseline;
+    const second = this.#merge({ stored, baseline: original, given, output });
+    const [a, b] = [this.#forest.treeOf(merge.value), this.#forest.treeOf(second.value)];
+    return [...differencesOf(a, b), ...doubts];
+  }
+
+  /** Returns the `paths` that each run changes further, and edits that undo their transforms. `output` is the output for `row`. */
+  #undo(row: Tree, output: Tree, paths: readonly Path[]): { drifting: Path[]; edits: Edit[] } {
+    const again =
+      paths.length === 0 ? NONE : (this.#outputOf(row, editsFrom(output, paths)) ?? NONE);
+    const drifting = paths.filter((path) => !isSameAt(output, again, path));
+    const edits = drifting.flatMap((path): Edit[] => {
+      const [stored, second, third] = [row, output, again].map((tree) => partAt(tree, path).value);
+      const value = originalInput(stored, second, third);
+      return value === undefined ? [] : [[path, value]];
+    });
+    return { drifting, edits };
+  }
+
+  /** True if the schema neither checks nor copies some field, and yet outputs it. It marks every field that accepts a mark. */
+  #computesField(given: Tree, output: Tree): boolean {
+    let paths = Array.from(leavesOf(given), ([path]) => path).filter(
+      (path) => partAt(output, path) !== NONE,
+    );
+    for (let round = 0; round < CHECK_ROUNDS && paths.length > 0; round++) {
+      const marked = this.#forest.treeOf(
+        copyOf(
+          given,
+          paths.map((path) => [path, MARK]),
+        ),
+      );
+      const result = this.#probe(marked, (value) => this.#forest.treeOf(value));
+      if (result === undefined) return false;
+      if (!result.issues) return paths.some((path) => isSameAt(output, result.value, path));
+      const refused = new Set(result.issues.map((issue) => partAt(marked, pathOf(issue))));
+      if (refused.has(marked)) return false;
+      paths = paths.filter(
+        (path) => !path.some((_, i) => refused.has(partAt(marked, path.slice(0, i + 1)))),
+      );
+    }
+    return false;
+  }
+
+  /** Returns the schema's output for the edited row, or undefined if the schema refuses that. */
+  #outputOf(row: Tree, edits: readonly Edit[]): Tree | undefined {
     const result = this.#probe(this.#forest.treeOf(copyOf(row, edits)));
     return result?.issues ? undefined : result?.value;
   }
 
   /** Runs the schema on a row that the caller has not asked to store, so an exception only means that there is no result. */
-  #probe(row: Tree): SchemaResult<Tree> | undefined {
+  #probe(
+    row: Tree,
+    treeOf = (value: unknown): Tree => this.#asStored(value),
+  ): SchemaResult<Tree> | undefined {
     try {
       const result = this.#run(row);
-      return result.issues ? result : { value: this.#asStored(result.value) };
+      return result.issues ? result : { value: treeOf(result.value) };
     } catch {
       return undefined;
     }
@@ -164,3 +257,6 @@ export class Modification {
 
 const isSameAt = (a: Tree, b: Tree, path: Path): boolean =>
   partAt(a, path).id === partAt(b, path).id;
+
+const editsFrom = (source: Tree, paths: readonly Path[]): Edit[] =>
+  paths.map((path) => [path, partAt(source, path).value]);

@@ -17,7 +17,7 @@ export interface Versions {
 }
 
 /** The reasons for which a field cannot be merged. */
-export type Obstacle = 'transformed' | 'rearranged' | 'unknown' | 'omitted' | 'derived';
+export type Obstacle = 'transformed' | 'rearranged' | 'unknown' | 'lost' | 'omitted' | 'derived';
 
 /** Says whether a part lies in an element of a list, and whether that element equals the stored one with which it is paired. */
 type Pairing = 'none' | 'equal' | 'guessed';

@@ -127,3 +127,12 @@ export function* leavesOf(tree: Tree, path: Path = []): Generator<Edit, void, vo
   if (tree.kind === 'leaf') yield [path, tree.value];
   for (const [key, part] of tree.parts) yield* leavesOf(part, [...path, key]);
 }
+
+/** Yields the paths of the smallest parts in which two trees of one `Forest` differ. */
+export function* differencesOf(a: Tree, b: Tree, path: Path = []): Generator<Path, void, void> {
+  if (a.id === b.id) return;
+  if (a.kind === 'leaf' || a.kind !== b.kind) yield path;
+  else
+    for (const key of new Set([...a.parts.keys(), ...b.parts.keys()]))
+      yield* differencesOf(partOf(a, key), partOf(b, key), [...path, key]);
+}
