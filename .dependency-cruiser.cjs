@@ -159,6 +159,7 @@ const isolationRules = [
       'metrics/stats-fields\\.ts$',
       'diagnose/checks/diagnosis\\.ts$',
       'raftstore/scrub/sweep-limits\\.ts$',
+      'transfer/import-format\\.ts$',
     ],
     'Every command loads the presentation layer, which needs only plain data and the rules of its process. A type loads no code.',
     { dependencyTypesNot: ['type-only'] },

@@ -1,7 +1,7 @@
 /** Turns the reads of a `ClusterClient` into calls. It chooses the snapshot of each read, and pages through its keys or rows. */
 import type { Env } from '../base/env.js';
 import { ClosedError, NokvError, rangeError, typeError } from '../base/errors.js';
-import { familyOf, isLimit, type Key } from '../engine/requests.js';
+import { familyOf, scanLimitOf, type Key } from '../engine/requests.js';
 import type { Result } from '../rpc/messages/calls.js';
 import type { FoundValue, ReadSnapshot, ScanCall } from '../rpc/messages/kv.js';
 import { migrationTimeOf } from '../rpc/messages/restore-state.js';
@@ -189,8 +189,7 @@ export class RowReader {
   scan(options: ClusterScanOptions): ClusterScan {
     checkOptions(options, SCAN_NAMES);
     const family = familyOf(options);
-    const limit = options.limit ?? Number.POSITIVE_INFINITY;
-    if (!isLimit(limit)) throw rangeError('Cannot scan: limit must be an integer from 0');
+    const limit = scanLimitOf(options);
     if (this.#calls.isClosed) throw new ClosedError('scan', 'client');
     const { reverse: isReverse = false, keysOnly: isKeysOnly = false } = options;
     const plan = { ...keyRangeOf(options), family, isReverse, isKeysOnly, limit };

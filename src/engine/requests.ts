@@ -593,3 +593,10 @@ export function checkKeys(keys: readonly Key[]): readonly Key[] {
 export function rejectedWith(error: unknown): Promise<never> {
   return Promise.reject(isError(error) ? error : new Error(String(error)));
 }
+
+/** @throws RangeError */
+export function scanLimitOf(options: Pick<ScanOptions, 'limit'>): number {
+  const limit = options.limit ?? Number.POSITIVE_INFINITY;
+  if (!isLimit(limit)) throw rangeError('Cannot scan: limit must be an integer from 0');
+  return limit;
+}

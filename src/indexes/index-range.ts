@@ -2,23 +2,17 @@
 import { checkCallbacks } from '../base/arguments.js';
 import { unlessAborted } from '../base/time/aborted.js';
 import { rangeOptions } from '../encoding/call-options.js';
-import { scanPlanOf } from '../engine/read/scan.js';
-import { checkNames, type ScanOptions } from '../engine/requests.js';
+import { checkNames, scanLimitOf, type ScanOptions } from '../engine/requests.js';
 import { andThen, type Awaitable } from './awaitable.js';
 import type { CollectionKeys, LiveIndex } from './collection-keys.js';
 import { handled } from './deferred-scan.js';
-import type { ByteRange, ByteReads, JoinedEntry, RowScan } from './host.js';
+import type { ByteRange, ByteReads, DirectAccess, EntryScan, IndexRow, IndexScan, JoinedEntry, RowScan } from './host.js';
 import {
   ClusterIndexScan,
   type ClusterSource,
-  EmbeddedIndexScan,
-  type EntryScan,
-  type IndexRow,
 } from './index-scan.js';
 import { joinedEntry, readsAt } from './joined-reads.js';
 import type { Scope } from './scope.js';
-
-export type IndexScan = EmbeddedIndexScan | ClusterIndexScan;
 
 /** The options of a read of an index, apart from its bounds. */
 export interface ReadOptions extends Pick<ScanOptions, 'reverse' | 'limit'> {
@@ -54,12 +48,12 @@ export class IndexRange {
     this.#keys = keys;
     this.#checks = checks;
     this.#range = range;
-    this.#limit = scanPlanOf(options).limit;
+    this.#limit = scanLimitOf(options);
     this.#snapshot = snapshot;
   }
 
   scan(): IndexScan {
-    const { store, env, unheldReads } = this.#keys.host;
+    const { store, direct, unheldReads } = this.#keys.host;
     const given = this.#snapshot;
     if (unheldReads !== undefined) {
       // This call sends no request. It throws at once for a closed client or a bad snapshot, as the scan of a collection does.
@@ -74,7 +68,7 @@ export class IndexRange {
     try {
       const reads = readsAt(store, own ?? given);
       const source = this.#open(reads, reads) as EntryScan;
-      return new EmbeddedIndexScan(source, reads, this.#limit, env.clock, own);
+      return (direct as DirectAccess).scanRows(source, reads, this.#limit, own);
     } catch (error) {
       own?.close();
       throw error;
@@ -83,12 +77,12 @@ export class IndexRange {
 
   scanIn(scope: Scope): IndexScan {
     const { transaction } = scope;
-    const { direct, env } = this.#keys.host;
+    const { direct } = this.#keys.host;
     const { prefix } = this.#keys.format;
     if (direct !== undefined) {
       const reads = direct.pinReads(transaction, prefix);
       const source = scope.readIndex(() => this.#open(transaction, reads), undefined) as EntryScan;
-      return new EmbeddedIndexScan(source, reads, this.#limit, env.clock);
+      return direct.scanRows(source, reads, this.#limit);
     }
     const open = (): Awaitable<ClusterSource> =>
       this.#openOnCluster(transaction, transaction.pinReads?.(prefix) as ClusterSource['getMany']);

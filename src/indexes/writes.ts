@@ -2,7 +2,6 @@
 import { rangeError, typeError } from '../base/errors.js';
 import { KEY_BYTES_MAX } from '../base/limits.js';
 import { writeOptions } from '../encoding/call-options.js';
-import { FAMILY_DEFAULT } from '../engine/key.js';
 import {
   type BatchInput,
   checkNames,
@@ -10,6 +9,7 @@ import {
   expiryOf,
   keepsExpiry,
   type PutOptions,
+  familyOf,
   rangeToDelete,
   valueBytes,
 } from '../engine/requests.js';
@@ -114,7 +114,7 @@ export const rangeWrite = (start: Buffer, end: Buffer): Write => ({
 /** Returns the write of `deleteRange`. @throws TypeError; RangeError unless start < end */
 export function rangeWriteOf({ format }: CollectionKeys, start: unknown, end: unknown): Write {
   const [from, to] = [format.pooledKeyOf(start), format.pooledKeyOf(end)];
-  rangeToDelete(FAMILY_DEFAULT, from, to);
+  rangeToDelete(familyOf({}), from, to);
   return rangeWrite(from, to);
 }
 

@@ -1,11 +1,9 @@
 /** How `nokv import` makes rows of CSV records or plain JSON objects. The flags produce these options, and this folder applies them. */
-import { shown } from './lines/row-line.js';
 
 export const DEFAULT_KEY_COLUMN = 'key';
 export const COLUMN_TYPES = ['text', 'number', 'boolean', 'date', 'json'] as const;
 /** Workbooks are included, so that the CSV reader explains how to save them. */
 export const CSV_NAME = /\.(csv|tsv|xlsx?|ods)$/i;
-const SHOWN_NAMES = 12;
 
 export type ColumnType = (typeof COLUMN_TYPES)[number];
 
@@ -34,14 +32,4 @@ export interface ObjectFields {
   readonly keyFields: readonly string[];
   /** Default: the whole object is the value. */
   readonly valueField?: string | undefined;
-}
-
-export function isSameName(a: string, b: string): boolean {
-  return a.trim().normalize().toLowerCase() === b.trim().normalize().toLowerCase();
-}
-
-export function listedNames(names: readonly string[]): string {
-  return (
-    names.slice(0, SHOWN_NAMES).map(shown).join(', ') + (names.length > SHOWN_NAMES ? ', ...' : '')
-  );
 }

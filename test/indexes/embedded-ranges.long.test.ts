@@ -37,7 +37,7 @@ it('releases the snapshot and the tables of a scan or a count on every exit', as
   expect([...byEmail.scan()]).toHaveLength(3);
   for (const _ of byEmail.scan()) break;
   for await (const _ of byEmail.scan()) break;
-  byEmail.scan({ limit: 2 }).take(2);
+  await byEmail.scan({ limit: 2 }).take(2);
   byEmail.scan({ limit: 0 });
   byEmail.scan()[Symbol.dispose]();
   await byEmail.count();
@@ -60,7 +60,7 @@ it('counts without reading rows, and lets the event loop run', async () => {
     expect(await count()).toBe(1100);
     expect(turns).toHaveBeenCalled();
     expect(reads.mock.calls.length).toBeLessThan(10);
-    byEmail.scan({ limit: 10 }).take(10);
+    await byEmail.scan({ limit: 10 }).take(10);
     expect(reads.mock.calls.length).toBeGreaterThan(10);
   }
 });

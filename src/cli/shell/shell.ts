@@ -14,9 +14,7 @@ import type {
   ShownRange,
   ShownRow,
 } from '../../transfer/app-data/app-view.js';
-import { formatPath } from '../../transfer/app-data/collections.js';
 import type { IndexQuery } from '../../transfer/app-data/index-rows.js';
-import { encodeListedRow } from '../../transfer/lines/row-line.js';
 import type { ShellRowStore, ShellRowTransaction } from '../../transfer/rows/shell-store.js';
 import { ENCODINGS } from '../flags/app-flags.js';
 import { checkJsonBytes } from '../format/json-limit.js';
@@ -85,8 +83,8 @@ export class Shell {
   }
 
   get prompt(): string {
-    const { collection = [] } = this.#store.selection;
-    const place = collection.length === 0 ? '' : ` ${formatPath(collection)}`;
+    const { shownPath } = this.#store;
+    const place = shownPath === '' ? '' : ` ${shownPath}`;
     return `nokv${place}${this.isInTransaction ? ' (transaction)' : ''}> `;
   }
 
@@ -430,7 +428,7 @@ export class Shell {
   *#jsonOf(row: ShownRow, isKeyOnly: boolean): Generator<string, void, void> {
     if (!isKeyOnly) checkJsonBytes(row.value.length, JSON_HINT);
     yield* this.#store.view.isDecoding
-      ? [encodeListedRow(row, isKeyOnly)]
+      ? [this.#store.decodedJson(row, isKeyOnly)]
       : jsonRowPieces(row, isKeyOnly);
   }
 

@@ -18,7 +18,7 @@ import { KIND_VALUE_POINTER } from '../entry.js';
 import type { EntryCursor } from '../iterators/entry-cursor.js';
 import { keySuccessor, userKeyOf } from '../key.js';
 import type { Hold } from './read-view.js';
-import { boundOf, familyOf, isLimit, type Key, type ScanOptions } from '../requests.js';
+import { boundOf, familyOf, scanLimitOf, type Key, type ScanOptions } from '../requests.js';
 import type { ReusedRows } from './reused-row.js';
 import { OwnedRows, type Row, type RowMaker, type ValueCopier } from './row.js';
 import { AsyncRowIterator, RowIterator } from './scan-iterators.js';
@@ -42,8 +42,7 @@ export interface ScanPlan {
 
 /** @throws RangeError */
 export function scanPlanOf(options: ScanOptions): ScanPlan {
-  const limit = options.limit ?? Number.POSITIVE_INFINITY;
-  if (!isLimit(limit)) throw rangeError('Cannot scan: limit must be an integer from 0');
+  const limit = scanLimitOf(options);
   return {
     isReverse: options.reverse ?? false,
     isKeysOnly: options.keysOnly ?? false,

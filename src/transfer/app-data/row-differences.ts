@@ -5,13 +5,8 @@
 import { isDate, isMap, isSet } from 'node:util/types';
 import { shellWord } from '../../base/text/shell-word.js';
 import type { IndexInfo } from '../../indexes/types.js';
-import {
-  type ColumnType,
-  type CsvOptions,
-  DEFAULT_KEY_COLUMN,
-  isSameName,
-  listedNames,
-} from '../import-format.js';
+import { type ColumnType, type CsvOptions, DEFAULT_KEY_COLUMN } from '../import-format.js';
+import { isSameName, listedNames } from '../csv/column-names.js';
 import { shown } from '../lines/row-line.js';
 import { type EncodingFlags, isShownAsJson, keepsTypes } from './app-view.js';
 

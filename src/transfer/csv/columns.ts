@@ -6,13 +6,8 @@ import { parseBoolean } from '../../base/text/boolean-text.js';
 import { closestName } from '../../base/text/closest-name.js';
 import { NokvError } from '../../base/errors.js';
 import { timeText } from '../../base/text/time-text.js';
-import {
-  type ColumnType,
-  type CsvOptions,
-  DEFAULT_KEY_COLUMN,
-  isSameName,
-  listedNames,
-} from '../import-format.js';
+import { type ColumnType, type CsvOptions, DEFAULT_KEY_COLUMN } from '../import-format.js';
+import { isSameName, listedNames } from './column-names.js';
 import { compactJson, problemOfSize } from '../lines/json-text.js';
 import { type JsonParts, shown } from '../lines/row-line.js';
 import { DateReader } from './dates.js';

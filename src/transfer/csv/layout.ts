@@ -5,7 +5,8 @@
  */
 import { parse } from 'csv-parse/sync';
 import { NokvError } from '../../base/errors.js';
-import { type CsvOptions, DEFAULT_KEY_COLUMN, isSameName, listedNames } from '../import-format.js';
+import { type CsvOptions, DEFAULT_KEY_COLUMN } from '../import-format.js';
+import { isSameName, listedNames } from './column-names.js';
 import { MIB } from '../../base/limits.js';
 import { CellDecoder, UTF8_BOM } from './charset.js';
 import { withIndexNames } from './columns.js';

@@ -25,6 +25,7 @@ import {
   hideCollections,
 } from '../app-data/collection-notes.js';
 import { formatPath, listCollections, type ListedCollection } from '../app-data/collections.js';
+import { encodeListedRow } from '../lines/row-line.js';
 import type { DefinedWriter } from '../app-data/defined-writer.js';
 import {
   definedWriterOf,
@@ -244,6 +245,16 @@ export class ShellRowStore {
     this.#opened = opened;
     this.#guard = new EncodingGuard(opened.rows, scope.flags);
     this.#scope = scope;
+  }
+
+  /** The path of the collection as text. It is empty at the top level. */
+  get shownPath(): string {
+    return formatPath(this.selection.collection ?? []);
+  }
+
+  /** Returns the JSON of a row whose key and value the view has decoded. */
+  decodedJson(row: ShownRow, isKeyOnly: boolean): string {
+    return encodeListedRow(row, isKeyOnly);
   }
 
   /** The collection and its encodings. */
