@@ -129,7 +129,7 @@ export interface IndexReads<
   get(fields: F, options?: R): Timed<Page<K, V>['rows'][number] | undefined, T>;
   /**
    * Returns one page of rows in the order of their indexed fields, and a cursor for the next page. Each page reads its own snapshot.
-   * @throws NOKV_INVALID if the cursor is malformed, belongs to another index or direction, or is older than a rebuild or a drop.
+   * @throws NOKV_INVALID if the cursor is malformed, belongs to another index or direction, or is older than a rebuild.
    * @throws the errors of `get`
    */
   page(options?: IndexPageOptions<F> & R): Timed<Page<K, V>, T>;

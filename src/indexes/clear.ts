@@ -10,7 +10,7 @@ import { entryBytesIn } from './array-load.js';
 import type { Awaitable } from './awaitable.js';
 import { type CollectionKeys, idOf } from './collection-keys.js';
 import { decodeDefinition, type Definition, encodeDefinition } from './definition.js';
-import type { ByteRange, ByteTransaction } from './host.js';
+import type { ByteRange, ByteReads, ByteTransaction } from './host.js';
 import { internalPrefixOf } from './layout.js';
 import { RowWriter } from './row-writer.js';
 import { hasRows, readStep, type Step } from './steps.js';
@@ -121,31 +121,38 @@ export async function sweep(keys: CollectionKeys, definition: Definition): Promi
   const { garbage: ids } = definition;
   if (ids.length === 0) return;
   const steps = new Steps(keys, definition);
-  for (const id of ids) {
-    const prefix = keys.entriesPrefix(id);
-    let after: Uint8Array | undefined;
-    do {
-      after = await steps.run(async (transaction) => {
-        if (keys.host.isEmbedded) return void transaction.clear({ prefix });
-        const { rows, last } = await readKeys(transaction, prefix, after);
-        for (const { key } of rows) transaction.del(key);
-        return last;
-      });
-    } while (after !== undefined);
-  }
+  for (const id of ids) await deleteEntries(steps, id);
   await steps.run((transaction, bytes) => {
     const now = keys.definitionOf(bytes);
     const garbage = now.garbage.filter((id) => !ids.includes(id));
-    for (const id of ids) transaction.del(keys.positionKey(id));
+    for (const id of now.garbage) if (ids.includes(id)) transaction.del(keys.positionKey(id));
     transaction.put(keys.definitionKey, encodeDefinition({ ...now, garbage }));
   }, OWN_SYNC);
 }
 
+async function deleteEntries(steps: Steps, id: number): Promise<void> {
+  const { keys } = steps;
+  const { isEmbedded, store } = keys.host;
+  const prefix = keys.entriesPrefix(id);
+  let after: Uint8Array | undefined;
+  do {
+    // Every key under the prefix is garbage, so the commit need not validate this read.
+    const step = isEmbedded ? undefined : await readKeys(store, prefix, after);
+    after = await steps.run((transaction, bytes) => {
+      // An import or an undo brings back an earlier definition of the same generation, in which the id may be in use.
+      if (!keys.definitionOf(bytes).garbage.includes(id)) return undefined;
+      if (step === undefined) return void transaction.clear({ prefix });
+      for (const { key } of step.rows) transaction.del(key);
+      return step.last;
+    });
+  } while (after !== undefined);
+}
+
 function readKeys(
-  transaction: ByteTransaction,
+  reads: ByteReads,
   prefix: Uint8Array,
   after: Uint8Array | undefined,
 ): Promise<Step> {
   const range = { prefix, keysOnly: true };
-  return readStep(transaction, range, after, { limit: STEP_KEYS });
+  return readStep(reads, range, after, { limit: STEP_KEYS });
 }

@@ -16,8 +16,6 @@ export interface CursorScope {
   readonly family: number;
   /** The stored key prefix of the collection, which is empty for the database itself. */
   readonly prefix: Uint8Array;
-  /** Tells apart the indexes that have had this prefix, one after another. Default: 0. */
-  readonly generation?: number;
   readonly isReverse: boolean;
 }
 
@@ -60,9 +58,9 @@ export function decodeCursor(scope: CursorScope, cursor: unknown): Uint8Array {
   return Buffer.concat([scope.prefix, bytes.subarray(KEY_AT, end)]);
 }
 
-function hashOf({ family, prefix, generation = 0 }: CursorScope): number {
+function hashOf({ family, prefix }: CursorScope): number {
   // Node's CRC-32 of an empty array may be 0, whatever the seed is.
-  return prefix.length === 0 ? family : (crc32Of(prefix, family) ^ generation) >>> 0;
+  return prefix.length === 0 ? family : crc32Of(prefix, family);
 }
 
 /** The message leaves out the cursor, because an application may show or log it. */

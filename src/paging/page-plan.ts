@@ -25,7 +25,7 @@ export interface PagePlan extends CursorScope {
 }
 
 /** `format` has the encodings of the call. @throws TypeError, RangeError; NokvError NOKV_INVALID for a bad cursor */
-export function planPage(format: RowFormat, options: object = {}, generation = 0): PagePlan {
+export function planPage(format: RowFormat, options: object = {}): PagePlan {
   const { cursor, ...others } = checkObject<PagePosition>(options);
   const limit = others.limit ?? PAGE_ROWS_DEFAULT;
   if (!Number.isInteger(limit) || limit < 1 || limit > PAGE_ROWS_MAX) {
@@ -34,7 +34,7 @@ export function planPage(format: RowFormat, options: object = {}, generation = 0
   const scan: StoredScan = rangeOptions(format, others);
   scan.limit = limit + 1;
   const isReverse = Boolean(scan.reverse);
-  const plan = { family: familyOf(scan), prefix: format.prefix, generation, isReverse, limit, scan };
+  const plan = { family: familyOf(scan), prefix: format.prefix, isReverse, limit, scan };
   if (cursor === undefined || cursor === null || cursor === '') return plan;
 
   const key = decodeCursor(plan, cursor);

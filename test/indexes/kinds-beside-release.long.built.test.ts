@@ -37,10 +37,14 @@ function start(cwd: string, workdir: string) {
   });
   const closed = new Promise((resolve) => child.on('close', resolve));
   const lines = createInterface({ input: child.stdout })[Symbol.asyncIterator]();
+  const evaluate = async (code: string): Promise<string> => {
+    child.stdin.write(`${code}\n`);
+    return String((await lines.next()).value);
+  };
   return {
+    evaluate,
     async expect(code: string, result = 'ok'): Promise<void> {
-      child.stdin.write(`${code}\n`);
-      expect((await lines.next()).value, code).toBe(result);
+      expect(await evaluate(code), code).toBe(result);
     },
     async [Symbol.asyncDispose](): Promise<void> {
       child.stdin.end();
@@ -51,7 +55,7 @@ function start(cwd: string, workdir: string) {
 
 for (const role of ['the owner', 'a member']) {
   it.runIf(hasRelease('0.7.0'))(
-    `release 0.7.0 refuses to write as ${role}, also with earlier handles`,
+    `as ${role}, release 0.7.0 shares cursors, and refuses to write format 2 even with earlier handles`,
     DRIVER_TIMEOUT,
     async () => {
       const [workdir, isOwner] = [join(temporaryDirectory(), 'db'), role === 'the owner'];
@@ -61,6 +65,13 @@ for (const role of ['the owner', 'a member']) {
       const [old, current] = isOwner ? [first, second] : [second, first];
       const duplicate = `put('b', { tags: ['ADA'] })`;
       await old.expect(`users.put('c', { n: 2 })`);
+      for (const [from, to] of [
+        [old, current],
+        [current, old],
+      ] as const) {
+        const cursor = await from.evaluate('byN.page({ limit: 1 }).cursor');
+        await to.expect(`byN.page({ cursor: '${cursor}' }).rows.map(({ key }) => key)`, 'c');
+      }
       await old.expect(
         `new Promise((begun) => (pending = users.transaction((txn) => (txn.${duplicate}, begun(), paused))))`,
       );

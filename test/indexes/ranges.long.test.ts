@@ -7,7 +7,18 @@ import { startClusterForm } from '../conformance/forms.js';
 import { rejectionOf } from '../outcomes.js';
 import { wrapMethod } from '../patch.js';
 import {
-  CITY, defineUsers, EMAIL, ENCODINGS, type Form, FORMS, keyAt, putUsers, stoppingEarly, storedKey, userAt, type Users,
+  CITY,
+  defineUsers,
+  EMAIL,
+  ENCODINGS,
+  type Form,
+  FORMS,
+  keyAt,
+  putUsers,
+  stoppingEarly,
+  storedKey,
+  userAt,
+  type Users,
 } from './fixture.js';
 
 const failure = (call: () => unknown): Promise<unknown> => rejectionOf((async () => call())());
@@ -49,12 +60,19 @@ describe.each(FORMS)('on %s', (name, start) => {
 
   test('a scan and a count agree with a page', async () => {
     const { users, byCity } = await filled(120);
-    const ranges = [{}, { prefix: ['c1'] }, { gt: ['c0'], lte: ['c2', 8] }, { gte: ['c2'], lt: ['c1'] }] as const;
+    const ranges = [
+      {},
+      { prefix: ['c1'] },
+      { gt: ['c0'], lte: ['c2', 8] },
+      { gte: ['c2'], lt: ['c1'] },
+    ] as const;
     const counts = [];
     for (const range of ranges) {
       const { rows } = await byCity.page({ ...range, limit: 999 });
       expect(await all(byCity.scan(range))).toEqual(rows);
-      expect(await byCity.scan({ ...range, reverse: true, limit: 7 }).take(9)).toEqual(rows.toReversed().slice(0, 7));
+      expect(await byCity.scan({ ...range, reverse: true, limit: 7 }).take(9)).toEqual(
+        rows.toReversed().slice(0, 7),
+      );
       expect(await users.view((txn) => txn.in(byCity).count(range))).toBe(rows.length);
       counts.push(await byCity.count(range));
     }
@@ -63,12 +81,19 @@ describe.each(FORMS)('on %s', (name, start) => {
     const [first, more] = await Promise.all([scan.next(), scan.take(2)]);
     expect(keysOf([first!, ...more])).toEqual([0, 3, 6].map(keyAt));
     scan.close();
-    expect([await scan.next(), await byCity.scan({ limit: 0 }).next()]).toEqual([undefined, undefined]);
+    expect([await scan.next(), await byCity.scan({ limit: 0 }).next()]).toEqual([
+      undefined,
+      undefined,
+    ]);
   });
 
   test('a scan and a count see the entries of every kind of index', async ({ db }) => {
     const posts = await db.define<string, { tags: string[] }>('posts', ENCODINGS);
-    const byTag = await posts.index('tag', { fields: ['tags'], each: 'tags', ignoreCase: ['tags'] });
+    const byTag = await posts.index('tag', {
+      fields: ['tags'],
+      each: 'tags',
+      ignoreCase: ['tags'],
+    });
     await Promise.all([posts.put('a', { tags: ['Bug', 'ui'] }), posts.put('b', { tags: ['bug'] })]);
     expect(keysOf(await all(byTag.scan()))).toEqual(['a', 'b', 'a']);
     expect(await byTag.count({ prefix: ['BUG'] })).toBe(2);
@@ -82,7 +107,9 @@ describe.each(FORMS)('on %s', (name, start) => {
     const { users, byEmail } = await filled(3);
     await db.del(storedKey(['users', '\0r'], keyAt(0)));
     await db.put(storedKey(['users', '\0r'], keyAt(1)), 'no JSON');
-    expect([await byEmail.count(), await users.view((txn) => txn.in(byEmail).count())]).toEqual([3, 3]);
+    expect([await byEmail.count(), await users.view((txn) => txn.in(byEmail).count())]).toEqual([
+      3, 3,
+    ]);
     using scan = byEmail.scan();
     expect(await failure(() => scan.next())).toMatchObject({ code: 'NOKV_CORRUPTION' });
     expect(await failure(() => scan.next())).toMatchObject({ code: 'NOKV_ENCODING' });
@@ -106,7 +133,12 @@ describe.each(FORMS)('on %s', (name, start) => {
       (options: object) => byEmail.count(options),
       async (options: object) => (await all(byEmail.scan(options))).length,
     ];
-    expect(await Promise.all(reads.map(async (read) => read(at)))).toMatchObject([{ key: keyAt(1) }, 3, 3, 3]);
+    expect(await Promise.all(reads.map(async (read) => read(at)))).toMatchObject([
+      { key: keyAt(1) },
+      3,
+      3,
+      3,
+    ]);
     expect(at.snapshot.isOpen).toBe(true);
     at.snapshot.close();
     for (const read of reads) {
@@ -121,11 +153,17 @@ describe.each(FORMS)('on %s', (name, start) => {
     const { users, byEmail } = await filled(3);
     expect(() => byEmail.scan({ limit: -1 })).toThrow(RangeError);
     expect(() => byEmail.scan({ prefix: 'a' as never })).toThrow('pass an array');
-    await expect(byEmail.count({}, { signal: AbortSignal.abort(new Error('stopped')) })).rejects.toThrow('stopped');
+    await expect(
+      byEmail.count({}, { signal: AbortSignal.abort(new Error('stopped')) }),
+    ).rejects.toThrow('stopped');
     await expect(users.deleteRange('z', 'a')).rejects.toThrow('start must sort before end');
     await expect(users.deleteRange('a', undefined as never)).rejects.toThrow(TypeError);
-    await expect(users.deleteRange('a', 'z', { ifAbsent: true } as never)).rejects.toThrow('unknown name');
-    await expect((users as unknown as DefinedRows).drop('email')).rejects.toThrow('takes no arguments');
+    await expect(users.deleteRange('a', 'z', { ifAbsent: true } as never)).rejects.toThrow(
+      'unknown name',
+    );
+    await expect((users as unknown as DefinedRows).drop('email')).rejects.toThrow(
+      'takes no arguments',
+    );
     expect(await users.count()).toBe(3);
   });
 
@@ -155,7 +193,9 @@ describe.each(FORMS)('on %s', (name, start) => {
     const { users, byEmail } = await filled(5);
     const range = { type: 'deleteRange', start: keyAt(1), end: keyAt(4) } as const;
     const put = (key: string, i: number) => ({ type: 'put', key, value: userAt(i) }) as const;
-    await expect(users.batch([range, put('a', 0)])).rejects.toMatchObject({ code: 'NOKV_DUPLICATE' });
+    await expect(users.batch([range, put('a', 0)])).rejects.toMatchObject({
+      code: 'NOKV_DUPLICATE',
+    });
     expect(await users.count()).toBe(5);
     await users.batch([put(`${keyAt(1)}x`, 9), range, put(keyAt(2), 3)]);
     expect(keysOf(await all(byEmail.scan()))).toEqual([0, 2, 4].map(keyAt));
@@ -167,22 +207,38 @@ describe.each(FORMS)('on %s', (name, start) => {
     expect(keysOf(await all(byEmail.scan()))).toEqual(['a', keyAt(4)]);
     const plain = db.collection('plain', ENCODINGS);
     await Promise.all([
-      db.batch([{ ...put('b', 8), in: users }, { ...put('b', 8), in: plain }]),
-      db.batch([{ type: 'deleteRange', start: 'a', end: 'c', in: users }, { ...put('c', 8), in: plain }]),
-      db.batch([{ ...put('bb', 0), in: users }, { ...put('d', 8), in: plain }]),
+      db.batch([
+        { ...put('b', 8), in: users },
+        { ...put('b', 8), in: plain },
+      ]),
+      db.batch([
+        { type: 'deleteRange', start: 'a', end: 'c', in: users },
+        { ...put('c', 8), in: plain },
+      ]),
+      db.batch([
+        { ...put('bb', 0), in: users },
+        { ...put('d', 8), in: plain },
+      ]),
     ]);
     expect(keysOf(await all(users.scan()))).toEqual(['bb', keyAt(4)]);
     expect(await users.check()).toMatchObject({ isConsistent: true, rows: 2 });
     expect(await plain.count()).toBe(3);
   });
 
-  test('a drop leaves only the nested collections, and has its place among the writes', async ({ db }) => {
+  test('a drop leaves only the nested collections, and has its place among the writes', async ({
+    db,
+  }) => {
     const { users } = await filled(210);
     await rejectionOf(users.rebuild(stoppingEarly()));
     await users.collection('notes').put('a', {});
     await (await users.define('inner', ENCODINGS)).put('a', {});
     const calls = [users.put('a', {}), users.drop(), users.put('b', {}), users.drop()];
-    expect(await Promise.all(calls.map(rejectionOf))).toMatchObject([undefined, undefined, NOT_FOUND, undefined]);
+    expect(await Promise.all(calls.map(rejectionOf))).toMatchObject([
+      undefined,
+      undefined,
+      NOT_FOUND,
+      undefined,
+    ]);
     expect([await db.count(), await users.collections()]).toEqual([3, ['inner', 'notes']]);
   });
 
@@ -190,20 +246,28 @@ describe.each(FORMS)('on %s', (name, start) => {
     const { users } = await filled(210);
     const theirs = await defineUsers(other);
     const write = async (): Promise<void> => {
-      for (let i = 0; ; i++) await theirs.put(keyAt(i % 9), userAt(1000 + i)).then(() => advance(1));
+      for (let i = 0; ; i++)
+        await theirs.put(keyAt(i % 9), userAt(1000 + i)).then(() => advance(1));
     };
-    const ends = Promise.all([write(), theirs.index('joined', { fields: ['joined'] })].map(rejectionOf));
+    const ends = Promise.all(
+      [write(), theirs.index('joined', { fields: ['joined'] })].map(rejectionOf),
+    );
     await users.drop();
-    expect((await ends).filter((end) => end !== undefined && !hasCode(end, 'NOKV_NOT_FOUND'))).toEqual([]);
+    expect(
+      (await ends).filter((end) => end !== undefined && !hasCode(end, 'NOKV_NOT_FOUND')),
+    ).toEqual([]);
     expect(await db.count()).toBe(0);
   });
 
-  test('old handles and cursors do not fit a later definition', async ({ db }) => {
+  test('in a later definition, an old cursor is a position, and a handle needs the same encodings', async ({
+    db,
+  }) => {
     const { users, byEmail } = await filled(3);
     const { cursor } = await byEmail.page({ limit: 1 });
     await users.drop();
     await filled(3);
-    expect(await failure(() => byEmail.page({ cursor }))).toMatchObject({ details: { option: 'cursor' } });
+    expect(keysOf((await byEmail.page({ cursor })).rows)).toEqual([keyAt(1), keyAt(2)]);
+    expect(keysOf((await byEmail.page({ cursor, prefix: ['2@x'] })).rows)).toEqual([keyAt(2)]);
     await users.drop();
     const later = await defineUsers(db, { keyEncoding: 'json' });
     await later.index('email', EMAIL);
@@ -237,14 +301,37 @@ describe.each(FORMS)('on %s', (name, start) => {
         await filled(3, other);
       });
       await run(users);
-      expect(await users.check()).toMatchObject({ isConsistent: true, rows: 3, indexes: { length: 2 } });
+      expect(await users.check()).toMatchObject({
+        isConsistent: true,
+        rows: 3,
+        indexes: { length: 2 },
+      });
     });
   }
+
+  test('a paused dropIndex spares an imported copy, which has the same generation', async ({
+    db,
+  }) => {
+    const { users } = await filled(3);
+    const copy = await all(db.scan());
+    beforeTransaction(users, 2, async () => {
+      await users.drop();
+      await db.batch(copy.map(({ key, value }) => ({ type: 'put', key, value })));
+    });
+    await users.dropIndex('email');
+    expect(await users.check()).toMatchObject({
+      isConsistent: true,
+      rows: 3,
+      indexes: { length: 2 },
+    });
+  });
 
   if (name !== 'an embedded database') return;
   test('a drop deletes a whole step of entries that belong to no row', async ({ db }) => {
     const { users } = await filled(1);
-    const keys = Array.from({ length: STEP_KEYS - 1 }, (_, i) => storedKey(['users', '\0i9'], keyAt(i)));
+    const keys = Array.from({ length: STEP_KEYS - 1 }, (_, i) =>
+      storedKey(['users', '\0i9'], keyAt(i)),
+    );
     await db.batch(keys.map((key) => ({ type: 'put', key, value: '' })));
     await users.drop();
     expect(await db.count()).toBe(0);
