@@ -259,14 +259,15 @@ describe.each(FORMS)('on %s', (name, start) => {
     expect(await db.count()).toBe(0);
   });
 
-  test('old handles and cursors do not fit a later definition', async ({ db }) => {
+  test('in a later definition, an old cursor is a position, and a handle needs the same encodings', async ({
+    db,
+  }) => {
     const { users, byEmail } = await filled(3);
     const { cursor } = await byEmail.page({ limit: 1 });
     await users.drop();
     await filled(3);
-    expect(await failure(() => byEmail.page({ cursor }))).toMatchObject({
-      details: { option: 'cursor' },
-    });
+    expect(keysOf((await byEmail.page({ cursor })).rows)).toEqual([keyAt(1), keyAt(2)]);
+    expect(keysOf((await byEmail.page({ cursor, prefix: ['2@x'] })).rows)).toEqual([keyAt(2)]);
     await users.drop();
     const later = await defineUsers(db, { keyEncoding: 'json' });
     await later.index('email', EMAIL);
@@ -307,6 +308,23 @@ describe.each(FORMS)('on %s', (name, start) => {
       });
     });
   }
+
+  test('a paused dropIndex spares an imported copy, which has the same generation', async ({
+    db,
+  }) => {
+    const { users } = await filled(3);
+    const copy = await all(db.scan());
+    beforeTransaction(users, 2, async () => {
+      await users.drop();
+      await db.batch(copy.map(({ key, value }) => ({ type: 'put', key, value })));
+    });
+    await users.dropIndex('email');
+    expect(await users.check()).toMatchObject({
+      isConsistent: true,
+      rows: 3,
+      indexes: { length: 2 },
+    });
+  });
 
   if (name !== 'an embedded database') return;
   test('a drop deletes a whole step of entries that belong to no row', async ({ db }) => {
