@@ -141,9 +141,9 @@ async function deleteEntries(steps: Steps, id: number): Promise<void> {
     after = await steps.run((transaction, bytes) => {
       // An import or an undo brings back an earlier definition of the same generation, in which the id may be in use.
       if (!keys.definitionOf(bytes).garbage.includes(id)) return undefined;
-      if (step === undefined) return void transaction.clear({ prefix });
-      for (const { key } of step.rows) transaction.del(key);
-      return step.last;
+      if (step === undefined) transaction.clear({ prefix });
+      else for (const { key } of step.rows) transaction.del(key);
+      return step?.last;
     });
   } while (after !== undefined);
 }

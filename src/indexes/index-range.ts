@@ -6,11 +6,17 @@ import { checkNames, scanLimitOf, type ScanOptions } from '../engine/requests.js
 import { andThen, type Awaitable } from './awaitable.js';
 import type { CollectionKeys, LiveIndex } from './collection-keys.js';
 import { handled } from './deferred-scan.js';
-import type { ByteRange, ByteReads, DirectAccess, EntryScan, IndexRow, IndexScan, JoinedEntry, RowScan } from './host.js';
-import {
-  ClusterIndexScan,
-  type ClusterSource,
-} from './index-scan.js';
+import type {
+  ByteRange,
+  ByteReads,
+  DirectAccess,
+  EntryScan,
+  IndexRow,
+  IndexScan,
+  JoinedEntry,
+  RowScan,
+} from './host.js';
+import { ClusterIndexScan, type ClusterSource } from './index-scan.js';
 import { joinedEntry, readsAt } from './joined-reads.js';
 import type { Scope } from './scope.js';
 

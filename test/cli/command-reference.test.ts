@@ -30,7 +30,9 @@ it('every top-level command belongs to exactly one group of the help', () => {
 it('examples use the current name of each flag, never an alias', () => {
   const unknown = Object.values(commands).flatMap(({ id, examples = [], flags }) => {
     const call = new RegExp(`%> ${id.replaceAll(':', ' ')} ([^|;&]*)`);
+    // The value of --exec is a line for the shell, which has its own options.
     return examples
+      .map((example) => example.replaceAll(/--exec '[^']*'/g, '--exec'))
       .flatMap((example) => call.exec(example)?.[1]?.match(/(?<=--)[a-z-]+/g) ?? [])
       .filter((name) => !(name in flags) && !(name.replace(/^no-/, '') in flags))
       .map((name) => `${id} --${name}`);

@@ -101,7 +101,7 @@ for (const role of ['the owner', 'a member']) {
   );
 }
 
-it.runIf(IS_FULL && hasRelease('0.7.0'))(
+it.runIf(hasRelease('0.7.0') && IS_FULL)(
   'the commands of release 0.7.0 copy such a collection, but do not change it',
   DRIVER_TIMEOUT,
   async () => {

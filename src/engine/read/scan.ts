@@ -7,7 +7,6 @@
  *
  * Without `reuse`, each value has a buffer of its own. If rows shared one, a caller that kept one value would keep them all.
  */
-import { rangeError } from '../../base/errors.js';
 import { checkNumeric } from '../../base/arguments.js';
 import type { Clock } from '../../base/env.js';
 import { settleLayout } from '../../base/object-layout.js';

@@ -62,9 +62,9 @@ export class EmbeddedIndexScan implements Iterable<IndexRow>, AsyncIterable<Inde
     const found = this.#read(() => (isAsync ? entries.nextAsync() : entries.next()));
     return andThen<EngineRow | undefined, Step>(found, (entry) => {
       if (entry === undefined || this.#left === 0) {
-this.close();
-return undefined;
-}
+        this.close();
+        return undefined;
+      }
       const key = this.#source.keyOf(entry);
       const reading = this.#read(() => (isAsync ? reads.getAsync(key) : reads.get(key)));
       return andThen(reading, (value) => this.#deliver(entry, key, value));
@@ -126,4 +126,3 @@ return undefined;
     this.close();
   }
 }
-

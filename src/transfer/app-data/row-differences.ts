@@ -181,9 +181,14 @@ class FieldComparison {
   }
 
   #wrongType(name: string, target: string): string | undefined {
-    const { flags, stored } = this.#comparison;
+    const { csv, flags, stored } = this.#comparison;
     const [given, hasDates] = [this.#given.get(name) ?? [], keepsTypes(flags['value-encoding'])];
-    const found = (this.#stored.get(target) ?? []).filter(isPresent);
+    const all = (this.#stored.get(target) ?? []).filter(isPresent);
+    // Text beside another type probably stems from an earlier import, so it does not justify a column that is text only by default.
+    const typed = all.filter((value) => typeof value !== 'string');
+    const isDefault =
+      this.#hasColumns && csv?.types?.some(([one]) => isSameName(one, name)) !== true;
+    const found = isDefault && typed.length > 0 ? typed : all;
     const mismatch = mismatchOf(
       given,
       found.length > 0 ? found : this.#containersAt(target),

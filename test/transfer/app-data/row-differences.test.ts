@@ -26,6 +26,19 @@ it.each<[string, Partial<Comparison>, ...string[]]>([
   ],
   ['its correction', { file: rows({ a: 1 }), stored: rows({ A: 1 }), indexes: indexOn('a') }],
   [
+    'text that an earlier import has stored',
+    { file: rows({ a: '1' }), stored: rows({ a: '1' }, { a: 2 }) },
+    'a=number',
+  ],
+  [
+    'text that a flag asks for',
+    {
+      file: rows({ a: '1' }),
+      stored: rows({ a: '1' }, { a: 2 }),
+      csv: { keyColumns: ['id'], types: [['a', 'text']] },
+    },
+  ],
+  [
     'a name in --columns',
     {
       file: rows({ A: 1 }),
