@@ -49,6 +49,7 @@ const WORKLOADS = ['lookup', 'page', 'put', 'put 64', 'plain put', 'plain put 64
 const TAG_WORKLOADS = ['tag count', 'tag page'];
 /** The unmeasured rounds of each workload, which fill the caches and compile the code. */
 const WARM_ROUNDS = 5;
+const FLUSHES = 8;
 const BASELINE = 'baseline';
 const SQLITE = 'better-sqlite3';
 
@@ -79,21 +80,33 @@ const settings = orUsage(import.meta.url, () => {
   };
 });
 
+/** Returns each engine's fastest flush of each table. The rounds of the workloads are too short to fill a memtable. */
+async function flushTimesOf(engines) {
+  const times = new Map(engines.map(([name]) => [name, { indexed: Infinity, plain: Infinity }]));
+  for (const flush of ['indexed', 'plain']) {
+    for (let round = 1; round <= FLUSHES; round++) {
+      for (const [name, child] of engines) {
+        const { us } = await ask(child, { flush, round });
+        times.get(name)[flush] = Math.min(times.get(name)[flush], us);
+      }
+    }
+  }
+  return times;
+}
+
 async function measure(processes) {
   const table = {};
-  const flushTimes = new Map();
+  let flushTimes;
   for (const workload of [...WORKLOADS, ...TAG_WORKLOADS]) {
     const engines = [...processes].filter(
       ([name]) => name !== BASELINE || WORKLOADS.includes(workload),
     );
     const kind = workload.includes('put') && (workload.startsWith('plain') ? 'plain' : 'indexed');
-    for (const [name, child] of engines) {
-      if (kind && name !== SQLITE && !flushTimes.has(name))
-        flushTimes.set(name, await ask(child, { flush: true }));
-      if (workload === TAG_WORKLOADS[0]) await ask(child, { loadTags: true });
-    }
+    if (kind) flushTimes ??= await flushTimesOf(engines.filter(([name]) => name !== SQLITE));
+    if (workload === TAG_WORKLOADS[0])
+      for (const [, child] of engines) await ask(child, { loadTags: true });
     const times = await takeTurns(engines, workload, WARM_ROUNDS, settings.rounds);
-    const timesOf = (name) => times.get(name).map((us) => us + (flushTimes.get(name)?.[kind] ?? 0));
+    const timesOf = (name) => times.get(name).map((us) => us + (flushTimes?.get(name)?.[kind] ?? 0));
     for (const [name] of engines) {
       const own = timesOf(name);
       (table[name] ??= {})[workload] = median(own);

@@ -8,7 +8,6 @@ import { keyOf, taggedOf, userOf } from './users.mjs';
 const CONCURRENT_PUTS = 64;
 const FILL_ROWS = 1000;
 const ROWS_PER_TURN = 256;
-const FLUSHES = 4;
 
 const settings = JSON.parse(process.argv[2]);
 const { count } = settings;
@@ -80,19 +79,13 @@ const WORKLOADS = {
   'tag page': (random) => reads(random, count / 25, 10, weighTagPage, taggedOf),
 };
 
-/**
- * Returns the time per row of the fastest of several flushes, because the rounds are too short to fill a memtable. The values have
- * negative numbers, which no round uses.
- */
-async function flushTimeOf(table) {
+/** Measures a flush, per row. The values have negative numbers, which no workload uses. */
+async function measureFlush(table, round) {
   const rows = Math.ceil(count / 5);
-  let us = Infinity;
-  for (let i = 1; i <= FLUSHES; i++) {
-    await fill(table, rows, -i * count);
-    us = Math.min(us, (await measure({ run: db.flush, rows })).us);
-    await db.settle();
-  }
-  return us;
+  await fill(table, rows, -round * count);
+  const result = await measure({ run: db.flush, rows });
+  await db.settle();
+  return result;
 }
 
 async function execute({ flush, loadTags, workload, round }) {
@@ -101,7 +94,7 @@ async function execute({ flush, loadTags, workload, round }) {
     await db.compact?.();
     return {};
   }
-  if (flush) return { indexed: await flushTimeOf(db.indexed), plain: await flushTimeOf(db.plain) };
+  if (flush) return measureFlush(db[flush], round);
   const seed = 1_000_000 * Object.keys(WORKLOADS).indexOf(workload) + round;
   return measure(WORKLOADS[workload](randomOf(seed)));
 }
