@@ -106,7 +106,8 @@ async function measure(processes) {
     if (workload === TAG_WORKLOADS[0])
       for (const [, child] of engines) await ask(child, { loadTags: true });
     const times = await takeTurns(engines, workload, WARM_ROUNDS, settings.rounds);
-    const timesOf = (name) => times.get(name).map((us) => us + (flushTimes?.get(name)?.[kind] ?? 0));
+    const timesOf = (name) =>
+      times.get(name).map((us) => us + (flushTimes?.get(name)?.[kind] ?? 0));
     for (const [name] of engines) {
       const own = timesOf(name);
       (table[name] ??= {})[workload] = median(own);
