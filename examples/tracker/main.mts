@@ -1,5 +1,5 @@
 /** Uses each function of the tracker. With the address of a store as its argument, it runs on that cluster. */
-import { NokvError, open } from 'nokv';
+import { open, SchemaError } from 'nokv';
 import { connect } from 'nokv/client';
 import { openTracker } from './tracker.mjs';
 
@@ -28,7 +28,7 @@ const [crash, , typo, slow] = await Promise.all([
 try {
   await file('  ', 0);
 } catch (error) {
-  if (!(error instanceof NokvError && error.code === 'NOKV_INVALID')) throw error;
+  if (!(error instanceof SchemaError)) throw error;
   console.log('The schema refused the field', error.details.field);
 }
 

@@ -258,7 +258,7 @@ export class Scope implements TransactionLayer {
     const ended = commit.then(forget, forget);
     commits.add(ended);
     this.#heldBy?.syncAfter?.(ended);
-    // The failure of a commit that nobody awaits must remain an unhandled rejection.
+    // If the caller does not await the commit, its failure must remain an unhandled rejection.
     return commit.then();
   }
 }
