@@ -29,14 +29,22 @@ const { attempt } = retryOn(
   50,
 );
 
+/** Rethrows an error of `define`. With the right encodings, it refuses the name only if a key has outlived its definition. */
+function reportOrphans(error: unknown): never {
+  const isRefused = hasCode(error, 'NOKV_INVALID') && !hasOtherEncodings(error);
+  throw isRefused ? new Violation('indexes', String(error)) : error;
+}
+
 /** Takes the collection through one life, unless a fault or another maintainer interrupts it. @throws Violation */
 export async function defineAndDrop(env: Env, client: ClusterClient, random: Prng): Promise<void> {
   const valueEncoding = pick(random, ...VALUE_ENCODINGS);
   await attempt(env, async () => {
-    const rows = await client.define<string, { n: number }>(NAME, {
-      keyEncoding: 'utf8',
-      valueEncoding,
-    });
+    const rows = await client
+      .define<string, { n: number }>(NAME, {
+        keyEncoding: 'utf8',
+        valueEncoding,
+      })
+      .catch(reportOrphans);
     await rows.index('n', { fields: ['n'] });
     await rows.put(`k${random.below(4)}`, { n: random.below(4) });
     const report = await rows.check();
@@ -51,7 +59,7 @@ export async function dropFinally(env: Env, client: ClusterClient): Promise<void
   for (const valueEncoding of VALUE_ENCODINGS) {
     try {
       const rows = await insist(env, () =>
-        client.define(NAME, { keyEncoding: 'utf8', valueEncoding }),
+        client.define(NAME, { keyEncoding: 'utf8', valueEncoding }).catch(reportOrphans),
       );
       await insist(env, () => rows.drop());
       break;
