@@ -65,6 +65,15 @@ it('counts without reading rows, and lets the event loop run', async () => {
   }
 });
 
+it('lets the event loop run during a loop of short scans', async () => {
+  const { env, byEmail } = await filled(50);
+  using turns = vi.spyOn(env.clock, 'nextTurn');
+  let rows = 0;
+  for (let i = 0; i < 50; i++) for await (const _ of byEmail.scan()) rows++;
+  expect(rows).toBe(2500);
+  expect(turns).toHaveBeenCalledOnce();
+});
+
 it.each([
   [DEFINED_RANGE_ROWS_MAX + 1, 1],
   [1024, DEFINED_RANGE_BYTES_MAX / 1024],
