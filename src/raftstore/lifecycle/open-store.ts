@@ -92,6 +92,7 @@ export async function openStore(
     throw explained(error);
   });
   let log: RaftLog | undefined;
+  let store: Store | undefined;
   try {
     await db.salvager.start();
     db.lost.load();
@@ -113,15 +114,13 @@ export async function openStore(
     const founding = firstRegions.find(({ start }) => start === undefined || start.length === 0);
     const foundingRegion = options.isPdMember === true ? undefined : founding?.regionId;
     const parts = { env, db, log, runs, transport, cluster, firstRegions, foundingRegion };
-    const store = new Store(parts, options);
+    store = new Store(parts, options);
     const { regions } = store;
     const mode = readMode(env.fs, workdir);
     if (mode.mode === SEEDED) writeMode(env.fs, workdir, { ...mode, mode: CLUSTER });
     return { store, regions, cluster, db, log, close: closerOf(store, log, db) };
   } catch (error) {
-    log?.close();
-    db.salvager.close();
-    await db.db.close().catch(() => undefined);
+    await closerOf(store, log, db)().catch(() => undefined);
     throw explained(error);
   }
 }
@@ -132,16 +131,21 @@ const firstRegionsOf = ({ regions, members }: OpenStoreOptions): readonly Initia
 const isNew = ({ isFirstStart, isJoining = false }: OpenStoreOptions): boolean =>
   isFirstStart || isJoining;
 
-function closerOf(store: Store, log: RaftLog, db: ClusterDb): () => Promise<void> {
+/** After a failed start, the store or the log may be missing. The store stops first, because its ticks use the others. */
+function closerOf(
+  store: Store | undefined,
+  log: RaftLog | undefined,
+  db: ClusterDb,
+): () => Promise<void> {
   return () =>
     runAll('Cannot close cleanly: see errors', [
       () => {
-        store.close();
+        store?.close();
         db.salvager.close();
       },
-      () => store.idle(),
+      () => store?.idle(),
       () => {
-        log.close();
+        log?.close();
       },
       () => db.db.close(),
     ]);
