@@ -234,7 +234,7 @@ export interface DefinedMethods<K, V, T extends ReadTiming, R, I = V>
    * ```
    * @throws the errors of `put` and `transaction`, and whatever `fn` throws
    */
-  // As a constraint, `Mixed` does not affect which collections are assignable to each other.
+  // `Mixed` appears only in the constraint of `Row`, so it does not affect which collections are assignable to each other.
   modify<Row extends V | I | Mixed<V, I>>(
     key: Given<K>,
     fn: (value: V) => Row | Promise<Row>,

@@ -2,7 +2,7 @@
  * The scan of an index on a cluster. It walks over the entries of one state, and reads their rows from that same state. The limit counts
  * rows, so the scan of the entries has none: it may meet entries that have outlived their rows.
  *
- * As in the scan of a collection, a row that cannot be decoded counts as read, and `next` and `take` can continue after it.
+ * A row that cannot be decoded counts as read, so `next` and `take` can continue after it. The scan of a collection does the same.
  */
 import { checkNumeric } from '../base/arguments.js';
 import { ChangedError, hasCode } from '../base/errors.js';
