@@ -33,7 +33,7 @@ const batchOf = (rows: number, bytes: number) => {
 };
 
 it.each([
-  ['one small row', batchOf(1, 10), 32],
+  ['one small row', batchOf(1, 10), 33],
   ['many rows', batchOf(1500, 10), 3],
   ['a value for the value log', batchOf(1, 2 ** 20), 4],
   ['more than a group may hold', batchOf(9000, 500), 1],
@@ -54,4 +54,12 @@ it('resolves later calls after the large write that made the queue yield', async
     db.settle().then(() => order.push('settle')),
   ]);
   expect(order).toEqual(['large', 'small', 'settle']);
+});
+
+it('lets the writes of separate callbacks share a group while it yields', async () => {
+  const { db } = await openSim();
+  const putLater = (key: string) =>
+    new Promise((resolve) => setImmediate(() => resolve(db.put(key, ''))));
+  await Promise.all(Array.from({ length: 200 }, (_, i) => putLater(`k${i}`)));
+  expect(db.stats().write).toMatchObject({ entries_total: 200, batches_total: 33 });
 });
