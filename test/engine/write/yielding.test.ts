@@ -63,3 +63,14 @@ it('lets the writes of separate callbacks share a group while it yields', async 
   await Promise.all(Array.from({ length: 200 }, (_, i) => putLater(`k${i}`)));
   expect(db.stats().write).toMatchObject({ entries_total: 200, batches_total: 33 });
 });
+
+it('acknowledges a group that is committed during a yield before the group that stays open', async () => {
+  const { db } = await openSim({ memtableBytes: 2 ** 25 });
+  for (let i = 0; i < 32; i++) await db.put('k', '');
+  const order: string[] = [];
+  await Promise.all([
+    db.batch(batchOf(9000, 500)).then(() => order.push('large')),
+    db.put('k', '').then(() => order.push('small')),
+  ]);
+  expect(order).toEqual(['large', 'small']);
+});
