@@ -6,6 +6,7 @@ import { runSeeds } from '../../../src/sim/run-seeds.js';
 import { runSeed } from '../../../src/sim/run.js';
 import { CLUSTER } from '../../../src/sim/scenarios/cluster.js';
 import { IS_FULL } from '../../depth.js';
+import { SEEDS_TIMEOUT } from '../../scripts/simulate.js';
 import { PLANTED_BUGS } from './planted-bugs.js';
 
 const ALL = { faults: FAULT_KINDS, stormMs: 20_000 };
@@ -57,7 +58,7 @@ describe('a simulated cluster of stores', () => {
     expect(quiet.join()).toMatch(/faults in 1 seeds|operations in 1 seeds/);
   });
 
-  it.each(PLANTED_BUGS)('finds that $name', async (bug) => {
+  it.each(PLANTED_BUGS)('finds that $name', SEEDS_TIMEOUT, async (bug) => {
     const { name, plant, faults, seed = 1, stormMs = ALL.stormMs } = bug;
     const undo = plant();
     try {

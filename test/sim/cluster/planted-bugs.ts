@@ -103,7 +103,7 @@ export const PLANTED_BUGS: readonly PlantedBug[] = [
   },
   {
     name: 'a merge source serves again while the target can still commit the merge',
-    seed: 195,
+    seed: 3,
     faults: ['pd', 'cut'],
     plant: giveUpAlone,
   },
