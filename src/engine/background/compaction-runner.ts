@@ -31,6 +31,7 @@ import type { Core } from '../core.js';
 import { freeBytes } from '../write/free-bytes.js';
 import { bucketName, VALUE_LOG_DIRECTORY } from '../files/file-names.js';
 import { CautiousClock } from './alarm.js';
+import { DeletedValues } from './deleted-values.js';
 import { NEVER, QUARTER } from './garbage-forecast.js';
 import { HiddenBytes } from './hidden-bytes.js';
 import {
@@ -119,6 +120,7 @@ export class CompactionRunner {
   readonly #began = new WeakMap<Memtable, number>();
   readonly #hidden = new HiddenBytes();
   readonly #overlaps: TableOverlaps;
+  readonly #deletedValues: DeletedValues;
   /** The time by which expiry starts background work. */
   readonly time: CautiousClock;
 
@@ -128,6 +130,7 @@ export class CompactionRunner {
     this.#core = core;
     this.#host = host;
     this.#overlaps = new TableOverlaps(core.tree);
+    this.#deletedValues = new DeletedValues(core.tree);
     this.time = new CautiousClock(env.clock);
   }
 
@@ -143,6 +146,7 @@ export class CompactionRunner {
       l0Seeks: l0Seeks.total,
       deadKeySeeks: deadKeyCosts.seeks,
       touches: this.#overlaps.touches,
+      deletedValueBytes: this.#deletedValues.ofTable,
     };
     const plan = pickCompaction(this.#version(), options, context);
     const isCrowded = this.#core.tree.current.runs.length >= this.#options.l0SlowdownTrigger;
@@ -258,7 +262,7 @@ export class CompactionRunner {
       return 'values';
     if (!isIdle) return undefined;
     if (logDueMs(active) <= nowMs) return 'log';
-    return deletesMuch(this.#core.tree.current, active) ? 'tables' : undefined;
+    return deletesMuch(this.#core.tree.current, active, this.#deletedValues) ? 'tables' : undefined;
   }
 
   /**

@@ -24,8 +24,10 @@ import type { TreeVersion } from '../tree-version.js';
 import type { SegmentReport } from '../vlog/gc-picker.js';
 import { pointerLength } from '../vlog/value-pointer.js';
 import type { LoggedMemtable } from '../write/logged-memtable.js';
+import type { DeletedValues } from './deleted-values.js';
 import { NEVER } from './garbage-forecast.js';
 import { HIDDEN_BYTES_MIN } from './hidden-bytes.js';
+import { thinned } from './sample.js';
 
 /** The garbage that justifies a flush, as a share of the files and in bytes. Both must be reached. */
 export interface FlushRule {
@@ -39,7 +41,6 @@ export const UNDER_LOAD: FlushRule = { share: 0.75, bytes: 16 * MIB };
 
 /** The number of entries that are examined. It is small, because this code runs on the main thread. */
 const SAMPLE_MAX = 512;
-const GOLDEN_RATIO = (Math.sqrt(5) - 1) / 2;
 
 interface Sample {
   readonly bytes: number;
@@ -79,7 +80,7 @@ export function valuesDueMs(
   const missing = Math.max(rule.bytes, rule.share * sumOfBytes(held)) - garbage;
   if (missing <= 0) return 0;
   if (missing > separatedBytes) return NEVER;
-  const samples = thinned(memtable.pointers).map((at) => {
+  const samples = thinned(memtable.pointers, SAMPLE_MAX).map((at) => {
     const newest = memtable.find(data, entryKeyStart(view, at), entryKeyLength(view, at));
     const seq = entrySeq(view, newest);
     // A custom version does not shadow the older ones.
@@ -97,29 +98,41 @@ export function mayDeleteMuch(tree: TreeVersion, { memtable }: LoggedMemtable): 
   return memtable.isMostlyDeletes && tree.diskBytes >= HIDDEN_BYTES_MIN;
 }
 
-/** True if the memtable's deletes hide much data in tables. Each counts as an average row of the tables whose ranges contain its key. */
-export function deletesMuch(tree: TreeVersion, active: LoggedMemtable): boolean {
+/**
+ * True if the memtable's deletes hide much data in tables. Each first counts as an average row of the tables whose ranges contain its key,
+ * which needs no read. If that is not enough, `values` looks for large values.
+ */
+export function deletesMuch(
+  tree: TreeVersion,
+  active: LoggedMemtable,
+  values: DeletedValues,
+): boolean {
   if (!mayDeleteMuch(tree, active)) return false;
   const { memtable, data, view } = active;
   const offsets = sampledEntries(memtable);
+  const keys: Uint8Array[] = [];
   let bytes = 0;
   for (const at of offsets) {
     // A row that was also written in this memtable, like a job of a short queue, is probably in no table.
     if (entryKind(view, at) !== KIND_DELETE || entryNext(view, at) !== 0) continue;
     const start = entryKeyStart(view, at);
     const key = data.subarray(start, start + entryKeyLength(view, at));
+    keys.push(key);
     for (const run of tree.sortedRuns) {
       const meta = run.metas[run.indexFor(key, 0, key.length)];
       if (meta !== undefined && meta.entries > 0 && compareArrays(meta.lower, key) <= 0)
         bytes += diskBytes([meta]) / meta.entries;
     }
   }
-  return (bytes / offsets.length) * memtable.metrics().entries >= HIDDEN_BYTES_MIN;
+  const weight = memtable.metrics().entries / offsets.length;
+  if (weight * bytes >= HIDDEN_BYTES_MIN) return true;
+  return values.ofMemtable(memtable, weight * keys.length, keys) >= HIDDEN_BYTES_MIN;
 }
 
 function sampledEntries(memtable: Memtable): readonly number[] {
   return thinned(
     memtable.metrics().entries <= 4 * SAMPLE_MAX ? allEntries(memtable) : memtable.samples,
+    SAMPLE_MAX,
   );
 }
 
@@ -136,15 +149,6 @@ function reachedMs(samples: readonly Sample[], share: number): number {
     if (missing <= 0) return goesAtMs;
   }
   return NEVER;
-}
-
-/** Chooses at most SAMPLE_MAX offsets. A fixed stride could coincide with a periodic write pattern. */
-function thinned(offsets: readonly number[]): readonly number[] {
-  if (offsets.length <= SAMPLE_MAX) return offsets;
-  return Array.from(
-    { length: SAMPLE_MAX },
-    (_, i) => offsets[Math.floor(((i * GOLDEN_RATIO) % 1) * offsets.length)] as number,
-  );
 }
 
 function allEntries(memtable: Memtable): number[] {

@@ -88,6 +88,8 @@ export interface PickContext {
   readonly deadKeySeeks?: ReadonlyMap<number, number>;
   /** Returns false only if `table` has nothing within the bounds of `other`. Without it, a job takes all tables in its range. */
   readonly touches?: (table: TableMeta, other: TableMeta) => boolean;
+  /** Estimates the value-log bytes that the tombstones of `table` hide in `older`. It may read both tables. Default: 0. */
+  readonly deletedValueBytes?: (table: TableMeta, older: TableMeta) => number;
 }
 
 export interface CompactionInput {
@@ -559,15 +561,24 @@ class Picker {
     if (!this.#garbage.isMostlyTombstones(table)) return undefined;
     const plan = this.#planFor('tombstones', level, table);
     if (plan === undefined) return undefined;
-    const freed = deletedBytes(metasOf(plan));
-    if (level === 0)
-      return freed >= DELETED_BYTES_MIN && costOf(plan) <= READ_PER_FREED_MAX * freed
-        ? plan
-        : undefined;
     // A range tombstone slows down every read, and its size says nothing about what it frees.
-    return table.rangeTombstones > 0 || costOf(plan) <= OVERLAP_RATIO_MAX * freed
-      ? plan
-      : undefined;
+    if (level > 0 && table.rangeTombstones > 0) return plan;
+    const needed =
+      level === 0
+        ? Math.max(DELETED_BYTES_MIN, costOf(plan) / READ_PER_FREED_MAX)
+        : costOf(plan) / OVERLAP_RATIO_MAX;
+    return this.#frees(table, metasOf(plan), needed) ? plan : undefined;
+  }
+
+  /** True if merging `inputs` frees about `bytes` or more. Only if averages deny that are the tombstones of `table` looked up. */
+  #frees(table: TableMeta, inputs: readonly TableMeta[], bytes: number): boolean {
+    if (deletedBytes(inputs) >= bytes) return true;
+    const { deletedValueBytes, retention } = this.#context;
+    const older = inputs.filter((input) => input !== table);
+    // Under a safe point, a tombstone frees nothing yet. The forecast of the table says when it does.
+    if (deletedValueBytes === undefined || retention.movesOn === true) return false;
+    if (diskBytes(older) - tablesBytes(older) < bytes) return false;
+    return older.reduce((sum, input) => sum + deletedValueBytes(table, input), 0) >= bytes;
   }
 
   /** Tables of one level, written again at the same level. */

@@ -160,6 +160,56 @@ it('frees a drained backlog, but does not flush for a few deletes or for short-l
   expect(opened.env.clock.pendingTimers).toBe(0);
 });
 
+describe('large values beside many small rows', () => {
+  /** The average row of the one table is a thousandth of a job. */
+  async function openMixed() {
+    const opened = await openSim();
+    onTestFinished(() => opened.db.close());
+    await fill(opened.db, 'a', 10_000, 20);
+    await fill(opened.db, 'job', 40, 256 * KIB);
+    await fill(opened.db, 'z', 10_000, 20);
+    await opened.db.compact();
+    return opened;
+  }
+  const drain = (db: Db, prefix: string, length: number) =>
+    db.batch(Array.from({ length }, (_, i) => ({ type: 'del', key: keyOf(prefix, i) })));
+
+  it.each([
+    { place: 'memtable', small: 0 },
+    { place: 'memtable', small: 80 },
+    { place: 'L0', small: 0 },
+    { place: 'L0', small: 80 },
+  ])('are freed by deletes in $place, among $small deletes of small rows', async (given) => {
+    const opened = await openMixed();
+    await drain(opened.db, 'a', given.small);
+    await drain(opened.db, 'job', 40);
+    if (given.place === 'L0') await opened.db.flush();
+    await pass(opened, MINUTE);
+    expect(sizeOf(opened)).toBeLessThan(MIB);
+    expect(rowsOf(opened.db.scan())).toHaveLength(20_000 - given.small);
+    expect(opened.env.clock.pendingTimers).toBe(0);
+  });
+
+  it('are freed if the backlog drains with pauses', async () => {
+    const opened = await openMixed();
+    for (let i = 0; i < 40; i++) {
+      await opened.db.del(keyOf('job', i));
+      await pass(opened, 4000);
+    }
+    expect(sizeOf(opened)).toBeLessThan(3 * MIB);
+  });
+
+  it.each(['memtable', 'L0'])('cause no work for deletes of small rows in %s', async (place) => {
+    const opened = await openMixed();
+    const { counters } = opened.db.parts.background();
+    await drain(opened.db, 'a', 40);
+    if (place === 'L0') await opened.db.flush();
+    const { flushes, compactions } = counters;
+    await pass(opened, MINUTE);
+    expect(counters).toMatchObject({ flushes, compactions });
+  });
+});
+
 it('a cache of large values levels off under load', async () => {
   await using opened = await openSim();
   for (let round = 0; round < 50; round++) {
