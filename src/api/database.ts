@@ -191,14 +191,6 @@ export interface DatabaseRows<K = Uint8Array, V = Uint8Array>
     operations: readonly [...{ [I in keyof P]: OperationIn<P[I], K, V> }],
     options?: WriteOptions,
   ): Promise<void>;
-  batch<KE extends Asked = undefined, VE extends Asked = undefined>(
-    operations: readonly DatabaseOperation<As<K, KE>, As<V, VE>>[],
-    options: WriteOptions & SomeEncodings<KE, VE>,
-  ): Promise<void>;
-  batch(
-    operations: readonly OperationThatFitsItsCollection<K, V>[],
-    options?: WriteOptions,
-  ): Promise<void>;
 
   /** Streams the changes to a range, starting now or after the token `after`. See docs/guides/watch.md. */
   watch<KE extends Asked = undefined, VE extends Asked = undefined>(
@@ -234,6 +226,18 @@ export interface DatabaseRows<K = Uint8Array, V = Uint8Array>
   collection<CK, CV>(name: string, options: TypedEncodings<CK, CV>): DatabaseCollection<CK, CV>;
   /** Returns the sorted names of the non-empty collections at this level. */
   collections(): Awaitable<string[]>;
+}
+
+// These overloads stand apart for the sake of the compiler's messages. See the second declaration of `RowCalls`.
+export interface DatabaseRows<K = Uint8Array, V = Uint8Array> {
+  batch<KE extends Asked = undefined, VE extends Asked = undefined>(
+    operations: readonly DatabaseOperation<As<K, KE>, As<V, VE>>[],
+    options: WriteOptions & SomeEncodings<KE, VE>,
+  ): Promise<void>;
+  batch(
+    operations: readonly OperationThatFitsItsCollection<K, V>[],
+    options?: WriteOptions,
+  ): Promise<void>;
 }
 
 /** The calls that all databases, clients and plain collections declare alike, and that `DatabaseRows` lacks. */

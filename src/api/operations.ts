@@ -57,7 +57,7 @@ export type BatchInput<K = Uint8Array, V = Uint8Array> =
 /**
  * What the last overload of `batch` takes, which is the overload that `Parameters<Db['batch']>` sees. A declared `BatchInput` fits
  * it. A literal operation that names a collection does not, because a collection has `batch`; so the first overload remains the only
- * one for such an operation, and the compiler checks its key and value. If they do not fit, its message shows the name of this type.
+ * one for such an operation, and the compiler checks its key and value.
  */
 export type OperationThatFitsItsCollection<K, V> =
   | OwnOperation<K, V>

@@ -166,14 +166,6 @@ export interface RowCalls<K, V>
     operations: readonly [...{ [I in keyof P]: OperationIn<P[I], K, V> }],
     options?: WriteOptions,
   ): Promise<void>;
-  batch<KE extends Asked = undefined, VE extends Asked = undefined>(
-    operations: readonly OwnOperation<As<K, KE>, As<V, VE>>[],
-    options: WriteOptions & CallEncodings<KE, VE>,
-  ): Promise<void>;
-  batch(
-    operations: readonly OperationThatFitsItsCollection<K, V>[],
-    options?: WriteOptions,
-  ): Promise<void>;
 
   /**
    * Streams the committed changes to a range in order, starting now or after the token `after`. The loop ends when the database closes. See
@@ -317,6 +309,19 @@ export interface RowCalls<K, V>
 
   /** Returns the sorted names of the non-empty collections at this level, without their nested collections. */
   collections(): string[];
+}
+
+// The compiler tries the overloads of a later declaration first, and TypeScript 7 explains only the attempt that it has made last. With
+// these overloads apart, its message names the wrong field of a row, while `Parameters<Db['batch']>` still sees the last one here.
+export interface RowCalls<K, V> {
+  batch<KE extends Asked = undefined, VE extends Asked = undefined>(
+    operations: readonly OwnOperation<As<K, KE>, As<V, VE>>[],
+    options: WriteOptions & CallEncodings<KE, VE>,
+  ): Promise<void>;
+  batch(
+    operations: readonly OperationThatFitsItsCollection<K, V>[],
+    options?: WriteOptions,
+  ): Promise<void>;
 }
 
 /** A named key space within a database. `Db.collection` returns it. */

@@ -156,7 +156,7 @@ export const takenBy = (error: unknown): string | number | undefined =>
 export const refusedPaths = (error: unknown): string[] =>
   error instanceof SchemaError ? error.details.issues.map(({ path }) => path) : [];
 
-export async function mistakes(db: Db): Promise<unknown> {
+export async function mistakes(db: Db, either: Database): Promise<unknown> {
   const tickets = await db.define('tickets', { schema: Ticket });
   const byTag = await tickets.index('tag', { fields: ['tags'], each: 'tags' });
   const byClosed = await tickets.index('closed', { fields: ['closedAt'], sparse: true });
@@ -176,8 +176,15 @@ export async function mistakes(db: Db): Promise<unknown> {
   byClosed.get([null]);
   // @ts-expect-error Property 'author' is missing
   db.begin().in(tickets).put('a', draft);
-  // @ts-expect-error OperationThatFitsItsCollection
+  // @ts-expect-error Property 'author' is missing
   await db.batch([{ type: 'put', in: tickets, key: 'a', value: draft }]);
+  // @ts-expect-error Property 'author' is missing
+  await db.batch([{ type: 'put', in: tickets, key: 'a', value: draft }], { durability: 'disk' });
+  await either.batch([
+    { type: 'del', in: tickets, key: 'a' },
+    // @ts-expect-error The types of 'value.author' are incompatible
+    { type: 'put', in: tickets, key: 'b', value: { ...draft, author: 7 } },
+  ]);
   // @ts-expect-error GiveBothKeyAndRowType
   await db.define<number>('a', { schema: Ticket });
   // @ts-expect-error Type 'void' is not assignable
