@@ -31,7 +31,8 @@
  *   --json                  prints the table as one line of JSON
  *
  * With --cluster, it measures puts per second on three local stores instead, with and without the indexes, and counts the calls that
- * fail. 64 writers share one client or four. Each writer has 10 keys of its own, or all compete for 100 hot keys.
+ * fail. 64 writers share one client or four. Each writer has 10 keys of its own, or all compete for 100 hot keys. With --baseline, the
+ * two builds take turns, each with its own cluster and clients. The ratios are those of puts per second, so this build is faster above 1.
  *
  *   --regions N   4 or 1; by default, each index, the rows and the definition have a region of their own
  *   --seconds N   the length of a round; default 2
@@ -65,8 +66,8 @@ const flags = flagsOf(import.meta.url, {
   json: { type: 'boolean', default: false },
 });
 const settings = orUsage(import.meta.url, () => {
-  if (flags.cluster && (flags[SQLITE] ?? flags.baseline) !== undefined)
-    throw new RangeError('--better-sqlite3 and --baseline do not apply to --cluster');
+  if (flags.cluster && flags[SQLITE] !== undefined)
+    throw new RangeError('--better-sqlite3 does not apply to --cluster');
   if (!['1', '4'].includes(flags.regions)) throw new RangeError('--regions must be 1 or 4');
   mustBeBuilt(ROOT);
   if (flags.baseline !== undefined) mustBeBuilt(resolve(flags.baseline));
@@ -77,6 +78,7 @@ const settings = orUsage(import.meta.url, () => {
     seconds: integerOf(flags, 'seconds', 1, 3600),
     port: flags.port === undefined ? undefined : integerOf(flags, 'port', 1024, 65_000),
     sqlite: flags[SQLITE] && resolve(flags[SQLITE]),
+    baseline: flags.baseline && resolve(flags.baseline),
   };
 });
 
@@ -126,7 +128,7 @@ async function compare(base) {
     for (const engine of ['NoKV', flags.baseline && BASELINE, settings.sqlite && SQLITE].filter(
       Boolean,
     )) {
-      const checkout = engine === BASELINE ? resolve(flags.baseline) : ROOT;
+      const checkout = engine === BASELINE ? settings.baseline : ROOT;
       const given = JSON.stringify({
         ...settings,
         engine,

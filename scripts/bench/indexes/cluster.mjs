@@ -1,6 +1,8 @@
 /** The cluster part of bench:indexes. Rounds of puts with and without indexes alternate, and `check` verifies the indexes at the end. */
+import { join } from 'node:path';
+import { pathToFileURL } from 'node:url';
 import { register } from 'tsx/esm/api';
-import { connect } from '../../../dist/client/index.js';
+import { ROOT } from '../../lib/nokv.mjs';
 import { median } from '../../lib/rounds.mjs';
 import { below, randomOf } from '../app-reads/data-sets.mjs';
 import { collectionsOf, keyOf, userOf } from './users.mjs';
@@ -45,47 +47,82 @@ async function runRound(collections, keyFor, seconds) {
   return { rate: (1000 * done) / (performance.now() - startMs), failed };
 }
 
-/** The first round is left out of the rates, because it compiles the code. Its failures count. */
-async function measure(handles, keyFor, { rounds, seconds }) {
-  const [rates, failed] = [
-    { indexed: [], plain: [] },
-    { indexed: 0, plain: 0 },
-  ];
+const KINDS = ['indexed', 'plain'];
+
+/**
+ * Lets the builds and the kinds of put take turns. Returns the rates and the failures of each. The first round is left out of the rates,
+ * because it compiles the code. Its failures count.
+ */
+async function measure(builds, { clients, keyFor }, { rounds, seconds }) {
+  const results = builds.map(() => ({
+    indexed: { rates: [], failed: 0 },
+    plain: { rates: [], failed: 0 },
+  }));
+  const turns = KINDS.flatMap((kind) => builds.map((_, build) => ({ kind, build })));
   for (let round = 0; round <= rounds; round++) {
-    for (const kind of round % 2 === 0 ? ['indexed', 'plain'] : ['plain', 'indexed']) {
-      const collections = handles.map((handle) => handle[kind]);
-      const result = await runRound(collections, keyFor, seconds);
-      if (round > 0) rates[kind].push(result.rate);
-      failed[kind] += result.failed;
+    for (const { kind, build } of round % 2 === 0 ? turns : turns.toReversed()) {
+      const collections = builds[build].slice(0, clients).map((handle) => handle[kind]);
+      const { rate, failed } = await runRound(collections, keyFor, seconds);
+      if (round > 0) results[build][kind].rates.push(rate);
+      results[build][kind].failed += failed;
     }
   }
+  return results;
+}
+
+const ratioOf = (one, other) => median(one.rates.map((rate, i) => rate / other.rates[i]));
+
+function figuresOf([{ indexed, plain }, baseline]) {
   return {
-    'indexed puts/s': median(rates.indexed),
-    'plain puts/s': median(rates.plain),
-    'indexed / plain': median(rates.indexed.map((rate, i) => rate / rates.plain[i])),
-    'indexed failed': failed.indexed,
-    'plain failed': failed.plain,
+    'indexed puts/s': median(indexed.rates),
+    'plain puts/s': median(plain.rates),
+    'indexed / plain': ratioOf(indexed, plain),
+    'indexed failed': indexed.failed,
+    'plain failed': plain.failed,
+    ...(baseline && {
+      'indexed / baseline': ratioOf(indexed, baseline.indexed),
+      'plain / baseline': ratioOf(plain, baseline.plain),
+      'baseline failed': baseline.indexed.failed + baseline.plain.failed,
+    }),
   };
 }
 
-/** Starts a cluster, and returns a row of figures for each workload. */
-export function measureCluster(settings) {
-  const parts = settings.regions === 1 ? [] : [`${ENTRIES_NAME}2`, ROWS_NAME, META_NAME];
+/** Starts a cluster of the checkout `build`, and calls `use` with the collections of each of its clients. */
+async function withCollections(build, { regions, port }, use) {
+  const { connect } = await import(pathToFileURL(join(build, 'dist/client/index.js')).href);
+  const parts = regions === 1 ? [] : [`${ENTRIES_NAME}2`, ROWS_NAME, META_NAME];
   const users = collectionPrefix(new Uint8Array(0), 'users');
   const splitKeys = parts.map((part) => collectionPrefix(users, part));
-  const options = { splitKeys, port: settings.port, pdFlags: ['--no-balance'] };
-  return withCluster(options, async ({ addresses }) => {
-    const clients = await Promise.all(Array.from({ length: CLIENTS }, () => connect(addresses)));
-    try {
-      const [handles, table] = [[], {}];
-      for (const client of clients) handles.push(await collectionsOf(client));
-      for (const [name, workload] of Object.entries(WORKLOADS))
-        table[name] = await measure(handles.slice(0, workload.clients), workload.keyFor, settings);
-      const found = await handles[0].indexed.check();
-      if (!found.isConsistent) throw new Error(`The indexes are wrong: ${JSON.stringify(found)}`);
-      return table;
-    } finally {
-      await Promise.all(clients.map((client) => client.close()));
-    }
-  });
+  return withCluster(
+    { build, splitKeys, port, pdFlags: ['--no-balance'] },
+    async ({ addresses }) => {
+      const clients = await Promise.all(Array.from({ length: CLIENTS }, () => connect(addresses)));
+      try {
+        const handles = [];
+        for (const client of clients) handles.push(await collectionsOf(client));
+        const result = await use(handles);
+        const found = await handles[0].indexed.check();
+        if (!found.isConsistent) throw new Error(`The indexes are wrong: ${JSON.stringify(found)}`);
+        return result;
+      } finally {
+        await Promise.all(clients.map((client) => client.close()));
+      }
+    },
+  );
+}
+
+/** Returns a row of figures for each workload. A baseline gets a cluster of its own, which is idle while the other one is measured. */
+export function measureCluster(settings) {
+  async function tableOf(...builds) {
+    const table = {};
+    for (const [name, workload] of Object.entries(WORKLOADS))
+      table[name] = figuresOf(await measure(builds, workload, settings));
+    return table;
+  }
+  const { baseline } = settings;
+  return withCollections(ROOT, settings, (own) =>
+    baseline === undefined
+      ? tableOf(own)
+      : withCollections(baseline, settings, (other) => tableOf(own, other)),
+  );
 }
