@@ -191,7 +191,7 @@ function codeOf(text: string): string {
   return blanked.join('');
 }
 
-/** Matches a relative import or re-export as Prettier formats it. Parsing all sources would take several seconds. */
+/** Matches a relative import or re-export as oxfmt formats it. Parsing all sources would take several seconds. */
 const RELATIVE_IMPORT = /(?:^(?:import|export|\}) (?:.*\bfrom )?|\bimport\(\s*)'(\.[^']*)'/gm;
 
 /** Relative imports of a file, as paths from the root; type imports too. */

@@ -108,13 +108,17 @@ function linkTree(from, to) {
   }
 }
 
-/** True if this checkout locks every package of the other one at the same version. An optional package may also be absent. */
+/**
+ * True if this checkout locks every package of the other one at the same version. An optional package may also be absent, and so may the
+ * formatter of the releases, which no build uses.
+ */
 function hasSamePackages(other) {
   const packagesOf = (root) =>
     JSON.parse(readFileSync(join(root, 'package-lock.json'), 'utf8')).packages;
   const own = packagesOf(ROOT);
   return Object.entries(packagesOf(other)).every(
     ([path, { version, optional }]) =>
-      !path.includes('node_modules/') || (path in own ? own[path].version === version : optional),
+      !path.includes('node_modules/') ||
+      (path in own ? own[path].version === version : optional || path === 'node_modules/prettier'),
   );
 }

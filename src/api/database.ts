@@ -95,7 +95,9 @@ type EncodedOperation = AnyOperation & { readonly in?: Place<unknown, unknown> }
 
 /** An operation of a batch. If it names a collection with `in`, or its own encodings, the types of its key and value are not checked. */
 export type DatabaseOperation<K = Uint8Array, V = Uint8Array> =
-  OwnOperation<K, V> | (AnyOperation & { readonly in: Place<unknown, unknown> }) | EncodedOperation;
+  | OwnOperation<K, V>
+  | (AnyOperation & { readonly in: Place<unknown, unknown> })
+  | EncodedOperation;
 
 /** An operation that is written in the call of `batch`. If it names a collection `P` with `in`, it has that collection's types. */
 type OperationIn<P, K, V> =

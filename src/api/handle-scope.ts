@@ -29,7 +29,13 @@ const THROWING = [
 
 /** The members that a handle implements itself. The compiler checks that the stand-in has all others. */
 type OfHandle =
-  ViewCall | 'indexHost' | 'lock' | 'tryLock' | 'election' | 'close' | typeof Symbol.asyncDispose;
+  | ViewCall
+  | 'indexHost'
+  | 'lock'
+  | 'tryLock'
+  | 'election'
+  | 'close'
+  | typeof Symbol.asyncDispose;
 type Guarded = (typeof REJECTING)[number] | (typeof THROWING)[number];
 type Call = (...args: unknown[]) => unknown;
 

@@ -18,7 +18,10 @@ type DeleteRange<K> = { readonly type: 'deleteRange'; readonly start: K; readonl
   'durability'
 >;
 type Operation<K, V> =
-  Put<Given<K>, Given<V>> | Delete<Given<K>, V> | DeleteRange<Given<K>> | AtomicInput<Given<K>>;
+  | Put<Given<K>, Given<V>>
+  | Delete<Given<K>, V>
+  | DeleteRange<Given<K>>
+  | AtomicInput<Given<K>>;
 type AnyOperation = Operation<unknown, unknown>;
 type UncheckedOperation = Operation<Unchecked, Unchecked>;
 

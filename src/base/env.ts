@@ -234,7 +234,8 @@ export interface Host {
 
 /** The address on which to listen: `{ host, port }`, where port 0 picks a free one, or `{ path }` for a Unix socket or a named pipe. */
 export type ListenAddress =
-  { readonly host: string; readonly port: number } | { readonly path: string };
+  | { readonly host: string; readonly port: number }
+  | { readonly path: string };
 
 /**
  * A server's TLS key and certificate, in PEM. With `ca`, clients must present a certificate signed by that CA. The fields are read for each

@@ -11,7 +11,9 @@ import { runReads } from './phase.js';
 import type { ReaderThreads, ReadTally, SharedDatabase, SharedPhase } from './shared-operations.js';
 
 type Request =
-  { readonly open: SharedDatabase } | { readonly run: SharedPhase } | { readonly close: true };
+  | { readonly open: SharedDatabase }
+  | { readonly run: SharedPhase }
+  | { readonly close: true };
 
 export class NokvReaderThreads implements ReaderThreads {
   readonly count: number;

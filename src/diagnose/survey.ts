@@ -19,7 +19,13 @@ export interface WorkdirSurvey extends DiskSurvey {
    * `unreadable`: the manifest cannot be read.
    */
   readonly state:
-    'stopped' | 'running' | 'crashed' | 'copied' | 'locked' | 'restoring' | 'unreadable';
+    | 'stopped'
+    | 'running'
+    | 'crashed'
+    | 'copied'
+    | 'locked'
+    | 'restoring'
+    | 'unreadable';
   /** The process that the LOCK file names; '' for none. */
   readonly holder: string;
   readonly role: 'standalone' | 'migrating' | 'node';

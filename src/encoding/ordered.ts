@@ -24,7 +24,14 @@ import { decodeUtf8 } from './utf8.js';
 
 /** A key of the encoding `ordered`. Numbers and dates sort by value, and arrays element by element. */
 export type OrderedKey =
-  null | boolean | number | bigint | Date | string | Uint8Array | readonly OrderedKey[];
+  | null
+  | boolean
+  | number
+  | bigint
+  | Date
+  | string
+  | Uint8Array
+  | readonly OrderedKey[];
 
 /** Head bytes, frozen on disk. The unused values are reserved for future types. */
 const END = 0x02;

@@ -59,7 +59,8 @@ export function parseTarget(text: string): Target {
 
 /** The outcome for one target. */
 export type TargetOutcome =
-  ExpandedTarget | { readonly store_id: number; readonly failure: unknown };
+  | ExpandedTarget
+  | { readonly store_id: number; readonly failure: unknown };
 
 /**
  * Adds a replica on each target in turn, and calls `onEnd` with each outcome. A failed target does not stop the others.

@@ -21,7 +21,11 @@ import { SimulatedWorld } from '../simulated-world.js';
 import { startMachine, startStores } from './machines.js';
 
 export type FormName =
-  'one process' | 'a shared handle' | 'the owner' | 'another member' | 'a cluster';
+  | 'one process'
+  | 'a shared handle'
+  | 'the owner'
+  | 'another member'
+  | 'a cluster';
 
 export interface FormOptions {
   /** The options of an embedded database. */

@@ -6,7 +6,15 @@ import type { DirectoryLock, FileStat, Fs, FsFile, OpenMode } from '../../src/ba
 import { IoError } from '../../src/base/errors.js';
 
 export type FakeOp =
-  'open' | 'read' | 'write' | 'truncate' | 'sync' | 'syncdir' | 'rename' | 'link' | 'remove';
+  | 'open'
+  | 'read'
+  | 'write'
+  | 'truncate'
+  | 'sync'
+  | 'syncdir'
+  | 'rename'
+  | 'link'
+  | 'remove';
 
 interface Inode {
   bytes: Uint8Array;

@@ -169,7 +169,8 @@ type Body<T, Key extends keyof T, Name> = T extends unknown
 /** The variants of each member of the union T, by the value of the property `Key` that tells the members apart. */
 export type Variants<T, Key extends keyof T> = {
   readonly [Name in T[Key] & string]:
-    Variant<Body<T, Key, Name>> | readonly Variant<Body<T, Key, Name>>[];
+    | Variant<Body<T, Key, Name>>
+    | readonly Variant<Body<T, Key, Name>>[];
 };
 
 export interface Union<T> extends Codec<T> {

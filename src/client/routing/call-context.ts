@@ -25,7 +25,13 @@ import { type Failure, OUT_OF_ORDER } from '../../rpc/messages/calls.js';
 import type { EvaluationTime } from './evaluation-time.js';
 
 export type CallState =
-  'ordered' | 'running' | 'queued' | 'sent' | 'backoff' | 'contending' | 'settled';
+  | 'ordered'
+  | 'running'
+  | 'queued'
+  | 'sent'
+  | 'backoff'
+  | 'contending'
+  | 'settled';
 
 const NEXT_STATES: Readonly<Record<CallState, readonly CallState[]>> = {
   ordered: ['running', 'settled'],

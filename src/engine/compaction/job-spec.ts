@@ -95,7 +95,8 @@ export interface CompactionJob extends RewriteJob {
   /** Sorted, disjoint ranges in which all entries and range tombstones are dropped. Default: none. */
   readonly vacated?: readonly EncodedRange[] | undefined;
   readonly valueLog?:
-    { readonly sources: readonly ValueLogSource[]; readonly target: ValueLogTarget } | undefined;
+    | { readonly sources: readonly ValueLogSource[]; readonly target: ValueLogTarget }
+    | undefined;
 }
 
 /** A value-log file written by a compaction; durable. */

@@ -23,7 +23,15 @@ import { isStrayName } from '../../base/files/stray-names.js';
 import { isForbidden } from '../../base/files/file-access.js';
 
 export type WorkdirFileKind =
-  FileKind | 'current' | 'lock' | 'mode' | 'temporary' | 'raftLog' | 'copy' | 'changes' | 'foreign';
+  | FileKind
+  | 'current'
+  | 'lock'
+  | 'mode'
+  | 'temporary'
+  | 'raftLog'
+  | 'copy'
+  | 'changes'
+  | 'foreign';
 
 export interface WorkdirFile {
   /** Within the workdir, '/' between the parts. */

@@ -24,7 +24,9 @@ export const CAMPAIGN_ELECTION = 1;
 /** A campaign for a leader transfer. Voters ignore the current leader's lease. */
 export const CAMPAIGN_TRANSFER = 2;
 export type CampaignType =
-  typeof CAMPAIGN_PRE_ELECTION | typeof CAMPAIGN_ELECTION | typeof CAMPAIGN_TRANSFER;
+  | typeof CAMPAIGN_PRE_ELECTION
+  | typeof CAMPAIGN_ELECTION
+  | typeof CAMPAIGN_TRANSFER;
 
 /** Context of a vote request of a CAMPAIGN_TRANSFER; frozen, it crosses the wire. */
 const TRANSFER_CONTEXT = new TextEncoder().encode('CampaignTransfer');

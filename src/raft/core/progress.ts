@@ -12,7 +12,9 @@ export const PROGRESS_REPLICATE = 1;
 /** The entries that the follower needs were compacted. The leader has sent a snapshot and pauses replication. */
 export const PROGRESS_SNAPSHOT = 2;
 export type ProgressState =
-  typeof PROGRESS_PROBE | typeof PROGRESS_REPLICATE | typeof PROGRESS_SNAPSHOT;
+  | typeof PROGRESS_PROBE
+  | typeof PROGRESS_REPLICATE
+  | typeof PROGRESS_SNAPSHOT;
 
 const PROGRESS_NAMES = ['StateProbe', 'StateReplicate', 'StateSnapshot'] as const;
 

@@ -87,7 +87,10 @@ export const STATE_CANDIDATE = 1;
 export const STATE_LEADER = 2;
 export const STATE_PRE_CANDIDATE = 3;
 export type StateType =
-  typeof STATE_FOLLOWER | typeof STATE_CANDIDATE | typeof STATE_LEADER | typeof STATE_PRE_CANDIDATE;
+  | typeof STATE_FOLLOWER
+  | typeof STATE_CANDIDATE
+  | typeof STATE_LEADER
+  | typeof STATE_PRE_CANDIDATE;
 
 const STATE_NAMES = [
   'StateFollower',

@@ -60,7 +60,8 @@ export interface ReplayContext {
   readonly synced: LogPosition | undefined;
   /** Called for each record, for tools that print the log. */
   readonly onRecord?:
-    ((segment: number, offset: number, parts: readonly LogPart[]) => void) | undefined;
+    | ((segment: number, offset: number, parts: readonly LogPart[]) => void)
+    | undefined;
 }
 
 type ReadFs = Pick<Fs, 'list' | 'stat' | 'join' | 'readFile'>;

@@ -25,7 +25,8 @@ export function identityOfFirstPeers(peerIds: Iterable<number>): number {
 }
 
 export type AgreementStep =
-  { readonly kind: 'wait' } | { readonly kind: 'propose' | 'decide'; readonly identity: number };
+  | { readonly kind: 'wait' }
+  | { readonly kind: 'propose' | 'decide'; readonly identity: number };
 
 /** The next step of a member. `heard` has the last proposal of each other member: 0 if it has none, undefined if it was silent. */
 export function nextAgreementStep(

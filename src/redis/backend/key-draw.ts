@@ -13,7 +13,8 @@ export const FEW_KEYS = 128;
 
 /** Asks for the first key at or after `start`, or for the last key before `end`. The answer is undefined if there is none. */
 export type Seek =
-  { readonly start: Uint8Array } | { readonly end: Uint8Array; readonly isReverse: true };
+  | { readonly start: Uint8Array }
+  | { readonly end: Uint8Array; readonly isReverse: true };
 
 /** Returns a key from `least` to `greatest`, which are the first and the last key. `random` returns a number in [0, 1). */
 export function* drawBetween(

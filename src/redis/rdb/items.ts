@@ -51,7 +51,11 @@ export interface StreamPendingItem {
 }
 
 export type StreamItem =
-  StreamEntryItem | StreamStateItem | StreamGroupItem | StreamConsumerItem | StreamPendingItem;
+  | StreamEntryItem
+  | StreamStateItem
+  | StreamGroupItem
+  | StreamConsumerItem
+  | StreamPendingItem;
 
 export interface FieldItem {
   readonly type: 'hash';

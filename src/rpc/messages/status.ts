@@ -16,7 +16,13 @@ export interface Member {
  * and `removed` is a peer that was removed from its region and may be added again.
  */
 export type ReplicaRole =
-  'leader' | 'follower' | 'candidate' | 'learner' | 'failed' | 'waiting' | 'removed';
+  | 'leader'
+  | 'follower'
+  | 'candidate'
+  | 'learner'
+  | 'failed'
+  | 'waiting'
+  | 'removed';
 
 /** A region as one store's replica sees it. */
 export interface RegionStatus {

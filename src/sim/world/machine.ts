@@ -36,7 +36,8 @@ export interface MachineOptions {
 
 /** How a process dies: by a kill, or by a power loss, in which `policy` decides what unsynced data is lost. */
 export type Death =
-  { readonly kind: 'kill' } | { readonly kind: 'power'; readonly policy: CrashPolicy };
+  | { readonly kind: 'kill' }
+  | { readonly kind: 'power'; readonly policy: CrashPolicy };
 
 interface Running {
   readonly process: SimProcess;

@@ -8,7 +8,8 @@ import { type CollectionPath, formatPath, prefixOfPath } from './collections.js'
 
 /** The keys as `role grant` or `role revoke` names them: a collection, or a prefix with the text that the user has typed. */
 export type NamedKeys =
-  { readonly collection: CollectionPath } | { readonly prefix: Uint8Array; readonly text: string };
+  | { readonly collection: CollectionPath }
+  | { readonly prefix: Uint8Array; readonly text: string };
 
 export interface GrantedKeys {
   readonly prefix: Uint8Array;
