@@ -232,6 +232,10 @@ export interface DatabaseRows<K = Uint8Array, V = Uint8Array>
 
 // These overloads stand apart for the sake of the compiler's messages. See the second declaration of `RowCalls`.
 export interface DatabaseRows<K = Uint8Array, V = Uint8Array> {
+  batch<const P extends readonly unknown[]>(
+    operations: readonly [...{ [I in keyof P]: OperationIn<P[I], K, V> }],
+    options?: WriteOptions,
+  ): Promise<void>;
   batch<KE extends Asked = undefined, VE extends Asked = undefined>(
     operations: readonly DatabaseOperation<As<K, KE>, As<V, VE>>[],
     options: WriteOptions & SomeEncodings<KE, VE>,

@@ -311,9 +311,14 @@ export interface RowCalls<K, V>
   collections(): string[];
 }
 
-// The compiler tries the overloads of a later declaration first, and TypeScript 7 explains only the attempt that it has made last. With
-// these overloads apart, its message names the wrong field of a row, while `Parameters<Db['batch']>` still sees the last one here.
+// The compiler tries the overloads of a later declaration first, so the overload above is its last attempt. TypeScript 7 explains only
+// that attempt, and thus names the wrong field of a row, while `Parameters<Db['batch']>` still sees the last overload here. The overload
+// above is repeated so that it is also the first attempt, which decides the inferred type of a nested generic call such as `rows.map(…)`.
 export interface RowCalls<K, V> {
+  batch<const P extends readonly unknown[]>(
+    operations: readonly [...{ [I in keyof P]: OperationIn<P[I], K, V> }],
+    options?: WriteOptions,
+  ): Promise<void>;
   batch<KE extends Asked = undefined, VE extends Asked = undefined>(
     operations: readonly OwnOperation<As<K, KE>, As<V, VE>>[],
     options: WriteOptions & CallEncodings<KE, VE>,

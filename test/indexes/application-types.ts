@@ -148,6 +148,26 @@ export async function recursiveRows(db: Db): Promise<void> {
   index.get([5, 5, 'a']);
 }
 
+/** The compiler infers a nested generic call only once, for the first overload of `batch` that it tries. */
+export async function nestedCalls(
+  db: Db<string, User>,
+  either: Database<string, User>,
+  ids: string[],
+  logged: <T>(value: T) => T,
+): Promise<void> {
+  await db.batch(
+    ids.map((key) => ({ type: 'put', key, value: 5, valueEncoding: 'json' })),
+    { durability: 'disk' },
+  );
+  const users = db.collection('users');
+  await db.batch([
+    { type: 'put', in: users, key: 'a', value: logged({ email: 'a', role: 'admin' }) },
+  ]);
+  await either.batch([{ type: 'put', key: 'a', value: logged({ email: 'a', role: 'admin' }) }], {
+    durability: 'disk',
+  });
+}
+
 export const takenBy = (error: unknown): string | number | undefined =>
   error instanceof DuplicateError && error.details.index.startsWith('email')
     ? error.details.existingKey
