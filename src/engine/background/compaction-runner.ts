@@ -275,6 +275,7 @@ export class CompactionRunner {
     const times = tables.map(({ meta, isForecastRead }) =>
       isForecastRead ? expiryDueMs(meta, QUARTER) : meta.earliestExpiry,
     );
+    if (this.#mayPinDeletedValues()) times.push(0);
     return [...times, logDueMs(active), this.#valuesDueMs(active, WHEN_IDLE, Infinity)];
   }
 
@@ -282,6 +283,14 @@ export class CompactionRunner {
   hasEmptySegments(): boolean {
     if (!this.#options.valueLogGc || this.#version().valueLog.size === 0) return false;
     return this.report(1).some(({ verdict }) => verdict === 'remove');
+  }
+
+  /** True if the picker may be waiting for a snapshot to close before it frees deleted values. Closing a snapshot wakes nothing. */
+  #mayPinDeletedValues(): boolean {
+    const { levels, valueLog } = this.#version();
+    if (valueLog.size === 0) return false;
+    const garbage = new GarbageJudge(this.#host.retention.current(), true);
+    return levels.some((tables) => tables.some((table) => garbage.hasPinnedDeletes(table)));
   }
 
   #valuesDueMs(active: LoggedMemtable, { share, bytes }: FlushRule, seqMax: number): number {

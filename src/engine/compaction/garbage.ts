@@ -35,6 +35,11 @@ export class GarbageJudge {
     );
   }
 
+  /** True if the table is mostly tombstones, and a snapshot may still read the rows that they delete. */
+  hasPinnedDeletes(table: TableMeta): boolean {
+    return this.isMostlyTombstones(table) && !this.#isUnpinned(table);
+  }
+
   isExpired(table: TableMeta): boolean {
     return expiryDueMs(table, this.#worthDue) <= this.#retention.nowMs;
   }

@@ -577,6 +577,8 @@ class Picker {
     const older = inputs.filter((input) => input !== table);
     // Under a safe point, a tombstone frees nothing yet. The forecast of the table says when it does.
     if (deletedValueBytes === undefined || retention.movesOn === true) return false;
+    // The job would keep the values for a snapshot. No cleanup would follow, because their pointers are a tiny share of the output.
+    if (this.#garbage.hasPinnedDeletes(table)) return false;
     if (diskBytes(older) - tablesBytes(older) < bytes) return false;
     return older.reduce((sum, input) => sum + deletedValueBytes(table, input), 0) >= bytes;
   }

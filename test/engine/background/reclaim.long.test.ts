@@ -199,6 +199,20 @@ describe('large values beside many small rows', () => {
     expect(sizeOf(opened)).toBeLessThan(3 * MIB);
   });
 
+  it('are freed after a snapshot that was open during the drain', async () => {
+    const opened = await openMixed();
+    const before = written(opened.db);
+    const snapshot = opened.db.snapshot();
+    await drain(opened.db, 'job', 40);
+    await pass(opened, MINUTE);
+    expect(rowsOf(opened.db.scan({ snapshot }))).toHaveLength(20_040);
+    expect.soft(written(opened.db)).toBe(before);
+    snapshot.close();
+    await pass(opened, MINUTE);
+    expect(sizeOf(opened)).toBeLessThan(MIB);
+    expect(opened.env.clock.pendingTimers).toBe(0);
+  });
+
   it.each(['memtable', 'L0'])('cause no work for deletes of small rows in %s', async (place) => {
     const opened = await openMixed();
     const { counters } = opened.db.parts.background();
