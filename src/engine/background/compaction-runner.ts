@@ -31,7 +31,7 @@ import type { Core } from '../core.js';
 import { freeBytes } from '../write/free-bytes.js';
 import { bucketName, VALUE_LOG_DIRECTORY } from '../files/file-names.js';
 import { CautiousClock } from './alarm.js';
-import { DeletedValues } from './deleted-values.js';
+import { DeletedValues } from '../compaction/deleted-values.js';
 import { NEVER, QUARTER } from './garbage-forecast.js';
 import { HiddenBytes } from './hidden-bytes.js';
 import {

@@ -13,7 +13,7 @@ import type { TableReader } from '../sst/table-reader.js';
 import type { TableMeta } from '../table-meta.js';
 import type { Tree } from '../tree.js';
 import { pointerLength } from '../vlog/value-pointer.js';
-import { thinned } from './sample.js';
+import { thinned } from '../background/sample.js';
 
 /** The number of keys that stand for a memtable or table. It is small, because each may cost the main thread a read of a block. */
 const KEYS_MAX = 32;
