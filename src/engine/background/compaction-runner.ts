@@ -6,6 +6,7 @@ import type { Env } from '../../base/env.js';
 import type { EncodedRange } from '../../base/key-range.js';
 import { LEVEL_COUNT } from '../../base/limits.js';
 import { Claims } from '../compaction/claims.js';
+import { DeletedValues } from '../compaction/deleted-values.js';
 import type { Retention } from '../compaction/drop-rules.js';
 import { expiryDueMs, GarbageJudge } from '../compaction/garbage.js';
 import {
@@ -31,7 +32,6 @@ import type { Core } from '../core.js';
 import { freeBytes } from '../write/free-bytes.js';
 import { bucketName, VALUE_LOG_DIRECTORY } from '../files/file-names.js';
 import { CautiousClock } from './alarm.js';
-import { DeletedValues } from '../compaction/deleted-values.js';
 import { NEVER, QUARTER } from './garbage-forecast.js';
 import { HiddenBytes } from './hidden-bytes.js';
 import {
@@ -267,7 +267,7 @@ export class CompactionRunner {
 
   /**
    * Returns the wall times from which an idle database without snapshots has space to reclaim. A cluster store has none, because its
-   * safe point wakes it. Requires that no memtable is sealed.
+   * safe point wakes it. The time 0 stands for work that only a snapshot holds back. Requires that no memtable is sealed.
    */
   dueTimes(active: LoggedMemtable): number[] {
     if (this.movesOn) return [];

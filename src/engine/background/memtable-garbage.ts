@@ -4,6 +4,7 @@
  */
 import { compareArrays } from '../../base/bytes/bytes.js';
 import { MIB } from '../../base/limits.js';
+import type { DeletedValues } from '../compaction/deleted-values.js';
 import { diskBytes } from '../compaction/garbage.js';
 import {
   entryBytes,
@@ -24,7 +25,6 @@ import type { TreeVersion } from '../tree-version.js';
 import type { SegmentReport } from '../vlog/gc-picker.js';
 import { pointerLength } from '../vlog/value-pointer.js';
 import type { LoggedMemtable } from '../write/logged-memtable.js';
-import type { DeletedValues } from '../compaction/deleted-values.js';
 import { NEVER } from './garbage-forecast.js';
 import { HIDDEN_BYTES_MIN } from './hidden-bytes.js';
 import { thinned } from './sample.js';
