@@ -38,7 +38,7 @@ const PRIMARY = [
 const FEATURES = Object.entries({
   backup: /^src\/backup\/(?!backups\.ts)/,
   watch: /^src\/engine\/watch\/watch\.ts/,
-  tables: /^src\/engine\/external\/(ingest|export-tables|table-writer)\.ts/,
+  tables: /^src\/engine\/(external\/(ingest|export-tables|table-writer)|sst\/table-verify)\.ts/,
   'read-only': /^src\/engine\/inspect\/read-only-core\.ts/,
   threads: /^src\/engine\/shared\/(reader|shared-reads)\.ts/,
   locks: /^src\/locks\/(lock|election)\.ts/,
