@@ -24,6 +24,8 @@ const BUILDS = join(ROOT, '.cache/builds');
 /** Replaces the step of a release's build that writes the declarations. The later steps need only its folder. */
 const NO_TYPES = `import { mkdirSync } from 'node:fs';
 export const buildTypes = (root) => mkdirSync(root + '/dist/types', { recursive: true });`;
+/** Replaces the step with which a build after 0.7.0 would report the missing declarations. */
+const NO_CHECK_OF_EXPORTS = 'export const checkExports = () => {};';
 
 /** The latest release comes first. A test compares the table of versions in docs/operations/upgrading.md with this list. */
 export const RELEASES = [
@@ -86,6 +88,7 @@ export function buildOf(commit) {
     else run('npm', 'ci', '--ignore-scripts', '--loglevel=error');
     // No user of these builds needs the declarations, which take much of the time.
     writeFileSync(join(draft, 'scripts/build/types.mjs'), NO_TYPES);
+    writeFileSync(join(draft, 'scripts/build/exports.mjs'), NO_CHECK_OF_EXPORTS);
     run(process.execPath, 'scripts/build.mjs');
     for (const name of ['src', 'test', 'scripts', 'docs'])
       rmSync(join(draft, name), { recursive: true });
