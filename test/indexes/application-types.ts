@@ -198,8 +198,9 @@ export async function mistakes(db: Db, either: Database): Promise<unknown> {
   db.begin().in(tickets).put('a', draft);
   // @ts-expect-error Property 'author' is missing
   await db.batch([{ type: 'put', in: tickets, key: 'a', value: draft }]);
-  // @ts-expect-error Property 'author' is missing
-  await db.batch([{ type: 'put', in: tickets, key: 'a', value: draft }], { durability: 'disk' });
+  const undated = { author: 'a' };
+  // @ts-expect-error Property 'createdAt' is missing
+  await db.batch([{ type: 'put', in: tickets, key: 'a', value: undated }], { durability: 'disk' });
   await either.batch([
     { type: 'del', in: tickets, key: 'a' },
     // @ts-expect-error The types of 'value.author' are incompatible
