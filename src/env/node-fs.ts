@@ -53,26 +53,27 @@ export interface NodeFsOptions {
 const DIRECTORY_MODE = 0o777;
 
 /**
- * Creates a directory and its parents. Node's recursive mkdirSync loops forever if a file system such as /proc reports ENOENT
- * although the parent exists.
+ * Creates a directory and its parents. Another process may create any of them at the same time. Node's recursive mkdirSync loops forever
+ * if a file system such as /proc reports ENOENT although the parent exists, so this function tries each directory at most twice.
  */
 function mkdirWithParents(directory: string, limit?: FileAccess, isParent = false): void {
-  const create = (): void =>
-    createDirectory(
-      directory,
-      creationMode(directory, DIRECTORY_MODE, isParent ? undefined : limit),
-      limit,
-    );
+  const create = (): void => {
+    try {
+      const mode = creationMode(directory, DIRECTORY_MODE, isParent ? undefined : limit);
+      createDirectory(directory, mode, limit);
+    } catch (error) {
+      const errno = errnoOf(error);
+      // Windows reports EPERM for the root of a drive.
+      const exists = errno === 'EEXIST' || (errno === 'EPERM' && existsSync(directory));
+      if (!exists || !statSync(directory).isDirectory()) throw error;
+    }
+  };
   try {
     create();
   } catch (error) {
-    const errno = errnoOf(error);
-    // Windows reports EPERM for the root of a drive.
-    const exists = errno === 'EEXIST' || (errno === 'EPERM' && existsSync(directory));
-    if (exists && statSync(directory).isDirectory()) return;
     const parent = dirname(directory);
-    if (errno !== 'ENOENT' || parent === directory || existsSync(parent)) throw error;
-    mkdirWithParents(parent, limit, true);
+    if (errnoOf(error) !== 'ENOENT' || parent === directory) throw error;
+    if (!existsSync(parent)) mkdirWithParents(parent, limit, true);
     create();
   }
 }

@@ -1,0 +1,38 @@
+/** Another process creates the same directories between two system calls, as when several programs first open one path together. */
+import type * as Calls from 'node:fs';
+import { join } from 'node:path';
+import { expect, it, vi } from 'vitest';
+import { NodeFs } from '../../src/env/node-fs.js';
+import { temporaryDirectory } from './temp-directory.js';
+
+/** The other process creates `path` after `calls` more calls of mkdir, whether they succeed or not. */
+const rival = vi.hoisted(() => ({ calls: Infinity, path: '' }));
+
+vi.mock('node:fs', async (original) => {
+  const fs = await original<typeof Calls>();
+  return {
+    ...fs,
+    mkdirSync: (...args: Parameters<typeof fs.mkdirSync>) => {
+      try {
+        return fs.mkdirSync(...args);
+      } finally {
+        if (--rival.calls === 0) fs.mkdirSync(rival.path, { recursive: true });
+      }
+    },
+  };
+});
+
+const CASES = ['a', 'a/b', 'a/b/c'].flatMap((path) =>
+  [1, 2, 3, 4].map((calls) => ({ path, calls })),
+);
+
+it.each(CASES)(
+  'creates a/b/c if another process creates $path after call $calls',
+  ({ path, calls }) => {
+    const [fs, root] = [new NodeFs(), temporaryDirectory()];
+    Object.assign(rival, { calls, path: join(root, path) });
+    fs.makeDirectory(join(root, 'a/b/c'));
+    expect(rival.calls).toBeLessThanOrEqual(0);
+    expect(fs.stat(join(root, 'a/b/c'))?.isDirectory).toBe(true);
+  },
+);
