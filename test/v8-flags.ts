@@ -1,10 +1,21 @@
-/**
- * V8 flags for processes that run tests or simulations. These run much code for a short time each, so by default the optimizing compiler
- * takes a third of their CPU time. The flags make it wait until a function is hotter, and make minor garbage collections rarer.
- */
+/** V8 flags for processes that run tests or simulations. */
+
+/** Node refuses a flag that its V8 does not have, so these apply to one major version each. */
+const FLAGS_BY_VERSION: Readonly<Record<string, readonly string[]>> = {
+  // Tests run much code for a short time each, so by default the optimizing compiler takes a third of their CPU time.
+  20: ['--interrupt-budget=1500000'],
+  // By default, every 64 MiB of new buffers start a full garbage collection. Simulated disks and networks allocate many buffers, and
+  // each collection also discards bytecode that the next test needs again.
+  24: [
+    '--external-memory-accounted-in-global-limit',
+    '--initial-old-space-size=384',
+    '--no-flush-bytecode',
+  ],
+};
+
 export const V8_FLAGS: readonly string[] = [
+  // A larger young generation makes minor garbage collections rarer.
   '--min-semi-space-size=64',
   '--max-semi-space-size=64',
-  // Later versions of V8 do not have this flag.
-  ...(process.versions.node.startsWith('20.') ? ['--interrupt-budget=1500000'] : []),
+  ...(FLAGS_BY_VERSION[parseInt(process.versions.node)] ?? []),
 ];
