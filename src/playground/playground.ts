@@ -16,7 +16,7 @@
  *   stop                  asks the node to stop, where no signal can; the next start removes it
  *   member                marks that the node has been bootstrapped; from then on, an empty workdir means a lost disk
  */
-import { NokvError } from '../base/errors.js';
+import { IoError, NokvError } from '../base/errors.js';
 import { shellWord } from '../base/text/shell-word.js';
 import { Poller } from '../base/time/poll.js';
 import { hasDatabase } from '../engine/files/mode-file.js';
@@ -462,10 +462,22 @@ function pdNodes(topology: Topology): readonly KnownNode[] {
 const urlOf = (address: string | undefined): string | null =>
   address === undefined ? null : `http://${address}`;
 
-/** @throws NokvError NOKV_INVALID if the folder holds other files and no playground */
+/**
+ * The caller need not hold the lock of the folder, so another command may create or delete the cluster during this call.
+ * @throws NokvError NOKV_INVALID if the folder holds other files and no playground
+ */
 function checkHome(path: string): void {
   if (fs.stat(path) === undefined || fs.stat(fs.join(path, TOPOLOGY_NAME)) !== undefined) return;
-  if (fs.list(path).every((name) => name === HOME_LOCK_NAME || isStrayName(name))) return;
+  let names: readonly string[];
+  try {
+    names = fs.list(path);
+  } catch (error) {
+    if (error instanceof IoError && error.errno === 'ENOENT') return;
+    throw error;
+  }
+  // The topology is the first file of a cluster to be created, and the last to be deleted.
+  if (names.includes(TOPOLOGY_NAME)) return;
+  if (names.every((name) => name === HOME_LOCK_NAME || isStrayName(name))) return;
   throw new NokvError('NOKV_INVALID', `Cannot create a cluster in ${path}: it holds other files`, {
     hint: 'Name a new folder with --home',
   });
