@@ -63,8 +63,9 @@ function mkdirWithParents(directory: string, limit?: FileAccess, isParent = fals
       createDirectory(directory, mode, limit);
     } catch (error) {
       const errno = errnoOf(error);
-      // Windows reports EPERM for the root of a drive.
-      const exists = errno === 'EEXIST' || (errno === 'EPERM' && existsSync(directory));
+      // ENOTEMPTY comes from the rename of root's draft (hand-over.ts). Windows reports EPERM for the root of a drive.
+      const exists =
+        errno === 'EEXIST' || errno === 'ENOTEMPTY' || (errno === 'EPERM' && existsSync(directory));
       if (!exists || !statSync(directory).isDirectory()) throw error;
     }
   };

@@ -1,8 +1,10 @@
 /** Another process creates the same directories between two system calls, as when several programs first open one path together. */
+import { chownSync, readdirSync, writeFileSync } from 'node:fs';
 import type * as Calls from 'node:fs';
 import { join } from 'node:path';
 import { expect, it, vi } from 'vitest';
 import { NodeFs } from '../../src/env/node-fs.js';
+import { hasOptional } from '../requires.js';
 import { temporaryDirectory } from './temp-directory.js';
 
 /** The other process creates `path` after `calls` more calls of mkdir, whether they succeed or not. */
@@ -34,5 +36,18 @@ it.each(CASES)(
     fs.makeDirectory(join(root, 'a/b/c'));
     expect(rival.calls).toBeLessThanOrEqual(0);
     expect(fs.stat(join(root, 'a/b/c'))?.isDirectory).toBe(true);
+  },
+);
+
+it.runIf(hasOptional('root', process.getuid?.() === 0))(
+  "lets root create a directory in a user's workdir, if another process creates and fills it before the draft is renamed",
+  () => {
+    const workdir = temporaryDirectory();
+    writeFileSync(join(workdir, 'CURRENT'), '');
+    chownSync(workdir, 1234, 1234);
+    Object.assign(rival, { calls: 1, path: join(workdir, 'a/b') });
+    new NodeFs().makeDirectory(join(workdir, 'a'));
+    expect(readdirSync(workdir).sort()).toEqual(['CURRENT', 'a']);
+    expect(readdirSync(join(workdir, 'a'))).toEqual(['b']);
   },
 );
