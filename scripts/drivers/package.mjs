@@ -2,11 +2,10 @@
  * Installs nokv into projects outside the checkout, as its users do, and uses it there: from a tarball and from git (what is
  * committed), with webpack, rollup, Jest, vitest and examples/tracker. Needs the registry; takes some minutes. Status 1 when something fails.
  *
- *   node scripts/drivers/package.mjs [--keep] [--without-git] [--short]
+ *   node scripts/drivers/package.mjs [--keep] [--without-git]
  *
  *   --keep          keeps the projects, and prints their folder
  *   --without-git   leaves out the installation from git, which installs all development packages and builds
- *   --short         minifies only one of webpack's two bundles, as the short depth of the tests does
  */
 import { spawnSync } from 'node:child_process';
 import {
@@ -26,7 +25,6 @@ import { flagsOf } from '../lib/usage.mjs';
 const flags = flagsOf(import.meta.url, {
   keep: { type: 'boolean', default: false },
   'without-git': { type: 'boolean', default: false },
-  short: { type: 'boolean', default: false },
 });
 
 const base = mkdtempSync(join(tmpdir(), 'nokv-package-'));
@@ -73,8 +71,7 @@ function tryAlone(from, project) {
 
 function tryTools(project) {
   run('tools installed', project, 'npm', [...INSTALL, '--ignore-scripts', ...TOOLS]);
-  const bundler = ['bundle.mjs', ...(flags.short ? ['--short'] : [])];
-  const bundles = run('webpack and rollup bundle', project, process.execPath, bundler);
+  const bundles = run('webpack and rollup bundle', project, process.execPath, ['bundle.mjs']);
   const alone = join(base, 'bundled');
   mkdirSync(alone);
   for (const file of bundles.split(/\s+/).filter(Boolean)) {

@@ -1,5 +1,4 @@
 import { expect, it } from 'vitest';
-import { IS_FULL } from '../depth.js';
 import { reserveClusterPorts } from '../ports.js';
 import { DRIVER_TIMEOUT, runDriver } from './run-driver.js';
 
@@ -7,7 +6,7 @@ reserveClusterPorts();
 
 // The driver installs these tools from the npm registry.
 it('the tarball works with bundlers, test runners and the tracker', DRIVER_TIMEOUT, async () => {
-  expect(await runDriver('package --without-git', ...(IS_FULL ? [] : ['--short']))).toContain(
+  expect(await runDriver('package --without-git')).toContain(
     'passed  vitest\npassed  examples/tracker',
   );
 });

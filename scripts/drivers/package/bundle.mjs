@@ -1,7 +1,4 @@
-/**
- * Bundles app.mjs of the working directory with webpack and rollup, as ES module and as CommonJS; prints the files. With the argument
- * --short, webpack minifies only the ES module, because each minification takes over a minute.
- */
+/** Bundles app.mjs of the working directory with webpack and rollup, as ES module and as CommonJS; prints the files. */
 import nodeResolve from '@rollup/plugin-node-resolve';
 import { rollup } from 'rollup';
 import webpack from 'webpack';
@@ -17,7 +14,6 @@ function withWebpack(output, experiments = {}) {
     target: 'node20',
     context: process.cwd(),
     entry: './app.mjs',
-    optimization: { minimize: output.module === true || !process.argv.includes('--short') },
   };
   return new Promise((resolve, reject) => {
     webpack({ ...input, experiments, output }, (error, stats) => {
