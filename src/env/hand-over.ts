@@ -151,7 +151,7 @@ function workdirToHandOver(path: string): string | undefined {
  * Returns a temporary name for a new entry that must be handed over. If the entry exists, there is none, so that the creation fails as
  * usual. Only the holder of a workdir's lock creates entries, so the name is still free when the draft is renamed. The exception is a
  * directory that is nested in a workdir without belonging to it, such as another workdir. If another process creates that directory first,
- * the rename replaces it while it is empty, and fails with ENOTEMPTY afterwards.
+ * the rename replaces the directory if it is still empty, and otherwise fails with ENOTEMPTY.
  */
 function draftFor(path: string): string | undefined {
   if (workdirToHandOver(path) === undefined) return undefined;

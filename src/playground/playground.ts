@@ -463,7 +463,8 @@ const urlOf = (address: string | undefined): string | null =>
   address === undefined ? null : `http://${address}`;
 
 /**
- * The caller need not hold the lock of the folder, so another command may create or delete the cluster during this call.
+ * Checks that a folder may serve as the home of a playground. The caller need not hold the lock of the folder, so another command may
+ * create or delete the cluster during this call.
  * @throws NokvError NOKV_INVALID if the folder holds other files and no playground
  */
 function checkHome(path: string): void {
