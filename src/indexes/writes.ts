@@ -15,6 +15,7 @@ import {
 } from '../engine/requests.js';
 import type { CollectionKeys } from './collection-keys.js';
 import type { Expiry } from './host.js';
+import { encodedRow } from './schema/encoded-row.js';
 import { invalidRow, validate } from './schema/validate.js';
 
 export interface Write {
@@ -69,7 +70,7 @@ function encoded(keys: CollectionKeys, key: unknown, value: unknown): Buffer {
   if (value instanceof EncodedValue) return value.bytes;
   const result = keys.schema && validate(keys.schema, value);
   if (result?.issues) throw invalidRow(keys, key, result.issues);
-  return Buffer.from(keys.format.valueOf(result === undefined ? value : result.value, key));
+  return encodedRow(keys, key, result === undefined ? value : result.value);
 }
 
 /** `names` lists the options that the call accepts. @throws TypeError, RangeError; NokvError NOKV_INVALID from the schema */
