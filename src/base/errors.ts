@@ -390,10 +390,38 @@ export class ConflictError extends NokvError {
 /** Replaces the key that an error names, in place, because the retry loop of a transaction recognizes the error by its identity. */
 export function renameConflictKey(error: ConflictError, userKey: string): void {
   if (userKey === error.userKey) return;
-  const reason = error.details['reason'] as ConflictReason;
-  const message = CONFLICT_MESSAGES[reason] + keySuffix(userKey, error.collection);
+  const { userKey: old, collection } = error;
+  const reason =
+    old === undefined ? error.message : error.message.slice(0, -keySuffix(old, collection).length);
+  const message = reason + keySuffix(userKey, collection);
   const stack = error.stack?.replace(error.message, () => message);
   Object.assign(error, { userKey, message, stack });
+}
+
+/** Makes the error of a failed condition say that its key exists. The message keeps the words that programs may search for. */
+export function noteExistingKey(error: ConflictError): void {
+  const suffix = error.userKey === undefined ? '' : keySuffix(error.userKey, error.collection);
+  const message = `${CONFLICT_MESSAGES.condition}, because it already exists${suffix}`;
+  Object.assign(error, {
+    message,
+    hint: 'Use another key, or write without the condition to replace the row',
+  });
+}
+
+/**
+ * Gives a duplicate or a conflict the current stack, and returns the error. These errors arise in a shared commit or in another process,
+ * far from the application. In a promise reaction, V8 adds the async functions that await the result, as long as each promise on the way
+ * has only one reaction. So call this function on the failure path of a single call, and a write that succeeds captures no stack.
+ */
+export function atCaller<E>(error: E): E {
+  if (error instanceof ConflictError || error instanceof DuplicateError)
+    Error.captureStackTrace(error, atCaller);
+  return error;
+}
+
+/** A rejection handler that applies `atCaller`. */
+export function throwAtCaller(error: unknown): never {
+  throw atCaller(error);
 }
 
 /** The names are quoted as JSON, so that a line break in a key cannot forge a line in a log. */

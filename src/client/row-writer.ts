@@ -4,7 +4,7 @@
  */
 import { detach } from '../base/bytes/bytes.js';
 import type { Clock } from '../base/env.js';
-import { NokvError } from '../base/errors.js';
+import { atCaller, NokvError } from '../base/errors.js';
 import type { RowRange } from '../base/key-range.js';
 import { type AtomicOperator, KEEP_EXPIRY } from '../base/rows/row-update.js';
 import { encodeKey } from '../engine/key.js';
@@ -95,7 +95,7 @@ export class RowWriter {
       await this.#calls.writeInOrder(name, call, bytes, priority),
     );
     const condition = conditions[unmet];
-    if (condition !== undefined) throw unmetCondition(condition.key);
+    if (condition !== undefined) throw atCaller(unmetCondition(condition.key, condition));
   }
 
   /** Converts an operation to its wire form. If it has a condition, the condition is appended to `conditions`. */

@@ -1,9 +1,19 @@
 /** Formats keys for error messages. */
 import { isInternalName, splitCollectionKey } from '../base/rows/collection-key.js';
-import { type ConflictDetails, ConflictError } from '../base/errors.js';
+import { type ConflictDetails, ConflictError, noteExistingKey } from '../base/errors.js';
 import { asciiOrHex, hexOf, printableText } from '../base/text/escaped-text.js';
 import { SHOWN_KEY_LENGTH_MAX } from '../base/limits.js';
 import { userKeyOf } from './key.js';
+
+interface Condition {
+  readonly value: Uint8Array | undefined;
+  readonly version?: number | undefined;
+}
+
+export interface ConditionalWrite {
+  readonly key: Uint8Array | string;
+  readonly condition?: Condition | undefined;
+}
 
 /** Formats an internal key for an error: as text if it is printable ASCII, otherwise in hexadecimal after `0x`. A long key is cut. */
 export function shownKey(encoded: Uint8Array): string {
@@ -28,8 +38,26 @@ export function conflictOn(
 }
 
 /** Returns the error for a conditional write. `key` is the first key whose condition failed. */
-export function unmetCondition(key: Uint8Array | string): ConflictError {
-  return conflictOn(key, { reason: 'condition', startTs: 0, conflictTs: 0 });
+export function unmetCondition(key: Uint8Array | string, condition: Condition): ConflictError {
+  const error = conflictOn(key, { reason: 'condition', startTs: 0, conflictTs: 0 });
+  if (requiresAbsence(condition)) noteExistingKey(error);
+  return error;
+}
+
+/** The owner of a shared database reports only the key of a failed condition. A member finds the condition among the writes of its call. */
+export function explainCondition(error: unknown, writes: readonly ConditionalWrite[]): void {
+  if (!(error instanceof ConflictError) || error.details['reason'] !== 'condition') return;
+  const { storedKey } = error;
+  const conditions = writes.flatMap(({ key, condition }) =>
+    condition !== undefined && storedKey !== undefined && Buffer.from(key).equals(storedKey)
+      ? [condition]
+      : [],
+  );
+  if (conditions.length > 0 && conditions.every(requiresAbsence)) noteExistingKey(error);
+}
+
+function requiresAbsence({ value, version }: Condition): boolean {
+  return value === undefined && version === undefined;
 }
 
 /** A region's refusal of a write that needs a reserved key and must not wait for it. Its client rolls back, and then joins the queue. */

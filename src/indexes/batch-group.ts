@@ -117,7 +117,7 @@ async function refusalOf(
   const row = await transaction.getEntry(Buffer.from(key), { columnFamily });
   return holds(condition, row ?? { value: undefined, version: 0 })
     ? undefined
-    : unmetCondition(key);
+    : unmetCondition(key, condition);
 }
 
 /** Buffers a plain operation. The leader resolves the atomic ones, so they cause no conflict. */

@@ -10,6 +10,7 @@
  */
 import { assert } from '../../base/assert.js';
 import {
+  atCaller,
   ConflictError,
   rangeError,
   TimeoutError,
@@ -118,9 +119,9 @@ export async function runAttempts<T, C, X extends Attempted<C>>(
         // `fn` may have started a commit before it threw. Wait for that commit, but report the error of `fn`.
         else await transaction.conclude(commit).catch(() => undefined);
         if (!mustRestart(transaction, retries)) {
-          if (!(error instanceof ConflictError) || attempt === retries) throw error;
           // A conflict of some other transaction that `fn` ran is an ordinary error of `fn`, and is not retried.
           if (!transaction.hasFailedWith(error)) throw error;
+          if (!(error instanceof ConflictError) || attempt === retries) throw atCaller(error);
           assert(error.outcome === 'none', 'attempts: a commit in doubt is not repeated');
         }
       }

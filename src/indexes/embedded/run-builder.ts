@@ -5,12 +5,14 @@
  * between collections.
  */
 import { pooledBytes, pooledCopy } from '../../base/bytes/pooled-bytes.js';
+import { atCaller } from '../../base/errors.js';
 import { Fifo } from '../../base/fifo.js';
 import { KIB } from '../../base/limits.js';
 import { runSoon } from '../../base/time/microtask.js';
 import { decodeUserKey, type KeyBuffer, userKeyLength } from '../../engine/key.js';
 import type { Durability } from '../../engine/options.js';
 import type { DbParts } from '../../engine/parts.js';
+import { type ConditionalWrite, explainCondition } from '../../engine/shown-key.js';
 import type { RemoteWriter } from '../../engine/txn/remote-writer.js';
 import type { OpenRun } from '../../engine/write/unqueued-writes.js';
 import type { WriteQueue } from '../../engine/write/write-queue.js';
@@ -42,6 +44,7 @@ class Results {
   reject!: (error: unknown) => void;
   refusals: Refusals | undefined = undefined;
   #reported = 0;
+  #conditions: Map<number, ConditionalWrite[]> | undefined = undefined;
 
   constructor() {
     this.done = new Promise((resolve, reject) => {
@@ -50,10 +53,23 @@ class Results {
     });
   }
 
+  /** Remembers the conditions of a member's call, whose result is the one at this position. */
+  noteConditions(at: number, call: RunCall): void {
+    for (const { key, condition } of isDefinedCall(call) ? call.writes : [call]) {
+      if (condition === undefined) continue;
+      this.#conditions ??= new Map();
+      if (!this.#conditions.has(at)) this.#conditions.set(at, []);
+      this.#conditions.get(at)?.push({ key, condition });
+    }
+  }
+
   /** The reactions of a promise run in the order of their registration, so this one function reports to all calls in turn. */
   readonly report = (): void => {
-    const refusal = this.refusals?.[this.#reported++];
-    if (refusal !== undefined) throw refusal;
+    const at = this.#reported++;
+    const refusal = this.refusals?.[at];
+    if (refusal === undefined) return;
+    explainCondition(refusal, this.#conditions?.get(at) ?? []);
+    throw atCaller(refusal);
   };
 }
 
@@ -108,6 +124,7 @@ export class RunBuilder implements OpenRun {
     const { run, results } = draft;
     run.isAtomic = true;
     for (const call of calls) {
+      if (draft.writer.isRemote) results.noteConditions(0, call);
       run.calls.push(call);
       run.rows += isDefinedCall(call) ? rowsOf(call) : 1;
       if (!isDefinedCall(call)) run.waitingBytes += call.key.length + call.value.length;
@@ -227,6 +244,7 @@ export class RunBuilder implements OpenRun {
     bytes: number,
     durability: Durability,
   ): Promise<void> {
+    if (draft.writer.isRemote) draft.results.noteConditions(draft.run.calls.length, call);
     draft.run.calls.push(call);
     draft.run.rows += rows;
     draft.bytes += bytes;
