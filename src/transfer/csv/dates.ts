@@ -10,11 +10,19 @@ import { shown } from '../lines/row-line.js';
 
 const DAY_MS = 86_400_000;
 /** No date is longer, so the patterns never search a large cell. */
-const LENGTH_MAX = 80;
+const LENGTH_MAX = 160;
 const MONTHS =
   'january february march april may june july august september october november december'.split(
     ' ',
   );
+const WEEKDAYS = 'sunday monday tuesday wednesday thursday friday saturday'.split(' ');
+/** 1 January 1970 was a Thursday. */
+const FIRST_WEEKDAY = 4;
+const LEADING_WORD = /^([a-z]{3,9})\.?,?\s+/i;
+/** `Date.prototype.toString` adds the name of the zone to its offset. */
+const ZONE_NAME = /(?<=GMT[+-]\d{4}) \(.+\)$/;
+/** The program `date`, C and Java put the year after the time: "Jan 31 12:00:00 UTC 2026". */
+const YEAR_LAST = /^([a-z]{3}) +(\d\d?) (\d\d:\d\d:\d\d(?: \S+)?) (\d{4})$/i;
 /** In the second form, --date-order says whether the day is `first` or `second`. */
 const DAY_FORMS = [
   /^(?<year>\d{4})[-/.](?<month>\d\d?)[-/.](?<day>\d\d?)/,
@@ -22,8 +30,12 @@ const DAY_FORMS = [
   /^(?<day>\d\d?)[- ](?<name>[a-z]{3,9})[- ](?<year>\d{4}|\d\d)/i,
   /^(?<name>[a-z]{3,9})\.? (?<day>\d\d?),? (?<year>\d{4}|\d\d)/i,
 ];
-const TIME = /^(?:T|,?\s+)(\d\d?):(\d\d)(?::(\d\d)(?:[.,](\d{1,9}))?)?(?:\s?([ap])m)?\s?(.*)$/i;
-const OFFSET = /^(?:Z|UTC|GMT|(?:UTC|GMT)?([+-])([01]\d)(?::?([0-5]\d)(?::([0-5]\d))?)?)$/i;
+const TIME =
+  /^(?:T| at |,?\s+)(\d\d?):(\d\d)(?::(\d\d)(?:[.,](\d{1,9}))?)?(?:\s?([ap])m)?\s?(.*)$/i;
+const OFFSET =
+  /^(?:Z|UTC|GMT|(?:UTC|GMT)?([+-])([01]\d|\d(?!\d))(?::?([0-5]\d)(?::([0-5]\d))?)?)$/i;
+/** After a time without seconds, this is more likely the end of a period, as in 9:00-5:00. */
+const PERIOD_END = /^-\d(?!\d)/;
 const NO_DATE = 'is not a date such as 2026-01-31 or 2026-01-31T12:00:00Z';
 const REFORMAT = 'format the column as YYYY-MM-DD, and save the file again';
 
@@ -43,9 +55,11 @@ export class DateReader {
   }
 
   /** Returns the time of a trimmed cell, in milliseconds since 1970. */
-  read(text: string): Reading {
-    if (text.length > LENGTH_MAX) return NO_DATE;
-    if (/^\d+([.,]\d+)?$/.test(text)) return `is a number instead of a date; ${REFORMAT}`;
+  read(cell: string): Reading {
+    if (cell.length > LENGTH_MAX) return NO_DATE;
+    if (/^\d+([.,]\d+)?$/.test(cell)) return `is a number instead of a date; ${REFORMAT}`;
+    const [weekday, afterWeekday] = splitWeekday(cell);
+    const text = afterWeekday.replace(ZONE_NAME, '').replace(YEAR_LAST, '$1 $2 $4 $3');
     const found = DAY_FORMS.find((form) => form.test(text))?.exec(text);
     if (found?.groups === undefined) return NO_DATE;
     const rest = text.slice(found[0].length);
@@ -53,6 +67,8 @@ export class DateReader {
     if (rest !== '' && time === null) return NO_DATE;
     const dayMs = this.#midnightOf(found.groups);
     if (typeof dayMs === 'string') return dayMs;
+    if (weekday !== undefined && (dayMs / DAY_MS + FIRST_WEEKDAY - weekday) % 7 !== 0)
+      return `has a weekday that does not fit its date${'first' in found.groups ? '; check --date-order' : ''}`;
     if (time !== null) return this.#timeOf(dayMs, time);
     if (this.#zone === undefined) return dayMs;
     // Where the clocks skip midnight, the day begins at the moment of that change.
@@ -87,7 +103,8 @@ export class DateReader {
     const clockMs =
       dayMs + msOf(hours, minute, second) + Number(fraction.padEnd(3, '0').slice(0, 3));
     if (offset !== '') {
-      const offsetMs = offsetOf(offset);
+      const offsetMs =
+        time[3] === undefined && PERIOD_END.test(offset) ? undefined : offsetOf(offset);
       return offsetMs === undefined ? NO_DATE : clockMs - offsetMs;
     }
     if (this.#zone === undefined)
@@ -97,6 +114,15 @@ export class DateReader {
     const fate = instant === undefined ? 'skipped' : 'repeated';
     return `is ${fate} when the clocks change; add its offset to the cell, such as +01:00`;
   }
+}
+
+/** Returns the English weekday with which a cell begins, where 0 is Sunday, and the rest of the cell. */
+function splitWeekday(cell: string): [weekday: number | undefined, rest: string] {
+  const [start = '', word] = LEADING_WORD.exec(cell) ?? [];
+  const weekday = WEEKDAYS.findIndex(
+    (one) => word !== undefined && one.startsWith(word.toLowerCase()),
+  );
+  return weekday < 0 ? [undefined, cell] : [weekday, cell.slice(start.length)];
 }
 
 function msOf(hours: number, minutes = '0', seconds = '0'): number {

@@ -28,6 +28,20 @@ it.each<[string, string, CsvOptions?]>([
   ['1843-07-01 00:53:28', '1843-07-01T00:00Z', BERLIN],
   ['2026-01-31 12:00', '2026-01-31T12:00Z', { timeZone: 'Europe/London' }],
   ['2018-11-04', '2018-11-04T03:00Z', { timeZone: 'America/Sao_Paulo' }],
+  ['Saturday, January 31, 2026', '2026-01-31T00:00Z'],
+  ['Tues. 30 Dec 1969', '1969-12-30T00:00Z'],
+  ['Sun 01/02/2026', '2026-02-01T00:00Z', { dateOrder: 'dmy' }],
+  ['Sat, 31 Jan 2026 23:30:00 -0500', '2026-02-01T04:30Z'],
+  [
+    'Sat Jan 31 2026 12:00:00 GMT+0845 (Australian Central Western Standard Time)',
+    '2026-01-31T03:15Z',
+  ],
+  ['Sun Feb  1 12:00:00 UTC 2026', '2026-02-01T12:00Z'],
+  ['Sat Jan 31 12:00:00 2026', '2026-01-31T11:00Z', BERLIN],
+  ['Saturday, January 31, 2026 at 1:30 PM GMT-8', '2026-01-31T21:30Z'],
+  ['2026/01/31 1:30:00 PM GMT+1', '2026-01-31T12:30Z'],
+  ['2026-01-31 12:00 +5:30', '2026-01-31T06:30Z'],
+  ['2026-01-31 12:00:00-5', '2026-01-31T17:00Z'],
 ])('reads %s as %s', (cell, expected, options = {}) => {
   expect(new DateReader(options).read(cell)).toBe(Date.parse(expected));
 });
@@ -47,6 +61,12 @@ it.each<[string, string, CsvOptions?]>([
   ['2026-01-31 13:00 PM', 'invalid time', BERLIN],
   ['2026-03-29 02:30', 'skipped', BERLIN],
   ['2026-10-25 02:30', 'repeated', BERLIN],
+  ['Friday, January 31, 2026', 'weekday'],
+  ['Sun 01/02/2026', 'its date; check --date-order', { dateOrder: 'mdy' }],
+  ['Sat Jan 31 12:00:00 CET 2026', 'not a date', BERLIN],
+  ['2026-01-31 12:00 (Pacific Time)', 'not a date', BERLIN],
+  ['2026-01-31 12:00 +130', 'not a date'],
+  ['2026-01-31 9:00-5:00', 'not a date'],
 ])('refuses %s with "%s"', (cell, expected, options = {}) => {
   expect(new DateReader(options).read(cell)).toEqual(expect.stringContaining(expected));
 });
