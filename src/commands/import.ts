@@ -19,12 +19,17 @@ import { checkExport } from '../cli/io/export-checksum.js';
 import { markReporter } from '../cli/reports/marked-indexes.js';
 import type { DefinedImport } from '../transfer/defined/stored-key-import.js';
 import type { ViewFlags } from '../transfer/app-data/app-view.js';
-import { definedImportOptions, flagsOfImport } from '../transfer/app-data/collection-import.js';
+import {
+  flagsOfImport,
+  openCollectionImport,
+  openRowsToPreview,
+} from '../transfer/app-data/collection-import.js';
 import { plainCheckOf } from '../transfer/app-data/definitions.js';
 import { EncodingGuard } from '../transfer/app-data/encoding-guard.js';
 import { openRowCodec } from '../transfer/app-data/open-view.js';
 import { type ImportInput, openImportInput } from '../transfer/app-data/import-input.js';
 import { checkRedisRows } from '../transfer/check-redis-rows.js';
+import type { ImportPreview } from '../transfer/app-data/import-preview.js';
 import { canonicalLines } from '../transfer/lines/canonical-lines.js';
 import { openRowsToWrite } from '../transfer/rows/open-rows.js';
 import { START, type ImportPosition } from '../transfer/import-position.js';
@@ -51,6 +56,8 @@ interface ImportSummary {
   continued_from: { offset: number; line: number } | null;
   /** Totals over all runs of this import. */
   total: { rows: number; bytes: number; lines: number; bad_lines: number; expired_rows: number };
+  /** Only with --dry-run: how many of `rows` would be new, and how many would replace or change a row. */
+  dry_run?: { new_rows: number; replaced_rows: number };
 }
 
 type ImportFlags = Import['flags'] & ViewFlags;
@@ -63,8 +70,9 @@ export default class Import extends BaseCommand<typeof Import> {
     'missing database is created.\n\n' +
     'In CSV or in lines of other JSON objects, --key-column names the key, and the value is an object of all columns. Cells stay ' +
     'text unless --column-type says otherwise. The delimiter and the charset are detected. See docs/guides/application-data.md.\n\n' +
-    'With --collection, the command first compares the start of the file with the stored rows and the indexes. It warns of columns and ' +
-    'keys whose case or type differs, names the fix, and then imports the file as it is.\n\n' +
+    'With --collection, the command first compares the start of the file with the stored rows and the indexes. It warns of missing ' +
+    'columns, and of columns and keys whose case or type differs. It names the fix, and then imports the file as it is, so run it with ' +
+    '--dry-run first. A row replaces the whole stored row with its key, unless you give --merge.\n\n' +
     'Each batch is recorded with its position in the file. After an interruption, a full disk or kill -9, the same command resumes ' +
     'from there. An invalid line stops the import with status 2 and its line number; the rows before it stay written. If those rows ' +
     'have been deleted or changed since, a resumed import writes the rest and then fails; --restart writes them again.\n\n' +
@@ -80,6 +88,7 @@ export default class Import extends BaseCommand<typeof Import> {
     'zcat rows.jsonl.gz | <%= config.bin %> import - --workdir ./data --durability disk',
     '<%= config.bin %> import products.csv --key-column sku --column-type price=number --collection products --workdir ./data',
     '<%= config.bin %> import users.csv --key-column id --column-type joined=date --date-order dmy --collection users --workdir ./data',
+    '<%= config.bin %> import names.csv --key-column id --collection users --merge --dry-run --workdir ./data',
   ];
   static override args = {
     file: string({ description: 'the file to read; - means standard input', required: true }),
@@ -103,12 +112,23 @@ export default class Import extends BaseCommand<typeof Import> {
       description: 'skip invalid lines; the first ten are reported and the rest are counted',
       env: 'NOKV_SKIP_BAD',
     }),
+    merge: toggle({
+      description:
+        'with --collection, keep the expiry time of a stored row, and its fields that the file lacks',
+      env: 'NOKV_IMPORT_MERGE',
+    }),
+    'dry-run': toggle({
+      description:
+        'with --collection, check the file, print the warnings and count new and replaced rows, but write nothing',
+      env: 'NOKV_IMPORT_DRY_RUN',
+    }),
     ...encodingFlags,
     ...csvFlags,
   };
 
   #badLines = 0;
   #defined: DefinedImport | undefined;
+  #preview: ImportPreview | undefined;
 
   override async run(): Promise<ImportSummary> {
     let source = await openSource('import', this.args.file, this.signal);
@@ -121,16 +141,19 @@ export default class Import extends BaseCommand<typeof Import> {
         [head, source] = await peeked(source, FORMAT_HEAD_BYTES);
       const known = await flagsOfImport(flags);
       input = await this.#openInput(source, head, known);
-      const store = await openRowsToWrite(flags, flags.options, {
-        amongFiles: flags['among-files'],
-        ...durabilityOption(flags.durability),
-      });
+      const store = flags['dry-run']
+        ? await openRowsToPreview(flags, (text) => this.caution(text))
+        : await openRowsToWrite(flags, flags.options, {
+            amongFiles: flags['among-files'],
+            ...durabilityOption(flags.durability),
+          });
       try {
         const startMs = performance.now();
         const result = await this.#import(store, source, input, known);
         const summary = summaryOf(result, performance.now() - startMs);
         const leftOut = flags['skip-bad'] ? 0 : (this.#defined?.leftOut ?? 0);
         if (leftOut === 0) refuseIfAllBad(summary, source.name);
+        if (this.#preview !== undefined) return this.#reportPreview(this.#preview, summary);
         this.#print(summary);
         if (leftOut > 0) this.failWith(refusedByIndexes(source.name, leftOut));
         return summary;
@@ -165,7 +188,7 @@ export default class Import extends BaseCommand<typeof Import> {
     input: ImportInput,
     flags: ImportFlags,
   ): Promise<ImportResult> {
-    const meter = new ImportMeter(source, input.sourceBytes, flags.quiet);
+    const meter = new ImportMeter(source, input.sourceBytes, flags);
     const guard = new EncodingGuard(store, flags);
     const mustStayPlain = plainCheckOf(store, flags);
     // Only the first rows of the collection are checked, so that a refusal leaves it unchanged. A resumed import is past those rows.
@@ -174,6 +197,10 @@ export default class Import extends BaseCommand<typeof Import> {
     let needsComparison = flags.collection !== undefined && flags.isDefinitionDenied !== true;
     this.#defined = await this.#openDefined(store, source.name);
     try {
+      const { options, preview } = await openCollectionImport(store, flags, (text) =>
+        this.caution(text),
+      );
+      this.#preview = preview;
       return await importLines(store, input.lines, {
         ...input.options,
         source: source.name,
@@ -189,7 +216,7 @@ export default class Import extends BaseCommand<typeof Import> {
           if (needsComparison && operations.length > 0) {
             needsComparison = false;
             const { compareImport } = await import('../transfer/app-data/import-comparison.js');
-            for (const text of await compareImport(store, flags, input.format, operations))
+            for (const text of await compareImport(store, flags, input, operations))
               this.caution(text);
           }
           await checkRedisRows(store, operations);
@@ -207,7 +234,7 @@ export default class Import extends BaseCommand<typeof Import> {
         onProgress: (position) => meter.update(position),
         onBadLine: (line, problem) => this.#noteBadLine(line, problem),
         onElementsLeft: () => this.note(ELEMENTS_LEFT),
-        ...(await definedImportOptions(store, flags, (text) => this.caution(text))),
+        ...options,
       });
     } finally {
       meter.stop();
@@ -238,8 +265,20 @@ export default class Import extends BaseCommand<typeof Import> {
     else if (this.#badLines === BAD_LINES_NAMED_MAX + 1) this.note('further bad lines are counted');
   }
 
+  #reportPreview(preview: ImportPreview, summary: ImportSummary): ImportSummary {
+    preview.finish();
+    const { newRows, replacedRows } = preview;
+    const parts = [
+      formatCountOf(newRows, 'new row'),
+      formatCountOf(replacedRows, this.flags.merge ? 'merged row' : 'replaced row'),
+      ...leftOutParts(summary),
+    ];
+    this.log(`${parts.join(', ')} (dry run, nothing was written)`);
+    return { ...summary, dry_run: { new_rows: newRows, replaced_rows: replacedRows } };
+  }
+
   #print(summary: ImportSummary): void {
-    const { rows, bytes, bad_lines, expired_rows, elapsed_ms, total, continued_from } = summary;
+    const { rows, bytes, elapsed_ms, total, continued_from } = summary;
     const seconds = Math.max(elapsed_ms, 1) / 1000;
     const parts = [
       formatCountOf(rows, 'row'),
@@ -247,9 +286,8 @@ export default class Import extends BaseCommand<typeof Import> {
       formatDuration(elapsed_ms),
       `${formatCount(Math.round(rows / seconds))} rows/s`,
       `${formatBytes(bytes / seconds)}/s`,
+      ...leftOutParts(summary),
     ];
-    if (bad_lines > 0) parts.push(`${formatCountOf(bad_lines, 'bad line')} left out`);
-    if (expired_rows > 0) parts.push(`${formatCountOf(expired_rows, 'expired row')} left out`);
     if (continued_from !== null)
       parts.push(`${formatCountOf(total.rows, 'row')} with what was there`);
     this.log(parts.join(', '));
@@ -261,15 +299,15 @@ class ImportMeter {
   readonly #source: Source;
   /** For CSV, whose positions count the bytes of the converted lines instead of those of the source. */
   readonly #sourceBytes: (() => number) | undefined;
-  readonly #isQuiet: boolean;
+  readonly #flags: ImportFlags;
   #progress: Progress | undefined;
   #from = START;
   #position = START;
 
-  constructor(source: Source, sourceBytes: (() => number) | undefined, isQuiet: boolean) {
+  constructor(source: Source, sourceBytes: (() => number) | undefined, flags: ImportFlags) {
     this.#sourceBytes = sourceBytes;
     this.#source = source;
-    this.#isQuiet = isQuiet;
+    this.#flags = flags;
   }
 
   async start(from: ImportPosition): Promise<void> {
@@ -278,7 +316,7 @@ class ImportMeter {
     const { bytes } = this.#source;
     const skipped = this.#sourceBytes === undefined ? from.offset : 0;
     this.#progress = await startProgress({
-      label: 'Importing',
+      label: this.#flags['dry-run'] ? 'Checking' : 'Importing',
       ...(bytes === undefined ? {} : { total: Math.max(1, bytes - skipped) }),
       format: formatBytes,
       detail: (done, elapsedMs) => {
@@ -286,7 +324,7 @@ class ImportMeter {
         const rows = this.#position.rows - this.#from.rows;
         return `${formatCountOf(rows, 'row')}, ${formatBytes(done * perSecond)}/s`;
       },
-      isQuiet: this.#isQuiet,
+      isQuiet: this.#flags.quiet,
     });
   }
 
@@ -298,6 +336,13 @@ class ImportMeter {
   stop(): void {
     this.#progress?.stop();
   }
+}
+
+function leftOutParts({ bad_lines, expired_rows }: ImportSummary): string[] {
+  return [
+    ...(bad_lines > 0 ? [`${formatCountOf(bad_lines, 'bad line')} left out`] : []),
+    ...(expired_rows > 0 ? [`${formatCountOf(expired_rows, 'expired row')} left out`] : []),
+  ];
 }
 
 /** An import with --skip-bad that has found no row at all has most likely read the file in the wrong way. */

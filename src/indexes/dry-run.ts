@@ -1,6 +1,6 @@
 /**
- * Lets `StoredWriter` find out which rows the indexes would refuse, without a write. The changes of claims go into a map, from which later
- * reads are answered. All other writes are dropped, which is enough if each row is written at most once. If an index is checked
+ * Lets an undo or an import find out which rows the indexes would refuse, without a write. The changes of claims go into a map, from which
+ * later reads are answered. All other writes are dropped, which is enough if each row is written at most once. If an index is checked
  * against the rows, the map holds the changed rows too.
  */
 import { MIB } from '../base/limits.js';
@@ -19,11 +19,17 @@ export class DryRun {
   readonly #claims = new Map<string, string | undefined>();
   #bytes = 0;
 
-  constructor(real: CollectionKeys, { indexes }: Definition) {
+  /** With `rowPrefix`, the map also holds the changed rows that have this prefix, so that a row may be written again. */
+  constructor(
+    real: CollectionKeys,
+    { indexes }: Pick<Definition, 'indexes'>,
+    rowPrefix?: Uint8Array,
+  ) {
     // The host gets no direct access, which would bypass the store that drops the writes.
     const { store, direct: _direct, ...others } = real.host;
     const ids = indexes.filter(({ unique }) => unique).flatMap(idsOf);
     const rows = indexes.some(needsRowCheck) ? [real.format.prefix] : [];
+    if (rowPrefix !== undefined) rows.push(rowPrefix);
     this.#prefixes = [...ids.map((id) => real.entriesPrefix(id)), ...rows].map(idOf);
     const dry: Pick<ByteStore, 'get' | 'getMany' | 'transaction'> = {
       get: (key) => store.get(key),

@@ -22,6 +22,8 @@ export interface CsvOptions {
   readonly timeZone?: string | undefined;
   /** If true, an empty text cell becomes null, like the empty cells of other types. */
   readonly isEmptyNull?: boolean | undefined;
+  /** If true, a row has no field for an empty cell of any type. */
+  readonly omitsEmpty?: boolean | undefined;
   /** One ASCII character. Default: that of the file's sep= line or header. */
   readonly delimiter?: string | undefined;
   readonly charset?: string | undefined;

@@ -25,7 +25,7 @@ import {
   START,
   type ImportPosition,
 } from './import-position.js';
-import { ImportedRows } from './imported-rows.js';
+import { ImportedRows, type ValueTest } from './imported-rows.js';
 import { LineReader } from './lines/line-reader.js';
 import { type ParsedLine, parseLine } from './lines/parse-line.js';
 import type { ParsedRow } from './lines/row-line.js';
@@ -88,6 +88,10 @@ export interface ImportOptions {
     isSkipping: boolean,
     checkpointAfter: CheckpointAfter,
   ) => Promise<ReadonlyMap<number, NokvError>>;
+  /** Tells a resumed import whether a stored value still reflects the value of its line. Default: the two must be equal. */
+  readonly isImported?: ValueTest | undefined;
+  /** Neither reads nor writes a checkpoint, and passes no batch to the store. The rows go only to `writeRows`. */
+  readonly isDryRun?: boolean;
   /** Called periodically with the position after the lines that have been read. */
   readonly onProgress?: (position: ImportPosition) => void;
   /** Called for every skipped line. `problem` is a clause that describes what is wrong with it. */
@@ -118,7 +122,10 @@ export async function importLines(
   input: AsyncIterable<Uint8Array>,
   options: ImportOptions,
 ): Promise<ImportResult> {
-  const run = new ImportRun(store, options);
+  const { batchBytesMax = Infinity } = store;
+  const target =
+    options.isDryRun === true ? { batchBytesMax, batch: () => Promise.resolve() } : store;
+  const run = new ImportRun(target, options);
   await run.begin();
   try {
     for await (const chunk of textChunks(input, options.source)) {
@@ -188,7 +195,8 @@ class ImportRun {
     this.#write = durability === undefined ? {} : { durability };
     this.#parse = options.parse ?? parseLine;
     this.#positions = notes && new ImportPositionStore(notes, source + variant, columnFamily);
-    this.#imported = notes && new ImportedRows(notes, columnFamily, options.nowMs);
+    this.#imported =
+      notes && new ImportedRows(notes, columnFamily, options.nowMs, options.isImported);
     this.#held =
       options.isHoldingHeads === true && columnFamily === 'default' ? new HeldHeads() : undefined;
     this.#salt = this.#held === undefined ? 0 : options.nowMs();

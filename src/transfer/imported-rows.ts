@@ -29,6 +29,10 @@ interface Line {
   readonly isWritten: boolean;
 }
 
+export type ValueTest = (stored: Uint8Array, imported: Uint8Array) => boolean;
+
+const isEqual: ValueTest = (stored, imported) => compareArrays(stored, imported) === 0;
+
 const nameOf = ({ key, isRedis }: ParsedRow): string =>
   rowName(isRedis === true ? 1 : 0, fieldBytes(key));
 
@@ -36,6 +40,7 @@ export class ImportedRows {
   readonly #notes: ImportNotes;
   readonly #columnFamily: FamilyName;
   readonly #nowMs: () => number;
+  readonly #isImported: ValueTest;
   /** The lines that have not been compared yet. */
   #lines: Line[] = [];
   /** The line numbers of the rows that the target lacks, by `nameOf`. */
@@ -43,7 +48,13 @@ export class ImportedRows {
   #suspectBytes = 0;
   #isIncomplete = false;
 
-  constructor(notes: ImportNotes, columnFamily: FamilyName, nowMs: () => number) {
+  constructor(
+    notes: ImportNotes,
+    columnFamily: FamilyName,
+    nowMs: () => number,
+    isImported = isEqual,
+  ) {
+    this.#isImported = isImported;
     this.#notes = notes;
     this.#columnFamily = columnFamily;
     this.#nowMs = nowMs;
@@ -76,7 +87,7 @@ export class ImportedRows {
       const found = row.isRedis === true ? ofEmptyKey : values[next++];
       this.supersede(row);
       if (!isWritten || (row.expiresAt > 0 && row.expiresAt <= expiredMs)) continue;
-      if (found === undefined || compareArrays(found, fieldBytes(row.value)) !== 0)
+      if (found === undefined || !this.#isImported(found, fieldBytes(row.value)))
         this.#suspect(nameOf(row), line);
     }
   }

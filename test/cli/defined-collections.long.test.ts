@@ -18,9 +18,9 @@ import Scan from '../../src/commands/scan.js';
 import Shell from '../../src/commands/shell.js';
 import Watch from '../../src/commands/watch.js';
 import { markForRebuild } from '../../src/indexes/tools.js';
-import { DefinedWriter } from '../../src/transfer/app-data/defined-writer.js';
 import { plainCheckOf, withDefinition } from '../../src/transfer/app-data/definitions.js';
 import { EncodingGuard } from '../../src/transfer/app-data/encoding-guard.js';
+import { ImportWriter } from '../../src/transfer/app-data/import-writer.js';
 import { DbRows } from '../../src/transfer/rows/db-rows.js';
 import { openShellStore, type ShellPlace } from '../../src/transfer/rows/shell-store.js';
 import {
@@ -125,7 +125,7 @@ describe.each<Shape>(['a workdir', 'a workdir with a member', 'a cluster'])('on 
     // The address of the first line belongs to another row at the end.
     writeFileSync(file, lineAt(3, userAt(7)) + lineAt(3) + lineAt(4, userAt(7)));
     onTestFinished(
-      wrapMethod(DefinedWriter.prototype, 'writeRows', async function (original, ...args) {
+      wrapMethod(ImportWriter.prototype, 'writeRows', async function (original, ...args) {
         const refusals = await original.apply(this, args);
         if (args[0].length > 0 && refusals.size === 0) throw new NokvError('NOKV_IO', 'killed');
         return refusals;
@@ -306,7 +306,11 @@ it('an import warns of a column that is named like the path of an index', async 
     0, 1,
   ]);
   writeFileSync(file, 'id,address,a.b\na,"{""city"":""Rome""}",1\n');
-  const nested = await run(Import, '--key-column id --column-type address=json --quiet', file);
+  const nested = await run(
+    Import,
+    '--key-column id --column-type address=json --merge --quiet',
+    file,
+  );
   expect([nested.status, nested.stderr]).toEqual([0, '']);
 });
 

@@ -83,6 +83,11 @@ const csvOnlyFlags = inGroup(GROUP, {
     description: 'import the empty cells of text columns as null',
     env: 'NOKV_CSV_EMPTY_AS_NULL',
   }),
+  'omit-empty': toggle({
+    description: 'leave the empty cells of all columns out of their rows',
+    env: 'NOKV_CSV_OMIT_EMPTY',
+    exclusive: ['empty-as-null'],
+  }),
 });
 
 export const csvFlags = {
@@ -130,6 +135,7 @@ export async function importFormatOf(
     dateOrder: flags['date-order'],
     timeZone: flags['time-zone'],
     isEmptyNull: flags['empty-as-null'],
+    omitsEmpty: flags['omit-empty'],
     delimiter: flags.delimiter === undefined ? undefined : parseDelimiter(flags.delimiter),
     charset: flags.charset,
   };

@@ -1,26 +1,41 @@
-/** Directs an import with `--collection` through the index layer if the collection is defined. */
-import { NokvError } from '../../base/errors.js';
+/** Chooses how an import with `--collection` writes: in plain batches, or in transactions for indexes, a merge or a dry run. */
+import { hasCode, NokvError } from '../../base/errors.js';
 import { KIB } from '../../base/limits.js';
 import type { ImportOptions } from '../import.js';
-import { openRowsToRead, type RowPlace } from '../rows/open-rows.js';
-import type { RowStore } from '../rows/row-store.js';
+import { openRowsInMemory, openRowsToRead, type RowPlace } from '../rows/open-rows.js';
+import { placeOf, type RowStore } from '../rows/row-store.js';
 import type { ViewFlags } from './app-view.js';
 import { definedWriterOf, definitionChanged, warnIfDenied, withDefinition } from './definitions.js';
+import type { ImportPreview } from './import-preview.js';
 import { openRowCodec } from './open-view.js';
 
 /** The layer writes more slowly than a batch does, so smaller batches keep the checkpoint close and Ctrl-C quick. */
 const BATCH_BYTES = 64 * KIB;
 
+export interface CollectionImportFlags extends ViewFlags {
+  readonly merge?: boolean | undefined;
+  readonly 'dry-run'?: boolean | undefined;
+}
+
+export interface CollectionImport {
+  readonly options: Partial<ImportOptions>;
+  /** Only a dry run has this property. */
+  readonly preview?: ImportPreview | undefined;
+}
+
 /**
  * Like `withDefinition`, but it opens the target by itself and read-only. An import needs the encodings to check its input, and does that
  * before it creates or locks a database.
  */
-export async function flagsOfImport<F extends RowPlace & ViewFlags>(flags: F): Promise<F> {
+export async function flagsOfImport<F extends RowPlace & CollectionImportFlags>(
+  flags: F,
+): Promise<F> {
+  checkFlags(flags);
   if (flags.collection === undefined) return flags;
   // This refuses a bad name.
   await openRowCodec(flags);
   const store = await openRowsToRead(flags).catch((error: unknown) => {
-    // The open for writing creates the workdir or explains what is wrong with it. `definedImportOptions` then looks again.
+    // The open for writing creates the workdir or explains what is wrong with it. `openCollectionImport` then looks again.
     if (flags.cluster === undefined && error instanceof NokvError) return undefined;
     throw error;
   });
@@ -31,22 +46,73 @@ export async function flagsOfImport<F extends RowPlace & ViewFlags>(flags: F): P
   }
 }
 
-/** `flags` come from `flagsOfImport`. @throws (rejects) NokvError NOKV_CHANGED if the collection has been defined since */
-export async function definedImportOptions(
-  store: RowStore,
-  flags: ViewFlags,
+function checkFlags(flags: CollectionImportFlags): void {
+  const flag = (['merge', 'dry-run'] as const).find((name) => flags[name] === true);
+  if (flag === undefined) return;
+  if (flags.collection === undefined)
+    throw new NokvError('NOKV_INVALID', `Cannot use --${flag}: it applies only to a collection`, {
+      hint: 'Give --collection NAME',
+    });
+  if ((flags['column-family'] ?? 'default') !== 'default')
+    throw new NokvError(
+      'NOKV_INVALID',
+      `Cannot use --${flag}: it applies only to the default column family`,
+      { hint: 'Omit --column-family' },
+    );
+}
+
+/** Opens the target of a dry run read-only. An empty database in memory stands in for one that the import would create. */
+export async function openRowsToPreview(
+  place: RowPlace,
   onWarning: (text: string) => void,
-): Promise<Partial<ImportOptions>> {
-  const writer = await definedWriterOf(store, flags);
-  if (writer !== undefined) {
-    return {
-      writeRows: writer.writeRows.bind(writer),
-      batchBytes: BATCH_BYTES,
-      isHoldingHeads: false,
-    };
+): Promise<RowStore> {
+  try {
+    return await openRowsToRead(place);
+  } catch (error) {
+    if (place.cluster !== undefined || !hasCode(error, 'NOKV_NOT_FOUND')) throw error;
+    onWarning(`there is no database in ${place.workdir}, so all rows are new`);
+    return openRowsInMemory();
   }
-  const known = await withDefinition(store, flags);
-  if (known.isDefined === true) throw definitionChanged(flags);
-  warnIfDenied(known, onWarning);
-  return {};
+}
+
+/** `flags` come from `flagsOfImport`. @throws (rejects) NokvError NOKV_CHANGED if the collection has been defined since */
+export async function openCollectionImport(
+  store: RowStore,
+  flags: CollectionImportFlags,
+  onWarning: (text: string) => void,
+): Promise<CollectionImport> {
+  const defined = await definedWriterOf(store, flags);
+  const isDefined = defined !== undefined;
+  if (!isDefined) {
+    const known = await withDefinition(store, flags);
+    if (known.isDefined === true) throw definitionChanged(flags);
+    warnIfDenied(known, onWarning);
+    if (flags.merge !== true && flags['dry-run'] !== true) return { options: {} };
+  }
+  const [{ ImportWriter }, { ImportPreview }, { RowFields }, { keysAt }] = await Promise.all([
+    import('./import-writer.js'),
+    import('./import-preview.js'),
+    import('./row-fields.js'),
+    import('../../indexes/stored-definitions.js'),
+  ]);
+  const keys = defined?.keys ?? keysAt(await placeOf(store), flags.collection ?? []);
+  const fields = new RowFields(flags['value-encoding']);
+  const preview =
+    flags['dry-run'] === true
+      ? await ImportPreview.open(keys, isDefined, fields, onWarning)
+      : undefined;
+  const merging = flags.merge === true ? fields : undefined;
+  const writer = new ImportWriter(preview?.keys ?? keys, {
+    isDefined,
+    merging,
+    onWritten: preview?.count,
+  });
+  const options = {
+    writeRows: writer.writeRows.bind(writer),
+    batchBytes: BATCH_BYTES,
+    isHoldingHeads: false,
+    isImported: merging?.includes.bind(merging),
+    isDryRun: preview !== undefined,
+  };
+  return { options, preview };
 }

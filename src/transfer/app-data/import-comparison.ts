@@ -5,12 +5,13 @@
 import { MIB } from '../../base/limits.js';
 import { decodeUtf8 } from '../../encoding/utf8.js';
 import type { IndexInfo } from '../../indexes/types.js';
-import type { CsvOptions, ObjectFields } from '../import-format.js';
 import { fieldBytes, shown } from '../lines/row-line.js';
 import type { RowStore, RowWrite, StoredRow } from '../rows/row-store.js';
 import { keepsTypes, type RowCodec, type ViewFlags } from './app-view.js';
+import type { CollectionImportFlags } from './collection-import.js';
 import { prefixOfRows } from './collections.js';
 import { sampleKeys, sampleOr } from './encoding-sample.js';
+import type { ImportInput } from './import-input.js';
 import { openRowCodec } from './open-view.js';
 import { type DecodedRow, rowDifferences, WRONG_KEYS } from './row-differences.js';
 import { formatTaggedJson, parseTaggedJson } from './tagged-json.js';
@@ -19,7 +20,7 @@ const FILE_ROWS = 1000;
 const STORED_ROWS = 32;
 /** No further row of either side is decoded once its values have this size. */
 const SAMPLE_BYTES = MIB;
-/** The number of keys that one read looks up in another case. */
+/** The number of keys that one read looks up. */
 const PROBE_KEYS = 128;
 const WARNINGS_MAX = 20;
 const CASES = {
@@ -30,30 +31,31 @@ const CASES = {
 /** `flags` come from `withDefinition`, and name a collection. `writes` is the first batch of the import. */
 export async function compareImport(
   store: RowStore,
-  flags: ViewFlags,
-  format: CsvOptions | ObjectFields | undefined,
+  flags: CollectionImportFlags,
+  { format, columns = [] }: Pick<ImportInput, 'format' | 'columns'>,
   writes: readonly RowWrite[],
 ): Promise<string[]> {
   const sampler = new Sampler(store, flags, await openRowCodec(flags));
-  const file = await sampler.decode(
-    writes
-      .slice(0, FILE_ROWS)
-      .flatMap((write) =>
-        write.type === 'put'
-          ? [{ key: fieldBytes(write.key), value: fieldBytes(write.value), expiresAt: 0 }]
-          : [],
-      ),
-  );
+  const given = writes
+    .slice(0, FILE_ROWS)
+    .flatMap((write) =>
+      write.type === 'put'
+        ? [{ key: fieldBytes(write.key), value: fieldBytes(write.value), expiresAt: 0 }]
+        : [],
+    );
+  const file = await sampler.decode(given);
   const { indexes, lastRows } = await indexesOf(store, flags);
-  const [ends, indexed] = await Promise.all([
+  const [ends, indexed, replaced] = await Promise.all([
     sampleOr([], sampler.decode(sampler.endRows())),
     sampleOr([], sampler.decode(lastRows)),
+    sampleOr([], sampler.decode(sampler.rowsAt(given.map(({ key }) => key)))),
   ]);
   const stored = [...ends, ...indexed];
   const csv = format === undefined || 'keyFields' in format ? undefined : format;
+  const merge = flags.merge === true ? { hasNewRows: sampler.hasAbsentKeys } : undefined;
   const warnings = [
     ...(stored.length === 0 ? [] : await sampleOr([], sampler.keyCaseWarnings(file, stored))),
-    ...rowDifferences({ file, stored, indexes, csv, flags }),
+    ...rowDifferences({ file, stored, replaced, indexes, csv, columns, flags, merge }),
   ];
   const more = warnings.splice(WARNINGS_MAX).length;
   return more === 0 ? warnings : [...warnings, `the list of differences omits ${more} more`];
@@ -83,6 +85,8 @@ async function indexesOf(
 }
 
 class Sampler {
+  /** True once `rowsAt` has met a key without a row. */
+  hasAbsentKeys = false;
   readonly #store: RowStore;
   readonly #flags: ViewFlags;
   readonly #codec: RowCodec;
@@ -100,6 +104,22 @@ class Sampler {
     for (const key of await sampleKeys(this.#store, scope, STORED_ROWS)) {
       const row = await this.#store.get(key, { columnFamily });
       if (row !== undefined) yield row;
+    }
+  }
+
+  /** Yields the stored rows with these keys. It begins with few keys, because values may be large. */
+  async *rowsAt(keys: Uint8Array[]): AsyncGenerator<StoredRow, void, void> {
+    for (let count = 1; keys.length > 0; count = Math.min(2 * count, PROBE_KEYS)) {
+      const some = keys.splice(0, count);
+      const values = await this.#store.notes?.valuesOf(
+        some,
+        this.#flags['column-family'] ?? 'default',
+      );
+      for (const [i, key] of some.entries()) {
+        const value = values?.[i];
+        if (value === undefined) this.hasAbsentKeys = true;
+        else yield { key, value, expiresAt: 0 };
+      }
     }
   }
 

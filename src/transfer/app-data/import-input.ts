@@ -8,6 +8,8 @@ import { type ParsedLine, parseLine } from '../lines/parse-line.js';
 import { fieldBytes } from '../lines/row-line.js';
 import { type EncodingFlags, keepsTypes, type RowCodec } from './app-view.js';
 
+type InputFlags = EncodingFlags & { readonly merge?: boolean | undefined };
+
 export interface InputSource {
   readonly name: string;
   readonly chunks: AsyncIterable<Uint8Array>;
@@ -18,6 +20,8 @@ export interface ImportInput {
   readonly lines: AsyncIterable<Uint8Array>;
   readonly options: Pick<ImportOptions, 'parse' | 'variant'>;
   readonly format: CsvOptions | ObjectFields | undefined;
+  /** The names of the columns of a CSV file. */
+  readonly columns?: readonly string[];
   /** Returns how many bytes of the source have been read. It exists only if the lines are not the source's own. */
   readonly sourceBytes?: () => number;
   close(): Promise<void>;
@@ -26,7 +30,7 @@ export interface ImportInput {
 /** Without `format`, the source has the JSON Lines of an export. @throws (rejects) as `openCsvLines` */
 export async function openImportInput(
   { name, chunks }: InputSource,
-  flags: EncodingFlags,
+  flags: InputFlags,
   codec: RowCodec,
   format: CsvOptions | ObjectFields | undefined,
   onWarning: (text: string) => void,
@@ -54,7 +58,9 @@ export async function openImportInput(
     await counted.return();
   };
   try {
-    const lines = await openCsvLines({ name, chunks: counted, onWarning }, format, {
+    let columns: readonly string[] = [];
+    const onColumns = (names: readonly string[]): void => void (columns = names);
+    const lines = await openCsvLines({ name, chunks: counted, onWarning, onColumns }, format, {
       isKeyJson: codec.isKeyJson === true,
       isValueJson: codec.isValueJson === true,
       hasKeyDates: keepsTypes(flags['key-encoding']),
@@ -63,6 +69,7 @@ export async function openImportInput(
     return {
       lines,
       format,
+      columns,
       options: optionsOf((reader) => parseCsvLine(reader, codec)),
       sourceBytes: () => bytes,
       close,
@@ -91,13 +98,14 @@ function storedRow(row: ParsedLine, codec: RowCodec): ParsedLine {
 }
 
 /** The same file may go into several collections, and each of those imports needs its own checkpoint. */
-function variantOf(flags: EncodingFlags, codec: RowCodec): string {
+function variantOf(flags: InputFlags, codec: RowCodec): string {
   if (codec.isPlain) return '';
   const target = [
     flags.collection ?? [],
     flags['key-encoding'] ?? 'bytes',
     flags['value-encoding'] ?? 'bytes',
     ...(flags.isDefined === true ? ['defined'] : []),
+    ...(flags.merge === true ? ['merge'] : []),
   ];
   return `#${checksumOf(target)}`;
 }

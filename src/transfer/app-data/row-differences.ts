@@ -44,10 +44,16 @@ export interface DecodedRow {
 export interface Comparison {
   readonly file: readonly DecodedRow[];
   readonly stored: readonly DecodedRow[];
+  /** The stored rows that have the keys of `file`. */
+  readonly replaced: readonly DecodedRow[];
   readonly indexes: readonly IndexInfo[];
   /** Undefined if the file has lines of JSON. */
   readonly csv: CsvOptions | undefined;
+  /** The names in the header of a CSV file. With --omit-empty, the rows may not show them all. */
+  readonly columns: readonly string[];
   readonly flags: EncodingFlags;
+  /** Undefined without --merge. */
+  readonly merge: { readonly hasNewRows: boolean } | undefined;
 }
 
 export function rowDifferences(comparison: Comparison): string[] {
@@ -106,6 +112,7 @@ class FieldComparison {
   readonly #comparison: Comparison;
   readonly #given: Fields;
   readonly #stored: Fields;
+  readonly #replaced: Fields;
   /** For each field of the file, the name that the collection has for it. */
   readonly #targets = new Map<string, string>();
   /** True if the fields are the columns of a CSV file, and not those of JSON in one of its cells. */
@@ -113,14 +120,17 @@ class FieldComparison {
   readonly #noun: string;
 
   constructor(comparison: Comparison) {
-    const { file, stored, indexes } = comparison;
+    const { file, stored, replaced, indexes, columns } = comparison;
     this.#comparison = comparison;
     this.#given = fieldsOf(file);
     this.#stored = fieldsOf(stored);
+    this.#replaced = fieldsOf(replaced);
     const names = [...this.#given.keys()];
     this.#hasColumns =
       comparison.csv?.valueColumn === undefined && names.some((name) => this.#isKeyColumn(name));
     this.#noun = this.#hasColumns ? 'column' : 'field';
+    if (this.#hasColumns)
+      names.push(...columns.filter((name) => name !== '' && !this.#given.has(name)));
     const indexed = indexes.flatMap(({ fields }) => fields.map(topOf));
     const [ofIndexes, ofRows] = [spellerOf(indexed), spellerOf([...this.#stored.keys()])];
     for (const name of names) {
@@ -132,9 +142,14 @@ class FieldComparison {
 
   warnings(): string[] {
     if (this.#given.size === 0) return [];
-    const cells = [...this.#targets].flatMap(
-      ([name, target]) => this.#wrongType(name, target) ?? this.#emptyCells(name, target) ?? [],
-    );
+    const cells = [...this.#targets].flatMap(([name, target]) => {
+      const [type, omitted] = [this.#wrongType(name, target), this.#omittedCells(name, target)];
+      const found =
+        type === undefined && omitted === undefined
+          ? [this.#emptyCells(name, target)]
+          : [type, omitted];
+      return found.filter((text) => text !== undefined);
+    });
     return [...this.#misspelt(), ...this.#flattened(), ...this.#missing(), ...cells];
   }
 
@@ -162,22 +177,52 @@ class FieldComparison {
     );
   }
 
-  /** Finds the indexed fields that the file lacks. A field that a stored row lacks too, or that has a sparse index, is optional. */
+  /** Finds the fields that the file lacks. A merge keeps them in the stored rows, so only its new rows can lack them. */
   #missing(): string[] {
+    const { merge } = this.#comparison;
+    const [indexed, stored] = [this.#missingIndexed(), this.#missingStored()];
+    const names = [...new Set([...indexed, ...stored])];
+    if (names.length === 0 || merge?.hasNewRows === false) return [];
+    const [lacks, harm] = [`the file lacks ${this.#named(names)}`, this.#harm(indexed)];
+    const add = `Add or rename ${this.#noun}s`;
+    if (merge !== undefined)
+      return [`${lacks}, and so will its new rows. ${harm}${add}, and import it again`];
+    if (stored.length === 0) return [`${lacks}. ${harm}${add}, and import it again`];
+    return [
+      `${lacks}, so the rows that it replaces lose ${names.length > 1 ? 'these fields' : 'that field'}. ${harm}` +
+        `${add}, or give --merge to keep the stored fields`,
+    ];
+  }
+
+  /** A field that a stored row lacks too, or that has a sparse index, is optional. */
+  #missingIndexed(): string[] {
     const { indexes, stored } = this.#comparison;
     const given = new Set([...this.#targets.values()].map(topOf));
     const indexed = new Set(
       indexes.flatMap(({ fields, sparse }) => (sparse === true ? [] : fields.map(topOf))),
     );
-    const names = [...indexed].filter(
+    return [...indexed].filter(
       (name) =>
         !given.has(name) &&
         (this.#stored.get(name) ?? []).filter(isPresent).length === stored.length,
     );
-    if (names.length === 0) return [];
-    return [
-      `the file lacks ${this.#named(names)}. ${this.#harm(names)}Add or rename ${this.#noun}s, and import it again`,
-    ];
+  }
+
+  /**
+   * A header has all fields of its file. In JSON, an optional field may first appear after the sample, so it counts as missing only if a
+   * replaced row has it.
+   */
+  #missingStored(): string[] {
+    const { stored, merge } = this.#comparison;
+    const given = new Set([...this.#targets].flat());
+    const givenAs = spellerOf([...given]);
+    return [...new Set([...this.#replaced.keys(), ...this.#stored.keys()])].filter((name) => {
+      // A file that corrects the spelling of an earlier import loses nothing.
+      const other = givenAs(name);
+      if (given.has(name) || (other !== undefined && !this.#stored.has(other))) return false;
+      if (stored.length > 0 && this.#stored.get(name)?.length === stored.length) return true;
+      return merge === undefined && (this.#hasColumns || this.#replaced.has(name));
+    });
   }
 
   #wrongType(name: string, target: string): string | undefined {
@@ -209,6 +254,20 @@ class FieldComparison {
     }
     const other = found.length > 0 ? 'the stored rows have' : 'an index expects';
     return `${this.#named([name])} has ${type}, but ${other} ${wanted}. ${fix}`;
+  }
+
+  /** A schema with an optional field accepts a row without that field, but may refuse null and empty text. */
+  #omittedCells(name: string, target: string): string | undefined {
+    const { stored, replaced } = this.#comparison;
+    const found = [...(this.#stored.get(target) ?? []), ...(this.#replaced.get(target) ?? [])];
+    const empty = this.#given.get(name)?.find((value) => value === null || value === '');
+    if (!this.#hasColumns || empty === undefined || found.includes(empty) || found.includes(null))
+      return undefined;
+    if (found.length === [...stored, ...replaced].filter(hasFields).length) return undefined;
+    return (
+      `the empty cells of ${this.#named([name])} become ${empty === null ? 'null' : 'empty text'}, ` +
+      'but the stored rows omit that field instead. Give --omit-empty'
+    );
   }
 
   #emptyCells(name: string, target: string): string | undefined {
@@ -264,6 +323,8 @@ class FieldComparison {
 }
 
 const isPresent = (value: unknown): boolean => value !== undefined && value !== null;
+const hasFields = ({ value }: DecodedRow): boolean =>
+  isPresent(value) && typeOf(value, true) === 'objects';
 const topOf = (path: string): string => path.split('.')[0] ?? '';
 const typeFlag = (column: string, type: ColumnType): string =>
   `--column-type ${shellWord(`${column}=${type}`)}`;
@@ -281,9 +342,9 @@ function spellerOf(known: readonly string[]): (name: string) => string | undefin
 
 function fieldsOf(rows: readonly DecodedRow[]): Fields {
   const fields = new Map<string, unknown[]>();
-  for (const { value } of rows) {
-    if (!isPresent(value) || typeOf(value, true) !== 'objects') continue;
+  for (const { value } of rows.filter(hasFields)) {
     for (const [name, field] of Object.entries(value as object)) {
+      if (field === undefined) continue;
       if (!fields.has(name)) fields.set(name, []);
       fields.get(name)?.push(field);
     }

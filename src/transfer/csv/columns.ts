@@ -55,6 +55,7 @@ export class Columns {
   readonly #parts: CsvParts;
   readonly #dates: DateReader;
   readonly #isEmptyNull: boolean;
+  readonly #omitsEmpty: boolean;
   readonly #decimal: 'point' | 'comma' | 'unknown';
   readonly #where: string;
 
@@ -67,6 +68,7 @@ export class Columns {
     this.#where = where;
     this.#dates = new DateReader(options);
     this.#isEmptyNull = options.isEmptyNull === true;
+    this.#omitsEmpty = options.omitsEmpty === true;
     this.#decimal = options.decimal ?? (options.delimiter === ';' ? 'unknown' : 'point');
     if (names.length > COLUMNS_MAX)
       throw this.#refusal(
@@ -94,6 +96,11 @@ export class Columns {
     this.#value = valueColumn === undefined ? undefined : this.#indexOf(valueColumn);
     this.#expiry = isRowFile && has('expires_at') ? this.#indexOf('expires_at') : undefined;
     if (this.#value === undefined) this.#checkDistinct();
+    else if (this.#omitsEmpty)
+      throw this.#refusal(
+        'its values are single cells, which have no fields to leave out',
+        'Omit --omit-empty',
+      );
   }
 
   /** @throws BadRecord */
@@ -134,7 +141,7 @@ export class Columns {
     for (const [i, cell] of cells.entries()) {
       const member = this.#members[i];
       // A table that does not begin in the first column of its sheet has empty cells where others have an index.
-      if (this.#header[i] === '' && cell.trim() === '') continue;
+      if ((this.#omitsEmpty || this.#header[i] === '') && cell.trim() === '') continue;
       if (member !== undefined)
         members.push(member + this.#jsonOf(cell, i, this.#parts.hasValueDates));
     }

@@ -13,7 +13,7 @@ import { type ParsedLine, parseLine } from '../lines/parse-line.js';
 import type { JsonParts } from '../lines/row-line.js';
 import { CellDecoder, openCsvBytes, readAhead, resumed, UTF8_BOM } from './charset.js';
 import type { CsvOptions } from '../import-format.js';
-import { BadRecord, Columns, type CsvParts } from './columns.js';
+import { BadRecord, Columns, type CsvParts, withIndexNames } from './columns.js';
 import { findLayout, HEAD_BYTES } from './layout.js';
 import { type CsvRecord, readRecords } from './records.js';
 
@@ -28,6 +28,8 @@ export interface CsvInput {
   readonly chunks: AsyncIterator<Uint8Array>;
   /** Called for a guess that the user should check. */
   readonly onWarning: (text: string) => void;
+  /** Called with the names of the columns, once they are checked. */
+  readonly onColumns?: (names: readonly string[]) => void;
 }
 
 /**
@@ -35,7 +37,7 @@ export interface CsvInput {
  * @throws (rejects) NokvError NOKV_INVALID if the file is not CSV, or its header does not fit the options
  */
 export async function openCsvLines(
-  { name, chunks, onWarning }: CsvInput,
+  { name, chunks, onWarning, onColumns }: CsvInput,
   options: CsvOptions,
   parts: CsvParts,
 ): Promise<AsyncIterable<Uint8Array>> {
@@ -70,6 +72,7 @@ export async function openCsvLines(
     skipped += header.lines;
   }
   const columns = new Columns(names, { ...options, delimiter }, parts, where);
+  onColumns?.(withIndexNames(names));
   return linesOf(skipped, first, batches, (record) => lineOf(record, decoder, columns));
 }
 

@@ -49,6 +49,12 @@ export async function openRowsToWrite(
   return openCluster(place);
 }
 
+/** Opens an empty database that has no files. */
+export async function openRowsInMemory(): Promise<RowStore> {
+  const { inMemory } = await import('../../api/memory-env.js');
+  return new DbRows(await openDb(inMemory(createNodeEnv(), ':memory:'), ':memory:', {}));
+}
+
 /** Imports the client lazily, so that commands on a workdir do not load it. */
 async function openCluster(place: RowPlace): Promise<RowStore> {
   const [{ connectWithVersion }, { ClusterRows }, { RegionStreams }] = await Promise.all([

@@ -13,7 +13,46 @@ const JSON_VALUES = { 'value-encoding': 'json' } as const;
 const ISO = '2026-01-31T00:00:00.000Z';
 
 it.each<[string, Partial<Comparison>, ...string[]]>([
-  ['a new field', { file: rows({ a: 1 }), stored: rows({ b: 1 }) }],
+  ['a new field', { file: rows({ a: 1, b: 1 }), stored: rows({ b: 1 }) }],
+  [
+    'a missing field',
+    { file: rows({}), stored: rows({ b: null }, { c: undefined }) },
+    'column "b", so the rows that it replaces lose',
+  ],
+  ['a column without cells', { file: rows({}), stored: rows({ b: 1 }), columns: ['id', 'b'] }],
+  [
+    'a column with dots',
+    { file: rows({ 'a.b': 1 }), stored: rows({ a: { b: 1 } }) },
+    'lacks the column "a"',
+  ],
+  ['an optional field in JSON', { file: rows({}), stored: rows({ b: 1 }, {}), csv: undefined }],
+  [
+    'a field of a replaced row in JSON',
+    { file: rows({}), stored: rows({}), replaced: rows({ b: 1 }), csv: undefined },
+    'field "b"',
+  ],
+  [
+    'a merge into stored rows',
+    { file: rows({}), stored: rows({ b: 1 }), indexes: indexOn('b'), merge: { hasNewRows: false } },
+  ],
+  [
+    'a merge with new rows',
+    { file: rows({}), stored: rows({ b: 1, c: 1 }, { b: 1 }), merge: { hasNewRows: true } },
+    '"b", and so will its new rows',
+  ],
+  [
+    'null for an omitted field',
+    { file: rows({ a: null }), stored: rows({ a: 1 }, {}) },
+    'become null, but the stored rows omit',
+  ],
+  ['null like the stored ones', { file: rows({ a: null }), stored: rows({ a: null }, {}) }],
+  ['null for a field of every row', { file: rows({ a: null }), stored: rows({ a: 1 }) }],
+  [
+    'empty text for an omitted date',
+    { file: rows({ a: '' }), stored: rows({ a: new Date(0) }, {}) },
+    'a=date',
+    '--omit-empty',
+  ],
   [
     'a field with several types',
     { file: rows({ a: 1 }, { a: null }), stored: rows({ a: 'x' }, { a: 2 }) },
@@ -59,6 +98,7 @@ it.each<[string, Partial<Comparison>, ...string[]]>([
       stored: rows({ a: 1 }, {}),
       indexes: [...indexOn('a'), ...indexOn('b', { sparse: true })],
     },
+    'the column "a", so the rows that it replaces lose that field. Add',
   ],
   [
     'text for an array',
@@ -111,6 +151,9 @@ it.each<[string, Partial<Comparison>, ...string[]]>([
   const warnings = rowDifferences({
     file: [],
     stored: [],
+    replaced: [],
+    columns: [],
+    merge: undefined,
     indexes: [],
     csv: { keyColumns: ['id'] },
     flags,

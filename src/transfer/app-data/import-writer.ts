@@ -1,0 +1,160 @@
+/**
+ * Writes the rows of an import in serializable transactions. A defined collection needs them for its indexes. A merge needs them because it
+ * reads each row that it writes: if another writer changes the row in between, the step conflicts and merges again.
+ */
+import { NokvError } from '../../base/errors.js';
+import type { CollectionKeys } from '../../indexes/collection-keys.js';
+import type { ByteTransaction, ReadRow } from '../../indexes/host.js';
+import { RowWriter } from '../../indexes/row-writer.js';
+import { fixedExpiry, type Write } from '../../indexes/writes.js';
+import type { CheckpointAfter } from '../import.js';
+import type { RowWrite } from '../rows/row-store.js';
+import { writeOf } from './defined-writer.js';
+import type { RowFields } from './row-fields.js';
+
+/** The number of imported rows that share a transaction. */
+const STEP_ROWS = 256;
+const ROW_FAULTS = ['NOKV_DUPLICATE', 'NOKV_ENCODING', 'NOKV_INVALID', 'NOKV_TXN_TOO_LARGE'];
+
+/** The transactions of both shapes can write to other column families, which the index layer itself never does. */
+interface FamilyWrites {
+  put(key: Uint8Array | string, value: Uint8Array | string, options: object): void;
+}
+
+export interface ImportWriterOptions {
+  /** If false, the rows belong to a plain collection, and `keys` only provides the transactions. */
+  readonly isDefined: boolean;
+  /** If set, each row keeps the stored fields that the file lacks, and its expiry time unless the file has one. */
+  readonly merging: RowFields | undefined;
+  /** Called after the commit of each row, with the value that it had before. */
+  readonly onWritten: ((before: Uint8Array | undefined, after: Uint8Array) => void) | undefined;
+}
+
+type Refusals = (NokvError | undefined)[];
+
+export class ImportWriter {
+  readonly #keys: CollectionKeys;
+  readonly #options: ImportWriterOptions;
+  readonly #readsRows: boolean;
+
+  constructor(keys: CollectionKeys, options: ImportWriterOptions) {
+    this.#keys = keys;
+    this.#options = options;
+    this.#readsRows = options.merging !== undefined || options.onWritten !== undefined;
+  }
+
+  /**
+   * Writes imported rows in order, and returns the errors of the refused ones by position. Unless `isSkipping`, it stops at the first of
+   * them. Each transaction also writes its checkpoint, so that a resumed import repeats no row. A repeated row would fail as a duplicate
+   * if a later row had taken over its unique value.
+   */
+  async writeRows(
+    rows: readonly RowWrite[],
+    isSkipping: boolean,
+    checkpointAfter: CheckpointAfter,
+  ): Promise<Map<number, NokvError>> {
+    const writes = rows.map(writeOf);
+    const refusals = new Map<number, NokvError>();
+    const write = async (from: number, to: number): Promise<void> => {
+      if (!isSkipping && refusals.size > 0) return;
+      try {
+        const errors = await this.#commit(writes.slice(from, to), isSkipping, (refused) =>
+          checkpointAfter(to, refusals.size + refused),
+        );
+        for (const [i, error] of errors.entries()) if (error) refusals.set(from + i, error);
+      } catch (error) {
+        if (!isFaultOfRows(error)) throw error;
+        if (to - from === 1) return void refusals.set(from, error);
+        // Halving finds the refused row, or a size that fits into a transaction.
+        await write(from, (from + to) >> 1);
+        await write((from + to) >> 1, to);
+      }
+    };
+    for (let from = 0; from < writes.length;) {
+      const to = this.#stepEnd(writes, from);
+      await write(from, to);
+      from = to;
+    }
+    return refusals;
+  }
+
+  /** A step reads its rows before it writes any, so it ends before a key that it has already. */
+  #stepEnd(writes: readonly Write[], from: number): number {
+    const end = Math.min(from + STEP_ROWS, writes.length);
+    if (!this.#readsRows) return end;
+    const ids = new Set<string>();
+    for (const { id } of writes.slice(from, end)) {
+      if (ids.has(id)) break;
+      ids.add(id);
+    }
+    return from + ids.size;
+  }
+
+  /** With `isSkipping`, it leaves out the refused rows and returns their errors. Otherwise a refused row fails all of them. */
+  async #commit(
+    given: readonly Write[],
+    isSkipping: boolean,
+    checkpointOf: (refused: number) => RowWrite | undefined,
+  ): Promise<Refusals> {
+    const { stored, planned, errors } = await this.#keys.transaction(async (transaction) => {
+      const stored = this.#readsRows
+        ? await transaction.getEntries(given.map(({ key }) => key))
+        : [];
+      const planned = given.map((write, i) => this.#merged(write, stored[i]));
+      const errors = await this.#buffer(transaction, planned, isSkipping);
+      const checkpoint = checkpointOf(errors.filter(Boolean).length);
+      if (checkpoint?.type === 'put') {
+        const { key, value, columnFamily } = checkpoint;
+        (transaction as unknown as FamilyWrites).put(key, value, { columnFamily });
+      }
+      return { stored, planned, errors };
+    });
+    for (const [i, write] of planned.entries())
+      if (errors[i] === undefined)
+        this.#options.onWritten?.(stored[i]?.value, valueOf(write as Write));
+    return errors;
+  }
+
+  #merged(write: Write, stored: ReadRow | undefined): Write | NokvError {
+    const value = this.#options.merging?.merged(stored?.value, valueOf(write));
+    if (value === undefined || value instanceof NokvError) return value ?? write;
+    // The write names the time that was read, so a row that has expired since then stays expired.
+    return { ...write, value, expiry: write.expiry ?? fixedExpiry(stored?.expiresAt ?? 0) };
+  }
+
+  async #buffer(
+    transaction: ByteTransaction,
+    planned: readonly (Write | NokvError)[],
+    isSkipping: boolean,
+  ): Promise<Refusals> {
+    const unmerged = planned.map((one) => (one instanceof NokvError ? one : undefined));
+    const writes = planned.filter((one): one is Write => !(one instanceof NokvError));
+    if (!isSkipping) mustAccept(unmerged);
+    if (!this.#options.isDefined) {
+      for (const write of writes) transaction.put(write.key, valueOf(write), write.expiry);
+      return unmerged;
+    }
+    const calls = isSkipping ? writes.map((write) => [write]) : [writes];
+    const refused = (await new RowWriter(this.#keys, transaction).apply(
+      calls,
+      planned.length > 1,
+    )) as Refusals;
+    if (!isSkipping) mustAccept(refused);
+    let next = 0;
+    return unmerged.map((error) => error ?? refused[next++]);
+  }
+}
+
+/** An import has only puts. */
+const valueOf = ({ value }: Write): Uint8Array => value as Uint8Array;
+
+function mustAccept(refusals: Refusals): void {
+  for (const refusal of refusals) if (refusal !== undefined) throw refusal;
+}
+
+/** An error that names the collection but no index is about the definition, and so would refuse every row. */
+function isFaultOfRows(error: unknown): error is NokvError {
+  if (!(error instanceof NokvError) || error.outcome === 'unknown') return false;
+  const { code, details } = error;
+  return ROW_FAULTS.includes(code) && ('index' in details || !('collection' in details));
+}

@@ -1,0 +1,188 @@
+/** `nokv import --collection` with --merge, --dry-run and --omit-empty, and its warnings of lost fields. */
+import { existsSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { describe, expect, it, onTestFinished, vi } from 'vitest';
+import type { Database } from '../../src/api/database.js';
+import Import from '../../src/commands/import.js';
+import { CollectionKeys } from '../../src/indexes/collection-keys.js';
+import { wrapMethod } from '../patch.js';
+import { commandTarget, type Shape } from './command-target.js';
+import { runInProcess } from './in-process.js';
+
+type Row = Record<string, unknown>;
+
+const ENCODINGS = { keyEncoding: 'utf8', valueEncoding: 'msgpack' } as const;
+const KEPT = { hash: new Uint8Array([1]), at: new Date(5), roles: new Set(['a']), count: 7n };
+const userOf = (id: string): Row => ({ id, name: 'Old', email: `${id}@x`, ...KEPT });
+const EXPIRES_AT = Date.UTC(2100, 0);
+
+/** Creates the collection users with three rows, of which the first expires. A defined one has a unique index. */
+async function shop(shape: Shape, isDefined: boolean) {
+  const { home, target, program } = await commandTarget(shape);
+  const usersOf = async (db: Database) =>
+    isDefined
+      ? db.define<string, Row>('users', ENCODINGS)
+      : db.collection<string, Row>('users', ENCODINGS);
+  const withUsers = <T>(
+    work: (users: Awaited<ReturnType<typeof usersOf>>) => Promise<T>,
+  ): Promise<T> => program(async (db) => work(await usersOf(db)));
+  await withUsers(async (users) => {
+    if ('index' in users) await users.index('email', { fields: ['email'], unique: true });
+    await users.put('a', userOf('a'), { expiresAt: EXPIRES_AT });
+    for (const id of ['b', 'c']) await users.put(id, userOf(id));
+  });
+  const run = async (lines: readonly string[], flags: string) => {
+    const file = join(home, 'rows.csv');
+    writeFileSync(file, `${lines.join('\n')}\n`);
+    const all = `--collection users --key-encoding utf8 --value-encoding msgpack --key-column id ${flags}`;
+    const answer = await runInProcess(Import, [file, ...all.trim().split(' '), ...target]);
+    return { ...answer, stderr: answer.stderr.replace(/\s+/g, ' ') };
+  };
+  const rows = (): Promise<Record<string, Row>> =>
+    withUsers(async (users) => {
+      if ('check' in users) expect(await users.check()).toMatchObject({ isConsistent: true });
+      return Object.fromEntries(
+        (await users.scan().take(1000)).map(({ key, value }) => [key, value]),
+      );
+    });
+  return { run, rows, withUsers };
+}
+
+const SHAPES: Shape[] = ['a workdir', 'a workdir with a member', 'a cluster'];
+
+describe.each(SHAPES.flatMap((shape) => [[shape, true] as const, [shape, false] as const]))(
+  'on %s, defined: %s',
+  (shape, isDefined) => {
+    it('a dry run counts and warns, and a merge keeps the other fields and the expiry', async () => {
+      const { run, rows, withUsers } = await shop(shape, isDefined);
+      const before = await rows();
+      const lines = ['id,name,email', 'a,Ada,ada@x', 'b,,b@x', 'n,New,a@x', 'n,,n@x'];
+      const dry = await run(lines, '--dry-run');
+      expect(dry.stdout).toBe('1 new row, 3 replaced rows (dry run, nothing was written)\n');
+      expect(dry.stderr).toContain(
+        'lacks the columns "hash", "at", "roles", "count", so the rows that it replaces lose',
+      );
+      expect(dry.stderr).toContain('would erase "hash" in 2 rows');
+      const merged = await run(lines, '--dry-run --merge --json');
+      expect(JSON.parse(merged.stdout)).toMatchObject({
+        data: { rows: 4, dry_run: { new_rows: 1, replaced_rows: 3 } },
+      });
+      expect(merged.stderr).not.toContain('erase');
+      expect(await rows()).toEqual(before);
+
+      expect((await run(lines, '--merge --omit-empty')).status).toBe(0);
+      expect(await rows()).toStrictEqual({
+        ...before,
+        a: { ...userOf('a'), name: 'Ada', email: 'ada@x' },
+        n: { id: 'n', name: 'New', email: 'n@x' },
+      });
+      const expiries = await withUsers(async (users) => [
+        await users.getEntry('a'),
+        await users.getEntry('b'),
+      ]);
+      expect(expiries.map((entry) => entry?.expiresAt)).toEqual([EXPIRES_AT, 0]);
+    });
+
+    it('a merge refuses a stored value without fields, and resumes', async () => {
+      const { run, rows, withUsers } = await shop(shape, isDefined);
+      await withUsers((users) => users.put('b', 'text' as unknown as Row));
+      const lines = ['id,name', 'a,Ada', 'b,Bob', 'c,Cy'];
+      for (const flags of ['--merge --dry-run', '--merge']) {
+        const { status, stderr } = await run(lines, flags);
+        expect([status, stderr]).toEqual([
+          2,
+          expect.stringMatching(/line 3 .* the stored value is not a MessagePack object/),
+        ]);
+      }
+      const { status, stderr } = await run(lines, '--merge --skip-bad');
+      expect([status, stderr]).toEqual([0, expect.stringContaining('resuming after line 2')]);
+      expect(await rows()).toEqual({
+        a: { ...userOf('a'), name: 'Ada' },
+        b: 'text',
+        c: { ...userOf('c'), name: 'Cy' },
+      });
+    });
+
+    if (isDefined)
+      it('a refused line leaves no trace in a later line of its key', async () => {
+        const { run, rows } = await shop(shape, isDefined);
+        const lines = ['id,name,email', 'a,Wrong,b@x', 'a,,new@x', 'n,,new@x'];
+        expect((await run(lines, '--merge --dry-run')).status).toBe(9);
+        const flags = '--merge --omit-empty --skip-bad';
+        expect((await run(lines, `${flags} --dry-run`)).stdout).toContain(
+          '0 new rows, 1 merged row, 2 bad lines left out',
+        );
+        expect((await run(lines, flags)).stdout).toContain('2 bad lines left out');
+        expect((await rows())['a']).toEqual({ ...userOf('a'), email: 'new@x' });
+      });
+
+    if (shape !== 'a workdir')
+      it('a merge keeps a write that follows its read', async () => {
+        const { run, rows, withUsers } = await shop(shape, isDefined);
+        let hasRaced = false;
+        onTestFinished(
+          wrapMethod(CollectionKeys.prototype, 'transaction', function (original, body, options) {
+            const racing: typeof body = async (transaction) => {
+              const result = await body(transaction);
+              if (hasRaced) return result;
+              hasRaced = true;
+              await withUsers((users) => users.put('b', { ...userOf('b'), count: 8n }));
+              return result;
+            };
+            return original.call(this, racing, options);
+          }),
+        );
+        expect(await run(['id,name', 'b,Bob'], '--merge')).toMatchObject({ status: 0 });
+        expect((await rows())['b']).toEqual({ ...userOf('b'), name: 'Bob', count: 8n });
+      });
+  },
+);
+
+it('warns of a field that only a replaced row in the middle has, and of empty cells', async () => {
+  const { run, rows, withUsers } = await shop('a workdir', false);
+  await withUsers(async (users) => {
+    await users.clear();
+    await users.batch(
+      Array.from({ length: 60 }, (_, i) => {
+        const id = `u${100 + i}`;
+        return {
+          type: 'put',
+          key: id,
+          value: { id, ...(i === 30 && { token: 't' }), ...(i === 0 && { due: new Date(0) }) },
+        };
+      }),
+    );
+  });
+  const lines = ['id,due', 'u130,'];
+  const { stderr } = await run(lines, '--column-type due=date --dry-run');
+  expect(stderr).toContain('lacks the column "token", so');
+  expect(stderr).toContain(
+    '"due" become null, but the stored rows omit that field instead. Give --omit-empty',
+  );
+  expect((await run(lines, '--column-type due=date --omit-empty --merge --quiet')).stderr).toBe('');
+  expect((await rows())['u130']).toStrictEqual({ id: 'u130', token: 't' });
+});
+
+it('a dry run creates no database, and the flags refuse what they cannot do', async () => {
+  const { home, target } = await commandTarget('a workdir');
+  const file = join(home, 'rows.csv');
+  writeFileSync(file, 'id,name\na,Ada\n');
+  const run = (flags: string) =>
+    runInProcess(Import, [file, '--key-column', 'id', ...flags.split(' '), ...target]);
+  expect((await run('--collection users --dry-run')).stdout).toContain(
+    '1 new row, 0 replaced rows',
+  );
+  for (const flags of [
+    '--merge',
+    '--dry-run',
+    '--collection users --merge --column-family lock',
+    '--omit-empty --empty-as-null',
+    '--omit-empty --value-column name',
+  ])
+    expect((await run(flags)).status, flags).toBe(2);
+  expect(existsSync(join(home, 'db'))).toBe(false);
+  // This variable belongs to other commands, and a script that sets it has always imported.
+  vi.stubEnv('NOKV_DRY_RUN', 'true');
+  onTestFinished(() => void vi.unstubAllEnvs());
+  expect((await run('--collection users')).stdout).toMatch(/^1 row/);
+});
