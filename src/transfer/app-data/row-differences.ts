@@ -213,13 +213,16 @@ class FieldComparison {
    * replaced row has it.
    */
   #missingStored(): string[] {
-    const { stored, merge } = this.#comparison;
+    const { stored, replaced, merge } = this.#comparison;
+    const rows = [...stored, ...replaced].filter(hasFields);
+    const hasBoth = (...names: string[]): boolean =>
+      rows.some(({ value }) => names.every((name) => Object.hasOwn(value as object, name)));
     const given = new Set([...this.#targets].flat());
     const givenAs = spellerOf([...given]);
     return [...new Set([...this.#replaced.keys(), ...this.#stored.keys()])].filter((name) => {
-      // A file that corrects the spelling of an earlier import loses nothing.
+      // A file that corrects the spelling of an earlier import loses nothing, unless a row has both spellings.
       const other = givenAs(name);
-      if (given.has(name) || (other !== undefined && !this.#stored.has(other))) return false;
+      if (given.has(name) || (other !== undefined && !hasBoth(name, other))) return false;
       if (stored.length > 0 && this.#stored.get(name)?.length === stored.length) return true;
       return merge === undefined && (this.#hasColumns || this.#replaced.has(name));
     });

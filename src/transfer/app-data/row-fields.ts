@@ -1,6 +1,6 @@
 /**
- * Merges and compares the top-level fields of encoded rows. A merge copies the bytes of each field, because decoding and encoding them again
- * could round a number or change a type. Values are MessagePack under that encoding, and JSON under any other.
+ * Merges and compares the top-level fields of encoded rows. A merge copies the bytes of each field, because decoding and encoding them
+ * again could round a number or change a type. Values are MessagePack under that encoding, and JSON under any other.
  */
 import { compareArrays } from '../../base/bytes/bytes.js';
 import { NokvError } from '../../base/errors.js';

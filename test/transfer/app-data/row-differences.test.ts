@@ -19,6 +19,11 @@ it.each<[string, Partial<Comparison>, ...string[]]>([
     { file: rows({}), stored: rows({ b: null }, { c: undefined }) },
     'column "b", so the rows that it replaces lose',
   ],
+  [
+    'one of two spellings',
+    { file: rows({ a: 1 }), stored: rows({ a: 1, A: 1 }) },
+    'lacks the column "A"',
+  ],
   ['a column without cells', { file: rows({}), stored: rows({ b: 1 }), columns: ['id', 'b'] }],
   [
     'a column with dots',
