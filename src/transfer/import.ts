@@ -44,8 +44,6 @@ const POSITION_BYTES_MAX = 8 * 1024;
 const FLUSH_BYTES_MIN = MIB;
 /** The most Redis collections that one write publishes. A head has at most 8 KiB, and its key occurs twice with at most 64 KiB. */
 const PUBLISH_COLLECTIONS = 100;
-const BAD_LINE_HINT =
-  'Correct the line and run the import again, which continues there; or give --skip-bad';
 
 /** Returns the write of the checkpoint after the first `count` rows of a batch, of which `refused` were left out. */
 export type CheckpointAfter = (count: number, refused: number) => RowWrite | undefined;
@@ -448,7 +446,7 @@ class ImportRun {
     const { line } = this.#reader;
     if (!isSkippingBad) {
       throw new NokvError('NOKV_INVALID', `Cannot import line ${line} of ${source}: ${problem}`, {
-        hint: BAD_LINE_HINT,
+        hint: badLineHint(this.#options),
         details: { source, line, offset: this.#position.offset },
       });
     }
@@ -519,7 +517,7 @@ class ImportRun {
       this.#position = before;
       const code = hasCode(cause, 'NOKV_DUPLICATE') ? 'NOKV_DUPLICATE' : 'NOKV_INVALID';
       this.refusal = new NokvError(code, `Cannot import line ${line} of ${source}: ${problem}`, {
-        hint: BAD_LINE_HINT,
+        hint: badLineHint(this.#options),
         details: { ...cause.details, source, line, offset: before.offset },
       });
     }
@@ -581,6 +579,11 @@ class ImportRun {
     if (this.#failure !== undefined) throw this.#failure.error;
   }
 }
+
+const badLineHint = ({ isDryRun }: ImportOptions): string =>
+  isDryRun === true
+    ? 'Nothing was written. Correct the line, or give --skip-bad to count all bad lines'
+    : 'Correct the line and run the import again, which continues there; or give --skip-bad';
 
 const collectionName = (key: Uint8Array): string =>
   `the Redis collection ${shownKey(encodeKey(FAMILY_DEFAULT, key))}`;

@@ -86,8 +86,12 @@ describe.each(FORMS)('on %s', (_name, start) => {
 
   test('calls that share a commit each get their own stack', async (form) => {
     const { users } = await fill(form);
-    const first = async (): Promise<void> => void (await users.put('c', ADA));
-    const second = async (): Promise<void> => void (await users.put('d', ADA));
+    const first = async (): Promise<void> => {
+      await users.put('c', ADA);
+    };
+    const second = async (): Promise<void> => {
+      await users.put('d', ADA);
+    };
     const errors = await Promise.all([rejectionOf(first()), rejectionOf(second())]);
     const callers = errors.map((error) => (error as Error).stack?.match(/\b(first|second) \(/g));
     expect(callers).toEqual([['first ('], ['second (']]);

@@ -52,7 +52,10 @@ export class ImportPreview {
           'so it may misjudge the keys and unique values that later lines repeat',
       );
     }
-    if (before === undefined) return void this.newRows++;
+    if (before === undefined) {
+      this.newRows++;
+      return;
+    }
     this.replacedRows++;
     for (const name of this.#fields.erased(before, after)) {
       const rows = this.#erased.get(name) ?? 0;
