@@ -33,7 +33,7 @@ export interface TableMeta {
   readonly maxVersion: number;
   /** Key and value bytes before prefix compression, value-log records not counted. */
   readonly rawBytes: number;
-  /** Bytes of entries that were known to be shadowed, deleted or expired when the table was written. */
+  /** The size of the entries that were kept only for snapshots. Since 0.9.0, it includes their value-log records. */
   readonly staleBytes: number;
   /** Earliest expiry of an entry in wall milliseconds, 0 when none expires. */
   readonly earliestExpiry: number;

@@ -103,6 +103,8 @@ class DbRun {
   readonly #run: number;
   readonly #random: Prng;
   #nowMs: number;
+  /** How far the wall clock is ahead of the program's time. */
+  #leadMs = 0;
   #opening: number;
   #options: OpenOptions;
   #env!: SimEnv;
@@ -559,7 +561,7 @@ class DbRun {
     this.#transactions.clear();
     this.#opening++;
     if (isChanged) this.#options = drawOptions(this.#seed, this.#run, this.#opening);
-    await this.#open(disk);
+    await (this.#opening % 3 === 1 ? this.#openWithFastClock(disk) : this.#open(disk));
     const snapshot = this.#db.snapshot();
     const found = snapshot.seq;
     snapshot.close();
@@ -596,7 +598,7 @@ class DbRun {
   }
 
   async #open(disk: MemFs | undefined): Promise<void> {
-    const clock = new ProgramClock(() => this.#nowMs);
+    const clock = new ProgramClock(() => this.#nowMs + this.#leadMs);
     const seed = this.#random.u32();
     const options = { startJob, clock, policy: randomSteps(seed, 1 + this.#random.below(8)) };
     const { isMember, receipts } = this.#model;
@@ -608,6 +610,15 @@ class DbRun {
     const opened =
       this.#member?.open(WORKDIR, this.#options) ?? openDb(this.#env, WORKDIR, this.#options);
     this.#db = await this.#settle(opened, 'open');
+  }
+
+  /** The clock is corrected before the first read, and the background work must have dropped nothing that is still live then. */
+  async #openWithFastClock(disk: MemFs): Promise<void> {
+    this.#leadMs = 3_000_000;
+    await this.#open(disk);
+    await this.#settle(this.#db.settle(), 'settle');
+    this.#leadMs = 0;
+    await this.#settle(this.#db.settle(), 'settle');
   }
 
   async #settlePending(): Promise<void> {

@@ -4,11 +4,8 @@
  * next to nothing, and a test that runs all of its fake timers ends after some hundreds of them.
  */
 import type { Clock, Timer } from '../../base/env.js';
+import type { TrustedClock } from './trusted-clock.js';
 
-/** A leap of the wall clock is followed in full once it has lasted this long. Until then, the time stays up to this much behind. */
-export const LEAP_MARGIN_MS = 3_600_000;
-/** A smaller lead of the wall clock is drift or rounding. */
-const LEAP_MS_MIN = 1000;
 /** Times that lie closer together share one call. */
 const DELAY_MS_MIN = 1000;
 const PAUSE_MS_MIN = 5000;
@@ -16,41 +13,9 @@ const PAUSE_SHARE = 1 / 32;
 /** An alarm gives up after ten years without a change, which only fake timers reach. */
 const WAIT_MS_MAX = 3650 * 86_400_000;
 
-/** The wall time by which work becomes due. A clock that is briefly ahead by up to an hour starts no work that would drop live rows. */
-export class CautiousClock {
-  readonly #clock: Clock;
-  /** The accepted difference between wall time and monotonic time. */
-  #offsetMs: number;
-  /** The leap that has not been accepted yet, with the monotonic time at which it was first seen. */
-  #leap: { readonly offsetMs: number; readonly sinceMs: number } | undefined;
-
-  constructor(clock: Clock) {
-    this.#clock = clock;
-    this.#offsetMs = clock.nowMs() - clock.monotonicMs();
-  }
-
-  /** The result is never above the wall time. */
-  nowMs(): number {
-    const wallMs = this.#clock.nowMs();
-    const monotonicMs = this.#clock.monotonicMs();
-    const offsetMs = wallMs - monotonicMs;
-    if (this.#leap !== undefined && monotonicMs - this.#leap.sinceMs >= LEAP_MARGIN_MS) {
-      this.#offsetMs = this.#leap.offsetMs;
-      this.#leap = undefined;
-    }
-    if (offsetMs - this.#offsetMs < LEAP_MS_MIN) {
-      this.#offsetMs = offsetMs;
-      this.#leap = undefined;
-      return wallMs;
-    }
-    this.#leap ??= { offsetMs, sinceMs: monotonicMs };
-    return Math.max(Math.floor(monotonicMs + this.#offsetMs), wallMs - LEAP_MARGIN_MS);
-  }
-}
-
 export class Alarm {
   readonly #clock: Clock;
-  readonly #time: CautiousClock;
+  readonly #time: TrustedClock;
   readonly #onDue: () => void;
   #times: readonly number[] = [];
   #firstMs = Infinity;
@@ -60,14 +25,14 @@ export class Alarm {
   /** The monotonic time at which the timer fires. */
   #firesMs = 0;
 
-  constructor(clock: Clock, time: CautiousClock, onDue: () => void) {
+  constructor(clock: Clock, time: TrustedClock, onDue: () => void) {
     this.#clock = clock;
     this.#time = time;
     this.#onDue = onDue;
   }
 
   /**
-   * Replaces the wall times at which `onDue` is called. Infinity means never. While one of them lies in the past, for example because
+   * Replaces the trusted times at which `onDue` is called. Infinity means never. While one of them lies in the past, for example because
    * a snapshot blocks the work, the call is repeated after each pause.
    */
   set(times: readonly number[]): void {

@@ -93,14 +93,15 @@ export function valuesDueMs(
   return reachedMs(samples, missing / separatedBytes);
 }
 
-/** A quick check for `deletesMuch`. The picker takes the flushed table down only if it is mostly tombstones. */
+/** A quick check for `deletesMuch`. A few deletes among other writes matter only if they may hit large values. */
 export function mayDeleteMuch(tree: TreeVersion, { memtable }: LoggedMemtable): boolean {
-  return memtable.isMostlyDeletes && tree.diskBytes >= HIDDEN_BYTES_MIN;
+  if (memtable.deletes.length === 0 || tree.diskBytes < HIDDEN_BYTES_MIN) return false;
+  return memtable.isMostlyDeletes || tree.version.valueLog.size > 0;
 }
 
 /**
- * True if the memtable's deletes hide much data in tables. Each first counts as an average row of the tables whose ranges contain its key,
- * which needs no read. If that is not enough, `values` looks for large values.
+ * True if the memtable's deletes hide much data in tables. If they are most of its writes, each first counts as an average row of the
+ * tables whose ranges contain its key, which needs no read. If that is not enough, `values` looks for large values.
  */
 export function deletesMuch(
   tree: TreeVersion,
@@ -108,25 +109,40 @@ export function deletesMuch(
   values: DeletedValues,
 ): boolean {
   if (!mayDeleteMuch(tree, active)) return false;
-  const { memtable, data, view } = active;
-  const offsets = sampledEntries(memtable);
-  const keys: Uint8Array[] = [];
+  const { memtable } = active;
+  const { keys, weight } = deletedKeysOf(active, true);
   let bytes = 0;
-  for (const at of offsets) {
-    // A row that was also written in this memtable, like a job of a short queue, is probably in no table.
-    if (entryKind(view, at) !== KIND_DELETE || entryNext(view, at) !== 0) continue;
-    const start = entryKeyStart(view, at);
-    const key = data.subarray(start, start + entryKeyLength(view, at));
-    keys.push(key);
+  for (const key of memtable.isMostlyDeletes ? keys : []) {
     for (const run of tree.sortedRuns) {
       const meta = run.metas[run.indexFor(key, 0, key.length)];
       if (meta !== undefined && meta.entries > 0 && compareArrays(meta.lower, key) <= 0)
         bytes += diskBytes([meta]) / meta.entries;
     }
   }
-  const weight = memtable.metrics().entries / offsets.length;
   if (weight * bytes >= HIDDEN_BYTES_MIN) return true;
   return values.ofMemtable(memtable, weight * keys.length, keys) >= HIDDEN_BYTES_MIN;
+}
+
+/**
+ * Returns a sample of the deleted keys, as views of the arena, and the number of deletes that each stands for. `isInTables` leaves out the
+ * rows that were also written in this memtable, like the jobs of a short queue, because they are probably in no table.
+ */
+export function deletedKeysOf(
+  { memtable, data, view }: LoggedMemtable,
+  isInTables = false,
+): { keys: Uint8Array[]; weight: number } {
+  const { tombstones } = memtable.metrics();
+  const listed =
+    tombstones === memtable.deletes.length
+      ? memtable.deletes
+      : memtable.samples.filter((at) => entryKind(view, at) === KIND_DELETE);
+  const offsets = thinned(listed, SAMPLE_MAX);
+  const keys = offsets
+    .filter((at) => !isInTables || entryNext(view, at) === 0)
+    .map((at) =>
+      data.subarray(entryKeyStart(view, at), entryKeyStart(view, at) + entryKeyLength(view, at)),
+    );
+  return { keys, weight: tombstones / Math.max(1, offsets.length) };
 }
 
 function sampledEntries(memtable: Memtable): readonly number[] {

@@ -2,23 +2,37 @@
 import type { Env } from '../../base/env.js';
 import type { Retention } from '../compaction/drop-rules.js';
 import type { SnapshotRegistry } from '../read/snapshot.js';
+import type { TrustedClock } from './trusted-clock.js';
 
 export class RetentionSource {
+  /** Judges expiry where there is no safe point. */
+  readonly time: TrustedClock;
   readonly #env: Env;
   readonly #snapshots: SnapshotRegistry;
   readonly #visibleSeq: () => number;
 
-  constructor(env: Env, snapshots: SnapshotRegistry, visibleSeq: () => number) {
+  constructor(env: Env, snapshots: SnapshotRegistry, visibleSeq: () => number, time: TrustedClock) {
+    this.time = time;
     this.#env = env;
     this.#snapshots = snapshots;
     this.#visibleSeq = visibleSeq;
   }
 
+  /** Returns the retention of background work. */
   current(): Retention {
+    return this.#at(this.time.nowMs());
+  }
+
+  /** Returns the retention of an explicit compaction, which drops every row that reads consider expired. */
+  byWallClock(): Retention {
+    return this.#at(this.#env.clock.nowMs());
+  }
+
+  #at(localMs: number): Retention {
     const visible = this.#visibleSeq();
     const pinned = this.#snapshots.pinned().filter((seq) => seq < visible);
     const { history } = this.#snapshots;
-    const nowMs = history?.wallMs ?? this.#env.clock.nowMs();
+    const nowMs = history?.wallMs ?? localMs;
     return {
       pinnedSeqs: [...pinned, visible],
       // Managed versions are kept until a safe point is set; ordinary ones follow the sequence numbers.

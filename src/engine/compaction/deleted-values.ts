@@ -48,6 +48,12 @@ export class DeletedValues {
     return bytes;
   }
 
+  /** Takes a sample of the keys that a flushed table deletes from its memtable. A sample of its blocks could miss a few tombstones. */
+  inherit(table: TableMeta, keys: readonly Uint8Array[]): void {
+    const copies = thinned(keys, KEYS_MAX).map((key) => new Uint8Array(key));
+    this.#ofTables.set(table, { keys: copies, bytes: new WeakMap() });
+  }
+
   /** Estimates what the tombstones of `table` hide in the table `older`. */
   readonly ofTable = (table: TableMeta, older: TableMeta): number => {
     const known = this.#ofTables.get(table) ?? {

@@ -1,15 +1,18 @@
 /** Which tables hold garbage that is worth a compaction of its own. Pure; docs/internals/compaction.md has the policy. */
-import { LEAP_MARGIN_MS } from '../background/alarm.js';
+import { MIB } from '../../base/limits.js';
 import { dueOf, HALF, NEVER, QUARTER, shareOf, SOME } from '../background/garbage-forecast.js';
+import { LEAP_HOLD_MS } from '../background/trusted-clock.js';
 import type { MemtableMetrics } from '../memtable/memtable.js';
-import { type TableMeta, valueLogBytes } from '../table-meta.js';
+import { sumOfBytes, type TableMeta, valueLogBytes } from '../table-meta.js';
 import type { Retention } from './drop-rules.js';
-import { tablesBytes, tablesOf, type Tree } from './score.js';
+import { LAST_LEVEL, tablesBytes, tablesOf, type Tree } from './score.js';
 
 /** Share of tombstones among entries that makes a table worth a compaction. */
 const TOMBSTONE_RATIO = 0.5;
-/** Share of stale bytes that makes a table of the last level worth a rewrite. */
+/** Share of stale bytes that makes a table worth a rewrite. */
 export const STALE_RATIO = 0.25;
+/** Above the last level, less garbage than this waits for an ordinary compaction. */
+export const FREED_BYTES_MIN = MIB;
 /** L0 may hold this share of the rest when the database is idle. */
 const IDLE_L0_RATIO = 0.2;
 
@@ -35,9 +38,21 @@ export class GarbageJudge {
     );
   }
 
-  /** True if the table is mostly tombstones, and a snapshot may still read the rows that they delete. */
-  hasPinnedDeletes(table: TableMeta): boolean {
-    return this.isMostlyTombstones(table) && !this.#isUnpinned(table);
+  /** True if closing a snapshot may make the table worth a compaction, for its tombstones or for its stale entries. */
+  awaitsSnapshot(table: TableMeta, level: number): boolean {
+    if (this.#isUnpinned(table)) return false;
+    const hasDeletes = level === 0 ? table.tombstones > 0 : this.isMostlyTombstones(table);
+    return hasDeletes || isStale(table, level);
+  }
+
+  /** True if a snapshot sees all of the table `older`, but not all of `newer`. A merge may then have to keep every row of `older`. */
+  isPinnedBeneath(older: TableMeta, newer: TableMeta): boolean {
+    return this.#retention.pinnedSeqs.some((seq) => older.maxSeq <= seq && seq < newer.maxSeq);
+  }
+
+  /** True if the table has kept much for snapshots that have since been closed. */
+  isWorthRevisit(table: TableMeta, level: number): boolean {
+    return isStale(table, level) && this.hasStale(table);
   }
 
   isExpired(table: TableMeta): boolean {
@@ -57,8 +72,7 @@ export class GarbageJudge {
    * read, alive.
    */
   isWorthCleanup(table: TableMeta): boolean {
-    const isWorth = table.rangeTombstones > 0 || table.staleBytes >= STALE_RATIO * table.rawBytes;
-    if (isWorth && this.#hasStale(table)) return true;
+    if (this.isWorthRevisit(table, LAST_LEVEL)) return true;
     const due = this.#due(table);
     return due >= (table.rangeTombstones > 0 ? SOME : this.#worthDue);
   }
@@ -67,7 +81,7 @@ export class GarbageJudge {
   hasGarbage(table: TableMeta): boolean {
     const { earliestExpiry } = table;
     if (earliestExpiry !== 0 && earliestExpiry <= this.#retention.nowMs) return true;
-    return this.#hasStale(table) || this.#due(table) >= SOME;
+    return this.hasStale(table) || this.#due(table) >= SOME;
   }
 
   /** Returns true if the database is idle and compacting L0 would reclaim enough space. */
@@ -94,7 +108,7 @@ export class GarbageJudge {
    * Returns true if the table holds entries that were kept only for snapshots that have since been released. A rewrite then
    * removes all of those entries, so the table is not picked again.
    */
-  #hasStale(table: TableMeta): boolean {
+  hasStale(table: TableMeta): boolean {
     return table.staleBytes > 0 && this.#isUnpinned(table);
   }
 
@@ -111,6 +125,12 @@ export class GarbageJudge {
   }
 }
 
+/** True if the stale entries justify a rewrite. In the last level, any of them does if it keeps a range tombstone alive. */
+function isStale({ staleBytes, rawBytes, rangeTombstones }: TableMeta, level: number): boolean {
+  if (level < LAST_LEVEL) return staleBytes >= Math.max(FREED_BYTES_MIN, STALE_RATIO * rawBytes);
+  return staleBytes > 0 && (rangeTombstones > 0 || staleBytes >= STALE_RATIO * rawBytes);
+}
+
 /**
  * Returns the wall time from which the share `due` of a table has expired, or NEVER. A table without a forecast is rewritten once,
  * an hour after its first expiry, and the output has a forecast.
@@ -120,7 +140,7 @@ export function expiryDueMs(
   due: number,
 ): number {
   if (forecast !== undefined) return forecast.times[due - 1] ?? NEVER;
-  return earliestExpiry === 0 ? NEVER : Math.max(earliestExpiry, createdMs) + LEAP_MARGIN_MS;
+  return earliestExpiry === 0 ? NEVER : Math.max(earliestExpiry, createdMs) + LEAP_HOLD_MS;
 }
 
 /** Returns the size of the tables together with the value-log records that they point to. */
@@ -130,8 +150,15 @@ export function diskBytes(tables: readonly TableMeta[]): number {
 
 /** Estimates what merging the tables frees through their tombstones, if each of those deletes a row of average size. */
 export function deletedBytes(tables: readonly TableMeta[]): number {
-  const tombstones = tables.reduce((sum, table) => sum + table.tombstones, 0);
+  const tombstones = tombstonesOf(tables);
   return diskBytes(tables) * Math.min(1, tombstones / Math.max(1, entriesOf(tables) - tombstones));
+}
+
+/** Estimates the same if each tombstone deletes a value-log record of average size, as far as the tables point to any. */
+export function deletableValueBytes(tables: readonly TableMeta[]): number {
+  const references = tables.flatMap(({ valueLog }) => valueLog);
+  const values = references.reduce((sum, { count }) => sum + count, 0);
+  return sumOfBytes(references) * Math.min(1, tombstonesOf(tables) / Math.max(1, values));
 }
 
 /** Estimates the value-log bytes of `older` that the entries of `newer` hide, if each of those replaces a row of average size. */
@@ -143,6 +170,10 @@ export function replacedValueBytes(
     (diskBytes(older) - tablesBytes(older)) *
     Math.min(1, entriesOf(newer) / Math.max(1, entriesOf(older)))
   );
+}
+
+function tombstonesOf(tables: readonly TableMeta[]): number {
+  return tables.reduce((sum, { tombstones }) => sum + tombstones, 0);
 }
 
 function entriesOf(tables: readonly TableMeta[]): number {

@@ -166,7 +166,7 @@ export class Rewriter {
   /** Records that the entry just written is or will become garbage. `separated` is the size of its value-log record. */
   #noteGarbage(bytes: number, separated = 0): void {
     const { isStale, goesFrom, goesAtMs } = this.#rules;
-    if (isStale) this.#outputs.noteStale(bytes);
+    if (isStale) this.#outputs.noteStale(bytes + separated);
     else if (goesFrom !== NEVER || goesAtMs !== NEVER)
       this.#outputs.noteLeaving(bytes + separated, goesFrom, goesAtMs);
   }

@@ -2,45 +2,20 @@
 import { describe, expect, it, onTestFinished, vi } from 'vitest';
 import { NokvError } from '../../../src/base/errors.js';
 import { KIB, MIB } from '../../../src/base/limits.js';
+import { Prng } from '../../../src/base/prng.js';
 import { ForecastBuilder } from '../../../src/engine/background/garbage-forecast.js';
 import type { Db } from '../../../src/engine/db.js';
-import { filesOf, type OpenedDb, openSim, reopen, rowsOf, text, TINY } from '../db-fixture.js';
-
-const MINUTE = 60_000;
-const HOUR = 60 * MINUTE;
-const DAY = 24 * HOUR;
-const keyOf = (prefix: string, i: number) => `${prefix}${String(i).padStart(6, '0')}`;
-const written = (db: Db) => db.stats().compaction.bytes_written;
-const sizeOf = (opened: OpenedDb) =>
-  filesOf(opened, '').reduce((sum, path) => sum + opened.env.fs.stat(path)!.bytes, 0);
-
-function fill(
-  db: Db,
-  prefix: string,
-  length: number,
-  bytes: number,
-  ttlOf?: (i: number) => number,
-) {
-  const value = new Uint8Array(bytes);
-  return db.batch(
-    Array.from({ length }, (_, i) => ({
-      type: 'put',
-      key: keyOf(prefix, i),
-      value,
-      ...(ttlOf && { ttlMs: ttlOf(i) }),
-    })),
-  );
-}
-
-/** Lets time pass, and waits for the jobs that timers have started. Unlike `settle`, it starts none. */
-async function pass({ db, env }: OpenedDb, ms: number) {
-  const background = db.parts.background();
-  for (let step = 0; step < 4; step++) {
-    await env.clock.run(ms / 4);
-    while (background.isFlushing || background.isCompacting) await env.clock.nextTurn();
-  }
-  await db.parts.tree.remover.drained();
-}
+import { seeds } from '../../depth.js';
+import {
+  killAndReopen,
+  type OpenedDb,
+  openSim,
+  reopen,
+  rowsOf,
+  text,
+  TINY,
+} from '../db-fixture.js';
+import { DAY, fill, HOUR, keyOf, MINUTE, pass, sizeOf, written } from './reclaim-fixture.js';
 
 describe.each([{ bytes: 1500 }, { bytes: 30_000 }])(
   'a quiet database with values of $bytes bytes',
@@ -100,22 +75,6 @@ describe('expiry', () => {
     expect(written(opened.db)).toBe(0);
     await pass(opened, 15 * HOUR);
     expect(opened.db.stats().compaction.by_reason).toEqual({ expired: 1 });
-  });
-
-  it('drops no row while the clock is briefly ahead', async () => {
-    const opened = await openExpiring(() => 30 * MINUTE);
-    opened.env.clock.jumpWall(HOUR);
-    await pass(opened, 10 * MINUTE);
-    await opened.db.settle();
-    opened.env.clock.jumpWall(-HOUR);
-    expect(rowsOf(opened.db.scan())).toHaveLength(300);
-  });
-
-  it('notices that the machine has slept', async () => {
-    const opened = await openExpiring(() => DAY);
-    opened.env.clock.jumpWall(2 * DAY);
-    await pass(opened, 10_000);
-    expect(filesOf(opened, '.sst')).toEqual([]);
   });
 
   it('runs out of timers even if a snapshot is never closed', async () => {
@@ -213,6 +172,46 @@ describe('large values beside many small rows', () => {
     expect(opened.env.clock.pendingTimers).toBe(0);
   });
 
+  it.each([0, 5000])(
+    'are freed under a trickle of writes, after %i other writes',
+    async (others) => {
+      const opened = await openMixed();
+      await fill(opened.db, 'a', others, 20);
+      await drain(opened.db, 'job', 40);
+      for (let i = 0; i < 25; i++) {
+        await opened.db.put('heartbeat', `${i}`);
+        await pass(opened, 400);
+      }
+      expect(sizeOf(opened)).toBeLessThan(2 * MIB);
+    },
+  );
+
+  it.each([
+    { place: 'L0', restarts: false },
+    { place: 'L6', restarts: false },
+    { place: 'L0', restarts: true },
+    { place: 'L6', restarts: true },
+  ])(
+    'are freed after a job has kept them in $place for a snapshot (restart: $restarts)',
+    async ({ place, restarts }) => {
+      const first = await openSim();
+      await fill(first.db, 'a', 10_000, 20);
+      await fill(first.db, 'job', 40, 256 * KIB);
+      const snapshot = first.db.snapshot();
+      await fill(first.db, 'job', 40, 1);
+      await (place === 'L0' ? first.db.flush() : first.db.compact());
+      await pass(first, MINUTE);
+      expect(first.db.get(keyOf('job', 0), { snapshot })).toHaveLength(256 * KIB);
+      if (restarts) await first.db.close();
+      else snapshot.close();
+      const opened = restarts ? await reopen(first) : first;
+      await pass(opened, MINUTE);
+      expect(sizeOf(opened)).toBeLessThan(MIB);
+      expect(opened.env.clock.pendingTimers).toBe(0);
+      await opened.db.close();
+    },
+  );
+
   it.each(['memtable', 'L0'])('cause no work for deletes of small rows in %s', async (place) => {
     const opened = await openMixed();
     const { counters } = opened.db.parts.background();
@@ -222,6 +221,117 @@ describe('large values beside many small rows', () => {
     await pass(opened, MINUTE);
     expect(counters).toMatchObject({ flushes, compactions });
   });
+});
+
+describe('a busy database', () => {
+  const OPTIONS = {
+    memtableBytes: MIB,
+    valueLogFileBytes: 2 * MIB,
+    valueThreshold: 64 * KIB,
+    l0CompactionTrigger: 4,
+  };
+  const [USERS, FILES, FILE_BYTES] = [42_000, 120, 256 * KIB];
+  const fileOf = (i: number) => `${keyOf('user', (i * USERS) / FILES)}-file`;
+
+  /** The users are so many that L0 is merged into itself, and that an average row says nothing about the files. */
+  async function openBusy(options = {}) {
+    const opened = await openSim({ ...OPTIONS, ...options });
+    for (let i = 0; i < FILES; i++) await opened.db.put(fileOf(i), new Uint8Array(FILE_BYTES));
+    await fill(opened.db, 'user', USERS, 250);
+    await opened.db.compact();
+    return opened;
+  }
+
+  /** Overwrites one row with this many MiB. No time passes, so the database is never idle. */
+  async function overwrite(opened: OpenedDb, mebibytes: number) {
+    const value = new Uint8Array(16 * KIB);
+    for (let i = 0; i < mebibytes; i++) {
+      for (let put = 0; put < 64; put++) await opened.db.put('status', value);
+      await pass(opened, 0);
+    }
+  }
+
+  it('takes the deletes of large values down as soon as L0 is full', async () => {
+    await using opened = await openBusy();
+    for (let i = 0; i < FILES; i++) await opened.db.del(fileOf(i));
+    await overwrite(opened, 6);
+    expect(sizeOf(opened)).toBeLessThan(16 * MIB);
+  });
+
+  it.each(seeds(4, 16))(
+    'ends within twice its live data, and loses no row to a wrong clock (seed %i)',
+    async (seed) => {
+      const random = new Prng(seed);
+      const options = {
+        ...OPTIONS,
+        ...(seed % 4 === 0 && { baseLevelBytes: 4 * MIB, tableBytes: 2 * MIB }),
+      };
+      let opened: OpenedDb = await openBusy(options);
+      onTestFinished(() => opened.db.close());
+      const { clock } = opened.env;
+      await fill(opened.db, 'session', 1000, 100, () => DAY);
+      /** The sizes of the files that should exist. */
+      const model = new Map(Array.from({ length: FILES }, (_, i) => [fileOf(i), FILE_BYTES]));
+      const doomed = [...model.keys()].filter(() => random.chance(9, 10));
+      let snapshot: ReturnType<Db['snapshot']> | undefined;
+
+      const remove = async (count: number) => {
+        for (const key of doomed.splice(0, count)) {
+          // No estimate sees a large value that a small one has replaced.
+          await (seed % 2 === 0 ? opened.db.put(key, 'x') : opened.db.del(key));
+          if (seed % 2 === 0) model.set(key, 1);
+          else model.delete(key);
+        }
+      };
+      const restart = async () => {
+        const isKilled = random.chance(1, 2);
+        if (!isKilled) await opened.db.close();
+        opened = await (isKilled ? killAndReopen : reopen)(opened, options);
+      };
+      const withFastClock = async (begin: () => Promise<unknown>, ms: number) => {
+        clock.jumpWall(2 * DAY);
+        await begin();
+        await overwrite(opened, random.below(3));
+        await pass(opened, random.below(ms));
+        clock.jumpWall(-2 * DAY);
+        await pass(opened, 5 * MINUTE);
+      };
+      const steps = [
+        () => remove(30),
+        () => overwrite(opened, 1 + random.below(4)),
+        () => pass(opened, random.below(10_000)),
+        () => opened.db.flush(),
+        restart,
+        () => withFastClock(restart, 4 * MINUTE),
+        () => withFastClock(() => opened.db.flush(), 10 * MINUTE),
+        async () => {
+          snapshot?.close();
+          snapshot = random.chance(2, 3) ? opened.db.snapshot() : undefined;
+          await remove(15);
+        },
+        async () => {
+          for (let i = 0; i < 10; i++)
+            await opened.db.put('heartbeat', `${i}`).then(() => pass(opened, 400));
+        },
+      ];
+      for (let step = 0; step < 20; step++) await steps[random.below(steps.length)]!();
+      await remove(FILES);
+      snapshot?.close();
+
+      const liveBytes = USERS * 260 + [...model.values()].reduce((sum, bytes) => sum + bytes, 0);
+      const bound = 2 * liveBytes + 2 * OPTIONS.memtableBytes + OPTIONS.valueLogFileBytes;
+      // A pass over the 11 MiB of tables is due within 32 times as many written bytes. The restarts must not start that count again.
+      const passes = seed % 4 === 0 ? 3 : 1;
+      for (let mebibytes = 0; mebibytes < passes * 368 && sizeOf(opened) > bound; mebibytes += 16) {
+        await overwrite(opened, 16);
+        if (random.chance(1, 4)) await restart();
+      }
+      expect(sizeOf(opened)).toBeLessThanOrEqual(bound);
+      expect(rowsOf(opened.db.scan({ prefix: 'session' }))).toHaveLength(1000);
+      for (let i = 0; i < FILES; i++)
+        expect(opened.db.get(fileOf(i))?.length).toBe(model.get(fileOf(i)));
+    },
+  );
 });
 
 it('a cache of large values levels off under load', async () => {

@@ -24,7 +24,7 @@ import { Pipelines, Registers } from './registers.js';
 import { Bank, Locks, Recorded } from './transactions.js';
 import { type Excuses, isOfClose, type User, type Workload } from './user.js';
 
-const WORKDIR = '/shared';
+export const WORKDIR = '/shared';
 /** The time in which a healthy group must finish its calls. It covers a timeout, and the pauses after failures. */
 export const CALM_MS = 60_000;
 

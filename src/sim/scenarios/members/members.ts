@@ -11,7 +11,8 @@ import { pick, pickSome } from '../../pick.js';
 import { drawPlan, type FaultKind, type Plan, type StrikeKind } from '../../plan.js';
 import type { Scenario, SeedOptions, SimRun } from '../../run.js';
 import type { Program } from '../../world/shared-machine.js';
-import { CALM_MS, Group, type GroupPlan, type Life } from './group.js';
+import { checkAftermath } from './aftermath.js';
+import { CALM_MS, Group, type GroupPlan, type Life, WORKDIR } from './group.js';
 
 const KINDS: readonly FaultKind[] = ['kill', 'power', 'freeze', 'reset', 'slow'];
 const LOOPS_PER_MEMBER = 2;
@@ -36,6 +37,12 @@ export const MEMBERS: Scenario = {
     for (let slot = 0; slot <= plan.writers; slot++) group.start(slot, random.below(50));
     await new Storm(run, group, random).blow();
     await group.finish();
+    await checkAftermath(
+      group.machine.disk.killClone(),
+      WORKDIR,
+      plan.options,
+      run.world.random('aftermath'),
+    );
   },
 };
 
