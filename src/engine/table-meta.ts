@@ -33,7 +33,7 @@ export interface TableMeta {
   readonly maxVersion: number;
   /** Key and value bytes before prefix compression, value-log records not counted. */
   readonly rawBytes: number;
-  /** The size of the entries that were kept only for snapshots. Since 0.9.0, it includes their value-log records. */
+  /** The size of the entries that were kept only for snapshots, with their value-log records. Tables of 0.8.0 omit those records. */
   readonly staleBytes: number;
   /** Earliest expiry of an entry in wall milliseconds, 0 when none expires. */
   readonly earliestExpiry: number;

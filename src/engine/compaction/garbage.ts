@@ -3,7 +3,7 @@ import { MIB } from '../../base/limits.js';
 import { dueOf, HALF, NEVER, QUARTER, shareOf, SOME } from '../background/garbage-forecast.js';
 import { LEAP_HOLD_MS } from '../background/trusted-clock.js';
 import type { MemtableMetrics } from '../memtable/memtable.js';
-import { sumOfBytes, type TableMeta, valueLogBytes } from '../table-meta.js';
+import { type TableMeta, valueLogBytes } from '../table-meta.js';
 import type { Retention } from './drop-rules.js';
 import { LAST_LEVEL, tablesBytes, tablesOf, type Tree } from './score.js';
 
@@ -150,15 +150,8 @@ export function diskBytes(tables: readonly TableMeta[]): number {
 
 /** Estimates what merging the tables frees through their tombstones, if each of those deletes a row of average size. */
 export function deletedBytes(tables: readonly TableMeta[]): number {
-  const tombstones = tombstonesOf(tables);
+  const tombstones = tables.reduce((sum, table) => sum + table.tombstones, 0);
   return diskBytes(tables) * Math.min(1, tombstones / Math.max(1, entriesOf(tables) - tombstones));
-}
-
-/** Estimates the same if each tombstone deletes a value-log record of average size, as far as the tables point to any. */
-export function deletableValueBytes(tables: readonly TableMeta[]): number {
-  const references = tables.flatMap(({ valueLog }) => valueLog);
-  const values = references.reduce((sum, { count }) => sum + count, 0);
-  return sumOfBytes(references) * Math.min(1, tombstonesOf(tables) / Math.max(1, values));
 }
 
 /** Estimates the value-log bytes of `older` that the entries of `newer` hide, if each of those replaces a row of average size. */
@@ -170,10 +163,6 @@ export function replacedValueBytes(
     (diskBytes(older) - tablesBytes(older)) *
     Math.min(1, entriesOf(newer) / Math.max(1, entriesOf(older)))
   );
-}
-
-function tombstonesOf(tables: readonly TableMeta[]): number {
-  return tables.reduce((sum, { tombstones }) => sum + tombstones, 0);
 }
 
 function entriesOf(tables: readonly TableMeta[]): number {

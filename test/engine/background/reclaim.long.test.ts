@@ -212,6 +212,26 @@ describe('large values beside many small rows', () => {
     },
   );
 
+  it('are not copied while a paced purge is about to delete them', async () => {
+    await using opened = await openSim();
+    await fill(opened.db, 'job', 400, 100 * KIB);
+    await opened.db.compact();
+    for (let i = 0; i < 400; i++)
+      await opened.db.del(keyOf('job', i)).then(() => pass(opened, 100));
+    await pass(opened, MINUTE);
+    expect(sizeOf(opened)).toBeLessThan(MIB);
+    expect(opened.db.parts.background().compactionRunner.counters.valueLogBytesWritten).toBe(0);
+  });
+
+  it('are freed under a trickle of deletes that never ends', async () => {
+    const opened = await openMixed();
+    await fill(opened.db, 'job', 400, 100 * KIB);
+    await opened.db.compact();
+    await drain(opened.db, 'job', 400);
+    for (let i = 0; i < 1000; i++) await opened.db.del(keyOf('a', i)).then(() => pass(opened, 400));
+    expect(sizeOf(opened)).toBeLessThan(2 * MIB);
+  });
+
   it.each(['memtable', 'L0'])('cause no work for deletes of small rows in %s', async (place) => {
     const opened = await openMixed();
     const { counters } = opened.db.parts.background();
@@ -256,6 +276,16 @@ describe('a busy database', () => {
     for (let i = 0; i < FILES; i++) await opened.db.del(fileOf(i));
     await overwrite(opened, 6);
     expect(sizeOf(opened)).toBeLessThan(16 * MIB);
+  });
+
+  it('does not rewrite its tables for deletes of small rows beside large values', async () => {
+    await using opened = await openBusy();
+    const before = written(opened.db);
+    for (let round = 0; round < 8; round++) {
+      for (let i = 0; i < 20; i++) await opened.db.del(keyOf('user', 2000 * i + round));
+      await overwrite(opened, 1);
+    }
+    expect(written(opened.db) - before).toBeLessThan(MIB);
   });
 
   it.each(seeds(4, 16))(
