@@ -112,6 +112,31 @@ describe.each(['plain', 'defined'])('transactions of a %s collection', (kind) =>
     expect(guest.rows.get('hot')).toEqual({ n: 20 });
   });
 
+  test.each([
+    ['are paused once', 80, 0],
+    ['are slow', 80, 80],
+  ])('keep their age beside quick ones if they %s', async (_, firstMs, laterMs) => {
+    const { machine, guest } = await twoMembers(kind);
+    const LOOPS = 10;
+    const slow = times(LOOPS, () => {
+      let attempts = 0;
+      return increment(guest.rows, 'hot', () => {
+        const ms = attempts++ === 0 ? firstMs : laterMs;
+        return ms > 0 && machine.clock.sleep(ms);
+      });
+    });
+    const count = (): number => guest.rows.get('hot')?.n ?? 0;
+    let [isDone, atFirst] = [false, 0];
+    const quick = times(LOOPS, async () => {
+      while (!isDone) await increment(guest.rows, 'hot');
+    });
+    void Promise.race(slow).then(() => (atFirst = count()));
+    await machine.settled(Promise.all(slow), 20);
+    isDone = true;
+    expect(count() - atFirst).toBeLessThanOrEqual(3 * LOOPS);
+    await machine.settled(Promise.all(quick));
+  });
+
   test('need one retry if each reads what the others write', () => shareQuota(kind, 110, 1));
 });
 
@@ -146,6 +171,21 @@ test.each([1, MANY])(
     await Promise.all([put, ...holders, ...waiting]);
   },
 );
+
+test('a transaction that has lost its turn in a pause queues again at once', async () => {
+  const { machine, host, guest } = await twoMembers();
+  let [attempts, isDone] = [0, false];
+  const rivals = times(3, async () => {
+    while (!isDone) await increment(host.rows, 'hot');
+  });
+  const paused = increment(guest.rows, 'hot', () =>
+    ++attempts === 2 ? machine.clock.sleep(2 * LEASE_MS) : machine.clock.sleep(1),
+  );
+  await machine.settled(paused, 40);
+  isDone = true;
+  await machine.settled(Promise.all(rivals));
+  expect(attempts).toBe(3);
+});
 
 test('a function that hangs loses its place in its member', async () => {
   const { msOf, guest } = await twoMembers();

@@ -16,7 +16,7 @@ import {
 } from '../../base/key-range.js';
 import type { Result } from '../../rpc/messages/calls.js';
 import { isAtomicOperation, type Unchanged, type WriteCall } from '../../rpc/messages/kv.js';
-import { type Contention, isDefinition } from '../write/contention.js';
+import { type Contention, isGuard } from '../write/contention.js';
 import { rangeAsRead } from '../write/reserve-rows.js';
 import { rowName } from './write-buffer.js';
 import { contendedKey, readsOf } from '../write/write-turn.js';
@@ -81,7 +81,7 @@ export class ManagedAttempt {
 
   #onConflict(ticket: Ticket, call: WriteCall, changed: Unchanged | undefined): void {
     wantWrittenKeys(ticket, call);
-    if (changed !== undefined && !isDefinition(changed)) {
+    if (changed !== undefined && !isGuard(changed)) {
       const { family, rows } = changed;
       // Transactions that scan one range and insert different keys into it meet in the line of its lower bound.
       ticket.want(rowName(family, 'key' in rows ? rows.key : (rows.start ?? FIRST_KEY)));

@@ -7,7 +7,7 @@ import type { Clock, Random } from '../../base/env.js';
 import { keyRangeOf } from '../../engine/key-range.js';
 import { containsKey, intersectRanges, type UserRange } from '../../base/key-range.js';
 import { settleLayout } from '../../base/object-layout.js';
-import { looksLikeDefinitionKey } from '../../indexes/layout.js';
+import { looksLikeGuardRow } from '../../indexes/guard-rows.js';
 import type { Unchanged } from '../../rpc/messages/kv.js';
 import { LEASE_MS_MAX, newHolder, type RowKey } from '../../rpc/messages/txn.js';
 import { sizeOfOperations } from '../../rpc/request-cost.js';
@@ -22,6 +22,8 @@ const ROW_BYTES = 64;
 /** A lease lasts this long, plus a multiple of the time that the last attempt took. It matters only if the client dies or stalls. */
 const LEASE_MS_MIN = 500;
 const LEASE_FACTOR = 3;
+/** A call loses this often on guard rows without reserving them. Each new or dropped index changes the definition twice. */
+const GUARD_LOSSES_MAX = 4;
 /** While the leaders respond, a call waits in their queues for at most this multiple of the client's `timeoutMs`. */
 export const WAIT_TIMEOUTS_MAX = 10;
 
@@ -131,13 +133,11 @@ export class Contention {
     // The turn of a large write has no time limit, so it must not hold up the writers of other keys.
     const moving = this.isLarge ? [] : this.#movingRanges;
     const written = this.#written;
-    // All writers of a defined collection read its definition, so they would take turns if they reserved it. One change of the definition
-    // makes each of them lose once. Only a further loss shows that the call needs a turn on it.
-    const needsDefinition =
-      this.#lostOn.filter(isDefinition).length > 1 || written.some(isDefinition);
-    const touched = [...this.#lostOn, ...this.#rows].filter(
-      (row) => needsDefinition || !isDefinition(row),
-    );
+    // Unrelated transactions read the same guard rows, so they would take turns if they reserved them. A call therefore does that only
+    // if a guard row keeps changing, or if it has lost on one twice and has no further attempt.
+    const lossesMax = this.mayRerun ? GUARD_LOSSES_MAX : 1;
+    const needsGuards = this.#lostOn.filter(isGuard).length > lossesMax || written.some(isGuard);
+    const touched = [...this.#lostOn, ...this.#rows].filter((row) => needsGuards || !isGuard(row));
     const request = {
       holder: newHolder(random),
       leaseMs: this.#leaseMs,
@@ -160,9 +160,9 @@ export class Contention {
   }
 }
 
-/** True for the read of a defined collection's definition, which a call reserves only if it keeps losing on it. */
-export const isDefinition = ({ rows }: Unchanged): boolean =>
-  'key' in rows && looksLikeDefinitionKey(rows.key);
+/** True for the read of a guard row, such as the definition of a collection. A call reserves it only if it keeps losing on it. */
+export const isGuard = ({ family, rows }: Unchanged): boolean =>
+  'key' in rows && looksLikeGuardRow(family, rows.key);
 
 function endsOf<T>(rows: readonly T[]): readonly T[] {
   if (rows.length <= ROWS_MAX) return rows;

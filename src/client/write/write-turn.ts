@@ -12,7 +12,7 @@ import { rowName } from '../../base/rows/row-name.js';
 import { hasAtomicOperation, type Unchanged } from '../../rpc/messages/kv.js';
 import { overloaded } from '../routing/backlog.js';
 import type { CallContext } from '../routing/call-context.js';
-import { Contention, type ContentionHost, isDefinition, WAIT_TIMEOUTS_MAX } from './contention.js';
+import { Contention, type ContentionHost, isGuard, WAIT_TIMEOUTS_MAX } from './contention.js';
 import { STALE_TIME } from '../routing/evaluation-time.js';
 import { lockOf } from '../routing/lock-resolver.js';
 import { asRead } from './reserve-rows.js';
@@ -84,6 +84,8 @@ export class WriteTurns {
       if (mayBeRefused(plan) && !this.#host.admits(key, plan.context.leftMs))
         throw overloaded(plan.context.name, this.#host.calls.timeoutMs);
       const contention = plan.contention ?? new Contention(this.#host, plan.context.sinceMs);
+      // Only the owner of a contention can read again.
+      if (plan.contention === undefined) contention.mayRerun = false;
       const ticket = new Ticket(this.#lines);
       try {
         this.#onLoss(plan, contention, key, startMs);
@@ -141,7 +143,7 @@ export class WriteTurns {
 
   #onLoss({ write }: TurnPlan, contention: Contention, key: Uint8Array, startMs: number): void {
     const written = write.operations.filter((one) => compareArrays(one.key, key) === 0);
-    const lostOn = [...written.map(asRead), ...readsOf(write, key).filter(isDefinition)];
+    const lostOn = [...written.map(asRead), ...readsOf(write, key).filter(isGuard)];
     contention.onConflict(write, lostOn, this.#host.clock.monotonicMs() - startMs);
     contention.release();
   }

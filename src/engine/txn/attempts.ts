@@ -44,6 +44,10 @@ export interface Attempted<C> {
 
 export interface AttemptSource<X> {
   readonly lines: WaitLines;
+  /** The age of the transaction in `lines`. Default: that of its first wait. */
+  readonly age?: number;
+  /** Returns the keys that the failed attempts have read or written. See `Ticket.waitForTurn`. */
+  touched?(): Iterable<string>;
   /** `attempt` counts from 0. */
   begin(attempt: number): X;
   /** Called before each retry, once the transaction has its turn. `retry` counts from 1. */
@@ -97,7 +101,7 @@ export async function runAttempts<T, C, X extends Attempted<C>>(
   fn: (transaction: X) => T | Promise<T>,
   { retries, commit }: { readonly retries: number; readonly commit: C },
 ): Promise<T> {
-  const ticket = new Ticket(source.lines);
+  const ticket = new Ticket(source.lines, source.age);
   try {
     for (let attempt = 0; ; attempt++) {
       const transaction = source.begin(attempt);
@@ -132,7 +136,7 @@ export async function runAttempts<T, C, X extends Attempted<C>>(
       ticket.leave();
       // eslint-disable-next-line no-restricted-syntax -- every transaction runs this loop, and most never need a Poller
       if (attempt > 0) await env.clock.sleep(delayMs(env, attempt));
-      await ticket.waitForTurn();
+      await ticket.waitForTurn(source.touched?.());
       await source.beforeRetry(attempt + 1, ticket);
     }
   } catch (error) {

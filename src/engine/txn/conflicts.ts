@@ -63,7 +63,7 @@ export function findYield(
 }
 
 /**
- * After a conflict, makes the retry wait for the keys that the transaction writes, and for those of its reads that have changed.
+ * After a conflict, makes the retry wait for the keys that the transaction writes, and in shared mode for its reads that have changed.
  * Transactions that scan from one position and write into that range meet in the line of the position, whichever rows they find.
  */
 export function wantContendedKeys(
@@ -79,15 +79,19 @@ export function wantContendedKeys(
   let changed = 0;
   for (const [text, hash] of reads?.points() ?? []) {
     if (recent.findKey(Buffer.from(text, 'latin1'), hash, sinceSeq) === undefined) continue;
-    ticket.want(text);
+    ticket.wantToRead(text);
     if (++changed === CONTENDED_KEYS_MAX) break;
   }
   for (const spans of [writes.deleted, reads?.spans() ?? []]) {
     const found = recent.findInSpans(spans, sinceSeq);
-    if (found !== undefined) ticket.want(lineOf(found.key));
+    if (found === undefined) continue;
+    const span = spanOf(spans, found.key, 0, found.key.length);
+    const isOnlyRead = span !== undefined && writes.writeIn(span) === undefined;
     // Transactions that lose to different keys of one range meet in the line of its lower bound.
-    const span = found && spanOf(spans, found.key, 0, found.key.length);
-    if (span !== undefined) ticket.want(lineOf(span.lower));
+    for (const key of span === undefined ? [found.key] : [found.key, span.lower]) {
+      if (isOnlyRead) ticket.wantToRead(lineOf(key));
+      else ticket.want(lineOf(key));
+    }
   }
 }
 

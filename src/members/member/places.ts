@@ -75,7 +75,7 @@ export class Places {
     const keys = linesOf(written, reservation.remembered.spans, reservation.coversAll);
     // The microtask puts the request right behind the commit that has freed the lines, so both share a round trip.
     const place: Place = {
-      age: reservation.age,
+      age: reservation.lineAge,
       keys,
       start: () => runSoon(begin),
       untilMs: Infinity,

@@ -184,6 +184,54 @@ guarantee('retries on different rows run at the same time', async ({ rows, other
   expect(runningMax).toBe(8);
 });
 
+describe('retries on different rows run at the same time although', () => {
+  /** Runs eight transactions, whose first `losses` attempts await `change`. Returns how many of the next attempts ran at once. */
+  async function overlapOf(
+    { advance }: Scene,
+    run: (fn: (txn: Txn) => Promise<void>) => Promise<unknown>,
+    change: (attempt: number) => Promise<unknown>,
+    losses = 1,
+  ): Promise<number> {
+    const changes: Promise<unknown>[] = [];
+    let [running, runningMax] = [0, 0];
+    await times(8, (i) => {
+      let attempts = 0;
+      return run(async (txn) => {
+        await increment(txn, `k${i}`);
+        const attempt = attempts++;
+        if (attempt < losses)
+          return void (await (changes[attempt] ??= advance(100).then(() => change(attempt))));
+        runningMax = Math.max(runningMax, ++running);
+        await advance(400);
+        running--;
+      });
+    });
+    return runningMax;
+  }
+
+  guaranteeUnless('has no indexes')(
+    'new indexes have made them fail three times',
+    async (scene) => {
+      const { rows, other } = scene;
+      const index = (attempt: number) => other.rows.index(`text${attempt}`, { fields: ['text'] });
+      expect(await overlapOf(scene, (fn) => rows.transaction(fn), index, 3)).toBe(8);
+    },
+  );
+
+  guarantee('one lock guards them all', async (scene) => {
+    const { db, rows, other } = scene;
+    await using lock = await db.lock('job');
+    const guarded = (fn: (txn: Txn) => Promise<void>) =>
+      lock.transaction((txn) => fn(txn.in(rows)));
+    const overwrite = () =>
+      fill(
+        other.rows,
+        range(8).map((i) => `k${i}`),
+      );
+    expect(await overlapOf(scene, guarded, overwrite)).toBe(8);
+  });
+});
+
 describe('concurrent writes', () => {
   guaranteeUnless('has fewer calls')(
     'of a counter never conflict, and each gets a number of its own',

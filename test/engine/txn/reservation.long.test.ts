@@ -521,6 +521,25 @@ describe('beside a hot counter', () => {
     expect((await run(body)).outcomes).toEqual(['committed']);
   });
 
+  it('a function reserves again at once after a pause has outlasted its lease', async () => {
+    let attempts = 0;
+    const body: Body = ({ env }) => env.clock.sleep(++attempts === 3 ? 2000 : 200);
+    expect((await run(body)).outcomes).toEqual(['committed']);
+    expect(attempts).toBe(4);
+  });
+
+  it('a function that has outlasted two leases does not reserve for its next attempt', async () => {
+    const stalled: number[] = [];
+    const body: Body = async ({ db, env }, attempt) => {
+      const before = db.get('visits:0');
+      await env.clock.sleep(200);
+      if (text(db.get('visits:0')) === text(before)) stalled.push(attempt);
+      if (attempt === 2 || attempt === 3) await env.clock.sleep(2000);
+    };
+    expect((await run(body, { retries: 6 })).outcomes).toEqual(['committed']);
+    expect(stalled).toEqual([2, 3, 6]);
+  });
+
   const awaited: Record<string, (db: Db) => Promise<unknown>> = {
     add: (db) => db.add('last order', 1),
     sync: (db) => db.sync(),
