@@ -76,6 +76,11 @@ export abstract class Form {
     return this.programs.get(this.db)!.env;
   }
 
+  /** The environment of any program. */
+  envOf(db: Database): Env {
+    return this.programs.get(db)!.env;
+  }
+
   /** The disks that hold the rows. */
   abstract get disks(): MemFs[];
   /** Opens the database for a further program. `options` are those of `open` or `connect`. */

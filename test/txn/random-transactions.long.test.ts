@@ -1,13 +1,16 @@
 /**
  * Runs random transactions of several clients against the engine, and checks the history of their reads.
- * The checker must also detect bugs that are planted in the engine's validation.
+ * The checker must also detect bugs that are planted in the engine's validation. Further histories bound the waits of managed transactions.
  */
 import { afterEach, describe, expect, it, vi } from 'vitest';
+import { Prng } from '../../src/base/prng.js';
 import { RecentWrites } from '../../src/engine/txn/recent-writes.js';
 import type { Isolation } from '../../src/engine/txn/transaction.js';
 import { WriteQueue } from '../../src/engine/write/write-queue.js';
 import { WriteGroup } from '../../src/engine/write/write-group.js';
 import { judge, type Verdict } from '../../src/sim/check/transactions.js';
+import { checkWaits } from '../../src/sim/workloads/waiting.js';
+import { startClusterForm, startEmbedded } from '../conformance/forms.js';
 import { IS_REPLAY, seeds } from '../depth.js';
 import { record } from './recorder.js';
 
@@ -52,6 +55,25 @@ describe('random transactions', () => {
     if (IS_REPLAY) return;
     expect(sum.committed).toBeGreaterThan(10 * SEEDS.length);
     expect(sum.skewed).toBeGreaterThan(SEEDS.length / 10);
+  });
+});
+
+describe.each([
+  ['one process', seeds(6, 40), () => startEmbedded('one process')],
+  ['members', seeds(6, 40), () => startEmbedded('another member')],
+  ['a cluster', seeds(2, 10), () => startClusterForm({ stores: [1] })],
+] as const)('random transactions with pauses and new indexes, in %s,', (_, chosen, start) => {
+  it.each(chosen)('wait only for a bounded number of their rivals (seed %i)', async (seed) => {
+    const form = await start();
+    const programs = [...new Set([form.db, form.other])].map((db) => ({
+      db,
+      clock: form.envOf(db).clock,
+      pause: (ms: number) => form.block(db, ms),
+    }));
+    const observer = { nowMs: form.nowMs, sleep: form.advance };
+    await expect(form.settled(checkWaits(programs, observer, new Prng(seed)))).resolves.toBe(
+      undefined,
+    );
   });
 });
 

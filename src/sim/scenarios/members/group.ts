@@ -149,11 +149,23 @@ export class Group {
     return idle.length > this.#plan.writers;
   }
 
-  /** Ends the work, and checks all histories. The faults must be over. @throws (rejects) Violation */
+  /** The members that have opened the database for writing. */
+  get writers(): { readonly program: Program; readonly user: User }[] {
+    return [...this.lives].flatMap(({ slot, program, user }) =>
+      user !== undefined && slot < this.#plan.writers ? [{ program, user }] : [],
+    );
+  }
+
+  /** Ends the work. The faults must be over. @throws (rejects) Violation */
+  async endWork(): Promise<void> {
+    this.#isOver = true;
+    await this.#run.until('the members do not finish their calls', CALM_MS, () => this.isIdle);
+  }
+
+  /** Calls `endWork`, and checks all histories. @throws (rejects) Violation */
   async finish(): Promise<void> {
     const [run, { writers }] = [this.#run, this.#plan];
-    this.#isOver = true;
-    await run.until('the members do not finish their calls', CALM_MS, () => this.isIdle);
+    await this.endWork();
     await run.until('a watch does not deliver the last change', CALM_MS, () =>
       [...this.lives].every(
         ({ slot }) => slot === writers || this.#epoch.counter.hasDelivered(slot),

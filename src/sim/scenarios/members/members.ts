@@ -12,6 +12,7 @@ import { drawPlan, type FaultKind, type Plan, type StrikeKind } from '../../plan
 import type { Scenario, SeedOptions, SimRun } from '../../run.js';
 import type { Program } from '../../world/shared-machine.js';
 import { CALM_MS, Group, type GroupPlan, type Life } from './group.js';
+import { checkWaitsIn } from './waits.js';
 
 const KINDS: readonly FaultKind[] = ['kill', 'power', 'freeze', 'reset', 'slow'];
 const LOOPS_PER_MEMBER = 2;
@@ -35,6 +36,8 @@ export const MEMBERS: Scenario = {
     const group = new Group(run, plan);
     for (let slot = 0; slot <= plan.writers; slot++) group.start(slot, random.below(50));
     await new Storm(run, group, random).blow();
+    await group.endWork();
+    await checkWaitsIn(run, group, plan.options);
     await group.finish();
   },
 };
