@@ -1,4 +1,5 @@
 /** The rules that keep a database with `multiProcess` correct (src/members), each as the edit that removes it. */
+import { posix } from 'node:path';
 import type { Guarantee } from '../../src/sim/violation.js';
 import type { KnownBug } from './known-bugs.js';
 
@@ -15,7 +16,7 @@ function bug(
   [file, search, replace]: readonly [file: string, search: string, replace: string],
   breaks = WRONG_RESULTS,
 ): KnownBug {
-  const edits = [{ file: `src/members/${file}`, search, replace }];
+  const edits = [{ file: posix.join('src/members', file), search, replace }];
   return { name: `members: ${name}`, scenario: 'members', breaks, edits };
 }
 
@@ -51,5 +52,15 @@ export const MEMBER_BUGS: readonly KnownBug[] = [
     'a watch continues from its start after a takeover',
     ['member/remote-watch.ts', 'this.#pull = { ...this.#pull, after, skipped };', ''],
     ['watch'],
+  ),
+  bug(
+    'a transaction that has been paused joins the end of the line',
+    ['member/places.ts', 'age: reservation.lineAge', 'age: reservation.age'],
+    ['progress'],
+  ),
+  bug(
+    'retries hold a changed definition exclusively',
+    ['../engine/txn/conflicts.ts', 'ticket.wantToRead(text);', 'ticket.want(text);'],
+    ['progress'],
   ),
 ];

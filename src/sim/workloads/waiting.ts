@@ -2,12 +2,13 @@
  * Checks how long managed transactions wait (docs/internals/waiting.md#how-long-a-transaction-waits). The programs share a healthy database
  * of any form. They pause at random times, as in a garbage collection, and they create and drop indexes while their transactions run.
  */
-import type { Database, DefinedCollection } from '../../api/database.js';
+import type { DefinedCollection } from '../../api/database.js';
 import type { Clock } from '../../base/env.js';
 import type { Prng } from '../../base/prng.js';
 import { pick } from '../pick.js';
 import { Violation } from '../violation.js';
 
+const ENCODINGS = { keyEncoding: 'utf8', valueEncoding: 'json' } as const;
 /** The bound on a wait counts this many more rivals, for the commits that pass during the transaction's own attempts and backoffs. */
 const EXTRA_RIVALS = 5;
 const COMMITS_PER_LOOP = 2;
@@ -17,7 +18,7 @@ const UNRELATED_MS = 200;
 const RETRY_WAIT_MS_MAX = 3 * UNRELATED_MS;
 
 export interface WaitingProgram {
-  readonly db: Database;
+  readonly db: { define(name: string, encodings: typeof ENCODINGS): Promise<unknown> };
   readonly clock: Pick<Clock, 'sleep'>;
   /** Blocks the program's event loop. */
   pause(ms: number): void;
@@ -44,10 +45,7 @@ export async function checkWaits(
 ): Promise<void> {
   const players: Player[] = [];
   for (const program of programs) {
-    const rows = await program.db.define<string, { n: number }>('waiting', {
-      keyEncoding: 'utf8',
-      valueEncoding: 'json',
-    });
+    const rows = (await program.db.define('waiting', ENCODINGS)) as Player['rows'];
     players.push({ rows, pausedUntilMs: 0, commitsSeen: 0, ...program });
   }
   const history = new History(players, observer, random);
