@@ -187,6 +187,32 @@ test('a transaction that has lost its turn in a pause queues again at once', asy
   expect(attempts).toBe(3);
 });
 
+test.each(['their rows', 'the definition'])(
+  'unrelated transactions retry together after they have lost their turns and then on %s',
+  async (lostOn) => {
+    const { machine, host, guest } = await twoMembers('defined');
+    const keys = times(5, (i) => `k${i}`);
+    const overwrite = () => Promise.all(keys.map((key) => host.rows.put(key, { n: 1 })));
+    const defined = host.rows as unknown as DefinedCollection<string, { n: number }>;
+    const changes = [overwrite, lostOn === 'their rows' ? overwrite : () => defined.dropIndex('n')];
+    const changed: Promise<unknown>[] = [];
+    let [running, runningMax] = [0, 0];
+    const calls = keys.map((key) => {
+      let attempts = 0;
+      return increment(guest.rows, key, async () => {
+        const attempt = attempts++;
+        // The second change waits for the leases, which the first retries thus outlast.
+        if (attempt < 2) return (changed[attempt] ??= changes[attempt]!());
+        runningMax = Math.max(runningMax, ++running);
+        await machine.clock.sleep(200);
+        return running--;
+      });
+    });
+    await machine.settled(Promise.all(calls));
+    expect(runningMax).toBe(keys.length);
+  },
+);
+
 test('a function that hangs loses its place in its member', async () => {
   const { msOf, guest } = await twoMembers();
   let attempts = 0;

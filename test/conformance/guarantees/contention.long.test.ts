@@ -97,6 +97,20 @@ describe('transactions on a hot key', () => {
     );
   });
 
+  guaranteeUnless('has no indexes')(
+    'commit beside a steady stream of changes of the indexes',
+    async ({ rows, other, advance }) => {
+      const change = () =>
+        other.rows.index('text', { fields: ['text'] }).then(() => other.rows.dropIndex('text'));
+      for (const retries of [2, 10]) {
+        let attempts = 0;
+        const run = (txn: Txn) => increment(txn, 'a').then(() => advance(100 + ++attempts));
+        await during(rows.transaction(run, { retries }), () => change().then(() => advance(20)));
+        expect(attempts).toBeLessThanOrEqual(6);
+      }
+    },
+  );
+
   guarantee('block other writers only briefly if a function hangs', async (scene) => {
     const { rows, other, differs } = scene;
     await new Promise<void>((hangs) => {
