@@ -213,8 +213,10 @@ describe('retries on different rows run at the same time although', () => {
       return run(async (txn) => {
         await increment(txn, `k${i}`);
         const attempt = attempts++;
-        if (attempt < losses)
-          return void (await (changes[attempt] ??= advance(100).then(() => change(attempt))));
+        if (attempt < losses) {
+          await (changes[attempt] ??= advance(100).then(() => change(attempt)));
+          return;
+        }
         runningMax = Math.max(runningMax, ++running);
         await advance(400);
         running--;

@@ -119,7 +119,7 @@ it('queues transactions that have lost on one read if each reads what the others
 it('starts the readers and writers of a key by their age, and then forgets its line', () => {
   const lines = new WaitLines(new SimClock());
   const started: number[] = [];
-  const turns = [...'wrrwr'].map((mode, age) => ({
+  const turns = ['w', 'r', 'r', 'w', 'r'].map((mode, age) => ({
     age,
     keys: mode === 'w' ? ['k'] : [],
     sharedKeys: mode === 'r' ? ['k'] : [],
