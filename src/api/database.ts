@@ -33,6 +33,7 @@ import type { Page, Paged } from '../paging/types.js';
 import type { DatabaseRow, DatabaseScan, DatabaseSnapshot } from './database-reads.js';
 import type {
   DefinedMethods,
+  DefinedModify,
   DefinedRange,
   DefinedReadOptions,
   DefinedReads,
@@ -43,7 +44,13 @@ import type {
   ReadTiming,
   Timed,
 } from './defined.js';
-import type { Awaitable, BufferedWrites, KeyReads, RowMethods } from './overloads.js';
+import type {
+  Awaitable,
+  BufferedModify,
+  BufferedWrites,
+  KeyReads,
+  RowMethods,
+} from './overloads.js';
 import type { HasView, TakesOperations, ViewBox, ViewOf } from './view-types.js';
 
 export type { Awaitable, DatabaseRow, DatabaseScan, DatabaseSnapshot };
@@ -146,9 +153,17 @@ interface BeginOptions {
 type UpdateOptions = Omit<BeginOptions, 'readOnly'> & WriteOptions;
 type Body<K, V, T> = (transaction: DatabaseTransaction<K, V>) => T | Promise<T>;
 
-/** A group of reads and writes that commits atomically. See docs/guides/transactions.md. */
+/**
+ * A group of reads and writes that commits atomically. See docs/guides/transactions.md.
+ *
+ * Every transaction of NoKV has `modify`. This type declares it as optional, because a program that implements `DatabaseRows` may lack it.
+ */
 export interface DatabaseTransaction<K = Uint8Array, V = Uint8Array>
-  extends Reads<K, V, InFamily>, Pages<K, V, InFamily>, BufferedWrites<K, V, BufferedOptions<K>> {
+  extends
+    Reads<K, V, InFamily>,
+    Pages<K, V, InFamily>,
+    BufferedWrites<K, V, BufferedOptions<K>>,
+    Partial<BufferedModify<K, V, 'either'>> {
   readonly isOpen: boolean;
   /** Returns a view of this transaction on a plain collection, a defined collection or an index. */
   in<CK, CV, B extends ViewBox = [unknown]>(
@@ -249,8 +264,8 @@ export interface HandleCalls<K, V, T extends ReadTiming> extends DefineCalls<T> 
    * Replaces the value of a row with the result of `fn` in a transaction, and resolves to the new value. If the row is absent, it resolves
    * to undefined without calling `fn`. The row keeps its expiry time unless the options set another.
    *
-   * `fn` may be asynchronous. After a conflict it runs again, so it must have no side effects. Like any transaction, the call is not
-   * ordered with writes that you have not awaited. See docs/reference/guarantees.md.
+   * `fn` may be asynchronous. After a conflict it runs again, so it must have no side effects. It sees your earlier writes of the key,
+   * even if you have not awaited them. Inside a transaction, call the `modify` of that transaction. See docs/reference/guarantees.md.
    * @example
    * ```ts
    * await db.put('ticket:1', { title: 'Crash', status: 'open' });
@@ -259,6 +274,7 @@ export interface HandleCalls<K, V, T extends ReadTiming> extends DefineCalls<T> 
    * console.log(await db.modify('ticket:2', (ticket) => ticket)); // undefined
    * ```
    * @throws NOKV_INVALID if `fn` returns undefined, or a value that cannot be encoded. Nothing was written.
+   * @throws NOKV_INVALID if `fn` changes its object in place and returns a primitive. Nothing was written.
    * @throws the errors of `get` and `transaction`
    */
   modify<KE extends Asked = undefined, VE extends Asked = undefined>(
@@ -412,6 +428,7 @@ export interface DefinedTransaction<K, V, T extends ReadTiming = ReadTiming, I =
   extends
     DefinedReads<K, V, T, object>,
     DefinedWrites<K, I>,
+    DefinedModify<K, V, I>,
     Pick<DatabaseTransaction, 'savepoint' | 'rollbackTo' | 'commit' | typeof Symbol.dispose> {
   /** Opens a scan over a range of keys. The scan ends with the transaction. */
   scan(options?: DefinedScanRange<K>): DefinedScan<K, V, T>;
@@ -422,5 +439,7 @@ export interface DefinedTransaction<K, V, T extends ReadTiming = ReadTiming, I =
   in<CK, CV, F extends readonly unknown[]>(index: Index<CK, CV, F>): IndexReads<CK, CV, F, T>;
   in<CK, CV>(
     collection: Place<CK, CV>,
-  ): DefinedReads<CK, CV, T, InFamily> & DatabaseTransaction<CK, CV>;
+  ): DefinedReads<CK, CV, T, InFamily> &
+    BufferedModify<CK, CV, 'either'> &
+    DatabaseTransaction<CK, CV>;
 }

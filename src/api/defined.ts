@@ -12,7 +12,7 @@ import type {
   WriteConditions,
   WriteOptions,
 } from '../engine/requests.js';
-import type { ModifyOptions } from '../engine/txn/modify.js';
+import type { ModifyOptions, TxnModifyOptions } from '../engine/txn/modify.js';
 import type {
   ArrayFieldNamedInOptionEach,
   ArrayPath,
@@ -198,6 +198,21 @@ export interface DefinedWrites<K, V> {
   rollback(): void;
 }
 
+/** The method `modify` of a transaction's view on a defined collection. */
+export interface DefinedModify<K, V, I> {
+  /**
+   * Like `DefinedCollection.modify`, but buffers the write, so that it commits with the transaction. Await the result. An embedded database
+   * returns it directly if `fn` is synchronous.
+   * @throws NOKV_INVALID if the schema refuses the row, or if the transaction writes the row while `fn` runs. Nothing was buffered.
+   * @throws the errors of `get` and `put`, and whatever `fn` throws
+   */
+  modify<Row extends V | I | Mixed<V, I>>(
+    key: Given<K>,
+    fn: (value: V) => Row | Promise<Row>,
+    options?: TxnModifyOptions,
+  ): Timed<V | undefined, ReadTiming>;
+}
+
 /** The methods of a defined collection that involve no transaction of the caller. `R` is the type of the read options. */
 export interface DefinedMethods<K, V, T extends ReadTiming, R, I = V>
   extends DefinedReads<K, V, T, R>, Place<K, V> {
@@ -228,7 +243,7 @@ export interface DefinedMethods<K, V, T extends ReadTiming, R, I = V>
    * undefined without calling `fn`. The row keeps its expiry time unless the options set one. After a conflict, `fn` runs again.
    *
    * With a schema, give each changed field as the schema's input. Unchanged fields are not transformed again, and stored fields that
-   * the schema does not know are kept. The call fails if it cannot ensure that.
+   * the schema does not know are kept. The call fails if it cannot ensure that. See docs/reference/modify-with-schemas.md.
    * @example
    * ```ts
    * const tickets = await db.define('tickets');

@@ -8,8 +8,16 @@
  * the first overloads, and differs from `O` only for a cluster.
  */
 import type { Given } from '../encoding/encoding.js';
-import type { As, Asked, CallEncodings, WithKeys, WithValue } from '../encoding/types.js';
+import type {
+  As,
+  Asked,
+  CallEncodings,
+  SomeEncodings,
+  WithKeys,
+  WithValue,
+} from '../encoding/types.js';
 import type { AtomicOptions, RowEntry, TxnAtomicOptions } from '../engine/requests.js';
+import type { TxnModifyOptions } from '../engine/txn/modify.js';
 
 /** A result that the embedded database returns directly, and a cluster as a promise. Always `await` it. */
 export type Awaitable<T> = T | Promise<T>;
@@ -276,6 +284,38 @@ export interface RowMethods<
     range: WithKeys<E['range'], As<K, KE>> & CallEncodings<KE, Asked>,
   ): Estimate;
   estimate(range?: O['range']): Estimate;
+}
+
+/** The method `modify` of the transactions of databases and plain collections. */
+export interface BufferedModify<K, V, T extends Exclude<Timing, 'sync'>> {
+  /**
+   * Reads a row, buffers the result of `fn` as its new value, and returns that value. If the row is absent, it returns undefined without
+   * calling `fn`. The row keeps its expiry time unless the options set another.
+   *
+   * Await the result. An embedded database returns it directly if `fn` is synchronous. See docs/guides/transactions.md.
+   * @example
+   * ```ts
+   * await db.put('product:tea', { stock: 100 });
+   * await db.transaction(async (txn) => {
+   *   await txn.modify('product:tea', (product) => ({ ...product, stock: product.stock - 1 }));
+   *   txn.put('order:1', { product: 'tea' });
+   * });
+   * console.log((await db.get('product:tea')).stock); // 99
+   * ```
+   * @throws NOKV_INVALID if `fn` returns undefined, or changes its object in place and returns a primitive. Nothing was buffered.
+   * @throws NOKV_INVALID if the transaction writes the row while `fn` runs.
+   * @throws the errors of `get` and `put`, and whatever `fn` throws
+   */
+  modify<KE extends Asked = undefined, VE extends Asked = undefined>(
+    key: Given<As<K, KE>>,
+    fn: (value: As<V, VE>) => Awaitable<Given<As<V, VE>>>,
+    options: TxnModifyOptions & SomeEncodings<KE, VE>,
+  ): Returned<As<V, VE> | undefined, T>;
+  modify(
+    key: Given<K>,
+    fn: (value: V) => Awaitable<Given<V>>,
+    options?: TxnModifyOptions,
+  ): Returned<V | undefined, T>;
 }
 
 /** The writes of transactions. */

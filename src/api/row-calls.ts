@@ -28,7 +28,7 @@ import type { ClearOptions } from './clear.js';
 import type { CountOptions } from './count.js';
 import type { HandleCalls } from './database.js';
 import type { OperationThatFitsItsCollection, OperationIn, OwnOperation } from './operations.js';
-import type { BufferedWrites, KeyReads, RowMethods } from './overloads.js';
+import type { BufferedModify, BufferedWrites, KeyReads, RowMethods } from './overloads.js';
 import type {
   CountRange,
   DbIterator,
@@ -352,6 +352,7 @@ export interface Transaction<K = Uint8Array, V = Uint8Array>
   extends
     EngineCalls,
     BufferedWrites<K, V, BufferedOptions<K>>,
+    BufferedModify<K, V, 'either'>,
     Reads<K, V, TxnReadOptions, 'snapshot' | 'version' | 'reuse'> {
   /**
    * Returns a view of this transaction that reads and writes the rows of a collection, or of a database that was opened with encodings.

@@ -9,6 +9,7 @@
  */
 import type { Env } from '../base/env.js';
 import { ClosedError, hasCode } from '../base/errors.js';
+import { RunningCalls } from '../base/running-calls.js';
 import type { UserRange } from '../base/key-range.js';
 import type { ContentDigestCall } from '../rpc/messages/admin.js';
 import type { Call, Result } from '../rpc/messages/calls.js';
@@ -37,15 +38,6 @@ import { WriteOrder } from './write/write-order.js';
 
 export { isSnapshotUnavailable, resultOf } from './routing/results.js';
 
-/** Counts unsettled calls. A Set of their promises would keep many results alive (see `PendingCall.succeed`). */
-export class RunningCalls {
-  count = 0;
-  onSettled: (() => void) | undefined = undefined;
-  readonly end = (): void => {
-    if (--this.count === 0) this.onSettled?.();
-  };
-}
-
 export class ClusterCalls {
   readonly timestamps: Timestamps;
   readonly scopes: SnapshotScopes;
@@ -58,10 +50,8 @@ export class ClusterCalls {
   readonly #regions: RegionCalls;
   readonly #reads: ClusterReads;
   readonly #writes: ClusterWrites;
-  /** The calls that have begun since the last `untilSettled`. Each may consist of several requests. */
-  #running = new RunningCalls();
-  /** Resolves when all calls before those have settled. */
-  #earlier: Promise<unknown> = Promise.resolve();
+  /** Each of these calls may consist of several requests. */
+  readonly #running = new RunningCalls();
   #isClosed = false;
 
   /** `isTimeoutStrict` is the option `strictTimeout` of `connect`. */
@@ -196,6 +186,11 @@ export class ClusterCalls {
     return this.track(this.#order.run(this.begin(name), call, 0, steps));
   }
 
+  /** See `WriteOrder.untilFinished`. */
+  untilWritten(family: number, key: Uint8Array): Promise<void> | undefined {
+    return this.#order.untilFinished(family, key);
+  }
+
   #start(
     context: CallContext,
     call: Call,
@@ -216,8 +211,7 @@ export class ClusterCalls {
 
   /** Makes `close` and `untilSettled` wait for a call, and returns its promise. */
   #watch(running: Promise<Result>): Promise<Result> {
-    this.#running.count++;
-    const { end } = this.#running;
+    const end = this.#running.begin();
     running.then(end, (error: unknown) => {
       // The store may have rejected a time in the future, because a realignment has set the cluster's wall time back. The client
       // forgets its estimate and learns the time again from the next read.
@@ -229,8 +223,7 @@ export class ClusterCalls {
 
   /** Makes `close` and `untilSettled` wait for an operation that consists of several calls. Returns its result. */
   track<T>(running: Promise<T>): Promise<T> {
-    this.#running.count++;
-    return running.finally(this.#running.end);
+    return running.finally(this.#running.begin());
   }
 
   /** Sends a read to the region that contains the start of its range. */
@@ -303,13 +296,7 @@ export class ClusterCalls {
 
   /** Resolves when the calls that are running now have settled. */
   async untilSettled(): Promise<void> {
-    const running = this.#running;
-    if (running.count > 0) {
-      this.#running = new RunningCalls();
-      const settled = new Promise<void>((resolve) => (running.onSettled = resolve));
-      this.#earlier = this.#earlier.then(() => settled);
-    }
-    await this.#earlier;
+    await this.#running.untilSettled();
   }
 
   /** Rejects new calls, and resolves when the running ones have settled. It may be called repeatedly. */

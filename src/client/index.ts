@@ -159,7 +159,7 @@ export type {
   Lock,
   LockOptions,
 } from '../locks/types.js';
-export type { ModifyOptions } from '../engine/txn/modify.js';
+export type { ModifyOptions, TxnModifyOptions } from '../engine/txn/modify.js';
 export type { ClientTls } from '../base/env.js';
 export type { Member, NodeStatus, RegionStatus, StoreAddress } from '../rpc/messages/status.js';
 export type {

@@ -1,13 +1,15 @@
 /** The view of a transaction on one key space, for the embedded database and the cluster client. */
-import { type CallOptions, storedRange } from '../encoding/call-options.js';
+import { type CallOptions, plainOptions, storedRange } from '../encoding/call-options.js';
 import { noteFormat } from '../encoding/conflict-key.js';
 import type { RowFormat } from '../encoding/row-format.js';
 import { mustBeMeant } from '../engine/key-range.js';
+import { modifyInTransaction } from '../engine/txn/modify-in-transaction.js';
 import type { Backend, ByteTransaction } from './backend.js';
+import { plainRow } from './modified-row.js';
 import { RowView } from './row-view.js';
 
 /** The calls that only a view implements. A transaction without encodings forwards them to a view of itself. */
-export const TRANSACTION_VIEW_CALLS = ['page'] as const;
+export const TRANSACTION_VIEW_CALLS = ['page', 'modify'] as const;
 
 export abstract class TransactionView<X extends ByteTransaction> extends RowView<X> {
   constructor(rows: X, format: RowFormat, backend: Backend) {
@@ -26,6 +28,18 @@ export abstract class TransactionView<X extends ByteTransaction> extends RowView
 
   get isOpen(): boolean {
     return this.rows.isOpen;
+  }
+
+  modify(key: unknown, fn: (value: unknown) => unknown, options?: CallOptions): unknown {
+    try {
+      const { rows } = this;
+      const row = plainRow(this.formatOf(options), key);
+      const id = Buffer.from(row.storedKey).toString('latin1');
+      const own = { id, ownWrite: () => rows.ownWrite(row.storedKey), ...row };
+      return modifyInTransaction<X>(rows, rows, own, fn, plainOptions(options));
+    } catch (error) {
+      return this.failedRead(error);
+    }
   }
 
   clear(range: object = {}, options?: object): void {

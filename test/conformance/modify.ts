@@ -90,6 +90,77 @@ export function testModify(test: Test): void {
     expect([new Set(values).size, await db.get('a')]).toEqual([length, length]);
   });
 
+  test('sees the earlier writes of its key that were not awaited', async ({ db }) => {
+    const rows = db.collection('jobs');
+    const after = async (write: Promise<unknown>): Promise<unknown> =>
+      (await Promise.all([write, rows.modify('a', increment, { retries: 0 })]))[1];
+    expect(await after(rows.put('a', 1))).toBe(2);
+    expect(await after(rows.put('a', 10, { durability: 'disk' }))).toBe(11);
+    expect(await after(rows.add('a', 10))).toBe(22);
+    expect(await after(rows.put('a', 0, { ifAbsent: true }).catch(() => undefined))).toBe(23);
+    expect(
+      await after(rows.batch(['a', 'z'].map((key) => ({ type: 'put', key, value: 30 })))),
+    ).toBe(31);
+    expect(await after(rows.del('a'))).toBeUndefined();
+    expect(
+      await after(Promise.all([rows.put('a', 1), rows.deleteRange('a', 'b')])),
+    ).toBeUndefined();
+    expect(await after(Promise.all([rows.clear(), rows.put('a', 40)]))).toBe(41);
+    expect(await after(rows.clear())).toBeUndefined();
+    expect(await rows.count()).toBe(0);
+  });
+
+  test('works in a transaction, on bytes, with encodings and through in', async ({ db, bytes }) => {
+    const jobs = db.collection('jobs');
+    await Promise.all([db.put('a', 1), jobs.put('a', 10), bytes.put('b', '1')]);
+    await db.transaction(async (txn) => {
+      expect(await txn.modify!('a', increment)).toBe(2);
+      expect(await txn.in(jobs).modify!('a', (n) => Promise.resolve(n + 5))).toBe(15);
+      expect(await txn.modify!('absent', () => expect.fail('the row is absent'))).toBeUndefined();
+      expect([await txn.get('a'), await db.get('a')]).toEqual([2, 1]);
+    });
+    expect([await db.get('a'), await jobs.get('a'), await db.has('absent')]).toEqual([
+      2,
+      15,
+      false,
+    ]);
+    await bytes.transaction(async (txn) => {
+      const key = Buffer.from('b');
+      const call = txn.modify!(key, (value) => `${value.length}2`);
+      key.fill(0);
+      expect(await call).toEqual(Buffer.from('12'));
+      const text = await txn.modify!('b', (value) => value.concat('3'), { valueEncoding: 'utf8' });
+      expectTypeOf(text).toEqualTypeOf<string | undefined>();
+    });
+    expect(await bytes.get('b', { valueEncoding: 'utf8' })).toBe('123');
+  });
+
+  test('refuses bad arguments in a transaction, which can continue', async ({ db }) => {
+    await db.put('a', 1);
+    const txn = db.begin();
+    const attempt = async (fn: unknown, options?: unknown): Promise<unknown> =>
+      txn.modify!('a', fn as never, options as never);
+    await expect(attempt(2)).rejects.toThrow(/pass a function/);
+    await expect(attempt(() => undefined)).rejects.toThrow(/returned undefined/);
+    await expect(attempt(() => Promise.reject(new Error('own')))).rejects.toThrow('own');
+    for (const options of [
+      null,
+      { retries: 1 },
+      { durability: 'disk' },
+      { ttlMs: 1, expiresAt: 1 },
+    ])
+      await expect(attempt(increment, options)).rejects.toMatchObject({ code: 'NOKV_INVALID' });
+    expect(await attempt(increment)).toBe(2);
+    await txn.commit();
+    await expect(attempt(increment)).rejects.toMatchObject({ code: 'NOKV_TXN_DONE' });
+    const reading = db.begin({ readOnly: true });
+    await expect(async () => reading.modify!('a', increment)).rejects.toMatchObject({
+      code: 'NOKV_READ_ONLY',
+    });
+    reading.rollback();
+    expect(await db.get('a')).toBe(2);
+  });
+
   test('rejects bad arguments and results, and writes nothing', async ({ db }) => {
     await db.put('a', 1);
     const before = await db.getEntry('a');
@@ -123,5 +194,6 @@ export async function closeTicket(
   db: Db<string, Ticket> | TypedClient<string, Ticket>,
 ): Promise<Ticket | undefined> {
   await db.modify('a', (ticket) => ({ ...ticket, status: 'open' }), { ttlMs: 1 });
+  await db.begin().modify('a', (ticket) => ({ ...ticket, status: 'open' }), { ttlMs: 1 });
   return db.modify('a', (ticket) => ({ ...ticket, status: 'closed' }));
 }

@@ -1,4 +1,6 @@
 /** Tests the rules by which `modify` applies a schema to a row that is partly stored and partly new. */
+import { type } from 'arktype';
+import * as v from 'valibot';
 import { beforeAll, describe, expect, it } from 'vitest';
 import { z } from 'zod';
 import { SchemaError } from '../../src/base/errors.js';
@@ -146,6 +148,125 @@ describe('fields', () => {
 
   it('refuses a cycle', async () => {
     expect(await modified(z.any(), {}, (row) => Object.assign(row, { row }))).toContain('a cycle');
+  });
+});
+
+describe('computed fields', () => {
+  const text = z.string();
+  const hashing = (password: z.ZodType<string | undefined>, hashOf: (given?: string) => unknown) =>
+    z
+      .object({ n, note: text.optional(), password })
+      .transform(({ password: given, ...rest }) => ({ ...rest, hash: hashOf(given) }));
+  const salt = (given = '') => `${given}#${ticks++}`;
+  const required = hashing(text, salt);
+  const optional = hashing(text.optional(), (given) => (given === undefined ? null : salt(given)));
+  const defaulted = hashing(text.optional(), salt);
+  const taxed = (more = {}) =>
+    z.object({ n, tax: n, ...more }).transform((row) => ({ ...row, total: row.n + row.tax }));
+  const freeOfCharge = z
+    .object({ price: n.default(0) })
+    .transform(({ price }) => ({ cents: 100 * price }));
+  const counted = z.object({ tag: text }).transform(({ tag }) => ({ counts: { [tag]: 1 } }));
+  const stamped = z
+    .object({ n, password: text })
+    .transform((row) => ({ ...row, hash: salt(row.password) }));
+  const old = { n: 1, hash: 'old#' };
+
+  // prettier-ignore
+  it.each<[string, StandardSchema, object, object, unknown]>([
+    ['ignores no required password', required, old, { password: 'new' }, 'refused: hash'],
+    ['ignores no optional password', optional, old, { password: 'new' }, 'refused: hash'],
+    ['ignores no password with a default', defaulted, old, { password: 'new' }, 'refused: hash'],
+    ['keeps the hash beside a new note', defaulted, old, { note: 'a' }, { ...old, note: 'a' }],
+    ['keeps the hash beside a stripped field', optional, old, { n: 2, x: 1 }, { ...old, n: 2 }],
+    ['computes one that is set to undefined', hashing(text, (given) => `${given}#`), old, { password: 'new', hash: undefined }, { n: 1, hash: 'new#' }],
+    ['ignores no input that equals its default', freeOfCharge, { cents: 500 }, { price: 0 }, 'refused: cents'],
+    ['ignores no new required input', taxed(), { n: 100, total: 100 }, { tax: 19 }, 'refused: total'],
+    ['finds one that the schema also requires', taxed({ total: n }), { n: 100, total: 100 }, { tax: 19 }, 'refused: total'],
+    ['finds one beside a transformed field', taxed({ n: cents }), { n: 100, total: 100 }, { tax: 19 }, 'refused: total'],
+    ['keeps one that is still right', taxed(), { n: 100, total: 100 }, { tax: 0 }, { n: 100, tax: 0, total: 100 }],
+    ['keeps no outdated part of an object', counted, { counts: { a: 1 } }, { tag: 'b' }, 'refused: counts'],
+    ['takes no transformed field for one', z.object({ n, salted, a: cents, b: cents.default(0) }), { salted: 'x#', a: 100, b: 100 }, { n: 1 }, { n: 1, salted: 'x#', a: 100, b: 100 }],
+    ['cannot judge a salt beside its stored input', stamped, { ...old, password: 'old' }, { password: 'new' }, { ...old, password: 'new' }],
+  ])('%s', async (_title, schema, stored, fields, expected) => {
+    expect(await modified(schema, stored, set(fields))).toEqual(expected);
+  });
+
+  it('judges a field that is computed from the clock, between whichever runs the clock ticks', async () => {
+    for (let pattern = 0; pattern < 32; pattern++) {
+      let [now, runs] = [1000, 0];
+      const lease = z.object({ n, ttl: n }).transform((row) => {
+        if (runs < 5 && (pattern >> runs++) % 2 === 1) now++;
+        return { ...row, until: now + row.ttl };
+      });
+      const stored = { n: 1, ttl: 100, until: 100 };
+      expect(await modified(lease, stored, set({ ttl: 500 })), `${pattern}`).toBe('refused: until');
+      runs = 0;
+      expect(await modified(lease, stored, set({ n: 2 })), `${pattern}`).toEqual({
+        ...stored,
+        n: 2,
+      });
+    }
+  });
+
+  it('applies the schema in a transaction too', async () => {
+    const run = async (): Promise<unknown> => {
+      await (await form.db.define('in')).put('k', { cents: 100, n: 1, x: 1 });
+      const rows = await form.db.define('in', { schema: priced });
+      return form.db.transaction((txn) => txn.in(rows).modify('k', (row) => ({ ...row, n: 2 })));
+    };
+    expect(await form.settled(run())).toEqual({ cents: 100, n: 2, x: 1 });
+  });
+});
+
+describe('the usual schema', () => {
+  it('runs twice, and gets a copy of the result', async () => {
+    let runs = 0;
+    const schema = z.any().transform((row: { list: { name: string }[] }) => {
+      runs++;
+      for (const one of row.list) one.name = one.name.trim();
+      return row;
+    });
+    const own = Object.freeze({ name: ' b' });
+    const result = await modified(schema, { list: [{ name: 'a' }] }, ({ list }) => ({
+      list: [...list, own],
+    }));
+    expect([result, runs]).toEqual([{ list: [{ name: 'a' }, { name: 'b' }] }, 2]);
+  });
+});
+
+describe('dates and bytes', () => {
+  const [noon, midnight] = [new Date('2026-01-31T12:00:00.000Z'), new Date('2026-01-31')];
+  const parsed = z.iso.datetime().pipe(z.coerce.date());
+  const asStored = (row: object, encoding: string): object =>
+    encoding === 'json' ? (JSON.parse(JSON.stringify(row)) as object) : structuredClone(row);
+
+  // prettier-ignore
+  it.each<[string, StandardSchema, unknown]>([
+    ['ISO text with zod', z.object({ n, at: parsed }), noon],
+    ['ISO text with Valibot', v.object({ n: v.number(), at: v.pipe(v.string(), v.isoTimestamp(), v.toDate()) }), noon],
+    ['ISO text with ArkType', type({ n: 'number', at: 'string.date.iso.parse' }), noon],
+    ['whole seconds', z.object({ n, at: z.iso.datetime({ precision: 0 }).pipe(z.coerce.date()) }), noon],
+    ['a day', z.object({ n, at: z.iso.date().pipe(z.coerce.date()) }), midnight],
+    ['a Buffer', z.object({ n, at: z.instanceof(Buffer) }), Buffer.from('salt')],
+    ['several forms', z.object({ n, at: z.tuple([parsed, z.date(), z.instanceof(Buffer)]) }), [noon, noon, Buffer.of(1)]],
+  ])('converts for a schema that takes %s', async (_title, schema, at) => {
+    for (const encoding of ['msgpack', 'json'] as const)
+      expect(await modified(schema, asStored({ n: 1, at }, encoding), set({ n: 2 }), encoding)).toEqual(asStored({ n: 2, at }, encoding));
+  });
+
+  it('takes a new date in either form, and names another invalid field', async () => {
+    const change = (fields: object) =>
+      modified(z.object({ at: parsed, n }), { n: 1, at: noon }, set(fields));
+    for (const at of [midnight, midnight.toISOString()])
+      expect(await change({ at })).toEqual({ n: 1, at: midnight });
+    expect(await change({ n: 'a' })).toBe('refused: n');
+    expect(await change({ at: new Date(Number.NaN) })).toBe('refused: at');
+  });
+
+  it('gives no date as text to a schema that would keep the text', async () => {
+    const schema = z.object({ at: z.string(), since: z.date() });
+    expect(await modified(schema, { at: '', since: noon }, set({ at: noon }))).toBe('refused: at');
   });
 });
 

@@ -2,6 +2,7 @@
 
 const SCHEMA = 'nokv.StandardSchema<{ a: string }, { a: number }>';
 const TAGGED = `nokv.DefinedCollection<string, { name?: string; tags: string[] }, 'sync'>`;
+const TAGGED_VIEW = `nokv.DefinedTransaction<string, { name?: string; tags: string[] }, 'sync'>`;
 /** The result of `define` for a schema of the type `S`. */
 const rowsOfS = (key) =>
   `Promise<nokv.DefinedCollection<${key}, NonNullable<S['~standard']['types']>['output'], 'sync', ` +
@@ -114,6 +115,25 @@ export const WRITTEN_PROGRAMS = {
       `({ get: (fields, options) => (options?.snapshot?.close(), x.get(fields, options)) })`,
     'modify of a defined row': `(x: ${TAGGED}) => x.modify('a', (row) => ({ ...row, name: 'b' }))`,
     'modify with an encoding': `(x: nokv.Db) => x.modify('a', (text) => text.trim(), { valueEncoding: 'utf8' })`,
+    // These programs have no `modify` in their transactions, or convert between the types that have gained it.
+    'a whole fake of a transaction':
+      `(x: Pick<nokv.DatabaseTransaction, Exclude<keyof nokv.DatabaseTransaction, 'modify'>>): ` +
+      `Pick<nokv.DatabaseRows, 'begin' | 'transaction'> => ({ begin: () => x, transaction: async (fn) => fn(x) })`,
+    'a wrapper of defined transactions':
+      `(x: ${TAGGED}, wrap: (view: ${TAGGED_VIEW}) => typeof view): Pick<typeof x, 'begin' | 'transaction'> => ` +
+      `({ begin: () => wrap(x.begin()), transaction: (fn) => x.transaction((view) => fn(wrap(view))) })`,
+    'a partial fake of a defined transaction':
+      `(x: Pick<${TAGGED_VIEW}, 'get' | 'put'>): Pick<${TAGGED}, 'transaction'> => ` +
+      `({ transaction: async (fn) => fn(x as ${TAGGED_VIEW}) })`,
+    'a spread of a transaction': `(x: nokv.Transaction, y: ${TAGGED_VIEW}): [typeof x, typeof y] => [{ ...x, del() {} }, { ...y, del() {} }]`,
+    'transactions of both shapes':
+      `(x: nokv.Transaction<string, number>, y: client.TypedTransaction<string, number>): ` +
+      `nokv.DatabaseTransaction<string, number>[] => [x, y]`,
+    'transactions with wider values':
+      `(x: nokv.Transaction<string, number>, y: nokv.DatabaseTransaction<string, number>, z: client.TypedTransaction<string, number>): ` +
+      `[nokv.Transaction<string, unknown>, nokv.DatabaseTransaction<string, unknown>, client.TypedTransaction<string, unknown>] => [x, y, z]`,
+    'a defined transaction with wider values': `(x: ${TAGGED_VIEW}): nokv.DefinedTransaction<string, { tags: string[] }> => x`,
+    'the values of a transaction': `(x: nokv.Transaction<string, number>, f: <K, V>(view: nokv.DatabaseTransaction<K, V>) => V) => f(x) satisfies number`,
     'a defined batch may delete a range': `(): Parameters<${TAGGED}['batch']>[0] => [{ type: 'deleteRange', start: 'a', end: 'b' }]`,
     'only puts and deletes have a key':
       `(x: Parameters<${TAGGED}['batch']>[0][number]) => ` +

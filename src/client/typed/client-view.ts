@@ -9,7 +9,7 @@ import { storedRange } from '../../encoding/call-options.js';
 import { behindName, innerPrefix, nameAt } from '../../encoding/collection-prefix.js';
 import type { RowFormat } from '../../encoding/row-format.js';
 import { mustBeMeant } from '../../engine/key-range.js';
-import type { WriteOptions } from '../../engine/requests.js';
+import type { Key, WriteOptions } from '../../engine/requests.js';
 import type { DecodedReads, IndexHost, PlainView } from '../../indexes/host.js';
 import { listedNames, notACollection } from '../../indexes/layout.js';
 import type { LockHost } from '../../locks/host.js';
@@ -52,6 +52,10 @@ export class ClientView extends HandleView<ClusterClient, ClusterTransaction> {
 
   protected formatIn(place: unknown): RowFormat {
     return formatOfPlace(this.client, place);
+  }
+
+  protected untilWritten(key: Key): Promise<void> | undefined {
+    return this.client.untilWritten(key);
   }
 
   protected viewOf(transaction: ClusterTransaction): ClientTransactionView {

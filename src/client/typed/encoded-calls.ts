@@ -10,7 +10,7 @@
  *   a common signature. So the plain overload has only the options that the embedded database accepts too.
  */
 import type { DatabaseOperation } from '../../api/database.js';
-import type { BufferedWrites, KeyReads, RowMethods } from '../../api/overloads.js';
+import type { BufferedModify, BufferedWrites, KeyReads, RowMethods } from '../../api/overloads.js';
 import type { DeleteChange, PutChange, Watch } from '../../base/rows/change.js';
 import type {
   As,
@@ -115,4 +115,5 @@ export interface EncodedRowCalls<K, V, S, W>
 export interface EncodedTransactionCalls<K, V, S>
   extends
     EncodedReads<K, V, keyof AsOf, S>,
+    BufferedModify<K, V, 'async'>,
     BufferedWrites<K, V, BufferedOptions<K, keyof AsOf>, Encoded<BufferedOptions<K>>> {}

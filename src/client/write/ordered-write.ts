@@ -10,6 +10,7 @@ export type SendWrite = (context: CallContext, call: WriteCall, bytes: number) =
 
 const NO_CALL: WriteCall = { kind: 'write', conditions: [], operations: [] };
 const NO_ROWS: readonly string[] = [];
+const NO_WAITERS: readonly (() => void)[] = [];
 
 /**
  * The writes that follow one first write. A line limits those that are sent early, because one refused request makes the leader refuse
@@ -75,6 +76,8 @@ export class OrderedWrite {
   successors: OrderedWrite[] | undefined = undefined;
   /** It is undefined until the write has a predecessor or a successor. */
   line: Line | undefined = undefined;
+  /** Resolves the promises of `untilFinished`. */
+  #waiters: (() => void)[] | undefined = undefined;
 
   constructor(context: CallContext, call: WriteCall, bytes: number, send: SendWrite) {
     this.context = context;
@@ -171,12 +174,17 @@ export class OrderedWrite {
     }
   }
 
+  untilFinished(): Promise<void> {
+    return new Promise((resolve) => (this.#waiters ??= []).push(resolve));
+  }
+
   /** A dead write in the old generation must not keep its payload and all later writes of its key alive (see `PendingCall.succeed`). */
   finish(): void {
     this.isFinished = true;
     this.call = NO_CALL;
     this.rows = NO_ROWS;
-    this.successors = this.context.onQueued = undefined;
+    for (const resolve of this.#waiters ?? NO_WAITERS) resolve();
+    this.successors = this.context.onQueued = this.#waiters = undefined;
   }
 }
 

@@ -16,7 +16,7 @@
  * The timeout of a waiting write starts again whenever a write ahead ends, unless that write has timed out or was refused as overload. A
  * long line therefore does not time out while it moves, and during an outage its writes do not each wait for a timeout of their own.
  *
- * A write waits only for earlier plain writes, and transactions never wait here, so there is no cycle.
+ * A write waits only for earlier plain writes, and transactions never wait here once they have begun, so there is no cycle.
  * docs/reference/open-and-connect.md lists what remains unordered.
  */
 import { assert, checksInvariants } from '../../base/assert.js';
@@ -122,10 +122,19 @@ export class WriteOrder {
     return rows.some((row) => this.#latest.get(row)?.line?.isSlow === true);
   }
 
-  #indexKey(write: OrderedWrite, row: string): void {
+  /** Resolves when the writes of a key that have been called so far have finished. Returns undefined if there are none. */
+  untilFinished(family: number, key: Uint8Array): Promise<void> | undefined {
+    return this.#latestOf(rowName(family, key))?.untilFinished();
+  }
+
+  #latestOf(row: string): OrderedWrite | undefined {
     // An entry of `#latest` is newer than any span that covers it.
     const span = this.#spans[this.#spanIndex(row)];
-    write.follow(this.#latest.get(row) ?? (span && span.start <= row ? span.write : undefined));
+    return this.#latest.get(row) ?? (span && span.start <= row ? span.write : undefined);
+  }
+
+  #indexKey(write: OrderedWrite, row: string): void {
+    write.follow(this.#latestOf(row));
     this.#latest.set(row, write);
   }
 

@@ -1,12 +1,15 @@
 /**
  * Computes the row that `modify` stores if the schema would not leave the stored row as it is. A Standard Schema can only be run, and not
- * inspected, so the merge compares four versions of each field. docs/reference/guarantees.md states the rules that result.
+ * inspected, so the merge compares four versions of each field. docs/reference/modify-with-schemas.md states the rules that result.
  */
 import { isAligned, originsOf } from './pairing.js';
+import type { Field } from './stale-fields.js';
 import type { Path } from './validate.js';
 import { assemble, isList, NONE, type Part, partOf, type Tree } from './value-tree.js';
 
 export interface Versions {
+  /** The path of `stored` in the stored row. */
+  readonly origin: Path;
   readonly stored: Tree;
   /** The schema's output for `stored`. It is undefined if the schema refuses that row, or has rearranged this part of it. */
   readonly baseline: Tree | undefined;
@@ -17,7 +20,14 @@ export interface Versions {
 }
 
 /** The reasons for which a field cannot be merged. */
-export type Obstacle = 'transformed' | 'rearranged' | 'unknown' | 'lost' | 'omitted' | 'derived';
+export type Obstacle =
+  | 'transformed'
+  | 'rearranged'
+  | 'unknown'
+  | 'lost'
+  | 'omitted'
+  | 'derived'
+  | 'stale';
 
 /** Says whether a part lies in an element of a list, and whether that element equals the stored one with which it is paired. */
 type Pairing = 'none' | 'equal' | 'guessed';
@@ -39,7 +49,9 @@ export class RowMerge {
   /** The unchanged fields to which the schema gives a new value because of the change. */
   readonly derived: Path[] = [];
   /** The unchanged fields that have three different values in `stored`, `baseline` and `output`. They keep the stored one. */
-  readonly disputed: Path[] = [];
+  readonly disputed: Field[] = [];
+  /** The fields that the function has added to a stored object, and that the schema's output lacks. */
+  readonly dropped: Path[] = [];
   /** A stored part is fragile if the schema would transform or drop something in it. */
   readonly #fragile = new Set<Tree>();
   /** The labels of those transformed or dropped values, by which they are recognized after a move. */
@@ -77,6 +89,7 @@ export class RowMerge {
     if (given.id === output.id && !this.#fragile.has(stored)) return output.value;
     if (isAligned(given, output)) {
       const own = {
+        origin: versions.origin,
         stored: stored.kind === given.kind ? stored : NONE,
         baseline: baseline && isAligned(stored, baseline) ? baseline : undefined,
         given,
@@ -107,6 +120,8 @@ export class RowMerge {
     for (const name of new Set([output, given, stored].flatMap(({ parts }) => [...parts.keys()]))) {
       const [field, own] = [versionsOf(object, name, name), [...path, name]];
       const isOmitted = given.kind === 'object' && !given.parts.has(name) && field.output === NONE;
+      const isNew = stored !== NONE && field.stored === NONE && field.given !== NONE;
+      if (isNew && field.output === NONE) this.dropped.push(own);
       const value = isOmitted
         ? this.#omitted(field, own, pairing)
         : this.#merge(field, own, pairing);
@@ -123,12 +138,17 @@ export class RowMerge {
     return stored.value;
   }
 
-  #unchanged({ stored, baseline, output }: Versions, path: Path, pairing: Pairing): unknown {
+  #unchanged(
+    { origin, stored, baseline, output }: Versions,
+    path: Path,
+    pairing: Pairing,
+  ): unknown {
     if (output === NONE && (baseline ?? NONE) === NONE) return noted(this.unknown, path, stored);
     if (output.id === baseline?.id) return noted(this.kept, path, stored);
     // If the output for an equal element differs, the schema may have sorted the list in a way that `isAligned` has missed.
-    if (this.#fragile.has(stored) || pairing === 'equal') return noted(this.disputed, path, stored);
-    return noted(this.derived, path, output);
+    if (!this.#fragile.has(stored) && pairing !== 'equal') return noted(this.derived, path, output);
+    this.disputed.push([path, origin]);
+    return stored.value;
   }
 
   #changed({ stored, baseline, given, output }: Versions, path: Path): unknown {
@@ -153,6 +173,7 @@ function noted(paths: Path[], path: Path, chosen: Tree): unknown {
 /** `storedKey` differs from `key` for an element that has moved. */
 function versionsOf(whole: Versions, key: unknown, storedKey: unknown): Versions {
   return {
+    origin: [...whole.origin, storedKey],
     stored: partOf(whole.stored, storedKey),
     baseline: whole.baseline && partOf(whole.baseline, storedKey),
     given: partOf(whole.given, key),

@@ -37,10 +37,7 @@ export class Forest {
     if (value === undefined) return NONE;
     const kind = kindOf(value);
     if (kind === 'leaf') return { kind, value, id: this.#idOf(textOf(value)), parts: NONE.parts };
-    if (depth >= MODIFY_DEPTH_MAX)
-      throw rangeError(
-        `Cannot modify: the row has a cycle, or more than ${MODIFY_DEPTH_MAX} levels`,
-      );
+    checkDepth(depth);
     const parts = new Map<unknown, Tree>();
     const texts: string[] = [];
     for (const [key, inner] of partsOf(kind, value as object)) {
@@ -60,7 +57,12 @@ export class Forest {
   }
 }
 
-function kindOf(value: unknown): Kind {
+function checkDepth(depth: number): void {
+  if (depth >= MODIFY_DEPTH_MAX)
+    throw rangeError(`Cannot modify: the row has a cycle, or more than ${MODIFY_DEPTH_MAX} levels`);
+}
+
+export function kindOf(value: unknown): Kind {
   if (!isObject(value)) return 'leaf';
   if (Array.isArray(value)) return 'array';
   if (tagOf(value) === '[object Object]')
@@ -86,7 +88,7 @@ function textOf(leaf: unknown): string {
 }
 
 /** Builds a value of the same kind as `tree`. Unlike an assignment, `fromEntries` makes `__proto__` an ordinary field. */
-export function assemble({ kind }: Tree, parts: readonly Part[]): unknown {
+export function assemble({ kind }: Pick<Tree, 'kind'>, parts: readonly Part[]): unknown {
   if (kind === 'object') return Object.fromEntries(parts as [string, unknown][]);
   if (kind === 'map') return new Map(parts);
   const elements = parts.map(([, value]) => value);
@@ -97,8 +99,30 @@ export function assemble({ kind }: Tree, parts: readonly Part[]): unknown {
 /** Replaces the part at a path. The value `undefined` removes a field. */
 export type Edit = readonly [path: Path, value: unknown];
 
-/** Returns an edited copy of the value, which a schema may change in place. An instance of a class is not copied unless it is edited. */
+/** Returns a copy that a schema may change in place. An instance of a class is not copied. @throws the errors of `Forest.treeOf` */
+export function copyOfValue(value: unknown, depth = 0): unknown {
+  const kind = kindOf(value);
+  if (kind === 'leaf') return copied(value);
+  checkDepth(depth);
+  if (kind === 'array') return Array.from(value as unknown[], (one) => copyOfValue(one, depth + 1));
+  if (kind !== 'object') {
+    const parts = [...partsOf(kind, value as object)];
+    return assemble(
+      { kind },
+      parts.map(([key, part]) => [key, copyOfValue(part, depth + 1)]),
+    );
+  }
+  if (isInstance(value)) return value;
+  // The spread makes `__proto__` an own field, so the assignment below does not reach the prototype's setter.
+  const copy: Record<string, unknown> = { ...(value as object) };
+  for (const name of Object.keys(copy))
+    if (isObject(copy[name])) copy[name] = copyOfValue(copy[name], depth + 1);
+  return copy;
+}
+
+/** Like `copyOfValue`, but applies edits. It also copies an instance of a class that is edited. */
 export function copyOf(tree: Tree, edits: readonly Edit[] = [], depth = 0): unknown {
+  if (edits.length === 0) return copyOfValue(tree.value);
   const byKey = new Map<unknown, Edit[]>();
   for (const edit of edits) {
     const [path, value] = edit;
@@ -108,7 +132,6 @@ export function copyOf(tree: Tree, edits: readonly Edit[] = [], depth = 0): unkn
     group.push(edit);
   }
   if (tree.kind === 'leaf') return copied(tree.value);
-  if (tree.kind === 'object' && edits.length === 0 && isInstance(tree.value)) return tree.value;
   const parts: Part[] = [];
   for (const key of new Set([...tree.parts.keys(), ...byKey.keys()])) {
     const value = copyOf(partOf(tree, key), byKey.get(key), depth + 1);

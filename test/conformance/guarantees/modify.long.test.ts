@@ -1,6 +1,6 @@
-/** Tests the section "Modifying a row" of docs/reference/guarantees.md. */
-import { expect } from 'vitest';
-import { contentOf, guarantee, guaranteeUnless, type Row, times } from './guarantee.js';
+/** Tests the sections "Modifying a row" and "Modifying a row in a transaction" of docs/reference/guarantees.md. */
+import { expect, vi } from 'vitest';
+import { contentOf, guarantee, type Row, type Rows, times } from './guarantee.js';
 
 const increment = ({ n }: Row): Row => ({ n: n + 1 });
 
@@ -26,7 +26,120 @@ guarantee('modify keeps the expiry time unless it gets a TTL', async ({ rows, ad
   expect(await contentOf(rows)).toBe('z=1');
 });
 
-guaranteeUnless('has no indexes')('modify sees a put that was not awaited', async ({ rows }) => {
+guarantee('modify sees a put that was not awaited', async ({ rows, form, advance }) => {
   const [, row] = await Promise.all([rows.put('a', { n: 1 }), rows.modify('a', increment)]);
   expect(row).toEqual({ n: 2 });
+  void advance(100).then(form.holdSyncs());
+  const fn = vi.fn(increment);
+  await Promise.all([rows.put('a', { n: 10 }, { durability: 'disk' }), rows.modify('a', fn)]);
+  expect([fn.mock.calls, await contentOf(rows)]).toEqual([[[{ n: 10 }]], 'a=11']);
 });
+
+guarantee(
+  'modify refuses a function that changes its object and returns a primitive',
+  async ({ rows }) => {
+    type Ticket = Row & { done: unknown; tags: string[]; sub: { done: unknown } };
+    const ticket: Ticket = { n: 1, done: false, tags: [], sub: { done: true } };
+    const mistakes: ((row: Ticket) => unknown)[] = [
+      (row) => (row.done = true),
+      (row) => (row.done = null),
+      (row) => row.tags.push('bug'),
+      (row) => Promise.resolve((row.done = 'yes')),
+      // These assignments change nothing.
+      (row) => (row.done = false),
+      (row) => Promise.resolve().then(() => (row.sub.done = true)),
+    ];
+    await rows.put('a', ticket);
+    for (const fn of mistakes as Parameters<Rows['modify']>[1][]) {
+      await expect(rows.modify('a', fn)).rejects.toThrow('changed its argument in place');
+      await expect(rows.transaction((txn) => txn.modify('a', fn))).rejects.toMatchObject({
+        code: 'NOKV_INVALID',
+      });
+    }
+    expect(await rows.modify('a', (row) => Object.assign(row, { n: 2 }))).toEqual({
+      ...ticket,
+      n: 2,
+    });
+    expect(await rows.modify('a', (row) => row.n as never)).toBe(2);
+  },
+);
+
+guarantee(
+  'modify of a transaction commits with it, and applies once',
+  async ({ rows, second, other }) => {
+    await rows.put('a', { n: 0 });
+    const failing = second.transaction(async (txn) => {
+      await txn.in(rows).modify('a', increment);
+      throw new Error('own');
+    });
+    await expect(failing).rejects.toThrow('own');
+    await times(4, (i) => {
+      const program = i % 2 === 0 ? { rows, second } : other;
+      return program.second.transaction(async (txn) => {
+        const row = await txn.in(program.rows).modify('a', increment);
+        txn.put(`k${row?.n}`, { n: 1 });
+      });
+    });
+    expect([await contentOf(rows), await contentOf(second)]).toEqual([
+      'a=4',
+      'k1=1 k2=1 k3=1 k4=1',
+    ]);
+  },
+);
+
+guarantee(
+  'modify of a transaction sees its writes, and keeps their expiry',
+  async ({ rows, advance }) => {
+    await rows.put('a', { n: 0 }, { ttlMs: 1000 });
+    for (const key of 'bcd') await rows.put(key, { n: 0 });
+    await rows.transaction(async (txn) => {
+      txn.del('b');
+      txn.put('z', { n: 10 }, { ttlMs: 1000 });
+      await txn.modify('c', increment, { ttlMs: 1000 });
+      for (const key of 'aabcdzz') await txn.modify(key, increment);
+      const savepoint = txn.savepoint();
+      await txn.modify('d', increment);
+      txn.rollbackTo(savepoint);
+    });
+    expect(await contentOf(rows)).toBe('a=2 c=2 d=1 z=12');
+    await advance(2000);
+    expect(await contentOf(rows)).toBe('d=1');
+  },
+);
+
+guarantee(
+  'concurrent calls of modify in a transaction keep their order, and lose no write',
+  async ({ rows }) => {
+    for (const key of 'abz') await rows.put(key, { n: 0 });
+    await rows.transaction(async (txn) => {
+      await times(4, async (i) => txn.modify('a', ({ n }) => ({ n: 10 * n + i + 1 })));
+      const calls = [txn.modify('b', increment), txn.modify('z', increment)];
+      txn.put('b', { n: 50 });
+      txn.deleteRange('y', 'zz');
+      for (const call of calls) await call;
+    });
+    // On a cluster, the put precedes the function, which then gets its row.
+    expect(await contentOf(rows)).toMatch(/^a=1234 b=5[01]$/);
+  },
+);
+
+guarantee(
+  'a transaction fails instead of losing a write to its own modify',
+  async ({ rows, advance }) => {
+    await rows.put('a', { n: 0 });
+    const slow = (row: Row): Promise<Row> => advance(10).then(() => increment(row));
+    const twice = rows.transaction((txn) => times(2, async () => txn.modify('a', slow)));
+    await expect(twice).rejects.toThrow('while the function ran');
+    const nested = rows.transaction((txn) =>
+      txn.modify('a', async (row) => (await txn.modify('a', increment), increment(row))),
+    );
+    await expect(nested).rejects.toThrow('while the function ran');
+    const unawaited = rows.transaction((txn) => {
+      void txn.modify('a', slow);
+      txn.put('z', { n: 1 });
+    });
+    await expect(unawaited).rejects.toThrow('was not awaited');
+    await advance(100);
+    expect(await contentOf(rows)).toBe('a=0');
+  },
+);

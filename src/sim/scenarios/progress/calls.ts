@@ -43,7 +43,8 @@ type Local =
   | 'isClosed'
   | 'lockHost'
   | 'status'
-  | 'sync';
+  | 'sync'
+  | 'untilWritten';
 /** These methods send the same requests as `get`, `getMany`, `add`, `scan`, `clear`, `update` or `transaction`. */
 type Alias =
   | 'getAsync'
