@@ -18,7 +18,8 @@ export function untilVisible(
     if (groups.length === 0) return undefined;
     buffer.encode(FAMILY_DEFAULT, key);
     // Groups become visible in their order, but a group can fail while an earlier one still waits for its sync.
-    return findPending(groups, buffer)?.group.promise.catch(untilShown);
+    const outcome = findPending(groups, buffer)?.group.outcome();
+    return outcome?.then((isVisible) => isVisible || untilShown());
   };
   // The keys of the stalled writes are not known, but a commit would have to wait behind all of them anyway.
   return queue.untilPassed()?.then(untilShown) ?? untilShown();

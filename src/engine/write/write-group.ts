@@ -32,6 +32,7 @@ export class WriteGroup {
   readonly promise: Promise<void>;
   resolve!: () => void;
   reject!: (error: unknown) => void;
+  #outcome: Promise<boolean> | undefined = undefined;
 
   constructor(memtable: LoggedMemtable, valueLogMark: number) {
     this.memtable = memtable;
@@ -42,6 +43,24 @@ export class WriteGroup {
       this.resolve = resolve;
       this.reject = reject;
     });
+  }
+
+  /**
+   * Resolves to true when this unsettled group succeeds, and to false when it fails. It adds no handler to `promise`, so the failure of a
+   * write that the program has not awaited remains an unhandled rejection.
+   */
+  outcome(): Promise<boolean> {
+    return (this.#outcome ??= new Promise((report) => {
+      const { resolve, reject } = this;
+      this.resolve = () => {
+        resolve();
+        report(true);
+      };
+      this.reject = (error) => {
+        reject(error);
+        report(false);
+      };
+    }));
   }
 
   /** Arena offset of its first entry; the others follow one another. */
