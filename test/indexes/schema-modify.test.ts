@@ -170,6 +170,9 @@ describe('computed fields', () => {
   const stamped = z
     .object({ n, password: text })
     .transform((row) => ({ ...row, hash: salt(row.password) }));
+  const unsalted = hashing(text, (given) => `${given}#`);
+  const transforming = z.object({ n, salted, a: cents, b: cents.default(0) });
+  const transformed = { salted: 'x#', a: 100, b: 100 };
   const old = { n: 1, hash: 'old#' };
 
   // prettier-ignore
@@ -179,14 +182,14 @@ describe('computed fields', () => {
     ['ignores no password with a default', defaulted, old, { password: 'new' }, 'refused: hash'],
     ['keeps the hash beside a new note', defaulted, old, { note: 'a' }, { ...old, note: 'a' }],
     ['keeps the hash beside a stripped field', optional, old, { n: 2, x: 1 }, { ...old, n: 2 }],
-    ['computes one that is set to undefined', hashing(text, (given) => `${given}#`), old, { password: 'new', hash: undefined }, { n: 1, hash: 'new#' }],
+    ['computes one that is set to undefined', unsalted, old, { password: 'new', hash: undefined }, { n: 1, hash: 'new#' }],
     ['ignores no input that equals its default', freeOfCharge, { cents: 500 }, { price: 0 }, 'refused: cents'],
     ['ignores no new required input', taxed(), { n: 100, total: 100 }, { tax: 19 }, 'refused: total'],
     ['finds one that the schema also requires', taxed({ total: n }), { n: 100, total: 100 }, { tax: 19 }, 'refused: total'],
     ['finds one beside a transformed field', taxed({ n: cents }), { n: 100, total: 100 }, { tax: 19 }, 'refused: total'],
     ['keeps one that is still right', taxed(), { n: 100, total: 100 }, { tax: 0 }, { n: 100, tax: 0, total: 100 }],
     ['keeps no outdated part of an object', counted, { counts: { a: 1 } }, { tag: 'b' }, 'refused: counts'],
-    ['takes no transformed field for one', z.object({ n, salted, a: cents, b: cents.default(0) }), { salted: 'x#', a: 100, b: 100 }, { n: 1 }, { n: 1, salted: 'x#', a: 100, b: 100 }],
+    ['takes no transformed field for one', transforming, transformed, { n: 1 }, { ...transformed, n: 1 }],
     ['cannot judge a salt beside its stored input', stamped, { ...old, password: 'old' }, { password: 'new' }, { ...old, password: 'new' }],
   ])('%s', async (_title, schema, stored, fields, expected) => {
     expect(await modified(schema, stored, set(fields))).toEqual(expected);

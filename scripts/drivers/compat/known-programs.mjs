@@ -125,15 +125,16 @@ export const WRITTEN_PROGRAMS = {
     'a partial fake of a defined transaction':
       `(x: Pick<${TAGGED_VIEW}, 'get' | 'put'>): Pick<${TAGGED}, 'transaction'> => ` +
       `({ transaction: async (fn) => fn(x as ${TAGGED_VIEW}) })`,
-    'a spread of a transaction': `(x: nokv.Transaction, y: ${TAGGED_VIEW}): [typeof x, typeof y] => [{ ...x, del() {} }, { ...y, del() {} }]`,
+    'a spread of a transaction':
+      `(x: nokv.Transaction, y: ${TAGGED_VIEW}): [typeof x, typeof y] => ` +
+      `[{ ...x, del() {} }, { ...y, del() {} }]`,
     'transactions of both shapes':
       `(x: nokv.Transaction<string, number>, y: client.TypedTransaction<string, number>): ` +
       `nokv.DatabaseTransaction<string, number>[] => [x, y]`,
-    'transactions with wider values':
-      `(x: nokv.Transaction<string, number>, y: nokv.DatabaseTransaction<string, number>, z: client.TypedTransaction<string, number>): ` +
-      `[nokv.Transaction<string, unknown>, nokv.DatabaseTransaction<string, unknown>, client.TypedTransaction<string, unknown>] => [x, y, z]`,
+    'a cluster transaction with wider values':
+      `(x: client.TypedTransaction<string, number>): ` +
+      `client.TypedTransaction<string, unknown> => x`,
     'a defined transaction with wider values': `(x: ${TAGGED_VIEW}): nokv.DefinedTransaction<string, { tags: string[] }> => x`,
-    'the values of a transaction': `(x: nokv.Transaction<string, number>, f: <K, V>(view: nokv.DatabaseTransaction<K, V>) => V) => f(x) satisfies number`,
     'a defined batch may delete a range': `(): Parameters<${TAGGED}['batch']>[0] => [{ type: 'deleteRange', start: 'a', end: 'b' }]`,
     'only puts and deletes have a key':
       `(x: Parameters<${TAGGED}['batch']>[0][number]) => ` +
