@@ -90,7 +90,7 @@ const isolationRules = [
     'indexes/(?!embedded/)',
     [
       ...['base/', 'encoding/', 'paging/'],
-      'engine/(requests|options|key-range|shown-key|txn/attempts|txn/modify)\\.ts$',
+      'engine/(requests|options|key-range|shown-key|txn/attempts|txn/modify[a-z-]*)\\.ts$',
     ],
     'Indexes reach a database or a cluster only through IndexHost. Only indexes/embedded knows the write queue.',
   ),
@@ -102,7 +102,7 @@ const isolationRules = [
       'paging/',
       'locks/',
       'indexes/(?!embedded/)',
-      'engine/(requests|key-range|txn/attempts|txn/modify)\\.ts$',
+      'engine/(requests|key-range|txn/attempts|txn/modify[a-z-]*)\\.ts$',
     ],
     'A view reaches a database or a cluster only through the interfaces of views/backend.ts.',
   ),
@@ -127,7 +127,7 @@ const isolationRules = [
     'client/(?!admin/)',
     [
       ...['base/', 'auth/', 'env/', 'encoding/', 'locks/', 'rpc/', 'raft/core/', 'config/'],
-      'engine/(requests|options|key|key-range|shown-key|txn/(attempts|modify|wait-lines))\\.ts$',
+      'engine/(requests|options|key|key-range|shown-key|txn/(attempts|modify[a-z-]*|wait-lines))\\.ts$',
       ...['paging/', 'indexes/', 'views/'],
       'api/(database|defined|overloads|view-types)\\.ts$',
     ],
