@@ -112,6 +112,12 @@ it.each([
 
 const RESTORED = '/restored';
 
+/** The worst case for the order of a restore: CURRENT reaches the disk at once, and nothing else does without a sync. */
+const ONLY_CURRENT: CrashPolicy = {
+  choose: ({ path, to = '', count }) =>
+    `${path} ${to}`.includes(`${RESTORED}/CURRENT`) ? count - 1 : 0,
+};
+
 /** Returns a disk with a full backup and a change log after it, and the rows at the end of each. */
 async function followedDatabase(): Promise<{ fs: MemFs; backedUp: string[]; logged: string[] }> {
   const { db, env } = await openOn();
@@ -164,6 +170,7 @@ describe.each([
   it.each([
     ['loses all unsynced data', (): CrashPolicy => LOSE_UNSYNCED],
     ['spares some', (seed: number): CrashPolicy => ({ seed, keepPercent: 50 })],
+    ['spares only the pointer to the manifest', (): CrashPolicy => ONLY_CURRENT],
   ])('survives a power loss at any operation that %s', async (_name, policyOf) => {
     const { fs, [expected]: rows } = await followedDatabase();
     const cuts = new Map<string, { what: string; disk: MemFs }>();

@@ -1,11 +1,12 @@
 /** A restore fills an empty cluster with exactly the rows of a backup, and no client sees a part of them. */
-import { describe, expect, it } from 'vitest';
+import { describe, expect, it, onTestFinished } from 'vitest';
 import { backupCluster } from '../../src/cluster-backup/backup-cluster.js';
 import {
   abandonRestore,
   type ClusterRestoreOptions,
   restoreIntoCluster,
 } from '../../src/cluster-backup/restore/restore-cluster.js';
+import { RestoreSession } from '../../src/cluster-backup/restore/restore-session.js';
 import type { Env } from '../../src/base/env.js';
 import { MIB } from '../../src/base/limits.js';
 import type { ObjectStore } from '../../src/base/object-store.js';
@@ -24,6 +25,7 @@ import { ClusterState } from '../../src/raftstore/cluster/cluster-state.js';
 import { familyNameOf } from '../../src/raftstore/read/region-reader.js';
 import { StoreTimestamps } from '../../src/raftstore/time/store-timestamps.js';
 import { ClusterSurveyor } from '../../src/diagnose/cluster-surveyor.js';
+import { STEP_DONE, STEP_LOG } from '../../src/rpc/messages/restore-state.js';
 import { all, patch, wrapMethod } from '../patch.js';
 import { requestFor } from '../rpc/request-for.js';
 import { startCluster, timesOf } from '../simulated-cluster.js';
@@ -388,6 +390,31 @@ describe('a restore into a cluster', () => {
       other,
     ];
     expect(await operator.lines()).toEqual(wanted.map((row) => row && lineOf(row)));
+  });
+
+  it('loses no change if every run ends right after it has recorded a step', async () => {
+    const world = await startCluster({ stores: [1], pdSize: 0, clusterId: 'c', times });
+    const operator = new Operator(world, world.addresses);
+    const rows = Array.from('abcdefgh', (key) => put(key, key.repeat(3000)));
+    const transactions = rows.slice(1).map((row) => [row]);
+    await world.settled(
+      writeLog(operator.env, await operator.store(), rows.slice(0, 1), transactions),
+    );
+    const steps: number[] = [];
+    const interruption = new Error('the process has ended');
+    onTestFinished(
+      wrapMethod(RestoreSession.prototype, 'advance', async function (advance, step) {
+        await advance.call(this, step);
+        if (steps.includes(step)) return;
+        steps.push(step);
+        throw interruption;
+      }),
+    );
+    const restore = () => operator.restore({ at: 'latest', bytesPerSecond: 1000 });
+    while (!steps.includes(STEP_DONE)) await expect(restore()).rejects.toBe(interruption);
+    await restore();
+    expect(steps.filter((step) => step > STEP_LOG && step < STEP_DONE)).not.toEqual([]);
+    expect(await operator.lines()).toEqual(rows.map(lineOf));
   });
 
   it("takes a workdir's backup into a cluster without PD, and removes the staged files of a killed run", async () => {

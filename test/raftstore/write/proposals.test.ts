@@ -2,9 +2,11 @@ import { describe, expect, it } from 'vitest';
 import { KIND_PUT } from '../../../src/engine/entry.js';
 import { FAMILY_DEFAULT } from '../../../src/engine/key.js';
 import { Entry, ENTRY_NORMAL } from '../../../src/raft/core/index.js';
+import { encodeRegionEntry } from '../../../src/raftstore/region/entry.js';
 import { TransactionChanges } from '../../../src/raftstore/txn/lock-table.js';
 import { type Proposal, Proposals } from '../../../src/raftstore/write/proposals.js';
 import { utf8 } from '../../utf8.js';
+import { metaOf } from '../region-meta.js';
 
 const KEY = utf8('key');
 
@@ -21,7 +23,7 @@ function propose(proposals: Proposals, name: string, term = 2): Proposal {
     operations: [{ ...operation, value: utf8(name) }],
   };
   const proposal = {
-    data: utf8(name),
+    data: encodeRegionEntry(entry),
     entry,
     waiters: [],
     changes: new TransactionChanges(),
@@ -79,6 +81,31 @@ describe('Proposals', () => {
     expect(proposals.settle(9, 5, () => 5)).toEqual([{ proposal: lost, isApplied: false }]);
     expect([pending(proposals), proposals.count]).toEqual([undefined, 0]);
   });
+
+  it('does not take the entry of another term at its index for a proposal', () => {
+    const proposals = new Proposals();
+    const proposal = propose(proposals, 'lost');
+    place(proposals, proposal, 4, 2);
+    expect(proposals.settle(4, 3, () => 3)).toEqual([{ proposal, isApplied: false }]);
+  });
+
+  it.each([
+    ['is the next entry', 2, {}, 1],
+    ['was overwritten', 3, {}, 0],
+    ['follows an entry that is not applied', 2, { applied: 2 }, 0],
+    ['has another epoch', 2, { rangeVersion: 2 }, 0],
+  ])(
+    'answers at the commit only if the effect is certain: the proposal %s',
+    (_, term, fields, count) => {
+      const proposals = new Proposals();
+      const proposal = propose(proposals, 'new');
+      place(proposals, proposal, 4, 2);
+      const region = metaOf(1, '', '', { applied: 3, rangeVersion: 1, ...fields });
+      expect(
+        proposals.answer([new Entry(ENTRY_NORMAL, term, 4, proposal.data)], region),
+      ).toHaveLength(count);
+    },
+  );
 
   it('forgets rows that are in the engine, while others are in flight', () => {
     const proposals = new Proposals();

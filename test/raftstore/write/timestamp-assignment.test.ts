@@ -36,4 +36,51 @@ describe('local order', () => {
     expect(order.refuses(ISSUED)).toBe(false);
     expect(order.next(region, true).version).toBeGreaterThan(ISSUED);
   });
+
+  it('ends only at a timestamp above all its writes', () => {
+    const { order, region } = leaderOf({ from: WRITTEN, to: 0 });
+    order.proposed(ISSUED, NOW_MS);
+    expect([order.acceptFromPd(ISSUED, region), order.isLocalOrder]).toEqual([false, true]);
+    expect([order.acceptFromPd(ISSUED + 1, region), order.refused]).toEqual([
+      true,
+      { from: WRITTEN, to: ISSUED + 1 },
+    ]);
+  });
+
+  it.each([
+    [WRITTEN - 1, WRITTEN - 5],
+    [WRITTEN, ISSUED + 1],
+  ])(
+    'covers the previous interval until the safe point has reached its end (%#)',
+    (safePoint, from) => {
+      const { order, region } = leaderOf({ from: WRITTEN - 5, to: WRITTEN });
+      order.switchToLocalOrder({ ...region, safePoint }, ISSUED);
+      expect(order.refused).toEqual({ from, to: 0 });
+    },
+  );
+});
+
+describe('the order of PD', () => {
+  it("begins only when PD has reached the region's versions, and again after each reset", () => {
+    const { order, region } = leaderOf();
+    expect(
+      [WRITTEN - 1, WRITTEN].map((timestamp) => order.acceptFromPd(timestamp, region)),
+    ).toEqual([false, true]);
+    order.reset(region);
+    expect(order.isSyncedWithPd).toBe(false);
+  });
+
+  it('gives an entry a version just above all applied, proposed and observed ones', () => {
+    const { order, region } = leaderOf();
+    const next = (): number => order.next(region, true).version;
+    order.acceptFromPd(WRITTEN, region);
+    expect(order.next({ ...region, maxVersion: WRITTEN + 3, nowMs: NOW_MS + 9 }, true)).toEqual({
+      version: WRITTEN + 4,
+      timeMs: NOW_MS + 9,
+    });
+    for (const version of [WRITTEN + 5, 0]) order.proposed(version, NOW_MS);
+    expect(next()).toBe(WRITTEN + 6);
+    for (const timestamp of [WRITTEN + 9, WRITTEN + 7]) order.observe(timestamp);
+    expect(next()).toBe(WRITTEN + 10);
+  });
 });
