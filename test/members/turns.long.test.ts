@@ -112,6 +112,31 @@ describe.each(['plain', 'defined'])('transactions of a %s collection', (kind) =>
     expect(guest.rows.get('hot')).toEqual({ n: 20 });
   });
 
+  test.each([
+    ['are paused once', 80, 0],
+    ['are slow', 80, 80],
+  ])('keep their age beside quick ones if they %s', async (_, firstMs, laterMs) => {
+    const { machine, guest } = await twoMembers(kind);
+    const LOOPS = 10;
+    const slow = times(LOOPS, () => {
+      let attempts = 0;
+      return increment(guest.rows, 'hot', () => {
+        const ms = attempts++ === 0 ? firstMs : laterMs;
+        return ms > 0 && machine.clock.sleep(ms);
+      });
+    });
+    const count = (): number => guest.rows.get('hot')?.n ?? 0;
+    let [isDone, atFirst] = [false, 0];
+    const quick = times(LOOPS, async () => {
+      while (!isDone) await increment(guest.rows, 'hot');
+    });
+    void Promise.race(slow).then(() => (atFirst = count()));
+    await machine.settled(Promise.all(slow), 20);
+    isDone = true;
+    expect(count() - atFirst).toBeLessThanOrEqual(3 * LOOPS);
+    await machine.settled(Promise.all(quick));
+  });
+
   test('need one retry if each reads what the others write', () => shareQuota(kind, 110, 1));
 });
 
@@ -144,6 +169,47 @@ test.each([1, MANY])(
     expect(host.db.has('unrelated')).toBe(true);
     resume();
     await Promise.all([put, ...holders, ...waiting]);
+  },
+);
+
+test('a transaction that has lost its turn in a pause queues again at once', async () => {
+  const { machine, host, guest } = await twoMembers();
+  let [attempts, isDone] = [0, false];
+  const rivals = times(3, async () => {
+    while (!isDone) await increment(host.rows, 'hot');
+  });
+  const paused = increment(guest.rows, 'hot', () =>
+    ++attempts === 2 ? machine.clock.sleep(2 * LEASE_MS) : machine.clock.sleep(1),
+  );
+  await machine.settled(paused, 40);
+  isDone = true;
+  await machine.settled(Promise.all(rivals));
+  expect(attempts).toBe(3);
+});
+
+test.each(['their rows', 'the definition'])(
+  'unrelated transactions retry together after they have lost their turns and then on %s',
+  async (lostOn) => {
+    const { machine, host, guest } = await twoMembers('defined');
+    const keys = times(5, (i) => `k${i}`);
+    const overwrite = () => Promise.all(keys.map((key) => host.rows.put(key, { n: 1 })));
+    const defined = host.rows as unknown as DefinedCollection<string, { n: number }>;
+    const changes = [overwrite, lostOn === 'their rows' ? overwrite : () => defined.dropIndex('n')];
+    const changed: Promise<unknown>[] = [];
+    let [running, runningMax] = [0, 0];
+    const calls = keys.map((key) => {
+      let attempts = 0;
+      return increment(guest.rows, key, async () => {
+        const attempt = attempts++;
+        // The second change waits for the leases, which the first retries thus outlast.
+        if (attempt < 2) return (changed[attempt] ??= changes[attempt]!());
+        runningMax = Math.max(runningMax, ++running);
+        await machine.clock.sleep(200);
+        return running--;
+      });
+    });
+    await machine.settled(Promise.all(calls));
+    expect(runningMax).toBe(keys.length);
   },
 );
 
