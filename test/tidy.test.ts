@@ -159,10 +159,10 @@ interface PackageEntry {
   readonly module: string;
   readonly default: string;
 }
-const { exports: exported } = JSON.parse(read('package.json')) as {
-  exports: Record<string, PackageEntry>;
+const { imports } = JSON.parse(read('package.json')) as {
+  imports: Record<string, PackageEntry>;
 };
-const PACKAGE_ENTRIES = Object.values(exported).filter((target) => target.module !== undefined);
+const PACKAGE_ENTRIES = Object.values(imports);
 
 function sourceOf(entry: PackageEntry): string {
   return entry.module.replace('./dist/', 'src/').replace(/\.js$/, '.ts');

@@ -10,13 +10,13 @@ const pathsOf = (target) =>
 
 /**
  * @param {string} root
- * @param {{ exports: Target }} pjson
- * @throws Error if a path in `exports`, or the folder of a pattern, does not exist, under any condition
+ * @param {{ exports: Target, imports?: Target }} pjson
+ * @throws Error if a path in `exports` or `imports`, or the folder of a pattern, does not exist, under any condition
  */
 export function checkExports(root, pjson) {
-  const missing = pathsOf(pjson.exports).filter(
-    (path) => !existsSync(join(root, path.replace(/\*.*/, ''))),
-  );
+  const missing = [pjson.exports, pjson.imports ?? {}]
+    .flatMap(pathsOf)
+    .filter((path) => !existsSync(join(root, path.replace(/\*.*/, ''))));
   if (missing.length > 0)
     throw new Error(`The build lacks files that package.json exports: ${missing.join(', ')}`);
 }

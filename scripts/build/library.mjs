@@ -2,7 +2,7 @@
  * Builds the library as ES modules, for bundlers. Node and Jest run another build for both `import` and `require` (node.mjs), so a
  * program never gets two copies, however it imports nokv.
  *
- * Every entry of package.json's `exports` that has a `module` is built, dist/NAME.js from src/NAME.ts. Shared code goes into chunks, so
+ * The `module` of every entry in package.json's `imports` is built, dist/NAME.js from src/NAME.ts. Shared code goes into chunks, so
  * that all entries use the same error classes.
  */
 import { isBuiltin } from 'node:module';
@@ -25,8 +25,7 @@ const requiredBuiltins = {
 
 /** Names of the entries, such as 'index'. */
 export function libraryEntries(pjson) {
-  const modules = Object.values(pjson.exports).map((target) => target.module);
-  return modules.filter(Boolean).map((path) => /^\.\/dist\/(.+)\.js$/.exec(path)[1]);
+  return Object.values(pjson.imports).map(({ module }) => /^\.\/dist\/(.+)\.js$/.exec(module)[1]);
 }
 
 /** Returns the options of esbuild that this build and the one for Node have in common. */

@@ -1,5 +1,7 @@
+import { exec } from 'node:child_process';
 import { existsSync, mkdirSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
+import { promisify } from 'node:util';
 import { beforeEach, describe, expect, it } from 'vitest';
 import type { NokvError } from '../../src/base/errors.js';
 import { ClassicLevelEngine } from '../../src/bench/engines/classic-level.js';
@@ -15,6 +17,7 @@ import { parseWorkloads } from '../../src/bench/workloads.js';
 import { type YcsbRun, besideWorkdir, runHere, runYcsb } from '../../src/bench/ycsb.js';
 import { ProcessMeter } from '../../src/env/process-meter.js';
 import { open } from '../../src/index.js';
+import { IS_FULL } from '../depth.js';
 import { temporaryDirectory } from '../env/temp-directory.js';
 import { row, settings } from './fixtures.js';
 
@@ -226,16 +229,24 @@ describe('transactions', () => {
 describe('rivals', () => {
   const meter = new ProcessMeter();
 
-  it.each<[EngineName, () => BenchEngine]>([
+  const rivals: [EngineName, () => BenchEngine][] = [
     ['classic-level', () => new ClassicLevelEngine(meter, '/')],
     ['lmdb', () => new LmdbEngine('/')],
-    ['rocksdb', () => new RocksDbEngine(meter, '/')],
-  ])('%s runs every operation and loses nothing', async (name, make) => {
+  ];
+  // The add-on is no devDependency, because an install of nokv from Git would fetch it, and might compile it.
+  if (IS_FULL || !runsHere('rocksdb'))
+    rivals.push(['rocksdb', () => new RocksDbEngine(meter, directory)]);
+
+  it.each(rivals)('%s runs every operation and loses nothing', async (name, make) => {
     if (!runsHere(name)) {
       await expect(checkInstalled([name], '/')).rejects.toThrow('ends the process on this Node');
       return;
     }
-    await checkInstalled([name], '/');
+    if (name === 'rocksdb')
+      await promisify(exec)('npm install --prefix . --ignore-scripts --no-audit rocksdb@5.2.1', {
+        cwd: directory,
+      });
+    await checkInstalled([name], directory);
     const rows = await runEngine(make(), settings({ workloads: parseWorkloads('AEF') }), {
       machine: meter,
       progress: SILENT_PROGRESS,

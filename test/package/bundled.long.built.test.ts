@@ -1,6 +1,7 @@
 /** Applications that a bundler made into one file, with nothing beside it: the worker's code must be in it. */
 import { build as buildWithEsbuild } from 'esbuild';
 import { renameSync } from 'node:fs';
+import { createRequire } from 'node:module';
 import { join } from 'node:path';
 import { build as buildWithVite } from 'vite';
 import { describe, expect, it } from 'vitest';
@@ -60,8 +61,37 @@ const BUNDLERS: Readonly<Record<string, Bundler>> = {
     }),
 };
 
+const project = new Project();
+
+/** Returns the files that esbuild reaches from `contents`, as absolute paths. It stops at the folder dist. */
+async function filesFrom(contents: string, conditions: string[]): Promise<string[]> {
+  const { metafile } = await buildWithEsbuild({
+    stdin: { contents, resolveDir: project.path },
+    absWorkingDir: project.path,
+    external: [join(project.installed, 'dist', '*')],
+    ...{
+      conditions,
+      platform: 'node',
+      bundle: true,
+      metafile: true,
+      write: false,
+      logLevel: 'error',
+    },
+  });
+  return Object.keys(metafile.inputs).map((file) => join(project.path, file));
+}
+
+// Nitro resolves an import with the condition `module`, and copies the files that it reaches from there without that condition.
+it.each(['nokv', 'nokv/client', 'nokv/config', 'nokv/keyv', 'nokv/level'])(
+  'a build like that of Nuxt copies the file that Node loads for %s',
+  async (name) => {
+    const [resolved] = await filesFrom(`import '${name}';`, ['module']);
+    const copied = await filesFrom(`import ${JSON.stringify(resolved)};`, []);
+    expect(copied).toContain(createRequire(join(project.path, 'app.mjs')).resolve(name));
+  },
+);
+
 describe('an application in one file', () => {
-  const project = new Project();
   project.write('app.mjs', APPLICATION);
 
   for (const [name, bundle] of Object.entries(BUNDLERS)) {

@@ -40,6 +40,10 @@ describe('package.json', () => {
     expect(Object.keys(manifest.optionalDependencies)).toEqual(['fs-native-extensions']);
   });
 
+  it('brings no rocksdb into an install from Git, which installs the devDependencies', () => {
+    expect(readFileSync(join(ROOT, 'package-lock.json'), 'utf8')).not.toContain('rocksdb');
+  });
+
   it('exports only files that exist', () => {
     const paths = pathsOf(manifest.exports).map((path) => path.replace('*', 'index'));
     expect(paths.length).toBeGreaterThan(2);

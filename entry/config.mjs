@@ -1,0 +1,2 @@
+/** What bundlers load for `import 'nokv/config'`. index.mjs explains the detour. */
+export * from '#config';

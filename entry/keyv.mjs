@@ -1,0 +1,3 @@
+/** What bundlers load for `import 'nokv/keyv'`. index.mjs explains the detour. */
+export * from '#keyv';
+export { default } from '#keyv';

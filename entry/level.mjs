@@ -1,0 +1,2 @@
+/** What bundlers load for `import 'nokv/level'`. index.mjs explains the detour. */
+export * from '#level';
