@@ -198,7 +198,7 @@ function hintOfErrno(errno: string): { readonly hint?: string } {
         hint: 'Raise the limit of open files (ulimit -n): every table of a database is one',
       };
     case 'EEXIST':
-      return { hint: 'The file is there already: remove it, or choose another name' };
+      return { hint: 'The file is there already: move it aside, or choose another name' };
     case 'EACCES':
     case 'EPERM':
       return { hint: 'Check who owns the path, and the permissions on it and above it' };

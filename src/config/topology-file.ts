@@ -154,7 +154,7 @@ export function writeTopology(path: string, topology: Topology): void {
   const { fs } = createNodeEnv();
   if (fs.stat(path) !== undefined) {
     throw new NokvError('NOKV_INVALID', `Cannot write the topology: ${path} already exists`, {
-      hint: 'An existing cluster needs its topology file. Choose another path, or remove the file',
+      hint: 'An existing cluster needs its topology file. Choose another path, or move the file aside',
     });
   }
   createSynced(fs, path, encodeTopology(topology, path));

@@ -116,7 +116,7 @@ describe('planMigration', () => {
         change(fs, pathOf(fs, 'CURRENT'), (same) => same);
         createFile(fs, `${WORKDIR}/MODE.json`, Buffer.from('{"mode":"standalone"}', 'utf16le'));
       },
-      'remove it when the directory was never migrated',
+      'move it aside if the directory was never migrated',
     ],
     [
       'the Raft log of a store that has lost its MODE.json',

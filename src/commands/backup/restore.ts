@@ -128,7 +128,7 @@ export default class BackupRestore extends BaseCommand<typeof BackupRestore> {
     const { to, 'staging-dir': stagingDirectory } = this.flags;
     if (to !== undefined) {
       throw new NokvError('NOKV_INVALID', 'Cannot use --abandon without --cluster', {
-        hint: 'To give up the restore into a workdir, delete that directory',
+        hint: 'To give up the restore into a workdir, move that directory aside',
       });
     }
     const { abandonRestoreAt } = await import('../../cluster-backup/cluster-backups.js');

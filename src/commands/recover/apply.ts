@@ -111,7 +111,7 @@ export default class RecoverApply extends InspectingCommand<typeof RecoverApply>
         0,
       );
     await this.paragraph(
-      `Banned stores: ${bannedStores.join(', ')}. Wipe their workdirs before those machines run again.`,
+      `Banned stores: ${bannedStores.join(', ')}. Move their workdirs aside before those machines run again.`,
       0,
     );
     await this.text('To restore the redundancy, start stores with --join and new store ids.');

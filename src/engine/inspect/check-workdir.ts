@@ -278,10 +278,10 @@ const PART_OF_COPY =
   'part of a copy of a region, under way or left over: the next start of the node removes it';
 
 const SET_ASIDE =
-  'set aside by recovery, because the manifest did not name it; delete it if no rows are missing';
+  'set aside by recovery, because the manifest did not name it; it may hold missing rows, so move it rather than delete it';
 
 const KEPT_TAIL =
-  'the end of a log, set aside by recovery after a power loss or corruption; delete it unless synced writes are missing';
+  'the end of a log, set aside by recovery after a power loss or corruption; it may hold synced writes, so move it rather than delete it';
 
 /** Adds findings for orphaned files and for foreign files. */
 export function listStrays(inspection: Inspection): void {

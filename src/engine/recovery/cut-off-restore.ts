@@ -17,6 +17,6 @@ export function cutOffRestore(fs: Fs, workdir: string): CorruptionError | undefi
   return new CorruptionError('the restore of a backup into this directory was interrupted', where, {
     hint:
       'Run "nokv backup restore" again: it starts over in this directory. ' +
-      'If it is the output of "nokv repair", delete it and repair again',
+      'If it is the output of "nokv repair", move it aside and repair again',
   });
 }

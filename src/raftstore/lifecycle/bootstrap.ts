@@ -86,7 +86,7 @@ export class Bootstrap {
       `Cannot start: the cluster was bootstrapped with ${storeNames(members)}, not with ${storeNames(wanted)}`,
       {
         details: { members: members.join(), wanted: wanted.join() },
-        hint: 'Start the node with the original stores. If the cluster has no data yet, delete the workdir and start again with --init',
+        hint: 'Start the node with the original stores. If the cluster has no data yet, move the workdir aside and start again with --init',
       },
     );
   }
