@@ -31,6 +31,8 @@ export interface WorkdirSurvey extends DiskSurvey {
   readonly role: 'standalone' | 'migrating' | 'node';
   /** True if the permissions let all users of the machine read the files. */
   readonly isReadableByAll: boolean;
+  /** The files of the database that Git tracks. Git is asked only if a process may have the workdir open. */
+  readonly trackedFiles: readonly string[];
   readonly problems: readonly Finding[];
   readonly totalBytes: number;
   readonly walBytes: number;

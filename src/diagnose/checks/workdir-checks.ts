@@ -55,7 +55,7 @@ function corruption(survey: WorkdirSurvey): Finding {
   const check = command('check', survey);
   if (evidence.every((line) => line.startsWith('MODE.json'))) {
     const advice =
-      'Restore the original MODE.json. Remove it only if the directory was never migrated or served as a node.';
+      'Restore the original MODE.json. Move it aside only if the directory was never migrated or served as a node.';
     return { ...found, advice, commands: [check] };
   }
   if (survey.role === 'node') {
@@ -112,6 +112,17 @@ function stateFindings(survey: WorkdirSurvey): Candidate[] {
       evidence: state === 'copied' ? [`LOCK is a copy of the lock of ${holder}`] : [],
       advice:
         'If that process was writing, the copy may miss rows. Copy a running database with "nokv backup create".',
+    },
+    {
+      id: 'tracked-by-git',
+      severity: 'warning',
+      summary: 'Git tracks the files of an open database.',
+      evidence: survey.trackedFiles,
+      advice:
+        '"git stash" or "git checkout" would replace them, and a commit now may hold an inconsistent database. ' +
+        'Add the directory to .gitignore, and untrack it with "git rm -r --cached". ' +
+        'Other checkouts lose the tracked files at their next pull, so back those up first. ' +
+        'If you commit the database on purpose, close it before you run Git.',
     },
     {
       id: 'holder-unknown',

@@ -18,6 +18,7 @@ import { type Inspection, openInspection } from '../../engine/inspect/open-inspe
 import { spaceReport } from '../../engine/inspect/space-report.js';
 import { PREPARING, readMode, STANDALONE } from '../../engine/files/mode-file.js';
 import { resolveOptions } from '../../engine/options.js';
+import { trackedFilesIn } from '../../env/git-files.js';
 import { createNodeEnv } from '../../env/node-env.js';
 import { isReadableByAll } from '../../env/private-files.js';
 import { checkWorkdir } from './workdir.js';
@@ -55,6 +56,7 @@ export async function surveyWorkdir(
       holder,
       role,
       isReadableByAll: isReadableByAll(env.fs.join(path, CURRENT_NAME)),
+      trackedFiles: state === 'running' || state === 'locked' ? await trackedIn(inspection) : [],
       problems,
       freeBytes: free === Infinity ? null : free,
       reserveBytes: reserveFor(storedBytes(inspection.version)),
@@ -80,6 +82,14 @@ function roleOf({ fs, workdir, findings }: Inspection): WorkdirSurvey['role'] {
     findings.addError(error);
   }
   return 'node';
+}
+
+/** A lock file that Git tracks holds no data. */
+async function trackedIn({ workdir, files }: Inspection): Promise<string[]> {
+  const tracked = new Set(await trackedFilesIn(workdir));
+  return files
+    .filter(({ name, kind }) => kind !== 'foreign' && kind !== 'lock' && tracked.has(name))
+    .map(({ name }) => name);
 }
 
 function reclaimable(inspection: Inspection): Pick<WorkdirSurvey, 'compactBytes' | 'collectBytes'> {
