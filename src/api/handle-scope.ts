@@ -10,6 +10,7 @@ import type { Hold } from '../engine/read/read-view.js';
 import { rejectedWith } from '../engine/requests.js';
 import type { Transaction } from '../engine/txn/transaction.js';
 import { watch } from '../engine/watch/watch.js';
+import { passLostFile } from '../engine/write/lost-file.js';
 import { OpenCollections } from '../indexes/open-collections.js';
 import { LocalEvents } from '../locks/local-events.js';
 import type { Db } from './db.js';
@@ -77,7 +78,7 @@ export class HandleScope {
       () =>
         shared.options.readOnly
           ? undefined
-          : (shared.parts.core.member?.syncOwn() ?? shared.sync()),
+          : (shared.parts.core.member?.syncOwn() ?? shared.sync().catch(passLostFile)),
       () => this.#stopFollower(),
     ]);
   }

@@ -29,6 +29,7 @@ import { IoError } from '../base/errors.js';
 import { createDirectory, createFile, handOver, isForeignLink } from './hand-over.js';
 import { type DirectoryLockOptions, takeDirectoryLock } from './lock/directory-lock.js';
 import { LeasedFile, type LockLease } from './lock/lock-lease.js';
+import { LostFiles } from './lost-files.js';
 import { sortNames } from './names.js';
 import { accessOf, creationMode, setAccess } from './node-access.js';
 import { FILE_MODE, NodeFile } from './node-file.js';
@@ -38,6 +39,7 @@ import { errnoOf, toIoError } from './system-error.js';
 import { syncDirectory, syncDirectoryBlocking } from './directory-sync.js';
 import { isFileAt, OPEN_FILES_HOLD_NAMES, retryWhileInUse } from './platform/files.js';
 import { deleteDirectory, deleteFile, listUndeleted } from './platform/deletion.js';
+import { IS_DISK_KNOWN } from './platform/locks.js';
 
 export interface NodeFsOptions {
   /** Leave the access times of files that are opened for reading alone, where the system can. Default false. */
@@ -92,6 +94,8 @@ export class NodeFs implements Fs {
   readonly #leases = new Set<LockLease>();
   /** The move detectors of all locked workdirs. */
   readonly #places = new Set<HeldPlace>();
+  /** The loss detectors of all locked workdirs. */
+  readonly #losses = new Set<LostFiles>();
   #lastRemoval: Promise<void> = Promise.resolve();
   /** O_NOATIME, or 0. */
   readonly #readFlag: number;
@@ -115,8 +119,12 @@ export class NodeFs implements Fs {
         mode === 'create'
           ? createFile(path, OPEN_FLAGS.create, creationMode(path, FILE_MODE, limit), limit)
           : openSync(path, OPEN_FLAGS[mode]);
-      if (lease !== undefined) return new LeasedFile(path, descriptor, lease);
-      return new NodeFile(path, descriptor);
+      const file =
+        lease === undefined
+          ? new NodeFile(path, descriptor)
+          : new LeasedFile(path, descriptor, lease);
+      if (mode !== 'read') for (const losses of this.#losses) losses.track(file, descriptor);
+      return file;
     } catch (error) {
       throw toIoError('open', path, error);
     }
@@ -304,17 +312,23 @@ export class NodeFs implements Fs {
     const held = takeDirectoryLock(directory, this.#host, this.#lockOptions);
     const { lease } = held;
     if (lease !== undefined) this.#leases.add(lease);
-    const place = HeldPlace.of(realPathOf(directory));
+    const realPath = realPathOf(directory);
+    const place = HeldPlace.of(realPath);
     if (place !== undefined) this.#places.add(place);
+    const losses = new LostFiles(realPath, place?.descriptor, IS_DISK_KNOWN && lease === undefined);
+    this.#losses.add(losses);
     let isHeld = true;
     return {
       isOfCopy: held.isOfCopy,
       isDisplaced: () => held.isDisplaced(),
+      hasLost: (path, bytesMin) => losses.has(path, bytesMin),
+      markWorkdir: () => held.markWorkdir(),
       release: () => {
         if (!isHeld) return;
         isHeld = false;
         if (lease !== undefined) this.#leases.delete(lease);
         if (place !== undefined) this.#places.delete(place);
+        this.#losses.delete(losses);
         place?.close();
         held.release();
       },
@@ -370,12 +384,12 @@ class HeldPlace {
   /** The prefix of every path in the directory. */
   readonly #prefix: string;
   /** The open descriptor keeps the inode number from being reused, or from changing on file systems that synthesize it. */
-  readonly #descriptor: number;
+  readonly descriptor: number;
 
   private constructor(directory: string, descriptor: number) {
     this.#directory = directory;
     this.#prefix = join(directory, sep);
-    this.#descriptor = descriptor;
+    this.descriptor = descriptor;
   }
 
   /** Returns undefined if the directory cannot be opened, and on Windows, which does not move a directory with open files. */
@@ -390,12 +404,12 @@ class HeldPlace {
 
   /** Call this before looking up `path`. @throws IoError ESTALE if `path` is in the directory and the directory has moved */
   mustLeadTo(path: string, op: string): void {
-    if (!path.startsWith(this.#prefix) || isFileAt(this.#directory, this.#descriptor)) return;
+    if (!path.startsWith(this.#prefix) || isFileAt(this.#directory, this.descriptor)) return;
     throw new IoError({ op, path, errno: 'ESTALE' });
   }
 
   /** Call this only once. */
   close(): void {
-    closeSync(this.#descriptor);
+    closeSync(this.descriptor);
   }
 }

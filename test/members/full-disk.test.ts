@@ -6,13 +6,13 @@ import { describe, expect, onTestFinished, test, vi } from 'vitest';
 import { publishSocket } from '../../src/env/members/workdir-sockets.js';
 import { hasLinux } from '../requires.js';
 
-// On ext4, a directory takes a block, and a socket takes none.
-vi.mock('node:fs', async (importOriginal) => ({
-  ...(await importOriginal<typeof fs>()),
-  mkdtempSync() {
+// On ext4, a directory and the content of .gitignore each take a block, and a socket takes none.
+vi.mock('node:fs', async (importOriginal) => {
+  const refuse = (): never => {
     throw Object.assign(new Error('no space left on device'), { code: 'ENOSPC', errno: -28 });
-  },
-}));
+  };
+  return { ...(await importOriginal<typeof fs>()), mkdtempSync: refuse, writeFileSync: refuse };
+});
 
 function fullWorkdir(mode: number): string {
   const workdir = fs.mkdtempSync(join(tmpdir(), 'nokv-full-'));

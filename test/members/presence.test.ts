@@ -42,7 +42,7 @@ it('a member counts as alive while it listens, also under many probes at once', 
   const probes = Array.from({ length: 10 }, () => livingMembers(transport));
   for (const living of await Promise.all(probes)) expect(living).toEqual([`pid ${process.pid}`]);
   await presence.close();
-  expect(readdirSync(workdir)).toEqual([]);
+  expect(readdirSync(workdir).filter((name) => name !== '.gitignore')).toEqual([]);
 });
 
 describe.runIf(hasPosix('Unix sockets'))('a refusal that may stem from a full backlog', () => {

@@ -18,6 +18,7 @@ import { dirname, join } from 'node:path';
 import { LockedError, NokvError } from '../../base/errors.js';
 import type { DirectoryLock, Host, Timer } from '../../base/env.js';
 import { LOCK_NAME } from '../../base/files/marker-names.js';
+import { ignoreLockFiles } from './git-ignore.js';
 import { HolderWitness } from './holder-witness.js';
 import { isAbandoned, type LockSite, readLockRecord, takeLockFile } from './lock-file.js';
 import type { LockFile } from './lock-file.js';
@@ -128,6 +129,10 @@ export class HeldDirectory implements DirectoryLock {
 
   isDisplaced(): boolean {
     return this.#file?.isDisplaced() === true;
+  }
+
+  markWorkdir(): void {
+    if (this.#socket !== undefined) ignoreLockFiles(this.#realPath);
   }
 
   take(workdir: string, host: Host, options: DirectoryLockOptions): void {

@@ -28,6 +28,7 @@ import {
 import { basename, join } from 'node:path';
 import type { Listener } from '../../base/env.js';
 import { hasCode, IoError } from '../../base/errors.js';
+import { ignoreLockFiles } from '../lock/git-ignore.js';
 import { removeIfThere } from '../lock/workdir-socket.js';
 import { SOCKET_PATH_BYTES_MAX } from '../platform/sockets.js';
 import { errnoOf, toIoError } from '../system-error.js';
@@ -51,6 +52,7 @@ export async function publishSocket(
 ): Promise<Closable> {
   const path = join(workdir, name);
   let listener: Closable | undefined;
+  ignoreLockFiles(workdir);
   try {
     await atDraft(workdir, async (socket, refusal) => {
       listener = await listen(socket);
