@@ -1,24 +1,42 @@
 /** A temporary project with the packed library, a framework, and files from the guide. */
-import { execFile } from 'node:child_process';
+import { execFile, spawn } from 'node:child_process';
+import { once } from 'node:events';
 import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
-import { request } from 'node:http';
-import { dirname, join } from 'node:path';
+import { type Agent, request } from 'node:http';
+import { delimiter, dirname, join } from 'node:path';
 import { text } from 'node:stream/consumers';
 import { blocksOf } from '../../../test/docs/markdown.js';
 import { THIS_BUILD } from '../../lib/cluster-plan.js';
-import { check, type Run, Violation } from '../chaos/run.js';
+import { check, codeOf, type Run, Violation } from '../chaos/run.js';
 
-const BLOCKS = blocksOf('docs/guides/several-processes.md').map(({ code }) => code);
+const BLOCKS = blocksOf('docs/guides/frameworks.md').map(({ code }) => code);
+const NODE = process.env['FRAMEWORKS_NODE'] ?? process.execPath;
+
+/** Returns the command of the guide that starts with these words. */
+export function commandOf(start: string): string {
+  const line = BLOCKS.flatMap((code) => code.split('\n')).find((one) => one.startsWith(start));
+  check(line !== undefined, () => `the guide has no command "${start}"`);
+  return line;
+}
 
 export class Application {
   readonly path: string;
   readonly env: NodeJS.ProcessEnv;
   readonly #run: Run;
 
-  constructor(run: Run, name: string, variables: Readonly<Record<string, string>>) {
+  constructor(run: Run, name: string, port: number, variables: Readonly<Record<string, string>>) {
     this.#run = run;
     this.path = join(run.home, name);
-    this.env = { ...process.env, NO_COLOR: '1', npm_config_update_notifier: 'false', ...variables };
+    this.env = {
+      ...process.env,
+      PATH: `${dirname(NODE)}${delimiter}${process.env['PATH']}`,
+      // Under vitest, these variables would make a framework build for tests.
+      ...{ NODE_ENV: undefined, TEST: undefined, VITEST: undefined },
+      ...{ NO_COLOR: '1', DO_NOT_TRACK: '1', npm_config_update_notifier: 'false' },
+      ...{ HOST: '127.0.0.1', HOSTNAME: '127.0.0.1', PORT: String(port) },
+      DATA_DIR: `${this.path}-data`,
+      ...variables,
+    };
     this.write('package.json', '{ "private": true, "type": "module" }\n');
   }
 
@@ -47,17 +65,50 @@ export class Application {
   }
 
   /** Writes the block of the guide whose first line names this file. */
-  copyFromGuide(name: string): void {
+  copyFromGuide(name: string, target = name): void {
     const block = BLOCKS.find((code) => code.startsWith(`// ${name}\n`));
     check(block !== undefined, () => `the guide has no file ${name}`);
-    this.write(name, block);
+    this.write(target, block);
   }
 
   /** Runs the command of the guide that starts with these words. */
   execFromGuide(start: string): Promise<string> {
-    const line = BLOCKS.flatMap((code) => code.split('\n')).find((one) => one.startsWith(start));
-    check(line !== undefined, () => `the guide has no command "${start}"`);
-    return this.exec('sh', '-c', line);
+    return this.exec('sh', '-c', commandOf(start));
+  }
+
+  /**
+   * Runs a server during `work`, which starts once the server has printed `ready`, and then kills it. The server has a process group of
+   * its own, because it may start further processes.
+   */
+  async serve(line: string, ready: string, work: () => Promise<void>): Promise<void> {
+    const run = this.#run;
+    run.progress(line);
+    const child = spawn('sh', ['-c', line], { cwd: this.path, env: this.env, detached: true });
+    const closed = once(child, 'close');
+    const kill = (): void => {
+      try {
+        process.kill(-child.pid!, 'SIGKILL');
+      } catch (error) {
+        if (codeOf(error) !== 'ESRCH') throw error;
+      }
+    };
+    let output = '';
+    for (const stream of [child.stdout, child.stderr])
+      stream.setEncoding('utf8').on('data', (text: string) => (output += text));
+    process.on('exit', kill);
+    try {
+      await run.until(`"${line}" is ready`, () => {
+        check(child.exitCode === null, () => `"${line}" has ended:\n${output}`);
+        return output.includes(ready);
+      });
+      await work();
+      check(!/NOKV_|FATAL/.test(output), () => `"${line}" has logged an error:\n${output}`);
+    } finally {
+      run.note(output);
+      kill();
+      process.off('exit', kill);
+      await closed;
+    }
   }
 
   /** Returns the standard output. @throws Violation if the command fails */
@@ -74,10 +125,15 @@ export class Application {
   }
 }
 
-/** Sends a request over a new connection, so that each one may reach another process. @throws unless the status is 200 */
-export function bodyOf(port: number, path: string, method = 'GET'): Promise<string> {
+/** Without an agent, each request has a new connection, and so may reach another process. @throws unless the status is 200 */
+export function bodyOf(
+  port: number,
+  path: string,
+  method = 'GET',
+  agent: Agent | false = false,
+): Promise<string> {
   return new Promise((resolve, reject) => {
-    request({ host: '127.0.0.1', port, path, method, agent: false }, (response) => {
+    request({ host: '127.0.0.1', port, path, method, agent }, (response) => {
       text(response).then((body) => {
         if (response.statusCode === 200) resolve(body);
         else

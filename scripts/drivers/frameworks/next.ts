@@ -1,93 +1,94 @@
-/** Runs the guide's Next.js application in development, builds its static pages, and serves the build. */
-import { spawn } from 'node:child_process';
-import { once } from 'node:events';
+/** Runs the guide's Next.js application with Tailwind: in development, and then as two standalone builds that share one database. */
+import { lstatSync, readdirSync } from 'node:fs';
 import { join } from 'node:path';
-import { check, checkEqual, codeOf, range, type Run } from '../chaos/run.js';
-import { Application, bodyOf } from './application.js';
+import { check, checkEqual, range, type Run } from '../chaos/run.js';
+import { Application, bodyOf, commandOf } from './application.js';
 
 const PAGE = 'app/posts/[slug]/page.jsx';
 const DATABASE = 'lib/database.js';
 /** Next.js gives each worker at least 25 static pages. */
 const POSTS = 80;
+const READY = 'Ready in';
 
-const LAYOUT =
-  'export default function Layout({ children }) { return <html><body>{children}</body></html>; }\n';
-const CONFIG = 'export default { experimental: { cpus: 3, agentUpgrade: false } };\n';
-const WRITE_POSTS = `import { db } from './${DATABASE}';
-  for (let i = 0; i < ${POSTS}; i++) await db.put('post:p' + i, { title: process.argv[2] + ' ' + i });\n`;
+const FILES = {
+  '.gitignore': '/node_modules\n/.next\n/*.tgz\n',
+  'app/globals.css': '@import "tailwindcss";\n',
+  'app/layout.jsx': `import './globals.css';
+    export default function Layout({ children }) { return <html><body>{children}</body></html>; }\n`,
+  'next.config.js': `export default { output: 'standalone', experimental: { cpus: 3, agentUpgrade: false } };\n`,
+  'postcss.config.mjs': `export default { plugins: { '@tailwindcss/postcss': {} } };\n`,
+  'write-posts.js': `import { database } from './${DATABASE}';
+    const db = await database();
+    for (let i = 0; i < ${POSTS}; i++) await db.put('post:p' + i, { title: process.argv[2] + ' ' + i });\n`,
+  'leave-sockets.js': `import { open } from 'nokv';
+    await (await open('./data', { multiProcess: true })).put('key', 'value');
+    process.kill(process.pid, 'SIGKILL');\n`,
+};
 
 export async function testNext(run: Run, port: number): Promise<void> {
-  const app = new Application(run, 'next', { NEXT_TELEMETRY_DISABLED: '1' });
-  await app.install('next@16.5.3', 'react@19.3.1', 'react-dom@19.3.1');
-  for (const name of [DATABASE, PAGE, 'app/visits/route.js']) app.copyFromGuide(name);
-  app.write('app/layout.jsx', LAYOUT);
-  app.write('next.config.js', CONFIG);
-  app.write('write-posts.js', WRITE_POSTS);
-  const writePosts = (title: string): Promise<string> =>
-    app.exec(process.execPath, 'write-posts.js', title);
+  const app = new Application(run, 'next', port, { NEXT_TELEMETRY_DISABLED: '1' });
+  const tailwind = ['tailwindcss@4.3.5', '@tailwindcss/postcss@4.3.5'];
+  await app.install('next@16.5.3', 'react@19.3.1', 'react-dom@19.3.1', ...tailwind);
+  app.copyFromGuide('database.js', DATABASE);
+  for (const name of [PAGE, 'app/page.jsx', 'app/visits/route.js']) app.copyFromGuide(name);
+  for (const [name, content] of Object.entries(FILES)) app.write(name, content);
+  await app.exec('git', 'init', '--quiet');
+  await leaveSockets(app);
+  await develop(run, app, port);
+  for (const visits of [2, 3]) {
+    await build(app);
+    await app.serve(commandOf('node .next/standalone/'), READY, async () => {
+      const html = await bodyOf(port, '/');
+      check(html.includes(`Visits: ${visits}<`), () => `the build lacks ${visits} visits: ${html}`);
+      checkEqual(await visit(port), visits + 1, 'the visit of the build');
+    });
+  }
+  run.report['next_static_pages'] = POSTS;
+}
+
+const visit = async (port: number): Promise<number> =>
+  Number(await bodyOf(port, '/visits', 'POST'));
+
+/** Puts a second database into the project, with the sockets of a killed member. The project's .gitignore does not name it. */
+async function leaveSockets(app: Application): Promise<void> {
+  await app.exec('sh', '-c', 'node leave-sockets.js || true');
+  const data = join(app.path, 'data');
+  const hasSocket = readdirSync(data).some((name) => lstatSync(join(data, name)).isSocket());
+  check(hasSocket, () => 'void: the killed member has left no socket');
+}
+
+async function develop(run: Run, app: Application, port: number): Promise<void> {
+  const writePosts = (title: string): Promise<string> => app.exec('node', 'write-posts.js', title);
   const shows = async (html: string): Promise<boolean> =>
     (await bodyOf(port, '/posts/p7')).includes(html);
-  const visit = async (): Promise<number> => Number(await bodyOf(port, '/visits', 'POST'));
-
   await writePosts('Draft');
-  await serve(run, app, 'dev', port, async () => {
+  await app.serve('npx next dev --hostname 127.0.0.1', READY, async () => {
     check(await shows('<h1>Draft 7</h1>'), () => 'next dev does not show the post');
-    checkEqual(await visit(), 1, 'the first visit');
+    checkEqual(await visit(port), 1, 'the first visit');
     await writePosts('Final');
     check(await shows('<h1>Final 7</h1>'), () => 'next dev does not show the write of a script');
     app.write(DATABASE, `${app.read(DATABASE)}export const edited = true;\n`);
-    app.write(PAGE, app.read(PAGE).replaceAll('h1>', 'h2>'));
-    await run.until('next dev shows the edit', () => shows('<h2>Final 7</h2>'), { pollMs: 500 });
-    checkEqual(await visit(), 2, 'the visit after the edit');
+    app.write(PAGE, app.read(PAGE).replace('<h1>', '<h1 className="italic">'));
+    const edited = '<h1 class="italic">Final 7</h1>';
+    await run.until('next dev shows the edit', () => shows(edited), { pollMs: 500 });
+    checkEqual(await visit(port), 2, 'the visit after the edit');
   });
+}
 
-  const output = await app.exec(join(app.path, 'node_modules/.bin/next'), 'build');
+async function build(app: Application): Promise<void> {
+  const output = await app.execFromGuide('npx next build');
   check(
     output.includes('static pages using 3 workers'),
     () => `void: no three workers:\n${output}`,
   );
   for (const i of range(POSTS)) {
     const html = app.read(`.next/server/app/posts/p${i}.html`);
-    check(html.includes(`<h2>Final ${i}</h2>`), () => `static page ${i} lacks its title`);
+    check(html.includes(`>Final ${i}</h1>`), () => `static page ${i} lacks its title`);
   }
-  await serve(run, app, 'start', port, async () =>
-    checkEqual(await visit(), 3, 'the visit of the build'),
+  const assets = readdirSync(join(app.path, '.next/static'), { recursive: true, encoding: 'utf8' });
+  const styles = assets.filter((name) => name.endsWith('.css'));
+  check(
+    styles.some((name) => app.read(`.next/static/${name}`).includes('.font-bold')),
+    () => 'void: Tailwind has not scanned the project',
   );
-  run.report['next_static_pages'] = POSTS;
-}
-
-/** Runs a server of Next.js during `work`. The server has a process group of its own, because it starts further processes. */
-async function serve(
-  run: Run,
-  app: Application,
-  command: string,
-  port: number,
-  work: () => Promise<void>,
-): Promise<void> {
-  run.progress(`next ${command}`);
-  const args = [command, '--hostname', '127.0.0.1', '--port', String(port)];
-  const options = { cwd: app.path, env: app.env, detached: true };
-  const child = spawn(join(app.path, 'node_modules/.bin/next'), args, options);
-  const closed = once(child, 'close');
-  const kill = (): void => {
-    try {
-      process.kill(-child.pid!, 'SIGKILL');
-    } catch (error) {
-      if (codeOf(error) !== 'ESRCH') throw error;
-    }
-  };
-  let output = '';
-  for (const stream of [child.stdout, child.stderr])
-    stream.setEncoding('utf8').on('data', (text: string) => (output += text));
-  process.on('exit', kill);
-  try {
-    await run.until(`next ${command} is ready`, () => output.includes('Ready in'));
-    await work();
-    check(!output.includes('NOKV_'), () => `next ${command} has logged an error:\n${output}`);
-  } finally {
-    run.note(output);
-    kill();
-    process.off('exit', kill);
-    await closed;
-  }
 }

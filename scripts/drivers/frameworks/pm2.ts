@@ -1,15 +1,16 @@
 /** Reloads the guide's PM2 cluster under load. The daemon has its own home, and is stopped when the driver exits. */
 import { spawnSync } from 'node:child_process';
+import { Agent } from 'node:http';
 import { join } from 'node:path';
 import { check, checkEqual, range, type Run } from '../chaos/run.js';
 import { Application, bodyOf } from './application.js';
 
-const CLIENTS = 4;
+/** Two thirds of them keep their connections, as a reverse proxy does. */
+const CLIENTS = 18;
 const REQUEST_PAUSE_MS = 20;
 
 export async function testPm2(run: Run, port: number): Promise<void> {
-  const app = new Application(run, 'pm2', {
-    PORT: String(port),
+  const app = new Application(run, 'pm2', port, {
     PM2_HOME: join(run.home, 'home'),
     PM2_DISCRETE_MODE: 'true',
     PM2_DISABLE_VERSION_CHECK: 'true',
@@ -51,8 +52,11 @@ async function visitsDuring(
 ): Promise<number[]> {
   const visits: number[] = [];
   let isDone = false;
-  const visit = async (): Promise<void> => {
-    for (; !isDone; await run.pause(REQUEST_PAUSE_MS)) visits.push(Number(await bodyOf(port, '/')));
+  const visit = async (client: number): Promise<void> => {
+    const agent = client % 3 !== 0 && new Agent({ keepAlive: true });
+    for (; !isDone; await run.pause(agent ? 0 : REQUEST_PAUSE_MS))
+      visits.push(Number(await bodyOf(port, '/', 'GET', agent)));
+    if (agent) agent.destroy();
   };
   await Promise.all([...range(CLIENTS).map(visit), work().finally(() => (isDone = true))]);
   return visits.sort((a, b) => a - b);

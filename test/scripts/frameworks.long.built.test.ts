@@ -1,0 +1,32 @@
+/** Runs the recipes of docs/guides/frameworks.md in the real frameworks. The driver installs them from the npm registry. */
+import { spawnSync } from 'node:child_process';
+import { describe, expect, it } from 'vitest';
+import { IS_FULL } from '../depth.js';
+import { has, hasLinux } from '../requires.js';
+import { DRIVER_TIMEOUT, POSITIVE, reportOf } from './run-driver.js';
+
+function hasNodeForNuxt(): boolean {
+  const node = process.env['FRAMEWORKS_NODE'] ?? process.execPath;
+  const { stdout } = spawnSync(node, ['--print', 'process.versions.node'], { encoding: 'utf8' });
+  return has('Node 22 or later, or its path in FRAMEWORKS_NODE', Number.parseInt(stdout) >= 22);
+}
+
+describe.runIf(IS_FULL)('the recipe', DRIVER_TIMEOUT, () => {
+  if (!hasLinux()) return;
+
+  it('for PM2 counts every request during a reload', async () => {
+    expect(await reportOf('frameworks --only pm2')).toMatchObject({ pm2_requests: POSITIVE });
+  });
+
+  it('for Next.js with Tailwind keeps its rows across builds', async () => {
+    expect(await reportOf('frameworks --only next')).toMatchObject({ next_static_pages: POSITIVE });
+  });
+
+  it.runIf(hasNodeForNuxt())('for Nuxt keeps its rows across builds', async () => {
+    expect(await reportOf('frameworks --only nuxt')).toMatchObject({ nuxt_builds: 2 });
+  });
+
+  it('for SvelteKit keeps its rows across builds', async () => {
+    expect(await reportOf('frameworks --only sveltekit')).toMatchObject({ sveltekit_builds: 2 });
+  });
+});
