@@ -8,39 +8,14 @@
  * The definition sorts last, so an import writes it last. Every database loads this file, so it holds only what plain collections need.
  */
 import { NokvError, typeError } from '../base/errors.js';
-import { COLLECTIONS_MARK, INNER, isInternalName, OWN } from '../base/rows/collection-key.js';
+import { isInternalName } from '../base/rows/collection-key.js';
+import { definitionKeyOf, META_NAME } from '../base/rows/definition-key.js';
 import { isLayered } from '../base/rows/transaction-layer.js';
 
-export { isInternalName };
+export { definitionKeyOf, isInternalName, META_NAME };
 
 export const ENTRIES_NAME = '\0i';
 export const ROWS_NAME = '\0r';
-export const META_NAME = '\0z';
-
-const DEFINITION_SUFFIX = Uint8Array.of(
-  INNER,
-  ...Buffer.from(META_NAME),
-  OWN,
-  ...Buffer.from('def'),
-);
-
-/** Returns the key of the definition. `prefix` is that of the plain collection with the same name. */
-export function definitionKeyOf(prefix: Uint8Array): Uint8Array {
-  const key = Buffer.allocUnsafe(prefix.length - 1 + DEFINITION_SUFFIX.length);
-  key.set(prefix);
-  key.set(DEFINITION_SUFFIX, prefix.length - 1);
-  return key;
-}
-
-/** True if a stored key looks like that of a definition. A byte key of a row can look alike, so the result is only a hint. */
-export function looksLikeDefinitionKey(key: Uint8Array): boolean {
-  const at = key.length - DEFINITION_SUFFIX.length;
-  return (
-    key[0] === COLLECTIONS_MARK[0] &&
-    at > 0 &&
-    DEFINITION_SUFFIX.every((byte, i) => key[at + i] === byte)
-  );
-}
 
 /** Returns the sorted names of the collections in the collection with this prefix, without the parts of a defined collection. */
 export function listedNames(prefix: Uint8Array, names: string[]): string[] {

@@ -59,8 +59,8 @@ export const MEMBER_BUGS: readonly KnownBug[] = [
     ['progress'],
   ),
   bug(
-    'retries hold a changed definition exclusively',
-    ['../engine/txn/conflicts.ts', 'ticket.wantToRead(text);', 'ticket.want(text);'],
+    'retries queue for a changed definition',
+    ['../engine/txn/conflicts.ts', 'if (!isGuardText(text)) ', ''],
     ['progress'],
   ),
 ];

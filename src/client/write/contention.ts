@@ -7,7 +7,7 @@ import type { Clock, Random } from '../../base/env.js';
 import { keyRangeOf } from '../../engine/key-range.js';
 import { containsKey, intersectRanges, type UserRange } from '../../base/key-range.js';
 import { settleLayout } from '../../base/object-layout.js';
-import { looksLikeGuardRow } from '../../indexes/guard-rows.js';
+import { looksLikeGuardRow } from '../../engine/txn/guard-rows.js';
 import type { Unchanged } from '../../rpc/messages/kv.js';
 import { LEASE_MS_MAX, newHolder, type RowKey } from '../../rpc/messages/txn.js';
 import { sizeOfOperations } from '../../rpc/request-cost.js';

@@ -84,7 +84,7 @@ export class WriteTurns {
       if (mayBeRefused(plan) && !this.#host.admits(key, plan.context.leftMs))
         throw overloaded(plan.context.name, this.#host.calls.timeoutMs);
       const contention = plan.contention ?? new Contention(this.#host, plan.context.sinceMs);
-      // Only the owner of a contention can read again.
+      // A plain write has no function to rerun.
       if (plan.contention === undefined) contention.mayRerun = false;
       const ticket = new Ticket(this.#lines);
       try {

@@ -24,6 +24,11 @@ export class Idleness {
   /** The number of consecutive intervals with deletes since the last cleanup. */
   #purgeIntervals = 0;
 
+  /** True if the last interval had deletes. */
+  get isPurging(): boolean {
+    return this.#purgeIntervals > 0;
+  }
+
   onSealed(memtable: LoggedMemtable): void {
     this.#sealed = this.#totalsWith(memtable);
   }
@@ -51,7 +56,7 @@ export class Idleness {
     const { usedBytes, separatedBytes, memtable } = logged;
     return {
       bytes: this.#sealed.bytes + usedBytes + separatedBytes,
-      deletes: this.#sealed.deletes + memtable.olderRowDeletes + memtable.rangeTombstones.length,
+      deletes: this.#sealed.deletes + memtable.purgingDeletes + memtable.rangeTombstones.length,
     };
   }
 }

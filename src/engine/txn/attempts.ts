@@ -47,8 +47,6 @@ export interface AttemptSource<X> {
   readonly lines: WaitLines;
   /** The age of the transaction in `lines`. Default: that of its first wait. */
   readonly age?: number;
-  /** Returns the keys that the failed attempts have read or written. See `Ticket.waitForTurn`. */
-  touched?(): Iterable<string>;
   /** `attempt` counts from 0. */
   begin(attempt: number): X;
   /** Called before each retry, once the transaction has its turn. `retry` counts from 1. */
@@ -137,7 +135,7 @@ export async function runAttempts<T, C, X extends Attempted<C>>(
       ticket.leave();
       // eslint-disable-next-line no-restricted-syntax -- every transaction runs this loop, and most never need a Poller
       if (attempt > 0) await env.clock.sleep(delayMs(env, attempt));
-      await ticket.waitForTurn(source.touched?.());
+      await ticket.waitForTurn();
       await source.beforeRetry(attempt + 1, ticket);
     }
   } catch (error) {

@@ -13,6 +13,7 @@ import { conflictOn } from '../shown-key.js';
 import { stepOverOld } from '../read/newer-entries.js';
 import { openSources } from '../read/sources.js';
 import { mergeSpans, spanOf } from '../encoded-ranges.js';
+import { isGuardText } from './guard-rows.js';
 import type { ReadSet } from './read-set.js';
 import type { RecentWrite, RecentWrites } from './recent-writes.js';
 import type { Footprint } from './reservation.js';
@@ -63,7 +64,8 @@ export function findYield(
 }
 
 /**
- * After a conflict, makes the retry wait for the keys that the transaction writes, and in shared mode for its reads that have changed.
+ * After a conflict, makes the retry wait for the keys that the transaction writes, and for those of its reads that have changed,
+ * except guard rows. A reservation protects the retries from a guard row that keeps changing.
  * Transactions that scan from one position and write into that range meet in the line of the position, whichever rows they find.
  */
 export function wantContendedKeys(
@@ -79,19 +81,15 @@ export function wantContendedKeys(
   let changed = 0;
   for (const [text, hash] of reads?.points() ?? []) {
     if (recent.findKey(Buffer.from(text, 'latin1'), hash, sinceSeq) === undefined) continue;
-    ticket.wantToRead(text);
+    if (!isGuardText(text)) ticket.want(text);
     if (++changed === CONTENDED_KEYS_MAX) break;
   }
   for (const spans of [writes.deleted, reads?.spans() ?? []]) {
     const found = recent.findInSpans(spans, sinceSeq);
-    if (found === undefined) continue;
-    const span = spanOf(spans, found.key, 0, found.key.length);
-    const isOnlyRead = span !== undefined && writes.writeIn(span) === undefined;
+    if (found !== undefined) ticket.want(lineOf(found.key));
     // Transactions that lose to different keys of one range meet in the line of its lower bound.
-    for (const key of span === undefined ? [found.key] : [found.key, span.lower]) {
-      if (isOnlyRead) ticket.wantToRead(lineOf(key));
-      else ticket.want(lineOf(key));
-    }
+    const span = found && spanOf(spans, found.key, 0, found.key.length);
+    if (span !== undefined) ticket.want(lineOf(span.lower));
   }
 }
 

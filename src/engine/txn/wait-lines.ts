@@ -6,8 +6,6 @@
  *
  * - A ticket gets all its keys at once, and holds none while it waits, so there is no deadlock.
  * - Lines are ordered by the age of their tickets, and a ticket keeps its age when it waits again, so none starves.
- * - A ticket holds a key that it only reads in shared mode, as with a read-write lock. Otherwise one change of a row that all transactions
- *   read, such as the definition of a collection, would make their retries run one at a time.
  * - A transaction that has not waited for a key yields to the holder of that key: its commit fails with a conflict.
  * - The holder's function has a lease, because it may hang, or wait for a transaction that is in line behind it.
  */
@@ -26,10 +24,7 @@ export const leaseMsFor = (attemptMs: number): number => LEASE_MS_MIN + LEASE_FA
 
 export interface Turn {
   readonly age: number;
-  /** The keys that the turn holds exclusively. */
   readonly keys: readonly string[];
-  /** The keys that the turn holds together with other readers. None of them is in `keys`. */
-  readonly sharedKeys?: readonly string[];
   /** Ends the wait. */
   readonly start: () => void;
   /** The end of the lease on the monotonic clock. */
@@ -37,26 +32,9 @@ export interface Turn {
 }
 
 interface Line {
-  /** The turn that holds the key exclusively. */
   holder: Turn | undefined;
-  /** The number of turns that hold the key in shared mode. */
-  readers: number;
-  /** The turns that wait for the exclusive mode, oldest first. */
-  waiting: Turn[];
-  /** The turns that wait for the shared mode, oldest first. */
-  waitingReaders: Turn[];
-}
-
-const NO_KEYS: readonly string[] = [];
-
-const isHeld = ({ holder, readers }: Line): boolean => holder !== undefined || readers > 0;
-
-/** True if `turn` is older than all of the sorted `others`. */
-const isAheadOf = (others: readonly Turn[], turn: Turn): boolean =>
-  others[0] === undefined || turn.age < others[0].age;
-
-function insertByAge(turns: Turn[], turn: Turn): void {
-  turns.splice(turns.findLastIndex(({ age }) => age < turn.age) + 1, 0, turn);
+  /** Oldest first. */
+  readonly waiting: Turn[];
 }
 
 /** The lines of one database or client. Keys are strings that identify rows. Callers use it through a Ticket. */
@@ -86,21 +64,17 @@ export class WaitLines {
     return this.#lines.has(key);
   }
 
-  /** True if a turn holds the key exclusively, or waits for that. */
-  hasWriter(key: string): boolean {
-    const line = this.#lines.get(key);
-    return line !== undefined && (line.holder !== undefined || line.waiting.length > 0);
-  }
-
   isHeld(key: string): boolean {
-    const line = this.#lines.get(key);
-    return line !== undefined && isHeld(line);
+    return this.#lines.get(key)?.holder !== undefined;
   }
 
   /** Returns true if the turn has started at once. */
   join(turn: Turn): boolean {
-    for (const key of turn.keys) insertByAge(this.#open(key).waiting, turn);
-    for (const key of turn.sharedKeys ?? NO_KEYS) insertByAge(this.#open(key).waitingReaders, turn);
+    for (const key of turn.keys) {
+      let line = this.#lines.get(key);
+      if (line === undefined) this.#lines.set(key, (line = { holder: undefined, waiting: [] }));
+      line.waiting.splice(line.waiting.findLastIndex(({ age }) => age < turn.age) + 1, 0, turn);
+    }
     this.#waiting++;
     this.#grant(turn);
     if (!this.#isPolling) void this.#poll();
@@ -110,77 +84,38 @@ export class WaitLines {
   /** Does nothing if the turn has already ended. */
   release(turn: Turn): void {
     if (!this.#holders.delete(turn)) return;
-    const { keys, sharedKeys = NO_KEYS } = turn;
-    for (const key of keys) this.#lineOf(key).holder = undefined;
-    for (const key of sharedKeys) this.#lineOf(key).readers--;
-    for (const key of keys) this.#admitReaders(key);
-    for (const key of keys) this.#admitWriter(key);
-    for (const key of sharedKeys) this.#admitWriter(key);
+    for (const key of turn.keys) this.#lineOf(key).holder = undefined;
+    this.#advance(turn.keys);
   }
 
   /** Ends the wait of all tickets in these lines, without giving them a turn. */
   dissolve(keys: Iterable<string>): void {
-    const lines = [...keys].flatMap((key) => this.#lines.get(key) ?? []);
-    const turns = new Set(lines.flatMap((line) => [...line.waiting, ...line.waitingReaders]));
-    const affected = new Set([...turns].flatMap((turn) => turn.keys.concat(turn.sharedKeys ?? [])));
+    const turns = new Set([...keys].flatMap((key) => this.#lines.get(key)?.waiting ?? []));
+    const affected = new Set([...turns].flatMap((turn) => turn.keys));
     for (const key of affected) {
-      const line = this.#lineOf(key);
-      line.waiting = line.waiting.filter((turn) => !turns.has(turn));
-      line.waitingReaders = line.waitingReaders.filter((turn) => !turns.has(turn));
+      const { holder, waiting } = this.#lineOf(key);
+      this.#lines.set(key, { holder, waiting: waiting.filter((turn) => !turns.has(turn)) });
     }
     this.#waiting -= turns.size;
     for (const turn of turns) turn.start();
-    for (const key of affected) this.#admitReaders(key);
-    for (const key of affected) this.#admitWriter(key);
+    this.#advance(affected);
   }
 
-  /** Tries to start the waiting readers that are older than all waiting writers. */
-  #admitReaders(key: string): void {
-    const { waiting, waitingReaders } = this.#lineOf(key);
-    if (waitingReaders.length === 0) return;
-    const end = waitingReaders.findIndex((reader) => !isAheadOf(waiting, reader));
-    for (const reader of waitingReaders.slice(0, end < 0 ? undefined : end)) this.#grant(reader);
-  }
-
-  /** Tries to start the oldest waiting writer, or deletes the line if it is unused. */
-  #admitWriter(key: string): void {
-    const line = this.#lineOf(key);
-    if (line.waiting[0] !== undefined) this.#grant(line.waiting[0]);
-    else if (!isHeld(line) && line.waitingReaders.length === 0) this.#lines.delete(key);
-  }
-
-  /** Starts a waiting turn if all its keys are available. */
-  #grant(turn: Turn): void {
-    const { keys, sharedKeys = NO_KEYS } = turn;
+  #advance(keys: Iterable<string>): void {
     for (const key of keys) {
-      const line = this.#lineOf(key);
-      if (isHeld(line) || line.waiting[0] !== turn || !isAheadOf(line.waitingReaders, turn)) return;
-    }
-    for (const key of sharedKeys) {
       const { holder, waiting } = this.#lineOf(key);
-      if (holder !== undefined || !isAheadOf(waiting, turn)) return;
+      if (waiting[0] !== undefined) this.#grant(waiting[0]);
+      else if (holder === undefined) this.#lines.delete(key);
     }
-    for (const key of keys) {
-      const line = this.#lineOf(key);
-      line.holder = line.waiting.shift();
-    }
-    for (const key of sharedKeys) {
-      const line = this.#lineOf(key);
-      line.waitingReaders.splice(line.waitingReaders.indexOf(turn), 1);
-      line.readers++;
-    }
+  }
+
+  #grant(turn: Turn): void {
+    const lines = turn.keys.map((key) => this.#lineOf(key));
+    if (lines.some(({ holder, waiting }) => holder !== undefined || waiting[0] !== turn)) return;
+    for (const line of lines) line.holder = line.waiting.shift();
     this.#holders.add(turn);
     this.#waiting--;
     turn.start();
-  }
-
-  #open(key: string): Line {
-    let line = this.#lines.get(key);
-    if (line === undefined) {
-      line = { holder: undefined, readers: 0, waiting: [], waitingReaders: [] };
-      this.#lines.set(key, line);
-    }
-    return line;
   }
 
   #lineOf(key: string): Line {
@@ -206,8 +141,6 @@ export class Ticket {
   readonly #lines: WaitLines;
   /** The keys to wait for. Undefined before the first conflict. */
   #keys: Set<string> | undefined = undefined;
-  /** The keys to wait for in shared mode. Undefined until the transaction has lost on a key that it only reads. */
-  #readKeys: Set<string> | undefined = undefined;
   #age: number;
   #turn: Turn | undefined = undefined;
   #hasQueued = false;
@@ -239,8 +172,7 @@ export class Ticket {
 
   /** True if a commit that writes the key must fail with a conflict, because it would overtake the holder of that key. */
   mustYield(key: string): boolean {
-    if (!this.#mayRetry || !this.#lines.isHeld(key)) return false;
-    return this.#keys?.has(key) !== true && this.#readKeys?.has(key) !== true;
+    return this.#mayRetry && this.#lines.isHeld(key) && this.#keys?.has(key) !== true;
   }
 
   /** Adds a key to those that `waitForTurn` waits for. */
@@ -248,35 +180,15 @@ export class Ticket {
     (this.#keys ??= new Set()).add(key);
   }
 
-  /** Like `want`, for a key that the transaction only reads, and that another write has changed. */
-  wantToRead(key: string): void {
-    this.#keys ??= new Set();
-    (this.#readKeys ??= new Set()).add(key);
-  }
-
-  /**
-   * Resolves when this ticket holds all its keys, or when its lines are dissolved. The caller must then call `leave`. `touched` has the
-   * keys that the failed attempts have read or written.
-   */
-  waitForTurn(touched: Iterable<string> = NO_KEYS): Promise<void> | undefined {
+  /** Resolves when this ticket holds all its keys, or when its lines are dissolved. The caller must then call `leave`. */
+  waitForTurn(): Promise<void> | undefined {
     if (this.#keys === undefined) return undefined;
-    const [keys, sharedKeys] = [[...this.#keys], this.#sharedKeys(touched)];
+    const keys = [...this.#keys];
     const age = (this.#age ||= this.#lines.nextAge());
     return new Promise((start) => {
-      this.#turn = { age, keys, sharedKeys, start, untilMs: Infinity };
+      this.#turn = { age, keys, start, untilMs: Infinity };
       this.#hasQueued = !this.#lines.join(this.#turn);
     });
-  }
-
-  /**
-   * Transactions that have lost on the same read may also read what the others write, and would then keep losing if they ran together.
-   * Such a transaction therefore also waits for those of its reads that another ticket is going to write.
-   */
-  #sharedKeys(touched: Iterable<string>): readonly string[] {
-    if (this.#readKeys === undefined) return NO_KEYS;
-    const shared = new Set(this.#readKeys);
-    for (const key of touched) if (this.#lines.hasWriter(key)) shared.add(key);
-    return [...shared].filter((key) => this.#keys?.has(key) !== true);
   }
 
   /** Starts the lease, before the caller's function runs. `mayRetry` is false for the last attempt. */

@@ -2,8 +2,6 @@
 import { expect, it } from 'vitest';
 import { TimeoutError } from '../../../src/base/errors.js';
 import type { Transaction } from '../../../src/engine/txn/transaction.js';
-import { WaitLines } from '../../../src/engine/txn/wait-lines.js';
-import { SimClock } from '../../../src/sim/env/sim-clock.js';
 import { patiently } from '../../crash/patience.js';
 import { openSim, text } from '../db-fixture.js';
 
@@ -18,6 +16,31 @@ it('commits 1,000 concurrent transactions on one key, each with at most one retr
   const { db } = await openSim({ durability: 'disk' });
   await times(1000, () => db.transaction((txn) => increment(txn, 'n'), { retries: 1 }));
   expect(text(db.get('n'))).toBe('1000');
+});
+
+it.each<[string, (txn: Transaction, i: number) => void]>([
+  ['adds to a row that it has read', (txn) => void [txn.get('n'), txn.add('n', 1)]],
+  [
+    'writes the hot row after many others',
+    (txn, i) => {
+      for (let row = 0; row < 120; row++) txn.put(`row ${i} ${row}`, '');
+      increment(txn, 'n');
+    },
+  ],
+  [
+    'scans the range that its rivals write',
+    (txn, i) => {
+      for (let team = 0; team < 30; team++)
+        if (team !== i) Array.from(txn.scan({ prefix: `team ${team}:` }));
+      txn.put(`team ${i}:`, '');
+    },
+  ],
+])('commits 30 concurrent transactions if each %s', async (_, fn) => {
+  const { db, env } = await openSim({});
+  const calls = times(30, (i) =>
+    db.transaction((txn) => env.clock.nextTurn().then(() => fn(txn, i))),
+  );
+  expect(await patiently(env.clock, 'transactions', calls)).toHaveLength(30);
 });
 
 it('lets no new transaction overtake a slow one that has waited', async () => {
@@ -80,60 +103,6 @@ it('queues transactions that insert different keys into a range that they scan',
   };
   await times(30, (i) => db.transaction(append(i), { retries: 1 }));
   expect(new Set([...db.scan()].map(({ value }) => text(value))).size).toBe(30);
-});
-
-it.each([
-  ['row', (txn: Transaction) => txn.get('config')],
-  ['range', (txn: Transaction) => [...txn.scan({ prefix: 'config' })]],
-])('runs retries together that have lost on a %s which they only read', async (_, read) => {
-  const { db, env } = await openSim({});
-  let [running, runningMax] = [0, 0];
-  const calls = times(10, (i) => {
-    let attempts = 0;
-    return db.transaction(async (txn) => {
-      read(txn);
-      increment(txn, `k${i}`);
-      if (attempts++ > 0) runningMax = Math.max(runningMax, ++running);
-      await env.clock.nextTurn();
-      if (attempts > 1) running--;
-    });
-  });
-  await Promise.all([db.put('config', 'new'), calls]);
-  expect(runningMax).toBe(10);
-});
-
-it('queues transactions that have lost on one read if each reads what the others write', async () => {
-  const { db } = await openSim({});
-  const keys = Array.from({ length: 150 }, (_, i) => `k${i}`);
-  let attempts = 0;
-  await times(keys.length, (i) =>
-    db.transaction((txn) => {
-      attempts++;
-      txn.getMany(keys);
-      increment(txn, `k${i}`);
-    }),
-  );
-  expect(attempts).toBe(2 * keys.length - 1);
-});
-
-it('starts the readers and writers of a key by their age, and then forgets its line', () => {
-  const lines = new WaitLines(new SimClock());
-  const started: number[] = [];
-  const turns = ['w', 'r', 'r', 'w', 'r'].map((mode, age) => ({
-    age,
-    keys: mode === 'w' ? ['k'] : [],
-    sharedKeys: mode === 'r' ? ['k'] : [],
-    start: () => started.push(age),
-    untilMs: Infinity,
-  }));
-  for (const age of [0, 4, 3, 2, 1]) lines.join(turns[age]!);
-  const startedBy = turns.map((turn) => {
-    started.length = 0;
-    lines.release(turn);
-    return started.join();
-  });
-  expect(startedBy).toEqual(['1,2', '', '3', '4', '']);
-  expect(lines.isEmpty).toBe(true);
 });
 
 it('moves on when the holder throws, times out, or hangs beyond its lease', async () => {

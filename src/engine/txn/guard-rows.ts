@@ -1,9 +1,9 @@
 /**
  * Guard rows are the internal rows that unrelated transactions all read, only to notice a rare change: the definition of a collection, and
- * the holder row of a lock (locks/lock-rows.ts). A queue without a shared mode must leave them out, or those transactions would take turns.
+ * the holder row of a lock (locks/lock-rows.ts). No retry queues for them, or those transactions would take turns.
  */
-import { FAMILY_LOCK } from '../engine/key.js';
-import { looksLikeDefinitionKey } from './layout.js';
+import { looksLikeDefinitionKey } from '../../base/rows/definition-key.js';
+import { FAMILY_LOCK, userKeyOf } from '../key.js';
 
 /** The last two bytes of the key of a holder row. */
 const HOLDER_SUFFIX = [0xff, 0x68] as const;
@@ -12,4 +12,9 @@ const HOLDER_SUFFIX = [0xff, 0x68] as const;
 export function looksLikeGuardRow(family: number, key: Uint8Array): boolean {
   if (family !== FAMILY_LOCK) return looksLikeDefinitionKey(key);
   return key.at(-2) === HOLDER_SUFFIX[0] && key.at(-1) === HOLDER_SUFFIX[1];
+}
+
+/** The same for an encoded key as a latin-1 string. */
+export function isGuardText(text: string): boolean {
+  return looksLikeGuardRow(text.charCodeAt(0), userKeyOf(Buffer.from(text, 'latin1')));
 }
