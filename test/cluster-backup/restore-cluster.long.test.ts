@@ -1,6 +1,7 @@
 /** A restore fills an empty cluster with exactly the rows of a backup, and no client sees a part of them. */
 import { describe, expect, it, onTestFinished } from 'vitest';
 import { backupCluster } from '../../src/cluster-backup/backup-cluster.js';
+import { ClusterSink } from '../../src/cluster-backup/restore/cluster-sink.js';
 import {
   abandonRestore,
   type ClusterRestoreOptions,
@@ -13,6 +14,7 @@ import type { ObjectStore } from '../../src/base/object-store.js';
 import { reachCluster } from '../../src/client/reach-cluster.js';
 import { createBackup } from '../../src/backup/create-backup.js';
 import { openDb as openWithEnv } from '../../src/api/open.js';
+import type { LoggedChange } from '../../src/backup/log/change-source.js';
 import { LogOverlay } from '../../src/backup/restore/log-overlay.js';
 import { restoreWith } from '../../src/backup/restore/restore-workdir.js';
 import { openTarget } from '../../src/backup/target/target.js';
@@ -392,11 +394,12 @@ describe('a restore into a cluster', () => {
     expect(await operator.lines()).toEqual(wanted.map((row) => row && lineOf(row)));
   });
 
-  it('loses no change if every run ends right after it has recorded a step', async () => {
+  it('applies each change once if every run ends right after it has recorded a step', async () => {
     const world = await startCluster({ stores: [1], pdSize: 0, clusterId: 'c', times });
     const operator = new Operator(world, world.addresses);
-    const rows = Array.from('abcdefgh', (key) => put(key, key.repeat(3000)));
-    const transactions = rows.slice(1).map((row) => [row]);
+    const rows = Array.from('abcdefghijklmnop', (key) => put(key, key.repeat(3000)));
+    // The pages of the log grow, so that each has more changes than all earlier ones together.
+    const transactions = [1, 2, 4, 8].map((count) => rows.slice(count, 2 * count));
     await world.settled(
       writeLog(operator.env, await operator.store(), rows.slice(0, 1), transactions),
     );
@@ -410,11 +413,19 @@ describe('a restore into a cluster', () => {
         throw interruption;
       }),
     );
+    const pages: (readonly LoggedChange[])[] = [];
+    onTestFinished(
+      wrapMethod(ClusterSink.prototype, 'apply', function (apply, changes) {
+        if (changes.length > 0) pages.push(changes);
+        return apply.call(this, changes);
+      }),
+    );
     const restore = () => operator.restore({ at: 'latest', bytesPerSecond: 1000 });
     while (!steps.includes(STEP_DONE)) await expect(restore()).rejects.toBe(interruption);
     await restore();
     expect(steps.filter((step) => step > STEP_LOG && step < STEP_DONE)).not.toEqual([]);
     expect(await operator.lines()).toEqual(rows.map(lineOf));
+    expect(pages.map(({ length }) => length)).toEqual([1, 2, 4, 8]);
   });
 
   it("takes a workdir's backup into a cluster without PD, and removes the staged files of a killed run", async () => {
