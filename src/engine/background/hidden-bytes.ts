@@ -1,21 +1,29 @@
 /**
- * Estimates how many bytes range deletes hide in older tables, values in the value log included. A range delete is one small
- * entry, so no size or count of its memtable or table shows what a compaction would free. Only indexes are read.
+ * Estimates how many bytes range deletes hide in older tables, values in the value log included. A range delete is one small entry, so no
+ * size or count of its memtable or table shows what a compaction would free. The indexes give a table's average row. A few large values
+ * among many small rows barely raise that average, so the first hidden rows are read too.
  * Policy: docs/internals/compaction.md.
  */
+import { compareBytes } from '../../base/bytes/bytes.js';
 import type { EncodedRange } from '../../base/key-range.js';
-import { MIB } from '../../base/limits.js';
+import { MIB, SEQ_MAX } from '../../base/limits.js';
 import type { Retention } from '../compaction/drop-rules.js';
+import { rangesMeet } from '../encoded-ranges.js';
+import { KIND_VALUE_POINTER } from '../entry.js';
 import type { LoggedMemtable } from '../write/logged-memtable.js';
 import { estimateTableBytes } from '../read/range-estimate.js';
 import type { TombstoneSet } from '../range-tombstones.js';
 import { rawValueLogBytes } from '../table-meta.js';
 import type { Level, OpenTable, TreeVersion } from '../tree-version.js';
+import { pointerLength } from '../vlog/value-pointer.js';
 
 /** Fewer hidden bytes than this do not justify a flush or a compaction. */
 export const HIDDEN_BYTES_MIN = 8 * MIB;
 /** The maximum number of ranges examined per memtable or table, because this code runs on the main thread. */
 const FRAGMENTS_MAX = 2048;
+/** The entries that one estimate may read. A seek counts as SEEK_ENTRIES of them. */
+const ENTRIES_MAX = 8192;
+const SEEK_ENTRIES = 128;
 
 type Tables = Pick<TreeVersion, 'runs' | 'levels'>;
 
@@ -72,10 +80,44 @@ export class HiddenBytes {
 function hiddenBy(deletes: TombstoneSet, older: Tables, except: readonly TombstoneSet[]): number {
   let bytes = 0;
   let left = FRAGMENTS_MAX;
+  const budget = { entries: ENTRIES_MAX };
   for (const range of deletes.clip(undefined, undefined)) {
     const tables = [...older.runs, ...older.levels.flatMap((level) => tablesIn(level, range))];
-    for (const table of tables) bytes += estimateTableBytes(table, range, except);
+    for (const table of tables) {
+      const average = estimateTableBytes(table, range, except);
+      bytes += Math.max(average, valueBytesIn(table, range, except, budget));
+    }
     if (--left === 0) break;
+  }
+  return bytes;
+}
+
+/** Adds up the value-log records of a table in the range that `except` does not hide, as far as the budget lasts. */
+function valueBytesIn(
+  { meta, reader }: OpenTable,
+  range: EncodedRange,
+  except: readonly TombstoneSet[],
+  budget: { entries: number },
+): number {
+  if (meta.valueLog.length === 0 || budget.entries <= 0 || !rangesMeet(meta, range)) return 0;
+  const { lower, upper } = range;
+  budget.entries -= SEEK_ENTRIES;
+  let bytes = 0;
+  const cursor = reader.newCursor({ readaheadBytes: 0, fillCache: false });
+  try {
+    for (cursor.seek(lower, 0, lower.length); cursor.valid && budget.entries-- > 0; cursor.next()) {
+      const { keyBytes, keyStart, keyLength, version, seq, kind } = cursor;
+      if (compareBytes(keyBytes, keyStart, keyLength, upper, 0, upper.length) >= 0) break;
+      if (kind !== KIND_VALUE_POINTER) continue;
+      if (
+        !except.some((set) =>
+          set.covers(keyBytes, keyStart, keyLength, version, seq, SEQ_MAX, SEQ_MAX),
+        )
+      )
+        bytes += pointerLength(cursor.valueBytes, cursor.valueStart);
+    }
+  } finally {
+    cursor.close();
   }
   return bytes;
 }

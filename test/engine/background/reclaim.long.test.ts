@@ -149,6 +149,14 @@ describe('large values beside many small rows', () => {
     expect(opened.env.clock.pendingTimers).toBe(0);
   });
 
+  it('are freed by a range delete', async () => {
+    const opened = await openMixed();
+    await opened.db.deleteRange('job', 'joc');
+    await pass(opened, MINUTE);
+    expect(sizeOf(opened)).toBeLessThan(MIB);
+    expect(rowsOf(opened.db.scan())).toHaveLength(20_000);
+  });
+
   it('are freed if the backlog drains with pauses', async () => {
     const opened = await openMixed();
     for (let i = 0; i < 40; i++) {
