@@ -195,6 +195,30 @@ describe('computed fields', () => {
     expect(await modified(schema, stored, set(fields))).toEqual(expected);
   });
 
+  // prettier-ignore
+  it.each<[string, z.ZodType, unknown]>([
+    ['a default with an unknown part', z.object({ theme: text }).default({ theme: 'light' }), { theme: 'light', beta: true }],
+    ['a replacement for null', z.array(text).nullish().transform((list) => list ?? []), null],
+    ['a default in lower case', text.toLowerCase().default('en'), 'EN'],
+    ['a cap', n.transform((x) => Math.min(x, 100)), 150],
+    ['a catch', z.enum(['en', 'de']).catch('en'), 'fr'],
+    ['a constant', z.unknown().optional().transform(() => 2), 1],
+  ])('adds a required field beside %s', async (title, field, value) => {
+    // Beside an enum, a field that follows no tested value cannot be told from a computed one.
+    const roles = /catch|constant/.test(title) ? [text] : [text, z.enum(['user', 'admin'])];
+    for (const role of roles)
+      expect(await modified(z.object({ role, field }), { field: value }, set({ role: 'user' }))).toEqual({ field: value, role: 'user' });
+  });
+
+  it('ignores no new input that is an enum, or that a field only compares', async () => {
+    const planned = z
+      .object({ plan: z.enum(['free', 'pro']) })
+      .transform((row) => ({ ...row, quota: row.plan === 'pro' ? 100 : 1 }));
+    expect(await modified(planned, { quota: 1 }, set({ plan: 'pro' }))).toBe('refused: quota');
+    const aged = z.object({ n }).transform((row) => ({ ...row, isAdult: row.n >= 18 }));
+    expect(await modified(aged, { isAdult: true }, set({ n: 5 }))).toBe('refused: isAdult');
+  });
+
   it('judges a field that is computed from the clock, between whichever runs the clock ticks', async () => {
     for (let pattern = 0; pattern < 32; pattern++) {
       let [now, runs] = [1000, 0];
@@ -250,6 +274,8 @@ describe('dates and bytes', () => {
     ['ISO text with Valibot', v.object({ n: v.number(), at: v.pipe(v.string(), v.isoTimestamp(), v.toDate()) }), noon],
     ['ISO text with ArkType', type({ n: 'number', at: 'string.date.iso.parse' }), noon],
     ['whole seconds', z.object({ n, at: z.iso.datetime({ precision: 0 }).pipe(z.coerce.date()) }), noon],
+    ['whole minutes', z.object({ n, at: z.iso.datetime({ precision: -1 }).pipe(z.coerce.date()) }), noon],
+    ['whole minutes without a zone', v.object({ n: v.number(), at: v.pipe(v.string(), v.isoDateTime(), v.transform((text) => new Date(`${text}Z`))) }), noon],
     ['a day', z.object({ n, at: z.iso.date().pipe(z.coerce.date()) }), midnight],
     ['a Buffer', z.object({ n, at: z.instanceof(Buffer) }), Buffer.from('salt')],
     ['several forms', z.object({ n, at: z.tuple([parsed, z.date(), z.instanceof(Buffer)]) }), [noon, noon, Buffer.of(1)]],

@@ -73,10 +73,15 @@ function formsOf(value: unknown, isJson: boolean): unknown[] {
   return date !== undefined && date.toJSON() === value ? [date, ...textsOf(date).slice(1)] : [];
 }
 
-/** Returns the ISO text of a date, and then its shorter forms without the milliseconds or the time of day, if those are zero. */
+/**
+ * Returns the ISO text of a date, and then its shorter forms without the milliseconds, the seconds or the time of day, if those are zero.
+ * The forms without a zone come last, because a schema may parse them as local time.
+ */
 function textsOf(date: Date): string[] {
   const text = date.toISOString();
-  return [...new Set([text, text.replace('.000Z', 'Z'), text.replace('T00:00:00.000Z', '')])];
+  const times = [text, text.replace('.000Z', 'Z'), text.replace(':00.000Z', 'Z')];
+  const day = text.replace('T00:00:00.000Z', '');
+  return [...new Set([...times, day, ...times.map((time) => time.slice(0, -1))])];
 }
 
 function isJsonOfBuffer(value: unknown): value is { readonly data: number[] } {

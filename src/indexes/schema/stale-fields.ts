@@ -4,8 +4,9 @@
  */
 import { isDate } from 'node:util/types';
 import { MODIFY_PROBES_MAX } from '../../base/limits.js';
+import { MARK } from './loose-fields.js';
 import type { Path } from './validate.js';
-import { type Edit, NONE, partAt, type Tree } from './value-tree.js';
+import { type Edit, leavesOf, NONE, partAt, type Tree } from './value-tree.js';
 
 /** Runs the schema on one row. Returns undefined if the schema refuses the row. */
 export type Run = () => Tree | undefined;
@@ -22,6 +23,8 @@ const PROOF_RUNS = 5;
 const VARYING_RUNS = 7;
 /** A field that is computed from the clock needs further runs only until PROOF_RUNS of them fit between two ticks. */
 const RUNS_MAX = 32;
+/** A number beyond the usual thresholds. As a time, it lies in the year 2286. */
+const FAR = 1e13;
 
 /**
  * Runs the schema on two rows in turn, and returns a verdict for each field. `outputs` has the earlier runs of that sequence, which
@@ -48,37 +51,96 @@ export function compareRuns(
   });
 }
 
+/** Runs the schema on the edited row. Returns undefined if the schema refuses that. */
+type OutputOf = (edits: readonly Edit[]) => Tree | undefined;
+
 /**
- * Returns the first of `paths` that the schema computes, which means that its output does not stem from the value that `given` has there.
- * `outputOf` runs the schema on the edited `given`.
+ * Returns the first of `paths` that the schema computes from the `added` inputs of `given`. A default, a `catch` or a cap also ignores
+ * the value that `given` has in its field, so the evidence is that other values of the inputs change the field. The other `changed`
+ * fields are varied too, because a new factor of zero hides the effect of an added one.
  */
-export function computedField(
+export function fieldComputedFrom(
   given: Tree,
+  { added, changed }: Readonly<Record<'added' | 'changed', readonly Path[]>>,
   paths: readonly Path[],
-  outputOf: (edits: readonly Edit[]) => Tree | undefined,
+  outputOf: OutputOf,
 ): Path | undefined {
-  /** Returns undefined if the schema refuses the other value. */
-  const verdictWith = (path: Path, other: unknown): Verdict | undefined => {
-    const edited: Run = () => outputOf([[path, other]]);
-    const first = edited();
-    if (first === undefined) return undefined;
-    if (partAt(first, path) === NONE) return 'different';
-    return compareRuns([edited, () => outputOf([])], [[path, path]], [first])[0];
-  };
-  const isComputed = (path: Path): boolean => {
-    const without = verdictWith(path, undefined);
-    if (without !== undefined) return without !== 'different';
+  const suspects = suspectsAmong(given, paths, outputOf);
+  if (suspects.length === 0) return undefined;
+  const leavesAt = (path: Path): Edit[] => [...leavesOf(partAt(given, path), path)];
+  const leaves = added.flatMap(leavesAt);
+  const others = changed
+    .flatMap(leavesAt)
+    .filter(([path]) => !added.some((one) => isWithin(path, one)));
+  const variants = [...leaves, ...others]
+    .slice(0, MODIFY_PROBES_MAX)
+    .map(([path, value]) => otherValuesOf(value).map((other): Edit => [path, other]));
+  const varied = new Set<Path>();
+  // A product of two zeros changes only if both inputs do.
+  const together = variants.length > 1 ? [variants.flatMap((edits) => edits.slice(0, 1))] : [];
+  for (const edits of [...variants.flat().map((edit) => [edit]), ...together]) {
+    // An object changes with an input that it contains, which proves nothing.
+    const fields = suspects.filter((path) => !edits.some(([input]) => isWithin(input, path)));
+    const verdicts = verdictsWith(edits, fields, outputOf);
+    if (verdicts === undefined) continue;
+    const dependent = fields.find((_, i) => verdicts[i] !== 'same');
+    if (dependent !== undefined) return dependent;
+    for (const [path] of edits) varied.add(path);
+  }
+  if (leaves.length > 0 && leaves.every(([path]) => varied.has(path))) return undefined;
+  // No other value of some input is known, as for an enum. The remaining evidence is that a field follows no value of its own.
+  return suspects.find((path, i) => i >= MODIFY_PROBES_MAX || isOverwritten(given, path, outputOf));
+}
+
+/** Compares the fields in the outputs with and without the edits. Returns undefined if the schema refuses the edits. */
+function verdictsWith(
+  edits: readonly Edit[],
+  paths: readonly Path[],
+  outputOf: OutputOf,
+): Verdict[] | undefined {
+  const first = outputOf(edits);
+  const fields = paths.map((path): Field => [path, path]);
+  return first && compareRuns([() => outputOf(edits), () => outputOf([])], fields, [first]);
+}
+
+/** Returns the `paths` whose output may not stem from the value that `given` has there. */
+function suspectsAmong(given: Tree, paths: readonly Path[], outputOf: OutputOf): Path[] {
+  const isSuspect = (path: Path): boolean => {
+    const without = outputOf([[path, undefined]]);
+    if (without !== undefined) {
+      if (partAt(without, path) === NONE) return false;
+      return verdictsWith([[path, undefined]], [path], outputOf)?.[0] !== 'different';
+    }
     // The schema requires the field, but may still overwrite it.
     const other = neighbourOf(partAt(given, path).value);
-    return other !== undefined && verdictWith(path, other) === 'same';
+    return other !== undefined && verdictsWith([[path, other]], [path], outputOf)?.[0] === 'same';
   };
   // The elements of a list share their schema, so one of them is tested for all.
-  const placeOf = (path: Path): string =>
-    JSON.stringify(path.map((step) => (typeof step === 'string' ? step : 0)));
-  const places = new Map(paths.toReversed().map((path) => [placeOf(path), path]));
-  return [...places.values()]
-    .reverse()
-    .find((path, i) => i >= MODIFY_PROBES_MAX || isComputed(path));
+  const places = new Map<string, boolean>();
+  return paths.filter((path) => {
+    const place = JSON.stringify(path.map((step) => (typeof step === 'string' ? step : 0)));
+    if (!places.has(place)) places.set(place, places.size >= MODIFY_PROBES_MAX || isSuspect(path));
+    return places.get(place);
+  });
+}
+
+/** True if the schema accepts other values in a field, and none of them changes its output. */
+function isOverwritten(given: Tree, path: Path, outputOf: OutputOf): boolean {
+  const verdicts = [MARK, ...otherValuesOf(partAt(given, path).value)].flatMap(
+    (other) => verdictsWith([[path, other]], [path], outputOf) ?? [],
+  );
+  return verdicts.length > 0 && !verdicts.includes('different');
+}
+
+const isWithin = (inner: Path, outer: Path): boolean => outer.every((step, i) => step === inner[i]);
+
+/** Returns a neighbour, and for a number or a date also distant values, which cross the threshold of a comparison or a cap. */
+function otherValuesOf(value: unknown): unknown[] {
+  const others = [neighbourOf(value)];
+  if (typeof value === 'number') others.push(value - 1, 0, -FAR, FAR);
+  // eslint-disable-next-line no-restricted-globals -- these are fixed dates, and no clock is read
+  if (isDate(value)) others.push(new Date(0), new Date(FAR));
+  return others.filter((other) => other !== undefined && other !== value);
 }
 
 /** Returns another value of the same type and form. It only serves to test a schema, and is never stored. */
