@@ -429,7 +429,7 @@ class ImportRun {
     return bytes > batchBytesMax ? `its ${bytes} bytes exceed ${batchBytesMax}` : undefined;
   }
 
-  #writeOf({ key, value, expiresAt, isRedis }: ParsedRow): RowWrite {
+  #writeOf({ key, value, expiresAt, isPermanent, isRedis }: ParsedRow): RowWrite {
     const notes = isRedis === true ? this.#store.notes : undefined;
     const { columnFamily } = notes ?? this.#options;
     const put = {
@@ -438,7 +438,7 @@ class ImportRun {
       value,
       columnFamily,
     };
-    return expiresAt === 0 ? put : { ...put, expiresAt };
+    return expiresAt === 0 && isPermanent !== true ? put : { ...put, expiresAt };
   }
 
   #skipLine(problem: string, key?: ParsedRow['key']): void {

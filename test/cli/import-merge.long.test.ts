@@ -163,6 +163,42 @@ it('warns of a field that only a replaced row in the middle has, and of empty ce
   expect((await rows())['u130']).toStrictEqual({ id: 'u130', token: 't' });
 });
 
+it.each([true, false])(
+  'a merge removes the expiry time for a 0, defined: %s',
+  async (isDefined) => {
+    const { home, target, program } = await commandTarget('a workdir');
+    const options = { keyEncoding: 'utf8', valueEncoding: 'json' } as const;
+    const usersOf = async (db: Database) =>
+      isDefined ? db.define<string, Row>('u', options) : db.collection<string, Row>('u', options);
+    await program(async (db) => {
+      for (const id of 'ab') await (await usersOf(db)).put(id, { id }, { expiresAt: EXPIRES_AT });
+    });
+    const file = join(home, 'rows.jsonl');
+    writeFileSync(
+      file,
+      '{"key":"a","value":{"n":1},"expires_at":0}\n{"key":"b","value":{"n":1}}\n',
+    );
+    const flags = '--collection u --key-encoding utf8 --value-encoding json --merge'.split(' ');
+    expect((await runInProcess(Import, [file, ...flags, ...target])).status).toBe(0);
+    await program(async (db) => {
+      const users = await usersOf(db);
+      expect([await users.getEntry('a'), await users.getEntry('b')]).toMatchObject([
+        { value: { id: 'a', n: 1 }, expiresAt: 0 },
+        { value: { id: 'b', n: 1 }, expiresAt: EXPIRES_AT },
+      ]);
+    });
+  },
+);
+
+it('a dry run refuses a directory with other files, as the import does', async () => {
+  const { home } = await commandTarget('a workdir');
+  const file = join(home, 'rows.csv');
+  writeFileSync(file, 'id,name\na,Ada\n');
+  const args = [file, '--workdir', home, ...'--key-column id --collection u --dry-run'.split(' ')];
+  expect((await runInProcess(Import, args)).status).toBe(2);
+  expect((await runInProcess(Import, [...args, '--among-files'])).status).toBe(0);
+});
+
 it('a dry run creates no database, and the flags refuse what they cannot do', async () => {
   const { home, target } = await commandTarget('a workdir');
   const file = join(home, 'rows.csv');

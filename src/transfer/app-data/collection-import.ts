@@ -63,15 +63,16 @@ function checkFlags(flags: CollectionImportFlags): void {
 
 /** Opens the target of a dry run read-only. An empty database in memory stands in for one that the import would create. */
 export async function openRowsToPreview(
-  place: RowPlace,
+  place: RowPlace & { readonly 'among-files': boolean },
   onWarning: (text: string) => void,
 ): Promise<RowStore> {
   try {
     return await openRowsToRead(place);
   } catch (error) {
     if (place.cluster !== undefined || !hasCode(error, 'NOKV_NOT_FOUND')) throw error;
+    const store = await openRowsInMemory(place, place['among-files']);
     onWarning(`there is no database in ${place.workdir}, so all rows are new`);
-    return openRowsInMemory();
+    return store;
   }
 }
 

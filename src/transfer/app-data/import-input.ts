@@ -90,6 +90,7 @@ function storedRow(row: ParsedLine, codec: RowCodec): ParsedLine {
       key: codec.storedKey(key),
       value: codec.storedValue(fieldBytes(row.value), key),
       expiresAt: row.expiresAt,
+      ...(row.isPermanent && { isPermanent: true }),
     };
   } catch (error) {
     if (!hasCode(error, 'NOKV_INVALID')) throw error;

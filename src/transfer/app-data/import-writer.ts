@@ -30,6 +30,8 @@ export interface ImportWriterOptions {
   readonly onWritten: ((before: Uint8Array | undefined, after: Uint8Array) => void) | undefined;
 }
 
+/** `hasExpiry` is true if the line states an expiry time, which may be 0 for none. */
+type LineWrite = Write & { readonly hasExpiry: boolean };
 type Refusals = (NokvError | undefined)[];
 
 export class ImportWriter {
@@ -53,7 +55,10 @@ export class ImportWriter {
     isSkipping: boolean,
     checkpointAfter: CheckpointAfter,
   ): Promise<Map<number, NokvError>> {
-    const writes = rows.map(writeOf);
+    const writes = rows.map((row): LineWrite => ({
+      ...writeOf(row),
+      hasExpiry: 'expiresAt' in row,
+    }));
     const refusals = new Map<number, NokvError>();
     const write = async (from: number, to: number): Promise<void> => {
       if (!isSkipping && refusals.size > 0) return;
@@ -92,7 +97,7 @@ export class ImportWriter {
 
   /** With `isSkipping`, it leaves out the refused rows and returns their errors. Otherwise a refused row fails all of them. */
   async #commit(
-    given: readonly Write[],
+    given: readonly LineWrite[],
     isSkipping: boolean,
     checkpointOf: (refused: number) => RowWrite | undefined,
   ): Promise<Refusals> {
@@ -115,11 +120,12 @@ export class ImportWriter {
     return errors;
   }
 
-  #merged(write: Write, stored: ReadRow | undefined): Write | NokvError {
+  #merged(write: LineWrite, stored: ReadRow | undefined): Write | NokvError {
     const value = this.#options.merging?.merged(stored?.value, valueOf(write));
     if (value === undefined || value instanceof NokvError) return value ?? write;
+    if (write.hasExpiry) return { ...write, value };
     // The write names the time that was read, so a row that has expired since then stays expired.
-    return { ...write, value, expiry: write.expiry ?? fixedExpiry(stored?.expiresAt ?? 0) };
+    return { ...write, value, expiry: fixedExpiry(stored?.expiresAt ?? 0) };
   }
 
   async #buffer(

@@ -9,6 +9,7 @@ import { type ColumnType, type CsvOptions, DEFAULT_KEY_COLUMN } from '../import-
 import { isSameName, listedNames } from '../csv/column-names.js';
 import { shown } from '../lines/row-line.js';
 import { type EncodingFlags, isShownAsJson, keepsTypes } from './app-view.js';
+import { formatTaggedJson } from './tagged-json.js';
 
 export const WRONG_KEYS =
   'Another import does not replace the rows with the wrong keys, so delete those with "nokv del"';
@@ -150,7 +151,13 @@ class FieldComparison {
           : [type, omitted];
       return found.filter((text) => text !== undefined);
     });
-    return [...this.#misspelt(), ...this.#flattened(), ...this.#missing(), ...cells];
+    return [
+      ...this.#misspelt(),
+      ...this.#flattened(),
+      ...this.#missing(),
+      ...this.#erased(),
+      ...cells,
+    ];
   }
 
   #misspelt(): string[] {
@@ -185,12 +192,38 @@ class FieldComparison {
     if (names.length === 0 || merge?.hasNewRows === false) return [];
     const [lacks, harm] = [`the file lacks ${this.#named(names)}`, this.#harm(indexed)];
     const add = `Add or rename ${this.#noun}s`;
+    const these = names.length > 1 ? 'these fields' : 'that field';
     if (merge !== undefined)
-      return [`${lacks}, and so will its new rows. ${harm}${add}, and import it again`];
+      return [
+        `${lacks}. The merge keeps ${these} in the stored rows, but the rows with new keys will not have ${names.length > 1 ? 'them' : 'it'}. ` +
+          `${harm}If the new rows need ${these}, add or rename ${this.#noun}s`,
+      ];
     if (stored.length === 0) return [`${lacks}. ${harm}${add}, and import it again`];
     return [
-      `${lacks}, so the rows that it replaces lose ${names.length > 1 ? 'these fields' : 'that field'}. ${harm}` +
+      `${lacks}, so the rows that it replaces lose ${these}. ${harm}` +
         `${add}, or give --merge to keep the stored fields`,
+    ];
+  }
+
+  /** Finds the fields that the file has, but not in every row that replaces a stored row with that field. */
+  #erased(): string[] {
+    const { file, replaced, merge } = this.#comparison;
+    if (merge !== undefined) return [];
+    const rows = new Map(file.filter(hasFields).map((row) => [formatTaggedJson(row.key), row]));
+    const known = new Set(this.#targets.values());
+    const names = new Set<string>();
+    for (const old of replaced) {
+      const row = rows.get(formatTaggedJson(old.key));
+      if (row === undefined) continue;
+      const given = Object.keys(row.value as object);
+      const kept = new Set([...given, ...given.map((name) => this.#targets.get(name))]);
+      for (const name of fieldsOf([old]).keys())
+        if (known.has(name) && !kept.has(name)) names.add(name);
+    }
+    if (names.size === 0) return [];
+    return [
+      `some rows of the file have no value for ${this.#named([...names])}, so the rows that they replace lose their values. ` +
+        'Fill them in, or give --merge to keep the stored fields',
     ];
   }
 

@@ -36,6 +36,8 @@ export interface ParsedRow {
   readonly value: string | Uint8Array;
   /** The expiry time in milliseconds since 1970, or 0 if the row does not expire. */
   readonly expiresAt: number;
+  /** Set if the line itself has the expiry time 0. A merge then removes the stored expiry time, which it otherwise keeps. */
+  readonly isPermanent?: true;
   /** Set if the row is the empty key of Redis. */
   readonly isRedis?: true;
 }
@@ -123,7 +125,8 @@ export function checkedRow(
   if (!isExpiry(expiresAt)) {
     return { problem: '"expires_at" is not a time in milliseconds since 1970' };
   }
-  return { key, value, expiresAt };
+  const row = { key, value, expiresAt };
+  return given['expires_at'] === 0 ? { ...row, isPermanent: true } : row;
 }
 
 /** Returns the object in a line, or a clause that describes what is wrong with the line. */

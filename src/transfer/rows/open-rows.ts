@@ -7,7 +7,7 @@ import { createNodeEnv } from '../../env/node-env.js';
 import { DbRows } from './db-rows.js';
 import type { RowStore } from './row-store.js';
 import type { ClusterFlags } from '../../client/connect-to.js';
-import { openWorkdir, type OwnOptions } from '../../api/open-workdir.js';
+import { mustHaveRoom, openWorkdir, type OwnOptions } from '../../api/open-workdir.js';
 
 /** The flags that select a workdir or a cluster. */
 export interface RowPlace extends ClusterFlags {
@@ -49,8 +49,12 @@ export async function openRowsToWrite(
   return openCluster(place);
 }
 
-/** Opens an empty database that has no files. */
-export async function openRowsInMemory(): Promise<RowStore> {
+/**
+ * Opens an empty database without files, which stands in for the one that `openRowsToWrite` would create.
+ * @throws (rejects) the errors of `mustHaveRoom`
+ */
+export async function openRowsInMemory(place: RowPlace, amongFiles: boolean): Promise<RowStore> {
+  if (!amongFiles) mustHaveRoom(createNodeEnv().fs, workdirOf(place));
   const { inMemory } = await import('../../api/memory-env.js');
   return new DbRows(await openDb(inMemory(createNodeEnv(), ':memory:'), ':memory:', {}));
 }

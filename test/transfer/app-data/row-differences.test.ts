@@ -37,13 +37,31 @@ it.each<[string, Partial<Comparison>, ...string[]]>([
     'field "b"',
   ],
   [
+    'a field that only another row of the file has',
+    { file: [...keyed('c', { b: 1 }), ...rows({})], replaced: rows({ b: 1 }), csv: undefined },
+    'no value for the field "b"',
+  ],
+  [
+    'a field that only the new rows of the file lack',
+    { file: [...rows({ b: 2 }), ...keyed('c')], replaced: rows({ b: 1 }), csv: undefined },
+  ],
+  [
+    'an omitted cell of a replaced row',
+    { file: rows({}), replaced: rows({ b: 1 }), columns: ['id', 'b'] },
+    'no value for the column "b"',
+  ],
+  [
+    'an omitted cell in a merge',
+    { file: rows({}), replaced: rows({ b: 1 }), columns: ['id', 'b'], merge: { hasNewRows: true } },
+  ],
+  [
     'a merge into stored rows',
     { file: rows({}), stored: rows({ b: 1 }), indexes: indexOn('b'), merge: { hasNewRows: false } },
   ],
   [
     'a merge with new rows',
     { file: rows({}), stored: rows({ b: 1, c: 1 }, { b: 1 }), merge: { hasNewRows: true } },
-    '"b", and so will its new rows',
+    '"b". The merge keeps that field in the stored rows, but the rows with new keys will not have it',
   ],
   [
     'null for an omitted field',
