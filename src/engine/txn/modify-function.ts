@@ -18,7 +18,15 @@ const hasFields = (value: unknown): value is Record<string, unknown> =>
   typeof value === 'object' && value !== null && !ArrayBuffer.isView(value);
 
 /**
- * Returns the result of `fn`, as a promise if `fn` returns one. `decode` returns a new copy of the stored value.
+ * Matches the source of an arrow function that begins by assigning or deleting a field of its argument. Such a function changes nothing
+ * if the field already has that value, so a comparison of the rows does not reveal it. A second call would repeat its side effects, and a
+ * Proxy as the argument would break `structuredClone`.
+ */
+const ASSIGNS_FIELD =
+  /^(?:async\b\s*)?\(?([\w$]+)\)?\s*=>[\s(]*(?:delete\s+\1[.[]|\1(?:\.[\w$]+|\[[\w$'"]+\])+\s*[-+*/|&?]{0,2}=(?!=))/;
+
+/**
+ * Calls `fn` once, and returns its result, as a promise if `fn` returns one. `decode` returns a new copy of the stored value.
  * @throws TypeError, and whatever `fn` throws
  */
 export function resultOf(fn: Modifier, decode: () => unknown): unknown {
@@ -26,38 +34,32 @@ export function resultOf(fn: Modifier, decode: () => unknown): unknown {
   return whenResolved(fn(argument), (result) => {
     if (result === undefined)
       throw typeError('Cannot modify: the function returned undefined instead of the new value');
-    if (!hasFields(argument) || (typeof result === 'object' && result !== null)) return result;
-    const original = decode();
-    if (!isDeepStrictEqual(argument, original)) throw changedInPlace(result);
-    // An assignment changes nothing if the field already has that value. Only a second call, with setters on such fields, reveals it.
-    let isAssigned = false;
-    if (!watchFields(original, result, () => (isAssigned = true))) return result;
-    return whenResolved(fn(original), () => {
-      if (isAssigned) throw changedInPlace(result);
-      return result;
-    });
+    if (!hasFields(argument) || result === argument) return result;
+    if (typeof result === 'object' && result !== null && !hasPart(argument, result)) return result;
+    const source = Function.prototype.toString.call(fn);
+    if (ASSIGNS_FIELD.test(source) || !isDeepStrictEqual(argument, decode()))
+      throw changedInPlace(result);
+    return result;
   });
 }
 
-/** Makes each field that equals `primitive`, at any depth, report an assignment. Returns false if there is no such field. */
-function watchFields(row: unknown, primitive: unknown, onAssign: () => void): boolean {
-  const watcher = { get: () => primitive, set: onAssign };
-  let isWatching = false;
+/** True if a field of the row, at any depth, is that very object. */
+function hasPart(row: object, wanted: object): boolean {
   // The set grows during the loop. It also ends a cycle, which a custom encoding can decode.
   const parts = new Set([row]);
   for (const part of parts) {
-    if (!hasFields(part)) continue;
-    for (const [name, value] of Object.entries(part)) {
-      if (!Object.is(value, primitive)) parts.add(value);
-      else if (Reflect.defineProperty(part, name, watcher)) isWatching = true;
+    for (const value of Object.values(part) as unknown[]) {
+      if (value === wanted) return true;
+      if (hasFields(value)) parts.add(value);
     }
   }
-  return isWatching;
+  return false;
 }
 
 function changedInPlace(result: unknown): TypeError {
+  const what = typeof result === 'object' ? 'one of its fields' : `a ${typeof result}`;
   return typeError(
-    `Cannot modify: the function changed its argument in place, but returned ${result === null ? 'null' : `a ${typeof result}`}. ` +
+    `Cannot modify: the function changed its argument in place, but returned ${result === null ? 'null' : what}. ` +
       'Return the whole row, as in (row) => ({ ...row, done: true })',
   );
 }

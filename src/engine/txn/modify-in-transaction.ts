@@ -6,6 +6,7 @@
  * - If the transaction writes the row during the read, the call reads it again.
  * - If the transaction writes the row while the function runs, the call fails. To wait for an asynchronous function instead would
  *   deadlock if that function modifies the same row, and to run it again would repeat its other writes in the transaction.
+ * - `rollbackTo` fails the running calls, because their writes would otherwise follow the rollback and survive it.
  * - A commit fails while a call is running.
  */
 import { typeError } from '../../base/errors.js';
@@ -34,6 +35,7 @@ export class RunningModifies {
   readonly #starting = new Map<string, Promise<unknown>>();
   readonly #running = new Set<Promise<unknown>>();
   #hasRefused = false;
+  #rollbacks = 0;
 
   /** Calls `start` in the turn of its key, and returns the result. `start` returns `Started`, or a promise of it. */
   run(id: string, start: () => unknown): unknown {
@@ -48,6 +50,23 @@ export class RunningModifies {
     const tracked: Promise<unknown> = result.finally(() => this.#running.delete(tracked));
     this.#running.add(tracked);
     return tracked;
+  }
+
+  /** Makes the running calls fail before they write. A commit then lacks nothing, so it does not have to wait for them. */
+  cancel(): void {
+    this.#rollbacks++;
+    this.#running.clear();
+  }
+
+  /** Returns a function that throws a TypeError if `cancel` has been called since. */
+  cancellationCheck(): () => void {
+    const rollbacks = this.#rollbacks;
+    return () => {
+      if (rollbacks !== this.#rollbacks)
+        throw typeError(
+          'Cannot modify: rollbackTo has cancelled the call. Await each modify before rollbackTo',
+        );
+    };
   }
 
   /**
@@ -71,11 +90,17 @@ export function modifyInTransaction<X>(
   options: TxnModifyOptions = {},
 ): unknown {
   const expiry = checkModify(fn, options, NAMES);
+  const modifies = (owner.modifies ??= new RunningModifies());
+  const mustNotBeCancelled = modifies.cancellationCheck();
+  const ownWrite = (): unknown => {
+    mustNotBeCancelled();
+    return row.ownWrite();
+  };
   const change = ({ value, expiresAt }: RowEntry, seen: unknown): unknown =>
     whenResolved(
       resultOf(fn, () => row.decode(value)),
       (result) => {
-        if (row.ownWrite() !== seen)
+        if (ownWrite() !== seen)
           throw typeError(
             'Cannot modify: the transaction has written the row while the function ran. Await each modify before the next write of its row',
           );
@@ -85,11 +110,11 @@ export function modifyInTransaction<X>(
       },
     );
   const start = (): unknown => {
-    const seen = row.ownWrite();
+    const seen = ownWrite();
     return whenResolved(row.read(transaction), (entry) => {
-      if (row.ownWrite() !== seen) return start();
+      if (ownWrite() !== seen) return start();
       return { result: entry && change(entry as RowEntry, seen) } satisfies Started;
     });
   };
-  return (owner.modifies ??= new RunningModifies()).run(row.id, start);
+  return modifies.run(row.id, start);
 }

@@ -36,7 +36,7 @@ guarantee('modify sees a put that was not awaited', async ({ rows, form, advance
 });
 
 guarantee(
-  'modify refuses a function that changes its object and returns a primitive',
+  'modify refuses a function that changes its object and returns a primitive or a field',
   async ({ rows }) => {
     type Ticket = Row & { done: unknown; tags: string[]; sub: { done: unknown } };
     const ticket: Ticket = { n: 1, done: false, tags: [], sub: { done: true } };
@@ -45,9 +45,13 @@ guarantee(
       (row) => (row.done = null),
       (row) => row.tags.push('bug'),
       (row) => Promise.resolve((row.done = 'yes')),
+      (row) => (row.done = new Date(0)),
+      (row) => Promise.resolve((row.sub.done = ['b'])),
+      (row) => Object.assign(row.sub, { done: false }),
       // These assignments change nothing.
       (row) => (row.done = false),
-      (row) => Promise.resolve().then(() => (row.sub.done = true)),
+      (row) => (row.sub.done = true),
+      (row) => (row.tags ??= []),
     ];
     await rows.put('a', ticket);
     for (const fn of mistakes as Parameters<Rows['modify']>[1][]) {
@@ -60,7 +64,10 @@ guarantee(
       ...ticket,
       n: 2,
     });
-    expect(await rows.modify('a', (row) => row.n as never)).toBe(2);
+    const unwrap = vi.fn((row: Row) => row.n as never);
+    expect([await rows.modify('a', unwrap), unwrap.mock.calls.length]).toEqual([2, 1]);
+    await rows.put('a', ticket);
+    expect(await rows.modify('a', (row) => (row as Ticket).sub as never)).toEqual(ticket.sub);
   },
 );
 
@@ -143,3 +150,23 @@ guarantee(
     expect(await contentOf(rows)).toBe('a=0');
   },
 );
+
+guarantee('rollbackTo cancels the running calls of modify', async ({ rows, advance }) => {
+  for (const key of 'ab') await rows.put(key, { n: 0 });
+  const slow = (row: Row): Promise<Row> => advance(10).then(() => increment(row));
+  await rows.transaction(async (txn) => {
+    const savepoint = txn.savepoint();
+    const call = txn.modify('a', slow);
+    txn.rollbackTo(savepoint);
+    await expect(call).rejects.toMatchObject({ code: 'NOKV_INVALID' });
+    await txn.modify('b', slow);
+  });
+  let cancelled: Promise<unknown> | undefined;
+  await rows.transaction((txn) => {
+    const savepoint = txn.savepoint();
+    cancelled = Promise.resolve(txn.modify('a', slow)).catch(() => 'failed');
+    txn.rollbackTo(savepoint);
+    txn.put('z', { n: 1 });
+  });
+  expect([await cancelled, await contentOf(rows)]).toEqual(['failed', 'a=0 b=1 z=1']);
+});
