@@ -3,7 +3,8 @@
  * object that keeps its content elsewhere, such as a File, becomes `{}`.
  *
  * A change of form is no loss. So these pass: a date or any other object with `toJSON`, a typed array, an instance with public fields, an
- * empty Map or Set, and the `undefined` and the functions that JSON omits.
+ * empty Map or Set, and the `undefined` and the functions that JSON omits. Private fields cannot be seen, so an instance that only has
+ * those and ordinary methods passes too.
  */
 import { isBoxedPrimitive, isDate, isMap, isSet } from 'node:util/types';
 import { isError } from '../base/realms.js';
@@ -25,40 +26,95 @@ const CONVERT = 'Convert it to plain data in the schema, or give its class a toJ
 const MSGPACK_TAGS: readonly string[] = ['ArrayBuffer', 'SharedArrayBuffer', 'RegExp'];
 /** A class that defines one of these, or a getter, presents content. */
 const READERS: readonly PropertyKey[] = [Symbol.iterator, Symbol.toStringTag, 'toString'];
+/** The fields of an error that MessagePack stores, and its stack, which no decoded error keeps. */
+const ERROR_FIELDS: readonly string[] = ['name', 'message', 'cause', 'stack'];
 
-/** Returns the first loss, or undefined. The encoding must have accepted the value, which proves that it has no cycle. */
+/** A value, and the step that leads to it from its parent. */
+interface Place {
+  readonly value: unknown;
+  readonly step: unknown;
+  readonly parent: Place | undefined;
+}
+
+/** Schedules the check of a part of the current value. */
+type Visit = (step: unknown, value: unknown) => void;
+
+/**
+ * Returns a loss, or undefined if it finds none. The encoding must have accepted the value, which proves that it has no cycle. The search
+ * does not recurse, because `JSON.stringify` accepts deeper values than the call stack would.
+ */
 export function lostContent(value: unknown, isJson: boolean): LostContent | undefined {
-  if (typeof value === 'object') return value === null ? undefined : lostInObject(value, isJson);
+  const pending: Place[] = [{ value, step: '', parent: undefined }];
+  let place: Place | undefined;
+  const visit: Visit = (step, part) => {
+    if (typeof part !== 'string' && !Number.isFinite(part))
+      pending.push({ value: part, step, parent: place });
+  };
+  while ((place = pending.pop()) !== undefined) {
+    const found = lostIn(place.value, place.step, isJson, visit);
+    if (found === undefined) continue;
+    const steps: unknown[] = [];
+    for (let at = place; at.parent !== undefined; at = at.parent) steps.push(at.step);
+    return { ...found, path: [...steps.reverse(), ...found.path] };
+  }
+  return undefined;
+}
+
+/** Judges the value itself, and passes its parts to `visit`. */
+function lostIn(
+  value: unknown,
+  step: unknown,
+  isJson: boolean,
+  visit: Visit,
+): LostContent | undefined {
+  if (typeof value !== 'object' || value === null) return lostInPrimitive(value, isJson);
+  const { toJSON } = value as { toJSON?: unknown };
+  const isPlain = Array.isArray(value) || Object.getPrototypeOf(value) === Object.prototype;
+  if (isPlain && toJSON === undefined) return visitFields(value, visit);
+  if (isDate(value))
+    return Number.isNaN(value.getTime()) ? lost('an invalid date', 'Correct the date') : undefined;
+  if (ArrayBuffer.isView(value) && !(isJson && tagOf(value) === 'DataView')) return undefined;
+  if (!isJson) {
+    if (Array.isArray(value)) return visitFields(value, visit);
+    if (isMap(value) || isSet(value)) return visitEntries(value, visit);
+    if (isError(value)) {
+      visit('cause', value.cause);
+      return lostInError(value, false);
+    }
+    if (MSGPACK_TAGS.includes(tagOf(value))) return undefined;
+  }
+  if (typeof toJSON !== 'function') return lostInInstance(value, isJson, visit);
+  if (!isJson) return lostIn(toJSON.call(value), step, false, visit);
+  // JSON.stringify passes the key, and does not call `toJSON` again on the result, which may be the object itself.
+  const converted: unknown = toJSON.call(value, String(step));
+  const isObject = typeof converted === 'object' && converted !== null;
+  return isObject ? lostInInstance(converted, true, visit) : lostInPrimitive(converted, true);
+}
+
+function lostInPrimitive(value: unknown, isJson: boolean): LostContent | undefined {
   if (typeof value === 'symbol') return lost('a symbol', 'Store a string instead');
   if (isJson && typeof value === 'number' && !Number.isFinite(value))
     return lost(`the number ${value}`, USE_MSGPACK);
   return undefined;
 }
 
-function lostInObject(value: object, isJson: boolean): LostContent | undefined {
-  const { toJSON } = value as { toJSON?: unknown };
-  const isPlain = Array.isArray(value) || Object.getPrototypeOf(value) === Object.prototype;
-  if (isPlain && toJSON === undefined) return lostInFields(value, isJson);
-  if (isDate(value))
-    return Number.isNaN(value.getTime()) ? lost('an invalid date', 'Correct the date') : undefined;
-  if (ArrayBuffer.isView(value) && !(isJson && tagOf(value) === 'DataView')) return undefined;
-  if (!isJson) {
-    if (Array.isArray(value)) return lostInFields(value, false);
-    if (isMap(value) || isSet(value)) return lostInEntries(value);
-    if (isError(value)) return within('cause', lostContent(value.cause, false));
-    if (MSGPACK_TAGS.includes(tagOf(value))) return undefined;
-  }
-  if (typeof toJSON !== 'function') return lostInInstance(value, isJson);
-  // JSON.stringify does not call `toJSON` again on the result, which may be the object itself.
-  const converted: unknown = toJSON.call(value);
-  const isObject = typeof converted === 'object' && converted !== null;
-  return isJson && isObject ? lostInInstance(converted, true) : lostContent(converted, isJson);
+/** Finds a field such as `code`, which MessagePack drops, or the `errors` of an AggregateError, which JSON drops too. */
+function lostInError(error: Error, isJson: boolean): LostContent | undefined {
+  const fields = Object.entries(error).filter(([, value]) => value !== undefined);
+  const names = fields.map(([name]) => name);
+  const { errors } = error as { errors?: unknown };
+  const hidesErrors = Array.isArray(errors) && errors.length > 0 && !names.includes('errors');
+  const dropped = isJson ? undefined : names.find((name) => !ERROR_FIELDS.includes(name));
+  const name = hidesErrors ? 'errors' : dropped;
+  if (name === undefined) return undefined;
+  const hint = 'Copy the fields of the error into a plain object';
+  return { path: [name], what: 'this field of an error', hint };
 }
 
 /** Judges an object that the encoding stores as its own enumerable fields. */
-function lostInInstance(value: object, isJson: boolean): LostContent | undefined {
-  if (isBoxedPrimitive(value)) return lostContent(value.valueOf(), isJson);
-  if (Array.isArray(value)) return lostInFields(value, isJson);
+function lostInInstance(value: object, isJson: boolean, visit: Visit): LostContent | undefined {
+  if (isBoxedPrimitive(value)) return lostInPrimitive(value.valueOf(), isJson);
+  if (Array.isArray(value)) return visitFields(value, visit);
   const tag = tagOf(value);
   const content = (hint: string): LostContent => {
     const name = (value.constructor as { name?: string } | undefined)?.name;
@@ -68,9 +124,12 @@ function lostInInstance(value: object, isJson: boolean): LostContent | undefined
   if (tag === 'File' || tag === 'Blob') return content(READ_BYTES);
   if (Symbol.asyncIterator in value) return content('Read the stream, and store its bytes');
   const names = Object.keys(value);
-  if (isError(value) && value.message !== '' && !names.includes('message'))
-    return content(USE_MSGPACK);
-  if (names.length > 0 || !presentsContent(value)) return lostInFields(value, isJson);
+  if (isError(value)) {
+    const found = lostInError(value, isJson);
+    if (found !== undefined) return found;
+    if (value.message !== '' && !names.includes('message')) return content(USE_MSGPACK);
+  }
+  if (names.length > 0 || !presentsContent(value)) return visitFields(value, visit);
   return content(MSGPACK_TAGS.includes(tag) || tag === 'DataView' ? USE_MSGPACK : CONVERT);
 }
 
@@ -91,38 +150,25 @@ function presentsContent(value: object): boolean {
   return false;
 }
 
-function lostInFields(value: object, isJson: boolean): LostContent | undefined {
-  if (Array.isArray(value)) {
-    for (let i = 0; i < value.length; i++) {
-      const found = lostContent(value[i], isJson);
-      if (found !== undefined) return within(i, found);
-    }
-    return undefined;
-  }
-  for (const name in value) {
-    if (!Object.prototype.hasOwnProperty.call(value, name)) continue;
-    const found = lostContent((value as Record<string, unknown>)[name], isJson);
-    if (found !== undefined) return within(name, found);
-  }
-  return undefined;
+/** Visits the parts from last to first, so that the search takes the first one next. The container itself loses nothing. */
+function visitFields(value: object, visit: Visit): undefined {
+  if (Array.isArray(value)) for (let i = value.length - 1; i >= 0; i--) visit(i, value[i]);
+  else
+    for (const name of Object.keys(value).reverse())
+      visit(name, (value as Record<string, unknown>)[name]);
 }
 
 /** Only MessagePack stores these entries. */
-function lostInEntries(
+function visitEntries(
   value: ReadonlyMap<unknown, unknown> | ReadonlySet<unknown>,
-): LostContent | undefined {
-  if (!isMap(value)) return lostInFields([...value], false);
-  for (const [key, item] of value) {
-    const found = lostContent(key, false) ?? lostContent(item, false);
-    if (found !== undefined) return within(key, found);
+  visit: Visit,
+): undefined {
+  if (!isMap(value)) return visitFields([...value], visit);
+  for (const [key, item] of [...value].reverse()) {
+    visit(key, item);
+    visit(key, key);
   }
-  return undefined;
 }
 
 const tagOf = (value: object): string => Object.prototype.toString.call(value).slice(8, -1);
 const lost = (what: string, hint: string): LostContent => ({ path: [], what, hint });
-
-function within(step: unknown, found: LostContent | undefined): LostContent | undefined {
-  found?.path.unshift(step);
-  return found;
-}

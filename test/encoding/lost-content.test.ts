@@ -45,6 +45,8 @@ it.each<Example>([
   ['a Map of another realm', runInNewContext('new Map([[1, 2]])'), 'json'],
   ['a RegExp', /a/, 'json'],
   ['an error', new Error('a'), 'json'],
+  ['the code of an error', Object.assign(new Error(), { code: 'E1' }), 'msgpack', ['code']],
+  ['an AggregateError', new AggregateError([new Error('a')]), 'json msgpack', ['errors']],
   ['an ArrayBuffer', new ArrayBuffer(1), 'json'],
   ['a DataView', new DataView(new ArrayBuffer(1)), 'json'],
   ['a promise', Promise.resolve(), 'json'],
@@ -84,4 +86,16 @@ it('looks into the containers that MessagePack stores', () => {
     what: 'the content of this File',
   });
   expect(lostContent(new Map([[new Money(), 1]]), false)?.what).toBe('the content of this Money');
+});
+
+it('passes the key to toJSON, as JSON.stringify does', () => {
+  const keyed = { toJSON: (key: string) => (['a', '0'].includes(key) ? key : file) };
+  expect(lostContent({ a: keyed, list: [keyed] }, true)).toBeUndefined();
+  expect(lostContent({ a: keyed, b: keyed }, true)?.path).toEqual(['b']);
+});
+
+it('searches a value of any depth', () => {
+  let value: unknown = file;
+  for (let depth = 0; depth < 50_000; depth++) value = [value];
+  expect(lostContent(value, true)?.path).toHaveLength(50_000);
 });

@@ -1,4 +1,4 @@
-/** Encodes the rows that a handle writes. A handle with a schema stores all validated content, or refuses the row. */
+/** Encodes the rows that a handle writes. A handle with a schema refuses a row if it can prove that the encoding loses content. */
 import { lostContent } from '../../encoding/lost-content.js';
 import type { CollectionKeys } from '../collection-keys.js';
 import { invalidRow } from './validate.js';
