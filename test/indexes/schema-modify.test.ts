@@ -217,6 +217,12 @@ describe('computed fields', () => {
     expect(await modified(planned, { quota: 1 }, set({ plan: 'pro' }))).toBe('refused: quota');
     const aged = z.object({ n }).transform((row) => ({ ...row, isAdult: row.n >= 18 }));
     expect(await modified(aged, { isAdult: true }, set({ n: 5 }))).toBe('refused: isAdult');
+    const limited = z
+      .object({ cents, limit: n })
+      .transform((row) => ({ cents: row.cents, over: row.cents > row.limit }));
+    expect(await modified(limited, { cents: 200, over: true }, set({ limit: 300 }))).toBe(
+      'refused: over',
+    );
   });
 
   it('judges a field that is computed from the clock, between whichever runs the clock ticks', async () => {
