@@ -195,7 +195,8 @@ class FieldComparison {
     const these = names.length > 1 ? 'these fields' : 'that field';
     if (merge !== undefined)
       return [
-        `${lacks}. The merge keeps ${these} in the stored rows, but the rows with new keys will not have ${names.length > 1 ? 'them' : 'it'}. ` +
+        `${lacks}. The merge keeps ${these} in the stored rows, ` +
+          `but the rows with new keys will not have ${names.length > 1 ? 'them' : 'it'}. ` +
           `${harm}If the new rows need ${these}, add or rename ${this.#noun}s`,
       ];
     if (stored.length === 0) return [`${lacks}. ${harm}${add}, and import it again`];
