@@ -225,6 +225,11 @@ describe('computed fields', () => {
     );
   });
 
+  it('keeps no comparison that the second transform of a changed field has hidden', async () => {
+    const stored = { cents: 200, n: 300, over: false };
+    expect(await modified(compared, stored, set({ cents: 7, n: 1 }))).toBe('refused: over');
+  });
+
   it('judges a field that is computed from the clock, between whichever runs the clock ticks', async () => {
     for (let pattern = 0; pattern < 32; pattern++) {
       let [now, runs] = [1000, 0];
@@ -271,6 +276,11 @@ describe('the usual schema', () => {
 describe('dates and bytes', () => {
   const [noon, midnight] = [new Date('2026-01-31T12:00:00.000Z'), new Date('2026-01-31')];
   const parsed = z.iso.datetime().pipe(z.coerce.date());
+  const zoneless = v.pipe(
+    v.string(),
+    v.isoDateTime(),
+    v.transform((text) => new Date(`${text}Z`)),
+  );
   const asStored = (row: object, encoding: string): object =>
     encoding === 'json' ? (JSON.parse(JSON.stringify(row)) as object) : structuredClone(row);
 
@@ -281,7 +291,7 @@ describe('dates and bytes', () => {
     ['ISO text with ArkType', type({ n: 'number', at: 'string.date.iso.parse' }), noon],
     ['whole seconds', z.object({ n, at: z.iso.datetime({ precision: 0 }).pipe(z.coerce.date()) }), noon],
     ['whole minutes', z.object({ n, at: z.iso.datetime({ precision: -1 }).pipe(z.coerce.date()) }), noon],
-    ['whole minutes without a zone', v.object({ n: v.number(), at: v.pipe(v.string(), v.isoDateTime(), v.transform((text) => new Date(`${text}Z`))) }), noon],
+    ['whole minutes without a zone', v.object({ n: v.number(), at: zoneless }), noon],
     ['a day', z.object({ n, at: z.iso.date().pipe(z.coerce.date()) }), midnight],
     ['a Buffer', z.object({ n, at: z.instanceof(Buffer) }), Buffer.from('salt')],
     ['several forms', z.object({ n, at: z.tuple([parsed, z.date(), z.instanceof(Buffer)]) }), [noon, noon, Buffer.of(1)]],
