@@ -20,7 +20,7 @@ export interface LostContent {
 const USE_MSGPACK =
   "Convert it to plain JSON in the schema, or use a collection with valueEncoding 'msgpack'";
 const READ_BYTES =
-  'Store its bytes instead, as from new Uint8Array(await file.arrayBuffer()), and its name and type in fields of their own';
+  'Store its bytes instead, as from Buffer.from(await file.arrayBuffer()), and its name and type in fields of their own';
 const CONVERT = 'Convert it to plain data in the schema, or give its class a toJSON method';
 /** The tags of the built-in objects, other than containers, dates, errors and views, for which MessagePack has a type. */
 const MSGPACK_TAGS: readonly string[] = ['ArrayBuffer', 'SharedArrayBuffer', 'RegExp'];
