@@ -127,7 +127,7 @@ const isolationRules = [
     'client/(?!admin/)',
     [
       ...['base/', 'auth/', 'env/', 'encoding/', 'locks/', 'rpc/', 'raft/core/', 'config/'],
-      'engine/(requests|options|key|key-range|shown-key|txn/(attempts|modify[a-z-]*|wait-lines))\\.ts$',
+      'engine/(requests|options|key|key-range|shown-key|txn/(attempts|guard-rows|modify[a-z-]*|wait-lines))\\.ts$',
       ...['paging/', 'indexes/', 'views/'],
       'api/(database|defined|overloads|view-types)\\.ts$',
     ],

@@ -12,7 +12,7 @@ import type {
   StalledRepair,
   StoreSurvey,
 } from './survey.js';
-import { reserveFor } from '../engine/write/disk-room.js';
+import { reserveFor } from '../engine/write/reserve.js';
 import { WAITS_TO_BE_ADDED } from '../raftstore/region/bootstrap-agreement.js';
 import { wallMsOf } from '../base/time/timestamp.js';
 import type { ControlPlaneMember, ReportedOperator, StoresReport } from '../rpc/messages/pd.js';

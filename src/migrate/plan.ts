@@ -11,7 +11,7 @@ import { shownKey } from '../engine/shown-key.js';
 import { rawValueLogBytes, type TableMeta } from '../engine/table-meta.js';
 import { VALUE_RECORD_HEADER_BYTES } from '../engine/vlog/format.js';
 import { pointerRawLength } from '../engine/vlog/value-pointer.js';
-import { storedBytes } from '../engine/write/disk-room.js';
+import { storedBytes } from '../engine/write/reserve.js';
 import { entryVersion, KIND_VALUE_POINTER } from '../engine/entry.js';
 import { freeBytes } from '../engine/write/free-bytes.js';
 import type { Finding } from '../engine/inspect/findings.js';

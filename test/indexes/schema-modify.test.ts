@@ -210,6 +210,27 @@ describe('computed fields', () => {
       expect(await modified(z.object({ role, field }), { field: value }, set({ role: 'user' }))).toEqual({ field: value, role: 'user' });
   });
 
+  it('ignores no dropped input of which a field uses only a part', async () => {
+    const paid = z.object({ card: text }).transform(({ card }) => ({ last4: card.slice(-4) }));
+    expect(await modified(paid, { last4: '1111' }, set({ card: '55559999' }))).toBe(
+      'refused: last4',
+    );
+    const listed = z
+      .object({ items: z.array(text) })
+      .transform(({ items }) => ({ count: items.length }));
+    expect(await modified(listed, { count: 1 }, set({ items: ['a', 'b'] }))).toBe('refused: count');
+  });
+
+  it('tries only numbers near the given one, because a schema may loop that often', async () => {
+    const tried: number[] = [];
+    const schema = z.object({
+      n: n.refine((one) => tried.push(one)),
+      lang: z.enum(['en']).catch('en'),
+    });
+    expect(await modified(schema, { lang: 'fr' }, set({ n: 12 }))).toEqual({ lang: 'fr', n: 12 });
+    expect(Math.max(...tried)).toBeLessThan(200);
+  });
+
   it('ignores no new input that is an enum, or that a field only compares', async () => {
     const planned = z
       .object({ plan: z.enum(['free', 'pro']) })

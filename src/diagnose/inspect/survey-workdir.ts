@@ -6,7 +6,7 @@ import type { Fs } from '../../base/env.js';
 import { sumOfBytes } from '../../engine/table-meta.js';
 import type { WorkdirSurvey } from '../survey.js';
 import { isCutOffRestore } from '../../engine/recovery/cut-off-restore.js';
-import { reserveFor, storedBytes } from '../../engine/write/disk-room.js';
+import { reserveFor, storedBytes } from '../../engine/write/reserve.js';
 import { CURRENT_NAME } from '../../engine/files/file-names.js';
 import { freeBytes } from '../../engine/write/free-bytes.js';
 import {

@@ -21,7 +21,7 @@ import { pointerLength } from '../vlog/value-pointer.js';
 export const HIDDEN_BYTES_MIN = 8 * MIB;
 /** The maximum number of ranges examined per memtable or table, because this code runs on the main thread. */
 const FRAGMENTS_MAX = 2048;
-/** The entries that one estimate may read. A seek counts as SEEK_ENTRIES of them. */
+/** The entries that one estimate may read. A seek counts as SEEK_ENTRIES of them, and each KiB of a value as one more. */
 const ENTRIES_MAX = 8192;
 const SEEK_ENTRIES = 128;
 
@@ -108,6 +108,7 @@ function valueBytesIn(
     for (cursor.seek(lower, 0, lower.length); cursor.valid && budget.entries-- > 0; cursor.next()) {
       const { keyBytes, keyStart, keyLength, version, seq, kind } = cursor;
       if (compareBytes(keyBytes, keyStart, keyLength, upper, 0, upper.length) >= 0) break;
+      budget.entries -= cursor.valueLength >> 10;
       if (kind !== KIND_VALUE_POINTER) continue;
       if (
         !except.some((set) =>

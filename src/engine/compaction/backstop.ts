@@ -24,6 +24,7 @@ export function paysFor(writes: FlushedWrites, jobBytes: number, memtableBytes: 
   if (lastSeq <= afterSeq) return false;
   const needed = ((memtableBytes + jobBytes / SHARE) * (lastSeq - afterSeq)) / bytes;
   // The size of the writes varies from flush to flush. A power of two keeps the multiples from moving with it.
-  const period = 2 ** Math.ceil(Math.log2(needed));
+  let period = 1;
+  while (period < needed) period *= 2;
   return Math.floor(lastSeq / period) > Math.floor(afterSeq / period);
 }

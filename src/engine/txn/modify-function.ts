@@ -17,13 +17,22 @@ export function whenResolved(value: unknown, next: (value: unknown) => unknown):
 const hasFields = (value: unknown): value is Record<string, unknown> =>
   typeof value === 'object' && value !== null && !ArrayBuffer.isView(value);
 
+/** Matches the source of an arrow function whose body is an expression, so that it may return a value by accident. */
+const RETURNS_IMPLICITLY = /^(?:async\b\s*)?(?:[\w$]+|\([^)]*\))\s*=>\s*[^\s{]/;
+const FIRST_PARAMETER = /^(?:async\b\s*)?(?:[\w$\s]*\()?\s*([\w$]+)/;
+
 /**
- * Matches the source of an arrow function that begins by assigning or deleting a field of its argument. Such a function changes nothing
- * if the field already has that value, so a comparison of the rows does not reveal it. A second call would repeat its side effects, and a
- * Proxy as the argument would break `structuredClone`.
+ * True if the source of a function assigns or deletes a field of its argument. That changes nothing if the field already has the value, so
+ * a comparison of the rows does not reveal it. A second call would repeat side effects, and a Proxy would break `structuredClone`.
  */
-const ASSIGNS_FIELD =
-  /^(?:async\b\s*)?\(?([\w$]+)\)?\s*=>[\s(]*(?:delete\s+\1[.[]|\1(?:\.[\w$]+|\[[\w$'"]+\])+\s*[-+*/|&?]{0,2}=(?!=))/;
+function assignsField(source: string): boolean {
+  const name = FIRST_PARAMETER.exec(source)?.[1]?.replaceAll('$', '\\$');
+  if (name === undefined) return false;
+  const field = String.raw`(?<![\w$.])${name}[.[][^;,{}\n]{0,200}?(?<=[\w$\]])`;
+  return new RegExp(String.raw`delete\s+${name}[.[]|${field}\s*[-+*/|&?]{0,2}=(?![=>])`).test(
+    source,
+  );
+}
 
 /**
  * Calls `fn` once, and returns its result, as a promise if `fn` returns one. `decode` returns a new copy of the stored value.
@@ -35,9 +44,12 @@ export function resultOf(fn: Modifier, decode: () => unknown): unknown {
     if (result === undefined)
       throw typeError('Cannot modify: the function returned undefined instead of the new value');
     if (!hasFields(argument) || result === argument) return result;
-    if (typeof result === 'object' && result !== null && !hasPart(argument, result)) return result;
+    const isObject = typeof result === 'object' && result !== null;
+    if (isObject && !hasPart(argument, result)) return result;
     const source = Function.prototype.toString.call(fn);
-    if (ASSIGNS_FIELD.test(source) || !isDeepStrictEqual(argument, decode()))
+    // A function that says `return row.data` means to unwrap the row.
+    if (isObject && !RETURNS_IMPLICITLY.test(source)) return result;
+    if (assignsField(source) || !isDeepStrictEqual(argument, decode()))
       throw changedInPlace(result);
     return result;
   });

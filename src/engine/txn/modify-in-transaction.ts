@@ -6,7 +6,8 @@
  * - If the transaction writes the row during the read, the call reads it again.
  * - If the transaction writes the row while the function runs, the call fails. To wait for an asynchronous function instead would
  *   deadlock if that function modifies the same row, and to run it again would repeat its other writes in the transaction.
- * - `rollbackTo` fails the running calls, because their writes would otherwise follow the rollback and survive it.
+ * - `rollbackTo` fails the running calls, because their writes would otherwise follow the rollback and survive it. They all began after
+ *   the savepoint, because `savepoint` fails while a call is running.
  * - A commit fails while a call is running.
  */
 import { typeError } from '../../base/errors.js';
@@ -50,6 +51,12 @@ export class RunningModifies {
     const tracked: Promise<unknown> = result.finally(() => this.#running.delete(tracked));
     this.#running.add(tracked);
     return tracked;
+  }
+
+  /** @throws TypeError if a call is running, because its write would come after the savepoint although the call came before */
+  mustAllowSavepoint(): void {
+    if (this.#running.size > 0)
+      throw typeError('Cannot set a savepoint: a modify of this transaction was not awaited');
   }
 
   /** Makes the running calls fail before they write. A commit then lacks nothing, so it does not have to wait for them. */

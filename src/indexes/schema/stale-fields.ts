@@ -23,8 +23,8 @@ const PROOF_RUNS = 5;
 const VARYING_RUNS = 7;
 /** A field that is computed from the clock needs further runs only until PROOF_RUNS of them fit between two ticks. */
 const RUNS_MAX = 32;
-/** A number beyond the usual thresholds. As a time, it lies in the year 2286. */
-const FAR = 1e13;
+/** A time in the year 2286. */
+const FAR_MS = 1e13;
 
 /**
  * Runs the schema on two rows in turn, and returns a verdict for each field. `outputs` has the earlier runs of that sequence, which
@@ -87,8 +87,11 @@ export function fieldComputedFrom(
     if (dependent !== undefined) return dependent;
     for (const [path] of edits) varied.add(path);
   }
-  if (leaves.length > 0 && leaves.every(([path]) => varied.has(path))) return undefined;
-  // No other value of some input is known, as for an enum. The remaining evidence is that a field follows no value of its own.
+  // A few other values cannot clear an input that the schema drops. It would vanish silently, as a card number whose last digits are kept.
+  const output = outputOf([]) ?? NONE;
+  const isCleared = ([path]: Edit): boolean => varied.has(path) && partAt(output, path) !== NONE;
+  if (leaves.length > 0 && leaves.every(isCleared)) return undefined;
+  // Some input is dropped, or has no other known value, like an enum. The remaining evidence is that a field follows no value of its own.
   return suspects.find((path, i) => i >= MODIFY_PROBES_MAX || isOverwritten(given, path, outputOf));
 }
 
@@ -134,12 +137,15 @@ function isOverwritten(given: Tree, path: Path, outputOf: OutputOf): boolean {
 
 const isWithin = (inner: Path, outer: Path): boolean => outer.every((step, i) => step === inner[i]);
 
-/** Returns a neighbour, and for a number or a date also distant values, which cross the threshold of a comparison or a cap. */
+/**
+ * Returns a neighbour, and for a number or a date also values that may cross the threshold of a comparison or a cap. The numbers stay near
+ * the given one, because a schema may loop that many times.
+ */
 function otherValuesOf(value: unknown): unknown[] {
   const others = [neighbourOf(value)];
-  if (typeof value === 'number') others.push(value - 1, 0, -FAR, FAR);
+  if (typeof value === 'number') others.push(value - 1, 0, -value, 2 * value + 100);
   // eslint-disable-next-line no-restricted-globals -- these are fixed dates, and no clock is read
-  if (isDate(value)) others.push(new Date(0), new Date(FAR));
+  if (isDate(value)) others.push(new Date(0), new Date(FAR_MS));
   return others.filter((other) => other !== undefined && other !== value);
 }
 

@@ -52,6 +52,10 @@ guarantee(
       (row) => (row.done = false),
       (row) => (row.sub.done = true),
       (row) => (row.tags ??= []),
+      (row) => Promise.resolve().then(() => (row.sub.done = true)),
+      function (ticket) {
+        return (ticket.done = false);
+      },
     ];
     await rows.put('a', ticket);
     for (const fn of mistakes as Parameters<Rows['modify']>[1][]) {
@@ -68,6 +72,12 @@ guarantee(
     expect([await rows.modify('a', unwrap), unwrap.mock.calls.length]).toEqual([2, 1]);
     await rows.put('a', ticket);
     expect(await rows.modify('a', (row) => (row as Ticket).sub as never)).toEqual(ticket.sub);
+    await rows.put('a', ticket);
+    const migrate = (row: Row) => {
+      (row as Ticket).sub.done = 2;
+      return (row as Ticket).sub as never;
+    };
+    expect(await rows.modify('a', migrate)).toEqual({ done: 2 });
   },
 );
 
@@ -157,6 +167,7 @@ guarantee('rollbackTo cancels the running calls of modify', async ({ rows, advan
   await rows.transaction(async (txn) => {
     const savepoint = txn.savepoint();
     const call = txn.modify('a', slow);
+    expect(() => txn.savepoint()).toThrow('was not awaited');
     txn.rollbackTo(savepoint);
     await expect(call).rejects.toMatchObject({ code: 'NOKV_INVALID' });
     await txn.modify('b', slow);

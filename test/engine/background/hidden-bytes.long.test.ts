@@ -2,7 +2,7 @@
 import { describe, expect, it } from 'vitest';
 import { KIB, MIB } from '../../../src/base/limits.js';
 import { Prng } from '../../../src/base/prng.js';
-import { storedBytes } from '../../../src/engine/write/disk-room.js';
+import { storedBytes } from '../../../src/engine/write/reserve.js';
 import type { OpenOptions } from '../../../src/engine/options.js';
 import { killAndReopen, type OpenedDb, openSim } from '../db-fixture.js';
 

@@ -7,7 +7,7 @@ import type { Prng } from '../../../base/prng.js';
 import { type Db, openDb } from '../../../engine/db.js';
 import { startJob } from '../../../engine/jobs.js';
 import type { OpenOptions } from '../../../engine/options.js';
-import { storedBytes } from '../../../engine/write/disk-room.js';
+import { storedBytes } from '../../../engine/write/reserve.js';
 import type { MemFs } from '../../env/mem-fs.js';
 import { SimClock } from '../../env/sim-clock.js';
 import { createSimEnv } from '../../env/sim-env.js';
