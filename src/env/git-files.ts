@@ -14,9 +14,12 @@ export function trackedFilesIn(directory: string): Promise<string[]> {
   // On a Mac without the developer tools, starting Git opens a dialog.
   if (!isInRepository(path)) return Promise.resolve([]);
   // In a hook of Git, these variables name another repository or index.
-  const env = Object.fromEntries(
+  const inherited = Object.fromEntries(
     Object.entries(process.env).filter(([name]) => !name.startsWith('GIT_')),
   );
+  // In a partial clone, Git would fetch missing objects with a command that the repository configures.
+  // Older versions of Git ignore GIT_NO_LAZY_FETCH, so all protocols are forbidden too.
+  const env = { ...inherited, GIT_ALLOW_PROTOCOL: '', GIT_NO_LAZY_FETCH: '1' };
   // The setting core.fsmonitor would let the repository run a program of its choice.
   const args = ['-C', path, '-c', 'core.fsmonitor=', 'ls-files', '-z'];
   const options = { env, timeout: TIMEOUT_MS, maxBuffer: OUTPUT_BYTES_MAX, windowsHide: true };

@@ -43,7 +43,7 @@ export class LostFiles {
     this.#files.set(file, descriptor);
   }
 
-  /** Implements `DirectoryLock.hasLost`. */
+  /** Implements `LostFileProof.has`. */
   has(path: string, bytesMin: number): boolean {
     return unlessFailed(() => {
       const open = this.#statOpen(path);

@@ -321,7 +321,7 @@ export class NodeFs implements Fs {
     return {
       isOfCopy: held.isOfCopy,
       isDisplaced: () => held.isDisplaced(),
-      hasLost: (path, bytesMin) => losses.has(path, bytesMin),
+      lostFiles: (user) => (this.#isWrappedBy(user) ? undefined : losses),
       markWorkdir: () => held.markWorkdir(),
       release: () => {
         if (!isHeld) return;
@@ -368,9 +368,12 @@ export class NodeFs implements Fs {
   }
 
   openThreads(directory: string, user: Fs): DirectoryThreads | undefined {
+    return this.#isWrappedBy(user) ? undefined : this.#openThreads?.(directory);
+  }
+
+  #isWrappedBy(user: Fs): boolean {
     // All fields are private, so an own property is a method that the program has replaced.
-    const isWrapped = user !== this || Object.keys(this).length > 0;
-    return isWrapped ? undefined : this.#openThreads?.(directory);
+    return user !== this || Object.keys(this).length > 0;
   }
 }
 

@@ -1,11 +1,14 @@
 /** Workdirs inside a Git repository, in real processes. */
 import { execFileSync } from 'node:child_process';
 import {
+  copyFileSync,
   existsSync,
   linkSync,
   lstatSync,
+  mkdirSync,
   readdirSync,
   readFileSync,
+  renameSync,
   rmSync,
   writeFileSync,
 } from 'node:fs';
@@ -41,17 +44,17 @@ describe.runIf(hasLinux('sockets and inode numbers') && hasProgram('git'))('in a
   it.each([
     ['members', 'open()'],
     ['a lock without the addon', OPEN_ALONE],
-  ])('Git ignores the sockets of %s, and no data', async (_, opening) => {
+  ])('Git ignores the sockets of %s, and nothing else', async (_, opening) => {
     const { workdir, git } = repository();
     const member = new MemberProcess(workdir, withoutAddon);
     await member.run(opening);
     await member.run(`db.put('a', 'x'.repeat(10_000)).then(() => db.flush())`);
     await member.kill();
     const names = readdirSync(workdir, { recursive: true, encoding: 'utf8' });
-    expect(names.some((name) => lstatSync(join(workdir, name)).isSocket())).toBe(true);
+    const sockets = names.filter((name) => lstatSync(join(workdir, name)).isSocket());
+    expect(sockets).not.toEqual([]);
     const ignored = git('check-ignore', ...names.map((name) => `data/${name}`));
-    const locks = names.filter((name) => name.startsWith('LOCK')).map((name) => `data/${name}`);
-    expect(ignored.trim().split('\n')).toEqual(locks);
+    expect(ignored.trim().split('\n')).toEqual(sockets.map((name) => `data/${name}`));
     expect(await findingsOf(workdir)).toEqual(['not-closed']);
   });
 
@@ -75,6 +78,74 @@ describe.runIf(hasLinux('sockets and inode numbers') && hasProgram('git'))('in a
     expect(await findingsOf(workdir)).toEqual(['tracked-by-git']);
     await db.close();
     expect(await findingsOf(workdir)).toEqual([]);
+  });
+
+  it('the doctor runs no command that a partial clone configures', async () => {
+    const { workdir, git } = repository();
+    const [root, db] = [join(workdir, '..'), await open(workdir)];
+    mkdirSync(join(root, 'other'));
+    writeFileSync(join(root, 'other/file'), 'x');
+    git('add', '--all');
+    git('commit', '--message', 'First version');
+    git('sparse-checkout', 'set', '--cone', '--sparse-index', 'data');
+    git('config', '--worktree', 'index.sparse', 'false');
+    const tree = git('rev-parse', 'HEAD:other').trim();
+    rmSync(join(root, '.git/objects', tree.slice(0, 2), tree.slice(2)));
+    git('config', 'core.repositoryformatversion', '1');
+    git('config', 'extensions.partialClone', 'origin');
+    git('config', 'remote.origin.url', join(root, 'none'));
+    git('config', 'remote.origin.uploadpack', `touch '${root}/MARKER'; false`);
+    await findingsOf(workdir);
+    await db.close();
+    expect(existsSync(join(root, 'MARKER'))).toBe(false);
+  });
+
+  it('git clean -X deletes no file of a running database', async () => {
+    const { workdir, git } = repository();
+    await MemberProcess.open(workdir);
+    const before = readdirSync(workdir);
+    git('clean', '-fdX');
+    expect(readdirSync(workdir)).toEqual(before);
+  });
+
+  it.each(['deleted', 'replaced'])(
+    'all members see new writes after the head is %s',
+    async (how) => {
+      const workdir = temporaryDirectory();
+      const head = join(workdir, 'LOCK.head');
+      const lose = (): void => {
+        if (how === 'deleted') return rmSync(head);
+        copyFileSync(head, `${head}.copy`);
+        renameSync(`${head}.copy`, head);
+      };
+      const [first, late, reader] = [
+        await MemberProcess.open(workdir),
+        new MemberProcess(workdir),
+        new MemberProcess(workdir),
+      ];
+      await Promise.all([late.run('0'), reader.run('0')]);
+      lose();
+      await late.run('open()');
+      await late.run(`db.put('n', 1)`);
+      for (const member of [late, first]) expect(await member.run(`db.get('n')`)).toBe(1);
+      lose();
+      await reader.run('open({ readOnly: true })');
+      await first.run(`db.put('n', 2)`);
+      for (const member of [late, first]) expect(await member.run(`db.get('n')`)).toBe(2);
+      await expect.poll(() => reader.run(`db.get('n')`), { timeout: 30_000 }).toBe(2);
+    },
+  );
+
+  it('a new member is refused while an earlier one holds the rows of lost files', async () => {
+    const workdir = temporaryDirectory();
+    const first = await MemberProcess.open(workdir);
+    await first.run(`db.put('n', 1)`);
+    rmSync(join(workdir, 'CURRENT'));
+    await expect(MemberProcess.open(workdir)).rejects.toThrow('deleted or replaced');
+    expect(await first.run(WRITE)).toBe('NOKV_READ_ONLY');
+    expect(await first.run(`db.get('n')`)).toBe(1);
+    await first.run('db.close()');
+    expect(await first.finish()).toBe(0);
   });
 
   it('no hint advises deleting the only database after git stash', async () => {

@@ -7,6 +7,8 @@ import { NokvError } from '../../base/errors.js';
 import { syncDirectoryLater } from '../../base/files/sync-directory.js';
 
 export class FileRemover {
+  /** Once this is set, no file is deleted. */
+  isStopped = false;
   readonly #fs: Fs;
   readonly #log: Log;
   readonly #pending = new Set<Promise<void>>();
@@ -19,6 +21,7 @@ export class FileRemover {
   }
 
   remove(path: string): void {
+    if (this.isStopped) return;
     const removal: Promise<void> = this.#remove(path).finally(() => {
       this.#pending.delete(removal);
     });
@@ -27,6 +30,7 @@ export class FileRemover {
 
   /** Deletes a file on this thread. @throws IoError */
   removeNow(path: string): void {
+    if (this.isStopped) return;
     this.#directories.add(this.#fs.join(path, '..'));
     this.#fs.remove(path);
   }

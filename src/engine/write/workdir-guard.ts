@@ -5,9 +5,17 @@
  * The guard checks the files that take writes: the WAL segment, the value-log segment and the manifest, and CURRENT, which leads to them.
  * It checks before a write if the last check is CHECK_MS old. A timer adds one check after the writes in between, so that their loss is
  * logged even if no further write comes. An idle database has no timer and makes no call.
+ *
+ * What follows a loss depends on the file:
+ *
+ *  - Without its manifest or CURRENT, the workdir is no longer this database's, and may hold files that Git has restored. The tree is
+ *    frozen: it takes no edit and deletes no file. It also asks for this part of the check before each edit and each deletion.
+ *  - Without its value-log segment, the database only stops taking writes.
+ *  - If only the WAL segment is lost, the memtables still hold all its rows, and a flush saves them.
  */
-import type { DirectoryLock, Timer } from '../../base/env.js';
+import type { Fs, LostFileProof, Timer } from '../../base/env.js';
 import { NokvError } from '../../base/errors.js';
+import { runSoon } from '../../base/time/microtask.js';
 import type { Core } from '../core.js';
 import { CURRENT_NAME } from '../files/file-names.js';
 import { readCurrent } from '../manifest/current.js';
@@ -16,89 +24,119 @@ import type { WriteQueue } from './write-queue.js';
 
 export const CHECK_MS = 1000;
 
-type GuardedCore = Pick<Core, 'env' | 'workdir' | 'tree' | 'valueLog'>;
-type GuardedQueue = Pick<WriteQueue, 'active' | 'isFailed' | 'fail'>;
+type GuardedCore = Pick<Core, 'env' | 'workdir' | 'tree' | 'valueLog' | 'lock'>;
+type GuardedQueue = Pick<WriteQueue, 'active' | 'isFailed' | 'fail' | 'failWithoutLog'>;
 
 export class WorkdirGuard {
   readonly #core: GuardedCore;
-  readonly #lock: DirectoryLock;
+  readonly #proof: LostFileProof;
   readonly #queue: GuardedQueue;
+  readonly #flush: () => Promise<void>;
   #checkedMs: number;
-  /** The highest manifest number that CURRENT has held. The database never lowers that number. */
-  #current: number;
   /** Set while there are writes that no check has followed. */
   #timer: Timer | undefined = undefined;
   #isClosed = false;
 
-  private constructor(core: GuardedCore, lock: DirectoryLock, queue: GuardedQueue) {
+  private constructor(
+    core: GuardedCore,
+    proof: LostFileProof,
+    queue: GuardedQueue,
+    flush: () => Promise<void>,
+  ) {
     this.#core = core;
-    this.#lock = lock;
+    this.#proof = proof;
     this.#queue = queue;
+    this.#flush = flush;
     this.#checkedMs = core.env.clock.monotonicMs();
-    this.#current = core.tree.manifest.fileNumber;
+    core.tree.checkManifest = () => this.#checkManifest();
   }
 
-  /** Returns undefined if the file system cannot prove a loss, such as one in memory or a simulated one. */
+  /**
+   * `fs` is the file system that the program has given. Returns undefined if it cannot prove a loss, such as one in memory, a simulated
+   * one, or the program's own.
+   */
   static of(
+    fs: Fs,
     core: GuardedCore,
-    lock: DirectoryLock | undefined,
     queue: GuardedQueue,
+    flush: () => Promise<void>,
   ): WorkdirGuard | undefined {
-    return lock?.hasLost === undefined ? undefined : new WorkdirGuard(core, lock, queue);
+    const proof = core.lock?.lostFiles?.(fs);
+    return proof === undefined ? undefined : new WorkdirGuard(core, proof, queue, flush);
   }
 
   /** Call this before a group is written or the logs are synced. It fails the queue if a check is due and finds a loss. */
   beforeWrite(): void {
     if (this.#isClosed) return;
     const { clock } = this.#core.env;
-    if (clock.monotonicMs() - this.#checkedMs >= CHECK_MS) this.#check();
+    if (clock.monotonicMs() - this.#checkedMs >= CHECK_MS) this.check();
     this.#timer ??= clock.setTimer(CHECK_MS, this.#onTimer);
   }
 
-  /** Runs the pending check at once, and no further one. */
+  /** Checks all files now, and fails the queue if one is lost. */
+  check(): void {
+    const { env, tree, valueLog } = this.#core;
+    const queue = this.#queue;
+    this.#checkedMs = env.clock.monotonicMs();
+    this.#checkManifest();
+    if (tree.loss !== undefined) queue.fail(tree.loss);
+    if (queue.isFailed) return;
+    const values = valueLog.activeNumber === undefined ? undefined : valueLog.writer;
+    const { wal } = queue.active;
+    if (values !== undefined && this.#proof.has(values.file.path, values.flushedBytes)) {
+      queue.fail(lostFileError(values.file.path));
+    } else if (wal !== undefined && this.#proof.has(wal.path, wal.bytes)) {
+      queue.failWithoutLog(lostFileError(wal.path));
+      // The queue may be in the middle of a step.
+      runSoon(() => void this.#saveMemtables());
+    }
+  }
+
+  /** Ends all checks. Call it before the lock is released. */
   close(): void {
     this.#isClosed = true;
-    if (this.#timer === undefined) return;
-    this.#timer.cancel();
-    this.#onTimer();
+    this.#timer?.cancel();
   }
 
   readonly #onTimer = (): void => {
     this.#timer = undefined;
-    this.#check();
+    this.check();
   };
 
-  #check(): void {
-    if (this.#queue.isFailed) return;
-    const path = this.#lostPath();
-    this.#checkedMs = this.#core.env.clock.monotonicMs();
-    if (path !== undefined) this.#queue.fail(lostFileError(path));
+  /** If this attempt fails, `flush` and `close` make another. */
+  async #saveMemtables(): Promise<void> {
+    const { env, workdir } = this.#core;
+    try {
+      await this.#flush();
+      env.log.write('warn', 'rows of the lost WAL segment saved in a table', { workdir });
+    } catch (error) {
+      if (!(error instanceof NokvError)) throw error;
+      env.log.write('error', 'rows of the lost WAL segment not saved', { message: error.message });
+    }
   }
 
-  #lostPath(): string | undefined {
-    const { env, workdir, tree, valueLog } = this.#core;
-    const values = valueLog.activeNumber === undefined ? undefined : valueLog.writer;
+  /** The tree may call this in the middle of a step of the queue, so the queue fails only after that step. */
+  #checkManifest(): void {
+    const { env, workdir, tree } = this.#core;
+    if (this.#isClosed || tree.loss !== undefined) return;
+    const { path, bytes } = tree.manifest;
     const current = env.fs.join(workdir, CURRENT_NAME);
-    const files = [
-      this.#queue.active.wal,
-      tree.manifest,
-      values && { path: values.file.path, bytes: values.flushedBytes },
-      { path: current, bytes: 0 },
-    ];
-    const lost = files.find((file) => file && this.#lock.hasLost?.(file.path, file.bytes));
-    return lost?.path ?? (this.#isCurrentReverted() ? current : undefined);
+    const isManifestLost = this.#proof.has(path, bytes);
+    if (!isManifestLost && !this.#proof.has(current, 0) && !this.#isCurrentReverted()) return;
+    const loss = lostFileError(isManifestLost ? path : current);
+    tree.freeze(loss);
+    runSoon(() => this.#queue.fail(loss));
   }
 
   /** Git reverts CURRENT without touching the newer files, which it does not track. */
   #isCurrentReverted(): boolean {
+    const { env, workdir, tree } = this.#core;
     try {
-      const named = readCurrent(this.#core.env.fs, this.#core.workdir) ?? this.#current;
-      if (named < this.#current) return true;
-      this.#current = named;
+      return (readCurrent(env.fs, workdir) ?? Infinity) < tree.manifest.fileNumber;
     } catch (error) {
       // A failed read proves nothing. It also fails while the workdir is renamed.
       if (!(error instanceof NokvError)) throw error;
+      return false;
     }
-    return false;
   }
 }

@@ -1,7 +1,8 @@
 /**
  * The .gitignore of a workdir that holds sockets. Tools such as Tailwind read every file of a project that Git does not ignore, and
- * Turbopack crashes at a socket. The file ignores no data, because programs commit and publish databases. It outlives the lock, because
- * the sockets of a killed process do too.
+ * Turbopack crashes at a socket. The file ignores no data, because programs commit and publish databases. It ignores no other lock file
+ * either, because `git clean -X` deletes ignored files, although it leaves sockets alone. The file outlives the lock, because the sockets
+ * of a killed process do too.
  */
 import { closeSync, constants, lstatSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';

@@ -1,6 +1,6 @@
 /**
- * Opens the head file of a shared workdir (members/head.ts). Members keep it open across takeovers, so it is never deleted, and replaced
- * only if it is unusable. No symbolic link is followed.
+ * Opens the head file of a shared workdir (members/head.ts). Members keep it open across takeovers, so NoKV never deletes it, and
+ * replaces it only if it is unusable. No symbolic link is followed.
  */
 import { randomUUID } from 'node:crypto';
 import {
@@ -14,11 +14,12 @@ import {
   renameSync,
 } from 'node:fs';
 import { join } from 'node:path';
-import type { FsFile } from '../../base/env.js';
+import type { FsFile, HeadFile } from '../../base/env.js';
 import { DRAFT_PREFIX } from '../../base/files/marker-names.js';
 import { HEAD_NAME } from '../../base/member-site.js';
 import { removeIfThere } from '../lock/workdir-socket.js';
 import { NodeFile } from '../node-file.js';
+import { isFileAt } from '../platform/files.js';
 import { errnoOf, toIoError } from '../system-error.js';
 import { admitWriters } from './writer-access.js';
 
@@ -37,12 +38,23 @@ export function openHead(workdir: string): FsFile | undefined {
 }
 
 /** Implements `OwnerSite.createHead`. */
-export function createHead(workdir: string): FsFile {
+export function createHead(workdir: string): HeadFile {
   const path = join(workdir, HEAD_NAME);
   try {
-    return new NodeFile(path, openExisting(path) ?? replace(workdir, path));
+    const descriptor = openExisting(path) ?? replace(workdir, path);
+    return Object.assign(new NodeFile(path, descriptor), {
+      isDisplaced: () => isDisplaced(path, descriptor),
+    });
   } catch (error) {
     throw toIoError('open', path, error);
+  }
+}
+
+function isDisplaced(path: string, descriptor: number): boolean {
+  try {
+    return !isFileAt(path, descriptor);
+  } catch (error) {
+    throw toIoError('stat', path, error);
   }
 }
 

@@ -7,6 +7,7 @@ import { OWNER_SOCKET_NAME } from '../../base/member-site.js';
 import type { Db } from '../../engine/db.js';
 import { resolveOptions } from '../../engine/options.js';
 import { SYSTEM_FAMILY } from '../../engine/requests.js';
+import { lostFileIn } from '../../engine/write/lost-file.js';
 import { Channel, FRAME_BYTES_MAX } from '../channel.js';
 import {
   HEARTBEAT_MS,
@@ -162,9 +163,11 @@ export class MemberServer {
     const { channel } = joined.peer;
     // The writes of the member's earlier connection must be visible, or their receipts would be missed.
     await queue.untilVisible().catch(() => undefined);
-    if (sinceMs >= this.#startedMs && parts.failure() !== undefined) this.#retirement.abort();
+    parts.tree.checkManifest();
+    if (sinceMs >= this.#startedMs) this.#retireIfFailed();
     if (channel.isClosed || this.retired.aborted) return;
     this.#apply(settings);
+    publisher.restore(this.#site);
     publisher.refresh();
     // After a failure, the WAL may hold a write of this member that never becomes visible here. The next owner knows its outcome.
     const receipts = this.#receiptsOf(member);
@@ -183,6 +186,16 @@ export class MemberServer {
     });
     joined.isWelcomed = true;
     this.#sendRanks();
+  }
+
+  /** @throws IoError if a file was lost and earlier members remain. A recovery would take away the rows that only they can still read. */
+  #retireIfFailed(): void {
+    const failure = this.#db.parts.failure();
+    if (failure === undefined) return;
+    const loss = lostFileIn(failure);
+    if (loss !== undefined && [...this.#members.values()].some(({ isWelcomed }) => isWelcomed))
+      throw loss;
+    this.#retirement.abort();
   }
 
   /** @throws NokvError NOKV_INVALID; IoError */
@@ -256,6 +269,7 @@ export class MemberServer {
   readonly #tick = (): void => {
     const { env, core } = this.#db.parts;
     this.#timer = env.clock.setTimer(TICK_MS, this.#tick);
+    this.#writes.publisher.restoreOnTick(this.#site);
     this.#writes.publisher.tick();
     core.history.expire(false);
     const isBeat = ++this.#ticks % (HEARTBEAT_MS / TICK_MS) === 0;

@@ -31,16 +31,13 @@ export async function runOwner(
   if (db === undefined) return;
   const queue = db.parts.mustWrite('share');
   let head: FsFile | undefined;
+  let publisher: Publisher | undefined;
   let server: MemberServer | undefined;
   let listener: Pick<Listener, 'close'> | undefined;
   const serve = async (): Promise<void> => {
     head = site.createHead();
-    server = new MemberServer(
-      db,
-      site,
-      new Publisher(db.parts, queue, head, site.block),
-      start.host,
-    );
+    publisher = new Publisher(db.parts, queue, head, site.block);
+    server = new MemberServer(db, site, publisher, start.host);
     server.versionMax = versionMax;
     listener = await site.listen(server.accept);
     notify({ type: 'ready' });
@@ -55,6 +52,7 @@ export async function runOwner(
     () => env.clock.nextTurn(),
     () => server?.close(),
     () => db.close(),
+    () => publisher?.close(),
     () => head?.close(),
   ]);
 }

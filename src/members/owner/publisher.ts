@@ -1,5 +1,6 @@
 /** Writes the head (head.ts) whenever more of the database has become visible, or its files have changed. */
-import type { FsFile, OwnerSite } from '../../base/env.js';
+import type { HeadFile, OwnerSite } from '../../base/env.js';
+import { IoError, NokvError } from '../../base/errors.js';
 import { runSoon } from '../../base/time/microtask.js';
 import type { DbParts } from '../../engine/parts.js';
 import type { WriteGroup } from '../../engine/write/write-group.js';
@@ -8,22 +9,28 @@ import type { WriteQueue } from '../../engine/write/write-queue.js';
 import { RECORD_HEADER_BYTES } from '../../log/record-log.js';
 import { Head, LEASE_MS } from '../head.js';
 
+/** An owner creates the head again at most this often, because it has to keep writing to each earlier file. */
+const RESTORES_MAX = 64;
+
 export class Publisher implements WritePublisher {
   /** Set once the head could not be written. Members may then miss visible writes, so the owner must not acknowledge any. */
   failure: unknown = undefined;
   readonly #parts: DbParts;
   readonly #queue: WriteQueue;
-  readonly #file: FsFile;
+  /** The file in the workdir, followed by those that were deleted or replaced. Members may still have the latter open. */
+  readonly #files: [HeadFile, ...HeadFile[]];
   readonly #block: OwnerSite['block'];
   readonly #head = new Head();
   /** The visible sequence number at the last tick. */
   #tickedSeq = -1;
+  /** True if the last tick has found the file displaced. */
+  #wasDisplaced = false;
 
   /** Publishes the recovered state. @throws IoError */
-  constructor(parts: DbParts, queue: WriteQueue, file: FsFile, block: OwnerSite['block']) {
+  constructor(parts: DbParts, queue: WriteQueue, file: HeadFile, block: OwnerSite['block']) {
     this.#parts = parts;
     this.#queue = queue;
-    this.#file = file;
+    this.#files = [file];
     this.#block = block;
     // The members may hold leases from the previous owner.
     this.#head.read(file);
@@ -66,6 +73,59 @@ export class Publisher implements WritePublisher {
     this.refresh();
   }
 
+  /**
+   * Publishes the head again if its file was deleted or replaced, as by `git clean`. A member that opens the file would otherwise never
+   * see another write. It does nothing if the workdir has moved, or has lost its manifest too. @throws IoError
+   */
+  restore(site: OwnerSite): void {
+    const [displaced] = this.#files;
+    if (this.failure !== undefined || displaced.isDisplaced?.() !== true) return;
+    if (!this.#ownsWorkdir()) return;
+    if (this.#files.length > RESTORES_MAX) {
+      const reason = `the file was deleted or replaced more than ${RESTORES_MAX} times`;
+      throw new IoError({ op: 'open', path: displaced.path, errno: 'ESTALE' }, { reason });
+    }
+    const file = site.createHead();
+    try {
+      this.#head.copyTo(file);
+    } catch (error) {
+      file.close();
+      throw error;
+    }
+    this.#files.unshift(file);
+  }
+
+  /**
+   * Calls `restore` for read-only members, which never greet the owner. It waits for a second tick, because a new file would disturb a
+   * command that is deleting the whole workdir.
+   */
+  restoreOnTick(site: OwnerSite): void {
+    try {
+      const isDisplaced = this.#files[0].isDisplaced?.() === true;
+      if (isDisplaced && this.#wasDisplaced) this.restore(site);
+      this.#wasDisplaced = isDisplaced;
+    } catch (error) {
+      if (!(error instanceof NokvError)) throw error;
+      this.#parts.env.log.write('warn', 'head not published again', { message: error.message });
+    }
+  }
+
+  /** Closes the files that `restore` has created. */
+  close(): void {
+    for (const file of this.#files.slice(0, -1)) file.close();
+  }
+
+  #ownsWorkdir(): boolean {
+    const { env, tree } = this.#parts;
+    tree.checkManifest();
+    try {
+      return tree.loss === undefined && env.fs.stat(tree.manifest.path) !== undefined;
+    } catch (error) {
+      if (error instanceof IoError && error.errno === 'ESTALE') return false;
+      throw error;
+    }
+  }
+
   /** Ends the members' leases on an idle head. */
   #endIdle(): void {
     if (!this.#head.isIdle) return;
@@ -99,7 +159,7 @@ export class Publisher implements WritePublisher {
   #store(): void {
     if (this.failure !== undefined) return;
     try {
-      this.#head.write(this.#file);
+      this.#head.write(...this.#files);
     } catch (error) {
       this.failure = error;
       // The queue is in the middle of a step, so it fails only after that step.

@@ -9,15 +9,17 @@ import {
   truncateSync,
   writeFileSync,
 } from 'node:fs';
-import { dirname, join } from 'node:path';
+import { dirname, join, posix } from 'node:path';
 import { describe, expect, it, onTestFinished, vi } from 'vitest';
-import type { Clock } from '../../../src/base/env.js';
-import { openDb } from '../../../src/engine/db.js';
+import { openDb } from '../../../src/api/open.js';
+import type { Clock, Fs } from '../../../src/base/env.js';
 import { encodeCurrent } from '../../../src/engine/manifest/current.js';
 import { CHECK_MS } from '../../../src/engine/write/workdir-guard.js';
+import { LostFiles } from '../../../src/env/lost-files.js';
 import { NodeClock } from '../../../src/env/node-clock.js';
 import { createNodeEnv } from '../../../src/env/node-env.js';
 import { NodeFs } from '../../../src/env/node-fs.js';
+import { open, restoreBackup } from '../../../src/index.js';
 import { temporaryDirectory } from '../../env/temp-directory.js';
 import { hasLinux, hasPosix } from '../../requires.js';
 
@@ -91,10 +93,8 @@ const LOSSES: Record<string, (started: Started) => void> = {
   'the value log is deleted': ({ file }) => rmSync(file(/\.vlog$/)),
   'the manifest is replaced': ({ file }) => replace(file(/MANIFEST/)),
   'CURRENT is deleted': ({ file }) => rmSync(file(/CURRENT/)),
-  'CURRENT is reverted': ({ db, clock, file }) => {
+  'CURRENT is reverted': ({ db, file }) => {
     db.parts.tree.rewriteManifest();
-    clock.ms += CHECK_MS;
-    void db.sync().catch(() => undefined);
     writeFileSync(file(/CURRENT/), encodeCurrent(1));
   },
 };
@@ -113,13 +113,24 @@ async function expectRefusal(started: Started): Promise<void> {
   clock.ms += CHECK_MS;
   const cause = { code: 'NOKV_IO', errno: 'ESTALE' };
   for (const key of ['second', 'third']) {
-    const refusal = { code: 'NOKV_READ_ONLY', outcome: 'none', cause };
+    const message: unknown = expect.stringMatching(/^Cannot use .*deleted or replaced/);
+    const hint: unknown = expect.stringContaining('db.backup');
+    const refusal = { code: 'NOKV_READ_ONLY', outcome: 'none', cause, message, hint };
     await expect(db.put(key, 'lost')).rejects.toMatchObject(refusal);
     expect(db.get(key)).toBeUndefined();
   }
   expect(errors).toEqual([expect.stringMatching(/^writes stopped.*deleted or replaced/)]);
   expect(db.get('small')).toHaveLength(1);
   await db.close();
+}
+
+async function keysIn(workdir: string): Promise<string[]> {
+  const db = await open(workdir, { keyEncoding: 'utf8' });
+  try {
+    return Array.from(db.scan(), ({ key }) => key);
+  } finally {
+    await db.close();
+  }
 }
 
 describe.runIf(hasPosix('deleting open files'))('an open database', () => {
@@ -146,6 +157,84 @@ describe.runIf(hasPosix('deleting open files'))('an open database', () => {
       await started.db.put('second', 'x');
       expect(started.errors).toEqual([]);
     });
+  });
+
+  it.each(['its timer', 'flush', 'close'])(
+    'saves the rows of a deleted WAL at %s',
+    async (when) => {
+      const { db, workdir, clock, file } = await start();
+      rmSync(file(/wal$/));
+      if (when !== 'close') {
+        await db.put('unnoticed', 'x');
+        const unsynced = db.put('unsynced', 'x', { durability: 'disk' });
+        db.parts.mustWrite('test').commitNow();
+        clock.fire();
+        await expect(unsynced).rejects.toMatchObject({ outcome: 'unknown' });
+        await (when === 'flush' ? db.flush() : db.settle());
+        expect(db.parts.tree.current.runs).toHaveLength(1);
+        await expect(db.put('late', 'x')).rejects.toMatchObject({ code: 'NOKV_READ_ONLY' });
+      }
+      await db.close();
+      expect(await keysIn(workdir)).toEqual([
+        'first',
+        'small',
+        ...(when === 'close' ? [] : ['unnoticed']),
+      ]);
+    },
+  );
+
+  it('opens again after its empty WAL was deleted', async () => {
+    const { db, workdir } = await start();
+    await db.flush();
+    await db.settle();
+    rmSync(db.parts.mustWrite('test').active.wal!.path);
+    await db.close();
+    expect(await keysIn(workdir)).toEqual(['first', 'small']);
+  });
+
+  it.each(['the manifest is replaced', 'CURRENT is reverted'])(
+    'makes no edit and deletes no file after %s',
+    async (name) => {
+      const started = await start();
+      const { db, workdir } = started;
+      const overwrite = async (): Promise<void> => {
+        await db.put('small', 'y');
+        await db.flush();
+      };
+      await overwrite();
+      const scan = db.scan();
+      scan.next();
+      await overwrite();
+      await db.compact();
+      await overwrite();
+      await db.settle();
+      LOSSES[name]?.(started);
+      const state = (): unknown => [
+        readdirSync(workdir).filter((file) => !file.startsWith('LOCK')),
+        db.parts.tree.manifest.bytes,
+      ];
+      const before = state();
+      // No check is due, and the scan holds the last reference to a replaced table.
+      if (name.startsWith('CURRENT')) scan.close();
+      await expect(db.compact()).rejects.toMatchObject({ cause: { errno: 'ESTALE' } });
+      await db.close();
+      expect(state()).toEqual(before);
+    },
+  );
+
+  it.each(Object.keys(LOSSES))('saves its rows in a backup after %s', async (name) => {
+    const started = await start();
+    const { db, clock } = started;
+    // A value in a lost value-log segment cannot be saved.
+    await db.put('first', 'x');
+    const [backups, restored] = [temporaryDirectory(), join(temporaryDirectory(), 'data')];
+    await db.flush();
+    await db.put('last', 'x');
+    LOSSES[name]?.(started);
+    clock.fire();
+    await db.backup(backups);
+    await restoreBackup(backups, restored);
+    expect(await keysIn(restored)).toEqual(['first', 'last', 'small']);
   });
 
   it('refuses a sync of deleted files', async () => {
@@ -194,9 +283,29 @@ it('does not mistake the changes of the database itself for a loss', async () =>
   expect(errors).toEqual([]);
 });
 
+it("does not check the paths of a program's own file system", async () => {
+  const [root, clock, real] = [temporaryDirectory(), new StillClock(), new NodeFs()];
+  const place = (arg: unknown): unknown =>
+    typeof arg === 'string' && arg.startsWith('/tenant') ? join(root, arg) : arg;
+  const fs = new Proxy<Fs>(real, {
+    get: (_, name: keyof Fs) => {
+      if (name === 'realPath') return undefined;
+      if (name === 'join') return posix.join;
+      const method = Reflect.get(real, name) as ((...args: unknown[]) => unknown) | undefined;
+      return method && ((...args: unknown[]) => method.apply(real, args.map(place)));
+    },
+  });
+  const db = await openDb({ ...createNodeEnv(), clock, fs }, '/tenant');
+  onTestFinished(() => db.close());
+  clock.ms += CHECK_MS;
+  await db.put('key', 'x');
+  expect(db.get('key')).toHaveLength(1);
+});
+
 it('checks once a second, and not at all while the database is idle', async () => {
   const { db, clock } = await start();
-  const hasLost = vi.spyOn(db.parts.core.lock!, 'hasLost');
+  const hasLost = vi.spyOn(LostFiles.prototype, 'has');
+  onTestFinished(() => hasLost.mockRestore());
   for (let i = 0; i < 100; i++) await db.put('key', 'x');
   expect(hasLost).not.toHaveBeenCalled();
   clock.fire();
