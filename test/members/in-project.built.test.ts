@@ -140,6 +140,7 @@ describe.runIf(hasLinux('sockets and inode numbers') && hasProgram('git'))('in a
     const workdir = temporaryDirectory();
     const first = await MemberProcess.open(workdir);
     await first.run(`db.put('n', 1)`);
+    expect(await first.run(`db.get('n')`)).toBe(1);
     rmSync(join(workdir, 'CURRENT'));
     await expect(MemberProcess.open(workdir)).rejects.toThrow('deleted or replaced');
     expect(await first.run(WRITE)).toBe('NOKV_READ_ONLY');

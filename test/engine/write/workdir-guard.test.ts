@@ -44,7 +44,7 @@ class StillClock extends NodeClock {
 
 const LARGE = 'x'.repeat(10_000);
 
-async function start(isShared = false) {
+async function start(isShared = false, first = LARGE) {
   const workdir = join(temporaryDirectory(), 'data');
   const [clock, errors] = [new StillClock(), [] as string[]];
   const base = createNodeEnv({
@@ -56,7 +56,7 @@ async function start(isShared = false) {
   });
   const db = await openDb({ ...base, clock, fs: new NodeFs({ lock: { isShared } }) }, workdir);
   onTestFinished(() => db.close().catch(() => undefined));
-  await Promise.all([db.put('first', LARGE), db.put('small', 'x')]);
+  await Promise.all([db.put('first', first), db.put('small', 'x')]);
   clock.fire();
   const file = (pattern: RegExp): string => {
     const names = readdirSync(workdir, { recursive: true, encoding: 'utf8' });
@@ -222,11 +222,15 @@ describe.runIf(hasPosix('deleting open files'))('an open database', () => {
     },
   );
 
-  it.each(Object.keys(LOSSES))('saves its rows in a backup after %s', async (name) => {
-    const started = await start();
+  it.each([
+    'the workdir is deleted',
+    'the WAL is deleted',
+    'the manifest is replaced',
+    'CURRENT is deleted',
+  ])('saves its rows in a backup after %s', async (name) => {
+    // A backup cannot read a deleted value log.
+    const started = await start(false, name.includes('workdir') ? 'x' : LARGE);
     const { db, clock } = started;
-    // A value in a lost value-log segment cannot be saved.
-    await db.put('first', 'x');
     const [backups, restored] = [temporaryDirectory(), join(temporaryDirectory(), 'data')];
     await db.flush();
     await db.put('last', 'x');
