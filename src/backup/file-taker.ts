@@ -269,15 +269,15 @@ export class FileTaker {
   }
 
   /**
-   * Runs a job in a worker or, for a read-only database, in this thread, which has the files open. Without `fileNumber`, the job
-   * reads a file of the backup directory.
+   * Runs a job in a worker or, for a read-only database or one that has lost its workdir, in this thread, which has the files open.
+   * Without `fileNumber`, the job reads a file of the backup directory.
    */
   async #run(job: BackupFileJob, fileNumber?: number): Promise<BackupFileResult> {
     this.#pinned.mustBeHeld();
     try {
       const { tree, options } = this.#parts.core;
       const { executor, fs } = this.#env;
-      if (!options.readOnly) {
+      if (!options.readOnly && tree.loss === undefined) {
         return (await tree.runJob(() => executor.run(BACKUP_LANE, job))) as BackupFileResult;
       }
       const open =

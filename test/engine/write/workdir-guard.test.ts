@@ -241,6 +241,20 @@ describe.runIf(hasPosix('deleting open files'))('an open database', () => {
     expect(await keysIn(restored)).toEqual(['first', 'last', 'small']);
   });
 
+  it('does not retry its jobs after its manifest is lost', async () => {
+    const { db, clock, errors, file } = await start();
+    await db.flush();
+    await db.put('small', 'y');
+    db.parts.mustWrite('test').rotate();
+    replace(file(/MANIFEST/));
+    for (let i = 0; i < 3; i++) {
+      await db.settle();
+      clock.fire();
+    }
+    expect(errors.filter((line) => line.startsWith('flush failed'))).toHaveLength(1);
+    expect(errors.filter((line) => line.startsWith('compaction failed')).length).toBeLessThan(2);
+  });
+
   it('refuses a sync of deleted files', async () => {
     const { db, workdir, clock } = await start();
     rmSync(workdir, { recursive: true });
