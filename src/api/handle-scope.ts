@@ -10,7 +10,7 @@ import type { Hold } from '../engine/read/read-view.js';
 import { rejectedWith } from '../engine/requests.js';
 import type { Transaction } from '../engine/txn/transaction.js';
 import { watch } from '../engine/watch/watch.js';
-import { passLostFile } from '../engine/write/lost-file.js';
+import { passLostFile } from '../engine/files/lost-file.js';
 import { OpenCollections } from '../indexes/open-collections.js';
 import { LocalEvents } from '../locks/local-events.js';
 import type { Db } from './db.js';

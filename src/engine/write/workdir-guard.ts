@@ -19,7 +19,7 @@ import { runSoon } from '../../base/time/microtask.js';
 import type { Core } from '../core.js';
 import { CURRENT_NAME } from '../files/file-names.js';
 import { readCurrent } from '../manifest/current.js';
-import { lostFileError } from './lost-file.js';
+import { lostFileError } from '../files/lost-file.js';
 import type { WriteQueue } from './write-queue.js';
 
 export const CHECK_MS = 1000;

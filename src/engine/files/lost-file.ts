@@ -1,4 +1,4 @@
-/** The failure of a database whose file was deleted or replaced while it was open (workdir-guard.ts). */
+/** The failure of a database whose file was deleted or replaced while it was open (write/workdir-guard.ts). */
 import { IoError, type Outcome, ReadOnlyError } from '../../base/errors.js';
 
 /**
