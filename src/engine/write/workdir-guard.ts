@@ -3,8 +3,8 @@
  * writes would succeed, and no later open would find them.
  *
  * The guard checks the files that take writes: the WAL segment, the value-log segment and the manifest, and CURRENT, which leads to them.
- * It checks before a write if the last check is CHECK_MS old. A timer adds one check after the writes in between, so that their loss is
- * logged even if no further write comes. An idle database has no timer and makes no call.
+ * It checks before the first write after a pause, and by a timer CHECK_MS after a write, so that a loss is logged even if no further
+ * write comes. An idle database has no timer and makes no call.
  *
  * What follows a loss depends on the file:
  *
@@ -67,10 +67,11 @@ export class WorkdirGuard {
 
   /** Call this before a group is written or the logs are synced. It fails the queue if a check is due and finds a loss. */
   beforeWrite(): void {
-    if (this.#isClosed) return;
+    // A running timer will make the next check, so most writes need not read the clock.
+    if (this.#isClosed || this.#timer !== undefined) return;
     const { clock } = this.#core.env;
     if (clock.monotonicMs() - this.#checkedMs >= CHECK_MS) this.check();
-    this.#timer ??= clock.setTimer(CHECK_MS, this.#onTimer);
+    this.#timer = clock.setTimer(CHECK_MS, this.#onTimer);
   }
 
   /** Checks all files now, and fails the queue if one is lost. */
