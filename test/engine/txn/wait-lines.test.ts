@@ -19,7 +19,7 @@ it('commits 1,000 concurrent transactions on one key, each with at most one retr
 });
 
 it.each<[string, (txn: Transaction, i: number) => void]>([
-  ['adds to a row that it has read', (txn) => void [txn.get('n'), txn.add('n', 1)]],
+  ['adds to a row that it has read', (txn) => txn.add('n', txn.has('n') ? 1 : 2)],
   [
     'writes the hot row after many others',
     (txn, i) => {
