@@ -28,7 +28,7 @@ const FIRST_PARAMETER = /^(?:async\b\s*)?(?:[\w$\s]*\()?\s*([\w$]+)/;
 function assignsField(source: string): boolean {
   const name = FIRST_PARAMETER.exec(source)?.[1]?.replaceAll('$', '\\$');
   if (name === undefined) return false;
-  const field = String.raw`(?<![\w$.])${name}[.[][^;,{}\n]{0,200}?(?<=[\w$\]])`;
+  const field = String.raw`(?<![\w$.])${name}(?:\.[\w$]+|\[[^\]\n]*\]|\([^()\n]*\))+(?<!\))`;
   return new RegExp(String.raw`delete\s+${name}[.[]|${field}\s*[-+*/|&?]{0,2}=(?![=>])`).test(
     source,
   );

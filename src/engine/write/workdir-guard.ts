@@ -24,7 +24,7 @@ import type { WriteQueue } from './write-queue.js';
 
 export const CHECK_MS = 1000;
 
-type GuardedCore = Pick<Core, 'env' | 'workdir' | 'tree' | 'valueLog' | 'lock'>;
+type GuardedCore = Pick<Core, 'env' | 'workdir' | 'tree' | 'valueLog' | 'lock' | 'discardNextLog'>;
 type GuardedQueue = Pick<WriteQueue, 'active' | 'isFailed' | 'fail' | 'failWithoutLog'>;
 
 export class WorkdirGuard {
@@ -33,6 +33,7 @@ export class WorkdirGuard {
   readonly #queue: GuardedQueue;
   readonly #flush: () => Promise<void>;
   #checkedMs: number;
+  #wroteMs = 0;
   /** Set while there are writes that no check has followed. */
   #timer: Timer | undefined = undefined;
   #isClosed = false;
@@ -67,11 +68,14 @@ export class WorkdirGuard {
 
   /** Call this before a group is written or the logs are synced. It fails the queue if a check is due and finds a loss. */
   beforeWrite(): void {
-    // A running timer will make the next check, so most writes need not read the clock.
-    if (this.#isClosed || this.#timer !== undefined) return;
+    if (this.#isClosed) return;
     const { clock } = this.#core.env;
-    if (clock.monotonicMs() - this.#checkedMs >= CHECK_MS) this.check();
-    this.#timer = clock.setTimer(CHECK_MS, this.#onTimer);
+    const nowMs = clock.monotonicMs();
+    // Under steady writes, the timer makes the checks. It is late if the event loop was blocked, as by a build that runs synchronously.
+    const sinceMs = this.#timer === undefined ? this.#checkedMs : this.#wroteMs;
+    this.#wroteMs = nowMs;
+    if (nowMs - sinceMs >= CHECK_MS) this.check();
+    this.#timer ??= clock.setTimer(CHECK_MS, this.#onTimer);
   }
 
   /** Checks all files now, and fails the queue if one is lost. */
@@ -87,10 +91,28 @@ export class WorkdirGuard {
     if (values !== undefined && this.#proof.has(values.file.path, values.flushedBytes)) {
       queue.fail(lostFileError(values.file.path));
     } else if (wal !== undefined && this.#proof.has(wal.path, wal.bytes)) {
-      queue.failWithoutLog(lostFileError(wal.path));
-      // The queue may be in the middle of a step.
-      runSoon(() => void this.#saveMemtables());
+      this.#onLostLog(wal.path);
     }
+  }
+
+  /** Whatever has deleted the WAL segment may have deleted other files too. A flush would then save nothing that an open can read. */
+  #onLostLog(path: string): void {
+    const { tree } = this.#core;
+    const { levels, valueLog } = tree.current.version;
+    const other = [
+      ...levels.flat().map(({ fileNumber }) => tree.tablePath(fileNumber)),
+      ...Array.from(valueLog, ([fileNumber, { bucket }]) => tree.segmentPath(fileNumber, bucket)),
+    ].find((one) => this.#proof.has(one, 0));
+    if (other !== undefined) {
+      const loss = lostFileError(other);
+      tree.freeze(loss);
+      this.#queue.fail(loss);
+      return;
+    }
+    this.#core.discardNextLog();
+    this.#queue.failWithoutLog(lostFileError(path));
+    // The queue may be in the middle of a step.
+    runSoon(() => void this.#saveMemtables());
   }
 
   /** Ends all checks. Call it before the lock is released. */

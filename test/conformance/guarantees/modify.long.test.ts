@@ -73,6 +73,13 @@ guarantee(
     await rows.put('a', ticket);
     expect(await rows.modify('a', (row) => (row as Ticket).sub as never)).toEqual(ticket.sub);
     await rows.put('a', ticket);
+    const count = (row: Row) => {
+      let length = 0;
+      for (const tag of (row as Ticket).tags) length += tag.length;
+      return length as never;
+    };
+    expect(await rows.modify('a', count)).toBe(0);
+    await rows.put('a', ticket);
     const migrate = (row: Row) => {
       (row as Ticket).sub.done = 2;
       return (row as Ticket).sub as never;

@@ -183,6 +183,32 @@ describe.runIf(hasPosix('deleting open files'))('an open database', () => {
     },
   );
 
+  it('saves its rows if the prepared next segment was deleted with the WAL', async () => {
+    const { db, workdir } = await start();
+    const { core } = db.parts;
+    const sync = vi.spyOn(core.env.fs, 'syncDirectoryLater');
+    core.prepareNextLog();
+    await Promise.all([db.sync(), sync.mock.results[0]?.value]);
+    await db.put('small', 'y', { durability: 'disk' });
+    const logs = readdirSync(workdir).filter((name) => name.endsWith('.wal'));
+    expect(logs).toHaveLength(2);
+    for (const name of logs) rmSync(join(workdir, name));
+    await db.close();
+    expect(await keysIn(workdir)).toEqual(['first', 'small']);
+  });
+
+  it('names a table that was deleted with the WAL, instead of flushing in vain', async () => {
+    const started = await start();
+    const { db, file, errors } = started;
+    await db.flush();
+    await db.settle();
+    await db.put('small', 'y');
+    rmSync(file(/sst$/));
+    rmSync(db.parts.mustWrite('test').active.wal!.path);
+    await expectRefusal(started);
+    expect(errors[0]).toContain('.sst');
+  });
+
   it('opens again after its empty WAL was deleted', async () => {
     const { db, workdir } = await start();
     await db.flush();
