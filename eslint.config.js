@@ -69,6 +69,11 @@ const SYNTAX_BANNED = [
     selector: 'ExportAllDeclaration',
     message: 'No barrel files: import the file that has the noun.',
   },
+  {
+    selector:
+      ':matches(ExpressionStatement, AwaitExpression) > CallExpression:matches([callee.name=/(?<!In)Steps$/], [callee.property.name=/(?<!in|Txn)Steps$/])',
+    message: 'Steps do nothing until they are run: use yield*, runOffThread or runBlocking.',
+  },
 ];
 
 const STATE_BANNED = [

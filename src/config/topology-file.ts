@@ -1,9 +1,10 @@
 /** Reads, generates and writes topology files. topology.ts describes their content. */
 import { compareArrays } from '../base/bytes/bytes.js';
 import { NokvError } from '../base/errors.js';
-import { createSynced, writeDraft } from '../base/files/replace-file.js';
+import { createFileSteps, writeDraftSteps } from '../base/files/replace-file.js';
 import { readableKey } from '../base/text/escaped-text.js';
 import { MIB } from '../base/limits.js';
+import { runBlocking } from '../base/files/sync-steps.js';
 import { readInputFile } from '../env/input-file.js';
 import { createNodeEnv } from '../env/node-env.js';
 import { memorySize } from '../env/node-host.js';
@@ -157,14 +158,14 @@ export function writeTopology(path: string, topology: Topology): void {
       hint: 'An existing cluster needs its topology file. Choose another path, or move the file aside',
     });
   }
-  createSynced(fs, path, encodeTopology(topology, path));
+  runBlocking(createFileSteps(fs, path, encodeTopology(topology, path)));
 }
 
 /** Replaces a topology file atomically. @throws IoError */
 export function replaceTopology(path: string, topology: Topology): void {
   const { fs } = createNodeEnv();
   const draft = `${path}.new`;
-  writeDraft(fs, draft, encodeTopology(topology, draft), path);
+  runBlocking(writeDraftSteps(fs, draft, encodeTopology(topology, draft), path));
   fs.rename(draft, path);
 }
 

@@ -5,7 +5,8 @@
  */
 import type { Env, Fs } from '../base/env.js';
 import { jsonLine, readObjectFile } from '../base/files/json-file.js';
-import { replaceText } from '../base/files/replace-file.js';
+import { replaceTextSteps } from '../base/files/replace-file.js';
+import { runBlocking } from '../base/files/sync-steps.js';
 import { PROGRESS_NAME } from '../engine/files/file-names.js';
 import { type Mode, PREPARING, SEEDED } from '../engine/files/mode-file.js';
 
@@ -59,7 +60,7 @@ export function writeProgress(
   // The time comes from the clock; this writes it down.
   // eslint-disable-next-line no-restricted-globals
   const stored = { ...progress, updated_at: new Date(clock.nowMs()).toISOString() };
-  replaceText(fs, workdir, PROGRESS_NAME, jsonLine(stored));
+  runBlocking(replaceTextSteps(fs, workdir, PROGRESS_NAME, jsonLine(stored)));
   failpoints?.hit(`migrate-${progress.stage}`);
 }
 

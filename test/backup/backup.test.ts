@@ -1,7 +1,7 @@
 /** A backup is a snapshot of a database, shares files with other backups, and is restored as an ordinary workdir. */
 import { describe, expect, it } from 'vitest';
 import { checkMarker } from '../../src/backup/format.js';
-import { replaceText } from '../../src/base/files/replace-file.js';
+import { replaceTextSteps } from '../../src/base/files/replace-file.js';
 import { openDb } from '../../src/api/open.js';
 import { BackupDirectory } from '../../src/backup/target/backup-directory.js';
 import { DirectoryStore } from '../../src/backup/target/directory-store.js';
@@ -11,6 +11,7 @@ import { verifyWith } from '../../src/backup/verify-backups.js';
 import { restoreWith } from '../../src/backup/restore/restore-workdir.js';
 import { IoError, NokvError } from '../../src/base/errors.js';
 import { Prng } from '../../src/base/prng.js';
+import { runBlocking } from '../../src/base/files/sync-steps.js';
 import { writeMode } from '../../src/engine/files/mode-file.js';
 import { randomSteps } from '../../src/sim/env/inline-executor.js';
 import { SMALL } from '../crash/simulation.js';
@@ -385,13 +386,13 @@ describe('refused with a reason', () => {
     await expect(restoreWith(env, BACKUPS, '/new')).rejects.toMatchObject({
       code: 'NOKV_FORMAT',
     });
-    replaceText(env.fs, BACKUPS, 'NOKV-BACKUPS', '');
+    runBlocking(replaceTextSteps(env.fs, BACKUPS, 'NOKV-BACKUPS', ''));
     const { code, hint } = expectError(
       await rejectionOf(restoreWith(env, BACKUPS, '/new')),
       NokvError,
     );
     expect(code).toBe('NOKV_CORRUPTION');
-    replaceText(env.fs, BACKUPS, 'NOKV-BACKUPS', /\{.*\}/.exec(hint)![0]);
+    runBlocking(replaceTextSteps(env.fs, BACKUPS, 'NOKV-BACKUPS', /\{.*\}/.exec(hint)![0]));
     expect(() => checkMarker(env.fs.readFile(`${BACKUPS}/NOKV-BACKUPS`), '')).not.toThrow();
   });
 });

@@ -17,7 +17,8 @@ import { restoreIntoDirectory } from '../../src/backup/restore/restore-directory
 import { restoreWith } from '../../src/backup/restore/restore-workdir.js';
 import { IoError } from '../../src/base/errors.js';
 import { limitOfCopies } from '../../src/base/files/file-access.js';
-import { replaceText } from '../../src/base/files/replace-file.js';
+import { replaceTextSteps } from '../../src/base/files/replace-file.js';
+import { runBlocking } from '../../src/base/files/sync-steps.js';
 import { commitExport } from '../../src/cli/io/export-checksum.js';
 import { OutputFile } from '../../src/env/output-file.js';
 import { limitOfWorkdir } from '../../src/engine/files/workdir-access.js';
@@ -135,7 +136,7 @@ describe.runIf(hasOptional('root', process.getuid?.() === 0))('root', () => {
       link(at('own'), path);
       return file;
     };
-    expect(() => replaceText(fs, root, 'CURRENT', 'text')).toThrow(IoError);
+    expect(() => runBlocking(replaceTextSteps(fs, root, 'CURRENT', 'text'))).toThrow(IoError);
     expect(isOfService(at('own'))).toBe(false);
   });
 

@@ -6,7 +6,8 @@ import { openDb } from '../../src/api/open.js';
 import { restoreWith } from '../../src/backup/restore/restore-workdir.js';
 import { verifyWith } from '../../src/backup/verify-backups.js';
 import { limitedMode, limitOfCopies } from '../../src/base/files/file-access.js';
-import { replaceText } from '../../src/base/files/replace-file.js';
+import { replaceTextSteps } from '../../src/base/files/replace-file.js';
+import { runBlocking } from '../../src/base/files/sync-steps.js';
 import { commitExport } from '../../src/cli/io/export-checksum.js';
 import { OutputFile } from '../../src/env/output-file.js';
 import { withStaging } from '../../src/backup/restore/staging-directory.js';
@@ -155,7 +156,7 @@ it.runIf(hasPosix()).each([0o600, 0o640])('a replaced file keeps its mode %i', a
   const file = await OutputFile.create(path);
   await file.commit().finally(() => file.dispose());
   expect(modeOf(path)).toBe(mode);
-  replaceText(realDisk().fs, directory, 'file', 'text');
+  runBlocking(replaceTextSteps(realDisk().fs, directory, 'file', 'text'));
   expect(modeOf(path)).toBe(mode);
   replaceFiles([{ path, text: 'certificate', isPrivate: false }]);
   expect(modeOf(path)).toBe(mode);

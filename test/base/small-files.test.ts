@@ -2,7 +2,8 @@
 import { expect, it } from 'vitest';
 import { checksumLine } from '../../src/base/files/checksum-line.js';
 import { parseObject, readObjectFile } from '../../src/base/files/json-file.js';
-import { replaceText } from '../../src/base/files/replace-file.js';
+import { replaceTextSteps } from '../../src/base/files/replace-file.js';
+import { runBlocking } from '../../src/base/files/sync-steps.js';
 import { LOSE_UNSYNCED } from '../../src/sim/env/mem-crash.js';
 import type { MemFs } from '../../src/sim/env/mem-fs.js';
 import { createSimEnv } from '../../src/sim/env/sim-env.js';
@@ -26,17 +27,17 @@ it('a crash during a replacement leaves the old or the new content, and the next
   fs.makeDirectory('/d');
   fs.syncAll();
   expect(readObjectFile(fs, '/d/f')).toBeUndefined();
-  replaceText(fs, '/d', 'f', '{"n":1}');
+  runBlocking(replaceTextSteps(fs, '/d', 'f', '{"n":1}'));
   const crashed: MemFs[] = [];
   fs.onOperation = ({ index }) => {
     crashed.push(fs.killClone(), fs.crashClone(LOSE_UNSYNCED), fs.crashClone({ seed: index }));
   };
-  replaceText(fs, '/d', 'f', '{"n":2}');
+  runBlocking(replaceTextSteps(fs, '/d', 'f', '{"n":2}'));
   expect(readObjectFile(fs.crashClone(LOSE_UNSYNCED), '/d/f')).toEqual({ n: 2 });
   expect(crashed.some((disk) => disk.list('/d').includes('f.tmp'))).toBe(true);
   for (const disk of crashed) {
     expect([{ n: 1 }, { n: 2 }]).toContainEqual(readObjectFile(disk, '/d/f'));
-    replaceText(disk, '/d', 'f', '{"n":3}');
+    runBlocking(replaceTextSteps(disk, '/d', 'f', '{"n":3}'));
     expect(disk.list('/d')).toEqual(['f']);
   }
 });

@@ -6,7 +6,8 @@
 import { TextDecoder } from 'node:util';
 import type { Fs } from '../../base/env.js';
 import { IoError } from '../../base/errors.js';
-import { replaceText } from '../../base/files/replace-file.js';
+import { replaceTextSteps } from '../../base/files/replace-file.js';
+import { runBlocking } from '../../base/files/sync-steps.js';
 import { CHANGES_DIRECTORY } from '../../engine/files/file-names.js';
 
 export const RUN_NOTE_NAME = 'follower';
@@ -16,7 +17,7 @@ export function writeRunNote(fs: Fs, workdir: string, run: string): void {
   if (readRunNote(fs, workdir) === run) return;
   const directory = fs.join(workdir, CHANGES_DIRECTORY);
   fs.makeDirectory(directory);
-  replaceText(fs, directory, RUN_NOTE_NAME, run);
+  runBlocking(replaceTextSteps(fs, directory, RUN_NOTE_NAME, run));
 }
 
 /** Returns undefined if the file is absent or unreadable. */

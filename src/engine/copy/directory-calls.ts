@@ -7,8 +7,9 @@ import { IoError, LockedError } from '../../base/errors.js';
 import { isSharedBeyond, restrictAccess } from '../../base/files/file-access.js';
 import { isStrayName } from '../../base/files/stray-names.js';
 import { writeWhole } from '../../base/files/write-whole.js';
+import { runBlocking } from '../../base/files/sync-steps.js';
 import { BlockCache } from '../cache/block-cache.js';
-import { makeDurableDirectory, syncDirectoryNames } from '../files/durable-directory.js';
+import { makeDirectorySteps, syncAncestorsSteps } from '../files/durable-directory.js';
 import { LOCK_NAME } from '../files/file-names.js';
 import { TableReader } from '../sst/table-reader.js';
 import type { TableMeta } from '../table-meta.js';
@@ -104,7 +105,7 @@ export class DirectoryCalls {
   }
 
   makeDirectory(directory: string, limit: FileAccess | undefined): void {
-    makeDurableDirectory(this.#fs, directory, limit);
+    runBlocking(makeDirectorySteps(this.#fs, directory, limit));
   }
 
   /** Creates the directory of a temporary file, and removes the file if an interrupted write has left it. */
@@ -161,7 +162,7 @@ export class DirectoryCalls {
 
   /** Syncs the entries of a directory and of its ancestors in their parents. */
   syncNames(directory: string): void {
-    syncDirectoryNames(this.#fs, directory);
+    runBlocking(syncAncestorsSteps(this.#fs, directory));
   }
 
   /** Removes a file if it exists. The removal is not durable. */

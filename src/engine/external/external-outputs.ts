@@ -17,8 +17,9 @@ import { compareArrays, compareBytes, copyBytes, detach } from '../../base/bytes
 import type { Env, FileAccess, FsFile } from '../../base/env.js';
 import { NokvError } from '../../base/errors.js';
 import { KIB } from '../../base/limits.js';
+import { runBlocking } from '../../base/files/sync-steps.js';
 import type { TableSettings } from '../compaction/job-spec.js';
-import { makeDurableDirectory } from '../files/durable-directory.js';
+import { makeDirectorySteps } from '../files/durable-directory.js';
 import { discardFiles, syncAndClose } from '../files/new-files.js';
 import type { RangeTombstone } from '../range-tombstones.js';
 import { shownKey } from '../shown-key.js';
@@ -286,7 +287,7 @@ export class ExternalOutputs {
       this.#inMemory.push(file);
       return file;
     }
-    if (this.#created.length === 0) makeDurableDirectory(fs, directory, limit);
+    if (this.#created.length === 0) runBlocking(makeDirectorySteps(fs, directory, limit));
     const number = String(this.#created.length + 1).padStart(6, '0');
     const path = fs.join(directory, `${name}-${number}.sst`);
     const file = fs.open(path, 'create', limit);

@@ -4,7 +4,7 @@
  */
 import type { Fs, Log } from '../../base/env.js';
 import { NokvError } from '../../base/errors.js';
-import { syncDirectoryLater } from '../../base/files/sync-directory.js';
+import { directorySync } from '../../base/files/sync-steps.js';
 
 export class FileRemover {
   /** Once this is set, no file is deleted. */
@@ -43,7 +43,7 @@ export class FileRemover {
     await this.drained();
     for (const path of this.#directories) {
       try {
-        await syncDirectoryLater(this.#fs, path);
+        await directorySync(this.#fs, path).sync();
       } catch (error) {
         if (!(error instanceof NokvError)) throw error;
         this.#log.write('warn', 'deletions not synced', { path, message: error.message });

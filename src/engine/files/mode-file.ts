@@ -10,8 +10,9 @@
 import type { Fs } from '../../base/env.js';
 import { CorruptionError, ModeError } from '../../base/errors.js';
 import { jsonLine, type JsonObject, readObjectFile } from '../../base/files/json-file.js';
-import { replaceText } from '../../base/files/replace-file.js';
+import { replaceTextSteps } from '../../base/files/replace-file.js';
 import { shellWord } from '../../base/text/shell-word.js';
+import { runBlocking } from '../../base/files/sync-steps.js';
 import { listSegments, RAFT_DIRECTORY } from '../../log/raft-log-files.js';
 import { CURRENT_NAME, MODE_NAME } from './file-names.js';
 
@@ -64,7 +65,7 @@ export function writeMode(
     region_id: regionId,
     peer_id: peerId,
   };
-  replaceText(fs, workdir, MODE_NAME, jsonLine(fields));
+  runBlocking(replaceTextSteps(fs, workdir, MODE_NAME, jsonLine(fields)));
 }
 
 /** Reads the mode of a workdir. @throws CorruptionError if the file is not JSON or has no mode; IoError */

@@ -8,8 +8,9 @@ import { TextEncoder } from 'node:util';
 import type { Fs } from '../../base/env.js';
 import { CorruptionError } from '../../base/errors.js';
 import { checksumLine } from '../../base/files/checksum-line.js';
-import { writeDraft } from '../../base/files/replace-file.js';
+import { writeDraftSteps } from '../../base/files/replace-file.js';
 import { FILE_NUMBER_MAX } from '../../base/limits.js';
+import { runBlocking } from '../../base/files/sync-steps.js';
 import {
   CURRENT_NAME,
   CURRENT_TEMP_NAME,
@@ -56,7 +57,7 @@ export function readCurrent(fs: Fs, workdir: string): number | undefined {
  * @throws IoError
  */
 export function prepareCurrent(fs: Fs, workdir: string, fileNumber: number): void {
-  writeDraft(fs, fs.join(workdir, CURRENT_TEMP_NAME), encodeCurrent(fileNumber));
+  runBlocking(writeDraftSteps(fs, fs.join(workdir, CURRENT_TEMP_NAME), encodeCurrent(fileNumber)));
 }
 
 /** Renames CURRENT.tmp over CURRENT. The rename is durable only after syncDirectory. @throws IoError */

@@ -8,8 +8,9 @@
 import { crc32 } from '../../base/bytes/crc32.js';
 import type { Env, Fs } from '../../base/env.js';
 import { hasCode, refineHint } from '../../base/errors.js';
-import { writeDraft } from '../../base/files/replace-file.js';
+import { writeDraftSteps } from '../../base/files/replace-file.js';
 import { MIB } from '../../base/limits.js';
+import { runBlocking } from '../../base/files/sync-steps.js';
 import type { Crash } from '../../log/record-log-tail.js';
 import { directoryOf, manifestName, SET_ASIDE_SUFFIX } from '../files/file-names.js';
 import type { LoadedManifest } from '../manifest/manifest-reader.js';
@@ -65,7 +66,7 @@ function copyTail({ fs, log }: Pick<Env, 'fs' | 'log'>, path: string, start: num
 
 function writeCopy(fs: Fs, copy: string, bytes: Uint8Array, original: string): void {
   try {
-    writeDraft(fs, copy, bytes, original);
+    runBlocking(writeDraftSteps(fs, copy, bytes, original));
   } catch (error) {
     // An incomplete copy would take the last space of a full disk.
     if (fs.stat(copy) !== undefined) fs.remove(copy);

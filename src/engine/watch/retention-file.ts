@@ -10,7 +10,8 @@
 import type { Fs } from '../../base/env.js';
 import { NokvError } from '../../base/errors.js';
 import { jsonLine, readObjectFile } from '../../base/files/json-file.js';
-import { replaceText } from '../../base/files/replace-file.js';
+import { replaceTextSteps } from '../../base/files/replace-file.js';
+import { runBlocking } from '../../base/files/sync-steps.js';
 import { CHANGES_DIRECTORY } from '../files/file-names.js';
 import {
   CHANGE_HISTORY_MS_MAX,
@@ -52,7 +53,14 @@ export function storeRetention(fs: Fs, workdir: string, settings: RetentionSetti
   const { changeHistoryMs, changeHistoryBytes } = settings;
   const directory = fs.join(workdir, CHANGES_DIRECTORY);
   fs.makeDirectory(directory);
-  replaceText(fs, directory, RETENTION_NAME, jsonLine({ changeHistoryMs, changeHistoryBytes }));
+  runBlocking(
+    replaceTextSteps(
+      fs,
+      directory,
+      RETENTION_NAME,
+      jsonLine({ changeHistoryMs, changeHistoryBytes }),
+    ),
+  );
   fs.syncDirectory(workdir);
 }
 

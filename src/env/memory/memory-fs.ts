@@ -16,7 +16,7 @@ import type {
   OpenMode,
 } from '../../base/env.js';
 import { IoError } from '../../base/errors.js';
-import { syncDirectoryLater } from '../../base/files/sync-directory.js';
+import { directorySync } from '../../base/files/sync-steps.js';
 import { sortNames } from '../names.js';
 import { type FileContent, MemoryFile } from './memory-file.js';
 
@@ -119,7 +119,7 @@ export class MemoryFs implements Fs {
   }
 
   async syncDirectoryLater(directory: string): Promise<void> {
-    if (!this.#isInMemory(directory)) await syncDirectoryLater(this.#disk, directory);
+    if (!this.#isInMemory(directory)) await directorySync(this.#disk, directory).sync();
   }
 
   freeBytes(path: string): number | undefined {

@@ -6,8 +6,9 @@ import type { Fs } from '../../base/env.js';
 import { NokvError } from '../../base/errors.js';
 import { shellWord } from '../../base/text/shell-word.js';
 import { isStrayName } from '../../base/files/stray-names.js';
+import { runBlocking } from '../../base/files/sync-steps.js';
 import { LOCK_NAME, MODE_NAME } from '../../engine/files/file-names.js';
-import { makeDurableDirectory } from '../../engine/files/durable-directory.js';
+import { makeDirectorySteps } from '../../engine/files/durable-directory.js';
 import { readMode, writeMode } from '../../engine/files/mode-file.js';
 
 const PREFIX = 'set-aside-';
@@ -31,7 +32,7 @@ export function setAside(fs: Fs, workdir: string): string | undefined {
   const moved = names.filter((name) => !stays(name));
   if (moved.length === 0 && !names.includes(PARTIAL_NAME)) return undefined;
   const partial = fs.join(workdir, PARTIAL_NAME);
-  makeDurableDirectory(fs, partial);
+  runBlocking(makeDirectorySteps(fs, partial));
   writeMode(fs, partial, readMode(fs, workdir));
   for (const name of moved) fs.rename(fs.join(workdir, name), fs.join(partial, name));
   fs.syncDirectory(partial);

@@ -1,8 +1,29 @@
 /** The executor of simulations and tests, with step policies under which writes interleave with jobs in the same way in every run. */
+import type { JobEnv } from '../../base/env.js';
 import { Prng } from '../../base/prng.js';
-import type { StepPolicy } from '../../env/workers/inline-executor.js';
+import { InlineExecutor as Executor, type StepPolicy } from '../../env/workers/inline-executor.js';
+import type { StartJob } from '../../env/workers/job-channel.js';
+import { onWorkerThread } from './worker-thread.js';
 
-export { InlineExecutor, RUN_AT_ONCE, type StepPolicy } from '../../env/workers/inline-executor.js';
+export { RUN_AT_ONCE, type StepPolicy } from '../../env/workers/inline-executor.js';
+
+/** Runs each step of a job as the work of another thread, where a blocking sync is allowed. */
+export class InlineExecutor extends Executor {
+  constructor(startJob: StartJob, env: JobEnv, policy?: StepPolicy) {
+    super(
+      function* (job, jobEnv) {
+        const run = onWorkerThread(() => startJob(job, jobEnv));
+        for (;;) {
+          const step = onWorkerThread(() => run.next());
+          if (step.done === true) return step.value;
+          yield;
+        }
+      },
+      env,
+      policy,
+    );
+  }
+}
 
 /** A job moves only when the test says so. */
 export const RUN_MANUALLY: StepPolicy = { pause: () => 'manual', steps: () => 1 };

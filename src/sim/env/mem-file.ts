@@ -8,6 +8,7 @@ import { toError } from '../../env/system-error.js';
 
 /** What a file needs of the disk it is on. */
 export interface MemDisk {
+  noteBlockingSync(path: string): void;
   readonly syncMode: SyncMode;
   /** The pending syncs, in request order. */
   readonly pendingSyncs: PendingSync[];
@@ -189,6 +190,7 @@ export class MemFile implements FsFile {
   }
 
   syncBlocking(): void {
+    this.#fs.noteBlockingSync(this.path);
     this.#mustBeSyncable();
     const operation = this.#fs.begin('sync', this.path, '', 0, 0);
     const rule = this.#fs.strike('sync', this.path);

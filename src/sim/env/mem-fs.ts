@@ -39,6 +39,7 @@ import { sortNames } from '../../env/names.js';
 import { isDeletedName } from '../../base/files/stray-names.js';
 import { RenamingDeleter } from '../../env/platform/deletion.js';
 import { WindowsNames } from './mem-windows.js';
+import { isOnWorkerThread, onWorkerThread } from './worker-thread.js';
 
 /** The options that make a simulated machine differ from Linux on ext4. */
 export type SimPlatform = Pick<MemFsOptions, 'isWindows' | 'hasHardLinks' | 'hasBootId'>;
@@ -80,6 +81,8 @@ interface Machine {
 export class MemFs implements Fs, MemDisk {
   /** Called around every mutating operation; what it throws comes out of the call. */
   onOperation: OperationHook | undefined = undefined;
+  /** Called before each sync that blocks the application's thread. */
+  onHostSync: ((path: string) => void) | undefined = undefined;
   syncMode: SyncMode;
   /** The pending syncs, in request order. */
   readonly pendingSyncs: PendingSync[] = [];
@@ -295,7 +298,13 @@ export class MemFs implements Fs, MemDisk {
     );
   }
 
+  /** Reports a blocking sync to `onHostSync`, unless a worker thread makes it. */
+  noteBlockingSync(path: string): void {
+    if (!isOnWorkerThread()) this.onHostSync?.(path);
+  }
+
   syncDirectory(directory: string): void {
+    this.noteBlockingSync(directory);
     const node = this.#mustFindDirectory('syncdir', directory);
     if (this.isWindows) return;
     this.mutate('syncdir', directory, '', 0, 0, () => this.#tree.sync(node));
@@ -303,7 +312,7 @@ export class MemFs implements Fs, MemDisk {
 
   syncDirectoryLater(directory: string): Promise<void> {
     return new Promise((resolve) => {
-      this.syncDirectory(directory);
+      onWorkerThread(() => this.syncDirectory(directory));
       resolve();
     });
   }

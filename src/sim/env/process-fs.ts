@@ -38,7 +38,7 @@ export class ProcessFs implements Fs {
     if (stalls === undefined) return;
     this.syncDirectoryLater = async (directory) => {
       await this.later(Promise.resolve(), stalls.nextUs());
-      this.change('syncdir', directory).syncDirectory(directory);
+      await this.change('syncdir', directory).syncDirectoryLater(directory);
     };
   }
 

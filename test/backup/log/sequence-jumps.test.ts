@@ -8,7 +8,8 @@ import {
   decodeIndex,
   encodeIndex,
 } from '../../../src/engine/watch/index-file.js';
-import { replaceText } from '../../../src/base/files/replace-file.js';
+import { replaceTextSteps } from '../../../src/base/files/replace-file.js';
+import { runBlocking } from '../../../src/base/files/sync-steps.js';
 import type { Fault } from '../../../src/sim/env/mem-faults.js';
 import type { MemFs } from '../../../src/sim/env/mem-fs.js';
 import { SimClock } from '../../../src/sim/env/sim-clock.js';
@@ -107,7 +108,9 @@ function removeLedger(fs: MemFs) {
 
 const changeIndex = (change: (index: ChangeIndex) => Partial<ChangeIndex>) => (fs: MemFs) => {
   const index = decodeIndex(fs.readFile('/db/changes/index.json')) as ChangeIndex;
-  replaceText(fs, '/db/changes', 'index.json', encodeIndex({ ...index, ...change(index) }));
+  runBlocking(
+    replaceTextSteps(fs, '/db/changes', 'index.json', encodeIndex({ ...index, ...change(index) })),
+  );
 };
 
 const INTERRUPTIONS: [string, (program: Program) => Promise<void>][] = [

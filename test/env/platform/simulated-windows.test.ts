@@ -1,8 +1,9 @@
 /** What a database does with its files, under the rules of Windows and beside the files that macOS adds. */
 import { describe, expect, it, vi } from 'vitest';
 import { IoError } from '../../../src/base/errors.js';
+import { runBlocking } from '../../../src/base/files/sync-steps.js';
 import { TableWriter } from '../../../src/engine/external/table-writer.js';
-import { makeDurableDirectory } from '../../../src/engine/files/durable-directory.js';
+import { makeDirectorySteps } from '../../../src/engine/files/durable-directory.js';
 import { tableName } from '../../../src/engine/files/file-names.js';
 import { checkWorkdir } from '../../../src/engine/inspect/check-workdir.js';
 import { MemFs } from '../../../src/sim/env/mem-fs.js';
@@ -124,5 +125,5 @@ it('fails to create a directory on a drive that is not connected', () => {
     return undefined;
   });
   fs.injectFault({ op: 'mkdir', errno: 'ENOENT' });
-  expect(() => makeDurableDirectory(fs, '/data/db')).toThrow(IoError);
+  expect(() => runBlocking(makeDirectorySteps(fs, '/data/db'))).toThrow(IoError);
 });

@@ -1,7 +1,8 @@
 /** `nokv stores rejoin`, and the refusal of a second process under one store id. */
 import { describe, expect, it } from 'vitest';
 import { NokvError } from '../../../src/base/errors.js';
-import { replaceText } from '../../../src/base/files/replace-file.js';
+import { replaceTextSteps } from '../../../src/base/files/replace-file.js';
+import { runBlocking } from '../../../src/base/files/sync-steps.js';
 import { ClusterAdmin } from '../../../src/client/admin/cluster-admin.js';
 import { type Rejoined, rejoinStore } from '../../../src/node/store/rejoin.js';
 import { expectError, rejectionOf } from '../../outcomes.js';
@@ -68,11 +69,13 @@ describe('rejoinStore', () => {
     const { code, hint } = expectError(await rejectionOf(world.restart(3)), NokvError);
     expect(code).toBe('NOKV_MODE');
     world.kill(3);
-    replaceText(
-      world.machine(3).disk,
-      WORKDIR,
-      'MODE.json',
-      /\{.*\}/.exec(hint)![0].replace('N', '3'),
+    runBlocking(
+      replaceTextSteps(
+        world.machine(3).disk,
+        WORKDIR,
+        'MODE.json',
+        /\{.*\}/.exec(hint)![0].replace('N', '3'),
+      ),
     );
     await world.restart(3);
     expect(await world.getFrom(3, 'k')).toBe('v');

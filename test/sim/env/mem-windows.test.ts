@@ -1,5 +1,6 @@
 import { describe, expect, it } from 'vitest';
-import { createSynced } from '../../../src/base/files/replace-file.js';
+import { createFileSteps } from '../../../src/base/files/replace-file.js';
+import { runBlocking } from '../../../src/base/files/sync-steps.js';
 import { LOSE_UNSYNCED } from '../../../src/sim/env/mem-crash.js';
 import { MemFs } from '../../../src/sim/env/mem-fs.js';
 import { type PlatformName, PLATFORMS } from '../../platforms.js';
@@ -7,7 +8,7 @@ import { type PlatformName, PLATFORMS } from '../../platforms.js';
 function diskWithFiles(platform: PlatformName = 'Windows'): MemFs {
   const fs = new MemFs(PLATFORMS[platform]);
   fs.makeDirectory('/d');
-  for (const path of ['/d/a', '/d/b']) createSynced(fs, path, Uint8Array.of(1));
+  for (const path of ['/d/a', '/d/b']) runBlocking(createFileSteps(fs, path, Uint8Array.of(1)));
   return fs;
 }
 
@@ -75,7 +76,7 @@ describe('a simulated Windows', () => {
     fs.rename('/d/a', '/d/c');
     fs.syncDirectory('/d');
     expect(fs.crashClone(LOSE_UNSYNCED).list('/d')).toEqual(['a', 'b']);
-    createSynced(fs, '/other', Uint8Array.of(1));
+    runBlocking(createFileSteps(fs, '/other', Uint8Array.of(1)));
     expect(fs.crashClone(LOSE_UNSYNCED).list('/d')).toEqual(['b', 'c']);
   });
 

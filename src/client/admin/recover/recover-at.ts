@@ -1,5 +1,6 @@
 /** Writes and reads the plan of a recovery as a file, for the command line. */
-import { replaceText } from '../../../base/files/replace-file.js';
+import { replaceTextSteps } from '../../../base/files/replace-file.js';
+import { runBlocking } from '../../../base/files/sync-steps.js';
 import { type ClusterFlags, clusterOf } from '../../connect-to.js';
 import { readInputFile } from '../../../env/input-file.js';
 import { createNodeEnv } from '../../../env/node-env.js';
@@ -15,7 +16,7 @@ export async function writePlanFile(
 ): Promise<RecoveryPlan> {
   const env = createNodeEnv();
   const plan = await planRecovery(env, lostStores, { ...options, ...clusterOf(flags) });
-  replaceText(env.fs, file.dir, file.base, encodePlan(plan));
+  runBlocking(replaceTextSteps(env.fs, file.dir, file.base, encodePlan(plan)));
   return plan;
 }
 
