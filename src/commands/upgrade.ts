@@ -28,7 +28,7 @@ export default class Upgrade extends BaseCommand<typeof Upgrade> {
     try {
       const { tree } = db.parts;
       const before = tree.formatVersion;
-      tree.upgradeFormat();
+      await tree.upgradeFormat();
       const format = tree.formatVersion;
       this.log(
         before === format

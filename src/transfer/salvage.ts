@@ -154,9 +154,9 @@ async function writeRows(
   db: Db,
   { signal, onProgress, hasNewLayout }: RepairOptions,
 ): Promise<void> {
-  const write = (page: readonly SalvagedRow[], columnFamily: FamilyName): Promise<void> => {
+  const write = async (page: readonly SalvagedRow[], columnFamily: FamilyName): Promise<void> => {
     if (page.some(({ value }) => hasNewLayout?.(value) === true))
-      db.parts.tree.requireFormat(FORMAT_REDIS_7_4, 'a Redis layout');
+      await db.parts.tree.requireFormat(FORMAT_REDIS_7_4, 'a Redis layout');
     return db.batch(page.map((row) => putOf(row, columnFamily)));
   };
   for (const family of DATA_FAMILIES) {
@@ -170,7 +170,7 @@ async function writeRows(
   for (const row of systemRow(salvage, REDIS_EMPTY_KEY)) await write([row], SYSTEM_FAMILY);
   // Without its users, the gateway of the repaired workdir would give all rights to the default user.
   for (const row of systemRow(salvage, CATALOG_KEY)) {
-    db.parts.tree.requireFormat(FORMAT_REDIS_7_4, 'Redis users');
+    await db.parts.tree.requireFormat(FORMAT_REDIS_7_4, 'Redis users');
     await write([row], SYSTEM_FAMILY);
   }
 }

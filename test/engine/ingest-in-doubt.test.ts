@@ -69,11 +69,12 @@ async function bothPending(
   }
   fs.onOperation = undefined;
   const flushed = db.flush().catch(() => undefined);
-  for (let i = 0; i < 200 && onManifest().length < 2; i++) {
+  // The flush first syncs the edit that names its new segment, and then its own edit.
+  for (let i = 0; i < 200 && onManifest().length < 3; i++) {
     for (const sync of [...fs.pendingSyncs]) if (!sync.path.includes('MANIFEST')) sync.complete();
     await turn();
   }
-  expect(onManifest()).toHaveLength(2);
+  expect(onManifest()).toHaveLength(3);
   return { ingested, flushed, pending: onManifest() };
 }
 
@@ -120,7 +121,7 @@ it('is not reported as undone if the concurrent sync of another edit fails', asy
   const files = await tableOf(opened);
   await db.put('z', 'last', { durability: 'disk' });
   const { ingested, flushed, pending } = await bothPending(fs, db, files);
-  pending[1]?.fail('EIO');
+  pending[2]?.fail('EIO');
   pending[0]?.complete();
   fs.completeSyncs();
   fs.syncMode = 'microtask';

@@ -7,6 +7,7 @@ import { WalWriter } from '../../src/engine/wal/writer.js';
 import { createSimEnv } from '../../src/sim/env/sim-env.js';
 import { appendBatch, WAL_PATH } from '../engine/wal/wal-files.js';
 import { FakeFs } from './fake-fs.js';
+import { runBlocking } from '../../src/base/files/sync-steps.js';
 
 const BOOT = 'boot-a';
 
@@ -36,11 +37,13 @@ function dumpOn(text: string, firstBytes: string): string {
 describe('format pages', () => {
   it('show the bytes that the code writes', () => {
     const fs = new FakeFs();
-    const log = ManifestLog.create(
-      fs,
-      'w',
-      { fileNumber: 1, identity: '00112233445566aa', formatVersion: 4, bootId: BOOT },
-      1_700_000_000_000,
+    const log = runBlocking(
+      ManifestLog.createSteps(
+        fs,
+        'w',
+        { fileNumber: 1, identity: '00112233445566aa', formatVersion: 4, bootId: BOOT },
+        1_700_000_000_000,
+      ),
     );
     const wal = WalWriter.create(fs, WAL_PATH, {
       fileNumber: 9,

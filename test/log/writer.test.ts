@@ -113,9 +113,8 @@ describe('RecordLogWriter', () => {
       let writes = 0;
       fs.shorten = () => 7;
       fs.fault = (op) => ((op === 'write' && ++writes === 2) || op === call ? 'EIO' : undefined);
-      expect(() => append(writer, 10, 1)).toThrow(
-        expect.objectContaining({ code: 'NOKV_IO', outcome: 'unknown' }),
-      );
+      const error = await writer.syncCut(thrownBy(() => append(writer, 10, 1)));
+      expect(error).toMatchObject({ code: 'NOKV_IO', outcome: 'unknown' });
       fs.fault = () => undefined;
       expect(() => append(writer, 10, 1)).toThrow(ReadOnlyError);
       await expect(writer.sync()).rejects.toThrow(ReadOnlyError);
@@ -158,14 +157,15 @@ describe('RecordLogWriter', () => {
   it.each([
     [0, ['write', 'read', 'truncate']],
     [7, ['write', 'write', 'read', 'truncate', 'sync']],
-  ])('syncs the truncation of a write that failed after %i bytes, if any', (bytes, calls) => {
+  ])('syncs the truncation of a write that failed after %i bytes, if any', async (bytes, calls) => {
     const { fs, writer } = newLog();
     append(writer, 10, 1);
     let writes = bytes === 0 ? 1 : 0;
     fs.shorten = () => bytes;
     fs.fault = (op) => (op === 'write' && ++writes === 2 ? 'ENOSPC' : undefined);
     fs.operations = [];
-    expect(() => append(writer, 100, 2)).toThrow(expect.objectContaining({ outcome: 'none' }));
+    const error = await writer.syncCut(thrownBy(() => append(writer, 100, 2)));
+    expect(error).toMatchObject({ outcome: 'none' });
     expect(fs.operations).toEqual(calls.map((call) => `${call} d/log`));
     expect(writer.syncedBytes).toBe(0);
   });

@@ -11,6 +11,7 @@ import { open } from '../../src/index.js';
 import { hasNewLayout } from '../../src/redis/backend/embedded/new-layouts.js';
 import { emptyChunkedHead } from '../../src/redis/keyspace/chunked-string.js';
 import { temporaryDirectory } from '../env/temp-directory.js';
+import { runBlocking } from '../../src/base/files/sync-steps.js';
 
 const OPTIONS = {
   keepDoubtful: false,
@@ -27,7 +28,9 @@ it.each([
   const home = temporaryDirectory();
   const [env, workdir, out] = [createNodeEnv(), join(home, 'old'), join(home, 'new')];
   env.fs.makeDirectory(workdir);
-  ManifestLog.create(env.fs, workdir, { ...manifestInit(env, 1), formatVersion }, 1).close();
+  runBlocking(
+    ManifestLog.createSteps(env.fs, workdir, { ...manifestInit(env, 1), formatVersion }, 1),
+  ).close();
   await repairWorkdir(workdir, out, OPTIONS);
   expect(readManifest(env.fs, out).header?.formatVersion).toBe(expected);
 });

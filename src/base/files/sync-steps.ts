@@ -5,7 +5,7 @@
  *
  * A generator does nothing until it is run. The name of each one ends in `Steps`, and the linter refuses a call whose result is unused.
  */
-import type { Fs } from '../env.js';
+import type { Clock, Fs } from '../env.js';
 
 /** A file or a log that can be made durable in both ways. */
 export interface Syncable {
@@ -39,31 +39,86 @@ export function together(syncs: readonly Syncable[]): Syncable {
   };
 }
 
+/** Returns a step that gives the event loop a turn in the middle of long work. A blocking run skips it. */
+export function turnOf(clock: Pick<Clock, 'nextTurn'>): Syncable {
+  return { sync: () => clock.nextTurn(), syncBlocking: () => undefined };
+}
+
 export function runBlocking<T>(steps: SyncSteps<T>): T {
   let step = steps.next();
-  while (step.done !== true) {
-    try {
-      step.value.syncBlocking();
-    } catch (error) {
-      step = steps.throw(error);
-      continue;
-    }
-    step = steps.next();
-  }
+  while (step.done !== true) step = blockOn(step.value, steps)();
   return step.value;
 }
 
 /** Runs the steps up to the first sync before it returns. Other code runs during each sync, so earlier reads may be stale after it. */
-export async function runOffThread<T>(steps: SyncSteps<T>): Promise<T> {
-  let step = steps.next();
-  while (step.done !== true) {
-    try {
-      await step.value.sync();
-    } catch (error) {
-      step = steps.throw(error);
-      continue;
-    }
-    step = steps.next();
+export function runOffThread<T>(steps: SyncSteps<T>): Promise<T> {
+  return new SyncRun(steps).done;
+}
+
+/** Makes a sync on this thread, and returns the function that resumes the steps with its outcome. */
+function blockOn<T>(sync: Syncable, steps: SyncSteps<T>): () => IteratorResult<Syncable, T> {
+  try {
+    sync.syncBlocking();
+    return () => steps.next();
+  } catch (error) {
+    return () => steps.throw(error);
   }
-  return step.value;
+}
+
+/** Steps that run off the thread, and that a caller which cannot wait may finish by blocking. */
+export class SyncRun<T = void> {
+  /** Settles with the result of the steps, however they are finished. */
+  readonly done: Promise<T>;
+  readonly #steps: SyncSteps<T>;
+  /** The sync at which the steps are suspended. */
+  #pending: Syncable | undefined = undefined;
+  #failure: { readonly error: unknown } | undefined = undefined;
+  #resolve!: (result: T) => void;
+  #reject!: (error: unknown) => void;
+
+  constructor(steps: SyncSteps<T>) {
+    this.#steps = steps;
+    this.done = new Promise((resolve, reject) => {
+      [this.#resolve, this.#reject] = [resolve, reject];
+    });
+    this.#advance(() => steps.next());
+    void this.#runOffThread();
+  }
+
+  get isRunning(): boolean {
+    return this.#pending !== undefined;
+  }
+
+  /**
+   * Repeats the sync in flight on this thread, and makes the remaining ones. Only one of two syncs of a file may report a write error, so
+   * the steps must sync through a writer that latches the failure of either. @throws the error of the steps
+   */
+  finishBlocking(): void {
+    while (this.#pending !== undefined) this.#advance(blockOn(this.#pending, this.#steps));
+    if (this.#failure !== undefined) throw this.#failure.error;
+  }
+
+  async #runOffThread(): Promise<void> {
+    while (this.#pending !== undefined) {
+      let resume = (): IteratorResult<Syncable, T> => this.#steps.next();
+      try {
+        await this.#pending.sync();
+      } catch (error) {
+        resume = () => this.#steps.throw(error);
+      }
+      if (this.isRunning) this.#advance(resume);
+    }
+  }
+
+  #advance(resume: () => IteratorResult<Syncable, T>): void {
+    this.#pending = undefined;
+    try {
+      const step = resume();
+      if (step.done === true) this.#resolve(step.value);
+      else this.#pending = step.value;
+    } catch (error) {
+      this.#failure = { error };
+      this.#reject(error);
+    }
+  }
 }

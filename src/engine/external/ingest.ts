@@ -143,7 +143,7 @@ export class Ingester {
     const job: StampJob = { ...given, kind: 'stamp', directory: tree.workdir, target };
     try {
       const placed = (await tree.runJob(() => env.executor.run(INGEST_LANE, job))) as PlacedTable;
-      core.format.admitTable(placed.meta);
+      await core.format.untilTableFits(placed.meta);
       await this.#install([placed], fileNumber);
     } catch (error) {
       // If the manifest is latched, the edit may be durable. The next open keeps or removes the table.
@@ -168,7 +168,7 @@ export class Ingester {
       const placed = await placeSources(this.#host, job, undefined);
       let plan: IngestPlan;
       try {
-        this.#admit(placed);
+        await this.#admit(placed);
         plan = await this.#install(placed, firstNumber);
       } catch (error) {
         this.#abandon(placed);
@@ -213,7 +213,7 @@ export class Ingester {
     let plan: IngestPlan;
     try {
       signal?.throwIfAborted();
-      this.#admit(placed);
+      await this.#admit(placed);
       plan =
         replaced.length === 0
           ? await this.#install(placed, firstNumber)
@@ -239,9 +239,9 @@ export class Ingester {
   }
 
   /** @throws NokvError NOKV_INVALID, FormatError */
-  #admit(placed: readonly PlacedTable[]): void {
+  async #admit(placed: readonly PlacedTable[]): Promise<void> {
     for (const table of placed) checkForeign(this.#host.tree, table);
-    for (const { meta } of placed) this.#host.core.format.admitTable(meta);
+    for (const { meta } of placed) await this.#host.core.format.untilTableFits(meta);
   }
 
   /** If the manifest is latched, the edit may be durable. The tables then stay for the next open to keep or remove. */

@@ -21,18 +21,22 @@ export class FileRemover {
   }
 
   remove(path: string): void {
-    if (this.isStopped) return;
-    const removal: Promise<void> = this.#remove(path).finally(() => {
-      this.#pending.delete(removal);
-    });
-    this.#pending.add(removal);
+    if (!this.isStopped) this.include(this.#removeOrLog(path));
   }
 
-  /** Deletes a file on this thread. @throws IoError */
-  removeNow(path: string): void {
+  /** Makes `drained` wait for work that may lead to deletions. `work` must not reject. */
+  include(work: Promise<void>): void {
+    const pending: Promise<void> = work.finally(() => {
+      this.#pending.delete(pending);
+    });
+    this.#pending.add(pending);
+  }
+
+  /** Like `remove`, but reports a failure to the caller. @throws (rejects) IoError */
+  async mustRemove(path: string): Promise<void> {
     if (this.isStopped) return;
+    await this.#fs.removeLater(path);
     this.#directories.add(this.#fs.join(path, '..'));
-    this.#fs.remove(path);
   }
 
   /**
@@ -56,10 +60,9 @@ export class FileRemover {
     while (this.#pending.size > 0) await Promise.all(this.#pending);
   }
 
-  async #remove(path: string): Promise<void> {
+  async #removeOrLog(path: string): Promise<void> {
     try {
-      await this.#fs.removeLater(path);
-      this.#directories.add(this.#fs.join(path, '..'));
+      await this.mustRemove(path);
     } catch (error) {
       if (!(error instanceof NokvError)) throw error;
       this.#log.write('warn', 'obsolete file not removed', { path, message: error.message });

@@ -10,7 +10,7 @@ import { CorruptionError } from '../../base/errors.js';
 import { checksumLine } from '../../base/files/checksum-line.js';
 import { writeDraftSteps } from '../../base/files/replace-file.js';
 import { FILE_NUMBER_MAX } from '../../base/limits.js';
-import { runBlocking } from '../../base/files/sync-steps.js';
+import type { SyncSteps } from '../../base/files/sync-steps.js';
 import {
   CURRENT_NAME,
   CURRENT_TEMP_NAME,
@@ -56,8 +56,8 @@ export function readCurrent(fs: Fs, workdir: string): number | undefined {
  * Requires that the manifest and its directory entry are durable.
  * @throws IoError
  */
-export function prepareCurrent(fs: Fs, workdir: string, fileNumber: number): void {
-  runBlocking(writeDraftSteps(fs, fs.join(workdir, CURRENT_TEMP_NAME), encodeCurrent(fileNumber)));
+export function prepareCurrentSteps(fs: Fs, workdir: string, fileNumber: number): SyncSteps {
+  return writeDraftSteps(fs, fs.join(workdir, CURRENT_TEMP_NAME), encodeCurrent(fileNumber));
 }
 
 /** Renames CURRENT.tmp over CURRENT. The rename is durable only after syncDirectory. @throws IoError */

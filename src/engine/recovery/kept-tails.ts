@@ -10,7 +10,7 @@ import type { Env, Fs } from '../../base/env.js';
 import { hasCode, refineHint } from '../../base/errors.js';
 import { writeDraftSteps } from '../../base/files/replace-file.js';
 import { MIB } from '../../base/limits.js';
-import { runBlocking } from '../../base/files/sync-steps.js';
+import { directorySync, type SyncSteps } from '../../base/files/sync-steps.js';
 import type { Crash } from '../../log/record-log-tail.js';
 import { directoryOf, manifestName, SET_ASIDE_SUFFIX } from '../files/file-names.js';
 import type { LoadedManifest } from '../manifest/manifest-reader.js';
@@ -25,14 +25,14 @@ const COPY_BYTES_MAX = 256 * MIB;
  * crash, the machine may never have lost power, so the copy is required.
  * @throws IoError. The caller must then leave the file as it is.
  */
-export function keepTail(
+export function* keepTailSteps(
   env: Pick<Env, 'fs' | 'log'>,
   path: string,
   start: number,
   crash: Crash,
-): void {
+): SyncSteps {
   try {
-    copyTail(env, path, start);
+    yield* copyTailSteps(env, path, start);
   } catch (error) {
     if (crash === 'unknown' || !hasCode(error, 'NOKV_NO_SPACE')) throw error;
     env.log.write('warn', 'dropped the end of a log without a copy: disk is full', {
@@ -42,7 +42,11 @@ export function keepTail(
   }
 }
 
-function copyTail({ fs, log }: Pick<Env, 'fs' | 'log'>, path: string, start: number): void {
+function* copyTailSteps(
+  { fs, log }: Pick<Env, 'fs' | 'log'>,
+  path: string,
+  start: number,
+): SyncSteps {
   const file = fs.open(path, 'read');
   try {
     const size = file.size();
@@ -51,7 +55,7 @@ function copyTail({ fs, log }: Pick<Env, 'fs' | 'log'>, path: string, start: num
       const bytes = file.read(buffer, 0, buffer.length, offset);
       const checksum = (crc32(buffer, 0, bytes) >>> 0).toString(16).padStart(8, '0');
       const copy = `${path}.${offset}-${checksum}${SET_ASIDE_SUFFIX}`;
-      writeCopy(fs, copy, buffer.subarray(0, bytes), path);
+      yield* writeCopySteps(fs, copy, buffer.subarray(0, bytes), path);
       log.write('warn', 'set aside the end of a log after a power loss or corruption', {
         file: path,
         offset,
@@ -64,19 +68,19 @@ function copyTail({ fs, log }: Pick<Env, 'fs' | 'log'>, path: string, start: num
   }
 }
 
-function writeCopy(fs: Fs, copy: string, bytes: Uint8Array, original: string): void {
+function* writeCopySteps(fs: Fs, copy: string, bytes: Uint8Array, original: string): SyncSteps {
   try {
-    runBlocking(writeDraftSteps(fs, copy, bytes, original));
+    yield* writeDraftSteps(fs, copy, bytes, original);
   } catch (error) {
     // An incomplete copy would take the last space of a full disk.
     if (fs.stat(copy) !== undefined) fs.remove(copy);
     const hint = `Free ${bytes.length} bytes for a copy of the damaged end of ${original}, or open the database with readOnly`;
     throw refineHint(error, 'NOKV_NO_SPACE', hint);
   }
-  fs.syncDirectory(directoryOf(copy));
+  yield directorySync(fs, directoryOf(copy));
 }
 
-/** True for the name of a copy that `keepTail` has made. */
+/** True for the name of a copy that `keepTailSteps` has made. */
 export function isKeptTail(name: string): boolean {
   return name.endsWith(SET_ASIDE_SUFFIX) && /\.\d+-[0-9a-f]{8}\.[^.]+$/.test(name);
 }

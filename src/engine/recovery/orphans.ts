@@ -19,6 +19,7 @@
  */
 import type { Env, Fs } from '../../base/env.js';
 import { CorruptionError, NokvError } from '../../base/errors.js';
+import { directorySync, type SyncSteps } from '../../base/files/sync-steps.js';
 import { LOG_HEADER_BYTES } from '../../log/record-log.js';
 import { BlockCache } from '../cache/block-cache.js';
 import {
@@ -42,14 +43,14 @@ interface Orphan extends FileName {
  * before the next edit, which erases the mark of a clean close. `hasLogInDoubt` is true if the WAL shows a loss that may be
  * corruption. @throws IoError
  */
-export function setAsideUnproven(
+export function* setAsideUnprovenSteps(
   { fs, log }: Pick<Env, 'fs' | 'log'>,
   workdir: string,
   orphans: readonly Orphan[],
   manifest: LoadedManifest,
   lastSeq: number,
   hasLogInDoubt: boolean,
-): void {
+): SyncSteps {
   const { version, removed, crash } = manifest;
   const unexplained = orphans.filter(
     ({ fileNumber }) => !removed.has(fileNumber) && !version.wals.has(fileNumber),
@@ -79,7 +80,7 @@ export function setAsideUnproven(
     for (let copy = 2; fs.stat(target) !== undefined; copy++)
       target = `${path}.${copy}${SET_ASIDE_SUFFIX}`;
     fs.rename(path, target);
-    fs.syncDirectory(directoryOf(path));
+    yield directorySync(fs, directoryOf(path));
     log.write('warn', 'set aside a file that the manifest does not name', { file: target });
   }
 }

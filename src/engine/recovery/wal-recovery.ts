@@ -7,10 +7,13 @@
  *   - A segment that the manifest names must exist.
  *   - If a segment lost unsynced records, all later segments are dropped, so that recovery yields a prefix of the writes.
  *   - If a value may have been lost, the record that points to it is recovered only if the value is readable.
+ *
+ * A replay gives the event loop a turn after every few milliseconds of work.
  */
 import { viewOf } from '../../base/bytes/codec.js';
 import type { Env } from '../../base/env.js';
 import { CorruptionError } from '../../base/errors.js';
+import { type Syncable, type SyncSteps, turnOf } from '../../base/files/sync-steps.js';
 import { entryKind, entrySeq, entryValueStart, KIND_VALUE_POINTER } from '../entry.js';
 import { walName } from '../files/file-names.js';
 import type { AddWal } from '../manifest/version-edit.js';
@@ -25,10 +28,15 @@ import { pointerFileNumber, pointerStart } from '../vlog/value-pointer.js';
 import {
   lengthWithTrailer,
   type LoadedWal,
-  loadWal,
-  replayWal,
+  loadWalSteps,
+  replayWalSteps,
   type WalContext,
+  type WalVisitor,
 } from '../wal/reader.js';
+
+const ENTRIES_PER_TURN = 4096;
+/** A probe reads a value from the disk. */
+const PROBES_PER_TURN = 32;
 
 export interface ReplayedSegment {
   readonly fileNumber: number;
@@ -81,28 +89,33 @@ export interface ReplayContext {
 }
 
 /** Replays the segments of the version, up to `segmentsMax`, oldest first. @throws CorruptionError */
-export function replaySegments(
+export function* replaySegmentsSteps(
   env: Env,
   workdir: string,
   version: Version,
   context: ReplayContext,
-): ReplayedSegment[] {
+): SyncSteps<ReplayedSegment[]> {
   const wals = [...version.wals.values()].sort((a, b) => a.fileNumber - b.fileNumber);
   const segments: ReplayedSegment[] = [];
   let hasLoss = false;
   const { segmentsMax = wals.length } = context;
-  wals.slice(0, segmentsMax).forEach((wal, i) => {
+  for (const [i, wal] of wals.slice(0, segmentsMax).entries()) {
     if (hasLoss) {
       segments.push(lostSegment(env, workdir, wal));
-      return;
+      continue;
     }
-    const segment = replayOne(env, workdir, version, wal, wals[i + 1], context);
+    const segment = yield* replayOneSteps(env, workdir, version, wal, wals[i + 1], context);
     segments.push(segment);
     const written = writtenEnd(wal, wals[i + 1]);
     hasLoss =
       written !== undefined && (segment.bytes !== written.bytes || segment.chain !== written.chain);
-  });
+  }
   return segments;
+}
+
+/** A segment is needed until its memtable is flushed; one without entries has none. */
+export function isKept({ isLost, memtable }: ReplayedSegment): boolean {
+  return !isLost && memtable !== undefined;
 }
 
 /** Returns where a segment ended, synced or not, when its successor was created. Bytes after that were never part of the log. */
@@ -135,14 +148,15 @@ function lostSegment(env: Env, workdir: string, { fileNumber, bootId }: AddWal):
   };
 }
 
-function replayOne(
+function* replayOneSteps(
   env: Env,
   workdir: string,
   version: Version,
   wal: AddWal,
   successor: AddWal | undefined,
   context: ReplayContext,
-): ReplayedSegment {
+): SyncSteps<ReplayedSegment> {
+  const turn = turnOf(env.clock);
   const path = env.fs.join(workdir, walName(wal.fileNumber));
   if (env.fs.stat(path) === undefined) return missingSegment(env, workdir, version, wal, path);
   const { pool } = context;
@@ -157,15 +171,18 @@ function replayOne(
       return new Uint8Array(arena.data, 0, arena.data.byteLength);
     };
     const crash = crashOf(wal.bootId, env.host.bootId);
-    const loaded = loadWal(
+    const { fileNumber, isSynced } = wal;
+    const mayBeTorn = crash !== 'process';
+    const loaded = yield* loadWalSteps(
       env.fs,
       path,
-      wal.fileNumber,
-      wal.isSynced,
+      fileNumber,
+      isSynced,
       allocate,
-      crash !== 'process',
+      mayBeTorn,
+      turn,
     );
-    const found = readEntries(env, workdir, version, wal, successor, loaded, context);
+    const found = yield* readEntriesSteps(env, workdir, version, wal, successor, loaded, context);
     const { length } = found.entries;
     const indexNeeded = indexBytesFor(context.kind, length);
     if (indexNeeded > arena.index.byteLength) {
@@ -177,11 +194,11 @@ function replayOne(
       arena = larger;
     }
     const memtable = Memtable.create(context.kind, arena, env.random);
-    for (const at of found.entries) memtable.insert(at);
+    yield* forEachSteps(found.entries, turn, (at) => void memtable.insert(at));
     const isEmpty = length === 0 && (context.keepsEmpty !== true || loaded.header === undefined);
     if (isEmpty) pool.release(arena);
     return {
-      fileNumber: wal.fileNumber,
+      fileNumber,
       path,
       memtable: isEmpty ? undefined : memtable,
       header: loaded.header,
@@ -222,6 +239,8 @@ function missingSegment(
 
 interface FoundEntries {
   readonly entries: number[];
+  /** The entries that point into the value log. */
+  readonly pointers: number[];
   /** True if the entries end before a bad record, or before one whose value was lost. */
   readonly hasBadEnd: boolean;
   readonly bytes: number;
@@ -239,7 +258,7 @@ interface FoundSegment extends FoundEntries {
 }
 
 /** Returns the offsets of all valid entries. A torn tail is left out, and corruption throws. */
-function readEntries(
+function* readEntriesSteps(
   env: Env,
   workdir: string,
   version: Version,
@@ -247,16 +266,18 @@ function readEntries(
   successor: AddWal | undefined,
   whole: LoadedWal,
   context: ReplayContext,
-): FoundSegment {
+): SyncSteps<FoundSegment> {
+  const turn = turnOf(env.clock);
   const { header } = whole;
   const { bootId } = env.host;
   if (header !== undefined) context.checkHeader(header);
   const sealed = version.sealedWals.get(wal.fileNumber);
   const written = sealed === undefined ? writtenEnd(wal, successor) : undefined;
   const loaded = { ...whole, length: lengthWithTrailer(whole, written?.bytes ?? whole.length) };
-  const found = collectEntries(loaded, { bootId, sealed });
+  const found = yield* collectEntriesSteps(loaded, { bootId, sealed }, turn);
   const durable = sealed === undefined ? found.syncedThrough : found.bytes;
-  if (sealed !== undefined || header === undefined) return withValueLogs(found, loaded, durable);
+  if (sealed !== undefined || header === undefined)
+    return yield* withValueLogsSteps(found, loaded, durable, turn);
   const crash = crashOf(header.bootId, bootId);
   const latest = crash === 'unknown' ? context.latestVersion?.() : undefined;
   const valueLog =
@@ -264,21 +285,37 @@ function readEntries(
   const probe = new ValueProbe(env.fs, workdir, { valueLog });
   try {
     const facts = { ...found, bytes: loaded.bytes, view: viewOf(loaded.bytes) };
-    const lost = firstLostValue(facts, crash, probe);
-    if (lost === undefined) return withValueLogs(found, loaded, durable);
+    let lost: number | undefined;
+    for (
+      let first = 0;
+      first < found.pointers.length && lost === undefined;
+      first += PROBES_PER_TURN
+    ) {
+      if (first > 0) yield turn;
+      const entries = found.pointers.slice(first, first + PROBES_PER_TURN);
+      lost = firstLostValue({ ...facts, entries }, crash, probe);
+    }
+    if (lost === undefined) return yield* withValueLogsSteps(found, loaded, durable, turn);
     const cut = { ...loaded, length: recordToCut(loaded, header, lost) };
-    return withValueLogs({ ...collectEntries(cut, { bootId }), hasBadEnd: true }, cut, durable);
+    const kept = yield* collectEntriesSteps(cut, { bootId }, turn);
+    return yield* withValueLogsSteps({ ...kept, hasBadEnd: true }, cut, durable, turn);
   } finally {
     probe.close();
   }
 }
 
-function collectEntries(loaded: LoadedWal, walContext: WalContext): FoundEntries {
+function* collectEntriesSteps(
+  loaded: LoadedWal,
+  walContext: WalContext,
+  turn: Syncable,
+): SyncSteps<FoundEntries> {
   const entries: number[] = [];
+  const pointers: number[] = [];
   let maxSeq = 0;
-  const replay = replayWal(loaded, walContext, {
+  const visitor: WalVisitor = {
     entry(view, at) {
       entries.push(at);
+      if (entryKind(view, at) === KIND_VALUE_POINTER) pointers.push(at);
       maxSeq = Math.max(maxSeq, entrySeq(view, at));
     },
     other(type, start) {
@@ -288,11 +325,12 @@ function collectEntries(loaded: LoadedWal, walContext: WalContext): FoundEntries
         actual: type,
       });
     },
-  });
+  };
+  const replay = yield* replayWalSteps(loaded, walContext, visitor, turn);
   const records = replay.counts.records.reduce((sum, count) => sum + count, 0);
   const { chainAt, syncedThrough, hasBadEnd } = replay;
   const { bytes, chain } = replay.tail;
-  return { entries, hasBadEnd, bytes, chain, chainAt, records, maxSeq, syncedThrough };
+  return { entries, pointers, hasBadEnd, bytes, chain, chainAt, records, maxSeq, syncedThrough };
 }
 
 /** The facts about a WAL segment that are needed to find its lost values. */
@@ -322,20 +360,35 @@ export function firstLostValue(
 }
 
 /** Adds the value-log segments that the entries point into. The values of entries before offset `durable` are known to be durable. */
-function withValueLogs(found: FoundEntries, { bytes }: LoadedWal, durable: number): FoundSegment {
+function* withValueLogsSteps(
+  found: FoundEntries,
+  { bytes }: LoadedWal,
+  durable: number,
+  turn: Syncable,
+): SyncSteps<FoundSegment> {
   const view = viewOf(bytes);
   const valueLogs = new Map<number, number>();
   let minValueLog = Number.POSITIVE_INFINITY;
-  for (const at of found.entries) {
-    if (entryKind(view, at) !== KIND_VALUE_POINTER) continue;
+  yield* forEachSteps(found.pointers, turn, (at) => {
     const pointerAt = entryValueStart(view, at);
     const fileNumber = pointerFileNumber(bytes, pointerAt);
     const first = valueLogs.get(fileNumber);
     const start = at < durable ? Number.POSITIVE_INFINITY : pointerStart(bytes, pointerAt);
     if (first === undefined || start < first) valueLogs.set(fileNumber, start);
     minValueLog = Math.min(minValueLog, fileNumber);
-  }
+  });
   return { ...found, minValueLog, valueLogs };
+}
+
+function* forEachSteps(
+  entries: readonly number[],
+  turn: Syncable,
+  visit: (at: number) => void,
+): SyncSteps {
+  for (let first = 0; first < entries.length; first += ENTRIES_PER_TURN) {
+    if (first > 0) yield turn;
+    for (const at of entries.slice(first, first + ENTRIES_PER_TURN)) visit(at);
+  }
 }
 
 /**

@@ -83,8 +83,8 @@ export class ClusterDb {
   }
 
   /** Durably raises the workdir to the format with compressed values. The cluster version must allow it. @throws IoError, ReadOnlyError */
-  allowCompressedValues(): void {
-    this.#core.tree.requireFormat(FORMAT_COMPRESSED_VALUES, 'cluster version');
+  allowCompressedValues(): Promise<void> {
+    return this.#core.tree.requireFormat(FORMAT_COMPRESSED_VALUES, 'cluster version');
   }
 
   /** Takes a snapshot of the current state that evaluates expiry at `wallMs`. The caller must close it. */

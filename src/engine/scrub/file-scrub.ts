@@ -85,14 +85,13 @@ export class FileScrub {
 
   #manifest(): ScrubFile {
     const { tree } = this.#core;
-    const rewrite = (): void => {
-      tree.rewriteManifest();
-    };
+    const rewrite = (): Promise<void> => tree.rewriteManifest();
     return { fileNumber: tree.manifest.fileNumber, verify: () => this.#verifyManifest(), rewrite };
   }
 
   async *#verifyManifest(): AsyncIterable<ScrubStep> {
     const { manifest } = this.#core.tree;
+    while (manifest.rewritten !== undefined) await manifest.rewritten;
     const { fileNumber, path, failure } = manifest;
     if (failure !== undefined) return;
     const isLive = (): boolean =>

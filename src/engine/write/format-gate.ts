@@ -21,7 +21,10 @@ export const FORMAT_COMPRESSED_VALUES = 5;
 /** The first format with the Redis layouts for features after Redis 7.0, such as hash field expiry. No write raises a workdir to it. */
 export const FORMAT_REDIS_7_4 = 5;
 
-/** The `admit` methods throw IoError or ReadOnlyError when the format cannot be raised; the write has had no effect then. */
+/**
+ * Each `until` method returns undefined if the format allows the write, and otherwise a promise that the write must wait for. That promise
+ * rejects with IoError or ReadOnlyError if the format cannot be raised.
+ */
 export class FormatGate {
   readonly #tree: Tree;
   readonly #compression: Options['compression'];
@@ -42,28 +45,42 @@ export class FormatGate {
     return this.allowsCompressedValues ? 'lz4' : 'none';
   }
 
-  admitKey(key: KeyBuffer): void {
-    if (key.length === ENCODED_KEY_BYTES_MIN) this.#raise();
+  untilKeyFits(key: KeyBuffer): Promise<void> | undefined {
+    return key.length === ENCODED_KEY_BYTES_MIN ? this.#raise() : undefined;
   }
 
-  admitBatch(operations: readonly BatchOperation[]): void {
-    if (this.#tree.manifest.formatVersion >= FORMAT_OPEN_RANGES) return;
-    for (const { kind, key, value } of operations) {
-      if (key.length === 0 || (kind === KIND_RANGE_DELETE && isFamilyEnd(value))) this.#raise();
-    }
+  untilBatchFits(operations: readonly BatchOperation[]): Promise<void> | undefined {
+    if (this.#hasOpenRanges) return undefined;
+    const needsFormat = ({ kind, key, value }: BatchOperation): boolean =>
+      key.length === 0 || (kind === KIND_RANGE_DELETE && isFamilyEnd(value));
+    return operations.some(needsFormat) ? this.#raise() : undefined;
   }
 
   /** For an ingest. The bounds of a table include its range deletes. */
-  admitTable({ lower, upper }: TableMeta): void {
-    if (lower.length <= ENCODED_KEY_BYTES_MIN || isFamilyEnd(upper)) this.#raise();
+  untilTableFits({ lower, upper }: TableMeta): Promise<void> | undefined {
+    return lower.length <= ENCODED_KEY_BYTES_MIN || isFamilyEnd(upper) ? this.#raise() : undefined;
   }
 
-  #raise(): void {
-    try {
-      this.#tree.requireFormat(FORMAT_OPEN_RANGES, 'an empty key or an unbounded range delete');
-    } catch (error) {
-      throw nothingWritten(error);
+  /** Does on this thread what the promise of an `until` method waits for. @throws IoError, ReadOnlyError */
+  raiseBlocking(): void {
+    const { manifest } = this.#tree;
+    // The rewrite that raises the format may have had to wait for an ordinary one.
+    for (let rewrites = 0; rewrites < 2 && !this.#hasOpenRanges; rewrites++) {
+      this.#raise()?.catch(() => undefined);
+      manifest.finishRewrite();
     }
+  }
+
+  get #hasOpenRanges(): boolean {
+    return this.#tree.manifest.formatVersion >= FORMAT_OPEN_RANGES;
+  }
+
+  #raise(): Promise<void> | undefined {
+    if (this.#hasOpenRanges) return undefined;
+    const reason = 'an empty key or an unbounded range delete';
+    return this.#tree.requireFormat(FORMAT_OPEN_RANGES, reason).catch((error: unknown) => {
+      throw nothingWritten(error);
+    });
   }
 }
 

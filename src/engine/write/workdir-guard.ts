@@ -86,7 +86,7 @@ export class WorkdirGuard {
     this.#checkManifest();
     if (tree.loss !== undefined) queue.fail(tree.loss);
     if (queue.isFailed) return;
-    const values = valueLog.activeNumber === undefined ? undefined : valueLog.writer;
+    const values = valueLog.writer;
     const { wal } = queue.active;
     if (values !== undefined && this.#proof.has(values.file.path, values.flushedBytes)) {
       queue.fail(lostFileError(values.file.path));

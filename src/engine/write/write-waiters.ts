@@ -11,13 +11,15 @@
  * - A reservation ends with its lease, because the holder may hang. It may yield earlier if the holder has made a write that is in this
  *   queue, because the holder may await that write.
  *
- * Writes also wait during a *pause*, which gives the event loop a turn in a long burst of derived batches. A pause counts as no stall.
+ * Writes also wait during a *pause*, which is brief and counts as no stall. It lasts for the syncs of a new segment or manifest, or gives
+ * the event loop a turn in a long burst of derived batches.
  */
 import type { Env } from '../../base/env.js';
 import { BusyError } from '../../base/errors.js';
 import { GIB } from '../../base/limits.js';
 import type { KeyBuffer } from '../key.js';
 import { rejectedWith } from '../requests.js';
+import { nothingWritten } from './nothing-written.js';
 import type { Waiter, WriteCounters } from './write-queue-host.js';
 
 /** The maximum total size of the stalled writes. */
@@ -60,6 +62,9 @@ export class WriteWaiters {
   #stallStartMs: number | undefined = undefined;
   #rowsSincePause = 0;
   #isPaused = false;
+  /** The syncs for which the first waiter has paused. */
+  #awaited: Promise<void> | undefined = undefined;
+  #isResuming = false;
   /** The first waiter holds the queue: see `hold`. */
   #isHeld = false;
   /** The reservations that are in force. */
@@ -101,7 +106,7 @@ export class WriteWaiters {
     return this.#blocker !== undefined;
   }
 
-  /** True if the first waiter waits only for the next turn of the event loop. */
+  /** True if the first waiter waits only for the end of a pause. */
   get isPaused(): boolean {
     return this.#isPaused;
   }
@@ -109,6 +114,21 @@ export class WriteWaiters {
   /** Returns true if the derived batch that is being placed has to wait for the next turn of the event loop. */
   mustPause(): boolean {
     return (this.#isPaused = this.#rowsSincePause >= ROWS_PER_TURN);
+  }
+
+  /** Records that the write which is being placed has to wait for `syncs`. If they fail, so do the waiting writes. */
+  pauseFor(syncs: Promise<void>): void {
+    this.#isPaused = true;
+    this.#awaited = syncs;
+    syncs.then(
+      () => this.#awaited === syncs && this.resume(),
+      (error: unknown) => this.#awaited === syncs && this.reject(nothingWritten(error)),
+    );
+  }
+
+  /** Retries the writes that wait for syncs. It does nothing inside a retry, because that would place some writes twice. */
+  endPause(): void {
+    if (this.#awaited !== undefined && !this.#isResuming) this.resume();
   }
 
   /** Counts the rows of a derived batch that has been placed. */
@@ -284,10 +304,12 @@ export class WriteWaiters {
   resume(): void {
     const wasPaused = this.#isPaused;
     this.#isPaused = false;
-    this.#blocker = undefined;
+    this.#blocker = this.#awaited = undefined;
+    this.#isResuming = true;
     let placed = 0;
     while (placed < this.#waiting.length && this.#placeWaiter(this.#waiting[placed] as Waiter))
       placed++;
+    this.#isResuming = false;
     // Remove them with one splice. A shift for each would take quadratic time on a long queue.
     for (const waiter of this.#waiting.splice(0, placed)) this.#bytes -= waiter.bytes;
     if (!this.isBlocked) this.#onUnblocked(placed + this.#waiting.length);
@@ -336,7 +358,7 @@ export class WriteWaiters {
     const waiters = this.#waiting.length;
     this.#rejectFrom(0, error);
     this.#isHeld = this.#isPaused = false;
-    this.#blocker = undefined;
+    this.#blocker = this.#awaited = undefined;
     this.#onUnblocked(waiters);
   }
 

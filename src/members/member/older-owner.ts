@@ -5,6 +5,7 @@
  */
 import { ByteReader } from '../../base/bytes/byte-reader.js';
 import { ConflictError, NokvError } from '../../base/errors.js';
+import { unreachable } from '../../base/assert.js';
 import type { BatchOperation, PendingGroups } from '../../engine/batch.js';
 import { mergeSpans } from '../../engine/encoded-ranges.js';
 import { encodeKey, FAMILY_DEFAULT } from '../../engine/key.js';
@@ -26,6 +27,7 @@ const NOTHING_PENDING: PendingGroups<never> = {
   groups: () => [],
   open: () => undefined,
   writeOpen: () => undefined,
+  readOpenValue: () => unreachable('member: no group is open'),
 };
 
 /** One attempt to write a run. */

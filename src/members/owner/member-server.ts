@@ -166,7 +166,8 @@ export class MemberServer {
     parts.tree.checkManifest();
     if (sinceMs >= this.#startedMs) this.#retireIfFailed();
     if (channel.isClosed || this.retired.aborted) return;
-    this.#apply(settings);
+    await this.#apply(settings);
+    if (channel.isClosed) return;
     publisher.restore(this.#site);
     publisher.refresh();
     // After a failure, the WAL may hold a write of this member that never becomes visible here. The next owner knows its outcome.
@@ -199,11 +200,11 @@ export class MemberServer {
   }
 
   /** @throws NokvError NOKV_INVALID; IoError */
-  #apply(settings: Hello['settings']): void {
+  async #apply(settings: Hello['settings']): Promise<void> {
     const { upgradeFormat, ...retention } = settings;
     resolveOptions(settings as object);
     const { tree, core } = this.#db.parts;
-    if (upgradeFormat === true) tree.upgradeFormat();
+    if (upgradeFormat === true) await tree.upgradeFormat();
     core.history.configure(retention as object);
   }
 

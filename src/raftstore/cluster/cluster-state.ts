@@ -105,10 +105,10 @@ export class ClusterState {
    * Raises the format of the workdir as far as the cluster version allows. The node works in either format, so a failure is only
    * logged, and the next start or change of the record tries again.
    */
-  raiseWorkdirFormat(): void {
+  async raiseWorkdirFormat(): Promise<void> {
     if (!this.allows(CLUSTER_VERSION_OF_PROTOCOL_4)) return;
     try {
-      this.#db.allowCompressedValues();
+      await this.#db.allowCompressedValues();
     } catch (error) {
       if (!(error instanceof NokvError)) throw error;
       this.#log.write('warn', 'cannot upgrade the workdir format', { message: error.message });
@@ -168,7 +168,7 @@ export class ClusterState {
     assert(row.record.version >= this.record.version, 'cluster: the version only grows');
     await this.#db.db.commit([storePut(this.#store, row.record.version), recordPut(row)], 'disk');
     this.#row = row;
-    this.raiseWorkdirFormat();
+    await this.raiseWorkdirFormat();
   }
 }
 

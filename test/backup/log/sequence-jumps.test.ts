@@ -228,7 +228,7 @@ it('an unretained ingest of an earlier release is a gap, also among empty segmen
   const after = watch.token as string;
   await watch.return();
   await program.ingest();
-  program.db.parts.tree.rewriteManifest();
+  await program.db.parts.tree.rewriteManifest();
   await program.restart((fs) => (changeIndex(() => ({ ingests: [] }))(fs), removeLedger(fs)));
   await using db = program.db;
   await db.put('b', '1');

@@ -2,6 +2,7 @@ import { describe, expect, it } from 'vitest';
 import { forEachCrash } from '../../../src/sim/env/mem-crash.js';
 import { MemFs } from '../../../src/sim/env/mem-fs.js';
 import { IoError, ReadOnlyError } from '../../../src/base/errors.js';
+import { runBlocking } from '../../../src/base/files/sync-steps.js';
 import { ManifestLog } from '../../../src/engine/manifest/manifest-log.js';
 import { loadManifest, readManifest } from '../../../src/engine/manifest/manifest-reader.js';
 import { repetitions } from '../../depth.js';
@@ -27,24 +28,37 @@ function syncNow(log: ManifestLog, progress: Progress): void {
 }
 
 /** Creates, appends, rewrites twice, opens in between: everything that swaps CURRENT or writes a manifest. */
-function runProgram(fs: MemFs, progress: Progress): void {
-  let log = ManifestLog.create(fs, WORKDIR, INIT, 1);
+async function runProgram(fs: MemFs, progress: Progress): Promise<void> {
+  let log = runBlocking(ManifestLog.createSteps(fs, WORKDIR, INIT, 1));
   progress.durable = 0;
   appendNext(log, progress);
   syncNow(log, progress);
   appendNext(log, progress);
   appendNext(log, progress);
-  log.rewrite({ ...INIT, fileNumber: 10 }, 2);
+  await log.rewrite({ ...INIT, fileNumber: 10 }, 2);
   progress.durable = progress.begun;
   appendNext(log, progress);
   log.close();
   const loaded = loadManifest(fs, WORKDIR, INIT.bootId);
   if (loaded === undefined) throw new Error('no CURRENT');
-  log = ManifestLog.open(fs, WORKDIR, loaded);
+  log = runBlocking(ManifestLog.openSteps(fs, WORKDIR, loaded));
   progress.durable = progress.begun;
   appendNext(log, progress);
   syncNow(log, progress);
-  log.rewrite({ ...INIT, fileNumber: 20 }, 3);
+  // Edits and syncs arrive during this rewrite, both before and after it swaps CURRENT.
+  const syncs: Promise<unknown>[] = [log.rewrite({ ...INIT, fileNumber: 20 }, 3)];
+  try {
+    while (log.rewritten !== undefined) {
+      void Promise.allSettled(syncs);
+      appendNext(log, progress);
+      const { begun } = progress;
+      syncs.push(log.sync().then(() => (progress.durable = Math.max(progress.durable, begun))));
+      await Promise.resolve();
+    }
+  } finally {
+    await Promise.allSettled(syncs);
+  }
+  await Promise.all(syncs);
   appendNext(log, progress);
   log.close();
 }
@@ -62,7 +76,7 @@ function checkCrashed(fs: MemFs, bootId: string, promised: Progress, what: strin
   const loaded = loadManifest(fs, WORKDIR, bootId);
   if (loaded === undefined) {
     expect(promised.durable, what).toBe(-1);
-    ManifestLog.create(fs, WORKDIR, { ...INIT, bootId }, 1).close();
+    runBlocking(ManifestLog.createSteps(fs, WORKDIR, { ...INIT, bootId }, 1)).close();
     return;
   }
   const found = loaded.version.lastSeq;
@@ -70,7 +84,7 @@ function checkCrashed(fs: MemFs, bootId: string, promised: Progress, what: strin
   expect(found, what).toBeLessThanOrEqual(promised.begun);
   const damage = readManifest(fs, WORKDIR).findings.filter((finding) => finding.kind === 'damage');
   if (loaded.tail.tornBytes === 0) expect(damage, what).toEqual([]);
-  const log = ManifestLog.open(fs, WORKDIR, loaded);
+  const log = runBlocking(ManifestLog.openSteps(fs, WORKDIR, loaded));
   log.append(edit({ lastSeq: found + 100 }));
   log.syncBlocking();
   log.close();
@@ -79,7 +93,7 @@ function checkCrashed(fs: MemFs, bootId: string, promised: Progress, what: strin
 }
 
 describe('ManifestLog on the simulated disk', () => {
-  it('keeps every synced edit after a kill or a power loss around each operation', () => {
+  it('keeps every synced edit after a kill or a power loss around each operation', async () => {
     const fs = emptyWorkdir();
     const progress: Progress = { durable: -1, begun: 0 };
     let crashes = 0;
@@ -106,15 +120,15 @@ describe('ManifestLog on the simulated disk', () => {
         checkCrashed(torn, 'boot-b', progress, `torn ${what} seed ${seed}`);
       }
     };
-    runProgram(fs, progress);
-    expect(progress.begun).toBe(6);
+    await runProgram(fs, progress);
+    expect(progress.begun).toBeGreaterThan(8);
     expect(crashes).toBeGreaterThan(500);
   });
 
-  it('loses no synced edit, or says so and stops, when any one operation fails', () => {
+  it('loses no synced edit, or says so and stops, when any one operation fails', async () => {
     const clean = emptyWorkdir();
     const first = clean.operationCount + 1;
-    runProgram(clean, { durable: -1, begun: 0 });
+    await runProgram(clean, { durable: -1, begun: 0 });
     const total = clean.operationCount;
     for (let nth = first; nth <= total; nth++) {
       for (const errno of ['EIO', 'ENOSPC']) {
@@ -124,7 +138,7 @@ describe('ManifestLog on the simulated disk', () => {
           fs.injectFault({ nth: nth - first + 1, errno, applied });
           const what = `${errno} at operation ${nth}, applied ${applied}`;
           try {
-            runProgram(fs, progress);
+            await runProgram(fs, progress);
           } catch (error) {
             expect(error instanceof IoError || error instanceof ReadOnlyError, what).toBe(true);
           }

@@ -4,6 +4,7 @@ import { viewOf } from '../../../src/base/bytes/codec.js';
 import { crc32 } from '../../../src/base/bytes/crc32.js';
 import type { NokvError } from '../../../src/base/errors.js';
 import { CorruptionError, FormatError, IoError, ReadOnlyError } from '../../../src/base/errors.js';
+import { runBlocking } from '../../../src/base/files/sync-steps.js';
 import { encodeCurrent, readCurrent } from '../../../src/engine/manifest/current.js';
 import { ManifestLog } from '../../../src/engine/manifest/manifest-log.js';
 import {
@@ -18,7 +19,7 @@ import type { LogHeader, LogPosition } from '../../../src/log/record-log.js';
 import { sampler } from '../../crash/sampler.js';
 import { stride } from '../../depth.js';
 import { FakeFs } from '../../log/fake-fs.js';
-import { thrownBy } from '../../outcomes.js';
+import { rejectionOf } from '../../outcomes.js';
 import { edit, INIT, plain, PROGRAM, table, WORKDIR } from './edits.js';
 
 const MANIFEST = 'w/MANIFEST-000001';
@@ -26,7 +27,7 @@ const CURRENT = 'w/CURRENT';
 
 function created(): { fs: FakeFs; log: ManifestLog } {
   const fs = new FakeFs();
-  return { fs, log: ManifestLog.create(fs, WORKDIR, INIT, 1000) };
+  return { fs, log: runBlocking(ManifestLog.createSteps(fs, WORKDIR, INIT, 1000)) };
 }
 
 function load(fs: FakeFs, bootId = 'boot-a', syncedAtLeast = 0): LoadedManifest {
@@ -113,21 +114,21 @@ describe('ManifestLog', () => {
 
   it('continues after an open, and says that a manifest of another boot is due for a rewrite', async () => {
     const good = built(true);
-    const log = ManifestLog.open(good.fs, WORKDIR, load(good.fs));
+    const log = runBlocking(ManifestLog.openSteps(good.fs, WORKDIR, load(good.fs)));
     expect(log.isRewriteDue).toBe(false);
     log.append(edit({ lastSeq: 99 }));
     await log.sync();
     expect(load(good.fs.afterPowerLoss(), 'boot-b').version.lastSeq).toBe(99);
-    const other = ManifestLog.open(good.fs, WORKDIR, load(good.fs, 'boot-b'));
+    const other = runBlocking(ManifestLog.openSteps(good.fs, WORKDIR, load(good.fs, 'boot-b')));
     expect(other.isRewriteDue).toBe(true);
-    other.rewrite({ ...INIT, fileNumber: 20, bootId: 'boot-b' }, 5);
+    await other.rewrite({ ...INIT, fileNumber: 20, bootId: 'boot-b' }, 5);
     expect(other.isRewriteDue).toBe(false);
   });
 
   it('durably truncates a torn tail at open, and appends after it', () => {
     const good = built(true);
     const fs = withFile(good.fs, MANIFEST, good.bytes.subarray(0, good.bytes.length - 5));
-    const log = ManifestLog.open(fs, WORKDIR, load(fs));
+    const log = runBlocking(ManifestLog.openSteps(fs, WORKDIR, load(fs)));
     expect(log.isRewriteDue).toBe(true);
     expect(fs.bytesOf(MANIFEST)).toEqual(good.bytes.slice(0, good.ends[4]));
     expect(fs.afterPowerLoss().bytesOf(MANIFEST)).toEqual(good.bytes.slice(0, good.ends[4]));
@@ -160,7 +161,7 @@ describe('ManifestLog', () => {
     await expect(log.sync()).rejects.toThrow(IoError);
     fs.fault = () => undefined;
     expect(() => log.append(edit({}))).toThrow(ReadOnlyError);
-    expect(() => log.rewrite({ ...INIT, fileNumber: 9 }, 1)).toThrow(ReadOnlyError);
+    await expect(log.rewrite({ ...INIT, fileNumber: 9 }, 1)).rejects.toThrow(ReadOnlyError);
     expect(log.failure).toBeInstanceOf(IoError);
   });
 
@@ -169,18 +170,18 @@ describe('ManifestLog', () => {
     fs.put(MANIFEST, new Uint8Array([1, 2, 3]));
     fs.put('w/CURRENT.tmp', new Uint8Array([1]));
     expect(loadManifest(fs, WORKDIR, 'boot-a')).toBeUndefined();
-    ManifestLog.create(fs, WORKDIR, INIT, 1);
+    runBlocking(ManifestLog.createSteps(fs, WORKDIR, INIT, 1));
     expect(load(fs).edits).toBe(1);
     expect(fs.list(WORKDIR)).toEqual(['CURRENT', 'MANIFEST-000001']);
   });
 });
 
 describe('ManifestLog.rewrite', () => {
-  it('keeps the version, points to the new file, records its predecessor and removes the old one', () => {
+  it('keeps the version, points to the new file, records its predecessor and removes the old one', async () => {
     const good = built(true);
-    const log = ManifestLog.open(good.fs, WORKDIR, load(good.fs));
+    const log = runBlocking(ManifestLog.openSteps(good.fs, WORKDIR, load(good.fs)));
     const { bytes, version } = log;
-    log.rewrite({ ...INIT, fileNumber: 12 }, 7);
+    await log.rewrite({ ...INIT, fileNumber: 12 }, 7);
     expect(good.fs.list(WORKDIR)).toEqual(['CURRENT', 'MANIFEST-000012']);
     expect(good.fs.afterPowerLoss().list(WORKDIR)).toContain('MANIFEST-000012');
     const loaded = load(good.fs);
@@ -192,26 +193,26 @@ describe('ManifestLog.rewrite', () => {
     expect(load(good.fs)).toMatchObject({ edits: 2, version: { lastSeq: 500 } });
   });
 
-  it('is due when the file outgrows threshold and snapshot', () => {
+  it('is due when the file outgrows threshold and snapshot', async () => {
     const { log } = created();
     expect(log.isRewriteDue).toBe(false);
     const long = 'x'.repeat(1 << 20);
     for (let i = 0; i < 4; i++) log.append({ timeMs: 1, reason: long });
     expect(log.isRewriteDue).toBe(true);
-    log.rewrite({ ...INIT, fileNumber: 2 }, 1);
+    await log.rewrite({ ...INIT, fileNumber: 2 }, 1);
     expect(log.isRewriteDue).toBe(false);
   });
 
   it('is due for a rewrite at the size it was given', () => {
     const fs = new FakeFs();
-    const log = ManifestLog.create(fs, WORKDIR, INIT, 1000, 4096);
+    const log = runBlocking(ManifestLog.createSteps(fs, WORKDIR, INIT, 1000, 4096));
     while (log.bytes <= 4096) {
       expect(log.isRewriteDue).toBe(false);
       log.append({ timeMs: 1, reason: 'x'.repeat(300) });
     }
     expect(log.isRewriteDue).toBe(true);
     log.close();
-    const opened = ManifestLog.open(fs, WORKDIR, load(fs), 4096);
+    const opened = runBlocking(ManifestLog.openSteps(fs, WORKDIR, load(fs), 4096));
     expect(opened.isRewriteDue).toBe(true);
   });
 
@@ -220,27 +221,27 @@ describe('ManifestLog.rewrite', () => {
     log.append(edit({ lastSeq: 5 }));
     fs.holdsSyncs = true;
     const sync = log.sync();
-    log.rewrite({ ...INIT, fileNumber: 2 }, 1);
+    fs.holdsSyncs = false;
+    await log.rewrite({ ...INIT, fileNumber: 2 }, 1);
     fs.fault = (op, path) => (op === 'sync' && path === MANIFEST ? 'EIO' : undefined);
     fs.releaseSyncs();
     await sync;
-    fs.holdsSyncs = false;
     log.append(edit({ lastSeq: 6 }));
     await log.sync();
     expect(load(fs.afterPowerLoss(), 'boot-b').version.lastSeq).toBe(6);
   });
 
-  it('survives a failure of each of its operations: the state is right, before and after both kinds of crash', () => {
+  it('survives a failure of each of its operations: the state is right, before and after both kinds of crash', async () => {
     let failAt = 1;
     for (let isDone = false; !isDone; failAt++) {
       const good = built(true);
-      const log = ManifestLog.open(good.fs, WORKDIR, load(good.fs));
+      const log = runBlocking(ManifestLog.openSteps(good.fs, WORKDIR, load(good.fs)));
       const want = plain({ ...log.version, isCleanClose: false, nextFileNumber: 0 });
       const fs = good.fs;
       let count = 0;
       fs.operations = [];
       fs.fault = () => (++count === failAt ? 'EIO' : undefined);
-      const error = thrownBy(() => log.rewrite({ ...INIT, fileNumber: 12 }, 7));
+      const error = await rejectionOf(log.rewrite({ ...INIT, fileNumber: 12 }, 7));
       isDone = count < failAt;
       fs.fault = () => undefined;
       const what = `operation ${failAt}: ${fs.operations[failAt - 1]}`;
@@ -258,17 +259,17 @@ describe('ManifestLog.rewrite', () => {
       log.syncBlocking();
       expect(load(fs.afterProcessCrash()).version.lastSeq, what).toBe(777);
       expect(load(fs.afterPowerLoss(), 'boot-b').version.lastSeq, what).toBe(777);
-      log.rewrite({ ...INIT, fileNumber: 30 }, 7);
+      await log.rewrite({ ...INIT, fileNumber: 30 }, 7);
       expect(load(fs.afterPowerLoss(), 'boot-b').version.lastSeq, what).toBe(777);
     }
     expect(failAt).toBeGreaterThan(10);
   });
 
-  it('leaves a correct manifest after a kill or a power loss before each of its operations', () => {
+  it('leaves a correct manifest after a kill or a power loss before each of its operations', async () => {
     class Crash extends Error {}
     for (let crashAt = 1; ; crashAt++) {
       const good = built(true);
-      const log = ManifestLog.open(good.fs, WORKDIR, load(good.fs));
+      const log = runBlocking(ManifestLog.openSteps(good.fs, WORKDIR, load(good.fs)));
       const want = plain({ ...log.version, isCleanClose: false, nextFileNumber: 0 });
       const fs = good.fs;
       let count = 0;
@@ -278,7 +279,7 @@ describe('ManifestLog.rewrite', () => {
       };
       let isCrashed = false;
       try {
-        log.rewrite({ ...INIT, fileNumber: 12 }, 7);
+        await log.rewrite({ ...INIT, fileNumber: 12 }, 7);
       } catch (error) {
         expect(error).toBeInstanceOf(Crash);
         isCrashed = true;
@@ -407,7 +408,9 @@ describe('readOnManifest', () => {
   it('does not mistake another file of the same name and length for the known one', () => {
     const { fs } = created();
     const other = new FakeFs();
-    ManifestLog.create(other, WORKDIR, { ...INIT, identity: 'ffffffffffffffff' }, 1000).close();
+    runBlocking(
+      ManifestLog.createSteps(other, WORKDIR, { ...INIT, identity: 'ffffffffffffffff' }, 1000),
+    ).close();
     expect(other.bytesOf(MANIFEST)).toHaveLength(fs.bytesOf(MANIFEST).length);
     expect(readOnManifest(other, WORKDIR, load(fs))).toBeUndefined();
   });
@@ -513,11 +516,11 @@ describe('checkManifestContinues', () => {
     expect(() => checkManifestContinues(loaded, seen(undefined))).toThrow(CorruptionError);
   });
 
-  it('accepts an older manifest that was rewritten later than the segment saw it, and no other', () => {
+  it('accepts an older manifest that was rewritten later than the segment saw it, and no other', async () => {
     const good = built(true);
-    const log = ManifestLog.open(good.fs, WORKDIR, load(good.fs));
+    const log = runBlocking(ManifestLog.openSteps(good.fs, WORKDIR, load(good.fs)));
     const old = log.syncedPosition();
-    log.rewrite({ ...INIT, fileNumber: 20 }, 7);
+    await log.rewrite({ ...INIT, fileNumber: 20 }, 7);
     const loaded = load(good.fs);
     checkManifestContinues(loaded, seen(old));
     checkManifestContinues(loaded, seen({ ...old, bytes: 128 }));
@@ -529,7 +532,7 @@ describe('checkManifestContinues', () => {
       'not rewritten from',
     );
     expect(() => checkManifestContinues(loaded, seen({ ...old, fileNumber: 21 }))).toThrow('older');
-    log.rewrite({ ...INIT, fileNumber: 22 }, 7);
+    await log.rewrite({ ...INIT, fileNumber: 22 }, 7);
     checkManifestContinues(load(good.fs), seen(old));
   });
 });

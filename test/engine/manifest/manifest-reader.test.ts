@@ -3,6 +3,7 @@ import { ManifestLog } from '../../../src/engine/manifest/manifest-log.js';
 import { loadManifest, readManifest } from '../../../src/engine/manifest/manifest-reader.js';
 import { MemFs } from '../../../src/sim/env/mem-fs.js';
 import { INIT, WORKDIR } from './edits.js';
+import { runBlocking } from '../../../src/base/files/sync-steps.js';
 
 /** A disk on which a writer acts right after the first look at CURRENT. */
 class BusyFs extends MemFs {
@@ -21,16 +22,18 @@ class BusyFs extends MemFs {
 it('readManifest follows a writer that swaps CURRENT and removes the manifest under it', () => {
   const fs = new BusyFs();
   fs.makeDirectory(WORKDIR);
-  const log = ManifestLog.create(fs, WORKDIR, INIT, 1);
+  const log = runBlocking(ManifestLog.createSteps(fs, WORKDIR, INIT, 1));
   const next = INIT.fileNumber + 1;
   fs.afterCurrent = () => {
-    log.rewrite({ ...INIT, fileNumber: next }, 2);
+    void log.rewrite({ ...INIT, fileNumber: next }, 2);
+    log.finishRewrite();
   };
   const inspection = readManifest(fs, WORKDIR);
   expect(inspection.findings).toEqual([]);
   expect(inspection.fileNumber).toBe(next);
   fs.afterCurrent = () => {
-    log.rewrite({ ...INIT, fileNumber: next + 1 }, 3);
+    void log.rewrite({ ...INIT, fileNumber: next + 1 }, 3);
+    log.finishRewrite();
   };
   expect(loadManifest(fs, WORKDIR, INIT.bootId)?.fileNumber).toBe(next + 1);
 });
@@ -38,7 +41,7 @@ it('readManifest follows a writer that swaps CURRENT and removes the manifest un
 it('readManifest still lists a manifest that CURRENT names and that is missing', () => {
   const fs = new BusyFs();
   fs.makeDirectory(WORKDIR);
-  const log = ManifestLog.create(fs, WORKDIR, INIT, 1);
+  const log = runBlocking(ManifestLog.createSteps(fs, WORKDIR, INIT, 1));
   fs.remove(log.path);
   expect(readManifest(fs, WORKDIR).findings).toMatchObject([
     { kind: 'damage', what: 'file named by CURRENT is missing' },

@@ -65,8 +65,7 @@ describe('a record whose value is not durable is not marked as durable', () => {
     fs.syncMode = 'manual';
     void db.put('x', value('x'), { durability: 'disk' });
     await turns();
-    await completeSyncs(fs, '.vlog');
-    await completeSyncs(fs, '.wal');
+    for (const file of ['.vlog', 'MANIFEST', '.vlog', '.wal']) await completeSyncs(fs, file);
     void db.put('z', '1');
     await turns();
     const crashed = fs.crashClone({

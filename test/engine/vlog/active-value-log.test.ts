@@ -1,5 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import { BATCH_BYTES_MAX, GIB, VALUE_LOG_FILE_BYTES_MAX } from '../../../src/base/limits.js';
+import { runBlocking } from '../../../src/base/files/sync-steps.js';
 import { ActiveValueLog } from '../../../src/engine/vlog/active-value-log.js';
 import { ValueLogWriter } from '../../../src/engine/vlog/writer.js';
 import { createSimEnv } from '../../../src/sim/env/sim-env.js';
@@ -13,6 +14,9 @@ function activeValueLog(): ActiveValueLog {
         const header = { fileNumber: ++fileNumber, bucket: 0, identity: '0'.repeat(16) };
         return ValueLogWriter.create(fs, `/${fileNumber}`, { ...header, createdMs: 1 });
       },
+      *nameSteps(writer) {
+        yield writer;
+      },
       onDurable: () => undefined,
     },
     VALUE_LOG_FILE_BYTES_MAX,
@@ -23,7 +27,8 @@ describe('ActiveValueLog', () => {
   it('is full from its size on, where the largest batch that began before still has pointers', () => {
     const log = activeValueLog();
     expect(log.isFull).toBe(false);
-    const { writer } = log;
+    const writer = log.start();
+    runBlocking(log.nameSteps(writer));
     writer.bytes = VALUE_LOG_FILE_BYTES_MAX - 1;
     log.maybeRotate();
     expect([log.isFull, log.writer === writer]).toEqual([false, true]);

@@ -1,6 +1,5 @@
 /** The WAL segment of the next memtable is prepared in the background, and a full memtable costs no blocking sync. */
 import { describe, expect, it } from 'vitest';
-import type { Env, FsFile } from '../../../src/base/env.js';
 import { createBackup } from '../../../src/backup/create-backup.js';
 import { type Db, openDb } from '../../../src/engine/db.js';
 import { checkWorkdir } from '../../../src/engine/inspect/check-workdir.js';
@@ -12,7 +11,7 @@ import { MemFs } from '../../../src/sim/env/mem-fs.js';
 import { createSimEnv } from '../../../src/sim/env/sim-env.js';
 import { abandon, namedFiles, openOn, WORKDIR } from '../../crash/simulation.js';
 import { truncate } from '../../files.js';
-import { createDbEnv, filesBelow, text } from '../db-fixture.js';
+import { filesBelow, text } from '../db-fixture.js';
 
 /** Six rows fill a memtable, and the second row starts the preparation. */
 const OPTIONS: OpenOptions = {
@@ -48,34 +47,11 @@ function unnamedLogs(fs: MemFs): string[] {
   return filesBelow(fs, WORKDIR).filter((path) => path.endsWith('.wal') && !named.includes(path));
 }
 
-/** Opens a database whose main thread records its blocking syncs. Background jobs use the disk directly. */
+/** Opens a database, and records the syncs that block its thread. */
 async function openRecording(fs: MemFs, options: OpenOptions = {}) {
   const blocking: string[] = [];
-  const recordFile = (file: FsFile): FsFile => {
-    const syncBlocking = file.syncBlocking.bind(file);
-    file.syncBlocking = () => {
-      blocking.push(file.path);
-      syncBlocking();
-    };
-    return file;
-  };
-  const own: Partial<Env['fs']> = {
-    open: (path, mode) => recordFile(fs.open(path, mode)),
-    syncDirectory(path) {
-      blocking.push(path);
-      fs.syncDirectory(path);
-    },
-  };
-  const recording = new Proxy(fs, {
-    get(_, name) {
-      const member: unknown = Reflect.get(own, name) ?? Reflect.get(fs, name);
-      return typeof member === 'function' ? (member.bind(fs) as unknown) : member;
-    },
-  });
-  const env = { ...createDbEnv(1, fs), fs: recording };
-  const db = await openDb(env, WORKDIR, { ...OPTIONS, ...options });
-  blocking.length = 0;
-  return { db, env, blocking };
+  fs.onHostSync = (path) => blocking.push(path);
+  return { ...(await openOn(fs, { ...OPTIONS, ...options })), blocking };
 }
 
 /** Fills the first memtable, and starts the write that rotates it while no asynchronous sync can end. */
@@ -121,15 +97,15 @@ describe('a full memtable', () => {
     await db.close();
   });
 
-  it('syncs the manifest first when a flush needs the waiting writes at once', async () => {
-    const { db, fs, write, finishSyncs } = await openInRotation();
-    const before = fs.operationCount;
+  it('lets a flush wait for the name of the segment, and for the writes that wait for it', async () => {
+    const { db, blocking, write, finishSyncs } = await openInRotation();
     const flushed = db.flush();
-    const [first, second] = fs.operations().filter(({ index }) => index > before);
-    expect(first).toMatchObject({ op: 'sync', path: MANIFEST });
-    expect(second).toMatchObject({ op: 'write', offset: 128 });
+    await turn();
+    expect(db.parts.mustWrite('test').active.wal?.bytes).toBe(128);
     finishSyncs();
     await Promise.all([write, flushed]);
+    expect(db.parts.mustWrite('test').active.isEmpty()).toBe(true);
+    expect(blocking).toEqual([]);
     await db.close();
   });
 
@@ -229,9 +205,13 @@ describe('a prepared segment', () => {
     await putRows(db, 0, ROWS_PER_MEMTABLE);
     fs.syncMode = 'microtask';
     const [unfinished] = unnamedLogs(fs);
-    await db.put(keyOf(ROWS_PER_MEMTABLE), VALUE);
-    expect(filesBelow(fs, WORKDIR)).not.toContain(unfinished);
+    const write = db.put(keyOf(ROWS_PER_MEMTABLE), VALUE);
+    await turn();
+    expect(namedFiles(fs)).not.toContain(unfinished);
     fs.completeSyncs();
+    await write;
+    expect(namedFiles(fs)).toContain(unfinished);
+    expect(db.stats().write.stall_count).toBe(0);
     await db.close();
   });
 

@@ -48,17 +48,18 @@ describe('a write that waits', () => {
 
   it('has the outcome none if a sync fails, unlike a write that reached the log', async () => {
     const { db, env } = await openSim({ ...TINY, durability: 'disk' });
+    await db.put('first', ROW.subarray(0, 10_000));
     env.fs.syncMode = 'manual';
     const writes = Array.from({ length: 12 }, (_, i) => db.put(`k${i}`, ROW));
     const outcomes = writes.map((write) =>
       write.catch((error: unknown) => (error as NokvError).outcome),
     );
     await env.clock.nextTurn();
+    env.fs.syncMode = 'microtask';
     for (const sync of env.fs.pendingSyncs.slice()) sync.fail('EIO');
     const ends = await Promise.all(outcomes);
     expect(ends[0]).toBe('unknown');
     expect(ends.at(-1)).toBe('none');
-    env.fs.syncMode = 'microtask';
     await db.close().catch(() => undefined);
   });
 });

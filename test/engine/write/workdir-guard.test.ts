@@ -94,7 +94,8 @@ const LOSSES: Record<string, (started: Started) => void> = {
   'the manifest is replaced': ({ file }) => replace(file(/MANIFEST/)),
   'CURRENT is deleted': ({ file }) => rmSync(file(/CURRENT/)),
   'CURRENT is reverted': ({ db, file }) => {
-    db.parts.tree.rewriteManifest();
+    void db.parts.tree.rewriteManifest();
+    db.parts.tree.manifest.finishRewrite();
     writeFileSync(file(/CURRENT/), encodeCurrent(1));
   },
 };
@@ -167,7 +168,7 @@ describe.runIf(hasPosix('deleting open files'))('an open database', () => {
       if (when !== 'close') {
         await db.put('unnoticed', 'x');
         const unsynced = db.put('unsynced', 'x', { durability: 'disk' });
-        db.parts.mustWrite('test').commitNow();
+        db.parts.mustWrite('test').pending.writeOpen();
         clock.fire();
         await expect(unsynced).rejects.toMatchObject({ outcome: 'unknown' });
         await (when === 'flush' ? db.flush() : db.settle());

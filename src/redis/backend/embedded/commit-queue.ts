@@ -14,7 +14,6 @@ import { FORMAT_REDIS_TYPES } from '../../../engine/write/format-gate.js';
 import { FAMILY_DEFAULT, FAMILY_SYSTEM } from '../../../engine/key.js';
 import { nothingWritten } from '../../../engine/write/nothing-written.js';
 import type { Durability } from '../../../engine/options.js';
-import { rejectedWith } from '../../../engine/requests.js';
 import { isHead } from '../../keyspace/head.js';
 import { databasesIn, hasReservedPrefix, spansOf } from '../../keyspace/row-keys.js';
 import type { FullDisk } from './full-disk.js';
@@ -107,16 +106,19 @@ export class CommitQueue {
    * usable by the older build while it holds only strings of database 0.
    */
   #commit(operations: readonly BatchOperation[], durability: Durability): Promise<void> {
-    const { tree } = this.#db.parts;
-    try {
-      if (tree.formatVersion < FORMAT_REDIS_TYPES && operations.some(isBeyondStrings)) {
-        this.#db.parts.mustWrite('commit');
-        tree.requireFormat(FORMAT_REDIS_TYPES, 'a Redis collection or numbered database');
-      }
-    } catch (error) {
-      return rejectedWith(nothingWritten(error));
-    }
+    if (this.#db.parts.tree.formatVersion < FORMAT_REDIS_TYPES && operations.some(isBeyondStrings))
+      return this.#raiseFormat().then(() => this.#db.commit(operations, durability));
     return this.#db.commit(operations, durability);
+  }
+
+  async #raiseFormat(): Promise<void> {
+    const { parts } = this.#db;
+    try {
+      parts.mustWrite('commit');
+      await parts.tree.requireFormat(FORMAT_REDIS_TYPES, 'a Redis collection or numbered database');
+    } catch (error) {
+      throw nothingWritten(error);
+    }
   }
 
   #onCommitted(batch: PendingBatch, counts: Counts): void {

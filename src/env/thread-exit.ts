@@ -1,0 +1,14 @@
+/** Lets code run when this thread exits. All callers share one listener, because Node warns of more than ten. */
+const hooks = new Set<() => void>();
+
+function runAll(): void {
+  for (const hook of hooks) hook();
+}
+
+/** Implements `Env.onExit`. */
+export function onThreadExit(hook: () => void): () => void {
+  if (hooks.add(hook).size === 1) process.on('exit', runAll);
+  return () => {
+    if (hooks.delete(hook) && hooks.size === 0) process.off('exit', runAll);
+  };
+}
