@@ -20,8 +20,9 @@ import { type DirectoryLock, SILENT_LOG } from '../base/env.js';
 import { NokvError } from '../base/errors.js';
 import { mustHaveNoMembers } from '../base/files/living-members.js';
 import { lockPatiently } from '../base/files/patient-lock.js';
+import { runOffThread } from '../base/files/sync-steps.js';
 import { BACKUPS_NAME, CURRENT_NAME } from '../base/files/marker-names.js';
-import { takeDirectoryLock } from './lock/directory-lock.js';
+import { takeDirectoryLockSteps } from './lock/directory-lock.js';
 import { createNodeEnv } from './node-env.js';
 import { realPathOf } from './real-path.js';
 import { isStrayName } from '../base/files/stray-names.js';
@@ -106,7 +107,11 @@ async function takeDirectory(directory: string, isOverwriting: boolean): Promise
 
 async function lockOf(path: string): Promise<DirectoryLock> {
   const env = createNodeEnv();
-  const lock = await lockPatiently(() => takeDirectoryLock(path, env.host), env.clock, SILENT_LOG);
+  const lock = await lockPatiently(
+    () => runOffThread(takeDirectoryLockSteps(path, env.host)),
+    env.clock,
+    SILENT_LOG,
+  );
   try {
     await mustHaveNoMembers(env, path);
     return lock;

@@ -1,7 +1,8 @@
 /** Makes the entries of a real directory durable, where its file system can. The functions throw system errors. */
-import { closeSync, fsync, fsyncSync, openSync } from 'node:fs';
+import { closeSync, fsyncSync, openSync } from 'node:fs';
 import { promisify } from 'node:util';
 import { DIRECTORY_SYNC_FLAGS, isDirectorySyncRefused } from './platform/files.js';
+import { syncAll } from './pooled-calls.js';
 
 export function syncDirectoryBlocking(directory: string): void {
   try {
@@ -16,12 +17,12 @@ export function syncDirectoryBlocking(directory: string): void {
   }
 }
 
-/** Syncs in the thread pool. It opens the directory in this thread, because the path could lead to another one when the pool runs. */
+/** Syncs off the thread. It opens the directory in this thread, because the path could lead to another one when the sync runs. */
 export async function syncDirectory(directory: string): Promise<void> {
   try {
     const descriptor = openSync(directory, DIRECTORY_SYNC_FLAGS);
     try {
-      await promisify(fsync)(descriptor);
+      await promisify(syncAll)(descriptor);
     } finally {
       closeSync(descriptor);
     }

@@ -3,7 +3,6 @@
  * IoError(op, path, errno); the meaning of each method is in base/env.ts.
  */
 import {
-  close,
   closeSync,
   constants,
   existsSync,
@@ -26,14 +25,16 @@ import type {
   OpenMode,
 } from '../base/env.js';
 import { IoError } from '../base/errors.js';
+import { runBlocking, runOffThread, type SyncSteps } from '../base/files/sync-steps.js';
 import { createDirectory, createFile, handOver, isForeignLink } from './hand-over.js';
-import { type DirectoryLockOptions, takeDirectoryLock } from './lock/directory-lock.js';
+import { type DirectoryLockOptions, takeDirectoryLockSteps } from './lock/directory-lock.js';
 import { LeasedFile, type LockLease } from './lock/lock-lease.js';
 import { LostFiles } from './lost-files.js';
 import { sortNames } from './names.js';
 import { accessOf, creationMode, setAccess } from './node-access.js';
 import { FILE_MODE, NodeFile } from './node-file.js';
 import { createNodeHost } from './node-host.js';
+import { closeLater } from './pooled-calls.js';
 import { realPathOf } from './real-path.js';
 import { errnoOf, toIoError } from './system-error.js';
 import { syncDirectory, syncDirectoryBlocking } from './directory-sync.js';
@@ -265,8 +266,8 @@ export class NodeFs implements Fs {
     try {
       this.remove(path);
     } finally {
-      await new Promise((resolve) => {
-        close(descriptor, resolve);
+      await new Promise<void>((resolve) => {
+        closeLater(descriptor, () => resolve());
       });
     }
   }
@@ -309,10 +310,19 @@ export class NodeFs implements Fs {
   }
 
   lockDirectory(directory: string): DirectoryLock {
-    const held = takeDirectoryLock(directory, this.#host, this.#lockOptions);
+    return runBlocking(this.#lockSteps(directory));
+  }
+
+  async lockDirectoryLater(directory: string, user: Fs): Promise<DirectoryLock> {
+    if (this.#isWrappedBy(user)) return user.lockDirectory(directory);
+    return runOffThread(this.#lockSteps(directory));
+  }
+
+  *#lockSteps(directory: string): SyncSteps<DirectoryLock> {
+    const held = yield* takeDirectoryLockSteps(directory, this.#host, this.#lockOptions);
     const { lease } = held;
     if (lease !== undefined) this.#leases.add(lease);
-    const realPath = realPathOf(directory);
+    const { realPath } = held;
     const place = HeldPlace.of(realPath);
     if (place !== undefined) this.#places.add(place);
     const losses = new LostFiles(realPath, place?.descriptor, IS_DISK_KNOWN && lease === undefined);

@@ -1,21 +1,46 @@
 /**
  * The calls of node:fs that run in libuv's thread pool. All threads of a process share that pool, and the database needs it for its
  * syncs. A thread whose disk may hang therefore makes these calls itself. Their callbacks are asynchronous in either case.
+ *
+ * The calls for which a database waits bypass a saturated pool (pool-bypass.ts). `writeAt` serves only backups.
  */
-import { fdatasync, fdatasyncSync, readFile, readFileSync, write, writeSync } from 'node:fs';
+import { closeSync, fdatasyncSync, fsyncSync, readFileSync, write, writeSync } from 'node:fs';
+import { callInPool, PoolBypass } from './pool-bypass.js';
+import type { FsCall } from './workers/spare-threads.js';
+import { workerThreads } from './workers/worker-threads.js';
 
 type Callback<T> = (error: NodeJS.ErrnoException | null, result: T) => void;
 
+/** The threads of Bun and Deno need not share their descriptors. */
+const CAN_BYPASS = process.versions['bun'] === undefined && !('Deno' in globalThis);
+
 let isPoolAvoided = false;
+let bypass: PoolBypass | undefined;
 
 /** From now on, the functions of this module block the calling thread. */
 export function avoidThreadPool(): void {
   isPoolAvoided = true;
 }
 
-export function syncData(descriptor: number, callback: Callback<void>): void {
+/** `isRapid` means that the file's last syncs have followed each other closely. */
+export function syncData(descriptor: number, isRapid: boolean, callback: Callback<void>): void {
   if (isPoolAvoided) block(() => fdatasyncSync(descriptor), callback);
-  else fdatasync(descriptor, (error) => callback(error, undefined));
+  else submit('fdatasync', [descriptor], callback, isRapid);
+}
+
+export function syncAll(descriptor: number, callback: Callback<void>): void {
+  if (isPoolAvoided) block(() => fsyncSync(descriptor), callback);
+  else submit('fsync', [descriptor], callback);
+}
+
+/**
+ * A worker's descriptor always waits for the pool. Node closes a worker's remaining descriptors when the worker ends, and would not know
+ * that a spare thread has closed this one, whose number may by then belong to another file.
+ */
+export function closeLater(descriptor: number, callback: () => void): void {
+  if (isPoolAvoided) block(() => closeSync(descriptor), callback);
+  else if (workerThreads().isMainThread) submit('close', [descriptor], callback);
+  else callInPool({ name: 'close', args: [descriptor], callback });
 }
 
 export function writeAt(
@@ -30,7 +55,18 @@ export function writeAt(
 
 export function readText(path: string, callback: Callback<string>): void {
   if (isPoolAvoided) block(() => readFileSync(path, 'utf8'), callback);
-  else readFile(path, 'utf8', callback);
+  else submit('readFile', [path, 'utf8'], callback);
+}
+
+function submit<T>(
+  name: FsCall['name'],
+  args: FsCall['args'],
+  callback: Callback<T>,
+  isRapid = false,
+): void {
+  const call = { name, args, callback: callback as FsCall['callback'] };
+  if (CAN_BYPASS) (bypass ??= new PoolBypass()).run(call, isRapid);
+  else callInPool(call);
 }
 
 function block<T>(call: () => T, callback: Callback<T>): void {

@@ -1,7 +1,7 @@
 /** Members on the real machine: a faked clock, a deleted current directory, and the probe of the lock. */
 import { realpathSync } from 'node:fs';
 import { describe, expect, it } from 'vitest';
-import { takeDirectoryLock } from '../../src/env/lock/directory-lock.js';
+import { takeDirectoryLock } from '../env/fixtures/lock-site.js';
 import { isHolderAlive } from '../../src/env/members/holder-probe.js';
 import { createNodeHost } from '../../src/env/node-host.js';
 import { temporaryDirectory } from '../env/temp-directory.js';

@@ -6,7 +6,7 @@ import type { Env, Fs } from '../../base/env.js';
 import { NokvError } from '../../base/errors.js';
 import { OWNER_ONLY } from '../../base/files/file-access.js';
 import { LOCK_NAME } from '../../base/files/marker-names.js';
-import { lockPatiently } from '../../base/files/patient-lock.js';
+import { lockOffThread, lockPatiently } from '../../base/files/patient-lock.js';
 import { newIdentity } from '../../engine/files/unique-identity.js';
 import { removeDirectory } from './restore-directory.js';
 
@@ -66,7 +66,7 @@ export async function withStaging<T>(
 /** The data is removed under the lock, so that two runs never remove it at the same time. */
 async function lockAndRemove<T>(env: Env, directory: string, work: () => Promise<T>): Promise<T> {
   const { fs } = env;
-  const lock = await lockPatiently(() => fs.lockDirectory(directory), env.clock, env.log);
+  const lock = await lockPatiently(() => lockOffThread(fs, directory), env.clock, env.log);
   try {
     return await work();
   } finally {

@@ -3,7 +3,7 @@
  * Otherwise, probing the holder takes a short time, and on a network file system the lock must be observed for a while.
  * A caller may also wait for a living holder to release the lock.
  */
-import type { Clock, Log } from '../env.js';
+import type { Clock, DirectoryLock, Fs, Log } from '../env.js';
 import { LockedError } from '../errors.js';
 import { Poller } from '../time/poll.js';
 
@@ -11,6 +11,11 @@ import { Poller } from '../time/poll.js';
 const LONG_WAIT_MS = 1000;
 /** The interval at which a caller with a timeout retries a lock that is held, in milliseconds. */
 const POLL_MS = 50;
+
+/** Makes one attempt to take a lock, without a sync on this thread if `fs` can avoid it. @throws as `Fs.lockDirectory` */
+export function lockOffThread(fs: Fs, directory: string): DirectoryLock | Promise<DirectoryLock> {
+  return fs.lockDirectoryLater?.(directory, fs) ?? fs.lockDirectory(directory);
+}
 
 /**
  * Retries `take` while its LockedError has a `retryMs`, and for `timeoutMs` also while the holder is alive.

@@ -18,9 +18,10 @@ import { dirname, join } from 'node:path';
 import { LockedError, NokvError } from '../../base/errors.js';
 import type { DirectoryLock, Host, Timer } from '../../base/env.js';
 import { LOCK_NAME } from '../../base/files/marker-names.js';
+import type { SyncSteps } from '../../base/files/sync-steps.js';
 import { ignoreLockFiles } from './git-ignore.js';
 import { HolderWitness } from './holder-witness.js';
-import { isAbandoned, type LockSite, readLockRecord, takeLockFile } from './lock-file.js';
+import { isAbandoned, type LockSite, readLockRecord, takeLockFileSteps } from './lock-file.js';
 import type { LockFile } from './lock-file.js';
 import { type LeaseClock, LockLease } from './lock-lease.js';
 import { describeHolder, heldBy, holderState, ownLockRecord } from './lock-record.js';
@@ -76,11 +77,11 @@ export interface DirectoryLockOptions {
  * Takes the lock. @throws LockedError if it is held. If the holder's liveness is not known yet, the details have `retryMs`, after
  * which the call should be repeated (base/files/patient-lock.ts). IoError (op lock) if the directory is not writable.
  */
-export function takeDirectoryLock(
+export function* takeDirectoryLockSteps(
   directory: string,
   host: Host,
   options: DirectoryLockOptions = {},
-): HeldDirectory {
+): SyncSteps<HeldDirectory> {
   const realPath = resolve(directory);
   const lockPath = join(realPath, LOCK_NAME);
   if (heldHere.has(realPath)) {
@@ -92,7 +93,7 @@ export function takeDirectoryLock(
   if (socket === 'held') throw heldBy(directory, readLockRecord(lockPath), host);
   const held = new HeldDirectory(realPath, socket);
   try {
-    held.take(directory, host, options);
+    yield* held.takeSteps(directory, host, options);
     return held;
   } catch (error) {
     held.release();
@@ -108,7 +109,7 @@ export function holderOf(directory: string, host: Host): string | undefined {
 }
 
 export class HeldDirectory implements DirectoryLock {
-  readonly #realPath: string;
+  readonly realPath: string;
   readonly #abstract: Server | 'unavailable';
   #socket: WorkdirSocket | undefined = undefined;
   #file: LockFile | undefined = undefined;
@@ -116,9 +117,9 @@ export class HeldDirectory implements DirectoryLock {
   #released = false;
   isOfCopy = false;
 
-  /** Use `takeDirectoryLock`. */
+  /** Use `takeDirectoryLockSteps`. */
   constructor(realPath: string, abstract: Server | 'unavailable') {
-    this.#realPath = realPath;
+    this.realPath = realPath;
     this.#abstract = abstract;
   }
 
@@ -132,14 +133,14 @@ export class HeldDirectory implements DirectoryLock {
   }
 
   markWorkdir(): void {
-    if (this.#socket !== undefined) ignoreLockFiles(this.#realPath);
+    if (this.#socket !== undefined) ignoreLockFiles(this.realPath);
   }
 
-  take(workdir: string, host: Host, options: DirectoryLockOptions): void {
-    const { isShared = isSharedDisk(this.#realPath), beatMs = BEAT_MS } = options;
+  *takeSteps(workdir: string, host: Host, options: DirectoryLockOptions): SyncSteps {
+    const { isShared = isSharedDisk(this.realPath), beatMs = BEAT_MS } = options;
     const listen = (): string => {
       if (isShared || !IS_DISK_KNOWN) return '';
-      this.#socket ??= WorkdirSocket.open(this.#realPath);
+      this.#socket ??= WorkdirSocket.open(this.realPath);
       return this.#socket?.name ?? '';
     };
     const site: LockSite = {
@@ -152,14 +153,14 @@ export class HeldDirectory implements DirectoryLock {
         this.isOfCopy = true;
       },
     };
-    const lockPath = join(this.#realPath, LOCK_NAME);
-    this.#file = takeLockFile(lockPath, workdir, site);
+    const lockPath = join(this.realPath, LOCK_NAME);
+    this.#file = yield* takeLockFileSteps(lockPath, workdir, site);
     // The lock file is empty, so a process without kernel locks can detect this holder only by its socket.
     if (this.#file.isNameless) listen();
     if (isShared) this.#lease = new LockLease(lockPath, this.#file.record, LEASE_CLOCK);
-    removeLeftOvers(lockPath, workdir, site, this.#socket?.name);
-    witness.forget(this.#realPath);
-    heldHere.add(this.#realPath);
+    yield* removeLeftOversSteps(lockPath, workdir, site, this.#socket?.name);
+    witness.forget(this.realPath);
+    heldHere.add(this.realPath);
   }
 
   release(): void {
@@ -169,7 +170,8 @@ export class HeldDirectory implements DirectoryLock {
     this.#file?.release();
     this.#socket?.close();
     closeSocket(this.#abstract);
-    heldHere.delete(this.#realPath);
+    // An attempt that failed may have lost the lock to another one of this thread, while it waited for a sync.
+    if (this.#file !== undefined) heldHere.delete(this.realPath);
   }
 }
 
@@ -207,12 +209,12 @@ function resolve(directory: string): string {
  * Removes the drafts, guards and sockets of processes that died while taking the lock. The caller must hold the lock file.
  * @throws LockedError if a socket has a listener, which is a holder whose LOCK file was deleted
  */
-function removeLeftOvers(
+function* removeLeftOversSteps(
   lockPath: string,
   workdir: string,
   site: LockSite,
   ownSocket: string | undefined,
-): void {
+): SyncSteps {
   const directory = dirname(lockPath);
   for (const name of namesIn(directory)) {
     if (!name.startsWith(`${LOCK_NAME}.`) || name === ownSocket) continue;
@@ -221,7 +223,7 @@ function removeLeftOvers(
       if (name.includes('.new-')) {
         if (isAbandoned(path, site.host)) removeDraft(path);
       } else if (name.endsWith('.takeover')) {
-        takeLockFile(path, lockPath, site).release();
+        (yield* takeLockFileSteps(path, lockPath, site)).release();
       } else if (isSocketName(name)) removeStray(path, name, workdir, site);
     } catch (error) {
       const isHeld = error instanceof LockedError && error.details['workdir'] === workdir;

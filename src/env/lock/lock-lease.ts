@@ -10,6 +10,7 @@
 import { openSync, readFileSync } from 'node:fs';
 import { dirname, join, sep } from 'node:path';
 import { IoError } from '../../base/errors.js';
+import { runBlocking, runOffThread, type SyncSteps } from '../../base/files/sync-steps.js';
 import { beatOf, encodeLockRecord, type LockRecord } from './lock-record.js';
 import { NodeFile } from '../node-file.js';
 import { readText } from '../pooled-calls.js';
@@ -81,14 +82,34 @@ export class LockLease {
     }
   }
 
-  /** Call this before changing the disk at `path`. @throws IoError ESTALE if another process has taken over the lock */
+  /**
+   * Call this before changing the disk at `path`. With a stale lease it blocks for a sync: the change follows in the same synchronous call,
+   * and until other machines can see a new heartbeat, one of them may take over. @throws IoError ESTALE if one has done so
+   */
   mustHold(path: string): void {
-    if (!this.#isLost && this.#isFresh()) return;
-    const [monotonicMs, wallMs] = [this.#clock.monotonicMs(), this.#clock.nowMs()];
+    if (this.#isLost || !this.#isFresh()) runBlocking(this.#renewSteps(path));
+  }
+
+  /** Like `mustHold`, but renews a stale lease off the thread. */
+  async mustHoldLater(path: string): Promise<void> {
+    if (this.#isLost || !this.#isFresh()) await runOffThread(this.#renewSteps(path));
+  }
+
+  /** Like `mustHold`, but does not renew a stale lease, so it does not permit a change. */
+  mustNotBeLost(path: string): void {
+    if (this.#isLost || !this.#isFresh()) this.#mustOwnFile(path);
+  }
+
+  #mustOwnFile(path: string): void {
     this.#isLost ||= !this.#isOurs(readNow(this.#path));
     if (this.#isLost) throw new IoError({ op: 'write', path, errno: 'ESTALE' });
+  }
+
+  *#renewSteps(path: string): SyncSteps {
+    const [monotonicMs, wallMs] = [this.#clock.monotonicMs(), this.#clock.nowMs()];
+    this.#mustOwnFile(path);
     this.#write();
-    this.#file.syncBlocking();
+    yield this.#file;
     this.#beatMonotonicMs = monotonicMs;
     this.#beatWallMs = wallMs;
   }
@@ -163,9 +184,9 @@ export class LeasedFile extends NodeFile {
 
   /** Syncs under the lease, because data that a successor may have missed must not be reported as durable. */
   override async sync(): Promise<void> {
-    this.#lease.mustHold(this.path);
+    this.#lease.mustNotBeLost(this.path);
     await super.sync();
-    this.#lease.mustHold(this.path);
+    await this.#lease.mustHoldLater(this.path);
   }
 
   override syncBlocking(): void {

@@ -9,7 +9,7 @@ import { workerThreads } from './worker-threads.js';
 
 export type ThreadOptions = Pick<
   WorkerOptions,
-  'name' | 'workerData' | 'resourceLimits' | 'execArgv'
+  'name' | 'workerData' | 'resourceLimits' | 'execArgv' | 'trackUnmanagedFds'
 >;
 
 /** A word of NODE_OPTIONS. Spaces separate words, except between double quotes, where a backslash escapes the next character. */

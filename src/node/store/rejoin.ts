@@ -1,7 +1,7 @@
 /** Turns the workdir of a stopped store into that of a store without replicas, which the leaders of its regions then fill again. */
 import type { Env } from '../../base/env.js';
 import { NokvError } from '../../base/errors.js';
-import { lockPatiently } from '../../base/files/patient-lock.js';
+import { lockOffThread, lockPatiently } from '../../base/files/patient-lock.js';
 import type { ClusterAdmin } from '../../client/admin/cluster-admin.js';
 import { ClusterStatus } from '../../client/admin/cluster-status.js';
 import { needOf } from '../../client/admin/survival.js';
@@ -36,7 +36,7 @@ export async function rejoinStore(
       hint: 'Check --workdir. A PD member rejoins with "nokv pd --join" on an empty workdir',
     });
   }
-  const lock = await lockPatiently(() => env.fs.lockDirectory(workdir), env.clock, env.log);
+  const lock = await lockPatiently(() => lockOffThread(env.fs, workdir), env.clock, env.log);
   let clusterId: string;
   let oldFiles: string | undefined;
   try {

@@ -18,7 +18,7 @@ import { hostname } from 'node:os';
 import { join } from 'node:path';
 import { describe, expect, it, onTestFinished } from 'vitest';
 import { LockedError } from '../../../src/base/errors.js';
-import { readLockRecord, takeLockFile } from '../../../src/env/lock/lock-file.js';
+import { readLockRecord } from '../../../src/env/lock/lock-file.js';
 import { holderState, ownLockRecord, processStartTime } from '../../../src/env/lock/lock-record.js';
 import { createNodeHost } from '../../../src/env/node-host.js';
 import { NodeFs } from '../../../src/env/node-fs.js';
@@ -26,7 +26,7 @@ import { trySocketLock } from '../../../src/env/lock/socket-lock.js';
 import { expectError, thrownBy } from '../../outcomes.js';
 import { hasLinux } from '../../requires.js';
 import { bundleFixture } from '../fixtures/bundle.js';
-import { lockSite } from '../fixtures/lock-site.js';
+import { lockSite, takeLockFile } from '../fixtures/lock-site.js';
 import { temporaryDirectory } from '../temp-directory.js';
 
 /** Starts a lock holder and returns it with the first line it says. */

@@ -3,8 +3,7 @@ import type * as NodeFs from 'node:fs';
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, it, onTestFinished, vi } from 'vitest';
-import { takeLockFile } from '../../../src/env/lock/lock-file.js';
-import { lockSite } from '../fixtures/lock-site.js';
+import { lockSite, takeLockFile } from '../fixtures/lock-site.js';
 import { temporaryDirectory } from '../temp-directory.js';
 
 const disk = vi.hoisted(() => ({ isFull: false }));

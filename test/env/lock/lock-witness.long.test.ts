@@ -21,14 +21,14 @@ import { type DirectoryLock, SILENT_LOG } from '../../../src/base/env.js';
 import { LockedError } from '../../../src/base/errors.js';
 import { lockPatiently } from '../../../src/base/files/patient-lock.js';
 import { HolderWitness } from '../../../src/env/lock/holder-witness.js';
-import { type LockSite, takeLockFile } from '../../../src/env/lock/lock-file.js';
+import type { LockSite } from '../../../src/env/lock/lock-file.js';
 import { LockLease } from '../../../src/env/lock/lock-lease.js';
 import { NodeClock } from '../../../src/env/node-clock.js';
 import { NodeFs } from '../../../src/env/node-fs.js';
 import { WorkdirSocket } from '../../../src/env/lock/workdir-socket.js';
 import { hasLinux } from '../../requires.js';
 import { bundleFixture } from '../fixtures/bundle.js';
-import { lockSite } from '../fixtures/lock-site.js';
+import { lockSite, takeLockFile } from '../fixtures/lock-site.js';
 import { temporaryDirectory } from '../temp-directory.js';
 
 /** Starts a holder in its own process, without the native package unless `flags` say otherwise. */

@@ -1,9 +1,8 @@
 import { mkdirSync, renameSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, it } from 'vitest';
-import { takeLockFile } from '../../../src/env/lock/lock-file.js';
 import { hasPosix } from '../../requires.js';
-import { lockSite } from '../fixtures/lock-site.js';
+import { lockSite, takeLockFile } from '../fixtures/lock-site.js';
 import { temporaryDirectory } from '../temp-directory.js';
 
 it.runIf(hasPosix())(

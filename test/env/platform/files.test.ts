@@ -3,11 +3,9 @@ import type * as Calls from 'node:fs';
 import { readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { beforeEach, expect, it, vi } from 'vitest';
-import { takeDirectoryLock } from '../../../src/env/lock/directory-lock.js';
-import { takeLockFile } from '../../../src/env/lock/lock-file.js';
 import { NodeFs } from '../../../src/env/node-fs.js';
 import { OutputFile } from '../../../src/env/output-file.js';
-import { lockSite } from '../fixtures/lock-site.js';
+import { lockSite, takeDirectoryLock, takeLockFile } from '../fixtures/lock-site.js';
 import { temporaryDirectory } from '../temp-directory.js';
 
 const disk = await vi.hoisted(async () => {
