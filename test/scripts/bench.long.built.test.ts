@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { describe, expect, it } from 'vitest';
 import { IS_FULL } from '../depth.js';
 import { temporaryDirectory } from '../env/temp-directory.js';
-import { hasLinux } from '../requires.js';
+import { hasLinux, hasProgram } from '../requires.js';
 import { DRIVER_TIMEOUT, runProgram } from './run-driver.js';
 
 type Rows = Record<string, Record<string, number | null>>;
@@ -93,6 +93,14 @@ describe.runIf(IS_FULL)('the benchmarks', DRIVER_TIMEOUT, () => {
       expect(tables.map((rows) => Object.keys(rows))).toEqual(Array(3).fill(['NoKV', 'lmdb sync']));
     },
   );
+
+  it.runIf(hasLinux() && hasProgram('cc'))('bench:host delays syncs under every load', async () => {
+    const tables = await tablesOf('host --engines NoKV,lmdb --percent 10 --sync-ms 20 --hashing');
+    const [alone, both] = [['NoKV'], ['NoKV', 'lmdb']];
+    expect(tables.map((rows) => Object.keys(rows))).toEqual([both, alone, alone, both, both, both]);
+    expect(tables[4]?.['NoKV']?.['slowest request, ms']).toBeGreaterThanOrEqual(20);
+    for (const rows of tables) expect(rows['NoKV']?.['peak memory, MiB']).toBeGreaterThan(0);
+  });
 
   it('bench:start-up measures both loaders and the command line', async () => {
     const [rows = {}] = await tablesOf('start-up');
