@@ -14,6 +14,8 @@ const fs = require('node:fs');
 const { open } = require(entry);
 require('node:child_process').execFileSync('mkfifo', ['fifo']);
 for (let i = 0; i < 4; i++) fs.open('fifo', 'r', () => undefined);
+// A process cannot exit while its pool is blocked, even after an error.
+process.on('exit', () => fs.openSync('fifo', 'r+'));
 if (timers === 'fake')
   for (const name of ['setTimeout', 'setInterval', 'setImmediate', 'queueMicrotask']) globalThis[name] = () => undefined;
 (async () => {
@@ -32,7 +34,7 @@ if (timers === 'fake')
 
 describe.runIf(hasPosix('FIFOs'))('a database beside a blocked thread pool', () => {
   it.each([
-    ['process', 'real'],
+    ['os', 'real'],
     ['disk', 'fake'],
   ])('opens, writes, compacts and closes with the durability %s and %s timers', async (...args) => {
     const options = { cwd: temporaryDirectory(), env: { ...process.env, UV_THREADPOOL_SIZE: '4' } };
