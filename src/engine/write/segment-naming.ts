@@ -21,7 +21,7 @@ export class SegmentNaming {
   }
 
   /** Starts a naming. The steps handle their own failure. */
-  start<T>(steps: SyncSteps<T>): SyncRun<T> {
+  start(steps: SyncSteps<unknown>): SyncRun<unknown> {
     const run = new SyncRun(steps);
     this.#runs.add(run);
     void run.done.then(() => {
