@@ -17,6 +17,7 @@ const INTERNAL = [
   'ClusterTransaction.run',
   'ClusterTransaction.conclude',
   'ClusterTransaction.hasFailedWith',
+  'ClusterTransaction.ownWrite',
   'TransactionScan.abort',
   'ClusterWatch.stop',
 ];
