@@ -14,6 +14,7 @@ import { ClosedError, CorruptionError } from '../base/errors.js';
 import { isForbidden } from '../base/files/file-access.js';
 import { MIB } from '../base/limits.js';
 import { RateLimiter } from '../base/time/rate-limiter.js';
+import type { JobSteps } from '../base/files/job-steps.js';
 import type { DbParts } from '../engine/parts.js';
 import type { TableMeta } from '../engine/table-meta.js';
 import type { Destination, Transfer } from './target/destination.js';
@@ -21,7 +22,7 @@ import {
   type BackupFileJob,
   type BackupFileResult,
   type CopyFs,
-  runBackupFile,
+  backupFileSteps,
 } from '../engine/copy/file-copy.js';
 import { type StoredFile, storedName } from './format.js';
 import type { PinnedState } from '../engine/copy/pinned-state.js';
@@ -284,7 +285,7 @@ export class FileTaker {
         fileNumber === undefined
           ? fs
           : withOpenFile(fs, job, () => this.#pinned.fileOf(fileNumber));
-      return await this.inSteps(runBackupFile(job, open));
+      return await this.inSteps(backupFileSteps(job, open));
     } catch (error) {
       // The linked path may name a different file by now. Retry by copying, which reads the open file.
       if (!job.mayLink || !(error instanceof CorruptionError)) throw error;
@@ -292,13 +293,20 @@ export class FileTaker {
     }
   }
 
-  /** Runs a generator, and yields to the event loop between its steps. @throws ClosedError if the backup is cancelled */
-  async inSteps<T>(steps: Generator<void, T, void>): Promise<T> {
-    for (let step = steps.next(); ; step = steps.next()) {
-      if (step.done === true) return step.value;
-      await this.#env.clock.nextTurn();
-      if (Atomics.load(this.#cancel, 0) !== 0) steps.throw(new ClosedError('back up'));
+  /** Runs the steps in this thread. It awaits their syncs, and yields to the event loop. @throws ClosedError if the backup is cancelled */
+  async inSteps<T>(steps: JobSteps<T>): Promise<T> {
+    let step = steps.next();
+    while (step.done !== true) {
+      try {
+        await (step.value === undefined ? this.#env.clock.nextTurn() : step.value.sync());
+        if (Atomics.load(this.#cancel, 0) !== 0) throw new ClosedError('back up');
+      } catch (error) {
+        step = steps.throw(error);
+        continue;
+      }
+      step = steps.next();
     }
+    return step.value;
   }
 
   /** Deletes the files of an interrupted backup that this backup cannot reuse. */

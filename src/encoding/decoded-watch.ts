@@ -16,10 +16,11 @@ export class DecodedWatch implements Watch<AnyChange> {
   #lastToken: string | undefined;
   #hasFailed = false;
 
-  constructor(watch: Watch, format: RowFormat) {
+  /** The watch of an embedded database has a `position`, because its `token` may block at the start. */
+  constructor(watch: Watch & { readonly position?: string | undefined }, format: RowFormat) {
     this.#watch = watch;
     this.#format = format;
-    this.#lastToken = watch.token;
+    this.#lastToken = 'position' in watch ? watch.position : watch.token;
   }
 
   get token(): string | undefined {

@@ -6,7 +6,7 @@ import type { UserRange } from '../base/key-range.js';
 import { MIB } from '../base/limits.js';
 import {
   BUILD_DIRECTORY,
-  publishBuild,
+  publishBuildSteps,
   restoreIntoDirectory,
 } from '../backup/restore/restore-directory.js';
 import { joinAncestors, notedDatabase, type Origin, OriginNote } from '../backup/log/origin.js';
@@ -38,6 +38,7 @@ import { userRangeOf } from './defined/encoded-range.js';
 import { asRedisRow, coversEmptyKey } from './redis-empty-key.js';
 import type { RowRange, StoredRow } from './rows/row-store.js';
 import { isStrayName } from '../base/files/stray-names.js';
+import { runOffThread } from '../base/files/sync-steps.js';
 import { DATA_FAMILIES } from '../engine/key.js';
 
 /** What could not be read, and what that means for the rest. */
@@ -136,8 +137,8 @@ export async function repairWorkdir(
       } finally {
         await db.close();
       }
-      new OriginNote(env.fs, build, db.parts.tree.manifest.identity).write(origin);
-      publishBuild(env.fs, directory);
+      await new OriginNote(env.fs, build, db.parts.tree.manifest.identity).write(origin);
+      await runOffThread(publishBuildSteps(env.fs, directory));
     }).catch((error: unknown) => {
       removeIfEmpty(env, out);
       throw error;

@@ -216,16 +216,21 @@ class Follower implements LogFollower {
 
   async #stop(): Promise<void> {
     const timer = this.#env.clock.setTimer(STOP_TIMEOUT_MS, () => this.#end(this.#timeout()));
+    let noting: Promise<void> | undefined;
     try {
       if (this.#abort.signal.aborted) return;
       await this.checkpoint();
       // The origin file records the last logged sequence number, so a copy of this workdir can detect later writes of the original.
+      // The follower ends before the file is durable, or it would log later changes meanwhile.
       if (this.#writer !== undefined)
-        this.#options.originNote?.advance(this.#writer.chain, this.#writer.stored.sequence);
+        noting = this.#options.originNote?.advance(
+          this.#writer.chain,
+          this.#writer.stored.sequence,
+        );
     } finally {
       timer.cancel();
       this.#end();
-      await this.done;
+      await Promise.all([this.done, noting]);
     }
   }
 
@@ -351,7 +356,7 @@ class Follower implements LogFollower {
     const newest = earlier.at(-1);
     const resumed = newest === undefined ? undefined : await this.#resume(newest);
     const writer = resumed ?? (await this.#begin(earlier));
-    this.#options.originNote?.advance(writer.chain, undefined, earlier);
+    await this.#options.originNote?.advance(writer.chain, undefined, earlier);
     const isNew = writer.chain !== this.#chain;
     this.#writer = writer;
     this.#chain = writer.chain;

@@ -7,17 +7,17 @@ import { TextDecoder } from 'node:util';
 import type { Fs } from '../../base/env.js';
 import { IoError } from '../../base/errors.js';
 import { replaceTextSteps } from '../../base/files/replace-file.js';
-import { runBlocking } from '../../base/files/sync-steps.js';
+import type { SyncSteps } from '../../base/files/sync-steps.js';
 import { CHANGES_DIRECTORY } from '../../engine/files/file-names.js';
 
 export const RUN_NOTE_NAME = 'follower';
 
 /** @throws IoError */
-export function writeRunNote(fs: Fs, workdir: string, run: string): void {
+export function* writeRunNoteSteps(fs: Fs, workdir: string, run: string): SyncSteps {
   if (readRunNote(fs, workdir) === run) return;
   const directory = fs.join(workdir, CHANGES_DIRECTORY);
   fs.makeDirectory(directory);
-  runBlocking(replaceTextSteps(fs, directory, RUN_NOTE_NAME, run));
+  yield* replaceTextSteps(fs, directory, RUN_NOTE_NAME, run);
 }
 
 /** Returns undefined if the file is absent or unreadable. */

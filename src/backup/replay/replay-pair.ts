@@ -6,6 +6,7 @@ import type { Clock, Env } from '../../base/env.js';
 import { hasCode, IoError } from '../../base/errors.js';
 import type { ObjectStore } from '../../base/object-store.js';
 import { formatBytes } from '../../base/text/units.js';
+import { runOffThread } from '../../base/files/sync-steps.js';
 import type { Db } from '../../engine/db.js';
 import type { OpenOptions } from '../../engine/options.js';
 import { freeBytes } from '../../engine/write/free-bytes.js';
@@ -13,7 +14,7 @@ import type { FullBackup } from '../log/bases.js';
 import { CLOCK_STEP_MAX_MS } from '../log/change-source.js';
 import type { RestorePlan } from '../log/plan.js';
 import { openBorrowing } from '../restore/database-sink.js';
-import { removeDirectory } from '../restore/restore-directory.js';
+import { removeDirectorySteps } from '../restore/restore-directory.js';
 import type { RestoreMeter } from '../restore/restore-meter.js';
 import { isEqual } from '../restore/restore-parts.js';
 import { chooseSource } from '../restore/restore-source.js';
@@ -99,7 +100,7 @@ async function withRestored<T>(
     return await read(db);
   } finally {
     await db?.close();
-    removeDirectory(env.fs, workdir);
+    await runOffThread(removeDirectorySteps(env.fs, workdir));
   }
 }
 

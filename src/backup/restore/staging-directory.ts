@@ -7,8 +7,9 @@ import { NokvError } from '../../base/errors.js';
 import { OWNER_ONLY } from '../../base/files/file-access.js';
 import { LOCK_NAME } from '../../base/files/marker-names.js';
 import { lockPatiently } from '../../base/files/patient-lock.js';
+import { runBlocking, runOffThread } from '../../base/files/sync-steps.js';
 import { newIdentity } from '../../engine/files/unique-identity.js';
-import { removeDirectory } from './restore-directory.js';
+import { removeDirectorySteps } from './restore-directory.js';
 
 /** A younger directory without data is left alone, because its owner may be about to lock it. */
 const GRACE_MS = 60_000;
@@ -71,7 +72,8 @@ async function lockAndRemove<T>(env: Env, directory: string, work: () => Promise
     return await work();
   } finally {
     try {
-      for (const name of dataIn(fs, directory)) removeDirectory(fs, fs.join(directory, name));
+      for (const name of dataIn(fs, directory))
+        await runOffThread(removeDirectorySteps(fs, fs.join(directory, name)));
     } finally {
       lock.release();
     }
@@ -82,7 +84,8 @@ async function lockAndRemove<T>(env: Env, directory: string, work: () => Promise
 /** Another run may lock or remove the directory meanwhile. The data is gone already, so that must not fail the finished work. */
 function removeUnlocked({ fs, log }: Env, directory: string): void {
   try {
-    removeDirectory(fs, directory);
+    // Only the small files of the lock are left, and no other run of this thread may get in between.
+    runBlocking(removeDirectorySteps(fs, directory));
   } catch (error) {
     if (!(error instanceof NokvError)) throw error;
     log.write('debug', 'staging directory not removed', { directory, message: error.message });

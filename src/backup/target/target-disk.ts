@@ -5,7 +5,7 @@
  * A system call cannot be cancelled. After an abort, the caller therefore waits only briefly for a running call, and then abandons it.
  * An abandoned call may still take effect. The lock of the directory is released only after it has ended.
  */
-import type { Clock, DirectoryThreads, Env, Timer } from '../../base/env.js';
+import type { Clock, DirectoryCall, DirectoryThreads, Env, Timer } from '../../base/env.js';
 import { IoError } from '../../base/errors.js';
 import { type CallName, DirectoryCalls } from '../../engine/copy/directory-calls.js';
 
@@ -20,7 +20,7 @@ export class TargetDisk {
   readonly path: string;
   readonly #clock: Clock;
   readonly #threads: DirectoryThreads | undefined;
-  readonly #inline: DirectoryCalls;
+  readonly #runInline: (call: DirectoryCall) => unknown;
   /** The abandoned calls, and the cleanups behind them, that have not ended yet. They never reject. */
   readonly #stragglers = new Set<Promise<void>>();
   #abandonedCalls = 0;
@@ -33,7 +33,9 @@ export class TargetDisk {
   constructor({ fs, clock }: Pick<Env, 'fs' | 'clock'>, directory: string) {
     this.#clock = clock;
     this.#threads = fs.openThreads?.(directory, fs);
-    this.#inline = new DirectoryCalls(fs);
+    const calls = new DirectoryCalls(fs);
+    this.#runInline = (call) =>
+      fs.simulateThread === undefined ? calls.run(call) : fs.simulateThread(() => calls.run(call));
     this.path = this.#threads?.path ?? directory;
   }
 
@@ -124,7 +126,7 @@ export class TargetDisk {
   ): Promise<unknown> {
     const call = { name, args, isBulk };
     return (
-      this.#threads?.run(call, signal) ?? new Promise((resolve) => resolve(this.#inline.run(call)))
+      this.#threads?.run(call, signal) ?? new Promise((resolve) => resolve(this.#runInline(call)))
     );
   }
 

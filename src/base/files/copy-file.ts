@@ -1,19 +1,20 @@
 /** Copies a whole file, for callers that cannot link it. */
 import type { Fs } from '../env.js';
 import { MIB } from '../limits.js';
+import type { Syncable } from './sync-steps.js';
 import { writeWhole } from './write-whole.js';
 
 const PIECE_BYTES = MIB;
 
 /**
  * Creates `target` and syncs its content, but not its directory. It yields the number of copied bytes, first when the target exists and
- * then after each piece. The caller removes an unfinished copy. @throws IoError
+ * then after each piece. At the end it yields the sync, which the caller makes. The caller removes an unfinished copy. @throws IoError
  */
 export function* copyInSteps(
   fs: Pick<Fs, 'open'>,
   source: string,
   target: string,
-): Generator<number, void, void> {
+): Generator<number | Syncable, void, void> {
   const from = fs.open(source, 'read');
   try {
     const to = fs.open(target, 'create');
@@ -26,7 +27,7 @@ export function* copyInSteps(
         writeWhole(to, piece, 0, count, at);
         at += count;
       }
-      to.syncBlocking();
+      yield to;
     } finally {
       to.close();
     }

@@ -2,6 +2,7 @@
 import type { Fs, FsFile, OpenMode } from '../env.js';
 import { IoError } from '../errors.js';
 import { copyInSteps } from './copy-file.js';
+import type { Syncable, SyncSteps } from './sync-steps.js';
 
 /** On Windows, exFAT refuses a link with ERROR_INVALID_FUNCTION, which libuv reports as EISDIR (src/win/error.c). */
 const REFUSALS = /^(EPERM|EACCES|ENOTSUP|EOPNOTSUPP|ENOSYS|EINVAL|EMLINK|EXDEV|EISDIR)$/;
@@ -16,16 +17,16 @@ export function isLinkRefused(errno: string | undefined): boolean {
  * read-only, belongs to another user or is reserved by another program, and Windows syncs no file in read mode. If every mode is refused,
  * this function removes the link and returns false, and the caller must copy. @throws IoError
  */
-export function syncOrRemoveLink(
+export function* syncOrRemoveLinkSteps(
   fs: Pick<Fs, 'open' | 'remove'>,
   link: string,
   modes: readonly OpenMode[],
-): boolean {
+): SyncSteps<boolean> {
   for (const mode of modes) {
     let file: FsFile | undefined;
     try {
       file = fs.open(link, mode);
-      file.syncBlocking();
+      yield file;
       return true;
     } catch (error) {
       const isRefusal =
@@ -41,10 +42,16 @@ export function syncOrRemoveLink(
 }
 
 /**
- * Links a synced file. If that is refused, it copies a file of up to `copyBytesMax`, which blocks the thread. Returns the number of
- * copied bytes. The caller syncs the directory. @throws IoError, and then leaves no copy unless its removal fails too
+ * Links a synced file. If that is refused, it copies a file of up to `copyBytesMax`, and yields `pause` between its pieces. Returns the
+ * number of copied bytes. The caller syncs the directory. @throws IoError, and then leaves no copy unless its removal fails too
  */
-export function linkOrCopy(fs: Fs, from: string, to: string, copyBytesMax: () => number): number {
+export function* linkOrCopySteps(
+  fs: Fs,
+  from: string,
+  to: string,
+  copyBytesMax: () => number,
+  pause: Syncable,
+): SyncSteps<number> {
   try {
     fs.link(from, to);
     return 0;
@@ -54,7 +61,10 @@ export function linkOrCopy(fs: Fs, from: string, to: string, copyBytesMax: () =>
   }
   let copied: number | undefined;
   try {
-    for (const bytes of copyInSteps(fs, from, to)) copied = bytes;
+    for (const step of copyInSteps(fs, from, to)) {
+      if (typeof step === 'number') copied = step;
+      yield typeof step === 'number' ? pause : step;
+    }
     return copied ?? 0;
   } catch (error) {
     if (copied !== undefined) fs.remove(to);

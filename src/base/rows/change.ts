@@ -97,7 +97,8 @@ export interface Watch<T = Change> extends AsyncIterableIterator<T> {
   /**
    * A resume token for the current position: every earlier change was delivered or lies outside the watched range. The token
    * advances even if the range has no writes. Save it after processing the delivered changes, so that an idle range can be
-   * resumed too. It is undefined until the position is known.
+   * resumed too. It is undefined until the position is known. Directly after the first `watch()` of an embedded database, reading it blocks
+   * the thread for a few syncs, which make the token survive a crash.
    */
   readonly token: string | undefined;
   /** Waits for the next change. */

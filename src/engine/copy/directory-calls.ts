@@ -8,12 +8,13 @@ import { isSharedBeyond, restrictAccess } from '../../base/files/file-access.js'
 import { isStrayName } from '../../base/files/stray-names.js';
 import { writeWhole } from '../../base/files/write-whole.js';
 import { runBlocking } from '../../base/files/sync-steps.js';
+import { withBlockingSyncs } from '../../base/files/job-steps.js';
 import { BlockCache } from '../cache/block-cache.js';
 import { makeDirectorySteps, syncAncestorsSteps } from '../files/durable-directory.js';
 import { LOCK_NAME } from '../files/file-names.js';
 import { TableReader } from '../sst/table-reader.js';
 import type { TableMeta } from '../table-meta.js';
-import { type BackupFileJob, type BackupFileResult, runBackupFile } from './file-copy.js';
+import { type BackupFileJob, type BackupFileResult, backupFileSteps } from './file-copy.js';
 
 export interface DirectoryEntry extends FileStat {
   readonly name: string;
@@ -137,9 +138,9 @@ export class DirectoryCalls {
     this.#fs.syncDirectory(this.#fs.join(path, '..'));
   }
 
-  /** @throws the errors of `runBackupFile` */
+  /** @throws the errors of `backupFileSteps` */
   backUpFile(job: BackupFileJob): BackupFileResult {
-    const steps = runBackupFile(job, this.#fs);
+    const steps = withBlockingSyncs(backupFileSteps(job, this.#fs));
     for (;;) {
       const step = steps.next();
       if (step.done === true) return step.value;

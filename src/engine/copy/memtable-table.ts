@@ -5,6 +5,7 @@
 import { compareBytes } from '../../base/bytes/bytes.js';
 import type { Fs } from '../../base/env.js';
 import { MIB } from '../../base/limits.js';
+import type { JobSteps } from '../../base/files/job-steps.js';
 import {
   entryKeyLength,
   entryKeyStart,
@@ -23,13 +24,13 @@ const STEP_BYTES = MIB / 2;
 const ENTRY_COST = 64;
 
 /** Creates and syncs the table at `path`. Returns undefined, and leaves no file, if there is nothing to write. @throws IoError */
-export function* writeMemtable(
+export function* writeMemtableSteps(
   memtable: Memtable,
   seqMax: number,
   fs: Pick<Fs, 'open' | 'remove'>,
   path: string,
   options: TableBuilderOptions,
-): Generator<void, TableMeta | undefined, void> {
+): JobSteps<TableMeta | undefined> {
   const file = fs.open(path, 'create');
   const cursor = memtable.openCursor();
   let isDone = false;
@@ -39,7 +40,7 @@ export function* writeMemtable(
     yield* addEntries(cursor, seqMax, builder);
     if (builder.entries + tombstones === 0) return undefined;
     const meta = builder.finish();
-    file.syncBlocking();
+    yield file;
     isDone = true;
     return meta;
   } finally {

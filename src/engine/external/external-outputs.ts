@@ -17,10 +17,17 @@ import { compareArrays, compareBytes, copyBytes, detach } from '../../base/bytes
 import type { Env, FileAccess, FsFile } from '../../base/env.js';
 import { NokvError } from '../../base/errors.js';
 import { KIB } from '../../base/limits.js';
-import { runBlocking } from '../../base/files/sync-steps.js';
+import {
+  directorySync,
+  runBlocking,
+  runOffThread,
+  type Syncable,
+  type SyncSteps,
+} from '../../base/files/sync-steps.js';
 import type { TableSettings } from '../compaction/job-spec.js';
 import { makeDirectorySteps } from '../files/durable-directory.js';
 import { discardFiles, syncAndClose } from '../files/new-files.js';
+import { removeTablesLater } from './remove-tables.js';
 import type { RangeTombstone } from '../range-tombstones.js';
 import { shownKey } from '../shown-key.js';
 import { FactCounter } from '../sst/external-facts.js';
@@ -46,6 +53,8 @@ export interface ExternalFile {
   readonly path: string;
   readonly meta: TableMeta;
 }
+
+const LEFT_BEHIND = 'external table left behind';
 
 type OutputEnv = Pick<Env, 'fs' | 'clock' | 'random' | 'log'>;
 
@@ -170,29 +179,38 @@ export class ExternalOutputs {
   async finish(): Promise<readonly ExternalFile[]> {
     this.endTable();
     await Promise.all(this.#syncs);
-    return this.end();
+    return runOffThread(this.#endSteps());
   }
 
   /** The blocking form of `finish`, for jobs. @throws IoError */
   end(): readonly ExternalFile[] {
     this.endTable();
+    return runBlocking(this.#endSteps());
+  }
+
+  *#endSteps(): SyncSteps<readonly ExternalFile[]> {
     if (this.#syncFailure !== undefined) throw this.#syncFailure;
-    if (this.#created.length > 0) this.#env.fs.syncDirectory(this.#plan.directory);
+    if (this.#created.length > 0) yield directorySync(this.#env.fs, this.#plan.directory);
     return this.#files;
   }
 
   /** Removes everything written. Errors here are logged only: the caller has a first one to report. */
   async abort(): Promise<void> {
     await Promise.all(this.#syncs);
-    this.remove();
+    await removeTablesLater(this.#env, this.#takeCreated(), LEFT_BEHIND);
   }
 
   /** The blocking form of `abort`, for jobs. */
   remove(): void {
+    discardFiles(this.#env, this.#takeCreated(), LEFT_BEHIND);
+  }
+
+  /** Closes the unfinished table, and returns the paths of all files. */
+  #takeCreated(): string[] {
     this.#file?.close();
     this.#file = undefined;
     this.#builder = undefined;
-    discardFiles(this.#env, this.#created.splice(0), 'external table left behind');
+    return this.#created.splice(0);
   }
 
   /** True for a key not met before. */
@@ -287,7 +305,13 @@ export class ExternalOutputs {
       this.#inMemory.push(file);
       return file;
     }
-    if (this.#created.length === 0) runBlocking(makeDirectorySteps(fs, directory, limit));
+    if (this.#created.length === 0) {
+      // Nothing depends on the syncs of a new directory before `finish`.
+      for (const parent of makeDirectorySteps(fs, directory, limit)) {
+        if (this.#isJob) parent.syncBlocking();
+        else this.#syncs.push(this.#sync(parent));
+      }
+    }
     const number = String(this.#created.length + 1).padStart(6, '0');
     const path = fs.join(directory, `${name}-${number}.sst`);
     const file = fs.open(path, 'create', limit);
@@ -334,17 +358,15 @@ export class ExternalOutputs {
     this.#builder = undefined;
     this.#file = undefined;
     if (this.#isJob) syncAndClose(file);
-    else this.#syncs.push(this.#sync(file));
+    else this.#syncs.push(this.#sync(file).finally(() => file.close()));
   }
 
   /** Never rejects. */
-  async #sync(file: FsFile): Promise<void> {
+  async #sync(file: Syncable): Promise<void> {
     try {
       await file.sync();
     } catch (error) {
       this.#syncFailure ??= error;
-    } finally {
-      file.close();
     }
   }
 

@@ -15,8 +15,9 @@ import { FAMILY_DEFAULT, FAMILY_SYSTEM } from '../key.js';
 import type { ExternalFacts } from '../sst/external-facts.js';
 import { TableReader } from '../sst/table-reader.js';
 import type { TableMeta } from '../table-meta.js';
-import { isLinkRefused, syncOrRemoveLink } from '../../base/files/hard-links.js';
+import { isLinkRefused, syncOrRemoveLinkSteps } from '../../base/files/hard-links.js';
 import { copyInSteps } from '../../base/files/copy-file.js';
+import { runBlocking } from '../../base/files/sync-steps.js';
 import { removeTables } from './remove-tables.js';
 
 export interface IngestSource {
@@ -165,7 +166,7 @@ function maybeLink(env: JobEnv, { path, target }: IngestSource, created: string[
     throw error;
   }
   created.push(target);
-  if (syncOrRemoveLink(fs, target, ['update'])) return true;
+  if (runBlocking(syncOrRemoveLinkSteps(fs, target, ['update']))) return true;
   created.pop();
   return false;
 }
@@ -177,7 +178,8 @@ function* copy(
   created: string[],
 ): Generator<void, void, void> {
   for (const copied of copyInSteps(env.fs, path, target)) {
-    if (copied === 0) created.push(target);
+    if (typeof copied !== 'number') copied.syncBlocking();
+    else if (copied === 0) created.push(target);
     else yield;
     mustGoOn(job);
   }

@@ -18,6 +18,7 @@
  * untouched. After a later crash the ingest has happened, though sources may remain. A failure undoes step 1, unless it is
  * unknown whether the edit is durable. The manifest is latched in that case, and the next open keeps or removes the files.
  */
+import { assert } from '../../base/assert.js';
 import { compareBytes } from '../../base/bytes/bytes.js';
 import type { Env } from '../../base/env.js';
 import { ClosedError, NokvError } from '../../base/errors.js';
@@ -39,7 +40,7 @@ import {
 import type { Tree } from '../tree.js';
 import type { ChangeHistory } from '../watch/change-history.js';
 import type { IngestSource, PlacedTable } from './ingest-job.js';
-import { removeTables } from './remove-tables.js';
+import { removeTablesLater } from './remove-tables.js';
 import { type IngestPlan, planIngest } from './ingest-plan.js';
 import {
   checkForeign,
@@ -171,7 +172,7 @@ export class Ingester {
         this.#admit(placed);
         plan = await this.#install(placed, firstNumber);
       } catch (error) {
-        this.#abandon(placed);
+        await this.#abandon(placed);
         throw error;
       }
       this.#host.background().kick();
@@ -219,7 +220,7 @@ export class Ingester {
           ? await this.#install(placed, firstNumber)
           : await this.#replaceNext(() => this.#replace(placed, firstNumber, replaced, salvage));
     } catch (error) {
-      this.#abandon(placed);
+      await this.#abandon(placed);
       throw error;
     }
     const leftBehind = move ? await removeSources(env, placed, given) : [];
@@ -245,10 +246,10 @@ export class Ingester {
   }
 
   /** If the manifest is latched, the edit may be durable. The tables then stay for the next open to keep or remove. */
-  #abandon(placed: readonly PlacedTable[]): void {
+  async #abandon(placed: readonly PlacedTable[]): Promise<void> {
     const { env, tree } = this.#host;
     const targets = placed.map(({ target }) => target);
-    if (tree.manifest.failure === undefined) removeTables(env, targets);
+    if (tree.manifest.failure === undefined) await removeTablesLater(env, targets);
   }
 
   async #install(placed: readonly PlacedTable[], firstNumber: number): Promise<IngestPlan> {
@@ -333,23 +334,39 @@ export class Ingester {
     const { cut, cutter } = replaced ?? {};
     const { claims } = this.#host.compaction;
     // Build on the manifest's latest version, including edits that are not synced yet.
-    const version = versionWith(tree.manifest.version, cut);
-    // Release the cutter's claims while choosing levels. Then take them again, to protect the removed tables until the edit is
-    // durable.
-    cutter?.release();
-    const plan = planIngest(placed, firstNumber, queue.lastSeq, version, claims);
-    cutter?.claim();
-    const held = plan.addTables.map(({ level, meta: { lower, upper } }) =>
-      claims.claim({ inputs: [], outputLevel: level, lower, upper }),
-    );
+    const planNow = (): IngestPlan =>
+      planIngest(
+        placed,
+        firstNumber,
+        queue.lastSeq,
+        versionWith(tree.manifest.version, cut),
+        claims,
+      );
+    // The sequence numbers stay the same while writes are held. The levels may not, so they are chosen after the history's syncs.
+    const numbered = planNow();
+    const held: ReturnType<typeof claims.claim>[] = [];
     try {
-      const { addTables } = plan;
-      history.beginIngest({
+      await history.beginIngest({
         log,
-        seq: plan.lastSeq,
-        tables: cut === undefined ? addTables.map(({ meta }) => meta) : undefined,
+        seq: numbered.lastSeq,
+        tables: cut === undefined ? numbered.addTables.map(({ meta }) => meta) : undefined,
         pathOf: (fileNumber) => tree.tablePath(fileNumber),
       });
+      // Release the cutter's claims while choosing levels. Then take them again, to protect the removed tables until the edit is
+      // durable.
+      cutter?.release();
+      const plan = planNow();
+      cutter?.claim();
+      assert(
+        plan.lastSeq === numbered.lastSeq,
+        'ingest: no write is numbered while the queue is held',
+      );
+      const { addTables } = plan;
+      for (const {
+        level,
+        meta: { lower, upper },
+      } of addTables)
+        held.push(claims.claim({ inputs: [], outputLevel: level, lower, upper }));
       const edit = {
         timeMs: env.clock.nowMs(),
         reason: cut === undefined ? 'ingest' : 'replace',
@@ -357,11 +374,13 @@ export class Ingester {
         addTables,
       };
       await tree.apply(withCut(edit, cut));
+      // A watch that has begun meanwhile retains the tables, before a compaction can delete them.
+      await history.starting;
       return plan;
     } catch (error) {
       // The edit may be durable, and later writes would then reuse the sequence numbers of the ingested rows.
       if (tree.manifest.failure !== undefined) queue.fail(error);
-      else history.dropIngest(plan.lastSeq);
+      else await history.dropIngest(numbered.lastSeq);
       throw error;
     } finally {
       for (const claim of held) claims.release(claim);

@@ -8,6 +8,7 @@
 import { assert } from '../../base/assert.js';
 import { NokvError } from '../../base/errors.js';
 import type { EncodedRange } from '../../base/key-range.js';
+import type { Syncable } from '../../base/files/sync-steps.js';
 import { RECORD_HEADER_BYTES } from '../../log/record-log.js';
 import {
   entryBytes,
@@ -81,7 +82,7 @@ export class WatchHub implements Audience {
     return this.#visible as Place;
   }
 
-  /** @throws ClosedError, ReadOnlyError, IoError; NokvError NOKV_BUSY */
+  /** The listener must give out no token before `history.starting` has ended. @throws ClosedError, ReadOnlyError, IoError; NOKV_BUSY */
   add(listener: Listener): void {
     const { core } = this.#parts;
     const queue = this.#parts.mustWrite('watch');
@@ -91,7 +92,7 @@ export class WatchHub implements Audience {
       const { pendingIngest } = core.history;
       if (pendingIngest !== undefined) pendingIngest.log ??= newSegment(queue);
       // A token must not refer to a segment that a power loss can remove from the manifest.
-      queue.syncSegmentName();
+      if (!core.tree.hasSyncedNames) core.history.startAfter(namesOf(core.tree));
       this.#visible = visibleEnd(this.#parts, this.#reader);
       this.#queue = queue;
       queue.onVisible = (group) => {
@@ -131,9 +132,12 @@ export class WatchHub implements Audience {
   }
 
   /** Idle watchers stand at `visible` and retain nothing, so it must leave a segment that may be dropped before the next write. */
-  flushed(log: number): void {
-    if (this.#visible === undefined || this.#visible.log > log) return;
-    this.#queue?.syncSegmentName();
+  async flushed(log: number): Promise<void> {
+    const { tree } = this.#parts.core;
+    const isInside = (): boolean => this.#visible !== undefined && this.#visible.log <= log;
+    // The next segment must be named durably first. Another rotation may happen during the sync, but a write also ends this loop.
+    while (isInside() && !tree.hasSyncedNames) await tree.syncNames();
+    if (!isInside()) return;
     if (this.#queue?.isFailed === false) this.#advance(() => visibleEnd(this.#parts, this.#reader));
   }
 
@@ -187,6 +191,23 @@ export class WatchHub implements Audience {
     const { lower, upper } = rangeAt(data, view, at);
     for (const listener of this.#listeners) if (meets(listener, lower, upper)) this.#push(listener);
   }
+}
+
+/** Returns the sync of the manifest edits that name segments. Its failure latches the manifest, and is reported to the writers. */
+function namesOf(tree: DbParts['tree']): Syncable {
+  const pass = (error: unknown): void => {
+    if (!(error instanceof NokvError)) throw error;
+  };
+  return {
+    sync: () => tree.syncNames().catch(pass),
+    syncBlocking(): void {
+      try {
+        tree.syncNamesBlocking();
+      } catch (error) {
+        pass(error);
+      }
+    },
+  };
 }
 
 /** The bounds of a range delete. */

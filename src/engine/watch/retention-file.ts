@@ -11,7 +11,7 @@ import type { Fs } from '../../base/env.js';
 import { NokvError } from '../../base/errors.js';
 import { jsonLine, readObjectFile } from '../../base/files/json-file.js';
 import { replaceTextSteps } from '../../base/files/replace-file.js';
-import { runBlocking } from '../../base/files/sync-steps.js';
+import { directorySync, type SyncSteps } from '../../base/files/sync-steps.js';
 import { CHANGES_DIRECTORY } from '../files/file-names.js';
 import {
   CHANGE_HISTORY_MS_MAX,
@@ -49,19 +49,21 @@ export function loadRetention(fs: Fs, workdir: string, given: OpenOptions): Load
 }
 
 /** Replaces the file atomically and durably. @throws IoError */
-export function storeRetention(fs: Fs, workdir: string, settings: RetentionSettings): void {
+export function* storeRetentionSteps(
+  fs: Fs,
+  workdir: string,
+  settings: RetentionSettings,
+): SyncSteps {
   const { changeHistoryMs, changeHistoryBytes } = settings;
   const directory = fs.join(workdir, CHANGES_DIRECTORY);
   fs.makeDirectory(directory);
-  runBlocking(
-    replaceTextSteps(
-      fs,
-      directory,
-      RETENTION_NAME,
-      jsonLine({ changeHistoryMs, changeHistoryBytes }),
-    ),
+  yield* replaceTextSteps(
+    fs,
+    directory,
+    RETENTION_NAME,
+    jsonLine({ changeHistoryMs, changeHistoryBytes }),
   );
-  fs.syncDirectory(workdir);
+  yield directorySync(fs, workdir);
 }
 
 function readStored(fs: Fs, path: string): RetentionSettings | undefined {

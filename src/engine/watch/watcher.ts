@@ -113,7 +113,19 @@ export class Watcher implements Watch, Listener {
     }
   }
 
+  /** A program may store the token at once and then die, so this getter blocks if the start of the watch is not durable yet. */
   get token(): string | undefined {
+    this.#parts.core.history.finishStart();
+    return this.position;
+  }
+
+  /** Like `token`, but undefined where that would block. @internal */
+  get durableToken(): string | undefined {
+    return this.#parts.core.history.starting === undefined ? this.position : undefined;
+  }
+
+  /** Like `token`, but it never blocks. It may be given out only after `next` has delivered a change. @internal */
+  get position(): string | undefined {
     const place = this.isIdle ? this.#hub.visible : this.#place;
     return place && tokenOf(place);
   }
@@ -179,6 +191,13 @@ export class Watcher implements Watch, Listener {
   }
 
   async *#run(): AsyncGenerator<Change, undefined, undefined> {
+    const { history } = this.#parts.core;
+    while (!this.#isEnded && history.starting !== undefined) {
+      await new Promise<void>((resolve) => {
+        this.#wake = resolve;
+        void history.starting?.then(resolve);
+      });
+    }
     while (!this.#isEnded) {
       try {
         const found = this.#next();

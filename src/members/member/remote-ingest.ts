@@ -8,7 +8,7 @@
  * A staged file is thus never the only copy of its rows, and an owner may remove it whenever the member is not connected.
  */
 import type { PlacedTable } from '../../engine/external/ingest-job.js';
-import { removeTables } from '../../engine/external/remove-tables.js';
+import { removeTablesLater } from '../../engine/external/remove-tables.js';
 import {
   checkForeign,
   checkRequest,
@@ -92,7 +92,7 @@ export class RemoteIngester {
       return [placed, await writer.call('ingest', request)];
     } catch (error) {
       const targets = placed.map(({ target }) => target);
-      removeTables(
+      await removeTablesLater(
         env,
         targets.filter((path) => env.fs.lstat(path) !== undefined),
       );

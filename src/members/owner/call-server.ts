@@ -108,7 +108,7 @@ export class CallServer {
     this.#feeds.forEach((feed, id) => {
       feed.resume();
       if (this.#peer.version < VERSION_PROGRESS || !feed.isIdle) feed.sendToken();
-      else if (feed.advance((token ??= feed.token as string))) watches.push(id);
+      else if ((token ??= feed.token) !== undefined && feed.advance(token)) watches.push(id);
     });
     if (token !== undefined && watches.length > 0)
       PROGRESS.write(channel.begin(KIND_PROGRESS), { token, watches });
@@ -154,6 +154,6 @@ export class CallServer {
     // The owner may have closed the database meanwhile, and must then delete nothing.
     this.#db.parts.mustWrite('compact');
     this.#writes.publisher.refresh();
-    this.#db.parts.core.history.expire(isAlone);
+    await this.#db.parts.core.history.expire(isAlone);
   }
 }

@@ -64,7 +64,7 @@ export class Feed {
   }
 
   get token(): string | undefined {
-    return this.#watcher.token;
+    return this.#watcher.durableToken;
   }
 
   /** Notes that the caller reports the `token` of this idle feed to the member. Returns false if the member has it already. */
@@ -81,7 +81,7 @@ export class Feed {
 
   /** Answers the open pull if the token has advanced, even without changes. */
   sendToken(): void {
-    const { token } = this.#watcher;
+    const { token } = this;
     if (token !== undefined && token !== this.#token && !this.#isOver) this.#send(token);
   }
 

@@ -8,8 +8,8 @@
  */
 import { IoError, NokvError } from '../../base/errors.js';
 import { MIB } from '../../base/limits.js';
+import { directorySync } from '../../base/files/sync-steps.js';
 import type { Db } from '../../engine/db.js';
-import { removeTables } from '../../engine/external/remove-tables.js';
 import type { Ingester } from '../../engine/external/ingest.js';
 import { writeSystemRows } from '../../engine/external/system-rows.js';
 import { ROW_SEQ } from '../../engine/external/table-writer.js';
@@ -46,7 +46,7 @@ export class IngestServer {
   sweep(isConnected: (member: string) => boolean, left?: string): void {
     const oldestMs = this.#db.parts.env.clock.nowMs() - STAGED_MS_MAX;
     const running = [...this.#running.keys()];
-    this.#remove((name) => {
+    void this.#remove((name) => {
       const staged = parseStagedName(name);
       if (staged === undefined || running.some((prefix) => name.startsWith(prefix))) return false;
       return staged.member === left || (staged.stagedMs < oldestMs && !isConnected(staged.member));
@@ -56,9 +56,11 @@ export class IngestServer {
   async #run(prefix: string, request: Ingest): Promise<Ingested | undefined> {
     const isOwn = (name: string): boolean =>
       name.startsWith(prefix) && parseStagedName(name) !== undefined;
+    // A sweep may still be deleting the files of this member, which then stages them again.
+    await this.#db.parts.tree.remover.drained();
     const ingested = this.#recall(prefix, request) ?? (await this.#ingest(prefix, request));
     // Recovery takes a staged file for proof that its ingest was never acknowledged (engine/recovery/orphans.ts).
-    this.#remove(isOwn);
+    await this.#remove(isOwn);
     return ingested;
   }
 
@@ -94,7 +96,7 @@ export class IngestServer {
     const firstNumber = tree.reserveFileNumbers(files + 1);
     const isReceipt = (name: string): boolean => name.startsWith(`${prefix}receipt-`);
     // An earlier owner may have left its table.
-    this.#remove(isReceipt);
+    await this.#remove(isReceipt);
     try {
       const sources = [...paths, ...(await this.#writeReceipt(prefix, firstNumber))].map(
         (path, i) => ({ path, target: tree.tablePath(firstNumber + i), mayBeSystem: i === files }),
@@ -105,7 +107,7 @@ export class IngestServer {
       return { firstNumber, seqBase: addTables[0]?.meta.seqBase as number, levels };
     } catch (error) {
       // The member removes its own files.
-      if (tree.manifest.failure === undefined) this.#remove(isReceipt);
+      if (tree.manifest.failure === undefined) await this.#remove(isReceipt);
       throw error;
     }
   }
@@ -120,16 +122,17 @@ export class IngestServer {
   }
 
   /** Removes files durably. A failure is only logged, and a later sweep tries again. */
-  #remove(isChosen: (name: string) => boolean): void {
-    const { env, workdir } = this.#db.parts;
+  async #remove(isChosen: (name: string) => boolean): Promise<void> {
+    const { env, tree, workdir } = this.#db.parts;
     try {
       const paths = env.fs
         .list(workdir)
         .filter(isChosen)
         .map((name) => env.fs.join(workdir, name));
       if (paths.length === 0) return;
-      removeTables(env, paths);
-      env.fs.syncDirectory(workdir);
+      for (const path of paths) tree.remover.remove(path);
+      await tree.remover.drained();
+      await directorySync(env.fs, workdir).sync();
     } catch (error) {
       if (!(error instanceof IoError)) throw error;
       env.log.write('warn', 'staged tables not removed', { message: error.message });

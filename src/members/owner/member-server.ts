@@ -166,7 +166,11 @@ export class MemberServer {
     parts.tree.checkManifest();
     if (sinceMs >= this.#startedMs) this.#retireIfFailed();
     if (channel.isClosed || this.retired.aborted) return;
-    this.#apply(settings);
+    const storing = this.#apply(settings);
+    if (storing !== undefined) {
+      await storing;
+      if (channel.isClosed || this.retired.aborted) return;
+    }
     publisher.restore(this.#site);
     publisher.refresh();
     // After a failure, the WAL may hold a write of this member that never becomes visible here. The next owner knows its outcome.
@@ -198,13 +202,13 @@ export class MemberServer {
     this.#retirement.abort();
   }
 
-  /** @throws NokvError NOKV_INVALID; IoError */
-  #apply(settings: Hello['settings']): void {
+  /** Returns a promise if settings have yet to be stored. @throws NokvError NOKV_INVALID; IoError */
+  #apply(settings: Hello['settings']): Promise<void> | undefined {
     const { upgradeFormat, ...retention } = settings;
     resolveOptions(settings as object);
     const { tree, core } = this.#db.parts;
     if (upgradeFormat === true) tree.upgradeFormat();
-    core.history.configure(retention as object);
+    return core.history.configure(retention as object);
   }
 
   #receiptsOf(member: string): StoredReceipt[] {
@@ -271,7 +275,7 @@ export class MemberServer {
     this.#timer = env.clock.setTimer(TICK_MS, this.#tick);
     this.#writes.publisher.restoreOnTick(this.#site);
     this.#writes.publisher.tick();
-    core.history.expire(false);
+    void core.history.expire(false);
     const isBeat = ++this.#ticks % (HEARTBEAT_MS / TICK_MS) === 0;
     if (this.#ticks % SWEEP_TICKS === 0) this.#sweepStaged();
     for (const { peer, calls, isWelcomed } of this.#members.values()) {

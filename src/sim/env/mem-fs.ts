@@ -298,6 +298,10 @@ export class MemFs implements Fs, MemDisk {
     );
   }
 
+  simulateThread<T>(work: () => T): T {
+    return onWorkerThread(work);
+  }
+
   /** Reports a blocking sync to `onHostSync`, unless a worker thread makes it. */
   noteBlockingSync(path: string): void {
     if (!isOnWorkerThread()) this.onHostSync?.(path);

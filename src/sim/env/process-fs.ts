@@ -42,6 +42,10 @@ export class ProcessFs implements Fs {
     };
   }
 
+  simulateThread<T>(work: () => T): T {
+    return this.#disk.simulateThread(work);
+  }
+
   /** Lets the time of a blocking sync pass. */
   awaitBlockingSync(): void {
     this.#stalls?.block(this.#stalls.nextUs());

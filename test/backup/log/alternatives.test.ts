@@ -6,8 +6,9 @@ import { encodeChain, openChains } from '../../../src/backup/log/chain.js';
 import { chainName } from '../../../src/backup/log/layout.js';
 import { openTarget } from '../../../src/backup/target/target.js';
 import { pruneWith } from '../../../src/backup/prune-backups.js';
-import { removeDirectory } from '../../../src/backup/restore/restore-directory.js';
+import { removeDirectorySteps } from '../../../src/backup/restore/restore-directory.js';
 import { type RestoreOptions, restoreWith } from '../../../src/backup/restore/restore-workdir.js';
+import { runBlocking } from '../../../src/base/files/sync-steps.js';
 import { createDbEnv, text, TINY } from '../../engine/db-fixture.js';
 import { createFile } from '../../files.js';
 import { drive } from './log-fixture.js';
@@ -198,10 +199,10 @@ describe('the latest state of a copy', () => {
     await site.restore(LATEST, '/third');
     await site.run('/third', 'z');
     expect(await site.answers(LATEST)).toEqual(['a x y z', 'a b']);
-    removeDirectory(site.env.fs, '/third');
+    runBlocking(removeDirectorySteps(site.env.fs, '/third'));
     await site.restore(LATEST, '/third');
     await site.run('/third');
-    removeDirectory(site.env.fs, '/copy');
+    runBlocking(removeDirectorySteps(site.env.fs, '/copy'));
     await site.restore(LATEST, '/copy');
     await site.run('/copy');
     // This removes the log of the copy that has left the original.
@@ -242,7 +243,7 @@ describe('the latest state of a copy', () => {
     const site = new Site();
     await site.run('/db', 'a');
     site.copy('/db', '/copy');
-    removeDirectory(site.env.fs, '/db');
+    runBlocking(removeDirectorySteps(site.env.fs, '/db'));
     await site.restore(LATEST, '/db');
     await site.run('/db', 'b');
     await site.prune(1);
@@ -330,7 +331,7 @@ describe('the latest state is silent', () => {
         await db.put('0', '1');
         await clock.run(0);
       }
-      removeDirectory(site.nextProcess().fs, '/db');
+      runBlocking(removeDirectorySteps(site.nextProcess().fs, '/db'));
       expect(await site.restore(LATEST, '/db')).toEqual({ keys, warning: undefined });
     }
   });

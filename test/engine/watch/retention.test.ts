@@ -87,7 +87,7 @@ describe('an idle watch whose last segment has expired', () => {
     await db.put('first', '1');
     await take(watch, 1);
     await db.flush();
-    env.clock.advance(2 * HOUR_MS);
+    await env.clock.run(2 * HOUR_MS);
     expect(db.parts.core.history.bytes).toBe(0);
     if (how === 'is resumed') watch = db.watch({ after: watch.token as string });
     await db.batch(
