@@ -45,7 +45,9 @@ async function openSite(
 
 /** Opens what a power loss at this instant would leave, and returns the changes after `token`. */
 async function afterPowerLoss({ env }: Watched, token: string, count: number): Promise<string[]> {
-  const { db } = await openWatched(TINY, env.fs.crashClone(LOSE_UNSYNCED));
+  const disk = env.fs.crashClone(LOSE_UNSYNCED);
+  disk.syncMode = 'microtask';
+  const { db } = await openWatched(TINY, disk);
   await db.put('end', '!');
   await db.flush();
   try {
