@@ -5,11 +5,12 @@ import { decodeRecord, encodeMarker, encodeRecord } from '../../../src/backup/fo
 import { encodeChain } from '../../../src/backup/log/chain.js';
 import { encodeChunk } from '../../../src/backup/log/chunk.js';
 import { crc32Of } from '../../../src/base/bytes/crc32.js';
+import { runBlocking } from '../../../src/base/files/sync-steps.js';
 import { readMode, writeMode } from '../../../src/engine/files/mode-file.js';
 import { encodeCurrent } from '../../../src/engine/manifest/current.js';
 import { decodeEdit } from '../../../src/engine/manifest/version-edit.js';
 import { decodeIndex, encodeIndex } from '../../../src/engine/watch/index-file.js';
-import { storeRetention } from '../../../src/engine/watch/retention-file.js';
+import { storeRetentionSteps } from '../../../src/engine/watch/retention-file.js';
 import { writeProgress } from '../../../src/migrate/progress-file.js';
 import { diskOf } from './golden-disk.js';
 
@@ -33,7 +34,7 @@ it('the mode, progress and retention files', () => {
   const mode = { mode: 'seeded', clusterId: 'é', storeId: 1, regionId: 2, peerId: 3 };
   writeMode(fs, '/db', mode);
   writeProgress(env, '/db', { stage: 'rolled-back', store_id: 1 });
-  storeRetention(fs, '/db', { changeHistoryMs: 5, changeHistoryBytes: 6 });
+  runBlocking(storeRetentionSteps(fs, '/db', { changeHistoryMs: 5, changeHistoryBytes: 6 }));
   expect(textOf(fs.readFile('/db/MODE.json'))).toBe(
     '{"mode":"seeded","cluster_id":"é","store_id":1,"region_id":2,"peer_id":3}\n',
   );

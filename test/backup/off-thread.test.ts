@@ -1,0 +1,25 @@
+/** Backups and exports leave their syncs to other threads. */
+import { expect, it } from 'vitest';
+import { MemFs } from '../../src/sim/env/mem-fs.js';
+import { BACKUPS, openOn, restoredRows, rowsOf } from './backup-fixture.js';
+
+it.each([
+  ['a writer', false, true],
+  ['a reader', true, true],
+  ['a reader without hard links', true, false],
+])('%s makes no blocking sync for a backup or an export', async (_name, readOnly, hasHardLinks) => {
+  const writer = await openOn(new MemFs({ hasHardLinks }));
+  await writer.db.put('flushed', 'v'.repeat(20_000));
+  await writer.db.flush();
+  await writer.db.put('logged', '1');
+  const { db, env } = readOnly ? await openOn(writer.env.fs.killClone(), 2, { readOnly }) : writer;
+  const blocked: string[] = [];
+  // The syncs of the database's own files have their own tests.
+  env.fs.onHostSync = (path) => void (path.startsWith('/db') || blocked.push(path));
+  await db.backup(BACKUPS);
+  expect(await db.exportTables({}, '/exported/tables')).toHaveLength(1);
+  expect(blocked).toEqual([]);
+  expect(await restoredRows(env.fs)).toEqual(rowsOf(db));
+  await db.close();
+  await writer.db.close();
+});
