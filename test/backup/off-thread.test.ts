@@ -15,7 +15,9 @@ it.each([
   const { db, env } = readOnly ? await openOn(writer.env.fs.killClone(), 2, { readOnly }) : writer;
   const blocked: string[] = [];
   // The syncs of the database's own files have their own tests.
-  env.fs.onHostSync = (path) => void (path.startsWith('/db') || blocked.push(path));
+  env.fs.onHostSync = (path) => {
+    if (!path.startsWith('/db')) blocked.push(path);
+  };
   await db.backup(BACKUPS);
   expect(await db.exportTables({}, '/exported/tables')).toHaveLength(1);
   expect(blocked).toEqual([]);

@@ -30,7 +30,9 @@ async function openSite(
   const blocked: string[] = [];
   let hold: ((sync: PendingSync) => void) | undefined;
   disk.syncMode = 'manual';
-  disk.onHostSync = (path) => void (path.startsWith(CHANGES) && blocked.push(path));
+  disk.onHostSync = (path) => {
+    if (path.startsWith(CHANGES)) blocked.push(path);
+  };
   disk.onPendingSync = (sync) => {
     if (hold === undefined || !sync.path.endsWith('index.json.tmp')) {
       queueMicrotask(() => sync.complete());
