@@ -163,7 +163,7 @@ it('a batch that has to wait keeps the reused bytes that it was given', async ()
   await using db = await openDb(newEnv(), '/db', { memtableBytes: 65_536, memtableCount: 2 });
   await Promise.all(['a', 'b', 'c'].map((key) => db.put(key, key)));
   const fill = Array.from({ length: 300 }, (_, i) => db.put(`fill ${i}`, '.'.repeat(1000)));
-  expect(db.stats().write.stall_count).toBeGreaterThan(0);
+  expect(db.stats().write.queue_depth).toBeGreaterThan(0);
   const reused = (key: string): Uint8Array => db.get(key, REUSE) as Uint8Array;
   const batches = [
     db.batch([{ type: 'put', key: 'copy', value: reused('a') }]),

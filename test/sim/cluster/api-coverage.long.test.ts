@@ -14,6 +14,7 @@ const CLASSES = [ClusterClient, ClusterTransaction, ClusterScan, TransactionScan
 const INTERNAL = [
   'ClusterClient.createTransaction',
   'ClusterClient.lockHost',
+  'ClusterClient.untilWritten',
   'ClusterTransaction.run',
   'ClusterTransaction.conclude',
   'ClusterTransaction.hasFailedWith',
