@@ -39,7 +39,7 @@ import { sortNames } from '../../env/names.js';
 import { isDeletedName } from '../../base/files/stray-names.js';
 import { RenamingDeleter } from '../../env/platform/deletion.js';
 import { WindowsNames } from './mem-windows.js';
-import { isOnWorkerThread, onWorkerThread } from './worker-thread.js';
+import { isOnWorkerThread } from './worker-thread.js';
 
 /** The options that make a simulated machine differ from Linux on ext4. */
 export type SimPlatform = Pick<MemFsOptions, 'isWindows' | 'hasHardLinks' | 'hasBootId'>;
@@ -88,6 +88,8 @@ export class MemFs implements Fs, MemDisk {
   readonly pendingSyncs: PendingSync[] = [];
   /** Called when a sync becomes pending. A simulated machine uses it to complete the sync after a delay. */
   onPendingSync: ((pending: PendingSync) => void) | undefined = undefined;
+  /** Called when an asynchronous sync of a directory starts, which then lasts until `complete` is called. By default it ends at once. */
+  onDirectorySync: ((complete: () => void) => void) | undefined = undefined;
   /** Called when an asynchronous read starts, which then lasts until `complete` is called. By default it ends in a microtask. */
   onAsyncRead: ((complete: () => void, bytes: number) => void) | undefined = undefined;
   /** The time that a blocking read counts as, in milliseconds. It does not move the clock. */
@@ -310,11 +312,15 @@ export class MemFs implements Fs, MemDisk {
     this.mutate('syncdir', directory, '', 0, 0, () => this.#tree.sync(node));
   }
 
-  syncDirectoryLater(directory: string): Promise<void> {
-    return new Promise((resolve) => {
-      onWorkerThread(() => this.syncDirectory(directory));
-      resolve();
-    });
+  /** Changes made while the sync is running are not covered. Hooks and faults see the operation when it ends. */
+  async syncDirectoryLater(directory: string): Promise<void> {
+    const node = this.#mustFindDirectory('syncdir', directory);
+    if (this.isWindows) return;
+    const commit = this.#tree.prepareSync(node);
+    const { onDirectorySync } = this;
+    if (onDirectorySync !== undefined)
+      await new Promise<void>((resolve) => onDirectorySync(resolve));
+    this.mutate('syncdir', directory, '', 0, 0, commit);
   }
 
   freeBytes(path: string): number | undefined {

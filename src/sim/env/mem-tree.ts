@@ -142,6 +142,22 @@ export class MemTree {
     this.#unsynced = this.#unsynced.filter((change) => change.effects.length > 0);
   }
 
+  /** Returns a function that makes the changes durable which one directory has had up to now. */
+  prepareSync(directory: MemDirectoryNode): () => void {
+    const covered = [...this.#unsynced];
+    return () => {
+      const unsynced = new Set(this.#unsynced);
+      for (const change of covered.filter((one) => unsynced.has(one))) {
+        for (const { name, node } of change.effects.filter((one) => one.directory === directory)) {
+          if (node === null) directory.durable.delete(name);
+          else directory.durable.set(name, node);
+        }
+        change.effects = change.effects.filter((effect) => effect.directory !== directory);
+      }
+      this.#unsynced = this.#unsynced.filter((change) => change.effects.length > 0);
+    };
+  }
+
   /** Returns a function that makes the changes durable which all directories have had up to now. */
   prepareCommit(): () => void {
     const last = this.#unsynced.at(-1);

@@ -26,8 +26,6 @@ export class ProcessFs implements Fs {
   readonly process: SimProcess;
   readonly files = new Set<FsFile>();
   readonly locks = new Set<DirectoryLock>();
-  /** Present only on a disk with stalls. On any other, the sync of a directory takes no time. */
-  readonly syncDirectoryLater?: (directory: string) => Promise<void>;
   readonly #disk: MemFs;
   readonly #stalls: SyncStalls | undefined;
 
@@ -35,11 +33,6 @@ export class ProcessFs implements Fs {
     this.#disk = disk;
     this.#stalls = stalls;
     this.process = process;
-    if (stalls === undefined) return;
-    this.syncDirectoryLater = async (directory) => {
-      await this.later(Promise.resolve(), stalls.nextUs());
-      await this.change('syncdir', directory).syncDirectoryLater(directory);
-    };
   }
 
   /** Lets the time of a blocking sync pass. */
@@ -121,6 +114,10 @@ export class ProcessFs implements Fs {
   syncDirectory(directory: string): void {
     this.change('syncdir', directory).syncDirectory(directory);
     this.awaitBlockingSync();
+  }
+
+  async syncDirectoryLater(directory: string): Promise<void> {
+    await this.later(this.change('syncdir', directory).syncDirectoryLater(directory));
   }
 
   freeBytes(path: string): number | undefined {

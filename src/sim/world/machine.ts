@@ -11,7 +11,6 @@ import { INLINE_HASHES } from '../../env/node-hashes.js';
 import type { StartJob } from '../../env/workers/job-channel.js';
 import { type CrashPolicy, KEEP_UNSYNCED } from '../env/mem-crash.js';
 import { MemFs, type SimPlatform } from '../env/mem-fs.js';
-import type { PendingSync } from '../env/mem-operation.js';
 import { EVENT_KINDS } from './event-kind.js';
 import { MachineClock, type TimeOfMachine } from './machine-clock.js';
 import type { NetHost, SimNet } from '../net/sim-net.js';
@@ -23,7 +22,7 @@ export interface MachineOptions {
   readonly wallOffsetMs?: number;
   /** The clock drift in parts per million. */
   readonly driftPpm?: number;
-  /** A sync takes `syncUs` microseconds plus up to `syncSpreadUs`. The defaults are 500 and 1500. */
+  /** The sync of a file or a directory takes `syncUs` microseconds plus up to `syncSpreadUs`. The defaults are 500 and 1500. */
   readonly syncUs?: number;
   readonly syncSpreadUs?: number;
   /** Starts background jobs. Absent if the machine's programs have none. */
@@ -178,6 +177,7 @@ export class Machine implements NetHost {
     running.process.isDead = true;
     disk.halt();
     disk.onPendingSync = undefined;
+    disk.onDirectorySync = undefined;
     disk.onAsyncRead = undefined;
     for (const executor of running.executors) executor.abandon();
     this.#net.forget(running.process);
@@ -235,7 +235,8 @@ export class Machine implements NetHost {
   }
 
   #watch(disk: MemFs, process: SimProcess): void {
-    disk.onPendingSync = (pending) => this.#endLater(pending);
+    disk.onPendingSync = (pending) => this.#endLater(() => pending.complete());
+    disk.onDirectorySync = (complete) => this.#endLater(complete);
     disk.simulatedReadMs = this.#readDelayMs;
     disk.onAsyncRead = (complete) => {
       const us =
@@ -257,12 +258,12 @@ export class Machine implements NetHost {
     };
   }
 
-  #endLater(pending: PendingSync): void {
+  #endLater(complete: () => void): void {
     const { syncUs = 500, syncSpreadUs = 1500 } = this.#options;
     let us = syncUs + this.#random.below(syncSpreadUs + 1);
     if (this.#random.below(SLOW_ONE_IN) === 0) us *= 1 + this.#random.below(SLOW_FACTOR);
     if (this.#syncDelayUs > 0) us += this.#random.below(this.#syncDelayUs);
-    this.#running?.process.post(us, EVENT_KINDS.sync, () => pending.complete());
+    this.#running?.process.post(us, EVENT_KINDS.sync, complete);
   }
 }
 

@@ -131,11 +131,13 @@ export class SharedMachine implements NetHost {
 
   #mount(disk: MemFs): MemFs {
     const world = this.#world;
-    disk.onPendingSync = (pending) => {
+    const endLater = (complete: () => void): void => {
       const atUs =
         world.nowUs + 1 + this.#random.below(this.syncUsMax) + (this.stalls?.nextUs() ?? 0);
-      world.at(atUs, undefined, EVENT_KINDS.sync, () => pending.complete());
+      world.at(atUs, undefined, EVENT_KINDS.sync, complete);
     };
+    disk.onPendingSync = (pending) => endLater(() => pending.complete());
+    disk.onDirectorySync = endLater;
     disk.onOperation = ({ offset, op, bytes }) => world.trace.mix(16 * offset + op.length + bytes);
     return disk;
   }

@@ -445,3 +445,17 @@ describe('forEachCrash', () => {
     });
   });
 });
+
+it('makes only the earlier changes of a directory durable in an asynchronous sync, and only when it ends', async () => {
+  const fs = createDisk();
+  let complete = (): void => undefined;
+  fs.onDirectorySync = (end) => (complete = end);
+  fs.makeDirectory('/db/before');
+  const syncing = fs.syncDirectoryLater('/db');
+  fs.makeDirectory('/db/during');
+  expect(fs.crashClone(LOSE_UNSYNCED).list('/db')).toEqual([]);
+  complete();
+  await syncing;
+  expect(fs.crashClone(LOSE_UNSYNCED).list('/db')).toEqual(['before']);
+  expect(fs.unsynced()).toEqual(['mkdir /db/during']);
+});
