@@ -62,8 +62,6 @@ export interface RequestRouterHost {
   readonly recovery: Recovery;
   /** The reply of a store that has closed or failed. Undefined while the store runs. */
   stoppedReply(): Reply | undefined;
-  /** The reply of a store that cannot process requests while its disk hangs. Undefined at other times. */
-  blockedReply(): Reply | undefined;
   /** A request has failed because the process had no descriptor for this file. */
   onUnopenedFile(path: string): void;
 }
@@ -109,8 +107,7 @@ function newHandlers(host: RequestRouterHost, router: RequestRouter): Handlers {
   });
 
   const throughRaft = withPeer<Call>((call, _request, peer) => {
-    const refusal =
-      host.blockedReply() ?? futureTimestampRefusal(call, peer, clock.nowMs(), regions.timestamps);
+    const refusal = futureTimestampRefusal(call, peer, clock.nowMs(), regions.timestamps);
     return refusal ?? olderMemberRefusal(call, peer, transport) ?? ENQUEUE;
   });
 

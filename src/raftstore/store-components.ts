@@ -354,7 +354,7 @@ export class StoreComponents {
     return new WriteStall({
       env: this.env,
       isSyncHung: () => this.syncer.isHung,
-      isRotating: () => this.truncator.isRotating,
+      isRotating: () => this.log.isRotating,
       placeError: () => this.log.checkPlace(),
       applyError: () => this.applier.stuckBy,
       engineFailure: () => this.db.db.parts.failure(),
@@ -382,7 +382,7 @@ export class StoreComponents {
       ...{ env: this.env, db: this.db, log: this.log, regions: this.regions },
       ...{ book: this.addressBook, destroyer: this.destroyer, orphanedData: this.orphanedData },
       stoppedReply: () => this.#state.stoppedReply(),
-      isBusy: () => this.installer.isBusy || this.truncator.isRotating,
+      isBusy: () => this.installer.isBusy || this.log.isRotating,
       drained: (peer) => this.loop.drained(peer),
       onFailure: (error) => {
         this.#state.fail(error);
@@ -405,7 +405,6 @@ export class StoreComponents {
       repair: this.repair,
       recovery: this.#recovery,
       stoppedReply: () => this.#state.stoppedReply(),
-      blockedReply: () => this.stall.blockedReply,
       onUnopenedFile: (path) => {
         this.stall.onUnopenedFile(path);
       },

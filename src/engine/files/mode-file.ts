@@ -12,7 +12,7 @@ import { CorruptionError, ModeError } from '../../base/errors.js';
 import { jsonLine, type JsonObject, readObjectFile } from '../../base/files/json-file.js';
 import { replaceTextSteps } from '../../base/files/replace-file.js';
 import { shellWord } from '../../base/text/shell-word.js';
-import { runBlocking } from '../../base/files/sync-steps.js';
+import { runBlocking, type SyncSteps } from '../../base/files/sync-steps.js';
 import { listSegments, RAFT_DIRECTORY } from '../../log/raft-log-files.js';
 import { CURRENT_NAME, MODE_NAME } from './file-names.js';
 
@@ -53,11 +53,11 @@ export function hasRaftLog(fs: Pick<Fs, 'join' | 'stat' | 'list'>, workdir: stri
 }
 
 /** Writes the mode of a workdir atomically and durably. @throws IoError */
-export function writeMode(
+export function* writeModeSteps(
   fs: Fs,
   workdir: string,
   { mode, clusterId, storeId, regionId, peerId }: Partial<Mode>,
-): void {
+): SyncSteps {
   const fields = {
     mode,
     cluster_id: clusterId,
@@ -65,7 +65,12 @@ export function writeMode(
     region_id: regionId,
     peer_id: peerId,
   };
-  runBlocking(replaceTextSteps(fs, workdir, MODE_NAME, jsonLine(fields)));
+  yield* replaceTextSteps(fs, workdir, MODE_NAME, jsonLine(fields));
+}
+
+/** Runs `writeModeSteps` on the calling thread. @throws IoError */
+export function writeMode(fs: Fs, workdir: string, mode: Partial<Mode>): void {
+  runBlocking(writeModeSteps(fs, workdir, mode));
 }
 
 /** Reads the mode of a workdir. @throws CorruptionError if the file is not JSON or has no mode; IoError */

@@ -2,13 +2,14 @@
 import type { Env } from '../../base/env.js';
 import { NokvError } from '../../base/errors.js';
 import { lockPatiently } from '../../base/files/patient-lock.js';
+import { runOffThread } from '../../base/files/sync-steps.js';
 import type { ClusterAdmin } from '../../client/admin/cluster-admin.js';
 import { ClusterStatus } from '../../client/admin/cluster-status.js';
 import { needOf } from '../../client/admin/survival.js';
 import { CLUSTER, readMode } from '../../engine/files/mode-file.js';
 import { createNodeEnv } from '../../env/node-env.js';
 import { openStore } from '../../raftstore/lifecycle/open-store.js';
-import { setAside } from '../../raftstore/lifecycle/set-aside.js';
+import { setAsideSteps } from '../../raftstore/lifecycle/set-aside.js';
 import { silentTransport } from '../../rpc/net/silent-transport.js';
 import { isPdStore } from '../../rpc/pd-region.js';
 import { DEFAULT_TIMES } from './node.js';
@@ -41,7 +42,7 @@ export async function rejoinStore(
   let oldFiles: string | undefined;
   try {
     clusterId = checkCluster(new ClusterStatus(await admin.statuses()), named, storeId);
-    oldFiles = setAside(env.fs, workdir);
+    oldFiles = await runOffThread(setAsideSteps(env.fs, workdir));
   } finally {
     lock.release();
   }

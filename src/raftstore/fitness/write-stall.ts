@@ -11,7 +11,7 @@ import { refused, type Reply } from '../responses.js';
 import type { Alarms } from '../status/alarms.js';
 
 export const DISK_SILENT = 'the disk does not respond';
-/** A store runs no iterations while its log switches to a new segment. If that takes longer than this, the disk counts as hung. */
+/** A store writes no record while its log switches to a new segment. If that takes longer than this, the disk counts as hung. */
 const ROTATION_MS_MAX = 2_000;
 /** A lack of file descriptors that lasts this long is probably a leak, which only a restart ends. */
 const SHORTAGE_MS_MAX = 60_000;
@@ -58,7 +58,7 @@ export class WriteStall {
   /** The monotonic times of the last ticks without a rotation and without a lack of descriptors. */
   #notRotatingMs: number;
   #noShortageMs: number;
-  #isBlocked = false;
+  #isRotationOverdue = false;
   #isRetryDue = false;
 
   constructor(host: WriteStallHost) {
@@ -70,8 +70,12 @@ export class WriteStall {
     return this.#placeError ?? this.#logError ?? this.#host.applyError();
   }
 
+  get #isRotationHung(): boolean {
+    return this.#isRotationOverdue && this.#host.isRotating();
+  }
+
   get #isHung(): boolean {
-    return this.isBlocked || this.#host.isSyncHung();
+    return this.#isRotationHung || this.#host.isSyncHung();
   }
 
   /** Why the store cannot write, or '' if it can. */
@@ -79,14 +83,9 @@ export class WriteStall {
     return this.#isHung ? DISK_SILENT : (this.#error?.message ?? '');
   }
 
-  /** True while a record waits to be written, or would be lost. */
+  /** True while a record cannot be written, or would be lost. */
   get isLogFailing(): boolean {
-    return this.#logError !== undefined || this.#placeError !== undefined;
-  }
-
-  /** True while a hung rotation keeps the store from running iterations, so that its peers cannot know whether they still lead. */
-  get isBlocked(): boolean {
-    return this.#isBlocked && this.#host.isRotating();
+    return this.#logError !== undefined || this.#placeError !== undefined || this.#isRotationHung;
   }
 
   /** True if the store cannot make a vote durable, so that a campaign would only depose the leader. */
@@ -99,11 +98,6 @@ export class WriteStall {
     if (this.#isHung) return DISK_HANGS;
     const error = this.#error;
     return error && refused(error.code, error.message, { hint: error.hint, isRetryable: true });
-  }
-
-  /** The refusal of any request that goes through Raft, or undefined. */
-  get blockedReply(): Reply | undefined {
-    return this.isBlocked ? DISK_HANGS : undefined;
   }
 
   /** Writes the log's record. After a transient error, the record stays in the log and grows, and the write is repeated once a tick. */
@@ -151,7 +145,7 @@ export class WriteStall {
     this.#isRetryDue = true;
     this.#placeError = this.#host.placeError();
     if (!this.#host.isRotating()) this.#notRotatingMs = nowMs;
-    this.#isBlocked = nowMs - this.#notRotatingMs > ROTATION_MS_MAX;
+    this.#isRotationOverdue = nowMs - this.#notRotatingMs > ROTATION_MS_MAX;
     const { reason } = this;
     if (reason === '' || this.isOutOfSpace) alarms.clear('disk-error');
     else alarms.raise('disk-error', reason);

@@ -66,7 +66,7 @@ export class LogSyncer {
   sync(): void {
     const { clock, log, wake, onFailure } = this.#host;
     this.#releaseResponses();
-    // The needed record may not have been written yet, if the disk is full.
+    // The needed record may not have been written yet, if the disk is full or the log rotates.
     const due = Math.min(this.#neededRecord, log.written);
     if (this.isSyncing || due <= log.synced) return;
     this.isSyncing = true;

@@ -6,10 +6,10 @@ import type { Fs } from '../../base/env.js';
 import { NokvError } from '../../base/errors.js';
 import { shellWord } from '../../base/text/shell-word.js';
 import { isStrayName } from '../../base/files/stray-names.js';
-import { runBlocking } from '../../base/files/sync-steps.js';
+import { directorySync, type SyncSteps } from '../../base/files/sync-steps.js';
 import { LOCK_NAME, MODE_NAME } from '../../engine/files/file-names.js';
 import { makeDirectorySteps } from '../../engine/files/durable-directory.js';
-import { readMode, writeMode } from '../../engine/files/mode-file.js';
+import { readMode, writeModeSteps } from '../../engine/files/mode-file.js';
 
 const PREFIX = 'set-aside-';
 const PARTIAL_NAME = `${PREFIX}partial`;
@@ -27,21 +27,21 @@ export const rejoinCommand = (workdir: string, others: readonly string[]): strin
  * Leaves the workdir without a database, and continues an attempt that was interrupted. The caller holds the lock of the workdir.
  * Returns the directory with the old files, which is a complete workdir, or undefined if there were none. @throws IoError
  */
-export function setAside(fs: Fs, workdir: string): string | undefined {
+export function* setAsideSteps(fs: Fs, workdir: string): SyncSteps<string | undefined> {
   const names = fs.list(workdir);
   const moved = names.filter((name) => !stays(name));
   if (moved.length === 0 && !names.includes(PARTIAL_NAME)) return undefined;
   const partial = fs.join(workdir, PARTIAL_NAME);
-  runBlocking(makeDirectorySteps(fs, partial));
-  writeMode(fs, partial, readMode(fs, workdir));
+  yield* makeDirectorySteps(fs, partial);
+  yield* writeModeSteps(fs, partial, readMode(fs, workdir));
   for (const name of moved) fs.rename(fs.join(workdir, name), fs.join(partial, name));
-  fs.syncDirectory(partial);
-  fs.syncDirectory(workdir);
+  yield directorySync(fs, partial);
+  yield directorySync(fs, workdir);
   let number = 1;
   while (names.includes(`${PREFIX}${number}`)) number++;
   const directory = fs.join(workdir, `${PREFIX}${number}`);
   fs.rename(partial, directory);
-  fs.syncDirectory(workdir);
+  yield directorySync(fs, workdir);
   return directory;
 }
 

@@ -10,6 +10,7 @@
  *    regions clear them (lost-rows.ts).
  */
 import type { Env } from '../../base/env.js';
+import { directorySync } from '../../base/files/sync-steps.js';
 import { CorruptionError, IoError } from '../../base/errors.js';
 import type { EncodedRange } from '../../base/key-range.js';
 import { rangesMeet } from '../../engine/encoded-ranges.js';
@@ -24,7 +25,7 @@ import type { RepairMessage } from '../../rpc/messages/peer.js';
 import type { Transport } from '../../rpc/services.js';
 import type { Peer } from '../peer.js';
 import type { Regions } from '../regions.js';
-import { clearDirectory } from '../snapshot/clear-directory.js';
+import { ScratchDirectory } from '../snapshot/scratch-directory.js';
 import type { SnapshotInstaller } from '../snapshot/install.js';
 import type { SnapshotSender } from '../snapshot/send.js';
 import { LossProofs } from './loss-proofs.js';
@@ -51,7 +52,7 @@ export class Repair {
   readonly proofs: LossProofs;
   readonly #host: RepairHost;
   /** Holds the salvaged files until the repair has ended, in case that no healthy replica is left. */
-  readonly #directory: string;
+  readonly #directory: ScratchDirectory;
   /** The quarantined file on which a request has failed, by region id. The salvage tells only later which keys are affected. */
   readonly #suspects = new Map<number, QuarantinedFile>();
   /** The ids of the regions whose local replica is corrupt. */
@@ -63,9 +64,9 @@ export class Repair {
   constructor(host: RepairHost) {
     const { env, db } = host;
     this.#host = host;
-    this.#directory = env.fs.join(db.db.workdir, CORRUPT_DIRECTORY);
+    this.#directory = new ScratchDirectory(env.fs, env.fs.join(db.db.workdir, CORRUPT_DIRECTORY));
     this.proofs = new LossProofs(host.regions, db.salvager);
-    if (db.lost.isEmpty) clearDirectory(env.fs, this.#directory);
+    if (db.lost.isEmpty) this.#directory.clear();
     db.salvager.listener = {
       mayLose: ({ file, ranges }) =>
         this.#obstacleTo(ranges) === '' && this.proofs.cover(file, ranges),
@@ -126,6 +127,11 @@ export class Repair {
     this.#refresh();
   }
 
+  /** Resolves when no kept file is being deleted. */
+  idle(): Promise<void> {
+    return this.#directory.cleared();
+  }
+
   #serveRequests(): void {
     const { fitness } = this.#host.regions;
     for (const [leader, peerId] of this.#requests) {
@@ -154,7 +160,7 @@ export class Repair {
 
   /** Finds the corrupt replicas, and takes the next step for each. */
   #refresh(): void {
-    const { env, db, regions } = this.#host;
+    const { db, regions } = this.#host;
     for (const [regionId, { fileNumber }] of this.#suspects) {
       if (!db.salvager.files.has(fileNumber)) this.#suspects.delete(regionId);
     }
@@ -174,7 +180,7 @@ export class Repair {
       regions.alarms.clear('corrupt-replica', regionId);
       regions.fitness.setReplicaUnfit(regionId, false);
     }
-    if (this.#corrupt.size > 0 && db.lost.isEmpty) clearDirectory(env.fs, this.#directory);
+    if (this.#corrupt.size > 0 && db.lost.isEmpty) this.#directory.clear();
     this.#corrupt = corrupt;
   }
 
@@ -266,25 +272,25 @@ export class Repair {
 
   async #recordLosses(losses: readonly Loss[]): Promise<void> {
     const { db } = this.#host;
-    for (const { file, ranges, paths } of losses) {
-      db.lost.add(ranges, file.error, true);
-      this.#keep(paths);
-    }
+    for (const { file, ranges } of losses) db.lost.add(ranges, file.error, true);
     this.#refresh();
+    for (const { paths } of losses) await this.#keep(paths);
     await db.lost.save();
   }
 
   /** Links files into the directory of corrupt files. The repair goes on if the file system cannot do that. */
-  #keep(paths: readonly string[]): void {
+  async #keep(paths: readonly string[]): Promise<void> {
     const { fs, log } = this.#host.env;
+    const directory = this.#directory.path;
+    await this.#directory.cleared();
     try {
-      fs.makeDirectory(this.#directory);
+      fs.makeDirectory(directory);
       for (const path of paths) {
-        const link = fs.join(this.#directory, path.split(/[\\/]/).at(-1) ?? '');
+        const link = fs.join(directory, path.split(/[\\/]/).at(-1) ?? '');
         if (fs.stat(link) === undefined) fs.link(path, link);
       }
-      fs.syncDirectory(this.#directory);
-      fs.syncDirectory(this.#host.db.db.workdir);
+      await directorySync(fs, directory).sync();
+      await directorySync(fs, this.#host.db.db.workdir).sync();
     } catch (error) {
       if (!(error instanceof IoError)) throw error;
       log.write('warn', 'cannot keep a corrupt file', { message: error.message });
@@ -293,11 +299,11 @@ export class Repair {
 
   /** Forgets the lost ranges that overlap no replica. A replica that comes to such a range starts from a snapshot. */
   #forgetUnowned(): void {
-    const { env, db } = this.#host;
+    const { db } = this.#host;
     const owned = this.#livePeers().map(({ region }) => encodedRangeOf(region));
     const unowned = db.lost.all.filter((lost) => !owned.some((range) => rangesMeet(range, lost)));
     if (unowned.length === 0) return;
     db.lost.remove(encodedRangeOf({ start: undefined, end: undefined }), unowned);
-    if (db.lost.isEmpty) clearDirectory(env.fs, this.#directory);
+    if (db.lost.isEmpty) this.#directory.clear();
   }
 }

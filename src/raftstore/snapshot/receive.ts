@@ -11,7 +11,7 @@ import { writeWhole } from '../../base/files/write-whole.js';
 import type { Transport } from '../../rpc/services.js';
 import type { SnapshotChunk } from '../../rpc/messages/peer.js';
 import type { Message } from '../../raft/core/index.js';
-import { clearDirectory } from './clear-directory.js';
+import { ScratchDirectory } from './scratch-directory.js';
 import type { SnapshotInstaller } from './install.js';
 import { CHUNK_BYTES, PullWindow } from './pull-window.js';
 import { decodeTicket } from './ticket.js';
@@ -69,6 +69,7 @@ export interface SnapshotReceiverHost {
 
 export class SnapshotReceiver {
   readonly #host: SnapshotReceiverHost;
+  readonly #directory: ScratchDirectory;
   readonly #window = new PullWindow();
   #incoming: Incoming | undefined = undefined;
   /** The queued offers in order of arrival, at most one per region. */
@@ -76,7 +77,8 @@ export class SnapshotReceiver {
 
   constructor(host: SnapshotReceiverHost) {
     this.#host = host;
-    clearDirectory(host.env.fs, host.directory);
+    this.#directory = new ScratchDirectory(host.env.fs, host.directory);
+    this.#directory.clear();
   }
 
   /** The index of the snapshot that this peer is receiving or waiting for, or Infinity. A repair needs the log from there on. */
@@ -139,14 +141,20 @@ export class SnapshotReceiver {
     const { directory, env } = this.#host;
     this.#incoming = next;
     try {
-      clearDirectory(env.fs, directory);
+      this.#directory.clear();
       // On a full disk this fails, and the callers are a timer and a message handler.
       env.fs.makeDirectory(directory);
     } catch (error) {
       this.#abort(error);
       return;
     }
-    this.#pull(next, false);
+    if (this.#directory.isClearing) void this.#pullWhenCleared(next);
+    else this.#pull(next, false);
+  }
+
+  async #pullWhenCleared(incoming: Incoming): Promise<void> {
+    await this.#directory.cleared();
+    if (this.#incoming === incoming) this.#pull(incoming, false);
   }
 
   /**
@@ -165,7 +173,8 @@ export class SnapshotReceiver {
     }
     const isNext = note.file === fileOf(incoming) && note.at === incoming.at;
     if (note.state === 'waits' || isNext) incoming.silentTicks = 0;
-    if (note.state === 'waits' || !isNext) return;
+    // The pulls of the ticks keep the offer alive while old files are being deleted, but their chunks cannot be stored yet.
+    if (note.state === 'waits' || !isNext || this.#directory.isClearing) return;
     try {
       this.#writeChunk(incoming, note);
     } catch (error) {
@@ -199,10 +208,12 @@ export class SnapshotReceiver {
       this.#send(queued, KEEPALIVE_OFFSET, false);
   }
 
-  close(): void {
+  /** Abandons the transfer, and resolves when no file is being deleted. */
+  async close(): Promise<void> {
     this.#incoming?.handle?.close();
     this.#incoming = undefined;
     this.#waiting = [];
+    await this.#directory.cleared();
   }
 
   /**
@@ -291,7 +302,7 @@ export class SnapshotReceiver {
     if (this.#incoming === undefined) return;
     this.#incoming.handle?.close();
     this.#incoming = undefined;
-    clearDirectory(this.#host.env.fs, this.#host.directory);
+    this.#directory.clear();
   }
 
   /**

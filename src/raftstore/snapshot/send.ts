@@ -26,8 +26,8 @@ import type { SnapshotChunk, ChunkState, SnapshotPull } from '../../rpc/messages
 import { Snapshot } from '../../raft/core/index.js';
 import { encodeTicket } from './ticket.js';
 import { CatchUps, type Retention } from './catch-up.js';
-import { clearDirectory } from './clear-directory.js';
 import { CHUNK_BYTES, WINDOW_CHUNKS_MAX } from './pull-window.js';
+import { ScratchDirectory } from './scratch-directory.js';
 import type { Regions } from '../regions.js';
 import type { Peer, RaftTimes } from '../peer.js';
 
@@ -71,7 +71,7 @@ export interface SnapshotSenderHost {
 export class SnapshotSender {
   readonly catchUps: CatchUps;
   readonly #host: SnapshotSenderHost;
-  readonly #directory: string;
+  readonly #directory: ScratchDirectory;
   #offer: Offer | undefined = undefined;
   /** Ticks until the next snapshot may start. */
   #backoffTicks = 0;
@@ -87,9 +87,10 @@ export class SnapshotSender {
 
   constructor(host: SnapshotSenderHost) {
     this.#host = host;
-    this.#directory = host.env.fs.join(host.db.db.workdir, OUTGOING_DIRECTORY);
+    const { fs } = host.env;
+    this.#directory = new ScratchDirectory(fs, fs.join(host.db.db.workdir, OUTGOING_DIRECTORY));
     this.catchUps = new CatchUps({ ...host, budget: host.regions.logShare });
-    clearDirectory(host.env.fs, this.#directory);
+    this.#directory.clear();
   }
 
   /**
@@ -244,20 +245,23 @@ export class SnapshotSender {
     this.#end(false);
     this.#host.db.endExports();
     await this.#exporting;
+    await this.#directory.cleared();
   }
 
   async #buildPart(offer: Offer): Promise<void> {
     const region = offer.peer.region;
     const { env, db } = this.#host;
     try {
-      clearDirectory(env.fs, this.#directory);
+      this.#directory.clear();
       offer.rows ??= await db.beginExport(
         region.start,
         region.end,
         this.#host.regions.gcSafePointOf(region),
       );
+      // This wait comes second, because the export must pin the state in the turn of the offer.
+      if (this.#directory.isClearing) await this.#directory.cleared();
       if (this.#offer !== offer) return;
-      const files = await offer.rows.nextPart(this.#directory);
+      const files = await offer.rows.nextPart(this.#directory.path);
       if (this.#offer === offer) offer.files = files;
     } catch (error) {
       if (this.#offer === offer) this.#end(false);
@@ -268,7 +272,7 @@ export class SnapshotSender {
     } finally {
       if (this.#offer !== offer) {
         offer.rows?.close();
-        clearDirectory(env.fs, this.#directory);
+        this.#directory.clear();
       }
       this.#exporting = undefined;
     }
@@ -329,7 +333,7 @@ export class SnapshotSender {
     if (this.#exporting === undefined) offer.rows?.close();
     if (!isDone) this.#backoffTicks = BACKOFF_TICKS;
     if (offer.peerId !== 0) offer.peer.reportSnapshot(offer.peerId, isDone);
-    if (offer.files !== undefined) clearDirectory(this.#host.env.fs, this.#directory);
+    if (offer.files !== undefined) this.#directory.clear();
     this.catchUps.endTransfer(offer.retention, isDone ? offer.peerId : 0);
     if (isDone && offer.peer.isLeader) this.#prompt(offer.peer);
     this.#promptNext();

@@ -50,7 +50,7 @@ export async function readWrites(image: MemFs): Promise<DiskWrites> {
       ({ family, key }) => family !== FAMILY_SYSTEM && regions.some((one) => containsKey(one, key)),
     )
     .map(writeOf);
-  const raftLog = RaftLog.open(env, WORKDIR, undefined);
+  const raftLog = await RaftLog.open(env, WORKDIR, undefined);
   const logged = regions.flatMap(({ regionId, applied: index }) => {
     const log = raftLog.region(regionId);
     const isAhead = index >= log.offset && index < log.lastIndex();

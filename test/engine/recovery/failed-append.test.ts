@@ -46,15 +46,15 @@ describe('a power loss after a failed append', () => {
     expect(await keysOn(withoutTruncation(env.fs))).toEqual(['a']);
   });
 
-  it('does not revive a record of the Raft log', () => {
+  it('does not revive a record of the Raft log', async () => {
     const env = createDbEnv();
     env.fs.makeDirectory(WORKDIR);
     env.fs.syncAll();
-    const log = RaftLog.open(env, WORKDIR, undefined);
+    const log = await RaftLog.open(env, WORKDIR, undefined);
     log.append(7, [], new HardState(3, 1, 0));
     env.fs.injectFault({ ...WRITTEN_AND_FAILED, path: '.rlog' });
     expect(() => log.write()).toThrow(expect.objectContaining({ outcome: 'none' }));
     const rebooted = createDbEnv(2, withoutTruncation(env.fs));
-    expect(RaftLog.open(rebooted, WORKDIR, undefined).knows(7)).toBe(false);
+    expect((await RaftLog.open(rebooted, WORKDIR, undefined)).knows(7)).toBe(false);
   });
 });

@@ -36,7 +36,7 @@ describe('LogShare', () => {
     expect(through).toEqual([125, 35, 0, 0]);
   });
 
-  it('keeps what a member lacks, up to the larger limit', () => {
+  it('keeps what a member lacks, up to the larger limit', async () => {
     const { share } = shared(600, 300);
     expect(share.truncationOf(logOf(600), 7)).toBe(6);
     const full = shared(600, 300, 200, 10);
@@ -48,8 +48,8 @@ describe('LogShare', () => {
 describe('a log of small entries', () => {
   const data = new Uint8Array(48).fill(7);
 
-  function logWith(count: number): RegionLog {
-    const log = RaftLog.open(createSimEnv(1), '/', undefined);
+  async function logWith(count: number): Promise<RegionLog> {
+    const log = await RaftLog.open(createSimEnv(1), '/', undefined);
     for (let first = 1; first <= count; first += 100) {
       const entries = Array.from(
         { length: 100 },
@@ -61,17 +61,17 @@ describe('a log of small entries', () => {
     return log.region(1);
   }
 
-  it('is truncated before it takes more than an eighth of the heap, even while a follower is down', () => {
+  it('is truncated before it takes more than an eighth of the heap, even while a follower is down', async () => {
     const heapBytes = 16 * MIB;
     const budget = new LogBudget(logLimitsFor({ heapBytes, totalBytes: 1024 * MIB }));
-    const log = logWith(heapBytes / 8 / SLOT_BYTES + 1);
+    const log = await logWith(heapBytes / 8 / SLOT_BYTES + 1);
     budget.refresh([log]);
     expect(log.dataBytes).toBeLessThan(MIB);
     expect(budget.truncationOf(log, 1)).toBeGreaterThan(0.9 * log.length);
   });
 
-  it('caches few of them, and reads the others from disk', () => {
-    const log = logWith(10_000);
+  it('caches few of them, and reads the others from disk', async () => {
+    const log = await logWith(10_000);
     expect(log.cachedEntries).toBeLessThan(2100);
     expect(log.cachedBytes).toBe(log.cachedEntries * data.length);
     expect(log.entries(1, 2, Infinity)[0]?.data).toEqual(data);

@@ -14,7 +14,7 @@ import { metaOf } from '../region-meta.js';
 /** Opens a log in which region 1 has 100 entries of one byte. */
 async function openLog() {
   const env = createSimEnv(1);
-  const log = RaftLog.open(env, '/', undefined);
+  const log = await RaftLog.open(env, '/', undefined);
   const append = (): void =>
     log.append(
       1,

@@ -56,7 +56,7 @@ describe('a deduplication table', () => {
     ]);
   });
 
-  it('never returns the output of another id for one that was dropped', () => {
+  it('never returns the output of another id for one that was dropped', async () => {
     const outputs = new StoredOutputs(MIB);
     const offsets = [1, 2].map((seq) => outputs.add(seq, new Uint8Array(MIB / 2).fill(seq)));
     expect(offsets.map((offset, i) => outputs.find(i + 1, offset)?.[0])).toEqual([undefined, 2]);
@@ -80,9 +80,12 @@ describe('the deduplication table after a restart', () => {
   const START_MS = 500;
 
   /** The log has the entries after `offset` up to 6, each with its index as request number. The entries up to 5 are applied. */
-  function load(offset: number, fields: Partial<RegionMeta> = {}): DeduplicationTable {
+  async function load(
+    offset: number,
+    fields: Partial<RegionMeta> = {},
+  ): Promise<DeduplicationTable> {
     const env = createSimEnv(1);
-    const log = RaftLog.open(env, '/', undefined);
+    const log = await RaftLog.open(env, '/', undefined);
     const head = {
       rangeVersion: 4,
       version: 9,
@@ -105,8 +108,8 @@ describe('the deduplication table after a restart', () => {
     );
   }
 
-  it('has the ids of exactly the applied entries', () => {
-    const table = load(1);
+  it('has the ids of exactly the applied entries', async () => {
+    const table = await load(1);
     expect([1, 2, 3, 4, 5, 6].filter((number) => table.find(7, number) !== undefined)).toEqual([
       2, 3, 4, 5,
     ]);
@@ -117,7 +120,7 @@ describe('the deduplication table after a restart', () => {
     ['a truncation', 2, {}],
     ['a split', 1, { parents: [{ regionId: 2, version: 9 }] }],
     ['a merge', 1, { merged: [{ regionId: 2, version: 3 }] }],
-  ])('covers no earlier write after %s', (_, offset, fields) => {
-    expect(coversAround(load(offset, fields), START_MS)).toEqual([false, true]);
+  ])('covers no earlier write after %s', async (_, offset, fields) => {
+    expect(coversAround(await load(offset, fields), START_MS)).toEqual([false, true]);
   });
 });
