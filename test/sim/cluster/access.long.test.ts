@@ -34,7 +34,7 @@ it('finds a node that confirms a revocation before it enforces it', async () => 
       },
   );
   onTestFinished(undo);
-  expect((await runSeeds(SETTINGS)).failure).toMatchObject({
+  expect((await runSeeds({ ...SETTINGS, seed: 2 })).failure).toMatchObject({
     promise: 'access',
   });
 });

@@ -37,7 +37,7 @@ it('restores one history of a cluster that was rolled back', async () => {
 it('restores an embedded database after pauses, ingests and a migration', async () => {
   const settings = {
     scenario: 'embedded-backup',
-    seed: 1,
+    seed: 2,
     seeds: repetitions(1, 4),
     faults: FAULT_KINDS,
     stormMs: 20_000,
@@ -45,5 +45,7 @@ it('restores an embedded database after pauses, ingests and a migration', async 
   const { failure, counts, hash } = await runSeeds(settings);
   expect(failure).toBeUndefined();
   expect(EMBEDDED_BACKUP.mustCount?.filter((name) => counts[name] === 0)).toEqual([]);
-  expect((await runSeeds({ ...settings, seed: settings.seeds, seeds: 1 })).hash).toBe(hash);
+  expect(
+    (await runSeeds({ ...settings, seed: settings.seed + settings.seeds - 1, seeds: 1 })).hash,
+  ).toBe(hash);
 });
