@@ -295,6 +295,7 @@ export class Cluster {
 
   #start(node: Store): void {
     const { env, process } = node.machine.start();
+    node.machine.disk.onHostSync = (path) => this.#onHostSync(process.name, path);
     // A store that hit a disk error may stay stuck on that error until the disk recovers.
     const hadExcuse = node.excuses > 0;
     this.#world.note(`${process.name} starts`);
@@ -389,6 +390,13 @@ export class Cluster {
     if (isUndone || isBehindLog || ((store.excuses > 0 || hadExcuse) && isOfDisk))
       this.#startLater(store, 1000);
     else this.fail(new Violation('store-runs', `${process.name} ended by itself: ${text}`));
+  }
+
+  #onHostSync(node: string, path: string): void {
+    const stack = stackOf(new Error(`${node} synced ${path} on its main thread`));
+    // TEMPORARY: the engine still syncs on the thread. Delete this line and the next when it no longer does.
+    if (/[\\/]engine[\\/-]|#cutBack/.test(stack)) return;
+    this.fail(new Violation('never-blocks', stack));
   }
 
   /** Records a violation. Only the first one is kept. */

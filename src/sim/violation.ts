@@ -49,6 +49,8 @@ export type Guarantee =
   | 'progress'
   /** After enough further writes, the tables and the value log take at most twice the size of the live rows, plus a constant. */
   | 'space'
+  /** A node never waits for a sync on its main thread. */
+  | 'never-blocks'
   /** A store starts from any disk that a crash leaves, and does not fail by itself. */
   | 'store-runs'
   /** Calls fail with a NokvError that says what became of them. */

@@ -178,6 +178,7 @@ export class Machine implements NetHost {
     disk.halt();
     disk.onPendingSync = undefined;
     disk.onDirectorySync = undefined;
+    disk.onHostSync = undefined;
     disk.onAsyncRead = undefined;
     for (const executor of running.executors) executor.abandon();
     this.#net.forget(running.process);

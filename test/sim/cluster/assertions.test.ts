@@ -1,5 +1,5 @@
-/** A disk fault excuses a store that stops on a disk error, but never one that stops on a failed assertion. */
-import { expect, it, onTestFinished } from 'vitest';
+/** A seed fails if a node stops on a failed assertion, which no disk fault excuses, or if it syncs on its main thread. */
+import { expect, it, onTestFinished, vi } from 'vitest';
 import { AssertionError } from '../../../src/base/assert.js';
 import { hasCode } from '../../../src/base/errors.js';
 import { RaftLog } from '../../../src/raft/log/raft-log.js';
@@ -26,4 +26,15 @@ it('fails a seed in which an assertion stops a store during a disk fault', async
   const { violation } = await runSeed(CLUSTER, 1, { faults: ['sync'], stormMs: 5000 });
   expect(failedAssertions).toBeGreaterThan(0);
   expect(violation?.message).toContain('AssertionError: planted');
+});
+
+it('fails a seed in which a node syncs on its main thread', async () => {
+  const { open } = Object.getOwnPropertyDescriptors(RaftLog);
+  const spy = vi.spyOn(RaftLog, 'open').mockImplementation((env, workdir, ...rest) => {
+    env.fs.syncDirectory(workdir);
+    return (open.value as typeof RaftLog.open)(env, workdir, ...rest);
+  });
+  onTestFinished(() => spy.mockRestore());
+  const { violation } = await runSeed(CLUSTER, 1, { faults: [], stormMs: 1000 });
+  expect(violation?.promise).toBe('never-blocks');
 });
