@@ -219,13 +219,15 @@ class Storm {
   }
 
   /** Stops a whole process, as SIGSTOP does, or blocks only its main thread. */
-  #freeze({ program }: Life): void {
+  #freeze(life: Life): void {
     const [group, random] = [this.#group, this.#random];
     const isLong = this.#maySilence && random.chance(1, 4);
     this.#maySilence &&= !isLong;
     const ms = isLong
       ? SILENCE_MS_MAX + random.below(5000)
       : random.below(pick(random, 50, 1500, 6000));
+    // Only a silent owner leaves writes with an unknown outcome.
+    const program = (isLong && random.chance(2, 3) ? group.machine.host : undefined) ?? life.program;
     const threads = random.chance(2, 3) ? [program, program.owner ?? program] : [program];
     for (const { process } of new Set(threads)) process.stall(1000 * ms);
     // Freezes of one process add up.
