@@ -18,7 +18,7 @@ import { SimNet } from './net/sim-net.js';
 import { type PdStart, runPd, runStore, type StoreStart, tapLog } from './nodes/start.js';
 import { type KeptRow, readReplicas, type WrittenRow } from './nodes/workdir.js';
 import { type Plan, SPREAD_REPLICAS } from './plan.js';
-import { stackOf, Violation } from './violation.js';
+import { blockingSync, stackOf, Violation } from './violation.js';
 import { type Death, Machine } from './world/machine.js';
 import type { SimProcess } from './world/process.js';
 import type { World } from './world/world.js';
@@ -295,7 +295,7 @@ export class Cluster {
 
   #start(node: Store): void {
     const { env, process } = node.machine.start();
-    node.machine.disk.onHostSync = (path) => this.#onHostSync(process.name, path);
+    node.machine.disk.onHostSync = (path) => this.fail(blockingSync(process.name, path));
     // A store that hit a disk error may stay stuck on that error until the disk recovers.
     const hadExcuse = node.excuses > 0;
     this.#world.note(`${process.name} starts`);
@@ -390,11 +390,6 @@ export class Cluster {
     if (isUndone || isBehindLog || ((store.excuses > 0 || hadExcuse) && isOfDisk))
       this.#startLater(store, 1000);
     else this.fail(new Violation('store-runs', `${process.name} ended by itself: ${text}`));
-  }
-
-  #onHostSync(node: string, path: string): void {
-    const stack = stackOf(new Error(`${node} synced ${path} on its main thread`));
-    this.fail(new Violation('never-blocks', stack));
   }
 
   /** Records a violation. Only the first one is kept. */

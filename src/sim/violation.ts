@@ -74,3 +74,11 @@ export function violationOf(error: unknown, promise: Guarantee, actor: string): 
 
 export const stackOf = (error: unknown): string =>
   error instanceof Error ? (error.stack ?? error.message) : String(error);
+
+/** Returns the violation for a sync that blocks the main thread of `actor` right now, with the stack of that call. */
+export function blockingSync(actor: string, path: string): Violation {
+  return new Violation(
+    'never-blocks',
+    stackOf(new Error(`${actor} synced ${path} on its main thread`)),
+  );
+}

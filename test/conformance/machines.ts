@@ -4,6 +4,7 @@
  */
 import { join } from 'node:path';
 import type { Clock, Env } from '../../src/base/env.js';
+import { forbidHostSyncs } from '../host-syncs.js';
 import { type Db, openDb } from '../../src/engine/db.js';
 import { startJob } from '../../src/engine/jobs.js';
 import type { OpenOptions } from '../../src/engine/options.js';
@@ -60,6 +61,7 @@ export const MACHINES: readonly (readonly [string, () => Machine])[] = [
 function simulatedMachine(): Machine {
   const first = createDbEnv();
   const { clock, fs } = first;
+  forbidHostSyncs(fs);
   return {
     open: (options, directory = '/db') =>
       openDb(createDbEnv(first.random.u32(), fs, { clock }), directory, options),

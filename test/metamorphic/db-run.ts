@@ -7,6 +7,7 @@
  */
 import type { Prng } from '../../src/base/prng.js';
 import { Prng as Random } from '../../src/base/prng.js';
+import { forbidHostSyncs } from '../host-syncs.js';
 import { type Db, openDb } from '../../src/engine/db.js';
 import { type BatchInput, type ReadOptions } from '../../src/engine/requests.js';
 import { TableWriter } from '../../src/engine/external/table-writer.js';
@@ -607,6 +608,7 @@ class DbRun {
       ...createSimEnv(seed, disk, options),
       simulation: SKIP_HOOKS,
     };
+    forbidHostSyncs(this.#env.fs);
     const opened =
       this.#member?.open(WORKDIR, this.#options) ?? openDb(this.#env, WORKDIR, this.#options);
     this.#db = await this.#settle(opened, 'open');

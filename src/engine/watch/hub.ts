@@ -82,6 +82,23 @@ export class WatchHub implements Audience {
     return this.#visible as Place;
   }
 
+  /** Returns undefined if `add` would not block the thread now, and otherwise a promise after which to ask again. */
+  untilAddable(): Promise<unknown> | undefined {
+    const { core, options } = this.#parts;
+    if (this.#visible !== undefined || options.readOnly || this.#parts.state() === undefined)
+      return undefined;
+    const { pendingIngest } = core.history;
+    if (pendingIngest !== undefined && pendingIngest.log === undefined)
+      return this.#parts.untilUnstalled();
+    if (this.#parts.state()?.active.logNumber !== 0) return undefined;
+    return this.#rotateLater();
+  }
+
+  async #rotateLater(): Promise<void> {
+    const queue = this.#parts.mustWrite('watch');
+    if (!(await queue.rotateLater({ evenIfEmpty: true }))) await this.#parts.background().flushed();
+  }
+
   /** The listener must give out no token before `history.starting` has ended. @throws ClosedError, ReadOnlyError, IoError; NOKV_BUSY */
   add(listener: Listener): void {
     const { core } = this.#parts;

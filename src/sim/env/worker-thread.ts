@@ -14,3 +14,8 @@ export function onWorkerThread<T>(work: () => T): T {
 export function isOnWorkerThread(): boolean {
   return depth > 0;
 }
+
+/** Makes a synchronous call that is documented to block, so that the disk does not report its syncs. */
+export function mayBlock<T>(call: () => T): T {
+  return onWorkerThread(call);
+}

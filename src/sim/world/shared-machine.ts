@@ -13,6 +13,7 @@ import {
   type OwnerThread,
 } from '../../base/member-site.js';
 import type { Prng } from '../../base/prng.js';
+import { blockingSync, type Violation } from '../violation.js';
 import { startJob } from '../../engine/jobs.js';
 import { NodeAsyncContext } from '../../env/node-async-context.js';
 import { runOwner } from '../../members/owner/owner.js';
@@ -66,6 +67,8 @@ export class SharedMachine implements NetHost {
   onOwner: () => void = () => undefined;
   /** Called when an owner's thread fails by itself. */
   onFailure: (error: unknown) => void = () => undefined;
+  /** Called after a sync that has blocked the thread of an application or an owner. */
+  onViolation: (violation: Violation) => void = () => undefined;
   readonly #world: World;
   readonly #net: SimNet;
   readonly #random: Prng;
@@ -138,6 +141,7 @@ export class SharedMachine implements NetHost {
     };
     disk.onPendingSync = (pending) => endLater(() => pending.complete());
     disk.onDirectorySync = endLater;
+    disk.onHostSync = (path) => this.onViolation(blockingSync('a process', path));
     disk.onOperation = ({ offset, op, bytes }) => world.trace.mix(16 * offset + op.length + bytes);
     return disk;
   }

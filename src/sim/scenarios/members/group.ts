@@ -73,6 +73,7 @@ export class Group {
       4 * run.plan.syncUs,
       plan.platform,
     );
+    this.machine.onViolation = (violation) => run.cluster.fail(violation);
     this.machine.onOwner = () => run.counts.owners++;
     this.machine.onFailure = (error) => this.#fail(error, 'store-runs', 'an owner');
     // A thread that is killed in a disk call still unwinds its stack.

@@ -59,6 +59,7 @@ export class Application {
     const durability = pick(random, 'os', 'os', 'disk');
     this.#options = { ...ENGINE, durability, changeHistoryMs: this.retentionMs };
     world.note(JSON.stringify(this.#options));
+    this.machine.onViolation = (violation) => cluster.fail(violation);
     this.machine.onOwner = () => counts.owners++;
     this.machine.onStep = (host, what) => this.#onStep(host, what);
     this.machine.onFailure = (error) => cluster.fail(violationOf(error, 'store-runs', 'an owner'));

@@ -4,6 +4,7 @@
  */
 import type { BackupFollower } from '../../../../backup/log/follow-database.js';
 import { hasCode } from '../../../../base/errors.js';
+import { mayBlock } from '../../../env/worker-thread.js';
 import type { SimRun } from '../../../run.js';
 import { Violation } from '../../../violation.js';
 import { decodeValue } from '../../../workloads/values.js';
@@ -173,10 +174,11 @@ export class Watcher implements Consumer {
 
   async #watch(instance: Instance): Promise<void> {
     try {
-      const watch = instance.db.watch(this.#token === undefined ? {} : { after: this.#token });
+      const start = this.#token === undefined ? {} : { after: this.#token };
+      const watch = mayBlock(() => instance.db.watch(start));
       if (!isAlive(instance)) return;
       this.#running = { watch, ...instance };
-      this.#token ??= watch.token;
+      this.#token ??= mayBlock(() => watch.token);
       for await (const change of watch) {
         if (!isAlive(instance)) return;
         if (change.type === 'deleteRange') throw new Violation('watch', 'no range was deleted');
