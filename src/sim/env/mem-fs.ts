@@ -39,7 +39,7 @@ import { sortNames } from '../../env/names.js';
 import { isDeletedName } from '../../base/files/stray-names.js';
 import { RenamingDeleter } from '../../env/platform/deletion.js';
 import { WindowsNames } from './mem-windows.js';
-import { isOnWorkerThread } from './worker-thread.js';
+import { isOnWorkerThread, onWorkerThread } from './worker-thread.js';
 
 /** The options that make a simulated machine differ from Linux on ext4. */
 export type SimPlatform = Pick<MemFsOptions, 'isWindows' | 'hasHardLinks' | 'hasBootId'>;
