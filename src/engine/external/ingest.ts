@@ -23,6 +23,7 @@ import { compareBytes } from '../../base/bytes/bytes.js';
 import type { Env } from '../../base/env.js';
 import { ClosedError, NokvError } from '../../base/errors.js';
 import type { EncodedRange } from '../../base/key-range.js';
+import type { PendingIngest } from '../watch/change-history.js';
 import type { CompactionRunner } from '../background/compaction-runner.js';
 import { rangesMeet } from '../encoded-ranges.js';
 import type { FormatGate } from '../write/format-gate.js';
@@ -66,7 +67,7 @@ export interface IngestQueue {
   readonly lastSeq: number;
   readonly active: { readonly logNumber: number };
   /** Begins another log. Resolves to false if there is no room for it yet. @throws IoError */
-  rotateLater(options: { evenIfEmpty: true }): Promise<boolean>;
+  rotateLater(options: { evenIfEmpty: true; onRotated(log: number): void }): Promise<boolean>;
   hold(): Promise<() => void>;
   sync(): Promise<void>;
   jumpTo(seq: number, ranges: readonly EncodedRange[]): void;
@@ -325,12 +326,6 @@ export class Ingester {
   ): Promise<IngestPlan> {
     const { env, tree } = this.#host;
     const { history } = this.#host.core;
-    // A new segment makes the positions before and after the ingest differ.
-    let log: number | undefined;
-    while (log === undefined && history.mayHaveTokens) {
-      if (await queue.rotateLater({ evenIfEmpty: true })) log = queue.active.logNumber;
-      else await this.#host.flush();
-    }
     const { cut, cutter } = replaced ?? {};
     const { claims } = this.#host.compaction;
     // Build on the manifest's latest version, including edits that are not synced yet.
@@ -346,8 +341,7 @@ export class Ingester {
     const numbered = planNow();
     const held: ReturnType<typeof claims.claim>[] = [];
     try {
-      await history.beginIngest({
-        log,
+      await this.#beginInHistory(queue, {
         seq: numbered.lastSeq,
         tables: cut === undefined ? numbered.addTables.map(({ meta }) => meta) : undefined,
         pathOf: (fileNumber) => tree.tablePath(fileNumber),
@@ -385,6 +379,21 @@ export class Ingester {
     } finally {
       for (const claim of held) claims.release(claim);
     }
+  }
+
+  /** Records an ingest in the change history. If watchers may hold positions, a new segment makes those before and after it differ. */
+  async #beginInHistory(queue: IngestQueue, ingest: Omit<PendingIngest, 'log'>): Promise<void> {
+    const { history } = this.#host.core;
+    const pending: PendingIngest = { ...ingest, log: undefined };
+    // The start of the new segment lies after the ingest, so no watcher may get there before the ingest is known.
+    const onRotated = (log: number): void => {
+      pending.log = log;
+      history.pendingIngest = pending;
+    };
+    while (pending.log === undefined && history.mayHaveTokens) {
+      if (!(await queue.rotateLater({ evenIfEmpty: true, onRotated }))) await this.#host.flush();
+    }
+    await history.beginIngest(pending);
   }
 
   /** True if no table has an entry in the ranges, or a range tombstone that may reach into them. */
