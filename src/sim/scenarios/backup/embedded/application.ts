@@ -21,7 +21,7 @@ import { SlowSyncs } from './slow-syncs.js';
 import { Timeline } from './timeline.js';
 
 const MEMBERS = 2;
-/** Within this time, an owner finishes the last request of a member that has died. */
+/** Within this time without a stalled sync, an owner finishes the last request of a member that has died. */
 const LAST_REQUEST_MS = 1000;
 
 /** A process that has opened the database. */
@@ -80,7 +80,7 @@ export class Application {
       const instance = pick(this.#random, ...this.#instances);
       if (!this.timeline.isInDoubt) return instance;
       await this.call(instance.program, 'a scan', async ({ clock }) => {
-        if (this.isShared) await clock.sleep(LAST_REQUEST_MS);
+        if (this.isShared) await this.slowSyncs.untilCalmFor(clock, LAST_REQUEST_MS);
         this.timeline.resolve(await scanRows(instance.db.scan()));
       });
     }

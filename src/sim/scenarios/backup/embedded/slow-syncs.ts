@@ -1,5 +1,6 @@
 /** Lets any sync of the application's disk outlast a poll of the follower, which then sees a flush, an ingest or a backup half done. */
 import { STOP_TIMEOUT_MS } from '../../../../backup/log/follower.js';
+import type { Clock } from '../../../../base/env.js';
 import { hasCode } from '../../../../base/errors.js';
 import type { Prng } from '../../../../base/prng.js';
 import type { SyncStalls } from '../../../env/process-fs.js';
@@ -16,6 +17,8 @@ export class SlowSyncs implements SyncStalls {
   readonly #random: Prng;
   #oneIn: number;
   #stalledUs = 0;
+  /** The time of the world at which the last stall ends. */
+  #endUs = 0;
 
   constructor(run: SimRun) {
     this.#run = run;
@@ -30,11 +33,18 @@ export class SlowSyncs implements SyncStalls {
     world.note(`a sync stalls for ${us} us`);
     counts.slowDisks++;
     this.#stalledUs += us;
+    this.#endUs = Math.max(this.#endUs, world.nowUs + us);
     return us;
   }
 
   block(us: number): void {
     this.#run.world.spin(us);
+  }
+
+  /** Resolves when no sync has been stalled for `ms`. */
+  async untilCalmFor(clock: Clock, ms: number): Promise<void> {
+    do await clock.sleep(ms);
+    while (this.#run.world.nowUs - 1000 * ms < this.#endUs);
   }
 
   /** Runs a call that waits for a follower's last checkpoint. It may time out only if stalls have used up half of its time. */
