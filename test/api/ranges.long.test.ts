@@ -1,5 +1,5 @@
 /** Compares clear, count, estimate and seek with a sorted map, wherever the rows are stored. */
-import { describe, expect, it } from 'vitest';
+import { describe, expect, it, vi } from 'vitest';
 import { type Db, openDb } from '../../src/api/open.js';
 import { ClosedError, ConflictError, ReadOnlyError } from '../../src/base/errors.js';
 import { Prng } from '../../src/base/prng.js';
@@ -288,6 +288,17 @@ describe('count', () => {
     expect(await db.count()).toBe(5000 - 1111);
     expect(await db.count({ snapshot, prefix: '1' })).toBe(1111);
     snapshot.close();
+  });
+
+  it('gives the event loop turns while it steps over deleted keys', async () => {
+    await using db = await openSim();
+    const keys = Array.from({ length: 10_000 }, (_, i) => `${i}`);
+    await db.batch(keys.map((key) => ({ type: 'put', key, value: '' })));
+    await db.flush();
+    await db.batch(keys.slice(0, -1).map((key) => ({ type: 'del', key })));
+    const turns = vi.spyOn(db.parts.env.clock, 'nextTurn');
+    expect(await db.count()).toBe(1);
+    expect(turns.mock.calls.length).toBeGreaterThanOrEqual(9);
   });
 
   it('rejects with the reason of its signal, or when the database closes', async () => {
