@@ -36,7 +36,7 @@ import type { Memory } from '../../base/env.js';
 import { KIB, MIB } from '../../base/limits.js';
 import type { BlockOwner } from './block-owner.js';
 import { BufferPool } from './buffer-pool.js';
-import { ChunkSource } from './chunk-source.js';
+import { ChunkSource, FIRST_CHUNKS } from './chunk-source.js';
 import { fingerprint, GhostList } from './ghost-list.js';
 import { Residency, type ResidencyStats } from './residency.js';
 import { RowPreference } from './row-preference.js';
@@ -129,7 +129,7 @@ export class BlockCache implements ChunkLender {
   readonly #chunkSlotBytes: Uint32Array;
   /** Slots in use of each chunk. */
   readonly #chunkUsed: Uint16Array;
-  /** This array and the following ones are indexed by slot. They are allocated with the first chunk. */
+  /** This array and the following ones are indexed by slot. They grow with each of the first chunks, and then to their full size. */
   #state: Uint8Array = new Uint8Array(0);
   /** Block owner's id. */
   #owner: Uint32Array = new Uint32Array(0);
@@ -426,20 +426,25 @@ export class BlockCache implements ChunkLender {
   }
 
   #growChunks(): void {
-    if (this.#chunks.length === 0) this.#makeSlots();
+    const count = this.#chunks.length;
+    if (count <= FIRST_CHUNKS) this.#growSlots(count < FIRST_CHUNKS ? count + 1 : this.chunksMax);
     const chunk = this.#source.take();
     this.#chunks.push(chunk);
     this.#views.push(viewOf(chunk));
   }
 
-  #makeSlots(): void {
-    const slots = this.chunksMax * this.#slotsPerChunk;
-    this.#state = new Uint8Array(slots);
-    this.#owner = new Uint32Array(slots);
-    this.#item = new Uint32Array(slots);
-    this.#length = new Uint32Array(slots);
-    this.#next = new Int32Array(slots);
-    this.#previous = new Int32Array(slots);
+  #growSlots(chunks: number): void {
+    const slots = Math.min(chunks, this.chunksMax) * this.#slotsPerChunk;
+    const filled = <T extends Uint8Array | Uint32Array | Int32Array>(array: T, old: T): T => {
+      array.set(old);
+      return array;
+    };
+    this.#state = filled<Uint8Array>(new Uint8Array(slots), this.#state);
+    this.#owner = filled<Uint32Array>(new Uint32Array(slots), this.#owner);
+    this.#item = filled<Uint32Array>(new Uint32Array(slots), this.#item);
+    this.#length = filled<Uint32Array>(new Uint32Array(slots), this.#length);
+    this.#next = filled<Int32Array>(new Int32Array(slots), this.#next);
+    this.#previous = filled<Int32Array>(new Int32Array(slots), this.#previous);
   }
 
   /** Cuts an empty chunk into free slots of a class. */

@@ -14,6 +14,8 @@
 import type { Memory } from '../../base/env.js';
 import { MIB } from '../../base/limits.js';
 
+/** A small database needs at most this many chunks: one for rows, and some for blocks of different sizes. */
+export const FIRST_CHUNKS = 4;
 /** The number of chunks in the second region. */
 const SECOND_REGION_CHUNKS = 16;
 /** Some machines cannot allocate larger array buffers. */
@@ -57,8 +59,8 @@ export class ChunkSource {
   take(): Uint8Array {
     const chunk = this.#ready.shift() ?? this.#cutPiece(1);
     this.#taken++;
-    // Do not prepare ahead after the first chunk, which is all that a command that reads one row needs.
-    if (this.#taken > 1) this.#maybePrepare();
+    // A small database would never use the prepared chunks, which are resident.
+    if (this.#taken > FIRST_CHUNKS) this.#maybePrepare();
     return chunk;
   }
 

@@ -1,5 +1,5 @@
 /**
- * Tracks the most frequently accessed keys of a sliding window in fixed memory. The counters are grouped into buckets of 8, which
+ * Tracks the most frequently accessed keys of a sliding window in bounded memory. The counters are grouped into buckets of 8, which
  * are chosen by key hash, and each bucket is a Space-Saving sketch. A key without a counter takes over the lightest counter of
  * its bucket, and inherits its weight as a possible error. An access to a key is called a touch. Each counter has:
  *
@@ -92,7 +92,9 @@ export class HotRing {
   readonly #recent: Uint32Array;
   /** The WINDOW_SLOTS slots of a counter are adjacent, so that a touch accesses one CPU cache line. */
   readonly #slots: Uint32Array;
-  readonly #keys: Uint8Array;
+  /** The keys of the counters, in the order of their first use. The array grows on demand. */
+  #keys = new Uint8Array(WAYS * KEY_BYTES_KEPT);
+  readonly #keyStarts: Uint32Array;
   readonly #startMs: number;
   /** Number of the present slot, since the clock's origin. */
   #slot: number;
@@ -124,7 +126,7 @@ export class HotRing {
     this.#errors = new Float64Array(nodes);
     this.#recent = new Uint32Array(nodes);
     this.#slots = new Uint32Array(nodes * WINDOW_SLOTS);
-    this.#keys = new Uint8Array(nodes * KEY_BYTES_KEPT);
+    this.#keyStarts = new Uint32Array(nodes);
     this.#startMs = clock.monotonicMs();
     this.#slot = Math.floor(this.#startMs / this.#slotMs);
     this.#draw();
@@ -186,7 +188,14 @@ export class HotRing {
   metrics(): HotRingMetrics {
     this.#advance(this.#clock.monotonicMs());
     const touches = this.#drawn - this.#left;
-    const arrays = [this.#hashes, this.#lengths, this.#weights, this.#errors, this.#recent];
+    const arrays = [
+      this.#hashes,
+      this.#lengths,
+      this.#weights,
+      this.#errors,
+      this.#recent,
+      this.#keyStarts,
+    ];
     const bytes = arrays.reduce((sum, array) => sum + array.byteLength, 0);
     return {
       buckets: this.#bucketMask + 1,
@@ -213,7 +222,7 @@ export class HotRing {
     const kept = Math.min(length, KEY_BYTES_KEPT);
     const missed = MISSED_PER_ERROR * (this.#errors[node] as number);
     const deviations = this.#sampling === 1 ? 0 : 2 * Math.sqrt(recent);
-    const start = node * KEY_BYTES_KEPT;
+    const start = this.#keyStarts[node] as number;
     return {
       key: this.#keys.slice(start, start + kept),
       isCut: kept < length,
@@ -257,7 +266,7 @@ export class HotRing {
     for (const end = node + WAYS; node < end; node++) {
       if (hashes[node] !== hash || this.#lengths[node] !== length) continue;
       const kept = length < KEY_BYTES_KEPT ? length : KEY_BYTES_KEPT;
-      if (equalBytes(this.#keys, node * KEY_BYTES_KEPT, key.bytes, 0, kept)) return node;
+      if (equalBytes(this.#keys, this.#keyStarts[node] as number, key.bytes, 0, kept)) return node;
     }
     return -1;
   }
@@ -270,7 +279,7 @@ export class HotRing {
     for (let other = first + 1; other < first + WAYS; other++) {
       if ((weights[other] as number) < (weights[node] as number)) node = other;
     }
-    if (this.#lengths[node] === 0) this.#used++;
+    if (this.#lengths[node] === 0) this.#placeKey(node);
     else this.#removes++;
     this.#inserts++;
     this.#errors[node] = weights[node] as number;
@@ -280,8 +289,18 @@ export class HotRing {
     this.#hashes[node] = key.hash;
     this.#lengths[node] = key.length;
     const kept = Math.min(key.length, KEY_BYTES_KEPT);
-    copyBytes(key.bytes, 0, this.#keys, node * KEY_BYTES_KEPT, kept);
+    copyBytes(key.bytes, 0, this.#keys, this.#keyStarts[node] as number, kept);
     return node;
+  }
+
+  /** Gives a counter that is used for the first time the memory for its keys. */
+  #placeKey(node: number): void {
+    const start = this.#used++ * KEY_BYTES_KEPT;
+    this.#keyStarts[node] = start;
+    if (start < this.#keys.length) return;
+    const keys = new Uint8Array(2 * start);
+    keys.set(this.#keys);
+    this.#keys = keys;
   }
 
   /** Milliseconds until the slot of this age, in slots, has left the window. */

@@ -1,7 +1,7 @@
 import { afterEach, describe, expect, it, vi } from 'vitest';
 import type { Memory } from '../../../src/base/env.js';
 import { Prng } from '../../../src/base/prng.js';
-import { ChunkSource } from '../../../src/engine/cache/chunk-source.js';
+import { ChunkSource, FIRST_CHUNKS } from '../../../src/engine/cache/chunk-source.js';
 import { seeds } from '../../depth.js';
 
 const CHUNK = 64;
@@ -75,10 +75,10 @@ describe('ChunkSource', () => {
     expectApart(chunks);
   });
 
-  it('prepares nothing if only one chunk is taken', () => {
+  it('prepares nothing for the few chunks of a small database', () => {
     const memory = new ManualMemory();
     const source = new ChunkSource(CHUNK, 100, memory);
-    source.take();
+    take(source, [], FIRST_CHUNKS);
     expect(memory.pieces).toHaveLength(0);
     source.take();
     expect(memory.pieces).toHaveLength(1);
@@ -88,12 +88,12 @@ describe('ChunkSource', () => {
     const memory = new ManualMemory();
     const source = new ChunkSource(CHUNK, 64, memory);
     const chunks: Uint8Array[] = [];
-    take(source, chunks, 2);
+    take(source, chunks, FIRST_CHUNKS + 1);
     const piece = memory.pieces[0]?.bytes as Uint8Array;
     expect(piece.length).toBe(4 * CHUNK);
     memory.finish();
     take(source, chunks, 1);
-    expect(chunks[2]?.byteOffset).toBe(piece.byteOffset);
+    expect(chunks.at(-1)?.byteOffset).toBe(piece.byteOffset);
     expect(memory.pieces).toHaveLength(0);
     take(source, chunks, 1);
     expect(memory.pieces).toHaveLength(1);
