@@ -41,6 +41,44 @@ it('a database of one row holds little memory and no thread of its own', () => {
   expect(more).toBeLessThan(3);
 });
 
+it('a database keeps no reference to the arenas that it has dropped', () => {
+  const script = `
+    const db = await open(join(directory, 'db'));
+    const arenas = [];
+    const fill = async () => {
+      arenas.push(new WeakRef(db.parts.state().active.memtable.arena.data));
+      await db.put('key', 'value');
+      db.get('key');
+      [...db.scan()];
+      await db.flush();
+      db.parts.core.pool.clear();
+    };
+    for (let i = 0; i < 3; i++) await fill();
+    await new Promise((resolve) => setImmediate(resolve));
+    gc();
+    console.log(arenas.filter((arena) => arena.deref() !== undefined).length);
+    await db.close();
+  `;
+  expect(measure(script, ['--expose-gc'])).toBe(0);
+});
+
+it('tenants that update their rows stay within the memory of a small container', () => {
+  const peak = measure(`
+    process.constrainedMemory = () => 512 * 2 ** 20;
+    const puts = Array.from({ length: 100 }, (_, i) => ({ type: 'put', key: 'row' + i, value: 'x'.repeat(1000) }));
+    const tenants = [];
+    for (let i = 0; i < 40; i++) tenants.push(await open(join(directory, 'tenant' + i)));
+    for (let round = 0; round < 130; round++) {
+      await Promise.all(tenants.map((db) => db.batch(puts)));
+      // No backlog of flushes builds up, however slow the machine is.
+      if (round % 5 === 0) await Promise.all(tenants.map((db) => db.settle()));
+    }
+    console.log(process.resourceUsage().maxRSS / 1024);
+    await Promise.all(tenants.map((db) => db.close()));
+  `);
+  expect(peak).toBeLessThan(512);
+});
+
 it('opening and closing databases leaks no memory', () => {
   const grown = measure(`
     await (await once('first')).close();

@@ -12,6 +12,7 @@ import type {
   MemberSite,
   OwnerSite,
 } from '../../src/base/env.js';
+import { ThreadMemory } from '../../src/base/thread-memory.js';
 import { errorToPlain, IoError } from '../../src/base/errors.js';
 import { HEAD_NAME } from '../../src/base/member-site.js';
 import type { OpenOptions } from '../../src/engine/options.js';
@@ -110,18 +111,29 @@ export class LocalMachine {
   }
 
   /** Returns a new process, whose environment can open a workdir with `multiProcess`. */
-  start(): Process {
-    const env = createDbEnv(++this.#seed, this.fs, this.#options);
+  start(memoryBytes?: number): Process {
+    const env = this.#newEnv(memoryBytes);
     const process: Process = { env, end: undefined, isKeptAlive: false, stopOwner: undefined };
     const memberSite: Env['memberSite'] = async (workdir) => this.#siteOf(process, workdir);
     Object.assign(env, { memberSite });
     return process;
   }
 
-  async open(options: OpenOptions = {}, workdir = '/db'): Promise<Process & { db: Db }> {
-    const process = this.start();
+  async open(
+    options: OpenOptions = {},
+    workdir = '/db',
+    memoryBytes?: number,
+  ): Promise<Process & { db: Db }> {
+    const process = this.start(memoryBytes);
     const db = await openBytes(process.env, workdir, { multiProcess: true, ...options });
     return Object.assign(process, { db });
+  }
+
+  /** Returns the environment of a thread. Without a limit on its memory, it has the nominal default sizes. */
+  #newEnv(memoryBytes: number | undefined): SimEnv {
+    const env = createDbEnv(++this.#seed, this.fs, this.#options);
+    if (memoryBytes === undefined) return env;
+    return Object.assign(env, { threadMemory: new ThreadMemory(memoryBytes) });
   }
 
   /** Connects to the owner as a member does. */
@@ -168,7 +180,7 @@ export class LocalMachine {
       holder: () => 'a simulated process',
       isHolderAlive: async () => this.isHolderAlive,
       startOwner: (start, onNotice) => {
-        const env = createDbEnv(++this.#seed, this.fs, this.#options);
+        const env = this.#newEnv(process.env.threadMemory?.limitBytes);
         this.owners.push(env);
         const stopping = new AbortController();
         const notify: typeof onNotice = (notice) => void setImmediate(() => onNotice(notice));

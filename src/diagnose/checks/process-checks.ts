@@ -1,6 +1,6 @@
 /** Derives the doctor's findings from the stats of a process, without I/O. The thresholds match monitoring/nokv-rules.yml. */
 import { shellWord } from '../../base/text/shell-word.js';
-import { formatCountOf, formatDuration } from '../../base/text/units.js';
+import { formatBytes, formatCountOf, formatDuration } from '../../base/text/units.js';
 import {
   listAt,
   numberAt,
@@ -134,6 +134,19 @@ const RULES: readonly Rule[] = [
     },
     advice: 'Check whether syncs are still slow. If so, the disk is overloaded or failing.',
     command: 'top',
+  },
+  {
+    id: 'index-cache-small',
+    severity: 'warning',
+    summary:
+      'The indexes and filters of the tables do not fit into their cache, so reads are slower.',
+    evidence: (at, { stats }) =>
+      valueAt(stats, 'cache.index.isTooSmall') === true &&
+      `this database needs about ${formatBytes(at('cache.index.neededBytes'))}, ` +
+        `and the cache has ${formatBytes(at('cache.index.indexBytesMax'))}`,
+    advice:
+      'Raise the option indexCacheBytes, or give the process more memory. The databases of a thread that leave it unset share one cache.',
+    command: 'stats',
   },
   {
     id: 'old-snapshot',

@@ -8,9 +8,10 @@
  * what the last owner left; the indexes reset what they need.
  *
  * The pool does not limit how many arenas are out (the write queue does, by back pressure), only how
- * many free ones it keeps.
+ * many free ones it keeps. It also tracks how much of each arena is resident, for the budget of the thread (memtable-budget.ts).
  */
 import { assert } from '../../base/assert.js';
+import type { ThreadMemory } from '../../base/thread-memory.js';
 import { journalBytesFor } from './insert-journal.js';
 
 /** The memory of one memtable. Views of it are given their length: V8 is slow with those that could grow. */
@@ -44,12 +45,20 @@ export const INDEX_BYTES_MAX = 2 ** 31 - 8;
 export type ArenaSizing = 'fixed' | 'growing';
 
 export class ArenaPool {
+  /** Set if the arenas count against the memtable budget of the thread. */
+  sharedMemory: ThreadMemory | undefined = undefined;
+  /** Called after an arena has been taken back. */
+  onRelease: () => void = () => undefined;
   #dataBytes: number;
   #indexBytes: number;
   #freeMax: number;
   readonly #sizing: ArenaSizing;
   readonly #free: Arena[] = [];
   readonly #used = new Set<Arena>();
+  /** The most that a previous owner of each arena has touched, in bytes. */
+  readonly #resident = new WeakMap<Arena, number>();
+  /** Arenas in use that are not recycled. */
+  readonly #retired = new WeakSet<Arena>();
 
   /** Sizes in bytes of the arenas that are recycled; `freeMax` is the most that `release` keeps. */
   constructor(
@@ -97,20 +106,46 @@ export class ArenaPool {
     this.#freeMax = Math.max(this.#freeMax, freeMax);
   }
 
-  /** Takes an arena back. No thread may use it afterwards. */
-  release(arena: Arena): void {
+  /** Takes an arena back, of which the owner has written `touchedBytes`. No thread may use it afterwards. */
+  release(arena: Arena, touchedBytes = 0): void {
     assert(
       this.#used.delete(arena),
       'arena pool: an arena is released once, to the pool it came from',
     );
     const isUsual =
       arena.data.byteLength === this.#dataBytes && arena.index.byteLength === this.#indexBytes;
-    if (isUsual && this.#free.length < this.#freeMax) this.#free.push(arena);
+    this.#resident.set(arena, Math.max(touchedBytes, this.residentBytesOf(arena)));
+    if (isUsual && this.#free.length < this.#freeMax && !this.isRetired(arena))
+      this.#free.push(arena);
+    else this.#drop(arena);
+    this.onRelease();
+  }
+
+  /** Makes `release` drop an arena that is in use, instead of recycling it. */
+  retire(arena: Arena): void {
+    if (this.#used.has(arena)) this.#retired.add(arena);
+  }
+
+  isRetired(arena: Arena): boolean {
+    return this.#retired.has(arena);
+  }
+
+  /** Returns the bytes of an arena that its previous owners have left resident. */
+  residentBytesOf(arena: Arena): number {
+    return this.#resident.get(arena) ?? 0;
+  }
+
+  get freeResidentBytes(): number {
+    return this.#free.reduce((sum, arena) => sum + this.residentBytesOf(arena), 0);
   }
 
   /** Drops the free arenas. */
   clear(): void {
-    this.#free.length = 0;
+    for (const arena of this.#free.splice(0)) this.#drop(arena);
+  }
+
+  #drop(arena: Arena): void {
+    this.sharedMemory?.abandon(arena.data, this.residentBytesOf(arena));
   }
 
   inspect(): ArenaPoolMetrics {
@@ -141,7 +176,7 @@ function newArena(dataBytes: number, indexBytes: number): Arena {
   return {
     data: systemMemory(dataBytes),
     index: systemMemory(indexBytes),
-    filter: new SharedArrayBuffer(filterBytesFor(dataBytes)),
+    filter: systemMemory(filterBytesFor(dataBytes)),
     journal: systemMemory(journalBytesFor(dataBytes)),
   };
 }

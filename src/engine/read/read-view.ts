@@ -239,6 +239,12 @@ export class PointReader {
     this.#nowMs = nowMs;
   }
 
+  /** Drops the results of the last lookup, which may keep the arena of a flushed memtable from being freed. */
+  forgetResults(): void {
+    this.#best = new LookupResult();
+    this.#candidate = new LookupResult();
+  }
+
   /**
    * Returns the value that is visible at (seqMax, versionMax), which the caller owns, or undefined. Expiry is evaluated at
    * `atMs`, where 0 means now. `isNewest` promises that the limits hide no visible entry, so the result may enter the row cache.

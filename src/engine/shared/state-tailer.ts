@@ -1,7 +1,7 @@
 /** Rebuilds the read state of a database in a reader thread, from the messages that the writer thread posts. */
 import type { Env, ThreadChannel } from '../../base/env.js';
 import { BlockCache } from '../cache/block-cache.js';
-import { TableCache } from '../cache/table-cache.js';
+import type { TableCache } from '../cache/table-cache.js';
 import { FrugalFs } from '../files/frugal-fs.js';
 import { LoggedMemtable } from '../write/logged-memtable.js';
 import { FixedManifest } from '../manifest/fixed-manifest.js';
@@ -23,7 +23,7 @@ const NO_MANIFEST = { fileNumber: 0, path: '', tail: { bytes: 0, chain: 0, tornB
 
 export interface TailerOptions {
   readonly cacheBytes: number;
-  readonly indexCacheBytes: number;
+  readonly tableCache: TableCache;
 }
 
 export class StateTailer {
@@ -146,7 +146,7 @@ export class StateTailer {
       workdir,
       manifest: this.#manifest,
       blockCache: this.blockCache,
-      tableCache: new TableCache(this.#options.indexCacheBytes),
+      tableCache: this.#options.tableCache,
       pruning: new ScanPruning(prefixRulesFor(prefixFilters)),
       isReadOnly: true,
     });

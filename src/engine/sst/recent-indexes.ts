@@ -3,7 +3,8 @@
  * each job would otherwise decode the whole index of every table that it touches.
  */
 import { MIB } from '../../base/limits.js';
-import type { LoadedIndex, TableReader } from './table-reader.js';
+import type { LoadedIndex } from './loaded-index.js';
+import type { TableReader } from './table-reader.js';
 
 /** The limit on the kept indexes. The most recent one is kept whatever its size. */
 const BYTES_MAX = 8 * MIB;

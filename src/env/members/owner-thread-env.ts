@@ -9,6 +9,7 @@ import { NodeFs } from '../node-fs.js';
 import { createNodeHost } from '../node-host.js';
 import { NodeMemory } from '../node-memory.js';
 import { NodeRandom } from '../node-random.js';
+import { nodeThreadMemory } from '../node-thread-memory.js';
 import { inheritPackagePlaces } from '../optional-package.js';
 import { usePlatformQuoting } from '../platform/shells.js';
 import { forwardingLog } from '../workers/job-channel.js';
@@ -51,6 +52,7 @@ export function enterOwnerThread(): OwnerThreadParts {
     log,
     host,
     memory: new NodeMemory(),
+    threadMemory: nodeThreadMemory(),
   };
   const { workdir } = start;
   const transport = openTransport(workdir, env);

@@ -47,7 +47,9 @@ export interface JobPort {
 
 /** How a worker treats the memory of its jobs. */
 export interface JobMemoryRules {
-  collectGarbage(): void;
+  collectGarbage(abandonedBytes?: number): void;
+  /** Returns the bytes of shared memory that only a collection in this thread can free after the job. */
+  abandonedBytesOf?(job: never): number;
   /** True if the job is short, and many more of its kind usually follow. */
   isOfSeries(job: never): boolean;
   /** True if `buffersToMove` may return buffers for the job. */
@@ -92,6 +94,8 @@ export function serveJobs(port: JobPort, startJob: StartJob, env: JobEnv, rules 
       // The result cannot be cloned. That is a bug in the job, and is reported like its other errors.
       port.postMessage({ kind: 'error', error: errorToPlain(error) });
     }
+    const abandonedBytes = rules.abandonedBytesOf?.(job) ?? 0;
+    if (abandonedBytes > 0) rules.collectGarbage(abandonedBytes);
     if (!rules.isOfSeries(job)) rules.collectGarbage();
     else seriesEnd = env.clock.setTimer(SERIES_GAP_MS, () => rules.collectGarbage());
   });

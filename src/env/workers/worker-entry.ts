@@ -3,7 +3,13 @@ import { parentPort, workerData } from 'node:worker_threads';
 import { assert } from '../../base/assert.js';
 import type { DirectoryCall } from '../../base/env.js';
 import { DirectoryCalls } from '../../engine/copy/directory-calls.js';
-import { buffersToMove, isOfSeries, jobStarter, movesBuffers } from '../../engine/jobs.js';
+import {
+  abandonedBytesOf,
+  buffersToMove,
+  isOfSeries,
+  jobStarter,
+  movesBuffers,
+} from '../../engine/jobs.js';
 import { forwardingLog, serveJobs } from './job-channel.js';
 import type { JobWorkerData } from './job-channel.js';
 import { NodeClock } from '../node-clock.js';
@@ -19,7 +25,7 @@ const fs = new NodeFs();
 const collectGarbage = garbageCollection();
 if (program === undefined) {
   const env = { clock: new NodeClock(), fs, log: forwardingLog(parentPort, logLevel) };
-  const rules = { collectGarbage, isOfSeries, movesBuffers, buffersToMove };
+  const rules = { collectGarbage, isOfSeries, abandonedBytesOf, movesBuffers, buffersToMove };
   serveJobs(parentPort, jobStarter(), env, rules);
 } else {
   process.argv = program.argv;

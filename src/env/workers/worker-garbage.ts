@@ -7,20 +7,28 @@ import { runInNewContext } from 'node:vm';
 
 /** Array buffers beyond what the last collection left: below this a collection of some 10 ms is not worth it. */
 const GARBAGE_BYTES_MIN = 2 * 1024 * 1024;
+/** The same for abandoned memtables. Their flushes come in long series, and each collection slows down the next job. */
+const ABANDONED_BYTES_MIN = 16 * 1024 * 1024;
 
-/** A function to be called now and then: collects garbage when the array buffers of this thread have grown. */
-export function garbageCollection(): () => void {
+/**
+ * Returns a function to be called now and then. It collects garbage when the array buffers of this thread have grown. V8 does not count
+ * shared buffers, so the caller passes the size of those that it has abandoned since the last call.
+ */
+export function garbageCollection(): (abandonedBytes?: number) => void {
   // Get the collector now and not during a job: V8 prints an error if the thread is terminated during the lookup.
   let collect = collector();
   // The first call always collects, because garbage from the thread's start is a third of its heap.
   let left = Number.NEGATIVE_INFINITY;
-  return () => {
+  let abandoned = 0;
+  return (abandonedBytes = 0) => {
+    abandoned += abandonedBytes;
     collect ??= collector();
     if (collect === undefined) return;
     const bytes = externalBytes();
     left = Math.min(left, bytes);
-    if (bytes - left < GARBAGE_BYTES_MIN) return;
+    if (bytes - left < GARBAGE_BYTES_MIN && abandoned < ABANDONED_BYTES_MIN) return;
     collect();
+    abandoned = 0;
     left = externalBytes();
   };
 }

@@ -70,7 +70,9 @@ describe('TableCache, the memory of dropped indexes', () => {
     const cursor = a.newCursor();
     cursor.first();
     const { indexBytes } = cache.stats();
-    expect(indexBytes).toBeGreaterThan(64 * KIB);
+    // The filter has a buffer of its own, which is too small to be kept.
+    const freeBytes = indexBytes - a.filterBytes;
+    expect(freeBytes).toBeGreaterThan(64 * KIB);
     a.dropIndex();
     expect(cache.stats()).toMatchObject({ indexBytes: 0, freeBytes: 0 });
     b.mayContain(1);
@@ -80,7 +82,7 @@ describe('TableCache, the memory of dropped indexes', () => {
     }
     cursor.close();
     cursor.close();
-    expect(cache.stats()).toMatchObject({ indexBytes, freeBytes: indexBytes });
+    expect(cache.stats()).toMatchObject({ indexBytes, freeBytes });
     // The previous content of the reused buffer must not be visible.
     const again = a.newCursor();
     expect(cache.stats()).toMatchObject({ indexBytes: 2 * indexBytes, freeBytes: 0 });
