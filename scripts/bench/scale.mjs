@@ -1,5 +1,5 @@
 /**
- * Measures what limits the size of a cluster. It needs Linux, because it reads the costs of processes from /proc.
+ * Measures what limits the size of a cluster or of a database. It needs Linux, because it reads the costs of processes from /proc.
  *
  *   npm run bench:scale
  *   npm run bench:scale -- --only repair --mib 1600 --against ../other-checkout
@@ -10,25 +10,29 @@
  *            The stores are unbalanced, and one falls silent, so that all schedulers have work. The `cold_` figures are from the first
  *            20 seconds, in which the empty PD learns the regions.
  *   store    Compares the memory and CPU time of stores with many hibernating regions to those of stores with one region.
+ *   rows     Compares the CPU time of a uniform get in an embedded database of small rows to that in one of a tenth of its size. It runs
+ *            with the default options, and with an index cache of 64 MiB. 70 million rows need 4 GB of disk.
  *
- *   --only LIST         of those above, default all
- *   --against DIR       also runs `repair` with the nodes of another built checkout
+ *   --only LIST         of those above, default all but `rows`
+ *   --against DIR       also runs `repair` and `rows` with another built checkout
  *   --empty N           regions of the empty run, 200; 0 skips the run
  *   --mib N             data of the other run, 256, in regions of 32 MiB; 0 skips the run
  *   --regions N         regions of `pd`, 100000
  *   --stores N          stores of `pd`, 100
  *   --seconds N         duration of the measurement of `pd`, 15
  *   --idle N            regions of `store`, 1000
+ *   --millions N        millions of rows in the large database of `rows`, 70
+ *   --keep DIR          keeps the databases of `rows` in this directory, and reuses them
  *   --json              one line a measurement
  */
 import { resolve } from 'node:path';
 import { register } from 'tsx/esm/api';
 import { flagsOf, integerOf, orUsage } from '../lib/usage.mjs';
 
-const PARTS = ['repair', 'pd', 'store'];
+const PARTS = ['repair', 'pd', 'store', 'rows'];
 
 const flags = flagsOf(import.meta.url, {
-  only: { type: 'string', default: PARTS.join(',') },
+  only: { type: 'string', default: 'repair,pd,store' },
   against: { type: 'string' },
   empty: { type: 'string', default: '200' },
   mib: { type: 'string', default: '256' },
@@ -36,6 +40,8 @@ const flags = flagsOf(import.meta.url, {
   stores: { type: 'string', default: '100' },
   seconds: { type: 'string', default: '15' },
   idle: { type: 'string', default: '1000' },
+  millions: { type: 'string', default: '70' },
+  keep: { type: 'string' },
   json: { type: 'boolean', default: false },
 });
 const options = orUsage(import.meta.url, () => {
@@ -50,6 +56,7 @@ const options = orUsage(import.meta.url, () => {
     stores: integerOf(flags, 'stores', 5, 1_000),
     seconds: integerOf(flags, 'seconds', 1, 3_600),
     idle: integerOf(flags, 'idle', 2, 10_000),
+    millions: integerOf(flags, 'millions', 1, 1_000),
   };
 });
 
@@ -57,6 +64,7 @@ register();
 const { measureRepair } = await import('./scale/repair.mjs');
 const { measurePd } = await import('./scale/pd.mjs');
 const { measureStore } = await import('./scale/store.mjs');
+const { measureRows } = await import('./scale/rows.mjs');
 
 const print = (result) => console.log(flags.json ? JSON.stringify(result) : result);
 
@@ -78,3 +86,8 @@ if (options.parts.includes('repair')) {
 if (options.parts.includes('pd')) print({ measure: 'pd', ...(await measurePd(options)) });
 if (options.parts.includes('store'))
   print({ measure: 'store', ...(await measureStore(options.idle)) });
+if (options.parts.includes('rows')) {
+  const { keep, against } = flags;
+  for await (const result of measureRows({ millions: options.millions, keep, against }))
+    print({ measure: 'rows', ...result });
+}
