@@ -29,7 +29,7 @@ const ROOTS = [
 /** The subfolders that import each other, each with its partners. Pairs may only be removed; .dependency-cruiser.cjs has the other rules. */
 const MUTUAL_IMPORTS = {
   'engine/async': ['read'],
-  'engine/background': ['compaction', 'region', 'write'],
+  'engine/background': ['compaction', 'region'],
   'engine/cache': ['sst'],
   'engine/compaction': ['inspect'],
   'engine/digest': ['read'],

@@ -251,7 +251,8 @@ describe('the default index cache', () => {
   it('is one for all databases of a thread, unless they set its size', async () => {
     const thread = new Thread(SMALL);
     // Long keys and small blocks make an index of about 1.5 MiB.
-    const keyOf = (i: number): string => `${i >> 1}`.padStart(5, '0').padEnd(1000, 'k') + (i & 1);
+    const keyOf = (i: number): string =>
+      `${i >> 1}`.padStart(5, '0').padEnd(1000, 'k') + String(i & 1);
     const load = async (options: OpenOptions): Promise<Db> => {
       const { db } = await thread.open({ blockBytes: 256, ...options });
       await db.batch(
