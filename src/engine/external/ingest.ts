@@ -61,13 +61,15 @@ export {
   type IngestOptions,
   type IngestResult,
 } from './ingest-sources.js';
+import type { LoggedMemtable } from '../write/logged-memtable.js';
+import type { RotateOptions } from '../write/write-queue-host.js';
 
 /** The part of the write queue (write-queue.ts) that an ingest needs. */
 export interface IngestQueue {
   readonly lastSeq: number;
-  readonly active: { readonly logNumber: number };
+  readonly active: LoggedMemtable;
   /** Begins another log. Resolves to false if there is no room for it yet. @throws IoError */
-  rotateLater(options: { evenIfEmpty: true; onRotated(log: number): void }): Promise<boolean>;
+  rotateLater(options: RotateOptions): Promise<boolean>;
   hold(): Promise<() => void>;
   sync(): Promise<void>;
   jumpTo(seq: number, ranges: readonly EncodedRange[]): void;
@@ -391,7 +393,8 @@ export class Ingester {
       history.pendingIngest = pending;
     };
     while (pending.log === undefined && history.mayHaveTokens) {
-      if (!(await queue.rotateLater({ evenIfEmpty: true, onRotated }))) await this.#host.flush();
+      if (!(await queue.rotateLater({ memtable: queue.active, onRotated })))
+        await this.#host.flush();
     }
     await history.beginIngest(pending);
   }

@@ -96,7 +96,8 @@ export class WatchHub implements Audience {
 
   async #rotateLater(): Promise<void> {
     const queue = this.#parts.mustWrite('watch');
-    if (!(await queue.rotateLater({ evenIfEmpty: true }))) await this.#parts.background().flushed();
+    if (!(await queue.rotateLater({ memtable: queue.active })))
+      await this.#parts.background().flushed();
   }
 
   /** The listener must give out no token before `history.starting` has ended. @throws ClosedError, ReadOnlyError, IoError; NOKV_BUSY */

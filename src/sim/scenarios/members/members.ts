@@ -227,7 +227,8 @@ class Storm {
       ? SILENCE_MS_MAX + random.below(5000)
       : random.below(pick(random, 50, 1500, 6000));
     // Only a silent owner leaves writes with an unknown outcome.
-    const program = (isLong && random.chance(2, 3) ? group.machine.host : undefined) ?? life.program;
+    const program =
+      (isLong && random.chance(2, 3) ? group.machine.host : undefined) ?? life.program;
     const threads = random.chance(2, 3) ? [program, program.owner ?? program] : [program];
     for (const { process } of new Set(threads)) process.stall(1000 * ms);
     // Freezes of one process add up.
