@@ -61,7 +61,6 @@ export {
   type IngestOptions,
   type IngestResult,
 } from './ingest-sources.js';
-import type { LoggedMemtable } from '../write/logged-memtable.js';
 import type { RotateOptions } from '../write/write-queue-host.js';
 
 /** The part of the write queue (write-queue.ts) that an ingest needs. */
