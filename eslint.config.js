@@ -69,11 +69,6 @@ const SYNTAX_BANNED = [
     selector: 'ExportAllDeclaration',
     message: 'No barrel files: import the file that has the noun.',
   },
-  {
-    selector:
-      ':matches(ExpressionStatement, AwaitExpression) > CallExpression:matches([callee.name=/(?<!In)Steps$/], [callee.property.name=/(?<!in|Txn)Steps$/])',
-    message: 'Steps do nothing until they are run: use yield*, runOffThread or runBlocking.',
-  },
 ];
 
 const STATE_BANNED = [
@@ -119,6 +114,11 @@ const SOURCE_SYNTAX_BANNED = [
   {
     selector: 'NewExpression:matches([callee.name="Worker"], [callee.property.name="Worker"])',
     message: 'Start a thread with startThread() (src/env/workers/start-thread.ts).',
+  },
+  {
+    selector:
+      ':matches(ExpressionStatement, AwaitExpression) > CallExpression:matches([callee.name=/(?<!In)Steps$/], [callee.property.name=/(?<!in|Txn)Steps$/])',
+    message: 'Steps do nothing until they are run: use yield*, runOffThread or runBlocking.',
   },
 ];
 

@@ -172,16 +172,8 @@ function* replayOneSteps(
     };
     const crash = crashOf(wal.bootId, env.host.bootId);
     const { fileNumber, isSynced } = wal;
-    const mayBeTorn = crash !== 'process';
-    const loaded = yield* loadWalSteps(
-      env.fs,
-      path,
-      fileNumber,
-      isSynced,
-      allocate,
-      mayBeTorn,
-      turn,
-    );
+    const mayTear = crash !== 'process';
+    const loaded = yield* loadWalSteps(env.fs, path, fileNumber, isSynced, allocate, mayTear, turn);
     const found = yield* readEntriesSteps(env, workdir, version, wal, successor, loaded, context);
     const { length } = found.entries;
     const indexNeeded = indexBytesFor(context.kind, length);
