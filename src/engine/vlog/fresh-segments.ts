@@ -1,26 +1,32 @@
-/** Creates the value-log segments that take new values. Page: docs/internals/formats/value-log.md. */
+/** Creates the value-log segments that take new values. Page: docs/internals/formats/vlog.md. */
 import type { Env } from '../../base/env.js';
 import { NokvError } from '../../base/errors.js';
 import { directorySync, type SyncSteps, together } from '../../base/files/sync-steps.js';
 import { bucketName, VALUE_LOG_DIRECTORY } from '../files/file-names.js';
 import { newIdentity } from '../files/unique-identity.js';
+import type { Compression } from '../options.js';
 import type { Tree } from '../tree.js';
-import type { FormatGate } from '../write/format-gate.js';
 import { ValueLogWriter } from './writer.js';
 
 /** New values go to this bucket; compaction jobs write survivors to higher ones. */
 const FRESH_BUCKET = 0;
 
+/** What the format of the workdir allows now. */
+interface SegmentFormat {
+  readonly allowsCompressedValues: boolean;
+  readonly compression: Compression;
+}
+
 export class FreshSegments {
   readonly #env: Env;
   readonly #tree: Tree;
-  readonly #format: FormatGate;
+  readonly #format: SegmentFormat;
   readonly #root: string;
   readonly #directory: string;
   /** True if this process has synced the entries of the bucket's directory and of the root of the value log. */
   #hasDurableDirectory = false;
 
-  constructor(env: Env, tree: Tree, format: FormatGate) {
+  constructor(env: Env, tree: Tree, format: SegmentFormat) {
     this.#env = env;
     this.#tree = tree;
     this.#format = format;

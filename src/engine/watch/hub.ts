@@ -88,15 +88,19 @@ export class WatchHub implements Audience {
     if (this.#visible !== undefined || options.readOnly || this.#parts.state() === undefined)
       return undefined;
     const { pendingIngest } = core.history;
-    if (pendingIngest !== undefined && pendingIngest.log === undefined)
-      return this.#parts.untilUnstalled();
-    if (this.#parts.state()?.active.logNumber !== 0) return undefined;
+    const needsSegment = pendingIngest !== undefined && pendingIngest.log === undefined;
+    if (!needsSegment && this.#parts.state()?.active.logNumber !== 0) return undefined;
     return this.#rotateLater();
   }
 
+  /** Makes the rotation of `add` off the thread. */
   async #rotateLater(): Promise<void> {
     const queue = this.#parts.mustWrite('watch');
-    if (!(await queue.rotateLater({ memtable: queue.active })))
+    const onRotated = (log: number): void => {
+      const { pendingIngest } = this.#parts.core.history;
+      if (pendingIngest !== undefined) pendingIngest.log ??= log;
+    };
+    if (!(await queue.rotateLater({ memtable: queue.active, onRotated })))
       await this.#parts.background().flushed();
   }
 

@@ -89,7 +89,7 @@ export class MemFs implements Fs, MemDisk {
   /** Called when a sync becomes pending. A simulated machine uses it to complete the sync after a delay. */
   onPendingSync: ((pending: PendingSync) => void) | undefined = undefined;
   /** Called when an asynchronous sync of a directory starts, which then lasts until `complete` is called. By default it ends at once. */
-  onDirectorySync: ((complete: () => void) => void) | undefined = undefined;
+  onDirectorySync: ((complete: () => void, directory: string) => void) | undefined = undefined;
   /** Called when an asynchronous read starts, which then lasts until `complete` is called. By default it ends in a microtask. */
   onAsyncRead: ((complete: () => void, bytes: number) => void) | undefined = undefined;
   /** The time that a blocking read counts as, in milliseconds. It does not move the clock. */
@@ -323,7 +323,7 @@ export class MemFs implements Fs, MemDisk {
     const commit = this.#tree.prepareSync(node);
     const { onDirectorySync } = this;
     if (onDirectorySync !== undefined)
-      await new Promise<void>((resolve) => onDirectorySync(resolve));
+      await new Promise<void>((resolve) => onDirectorySync(resolve, directory));
     this.mutate('syncdir', directory, '', 0, 0, commit);
   }
 

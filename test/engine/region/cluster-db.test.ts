@@ -229,6 +229,7 @@ it('keeps an ingested table if the manifest that names it could not be synced', 
   const env = await embedded(1, new Prng(1));
   const db = await openClusterDb(env, WORKDIR, OPTIONS);
   await db.db.flush();
+  await db.db.settle();
   env.fs.injectFault({ op: 'sync', path: 'MANIFEST', errno: 'EIO', applied: true });
   const stamp = { version: FIRST_VERSION, expiryShiftMs: 0 };
   await expect(db.ingestTable(tableOf([['new', 'row']]), stamp)).rejects.toThrow('Cannot sync');

@@ -112,6 +112,7 @@ describe('a full memtable', () => {
   it('gives a new watcher no position in a segment that a power loss could remove', async () => {
     const { db, fs, write, finishSyncs } = await openInRotation();
     const watching = watch(db.parts);
+    expect(watching.token).toBeDefined();
     const { version } = loadManifest(fs.crashClone(LOSE_UNSYNCED), WORKDIR, '') ?? {};
     expect(version?.wals.has(db.parts.mustWrite('test').active.logNumber)).toBe(true);
     finishSyncs();

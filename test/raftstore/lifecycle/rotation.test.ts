@@ -20,7 +20,9 @@ async function startLed() {
 async function holdRotations(group: StoreGroup, ids: readonly number[]): Promise<() => void> {
   const held: (() => void)[] = [];
   const disks = ids.map((id) => group.disks.get(id) as MemFs);
-  for (const disk of disks) disk.onDirectorySync = (complete) => void held.push(complete);
+  for (const disk of disks)
+    disk.onDirectorySync = (complete, path) =>
+      path.endsWith('/raft') ? void held.push(complete) : complete();
   await group.put('large', LARGE);
   await group.until(() => held.length === ids.length);
   expect(ids.every((id) => group.stores.get(id)?.log.isRotating)).toBe(true);
