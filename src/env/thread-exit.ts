@@ -5,9 +5,9 @@ function runAll(): void {
   for (const hook of hooks) hook();
 }
 
-/** Implements `Env.onExit`. */
+/** Calls `hook` before the exit handlers that the application has now, which may throw. Returns a function that cancels the call. */
 export function onThreadExit(hook: () => void): () => void {
-  if (hooks.add(hook).size === 1) process.on('exit', runAll);
+  if (hooks.add(hook).size === 1) process.prependListener('exit', runAll);
   return () => {
     if (hooks.delete(hook) && hooks.size === 0) process.off('exit', runAll);
   };

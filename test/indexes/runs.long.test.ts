@@ -259,15 +259,17 @@ describe('the write queue', () => {
   );
 
   it('derives a run again if a group that it has read fails', async () => {
-    const { machine, users, plain } = await start(undefined, { valueThreshold: 64 });
+    const options = { valueThreshold: 64, valueLogFileBytes: 65_536, compression: 'none' } as const;
+    const { machine, users, plain } = await start(undefined, options);
+    await plain.put('earlier', 'e'.repeat(200));
     const first = [
       users.put('a', { email: 'x' }),
-      users.put('large', { email: 'l'.repeat(200) }),
       plain.add('n', 1),
+      plain.put('large', 'l'.repeat(70_000)),
     ];
     machine.fs.injectFault({ errno: 'EIO', times: 1 });
-    // The read of the separated value writes the open group, after the read of the other row.
-    const second = [users.put('a', { email: 'x' }), users.del('large')];
+    // The value-log segment is full, so the open group is written after the run has read its row.
+    const second = [users.put('a', { email: 'x' }), users.del('b')];
     expect(await codesOf([...first, ...second])).toEqual([
       'NOKV_IO',
       'NOKV_IO',

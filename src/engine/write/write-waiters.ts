@@ -16,7 +16,7 @@
  */
 import type { Env } from '../../base/env.js';
 import { BusyError } from '../../base/errors.js';
-import { GIB } from '../../base/limits.js';
+import { GIB, KIB, MIB } from '../../base/limits.js';
 import type { KeyBuffer } from '../key.js';
 import { rejectedWith } from '../requests.js';
 import { nothingWritten } from './nothing-written.js';
@@ -32,6 +32,10 @@ const LONG_STALL_MS = 1000;
 const ROWS_PER_TURN = 4096;
 /** A row counts this often if it has not waited. Its caller may be a long loop, which must end before any timer can renew a lock. */
 const WEIGHT_AT_CALL = 8;
+/** The memory that the writes of one turn of the event loop may take while they wait for syncs. */
+const BURST_BYTES_MAX = 32 * MIB;
+/** The approximate heap size of a waiter, without its keys and values. */
+const WAITER_BYTES = KIB;
 const NO_CALLERS: readonly object[] = [];
 const NOTHING = (): undefined => undefined;
 
@@ -65,6 +69,9 @@ export class WriteWaiters {
   /** The syncs for which the first waiter has paused. */
   #awaited: Promise<void> | undefined = undefined;
   #isResuming = false;
+  /** The memory of the writes that have begun to wait for syncs in this turn of the event loop. */
+  #burstBytes = 0;
+  readonly #onBurst: () => void;
   /** The first waiter holds the queue: see `hold`. */
   #isHeld = false;
   /** The reservations that are in force. */
@@ -79,7 +86,9 @@ export class WriteWaiters {
   #blockedSinceMs: number | undefined = undefined;
   #isPolling = false;
 
-  constructor(env: WaitersEnv, counters: WriteCounters) {
+  /** `onBurst` must end the pause by blocking. No sync can complete during a loop of unawaited writes, which would all pile up here. */
+  constructor(env: WaitersEnv, counters: WriteCounters, onBurst: () => void) {
+    this.#onBurst = onBurst;
     this.#env = env;
     this.#counters = counters;
   }
@@ -167,7 +176,14 @@ export class WriteWaiters {
       while (at < waiting.length && (waiting[at] as Waiter).age < age) at++;
       waiting.splice(at, 0, { bytes, age, place, resolve, reject, sinceMs, callers });
       if (age !== Infinity) this.resume();
+      if (this.#awaited !== undefined) this.#countBurst(bytes + WAITER_BYTES);
     });
+  }
+
+  #countBurst(bytes: number): void {
+    if (this.#burstBytes === 0) void this.#env.clock.nextTurn().then(() => (this.#burstBytes = 0));
+    this.#burstBytes += bytes;
+    if (this.#burstBytes > BURST_BYTES_MAX) this.#onBurst();
   }
 
   /** Puts a step that writes nothing at the end of the queue. */

@@ -20,7 +20,9 @@ async function openSlow(options: OpenOptions = {}, fs = new MemFs()) {
   fs.onHostSync = (path) => blocking.push(path);
   const hooks = new Set<() => void>();
   const onExit = (hook: () => void) => (hooks.add(hook), () => void hooks.delete(hook));
-  const db = await openDb({ ...createDbEnv(1, fs), onExit }, WORKDIR, { ...SMALL, ...options });
+  const env = createDbEnv(1, fs);
+  Object.assign(env.executor, { onExit });
+  const db = await openDb(env, WORKDIR, { ...SMALL, ...options });
   fs.syncMode = 'manual';
   const finish = (): void => {
     fs.syncMode = 'microtask';
@@ -92,11 +94,13 @@ describe('a write that begins a value-log segment', () => {
     const { db, fs, blocking, finish } = await openSlow();
     finish();
     fs.injectFault(rule);
-    const writes = [db.put('small', 's'), db.put('a', large('a')), db.add('count', 1)];
+    const earlier = db.put('small', 's');
+    const writes = [db.put('a', large('a')), db.add('count', 1)];
     for (const write of writes) await expect(write).rejects.toMatchObject({ outcome: 'none' });
+    await earlier;
     await db.put('z', large('z'), { durability: 'disk' });
     await db.settle();
-    expect(await rowsIn(fs.crashClone(LOSE_UNSYNCED))).toEqual({ z: 'z' });
+    expect(await rowsIn(fs.crashClone(LOSE_UNSYNCED))).toEqual({ small: 's', z: 'z' });
     await db.close();
     expect(filesBelow(fs, WORKDIR).sort()).toEqual(namedFiles(fs));
     expect(blocking).toEqual([]);
@@ -114,6 +118,23 @@ describe('writes that wait for segments', () => {
     expect(await rowsIn(fs.crashClone(LOSE_UNSYNCED))).toEqual(manyRows(10));
     await Promise.all(writes);
     expect(blocking).toEqual([]);
+  });
+
+  it('do not pile up in a loop that never yields, which blocks for the syncs instead', async () => {
+    const { db, blocking, finish } = await openSlow({
+      valueLogFileBytes: 32 << 20,
+      memtableCount: 8,
+    });
+    const value = large('v', 1 << 20);
+    let waitingMax = 0;
+    const writes = Array.from({ length: 120 }, (_, i) => {
+      waitingMax = Math.max(waitingMax, db.parts.mustWrite('test').waiting);
+      return db.put(`k${i}`, value);
+    });
+    expect([waitingMax < 33, blocking.length > 0]).toEqual([true, true]);
+    finish();
+    await Promise.all(writes);
+    expect(db.has('k119')).toBe(true);
   });
 
   it('count as no stall', async () => {
@@ -202,6 +223,14 @@ describe('when the thread exits', () => {
     exit();
     for (let i = 0; i < 10; i++) await db.put(`k${i}`, large('v', 30_000));
     expect(await rowsIn(fs.killClone())).toEqual(manyRows(10));
+  });
+
+  it('a write of a later exit handler is stored without even a microtask', async () => {
+    const { db, fs, exit } = await openSlow();
+    exit();
+    void db.put('a', large('a'));
+    void db.batch([{ type: 'put', key: 'b', value: 'b' }]);
+    expect(await rowsIn(fs.killClone())).toEqual({ a: 'a', b: 'b' });
   });
 
   it('a closed database has left no hook', async () => {
