@@ -63,7 +63,7 @@ it('follows a replica that moves to a store which has joined meanwhile', async (
   const { world, families } = await started();
   const found = await digestWith(world, async (id) => {
     if (id !== 1) return;
-    void world.startStore(4, { clusterId: '', isJoining: true });
+    await world.startStore(4, { clusterId: '', isJoining: true });
     const addr = world.address(4);
     await world.admin().addPeer({ region: 3, store: 4, addr, replaces: 2, wait: 30_000 });
   });
