@@ -34,7 +34,7 @@ export interface ClusterOptions extends Partial<Omit<NodeOptions, 'pd' | 'stores
   /** The second number of the nodes' addresses, which separates the clusters of one world. Default 0. */
   readonly subnet?: number;
   /** The split keys in ascending order. Default: one region. Each region has replicas on `members`, by default on all stores. */
-  readonly cuts?: readonly string[];
+  readonly cuts?: readonly (string | Uint8Array)[];
   /** Default: 1, 2 and 3. */
   readonly stores?: readonly number[];
   /** The number of PD members, which may be 0. Default 1. */

@@ -59,7 +59,7 @@ export class ClusterCalls {
     this.#queue = queue;
     this.strictTimeoutMs = isTimeoutStrict ? queue.timeoutMs : undefined;
     this.#nodes = nodes;
-    this.#regions = new RegionCalls(env, queue, nodes);
+    this.#regions = new RegionCalls(env, queue, nodes, isTimeoutStrict);
     this.#reads = new ClusterReads(this.#regions);
     this.#writes = new ClusterWrites(this.#regions, this.#reads, {
       calls: this,
