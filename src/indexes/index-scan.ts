@@ -5,7 +5,7 @@
  * A row that cannot be decoded counts as read, so `next` and `take` can continue after it. The scan of a collection does the same.
  */
 import { checkNumeric } from '../base/arguments.js';
-import { ChangedError, hasCode } from '../base/errors.js';
+import { ChangedError, ConflictError } from '../base/errors.js';
 import { Fifo } from '../base/fifo.js';
 import type { Awaitable } from './awaitable.js';
 import type { ByteRow, EntryScan, IndexRow } from './host.js';
@@ -75,7 +75,7 @@ export class ClusterIndexScan implements AsyncIterable<IndexRow> {
 
   /** A read-only transaction reports a lost snapshot as a conflict, but the caller has not begun that transaction. */
   readonly #rethrow = (cause: unknown): never => {
-    if (this.#isInTransaction || !hasCode(cause, 'NOKV_CONFLICT')) throw cause;
+    if (this.#isInTransaction || !(cause instanceof ConflictError)) throw cause;
     const hint = 'Start the scan again. A long scan needs the option snapshot';
     throw new ChangedError(
       'the cluster no longer serves the snapshot of this scan',

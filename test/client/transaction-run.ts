@@ -1,6 +1,7 @@
 /** Transactions of several clients on three stores, and the history that they leave for the judge (src/sim/check/transactions.ts). */
 import { ConflictError } from '../../src/base/errors.js';
 import { Prng } from '../../src/base/prng.js';
+import { CallContext } from '../../src/client/routing/call-context.js';
 import { type ClusterIsolation, ClusterTransaction } from '../../src/client/txn/transaction.js';
 import type { Call, Result } from '../../src/rpc/messages/calls.js';
 import type { ReadSnapshot } from '../../src/rpc/messages/kv.js';
@@ -79,6 +80,7 @@ export class TransactionRun {
     return new ClusterTransaction(
       {
         env: { clock, log },
+        begin: (name) => CallContext.begin({ clock }, name, 10_000),
         run: (_, call) => this.#ask(call),
         keyBytes: (_, key) => Buffer.from(key as string),
         read,
