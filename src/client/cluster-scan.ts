@@ -2,7 +2,7 @@
  * A range scan over a cluster, fetched page by page.
  *
  * The first response names an MVCC snapshot, and all later pages read that snapshot. Each request names the remaining key range,
- * so the stores keep no state for a scan, and it survives failovers and splits. cluster-calls.ts assembles a page that
+ * so the stores keep no state for a scan, and it survives failovers and splits. routing/page-walk.ts assembles a page that
  * spans regions. The first page is small. Once the caller has read past it, pages are large and the next one is prefetched.
  *
  * A scan does not hold back the safe point. If it runs for longer than the stores keep old versions, it fails; it never skips
@@ -142,6 +142,11 @@ export class ClusterScan implements AsyncIterable<Row> {
     this.#next = undefined;
     this.#rest = isEmptyRange(range) ? undefined : range;
     this.#isFirstPage = true;
+  }
+
+  /** Requests the first page before the first read. If that request fails earlier than the read, the read repeats it. @internal */
+  readAhead(): void {
+    this.#turnPage().catch(() => undefined);
   }
 
   /** Makes the scan usable in `for await`. Leaving the loop ends the scan. */

@@ -53,15 +53,16 @@ export function untilSettled(
  * Calls `transact` when the earlier writes have settled, so that a transaction does not overtake a write that was not awaited. A clear may
  * take minutes, so this function passes the queues of the other collections that are `clearing`, and the transaction waits only for those
  * that it uses. Without `retries`, the transaction cannot begin again, so this function waits for all clears.
+ * A transaction that `isConfined` to the collection of `keys` waits only for the writes of that collection.
  */
 export function afterEarlierWrites<T>(
   keys: CollectionKeys,
-  retries: number,
+  { retries, isConfined }: { readonly retries: number; readonly isConfined: boolean },
   transact: (clearing: readonly PendingWrites[]) => Promise<T>,
 ): Promise<T> {
   const clearing: PendingWrites[] = [];
   const awaited: PendingWrites[] = [];
-  for (const queue of keys.host.open.queues.values())
+  for (const queue of isConfined ? [writesOf(keys)] : keys.host.open.queues.values())
     (retries > 0 && queue.isClearing && queue !== writesOf(keys) ? clearing : awaited).push(queue);
   return untilSettled(keys.host, awaited)?.then(() => transact(clearing)) ?? transact(clearing);
 }

@@ -27,8 +27,12 @@ export interface ReadOptions extends Pick<ScanOptions, 'reverse' | 'limit'> {
 
 /** The checks of an `IndexReader`. */
 interface Checks {
-  /** Returns the index in a stored definition. @throws NokvError unless it can be read */
-  ready(definition: Uint8Array | undefined): LiveIndex;
+  /** Runs `read` on the stored index. `discard` receives the result of a wrong guess. @throws NokvError unless the index can be read */
+  withIndex<T>(
+    reads: ByteReads,
+    read: (index: LiveIndex) => Awaitable<T>,
+    discard?: (result: T) => void,
+  ): Awaitable<T>;
   rowOf(index: LiveIndex, entry: JoinedEntry): IndexRow | undefined;
 }
 
@@ -102,35 +106,48 @@ export class IndexRange {
 
   /** `pinned` reads the expiry time of an entry that contradicts its row. */
   #open(reads: ByteReads, pinned: Pick<ByteReads, 'getEntry'>): Awaitable<EntryScan> {
-    return this.#withBounds<EntryScan>(reads, (bounds, index) => ({
-      entries: reads.scan(bounds),
+    return andThen(this.#openEntries(reads), ({ entries, index }): EntryScan => ({
+      entries,
       keyOf: ({ value }) => this.#keys.rowKey(value),
       rowOf: (entry, key, value) =>
         this.#checks.rowOf(index, joinedEntry(pinned, entry, key, value)),
     }));
   }
 
-  #withBounds<T>(
+  /** On a cluster, the request for the first entries travels together with that for the definition. */
+  #openEntries(
     reads: ByteReads,
-    next: (bounds: ByteRange, index: LiveIndex) => Awaitable<T>,
-  ): Awaitable<T> {
-    return andThen(reads.get(this.#keys.definitionKey), (definition) => {
-      const index = this.#checks.ready(definition);
-      return next(rangeOptions(index.format, this.#range), index);
-    });
+    options?: { readonly keysOnly: boolean },
+  ): Awaitable<{ readonly entries: RowScan; readonly index: LiveIndex }> {
+    return this.#checks.withIndex(
+      reads,
+      (index) => {
+        const entries = reads.scan({ ...options, ...this.#boundsIn(index) });
+        entries.readAhead?.();
+        return { entries, index };
+      },
+      ({ entries }) => entries.close(),
+    );
+  }
+
+  #boundsIn(index: LiveIndex): ByteRange {
+    return rangeOptions(index.format, this.#range);
   }
 
   count(options: CountOptions): Awaitable<number> {
     return abortable(options, async (signal) => {
       const { store, isEmbedded } = this.#keys.host;
       const given = this.#snapshot;
-      if (given === undefined && !isEmbedded)
-        return this.#keys.read((reads) => this.#countOf(this.#openKeys(reads), signal));
+      if (!isEmbedded) {
+        const count = (reads: ByteReads): Promise<number> =>
+          this.#countOf(this.#openKeys(reads), signal);
+        return given === undefined ? this.#keys.read(count) : count(readsAt(store, given));
+      }
       const own = given === undefined ? (store.snapshot() as { close(): void }) : undefined;
       const at = { snapshot: own ?? given };
       try {
-        return await this.#withBounds(readsAt(store, at.snapshot), (bounds) =>
-          store.count({ ...at, ...bounds }, options),
+        return await this.#checks.withIndex(readsAt(store, at.snapshot), (index) =>
+          store.count({ ...at, ...this.#boundsIn(index) }, options),
         );
       } finally {
         own?.close();
@@ -144,7 +161,7 @@ export class IndexRange {
   }
 
   #openKeys(reads: ByteReads): Awaitable<RowScan> {
-    return this.#withBounds(reads, (bounds) => reads.scan({ keysOnly: true, ...bounds }));
+    return andThen(this.#openEntries(reads, { keysOnly: true }), ({ entries }) => entries);
   }
 
   async #countOf(opening: Awaitable<RowScan>, signal: AbortSignal | undefined): Promise<number> {

@@ -122,6 +122,11 @@ export class TransactionScan implements AsyncIterable<Row> {
     this.#own = this.#ownInRange();
   }
 
+  /** See `ClusterScan.readAhead`. It adds nothing to the read set. @internal */
+  readAhead(): void {
+    (this.#reading ??= this.#read()).catch(() => undefined);
+  }
+
   #ownInRange(): OwnWrite[] {
     const own = this.#parts.own.filter(({ key }) => containsKey(this.#range, key));
     return this.#parts.plan.isReverse ? own : own.reverse();
