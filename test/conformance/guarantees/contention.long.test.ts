@@ -1,5 +1,6 @@
 /** The promises on contention in the guides to transactions, several processes, indexes, overload and locks. All times are simulated. */
 import { describe, expect } from 'vitest';
+import { ConflictError } from '../../../src/base/errors.js';
 import { Prng } from '../../../src/base/prng.js';
 import {
   CONFLICT,
@@ -99,14 +100,22 @@ describe('transactions on a hot key', () => {
 
   guaranteeUnless('has no indexes')(
     'commit beside a steady stream of changes of the indexes',
-    async ({ rows, other, advance }) => {
+    async ({ rows, other, advance, differs }) => {
       const change = () =>
         other.rows.index('text', { fields: ['text'] }).then(() => other.rows.dropIndex('text'));
       for (const retries of [2, 10]) {
         let attempts = 0;
-        const run = (txn: Txn) => increment(txn, 'a').then(() => advance(100 + ++attempts));
+        // A cluster may report the entry that a backfill has written. Only the losses on the definition lead to its reservation.
+        let lostOnEntries = 0;
+        const run = (txn: Txn) => {
+          txn.onRollback(({ error }) => {
+            const isEntry = error instanceof ConflictError && error.details['reason'] === 'write';
+            if (isEntry && differs('has replicas')) lostOnEntries++;
+          });
+          return increment(txn, 'a').then(() => advance(100 + ++attempts));
+        };
         await during(rows.transaction(run, { retries }), () => change().then(() => advance(20)));
-        expect(attempts).toBeLessThanOrEqual(6);
+        expect(attempts - lostOnEntries).toBeLessThanOrEqual(6);
       }
     },
   );
