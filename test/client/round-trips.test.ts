@@ -35,7 +35,7 @@ function documented(column: string): Record<string, number> {
   return Object.fromEntries(rows.map((row) => [row[1]!, Number(row[head!.indexOf(column)])]));
 }
 
-async function callsOf(db: Database): Promise<Record<string, () => unknown>> {
+async function callsOf(db: Database<string, number>): Promise<Record<string, () => unknown>> {
   const people = await db.define<string, { email: string; visits?: number }>('people', ENCODINGS);
   const sessions = await db.define<string, number>('sessions', ENCODINGS);
   const byEmail = await people.index('email', { fields: ['email'], unique: true });
@@ -91,7 +91,7 @@ it.each(COLUMNS)('takes the round trips that the manual lists: %s', async (colum
   }
   await world.start();
   const db = await world.settled(connectWithEnv(client.start().env, world.addresses, ENCODINGS));
-  const calls = await world.settled(callsOf(db as unknown as Database));
+  const calls = await world.settled(callsOf(db as unknown as Database<string, number>));
   const trips: Record<string, number> = {};
   for (const [name, call] of Object.entries(calls)) {
     for (let i = 0; i < REPEATS; i++) {
