@@ -5,6 +5,7 @@
 import { isDeepStrictEqual } from 'node:util';
 import { typeError } from '../../base/errors.js';
 import { isPromiseLike } from '../../base/realms.js';
+import { assignsField, returnsImplicitly } from './function-source.js';
 
 export type Modifier = (value: unknown) => unknown;
 
@@ -16,23 +17,6 @@ export function whenResolved(value: unknown, next: (value: unknown) => unknown):
 /** True for a value that has fields. Bytes have none, and the encoding `bytes` accepts a string in their place. */
 const hasFields = (value: unknown): value is Record<string, unknown> =>
   typeof value === 'object' && value !== null && !ArrayBuffer.isView(value);
-
-/** Matches the source of an arrow function whose body is an expression, so that it may return a value by accident. */
-const RETURNS_IMPLICITLY = /^(?:async\b\s*)?(?:[\w$]+|\([^)]*\))\s*=>\s*[^\s{]/;
-const FIRST_PARAMETER = /^(?:async\b\s*)?(?:[\w$\s]*\()?\s*([\w$]+)/;
-
-/**
- * True if the source of a function assigns or deletes a field of its argument. That changes nothing if the field already has the value, so
- * a comparison of the rows does not reveal it. A second call would repeat side effects, and a Proxy would break `structuredClone`.
- */
-function assignsField(source: string): boolean {
-  const name = FIRST_PARAMETER.exec(source)?.[1]?.replaceAll('$', '\\$');
-  if (name === undefined) return false;
-  const field = String.raw`(?<![\w$.])${name}(?:\.[\w$]+|\[[^\]\n]*\]|\([^()\n]*\))+(?<!\))`;
-  return new RegExp(String.raw`delete\s+${name}[.[]|${field}\s*[-+*/|&?]{0,2}=(?![=>])`).test(
-    source,
-  );
-}
 
 /**
  * Calls `fn` once, and returns its result, as a promise if `fn` returns one. `decode` returns a new copy of the stored value.
@@ -48,7 +32,7 @@ export function resultOf(fn: Modifier, decode: () => unknown): unknown {
     if (isObject && !hasPart(argument, result)) return result;
     const source = Function.prototype.toString.call(fn);
     // A function that says `return row.data` means to unwrap the row.
-    if (isObject && !RETURNS_IMPLICITLY.test(source)) return result;
+    if (isObject && !returnsImplicitly(source)) return result;
     if (assignsField(source) || !isDeepStrictEqual(argument, decode()))
       throw changedInPlace(result);
     return result;
