@@ -52,10 +52,24 @@ describe('a store whose Raft log rotates', () => {
     await group.closeAll();
   });
 
+  it('serves reads of a region under writes while only the leader rotates', async () => {
+    const { group, leader, storeId } = await startLed();
+    const release = await holdRotations(group, [storeId]);
+    const writing = group.ask(leader, putCall('a', '2'), group.name(), 10_000);
+    await group.pass(500);
+    expect([await group.get('a'), group.leader() === leader]).toEqual(['1', true]);
+    release();
+    expect((await group.settled(writing)).result?.kind).toBe('write');
+    expect(await group.get('a')).toBe('2');
+    await group.closeAll();
+  });
+
   it('hands its leadership over if the rotation hangs, and catches up afterwards', async () => {
     const { group, leader, storeId } = await startLed();
     const release = await holdRotations(group, [storeId]);
+    void group.ask(leader, putCall('held', '1'), group.name(), 10_000);
     await group.until(() => ![leader, undefined].includes(group.leader()));
+    expect(await group.get('held')).toBe('1');
     expect(leader.store.trouble).toBe(DISK_SILENT);
     expect((await group.put('b', '2')).result?.kind).toBe('write');
     release();
