@@ -1,11 +1,13 @@
 /** A store whose start fails must not keep running on its closed database. */
 import { expect, it, vi } from 'vitest';
 import { readMode, SEEDED, writeMode } from '../../src/engine/files/mode-file.js';
+import { RaftLog } from '../../src/raft/log/raft-log.js';
+import { Bootstrap } from '../../src/raftstore/lifecycle/bootstrap.js';
 import { openStore } from '../../src/raftstore/lifecycle/open-store.js';
 import { silentTransport } from '../../src/rpc/net/silent-transport.js';
 import { during, envOn, WORKDIR } from '../migrate/standalone-db.js';
 
-it('stops a store that cannot write its mode file, and starts it again', async () => {
+async function seeded() {
   let seed = 1;
   const env = envOn(seed);
   const options = {
@@ -22,7 +24,38 @@ it('stops a store that cannot write its mode file, and starts it again', async (
     regionId: 1,
     peerId: 1,
   });
+  return { env, open };
+}
 
+it('runs no iteration before the workdir durably counts as served', async () => {
+  const { env, open } = await seeded();
+  const writes = vi.spyOn(RaftLog.prototype, 'write');
+  let earlyWrites: number | undefined;
+  env.fs.onDirectorySync = (complete) => {
+    if (earlyWrites !== undefined || readMode(env.fs, WORKDIR).mode === SEEDED) return complete();
+    env.clock.setTimer(200, () => {
+      earlyWrites = writes.mock.calls.length;
+      complete();
+    });
+  };
+  const opened = await open();
+  await env.clock.run(200);
+  expect([earlyWrites, writes.mock.calls.length > 0]).toEqual([0, true]);
+  writes.mockRestore();
+  await during(env, opened.close());
+});
+
+it('leaves the workdir seeded if the replicas cannot be loaded', async () => {
+  const { env, open } = await seeded();
+  vi.spyOn(Bootstrap.prototype, 'checkMembers').mockImplementationOnce(() => {
+    throw new Error('wrong members');
+  });
+  await expect(open()).rejects.toThrow('wrong members');
+  expect(readMode(env.fs, WORKDIR).mode).toBe(SEEDED);
+});
+
+it('stops a store that cannot write its mode file, and starts it again', async () => {
+  const { env, open } = await seeded();
   const rename = env.fs.rename.bind(env.fs);
   const failing = vi.spyOn(env.fs, 'rename').mockImplementation((from, to) => {
     if (to.includes('MODE')) throw new Error('the disk refuses');
