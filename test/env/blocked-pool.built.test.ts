@@ -32,6 +32,21 @@ if (timers === 'fake')
   fs.openSync('fifo', 'r+');
 })();`;
 
+const TERMINATING = `
+const fs = require('node:fs');
+const { Worker } = require('node:worker_threads');
+require('node:child_process').execFileSync('mkfifo', ['fifo']);
+for (let i = 0; i < 4; i++) fs.open('fifo', 'r', () => undefined);
+const code = \`
+  const { parentPort, workerData } = require('node:worker_threads');
+  require(workerData).open('db').then(() => parentPort.postMessage('open'));\`;
+const worker = new Worker(code, { eval: true, workerData: process.argv[1] });
+worker.once('message', async () => {
+  await worker.terminate();
+  console.log('terminated');
+  fs.openSync('fifo', 'r+');
+});`;
+
 describe.runIf(hasPosix('FIFOs'))('a database beside a blocked thread pool', () => {
   it.each([
     ['os', 'real'],
@@ -40,5 +55,11 @@ describe.runIf(hasPosix('FIFOs'))('a database beside a blocked thread pool', () 
     const options = { cwd: temporaryDirectory(), env: { ...process.env, UV_THREADPOOL_SIZE: '4' } };
     const run = promisify(execFile)(process.execPath, ['-e', PROGRAM, ENTRY, ...args], options);
     expect(await run).toEqual({ stdout: '100000\n', stderr: '' });
+  });
+
+  it('does not delay the termination of its worker', async () => {
+    const options = { cwd: temporaryDirectory(), env: { ...process.env, UV_THREADPOOL_SIZE: '4' } };
+    const run = promisify(execFile)(process.execPath, ['-e', TERMINATING, ENTRY], options);
+    expect(await run).toEqual({ stdout: 'terminated\n', stderr: '' });
   });
 });

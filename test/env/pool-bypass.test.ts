@@ -27,14 +27,12 @@ vi.mock('../../src/env/real-timers.js', () => ({
   clearTimeout: (timer: NodeJS.Timeout) => clearTimeout(timer),
   setImmediate: (callback: () => void) => setTimeout(callback, 1),
 }));
-vi.mock('node:crypto', () => ({
-  randomFill(_: unknown, callback: () => void): void {
+vi.mock('node:fs', async (original) => ({
+  ...(await original<object>()),
+  fstat(_: number, callback: () => void): void {
     world.probes++;
     inPool(0, callback);
   },
-}));
-vi.mock('node:fs', async (original) => ({
-  ...(await original<object>()),
   fdatasync(descriptor: number, callback: () => void): void {
     world.synced.push(descriptor);
     inPool(SYNC_MS, callback);
@@ -112,4 +110,10 @@ it('takes no block of the event loop for saturation', async () => {
   world.freeAtMs.fill(15);
   await run(1, 1);
   expect(world.started).toBe(0);
+});
+
+it('pays for only one thread if a probe is merely late, however many calls wait', async () => {
+  world.freeAtMs.fill(START_MS);
+  await run(4, 5);
+  expect(world).toMatchObject({ started: 1, living: 0 });
 });
