@@ -197,6 +197,24 @@ describe('the memtable budget', () => {
     expect(flushesOf(tight)).toBe(1);
   });
 
+  it('skips a flush whose arena cannot be allocated, and tries again later', async () => {
+    const thread = new Thread(SMALL);
+    const [large, other] = [await thread.open(), await thread.open()];
+    await thread.update(large, 30);
+    const { pool } = large.db.parts.core;
+    const acquire = vi.spyOn(pool, 'acquire').mockImplementation(() => {
+      throw new RangeError('Array buffer allocation failed');
+    });
+    await thread.update(other, 15);
+    await thread.update(large, 1, 'y');
+    expect(large.env.log.lines.filter(({ level }) => level === 'warn')).toHaveLength(1);
+    expect(pool.isRetired(large.db.parts.state().active.memtable.arena)).toBe(false);
+    acquire.mockRestore();
+    await thread.pass(RELEASE_IDLE_MS);
+    await thread.update(other, 2);
+    expect([flushesOf(large), text(large.db.get('row:99'))]).toEqual([1, 'y'.repeat(1000)]);
+  });
+
   it('gives the event loop turns while it is tight, so that flushes advance', async () => {
     const thread = new Thread(SMALL);
     const [first, second] = [await thread.open(), await thread.open()];
@@ -272,6 +290,27 @@ describe('the default index cache', () => {
       expect(text(db.get(keyOf(2999)))).toBe('v');
       await db.close();
     }
+  });
+
+  it('warns once for all of its databases, and names their joint need', async () => {
+    const thread = new Thread(SMALL);
+    const all: OpenedDb[] = [];
+    const keyOf = (i: number): string => `${i >> 1}`.padStart(5, '0').padEnd(1000, 'k') + (i & 1);
+    for (let i = 0; i < 4; i++) {
+      const opened = await thread.open({ blockBytes: 256, cacheBytes: 0 });
+      await opened.db.batch(puts(3000, 1).map((put, row) => ({ ...put, key: keyOf(row) })));
+      await opened.db.flush();
+      all.push(opened);
+    }
+    for (let i = 0; i < 60; i++) for (const { db } of all) db.get(keyOf(i));
+    const lines = all.flatMap(({ env }) => env.log.lines.filter(({ level }) => level === 'warn'));
+    const indexOf = () => (all[0] as OpenedDb).db.stats().cache.index;
+    const { neededBytes } = indexOf();
+    expect(neededBytes).toBeGreaterThan(4 * MIB);
+    expect(lines).toMatchObject([{ fields: { indexCacheBytes: 4 * MIB, neededBytes } }]);
+    expect(indexOf().isTooSmall).toBe(true);
+    for (const { db } of all.slice(1)) await db.close();
+    expect(indexOf()).toMatchObject({ neededBytes: (neededBytes ?? 0) / 4, isTooSmall: false });
   });
 });
 

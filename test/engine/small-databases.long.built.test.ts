@@ -62,6 +62,38 @@ it('a database keeps no reference to the arenas that it has dropped', () => {
   expect(measure(script, ['--expose-gc'])).toBe(0);
 });
 
+it.each([
+  ['in memory', `':memory:'`],
+  ['on disk', `join(directory, 'db' + i)`],
+])('a database %s that is dropped without a close is collected', (_, path) => {
+  const script = `
+    const parts = [];
+    const use = async (i) => {
+      const db = await open(${path}, { autoCompaction: false });
+      await db.put('key', 'value');
+      await db.flush();
+      db.get('key');
+      await db.batch(Array.from({ length: 3000 }, (_, i) => ({ type: 'put', key: 'row' + i, value: 'x'.repeat(1000) })));
+      parts.push(new WeakRef(db.parts.core), new WeakRef(db.parts.core.tree.current));
+    };
+    for (let i = 0; i < 3; i++) await use(i);
+    const left = () => parts.filter((part) => part.deref() !== undefined).length;
+    const pause = () => new Promise((resolve) => setTimeout(resolve, 250));
+    // Short timers may hold a database that has just written.
+    for (let i = 0; i < 40 && left() > 0; i++) await pause().then(() => gc());
+    const count = left();
+    // The dropped databases have left the budgets of the thread.
+    const db = await once('last');
+    await pause();
+    const { neededBytes } = db.stats().cache.index;
+    await db.close();
+    const alone = await once('alone', { indexCacheBytes: 2 ** 20 });
+    console.log(JSON.stringify([count, neededBytes - alone.stats().cache.index.neededBytes]));
+    await alone.close();
+  `;
+  expect(measure(script, ['--expose-gc'])).toEqual([0, 0]);
+});
+
 it('tenants that update their rows stay within the memory of a small container', () => {
   const peak = measure(`
     process.constrainedMemory = () => 512 * 2 ** 20;

@@ -142,7 +142,7 @@ const RULES: readonly Rule[] = [
       'The indexes and filters of the tables do not fit into their cache, so reads are slower.',
     evidence: (at, { stats }) =>
       valueAt(stats, 'cache.index.isTooSmall') === true &&
-      `this database needs about ${formatBytes(at('cache.index.neededBytes'))}, ` +
+      `the tables in the cache need about ${formatBytes(at('cache.index.neededBytes'))}, ` +
         `and the cache has ${formatBytes(at('cache.index.indexBytesMax'))}`,
     advice:
       'Raise the option indexCacheBytes, or give the process more memory. The databases of a thread that leave it unset share one cache.',

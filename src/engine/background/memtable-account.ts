@@ -21,14 +21,16 @@ const STEP_BYTES = 64 * KIB;
 export const RELEASE_IDLE_MS = 30_000;
 /** An idle database keeps an active memtable that takes less memory than this. */
 const IDLE_BYTES_MIN = 2 * MIB;
+/** After a refused flush, the account starts no other for this long. */
+const REFUSED_PAUSE_MS = 10_000;
 
 export interface AccountHost {
   /** Undefined while the database opens. */
   active(): LoggedMemtable | undefined;
   /** False if the database has failed, or if another sealed memtable could make its own writers wait. */
   mayFlush(): boolean;
-  /** Seals the active memtable. */
-  flush(): void;
+  /** Seals the active memtable. Calls `onRefused` if that fails, for example for lack of memory. */
+  flush(onRefused: () => void): void;
   /** Makes the writers of the database give the event loop a turn. */
   yieldTurn(): void;
 }
@@ -45,6 +47,7 @@ export class MemtableAccount implements Tenant {
   /** Defers a flush until the write that has exceeded the budget is over. */
   #flushTimer: Timer | undefined = undefined;
   #idleTimer: Timer | undefined = undefined;
+  #pausedUntilMs = Number.NEGATIVE_INFINITY;
   #hasGrown = false;
   #isClosed = false;
 
@@ -108,13 +111,17 @@ export class MemtableAccount implements Tenant {
 
   #flushSoon(): void {
     const active = this.#host.active();
-    if (active === undefined) return;
+    if (active === undefined || this.#clock.monotonicMs() < this.#pausedUntilMs) return;
     this.#flushTimer ??= this.#clock.setTimer(0, () => {
       this.#flushTimer = undefined;
       // The memtable may have filled up in the meantime. Its successor is then left alone.
       if (this.#host.active() === active && this.#host.mayFlush() && this.#hasUsableDisk()) {
-        this.#pool.retire(active.memtable.arena);
-        this.#host.flush();
+        const { arena } = active.memtable;
+        this.#pool.retire(arena);
+        this.#host.flush(() => {
+          this.#pool.reinstate(arena);
+          this.#pausedUntilMs = this.#clock.monotonicMs() + REFUSED_PAUSE_MS;
+        });
       }
       this.#report();
     });
@@ -133,11 +140,18 @@ export class MemtableAccount implements Tenant {
   #watchForIdle(): void {
     if (this.#idleTimer !== undefined) return;
     this.#hasGrown = false;
+    // The timer must not keep a database that the program has dropped from being collected.
+    const reference = new WeakRef(this);
     this.#idleTimer = this.#clock.setTimer(RELEASE_IDLE_MS, () => {
-      this.#idleTimer = undefined;
-      if (!this.#hasGrown) this.#releaseIdle();
-      if (this.#report() >= IDLE_BYTES_MIN && this.#hasGrown) this.#watchForIdle();
+      const account = reference.deref();
+      if (account !== undefined) account.#endInterval();
     });
+  }
+
+  #endInterval(): void {
+    this.#idleTimer = undefined;
+    if (!this.#hasGrown) this.#releaseIdle();
+    if (this.#report() >= IDLE_BYTES_MIN && this.#hasGrown) this.#watchForIdle();
   }
 
   #releaseIdle(): void {

@@ -9,6 +9,8 @@
  * The memory of an evicted index or filter is reused, within the budget. The index of a 64 MiB table takes several hundred KiB outside the
  * V8 heap. The garbage collector lets up to 64 MB of such buffers pile up, and fragmentation keeps freed ones from returning to
  * the system.
+ *
+ * The pool holds its readers weakly, so that a database which the program has dropped without closing it can be collected.
  */
 import { assert } from '../../base/assert.js';
 import { KIB, MIB } from '../../base/limits.js';
@@ -21,17 +23,29 @@ const FREE_BYTES_MAX = 64 * MIB;
 /** A free buffer is not used for a request that it exceeds by more than this factor. */
 const FREE_RATIO_MAX = 2;
 
+/** An open table, and the bytes that the pool counts for it. */
+interface Slot {
+  readonly reader: WeakRef<TableReader>;
+  neededBytes: number;
+  bytes: number;
+}
+
 export class IndexPool {
   readonly bytesMax: number;
-  /** Readers with a loaded index, in clock order. */
-  readonly #loaded: TableReader[] = [];
-  /** Readers with a loaded filter, in the order of loading. */
-  readonly #filtered = new Set<TableReader>();
+  /** The monotonic time until which a shortage of this pool needs no further line in the log. */
+  warnedUntilMs = Number.NEGATIVE_INFINITY;
+  readonly #slots = new WeakMap<TableReader, Slot>();
+  readonly #collected = new FinalizationRegistry<Slot>((slot) => this.#forget(slot));
+  /** The tables with a loaded index, in clock order. */
+  readonly #loaded: Slot[] = [];
+  /** The tables with a loaded filter, in the order of loading. */
+  readonly #filtered = new Set<Slot>();
   /** The buffers of evicted indexes and filters, oldest first. */
   readonly #free: ArrayBuffer[] = [];
   #freeBytes = 0;
   #hand = 0;
   #bytes = 0;
+  #neededBytes = 0;
 
   /** One table's index may exceed `bytesMax`. */
   constructor(bytesMax: number) {
@@ -42,30 +56,79 @@ export class IndexPool {
     return this.#freeBytes;
   }
 
+  /** An estimate of the memory that the indexes and filters of all tables would take. */
+  get neededBytes(): number {
+    return this.#neededBytes;
+  }
+
+  addTable(reader: TableReader, neededBytes: number): void {
+    const slot = { reader: new WeakRef(reader), neededBytes, bytes: 0 };
+    this.#slots.set(reader, slot);
+    this.#collected.register(reader, slot, slot);
+    this.#neededBytes += neededBytes;
+  }
+
+  removeTable(reader: TableReader): void {
+    this.#forget(this.#slotOf(reader));
+    this.#slots.delete(reader);
+  }
+
   /** Counts the index that `reader` has just loaded, and makes room for it. */
   addIndex(reader: TableReader, bytes: number): void {
-    this.#bytes += bytes;
-    this.#loaded.push(reader);
+    this.#loaded.push(this.#count(reader, bytes));
     this.#makeRoom(0, reader);
   }
 
   removeIndex(reader: TableReader, bytes: number): void {
-    this.#bytes -= bytes;
-    const at = this.#loaded.indexOf(reader);
-    assert(at >= 0, 'index pool: dropped index is not counted');
-    this.#loaded.splice(at, 1);
-    if (at < this.#hand) this.#hand--;
+    const wasLoaded = this.#leaveClock(this.#count(reader, -bytes));
+    assert(wasLoaded, 'index pool: dropped index is not counted');
   }
 
   addFilter(reader: TableReader, bytes: number): void {
-    this.#bytes += bytes;
-    this.#filtered.add(reader);
+    this.#filtered.add(this.#count(reader, bytes));
     this.#makeRoom(0, reader);
   }
 
   removeFilter(reader: TableReader, bytes: number): void {
-    this.#bytes -= bytes;
-    this.#filtered.delete(reader);
+    this.#filtered.delete(this.#count(reader, -bytes));
+  }
+
+  #slotOf(reader: TableReader): Slot {
+    const slot = this.#slots.get(reader);
+    assert(slot !== undefined, 'index pool: the table has been added');
+    return slot;
+  }
+
+  #count(reader: TableReader, bytes: number): Slot {
+    const slot = this.#slotOf(reader);
+    slot.bytes += bytes;
+    this.#bytes += bytes;
+    return slot;
+  }
+
+  #leaveClock(slot: Slot): boolean {
+    const at = this.#loaded.indexOf(slot);
+    if (at < 0) return false;
+    this.#loaded.splice(at, 1);
+    if (at < this.#hand) this.#hand--;
+    return true;
+  }
+
+  /** Stops counting a table that has been removed or collected. Idempotent. */
+  #forget(slot: Slot): void {
+    this.#collected.unregister(slot);
+    this.#leaveClock(slot);
+    this.#filtered.delete(slot);
+    this.#bytes -= slot.bytes;
+    this.#neededBytes -= slot.neededBytes;
+    slot.bytes = slot.neededBytes = 0;
+  }
+
+  /** Returns the reader of a slot, or forgets the slot if its reader has been collected. */
+  #readerOf(slot: Slot): TableReader | undefined {
+    const reader = slot.reader.deref();
+    if (reader === undefined) this.#forget(slot);
+    return reader;
   }
 
   hasRoomFor(bytes: number): boolean {
@@ -75,7 +138,9 @@ export class IndexPool {
   /** Evicts what has not been used since the last attempt, to make room for the filter of `reader`. Returns true if there is room. */
   tryRoomFor(bytes: number, reader: TableReader): boolean {
     this.#dropFilters(roundUp(bytes), false);
-    for (const other of [...this.#loaded]) {
+    for (const slot of [...this.#loaded]) {
+      const other = this.#readerOf(slot);
+      if (other === undefined) continue;
       if (!other.wasIndexUsed && other !== reader && !this.hasRoomFor(bytes)) other.dropIndex();
       other.wasIndexUsed = false;
       other.wasFilterUsed = false;
@@ -129,16 +194,18 @@ export class IndexPool {
   }
 
   #dropFilters(bytes: number, alsoUsed: boolean): void {
-    for (const reader of this.#filtered) {
+    for (const slot of this.#filtered) {
       if (this.#bytes + bytes <= this.bytesMax) return;
-      if (alsoUsed || !reader.wasFilterUsed) reader.dropFilter();
+      const reader = this.#readerOf(slot);
+      if (reader !== undefined && (alsoUsed || !reader.wasFilterUsed)) reader.dropFilter();
     }
   }
 
   /** Moves the clock by one table, which loses its flag or its index. */
   #turn(spared: TableReader | undefined): void {
     if (this.#hand >= this.#loaded.length) this.#hand = 0;
-    const candidate = this.#loaded[this.#hand] as TableReader;
+    const candidate = this.#readerOf(this.#loaded[this.#hand] as Slot);
+    if (candidate === undefined) return;
     if (candidate === spared || candidate.wasIndexUsed) {
       candidate.wasIndexUsed = false;
       this.#hand++;

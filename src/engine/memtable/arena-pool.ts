@@ -126,6 +126,11 @@ export class ArenaPool {
     if (this.#used.has(arena)) this.#retired.add(arena);
   }
 
+  /** Undoes `retire`. */
+  reinstate(arena: Arena): void {
+    this.#retired.delete(arena);
+  }
+
   isRetired(arena: Arena): boolean {
     return this.#retired.has(arena);
   }
