@@ -1,6 +1,6 @@
 /** The ThreadMemory that all environments of this thread share. */
 import { AMPLE_MEMORY } from '../base/memory-size.js';
-import { ThreadMemory } from '../base/thread-memory.js';
+import { type Held, ThreadMemory } from '../base/thread-memory.js';
 import { availableMemory } from './node-host.js';
 
 let memory: ThreadMemory | undefined;
@@ -13,7 +13,15 @@ let memory: ThreadMemory | undefined;
 const ballast = new WeakMap<SharedArrayBuffer, ArrayBuffer>();
 
 export function nodeThreadMemory(): ThreadMemory {
-  return (memory ??= new ThreadMemory(limitBytes(), addBallast));
+  return (memory ??= new ThreadMemory(limitBytes(), addBallast, holdWeakly));
+}
+
+const collected = new FinalizationRegistry<() => void>((onCollected) => onCollected());
+
+function holdWeakly<T extends object>(target: T, onCollected?: () => void): Held<T> {
+  const reference = new WeakRef(target);
+  if (onCollected !== undefined) collected.register(target, onCollected, reference);
+  return { deref: () => reference.deref(), release: () => void collected.unregister(reference) };
 }
 
 function limitBytes(): number {

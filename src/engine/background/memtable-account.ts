@@ -141,7 +141,7 @@ export class MemtableAccount implements Tenant {
     if (this.#idleTimer !== undefined) return;
     this.#hasGrown = false;
     // The timer must not keep a database that the program has dropped from being collected.
-    const reference = new WeakRef(this);
+    const reference = this.#budget.hold(this);
     this.#idleTimer = this.#clock.setTimer(RELEASE_IDLE_MS, () => {
       const account = reference.deref();
       if (account !== undefined) account.#endInterval();

@@ -10,10 +10,11 @@
  * V8 heap. The garbage collector lets up to 64 MB of such buffers pile up, and fragmentation keeps freed ones from returning to
  * the system.
  *
- * The pool holds its readers weakly, so that a database which the program has dropped without closing it can be collected.
+ * The shared pool holds its readers weakly, so that a database which the program has dropped without closing it can be collected.
  */
 import { assert } from '../../base/assert.js';
 import { KIB, MIB } from '../../base/limits.js';
+import { type Held, type Hold, holdStrongly } from '../../base/thread-memory.js';
 import type { TableReader } from '../sst/table-reader.js';
 
 /** Smaller buffers are not pooled, because they do not burden the garbage collector. */
@@ -25,7 +26,7 @@ const FREE_RATIO_MAX = 2;
 
 /** An open table, and the bytes that the pool counts for it. */
 interface Slot {
-  readonly reader: WeakRef<TableReader>;
+  readonly reader: Held<TableReader>;
   neededBytes: number;
   bytes: number;
 }
@@ -35,7 +36,7 @@ export class IndexPool {
   /** The monotonic time until which a shortage of this pool needs no further line in the log. */
   warnedUntilMs = Number.NEGATIVE_INFINITY;
   readonly #slots = new WeakMap<TableReader, Slot>();
-  readonly #collected = new FinalizationRegistry<Slot>((slot) => this.#forget(slot));
+  readonly #hold: Hold;
   /** The tables with a loaded index, in clock order. */
   readonly #loaded: Slot[] = [];
   /** The tables with a loaded filter, in the order of loading. */
@@ -48,7 +49,8 @@ export class IndexPool {
   #neededBytes = 0;
 
   /** One table's index may exceed `bytesMax`. */
-  constructor(bytesMax: number) {
+  constructor(bytesMax: number, hold: Hold = holdStrongly) {
+    this.#hold = hold;
     this.bytesMax = bytesMax;
   }
 
@@ -62,9 +64,12 @@ export class IndexPool {
   }
 
   addTable(reader: TableReader, neededBytes: number): void {
-    const slot = { reader: new WeakRef(reader), neededBytes, bytes: 0 };
+    const slot: Slot = {
+      reader: this.#hold(reader, () => this.#forget(slot)),
+      neededBytes,
+      bytes: 0,
+    };
     this.#slots.set(reader, slot);
-    this.#collected.register(reader, slot, slot);
     this.#neededBytes += neededBytes;
   }
 
@@ -116,7 +121,7 @@ export class IndexPool {
 
   /** Stops counting a table that has been removed or collected. Idempotent. */
   #forget(slot: Slot): void {
-    this.#collected.unregister(slot);
+    slot.reader.release();
     this.#leaveClock(slot);
     this.#filtered.delete(slot);
     this.#bytes -= slot.bytes;

@@ -6,6 +6,7 @@
  * The budget holds its tenants weakly, so that a database which the program has dropped without closing it can be collected.
  */
 import { KIB } from '../../base/limits.js';
+import type { Held, Hold } from '../../base/thread-memory.js';
 
 /** A database, as the budget sees it. */
 export interface Tenant {
@@ -17,7 +18,7 @@ export interface Tenant {
 }
 
 interface Share {
-  readonly tenant: WeakRef<Tenant>;
+  readonly tenant: Held<Tenant>;
   bytes: number;
 }
 
@@ -25,13 +26,14 @@ interface Share {
 const RELEASED_BYTES_MIN = 128 * KIB;
 
 export class MemtableBudget {
+  readonly hold: Hold;
   readonly #bytesMax: number;
   readonly #shares = new Set<Share>();
   readonly #shareOf = new WeakMap<Tenant, Share>();
-  readonly #collected = new FinalizationRegistry<Share>((share) => this.#forget(share));
   #bytes = 0;
 
-  constructor(bytesMax: number) {
+  constructor(bytesMax: number, hold: Hold) {
+    this.hold = hold;
     this.#bytesMax = bytesMax;
   }
 
@@ -42,15 +44,16 @@ export class MemtableBudget {
 
   /** Records the bytes that a tenant holds, and adds the tenant if it is new. */
   report(tenant: Tenant, bytes: number): void {
-    let share = this.#shareOf.get(tenant);
-    if (share === undefined) {
-      share = { tenant: new WeakRef(tenant), bytes: 0 };
-      this.#shares.add(share);
-      this.#shareOf.set(tenant, share);
-      this.#collected.register(tenant, share);
-    }
+    const share = this.#shareOf.get(tenant) ?? this.#add(tenant);
     this.#bytes += bytes - share.bytes;
     share.bytes = bytes;
+  }
+
+  #add(tenant: Tenant): Share {
+    const share: Share = { tenant: this.hold(tenant, () => this.#forget(share)), bytes: 0 };
+    this.#shares.add(share);
+    this.#shareOf.set(tenant, share);
+    return share;
   }
 
   /** Idempotent. */
@@ -61,6 +64,7 @@ export class MemtableBudget {
   }
 
   #forget(share: Share): void {
+    share.tenant.release();
     if (this.#shares.delete(share)) this.#bytes -= share.bytes;
   }
 
