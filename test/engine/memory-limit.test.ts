@@ -295,7 +295,8 @@ describe('the default index cache', () => {
   it('warns once for all of its databases, and names their joint need', async () => {
     const thread = new Thread(SMALL);
     const all: OpenedDb[] = [];
-    const keyOf = (i: number): string => `${i >> 1}`.padStart(5, '0').padEnd(1000, 'k') + (i & 1);
+    const keyOf = (i: number): string =>
+      `${i >> 1}`.padStart(5, '0').padEnd(1000, 'k') + String(i & 1);
     for (let i = 0; i < 4; i++) {
       const opened = await thread.open({ blockBytes: 256, cacheBytes: 0 });
       await opened.db.batch(puts(3000, 1).map((put, row) => ({ ...put, key: keyOf(row) })));
