@@ -13,6 +13,7 @@
  *
  *   --from NAME     the version or commit of a release in scripts/lib/releases.mjs, default 0.4
  *   --old DIR       a built checkout of that release, to use instead
+ *   --regions N     adds empty regions until the cluster starts with N, so that its stores hibernate as large ones do
  *   --short         upgrades only one store, one PD member and one gateway under load
  *   --pause-ms N    the mean pause of a worker between two operations, default 400
  */
@@ -25,6 +26,7 @@ const { from, old, short, ...settings } = settingsOf(import.meta.url, {
   from: text('0.4'),
   old: text(),
   short: toggle(),
+  regions: integer(0, 0, 1000),
   pauseMs: integer(400, 0, 2000),
 });
 const release = orUsage(import.meta.url, () => {

@@ -72,8 +72,9 @@ export class PeerMaintenance {
    * watchers records every safe point, because their positions advance with its entries.
    */
   #safePointFromPd({ safePoint }: SafePoints): number {
+    if (this.#peer.region.keepsHistory) return 0;
     const isSpared = this.#requests.changes.count === 0 && this.#host.floor.spares(this.#peer);
-    return this.#peer.region.keepsHistory || isSpared ? 0 : safePoint;
+    return isSpared ? 0 : safePoint;
   }
 
   /**

@@ -164,7 +164,14 @@ export class StoreComponents {
       space: regions.space,
       floor: regions.floor,
     });
-    this.hibernation = new Hibernation({ clock, times, transport, floor: regions.floor });
+    this.hibernation = new Hibernation({
+      env,
+      times,
+      transport,
+      floor: regions.floor,
+      peers: regions.peers,
+      activity: this.activity,
+    });
     this.merges = new Merges({ clock, regions, joiner, destroyer, book, transport });
     this.applier = this.#newApplier();
     this.syncer = this.#newSyncer();

@@ -164,7 +164,14 @@ export function drawPlan(random: Prng, allowed: readonly FaultKind[], stormMs: n
   };
   // A region must keep a healthy majority, which a lost disk or an operator may take away.
   const mayCorrupt = !plan.hasOldImages && (isApi || !cluster.hasOperator);
-  return { ...plan, hasCorruption: has('corrupt', 50) && mayCorrupt };
+  const hasCorruption = has('corrupt', 50) && mayCorrupt;
+  // A simulated store has few replicas. These seeds hibernate as early as a large store does.
+  const isEager = hasKnobs && random.chance(1, 2);
+  return {
+    ...plan,
+    hasCorruption,
+    knobs: isEager ? { ...plan.knobs, fewReplicas: 0 } : plan.knobs,
+  };
 }
 
 const WORKLOAD_PERCENT: Readonly<Record<ApiWorkload, number>> = {

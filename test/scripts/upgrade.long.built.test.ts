@@ -9,9 +9,17 @@ const VERSIONS = RELEASES.filter(({ clusterVersion }) => clusterVersion > 0).map
   ({ version }) => version,
 );
 
-/** The full depth upgrades every node of the oldest and of the latest release. Any other run ends while the cluster is mixed. */
-const flagsFor = (version: string): string[] =>
-  IS_FULL && (version === VERSIONS[0] || version === VERSIONS.at(-1)) ? [] : ['--short'];
+/**
+ * The full depth upgrades every node of the oldest and of the latest release. Any other run ends while the cluster is mixed. Release 0.8.0
+ * is the last whose leaders never hibernate early, so its cluster has enough regions for the new stores to do so.
+ */
+function flagsFor(version: string): string[] {
+  const isWhole = IS_FULL && (version === VERSIONS[0] || version === VERSIONS.at(-1));
+  return [
+    ...(isWhole ? [] : ['--short']),
+    ...(IS_FULL && version === '0.8.0' ? ['--regions', '200'] : []),
+  ];
+}
 
 for (const version of VERSIONS) {
   it.runIf(hasReleaseToRun(version))(

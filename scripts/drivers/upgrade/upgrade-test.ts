@@ -28,6 +28,8 @@ type Release = 'old' | 'new';
 
 interface Settings {
   readonly pauseMs: number;
+  /** The least number of regions with which the cluster starts. */
+  readonly regions: number;
   /** Ends the rolling upgrade while the cluster is mixed. */
   readonly isShort: boolean;
   /** A built checkout of the old release. */
@@ -36,7 +38,12 @@ interface Settings {
 }
 
 export function test(run: Run, settings: Settings): Promise<void> {
-  const splitKeys = [...CUTS, ...LOCK_CUTS, DATA_CUT];
+  const cuts = [...CUTS, ...LOCK_CUTS, DATA_CUT];
+  const length = Math.max(0, settings.regions - cuts.length - 1);
+  const splitKeys = [
+    ...cuts,
+    ...Array.from({ length }, (_, i) => `idle/${String(i).padStart(4, '0')}`),
+  ];
   const options = { ...CLUSTER, splitKeys, gateways: 2, build: settings.oldBuild };
   return Testbed.use(run, options, (bed) => new UpgradeTest(bed, settings).run());
 }

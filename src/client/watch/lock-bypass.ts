@@ -68,7 +68,7 @@ export class LockBypass implements Watcher {
   /** Delivers the next changes of a region, and returns the position after them. */
   async #poll({ regionId, start, end, after }: RegionPart): Promise<ChangePosition> {
     const calls = this.#calls;
-    const limits = { upTo: PASS_LOCKS, waitMs: calls.waitMs, bytesMax: calls.pageBytes(1) };
+    const limits = { upTo: PASS_LOCKS, waitMs: calls.waitMs(), bytesMax: calls.pageBytes(1) };
     const call = { family: this.#family, start, end, after, sinceMs: 0, ...limits };
     const { rows, to } = await calls.fetch(this, regionId, call);
     for (const row of rows) {

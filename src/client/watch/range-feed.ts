@@ -193,7 +193,7 @@ export class RangeFeed {
    * asks for all changes up to a recent timestamp from PD (`present`, 0 if there is none), which advances its position.
    */
   async #follow(part: RegionPart): Promise<ChangeBatch> {
-    const { waitMs } = this.#calls;
+    const waitMs = this.#calls.waitMs();
     const present = this.#isIdle ? await this.#calls.present() : 0;
     const upTo = present > part.after.version ? present : 0;
     const { rows, to } = await this.#fetch(part, upTo, waitMs, this.#calls.pageBytes(1));
@@ -245,7 +245,7 @@ export class RangeFeed {
       if (part.after.key === undefined && part.after.version >= goal) {
         return { part, rows: [], to: part.after };
       }
-      const { rows, to } = await this.#fetch(part, goal, this.#calls.waitMs, bytesMax);
+      const { rows, to } = await this.#fetch(part, goal, this.#calls.waitMs(), bytesMax);
       return { part, rows, to };
     };
     let pages = await Promise.all(parts.map(load));
@@ -275,8 +275,8 @@ export class RangeFeed {
    * returns no rows, so its `to` stops short of `closed` if the region has changes.
    */
   async #awaitGoal(parts: readonly RegionPart[]): Promise<number> {
-    const names = new Set(parts.map(nameOf));
-    for (const name of this.#polls.keys()) if (!names.has(name)) this.#polls.delete(name);
+    const byName = new Map(parts.map((part) => [nameOf(part), part]));
+    for (const name of this.#polls.keys()) if (!byName.has(name)) this.#polls.delete(name);
     for (;;) {
       // The listener is set before the responses are checked, because more of them may arrive while PD is asked for the time
       // below.
@@ -284,21 +284,20 @@ export class RangeFeed {
         this.#onPollEnd = resolve;
       });
       let goal = 0;
-      for (const part of parts) {
-        const name = nameOf(part);
+      for (const [name, part] of byName) {
         const poll = this.#polls.get(name);
         if (poll?.isOver === false) continue;
         this.#polls.delete(name);
         if (poll?.answer === undefined) {
           if (poll !== undefined) throw poll.error;
-          this.#startPoll(name, part);
+          this.#startPoll(name, part, parts.length);
           continue;
         }
         const { to, closed } = poll.answer;
         const hasChanges = to.key !== undefined || to.version < closed;
         if (hasChanges && comparePositions(part.after, { version: closed, key: undefined }) < 0) {
           goal = Math.max(goal, closed);
-        } else this.#startPoll(name, part);
+        } else this.#startPoll(name, part, parts.length);
       }
       if (goal === 0 && this.#isIdle) goal = await this.#calls.present();
       if (goal > 0) return goal;
@@ -306,10 +305,10 @@ export class RangeFeed {
     }
   }
 
-  #startPoll(name: string, part: RegionPart): void {
+  #startPoll(name: string, part: RegionPart, regions: number): void {
     const poll: LongPoll = { answer: undefined, error: undefined, isOver: false };
     this.#polls.set(name, poll);
-    this.#fetch(part, 0, this.#calls.waitMs, 0)
+    this.#fetch(part, 0, this.#calls.waitMs(regions), 0)
       .then(
         (answer) => {
           poll.answer = answer;

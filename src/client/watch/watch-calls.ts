@@ -1,11 +1,11 @@
 /**
- * Sends the change requests of all watches of a client. These are long polls that would occupy the slots of ordinary calls, so
- * they have their own CallQueue on the same connections.
+ * Sends the change requests of all watches of a client. Long polls would occupy the slots of ordinary calls, so they have their own
+ * CallQueue on the same connections. The requests that start a watch or run a round have another one, and never wait for a poll to end.
  */
 import type { Env } from '../../base/env.js';
 import { ClosedError, hasCode, lacksDescriptors, NokvError } from '../../base/errors.js';
 import { KIB, MIB } from '../../base/limits.js';
-import type { ChangesCall, ChangesResult } from '../../rpc/messages/changes.js';
+import { type ChangesCall, type ChangesResult, PASS_LOCKS } from '../../rpc/messages/changes.js';
 import type { Caller } from '../../rpc/net/caller.js';
 import { CallQueue } from '../routing/call-queue.js';
 import { type ClusterCalls, resultOf } from '../cluster-calls.js';
@@ -15,7 +15,7 @@ import type { PendingCall } from '../routing/pending-call.js';
 
 /** A watch, as far as WatchCalls needs to know it. */
 export interface Watcher {
-  /** The watch's requests in flight, each with the function that rejects it. */
+  /** The watch's requests in flight, each with the function that drops and rejects it. */
   readonly requests: Map<PendingCall, (reason: Error) => void>;
   /** Ends the watch, with an error if `reason` is defined. */
   stop(reason: Error | undefined): void;
@@ -23,9 +23,10 @@ export interface Watcher {
 
 /** The timeout of one request, including its long poll. */
 const CALL_MS = 20_000;
-/** A node accepts 4,096 concurrent requests per connection. This limit leaves room for the client's other calls. */
-const RUNNING_MAX = 3_000;
-/** The long-poll timeout. The short one applies when requests exceed RUNNING_MAX, so that they take turns. */
+/** The limits on long polls and on the other requests. Together they stay below the 4,096 that a node accepts per connection. */
+const POLLS_MAX = 3_000;
+const FETCHES_MAX = 1_000;
+/** The long-poll timeout. The short one applies when the polls exceed POLLS_MAX, so that they take turns. */
 const WAIT_MS = 10_000;
 const WAIT_MS_SHORT = 1_000;
 /** The approximate limit on the changes that all watches of a client buffer. */
@@ -41,9 +42,11 @@ export class WatchCalls {
   readonly #env: Env;
   readonly #calls: ClusterCalls;
   readonly nodes: Nodes;
-  readonly #queue: CallQueue;
+  readonly #polls: CallQueue;
+  readonly #fetches: CallQueue;
   readonly #watchers = new Set<Watcher>();
-  #running = 0;
+  /** The long polls that run or wait for a slot. */
+  #pollCount = 0;
   #present: Promise<number> = Promise.resolve(0);
   #presentMs = -Infinity;
 
@@ -51,8 +54,10 @@ export class WatchCalls {
     this.#env = env;
     this.#calls = calls;
     this.nodes = nodes;
-    this.#queue = new CallQueue(env, CALL_MS, RUNNING_MAX);
-    this.#queue.attach(nodes);
+    this.#polls = new CallQueue(env, CALL_MS, POLLS_MAX);
+    this.#fetches = new CallQueue(env, CALL_MS, FETCHES_MAX);
+    this.#polls.attach(nodes);
+    this.#fetches.attach(nodes);
   }
 
   get nowMs(): number {
@@ -67,10 +72,7 @@ export class WatchCalls {
 
   leave(watcher: Watcher): void {
     this.#watchers.delete(watcher);
-    for (const [pending, reject] of watcher.requests) {
-      this.#queue.drop(pending);
-      reject(new ClosedError('watch', 'client'));
-    }
+    for (const abandon of watcher.requests.values()) abandon(new ClosedError('watch', 'client'));
     watcher.requests.clear();
   }
 
@@ -93,8 +95,9 @@ export class WatchCalls {
     return this.#present;
   }
 
-  get waitMs(): number {
-    return this.#running < RUNNING_MAX ? WAIT_MS : WAIT_MS_SHORT;
+  /** How long a region may hold a request of a watch that polls this many regions. */
+  waitMs(regions = 1): number {
+    return this.#pollCount < POLLS_MAX && regions <= POLLS_MAX ? WAIT_MS : WAIT_MS_SHORT;
   }
 
   /** Requests changes from the leader of a region. @throws (rejects) ClosedError if the watch has ended; the errors of `CallQueue.run` */
@@ -108,22 +111,28 @@ export class WatchCalls {
     if (!this.#watchers.has(watcher)) throw new ClosedError('watch', 'client');
     const { requests } = watcher;
     let asked: PendingCall | undefined;
-    this.#running++;
+    const isPoll = call.after !== undefined && (call.upTo === 0 || call.upTo === PASS_LOCKS);
+    const queue = isPoll ? this.#polls : this.#fetches;
+    this.#pollCount += Number(isPoll);
     try {
       const result = await new Promise<unknown>((resolve, reject) => {
         const what = {
           call: { kind: 'changes', ...call },
-          context: this.#queue.begin('watch'),
+          context: queue.begin('watch'),
           bytes: 0,
           regionId,
           clocks,
         } as const;
-        asked = this.#queue.start(what, resolve, reject);
-        if (asked !== undefined) requests.set(asked, reject);
+        const pending = (asked = queue.start(what, resolve, reject));
+        if (pending === undefined) return;
+        requests.set(pending, (reason) => {
+          queue.drop(pending);
+          reject(reason);
+        });
       });
       return resultOf('changes', result as ChangesResult);
     } finally {
-      this.#running--;
+      this.#pollCount -= Number(isPoll);
       if (asked !== undefined) requests.delete(asked);
     }
   }
@@ -153,7 +162,8 @@ export class WatchCalls {
     for (const watcher of [...this.#watchers]) {
       watcher.stop(new ClosedError('watch', 'client'));
     }
-    void this.#queue.close();
+    void this.#polls.close();
+    void this.#fetches.close();
   }
 }
 

@@ -3,8 +3,7 @@
  * most leaders to the store with the fewest. If the two share no region, it moves along a chain of stores, each of which gains
  * one and loses one.
  */
-import type { Plan, PlannedRegion, PlannedStore } from './plan.js';
-import { TRANSFERS_MAX } from './plan.js';
+import { type Plan, type PlannedRegion, type PlannedStore, transfersMaxOf } from './plan.js';
 
 /** The tolerated difference, as a fraction of the average leader count. A difference of one is always tolerated. */
 const TOLERANCE = 0.05;
@@ -28,7 +27,7 @@ function transferOne(
   gapMin: number,
   exhausted: Set<PlannedStore>,
 ): boolean {
-  const free = stores.filter(({ transfers }) => transfers < TRANSFERS_MAX);
+  const free = stores.filter((store) => store.transfers < transfersMaxOf(store));
   free.sort((a, b) => b.leaders - a.leaders || a.storeId - b.storeId);
   const byId = new Map(free.map((store) => [store.storeId, store]));
   const fewest = free.at(-1)?.leaders ?? 0;

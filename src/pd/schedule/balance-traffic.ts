@@ -2,7 +2,7 @@
  * Balances client traffic across the stores. A busy store transfers the leadership of a hot region to a less busy store, and
  * takes over a quiet region in return, so that the leader counts stay balanced.
  */
-import { TRANSFERS_MAX, type Plan, type PlannedRegion, type PlannedStore } from './plan.js';
+import { FEW_TRANSFERS, type Plan, type PlannedRegion, type PlannedStore } from './plan.js';
 
 /** Two stores must differ by this fraction of the average load, and by at least ROWS_MIN rows per second. */
 const TOLERANCE = 0.2;
@@ -13,8 +13,9 @@ const PART_MAX = 0.6;
 export function balanceTraffic(plan: Plan): void {
   const exhausted = new Set<PlannedStore>();
   while (plan.mayBalance) {
+    // Even a large store exchanges few hot regions at a time, because their load shows at the new leader only after seconds.
     const open = [...plan.stores.values()].filter(
-      (store) => plan.mayLead(store) && store.replicas > 0 && store.transfers + 2 <= TRANSFERS_MAX,
+      (store) => plan.mayLead(store) && store.replicas > 0 && store.transfers + 2 <= FEW_TRANSFERS,
     );
     open.sort((a, b) => b.load - a.load || a.storeId - b.storeId);
     const mean = open.reduce((sum, { load }) => sum + load, 0) / Math.max(1, open.length);

@@ -22,8 +22,10 @@ const SNAPSHOT_BYTES_MAX = 256 * MIB;
 const RUNNING_MAX = 256;
 /** The most operators of one round after which the balancers still look for more. */
 const BALANCING_MAX = 24;
-/** The most leader transfers that one store takes part in at a time. */
-export const TRANSFERS_MAX = 4;
+/** The bounds of `transfersMaxOf`. The upper one limits the elections that a store has to hold at once. */
+export const FEW_TRANSFERS = 4;
+const TRANSFERS_MAX = 64;
+const REPLICAS_PER_TRANSFER = 32;
 /** The limit for each list of a plan. Further operators are left to a later round. */
 const LISTED_MAX = 100;
 
@@ -43,6 +45,17 @@ export interface PlannedRegion extends RegionInfo {
   voters: readonly number[];
   /** True if the region has a running or planned operator, or is in its cooldown after one. */
   isBusy: boolean;
+}
+
+/**
+ * The most leader transfers that a store takes part in at a time. A transfer counts until a report shows its result, and a store with more
+ * replicas reports less often, so the limit grows with the replicas.
+ */
+export function transfersMaxOf({ replicas }: PlannedStore): number {
+  return Math.min(
+    TRANSFERS_MAX,
+    Math.max(FEW_TRANSFERS, Math.floor(replicas / REPLICAS_PER_TRANSFER)),
+  );
 }
 
 function plannedStore(store: StoreInfo): PlannedStore {
@@ -197,7 +210,9 @@ export class Plan {
     const isFree = (storeId: number): boolean => {
       const store = this.stores.get(storeId);
       if (store === undefined) return true;
-      return needsSnapshot(operator) ? this.takesSnapshot(store) : store.transfers < TRANSFERS_MAX;
+      return needsSnapshot(operator)
+        ? this.takesSnapshot(store)
+        : store.transfers < transfersMaxOf(store);
     };
     if (operator.kind === 'remove') return true;
     // The region's leader sends the snapshot, so the limit applies to its store.

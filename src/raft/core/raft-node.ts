@@ -46,7 +46,14 @@ import {
 import { Raft } from './raft.js';
 import { Ready } from './ready.js';
 import { restart } from './restart.js';
-import { EMPTY_HARD_STATE, HardState, SoftState, type ConfState, type ReadState } from './state.js';
+import {
+  EMPTY_HARD_STATE,
+  HardState,
+  SoftState,
+  STATE_LEADER,
+  type ConfState,
+  type ReadState,
+} from './state.js';
 import { BasicStatus, Status } from './status.js';
 import { step, tick } from './step.js';
 import {
@@ -166,6 +173,14 @@ export class RaftNode {
       throw new RaftError('unknown-peer', 'raft: cannot step as peer not found');
     }
     this.#step(m);
+  }
+
+  /**
+   * Sets the ticks since a follower last heard of its leader, for an embedder that withholds ticks and watches the leader by other means.
+   * The next `tick` campaigns if the election timeout is over. A leader ignores this call.
+   */
+  setElectionElapsed(ticks: number): void {
+    if (this.#raft.state !== STATE_LEADER) this.#raft.electionElapsed = ticks;
   }
 
   /** Campaigns now, if this node may. */

@@ -18,6 +18,10 @@ export class DiskWaits {
     this.#simulation = simulation;
   }
 
+  get isEmpty(): boolean {
+    return this.#waiting.size === 0;
+  }
+
   /** True if the request reads rows on this thread, and the disk is slow. */
   isUsedFor({ request: { call } }: PendingRequest): boolean {
     const readsRows = call.kind === 'get' || call.kind === 'scan' || call.kind === 'validate';

@@ -8,7 +8,8 @@
  * 3. A hibernating follower confirms its floor to the leader, together with its term and last index (lifecycle/hibernate.ts).
  * 4. When all followers have confirmed, the leader reports the lowest floor to PD as the region's safe point. Whichever replica
  *    leads next is bound by rule 2, and the confirmations prove that no replica has a lock that the leader does not know.
- * 5. If a confirmation is overdue, the leader wakes and proposes the safe point.
+ * 5. If a confirmation is overdue, the leader wakes and proposes the safe point. A store that is down cannot be excused, because it may
+ *    return with a lower floor, and lead. All its regions are then overdue together, so the leaders wake a few at a time.
  * 6. A Raft snapshot from a replica below the floor carries the floor. The receiver stores it before it installs the snapshot.
  *
  * The end of a restore is a floor too, for all regions. So no replica shows a state from before it, not even one that lags.
@@ -31,6 +32,8 @@ import { decodeNumberRow, encodeNumberRow, SAFE_POINT_KEY } from '../region/stor
 const DELAY_MS = 5_000;
 /** A confirmation is overdue after this time. It is long enough for a follower to repeat a lost confirmation once. */
 const OVERDUE_MS = 45_000;
+/** The most leaders of a store that wake in a second to propose the safe point. */
+const WAKES_PER_SECOND = 250;
 
 export interface SafePointFloorHost {
   readonly env: Pick<Env, 'clock' | 'log' | 'simulation'>;
@@ -70,6 +73,8 @@ export class SafePointFloor {
   /** A hibernating region must have passed `#required` by now, and must have passed `#requiredNext` after OVERDUE_MS. */
   #required = 0;
   #requiredNext: Dated = { safePoint: 0, sinceMs: 0 };
+  /** The leaders that may still wake before the monotonic time `untilMs`. */
+  #wakes = { left: 0, untilMs: Number.NEGATIVE_INFINITY };
   /** The running write of the floor. Never rejects. */
   saving: Promise<void> | undefined;
 
@@ -101,6 +106,8 @@ export class SafePointFloor {
   tick(safePoint: number): void {
     const { env, cluster } = this.#host;
     const nowMs = env.clock.monotonicMs();
+    if (nowMs >= this.#wakes.untilMs)
+      this.#wakes = { left: WAKES_PER_SECOND, untilMs: nowMs + 1000 };
     if (!cluster.allows(CLUSTER_VERSION_OF_PROTOCOL_4)) {
       this.#required = safePoint;
       return;
@@ -171,8 +178,11 @@ export class SafePointFloor {
     return Math.max(region.safePoint, lowest);
   }
 
-  /** True if a leader hibernates, and need not wake to record PD's safe point. */
+  /** True if a leader hibernates, and need not wake now to record PD's safe point. A leader that is not spared uses up one of the wakes. */
   spares(leader: Peer): boolean {
-    return leader.hibernateUntilMs > 0 && this.reportedFor(leader) >= this.#required;
+    if (leader.hibernateUntilMs === 0) return false;
+    // A replica with lost rows reports 0 whatever it has recorded.
+    const passed = Math.max(leader.region.safePoint, this.reportedFor(leader));
+    return passed >= this.#required || this.#wakes.left-- <= 0;
   }
 }
