@@ -51,6 +51,8 @@ export interface Transport {
   send(toStore: number, note: PeerMessage): void;
   /** True if the connection to this store is open. */
   isConnected(toStore: number): boolean;
+  /** Reconnects without the usual pause, because the store is known to be back. */
+  hurry?(toStore: number): void;
   /** The shortest round trip that the connection to this store has had. Infinity if there is no connection or no measurement. */
   roundTripMsTo?(toStore: number): number;
   /** The protocol version of the most recent connection to this store. */

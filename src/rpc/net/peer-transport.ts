@@ -71,6 +71,10 @@ export class PeerTransport implements Transport {
     else this.#links.set(toStore, this.#linkTo(toStore, addressOf(address)));
   }
 
+  hurry(toStore: number): void {
+    this.#links.get(toStore)?.hurry();
+  }
+
   forget(toStore: number): void {
     this.#links.get(toStore)?.close();
     this.#links.delete(toStore);
@@ -201,6 +205,10 @@ class PeerLink implements CallerHost {
     if (this.#addresses.some((known) => JSON.stringify(known) === text)) return;
     this.#addresses = [address, ...this.#addresses.slice(0, 1)];
     this.#link.backoff.reset();
+  }
+
+  hurry(): void {
+    this.#link.hurry();
   }
 
   send(message: PeerMessage): void {

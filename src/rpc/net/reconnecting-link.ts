@@ -1,5 +1,5 @@
 /** A connection that a node keeps open to another node. It reconnects with exponential backoff and jitter, and logs its state. */
-import type { Env, Random } from '../../base/env.js';
+import type { Env, Random, Timer } from '../../base/env.js';
 import { Backoff } from '../../base/time/backoff.js';
 import type { RecordHolder } from '../messages/cluster-record.js';
 import type { Caller } from './caller.js';
@@ -7,6 +7,9 @@ import type { LinkLog } from './link-log.js';
 
 /** Returns the backoff between the attempts to connect to one node. */
 export const reconnectBackoff = (random?: Random): Backoff => new Backoff(50, 1_000, random);
+
+/** `hurry` ends only a pause of at least this length. */
+const LONG_PAUSE_MS = 200;
 
 export interface LinkOptions<Connection> {
   readonly log: LinkLog;
@@ -27,6 +30,9 @@ export class ReconnectingLink<Connection> {
   readonly #env: Env;
   readonly #options: LinkOptions<Connection>;
   #isClosed = false;
+  /** The timer of the next attempt, if the pause before it is long. */
+  #longPause: Timer | undefined = undefined;
+  #hasHurried = false;
 
   /** Starts to connect, and reconnects until `close`. */
   constructor(env: Env, options: LinkOptions<Connection>) {
@@ -49,6 +55,7 @@ export class ReconnectingLink<Connection> {
       }
       this.connection = connection;
       this.backoff.reset();
+      this.#hasHurried = false;
       options.log.connected();
       options.onOpen(connection);
     } catch (error) {
@@ -66,9 +73,21 @@ export class ReconnectingLink<Connection> {
     const reason = error instanceof Error ? error.message : String(error);
     this.#options.log.failed(reason);
     this.#options.onFailure(reason, wasOpen);
-    this.#env.clock.setTimer(this.backoff.nextMs(), () => {
+    const pauseMs = this.backoff.nextMs();
+    const timer = this.#env.clock.setTimer(pauseMs, () => {
+      this.#longPause = undefined;
       if (!this.#isClosed) void this.#connect();
     });
+    if (pauseMs >= LONG_PAUSE_MS) this.#longPause = timer;
+  }
+
+  /** Ends a long pause, because the other node is back. It does so once per outage, so two nodes that refuse each other still back off. */
+  hurry(): void {
+    if (this.#longPause === undefined || this.#hasHurried) return;
+    this.#longPause.cancel();
+    this.#longPause = undefined;
+    this.#hasHurried = true;
+    void this.#connect();
   }
 
   /** Closes the connection, and stops reconnecting. Idempotent. */

@@ -53,6 +53,29 @@ describe('schedule', () => {
     },
   );
 
+  it.each([
+    [100, 0, 4],
+    [100, 4, 0],
+    [3000, 4, 24],
+    [3000, 60, 4],
+  ])(
+    'with %i regions and %i running transfers to an empty store, starts %i more',
+    (regions, count, more) => {
+      const view = randomView(new Prng(1), 3, regions);
+      const running = view.regions
+        .slice(0, count)
+        .map(({ regionId, leader }): Operator => ({
+          kind: 'lead',
+          regionId,
+          from: leader,
+          to: 3,
+          reason: '',
+        }));
+      const { operators } = schedule(view, DEFAULT_SCHEDULE, running);
+      expect(operators.filter(({ to }) => to === 3)).toHaveLength(more);
+    },
+  );
+
   // The seeds are fixed, because a busy region has a load of up to 4,000, and other seeds leave a difference of almost that much.
   it.each([1, 2, 3])('spreads the load of busy regions: seed %i', (seed) => {
     const random = new Prng(seed);

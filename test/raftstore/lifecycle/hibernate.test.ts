@@ -1,5 +1,6 @@
 /** Idle regions hibernate, and wake up at once when a request arrives or a store dies. */
-import { describe, expect, it } from 'vitest';
+import { describe, expect, it, vi } from 'vitest';
+import { MSG_PRE_VOTE } from '../../../src/raft/core/index.js';
 import type { Peer } from '../../../src/raftstore/peer.js';
 import { IDS, TICK_MS } from '../store-group.js';
 import { TwoRegions } from '../two-regions.js';
@@ -14,6 +15,13 @@ function peersOf(two: TwoRegions, regionId: number): Peer[] {
 
 const hibernatingIn = (two: TwoRegions, regionId: number): number =>
   peersOf(two, regionId).filter(({ hibernateUntilMs: restUntilMs }) => restUntilMs > 0).length;
+
+const appliedIn = (two: TwoRegions, regionId: number): ReadonlySet<number> =>
+  new Set(peersOf(two, regionId).map(({ region }) => region.applied));
+
+/** A store that follows in the first region. */
+const followerOf = async (two: TwoRegions): Promise<number> =>
+  ((await two.leaderOf(1)) % IDS.length) + 1;
 
 async function rested(seed: number): Promise<TwoRegions> {
   const two = await new TwoRegions(seed, { hibernateTicks: REST_TICKS }).start();
@@ -64,15 +72,57 @@ describe('an idle region', () => {
     },
   );
 
-  it('does not hibernate while a follower lags, and wakes a replica that returns', async () => {
+  it('hibernates without a disconnected follower, and brings it up to date when it returns', async () => {
     await using two = await new TwoRegions(3, { hibernateTicks: REST_TICKS }).start();
     await two.write('a', '0');
     const away = IDS.find((id) => two.group.leader(1)?.store.options.storeId !== id) ?? 1;
     two.group.cutOff.add(away);
     await two.write('a', '1');
     await two.group.pass(10 * REST_TICKS * TICK_MS);
-    expect(hibernatingIn(two, 1)).toBe(0);
+    expect(hibernatingIn(two, 1)).toBe(2);
     two.group.cutOff.clear();
-    await two.group.until(() => hibernatingIn(two, 1) === 3);
+    await two.group.until(() => hibernatingIn(two, 1) === 3 && appliedIn(two, 1).size === 1, 60);
+  });
+
+  it('does not hibernate while a connected follower lags', async () => {
+    await using two = await rested(4);
+    const deaf = await followerOf(two);
+    two.group.isLost = (_, to) => to === deaf;
+    await two.write('a', '2');
+    await two.group.pass(10 * REST_TICKS * TICK_MS);
+    expect(hibernatingIn(two, 1)).toBe(0);
+  });
+
+  it('lets a follower hibernate that is still applying the last entry', async () => {
+    await using two = await rested(5);
+    const slow = await followerOf(two);
+    const { db } = two.group.stores.get(slow)!.db;
+    let resume = (): void => undefined;
+    const stall = new Promise<void>((resolve) => (resume = resolve));
+    const commit = db.commit.bind(db);
+    vi.spyOn(db, 'commit').mockImplementation((...all) => stall.then(() => commit(...all)));
+    let preVotes = 0;
+    two.group.isLost = (note) => {
+      if (note.kind === 'raft' && note.envelope.message.type === MSG_PRE_VOTE) preVotes++;
+      return false;
+    };
+    await two.write('a', '2');
+    await two.group.pass(3 * REST_TICKS * TICK_MS);
+    const indexes = appliedIn(two, 1).size;
+    resume();
+    await two.group.pass(REST_TICKS * TICK_MS);
+    expect([indexes, appliedIn(two, 1).size]).toEqual([2, 1]);
+    expect([preVotes, hibernatingIn(two, 1)]).toEqual([0, 3]);
+  });
+
+  it('counts the silence of its leader towards the election timeout', async () => {
+    await using two = await rested(6);
+    const leader = await two.leaderOf(1);
+    const followers = peersOf(two, 1).filter(({ isLeader }) => !isLeader);
+    // The connections stay open, as after a power loss. Without any messages, neither follower can influence the other.
+    two.group.isLost = () => true;
+    // The longest election timeout has 11 ticks.
+    await two.group.pass(11 * TICK_MS);
+    expect(followers.map((peer) => peer.storeOf(peer.leader) === leader)).toEqual([false, false]);
   });
 });
