@@ -62,15 +62,13 @@ describe('schedule', () => {
     'with %i regions and %i running transfers to an empty store, starts %i more',
     (regions, count, more) => {
       const view = randomView(new Prng(1), 3, regions);
-      const running = view.regions
-        .slice(0, count)
-        .map(({ regionId, leader }): Operator => ({
-          kind: 'lead',
-          regionId,
-          from: leader,
-          to: 3,
-          reason: '',
-        }));
+      const running = view.regions.slice(0, count).map(({ regionId, leader }): Operator => ({
+        kind: 'lead',
+        regionId,
+        from: leader,
+        to: 3,
+        reason: '',
+      }));
       const { operators } = schedule(view, DEFAULT_SCHEDULE, running);
       expect(operators.filter(({ to }) => to === 3)).toHaveLength(more);
     },

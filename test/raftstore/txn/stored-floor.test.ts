@@ -56,3 +56,20 @@ it('is reported for a hibernating region only as far as all followers have confi
     expect(reportAfter(3, fields)).toBe(region.safePoint);
   expect([reportAfter(3, { floor: 80 }), reportAfter(3, {})]).toEqual([80, 100]);
 });
+
+it('wakes a limited number of overdue leaders each second', async () => {
+  await using leader = await openLeader();
+  let nowMs = 0;
+  const floor = new SafePointFloor({
+    env: { clock: { monotonicMs: () => nowMs } },
+    db: leader.db,
+    cluster: { restore: { finishedTs: 0 }, allows: () => false },
+  } as unknown as SafePointFloorHost);
+  const peer = { region: leader.region, term: 2, isLeader: true, hibernateUntilMs: 1 };
+  const wakesAt = (ms: number): number => {
+    nowMs = ms;
+    floor.tick(leader.region.safePoint + 1);
+    return Array.from({ length: 1000 }).filter(() => !floor.spares(peer)).length;
+  };
+  expect([wakesAt(0), wakesAt(500), wakesAt(1000)]).toEqual([250, 0, 250]);
+});
