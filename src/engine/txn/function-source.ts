@@ -1,11 +1,12 @@
 /** Heuristics on the source text of the user's function of `modify` (modify-function.ts). */
 
 /**
- * Matches an identifier, a string, an escaped character of a regular expression, an operator that contains `=`, or any other character.
- * Every character outside ASCII, except for white space, counts as a letter.
+ * Matches a comment, an identifier, a string, an escaped character of a regular expression, an operator that contains `=`, or any other
+ * character. Every character outside ASCII, except for white space, counts as a letter.
  */
 const TOKEN =
-  /(?:[\w$]|[^\0-\x7f\s])+|(['"`])(?:\\.|(?!\1)[^\\\n])*\1|\\.|=>|[=!]==?|\.\.\.|[-+*/%^|&?<>]*=|\S/g;
+  /\/\/.*|\/\*[^]*?\*\/|(?:[\w$]|[^\0-\x7f\s])+|(['"`])(?:\\.|(?!\1)[^\\\n])*\1|\\.|=>|[=!]==?|\.\.\.|[-+*/%^|&?<>]*=|\S/g;
+const COMMENT = /^\/[/*]/;
 const ASSIGNMENT = /^(?:[-+*/%^|&?]{0,2}|<<|>>>?)=$/;
 const RETURNS_IMPLICITLY = /^(?:async\b\s*)?(?:[^\s(){}=]+|\([^)]*\))\s*=>\s*[^\s{]/;
 const FIRST_PARAMETER = /^(?:async\b\s*)?(?:[^(){}=]*\()?\s*([^\s(){}[\].,=/]+)/;
@@ -19,7 +20,7 @@ export const returnsImplicitly = (source: string): boolean => RETURNS_IMPLICITLY
  */
 export function assignsField(source: string): boolean {
   const name = FIRST_PARAMETER.exec(source)?.[1];
-  const tokens: readonly string[] = source.match(TOKEN) ?? [];
+  const tokens = (source.match(TOKEN) ?? []).filter((token) => !COMMENT.test(token));
   return tokens.some((token, at) => {
     if (token !== name || tokens[at - 1] === '.') return false;
     const end = endOfChain(tokens, at + 1);
