@@ -28,7 +28,7 @@ it.each([
 it.each([
   `(r) => { let n = 0; for (const id of r.ids) n += id; return n === 0; }`,
   `(r) => { let n; if (r.items.some((x) => x.done)) [n] = [true]; return n; }`,
-  `(r) => { let n = 0; // Count r.\n n += 1; /* delete */ r.größe; return n; }`,
+  `(r) => { let n = 0; // Count r.\n n += 1; /* delete */ r.größe; return n > 0; }`,
   `(r) => { const für = {}; für.done = r.größe; return für.done; }`,
   `(r) => r.ids[0] <= 0 && r.ids[0] >= 0 && r.ids[0] == 0 && r.ids[0] != 1`,
 ])('accepts %j', (source) => {
