@@ -24,7 +24,7 @@ import {
   type Reader as EngineReader,
 } from '../engine/shared/reader.js';
 import type { Snapshot } from '../engine/read/snapshot.js';
-import { mustBePlain } from '../indexes/layout.js';
+import { mustBePlain } from '../indexes/format/layout.js';
 import type { Page } from '../paging/types.js';
 import { ReadingView } from '../views/row-view.js';
 import { EMBEDDED_BACKEND } from './embedded-backend.js';

@@ -5,7 +5,7 @@ import { OpenCollections } from '../indexes/open-collections.js';
 import { DbView } from './db-view.js';
 import { ByteTransaction } from './transaction.js';
 
-/** Returns the `place` that the functions of indexes/tools.ts take. The database begins the API's transactions from then on. */
+/** Returns the `place` that the functions of indexes/tools/tools.ts take. The database begins the API's transactions from then on. */
 export function bytePlaceOf(db: EngineDb & { openCollections?: OpenCollections }): DbView {
   db.openCollections ??= new OpenCollections();
   db.parts.transactionClass = ByteTransaction;

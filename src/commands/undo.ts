@@ -13,7 +13,7 @@ import { timeFlag } from '../cli/flags/time-flag.js';
 import { formatKey, parseText } from '../cli/format/key-format.js';
 import { formatCount, formatCountOf } from '../base/text/units.js';
 import { markReporter } from '../cli/reports/marked-indexes.js';
-import type { Encodings } from '../indexes/definition.js';
+import type { Encodings } from '../indexes/format/definition.js';
 import { confirm } from '../cli/io/confirm.js';
 import { type Progress, startProgress } from '../cli/io/progress.js';
 import type { RowCodec, ShownRange } from '../transfer/app-data/app-view.js';

@@ -1,7 +1,7 @@
 /** The errors of an index that cannot be read, and the form in which the errors of indexes give a key. */
 import { NokvError } from '../base/errors.js';
 import type { CollectionLayout } from './collection-keys.js';
-import type { StoredIndex } from './definition.js';
+import type { StoredIndex } from './format/definition.js';
 
 const REBUILD = 'Call rebuild on the collection';
 

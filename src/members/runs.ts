@@ -10,7 +10,7 @@ import { KIND_DELETE, KIND_PUT, KIND_RANGE_DELETE, NO_EXPIRY } from '../engine/e
 import { encodeKey, FAMILY_DEFAULT, userKeyOf } from '../engine/key.js';
 import type { CollectionLayout } from '../indexes/collection-keys.js';
 import { isDefinedCall, type Refusals, type RunCall } from '../indexes/embedded/run.js';
-import { fixedExpiry, rangeWrite, type Write } from '../indexes/writes.js';
+import { fixedExpiry, rangeWrite, type Write } from '../indexes/write/writes.js';
 import { readOperations } from './operations.js';
 import { readFailure, REQUEST_ITEMS_MAX, writeFailure } from './protocol.js';
 

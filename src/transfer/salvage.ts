@@ -33,7 +33,7 @@ import { FORMAT_REDIS_7_4 } from '../engine/write/format-gate.js';
 import { limitOfWorkdir } from '../engine/files/workdir-access.js';
 import { createNodeEnv } from '../env/node-env.js';
 import { FORMAT_VERSION_COMPATIBLE } from '../log/format-version.js';
-import type { MarkedIndexes } from '../indexes/tools.js';
+import type { MarkedIndexes } from '../indexes/tools/tools.js';
 import { userRangeOf } from './defined/encoded-range.js';
 import { asRedisRow, coversEmptyKey } from './redis-empty-key.js';
 import type { RowRange, StoredRow } from './rows/row-store.js';
@@ -189,7 +189,7 @@ async function markLosses(
   const ranges = isUnbounded ? [{ start: undefined, end: undefined }] : lost;
   if (ranges.length === 0) return [];
   const { bytePlaceOf } = await import('../api/byte-place.js');
-  const { markAfterChanges } = await import('../indexes/tools.js');
+  const { markAfterChanges } = await import('../indexes/tools/tools.js');
   return markAfterChanges(bytePlaceOf(db), ranges);
 }
 

@@ -17,7 +17,7 @@ import Put from '../../src/commands/put.js';
 import Scan from '../../src/commands/scan.js';
 import Shell from '../../src/commands/shell.js';
 import Watch from '../../src/commands/watch.js';
-import { markForRebuild } from '../../src/indexes/tools.js';
+import { markForRebuild } from '../../src/indexes/tools/tools.js';
 import { plainCheckOf, withDefinition } from '../../src/transfer/app-data/definitions.js';
 import { EncodingGuard } from '../../src/transfer/app-data/encoding-guard.js';
 import { ImportWriter } from '../../src/transfer/app-data/import-writer.js';

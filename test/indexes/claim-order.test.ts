@@ -1,7 +1,7 @@
 /** Tests what the failure of a mixed batch means for the batches that wait for its unique values. */
 import { expect, it } from 'vitest';
 import { TimeoutError } from '../../src/base/errors.js';
-import { ClaimOrder } from '../../src/indexes/claim-order.js';
+import { ClaimOrder } from '../../src/indexes/cluster/claim-order.js';
 import { rejectionOf } from '../outcomes.js';
 
 /** The first batch fails. The second waits for it, the third waits for the second, and the last shares no claim. */

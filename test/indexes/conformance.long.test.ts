@@ -4,7 +4,12 @@ import { DuplicateError } from '../../src/base/errors.js';
 import { INDEXES_MAX } from '../../src/base/limits.js';
 import { Prng } from '../../src/base/prng.js';
 import { CollectionKeys } from '../../src/indexes/collection-keys.js';
-import { definedPaths, markForRebuild, openDefined, openIndex } from '../../src/indexes/tools.js';
+import {
+  definedPaths,
+  markForRebuild,
+  openDefined,
+  openIndex,
+} from '../../src/indexes/tools/tools.js';
 import { rejectionOf, succeeds } from '../outcomes.js';
 import { replaceMethod } from '../patch.js';
 import {

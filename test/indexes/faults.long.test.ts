@@ -3,7 +3,7 @@ import { describe, expect, it } from 'vitest';
 import { openDb } from '../../src/api/open.js';
 import { grantPrefix } from '../../src/auth/catalog-edits.js';
 import { Prng } from '../../src/base/prng.js';
-import { classifyKey } from '../../src/indexes/tools.js';
+import { classifyKey } from '../../src/indexes/tools/tools.js';
 import { seeds } from '../depth.js';
 import { newEnv } from '../api/fixture.js';
 import { createDbEnv } from '../engine/db-fixture.js';

@@ -1,12 +1,12 @@
 /** The stored forms of `ignoreCase`, `each` and `sparse`: the folding table, and format 2 of the definition. */
 import { createHash } from 'node:crypto';
 import { expect, it } from 'vitest';
-import { folded } from '../../src/indexes/case-folding.js';
+import { folded } from '../../src/indexes/format/case-folding.js';
 import {
   decodeDefinition,
   type Definition,
   encodeDefinition,
-} from '../../src/indexes/definition.js';
+} from '../../src/indexes/format/definition.js';
 import { thrownBy } from '../outcomes.js';
 
 it('folds exactly the mappings C and S of Unicode 17.0.0, and never changes a folded character', () => {

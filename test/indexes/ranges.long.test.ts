@@ -1,7 +1,7 @@
 /** The conformance of the scans, counts and snapshots of an index, and of `deleteRange` and `drop`, on every form of database. */
 import { beforeAll, describe, expect, it, onTestFinished } from 'vitest';
 import { hasCode } from '../../src/base/errors.js';
-import { STEP_KEYS } from '../../src/indexes/clear.js';
+import { STEP_KEYS } from '../../src/indexes/maintenance/clear.js';
 import type { DefinedRows } from '../../src/indexes/defined-rows.js';
 import { startClusterForm } from '../conformance/forms.js';
 import { rejectionOf } from '../outcomes.js';

@@ -2,9 +2,9 @@
 import { beforeAll, describe, expect, it, onTestFinished, vi } from 'vitest';
 import type { Database } from '../../src/api/database.js';
 import { openDb } from '../../src/api/open.js';
-import { ClaimFilter } from '../../src/indexes/claim-filter.js';
+import { ClaimFilter } from '../../src/indexes/write/claim-filter.js';
 import type { DefinedRows } from '../../src/indexes/defined-rows.js';
-import { markCollection } from '../../src/indexes/tools.js';
+import { markCollection } from '../../src/indexes/tools/tools.js';
 import { newEnv } from '../api/fixture.js';
 import {
   CITY,

@@ -6,9 +6,9 @@ import { openBytes } from '../../src/api/open-bytes.js';
 import type { NokvError } from '../../src/base/errors.js';
 import { MIB } from '../../src/base/limits.js';
 import type { DefinedRows } from '../../src/indexes/defined-rows.js';
-import { markCollection } from '../../src/indexes/tools.js';
-import { WriteQueue } from '../../src/indexes/write-queue.js';
-import { WRITE_NAMES, writeOf } from '../../src/indexes/writes.js';
+import { markCollection } from '../../src/indexes/tools/tools.js';
+import { WriteQueue } from '../../src/indexes/cluster/write-queue.js';
+import { WRITE_NAMES, writeOf } from '../../src/indexes/write/writes.js';
 import { LocalMachine } from '../members/local-machine.js';
 import { killOwner } from '../members/owner-death.js';
 import {

@@ -4,7 +4,7 @@ import type { Database } from '../../src/api/database.js';
 import type { Db } from '../../src/api/open.js';
 import { MIB } from '../../src/base/limits.js';
 import { Prng } from '../../src/base/prng.js';
-import { markCollection } from '../../src/indexes/tools.js';
+import { markCollection } from '../../src/indexes/tools/tools.js';
 import { pick } from '../../src/sim/pick.js';
 import { startEmbedded } from '../conformance/forms.js';
 import { IS_FULL, seeds } from '../depth.js';

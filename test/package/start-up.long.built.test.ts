@@ -84,7 +84,7 @@ describe('the library', () => {
 
   it('loads the code of indexes only in `define`', () => {
     const hasIndexes = (script: string): boolean =>
-      loadedBy(script, temporaryDirectory()).sources.includes('src/indexes/row-writer.ts');
+      loadedBy(script, temporaryDirectory()).sources.includes('src/indexes/write/row-writer.ts');
     const define = `db.define('users', { keyEncoding: 'utf8', valueEncoding: 'json' })`;
     const script = `require('./entry/index.cjs').open(process.argv[1]).then((db) => ${define}.then(() => db.close()))`;
     expect([hasIndexes(USE), hasIndexes(script)]).toEqual([false, true]);
@@ -156,7 +156,7 @@ describe('the command line', () => {
         name,
         '--workdir',
         workdir,
-      ).sources.includes('src/indexes/row-writer.ts');
+      ).sources.includes('src/indexes/write/row-writer.ts');
     expect([
       hasIndexes('plain', 'put', 'k', '1'),
       hasIndexes('plain', 'get', 'k'),

@@ -31,7 +31,7 @@ export function splitCollectionKey(stored: Uint8Array): CollectionKey | undefine
   }
 }
 
-/** True for the nested collections in which a defined collection keeps its rows, entries and definition (indexes/layout.ts). */
+/** True for the nested collections in which a defined collection keeps its rows, entries and definition (indexes/format/layout.ts). */
 export function isInternalName(name: string): boolean {
   return name.startsWith('\0') && /^(?:i\d+|r|z)$/.test(name.slice(1));
 }

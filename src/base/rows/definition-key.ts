@@ -1,4 +1,4 @@
-/** The stored key of a defined collection's definition. indexes/layout.ts describes the other keys of such a collection. */
+/** The stored key of a defined collection's definition. indexes/format/layout.ts describes the other keys of such a collection. */
 import { COLLECTIONS_MARK, INNER, OWN } from './collection-key.js';
 
 export const META_NAME = '\0z';

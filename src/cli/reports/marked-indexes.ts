@@ -1,7 +1,7 @@
 /** Tells the operator which indexes a command has marked as needing a rebuild, and which collections it has left without a definition. */
 import { readableKey } from '../../base/text/escaped-text.js';
 import { shellWord } from '../../base/text/shell-word.js';
-import type { MarkedIndexes } from '../../indexes/tools.js';
+import type { MarkedIndexes } from '../../indexes/tools/tools.js';
 
 /** Returns a listener that passes one warning for each collection to `caution`. */
 export function markReporter(caution: (text: string) => void): (marked: MarkedIndexes) => void {

@@ -11,7 +11,7 @@ import type { RowFormat } from '../../encoding/row-format.js';
 import { mustBeMeant } from '../../engine/key-range.js';
 import type { Key, WriteOptions } from '../../engine/requests.js';
 import type { DecodedReads, IndexHost, PlainView } from '../../indexes/host.js';
-import { listedNames, notACollection } from '../../indexes/layout.js';
+import { listedNames, notACollection } from '../../indexes/format/layout.js';
 import type { LockHost } from '../../locks/host.js';
 import type { RangeEstimate } from '../../rpc/messages/kv.js';
 import { HandleView } from '../../views/handle-view.js';

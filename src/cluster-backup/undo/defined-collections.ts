@@ -18,12 +18,16 @@ import {
   type Encodings,
   isSameEncodings,
   withStaleIndexes,
-} from '../../indexes/definition.js';
-import { DryRun } from '../../indexes/dry-run.js';
-import { internalPrefixOf } from '../../indexes/layout.js';
-import { keysAt, storedDefinitions } from '../../indexes/stored-definitions.js';
-import { type Outcome, type StoredChange, StoredWriter } from '../../indexes/stored-writer.js';
-import { classifyKey, type MarkedIndexes } from '../../indexes/tools.js';
+} from '../../indexes/format/definition.js';
+import { DryRun } from '../../indexes/tools/dry-run.js';
+import { internalPrefixOf } from '../../indexes/format/layout.js';
+import { keysAt, storedDefinitions } from '../../indexes/tools/stored-definitions.js';
+import {
+  type Outcome,
+  type StoredChange,
+  StoredWriter,
+} from '../../indexes/tools/stored-writer.js';
+import { classifyKey, type MarkedIndexes } from '../../indexes/tools/tools.js';
 import type { FoundValue } from '../../rpc/messages/kv.js';
 import { FixWriter } from './fix-writer.js';
 import { putOf, type RowPair, type State, type UndoCalls } from './undo-calls.js';

@@ -1,4 +1,4 @@
-/** The scan of an index in an embedded database. ../index-scan.ts states the rules that it shares with the scan of a cluster. */
+/** The scan of an index in an embedded database. ../cluster/index-scan.ts states the rules that it shares with the scan of a cluster. */
 import { checkNumeric } from '../../base/arguments.js';
 import type { Core } from '../../engine/core.js';
 import type { Row as EngineRow } from '../../engine/read/row.js';

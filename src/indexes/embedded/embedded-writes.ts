@@ -14,9 +14,9 @@ import type { DbParts } from '../../engine/parts.js';
 import { checkOperations, type WriteOptions } from '../../engine/requests.js';
 import type { RunningClear } from '../../engine/write/unqueued-writes.js';
 import type { CollectionKeys } from '../collection-keys.js';
-import type { CollectionWrites } from '../collection-writes.js';
+import type { CollectionWrites } from '../write/collection-writes.js';
 import type { ByteRange, DirectAccess } from '../host.js';
-import type { MixedBatch, Write } from '../writes.js';
+import type { MixedBatch, Write } from '../write/writes.js';
 import { RunBuilder } from './run-builder.js';
 
 const NOTHING = (): undefined => undefined;

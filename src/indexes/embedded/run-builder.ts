@@ -16,7 +16,7 @@ import { type ConditionalWrite, explainCondition } from '../../engine/shown-key.
 import type { RemoteWriter } from '../../engine/txn/remote-writer.js';
 import type { OpenRun } from '../../engine/write/unqueued-writes.js';
 import type { WriteQueue } from '../../engine/write/write-queue.js';
-import { hasRange } from '../range-deletes.js';
+import { hasRange } from '../write/range-deletes.js';
 import {
   type DefinedCall,
   isDefinedCall,

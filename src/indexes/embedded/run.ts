@@ -8,8 +8,8 @@ import type { Durability } from '../../engine/options.js';
 import type { DbParts } from '../../engine/parts.js';
 import type { WriteGroup } from '../../engine/write/write-group.js';
 import type { CollectionLayout } from '../collection-keys.js';
-import { RowWriter } from '../row-writer.js';
-import type { Write } from '../writes.js';
+import { RowWriter } from '../write/row-writer.js';
+import type { Write } from '../write/writes.js';
 import { QueueRows } from './queue-rows.js';
 
 /** A `put`, `del` or `batch` of a defined collection. */

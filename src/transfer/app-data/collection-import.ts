@@ -94,7 +94,7 @@ export async function openCollectionImport(
     import('./import-writer.js'),
     import('./import-preview.js'),
     import('./row-fields.js'),
-    import('../../indexes/stored-definitions.js'),
+    import('../../indexes/tools/stored-definitions.js'),
   ]);
   const keys = defined?.keys ?? keysAt(await placeOf(store), flags.collection ?? []);
   const fields = new RowFields(flags['value-encoding']);

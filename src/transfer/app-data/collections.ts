@@ -11,7 +11,7 @@ import {
 } from '../../encoding/collection-prefix.js';
 import type { FamilyName } from '../../engine/options.js';
 import { createNodeEnv } from '../../env/node-env.js';
-import { isInternalName, META_NAME, ROWS_NAME } from '../../indexes/layout.js';
+import { isInternalName, META_NAME, ROWS_NAME } from '../../indexes/format/layout.js';
 import type { EncodingFlags, RowSource, ShownRange } from './app-view.js';
 
 /** The names of a collection and its ancestors, outermost first. The empty path is the database itself. */

@@ -3,13 +3,13 @@
  * value keeps all digits of its numbers, as in a plain collection.
  */
 import { assert } from '../../base/assert.js';
-import { clearRows } from '../../indexes/clear.js';
+import { clearRows } from '../../indexes/maintenance/clear.js';
 import type { CollectionKeys } from '../../indexes/collection-keys.js';
-import { writesOf } from '../../indexes/collection-writes.js';
+import { writesOf } from '../../indexes/write/collection-writes.js';
 import type { ByteTransaction } from '../../indexes/host.js';
-import { RowWriter } from '../../indexes/row-writer.js';
-import { openDefined } from '../../indexes/tools.js';
-import { fixedExpiry, plainWrite, type Write } from '../../indexes/writes.js';
+import { RowWriter } from '../../indexes/write/row-writer.js';
+import { openDefined } from '../../indexes/tools/tools.js';
+import { fixedExpiry, plainWrite, type Write } from '../../indexes/write/writes.js';
 import { fieldBytes } from '../lines/row-line.js';
 import { placeOf, type RowStore, type RowWrite } from '../rows/row-store.js';
 import type { ViewFlags } from './app-view.js';

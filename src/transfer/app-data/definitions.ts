@@ -4,8 +4,8 @@
  */
 import { hasCode, NokvError } from '../../base/errors.js';
 import { unfinishedAdoption } from '../../indexes/collection-keys.js';
-import { decodeDefinition, type Encodings } from '../../indexes/definition.js';
-import { definitionKeyOf } from '../../indexes/layout.js';
+import { decodeDefinition, type Encodings } from '../../indexes/format/definition.js';
+import { definitionKeyOf } from '../../indexes/format/layout.js';
 import type { RowStore } from '../rows/row-store.js';
 import type { ViewFlags } from './app-view.js';
 import { formatPath, prefixOfPath } from './collections.js';

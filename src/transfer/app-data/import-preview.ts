@@ -1,7 +1,7 @@
 /** The dry run of an import. It takes the same steps as the import, in transactions that write nothing, and counts what they would do. */
 import { formatCountOf } from '../../base/text/units.js';
 import type { CollectionKeys } from '../../indexes/collection-keys.js';
-import { DryRun } from '../../indexes/dry-run.js';
+import { DryRun } from '../../indexes/tools/dry-run.js';
 import { listedNames } from '../csv/column-names.js';
 import { shown } from '../lines/row-line.js';
 import type { RowFields } from './row-fields.js';

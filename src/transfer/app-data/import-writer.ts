@@ -5,8 +5,8 @@
 import { NokvError } from '../../base/errors.js';
 import type { CollectionKeys } from '../../indexes/collection-keys.js';
 import type { ByteTransaction, ReadRow } from '../../indexes/host.js';
-import { RowWriter } from '../../indexes/row-writer.js';
-import { fixedExpiry, type Write } from '../../indexes/writes.js';
+import { RowWriter } from '../../indexes/write/row-writer.js';
+import { fixedExpiry, type Write } from '../../indexes/write/writes.js';
 import type { CheckpointAfter } from '../import.js';
 import type { RowWrite } from '../rows/row-store.js';
 import { writeOf } from './defined-writer.js';

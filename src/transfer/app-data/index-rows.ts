@@ -3,7 +3,7 @@ import { assert } from '../../base/assert.js';
 import { NokvError } from '../../base/errors.js';
 import type { DefinedRows } from '../../indexes/defined-rows.js';
 import type { ByteTransaction } from '../../indexes/host.js';
-import { definedPaths, openDefined, openIndex } from '../../indexes/tools.js';
+import { definedPaths, openDefined, openIndex } from '../../indexes/tools/tools.js';
 import { fieldBytes } from '../lines/row-line.js';
 import { placeOf, type RowStore, type StoredRow } from '../rows/row-store.js';
 import { grantedKeysOf } from './collection-grants.js';

@@ -1,7 +1,7 @@
 /** Keeps `put`, `del` and the shell from changing a defined collection through its stored keys, which would bypass its indexes. */
 import { NokvError } from '../../base/errors.js';
 import { splitCollectionKey } from '../../base/rows/collection-key.js';
-import { definitionKeyOf, internalPrefixOf } from '../../indexes/layout.js';
+import { definitionKeyOf, internalPrefixOf } from '../../indexes/format/layout.js';
 import type { ViewFlags } from './app-view.js';
 import { type CollectionPath, formatPath, ownerOf } from './collections.js';
 import { type DefinitionSource, readDefinition } from './definitions.js';

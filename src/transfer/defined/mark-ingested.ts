@@ -9,7 +9,7 @@ import {
   markAfterChanges,
   type MarkedIndexes,
   markForRebuild,
-} from '../../indexes/tools.js';
+} from '../../indexes/tools/tools.js';
 import { userRangeOf } from './encoded-range.js';
 import { collectionStartsIn, keyOfRow } from './table-collections.js';
 

@@ -16,7 +16,7 @@ import { createNodeEnv } from '../../env/node-env.js';
 import { ClusterClient } from '../../client/cluster-client.js';
 import { reachCluster } from '../../client/reach-cluster.js';
 import { bytePlaceOf } from '../../client/typed/byte-place.js';
-import { markAfterChanges, type MarkedIndexes, markForRebuild } from '../../indexes/tools.js';
+import { markAfterChanges, type MarkedIndexes, markForRebuild } from '../../indexes/tools/tools.js';
 
 /** The time limit of each call while the cluster may lack regions or PD. */
 const EARLY_TIMEOUT_MS = 2000;

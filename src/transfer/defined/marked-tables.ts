@@ -18,8 +18,8 @@ import {
   definitionIfReadable,
   encodeDefinition,
   withStaleIndexes,
-} from '../../indexes/definition.js';
-import { classifyKey } from '../../indexes/tools.js';
+} from '../../indexes/format/definition.js';
+import { classifyKey } from '../../indexes/tools/tools.js';
 import { collectionStartsIn, keyOfRow } from './table-collections.js';
 
 /** The copy yields to the event loop after this many rows, so that it can be aborted. */

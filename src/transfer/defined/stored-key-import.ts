@@ -10,7 +10,7 @@
 import { hasCode, NokvError } from '../../base/errors.js';
 import { splitCollectionKey } from '../../base/rows/collection-key.js';
 import { isCollectionKey } from '../../encoding/collection-prefix.js';
-import { check } from '../../indexes/check.js';
+import { check } from '../../indexes/maintenance/check.js';
 import type { CollectionKeys } from '../../indexes/collection-keys.js';
 import {
   decodeDefinition,
@@ -20,18 +20,18 @@ import {
   isSameShape,
   withStaleIndexes,
   withUnhealthyRebuilds,
-} from '../../indexes/definition.js';
-import { internalPrefixOf } from '../../indexes/layout.js';
-import { hasRows } from '../../indexes/steps.js';
-import { keysAt, storedDefinitions } from '../../indexes/stored-definitions.js';
-import { type StoredChange, StoredWriter } from '../../indexes/stored-writer.js';
+} from '../../indexes/format/definition.js';
+import { internalPrefixOf } from '../../indexes/format/layout.js';
+import { hasRows } from '../../indexes/maintenance/steps.js';
+import { keysAt, storedDefinitions } from '../../indexes/tools/stored-definitions.js';
+import { type StoredChange, StoredWriter } from '../../indexes/tools/stored-writer.js';
 import {
   classifyKey,
   type DefinedKey,
   markCollection,
   type MarkedIndexes,
-} from '../../indexes/tools.js';
-import { fixedExpiry } from '../../indexes/writes.js';
+} from '../../indexes/tools/tools.js';
+import { fixedExpiry } from '../../indexes/write/writes.js';
 import { formatPath } from '../app-data/collections.js';
 import { fieldBytes, type ParsedRow } from '../lines/row-line.js';
 

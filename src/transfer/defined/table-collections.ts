@@ -4,7 +4,7 @@ import { COLLECTIONS_MARK, splitCollectionKey } from '../../base/rows/collection
 import type { EntryCursor } from '../../engine/iterators/entry-cursor.js';
 import { encodeKey, FAMILY_DEFAULT, userKeyOf } from '../../engine/key.js';
 import type { TableReader } from '../../engine/sst/table-reader.js';
-import { META_NAME } from '../../indexes/layout.js';
+import { META_NAME } from '../../indexes/format/layout.js';
 
 export const keyOfRow = ({ keyBytes, keyStart, keyLength }: EntryCursor): Uint8Array =>
   userKeyOf(keyBytes.subarray(keyStart, keyStart + keyLength));

@@ -4,7 +4,7 @@
  */
 import { NokvError } from '../../base/errors.js';
 import { KEY_BYTES_MAX, MIB } from '../../base/limits.js';
-import { classifyKey } from '../../indexes/tools.js';
+import { classifyKey } from '../../indexes/tools/tools.js';
 import type { Backend } from '../../redis/backend.js';
 import { STRING_BYTES_MAX } from '../../redis/commands/data-arguments.js';
 import { DATABASES, rowKeyOf } from '../../redis/keyspace/row-keys.js';

@@ -77,7 +77,7 @@ export interface RowStore {
   /** Where an import records its progress. Without it, an interrupted import restarts at its first line. */
   readonly notes?: ImportNotes;
 
-  /** Returns the `place` that the functions of indexes/tools.ts take. */
+  /** Returns the `place` that the functions of indexes/tools/tools.ts take. */
   openPlace?(): Promise<object>;
 
   close(): Promise<void>;

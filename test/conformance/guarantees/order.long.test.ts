@@ -1,7 +1,7 @@
 /** The section "Order" of docs/reference/guarantees.md. */
 import { describe, expect } from 'vitest';
 import { Prng } from '../../../src/base/prng.js';
-import { STEP_ROWS } from '../../../src/indexes/steps.js';
+import { STEP_ROWS } from '../../../src/indexes/maintenance/steps.js';
 import { repetitions } from '../../depth.js';
 import {
   asCluster,

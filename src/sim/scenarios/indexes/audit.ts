@@ -6,7 +6,7 @@ import { hasCode } from '../../../base/errors.js';
 import type { DefinedTransaction } from '../../../api/database.js';
 import type { Index } from '../../../api/defined.js';
 import type { DefinedRows } from '../../../indexes/defined-rows.js';
-import { IndexReader } from '../../../indexes/index-reader.js';
+import { IndexReader } from '../../../indexes/read/index-reader.js';
 import { Violation } from '../../violation.js';
 import type { CallHistory } from './call-history.js';
 import { EMAIL, INDEXES, type IndexPlan, isStale, type User, type Users } from './schema.js';

@@ -7,7 +7,7 @@ import { hasCode } from '../../../base/errors.js';
 import type { Prng } from '../../../base/prng.js';
 import type { ClusterClient } from '../../../client/index.js';
 import { collectionPrefix } from '../../../encoding/collection-prefix.js';
-import { internalPrefixOf } from '../../../indexes/layout.js';
+import { internalPrefixOf } from '../../../indexes/format/layout.js';
 import { pick } from '../../pick.js';
 import { isExpected, isNokvError, retryOn } from '../../retry.js';
 import { Violation } from '../../violation.js';

@@ -6,7 +6,7 @@
 import type { Env } from '../../../base/env.js';
 import { hasCode } from '../../../base/errors.js';
 import type { Prng } from '../../../base/prng.js';
-import { classifyKey } from '../../../indexes/tools.js';
+import { classifyKey } from '../../../indexes/tools/tools.js';
 import { startCommitStorm } from '../../faults/commit-storm.js';
 import { Storm } from '../../faults/storm.js';
 import { pick } from '../../pick.js';

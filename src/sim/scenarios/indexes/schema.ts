@@ -10,8 +10,13 @@ import {
   idsOf,
   type StoredIndex,
   withStaleIndexes,
-} from '../../../indexes/definition.js';
-import { ENTRIES_NAME, internalPrefixOf, META_NAME, ROWS_NAME } from '../../../indexes/layout.js';
+} from '../../../indexes/format/definition.js';
+import {
+  ENTRIES_NAME,
+  internalPrefixOf,
+  META_NAME,
+  ROWS_NAME,
+} from '../../../indexes/format/layout.js';
 import { isExpected, retryOn } from '../../retry.js';
 import type { SimRun } from '../../run.js';
 

@@ -1,0 +1,192 @@
+/** Opens the scan of a range of an index, or counts its entries. Each reads the definition from the same state as the entries. */
+import { checkCallbacks } from '../../base/arguments.js';
+import { unlessAborted } from '../../base/time/aborted.js';
+import { rangeOptions } from '../../encoding/call-options.js';
+import { checkNames, scanLimitOf, type ScanOptions } from '../../engine/requests.js';
+import { andThen, type Awaitable } from '../awaitable.js';
+import type { CollectionKeys, LiveIndex } from '../collection-keys.js';
+import { handled } from '../cluster/deferred-scan.js';
+import type {
+  ByteRange,
+  ByteReads,
+  DirectAccess,
+  EntryScan,
+  IndexRow,
+  IndexScan,
+  JoinedEntry,
+  RowScan,
+} from '../host.js';
+import { ClusterIndexScan, type ClusterSource } from '../cluster/index-scan.js';
+import { joinedEntry, readsAt } from './joined-reads.js';
+import type { Scope } from '../txn/scope.js';
+
+/** The options of a read of an index, apart from its bounds. */
+export interface ReadOptions extends Pick<ScanOptions, 'reverse' | 'limit'> {
+  readonly snapshot?: unknown;
+}
+
+/** The checks of an `IndexReader`. */
+interface Checks {
+  /** Runs `read` on the stored index. `discard` receives the result of a wrong guess. @throws NokvError unless the index can be read */
+  withIndex<T>(
+    reads: ByteReads,
+    read: (index: LiveIndex) => Awaitable<T>,
+    discard?: (result: T) => void,
+  ): Awaitable<T>;
+  rowOf(index: LiveIndex, entry: JoinedEntry): IndexRow | undefined;
+}
+
+interface CountOptions {
+  readonly signal?: AbortSignal;
+}
+
+const COUNT_NAMES: ReadonlySet<string> = new Set(['signal']);
+/** A count yields to the event loop after this many entries. */
+const TURN_ENTRIES = 1024;
+
+export class IndexRange {
+  readonly #keys: CollectionKeys;
+  readonly #checks: Checks;
+  /** The bounds as tuples, and the direction. */
+  readonly #range: object;
+  readonly #limit: number;
+  readonly #snapshot: unknown;
+
+  /** @throws RangeError */
+  constructor(keys: CollectionKeys, { snapshot, ...options }: ReadOptions, checks: Checks) {
+    const { limit: _, ...range } = options;
+    this.#keys = keys;
+    this.#checks = checks;
+    this.#range = range;
+    this.#limit = scanLimitOf(options);
+    this.#snapshot = snapshot;
+  }
+
+  scan(): IndexScan {
+    const { store, direct, unheldReads } = this.#keys.host;
+    const given = this.#snapshot;
+    if (unheldReads !== undefined) {
+      // This call sends no request. It throws at once for a closed client or a bad snapshot, as the scan of a collection does.
+      readsAt(store, given).scan({}).close();
+      const open = (): Awaitable<ClusterSource> => {
+        const reads = given === undefined ? unheldReads() : readsAt(store, given);
+        return this.#openOnCluster(reads, (keys) => reads.getMany(keys));
+      };
+      return new ClusterIndexScan(open, this.#limit, false);
+    }
+    const own = given === undefined ? (store.snapshot() as { close(): void }) : undefined;
+    try {
+      const reads = readsAt(store, own ?? given);
+      const source = this.#open(reads, reads) as EntryScan;
+      return (direct as DirectAccess).scanRows(source, reads, this.#limit, own);
+    } catch (error) {
+      own?.close();
+      throw error;
+    }
+  }
+
+  scanIn(scope: Scope): IndexScan {
+    const { transaction } = scope;
+    const { direct } = this.#keys.host;
+    const { prefix } = this.#keys.format;
+    if (direct !== undefined) {
+      const reads = direct.pinReads(transaction, prefix);
+      const source = scope.readIndex(() => this.#open(transaction, reads), undefined) as EntryScan;
+      return direct.scanRows(source, reads, this.#limit);
+    }
+    const open = (): Awaitable<ClusterSource> =>
+      this.#openOnCluster(transaction, transaction.pinReads?.(prefix) as ClusterSource['getMany']);
+    const opening = handled(Promise.resolve(scope.readIndex(open, undefined)));
+    return new ClusterIndexScan(() => opening, this.#limit, true);
+  }
+
+  #openOnCluster(reads: ByteReads, getMany: ClusterSource['getMany']): Awaitable<ClusterSource> {
+    return andThen(this.#open(reads, reads), (source) => ({ getMany, ...source }));
+  }
+
+  /** `pinned` reads the expiry time of an entry that contradicts its row. */
+  #open(reads: ByteReads, pinned: Pick<ByteReads, 'getEntry'>): Awaitable<EntryScan> {
+    return andThen(this.#openEntries(reads), ({ entries, index }): EntryScan => ({
+      entries,
+      keyOf: ({ value }) => this.#keys.rowKey(value),
+      rowOf: (entry, key, value) =>
+        this.#checks.rowOf(index, joinedEntry(pinned, entry, key, value)),
+    }));
+  }
+
+  /** On a cluster, the request for the first entries travels together with that for the definition. */
+  #openEntries(
+    reads: ByteReads,
+    options?: { readonly keysOnly: boolean },
+  ): Awaitable<{ readonly entries: RowScan; readonly index: LiveIndex }> {
+    return this.#checks.withIndex(
+      reads,
+      (index) => {
+        const entries = reads.scan({ ...options, ...this.#boundsIn(index) });
+        entries.readAhead?.();
+        return { entries, index };
+      },
+      ({ entries }) => entries.close(),
+    );
+  }
+
+  #boundsIn(index: LiveIndex): ByteRange {
+    return rangeOptions(index.format, this.#range);
+  }
+
+  count(options: CountOptions): Awaitable<number> {
+    return abortable(options, async (signal) => {
+      const { store, isEmbedded } = this.#keys.host;
+      const given = this.#snapshot;
+      if (!isEmbedded) {
+        const count = (reads: ByteReads): Promise<number> =>
+          this.#countOf(this.#openKeys(reads), signal);
+        return given === undefined ? this.#keys.read(count) : count(readsAt(store, given));
+      }
+      const own = given === undefined ? (store.snapshot() as { close(): void }) : undefined;
+      const at = { snapshot: own ?? given };
+      try {
+        return await this.#checks.withIndex(readsAt(store, at.snapshot), (index) =>
+          store.count({ ...at, ...this.#boundsIn(index) }, options),
+        );
+      } finally {
+        own?.close();
+      }
+    });
+  }
+
+  countIn(scope: Scope, options: CountOptions): Awaitable<number> {
+    const open = (): Awaitable<RowScan> => this.#openKeys(scope.transaction);
+    return abortable(options, (signal) => this.#countOf(scope.readIndex(open, undefined), signal));
+  }
+
+  #openKeys(reads: ByteReads): Awaitable<RowScan> {
+    return andThen(this.#openEntries(reads, { keysOnly: true }), ({ entries }) => entries);
+  }
+
+  async #countOf(opening: Awaitable<RowScan>, signal: AbortSignal | undefined): Promise<number> {
+    const scan = await opening;
+    try {
+      for (let count = 0; ; await this.#keys.host.env.clock.nextTurn()) {
+        signal?.throwIfAborted();
+        const { length } = await scan.take(TURN_ENTRIES);
+        count += length;
+        if (length < TURN_ENTRIES) return count;
+      }
+    } finally {
+      scan.close();
+    }
+  }
+}
+
+/** Validates the options of a count, and ends the wait for it when its signal aborts. @throws TypeError, or the reason of the signal */
+function abortable(
+  options: CountOptions,
+  count: (signal: AbortSignal | undefined) => Promise<number>,
+): Promise<number> {
+  checkNames(options, COUNT_NAMES);
+  checkCallbacks(options);
+  const { signal } = options;
+  signal?.throwIfAborted();
+  return signal ? unlessAborted(count(signal), signal) : count(undefined);
+}
