@@ -37,7 +37,7 @@ import type { Priority } from './routing/call-context.js';
 import { withRanges } from './write/range-write.js';
 import { atomicPutOf, resultNumber } from './updates.js';
 
-export class RowWriter {
+export class ClusterRowWriter {
   readonly #clock: Pick<Clock, 'nowMs'>;
   readonly #calls: ClusterCalls;
   readonly #keyBytes: KeyBytes;

@@ -16,7 +16,7 @@ import type { ReadSnapshot, ScanCall } from '../rpc/messages/kv.js';
 import { COLLECTION_FAMILIES } from '../engine/key.js';
 import { CLUSTER_VERSION_OF_PROTOCOL_4 } from '../rpc/messages/cluster-record.js';
 
-export class ClusterSnapshot implements RowSnapshot {
+export class ClusterRowSnapshot implements RowSnapshot {
   readonly notes = { columnFamily: REPLICATED_SYSTEM_FAMILY };
   /** True once a region has refused the snapshot because of an outage of PD. The rest is then read region by region. */
   isByRegion = false;
@@ -40,17 +40,21 @@ export class ClusterSnapshot implements RowSnapshot {
    * The rows of one region can then still be read, for as long as the history window lasts.
    * @throws (rejects) as `holdHistory`
    */
-  static async open(env: Env, cluster: ReachedCluster, asOf?: number): Promise<ClusterSnapshot> {
+  static async open(env: Env, cluster: ReachedCluster, asOf?: number): Promise<ClusterRowSnapshot> {
     const { calls } = cluster;
     // A single region serves a wall time also if PD was down then, but refuses the timestamp of that time.
     const past = asOf === undefined ? undefined : atWallTime(asOf);
     let hold: HistoryHold | undefined;
     try {
       hold = await holdHistory(env, calls, { asOf, isChecked: false });
-      return new ClusterSnapshot(cluster, hold, past ?? (await endOfMillisecond(calls, hold.at)));
+      return new ClusterRowSnapshot(
+        cluster,
+        hold,
+        past ?? (await endOfMillisecond(calls, hold.at)),
+      );
     } catch (error) {
       hold?.release();
-      const unheld = new ClusterSnapshot(cluster, undefined, past);
+      const unheld = new ClusterRowSnapshot(cluster, undefined, past);
       if (error instanceof TimeoutError && calls.isSplit) return unheld;
       await unheld.close();
       throw error;

@@ -18,12 +18,12 @@ export interface ExportSource extends RowSnapshot {
 export async function openSnapshot(place: RowPlace): Promise<ExportSource> {
   const env = createNodeEnv();
   if (place.cluster !== undefined) {
-    const [{ credentialsOf }, { reachCluster }, { ClusterSnapshot }] = await Promise.all([
+    const [{ credentialsOf }, { reachCluster }, { ClusterRowSnapshot }] = await Promise.all([
       import('../client/connect-to.js'),
       import('../client/reach-cluster.js'),
       import('./cluster-snapshot.js'),
     ]);
-    return ClusterSnapshot.open(
+    return ClusterRowSnapshot.open(
       env,
       await reachCluster(env, place.cluster, credentialsOf(place)),
       place['as-of'],

@@ -6,8 +6,8 @@ import { Prng } from '../../src/base/prng.js';
 import type { StoredEntry } from '../../src/engine/read/entry-scan.js';
 import type { RowEntry } from '../../src/engine/requests.js';
 import type { DefinedRows } from '../../src/indexes/defined-rows.js';
-import { RowWriter } from '../../src/indexes/write/row-writer.js';
-import { WriteQueue } from '../../src/indexes/cluster/write-queue.js';
+import { IndexedRowWriter } from '../../src/indexes/write/row-writer.js';
+import { CollectionWriteQueue } from '../../src/indexes/cluster/write-queue.js';
 import { WRITE_NAMES, writeOf } from '../../src/indexes/write/writes.js';
 import { repetitions } from '../depth.js';
 import { newEnv } from '../api/fixture.js';
@@ -83,7 +83,7 @@ describe('a write without a transaction', () => {
       const [{ env, db }, random] = [await start(), new Prng(7)];
       const { queues } = db.openCollections;
       // The queue of a cluster client writes each group in a transaction.
-      if (!isDirect) for (const id of queues.keys()) queues.set(id, new WriteQueue());
+      if (!isDirect) for (const id of queues.keys()) queues.set(id, new CollectionWriteQueue());
       const users = await defineUsers(db);
       const before = db.stats().txns_started;
       const results: unknown[] = [];
@@ -111,7 +111,7 @@ describe('a write without a transaction', () => {
     const transaction = db.begin();
     const keys = keysOf(users);
     const write = writeOf(keys, 'a', { email: 'x' }, undefined, WRITE_NAMES.put);
-    await new RowWriter(keys, transaction as never).apply([[write]]);
+    await new IndexedRowWriter(keys, transaction as never).apply([[write]]);
     const committed = transaction.commit({ durability: 'disk' });
     const put = rejectionOf(users.put('b', { email: 'x' }));
     await committed;
@@ -221,7 +221,7 @@ describe('a writer', () => {
         const getMany = transaction.getMany.bind(transaction);
         transaction.getMany = (claims) => (rounds++, getMany(claims));
         const write = writeOf(keys, 'a', user, undefined, WRITE_NAMES.put);
-        expect(await new RowWriter(keys, transaction).apply([[write]])).toEqual([undefined]);
+        expect(await new IndexedRowWriter(keys, transaction).apply([[write]])).toEqual([undefined]);
         return rounds;
       });
     expect([await secondRoundsOf({ email: 'x' }), await secondRoundsOf({ email: 'y' })]).toEqual([

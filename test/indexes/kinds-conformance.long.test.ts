@@ -3,7 +3,7 @@ import { beforeAll, describe, expect, it, onTestFinished } from 'vitest';
 import type { DefinedCollection } from '../../src/api/database.js';
 import { Prng } from '../../src/base/prng.js';
 import type { DefinedRows } from '../../src/indexes/defined-rows.js';
-import { RowWriter } from '../../src/indexes/write/row-writer.js';
+import { IndexedRowWriter } from '../../src/indexes/write/row-writer.js';
 import { StoredWriter } from '../../src/indexes/tools/stored-writer.js';
 import { markCollection } from '../../src/indexes/tools/tools.js';
 import { pick } from '../../src/sim/pick.js';
@@ -235,7 +235,7 @@ it.each([
   const valueOf = (key: string): object => ({ tags: tagsOf(1000, `${key}.`) });
   const groups: number[] = [];
   onTestFinished(
-    wrapMethod(RowWriter.prototype, 'apply', function (original, ...args) {
+    wrapMethod(IndexedRowWriter.prototype, 'apply', function (original, ...args) {
       const result = original.apply(this, args);
       void Promise.resolve(result).then(
         () => groups.push(args[0].flat().length),

@@ -7,7 +7,7 @@ import type { NokvError } from '../../src/base/errors.js';
 import { MIB } from '../../src/base/limits.js';
 import type { DefinedRows } from '../../src/indexes/defined-rows.js';
 import { markCollection } from '../../src/indexes/tools/tools.js';
-import { WriteQueue } from '../../src/indexes/cluster/write-queue.js';
+import { CollectionWriteQueue } from '../../src/indexes/cluster/write-queue.js';
 import { WRITE_NAMES, writeOf } from '../../src/indexes/write/writes.js';
 import { LocalMachine } from '../members/local-machine.js';
 import { killOwner } from '../members/owner-death.js';
@@ -317,7 +317,7 @@ it('the queue of a cluster client refuses only the calls that would exhaust the 
   Object.assign(program.env.host, {
     memory: { heapBytes: 66 * MIB, oldHeapBytes: 18 * MIB, totalBytes: 8 * MIB },
   });
-  const [{ keys }, queue] = [events as unknown as DefinedRows, new WriteQueue()];
+  const [{ keys }, queue] = [events as unknown as DefinedRows, new CollectionWriteQueue()];
   const accepted = async (count: number, value: string) => {
     const put = async (i: number) =>
       queue.write(keys, [writeOf(keys, keyAt(i), value, undefined, WRITE_NAMES.put)]);

@@ -6,7 +6,7 @@ import { reachCluster } from '../../src/client/reach-cluster.js';
 import { type Db, openDb } from '../../src/engine/db.js';
 import { encodeHead } from '../../src/redis/keyspace/head.js';
 import { SeedHooks } from '../../src/sim/hooks.js';
-import { ClusterSnapshot } from '../../src/transfer/cluster-snapshot.js';
+import { ClusterRowSnapshot } from '../../src/transfer/cluster-snapshot.js';
 import { DbRows } from '../../src/transfer/rows/db-rows.js';
 import { StoreSnapshot } from '../../src/transfer/store-snapshot.js';
 import { halfCommitter } from '../client/half-committer.js';
@@ -31,7 +31,7 @@ it.each([[[]], [['n']]])(
     const db = await (await world.start()).connect();
     const env = world.clientEnv();
     const open = async (asOf?: number) =>
-      ClusterSnapshot.open(
+      ClusterRowSnapshot.open(
         env,
         await reachCluster(env, world.addresses, { timeoutMs: 2000 }),
         asOf,
@@ -65,7 +65,7 @@ it('continues region by region if outages of PD enclose its snapshot', async () 
   const world = await startCluster({ cuts: ['g', 'n'], stores: [1], times: TIMES });
   const [db, env] = [await world.connect(), world.clientEnv()];
   const open = async (asOf?: number) =>
-    ClusterSnapshot.open(env, await reachCluster(env, world.addresses), asOf);
+    ClusterRowSnapshot.open(env, await reachCluster(env, world.addresses), asOf);
   const writeWithoutPd = async (value: string) => {
     world.kill('pd');
     await world.settled(db.put('z', value));

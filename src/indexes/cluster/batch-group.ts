@@ -11,7 +11,7 @@ import { ClaimOrder, type MayCommit } from './claim-order.js';
 import { idOf } from '../collection-keys.js';
 import type { ByteTransaction } from '../host.js';
 import { hasRange } from '../write/range-deletes.js';
-import { holds, RowWriter } from '../write/row-writer.js';
+import { holds, IndexedRowWriter } from '../write/row-writer.js';
 import type { MixedBatch } from '../write/writes.js';
 
 const GROUP_BATCHES_MAX = 64;
@@ -91,7 +91,7 @@ function commit({ defined, plain }: MixedBatch, mayCommit: MayCommit): Promise<v
   const { keys: first } = defined[0] as MixedBatch['defined'][number];
   return first.transaction(async (transaction) => {
     const parts = defined.map(({ keys, writes }) => ({
-      writer: new RowWriter(keys, transaction),
+      writer: new IndexedRowWriter(keys, transaction),
       writes,
     }));
     const refusals = await Promise.all([

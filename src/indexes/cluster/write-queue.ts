@@ -20,7 +20,7 @@ import { BatchGroup } from './batch-group.js';
 import type { CollectionKeys } from '../collection-keys.js';
 import type { ByteRange, IndexHost } from '../host.js';
 import type { PendingWrites } from '../open-collections.js';
-import { RowWriter } from '../write/row-writer.js';
+import { IndexedRowWriter } from '../write/row-writer.js';
 import type { MixedBatch, Write } from '../write/writes.js';
 
 const GROUP_CALLS_MAX = 256;
@@ -52,7 +52,7 @@ interface Call {
   readonly reject: (error: unknown) => void;
 }
 
-export class WriteQueue implements PendingWrites {
+export class CollectionWriteQueue implements PendingWrites {
   readonly #calls = new Fifo<Call>();
   /** The handle of the latest call. Undefined while the queue is idle. */
   #busyWith: CollectionKeys | undefined;
@@ -78,7 +78,7 @@ export class WriteQueue implements PendingWrites {
   }
 
   /** Implements `CollectionWrites.writeMixed`. */
-  writeMixed(batch: MixedBatch, given: readonly WriteQueue[]): Promise<void> {
+  writeMixed(batch: MixedBatch, given: readonly CollectionWriteQueue[]): Promise<void> {
     const { keys } = batch.defined[0] as MixedBatch['defined'][number];
     this.#mustAdmit(keys.host);
     const queues = [...new Set(given)];
@@ -256,7 +256,7 @@ async function commit(group: readonly Call[]): Promise<unknown> {
   for (const { writes } of group) calls.push(writes);
   try {
     const refusals = await keys.transaction((rows) =>
-      new RowWriter(keys, rows).apply(calls, group.length > 1),
+      new IndexedRowWriter(keys, rows).apply(calls, group.length > 1),
     );
     group.forEach((call, i) =>
       refusals[i] === undefined ? call.resolve() : refuse(call, refusals[i]),

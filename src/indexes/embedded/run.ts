@@ -8,7 +8,7 @@ import type { Durability } from '../../engine/options.js';
 import type { DbParts } from '../../engine/parts.js';
 import type { WriteGroup } from '../../engine/write/write-group.js';
 import type { CollectionLayout } from '../collection-keys.js';
-import { RowWriter } from '../write/row-writer.js';
+import { IndexedRowWriter } from '../write/row-writer.js';
 import type { Write } from '../write/writes.js';
 import { QueueRows } from './queue-rows.js';
 
@@ -125,7 +125,7 @@ export class Run implements DerivedBatch<WriteGroup> {
 }
 
 /** The writer of each collection by its description, or the error that has left the writer's state incomplete. */
-type Writers = Map<string, RowWriter | Error>;
+type Writers = Map<string, IndexedRowWriter | Error>;
 
 /** An error such as a deleted definition or a corrupt row refuses the remaining calls of its collection, and no others. */
 function apply(
@@ -138,10 +138,10 @@ function apply(
   let writer = writers.get(keys.description);
   try {
     if (writer === undefined) {
-      writer = new RowWriter(keys, rows, keys.maintainedOf(rows.borrow(keys.definitionKey)));
+      writer = new IndexedRowWriter(keys, rows, keys.maintainedOf(rows.borrow(keys.definitionKey)));
       writers.set(keys.description, writer);
     }
-    if (writer instanceof RowWriter) return writer.apply(calls) as Refusals;
+    if (writer instanceof IndexedRowWriter) return writer.apply(calls) as Refusals;
   } catch (error) {
     rows.operations.length = length;
     writers.set(keys.description, (writer = error as Error));

@@ -12,7 +12,7 @@ import { type CollectionKeys, idOf } from '../collection-keys.js';
 import { decodeDefinition, type Definition, encodeDefinition } from '../format/definition.js';
 import type { ByteRange, ByteReads, ByteTransaction } from '../host.js';
 import { internalPrefixOf } from '../format/layout.js';
-import { RowWriter } from '../write/row-writer.js';
+import { IndexedRowWriter } from '../write/row-writer.js';
 import { hasRows, readStep, type Step } from './steps.js';
 import { plainWrite } from '../write/writes.js';
 
@@ -81,7 +81,7 @@ async function deleteRows(steps: Steps, range: ByteRange, options?: WriteOptions
       const extraBytes = entryBytesIn(keys, indexes);
       const { rows, last } = await readStep(transaction, range, after, { extraBytes });
       const deletes = rows.map(({ key }) => plainWrite(Buffer.from(key), undefined));
-      await new RowWriter(keys, transaction, indexes).apply([deletes]);
+      await new IndexedRowWriter(keys, transaction, indexes).apply([deletes]);
       return last;
     }, options);
   } while (after !== undefined);

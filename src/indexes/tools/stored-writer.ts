@@ -10,7 +10,7 @@ import { groupsOf } from './claim-groups.js';
 import { type CollectionKeys, idOf } from '../collection-keys.js';
 import { encodeDefinition, withStaleIndexes } from '../format/definition.js';
 import type { ByteTransaction } from '../host.js';
-import { RowWriter } from '../write/row-writer.js';
+import { IndexedRowWriter } from '../write/row-writer.js';
 import { mayBeTooLarge } from '../cluster/write-queue.js';
 import { fixedExpiry, plainWrite, type Write } from '../write/writes.js';
 
@@ -119,7 +119,7 @@ export class StoredWriter<C extends StoredChange> {
     onEnd: StoredWriterOptions<C>['onEnd'],
   ): Promise<void> {
     const apply: Apply<C> = async (transaction, step) =>
-      new RowWriter(this.#keys, transaction).apply(
+      new IndexedRowWriter(this.#keys, transaction).apply(
         step.map((group) => group.map(writeOf)),
         step.length > 1,
       );

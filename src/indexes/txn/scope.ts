@@ -21,7 +21,7 @@ import { untilSettled, writesOf } from '../write/collection-writes.js';
 import { copied } from '../copied-argument.js';
 import type { ByteTransaction, IndexHost, ReadRow, RowAccess } from '../host.js';
 import type { PendingWrites } from '../open-collections.js';
-import { type ReadAhead, RowWriter } from '../write/row-writer.js';
+import { type ReadAhead, IndexedRowWriter } from '../write/row-writer.js';
 import type { Write } from '../write/writes.js';
 
 /** The limit on the memory of the log. It far exceeds the size of a commit, because the log keeps every write of a key. */
@@ -36,7 +36,7 @@ interface Logged {
 
 /** The writer of one collection, which is valid until the next rollback. */
 interface Writing {
-  readonly writer: RowWriter;
+  readonly writer: IndexedRowWriter;
   readonly rollbacks: number;
   /** On a cluster, the changes of the running step. They reach the buffer together, so no savepoint separates a row from its entries. */
   readonly staged: (() => void)[];
@@ -174,7 +174,7 @@ export class Scope implements TransactionLayer {
     if (known?.rollbacks === this.#rollbacks) return known;
     const rows = this.#rows as RowAccess;
     const staged: Writing['staged'] = [];
-    const writer = new RowWriter(keys, this.host.isEmbedded ? rows : staging(rows, staged));
+    const writer = new IndexedRowWriter(keys, this.host.isEmbedded ? rows : staging(rows, staged));
     if (known !== undefined) writer.succeed(known.writer);
     else writer.ahead = this.#ahead;
     const writing = { writer, rollbacks: this.#rollbacks, staged };

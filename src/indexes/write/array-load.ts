@@ -30,7 +30,7 @@ export function entryBytesIn(
     );
 }
 
-/** Counts the entries that one `RowWriter` has computed. */
+/** Counts the entries that one `IndexedRowWriter` has computed. */
 export class ArrayLoad {
   readonly #collection: string;
   readonly #counts = new Map<LiveIndex, number>();

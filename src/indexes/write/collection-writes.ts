@@ -4,7 +4,7 @@ import type { WriteOptions } from '../../engine/requests.js';
 import { type CollectionKeys, idOf } from '../collection-keys.js';
 import type { ByteRange, IndexHost } from '../host.js';
 import type { PendingWrites } from '../open-collections.js';
-import { WriteQueue } from '../cluster/write-queue.js';
+import { CollectionWriteQueue } from '../cluster/write-queue.js';
 import type { MixedBatch, Write } from './writes.js';
 
 export interface CollectionWrites extends PendingWrites {
@@ -29,7 +29,7 @@ export interface CollectionWrites extends PendingWrites {
 export function writesOf({ host, plainPrefix }: CollectionKeys): CollectionWrites {
   const { queues } = host.open;
   const id = idOf(plainPrefix);
-  if (!queues.has(id)) queues.set(id, host.direct?.newWrites() ?? new WriteQueue());
+  if (!queues.has(id)) queues.set(id, host.direct?.newWrites() ?? new CollectionWriteQueue());
   return queues.get(id) as CollectionWrites;
 }
 

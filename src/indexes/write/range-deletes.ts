@@ -1,6 +1,6 @@
 /**
  * The range deletes of defined collections. A range delete travels as one `Write`, and so has the order and the atomicity of any other
- * write. `RowWriter` must find the entries of every row, so it first replaces the range by one delete for each row in it.
+ * write. `IndexedRowWriter` must find the entries of every row, so it first replaces the range by one delete for each row in it.
  */
 import { NokvError } from '../../base/errors.js';
 import { DEFINED_RANGE_BYTES_MAX, DEFINED_RANGE_ROWS_MAX, MIB } from '../../base/limits.js';

@@ -1,5 +1,5 @@
 /**
- * Finds the duplicates of a `RowWriter` in the rows themselves, for the unique indexes whose entries prove nothing (`needsRowCheck`).
+ * Finds the duplicates of an `IndexedRowWriter` in the rows themselves, for unique indexes whose entries prove nothing (`needsRowCheck`).
  * Only a write that *takes* a claim, which its row did not have, can be refused. So stored duplicates can still be edited and deleted.
  *
  * Every writer that takes a claim reads and writes its entry. Two things follow:

@@ -57,7 +57,7 @@ const ABSENT: RowState = { value: undefined, version: 0, expiry: undefined, entr
 
 const isCheckedInRows = (index: LiveIndex): boolean => index.needsRowCheck;
 
-export class RowWriter {
+export class IndexedRowWriter {
   /** If this is set before the first call, the writer does not repeat those reads. */
   ahead: ReadAhead | undefined = undefined;
   readonly #keys: CollectionLayout;
@@ -88,7 +88,7 @@ export class RowWriter {
    * Takes over from a writer of the same transaction whose memory a rollback has invalidated. A pass over the rows does not see buffered
    * writes, so this writer must read the rows of its predecessor again.
    */
-  succeed(other: RowWriter): void {
+  succeed(other: IndexedRowWriter): void {
     this.#inherited = other.#rowClaims === undefined ? other.#inherited : [...other.#rows.keys()];
   }
 

@@ -46,7 +46,7 @@ import { type ChangedRows, RecentChanges, touches } from './recent-changes.js';
 import type { HeldLock, LockTable } from '../txn/lock-table.js';
 import { checkNotMerging, checkRangeInRegion } from '../region-checks.js';
 import { familyNameOf } from '../read/region-reader.js';
-import type { WriteQueue } from '../write/write-queue.js';
+import type { RegionWriteQueue } from '../write/write-queue.js';
 import type { PendingRequest } from '../write/write-requests.js';
 import type { FoundChanges, StoredChanges } from './stored-changes.js';
 
@@ -71,7 +71,7 @@ export interface RegionChangesHost {
   /** True if PD may have issued this version already. */
   isGiven(version: number): boolean;
   /** `closeUpTo` is called at every iteration until the version is closed. */
-  readonly writes: Pick<WriteQueue, 'closeUpTo'>;
+  readonly writes: Pick<RegionWriteQueue, 'closeUpTo'>;
   /** Schedules an iteration of the Raft loop for this peer. */
   wake(): void;
 }

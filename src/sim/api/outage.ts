@@ -6,7 +6,7 @@ import { ROWS } from '../workloads/keys.js';
 import { encodeValue } from '../workloads/values.js';
 import { PATIENT_MS, type ApiRun } from './api-run.js';
 import { RowReader } from './row-reader.js';
-import { RowWriter } from './row-writer.js';
+import { WorkloadRowWriter } from './row-writer.js';
 
 /** The default timeout of a client. A lock that is not extended lasts half as long. */
 const SINGLE_ROW_MS = 10_000;
@@ -20,7 +20,11 @@ export function startOutage(api: ApiRun): void {
  * A seed may let its stores forget request ids so early that one lost packet makes a put `unknown`. Such a put is repeated, but must
  * succeed within the time of the first one.
  */
-async function putRow({ world, plan }: SimRun, writer: RowWriter, key: string): Promise<Outcome> {
+async function putRow(
+  { world, plan }: SimRun,
+  writer: WorkloadRowWriter,
+  key: string,
+): Promise<Outcome> {
   const { requestIdLifetimeMs, deduplicatedWritesMax } = plan.knobs;
   const mayForget = (requestIdLifetimeMs ?? deduplicatedWritesMax) !== undefined;
   const endUs = world.nowUs + SINGLE_ROW_MS * 1000;
@@ -37,7 +41,7 @@ async function commitWithoutPd(api: ApiRun, actor: Actor): Promise<void> {
   const patient = await api.connect(actor, PATIENT_MS);
   const db = await api.connect(actor, SINGLE_ROW_MS);
   const reader = new RowReader(api, actor, db);
-  const writer = new RowWriter(api, actor, db, reader);
+  const writer = new WorkloadRowWriter(api, actor, db, reader);
   const keys = [ROWS[0], ROWS.at(-1)] as [string, string];
   let txn = patient.begin();
   await api.insist(actor, async () => {

@@ -21,7 +21,7 @@ interface Attempt {
   readonly seen: Seen;
 }
 
-export class RowWriter {
+export class WorkloadRowWriter {
   readonly #api: ApiRun;
   readonly #actor: Actor;
   readonly #db: ClusterClient;

@@ -5,7 +5,7 @@ import { Violation } from '../violation.js';
 import { ROWS } from '../workloads/keys.js';
 import { PATIENT_MS, type ApiRun } from './api-run.js';
 import { RowReader } from './row-reader.js';
-import { RowWriter } from './row-writer.js';
+import { WorkloadRowWriter } from './row-writer.js';
 
 const WRITERS = 3;
 const WRITE_PAUSE_MS = 150;
@@ -20,7 +20,7 @@ export function startRows(api: ApiRun): void {
     api.run.startUser(`rows-${i}`, async (actor) => {
       const db = await api.connect(actor, timeoutMs);
       const reader = new RowReader(api, actor, db);
-      const writer = new RowWriter(api, actor, db, reader);
+      const writer = new WorkloadRowWriter(api, actor, db, reader);
       const writing = async (): Promise<void> => {
         for (; !api.isOver; await api.pause(actor, WRITE_PAUSE_MS)) await writer.any();
       };

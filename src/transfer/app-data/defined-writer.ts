@@ -7,7 +7,7 @@ import { clearRows } from '../../indexes/maintenance/clear.js';
 import type { CollectionKeys } from '../../indexes/collection-keys.js';
 import { writesOf } from '../../indexes/write/collection-writes.js';
 import type { ByteTransaction } from '../../indexes/host.js';
-import { RowWriter } from '../../indexes/write/row-writer.js';
+import { IndexedRowWriter } from '../../indexes/write/row-writer.js';
 import { openDefined } from '../../indexes/tools/tools.js';
 import { fixedExpiry, plainWrite, type Write } from '../../indexes/write/writes.js';
 import { fieldBytes } from '../lines/row-line.js';
@@ -50,7 +50,7 @@ export class DefinedWriter {
    * nothing. Await each call before the next one. After a rejection, the transaction must not commit.
    */
   writerIn(transaction: object): (operations: readonly RowWrite[]) => Promise<Error | undefined> {
-    const writer = new RowWriter(this.keys, transaction as ByteTransaction);
+    const writer = new IndexedRowWriter(this.keys, transaction as ByteTransaction);
     return async (operations) => (await writer.apply([operations.map(writeOf)]))[0];
   }
 }

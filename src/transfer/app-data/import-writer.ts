@@ -5,7 +5,7 @@
 import { NokvError } from '../../base/errors.js';
 import type { CollectionKeys } from '../../indexes/collection-keys.js';
 import type { ByteTransaction, ReadRow } from '../../indexes/host.js';
-import { RowWriter } from '../../indexes/write/row-writer.js';
+import { IndexedRowWriter } from '../../indexes/write/row-writer.js';
 import { fixedExpiry, type Write } from '../../indexes/write/writes.js';
 import type { CheckpointAfter } from '../import.js';
 import type { RowWrite } from '../rows/row-store.js';
@@ -141,7 +141,7 @@ export class ImportWriter {
       return unmerged;
     }
     const calls = isSkipping ? writes.map((write) => [write]) : [writes];
-    const refused = (await new RowWriter(this.#keys, transaction).apply(
+    const refused = (await new IndexedRowWriter(this.#keys, transaction).apply(
       calls,
       planned.length > 1,
     )) as Refusals;

@@ -10,7 +10,7 @@ import { TimestampAssigner } from '../../../src/raftstore/write/timestamp-assign
 import { RegionReader } from '../../../src/raftstore/read/region-reader.js';
 import { Regions } from '../../../src/raftstore/regions.js';
 import { StoreTimestamps } from '../../../src/raftstore/time/store-timestamps.js';
-import { WriteQueue } from '../../../src/raftstore/write/write-queue.js';
+import { RegionWriteQueue } from '../../../src/raftstore/write/write-queue.js';
 import { WriteEvaluator } from '../../../src/raftstore/write/write-evaluator.js';
 import { patch, type Undo, wrapMethod } from '../../patch.js';
 import type { TwoRegions } from '../two-regions.js';
@@ -171,7 +171,7 @@ export const RULES: readonly Rule[] = [
     },
     expected: ['open', 'committed'],
     switchOff: () =>
-      wrapMethod(WriteQueue.prototype, 'take', function (original, pending) {
+      wrapMethod(RegionWriteQueue.prototype, 'take', function (original, pending) {
         const call = { ...pending.request.call, isExpired: true };
         original.call(this, { ...pending, request: { ...pending.request, call } });
       }),

@@ -11,7 +11,7 @@ import { ClusterView } from './cluster-view.js';
 import { needsNewSnapshot } from './shared-snapshots.js';
 import { MISSING, SnapshotReads, Wants } from './snapshot-reads.js';
 
-export class ClusterSnapshot implements Snapshot {
+export class ClusterBackendSnapshot implements Snapshot {
   readonly #host: BatchHost;
   /** The rows of the current step. */
   readonly #reads: SnapshotReads;

@@ -21,7 +21,7 @@ import type { BatchHost } from './batch-host.js';
 import { checkWrite, ONE_ENTRY } from './command-limits.js';
 import { Changes } from './changes.js';
 import { rowKeyIn } from './cluster-reader.js';
-import { ClusterSnapshot } from './cluster-snapshot.js';
+import { ClusterBackendSnapshot } from './cluster-snapshot.js';
 import { ClusterView, Dependencies } from './cluster-view.js';
 import { ReadAhead } from './read-ahead.js';
 import { type Job, SEVERAL_REGIONS } from './request.js';
@@ -171,7 +171,7 @@ export class Decision {
   #snapshotFor(job: Job, wants: Wants): Snapshot {
     const { at, nowMs } = this.reads;
     if (this.#slowness === 'large read' && at !== undefined)
-      return new ClusterSnapshot(this.#host, at, nowMs);
+      return new ClusterBackendSnapshot(this.#host, at, nowMs);
     job.slowness = 'large read';
     wants.hasTime = true;
     throw MISSING;

@@ -35,7 +35,7 @@ import {
 import { SeedHooks } from '../../../../src/sim/hooks.js';
 import { ClusterRows } from '../../../../src/transfer/rows/cluster-rows.js';
 import { KeyWriter } from '../../../../src/transfer/redis-import/key-writer.js';
-import { ClusterSnapshot } from '../../../../src/transfer/cluster-snapshot.js';
+import { ClusterRowSnapshot } from '../../../../src/transfer/cluster-snapshot.js';
 import { DamagedCollections } from '../../../../src/transfer/damaged-collections.js';
 import { DbRows } from '../../../../src/transfer/rows/db-rows.js';
 import { withCollections } from '../../../../src/transfer/export-collections.js';
@@ -70,7 +70,7 @@ async function gatewayOn(world: SimulatedCluster, addresses = world.addresses) {
     reap: () => world.settled(new Reaper(backend, env.clock, env.log).work()),
     exported: async (range: RowRange = {}) => {
       const own = await world.settled(reachCluster(env, addresses));
-      return world.settled(exportOf(await world.settled(ClusterSnapshot.open(env, own)), range));
+      return world.settled(exportOf(await world.settled(ClusterRowSnapshot.open(env, own)), range));
     },
   };
 }
