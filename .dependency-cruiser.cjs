@@ -9,6 +9,7 @@ const LAYERS = [
   'auth', // users, roles, logins and the audit log
   'log', // framing of record logs
   'encoding', // key and value encodings
+  'requests', // the types and checks of what callers pass in, for the embedded database and the client
   'engine', // the LSM engine
   'paging', // the cursors of `page`, for the embedded database and the client
   'locks', // locks and leader election, for the embedded database and the client
@@ -75,7 +76,12 @@ const layerRules = [
 /** These parts see less than their layer allows. */
 const isolationRules = [
   only('encoding/', ['base/'], 'Encodings serve the embedded database and the client alike.'),
-  only('engine/', ['base/', 'log/'], 'The engine gets clock, disk and workers through Env.'),
+  only('requests/', ['base/'], 'Requests serve the embedded database and the client alike.'),
+  only(
+    'engine/',
+    ['base/', 'log/', 'requests/'],
+    'The engine gets clock, disk and workers through Env.',
+  ),
   only(
     'env/(?!workers/worker-entry)',
     ['base/', 'env/'],
@@ -83,14 +89,14 @@ const isolationRules = [
   ),
   only(
     'locks/',
-    ['base/', 'engine/(requests|options|txn/attempts)\\.ts$'],
+    ['base/', 'requests/', 'engine/txn/attempts\\.ts$'],
     'Locks reach a database or a cluster only through LockHost.',
   ),
   only(
     'indexes/(?!embedded/)',
     [
-      ...['base/', 'encoding/', 'paging/'],
-      'engine/(requests|options|key-range|shown-key|txn/attempts|txn/modify[a-z-]*)\\.ts$',
+      ...['base/', 'encoding/', 'requests/', 'paging/'],
+      'engine/(requests|key-range|shown-key|txn/attempts|txn/modify[a-z-]*)\\.ts$',
     ],
     'Indexes reach a database or a cluster only through IndexHost. Only indexes/embedded knows the write queue.',
   ),
@@ -99,12 +105,25 @@ const isolationRules = [
     [
       'base/',
       'encoding/',
+      'requests/',
       'paging/',
       'locks/',
       'indexes/(?!embedded/)',
       'engine/(requests|key-range|txn/attempts|txn/modify[a-z-]*)\\.ts$',
     ],
     'A view reaches a database or a cluster only through the interfaces of views/backend.ts.',
+  ),
+  rule(
+    'shared-layers-encode-no-keys',
+    'These layers take only the types of read options from the requests of the engine. The shared checks are in src/requests.',
+    { path: anyOf(['paging/', 'views/', 'indexes/(?!embedded/|write/)']) },
+    { path: '^src/engine/requests\\.ts$', dependencyTypesNot: ['type-only'] },
+  ),
+  rule(
+    'index-shapes-are-apart',
+    'The embedded and the cluster parts of indexes do not import each other.',
+    { path: '^src/indexes/(embedded|cluster)/' },
+    { path: '^src/indexes/(embedded|cluster)/', pathNot: '^src/indexes/$1/' },
   ),
   only('raft/core/', ['base/'], 'The Raft core has no engine, disk or network.'),
   only('raft/log/', ['base/', 'log/', 'raft/'], 'The Raft log does not use the engine.'),
@@ -115,7 +134,7 @@ const isolationRules = [
   ),
   only(
     'raftstore/',
-    ['base/', 'auth/', 'log/', 'engine/', 'raft/', 'rpc/'],
+    ['base/', 'auth/', 'log/', 'requests/', 'engine/', 'raft/', 'rpc/'],
     'A store gets sockets and clocks through interfaces.',
   ),
   only(
@@ -128,7 +147,7 @@ const isolationRules = [
     [
       ...['base/', 'auth/', 'env/', 'encoding/', 'locks/', 'rpc/', 'raft/core/', 'config/'],
       'engine/(requests|options|key|key-range|shown-key|txn/(attempts|guard-rows|modify[a-z-]*|wait-lines))\\.ts$',
-      ...['paging/', 'indexes/', 'views/'],
+      ...['requests/', 'paging/', 'indexes/', 'views/'],
       'api/(database|defined|overloads|view-types)\\.ts$',
     ],
     'The client shares only the checks of input and the common interface with the embedded database.',
@@ -247,7 +266,7 @@ const packageRules = [
   rule(
     'core-without-packages',
     'The core imports no package. Native code comes in through Env.',
-    { path: anyOf(['base/', 'auth/', 'engine/', 'raft/', 'raftstore/', GATEWAY]) },
+    { path: anyOf(['base/', 'auth/', 'requests/', 'engine/', 'raft/', 'raftstore/', GATEWAY]) },
     { dependencyTypes: ['npm', 'npm-optional', 'npm-dev', 'npm-peer', 'npm-no-pkg'] },
   ),
   rule(

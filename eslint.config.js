@@ -201,7 +201,13 @@ export default tseslint.config(
     },
   },
   {
-    files: ['src/engine/**/*.ts', 'src/base/**/*.ts', 'src/raft/**/*.ts', 'src/raftstore/**/*.ts'],
+    files: [
+      'src/engine/**/*.ts',
+      'src/base/**/*.ts',
+      'src/requests/**/*.ts',
+      'src/raft/**/*.ts',
+      'src/raftstore/**/*.ts',
+    ],
     rules: { 'no-restricted-properties': ['error', MATH_RANDOM, ...MATH_INEXACT] },
   },
   {

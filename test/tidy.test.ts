@@ -90,7 +90,7 @@ const BANS: readonly Ban[] = [
   },
   {
     pattern: /\b(read|write)U?Int(8|16|32)(LE|BE)?\(/,
-    where: /^src\/(base|engine|raft|raftstore)\//,
+    where: /^src\/(base|requests|engine|raft|raftstore)\//,
     instead: 'DataView (8 times faster), or base/bytes/codec.ts',
   },
   {
@@ -101,13 +101,13 @@ const BANS: readonly Ban[] = [
   {
     // xxh64: the numbers of a WebAssembly module, and the slow way without it.
     pattern: /\bBigInt\b|\bgetBigU?[iI]nt64\b|\b\d+n\b/,
-    where: /^src\/(base\/(?!bytes\/xxh64)|engine\/|raft\/|raftstore\/)/,
+    where: /^src\/(base\/(?!bytes\/xxh64)|requests\/|engine\/|raft\/|raftstore\/)/,
     instead: 'numbers below 2^53 as two u32: base/bytes/codec.ts (BigInt costs 20 times as much)',
   },
   {
     // In src/encoding, most such errors only become the cause of one that names the key.
     pattern: /\bnew (Type|Range)Error\(/,
-    where: /^src\/(api|base(?!\/errors)|client|engine|env|keyv|level|locks|metrics)\//,
+    where: /^src\/(api|base(?!\/errors)|client|engine|env|keyv|level|locks|metrics|requests)\//,
     instead: 'typeError() or rangeError() of base/errors.ts, which add a code',
   },
   {
@@ -122,7 +122,7 @@ const BANS: readonly Ban[] = [
   },
   {
     pattern: /localeCompare|\.sort\(\)/,
-    where: /^src\/(base|engine|raft|raftstore)\//,
+    where: /^src\/(base|requests|engine|raft|raftstore)\//,
     instead: 'compareArrays or a comparison of numbers: order must not depend on the locale',
   },
 ];

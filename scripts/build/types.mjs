@@ -3,12 +3,25 @@
  * exists once, as a CommonJS module, which both `import` and `require` can use.
  */
 import { spawnSync } from 'node:child_process';
-import { mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
-import { dirname, join, relative } from 'node:path';
+import { appendFileSync, mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { dirname, join, posix, relative } from 'node:path';
 import { withPackages } from './package-types.mjs';
 
 /** None of TypeScript's default libraries declares `Symbol.dispose`. */
 const HEAD = '/// <reference lib="esnext.disposable" />\n';
+
+/**
+ * Maps a module of a release to the modules that now declare some of its names. A program's declaration files may import those names
+ * from the old path under `nokv/internal-types`, so the declarations of the old module export them too.
+ */
+const MOVED = {
+  'engine/requests': [
+    'requests/types',
+    'requests/families',
+    'requests/option-names',
+    'requests/checks',
+  ],
+};
 
 /** Checks the types of the sources, and writes dist/types. */
 export function buildTypes(root, entries) {
@@ -17,6 +30,12 @@ export function buildTypes(root, entries) {
   const flags = ['-p', root, '--emitDeclarationOnly', '--stripInternal', '--outDir', all];
   const { status } = spawnSync(process.execPath, [compiler, ...flags], { stdio: 'inherit' });
   if (status !== 0) process.exit(status ?? 1);
+  for (const [from, homes] of Object.entries(MOVED)) {
+    const lines = homes.map(
+      (home) => `export * from './${posix.relative(posix.dirname(from), home)}.js';\n`,
+    );
+    appendFileSync(join(all, `${from}.d.ts`), lines.join(''));
+  }
   const types = join(root, 'dist', 'types');
   const entryFiles = entries.map((name) => join(all, `${name}.d.ts`));
   for (const [file, text] of reachable([...entryFiles])) {
@@ -37,7 +56,7 @@ export function buildTypes(root, entries) {
 }
 
 /** Returns the files and everything that they import, with their texts. */
-function reachable(files) {
+export function reachable(files) {
   const found = new Map();
   for (let file = files.pop(); file !== undefined; file = files.pop()) {
     if (found.has(file)) continue;
@@ -54,7 +73,7 @@ function reachable(files) {
  * Exports the interfaces and classes that a module keeps to itself. A program with declaration output must name every type that it infers
  * from our signatures. If no entry point exports such a type, the compiler imports it through `nokv/internal-types/*` (package.json).
  */
-function nameable(text) {
+export function nameable(text) {
   return text.replace(/^(?=interface |declare (abstract )?class )/gm, 'export ');
 }
 

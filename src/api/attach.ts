@@ -16,7 +16,8 @@ import type {
   CollectionEncodings,
   TypedEncodings,
 } from '../encoding/types.js';
-import { checkNames, type GetOptions, type ReadOptions } from '../engine/requests.js';
+import type { GetOptions, ReadOptions } from '../engine/requests.js';
+import { checkNames } from '../requests/option-names.js';
 import type { DbHandle } from '../engine/shared/messages.js';
 import {
   type AttachOptions,

@@ -4,12 +4,9 @@ import type { Db as EngineDb } from '../engine/db.js';
 import { KIND_RANGE_DELETE, NO_EXPIRY } from '../engine/entry.js';
 import { userKeyOf } from '../engine/key.js';
 import { mustBeMeant, rangeToClear } from '../engine/key-range.js';
-import {
-  checkNames,
-  checkVersion,
-  type DeleteRangeOptions,
-  durabilityOf,
-} from '../engine/requests.js';
+import { checkVersion, durabilityOf } from '../requests/checks.js';
+import { checkNames } from '../requests/option-names.js';
+import type { DeleteRangeOptions } from '../requests/types.js';
 import { storedRange } from '../encoding/call-options.js';
 
 /**

@@ -18,13 +18,8 @@ import type {
   WithValue,
 } from '../encoding/types.js';
 import type { FamilyName } from '../engine/options.js';
-import type {
-  AtomicInput,
-  DeleteOptions,
-  PutOptions,
-  ScanOptions,
-  WriteOptions,
-} from '../engine/requests.js';
+import type { ScanOptions } from '../engine/requests.js';
+import type { AtomicInput, DeleteOptions, PutOptions, WriteOptions } from '../requests/types.js';
 import type { SchemaInput, SchemaOutput, StandardSchema } from '../indexes/standard-schema.js';
 import type { ModifyOptions } from '../engine/txn/modify.js';
 import type { DefineOptions } from '../indexes/types.js';

@@ -5,13 +5,8 @@
 import type { Change, Watch, WatchOptions } from '../base/rows/change.js';
 import type { EncodingName, Given } from '../encoding/encoding.js';
 import type { Place, PrefixOf, Range, WithValue } from '../encoding/types.js';
-import type {
-  PutOptions,
-  RowEntry,
-  ScanOptions,
-  WriteConditions,
-  WriteOptions,
-} from '../engine/requests.js';
+import type { ScanOptions } from '../engine/requests.js';
+import type { PutOptions, RowEntry, WriteConditions, WriteOptions } from '../requests/types.js';
 import type { ModifyOptions, TxnModifyOptions } from '../engine/txn/modify.js';
 import type {
   ArrayFieldNamedInOptionEach,

@@ -8,18 +8,16 @@ import type { Core } from '../engine/core.js';
 import { Db as EngineDb } from '../engine/db.js';
 import type { FamilyName, Options } from '../engine/options.js';
 import type { Env } from '../base/env.js';
+import type { GetOptions, ReadOptions, ScanOptions } from '../engine/requests.js';
 import type {
   BatchInput,
   DeleteOptions,
-  GetOptions,
   Key,
   PutOptions,
-  ReadOptions,
   RowEntry,
-  ScanOptions,
   Value,
   WriteOptions,
-} from '../engine/requests.js';
+} from '../requests/types.js';
 import type { Scan } from '../engine/read/scan.js';
 import { watch } from '../engine/watch/watch.js';
 import type { Transaction } from '../engine/txn/transaction.js';

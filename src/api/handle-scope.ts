@@ -7,7 +7,7 @@ import { runAll } from '../base/run-all.js';
 import type { BackupFollower } from '../backup/log/follow-database.js';
 import type { DbParts } from '../engine/parts.js';
 import type { Hold } from '../engine/read/read-view.js';
-import { rejectedWith } from '../engine/requests.js';
+import { rejectedWith } from '../requests/checks.js';
 import type { Transaction } from '../engine/txn/transaction.js';
 import { watch } from '../engine/watch/watch.js';
 import { passLostFile } from '../engine/files/lost-file.js';

@@ -1,7 +1,7 @@
 /** The types of batch operations. One batch may write to several collections. */
 import type { Unchecked } from '../base/unchecked.js';
 import type { Encoding, Given } from '../encoding/encoding.js';
-import type { AtomicInput } from '../engine/requests.js';
+import type { AtomicInput } from '../requests/types.js';
 import type { DeleteOptions, DeleteRangeOptions, Place, PutOptions } from './types.js';
 import type { TakesOperations } from './view-types.js';
 

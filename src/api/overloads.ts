@@ -16,7 +16,7 @@ import type {
   WithKeys,
   WithValue,
 } from '../encoding/types.js';
-import type { AtomicOptions, RowEntry, TxnAtomicOptions } from '../engine/requests.js';
+import type { AtomicOptions, RowEntry, TxnAtomicOptions } from '../requests/types.js';
 import type { TxnModifyOptions } from '../engine/txn/modify.js';
 
 /** A result that the embedded database returns directly, and a cluster as a promise. Always `await` it. */

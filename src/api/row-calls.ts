@@ -11,7 +11,8 @@ import type {
   CollectionEncodings,
   TypedEncodings,
 } from '../encoding/types.js';
-import type { GetOptions, ReadOptions, WriteOptions } from '../engine/requests.js';
+import type { GetOptions, ReadOptions } from '../engine/requests.js';
+import type { WriteOptions } from '../requests/types.js';
 import type { RangeEstimate } from '../engine/read/range-estimate.js';
 import type { Snapshot } from '../engine/read/snapshot.js';
 import type { BeginOptions } from '../engine/txn/oracle.js';

@@ -3,15 +3,17 @@ import type { Given } from '../encoding/encoding.js';
 import type { Place, Range } from '../encoding/types.js';
 import type { DbIterator as ByteIterator } from '../engine/read/db-iterator.js';
 import type {
-  DeleteOptions as ByteDeleteOptions,
-  DeleteRangeOptions,
-  PutOptions as BytePutOptions,
   /**
    * The range and the options of `scan`.
    * @interface
    */
   ScanOptions as ByteScanOptions,
 } from '../engine/requests.js';
+import type {
+  DeleteOptions as ByteDeleteOptions,
+  DeleteRangeOptions,
+  PutOptions as BytePutOptions,
+} from '../requests/types.js';
 import type { TxnPutOptions } from '../engine/txn/transaction.js';
 import type { Scan as ByteScan, ScanIterator } from '../engine/read/scan.js';
 import type { KeyVersion as ByteVersion } from '../engine/txn/versions.js';

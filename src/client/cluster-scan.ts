@@ -17,7 +17,8 @@ import type { SimulationHooks } from '../base/simulation.js';
 import type { Result } from '../rpc/messages/calls.js';
 import type { FoundRow, ReadSnapshot, ScanCall } from '../rpc/messages/kv.js';
 import { keyAfter, keyRangeOf } from '../engine/key-range.js';
-import { boundOf, type Key } from '../engine/requests.js';
+import { boundOf } from '../engine/requests.js';
+import type { Key } from '../requests/types.js';
 
 /** A row of a scan. The caller owns both arrays. */
 export interface Row {

@@ -169,7 +169,7 @@ export type {
   TxnAtomicOptions,
   Value,
   WriteConditions,
-} from '../engine/requests.js';
+} from '../requests/types.js';
 export {
   BusyError,
   ClosedError,

@@ -2,17 +2,15 @@
 import { typeError } from '../base/errors.js';
 import type { Unchecked } from '../base/unchecked.js';
 import type { RangeOptions } from '../engine/key-range.js';
-import {
-  type BatchInput,
-  checkNames,
-  type DeleteOptions,
-  type DeleteRangeOptions,
-  type GetOptions,
-  type Key,
-  type PutOptions,
-  type ReadOptions,
-  type ScanOptions,
-} from '../engine/requests.js';
+import type { GetOptions, ReadOptions, ScanOptions } from '../engine/requests.js';
+import { checkNames } from '../requests/option-names.js';
+import type {
+  BatchInput,
+  DeleteOptions,
+  DeleteRangeOptions,
+  Key,
+  PutOptions,
+} from '../requests/types.js';
 import type { Paged } from '../paging/types.js';
 
 /** Options for reading a past state. At most one of them may be set. */

@@ -5,7 +5,8 @@
 import { NokvError } from '../base/errors.js';
 import type { RowRange } from '../base/key-range.js';
 import { keyRangeOf } from '../engine/key-range.js';
-import { type Key, rangeToDelete } from '../engine/requests.js';
+import { rangeToDelete } from '../engine/requests.js';
+import type { Key } from '../requests/types.js';
 import { CLEAR_RANGES_MAX, CLEAR_REFUSED, type RowOperation } from '../rpc/messages/kv.js';
 import { RangeSet } from './txn/range-set.js';
 

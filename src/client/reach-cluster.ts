@@ -1,7 +1,7 @@
 /** Connects to a cluster and sets up the routing layers. Both `ClusterClient` and the Redis gateway are built on the result. */
 import type { Env } from '../base/env.js';
 import { NokvError, TimeoutError, typeError } from '../base/errors.js';
-import { checkNames } from '../engine/requests.js';
+import { checkNames } from '../requests/option-names.js';
 import { addressOf, splitAddresses } from '../rpc/address.js';
 import type { CallerIdentity } from '../rpc/net/caller.js';
 import type { RecordHolder } from '../rpc/messages/cluster-record.js';

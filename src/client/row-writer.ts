@@ -8,19 +8,17 @@ import { atCaller, NokvError } from '../base/errors.js';
 import type { RowRange } from '../base/key-range.js';
 import { type AtomicOperator, KEEP_EXPIRY } from '../base/rows/row-update.js';
 import { encodeKey } from '../engine/key.js';
+import { checkOperations } from '../engine/requests.js';
 import {
-  type AtomicOptions,
-  type BatchInput,
-  checkOperations,
   conditionOf,
   durabilityOf,
-  familyOf,
   isAtomic,
   keepsExpiry,
-  type Key,
-  NAMES,
   valueBytes,
-} from '../engine/requests.js';
+} from '../requests/checks.js';
+import { familyOf } from '../requests/families.js';
+import { NAMES } from '../requests/option-names.js';
+import type { AtomicOptions, BatchInput, Key } from '../requests/types.js';
 import { shownKey, unmetCondition } from '../engine/shown-key.js';
 import type { Result } from '../rpc/messages/calls.js';
 import {

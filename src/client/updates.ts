@@ -2,7 +2,8 @@
 import { TimeoutError } from '../base/errors.js';
 import type { NumberUpdate } from '../base/rows/row-update.js';
 import { decodeNumber } from '../base/rows/stored-number.js';
-import { atomicOperation, type AtomicInput, type RowEntry } from '../engine/requests.js';
+import { atomicOperation } from '../engine/requests.js';
+import type { AtomicInput, RowEntry } from '../requests/types.js';
 import type { FoundValue, PutOperation } from '../rpc/messages/kv.js';
 import { ownValue } from './cluster-scan.js';
 

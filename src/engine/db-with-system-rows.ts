@@ -7,7 +7,7 @@ import { Db } from './db.js';
 import { KIND_PUT } from './entry.js';
 import { FAMILY_SYSTEM } from './key.js';
 import type { Durability } from './options.js';
-import { SYSTEM_FAMILY } from './requests.js';
+import { SYSTEM_FAMILY } from '../requests/families.js';
 
 const ROWS_PER_BATCH = 1_000;
 

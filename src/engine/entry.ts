@@ -18,6 +18,9 @@
  */
 import { getU64, putU64 } from '../base/bytes/codec.js';
 import { ENCODED_KEY_BYTES_MIN } from '../base/limits.js';
+import { NO_EXPIRY } from '../base/rows/no-expiry.js';
+
+export { NO_EXPIRY };
 
 /** The entry kinds. These values are stored on disk and must not change. */
 export const KIND_PUT = 1;
@@ -35,9 +38,6 @@ export const FLAG_EXPIRY = 0x20;
 const FLAGS_KNOWN = FLAG_VERSION | FLAG_EXPIRY;
 
 export const ENTRY_HEADER_BYTES = 20; // on disk, frozen
-
-/** The `expiresAt` of an entry that never expires. */
-export const NO_EXPIRY = 0;
 
 export function entryNext(view: DataView, at: number): number {
   return view.getUint32(at, true);

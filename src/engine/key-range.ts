@@ -10,7 +10,10 @@ import {
 } from '../base/key-range.js';
 import { KEY_BYTES_MAX } from '../base/limits.js';
 import { isPrefixEnd } from '../base/prefix-end.js';
-import { boundOf, familyOf, type Key, keyBehind, NAMES, type ScanOptions } from './requests.js';
+import { boundOf, keyBehind, type ScanOptions } from './requests.js';
+import { familyOf } from '../requests/families.js';
+import { NAMES } from '../requests/option-names.js';
+import type { Key } from '../requests/types.js';
 import { encodeKey } from './key.js';
 
 /** A range in one column family. All given bounds apply together. Without bounds, the range covers the whole family. */

@@ -1,7 +1,7 @@
 /** The calls that the keyv adapter makes, on an embedded database and on a cluster. */
 import type { Awaitable, DatabaseOperation, DatabaseRows, DatabaseScan } from '../api/database.js';
 import type { Db } from '../api/open.js';
-import type { Key } from '../engine/requests.js';
+import type { Key } from '../requests/types.js';
 import { WriteGate } from '../level/write-gate.js';
 
 export interface KeyStore {

@@ -3,7 +3,7 @@ import { EMPTY_BYTES } from '../base/bytes/bytes.js';
 import type { BatchOperation } from '../engine/batch.js';
 import { KIND_DELETE, KIND_PUT, NO_EXPIRY } from '../engine/entry.js';
 import { FAMILY_DEFAULT } from '../engine/key.js';
-import { expiryOf } from '../engine/requests.js';
+import { expiryOf } from '../requests/checks.js';
 import { AbstractChainedBatch } from './abstract.js';
 import type { Data } from './format.js';
 

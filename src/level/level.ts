@@ -8,7 +8,7 @@ import { typeError } from '../base/errors.js';
 import type { Db } from '../api/open.js';
 import type { Env } from '../base/env.js';
 import { MIB } from '../base/limits.js';
-import type { PutOptions } from '../engine/requests.js';
+import type { PutOptions } from '../requests/types.js';
 import type { Snapshot } from '../engine/read/snapshot.js';
 import { createNodeEnv } from '../env/node-env.js';
 import { AbstractLevel, AbstractSnapshot } from './abstract.js';

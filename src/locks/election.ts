@@ -2,7 +2,7 @@
 import { unlessAborted } from '../base/time/aborted.js';
 import { rangeError, typeError } from '../base/errors.js';
 import { KIB } from '../base/limits.js';
-import { checkNames } from '../engine/requests.js';
+import { checkNames } from '../requests/option-names.js';
 import { HeldLock } from './held-lock.js';
 import type { LockHost } from './host.js';
 import { waitForGrant } from './lock-line.js';

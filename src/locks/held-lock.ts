@@ -7,7 +7,7 @@
  */
 import type { Timer } from '../base/env.js';
 import { ConflictError, NokvError } from '../base/errors.js';
-import { checkNames } from '../engine/requests.js';
+import { checkNames } from '../requests/option-names.js';
 import { checkBody } from '../engine/txn/attempts.js';
 import type { Grant } from './contender.js';
 import type { LockReads } from './host.js';

@@ -1,7 +1,7 @@
 /** The operations that locks need from an embedded database or a cluster client. All keys and values are bytes. */
 import type { Watch } from '../base/rows/change.js';
 import type { Env } from '../base/env.js';
-import type { BatchInput, WriteOptions } from '../engine/requests.js';
+import type { BatchInput, WriteOptions } from '../requests/types.js';
 import type { LocalEvents } from './local-events.js';
 import type { GuardedTransactionOptions } from './types.js';
 

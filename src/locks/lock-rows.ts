@@ -21,7 +21,8 @@ import {
   typeError,
 } from '../base/errors.js';
 import { isUtf8Text } from '../base/text/utf8.js';
-import { OWN_SYNC, type WriteOptions } from '../engine/requests.js';
+import { OWN_SYNC } from '../requests/checks.js';
+import type { WriteOptions } from '../requests/types.js';
 import type { LockHost, LockReads, LockWrite } from './host.js';
 import type { LocalEvents } from './local-events.js';
 

@@ -1,6 +1,6 @@
 /** Implements `lock` and `tryLock` of the embedded database and of the cluster client, and validates their options. */
 import { rangeError, typeError } from '../base/errors.js';
-import { checkNames } from '../engine/requests.js';
+import { checkNames } from '../requests/option-names.js';
 import { HeldLock } from './held-lock.js';
 import type { LockHost } from './host.js';
 import { type LockRequest, tryForGrant, waitForGrant } from './lock-line.js';

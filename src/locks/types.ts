@@ -1,5 +1,5 @@
 /** The public types of locks and leader election (docs/guides/locks.md). `Txn` is the transaction type of the database or client. */
-import type { Durability } from '../engine/options.js';
+import type { Durability } from '../requests/types.js';
 
 /** The options of `lock`, `tryLock` and `Election.campaign`. */
 export interface LockOptions {

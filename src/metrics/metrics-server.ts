@@ -20,7 +20,7 @@ import { createServer as createTlsServer } from 'node:https';
 import { type Clock, SILENT_LOG, type TlsMaterial } from '../base/env.js';
 import { IoError, NokvError, rangeError, typeError } from '../base/errors.js';
 import { PACKAGE_VERSION } from '../base/version.js';
-import { checkNames } from '../engine/requests.js';
+import { checkNames } from '../requests/option-names.js';
 import { clientNameOf, hasVerifiedCertificate } from '../env/net/client-name.js';
 import { budgetConnections } from '../env/net/descriptor-budget.js';
 import { contextOptionsOf, followReplacements } from '../env/net/server-context.js';

@@ -7,7 +7,7 @@ import { digestEmptyKey } from '../engine/digest/empty-key.js';
 import { sumOf } from '../engine/digest/row-digest.js';
 import { EMPTY_TOTALS, type FamilyTotals, publicFamilyOf } from '../engine/digest/family-totals.js';
 import { DATA_FAMILIES } from '../engine/key.js';
-import { nameOfFamily } from '../engine/requests.js';
+import { nameOfFamily } from '../requests/families.js';
 
 /**
  * Digests the rows that are live at the wall-clock time `atMs`. The database must not change meanwhile, so open it read-only.

@@ -11,7 +11,7 @@ import type { OpenOptions } from '../engine/options.js';
 import { settledPath } from '../engine/files/settled-path.js';
 import { RECEIPT_END, RECEIPT_PREFIX } from '../engine/receipt-keys.js';
 import type { ClusterDb } from '../engine/region/cluster-db.js';
-import { REPLICATED_SYSTEM_FAMILY, SYSTEM_FAMILY } from '../engine/requests.js';
+import { REPLICATED_SYSTEM_FAMILY, SYSTEM_FAMILY } from '../requests/families.js';
 import { CATALOG_COPY_KEY } from '../raftstore/region/store-rows.js';
 import {
   COUNT_KEY,

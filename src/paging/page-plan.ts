@@ -9,7 +9,8 @@ import { PAGE_ROWS_MAX } from '../base/limits.js';
 import { rangeOptions } from '../encoding/call-options.js';
 import type { RowFormat } from '../encoding/row-format.js';
 import { keyRangeOf } from '../engine/key-range.js';
-import { familyOf, type ScanOptions } from '../engine/requests.js';
+import type { ScanOptions } from '../engine/requests.js';
+import { familyOf } from '../requests/families.js';
 import { type CursorScope, decodeCursor } from './cursor.js';
 import type { PagePosition } from './types.js';
 

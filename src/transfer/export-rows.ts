@@ -5,7 +5,7 @@
 import type { RowSnapshot, RowStore, RowWrite, StoredRow } from './rows/row-store.js';
 import { boundsOf } from '../engine/key-range.js';
 import { FAMILY_DEFAULT } from '../engine/key.js';
-import { nameOfFamily } from '../engine/requests.js';
+import { nameOfFamily } from '../requests/families.js';
 import {
   familyOfRow,
   rowOfStored,

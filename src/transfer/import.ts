@@ -15,7 +15,7 @@ import { textChunks } from '../base/text/text.js';
 import { REDIS_EMPTY_KEY } from '../engine/digest/empty-key.js';
 import { encodeKey, FAMILY_DEFAULT } from '../engine/key.js';
 import { shownKey } from '../engine/shown-key.js';
-import type { WriteOptions } from '../engine/requests.js';
+import type { WriteOptions } from '../requests/types.js';
 import type { Durability, FamilyName } from '../engine/options.js';
 import type { DefinedImport, DefinedLine } from './defined/stored-key-import.js';
 import { dueRowsOf, HeldHeads, type IdChooser, type Publication } from './held-heads.js';

@@ -5,7 +5,7 @@
 import { isEmptyRange } from '../base/key-range.js';
 import { REDIS_EMPTY_KEY } from '../engine/digest/empty-key.js';
 import { keyRangeOf } from '../engine/key-range.js';
-import { REPLICATED_SYSTEM_FAMILY } from '../engine/requests.js';
+import { REPLICATED_SYSTEM_FAMILY } from '../requests/families.js';
 import type { RowRange, RowSnapshot, StoredRow } from './rows/row-store.js';
 
 /** True if an ascending scan of this range starts at the empty key of the default column family. */

@@ -22,13 +22,9 @@ import { newerManifest } from '../engine/inspect/salvage-sources.js';
 import { readMode, STANDALONE, wrongMode } from '../engine/files/mode-file.js';
 import type { FamilyName } from '../engine/options.js';
 import { openFor } from '../engine/recovery/recovery.js';
-import {
-  type BatchInput,
-  familyOf,
-  nameOfFamily,
-  rangeOf,
-  SYSTEM_FAMILY,
-} from '../engine/requests.js';
+import { rangeOf } from '../engine/requests.js';
+import { familyOf, nameOfFamily, SYSTEM_FAMILY } from '../requests/families.js';
+import type { BatchInput } from '../requests/types.js';
 import { FORMAT_REDIS_7_4 } from '../engine/write/format-gate.js';
 import { limitOfWorkdir } from '../engine/files/workdir-access.js';
 import { createNodeEnv } from '../env/node-env.js';

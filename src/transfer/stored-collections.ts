@@ -4,7 +4,7 @@
  */
 import type { RowStore } from './rows/row-store.js';
 import { REDIS_EMPTY_KEY } from '../engine/digest/empty-key.js';
-import type { WriteOptions } from '../engine/requests.js';
+import type { WriteOptions } from '../requests/types.js';
 import {
   collectionIdOf,
   derivedCollectionId,

@@ -2,7 +2,8 @@
 import { isBytes } from '../base/realms.js';
 import { noteFormat } from '../encoding/conflict-key.js';
 import type { RowFormat } from '../encoding/row-format.js';
-import { type Key, valueBytes } from '../engine/requests.js';
+import { valueBytes } from '../requests/checks.js';
+import type { Key } from '../requests/types.js';
 import type { ModifiedRow } from '../engine/txn/modify.js';
 import type { ByteTransaction } from './backend.js';
 

@@ -16,7 +16,9 @@ import {
   writeOptions,
 } from '../encoding/call-options.js';
 import type { RowFormat } from '../encoding/row-format.js';
-import { checkKeys, type Key, rejectedWith, type ScanOptions } from '../engine/requests.js';
+import type { ScanOptions } from '../engine/requests.js';
+import { checkKeys, rejectedWith } from '../requests/checks.js';
+import type { Key } from '../requests/types.js';
 import type { Awaitable } from '../indexes/awaitable.js';
 import { planPage } from '../paging/page-plan.js';
 import type { Backend, ByteReads, ByteRows, Found, LocalReads } from './backend.js';

@@ -3,7 +3,7 @@ import { join } from 'node:path';
 import { beforeAll, expect, it } from 'vitest';
 import { connect } from '../../src/client/index.js';
 import { openDb } from '../../src/engine/db.js';
-import { REPLICATED_SYSTEM_FAMILY, SYSTEM_FAMILY } from '../../src/engine/requests.js';
+import { REPLICATED_SYSTEM_FAMILY, SYSTEM_FAMILY } from '../../src/requests/families.js';
 import { createNodeEnv } from '../../src/env/node-env.js';
 import { EMPTY_KEY } from '../../src/redis/backend/embedded/layout.js';
 import { suiteDirectory } from '../env/temp-directory.js';

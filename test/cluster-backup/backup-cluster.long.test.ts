@@ -21,7 +21,7 @@ import { openDb } from '../../src/engine/db.js';
 import { REDIS_EMPTY_KEY } from '../../src/engine/digest/empty-key.js';
 import { FAMILIES } from '../../src/engine/digest/family-totals.js';
 import { FAMILY_REPLICATED_SYSTEM } from '../../src/engine/key.js';
-import { REPLICATED_SYSTEM_FAMILY } from '../../src/engine/requests.js';
+import { REPLICATED_SYSTEM_FAMILY } from '../../src/requests/families.js';
 import type { ClusterNode } from '../../src/node/store/node.js';
 import { SeedHooks } from '../../src/sim/hooks.js';
 import { intercept, keepSecondaryLock, refusal } from '../client/intercept.js';

@@ -20,7 +20,7 @@ import { restoreWith } from '../../src/backup/restore/restore-workdir.js';
 import { openTarget } from '../../src/backup/target/target.js';
 import { openDb } from '../../src/engine/db.js';
 import { FAMILY_DEFAULT, FAMILY_ELEMENTS, FAMILY_REPLICATED_SYSTEM } from '../../src/engine/key.js';
-import { REPLICATED_SYSTEM_FAMILY, SYSTEM_FAMILY } from '../../src/engine/requests.js';
+import { REPLICATED_SYSTEM_FAMILY, SYSTEM_FAMILY } from '../../src/requests/families.js';
 import { diagnoseCluster } from '../../src/diagnose/checks/cluster-checks.js';
 import { pruneStore, pruneWith } from '../../src/backup/prune-backups.js';
 import { ClusterState } from '../../src/raftstore/cluster/cluster-state.js';

@@ -2,8 +2,14 @@
  * One suite for the embedded database and the client of a cluster: code with `await` and `for await` runs on both. A store starts empty.
  */
 import { describe, expect, it } from 'vitest';
-import type { BatchInput, DeleteOptions, Key, PutOptions } from '../../src/engine/requests.js';
-import type { ScanOptions, Value } from '../../src/engine/requests.js';
+import type {
+  BatchInput,
+  DeleteOptions,
+  Key,
+  PutOptions,
+  Value,
+} from '../../src/requests/types.js';
+import type { ScanOptions } from '../../src/engine/requests.js';
 
 type Maybe<T> = T | Promise<T>;
 type Pair = { readonly key: Uint8Array; readonly value: Uint8Array };

@@ -1,7 +1,7 @@
 /** Tests every guarantee of the public API on every kind of machine. */
 import { beforeEach, describe, expect, it } from 'vitest';
 import type { Db } from '../../src/engine/db.js';
-import type { Key, Value } from '../../src/engine/requests.js';
+import type { Key, Value } from '../../src/requests/types.js';
 import type { OpenOptions } from '../../src/engine/options.js';
 import { rowsOf, text } from '../engine/db-fixture.js';
 import { type Machine, MACHINES } from './machines.js';

@@ -3,7 +3,7 @@
  * after a crash must equal that after some whole operation, at or after the last promised one.
  */
 import type { Db } from '../../src/engine/db.js';
-import type { BatchInput } from '../../src/engine/requests.js';
+import type { BatchInput } from '../../src/requests/types.js';
 import type { Durability } from '../../src/engine/options.js';
 import { hasCode, NokvError } from '../../src/base/errors.js';
 

@@ -4,7 +4,7 @@ import { openDb } from '../../src/api/open.js';
 import type { NokvError } from '../../src/base/errors.js';
 import { Prng } from '../../src/base/prng.js';
 import type { StoredEntry } from '../../src/engine/read/entry-scan.js';
-import type { RowEntry } from '../../src/engine/requests.js';
+import type { RowEntry } from '../../src/requests/types.js';
 import type { DefinedRows } from '../../src/indexes/defined-rows.js';
 import { IndexedRowWriter } from '../../src/indexes/write/row-writer.js';
 import { CollectionWriteQueue } from '../../src/indexes/cluster/write-queue.js';

@@ -5,7 +5,7 @@ import { restoreWith } from '../../src/backup/restore/restore-workdir.js';
 import { openTarget } from '../../src/backup/target/target.js';
 import { KIB, MIB } from '../../src/base/limits.js';
 import { TableWriter } from '../../src/engine/external/table-writer.js';
-import { SYSTEM_FAMILY } from '../../src/engine/requests.js';
+import { SYSTEM_FAMILY } from '../../src/requests/families.js';
 import { SimClock } from '../../src/sim/env/sim-clock.js';
 import { restoredRows, rowsOf } from '../backup/backup-fixture.js';
 import { createDbEnv, TINY } from '../engine/db-fixture.js';

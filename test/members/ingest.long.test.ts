@@ -3,7 +3,7 @@ import { openBytes } from '../../src/api/open-bytes.js';
 import type { Env } from '../../src/base/env.js';
 import { TableWriter } from '../../src/engine/external/table-writer.js';
 import { checkWorkdir } from '../../src/engine/inspect/check-workdir.js';
-import { SYSTEM_FAMILY } from '../../src/engine/requests.js';
+import { SYSTEM_FAMILY } from '../../src/requests/families.js';
 import { createDbEnv, rowsOf, text } from '../engine/db-fixture.js';
 import { createFile } from '../files.js';
 import { LocalMachine } from './local-machine.js';

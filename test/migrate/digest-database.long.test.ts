@@ -7,7 +7,7 @@ import { digestText, type RowTotals } from '../../src/engine/digest/row-digest.j
 import { KIND_PUT } from '../../src/engine/entry.js';
 import { FAMILY_SYSTEM } from '../../src/engine/key.js';
 import { writeMode } from '../../src/engine/files/mode-file.js';
-import { SYSTEM_FAMILY } from '../../src/engine/requests.js';
+import { SYSTEM_FAMILY } from '../../src/requests/families.js';
 import type { SimEnv } from '../../src/sim/env/sim-env.js';
 import { digestDatabase } from '../../src/migrate/digest-database.js';
 import { sumOfFamilies } from '../../src/engine/digest/family-totals.js';

@@ -2,7 +2,7 @@
 import { describe, expect, it } from 'vitest';
 import { type Db, openDb } from '../../src/engine/db.js';
 import { FAMILY_DEFAULT, FAMILY_LOCK, FAMILY_WRITE } from '../../src/engine/key.js';
-import { REPLICATED_SYSTEM_FAMILY, SYSTEM_FAMILY } from '../../src/engine/requests.js';
+import { REPLICATED_SYSTEM_FAMILY, SYSTEM_FAMILY } from '../../src/requests/families.js';
 import type { SimEnv } from '../../src/sim/env/sim-env.js';
 import { planMigration } from '../../src/migrate/plan.js';
 import type { OpenedStore } from '../../src/raftstore/lifecycle/open-store.js';

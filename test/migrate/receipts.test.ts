@@ -2,7 +2,7 @@
 import { expect, it } from 'vitest';
 import { openDb } from '../../src/engine/db.js';
 import { RECEIPT_PREFIX } from '../../src/engine/receipt-keys.js';
-import { SYSTEM_FAMILY } from '../../src/engine/requests.js';
+import { SYSTEM_FAMILY } from '../../src/requests/families.js';
 import { LocalMachine } from '../members/local-machine.js';
 import { envOn, migrate, WORKDIR } from './standalone-db.js';
 

@@ -11,7 +11,7 @@ import { type Db, openDb } from '../../src/engine/db.js';
 import { TableWriter } from '../../src/engine/external/table-writer.js';
 import { startJob } from '../../src/engine/jobs.js';
 import type { OpenOptions } from '../../src/engine/options.js';
-import type { BatchInput } from '../../src/engine/requests.js';
+import type { BatchInput } from '../../src/requests/types.js';
 import type { Snapshot } from '../../src/engine/read/snapshot.js';
 import type { Transaction } from '../../src/engine/txn/transaction.js';
 import { WriteQueue } from '../../src/engine/write/write-queue.js';

@@ -1,7 +1,7 @@
 /** ImportPositionStore decides where an import resumes, given the positions that its batches in flight have stored. */
 import { describe, expect, it } from 'vitest';
 import { openDb } from '../../src/engine/db.js';
-import { SYSTEM_FAMILY } from '../../src/engine/requests.js';
+import { SYSTEM_FAMILY } from '../../src/requests/families.js';
 import { DbRows } from '../../src/transfer/rows/db-rows.js';
 import {
   ImportPositionStore,

@@ -3,7 +3,7 @@ import { describe, expect, it } from 'vitest';
 import { NokvError } from '../../src/base/errors.js';
 import { Prng } from '../../src/base/prng.js';
 import { openDb, type Db } from '../../src/engine/db.js';
-import { SYSTEM_FAMILY } from '../../src/engine/requests.js';
+import { SYSTEM_FAMILY } from '../../src/requests/families.js';
 import { LOSE_UNSYNCED } from '../../src/sim/env/mem-crash.js';
 import type { SimEnv } from '../../src/sim/env/sim-env.js';
 import { DbRows } from '../../src/transfer/rows/db-rows.js';

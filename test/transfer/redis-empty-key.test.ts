@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { REPLICATED_SYSTEM_FAMILY, SYSTEM_FAMILY } from '../../src/engine/requests.js';
+import { REPLICATED_SYSTEM_FAMILY, SYSTEM_FAMILY } from '../../src/requests/families.js';
 import { EMPTY_KEY } from '../../src/redis/backend/embedded/layout.js';
 import { DbRows } from '../../src/transfer/rows/db-rows.js';
 import { exportedPages } from '../../src/transfer/redis-empty-key.js';

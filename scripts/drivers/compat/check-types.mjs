@@ -5,6 +5,7 @@
 import { spawnSync } from 'node:child_process';
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
+import { internalImportsOf } from './internal-types.mjs';
 import { ACCEPTED_BREAKS, WRITTEN_PROGRAMS } from './known-programs.mjs';
 import { generatePrograms } from './type-programs.mjs';
 
@@ -134,6 +135,20 @@ function breaksOf(root, { version, folder, released, programs }, errors) {
   ];
 }
 
+/** Returns the messages for the paths and names that a release exposed under `nokv/internal-types`, and this build does not. */
+function lostInternalTypes(root, scratch, { version, folder, released }) {
+  const imports = internalImportsOf(folder, Object.values(released.paths).flat());
+  if (imports.length === 0) return [];
+  writeFileSync(join(scratch, 'internal-types.mts'), imports.join('\n'));
+  const paths = { 'nokv/internal-types/*': [join(root, 'dist/types/*.d.ts')] };
+  const messages = compile(root, scratch, {
+    compilerOptions: { paths, ...COMPILER_OPTIONS },
+    files: ['internal-types.mts'],
+  });
+  console.log(`${version}: ${imports.length} paths under nokv/internal-types checked`);
+  return messages.map((message) => `${version}: ${message.trim()}`);
+}
+
 /** Returns a description of each break that is not accepted, and of each accepted break that no longer occurs. */
 export function checkTypes(root, scratch, extracted) {
   const releases = extracted.map((release) => withPrograms(root, release));
@@ -144,5 +159,8 @@ export function checkTypes(root, scratch, extracted) {
     build,
     releases.flatMap(({ programs }) => programs),
   );
-  return releases.flatMap((release) => breaksOf(root, release, errors));
+  return releases.flatMap((release) => [
+    ...breaksOf(root, release, errors),
+    ...lostInternalTypes(root, scratch, release),
+  ]);
 }

@@ -9,7 +9,7 @@ import { compareArrays, detach } from '../../base/bytes/bytes.js';
 import { containsKey, isEmptyRange, type UserRange } from '../../base/key-range.js';
 import { type ClusterScan, rangeFrom, type Row, type ScanPlan } from '../cluster-scan.js';
 import { keyAfter } from '../../engine/key-range.js';
-import type { Key } from '../../engine/requests.js';
+import type { Key } from '../../requests/types.js';
 import { type OwnWrite, rowAfter } from './own-write.js';
 import type { RangeSet } from './range-set.js';
 

@@ -9,7 +9,7 @@ import { storedRange } from '../../encoding/call-options.js';
 import { behindName, innerPrefix, nameAt } from '../../encoding/collection-prefix.js';
 import type { RowFormat } from '../../encoding/row-format.js';
 import { mustBeMeant } from '../../engine/key-range.js';
-import type { Key, WriteOptions } from '../../engine/requests.js';
+import type { Key, WriteOptions } from '../../requests/types.js';
 import type { DecodedReads, IndexHost, PlainView } from '../../indexes/host.js';
 import { listedNames, notACollection } from '../../indexes/format/layout.js';
 import type { LockHost } from '../../locks/host.js';

@@ -20,7 +20,7 @@ import type {
   WithKeys,
   WithValue,
 } from '../../encoding/types.js';
-import type { WriteOptions } from '../../engine/requests.js';
+import type { WriteOptions } from '../../requests/types.js';
 import type { RangeEstimate } from '../../rpc/messages/kv.js';
 import type {
   AsOf,

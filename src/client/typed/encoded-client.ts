@@ -6,7 +6,7 @@ import type { DatabaseOperation } from '../../api/database.js';
 import { forwardMethods } from '../../base/forward-methods.js';
 import { BYTE_ROWS, isEncodedBatch } from '../../encoding/call-options.js';
 import { overrideEncodedMethods } from '../../encoding/encoded-methods.js';
-import type { BatchInput, Key, WriteOptions } from '../../engine/requests.js';
+import type { BatchInput, Key, WriteOptions } from '../../requests/types.js';
 import type { IndexHost } from '../../indexes/host.js';
 import type { Election, Lock, LockOptions } from '../../locks/types.js';
 import { HANDLE_VIEW_CALLS } from '../../views/handle-view.js';

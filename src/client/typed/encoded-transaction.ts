@@ -5,7 +5,7 @@ import { settleLayout } from '../../base/object-layout.js';
 import { BYTE_ROWS } from '../../encoding/call-options.js';
 import { overrideEncodedMethods } from '../../encoding/encoded-methods.js';
 import type { Place } from '../../encoding/types.js';
-import type { Key } from '../../engine/requests.js';
+import type { Key } from '../../requests/types.js';
 import { TRANSACTION_VIEW_CALLS } from '../../views/transaction-view.js';
 import type { ClusterClient } from '../cluster-client.js';
 import type { ClusterPageOptions, ClusterReadOptions } from '../options.js';

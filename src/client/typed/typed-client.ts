@@ -11,7 +11,7 @@ import type {
   WithKeys,
   WithValue,
 } from '../../encoding/types.js';
-import type { AtomicOptions, WriteOptions } from '../../engine/requests.js';
+import type { AtomicOptions, WriteOptions } from '../../requests/types.js';
 import type { Election, Lock, LockOptions } from '../../locks/types.js';
 import type { RangeEstimate } from '../../rpc/messages/kv.js';
 import type { NodeStatus } from '../../rpc/messages/status.js';

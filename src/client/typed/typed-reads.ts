@@ -1,7 +1,7 @@
 /** The types of the reads that typed clients and typed transactions share. */
 import type { Given } from '../../encoding/encoding.js';
 import type { Range, WithKeys } from '../../encoding/types.js';
-import type { RowEntry } from '../../engine/requests.js';
+import type { RowEntry } from '../../requests/types.js';
 import type {
   ClusterGetOptions,
   ClusterPageOptions,

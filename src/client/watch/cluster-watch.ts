@@ -6,7 +6,9 @@
 import { checkCallbacks } from '../../base/arguments.js';
 import { detach } from '../../base/bytes/bytes.js';
 import type { Change, Watch, WatchOptions } from '../../base/rows/change.js';
-import { checkNames, familyOf, type Key } from '../../engine/requests.js';
+import { familyOf } from '../../requests/families.js';
+import { checkNames } from '../../requests/option-names.js';
+import type { Key } from '../../requests/types.js';
 import type { FamilyName } from '../../engine/options.js';
 import type { ChangedRow, ChangePosition } from '../../rpc/messages/changes.js';
 import { positionOf, tokenOf } from './change-token.js';

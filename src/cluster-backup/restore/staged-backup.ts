@@ -22,7 +22,7 @@ import type { Db } from '../../engine/db.js';
 import { ContentDigest } from '../../engine/digest/content-digest.js';
 import { digestText } from '../../engine/digest/row-digest.js';
 import type { Snapshot } from '../../engine/read/snapshot.js';
-import { SYSTEM_FAMILY } from '../../engine/requests.js';
+import { SYSTEM_FAMILY } from '../../requests/families.js';
 import { STORE_KEY } from '../../raftstore/region/store-rows.js';
 import { identityText } from '../../rpc/messages/cluster-record.js';
 import { type PlainRow, tableOfRows } from './table-of-rows.js';

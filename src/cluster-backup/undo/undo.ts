@@ -24,7 +24,7 @@ import { atWallTime } from '../../client/scan-in-region.js';
 import { bytePlaceOf } from '../../client/typed/byte-place.js';
 import { FAMILY_DEFAULT, FAMILY_REPLICATED_SYSTEM } from '../../engine/key.js';
 import type { FamilyName } from '../../engine/options.js';
-import { familyOf } from '../../engine/requests.js';
+import { familyOf } from '../../requests/families.js';
 import type { Encodings } from '../../indexes/format/definition.js';
 import { classifyKey, type MarkedIndexes, rebuildMarked } from '../../indexes/tools/tools.js';
 import { lastTimestampOf, TIMESTAMP_MIN } from '../../base/time/timestamp.js';

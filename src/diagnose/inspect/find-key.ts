@@ -14,7 +14,7 @@ import { FAMILY_DEFAULT, FAMILY_LOCK, FAMILY_WRITE } from '../../engine/key.js';
 import { MEMBER_MODES, readMode } from '../../engine/files/mode-file.js';
 import type { FamilyName } from '../../engine/options.js';
 import { TIMESTAMP_MIN, wallMsOf } from '../../base/time/timestamp.js';
-import { familyOf } from '../../engine/requests.js';
+import { familyOf } from '../../requests/families.js';
 import type { keyInCluster, KeyInCluster } from './key-in-cluster.js';
 import { createNodeEnv } from '../../env/node-env.js';
 

@@ -51,7 +51,7 @@ import { workdirStats } from '../../engine/inspect/workdir-stats.js';
 import { encodeKey } from '../../engine/key.js';
 import { type FamilyName, resolveOptions } from '../../engine/options.js';
 import type { History } from '../../engine/read/snapshot.js';
-import { familyOf } from '../../engine/requests.js';
+import { familyOf } from '../../requests/families.js';
 import type { WorkdirStats } from '../../engine/stats.js';
 import { sumOfBytes } from '../../engine/table-meta.js';
 import type { SegmentReport } from '../../engine/vlog/gc-picker.js';

@@ -13,7 +13,11 @@ import { KeyBuffer } from '../key.js';
 import { limitsOf } from '../read/read-limits.js';
 import type { PointReader, ReadState } from '../read/read-view.js';
 import type { SnapshotRegistry } from '../read/snapshot.js';
-import { checkKeys, familyOf, type Key, NAMES, type ReadOptions } from '../requests.js';
+import type { ReadOptions } from '../requests.js';
+import { checkKeys } from '../../requests/checks.js';
+import { familyOf } from '../../requests/families.js';
+import { NAMES } from '../../requests/option-names.js';
+import type { Key } from '../../requests/types.js';
 import { ABORTED, LOOKUP } from './async-read.js';
 import type { DiskReads } from './disk-reads.js';
 

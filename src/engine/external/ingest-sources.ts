@@ -3,7 +3,7 @@ import type { Env } from '../../base/env.js';
 import { NokvError, typeError } from '../../base/errors.js';
 import { tableName } from '../files/file-names.js';
 import type { FamilyName } from '../options.js';
-import { checkNames } from '../requests.js';
+import { checkNames } from '../../requests/option-names.js';
 import type { TableMeta } from '../table-meta.js';
 import type { Tree } from '../tree.js';
 import { builtTableOf } from './built-table.js';

@@ -12,18 +12,11 @@ import { MIB } from '../../base/limits.js';
 import { KIND_DELETE, KIND_PUT, NO_EXPIRY } from '../entry.js';
 import { FAMILY_DEFAULT, KeyBuffer } from '../key.js';
 import type { Compression, FamilyName, OpenOptions } from '../options.js';
-import {
-  checkNames,
-  checkVersion,
-  expiryOf,
-  familyOf,
-  type Key,
-  NAMES,
-  type PutOptions,
-  rangeToDelete,
-  type Value,
-  valueBytes,
-} from '../requests.js';
+import { rangeToDelete } from '../requests.js';
+import { checkVersion, expiryOf, valueBytes } from '../../requests/checks.js';
+import { familyOf } from '../../requests/families.js';
+import { checkNames, NAMES } from '../../requests/option-names.js';
+import type { Key, PutOptions, Value } from '../../requests/types.js';
 import { settledPath } from '../files/settled-path.js';
 import {
   BLOCK_BYTES_DEFAULT,

@@ -1,7 +1,7 @@
 /** The iterators of a scan. They are not generators, whose suspension and queue of promises cost as much as reading a small row. */
 import type { Clock } from '../../base/env.js';
 import type { DiskReads } from '../async/disk-reads.js';
-import { rejectedWith } from '../requests.js';
+import { rejectedWith } from '../../requests/checks.js';
 import type { Row } from './row.js';
 
 /** Rows between two turns of the event loop of an asynchronous scan. */

@@ -14,7 +14,8 @@ import { commitRecordsOf, locksOf, ROW_FAMILIES } from '../key.js';
 import { keyAfter } from '../key-range.js';
 import type { DbIterator } from '../read/db-iterator.js';
 import type { EntryReader } from '../read/entry-reader.js';
-import { LOCKS_FAMILIES, type ScanOptions } from '../requests.js';
+import type { ScanOptions } from '../requests.js';
+import { LOCKS_FAMILIES } from '../../requests/families.js';
 import { type ChangesHost, ChangesSince, rangeIn, type RowChange } from './changes-since.js';
 import { decodeCommitRecord, decodeLock, type LockRecord } from './transaction-rows.js';
 

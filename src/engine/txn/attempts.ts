@@ -20,7 +20,7 @@ import {
 import type { Env } from '../../base/env.js';
 import type { TransactionLayer } from '../../base/rows/transaction-layer.js';
 import { backoffMs, withJitter } from '../../base/time/backoff.js';
-import { rejectedWith } from '../requests.js';
+import { rejectedWith } from '../../requests/checks.js';
 import { Ticket, type WaitLines } from './wait-lines.js';
 
 /** What an attempt needs of a transaction. */

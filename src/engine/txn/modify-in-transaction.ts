@@ -11,7 +11,7 @@
  * - A commit fails while a call is running.
  */
 import { typeError } from '../../base/errors.js';
-import type { RowEntry } from '../requests.js';
+import type { RowEntry } from '../../requests/types.js';
 import { checkModify, type ModifiedRow, type TxnModifyOptions } from './modify.js';
 import { type Modifier, resultOf, whenResolved } from './modify-function.js';
 

@@ -4,7 +4,10 @@ import type { WatchOptions } from '../../base/rows/change.js';
 import type { OpenWatch } from '../member-link.js';
 import type { FamilyName } from '../options.js';
 import type { DbParts } from '../parts.js';
-import { checkNames, familyOf, type Key, rangeOf } from '../requests.js';
+import { rangeOf } from '../requests.js';
+import { familyOf } from '../../requests/families.js';
+import { checkNames } from '../../requests/option-names.js';
+import type { Key } from '../../requests/types.js';
 import { hubOf } from './hub.js';
 import { Watcher } from './watcher.js';
 

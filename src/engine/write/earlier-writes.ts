@@ -1,6 +1,6 @@
 /** Lets a read wait for the writes of one key that are in the write queue, without waiting for the syncs of other keys. */
 import { FAMILY_DEFAULT, type KeyBuffer } from '../key.js';
-import type { Key } from '../requests.js';
+import type { Key } from '../../requests/types.js';
 import { findPending } from './pending-entries.js';
 import type { WriteQueue } from './write-queue.js';
 

@@ -2,7 +2,8 @@
  * The writes of defined collections that have been called, but are not in the write queue yet (indexes/embedded). The other calls of the
  * database consult this object, so that they do not overtake those writes.
  */
-import { coversEarlierWrites, type WriteOptions } from '../requests.js';
+import { coversEarlierWrites } from '../../requests/checks.js';
+import type { WriteOptions } from '../../requests/types.js';
 import type { PlainWriter } from '../txn/remote-writer.js';
 
 /** Calls that will share a batch. A put or a delete without a condition joins them through `write`. */

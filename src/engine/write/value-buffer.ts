@@ -2,7 +2,8 @@
 import { bufferOver } from '../../base/bytes/bytes.js';
 import { KIB } from '../../base/limits.js';
 import { requireUtf8, UTF8_BYTES_MAX } from '../../base/text/utf8.js';
-import { type Value, valueBytes } from '../requests.js';
+import { valueBytes } from '../../requests/checks.js';
+import type { Value } from '../../requests/types.js';
 
 /** A longer string gets memory of its own, so that the buffer never exceeds 768 KiB. */
 export const REUSED_CHARS_MAX = 256 * KIB;

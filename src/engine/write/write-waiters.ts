@@ -18,7 +18,7 @@ import type { Env } from '../../base/env.js';
 import { BusyError } from '../../base/errors.js';
 import { GIB, KIB, MIB } from '../../base/limits.js';
 import type { KeyBuffer } from '../key.js';
-import { rejectedWith } from '../requests.js';
+import { rejectedWith } from '../../requests/checks.js';
 import { nothingWritten } from './nothing-written.js';
 import type { Waiter, WriteCounters } from './write-queue-host.js';
 

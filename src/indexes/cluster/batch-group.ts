@@ -5,7 +5,8 @@
  */
 import { hasCode, typeError } from '../../base/errors.js';
 import { isBytes } from '../../base/realms.js';
-import { type BatchInput, conditionOf, isAtomic } from '../../engine/requests.js';
+import { conditionOf, isAtomic } from '../../requests/checks.js';
+import type { BatchInput } from '../../requests/types.js';
 import { unmetCondition } from '../../engine/shown-key.js';
 import { ClaimOrder, type MayCommit } from './claim-order.js';
 import { idOf } from '../collection-keys.js';

@@ -15,7 +15,7 @@ import {
 import { Fifo } from '../../base/fifo.js';
 import { MIB } from '../../base/limits.js';
 import { AMPLE_MEMORY } from '../../base/memory-size.js';
-import type { WriteOptions } from '../../engine/requests.js';
+import type { WriteOptions } from '../../requests/types.js';
 import { BatchGroup } from './batch-group.js';
 import type { CollectionKeys } from '../collection-keys.js';
 import type { ByteRange, IndexHost } from '../host.js';

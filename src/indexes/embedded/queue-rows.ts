@@ -11,7 +11,7 @@ import { FAMILY_DEFAULT } from '../../engine/key.js';
 import type { DbParts } from '../../engine/parts.js';
 import type { ReadState } from '../../engine/read/read-view.js';
 import { visitRows } from '../../engine/read/visit-rows.js';
-import type { RowEntry } from '../../engine/requests.js';
+import type { RowEntry } from '../../requests/types.js';
 import { findPending, pendingKeys } from '../../engine/write/pending-entries.js';
 import { resolveBatch, rowInQueue } from '../../engine/write/resolve-batch.js';
 import type { WriteGroup } from '../../engine/write/write-group.js';

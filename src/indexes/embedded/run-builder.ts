@@ -10,7 +10,7 @@ import { Fifo } from '../../base/fifo.js';
 import { KIB } from '../../base/limits.js';
 import { runSoon } from '../../base/time/microtask.js';
 import { decodeUserKey, type KeyBuffer, userKeyLength } from '../../engine/key.js';
-import type { Durability } from '../../engine/options.js';
+import type { Durability } from '../../requests/types.js';
 import type { DbParts } from '../../engine/parts.js';
 import { type ConditionalWrite, explainCondition } from '../../engine/shown-key.js';
 import type { RemoteWriter } from '../../engine/txn/remote-writer.js';

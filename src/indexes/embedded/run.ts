@@ -4,7 +4,7 @@
  */
 import type { BatchOperation, DerivedBatch, PendingGroups } from '../../engine/batch.js';
 import { KIND_PUT } from '../../engine/entry.js';
-import type { Durability } from '../../engine/options.js';
+import type { Durability } from '../../requests/types.js';
 import type { DbParts } from '../../engine/parts.js';
 import type { WriteGroup } from '../../engine/write/write-group.js';
 import type { CollectionLayout } from '../collection-keys.js';

@@ -1,6 +1,6 @@
 /** Compares the rows of a defined collection with its index entries, at one snapshot. Memory holds only one step at a time. */
 import { compareArrays } from '../../base/bytes/bytes.js';
-import type { RowEntry } from '../../engine/requests.js';
+import type { RowEntry } from '../../requests/types.js';
 import { entryBytesIn } from '../write/array-load.js';
 import type { CollectionKeys, LiveIndex } from '../collection-keys.js';
 import { isBackfilling } from '../format/definition.js';

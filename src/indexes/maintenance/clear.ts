@@ -5,7 +5,8 @@
  * key prefixes and index ids. The steps then end, because everything that they had to delete is gone.
  */
 import { NokvError } from '../../base/errors.js';
-import { OWN_SYNC, type WriteOptions } from '../../engine/requests.js';
+import { OWN_SYNC } from '../../requests/checks.js';
+import type { WriteOptions } from '../../requests/types.js';
 import { entryBytesIn } from '../write/array-load.js';
 import type { Awaitable } from '../awaitable.js';
 import { type CollectionKeys, idOf } from '../collection-keys.js';

@@ -1,7 +1,7 @@
 /** Reads a key range in steps of bounded size, for adoptions, backfills, checks and `clear`. */
 import { checkCallbacks } from '../../base/arguments.js';
 import { MIB } from '../../base/limits.js';
-import { checkNames } from '../../engine/requests.js';
+import { checkNames } from '../../requests/option-names.js';
 import type { ByteRange, ByteReads, ByteRow, IndexHost } from '../host.js';
 import type { StepOptions } from '../types.js';
 

@@ -2,7 +2,9 @@
 import { checkCallbacks } from '../../base/arguments.js';
 import { unlessAborted } from '../../base/time/aborted.js';
 import { rangeOptions } from '../../encoding/call-options.js';
-import { checkNames, scanLimitOf, type ScanOptions } from '../../engine/requests.js';
+import type { ScanOptions } from '../../engine/requests.js';
+import { scanLimitOf } from '../../requests/checks.js';
+import { checkNames } from '../../requests/option-names.js';
 import { andThen, type Awaitable } from '../awaitable.js';
 import type { CollectionKeys, LiveIndex } from '../collection-keys.js';
 import { handled } from '../cluster/deferred-scan.js';

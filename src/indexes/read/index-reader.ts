@@ -4,7 +4,7 @@ import { detach } from '../../base/bytes/bytes.js';
 import { typeError } from '../../base/errors.js';
 import { endOf, isPrefixEnd, prefixIn } from '../../base/prefix-end.js';
 import { KeyWriter } from '../../encoding/key-writer.js';
-import { checkNames } from '../../engine/requests.js';
+import { checkNames } from '../../requests/option-names.js';
 import { encodeCursor } from '../../paging/cursor.js';
 import { planPage } from '../../paging/page-plan.js';
 import type { Page } from '../../paging/types.js';

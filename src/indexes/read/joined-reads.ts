@@ -1,5 +1,5 @@
 /** Reads index entries together with their rows in a transaction or a snapshot. api/direct-rows.ts does the same without one. */
-import type { RowEntry } from '../../engine/requests.js';
+import type { RowEntry } from '../../requests/types.js';
 import { andThen } from '../awaitable.js';
 import { joined } from '../collection-keys.js';
 import type {

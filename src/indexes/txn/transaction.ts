@@ -1,5 +1,7 @@
 /** The view of a transaction on a defined collection. The state that all views share is in scope.ts. */
-import { checkNames, type PutOptions, rejectedWith, type RowEntry } from '../../engine/requests.js';
+import { rejectedWith } from '../../requests/checks.js';
+import { checkNames } from '../../requests/option-names.js';
+import type { PutOptions, RowEntry } from '../../requests/types.js';
 import { retriesOf } from '../../engine/txn/attempts.js';
 import { type ModifyOptions, modifyRow } from '../../engine/txn/modify.js';
 import { modifyInTransaction } from '../../engine/txn/modify-in-transaction.js';

@@ -1,6 +1,5 @@
 /** Orders the calls that write to a defined collection. An embedded database and a cluster client each have their own implementation. */
-import type { Durability } from '../../engine/options.js';
-import type { WriteOptions } from '../../engine/requests.js';
+import type { Durability, WriteOptions } from '../../requests/types.js';
 import { type CollectionKeys, idOf } from '../collection-keys.js';
 import type { ByteRange, IndexHost } from '../host.js';
 import type { PendingWrites } from '../open-collections.js';

@@ -3,15 +3,11 @@ import { ClosedError, rangeError } from '../../base/errors.js';
 import { BATCH_COLLECTIONS_MAX } from '../../base/limits.js';
 import { isBytes } from '../../base/realms.js';
 import { isDefinedPlace } from '../../base/rows/transaction-layer.js';
-import {
-  type BatchInput,
-  checkNames,
-  checkOperations,
-  durabilityOf,
-  familyOf,
-  NAMES,
-  type WriteOptions,
-} from '../../engine/requests.js';
+import { checkOperations } from '../../engine/requests.js';
+import { durabilityOf } from '../../requests/checks.js';
+import { familyOf } from '../../requests/families.js';
+import { checkNames, NAMES } from '../../requests/option-names.js';
+import type { BatchInput, WriteOptions } from '../../requests/types.js';
 import type { CollectionKeys } from '../collection-keys.js';
 import { writesOf } from './collection-writes.js';
 import type { IndexHost } from '../host.js';

@@ -2,17 +2,11 @@
 import { rangeError, typeError } from '../../base/errors.js';
 import { KEY_BYTES_MAX } from '../../base/limits.js';
 import { writeOptions } from '../../encoding/call-options.js';
-import {
-  type BatchInput,
-  checkNames,
-  conditionOf,
-  expiryOf,
-  keepsExpiry,
-  type PutOptions,
-  familyOf,
-  rangeToDelete,
-  valueBytes,
-} from '../../engine/requests.js';
+import { rangeToDelete } from '../../engine/requests.js';
+import { conditionOf, expiryOf, keepsExpiry, valueBytes } from '../../requests/checks.js';
+import { familyOf } from '../../requests/families.js';
+import { checkNames } from '../../requests/option-names.js';
+import type { BatchInput, PutOptions } from '../../requests/types.js';
 import type { CollectionKeys } from '../collection-keys.js';
 import type { Expiry } from '../host.js';
 import { encodedRow } from '../schema/encoded-row.js';

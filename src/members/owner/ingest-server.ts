@@ -15,7 +15,7 @@ import { writeSystemRows } from '../../engine/external/system-rows.js';
 import { ROW_SEQ } from '../../engine/external/table-writer.js';
 import { parseStagedName, stagedPrefix } from '../../engine/files/file-names.js';
 import { RECEIPT_PREFIX } from '../../engine/receipt-keys.js';
-import { SYSTEM_FAMILY } from '../../engine/requests.js';
+import { SYSTEM_FAMILY } from '../../requests/families.js';
 import type { Ingest, Ingested } from '../calls.js';
 import { PROOF_MS, RECEIPT_MS, receiptPut } from '../receipts.js';
 

@@ -6,7 +6,7 @@ import { KIB } from '../../base/limits.js';
 import { OWNER_SOCKET_NAME } from '../../base/member-site.js';
 import type { Db } from '../../engine/db.js';
 import { resolveOptions } from '../../engine/options.js';
-import { SYSTEM_FAMILY } from '../../engine/requests.js';
+import { SYSTEM_FAMILY } from '../../requests/families.js';
 import { lostFileIn } from '../../engine/files/lost-file.js';
 import { Channel, FRAME_BYTES_MAX } from '../channel.js';
 import {

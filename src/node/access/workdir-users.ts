@@ -3,7 +3,7 @@ import { type Catalog, EMPTY_CATALOG } from '../../auth/catalog.js';
 import { CATALOG_KEY, decodeCatalog, encodeCatalog } from '../../auth/catalog-codec.js';
 import { NokvError } from '../../base/errors.js';
 import type { Db } from '../../engine/db.js';
-import { SYSTEM_FAMILY } from '../../engine/requests.js';
+import { SYSTEM_FAMILY } from '../../requests/families.js';
 import { FORMAT_REDIS_7_4 } from '../../engine/write/format-gate.js';
 import { systemPut } from '../../raftstore/system-rows.js';
 import type { UserEdit, UserStore } from '../../redis/acl/user-store.js';

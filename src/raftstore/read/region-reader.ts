@@ -15,7 +15,7 @@ import type { ClusterDb } from '../../engine/region/cluster-db.js';
 import { FAMILY_DEFAULT, FAMILY_ELEMENTS, locksOf } from '../../engine/key.js';
 import type { FamilyName } from '../../engine/options.js';
 import type { DbIterator } from '../../engine/read/db-iterator.js';
-import { LOCKS_FAMILIES, ROW_FAMILY_NAMES } from '../../engine/requests.js';
+import { LOCKS_FAMILIES, ROW_FAMILY_NAMES } from '../../requests/families.js';
 import type { Result } from '../../rpc/messages/calls.js';
 import {
   CLEAR_BYTES_MAX,

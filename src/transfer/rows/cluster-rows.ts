@@ -1,12 +1,9 @@
 /** The RowStore for a cluster. */
 import type { ClusterClient } from '../../client/cluster-client.js';
 import type { AsOf } from '../../client/options.js';
-import {
-  type DeleteOptions,
-  REPLICATED_SYSTEM_FAMILY,
-  type PutOptions,
-  type ReadOptions,
-} from '../../engine/requests.js';
+import type { ReadOptions } from '../../engine/requests.js';
+import { REPLICATED_SYSTEM_FAMILY } from '../../requests/families.js';
+import type { DeleteOptions, PutOptions } from '../../requests/types.js';
 import {
   CLUSTER_VERSION_MIN,
   CLUSTER_VERSION_OF_PROTOCOL_4,

@@ -2,14 +2,9 @@
 import { EMPTY_BYTES } from '../../base/bytes/bytes.js';
 import type { Db } from '../../engine/db.js';
 import type { DbIterator } from '../../engine/read/db-iterator.js';
-import {
-  type DeleteOptions,
-  familyOf,
-  type PutOptions,
-  type ReadOptions,
-  SYSTEM_FAMILY,
-  type WriteOptions,
-} from '../../engine/requests.js';
+import type { ReadOptions } from '../../engine/requests.js';
+import { familyOf, SYSTEM_FAMILY } from '../../requests/families.js';
+import type { DeleteOptions, PutOptions, WriteOptions } from '../../requests/types.js';
 import { FORMAT_REDIS_7_4 } from '../../engine/write/format-gate.js';
 import type { OpenCollections } from '../../indexes/open-collections.js';
 import type { ImportNotes, RowRange, RowStore, RowWrite, StoredRow } from './row-store.js';

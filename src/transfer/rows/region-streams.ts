@@ -13,7 +13,8 @@ import { compareArrays } from '../../base/bytes/bytes.js';
 import type { Clock } from '../../base/env.js';
 import { BusyError, TimeoutError } from '../../base/errors.js';
 import type { ClusterCalls } from '../../client/cluster-calls.js';
-import { familyOf, isConditional, valueBytes } from '../../engine/requests.js';
+import { isConditional, valueBytes } from '../../requests/checks.js';
+import { familyOf } from '../../requests/families.js';
 import type { RowOperation } from '../../rpc/messages/kv.js';
 
 /** Bulk writes are repeated, so that they outlast a busy or leaderless cluster. With the default timeout, the attempts take two minutes. */

@@ -6,14 +6,8 @@
 import { assert } from '../../base/assert.js';
 import type { Row } from '../../engine/read/row.js';
 import type { FamilyName } from '../../engine/options.js';
-import type {
-  BatchInput,
-  DeleteOptions,
-  PutOptions,
-  ReadOptions,
-  ScanOptions,
-  WriteOptions,
-} from '../../engine/requests.js';
+import type { ReadOptions, ScanOptions } from '../../engine/requests.js';
+import type { BatchInput, DeleteOptions, PutOptions, WriteOptions } from '../../requests/types.js';
 
 /** A row, owned by the receiver. */
 export interface StoredRow extends Row {

@@ -13,7 +13,7 @@ import { REDIS_EMPTY_KEY } from '../../../src/engine/digest/empty-key.js';
 import { TableWriter } from '../../../src/engine/external/table-writer.js';
 import { FAMILY_DEFAULT, FAMILY_LOCK, FAMILY_REPLICATED_SYSTEM } from '../../../src/engine/key.js';
 import type { OpenOptions } from '../../../src/engine/options.js';
-import { SYSTEM_FAMILY } from '../../../src/engine/requests.js';
+import { SYSTEM_FAMILY } from '../../../src/requests/families.js';
 import { prometheusText } from '../../../src/metrics/prometheus.js';
 import type { MemFs } from '../../../src/sim/env/mem-fs.js';
 import { SimClock } from '../../../src/sim/env/sim-clock.js';

@@ -15,7 +15,7 @@ import {
 } from '../../../src/backup/verify-backups.js';
 import { REDIS_EMPTY_KEY } from '../../../src/engine/digest/empty-key.js';
 import { FAMILY_DEFAULT } from '../../../src/engine/key.js';
-import { SYSTEM_FAMILY } from '../../../src/engine/requests.js';
+import { SYSTEM_FAMILY } from '../../../src/requests/families.js';
 import type { MemFs } from '../../../src/sim/env/mem-fs.js';
 import { SimClock } from '../../../src/sim/env/sim-clock.js';
 import type { SimEnv } from '../../../src/sim/env/sim-env.js';

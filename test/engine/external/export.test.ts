@@ -3,7 +3,7 @@ import { describe, expect, it } from 'vitest';
 import { Prng } from '../../../src/base/prng.js';
 import type { Db } from '../../../src/engine/db.js';
 import { COLLECTION_FAMILIES, FAMILY_ELEMENTS } from '../../../src/engine/key.js';
-import { nameOfFamily } from '../../../src/engine/requests.js';
+import { nameOfFamily } from '../../../src/requests/families.js';
 import { repetitions } from '../../depth.js';
 import { createFile } from '../../files.js';
 import { openSim, rowsOf, text, TINY } from '../db-fixture.js';

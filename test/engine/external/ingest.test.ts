@@ -6,7 +6,7 @@ import { TableWriter, type TableWriterOptions } from '../../../src/engine/extern
 import { INGEST_LANE } from '../../../src/engine/external/ingest.js';
 import type { Env } from '../../../src/base/env.js';
 import { openDb } from '../../../src/engine/db.js';
-import { SYSTEM_FAMILY } from '../../../src/engine/requests.js';
+import { SYSTEM_FAMILY } from '../../../src/requests/families.js';
 import { RUN_MANUALLY } from '../../../src/sim/env/inline-executor.js';
 import { createFile } from '../../files.js';
 import { openSim, reopen, rowsOf, text, TINY, WORKDIR, killAndReopen } from '../db-fixture.js';

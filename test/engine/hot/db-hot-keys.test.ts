@@ -2,7 +2,7 @@
 import { describe, expect, it } from 'vitest';
 import { BusyError } from '../../../src/base/errors.js';
 import type { Db } from '../../../src/engine/db.js';
-import { SYSTEM_FAMILY } from '../../../src/engine/requests.js';
+import { SYSTEM_FAMILY } from '../../../src/requests/families.js';
 import { statsLines } from '../../../src/cli/reports/stats-text.js';
 import { prometheusText } from '../../../src/metrics/prometheus.js';
 import { expectError, rejectionOf } from '../../outcomes.js';

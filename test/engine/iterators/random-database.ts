@@ -10,7 +10,7 @@ import { encodeKey, FAMILY_DEFAULT } from '../../../src/engine/key.js';
 import { openFlat, openVisible, rowQueryOf } from '../../../src/engine/read/open-visible.js';
 import type { ReadState } from '../../../src/engine/read/read-view.js';
 import { TurningCursor } from '../../../src/engine/read/turning-cursor.js';
-import type { BatchInput } from '../../../src/engine/requests.js';
+import type { BatchInput } from '../../../src/requests/types.js';
 import { type OpenedDb, openSim, TINY } from '../db-fixture.js';
 
 const KEYS = 120;

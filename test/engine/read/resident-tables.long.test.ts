@@ -6,7 +6,8 @@ import { CorruptionError } from '../../../src/base/errors.js';
 import { KIB, MIB } from '../../../src/base/limits.js';
 import { Prng } from '../../../src/base/prng.js';
 import { type Db, openDb } from '../../../src/engine/db.js';
-import type { BatchInput, GetOptions } from '../../../src/engine/requests.js';
+import type { GetOptions } from '../../../src/engine/requests.js';
+import type { BatchInput } from '../../../src/requests/types.js';
 import { openSim, text, WORKDIR } from '../db-fixture.js';
 import { openForTest } from '../open-for-test.js';
 

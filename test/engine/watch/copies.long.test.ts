@@ -8,7 +8,7 @@ import type { Change, Watch } from '../../../src/base/rows/change.js';
 import { hasCode } from '../../../src/base/errors.js';
 import { Prng } from '../../../src/base/prng.js';
 import { TableWriter } from '../../../src/engine/external/table-writer.js';
-import type { BatchInput } from '../../../src/engine/requests.js';
+import type { BatchInput } from '../../../src/requests/types.js';
 import { repetitions } from '../../depth.js';
 import { text, TINY } from '../db-fixture.js';
 import { openWatched, reopened, type Watched } from './watch-fixture.js';

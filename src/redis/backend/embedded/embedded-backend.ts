@@ -21,7 +21,7 @@ import { encodeKey } from '../../../engine/key.js';
 import type { Durability } from '../../../engine/options.js';
 import type { EntryReader } from '../../../engine/read/entry-reader.js';
 import { AT_END, AT_KEY } from '../../../engine/read/key-walk.js';
-import { nameOfFamily } from '../../../engine/requests.js';
+import { nameOfFamily } from '../../../requests/families.js';
 import {
   type ALL_KEYS,
   type Backend,

@@ -14,7 +14,7 @@ import { KIND_DELETE, KIND_PUT, NO_EXPIRY } from '../../../engine/entry.js';
 import type { EntryReader } from '../../../engine/read/entry-reader.js';
 import { AT_END, AT_GONE, AT_KEY, type KeyWalk } from '../../../engine/read/key-walk.js';
 import { FAMILY_SYSTEM } from '../../../engine/key.js';
-import { SYSTEM_FAMILY } from '../../../engine/requests.js';
+import { SYSTEM_FAMILY } from '../../../requests/families.js';
 import { EMPTY_KEY, EXPIRING, expiryBound, expiryKey, expiryOfIndexKey, KEYS } from './layout.js';
 import { PASSED_MAX } from './live-keys.js';
 import type { PendingWrites } from './pending.js';

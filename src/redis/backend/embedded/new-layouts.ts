@@ -3,7 +3,7 @@ import { NokvError } from '../../../base/errors.js';
 import { NO_EXPIRY } from '../../backend.js';
 import { idOfValue, isChunkedHead, isHead } from '../../keyspace/head.js';
 import { earliestExpiryOf } from '../../types/table/table-body.js';
-import type { BatchInput } from '../../../engine/requests.js';
+import type { BatchInput } from '../../../requests/types.js';
 import { familyOfRow } from '../local-rows.js';
 import { FAMILY_DEFAULT } from '../../../engine/key.js';
 import { isLocalId } from '../../keyspace/element-keys.js';

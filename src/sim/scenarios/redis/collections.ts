@@ -3,7 +3,7 @@
  * regions split and merge, also between a key and its rows. No element may be lost, and a flush must leave no row behind.
  */
 import { COLLECTION_FAMILIES } from '../../../engine/key.js';
-import { nameOfFamily } from '../../../engine/requests.js';
+import { nameOfFamily } from '../../../requests/families.js';
 import { pick } from '../../pick.js';
 import { attempt, insist } from '../../retry.js';
 import { Violation } from '../../violation.js';
