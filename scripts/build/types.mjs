@@ -3,25 +3,13 @@
  * exists once, as a CommonJS module, which both `import` and `require` can use.
  */
 import { spawnSync } from 'node:child_process';
-import { appendFileSync, mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
-import { dirname, join, posix, relative } from 'node:path';
+import { mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { dirname, join, relative } from 'node:path';
 import { withPackages } from './package-types.mjs';
+import { RELEASED_TYPES } from './released-types.mjs';
 
 /** None of TypeScript's default libraries declares `Symbol.dispose`. */
 const HEAD = '/// <reference lib="esnext.disposable" />\n';
-
-/**
- * Maps a module of a release to the modules that now declare some of its names. A program's declaration files may import those names
- * from the old path under `nokv/internal-types`, so the declarations of the old module export them too.
- */
-const MOVED = {
-  'engine/requests': [
-    'requests/types',
-    'requests/families',
-    'requests/option-names',
-    'requests/checks',
-  ],
-};
 
 /** Checks the types of the sources, and writes dist/types. */
 export function buildTypes(root, entries) {
@@ -30,15 +18,15 @@ export function buildTypes(root, entries) {
   const flags = ['-p', root, '--emitDeclarationOnly', '--stripInternal', '--outDir', all];
   const { status } = spawnSync(process.execPath, [compiler, ...flags], { stdio: 'inherit' });
   if (status !== 0) process.exit(status ?? 1);
-  for (const [from, homes] of Object.entries(MOVED)) {
-    const lines = homes.map(
-      (home) => `export * from './${posix.relative(posix.dirname(from), home)}.js';\n`,
-    );
-    appendFileSync(join(all, `${from}.d.ts`), lines.join(''));
+  const releasedFiles = [];
+  for (const [name, text] of Object.entries(RELEASED_TYPES)) {
+    const file = join(all, `${name}.d.ts`);
+    writeFileSync(file, `${readFileSync(file, 'utf8')}${text}\n`);
+    releasedFiles.push(file);
   }
   const types = join(root, 'dist', 'types');
   const entryFiles = entries.map((name) => join(all, `${name}.d.ts`));
-  for (const [file, text] of reachable([...entryFiles])) {
+  for (const [file, text] of reachable([...entryFiles, ...releasedFiles])) {
     const target = join(types, relative(all, file));
     mkdirSync(dirname(target), { recursive: true });
     const isEntry = entryFiles.includes(file);

@@ -1,0 +1,21 @@
+/**
+ * The names that a release exposed under `nokv/internal-types`, and that the source no longer declares at the same path. A program's
+ * declaration files may import them. The build appends each text to the declarations of its module, and publishes the module even if no
+ * entry point reaches it. These paths have no code, so a function that the source has dropped needs only its signature.
+ */
+export const RELEASED_TYPES = {
+  'client/cluster-calls': "export { RunningCalls } from '../base/running-calls.js';",
+  'client/write/contention': 'export declare const isDefinition: (read: Unchanged) => boolean;',
+  'engine/background/alarm': '', // no entry point reaches it
+  'engine/core': "export type NameSync = 'blocking' | 'deferred';",
+  'engine/recovery/wal-recovery':
+    'export declare function replaySegments(env: Env, workdir: string, version: Version, context: ReplayContext): ReplayedSegment[];',
+  'engine/requests': `
+export * from '../requests/checks.js';
+export * from '../requests/families.js';
+export * from '../requests/option-names.js';
+export * from '../requests/types.js';`,
+  'engine/sst/table-reader': "export { LoadedIndex } from './loaded-index.js';",
+  'engine/watch/retention-file':
+    'export declare function storeRetention(fs: Fs, workdir: string, settings: RetentionSettings): void;',
+};
