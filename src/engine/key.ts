@@ -29,7 +29,22 @@ import {
 } from '../base/rows/family-bytes.js';
 import { requireUtf8 } from '../base/text/utf8.js';
 
-export * from '../base/rows/family-bytes.js';
+export {
+  FAMILY_DEFAULT,
+  FAMILY_LOCK,
+  FAMILY_WRITE,
+  FAMILY_REPLICATED_SYSTEM,
+  FAMILY_ELEMENTS,
+  FAMILY_OWNERS,
+  COLLECTION_FAMILIES,
+  DATA_FAMILIES,
+  ROW_FAMILIES,
+  locksOf,
+  commitRecordsOf,
+  FAMILY_PIECES,
+  REGION_FAMILIES,
+  FAMILY_SYSTEM,
+} from '../base/rows/family-bytes.js';
 
 const FAMILY_NAMES: Readonly<Record<number, string>> = {
   [FAMILY_DEFAULT]: 'default',
