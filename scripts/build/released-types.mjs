@@ -6,7 +6,13 @@
 export const RELEASED_TYPES = {
   'client/cluster-calls': "export { RunningCalls } from '../base/running-calls.js';",
   'client/write/contention': 'export declare const isDefinition: (read: Unchanged) => boolean;',
-  'engine/background/alarm': "export { CautiousClock, LEAP_MARGIN_MS } from '';",
+  'engine/background/alarm': `
+export declare const LEAP_MARGIN_MS = 3600000;
+export declare class CautiousClock {
+  #private;
+  constructor(clock: Clock);
+  nowMs(): number;
+}`,
   'engine/core': "export type NameSync = 'blocking' | 'deferred';",
   'engine/recovery/wal-recovery':
     'export declare function replaySegments(env: Env, workdir: string, version: Version, context: ReplayContext): ReplayedSegment[];',

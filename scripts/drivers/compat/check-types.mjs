@@ -142,7 +142,8 @@ function lostInternalTypes(root, scratch, { version, folder, released }) {
   writeFileSync(join(scratch, 'internal-types.mts'), imports.join('\n'));
   const paths = { 'nokv/internal-types/*': [join(root, 'dist/types/*.d.ts')] };
   const messages = compile(root, scratch, {
-    compilerOptions: { paths, ...COMPILER_OPTIONS },
+    // With skipLibCheck, a name that is exported from a missing module would pass.
+    compilerOptions: { paths, ...COMPILER_OPTIONS, skipLibCheck: false },
     files: ['internal-types.mts'],
   });
   console.log(`${version}: ${imports.length} paths under nokv/internal-types checked`);
