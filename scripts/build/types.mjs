@@ -6,6 +6,7 @@ import { spawnSync } from 'node:child_process';
 import { mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { dirname, join, relative } from 'node:path';
 import { withPackages } from './package-types.mjs';
+import { RELEASED_TYPES } from './released-types.mjs';
 
 /** None of TypeScript's default libraries declares `Symbol.dispose`. */
 const HEAD = '/// <reference lib="esnext.disposable" />\n';
@@ -17,9 +18,15 @@ export function buildTypes(root, entries) {
   const flags = ['-p', root, '--emitDeclarationOnly', '--stripInternal', '--outDir', all];
   const { status } = spawnSync(process.execPath, [compiler, ...flags], { stdio: 'inherit' });
   if (status !== 0) process.exit(status ?? 1);
+  const releasedFiles = [];
+  for (const [name, text] of Object.entries(RELEASED_TYPES)) {
+    const file = join(all, `${name}.d.ts`);
+    writeFileSync(file, `${readFileSync(file, 'utf8')}${text}\n`);
+    releasedFiles.push(file);
+  }
   const types = join(root, 'dist', 'types');
   const entryFiles = entries.map((name) => join(all, `${name}.d.ts`));
-  for (const [file, text] of reachable([...entryFiles])) {
+  for (const [file, text] of reachable([...entryFiles, ...releasedFiles])) {
     const target = join(types, relative(all, file));
     mkdirSync(dirname(target), { recursive: true });
     const isEntry = entryFiles.includes(file);
@@ -37,7 +44,7 @@ export function buildTypes(root, entries) {
 }
 
 /** Returns the files and everything that they import, with their texts. */
-function reachable(files) {
+export function reachable(files) {
   const found = new Map();
   for (let file = files.pop(); file !== undefined; file = files.pop()) {
     if (found.has(file)) continue;
@@ -54,7 +61,7 @@ function reachable(files) {
  * Exports the interfaces and classes that a module keeps to itself. A program with declaration output must name every type that it infers
  * from our signatures. If no entry point exports such a type, the compiler imports it through `nokv/internal-types/*` (package.json).
  */
-function nameable(text) {
+export function nameable(text) {
   return text.replace(/^(?=interface |declare (abstract )?class )/gm, 'export ');
 }
 

@@ -16,7 +16,8 @@ import type {
   CollectionEncodings,
   TypedEncodings,
 } from '../encoding/types.js';
-import { checkNames, type GetOptions, type ReadOptions } from '../engine/requests.js';
+import type { GetOptions, ReadOptions } from '../engine/requests.js';
+import { checkNames } from '../requests/option-names.js';
 import type { DbHandle } from '../engine/shared/messages.js';
 import {
   type AttachOptions,
@@ -24,7 +25,7 @@ import {
   type Reader as EngineReader,
 } from '../engine/shared/reader.js';
 import type { Snapshot } from '../engine/read/snapshot.js';
-import { mustBePlain } from '../indexes/layout.js';
+import { mustBePlain } from '../indexes/format/layout.js';
 import type { Page } from '../paging/types.js';
 import { ReadingView } from '../views/row-view.js';
 import { EMBEDDED_BACKEND } from './embedded-backend.js';
