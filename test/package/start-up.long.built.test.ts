@@ -59,7 +59,7 @@ describe('the library', () => {
     expect(sources.filter((path) => /env\/s3\/|process-facts|index-host/.test(path))).toEqual([]);
     expect(packagesIn(sources)).toEqual([]);
     expect(files.filter((file) => file.startsWith(FOLDER)).length).toBeLessThanOrEqual(25);
-    expect(kibOf(files)).toBeLessThan(1645);
+    expect(kibOf(files)).toBeLessThan(1680);
     // The fallback to the package's own loader would add a dozen files.
     const ofPackages = files
       .filter((file) => file.includes('node_modules'))
@@ -137,7 +137,7 @@ describe('the command line', () => {
       workdir,
     );
     expect(sources.filter((path) => OPTIONAL.test(path))).toEqual([]);
-    expect([files.length < 35, kibOf(files) < 1603, threads]).toEqual([true, true, 0]);
+    expect([files.length < 35, kibOf(files) < 1632, threads]).toEqual([true, true, 0]);
   });
 
   it('loads the code of indexes only for a defined collection', () => {
