@@ -4,7 +4,7 @@ import type { Database } from '../../src/api/database.js';
 import type { ConnectOptions } from '../../src/client/index.js';
 import { ENCODINGS, storedKey } from '../conformance/forms.js';
 import { startCluster } from '../simulated-cluster.js';
-import { intercept, refusal } from './intercept.js';
+import { inDoubt, intercept, isCommitOf, refusal } from './intercept.js';
 
 const REGIONS = 40;
 const SCAN_MS = 200;
@@ -34,6 +34,9 @@ async function start(
     (await world.settled(Promise.resolve(db.scan(range).take(1000)))).map(({ key }) => key);
   return { world, db, scanned, keysOf };
 }
+
+/** A page that ends in this region has read ahead in the next one. */
+const LAST = 4;
 
 /** The refusal of a region that has served nothing at the snapshot. */
 const HISTORY = { details: { reason: 'history', key: null, startTs: 0, conflictTs: 0 } };
@@ -109,4 +112,72 @@ it('times out if a late region refuses every snapshot', async () => {
     call.kind === 'scan' && regionId === 3 ? refusal('NOKV_CONFLICT', HISTORY) : handle(),
   );
   await expect(keysOf({})).rejects.toMatchObject({ code: 'NOKV_TIMEOUT' });
+});
+
+it.each(['returns', 'throws'])('cancels its requests ahead when it %s', async (end) => {
+  const { world, db, keysOf } = await start({ timeoutMs: 10_000 });
+  await world.settled(db.put(keyAt(LAST - 1), 1));
+  let needless = 0;
+  intercept((call, handle, regionId) => {
+    if (call.kind !== 'scan' || regionId < LAST) return handle();
+    if (regionId === LAST)
+      return world
+        .nap(SCAN_MS)
+        .then(() => (end === 'returns' ? handle() : refusal('NOKV_REFUSED')));
+    needless++;
+    return inDoubt();
+  });
+  const keys = await keysOf({ limit: 1 }).catch(() => []);
+  expect(keys).toEqual(end === 'returns' ? [keyAt(LAST - 1)] : []);
+  await world.pass(10);
+  expect(needless).toBeGreaterThan(0);
+  needless = 0;
+  await world.pass(1000);
+  expect(needless).toBe(0);
+  const fromUs = world.world.nowUs;
+  await world.settled(db.close());
+  expect((world.world.nowUs - fromUs) / 1000).toBeLessThan(SCAN_MS);
+});
+
+it.each(['open', 'unknown'])(
+  'stops waiting for a lock ahead whose status is %s',
+  async (status) => {
+    const { world, db, scanned, keysOf } = await start({ timeoutMs: 10_000 });
+    await world.settled(db.put(keyAt(LAST - 1), 1));
+    const keys = [keyAt(LAST), keyAt(LAST + 1)];
+    let checks = 0;
+    intercept((call, handle) => {
+      if (keys.some((key) => isCommitOf(call, key))) return inDoubt();
+      if (call.kind !== 'resolve' || call.step !== 'ask') return handle();
+      checks++;
+      return status === 'open' ? handle() : inDoubt();
+    });
+    const writer = await world.connect();
+    writer.batch(keys.map((key) => ({ type: 'put', key, value: '1' }))).catch(() => undefined);
+    await world.pass(100);
+    // The page ends only after the request ahead has met the lock.
+    intercept(async (call, handle, regionId) => {
+      if (call.kind === 'scan' && regionId === LAST) await world.nap(3 * SCAN_MS);
+      return handle();
+    });
+    expect(await keysOf({ limit: 1 })).toEqual([keyAt(LAST - 1)]);
+    await world.pass(10);
+    expect(checks).toBeGreaterThan(0);
+    checks = scanned.length = 0;
+    await world.pass(1000);
+    expect({ checks, scanned }).toEqual({ checks: 0, scanned: [] });
+  },
+);
+
+it('times out if a range delete passes the same regions in every attempt', async () => {
+  const world = await startCluster({ stores: [1], cuts: ['g', 'n'] });
+  const db = await world.connect({ timeoutMs: 1000 });
+  await world.settled(db.put('x', '1'));
+  intercept((call, handle, regionId) =>
+    call.kind === 'prewrite' && regionId === 3 ? refusal('NOKV_EPOCH') : handle(),
+  );
+  await expect(world.settled(db.deleteRange('a', 'z'), 3000)).rejects.toMatchObject({
+    code: 'NOKV_TIMEOUT',
+    outcome: 'none',
+  });
 });

@@ -23,6 +23,7 @@ import { causeClause, oneStatement } from '../../base/text/one-statement.js';
 import { backoffMs } from '../../base/time/backoff.js';
 import { type Failure, OUT_OF_ORDER } from '../../rpc/messages/calls.js';
 import type { EvaluationTime } from './evaluation-time.js';
+import type { Frontier } from './frontier.js';
 
 export type CallState =
   | 'ordered'
@@ -73,6 +74,23 @@ export const isOutOfOrderFailure = ({ details }: Pick<Failure | NokvError, 'deta
 export const isOutOfOrder = (error: unknown): boolean =>
   error instanceof NokvError && isOutOfOrderFailure(error);
 
+/** The error of a cancelled request. It is a timeout, so a call that shares a lock resolution with the cancelled one goes on by itself. */
+export const CANCELLED = new TimeoutError('Cannot finish a request: it was cancelled', {
+  outcome: 'none',
+});
+
+/** Ends a read whose result is no longer needed. The read shares this object with its steps, which run one after another. */
+export class Cancellation {
+  isCancelled = false;
+  /** Ends the latest request, unless it has settled. */
+  onCancel: (() => void) | undefined = undefined;
+
+  cancel(): void {
+    this.isCancelled = true;
+    this.onCancel?.();
+  }
+}
+
 export class CallContext {
   /** The operation's name in error messages, such as "put". */
   readonly name: string;
@@ -104,6 +122,10 @@ export class CallContext {
   hasWaited = false;
   /** Called whenever the call has entered the call queue. */
   onQueued: (() => void) | undefined = undefined;
+  /** Set if the call may be cancelled. Its steps inherit this. */
+  cancellation: Cancellation | undefined = undefined;
+  /** For a write with range deletes: how far the scans of all its attempts have come in each range. */
+  frontiers: Frontier[] | undefined = undefined;
   readonly #env: ContextEnv;
   #state: CallState = 'running';
   #pauses = 0;
@@ -131,7 +153,9 @@ export class CallContext {
 
   /** Returns the context of another request that this call needs. */
   step(name = this.name, deadlineMs = this.deadlineMs): CallContext {
-    return new CallContext(this.#env, name, deadlineMs, this.sinceMs);
+    const step = new CallContext(this.#env, name, deadlineMs, this.sinceMs);
+    step.cancellation = this.cancellation;
+    return step;
   }
 
   get state(): CallState {
@@ -163,6 +187,7 @@ export class CallContext {
 
   /** True if no further attempt may start. */
   get isOver(): boolean {
+    if (this.cancellation?.isCancelled === true) return true;
     return this.leftMs <= 0 || this.#env.simulation?.buggify('deadline at retry') === true;
   }
 

@@ -37,7 +37,7 @@ import {
 } from '../../rpc/format.js';
 import { isKeepAlive } from '../../rpc/request-cost.js';
 import { Refusals } from './backlog.js';
-import { CallContext, isOutOfOrder } from './call-context.js';
+import { CallContext, CANCELLED, isOutOfOrder } from './call-context.js';
 import type { IsStuck, Nodes } from './nodes.js';
 import { type CallOwner, type CallPlan, PendingCall } from './pending-call.js';
 import { isStaleEpoch } from './results.js';
@@ -168,6 +168,11 @@ export class CallQueue implements CallOwner {
       reject(new ClosedError(context.name, 'client'));
       return undefined;
     }
+    const { cancellation } = context;
+    if (cancellation?.isCancelled === true) {
+      reject(CANCELLED);
+      return undefined;
+    }
     const isExempt = isKeepAlive(call);
     const isFull =
       this.#calls.size >= CALLS_MAX || (this.#bytes > 0 && this.#bytes + bytes > CALLS_BYTES_MAX);
@@ -184,17 +189,25 @@ export class CallQueue implements CallOwner {
     // The caller has read the clock a moment earlier. That alone delays the expiry by one poll at most.
     if (pending.deadlineMs < latestMs - 1) this.#shortDeadlines.add(pending);
     this.#bytes += bytes;
+    if (cancellation !== undefined) cancellation.onCancel = () => this.#cancel(pending);
     this.#dispatch(pending);
     if (!this.#isPolling) void this.#poll();
     if (!pending.isSettled) context.onQueued?.();
     return pending;
   }
 
-  /** Abandons a call without invoking either of its callbacks. Only for calls that write nothing. */
+  /** Abandons a call without invoking either of its callbacks. Only for calls whose outcome does not matter, such as reads. */
   drop(pending: PendingCall): void {
     if (pending.isSettled) return;
     if (pending.connection !== undefined) this.#cancelAttempt(pending, pending.connection);
     this.#settle(pending);
+  }
+
+  /** Rejects a request of a cancelled read. It may be a step of a lock resolution, which any later reader can complete. */
+  #cancel(pending: PendingCall): void {
+    if (pending.isSettled) return;
+    this.drop(pending);
+    pending.reject(CANCELLED);
   }
 
   /** Starts the next attempt of a request, as soon as there is room for it. */

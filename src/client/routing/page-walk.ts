@@ -3,12 +3,12 @@
  *
  * A page may cross any number of empty regions, as after a large `clear`. The walk therefore keeps its position when a region splits or
  * merges, and each further region restarts its timeout. It also reads ahead, in as many regions as it has passed, so a page that ends in
- * its first or second region sends no needless request.
+ * its first or second region sends no needless request. The requests that are still ahead when the walk ends are cancelled.
  */
-import { compareArrays } from '../../base/bytes/bytes.js';
 import { intersectRanges, type UserRange } from '../../base/key-range.js';
 import type { ReadSnapshot, ScanCall } from '../../rpc/messages/kv.js';
-import type { CallContext } from './call-context.js';
+import { type CallContext, Cancellation } from './call-context.js';
+import { Frontier } from './frontier.js';
 import type { RegionCalls } from './region-calls.js';
 import {
   isSnapshotUnavailable,
@@ -36,6 +36,7 @@ interface Part {
 interface Ahead {
   readonly part: Part;
   readonly page: Promise<Page | undefined>;
+  readonly cancellation: Cancellation;
 }
 
 export class PageWalk {
@@ -47,10 +48,16 @@ export class PageWalk {
   #rest: UserRange;
   #rows: Page['rows'][number][] = [];
   #bytes = 0;
-  /** The furthest border that the walk has crossed at any snapshot. A walk that starts again makes no progress until it is beyond it. */
-  #furthest: Uint8Array | undefined = undefined;
+  readonly #frontier: Frontier;
 
-  constructor(regions: RegionCalls, context: CallContext, call: ScanCall) {
+  /** A caller that may scan the range again within one call passes the same `frontier` each time. */
+  constructor(
+    regions: RegionCalls,
+    context: CallContext,
+    call: ScanCall,
+    frontier = new Frontier(),
+  ) {
+    this.#frontier = frontier;
     this.#regions = regions;
     this.#context = context;
     this.#call = call;
@@ -75,8 +82,16 @@ export class PageWalk {
   }
 
   async #walk(): Promise<Page> {
-    const [regions, context] = [this.#regions, this.#context];
     const ahead: Ahead[] = [];
+    try {
+      return await this.#readParts(ahead);
+    } finally {
+      for (const { cancellation } of ahead) cancellation.cancel();
+    }
+  }
+
+  async #readParts(ahead: Ahead[]): Promise<Page> {
+    const [regions, context] = [this.#regions, this.#context];
     for (let passed = 0; ; passed++) {
       const early = ahead.shift();
       const part = early?.part ?? this.#partOf(this.#rest, await this.#nextRoute());
@@ -117,10 +132,7 @@ export class PageWalk {
     this.#rest = rest;
     const { isReverse } = this.#call;
     const border = (isReverse ? rest.end : rest.start) as Uint8Array;
-    const order = this.#furthest && compareArrays(border, this.#furthest) * (isReverse ? -1 : 1);
-    if (order !== undefined && order <= 0) return;
-    this.#furthest = border;
-    this.#regions.noteProgress(this.#context);
+    if (this.#frontier.advance(border, isReverse)) this.#regions.noteProgress(this.#context);
   }
 
   /** Sends requests for the parts after `current` until `ahead` has `count` of them, or a route is missing. */
@@ -130,7 +142,9 @@ export class PageWalk {
       const route = rest && this.#cachedRoute(rest);
       if (rest === undefined || route === undefined) return;
       const part = this.#partOf(rest, route);
-      ahead.push({ part, page: this.#send(this.#context.step(), part).catch(() => undefined) });
+      const step = this.#context.step();
+      const cancellation = (step.cancellation = new Cancellation());
+      ahead.push({ part, cancellation, page: this.#send(step, part).catch(() => undefined) });
     }
   }
 

@@ -19,6 +19,7 @@ import {
 } from '../../rpc/messages/kv.js';
 import type { RowKey } from '../../rpc/messages/txn.js';
 import type { CallContext } from '../routing/call-context.js';
+import { Frontier } from '../routing/frontier.js';
 import type { RegionCalls } from '../routing/region-calls.js';
 import { snapshotAt } from '../routing/results.js';
 
@@ -33,7 +34,7 @@ export interface RangeWrite extends WriteCall {
 export interface RangeWriteHost {
   readonly regions: RegionCalls;
   readonly context: CallContext;
-  read(call: GetCall | ScanCall): Promise<Result>;
+  read(call: GetCall | ScanCall, frontier?: Frontier): Promise<Result>;
 }
 
 /**
@@ -108,11 +109,15 @@ async function firstRow(
   const scan = { kind: 'scan', bytesMax: MIB, isKeysOnly: true, isReverse: false, at } as const;
   let first: RowKey | undefined;
   let [rows, bytes] = [0, 0];
-  for (const { family, start: from, end } of ranges) {
+  const frontiers = (host.context.frontiers ??= ranges.map(() => new Frontier()));
+  for (const [i, { family, start: from, end }] of ranges.entries()) {
     let start = from;
     do {
       const call = { ...scan, family, start, end, rowsMax: isCounted ? PAGE_ROWS : 1 };
-      const page = (await host.read(call)) as Extract<Result, { readonly kind: 'scan' }>;
+      const page = (await host.read(call, frontiers[i])) as Extract<
+        Result,
+        { readonly kind: 'scan' }
+      >;
       for (const { key } of page.rows) {
         first ??= { family, key };
         if (!isCounted) return first;
