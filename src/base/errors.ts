@@ -387,6 +387,13 @@ export class ConflictError extends NokvError {
   }
 }
 
+/** Returns the conflict of a transaction whose read has failed, because its snapshot is unavailable. `message` describes that read. */
+export function conflictOfRead(startTs: number, message: string): ConflictError {
+  const error = new ConflictError({ reason: 'history', key: null, startTs, conflictTs: 0 });
+  const stack = error.stack?.replace(error.message, () => message);
+  return Object.assign(error, { message, stack });
+}
+
 /** Replaces the key that an error names, in place, because the retry loop of a transaction recognizes the error by its identity. */
 export function renameConflictKey(error: ConflictError, userKey: string): void {
   if (userKey === error.userKey) return;

@@ -60,6 +60,8 @@ it('never moves the snapshot of a view after a read has returned', async () => {
   });
   await expect(world.settled(viewing)).rejects.toMatchObject({
     code: 'NOKV_CONFLICT',
+    message:
+      'Cannot read at this snapshot: it is too old, or was taken while a region could not reach PD',
     details: { reason: 'history' },
   });
 });
