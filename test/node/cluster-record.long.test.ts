@@ -356,9 +356,11 @@ describe('the cluster version', () => {
   it('gives the nodes of a new cluster the newest workdir format', async () => {
     const cluster = await new Cluster(new SimulatedWorld(9), 1, 1, 1).start();
     await cluster.agreed();
-    expect([...cluster.nodes.values(), ...cluster.members.values()].map(workdirFormat)).toEqual([
-      5, 5,
-    ]);
+    // A node raises its format after it has stored the record.
+    const formats = () =>
+      [...cluster.nodes.values(), ...cluster.members.values()].map(workdirFormat);
+    await cluster.until(() => formats().every((format) => format > 4), 1000);
+    expect(formats()).toEqual([5, 5]);
   });
 
   it('names an upgrade as the fix when a node is too old for a call', async () => {

@@ -5,7 +5,6 @@ import { COUNTER_CUT, Counters } from './counters.js';
 import { startLeases } from './leases.js';
 import type { Db, Load, Workload } from './load.js';
 import { REDIS_CUT, startRedis } from './redis.js';
-import { check } from './run.js';
 import { SCAN_CUT, type ScanRead, startScans } from './scans.js';
 import { Watchers } from './watchers.js';
 
@@ -42,13 +41,16 @@ export async function startWorkloads(
   counters.start();
   await load.untilProgress();
   return async () => {
+    // A lease is granted only once per TTL, so a short run may have to go on for a while.
+    const lacking = (): string[] =>
+      Object.entries(load.counts)
+        .filter(([, { acknowledged }]) => acknowledged < OPERATIONS_MIN)
+        .map(([name]) => name);
+    await load.run.until(
+      () => `${OPERATIONS_MIN} operations of these have succeeded: ${lacking().join(', ')}`,
+      () => lacking().length === 0,
+    );
     await load.stop();
     for (const workload of workloads) await workload.verify(db);
-    for (const [name, { acknowledged }] of Object.entries(load.counts)) {
-      check(
-        acknowledged >= OPERATIONS_MIN,
-        () => `void: only ${acknowledged} operations of "${name}" succeeded`,
-      );
-    }
   };
 }
