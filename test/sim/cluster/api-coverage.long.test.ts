@@ -25,6 +25,8 @@ const INTERNAL = [
 /** Only the index layer calls these internal members, and the scenario `indexes` runs that layer. */
 const OF_INDEXES = [
   'ClusterClient.byteIndexHost',
+  'ClusterScan.readAhead',
+  'TransactionScan.readAhead',
   'ClusterTransaction.rowsForLayer',
   'ClusterTransaction.getEntries',
   'ClusterTransaction.hasReached',
