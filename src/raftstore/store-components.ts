@@ -171,6 +171,9 @@ export class StoreComponents {
       floor: regions.floor,
       peers: regions.peers,
       activity: this.activity,
+      sendRaftMessage: (peer, message) => {
+        this.loop.send(peer, message);
+      },
     });
     this.merges = new Merges({ clock, regions, joiner, destroyer, book, transport });
     this.applier = this.#newApplier();

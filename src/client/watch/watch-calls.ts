@@ -23,7 +23,10 @@ export interface Watcher {
 
 /** The timeout of one request, including its long poll. */
 const CALL_MS = 20_000;
-/** The limits on long polls and on the other requests. Together they stay below the 4,096 that a node accepts per connection. */
+/**
+ * The limits on long polls and on the other requests, for all nodes together. A node accepts 4,096 requests per connection, and ordinary
+ * calls count too. If nearly all of them go to one node, that node may refuse the excess as overloaded.
+ */
 const POLLS_MAX = 3_000;
 const FETCHES_MAX = 1_000;
 /** The long-poll timeout. The short one applies when the polls exceed POLLS_MAX, so that they take turns. */

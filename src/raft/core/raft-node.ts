@@ -183,6 +183,11 @@ export class RaftNode {
     if (this.#raft.state !== STATE_LEADER) this.#raft.electionElapsed = ticks;
   }
 
+  /** The ticks since a follower last heard of its leader. */
+  get electionElapsed(): number {
+    return this.#raft.electionElapsed;
+  }
+
   /** Campaigns now, if this node may. */
   campaign(): void {
     this.#request(MSG_HUP, NONE, NO_ENTRIES);

@@ -1,7 +1,9 @@
 /** Idle regions hibernate, and wake up at once when a request arrives or a store dies. */
 import { describe, expect, it, vi } from 'vitest';
-import { MSG_PRE_VOTE } from '../../../src/raft/core/index.js';
+import { FAMILY_DEFAULT } from '../../../src/engine/key.js';
+import { MSG_PRE_VOTE, MSG_PRE_VOTE_RESP } from '../../../src/raft/core/index.js';
 import type { Peer } from '../../../src/raftstore/peer.js';
+import { utf8 } from '../../utf8.js';
 import { IDS, TICK_MS } from '../store-group.js';
 import { TwoRegions } from '../two-regions.js';
 
@@ -124,5 +126,58 @@ describe('an idle region', () => {
     // The longest election timeout has 11 ticks.
     await two.group.pass(11 * TICK_MS);
     expect(followers.map((peer) => peer.storeOf(peer.leader) === leader)).toEqual([false, false]);
+  });
+});
+
+describe('a follower of a hibernating leader', () => {
+  it.each([1, 2])('wakes the leader and does not campaign, if %i of them wake', async (count) => {
+    await using two = await rested(7);
+    const peers = peersOf(two, 1);
+    const terms = peers.map(({ term }) => term);
+    let preVotes = 0;
+    two.group.isLost = (note) => {
+      if (note.kind === 'raft' && note.envelope.message.type === MSG_PRE_VOTE) preVotes++;
+      return false;
+    };
+    for (const peer of peers.filter(({ isLeader }) => !isLeader).slice(0, count)) peer.wake();
+    await two.group.pass(3 * REST_TICKS * TICK_MS);
+    expect([preVotes, hibernatingIn(two, 1)]).toEqual([0, 3]);
+    expect(peers.map(({ term }) => term)).toEqual(terms);
+  });
+
+  it('tries to wake a silent leader only a few times, even if it cannot campaign', async () => {
+    await using two = await rested(8);
+    const leader = await two.leaderOf(1);
+    for (const peer of peersOf(two, 1).filter(({ isLeader }) => !isLeader)) {
+      const tick = peer.tick.bind(peer);
+      vi.spyOn(peer, 'tick').mockImplementation(() => {
+        tick(Infinity);
+      });
+    }
+    let attempts = 0;
+    two.group.isLost = (note, to) => {
+      const isToLeader = note.kind === 'raft' && note.envelope.regionId === 1 && to === leader;
+      if (isToLeader && note.envelope.message.type === MSG_PRE_VOTE_RESP) attempts++;
+      return true;
+    };
+    await two.group.pass(100 * TICK_MS);
+    // Each follower wakes after 6 ticks, and tries at every second tick until the 12th.
+    expect(attempts).toBe(2 * 4);
+  });
+
+  it('serves a stale read without waking', async () => {
+    await using two = await rested(9);
+    const timeMs = peersOf(two, 1)[0]!.region.nowMs + 1;
+    await two.write('a', '2');
+    await two.group.until(() => hibernatingIn(two, 1) === 3);
+    const follower = two.group.stores.get(await followerOf(two))!;
+    const { result } = await two.group.ask(follower, {
+      kind: 'get',
+      family: FAMILY_DEFAULT,
+      keys: [utf8('a')],
+      bytesMax: 100,
+      at: { version: 0, timeMs, regionId: 1 },
+    });
+    expect([result?.kind, hibernatingIn(two, 1)]).toEqual(['get', 3]);
   });
 });
