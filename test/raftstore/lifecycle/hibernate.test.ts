@@ -145,6 +145,17 @@ describe('a follower of a hibernating leader', () => {
     expect(peers.map(({ term }) => term)).toEqual(terms);
   });
 
+  it('gets a heartbeat without waiting for a tick of the leader', async () => {
+    await using two = await rested(7);
+    const follower = peersOf(two, 1).find(({ isLeader }) => !isLeader)!;
+    const leader = peersOf(two, 1).find(({ isLeader }) => isLeader)!;
+    vi.spyOn(leader, 'tick').mockReturnValue();
+    follower.wake();
+    follower.node.setElectionElapsed(4);
+    await two.group.pass(TICK_MS);
+    expect(follower.node.electionElapsed).toBe(0);
+  });
+
   it('tries to wake a silent leader only a few times, even if it cannot campaign', async () => {
     await using two = await rested(8);
     const leader = await two.leaderOf(1);
