@@ -164,17 +164,7 @@ export class StoreComponents {
       space: regions.space,
       floor: regions.floor,
     });
-    this.hibernation = new Hibernation({
-      env,
-      times,
-      transport,
-      floor: regions.floor,
-      peers: regions.peers,
-      activity: this.activity,
-      sendRaftMessage: (peer, message) => {
-        this.loop.send(peer, message);
-      },
-    });
+    this.hibernation = this.#newHibernation();
     this.merges = new Merges({ clock, regions, joiner, destroyer, book, transport });
     this.applier = this.#newApplier();
     this.syncer = this.#newSyncer();
@@ -275,6 +265,22 @@ export class StoreComponents {
       host: options.host ?? hostOf(addressBook.addressOf(options.storeId)),
       nowMs: () => clock.monotonicMs(),
       trouble: () => this.stall.reason,
+    });
+  }
+
+  #newHibernation(): Hibernation {
+    const { env, transport, regions } = this;
+    const { times } = this.options;
+    return new Hibernation({
+      env,
+      times,
+      transport,
+      floor: regions.floor,
+      peers: regions.peers,
+      activity: this.activity,
+      sendRaftMessage: (peer, message) => {
+        this.loop.send(peer, message);
+      },
     });
   }
 
