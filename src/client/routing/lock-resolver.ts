@@ -12,6 +12,7 @@
  */
 import { assert } from '../../base/assert.js';
 import { NokvError, TimeoutError } from '../../base/errors.js';
+import { CANCELLED } from './call-context.js';
 import type { ResolveCall, TransactionId, TransactionState } from '../../rpc/messages/txn.js';
 import type { CallContext } from './call-context.js';
 
@@ -80,6 +81,8 @@ export class LockResolver {
     // a resolution with a later deadline, and treats the timeout of an earlier one as undecided.
     if (running.deadlineMs > context.deadlineMs) return this.#run(lock, context);
     return running.done.catch((error: unknown) => {
+      // A cancelled read-ahead has learned nothing about the lock.
+      if (error === CANCELLED) return this.resolve(lock, context);
       if (error instanceof TimeoutError) return false;
       throw error;
     });

@@ -11,16 +11,21 @@ const ASSIGNMENT = /^(?:[-+*/%^|&?]{0,2}|<<|>>>?)=$/;
 const RETURNS_IMPLICITLY = /^(?:async\b\s*)?(?:[^\s(){}=]+|\([^)]*\))\s*=>\s*[^\s{]/;
 const FIRST_PARAMETER = /^(?:async\b\s*)?(?:[^(){}=]*\()?\s*([^\s(){}[\].,=/]+)/;
 
+const withoutComments = (source: string): string =>
+  source.replace(TOKEN, (token) => (COMMENT.test(token) ? ' ' : token));
+
 /** True for an arrow function whose body is an expression, so that it may return a value by accident. */
-export const returnsImplicitly = (source: string): boolean => RETURNS_IMPLICITLY.test(source);
+export const returnsImplicitly = (source: string): boolean =>
+  RETURNS_IMPLICITLY.test(withoutComments(source));
 
 /**
  * True if the source of a function assigns or deletes a field of its argument. That changes nothing if the field already has the value, so
  * a comparison of the rows does not reveal it. A second call would repeat side effects, and a Proxy would break `structuredClone`.
  */
 export function assignsField(source: string): boolean {
-  const name = FIRST_PARAMETER.exec(source)?.[1];
-  const tokens = (source.match(TOKEN) ?? []).filter((token) => !COMMENT.test(token));
+  const code = withoutComments(source);
+  const name = FIRST_PARAMETER.exec(code)?.[1];
+  const tokens: readonly string[] = code.match(TOKEN) ?? [];
   return tokens.some((token, at) => {
     if (token !== name || tokens[at - 1] === '.') return false;
     const end = endOfChain(tokens, at + 1);

@@ -19,6 +19,7 @@ it.each([
   `(r) => r.seen[r.ids[0]] = true`,
   `(r) => r.seen[']'] ||= true`,
   `(r) => r.größe = true`,
+  `(/* row */ r) => (r.größe = true)`,
   `(ü) => ü.größe = true`,
   `$ => delete $.missing`,
 ])('refuses %j', (source) => {
