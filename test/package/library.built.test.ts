@@ -44,7 +44,7 @@ const sourcesOf = (files: readonly string[]): string[] =>
 
 /** The folders below `src` that the embedded database consists of. */
 const EMBEDDED =
-  /^(index\.ts$|(api|backup|base|encoding|engine|env|locks|indexes|paging|views|log)\/)/;
+  /^(requests|index\.ts$|(api|backup|base|encoding|engine|env|locks|indexes|paging|views|log)\/)/;
 /** The files in those folders that concern a cluster or the Redis gateway. */
 const OF_CLUSTER = /^(engine\/region|env\/(net|x509))\/|cluster|raft|redis|lua|script-tools/;
 /** Those of them that an embedded database needs too. */
@@ -64,6 +64,12 @@ const SHARED_WITH_CLUSTER = [
   'env/net/lazy-net.ts',
   // The engine recognizes the Raft log in a workdir.
   'log/raft-log-files.ts',
+  // Defined collections are one class for both shapes.
+  'indexes/cluster/batch-group.ts',
+  'indexes/cluster/claim-order.ts',
+  'indexes/cluster/deferred-scan.ts',
+  'indexes/cluster/index-scan.ts',
+  'indexes/cluster/write-queue.ts',
 ];
 
 describe('the library', () => {
