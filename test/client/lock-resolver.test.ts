@@ -1,13 +1,15 @@
 import { expect, it } from 'vitest';
-import { type CallContext, CANCELLED } from '../../src/client/routing/call-context.js';
+import { CallContext, CANCELLED } from '../../src/client/routing/call-context.js';
 import { LockResolver } from '../../src/client/routing/lock-resolver.js';
+import { SimClock } from '../../src/sim/env/sim-clock.js';
 import { utf8 } from '../utf8.js';
 
 it('a call that shares a lock resolution finishes it if its owner is cancelled', async () => {
   const contextOf = (deadlineMs: number) =>
-    ({ deadlineMs, step: () => ({ deadlineMs }) }) as CallContext;
-  const resolver = new LockResolver((_key, _step, { deadlineMs }) =>
-    deadlineMs === 1
+    new CallContext({ clock: new SimClock() }, 'scan', deadlineMs);
+  let steps = 0;
+  const resolver = new LockResolver(() =>
+    steps++ === 0
       ? Promise.reject(CANCELLED)
       : Promise.resolve({ state: 'committed', commitTs: 9 }),
   );
