@@ -48,6 +48,15 @@ export class TrustedClock {
     return Math.min(wallMs, Math.floor(monotonicMs + (leads[0] as Lead).offsetMs));
   }
 
+  /** The wall time at which the clock will be trusted if it holds, or Infinity if it is trusted now. */
+  doubtEndsMs(): number {
+    this.nowMs();
+    const { offsetMs, trustedFromMs } = this.#leads.at(-1) as Lead;
+    return this.#leads.length === 1
+      ? Infinity
+      : Math.round((trustedFromMs + offsetMs) / 1000) * 1000;
+  }
+
   #observe(offsetMs: number, monotonicMs: number): void {
     const leads = this.#leads;
     const stepMs = offsetMs - (leads.at(-1) as Lead).offsetMs;

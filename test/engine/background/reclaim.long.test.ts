@@ -296,7 +296,8 @@ describe('a busy database', () => {
     expect(written(opened.db) - before).toBeLessThan(MIB);
   });
 
-  it.each(seeds(4, 16))(
+  // In the last two histories, an idle database has to notice that its clock was corrected.
+  it.each([...seeds(4, 16), 56_773, 56_783])(
     'ends within twice its live data, and loses no row to a wrong clock (seed %i)',
     async (seed) => {
       const random = new Prng(seed);
