@@ -46,7 +46,7 @@ import {
 import type { ChainOrigin } from './origin.js';
 
 /** A chunk of this size is stored even in the middle of a transaction. A single change is never split. */
-const CHUNK_BYTES_MAX = 2 * BATCH_BYTES;
+export const CHUNK_BYTES_MAX = 2 * BATCH_BYTES;
 
 export interface WriterParts {
   readonly env: Env;

@@ -15,9 +15,15 @@ import { ensureTarget } from '../target/target.js';
 import { BaseKeeper } from './base-keeper.js';
 import { backupsOf, isSameSource, readFullBackups } from './bases.js';
 import { originOfChain } from './chain-origin.js';
-import { ChainWriter, endChain, markUnproven, type WriterParts } from './chain-writer.js';
+import {
+  ChainWriter,
+  CHUNK_BYTES_MAX,
+  endChain,
+  markUnproven,
+  type WriterParts,
+} from './chain-writer.js';
 import { Chain, chainIds } from './chain.js';
-import { BATCH_BYTES, type ChangeSource } from './change-source.js';
+import type { ChangeSource } from './change-source.js';
 import { NO_RUN } from './chunk.js';
 import type { FollowerStats } from '../../engine/backup-log-stats.js';
 import { mustNotEndEarly } from './early-ingests.js';
@@ -25,6 +31,9 @@ import { FollowedTarget } from './followed-target.js';
 import { counterOf, LOG_FOLDER } from './layout.js';
 import { isOfRestore, type OriginNote } from './origin.js';
 import { Pause } from './pause.js';
+
+/** A follower that is behind stores a chunk at this size. Each chunk costs the same syncs, so large ones let it keep up on a slow disk. */
+const FULL_CHUNK_BYTES = (7 * CHUNK_BYTES_MAX) / 8;
 
 const CHUNK_EVERY_MS = 1000;
 /** While nothing changes, the head is replaced at this interval. */
@@ -328,7 +337,7 @@ class Follower implements LogFollower {
       const ageMs = clock.monotonicMs() - this.#flushedMs;
       const isDue = writer.isIdle
         ? ageMs >= IDLE_EVERY_MS - CHUNK_EVERY_MS / 2
-        : !hasMore || ageMs >= CHUNK_EVERY_MS || writer.pendingBytes >= BATCH_BYTES;
+        : !hasMore || ageMs >= CHUNK_EVERY_MS || writer.pendingBytes >= FULL_CHUNK_BYTES;
       if (isDue || this.#isAwaited(writer.checkpointMs)) await this.#flush(writer);
       if (hasMore) await clock.nextTurn();
       this.#abort.signal.throwIfAborted();
