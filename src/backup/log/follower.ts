@@ -23,7 +23,7 @@ import {
   type WriterParts,
 } from './chain-writer.js';
 import { Chain, chainIds } from './chain.js';
-import type { ChangeSource } from './change-source.js';
+import { BATCH_BYTES, type ChangeSource } from './change-source.js';
 import { NO_RUN } from './chunk.js';
 import type { FollowerStats } from '../../engine/backup-log-stats.js';
 import { mustNotEndEarly } from './early-ingests.js';
@@ -32,7 +32,7 @@ import { counterOf, LOG_FOLDER } from './layout.js';
 import { isOfRestore, type OriginNote } from './origin.js';
 import { Pause } from './pause.js';
 
-/** A follower that is behind stores a chunk at this size. Each chunk costs the same syncs, so large ones let it keep up on a slow disk. */
+/** An embedded database yields small batches. They fill a chunk to this size, so that the follower keeps up on a slow disk. */
 const FULL_CHUNK_BYTES = (7 * CHUNK_BYTES_MAX) / 8;
 
 const CHUNK_EVERY_MS = 1000;
@@ -321,6 +321,7 @@ class Follower implements LogFollower {
     const isPaced = (this.#store.rewriteIntervalMs ?? 0) > 0;
     if (isPaced && [...this.#waiters].some(({ timeMs }) => timeMs === clock.nowMs()))
       await clock.sleep(2);
+    const fullBytes = this.#source.identity.kind === 'database' ? FULL_CHUNK_BYTES : BATCH_BYTES;
     for (let hasMore = true; hasMore;) {
       let batch;
       try {
@@ -337,7 +338,7 @@ class Follower implements LogFollower {
       const ageMs = clock.monotonicMs() - this.#flushedMs;
       const isDue = writer.isIdle
         ? ageMs >= IDLE_EVERY_MS - CHUNK_EVERY_MS / 2
-        : !hasMore || ageMs >= CHUNK_EVERY_MS || writer.pendingBytes >= FULL_CHUNK_BYTES;
+        : !hasMore || ageMs >= CHUNK_EVERY_MS || writer.pendingBytes >= fullBytes;
       if (isDue || this.#isAwaited(writer.checkpointMs)) await this.#flush(writer);
       if (hasMore) await clock.nextTurn();
       this.#abort.signal.throwIfAborted();
