@@ -180,7 +180,7 @@ describe('the start of a watch', () => {
     await site.db.close();
   });
 
-  it('needs its own save after one that says that nobody watches', async () => {
+  it('needs its own save after an index that records no active watch', async () => {
     const site = await openSite();
     const first = site.db.watch();
     await site.db.put('a', '1');
