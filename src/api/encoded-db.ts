@@ -19,6 +19,7 @@ import type {
   WriteOptions,
 } from '../requests/types.js';
 import type { Scan } from '../engine/read/scan.js';
+import { OpenWatches } from '../engine/watch/open-watches.js';
 import { watch } from '../engine/watch/watch.js';
 import type { Transaction } from '../engine/txn/transaction.js';
 import type { IndexHost } from '../indexes/host.js';
@@ -48,6 +49,8 @@ export class EncodedDb extends EngineDb {
   readonly lockEvents = new LocalEvents();
   /** @internal */
   readonly openCollections = new OpenCollections();
+  /** @internal */
+  readonly openWatches = new OpenWatches(this.parts);
   readonly #view: DbView;
 
   static {
@@ -96,7 +99,7 @@ export class EncodedDb extends EngineDb {
   }
 
   watch(options?: WatchOptions<Key, FamilyName>): Watch {
-    if (!isEncoded(options)) return watch(this.parts, options);
+    if (!isEncoded(options)) return this.openWatches.add(watch(this.parts, options));
     return this.#view.watch(options) as Watch;
   }
 
@@ -116,9 +119,15 @@ export class EncodedDb extends EngineDb {
     return this.openCollections.afterWrites(() => super.sync());
   }
 
+  override settle(): Promise<void> {
+    return this.openWatches.settle(() => super.settle());
+  }
+
   override close(): Promise<void> {
-    this.lockEvents.close();
-    return this.openCollections.close(() => super.close());
+    return this.openWatches.close(() => {
+      this.lockEvents.close();
+      return this.openCollections.close(() => super.close());
+    });
   }
 
   get #locks(): LockHost<Transaction> {

@@ -9,6 +9,7 @@ import type { DbParts } from '../engine/parts.js';
 import type { Hold } from '../engine/read/read-view.js';
 import { rejectedWith } from '../requests/checks.js';
 import type { Transaction } from '../engine/txn/transaction.js';
+import { OpenWatches } from '../engine/watch/open-watches.js';
 import { watch } from '../engine/watch/watch.js';
 import { passLostFile } from '../engine/files/lost-file.js';
 import { OpenCollections } from '../indexes/open-collections.js';
@@ -47,7 +48,7 @@ export class HandleScope {
   readonly db: Db;
   readonly #shared: Db;
   #isClosed = false;
-  /** The transactions, snapshots and watches, with the functions that end them. */
+  /** The transactions and snapshots, with the functions that end them. */
   readonly #resources = new Map<{ readonly isOpen: boolean }, () => void>();
   #pruneAt = PRUNE_AT_MIN;
   /** The holds of the scans and iterators. */
@@ -62,8 +63,10 @@ export class HandleScope {
 
   /** Ends what the handle has left open, and syncs its writes. The shared database stays open. Call it once. */
   close(): Promise<void> {
-    this.db.lockEvents.close();
-    return this.db.openCollections.close(() => this.#close());
+    return this.db.openWatches.close(() => {
+      this.db.lockEvents.close();
+      return this.db.openCollections.close(() => this.#close());
+    });
   }
 
   #close(): Promise<void> {
@@ -71,6 +74,7 @@ export class HandleScope {
     this.#isClosed = true;
     for (const end of this.#resources.values()) end();
     this.#resources.clear();
+    this.db.openWatches.endAll();
     shared.parts.unqueued.run?.seal();
     for (const hold of [...shared.parts.holds]) if (this.#holds.has(hold)) hold.release();
     return runAll('Cannot close cleanly: see errors', [
@@ -96,6 +100,7 @@ export class HandleScope {
     const refuse = (call: string): never => {
       throw new ClosedError(call);
     };
+    const openWatches = new OpenWatches(shared.parts);
     const closedParts: DbParts = {
       ...shared.parts,
       state: () => undefined,
@@ -111,7 +116,8 @@ export class HandleScope {
       },
       lockEvents: new LocalEvents(shared.lockEvents),
       openCollections: new OpenCollections(),
-      settle: () => shared.settle(),
+      openWatches,
+      settle: () => openWatches.settle(() => shared.settle()),
       untilUnthrottled: () => shared.untilUnthrottled(),
       get isClosed() {
         return isClosed();
@@ -153,7 +159,7 @@ export class HandleScope {
       versions: (key, options) => this.#ownCursor(() => db.versions(key, options)),
       storedEntries: () => this.#ownCursor(() => db.storedEntries()),
       snapshot: () => this.#own(db.snapshot(), (snapshot) => snapshot.close()),
-      watch: (options) => this.#own(watch(db.parts, options), (watcher) => watcher.end()),
+      watch: (options) => this.db.openWatches.add(watch(db.parts, options)),
       begin: (options) => this.#ownTransaction(db.begin(options)),
       transaction: (fn, options) => db.transaction(this.#owningBody(fn), options),
       update: (fn, options) => db.update(this.#owningBody(fn), options),

@@ -31,6 +31,9 @@ export const SCHEMA_ISSUES_MAX = 100;
 export const MODIFY_DEPTH_MAX = 256;
 /** How often `modify` may run a schema to find out whether it knows the fields that a row loses. */
 export const MODIFY_PROBES_MAX = 256;
+/** How long `settle` and `close` wait for the loop of a watch to handle one change, and for all watches to deliver their changes. */
+export const WATCH_BODY_MS = 1000;
+export const WATCH_DELIVERY_MS = 5000;
 /** The maximum number of indexes of one defined collection. */
 export const INDEXES_MAX = 32;
 /** The maximum number of fields of one index. */

@@ -47,6 +47,8 @@ export class DecodedWatch implements Watch<AnyChange> {
   }
 
   [Symbol.asyncIterator](): this {
+    // An embedded watch notes that a loop consumes it.
+    this.#watch[Symbol.asyncIterator]();
     return this;
   }
 

@@ -5,10 +5,17 @@
 import type { EncodedRange } from '../base/key-range.js';
 import type { Watch } from '../base/rows/change.js';
 import type { RemoteWriter } from './txn/remote-writer.js';
+import type { Consumer } from './watch/consumer.js';
+import type { Place } from './watch/place.js';
 
 /** A watch that the database or a shared handle can end. */
 export interface OpenWatch extends Watch {
   readonly isOpen: boolean;
+  readonly consumer: Consumer;
+  /** Returns the position after all acknowledged writes. The watch must be open. */
+  visibleEnd(): Place;
+  /** True if a change before `place` may not have been delivered yet. The watch must be open. */
+  isBehind(place: Place): boolean;
   end(): void;
 }
 

@@ -26,6 +26,23 @@ describe('the option shared', () => {
     await (await open(workdir)).close();
   });
 
+  it.each(['settle', 'close'] as const)(
+    'lets the watches of a handle deliver at %s',
+    async (call) => {
+      const workdir = temporaryDirectory();
+      const options = { shared: true, keyEncoding: 'utf8', valueEncoding: 'json' } as const;
+      await using other = await open(workdir, options);
+      await using db = await open(workdir, options);
+      const keys: string[] = [];
+      void (async () => {
+        for await (const change of db.watch()) if (change.type === 'put') keys.push(change.key);
+      })();
+      await Promise.all([other.put('a', 1), other.put('b', 2)]);
+      await db[call]();
+      expect(keys).toEqual(['a', 'b']);
+    },
+  );
+
   it('refuses other options, and keeps no reference for a refused call', async () => {
     const workdir = temporaryDirectory();
     const db = await open(workdir, { shared: true });

@@ -21,6 +21,7 @@ import type { WatchStart } from '../member-link.js';
 import type { DbParts } from '../parts.js';
 import { pointerFileNumber, pointerRawLength } from '../vlog/value-pointer.js';
 import { changeOf } from './change-of.js';
+import { Consumer } from './consumer.js';
 import { type Listener, rangeAt, type WatchHub } from './hub.js';
 import type { KeptIngest } from './index-file.js';
 import { changesOfIngest } from './ingest-reader.js';
@@ -60,6 +61,8 @@ export class Watcher implements Watch, Listener {
   readonly lower: Uint8Array;
   readonly upper: Uint8Array;
   readonly isTransient: boolean;
+  /** @internal */
+  readonly consumer = new Consumer();
   readonly #parts: DbParts;
   readonly #hub: WatchHub;
   readonly #reader: LogReader;
@@ -144,7 +147,18 @@ export class Watcher implements Watch, Listener {
     return this.#receivesPushes && !this.#isEnded && this.#queue.length === 0 && !this.#isHanding;
   }
 
+  /** @internal */
+  visibleEnd(): Place {
+    return this.#hub.visible;
+  }
+
+  /** @internal */
+  isBehind(place: Place): boolean {
+    return !this.isIdle && isBefore(this.#place as Place, place);
+  }
+
   next(): Promise<IteratorResult<Change, undefined>> {
+    this.consumer.requested++;
     return this.#loop.next();
   }
 
@@ -154,6 +168,7 @@ export class Watcher implements Watch, Listener {
   }
 
   [Symbol.asyncIterator](): this {
+    this.consumer.isLoop = true;
     return this;
   }
 
@@ -187,6 +202,7 @@ export class Watcher implements Watch, Listener {
     this.#reader.free();
     this.#signal?.removeEventListener('abort', this.#onAbort);
     this.#hub.remove(this);
+    this.consumer.onEnd?.();
     this.#wake();
   }
 
@@ -240,7 +256,7 @@ export class Watcher implements Watch, Listener {
       const change = this.#changeAt(record.log, source, start, tokenOf(place), isLast);
       this.#place = place;
       if (isLast) this.#isHanding = false;
-      yield change;
+      yield this.#counted(change);
       if (this.#isEnded) return;
       await this.#pause();
     }
@@ -252,7 +268,7 @@ export class Watcher implements Watch, Listener {
     const token = tokenOf(this.#place as Place);
     let last: Change | undefined;
     for (const change of changesOfIngest(this.#parts, tables, this)) {
-      if (last !== undefined) yield { ...last, token };
+      if (last !== undefined) yield this.#counted({ ...last, token });
       if (this.#isEnded) return;
       last = change;
       this.#readBytes += change.type === 'put' ? change.value.length + ROW_BYTES : ROW_BYTES;
@@ -260,7 +276,13 @@ export class Watcher implements Watch, Listener {
     }
     this.#place = this.#reader.start(log);
     this.#isHanding = false;
-    if (last !== undefined) yield { ...last, token: tokenOf(this.#place), isWhole: true };
+    if (last !== undefined)
+      yield this.#counted({ ...last, token: tokenOf(this.#place), isWhole: true });
+  }
+
+  #counted(change: Change): Change {
+    this.consumer.received++;
+    return change;
   }
 
   /** Yields to the event loop regularly, however fast the consumer is. */

@@ -9,7 +9,7 @@ import type { Clock, FsFile, MemberSite } from '../../base/env.js';
 import type { Tailer } from '../../engine/core.js';
 import { NO_KEY } from '../../engine/memtable/memtable.js';
 import type { DbParts } from '../../engine/parts.js';
-import { tokenOf } from '../../engine/watch/place.js';
+import type { Place } from '../../engine/watch/place.js';
 import { Head, LEASE_MS } from '../head.js';
 
 /** The WAL grows fast if it gets this many entries between two ticks. */
@@ -69,10 +69,10 @@ export class HeadFollower {
     return Math.max(this.#parts.visibleSeq(), this.#lazySeq);
   }
 
-  /** The token of the end of the visible WAL, as of the last `catchUp`. */
-  get token(): string {
+  /** The end of the visible WAL, as of the last `catchUp`. */
+  get end(): Place {
     const { log, end, chain } = this.#head;
-    return tokenOf({ log, bytes: end, chain, skip: 0 });
+    return { log, bytes: end, chain, skip: 0 };
   }
 
   /** @throws the errors of `Db.refresh`. The engine then shows a consistent state, which may be stale. */

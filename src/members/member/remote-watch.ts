@@ -5,7 +5,8 @@
 import type { EncodedRange } from '../../base/key-range.js';
 import type { Change } from '../../base/rows/change.js';
 import type { OpenWatch, WatchStart } from '../../engine/member-link.js';
-import { placeOf } from '../../engine/watch/place.js';
+import { Consumer } from '../../engine/watch/consumer.js';
+import { isBefore, type Place, placeOf } from '../../engine/watch/place.js';
 import type { Pull, Pulled } from '../calls.js';
 import type { KeepAlive } from './keep-alive.js';
 
@@ -14,11 +15,14 @@ export interface WatchHost {
   /** Resolves to undefined if the watch has been ended meanwhile, or must pull again because the owner was lost. */
   pull(pull: Pull): Promise<Pulled | undefined>;
   onEnd(id: number): void;
+  /** Returns the position after all acknowledged writes. */
+  visibleEnd(): Place;
 }
 
 export class RemoteWatch implements OpenWatch {
   token: string | undefined;
   isOpen = true;
+  readonly consumer = new Consumer();
   readonly #host: WatchHost;
   readonly #signal: AbortSignal | undefined;
   readonly #loop: AsyncGenerator<Change, undefined, undefined>;
@@ -57,7 +61,17 @@ export class RemoteWatch implements OpenWatch {
     }
   }
 
+  visibleEnd(): Place {
+    return this.#host.visibleEnd();
+  }
+
+  /** The owner advances the token past the writes outside the range, at its next tick or with a `settle`. */
+  isBehind(place: Place): boolean {
+    return isBefore(placeOf(this.token as string), place);
+  }
+
   next(): Promise<IteratorResult<Change, undefined>> {
+    this.consumer.requested++;
     return this.#loop.next();
   }
 
@@ -67,6 +81,7 @@ export class RemoteWatch implements OpenWatch {
   }
 
   [Symbol.asyncIterator](): this {
+    this.consumer.isLoop = true;
     return this;
   }
 
@@ -77,6 +92,7 @@ export class RemoteWatch implements OpenWatch {
     this.#changes = [];
     this.#signal?.removeEventListener('abort', this.#onAbort);
     this.#host.onEnd(this.#pull.watch);
+    this.consumer.onEnd?.();
     this.#wake();
   }
 
@@ -96,6 +112,7 @@ export class RemoteWatch implements OpenWatch {
       }
       this.token = change.token;
       if (this.#changes.length === 0) void this.#fetch();
+      this.consumer.received++;
       yield change;
     }
     const error = this.#error;

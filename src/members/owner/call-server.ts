@@ -51,7 +51,11 @@ export class CallServer {
       await this.#dropShortHistory();
       await this.#db.compact();
     },
-    settle: () => this.#db.settle(),
+    settle: async () => {
+      await this.#db.settle();
+      // The member now waits until its watches have passed the settled writes.
+      this.poke();
+    },
     untilUnthrottled: () => this.#db.untilUnthrottled(),
     collectValueLog: async (options) => {
       if (options.dryRun !== true) await this.#dropShortHistory();

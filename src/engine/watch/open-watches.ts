@@ -1,0 +1,115 @@
+/**
+ * The watches that a program has opened on one handle of a database. `settle` and `close` let them deliver the changes that were
+ * acknowledged before.
+ *
+ * A loop may need any time for a change, and may itself await `settle` or `close`. Both calls therefore wait at most WATCH_BODY_MS for one
+ * run of a loop's body, and WATCH_DELIVERY_MS in all. A loop may call `settle` for each change, so `settle` does not wait at all for a body
+ * that was already running at its call.
+ */
+import { WATCH_BODY_MS, WATCH_DELIVERY_MS } from '../../base/limits.js';
+import { Poller } from '../../base/time/poll.js';
+import type { OpenWatch } from '../member-link.js';
+import type { DbParts } from '../parts.js';
+import type { Place } from './place.js';
+
+const POLL_MS = 2;
+
+export class OpenWatches {
+  readonly #parts: DbParts;
+  readonly #watches = new Set<OpenWatch>();
+  #closing: Promise<void> | undefined = undefined;
+
+  constructor(parts: DbParts) {
+    this.#parts = parts;
+  }
+
+  /** Keeps the watch until it ends, and returns it. */
+  add(watch: OpenWatch): OpenWatch {
+    if (!watch.isOpen) return watch;
+    this.#watches.add(watch);
+    watch.consumer.onEnd = () => this.#watches.delete(watch);
+    return watch;
+  }
+
+  endAll(): void {
+    for (const watch of this.#watches) watch.end();
+  }
+
+  /** Runs `settleWrites`, and then lets the watches deliver those writes. */
+  settle(settleWrites: () => Promise<void>): Promise<void> {
+    if (this.#watches.size === 0) return settleWrites();
+    const deliveries = Array.from(this.#watches, (watch) => new Delivery(watch, false));
+    return settleWrites().then(() => this.#deliver(deliveries));
+  }
+
+  /**
+   * Lets the watches deliver, and then calls `closeDatabase`. The database stays open until then, because the body of a loop may use it.
+   * If no consumer lacks a change, this method calls `closeDatabase` at once. Later calls return the same promise.
+   */
+  close(closeDatabase: () => Promise<void>): Promise<void> {
+    if (this.#closing !== undefined) return this.#closing;
+    const isStarting = this.#parts.core.history.starting !== undefined;
+    const consumed = [...this.#watches].filter(({ consumer }) => consumer.requested > 0);
+    if (!consumed.some((watch) => isStarting || watch.isBehind(watch.visibleEnd())))
+      return (this.#closing = closeDatabase());
+    const deliveries = consumed.map((watch) => new Delivery(watch, true));
+    return (this.#closing = this.#deliver(deliveries).then(closeDatabase));
+  }
+
+  /** Never rejects. */
+  async #deliver(deliveries: readonly Delivery[]): Promise<void> {
+    const { env, core } = this.#parts;
+    await core.history.starting;
+    // A consumer that awaits nothing else is back in `next` at the end of each turn.
+    await env.clock.nextTurn();
+    // The attempts are limited too, because an application's tests may freeze the clock.
+    const attemptsMax = WATCH_DELIVERY_MS / POLL_MS;
+    const poller = new Poller(env.clock, {
+      delayMs: POLL_MS,
+      timeoutMs: WATCH_DELIVERY_MS,
+      attemptsMax,
+    });
+    for (let running = deliveries; ; await poller.sleep()) {
+      running = running.filter((delivery) => delivery.poll());
+      if (running.length === 0 || poller.isOver) return;
+    }
+  }
+}
+
+/** The wait of one call of `settle` or `close` for one watch. */
+class Delivery {
+  readonly #watch: OpenWatch;
+  readonly #isClosing: boolean;
+  /** The number of changes that the consumer had received at the call. */
+  readonly #receivedBefore: number;
+  /** The end of the changes to deliver. It is fixed at the first poll, so that a steady stream of writes cannot prolong the wait. */
+  #end: Place | undefined = undefined;
+  /** The number of changes that the consumer had received when the watch was first seen at `#end`. */
+  #receivedAtEnd: number | undefined = undefined;
+  /** The change that the consumer was handling at the last poll, and the number of polls that have seen it doing so. */
+  #handled = 0;
+  #polls = 0;
+
+  constructor(watch: OpenWatch, isClosing: boolean) {
+    this.#watch = watch;
+    this.#isClosing = isClosing;
+    this.#receivedBefore = watch.consumer.received;
+  }
+
+  /** Returns true if the call must go on waiting. */
+  poll(): boolean {
+    const watch = this.#watch;
+    if (!watch.isOpen) return false;
+    const { requested, received, isWaiting, isLoop } = watch.consumer;
+    if (!watch.isBehind((this.#end ??= watch.visibleEnd()))) this.#receivedAtEnd ??= received;
+    const isDelivered = this.#receivedAtEnd !== undefined;
+    if (requested > (this.#receivedAtEnd ?? Infinity)) return false;
+    if (isWaiting) return true;
+    if (!isLoop) return false;
+    // This run of the body may be the caller.
+    if (received === this.#receivedBefore && (isDelivered || !this.#isClosing)) return false;
+    this.#polls = received === this.#handled ? this.#polls + 1 : 0;
+    this.#handled = received;
+    return this.#polls * POLL_MS < WATCH_BODY_MS;
+  }
+}

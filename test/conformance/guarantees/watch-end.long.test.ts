@@ -1,0 +1,120 @@
+/** What `settle` and `close` of an embedded database do for the loops of its watches. */
+import { expect } from 'vitest';
+import { WATCH_BODY_MS, WATCH_DELIVERY_MS } from '../../../src/base/limits.js';
+import { asDb, fill, guaranteeUnless, keysOf, type Rows, type Scene } from './guarantee.js';
+
+const guarantee = guaranteeUnless('has no workdir');
+const KEYS = keysOf(20);
+/** The time that a call may need beside its wait for a loop. */
+const SLACK_MS = 500;
+
+/** Starts a loop. `handled` gets each key after `body` has finished with it. */
+function follow(rows: Rows, body: (key: string) => unknown = () => undefined) {
+  const handled: string[] = [];
+  const ended = (async () => {
+    for await (const change of rows.watch()) {
+      if (change.type !== 'put') continue;
+      await body(change.key);
+      handled.push(change.key);
+    }
+  })();
+  return { handled, ended };
+}
+
+async function durationOf({ nowMs }: Scene, call: () => Promise<unknown>): Promise<number> {
+  const startMs = nowMs();
+  await call();
+  return nowMs() - startMs;
+}
+
+for (const call of ['settle', 'close'] as const) {
+  guarantee(`${call} waits for the start of a watch, and delays no write`, async (scene) => {
+    const { db, rows, form, advance } = scene;
+    const resume = form.holdSyncs();
+    const { handled } = follow(rows);
+    for (const key of KEYS) await rows.put(key, { n: 1 });
+    void advance(300).then(resume);
+    await asDb(db)[call]();
+    expect(handled).toEqual(KEYS);
+  });
+
+  guarantee(`${call} lets a waiting loop write for each change`, async (scene) => {
+    const { db, rows, plain, other, form, advance, join } = scene;
+    const resume = form.holdSyncs();
+    const { handled } = follow(rows, (key) => advance(20).then(() => plain.put(key, 1)));
+    await fill(other.rows, KEYS);
+    void advance(300).then(resume);
+    await asDb(db)[call]();
+    expect(handled).toEqual(KEYS);
+    expect(await (db.isClosed ? await join() : scene).plain.count()).toBe(KEYS.length);
+  });
+
+  guarantee(`${call} does not wait for writes that follow it`, async (scene) => {
+    const { db, rows, advance } = scene;
+    let isFeeding = true;
+    const { ended } = follow(rows, async (key) => {
+      await advance(10);
+      if (isFeeding) await rows.put(key, { n: 2 }).catch(() => undefined);
+    });
+    await fill(rows, 'abc');
+    expect(await durationOf(scene, () => asDb(db)[call]())).toBeLessThan(SLACK_MS);
+    isFeeding = false;
+    await db.close();
+    await ended;
+  });
+
+  guarantee(`${call} gives up on a loop that hangs`, async (scene) => {
+    const { db, rows, form, advance } = scene;
+    const resume = form.holdSyncs();
+    follow(rows, () => new Promise(() => undefined));
+    await fill(rows, KEYS);
+    void advance(10).then(resume);
+    expect(await durationOf(scene, () => asDb(db)[call]())).toBeLessThan(WATCH_BODY_MS + SLACK_MS);
+  });
+
+  guarantee(`${call} gives up on a loop that is slow`, async (scene) => {
+    const { db, rows, form, advance } = scene;
+    const resume = form.holdSyncs();
+    const { handled } = follow(rows, () => advance(WATCH_BODY_MS / 2));
+    await fill(rows, KEYS);
+    void advance(10).then(resume);
+    const waitedMs = await durationOf(scene, () => asDb(db)[call]());
+    expect(waitedMs).toBeLessThan(WATCH_DELIVERY_MS + SLACK_MS);
+    expect(handled.length).toBeGreaterThanOrEqual(9);
+  });
+}
+
+guarantee('close waits for a loop that is busy with an earlier change', async (scene) => {
+  const { db, rows, advance } = scene;
+  const { handled } = follow(rows, () => advance(100));
+  await fill(rows, KEYS);
+  await advance(350);
+  await db.close();
+  expect(handled).toEqual(KEYS);
+});
+
+guarantee('a loop may itself write, settle and close', async (scene) => {
+  const { db, rows, plain } = scene;
+  const settleMs: number[] = [];
+  const { handled, ended } = follow(rows, async (key) => {
+    await plain.put(key, 1);
+    settleMs.push(await durationOf(scene, () => asDb(db).settle()));
+    if (key === KEYS[9]) await db.close();
+  });
+  await fill(rows, KEYS);
+  await ended;
+  expect(handled).toEqual(KEYS.slice(0, 10));
+  expect(Math.max(...settleMs)).toBeLessThan(SLACK_MS);
+});
+
+guarantee('close refuses writes at once if no loop lacks a change', async (scene) => {
+  const { db, rows } = scene;
+  const unread = rows.watch();
+  const { ended } = follow(rows);
+  await fill(rows, 'a');
+  await asDb(db).settle();
+  const closing = db.close();
+  await expect(rows.put('b', { n: 1 })).rejects.toMatchObject({ code: 'NOKV_CLOSED' });
+  await Promise.all([closing, ended]);
+  expect(await unread.next()).toMatchObject({ done: true });
+});
