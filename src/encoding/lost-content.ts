@@ -4,7 +4,8 @@
  *
  * A change of form is no loss. So these pass: a date or any other object with `toJSON`, a typed array, an instance with public fields, an
  * empty Map or Set, and the `undefined` and the functions that JSON omits. Private fields cannot be seen, so an instance that only has
- * those and ordinary methods passes too.
+ * those and ordinary methods passes too. Under `msgpack` every error passes, because a program that records a failure must not fail
+ * again. Its name, message, cause and code are stored.
  */
 import { isBoxedPrimitive, isDate, isMap, isSet } from 'node:util/types';
 import { isError } from '../base/realms.js';
@@ -21,13 +22,12 @@ const USE_MSGPACK =
   "Convert it to plain JSON in the schema, or use a collection with valueEncoding 'msgpack'";
 const READ_BYTES =
   'Store its bytes instead, as from Buffer.from(await file.arrayBuffer()), and its name and type in fields of their own';
+const COPY_FIELDS = 'Copy the fields of the error into a plain object';
 const CONVERT = 'Convert it to plain data in the schema, or give its class a toJSON method';
 /** The tags of the built-in objects, other than containers, dates, errors and views, for which MessagePack has a type. */
 const MSGPACK_TAGS: readonly string[] = ['ArrayBuffer', 'SharedArrayBuffer', 'RegExp'];
 /** A class that defines one of these, or a getter, presents content. */
 const READERS: readonly PropertyKey[] = [Symbol.iterator, Symbol.toStringTag, 'toString'];
-/** The fields of an error that MessagePack stores, and its stack, which no decoded error keeps. */
-const ERROR_FIELDS: readonly string[] = ['name', 'message', 'cause', 'stack'];
 
 /** A value, and the step that leads to it from its parent. */
 interface Place {
@@ -77,11 +77,7 @@ function lostIn(
   if (!isJson) {
     if (Array.isArray(value)) return visitFields(value, visit);
     if (isMap(value) || isSet(value)) return visitEntries(value, visit);
-    if (isError(value)) {
-      visit('cause', value.cause);
-      return lostInError(value, false);
-    }
-    if (MSGPACK_TAGS.includes(tagOf(value))) return undefined;
+    if (isError(value) || MSGPACK_TAGS.includes(tagOf(value))) return undefined;
   }
   if (typeof toJSON !== 'function') return lostInInstance(value, isJson, visit);
   if (!isJson) return lostIn(toJSON.call(value), step, false, visit);
@@ -98,17 +94,10 @@ function lostInPrimitive(value: unknown, isJson: boolean): LostContent | undefin
   return undefined;
 }
 
-/** Finds a field such as `code`, which MessagePack drops, or the `errors` of an AggregateError, which JSON drops too. */
-function lostInError(error: Error, isJson: boolean): LostContent | undefined {
-  const fields = Object.entries(error).filter(([, value]) => value !== undefined);
-  const names = fields.map(([name]) => name);
+/** True for the `errors` of an AggregateError, which JSON drops. `names` are the enumerable fields. */
+function hidesErrors(error: Error, names: readonly string[]): boolean {
   const { errors } = error as { errors?: unknown };
-  const hidesErrors = Array.isArray(errors) && errors.length > 0 && !names.includes('errors');
-  const dropped = isJson ? undefined : names.find((name) => !ERROR_FIELDS.includes(name));
-  const name = hidesErrors ? 'errors' : dropped;
-  if (name === undefined) return undefined;
-  const hint = 'Copy the fields of the error into a plain object';
-  return { path: [name], what: 'this field of an error', hint };
+  return Array.isArray(errors) && errors.length > 0 && !names.includes('errors');
 }
 
 /** Judges an object that the encoding stores as its own enumerable fields. */
@@ -125,8 +114,8 @@ function lostInInstance(value: object, isJson: boolean, visit: Visit): LostConte
   if (Symbol.asyncIterator in value) return content('Read the stream, and store its bytes');
   const names = Object.keys(value);
   if (isError(value)) {
-    const found = lostInError(value, isJson);
-    if (found !== undefined) return found;
+    if (hidesErrors(value, names))
+      return { ...lost('this field of an error', COPY_FIELDS), path: ['errors'] };
     if (value.message !== '' && !names.includes('message')) return content(USE_MSGPACK);
   }
   if (names.length > 0 || !presentsContent(value)) return visitFields(value, visit);

@@ -45,8 +45,8 @@ it.each<Example>([
   ['a Map of another realm', runInNewContext('new Map([[1, 2]])'), 'json'],
   ['a RegExp', /a/, 'json'],
   ['an error', new Error('a'), 'json'],
-  ['the code of an error', Object.assign(new Error(), { code: 'E1' }), 'msgpack', ['code']],
-  ['an AggregateError', new AggregateError([new Error('a')]), 'json msgpack', ['errors']],
+  ['the code of an error', Object.assign(new Error(), { code: 'E1' }), ''],
+  ['an AggregateError', new AggregateError([new Error('a')]), 'json', ['errors']],
   ['an ArrayBuffer', new ArrayBuffer(1), 'json'],
   ['a DataView', new DataView(new ArrayBuffer(1)), 'json'],
   ['a promise', Promise.resolve(), 'json'],
@@ -80,7 +80,7 @@ it.each<Example>([
 });
 
 it('looks into the containers that MessagePack stores', () => {
-  const row = new Map([['a', new Set([1, new Error('b', { cause: file })])]]);
+  const row = new Map([['a', new Set([1, { cause: file }])]]);
   expect(lostContent(row, false)).toMatchObject({
     path: ['a', 1, 'cause'],
     what: 'the content of this File',

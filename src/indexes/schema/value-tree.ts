@@ -2,6 +2,8 @@
 import { isAnyArrayBuffer, isDate, isMap, isSet } from 'node:util/types';
 import { rangeError } from '../../base/errors.js';
 import { MODIFY_DEPTH_MAX } from '../../base/limits.js';
+import { isError } from '../../base/realms.js';
+import { codeOfError } from '../../encoding/msgpack.js';
 import { copied } from '../copied-argument.js';
 import type { Path } from './validate.js';
 
@@ -80,8 +82,9 @@ function partsOf(kind: Kind, value: object): Iterable<Part> {
 function textOf(leaf: unknown): string {
   if (!isObject(leaf)) return `${typeof leaf} ${String(leaf)}`;
   if (isDate(leaf)) return `date ${leaf.getTime()}`;
+  if (isError(leaf)) return `error ${codeOfError(leaf)} ${String(leaf)}`;
   const view = isAnyArrayBuffer(leaf) ? new Uint8Array(leaf) : leaf;
-  if (!ArrayBuffer.isView(view)) return tagOf(leaf) + (leaf as RegExp | Error).toString();
+  if (!ArrayBuffer.isView(view)) return tagOf(leaf) + (leaf as RegExp).toString();
   return (
     tagOf(leaf) + Buffer.from(view.buffer, view.byteOffset, view.byteLength).toString('latin1')
   );
