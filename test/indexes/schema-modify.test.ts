@@ -456,3 +456,81 @@ describe('lists', () => {
     });
   });
 });
+
+describe('a caught error', () => {
+  const schema = z.object({ cents, error: z.unknown() });
+  const failure = (code: unknown) =>
+    Object.assign(new Error('refused'), { code, errno: -111, retry: () => undefined });
+
+  it('is stored with its code, also if only the code changes', async () => {
+    const row = await modified(
+      schema,
+      { cents: 100, error: failure('A') },
+      set({ error: failure('B') }),
+    );
+    expect(row).toMatchObject({ cents: 100, error: { message: 'refused', code: 'B' } });
+  });
+
+  it('is stored with the code of its cause, as fetch reports a refused connection', async () => {
+    const cause = Object.assign(new AggregateError([failure(1)]), { code: 'ECONNREFUSED' });
+    const error = new TypeError('fetch failed', { cause });
+    expect(await modified(schema, { cents: 100, error: null }, set({ error }))).toMatchObject({
+      error: { name: 'TypeError', cause: { code: 'ECONNREFUSED' } },
+    });
+  });
+
+  it('is stored without a code that the encoding would refuse', async () => {
+    const row = await modified(
+      schema,
+      { cents: 100, error: null },
+      set({ error: failure(Symbol()) }),
+    );
+    expect(row).toEqual({ cents: 100, error: new Error('refused', { cause: undefined }) });
+  });
+});
+
+describe('a time that the schema sets to now', () => {
+  const blank = z.preprocess((text) => (text === '' ? undefined : text), z.string().optional());
+  const TIMES: [string, (ms: number) => unknown][] = [
+    ['a date', (ms) => new Date(ms)],
+    ['ISO text', (ms) => new Date(ms).toISOString()],
+    ['milliseconds', (ms) => ms],
+    ['seconds', (ms) => Math.floor(ms / 1000)],
+  ];
+  const CHANGES: [object, object, object][] = [
+    [{ phone: blank }, { n: 2, phone: '' }, { n: 2 }],
+    [{ role: z.enum(['user', 'admin']) }, { role: 'user' }, { role: 'user' }],
+    [{ tags: z.array(z.string()) }, { tags: [] }, { tags: [] }],
+  ];
+
+  it.each(TIMES)('depends on no new field: %s', async (_, timeOf) => {
+    // The clock of the last writer may have been ahead.
+    for (const offsetMs of [-60_000, 60_000]) {
+      const stored = { n: 1, updatedAt: timeOf(form.nowMs() + offsetMs) };
+      for (const [fields, change, saved] of CHANGES) {
+        const schema = z
+          .object({ n, ...fields })
+          .transform((row) => ({ ...row, updatedAt: timeOf(form.env.clock.nowMs()) }));
+        expect(await modified(schema, stored, set(change))).toEqual({ ...stored, ...saved });
+      }
+    }
+  });
+
+  it.each([0, 1, 5000])('is not a deadline that an input sets to %i ms from now', async (ttlMs) => {
+    const schema = z
+      .object({ ttlMs: n.default(60_000) })
+      .transform((row) => ({ expiresAt: new Date(form.env.clock.nowMs() + row.ttlMs) }));
+    expect(await modified(schema, { expiresAt: new Date(5) }, set({ ttlMs }))).toBe(
+      'refused: expiresAt',
+    );
+  });
+
+  it('does not hide another field that is computed from the new one', async () => {
+    const schema = z
+      .object({ plan: z.enum(['free', 'pro']) })
+      .transform((row) => ({ quota: row.plan === 'pro' ? 9 : 1, at: form.env.clock.nowMs() }));
+    expect(await modified(schema, { at: 5, quota: 1 }, set({ plan: 'pro' }))).toBe(
+      'refused: quota',
+    );
+  });
+});

@@ -18,6 +18,7 @@ export function modifiedOutput(
   result: unknown,
 ): unknown {
   const { format } = keys;
+  const startMs = keys.host.env.clock.nowMs();
   const output = validate(schema, copyOfValue(result));
   let baseline: SchemaResult | undefined;
   try {
@@ -30,7 +31,7 @@ export function modifiedOutput(
     // The caller has not asked to store the old row, so this exception only means that the row has no baseline.
   }
   const before = format.valueFrom(stored, key);
-  return new Modification(keys, schema, key).rowOf(before, result, { output, baseline });
+  return new Modification(keys, schema, key, startMs).rowOf(before, result, { output, baseline });
 }
 
 /** True if `after` has every field of `before`, at any depth. A row that loses a field needs the checks of loose-fields.ts. */
