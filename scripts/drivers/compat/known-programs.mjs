@@ -140,6 +140,14 @@ export const WRITTEN_PROGRAMS = {
       `(x: Parameters<${TAGGED}['batch']>[0][number]) => ` +
       `'key' in x && (x.type satisfies 'put' | 'del')`,
   },
+  '0.9.0': {
+    'modify in a transaction': `(x: nokv.Transaction<string, number>) => x.modify('a', (n) => n + 1)`,
+    'modify in a cluster transaction':
+      `(x: client.TypedTransaction<string, number>): Promise<number | undefined> => ` +
+      `x.modify('a', (n) => n + 1)`,
+    'modify of a defined row in a transaction': `(x: nokv.Transaction, c: ${TAGGED}) => x.in(c).modify('a', (row) => ({ ...row, name: 'b' }))`,
+    'modify with an encoding in a transaction': `(x: nokv.Transaction) => x.modify('a', (text) => text.trim(), { valueEncoding: 'utf8' })`,
+  },
 };
 
 const BEFORE_0_5 = ['0.3', '0.4'];

@@ -48,7 +48,7 @@ const MEMBERS = new Map([
   ...each('index', () => ['n', INDEX]),
   ...each('take', () => [1]),
   ...each(
-    'next first leader indexes check rebuild toJSON stats status sync flush compact',
+    'next first leader indexes check rebuild toJSON stats status sync flush compact settle',
     () => [],
   ),
   ...each('clear drop commit rollback unlock return close', () => []),

@@ -120,6 +120,30 @@ export const SELECTED_TESTS = [
     programs: ['examples/shop/main.mjs'],
     excused: {},
   },
+  {
+    version: '0.9.0',
+    tests: [
+      'api/atomic-operations',
+      'api/encoded-calls',
+      'api/modify-order',
+      'api/typed-watch',
+      'conformance/conformance',
+      'docs/embedded-guides.long.built',
+      'indexes/schema.long',
+      'indexes/schema-modify',
+      'indexes/schema-modify-property',
+      'indexes/kinds-conformance.long',
+      'indexes/ranges.long',
+      'indexes/transactions.long',
+      'indexes/mixed-batches.long',
+      'keyv/keyv',
+      'level/level',
+      'package/examples.long.built',
+    ],
+    clientTests: ['conformance/shapes.long', 'client/pipelined-writes.long', 'client/bursts.long'],
+    programs: ['examples/shop/main.mjs'],
+    excused: {},
+  },
 ];
 
 /** Patterns for the full names of tests that would cost more CPU time than they add. */
