@@ -15,7 +15,7 @@ jobs:
     timeout-minutes: 90
     # .ci/run installs its programs only as root on Debian 12. The init process reaps the detached nodes of local clusters.
     container:
-      image: node:20-bookworm
+      image: node:24-bookworm
       options: --init
     steps:
       - uses: actions/checkout@v5
@@ -39,6 +39,5 @@ jobs:
       - uses: actions/checkout@v5
       - uses: actions/setup-node@v5
         with:
-          node-version: 22
-      - run: npm ci
+          node-version: 26
       - run: npm test

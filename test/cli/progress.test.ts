@@ -32,10 +32,12 @@ async function watch(options: {
   });
   return {
     progress,
-    lines: () =>
-      String(stream.read() ?? '')
-        .split('\n')
-        .slice(0, -1),
+    lines: () => {
+      // Since Node 26, one call of `read` returns only one chunk.
+      let text = '';
+      for (let chunk; (chunk = stream.read() as Buffer | null) !== null;) text += String(chunk);
+      return text.split('\n').slice(0, -1);
+    },
     advance: (ms) => {
       nowMs += ms;
     },
