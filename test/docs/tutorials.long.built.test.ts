@@ -32,7 +32,7 @@ interface Tutorial {
 const CLUSTER_PORTS = [20170, 20171, 20172, 23170];
 const GATEWAY = { ports: [6380], programs: ['redis-cli'] };
 const TUTORIALS: readonly Tutorial[] = [
-  { page: 'README.md', ports: CLUSTER_PORTS, outputs: 1, programs: [] },
+  { page: 'README.md', ports: [], outputs: 1, programs: [] },
   { page: 'docs/start/embedded.md', ports: [], outputs: 3, programs: [] },
   { page: 'docs/start/typescript.md', ports: [], outputs: 3, programs: [] },
   { page: 'docs/start/cluster.md', ports: CLUSTER_PORTS, outputs: 8, programs: [] },
@@ -148,13 +148,14 @@ it('has install and test lines that match package.json', () => {
     .flatMap(({ code }) => code.match(SETUP_LINE) ?? [])
     .map((line) => line.replace(/#.*/, '').trim());
   expect([...new Set(lines)]).toEqual([
-    'npm ci',
+    'npm start',
     'npm test',
     'npm pack --pack-destination ..',
     'mkdir ../shop && cd ../shop',
     'npm init --yes',
     `npm install ../${manifest.name}-${manifest.version}.tgz`,
     'npm install zod tsx',
+    'npm ci',
     'npm install zod tsx typescript',
   ]);
   // `npm ci` builds through the prepare script.
