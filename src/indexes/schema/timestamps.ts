@@ -20,5 +20,6 @@ export function isTimeWithin(value: unknown, startMs: number, endMs: number): bo
 function readingsOf(value: unknown): number[] {
   if (isDate(value)) return [value.getTime()];
   if (typeof value === 'number') return [value, Math.round(value * SECOND_MS)];
+  // eslint-disable-next-line no-restricted-globals -- this parses a value, and reads no clock
   return typeof value === 'string' && ISO_TIME.test(value) ? [Date.parse(value)] : [];
 }
