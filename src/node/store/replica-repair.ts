@@ -7,6 +7,7 @@ import { ObsoleteReplicas } from '../../raftstore/repair/obsolete-replicas.js';
 import type { RepairHost } from '../../raftstore/repair/repair-host.js';
 import { StarvedReplicas } from '../../raftstore/repair/starved-replicas.js';
 import type { PeerTransport } from '../../rpc/net/peer-transport.js';
+import { isPdStore } from '../../rpc/pd-region.js';
 import { type NodeCredentials, storeCalls } from './store-calls.js';
 
 const ROUND_TICKS = 10;
@@ -35,12 +36,15 @@ export function startReplicaRepair(
       return isRunning() ? status : undefined;
     },
   };
-  const repairs = [
-    new LostReplicas(host),
-    new ObsoleteReplicas(host),
-    new DuplicateStores(host),
-    new StarvedReplicas(host),
-  ];
+  // PD's region never merges, so it cannot become obsolete. Its replicas take entries even on a full disk, so they cannot starve.
+  const repairs = isPdStore(store.options.storeId)
+    ? [new LostReplicas(host), new DuplicateStores(host)]
+    : [
+        new LostReplicas(host),
+        new ObsoleteReplicas(host),
+        new DuplicateStores(host),
+        new StarvedReplicas(host),
+      ];
   const schedule = (): Timer =>
     env.clock.setTimer(ROUND_TICKS * times.tickMs, () => {
       timer = schedule();

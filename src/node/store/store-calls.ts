@@ -5,13 +5,17 @@ import type { Call } from '../../rpc/messages/calls.js';
 import { pinnedTo } from '../../rpc/messages/cluster-record.js';
 import type { NodeStatus } from '../../rpc/messages/status.js';
 import { callOnce } from '../../rpc/net/call-once.js';
+import { isPdStore, PD_REGION } from '../../rpc/pd-region.js';
 
 export interface NodeCredentials {
   readonly secret?: SharedSecret | undefined;
   readonly peerTls?: ClientTls | undefined;
 }
 
-/** Resolves with the status in the response, or with undefined after any failure. A `storeId` of 0 accepts any node. */
+/**
+ * Resolves with the status in the response, or with undefined after any failure. The status lists the replicas that the named node holds
+ * itself. A `storeId` of 0 accepts any node, and a member of PD then lists the routes of the cluster instead.
+ */
 export type StoreCall = (
   storeId: number,
   address: string,
@@ -29,7 +33,9 @@ export function storeCalls(
   // A store with an empty disk may not know the cluster id yet, and would refuse a caller that demands one.
   const identity = { clusterId: '', storeId: 0, secret, tls, records: pinnedTo(cluster) };
   return async (wantedStoreId, address, call, regionId) => {
-    const route = { regionId, rangeVersion: 0, term: 0 };
+    // A member of PD describes itself only in a call for its own region.
+    const region = isPdStore(wantedStoreId) ? PD_REGION : regionId;
+    const route = { regionId: region, rangeVersion: 0, term: 0 };
     const request = { ...route, leftMs: RESPONSE_MS, requestId: undefined, call };
     const calling = callOnce(env, address, { ...identity, wantedStoreId }, request);
     const result = (await calling.catch(() => undefined))?.result;

@@ -2,6 +2,7 @@
  * Raises an alarm while two processes run under one store id. The second one normally refuses to start (node/store/duplicate-store.ts),
  * but it cannot know of the first during a partition. Other stores then see the id announce a new address while the old one still answers.
  */
+import { nodeNameOf } from '../../rpc/messages/alarm-text.js';
 import type { RepairHost } from './repair-host.js';
 
 export class DuplicateStores {
@@ -28,7 +29,7 @@ export class DuplicateStores {
       const second = first && (await this.#announcedAt(storeId, current));
       // One process that is reachable under two names announces the same address under both.
       if (first && second && first !== second) {
-        duplicates.push(`store ${storeId} answers at ${former} and at ${current}`);
+        duplicates.push(`${nodeNameOf(storeId)} answers at ${former} and at ${current}`);
         continue;
       }
       // If the newcomer has gone, clients must find the store at its former address again.

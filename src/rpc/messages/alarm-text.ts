@@ -25,6 +25,7 @@ const MEMBER_HELP: ReadonlyMap<string, string> = new Map<AlarmKind, string>([
   ['corrupt-store', REBUILD_MEMBER],
   ['replica-mismatch', REBUILD_MEMBER],
   ['lost-replica', 'Start the member that has lost its disk with --join'],
+  ['duplicate-store', 'Stop the process that should not run'],
   ['disk-full', 'Free or add disk space. The member then resumes by itself'],
   ['disk-slow', 'Check the disk of this member'],
   ['disk-error', 'Check the disk of this member, and the kernel log of its machine'],
