@@ -146,7 +146,7 @@ export class StoreComponents {
     this.#loadReplicas();
 
     this.clocks = new ClockExchange({ env, db, regions, book, transport });
-    this.activity = new FollowerActivity(times.electionTicks);
+    this.activity = new FollowerActivity(clock, times.electionTicks);
     this.admin = this.#newAdmin();
     // A repair snapshot lowers the applied index and replaces the peer, possibly while a truncation waits for its sync.
     this.truncator = new LogTruncator(db, log, regions.logShare, (peer) =>

@@ -4,6 +4,7 @@
  *
  * Silence is counted in ticks during which the leader was awake, because a hibernating leader sends nothing that a follower could answer.
  */
+import type { Clock } from '../../base/env.js';
 import { type Message, MSG_APP_RESP, MSG_HEARTBEAT_RESP } from '../../raft/core/index.js';
 import type { Peer } from '../peer.js';
 
@@ -14,15 +15,23 @@ interface Activity {
   readonly term: number;
   /** Ticks of this term during which the leader was awake. */
   ticks: number;
-  /** The value of `ticks` at the last answer, by peer id. */
-  readonly answeredAt: Map<number, number>;
+  /** The last answer of each follower, by peer id. */
+  readonly answers: Map<number, Answer>;
+}
+
+/** The value of `Activity.ticks` and the monotonic time at which an answer arrived. */
+interface Answer {
+  ticks: number;
+  ms: number;
 }
 
 export class FollowerActivity {
+  readonly #clock: Clock;
   readonly #silentTicks: number;
   readonly #byLeader = new WeakMap<Peer, Activity>();
 
-  constructor(electionTicks: number) {
+  constructor(clock: Clock, electionTicks: number) {
+    this.#clock = clock;
     this.#silentTicks = SILENT_ELECTIONS * electionTicks;
   }
 
@@ -34,23 +43,36 @@ export class FollowerActivity {
   /** The store calls this for each Raft message that `peer` receives. */
   receive(peer: Peer, { type, from }: Message): void {
     if (!peer.isLeader || (type !== MSG_APP_RESP && type !== MSG_HEARTBEAT_RESP)) return;
-    const { answeredAt, ticks } = this.#activityOf(peer);
-    answeredAt.set(from, ticks);
-    if (answeredAt.size <= peer.region.stores.size) return;
-    for (const id of answeredAt.keys()) if (!peer.region.stores.has(id)) answeredAt.delete(id);
+    const { answers, ticks } = this.#activityOf(peer);
+    let answer = answers.get(from);
+    if (answer === undefined) answers.set(from, (answer = { ticks: 0, ms: 0 }));
+    answer.ticks = ticks;
+    answer.ms = this.#clock.monotonicMs();
+    if (answers.size <= peer.region.stores.size) return;
+    for (const id of answers.keys()) if (!peer.region.stores.has(id)) answers.delete(id);
+  }
+
+  /** True if the leader and the voters that have answered it since this monotonic time are a majority. */
+  hasQuorumSince(leader: Peer, sinceMs: number): boolean {
+    const { members, peerId } = leader.region;
+    const { answers } = this.#activityOf(leader);
+    const answering = members.voters.filter(
+      (id) => id === peerId || (answers.get(id)?.ms ?? -Infinity) >= sinceMs,
+    );
+    return 2 * answering.length > members.voters.length;
   }
 
   /** True if the follower has ignored the leader for a while. At the start of a term no follower is silent yet. */
   isSilent(leader: Peer, peerId: number): boolean {
     if (peerId === leader.region.peerId) return false;
-    const { answeredAt, ticks } = this.#activityOf(leader);
-    return ticks - (answeredAt.get(peerId) ?? 0) >= this.#silentTicks;
+    const { answers, ticks } = this.#activityOf(leader);
+    return ticks - (answers.get(peerId)?.ticks ?? 0) >= this.#silentTicks;
   }
 
   #activityOf(leader: Peer): Activity {
     const known = this.#byLeader.get(leader);
     if (known?.term === leader.term) return known;
-    const activity = { term: leader.term, ticks: 0, answeredAt: new Map<number, number>() };
+    const activity = { term: leader.term, ticks: 0, answers: new Map<number, Answer>() };
     this.#byLeader.set(leader, activity);
     return activity;
   }
