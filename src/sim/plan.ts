@@ -29,7 +29,7 @@ export const FAULT_KINDS = [
   'api', // The seed runs the workloads of api/ instead of the registers, the bank and the recorded transactions.
   'leap', // The clock of one store or PD member is days ahead for a while. Not together with `members`.
   'rebuild', // PD loses all its disks and starts again. Only in `api` seeds whose clocks are right.
-  'lasting', // The seed may end with a fault that never ends (check/service.ts).
+  'lasting', // The seed may end with a fault that never ends (check/service.ts), or with long outages (faults/outage-drills.ts).
   'image', // Stores come back from older images of their disks, or with empty disks. Not together with `members`.
   'corrupt', // Bytes flip in the tables and value-log segments of one store. Not with an operator or a lost disk.
 ] as const;

@@ -79,6 +79,21 @@ export const KNOWN_BUGS: readonly KnownBug[] = [
   ...ROUND_RULES,
   ...STARVATION_BUGS,
   {
+    name: 'outage: a member of PD takes the routes of the data for the successor of its region',
+    stormMs: 0,
+    breaks: ['progress'],
+    edits: [
+      edit('node/store/replica-repair.ts', 'isPdStore(store.options.storeId)', 'false'),
+      edit('node/store/store-calls.ts', 'isPdStore(wantedStoreId)', 'false'),
+    ],
+  },
+  {
+    name: 'outage: a hibernating leader that is cut off keeps its watchers',
+    stormMs: 0,
+    breaks: ['watch'],
+    edits: [edit('raftstore/lifecycle/hibernate.ts', 'peer.changes.count > 0', 'false')],
+  },
+  {
     name: 'client: the writes of a key do not wait for each other',
     scenario: 'order',
     breaks: ['client-order'],

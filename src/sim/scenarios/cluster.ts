@@ -1,6 +1,6 @@
 /**
  * The default scenario, `cluster`. A cluster starts, and clients use it while faults strike. After the faults end, the cluster must
- * recover. Then the histories and the disks are checked. Some seeds end with a membership drill or a lasting fault on a second cluster.
+ * recover. Then the histories and the disks are checked. Some seeds end with drills or a lasting fault on further clusters.
  */
 import { findLocks } from '../admin.js';
 import { fitToApi } from '../api/api-plan.js';
@@ -14,6 +14,7 @@ import { startCorruption } from '../faults/corruption-storm.js';
 import { startDiskStorm } from '../faults/disk-storm.js';
 import { maybeRunLastingFault } from '../faults/lasting-faults.js';
 import { runMembershipDrill } from '../faults/membership-drills.js';
+import { maybeRunOutageDrills } from '../faults/outage-drills.js';
 import { Storm } from '../faults/storm.js';
 import { findCorruption } from '../nodes/workdir.js';
 import { drawPlan, replicasOf, USUAL_TIMEOUT_MS } from '../plan.js';
@@ -67,6 +68,7 @@ export const CLUSTER: Scenario = {
     await cluster.compareReplicas();
     users.transactions?.check(cluster.written, plan.isSerializable);
     await runMembershipDrill(world, faults);
+    await maybeRunOutageDrills(world, faults);
     await maybeRunLastingFault(world, faults, counts);
   },
 };

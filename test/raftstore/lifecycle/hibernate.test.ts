@@ -192,3 +192,49 @@ describe('a follower of a hibernating leader', () => {
     expect([result?.kind, hibernatingIn(two, 1)]).toEqual(['get', 3]);
   });
 });
+
+describe('a hibernating leader with a watcher', () => {
+  /** Starts a long poll at the leader of the first region. `code` is set when the leader answers it. */
+  async function watched(seed: number): Promise<[TwoRegions, number, { code?: string }]> {
+    const two = await rested(seed);
+    const opened = two.group.leader(1)!;
+    const after = { version: peersOf(two, 1)[0]!.region.maxVersion, key: undefined };
+    const range = { family: FAMILY_DEFAULT, start: undefined, end: utf8('m') };
+    const limits = { sinceMs: 0, upTo: 0, waitMs: 600_000, bytesMax: 100 };
+    const call = { kind: 'changes', ...range, after, ...limits } as const;
+    const poll: { code?: string } = {};
+    void two.group.ask(opened, call, undefined, 600_000, 0, 1).then(({ failure }) => {
+      poll.code = failure?.code ?? '';
+    });
+    return [two, opened.store.options.storeId, poll];
+  }
+
+  it('steps down soon after it has lost its followers', async () => {
+    const [started, leader, poll] = await watched(10);
+    await using two = started;
+    two.group.cutOff.add(leader);
+    await two.group.pass(3_000 + 2 * 6 * TICK_MS);
+    expect(poll.code).toBe('NOKV_NOT_LEADER');
+  });
+
+  it('steps down if it still hears the other stores, but no message of its successor', async () => {
+    const [started, leader, poll] = await watched(11);
+    await using two = started;
+    two.group.isLost = (note, to) => note.kind === (to === leader ? 'raft' : 'hibernate');
+    await two.group.pass(21_000 + 2 * 6 * TICK_MS);
+    expect(poll.code).toBe('NOKV_NOT_LEADER');
+  });
+
+  it('keeps its term and mostly hibernates while one follower is away', async () => {
+    const [started, , poll] = await watched(12);
+    await using two = started;
+    const leader = peersOf(two, 1).find(({ isLeader }) => isLeader)!;
+    const { term } = leader;
+    const tick = vi.spyOn(leader, 'tick');
+    two.group.cutOff.add(await followerOf(two));
+    await two.group.pass(60_000);
+    expect([poll.code, leader.isLeader, leader.term]).toEqual([undefined, true, term]);
+    // The leader wakes once for the silence, and then every 20 seconds.
+    expect(tick.mock.calls.length).toBeLessThanOrEqual(4 * REST_TICKS);
+  });
+});
