@@ -5,7 +5,7 @@ import { Poller } from '../base/time/poll.js';
 
 const POLL_MS = 200;
 /** A survey fails with one of these codes if no node answers. Other errors, such as a wrong secret, say nothing about health. */
-const NO_ANSWER: readonly NokvErrorCode[] = ['NOKV_IO', 'NOKV_BUSY', 'NOKV_TIMEOUT'];
+export const NO_ANSWER: readonly NokvErrorCode[] = ['NOKV_IO', 'NOKV_BUSY', 'NOKV_TIMEOUT'];
 
 /**
  * Repeats `findProblem` until it returns '' or `waitMs` has passed. Returns the last problem, or ''.

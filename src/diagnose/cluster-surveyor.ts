@@ -17,7 +17,8 @@ import type { ControlPlaneMember, ReportedStore } from '../rpc/messages/pd.js';
 import { laterRestore, NO_RESTORE, restoreText } from '../rpc/messages/restore-state.js';
 import type { NodeStatus } from '../rpc/messages/status.js';
 import { PD_REGION } from '../rpc/pd-region.js';
-import { awaitHealth } from './cluster-health.js';
+import { awaitHealth, NO_ANSWER } from './cluster-health.js';
+import { withVotes } from './pd-votes.js';
 import { probeCluster } from './probe-cluster.js';
 import { clusterSurvey, type ControlPlaneAnswer } from './cluster-survey.js';
 
@@ -81,9 +82,18 @@ export class ClusterSurveyor {
     return clusterSurvey(statuses, answer, this.#env.clock.nowMs(), members);
   }
 
-  /** Waits at most `waitMs` until `problemOf` finds nothing in a survey. Returns the last problem, or ''. @throws as `awaitHealth` */
+  /**
+   * Waits at most `waitMs` until `problemOf` finds nothing in a survey, for which the PD members are asked too. Returns the last problem,
+   * or ''. @throws as `awaitHealth`
+   */
   untilHealthy(waitMs: number, problemOf: (survey: ClusterSurvey) => string): Promise<string> {
-    return awaitHealth(() => this.survey().then(problemOf), this.#env.clock, waitMs);
+    const { clock } = this.#env;
+    const findProblem = async (): Promise<string> => {
+      const { admin, statuses, answer, members } = await this.#collect();
+      const checked = withVotes(members, await statusesOfMembers(admin, members));
+      return problemOf(clusterSurvey(statuses, answer, clock.nowMs(), checked));
+    };
+    return awaitHealth(findProblem, clock, waitMs);
   }
 
   /** Like `survey`, but also probes every region and PD, and asks the PD members for their alarms. @throws as `survey` */
@@ -107,11 +117,17 @@ export class ClusterSurveyor {
     };
     const { statuses, ...probes } = await probeCluster(host, first);
     const records = await recordsOf(admin, statuses);
-    const survey = clusterSurvey(statuses, answer, clock.nowMs(), members, {
-      ...probes,
-      members: memberStatuses,
-      isRecovered: records.some(({ bannedStores }) => bannedStores.length > 0),
-    });
+    const survey = clusterSurvey(
+      statuses,
+      answer,
+      clock.nowMs(),
+      withVotes(members, memberStatuses),
+      {
+        ...probes,
+        members: memberStatuses,
+        isRecovered: records.some(({ bannedStores }) => bannedStores.length > 0),
+      },
+    );
     const restore = records.map((record) => record.restore).reduce(laterRestore, NO_RESTORE);
     return { ...survey, restore: restore.value === 0 ? undefined : restoreText(restore) };
   }
@@ -122,8 +138,12 @@ export class ClusterSurveyor {
     const answering = answeredNodes(found).map(({ address }) => address);
     const dialled = answering.map((one) => this.#options.published?.of(one)?.address ?? one);
     this.#addresses = [...new Set([...dialled, ...this.#addresses])];
-    const [answer, members] = await Promise.all([this.#pdReport(), this.#pdMembers(admin)]);
-    return { admin, statuses: await withReportedStores(admin, found, answer), answer, members };
+    const [report, listed] = await Promise.all([this.#pdReport(), this.#pdMembers(admin)]);
+    const statuses = await withReportedStores(admin, found, report);
+    if (!(listed instanceof Error)) return { admin, statuses, answer: report, members: listed };
+    // PD may have lost its leader between the two answers. An empty list would then hide the member that is down.
+    const answer = report === undefined || report instanceof Error ? report : listed;
+    return { admin, statuses, answer, members: [] };
   }
 
   /** PD lists the stores from memory, but it needs a quorum and a working disk for a timestamp. Returns the error if it issues none. */
@@ -143,10 +163,12 @@ export class ClusterSurveyor {
     }
   }
 
-  /** Returns an empty list if no relay can reach PD. `#pdReport` reports that failure. */
-  #pdMembers(admin: ClusterAdmin): Promise<readonly ControlPlaneMember[]> {
+  /** Returns the error if no relay can reach PD's leader at the moment, and an empty list if there is no PD that lists its members. */
+  #pdMembers(admin: ClusterAdmin): Promise<readonly ControlPlaneMember[] | Error> {
     const answers = this.#addresses.slice(0, RELAYS).map((relay) => admin.pdMembers(relay));
-    return Promise.any(answers).catch(() => []);
+    return Promise.any(answers).catch(({ errors }: AggregateError) =>
+      errors.every(isTransient) ? (errors[0] as NokvError) : [],
+    );
   }
 
   async #pdReport(): Promise<ControlPlaneAnswer> {
@@ -164,6 +186,9 @@ export class ClusterSurveyor {
     }
   }
 }
+
+const isTransient = (error: unknown): boolean =>
+  error instanceof NokvError && (error.retryable || NO_ANSWER.includes(error.code));
 
 const storesIn = (answer: ControlPlaneAnswer): readonly ReportedStore[] =>
   answer instanceof Error ? [] : (answer?.stores ?? []);

@@ -1,15 +1,17 @@
 /**
  * The readiness check of a playground. It is ready when every region, including PD's own, has a leader that all its replicas
- * know. Pure.
+ * know, and every member of PD can vote. Pure.
  */
 import { isPdStore } from '../rpc/pd-region.js';
 import { WAITS_TO_BE_ADDED } from '../raftstore/region/bootstrap-agreement.js';
 import type { RegionStatus } from '../rpc/messages/status.js';
 import {
+  answeredNodes,
   type ObservedRegion,
   observedRegions,
   type Statuses,
 } from '../client/admin/cluster-status.js';
+import { canVote } from './pd-votes.js';
 
 /**
  * Returns the first problem, or '' if the playground is ready. `statuses` are keyed by node name. With `only`, just that node is
@@ -33,7 +35,15 @@ export function healthProblem(statuses: Statuses, only?: string): string {
     if (isOfPd(region)) return `control plane: ${problem}`;
     return isSingleRegion ? problem : `region ${region.regionId}: ${problem}`;
   }
-  return regions.length === 0 && only === undefined ? NO_LEADER : '';
+  if (only !== undefined) return '';
+  return regions.length === 0 ? NO_LEADER : missingVote(statuses);
+}
+
+function missingVote(statuses: Statuses): string {
+  const members = answeredNodes(statuses).filter(({ status }) => isPdStore(status.storeId));
+  const answering = members.map(({ status }) => status);
+  const waiting = members.find(({ status }) => !canVote(status, answering));
+  return waiting === undefined ? '' : `control plane: ${waiting.address} cannot vote yet`;
 }
 
 const NO_LEADER = 'there is no leader';

@@ -92,13 +92,19 @@ export class OwnRegion {
     return this.#peer === undefined ? [] : voterStores(this.#peer.region);
   }
 
-  /** All members, and whether this one reaches them. */
+  /** All members, as this one sees them while it leads. */
   members(): ControlPlaneMember[] {
-    const { addressBook, options } = this.#opened.store;
-    return Array.from(new Set(this.#peer?.region.stores.values()), (storeId) => ({
+    const { addressBook, admin, options } = this.#opened.store;
+    const peer = this.#peer;
+    if (peer === undefined) return [];
+    const voting = peer.region.members.voters
+      .filter((peerId) => !admin.isSilent(peer, peerId))
+      .map((peerId) => peer.storeOf(peerId));
+    return Array.from(new Set(peer.region.stores.values()), (storeId) => ({
       id: pdMemberOf(storeId),
       address: addressBook.addressOf(storeId),
       isUp: storeId === options.storeId || addressBook.isConnected(storeId),
+      canVote: voting.includes(storeId),
     }));
   }
 

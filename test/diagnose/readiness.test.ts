@@ -70,8 +70,12 @@ describe('the health of a playground', () => {
       return { clusterId: 'c', storeId, host: '', freeBytes: 0, stores: [], regions };
     };
     const statuses = statusesOf([leader], [follower], [follower]);
-    statuses.set('pd', pd([leaderStatus(PD_REGION, ALL, [storeId])]));
+    const own = leaderStatus(PD_REGION, ALL, [storeId]);
+    statuses.set('pd', pd([{ ...own, peerId: own.members[0]!.peerId }]));
     expect(healthProblem(statuses)).toBe('');
+    statuses.set('new', { ...pd([]), storeId: pdStoreId(2) });
+    expect(healthProblem(statuses)).toBe('control plane: new cannot vote yet');
+    statuses.delete('new');
     statuses.set('pd', pd([regionStatus(PD_REGION, ALL, [storeId], { leaderStore: 0 })]));
     expect(healthProblem(statuses)).toBe('control plane: there is no leader');
     expect(healthProblem(statuses, 's1')).toBe('');

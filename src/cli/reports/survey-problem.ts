@@ -1,5 +1,6 @@
 /** Sums up a survey of a cluster in one line, for `nokv top`, `nokv stats` and `nokv cluster health`. */
 import { formatCountOf } from '../../base/text/units.js';
+import { lacksThirdMember, lacksVote } from '../../diagnose/pd-votes.js';
 import type { ClusterSurvey } from '../../diagnose/survey.js';
 
 /** Returns the problems as a list such as "1 store down, 3 regions degraded", or '' if there are none. */
@@ -17,9 +18,16 @@ export function surveyProblem(survey: ClusterSurvey): string {
   const problems = [
     ...some(stores, 'store', 'down', ({ state }) => state === 'down'),
     ...some(regions, 'region', 'without a leader', ({ leader }) => leader === null),
-    ...some(regions, 'region', 'degraded', ({ troubles }) => troubles.includes('down-peer')),
+    ...some(
+      regions,
+      'region',
+      'degraded',
+      ({ troubles }) => troubles.includes('down-peer') || troubles.includes('few-voters'),
+    ),
     ...some(gaps, 'key range', 'unserved', () => true),
     ...some(controlPlaneMembers, 'control plane member', 'down', ({ isUp }) => !isUp),
+    ...some(controlPlaneMembers, 'control plane member', 'without a vote', lacksVote),
+    ...(lacksThirdMember(controlPlaneMembers) ? ['control plane has only 2 members'] : []),
     ...(controlPlane === 'down' ? ['control plane down'] : []),
   ];
   return problems.join(', ');

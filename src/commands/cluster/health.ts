@@ -9,9 +9,9 @@ import { surveyProblem } from '../../cli/reports/survey-problem.js';
 export default class ClusterHealth extends InspectingCommand<typeof ClusterHealth> {
   static override summary = 'Check the health of a cluster.';
   static override description =
-    'The cluster is healthy if all nodes answer and every region has a leader. Otherwise the command exits with status 4. It checks ' +
-    'the local cluster in --home, or the one at --cluster. NOKV_CLUSTER applies only if no home is given and the default home ' +
-    'holds no cluster.';
+    'The cluster is healthy if all nodes answer, every region has a leader, and every member of PD can vote. Otherwise the command ' +
+    'exits with status 4. It checks the local cluster in --home, or the one at --cluster. NOKV_CLUSTER applies only if no home is ' +
+    'given and the default home holds no cluster.';
   static override examples = [
     '<%= config.bin %> cluster health --wait 20s',
     '<%= config.bin %> cluster health --json',

@@ -4,6 +4,7 @@
  */
 import { accessArguments, type AccessFlags } from '../../base/text/access-arguments.js';
 import { shellWord } from '../../base/text/shell-word.js';
+import { lacksThirdMember, lacksVote } from '../pd-votes.js';
 import type { ClusterSurvey, RegionTrouble } from '../survey.js';
 import { formatCountOf, formatDuration } from '../../base/text/units.js';
 import { alarmFindings } from './alarm-checks.js';
@@ -102,6 +103,7 @@ export function diagnoseCluster(survey: ClusterSurvey, flags: ClusterFlags): Dia
   return diagnosisOf({ kind: 'cluster', target, overview }, [
     ...alarmFindings(survey.alarms, cluster),
     ...possibleFindings(survey, cluster),
+    checkPdVoters(survey),
     ...probeFindings(survey, cluster),
     ...stores
       .filter(({ id }) => !fullNodes.has(`store ${id}`))
@@ -124,6 +126,23 @@ function checkEncryption({ stores }: ClusterSurvey): Candidate {
     summary: 'Some stores are encrypted, but these keep their rows in plain files.',
     evidence: hasEncrypted ? plain.map(({ id, address }) => `store ${id} at ${address}`) : [],
     advice: 'Rejoin each of them with a key, one at a time. See docs/operations/encryption.md.',
+  };
+}
+
+function checkPdVoters({ controlPlaneMembers: members }: ClusterSurvey): Candidate {
+  return {
+    id: 'control-plane-few-voters',
+    severity: 'warning',
+    summary: 'PD has too few members that can vote. One more failure may stop PD.',
+    evidence: [
+      ...members
+        .filter(lacksVote)
+        .map(({ id, address }) => `member ${id} at ${address} cannot vote yet`),
+      ...(lacksThirdMember(members) ? ['PD has two members, and needs both'] : []),
+    ],
+    advice:
+      'Stop no other member meanwhile. A new member votes within seconds; if it does not, check its log and the network. ' +
+      'Start a missing member with --join.',
   };
 }
 

@@ -128,6 +128,26 @@ export async function servePd(options: ServePdOptions): Promise<ServedPd> {
   }
 }
 
+/**
+ * Returns the checks behind /health and /readyz. Both fail while the member cannot vote, so that an orchestrator stops no other member.
+ * The first start is the exception, because the orchestrator may start the other members only after this one is ready.
+ */
+export function probesOf(member: PdMember): { health: () => string; readiness: () => string } {
+  const { store } = member;
+  const readiness = readinessOf(store);
+  const missingVote = (): string =>
+    store.bootstrap.isRunning || isVoter(store) ? '' : 'this member cannot vote yet';
+  return {
+    health: () => healthOf(member) || missingVote(),
+    readiness: () => readiness() || missingVote(),
+  };
+}
+
+function isVoter({ regions }: PdMember['store']): boolean {
+  const region = regions.peers.get(PD_REGION)?.region;
+  return region?.members.voters.includes(region.peerId) === true;
+}
+
 function sourceOf(member: PdMember, link: PdLink | undefined, monitor: NodeMonitor): StatsSource {
   const tso = async (query: PageQuery): Promise<object> => {
     const count = countOf(query.get('batch'));
@@ -135,8 +155,7 @@ function sourceOf(member: PdMember, link: PdLink | undefined, monitor: NodeMonit
   };
   return {
     stats: () => monitor.stats(),
-    health: () => healthOf(member),
-    readiness: readinessOf(member.store),
+    ...probesOf(member),
     warnings: () => warningsOf(member),
     pages: new Map([['/tso', tso]]),
   };
@@ -234,8 +253,8 @@ export async function joinPd(
 async function becomesVoter({ clock }: Env, store: PdMember['store']): Promise<boolean> {
   const beganMs = clock.monotonicMs();
   for (;;) {
+    if (isVoter(store)) return true;
     const [peer] = store.peers;
-    if (peer?.region.members.voters.includes(peer.region.peerId) === true) return true;
     const limitMs = peer === undefined ? REPLACEMENT_MS : CHANGE_TIMEOUT_MS;
     if (clock.monotonicMs() - beganMs > limitMs) return false;
     await clock.sleep(POLL_MS);

@@ -149,4 +149,6 @@ export interface ControlPlaneMember {
   readonly id: number;
   readonly address: string;
   readonly isUp: boolean;
+  /** False for a learner, and for a voter that ignores the leader. Absent if the leader runs a release up to 0.9.0. */
+  readonly canVote?: boolean;
 }

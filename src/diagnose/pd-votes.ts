@@ -1,0 +1,44 @@
+/**
+ * Decides which members of PD can vote, from their own statuses. Pure.
+ *
+ * The view of PD's leader is not enough. It lists a member that has restarted with an empty disk as a voter until it notices the loss, and
+ * leaders of releases up to 0.9.0 report no votes at all.
+ */
+import type { ControlPlaneMember } from '../rpc/messages/pd.js';
+import type { NodeStatus, RegionStatus } from '../rpc/messages/status.js';
+import { PD_REGION, pdStoreId } from '../rpc/pd-region.js';
+
+/** An uninitialized peer knows no members. */
+const replicaOf = ({ regions }: NodeStatus): RegionStatus | undefined =>
+  regions.find(({ regionId, members }) => regionId === PD_REGION && members.length > 0);
+
+/**
+ * True if the member has PD's state, and all `answering` members that have it too count this member as a voter. One that has yet to apply
+ * the promotion would not ask for the new vote in an election.
+ */
+export function canVote(member: NodeStatus, answering: readonly NodeStatus[]): boolean {
+  const own = replicaOf(member);
+  if (own === undefined || own.role === 'failed') return false;
+  return [own, ...answering.flatMap((status) => replicaOf(status) ?? [])].every(({ members }) =>
+    members.some(({ peerId, role }) => peerId === own.peerId && role === 'voter'),
+  );
+}
+
+/** Corrects the leader's list of the members with the statuses of those that answer. */
+export function withVotes(
+  members: readonly ControlPlaneMember[],
+  answering: readonly NodeStatus[],
+): ControlPlaneMember[] {
+  return members.map((member) => {
+    const own = answering.find(({ storeId }) => storeId === pdStoreId(member.id));
+    return own === undefined || canVote(own, answering) ? member : { ...member, canVote: false };
+  });
+}
+
+/** True for a member that runs, but on which PD cannot rely yet. */
+export const lacksVote = (member: ControlPlaneMember): boolean =>
+  member.isUp && member.canVote === false;
+
+/** True if PD has two members, as it does in the middle of its growth or of a replacement. It then stops if either of them does. */
+export const lacksThirdMember = (members: readonly ControlPlaneMember[]): boolean =>
+  members.length === 2;
