@@ -36,6 +36,7 @@ import {
 import { alarmTexts, nodeNameOf } from '../rpc/messages/alarm-text.js';
 import { pdStoreId } from '../rpc/pd-region.js';
 import { gapsOf } from './key-gaps.js';
+import { missingVotes } from './pd-votes.js';
 import type { ProbeResult } from './probe-cluster.js';
 
 /** A repair copies one region, which takes seconds. */
@@ -99,6 +100,7 @@ export function clusterSurvey(
     controlPlane: answer === undefined ? 'none' : controlPlane,
     controlPlaneError: answer instanceof Error ? oneStatement(answer.message) : '',
     controlPlaneMembers,
+    missingVotes: missingVotes(controlPlaneMembers),
     clocks: clockSurvey(statuses),
     blockedMoves: operators
       .filter(({ state }) => state === 'refused')

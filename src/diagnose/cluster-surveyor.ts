@@ -166,9 +166,10 @@ export class ClusterSurveyor {
   /** Returns the error if no relay can reach PD's leader at the moment, and an empty list if there is no PD that lists its members. */
   #pdMembers(admin: ClusterAdmin): Promise<readonly ControlPlaneMember[] | Error> {
     const answers = this.#addresses.slice(0, RELAYS).map((relay) => admin.pdMembers(relay));
-    return Promise.any(answers).catch(({ errors }: AggregateError) =>
-      errors.every(isTransient) ? (errors[0] as NokvError) : [],
-    );
+    return Promise.any(answers).catch((all: unknown) => {
+      const errors: unknown[] = (all as AggregateError).errors;
+      return errors.every(isTransient) ? (errors[0] as NokvError) : [];
+    });
   }
 
   async #pdReport(): Promise<ControlPlaneAnswer> {

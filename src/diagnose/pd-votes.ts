@@ -35,10 +35,14 @@ export function withVotes(
   });
 }
 
-/** True for a member that runs, but on which PD cannot rely yet. */
-export const lacksVote = (member: ControlPlaneMember): boolean =>
-  member.isUp && member.canVote === false;
-
-/** True if PD has two members, as it does in the middle of its growth or of a replacement. It then stops if either of them does. */
-export const lacksThirdMember = (members: readonly ControlPlaneMember[]): boolean =>
-  members.length === 2;
+/**
+ * Returns the reasons why PD has too few voters, apart from members that are down. PD has two members only in the middle of its growth or
+ * of a replacement, and then stops if either of them does.
+ */
+export function missingVotes(members: readonly ControlPlaneMember[]): string[] {
+  const waiting = members.filter((member) => member.isUp && member.canVote === false);
+  return [
+    ...waiting.map(({ id, address }) => `member ${id} at ${address} cannot vote yet`),
+    ...(members.length === 2 ? ['PD has two members, and needs both'] : []),
+  ];
+}

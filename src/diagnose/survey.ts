@@ -94,6 +94,8 @@ export interface ClusterSurvey {
   readonly controlPlaneError: string;
   /** Empty if PD is down or a node is too old to report the members. */
   readonly controlPlaneMembers: readonly ControlPlaneMember[];
+  /** The reasons why PD has too few voters, apart from members that are down. */
+  readonly missingVotes: readonly string[];
   /** Descriptions of the moves that PD needs to make but cannot. */
   readonly blockedMoves: readonly string[];
   readonly clocks: ClockSurvey;

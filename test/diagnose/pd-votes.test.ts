@@ -63,7 +63,7 @@ function hideVotes(): void {
 
 const withoutVote = (member: number): [string[], string] => [
   [`member ${member} at 10.0.1.${member}:20170 cannot vote yet`],
-  '1 control plane member without a vote',
+  'control plane short of voters',
 ];
 
 describe('a replaced member of PD', () => {
@@ -115,7 +115,7 @@ it('a PD of two members is not healthy', async () => {
   await world.pass(2_500);
   expect(await verdictsOf(world)).toEqual([
     ['PD has two members, and needs both'],
-    'control plane has only 2 members',
+    'control plane short of voters',
   ]);
 });
 

@@ -1,6 +1,5 @@
 /** Sums up a survey of a cluster in one line, for `nokv top`, `nokv stats` and `nokv cluster health`. */
 import { formatCountOf } from '../../base/text/units.js';
-import { lacksThirdMember, lacksVote } from '../../diagnose/pd-votes.js';
 import type { ClusterSurvey } from '../../diagnose/survey.js';
 
 /** Returns the problems as a list such as "1 store down, 3 regions degraded", or '' if there are none. */
@@ -26,8 +25,7 @@ export function surveyProblem(survey: ClusterSurvey): string {
     ),
     ...some(gaps, 'key range', 'unserved', () => true),
     ...some(controlPlaneMembers, 'control plane member', 'down', ({ isUp }) => !isUp),
-    ...some(controlPlaneMembers, 'control plane member', 'without a vote', lacksVote),
-    ...(lacksThirdMember(controlPlaneMembers) ? ['control plane has only 2 members'] : []),
+    ...(survey.missingVotes.length > 0 ? ['control plane short of voters'] : []),
     ...(controlPlane === 'down' ? ['control plane down'] : []),
   ];
   return problems.join(', ');

@@ -4,7 +4,6 @@
  */
 import { accessArguments, type AccessFlags } from '../../base/text/access-arguments.js';
 import { shellWord } from '../../base/text/shell-word.js';
-import { lacksThirdMember, lacksVote } from '../pd-votes.js';
 import type { ClusterSurvey, RegionTrouble } from '../survey.js';
 import { formatCountOf, formatDuration } from '../../base/text/units.js';
 import { alarmFindings } from './alarm-checks.js';
@@ -129,17 +128,12 @@ function checkEncryption({ stores }: ClusterSurvey): Candidate {
   };
 }
 
-function checkPdVoters({ controlPlaneMembers: members }: ClusterSurvey): Candidate {
+function checkPdVoters({ missingVotes }: ClusterSurvey): Candidate {
   return {
     id: 'control-plane-few-voters',
     severity: 'warning',
     summary: 'PD has too few members that can vote. One more failure may stop PD.',
-    evidence: [
-      ...members
-        .filter(lacksVote)
-        .map(({ id, address }) => `member ${id} at ${address} cannot vote yet`),
-      ...(lacksThirdMember(members) ? ['PD has two members, and needs both'] : []),
-    ],
+    evidence: missingVotes,
     advice:
       'Stop no other member meanwhile. A new member votes within seconds; if it does not, check its log and the network. ' +
       'Start a missing member with --join.',
