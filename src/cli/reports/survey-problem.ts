@@ -17,9 +17,15 @@ export function surveyProblem(survey: ClusterSurvey): string {
   const problems = [
     ...some(stores, 'store', 'down', ({ state }) => state === 'down'),
     ...some(regions, 'region', 'without a leader', ({ leader }) => leader === null),
-    ...some(regions, 'region', 'degraded', ({ troubles }) => troubles.includes('down-peer')),
+    ...some(
+      regions,
+      'region',
+      'degraded',
+      ({ troubles }) => troubles.includes('down-peer') || troubles.includes('few-voters'),
+    ),
     ...some(gaps, 'key range', 'unserved', () => true),
     ...some(controlPlaneMembers, 'control plane member', 'down', ({ isUp }) => !isUp),
+    ...(survey.missingVotes.length > 0 ? ['control plane short of voters'] : []),
     ...(controlPlane === 'down' ? ['control plane down'] : []),
   ];
   return problems.join(', ');

@@ -102,6 +102,7 @@ export function diagnoseCluster(survey: ClusterSurvey, flags: ClusterFlags): Dia
   return diagnosisOf({ kind: 'cluster', target, overview }, [
     ...alarmFindings(survey.alarms, cluster),
     ...possibleFindings(survey, cluster),
+    checkPdVoters(survey),
     ...probeFindings(survey, cluster),
     ...stores
       .filter(({ id }) => !fullNodes.has(`store ${id}`))
@@ -124,6 +125,18 @@ function checkEncryption({ stores }: ClusterSurvey): Candidate {
     summary: 'Some stores are encrypted, but these keep their rows in plain files.',
     evidence: hasEncrypted ? plain.map(({ id, address }) => `store ${id} at ${address}`) : [],
     advice: 'Rejoin each of them with a key, one at a time. See docs/operations/encryption.md.',
+  };
+}
+
+function checkPdVoters({ missingVotes }: ClusterSurvey): Candidate {
+  return {
+    id: 'control-plane-few-voters',
+    severity: 'warning',
+    summary: 'PD has too few members that can vote. One more failure may stop PD.',
+    evidence: missingVotes,
+    advice:
+      'Stop no other member meanwhile. A new member votes within seconds; if it does not, check its log and the network. ' +
+      'Start a missing member with --join.',
   };
 }
 
