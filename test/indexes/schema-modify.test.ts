@@ -496,6 +496,10 @@ describe('a time that the schema sets to now', () => {
     ['ISO text', (ms) => new Date(ms).toISOString()],
     ['milliseconds', (ms) => ms],
     ['seconds', (ms) => Math.floor(ms / 1000)],
+    ['the text of SQL', (ms) => new Date(ms).toISOString().slice(0, 19).replace('T', ' ')],
+    ['the text of HTTP', (ms) => new Date(ms).toUTCString()],
+    ['digits', String],
+    ['a bigint', BigInt],
   ];
   const CHANGES: [object, object, object][] = [
     [{ phone: blank }, { n: 2, phone: '' }, { n: 2 }],
@@ -523,6 +527,18 @@ describe('a time that the schema sets to now', () => {
     expect(await modified(schema, { expiresAt: new Date(5) }, set({ ttlMs }))).toBe(
       'refused: expiresAt',
     );
+  });
+
+  it.each<[z.ZodType, unknown, (input: never) => number]>([
+    [n, 0, (days: number) => days * 86_400_000],
+    [n.default(0), 0, (days: number) => days * 86_400_000],
+    [z.boolean(), true, (isRevoked: boolean) => (isRevoked ? 0 : 9000)],
+    [z.enum(['now', 'later']), 'now', (when: string) => (when === 'now' ? 0 : 9000)],
+  ])('is not a time that is now only for this input (%#)', async (type, input, delayOf) => {
+    const schema = z
+      .object({ input: type })
+      .transform((row) => ({ at: form.env.clock.nowMs() + delayOf(row.input as never) }));
+    expect(await modified(schema, { at: 5 }, set({ input }))).toBe('refused: at');
   });
 
   it('does not hide another field that is computed from the new one', async () => {

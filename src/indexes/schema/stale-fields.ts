@@ -54,6 +54,9 @@ export function compareRuns(
 /** Runs the schema on the edited row. Returns undefined if the schema refuses that. */
 type OutputOf = (edits: readonly Edit[]) => Tree | undefined;
 
+/** The fields that the function of `modify` has added to the row, and all that it has changed. */
+type Inputs = Readonly<Record<'added' | 'changed', readonly Path[]>>;
+
 /**
  * Returns the first of `paths` that the schema computes from the `added` inputs of `given`. A default, a `catch` or a cap also ignores
  * the value that `given` has in its field, so the evidence is that other values of the inputs change the field. The other `changed`
@@ -61,24 +64,15 @@ type OutputOf = (edits: readonly Edit[]) => Tree | undefined;
  */
 export function fieldComputedFrom(
   given: Tree,
-  { added, changed }: Readonly<Record<'added' | 'changed', readonly Path[]>>,
+  inputs: Inputs,
   paths: readonly Path[],
   outputOf: OutputOf,
 ): Path | undefined {
   const suspects = suspectsAmong(given, paths, outputOf);
   if (suspects.length === 0) return undefined;
-  const leavesAt = (path: Path): Edit[] => [...leavesOf(partAt(given, path), path)];
-  const leaves = added.flatMap(leavesAt);
-  const others = changed
-    .flatMap(leavesAt)
-    .filter(([path]) => !added.some((one) => isWithin(path, one)));
-  const variants = [...leaves, ...others]
-    .slice(0, MODIFY_PROBES_MAX)
-    .map(([path, value]) => otherValuesOf(value).map((other): Edit => [path, other]));
   const varied = new Set<Path>();
-  // A product of two zeros changes only if both inputs do.
-  const together = variants.length > 1 ? [variants.flatMap((edits) => edits.slice(0, 1))] : [];
-  for (const edits of [...variants.flat().map((edit) => [edit]), ...together]) {
+  const { leaves, variants } = variantsOf(given, inputs);
+  for (const edits of variants) {
     // An object changes with an input that it contains, which proves nothing.
     const fields = suspects.filter((path) => !edits.some(([input]) => isWithin(input, path)));
     const verdicts = verdictsWith(edits, fields, outputOf);
@@ -93,6 +87,44 @@ export function fieldComputedFrom(
   if (leaves.length > 0 && leaves.every(isCleared)) return undefined;
   // Some input is dropped, or has no other known value, like an enum. The remaining evidence is that a field follows no value of its own.
   return suspects.find((path, i) => i >= MODIFY_PROBES_MAX || isOverwritten(given, path, outputOf));
+}
+
+/**
+ * Like `fieldComputedFrom`, for fields that the schema has set to the current time. Such a field follows no value of its own, so the only
+ * evidence is that it is another time for other values of the inputs.
+ */
+export function timeComputedFrom(
+  given: Tree,
+  inputs: Inputs,
+  paths: readonly Path[],
+  outputOf: OutputOf,
+  isNow: (output: Tree, path: Path) => boolean,
+): Path | undefined {
+  if (paths.length === 0) return undefined;
+  for (const edits of variantsOf(given, inputs).variants) {
+    const output = outputOf(edits);
+    const dependent = output && paths.find((path) => !isNow(output, path));
+    if (dependent !== undefined) return dependent;
+  }
+  return undefined;
+}
+
+/** Returns the `leaves` of the added inputs, and the edits that give the inputs other values. */
+function variantsOf(
+  given: Tree,
+  { added, changed }: Inputs,
+): { leaves: Edit[]; variants: Edit[][] } {
+  const leavesAt = (path: Path): Edit[] => [...leavesOf(partAt(given, path), path)];
+  const leaves = added.flatMap(leavesAt);
+  const others = changed
+    .flatMap(leavesAt)
+    .filter(([path]) => !added.some((one) => isWithin(path, one)));
+  const byInput = [...leaves, ...others]
+    .slice(0, MODIFY_PROBES_MAX)
+    .map(([path, value]) => otherValuesOf(value).map((other): Edit => [path, other]));
+  // A product of two zeros changes only if both inputs do.
+  const together = byInput.length > 1 ? [byInput.flatMap((edits) => edits.slice(0, 1))] : [];
+  return { leaves, variants: [...byInput.flat().map((edit) => [edit]), ...together] };
 }
 
 /** Compares the fields in the outputs with and without the edits. Returns undefined if the schema refuses the edits. */
