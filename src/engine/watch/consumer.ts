@@ -6,8 +6,16 @@ export class Consumer {
   received = 0;
   /** True once `for await` or a stream has taken the iterator. Such a consumer calls `next` again, or ends the watch. */
   isLoop = false;
+  /** Called at the start of each call of `next`. */
+  onRequest: (() => void) | undefined = undefined;
   /** Called when the watch ends. */
   onEnd: (() => void) | undefined = undefined;
+
+  /** Counts a call of `next`. */
+  request(): void {
+    this.requested++;
+    this.onRequest?.();
+  }
 
   /** True while a call of `next` is pending. */
   get isWaiting(): boolean {

@@ -44,14 +44,27 @@ export class OpenWatches {
 
   /**
    * Lets the watches deliver, and then calls `closeDatabase`. The database stays open until then, because the body of a loop may use it.
-   * If no consumer lacks a change, this method calls `closeDatabase` at once. Later calls return the same promise.
+   * If all consumers have handled their changes, this method calls `closeDatabase` at once. Later calls return the same promise.
    */
   close(closeDatabase: () => Promise<void>): Promise<void> {
     if (this.#closing !== undefined) return this.#closing;
     const isStarting = this.#parts.core.history.starting !== undefined;
-    const consumed = [...this.#watches].filter(({ consumer }) => consumer.requested > 0);
-    if (!consumed.some((watch) => isStarting || watch.isBehind(watch.visibleEnd())))
-      return (this.#closing = closeDatabase());
+    const isBusy = (watch: OpenWatch): boolean =>
+      isStarting ||
+      (watch.consumer.isLoop && !watch.consumer.isWaiting) ||
+      watch.isBehind(watch.visibleEnd());
+    const consumed = [...this.#watches].filter(
+      ({ consumer }) => consumer.isLoop || consumer.requested > 0,
+    );
+    if (!consumed.some(isBusy)) return (this.#closing = closeDatabase());
+    // A loop that computes without awaiting anything would keep the polls from running.
+    const { clock } = this.#parts.env;
+    let endMs: number | undefined;
+    for (const watch of consumed) {
+      watch.consumer.onRequest = () => {
+        if (clock.monotonicMs() > (endMs ??= clock.monotonicMs() + WATCH_DELIVERY_MS)) watch.end();
+      };
+    }
     const deliveries = consumed.map((watch) => new Delivery(watch, true));
     return (this.#closing = this.#deliver(deliveries).then(closeDatabase));
   }
@@ -82,6 +95,7 @@ class Delivery {
   readonly #isClosing: boolean;
   /** The number of changes that the consumer had received at the call. */
   readonly #receivedBefore: number;
+  readonly #wasWaiting: boolean;
   /** The end of the changes to deliver. It is fixed at the first poll, so that a steady stream of writes cannot prolong the wait. */
   #end: Place | undefined = undefined;
   /** The number of changes that the consumer had received when the watch was first seen at `#end`. */
@@ -94,6 +108,7 @@ class Delivery {
     this.#watch = watch;
     this.#isClosing = isClosing;
     this.#receivedBefore = watch.consumer.received;
+    this.#wasWaiting = watch.consumer.isWaiting;
   }
 
   /** Returns true if the call must go on waiting. */
@@ -105,9 +120,11 @@ class Delivery {
     const isDelivered = this.#receivedAtEnd !== undefined;
     if (requested > (this.#receivedAtEnd ?? Infinity)) return false;
     if (isWaiting) return true;
-    if (!isLoop) return false;
+    if (requested === 0) return false;
+    // A program that calls `next` itself may never call it again.
+    if (!isLoop && (isDelivered || !this.#wasWaiting)) return false;
     // This run of the body may be the caller.
-    if (received === this.#receivedBefore && (isDelivered || !this.#isClosing)) return false;
+    if (received === this.#receivedBefore && !this.#isClosing) return false;
     this.#polls = received === this.#handled ? this.#polls + 1 : 0;
     this.#handled = received;
     return this.#polls * POLL_MS < WATCH_BODY_MS;

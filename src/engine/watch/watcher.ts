@@ -158,7 +158,7 @@ export class Watcher implements Watch, Listener {
   }
 
   next(): Promise<IteratorResult<Change, undefined>> {
-    this.consumer.requested++;
+    this.consumer.request();
     return this.#loop.next();
   }
 

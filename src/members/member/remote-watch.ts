@@ -71,7 +71,7 @@ export class RemoteWatch implements OpenWatch {
   }
 
   next(): Promise<IteratorResult<Change, undefined>> {
-    this.consumer.requested++;
+    this.consumer.request();
     return this.#loop.next();
   }
 

@@ -1,5 +1,6 @@
 /** What `settle` and `close` of an embedded database do for the loops of its watches. */
-import { expect } from 'vitest';
+import { Readable } from 'node:stream';
+import { expect, vi } from 'vitest';
 import { WATCH_BODY_MS, WATCH_DELIVERY_MS } from '../../../src/base/limits.js';
 import { asDb, fill, guaranteeUnless, keysOf, type Rows, type Scene } from './guarantee.js';
 
@@ -118,3 +119,43 @@ guarantee('close refuses writes at once if no loop lacks a change', async (scene
   await Promise.all([closing, ended]);
   expect(await unread.next()).toMatchObject({ done: true });
 });
+
+guarantee('close lets a loop finish its last change', async ({ db, rows, plain, advance }) => {
+  const { handled, ended } = follow(rows, (key) => advance(500).then(() => plain.put(key, 1)));
+  await fill(rows, 'a');
+  await advance(300);
+  await Promise.all([db.close(), ended]);
+  expect(handled).toEqual(['a']);
+});
+
+guarantee('close serves a stream and a loop around next', async ({ db, rows, form, advance }) => {
+  const resume = form.holdSyncs();
+  const [streamed, taken] = [rows.watch(), rows.watch()];
+  const counts = { streamed: 0, taken: 0 };
+  Readable.from(streamed).on('data', () => counts.streamed++);
+  void (async () => {
+    for (; (await taken.next()).done !== true; counts.taken++) await advance(10);
+  })();
+  await fill(rows, KEYS);
+  void advance(300).then(resume);
+  await db.close();
+  expect(counts.streamed).toBe(KEYS.length);
+  expect(counts.taken).toBeGreaterThanOrEqual(KEYS.length - 1);
+});
+
+guarantee(
+  'close gives up on a loop that blocks the thread',
+  async ({ db, rows, form, advance }) => {
+    const resume = form.holdSyncs();
+    const { clock } = asDb(db).parts.env;
+    const monotonicMs = clock.monotonicMs.bind(clock);
+    let blockedMs = 0;
+    const spy = vi.spyOn(clock, 'monotonicMs').mockImplementation(() => monotonicMs() + blockedMs);
+    const { handled } = follow(rows, () => (blockedMs += WATCH_DELIVERY_MS / 4));
+    await fill(rows, KEYS);
+    void advance(10).then(resume);
+    await db.close();
+    spy.mockRestore();
+    expect(handled.length).toBeLessThan(8);
+  },
+);
