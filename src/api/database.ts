@@ -138,7 +138,7 @@ interface Pages<K, V, R> {
 interface BeginOptions {
   /**
    * A read-only transaction rejects writes, and no write makes it conflict. On a cluster, a read still fails with `NOKV_CONFLICT` if its
-   * snapshot is too old, or was taken while a region could not reach PD. Default: false.
+   * snapshot is too old, or if a row that it has read changes around an outage of PD (docs/reference/guarantees.md). Default: false.
    */
   readonly readOnly?: boolean;
   /** The isolation level. Default: `serializable`, unless the cluster has another setting. */

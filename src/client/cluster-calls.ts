@@ -16,7 +16,7 @@ import type { Call, Result } from '../rpc/messages/calls.js';
 import type { RestoreState } from '../rpc/messages/restore-state.js';
 import type { ExecuteCall } from '../rpc/messages/execute.js';
 import type { BulkCall } from '../rpc/messages/ingest.js';
-import type { ReadSnapshot, WriteCall } from '../rpc/messages/kv.js';
+import type { ReadSnapshot, Unchanged, WriteCall } from '../rpc/messages/kv.js';
 import { isKeepAlive } from '../rpc/request-cost.js';
 import type { SnapshotScopes } from './routing/snapshot-scopes.js';
 import { ClusterWrites } from './write/cluster-writes.js';
@@ -29,9 +29,10 @@ import type { CallQueue } from './routing/call-queue.js';
 import { ClusterReads } from './routing/cluster-reads.js';
 import type { Nodes } from './routing/nodes.js';
 import { RegionCalls } from './routing/region-calls.js';
-import { resultOf, type ResultOf, snapshotAt, throwReadError } from './routing/results.js';
+import { resultOf, type ResultOf, throwReadError } from './routing/results.js';
 import { noRoute } from './routing/routes.js';
 import type { Timestamps } from './routing/timestamps.js';
+import { validateAtNewSnapshot } from './txn/validate-reads.js';
 import type { SendWrite } from './write/ordered-write.js';
 import { TurnSlots } from './write/turn-slots.js';
 import { WriteOrder } from './write/write-order.js';
@@ -134,14 +135,25 @@ export class ClusterCalls {
 
   /**
    * Returns a snapshot of the present that is valid for all keys. Returns undefined if the cluster has a single region, whose
-   * response to the first read then names the snapshot.
+   * response to the first read then names the snapshot. See `PdSnapshots.take` for `range`.
    * @throws (rejects) TimeoutError if PD does not respond within `timeoutMs`
    */
-  async snapshot(timeoutMs = this.#queue.timeoutMs): Promise<ReadSnapshot | undefined> {
+  async snapshot(
+    timeoutMs = this.#queue.timeoutMs,
+    range?: UserRange,
+  ): Promise<ReadSnapshot | undefined> {
     // There are no routes if the client connected before any region had started.
     if (this.#nodes.routes.list.length === 0) await this.#regions.reloadRoutes();
     if (!this.isSplit) return undefined;
-    return snapshotAt(await this.timestamps.next(0, this.nowMs() + timeoutMs));
+    return this.#regions.snapshots.take(this.nowMs() + timeoutMs, range);
+  }
+
+  /** See `validateAtNewSnapshot`. */
+  validateReads(
+    context: CallContext,
+    reads: readonly Unchanged[],
+  ): Promise<ReadSnapshot | undefined> {
+    return validateAtNewSnapshot(this.#regions, context, reads);
   }
 
   /** Returns the id of the region that contains the key according to the cached routes, or 0 if there is none. */

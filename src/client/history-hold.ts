@@ -18,6 +18,7 @@ import type { GetResult, ReadSnapshot } from '../rpc/messages/kv.js';
 import { checkNotBeforeMigration } from '../rpc/messages/restore-state.js';
 import { type ClusterCalls, isSnapshotUnavailable, resultOf } from './cluster-calls.js';
 import { CallContext } from './routing/call-context.js';
+import { ALL_KEYS } from './routing/pd-snapshots.js';
 
 /** The snapshot to hold. Without either field it is the present, and contains every write that has been acknowledged. */
 export interface HoldOptions {
@@ -86,7 +87,7 @@ async function snapshotOf(
   if (asOf !== undefined) return snapshotAsOf(calls, asOf);
   const context = new CallContext(env, NAME, calls.nowMs() + calls.timeoutMs);
   for (;;) {
-    const fromPd = await calls.snapshot();
+    const fromPd = await calls.snapshot(calls.timeoutMs, ALL_KEYS);
     if (fromPd !== undefined) return fromPd;
     // The newest version of an idle region may be far below PD's safe point, so the snapshot is that of the leader's time instead.
     const newest = await readNothing(calls, undefined);

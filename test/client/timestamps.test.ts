@@ -28,3 +28,22 @@ it('Timestamps serve more callers in one turn than a function takes arguments', 
   const asking = Array.from({ length: 150_000 }, () => timestamps.next(0, 10_000));
   expect((await world.settled(Promise.all(asking))).at(-1)).toBe(150_000);
 });
+
+it('Timestamps take neither a steadily slow PD nor a blocked event loop for an outage', async () => {
+  const world = new SimulatedWorld(3);
+  const { clock } = world.clientEnv();
+  let [delayMs, blockedMs] = [0, 0];
+  const request = (): Promise<number> => clock.sleep(delayMs).then(() => 1);
+  const timestamps = new Timestamps(clock, request, () => clock.monotonicMs() - blockedMs);
+  const hasWaited = async (ms: number, whileBlockedMs = 0): Promise<boolean> => {
+    const before = timestamps.waitEndedMs;
+    delayMs = ms;
+    void clock.sleep(ms / 2).then(() => (blockedMs += whileBlockedMs));
+    await world.settled(timestamps.next(0, Infinity));
+    return timestamps.waitEndedMs > before;
+  };
+  expect([await hasWaited(10), await hasWaited(1000, 990)]).toEqual([false, false]);
+  expect([await hasWaited(5000), await hasWaited(400)]).toEqual([true, true]);
+  for (let i = 0; i < 3; i++) await hasWaited(400);
+  expect([await hasWaited(400), await hasWaited(1000)]).toEqual([false, true]);
+});

@@ -50,11 +50,12 @@ it('moves all unfinished reads of a view to the new snapshot', async () => {
   expect(values.map(text)).toEqual(['new', 'new']);
 });
 
-it('never moves the snapshot of a view after a read has returned', async () => {
+it('never moves the snapshot of a view after a row that it has read has changed', async () => {
   const world = await startCluster({ stores: [1], cuts: ['n'] });
   const db = await world.connect();
   const viewing = db.view(async (txn) => {
     await txn.get('a');
+    await db.put('a', 'new');
     intercept((call, handle) => (isRead(call) ? refusal('NOKV_CONFLICT', HISTORY) : handle()));
     return txn.get('z');
   });

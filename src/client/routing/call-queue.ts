@@ -61,6 +61,8 @@ export class CallQueue implements CallOwner {
   readonly #env: Env;
   readonly #refusals: Refusals;
   readonly timeoutMs: number;
+  /** A clock that advances by one interval with each poll. It runs while calls are pending, but not while the event loop is blocked. */
+  polledMs = 0;
   #nodes: Nodes | undefined = undefined;
   /**
    * All unsettled calls in the order of their start. That is also the order of their deadlines, except for the calls in
@@ -346,6 +348,7 @@ export class CallQueue implements CallOwner {
     this.#isPolling = true;
     while (this.#calls.size > 0) {
       await this.#env.clock.sleep(POLL_MS);
+      this.polledMs += POLL_MS;
       const nowMs = this.nowMs();
       for (const pending of this.#calls) {
         if (pending.deadlineMs <= nowMs) this.#expire(pending);

@@ -10,13 +10,7 @@ import type { ReadSnapshot, ScanCall } from '../../rpc/messages/kv.js';
 import { type CallContext, Cancellation } from './call-context.js';
 import { Frontier } from './frontier.js';
 import type { RegionCalls } from './region-calls.js';
-import {
-  isSnapshotUnavailable,
-  isStaleEpoch,
-  resultOf,
-  type ResultOf,
-  snapshotAt,
-} from './results.js';
+import { isSnapshotUnavailable, isStaleEpoch, resultOf, type ResultOf } from './results.js';
 import type { Route } from './routes.js';
 
 /** The limit on the requests in flight. Each may return a whole page that is then discarded. */
@@ -96,7 +90,7 @@ export class PageWalk {
       const early = ahead.shift();
       const part = early?.part ?? this.#partOf(this.#rest, await this.#nextRoute());
       if (part.rest !== undefined) {
-        this.#at ??= snapshotAt(await regions.timestamps.next(0, context.deadlineMs));
+        this.#at ??= await regions.snapshots.take(context.deadlineMs, this.#call);
         regions.scopes.markSpanning(this.#at);
       }
       const reading = early?.page ?? this.#send(context, part);

@@ -20,16 +20,30 @@ interface Waiter {
 const EARLY_DEADLINE_MS = 100;
 /** The interval at which the oldest snapshot is reported, once a reader has been open for this long. */
 const HOLD_MS = 10_000;
+/** A request has waited for PD if it takes this much longer than twice the usual time. Stores hide short outages with their retries. */
+const WAIT_MS_MIN = 100;
 
 export class Timestamps {
+  /** The latest monotonic times at which a request that had to wait for PD has begun and ended. */
+  waitBeganMs = Number.NEGATIVE_INFINITY;
+  waitEndedMs = Number.NEGATIVE_INFINITY;
+  /** The duration of the last request. One outage raises it only a little, but it soon follows a PD that stays slow. */
+  #usualMs = 0;
   readonly #clock: Clock;
   readonly #request: (call: TimestampCall, endMs: number) => Promise<number>;
+  readonly #awakeMs: () => number;
   #waiters: Waiter[] = [];
   /** The open readers, each with its snapshot and the monotonic time at which it was registered. */
   readonly #readers = new Map<object, { readonly timestamp: number; readonly sinceMs: number }>();
   #isHolding = false;
 
-  constructor(clock: Clock, request: (call: TimestampCall, endMs: number) => Promise<number>) {
+  /** `awakeMs` is the clock that measures the requests. It must not count a blocked event loop, which says nothing about PD. */
+  constructor(
+    clock: Clock,
+    request: (call: TimestampCall, endMs: number) => Promise<number>,
+    awakeMs = (): number => clock.monotonicMs(),
+  ) {
+    this.#awakeMs = awakeMs;
     this.#clock = clock;
     this.#request = request;
   }
@@ -59,7 +73,7 @@ export class Timestamps {
     const timers = waiters
       .filter((one) => one.endMs + EARLY_DEADLINE_MS < endMs)
       .map(this.#rejectAtDeadline);
-    const requesting = this.#request(call, endMs).finally(() => {
+    const requesting = this.#timedRequest(call, endMs).finally(() => {
       for (const timer of timers) timer.cancel();
     });
     requesting.then(
@@ -72,6 +86,26 @@ export class Timestamps {
         for (const { reject } of waiters) reject(error);
       },
     );
+  }
+
+  /** Sends a request, and notes whether it had to wait for PD. */
+  async #timedRequest(call: TimestampCall, endMs: number): Promise<number> {
+    const [beganMs, awakeMs] = [this.#clock.monotonicMs(), this.#awakeMs()];
+    try {
+      const first = await this.#request(call, endMs);
+      const tookMs = this.#awakeMs() - awakeMs;
+      if (tookMs >= 2 * this.#usualMs + WAIT_MS_MIN) this.#noteWait(beganMs);
+      this.#usualMs = Math.min(tookMs, this.#usualMs + WAIT_MS_MIN / 2);
+      return first;
+    } catch (error) {
+      if (error instanceof TimeoutError) this.#noteWait(beganMs);
+      throw error;
+    }
+  }
+
+  #noteWait(beganMs: number): void {
+    this.waitBeganMs = Math.max(this.waitBeganMs, beganMs);
+    this.waitEndedMs = this.#clock.monotonicMs();
   }
 
   readonly #rejectAtDeadline = ({ endMs, reject }: Waiter): Timer =>

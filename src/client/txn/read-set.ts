@@ -37,6 +37,16 @@ export class ReadSet {
   #ranges: Read[] = [];
   #bytes = 0;
 
+  /** The number of keys and ranges. */
+  get size(): number {
+    return this.#keys.size + this.#ranges.length;
+  }
+
+  /** The size of the keys, and of the bounds of the ranges. */
+  get bytes(): number {
+    return this.#bytes;
+  }
+
   addKey(family: number, key: Uint8Array, expiresAt: number): void {
     const name = rowName(family, key);
     if (!this.#keys.has(name)) this.#bytes += key.length;
@@ -44,15 +54,15 @@ export class ReadSet {
     this.#mergeIfLarge();
   }
 
-  addRange(family: number, rows: UserRange): void {
-    this.#ranges.push({ family, rows, expiresAt: 0 });
+  addRange(family: number, rows: UserRange, expiresAt = 0): void {
+    this.#ranges.push({ family, rows, expiresAt });
     this.#bytes += bytesOf(rows);
     this.#mergeIfLarge();
   }
 
   /** Merging while the transaction reads bounds its memory. */
   #mergeIfLarge(): void {
-    if (fits(this.#keys.size + this.#ranges.length, this.#bytes)) return;
+    if (fits(this.size, this.#bytes)) return;
     this.#ranges = merged([...this.#keys.values(), ...this.#ranges]);
     this.#keys.clear();
     this.#bytes = totalBytes(this.#ranges);
