@@ -66,6 +66,9 @@ export class SeedHooks implements SimulationHooks {
   buggify(point: BuggifyPoint): boolean {
     if (point === 'slow apply') return this.isApplySlow;
     if (point === 'early split') return this.maySplit && this.#random.chance(1, 4);
+    // A move shows a fault only if a write falls between two reads of the view, so it has to be frequent.
+    if (point === 'early move of a view')
+      return this.buggifyPercent > 0 && this.#random.chance(1, 2);
     return this.buggifyPercent > 0 && this.#random.chance(this.buggifyPercent, 100);
   }
 

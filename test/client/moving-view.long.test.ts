@@ -1,6 +1,11 @@
 /** A view moves to a new snapshot after a refusal only if all that it has read is the same there. */
 import { describe, expect, it } from 'vitest';
-import type { ClusterClient, ClusterTransaction } from '../../src/client/index.js';
+import type { NokvError } from '../../src/base/errors.js';
+import {
+  type ClusterClient,
+  type ClusterTransaction,
+  connectWithEnv,
+} from '../../src/client/index.js';
 import { RECORDED_READS_MAX } from '../../src/client/txn/transaction-snapshot.js';
 import type { Call } from '../../src/rpc/messages/calls.js';
 import { type SimulatedCluster, startCluster } from '../simulated-cluster.js';
@@ -138,6 +143,27 @@ describe('a view whose snapshot is refused', () => {
       return [z, rest.length, text(rest.at(-1)?.value)];
     });
     expect(await world.settled(viewing)).toEqual(['new', 149, 'new']);
+  });
+
+  it.each([
+    ['Paris', 'new'],
+    ['London', 'NOKV_CONFLICT'],
+  ])('has read London in an index, and a row of %s is added: %s', async (city, expected) => {
+    const { world, db } = await started();
+    const encodings = { keyEncoding: 'utf8', valueEncoding: 'utf8' } as const;
+    const typed = await world.settled(
+      connectWithEnv(world.clientEnv(), world.addresses, encodings),
+    );
+    const users = await world.settled(typed.define<string, { city: string }>('users'));
+    const byCity = await world.settled(users.index('city', { fields: ['city'] }));
+    await world.settled(users.put('u1', { city: 'London' }));
+    const viewing = typed.view(async (txn) => {
+      expect(await txn.in(byCity).count({ prefix: ['London'] })).toBe(1);
+      await users.put('u2', { city });
+      await db.put('z', 'new');
+      return txn.get('z');
+    });
+    expect(await world.settled(viewing).catch(({ code }: NokvError) => code)).toBe(expected);
   });
 
   it('stays at its snapshot if the validation times out', async () => {

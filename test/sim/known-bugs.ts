@@ -85,6 +85,16 @@ export const KNOWN_BUGS: readonly KnownBug[] = [
     edits: [edit('client/write/write-order.ts', 'this.#latest.get(row) ?? ', '')],
   },
   {
+    name: 'client: a view moves to a new snapshot although its rows have changed',
+    breaks: ['transactions', 'fresh-reads'],
+    edits: [edit('client/txn/validate-reads.ts', '.unmet < 0', '.unmet < Infinity')],
+  },
+  {
+    name: 'client: a view that moves does not validate its scans',
+    breaks: ['transactions', 'fresh-reads'],
+    edits: [edit('client/txn/transaction-snapshot.ts', 'recordPage(reads, call, page)', '{}')],
+  },
+  {
     name: 'gateway: a restart takes silence for the exit of all gateways',
     scenario: 'redis',
     stormMs: 0,
