@@ -163,7 +163,9 @@ describe('a view whose snapshot is refused', () => {
       await db.put('z', 'new');
       return txn.get('z');
     });
-    expect(await world.settled(viewing).catch(({ code }: NokvError) => code)).toBe(expected);
+    expect(await world.settled(viewing).catch((error: unknown) => (error as NokvError).code)).toBe(
+      expected,
+    );
   });
 
   it('stays at its snapshot if the validation times out', async () => {

@@ -8,6 +8,7 @@
  * All calls share the probes of one outage. Probes only make refusals rare, and no snapshot depends on them for its consistency. A region
  * that is unreachable, or that still cannot reach PD, is therefore left out after a short time.
  */
+import type { Env } from '../../base/env.js';
 import {
   FIRST_KEY,
   gapsBetween,
@@ -18,9 +19,21 @@ import {
 import { FAMILY_DEFAULT } from '../../engine/key.js';
 import type { ReadSnapshot } from '../../rpc/messages/kv.js';
 import { CallContext } from './call-context.js';
-import type { RegionCalls } from './region-calls.js';
+import type { CallQueue } from './call-queue.js';
 import { isSnapshotUnavailable, isStaleEpoch, snapshotAt } from './results.js';
-import { noRoute, type Route } from './routes.js';
+import { noRoute, type Route, type Routes } from './routes.js';
+import type { Timestamps } from './timestamps.js';
+
+/** The part of RegionCalls that this file needs. */
+export interface ProbeHost {
+  readonly env: Env;
+  readonly queue: CallQueue;
+  readonly routes: Routes;
+  readonly timestamps: Timestamps;
+  nowMs(): number;
+  refresh(context: CallContext, cause?: unknown): Promise<void>;
+  reloadRoutes(): Promise<void>;
+}
 
 export const ALL_KEYS: UserRange = { start: undefined, end: undefined };
 
@@ -39,10 +52,10 @@ const ROUTES_WANTED = 100;
 const NAME = 'take a snapshot';
 
 export class PdSnapshots {
-  readonly #regions: RegionCalls;
+  readonly #regions: ProbeHost;
   #probes: Probes | undefined = undefined;
 
-  constructor(regions: RegionCalls) {
+  constructor(regions: ProbeHost) {
     this.#regions = regions;
   }
 
@@ -83,11 +96,11 @@ class Probes {
   /** When the probes began, and when a region last accepted one, on the monotonic clock. */
   readonly beganMs: number;
   acceptedMs = Number.NEGATIVE_INFINITY;
-  readonly #regions: RegionCalls;
+  readonly #regions: ProbeHost;
   readonly #byRange = new Map<UserRange | undefined, Promise<void>>();
   readonly #byRoute = new Map<Route, Promise<void>>();
 
-  constructor(regions: RegionCalls) {
+  constructor(regions: ProbeHost) {
     this.#regions = regions;
     this.beganMs = regions.nowMs();
   }
