@@ -13,5 +13,5 @@ export async function collectGarbage(
   // Seal the active segment too. A small database has no other, and its garbage would otherwise never be collected.
   if (compaction.activeGarbageRatio() >= ratio) await queue.leaveValueLogSegment();
   await compaction.dropEmptySegments();
-  while (await background.compactNow(() => compaction.pickCollection(ratio))) continue;
+  await background.compactAll(() => compaction.pickCollection(ratio));
 }

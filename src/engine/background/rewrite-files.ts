@@ -17,5 +17,5 @@ export async function rewriteFiles(db: {
   const background = parts.background();
   const pick = (): CompactionPlan | undefined =>
     background.compactionRunner.pickOldFiles(fileNumberEnd);
-  while (await background.compactNow(pick)) continue;
+  await background.compactAll(pick);
 }

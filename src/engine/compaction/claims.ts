@@ -31,6 +31,8 @@ export class Claims {
   readonly #claims = new Map<number, Claim>();
   readonly #files = new Set<number>();
   #lastNumber = 0;
+  /** The callers of `untilRelease`. */
+  readonly #waiters: (() => void)[] = [];
 
   /** Number of claims held. */
   get count(): number {
@@ -56,6 +58,12 @@ export class Claims {
     assert(claim !== undefined, 'claims: released twice');
     this.#claims.delete(number);
     for (const file of claim.files) this.#files.delete(file);
+    for (const resolve of this.#waiters.splice(0)) resolve();
+  }
+
+  /** Resolves when the next claim is released. Returns undefined if none is held. */
+  untilRelease(): Promise<void> | undefined {
+    return this.count === 0 ? undefined : new Promise((resolve) => this.#waiters.push(resolve));
   }
 
   /** True if no compaction may pick the table. */

@@ -34,8 +34,9 @@ export const WORTH_IT: JoinRule = { countMin: 8, largestMax: 0.5, ingestedBytesM
 export const ALL: JoinRule = { countMin: 2, largestMax: 1, ingestedBytesMax: Infinity };
 
 /**
- * Yields groups of adjacent `tables` (sorted, from one level) that fit into one table of `tableBytes`. Each group is the longest
- * that the rule allows from its first table, and groups may overlap. The tables of the deeper levels (`below`) in the gaps
+ * Yields groups of adjacent `tables` (a whole sorted level) that fit into one table of `tableBytes`. No group includes or spans a table
+ * that `mayJoin` rejects. Each group is the longest that the rule allows from its first table, and groups may overlap.
+ * The tables of the deeper levels (`below`) in the gaps
  * between members may total at most one table: the merged table will overlap them and force their rewrite, which the separate
  * members would not.
  */
@@ -44,6 +45,7 @@ export function* smallNeighbours(
   below: readonly (readonly TableMeta[])[],
   tableBytes: number,
   { countMin, largestMax, ingestedBytesMax }: JoinRule,
+  mayJoin: (table: TableMeta) => boolean = () => true,
 ): Generator<TableMeta[], void, void> {
   // Computed lazily, because most levels have full tables and never need it.
   let gaps: number[][] | undefined;
@@ -55,7 +57,7 @@ export function* smallNeighbours(
     for (let i = first; i < Math.min(tables.length, first + GROUP_MAX); i++) {
       const table = tables[i] as TableMeta;
       const size = bytesAtMost(table);
-      if (table.seqBase !== undefined && size >= ingestedBytesMax) break;
+      if (!mayJoin(table) || (table.seqBase !== undefined && size >= ingestedBytesMax)) break;
       bytes += size;
       if (bytes > tableBytes) break;
       if (i > first) {

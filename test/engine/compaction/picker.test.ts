@@ -8,7 +8,7 @@
  * expiry, created, vlog=FILE,..., values (MiB in each of those files),
  * goes=VERSION,... and gone=MS,... (the forecast), version (the highest); `busy` marks a table that a running job holds.
  *
- * Commands: `pick` and `manual` (from=, to=) show the plan; `shape` shows base level, targets and scores.
+ * Commands: `pick` and `manual` (from=, to=, seq-max=) show the plan; `shape` shows base level, targets and scores.
  * Arguments: l0-trigger (4), base (MiB, 2048), table (MiB, 64), policy, pinned=seq,..., keep-from,
  * floor, now, empty=FILE,..., idle, moves (a safe point moves on), seeks (of scans into L0),
  * dead=FILE,SEEKS (the cost of that table's dead keys).
@@ -168,7 +168,8 @@ function handle(run: DataCase): string {
         lower: utf8(run.args.get('from') ?? ''),
         upper: utf8(run.args.get('to') ?? '~'),
       };
-      return showPick(pickManual(tree, options, context, range, SEQ_MAX));
+      const seqMax = Number(run.args.get('seq-max') ?? SEQ_MAX);
+      return showPick(pickManual(tree, options, context, range, seqMax));
     }
     case 'shape':
       return showShape(tree, options, context.claims);

@@ -1,5 +1,6 @@
 /** Tests ingest and export through the database: visibility, ordering and refusals. */
 import { describe, expect, it, vi } from 'vitest';
+import { ALL_KEYS } from '../../../src/engine/compaction/job-spec.js';
 import { type Db } from '../../../src/engine/db.js';
 import type { BuiltTable } from '../../../src/engine/external/built-table.js';
 import { TableWriter, type TableWriterOptions } from '../../../src/engine/external/table-writer.js';
@@ -51,6 +52,21 @@ describe('Db.ingest', () => {
     expect(all(again.db)).toEqual(['a=1', 'b=newer', 'c=3', 'd=stays']);
     await again.db.compact();
     expect(all(again.db)).toEqual(['a=1', 'b=newer', 'c=3', 'd=stays']);
+  });
+
+  it('delays a manual compaction that its claim blocks, and does not end it', async () => {
+    const { db, env } = await openForTest({ autoCompaction: false });
+    await db.ingest(files(await build(env, '/old', ['a=1', 'c=1'])));
+    await db.del('a');
+    await db.flush();
+    const { claims } = db.parts.background().compactionRunner;
+    // An ingest holds such a claim while its edit waits for the disk.
+    const claim = claims.claim({ inputs: [], outputLevel: 6, ...ALL_KEYS });
+    const compaction = db.compact();
+    for (let turn = 0; turn < 10; turn++) await env.clock.nextTurn();
+    claims.release(claim);
+    await compaction;
+    expect([...db.storedEntries()]).toHaveLength(1);
   });
 
   it('does not lift old rows above a delete in the memtable through a merge within L0', async () => {

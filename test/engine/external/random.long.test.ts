@@ -1,6 +1,6 @@
 /**
  * A random program of writes, range deletes, ingests, exports, snapshots, compactions, kills and reopens against a sorted map,
- * with background jobs cut into small steps between the writes.
+ * with background jobs cut into small steps between the writes. Some ingests run at the same time as a manual compaction.
  */
 import { describe, expect, it } from 'vitest';
 import { Prng } from '../../../src/base/prng.js';
@@ -64,12 +64,13 @@ class Program {
 
   async #step(choice: number): Promise<void> {
     if (choice < 35) await this.#write();
-    else if (choice < 65) await this.#ingest();
+    else if (choice < 60) await this.#ingest();
+    else if (choice < 65) await this.#ingestBesideCompaction();
     else if (choice < 72) await this.#deleteRange();
     else if (choice < 78) this.#pin();
     else if (choice < 84) this.#unpin();
     else if (choice < 89) await this.db.flush();
-    else if (choice < 92) await this.db.compact();
+    else if (choice < 92) await this.#compact();
     else if (choice < 96) await this.#exportAndIngest();
     else await this.#reopen(choice < 98);
   }
@@ -114,6 +115,40 @@ class Program {
     this.counts.ingests++;
     for (const { level } of result.tables) this.counts.levels.add(level);
     for (const path of paths) expect(this.env.fs.stat(path) === undefined).toBe(move);
+  }
+
+  /** Compacts again and again while tiny tables are ingested. Their keys are new, so they land in the gaps between the older tables. */
+  async #ingestBesideCompaction(): Promise<void> {
+    const prefix = `m${++this.#tables}.`;
+    let left = 12;
+    const load = async (): Promise<void> => {
+      while (left > 0) {
+        const key = `${prefix}${this.random.below(100)}.${left--}`;
+        const writer = new TableWriter(this.env, '/in', { name: `t${++this.#tables}` });
+        writer.put(key, 'loaded');
+        this.rows.set(key, 'loaded');
+        if (this.random.chance(1, 3)) await this.#put();
+        await this.db.ingest((await writer.finish()).map(({ file }) => file));
+      }
+    };
+    const compact = async (): Promise<void> => {
+      while (left > 0) {
+        await this.env.clock.nextTurn();
+        await this.#compact();
+      }
+    };
+    await Promise.all([load(), load(), compact()]);
+  }
+
+  /** A compaction takes all earlier writes to the last level, whatever runs beside it. */
+  async #compact(): Promise<void> {
+    const seq = this.db.parts.visibleSeq();
+    await this.db.compact();
+    const upper = this.db.parts.tree.current.version.levels.slice(0, -1).flat();
+    expect(
+      upper.filter(({ minSeq }) => minSeq <= seq),
+      `seed ${this.seed}`,
+    ).toEqual([]);
   }
 
   async #build(): Promise<{ paths: string[]; apply: (rows: Rows) => void }> {
