@@ -174,6 +174,17 @@ describe('the memtable budget', () => {
     expect([flushesOf(explicit), flushesOf(single), freeArenasOf(single)]).toEqual([0, 2, 1]);
   });
 
+  it('lets only the database that last filled a memtable keep its spare arena', async () => {
+    // This limit gives memtables of 64 MiB and a budget of 128 MiB, which an active and a spare arena exceed.
+    const thread = new Thread(GIB);
+    const [first, second] = [await thread.open(), await thread.open()];
+    await thread.update(second, 1);
+    await thread.update(first, 1400);
+    expect([flushesOf(first), freeArenasOf(first), thread.abandonedBytes]).toEqual([2, 1, 0]);
+    await thread.update(second, 700);
+    expect([first, second].map(freeArenasOf)).toEqual([0, 1]);
+  });
+
   it('makes no tenant wait while the flushes of another one hang', async () => {
     const thread = new Thread(SMALL);
     const env = thread.env(undefined, { policy: FLUSH_MANUALLY });

@@ -111,6 +111,28 @@ it('tenants that update their rows stay within the memory of a small container',
   expect(peak).toBeLessThan(512);
 });
 
+/** Imports 400 MB in a container of 1 GiB, beside a database of `otherRows` rows of 1 KB. Returns the peak of resident memory in MiB. */
+const peakOfImport = (otherRows: number): number =>
+  measure(`
+    process.constrainedMemory = () => 2 ** 30;
+    const puts = (first, length) => Array.from({ length }, (_, i) => ({ type: 'put', key: 'row' + (1e8 + first + i), value: 'x'.repeat(1000) }));
+    const busy = await open(join(directory, 'busy'));
+    const other = await open(join(directory, 'other'));
+    if (${otherRows} === 0) await other.close();
+    else await other.batch(puts(0, ${otherRows}));
+    for (let i = 0; i < 400_000; i += 200) {
+      await busy.batch(puts(i, 200));
+      // No backlog of flushes builds up, however slow the machine is.
+      if (i % 10_000 === 0) await busy.settle();
+    }
+    console.log(process.resourceUsage().maxRSS / 1024);
+    await Promise.all([busy.close(), other.close()]);
+  `) as number;
+
+it('a second database adds little to the resident memory of an import', () => {
+  expect(peakOfImport(1)).toBeLessThan(1.25 * peakOfImport(0));
+});
+
 it('opening and closing databases leaks no memory', () => {
   const grown = measure(`
     await (await once('first')).close();

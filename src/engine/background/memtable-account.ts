@@ -63,7 +63,11 @@ export class MemtableAccount implements Tenant {
     this.#pool = core.pool;
     this.#budget = budget;
     this.#host = host;
-    core.pool.onRelease = () => this.#update();
+    core.pool.onRelease = (touchedBytes) => {
+      if (2 * touchedBytes >= core.options.memtableBytes && core.pool.freeResidentBytes > 0)
+        budget.markBusy(this);
+      this.#update();
+    };
   }
 
   /** Called when a memtable has taken a write. */
@@ -98,9 +102,10 @@ export class MemtableAccount implements Tenant {
   }
 
   #report(): number {
-    const bytes = this.#activeBytes() + this.#pool.freeResidentBytes;
-    this.#budget.report(this, bytes);
-    return bytes;
+    const activeBytes = this.#activeBytes();
+    const spareBytes = this.#pool.freeResidentBytes;
+    this.#budget.report(this, activeBytes, spareBytes);
+    return activeBytes + spareBytes;
   }
 
   #update(): void {

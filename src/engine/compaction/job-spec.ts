@@ -37,7 +37,7 @@ interface RewriteJob {
 export interface FlushJob extends RewriteJob {
   readonly kind: 'flush';
   readonly memtable: MemtableDescriptor;
-  /** The resident bytes of the memtable, if the flush is meant to free them. The worker must then drop its reference too. */
+  /** The resident bytes of the memtable, if the memtable budget may free them. The worker must then drop its reference after the job. */
   readonly abandonedBytes?: number;
   readonly fileNumber: number;
   /** Where tables may hold older data; all keys when absent. */

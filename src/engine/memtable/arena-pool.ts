@@ -47,8 +47,8 @@ export type ArenaSizing = 'fixed' | 'growing';
 export class ArenaPool {
   /** Set if the arenas count against the memtable budget of the thread. */
   sharedMemory: ThreadMemory | undefined = undefined;
-  /** Called after an arena has been taken back. */
-  onRelease: () => void = () => undefined;
+  /** Called after an arena has been taken back, with the bytes that its last owner has written. */
+  onRelease: (touchedBytes: number) => void = () => undefined;
   #dataBytes: number;
   #indexBytes: number;
   #freeMax: number;
@@ -118,7 +118,7 @@ export class ArenaPool {
     if (isUsual && this.#free.length < this.#freeMax && !this.isRetired(arena))
       this.#free.push(arena);
     else this.#drop(arena);
-    this.onRelease();
+    this.onRelease(touchedBytes);
   }
 
   /** Makes `release` drop an arena that is in use, instead of recycling it. */

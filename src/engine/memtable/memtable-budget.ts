@@ -3,6 +3,10 @@
  * Above the budget, the databases that hold the most memory are asked to release it. The budget never delays a write, so it is a target
  * and not a limit: it is exceeded while flushes are behind.
  *
+ * The spare arenas of the database that last filled a memtable do not count. That database is about to fill them again, so a new arena
+ * would replace each dropped one long before a garbage collection has freed it. Only one database has this privilege, so the excess does
+ * not grow with their number.
+ *
  * The budget holds its tenants weakly, so that a database which the program has dropped without closing it can be collected.
  */
 import { KIB } from '../../base/limits.js';
@@ -19,7 +23,10 @@ export interface Tenant {
 
 interface Share {
   readonly tenant: Held<Tenant>;
+  /** The bytes that count against the budget. */
   bytes: number;
+  /** The bytes of the spare arenas, whether or not they count. */
+  spareBytes: number;
 }
 
 /** Releasing less than this is not worth a flush. */
@@ -31,6 +38,8 @@ export class MemtableBudget {
   readonly #shares = new Set<Share>();
   readonly #shareOf = new WeakMap<Tenant, Share>();
   #bytes = 0;
+  /** The share whose spare arenas do not count. */
+  #busy: Share | undefined = undefined;
 
   constructor(bytesMax: number, hold: Hold) {
     this.hold = hold;
@@ -42,15 +51,31 @@ export class MemtableBudget {
     return 2 * this.#bytes > this.#bytesMax && this.#shares.size > 1;
   }
 
-  /** Records the bytes that a tenant holds, and adds the tenant if it is new. */
-  report(tenant: Tenant, bytes: number): void {
+  /** Records the bytes that a tenant holds in its active memtable and in its spare arenas, and adds the tenant if it is new. */
+  report(tenant: Tenant, activeBytes: number, spareBytes: number): void {
     const share = this.#shareOf.get(tenant) ?? this.#add(tenant);
+    share.spareBytes = spareBytes;
+    this.#count(share, share === this.#busy ? activeBytes : activeBytes + spareBytes);
+  }
+
+  /** Records that a tenant has filled a memtable. Its spare arenas stop counting with its next report. */
+  markBusy(tenant: Tenant): void {
+    const previous = this.#busy;
+    this.#busy = this.#shareOf.get(tenant);
+    if (previous !== undefined) this.#count(previous, previous.bytes + previous.spareBytes);
+  }
+
+  #count(share: Share, bytes: number): void {
     this.#bytes += bytes - share.bytes;
     share.bytes = bytes;
   }
 
   #add(tenant: Tenant): Share {
-    const share: Share = { tenant: this.hold(tenant, () => this.#forget(share)), bytes: 0 };
+    const share: Share = {
+      tenant: this.hold(tenant, () => this.#forget(share)),
+      bytes: 0,
+      spareBytes: 0,
+    };
     this.#shares.add(share);
     this.#shareOf.set(tenant, share);
     return share;
@@ -65,6 +90,7 @@ export class MemtableBudget {
 
   #forget(share: Share): void {
     share.tenant.release();
+    if (share === this.#busy) this.#busy = undefined;
     if (this.#shares.delete(share)) this.#bytes -= share.bytes;
   }
 

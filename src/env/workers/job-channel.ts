@@ -95,7 +95,9 @@ export function serveJobs(port: JobPort, startJob: StartJob, env: JobEnv, rules 
       port.postMessage({ kind: 'error', error: errorToPlain(error) });
     }
     const abandonedBytes = rules.abandonedBytesOf?.(job) ?? 0;
-    if (abandonedBytes > 0) rules.collectGarbage(abandonedBytes);
+    // The message refers to the shared memory until this listener has returned.
+    if (abandonedBytes > 0)
+      void env.clock.nextTurn().then(() => rules.collectGarbage(abandonedBytes));
     if (!rules.isOfSeries(job)) rules.collectGarbage();
     else seriesEnd = env.clock.setTimer(SERIES_GAP_MS, () => rules.collectGarbage());
   });
