@@ -133,6 +133,25 @@ it('a second database adds little to the resident memory of an import', () => {
   expect(peakOfImport(1)).toBeLessThan(1.25 * peakOfImport(0));
 });
 
+it('databases that import one after the other give their flushed memtables back', () => {
+  const grown = measure(`
+    process.constrainedMemory = () => 512 * 2 ** 20;
+    const puts = Array.from({ length: 200 }, (_, i) => ({ type: 'put', key: 'row' + i, value: 'x'.repeat(1000) }));
+    const tenants = [];
+    let before;
+    for (let i = 0; i < 24; i++) {
+      if (i === 8) before = megabytes();
+      tenants.push(await open(join(directory, 'tenant' + i)));
+      // Each tenant fills one memtable of 16 MiB.
+      for (let round = 0; round < 82; round++) await tenants[i].batch(puts);
+      await tenants[i].settle();
+    }
+    console.log(megabytes() - before);
+    await Promise.all(tenants.map((db) => db.close()));
+  `);
+  expect(grown).toBeLessThan(150);
+});
+
 it('opening and closing databases leaks no memory', () => {
   const grown = measure(`
     await (await once('first')).close();

@@ -80,7 +80,7 @@ const FLOAT = new Float32Array(1);
 const FLOAT_BITS = new Int32Array(FLOAT.buffer);
 
 /** Returns the sign, the exponent and four bits of the mantissa, so a slot spans at most a sixteenth of its distance from the origin. */
-function slotOf(distance: number): number {
+export function slotOf(distance: number): number {
   FLOAT[0] = distance;
   return (FLOAT_BITS[0] as number) >> 19;
 }

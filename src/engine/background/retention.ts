@@ -20,15 +20,16 @@ export class RetentionSource {
 
   /** Returns the retention of background work. */
   current(): Retention {
-    return this.#at(this.time.nowMs());
+    return this.at(this.time.nowMs());
   }
 
   /** Returns the retention of an explicit compaction, which drops every row that reads consider expired. */
   byWallClock(): Retention {
-    return this.#at(this.#env.clock.nowMs());
+    return this.at(this.#env.clock.nowMs());
   }
 
-  #at(localMs: number): Retention {
+  /** Returns the retention of a job that judges expiry by the wall time `localMs`, unless a snapshot or the safe point is older. */
+  at(localMs: number): Retention {
     const visible = this.#visibleSeq();
     const pinned = this.#snapshots.pinned().filter((seq) => seq < visible);
     const { history } = this.#snapshots;

@@ -16,6 +16,8 @@ interface Lead {
   offsetMs: number;
   /** The monotonic time from which the offset is trusted. */
   readonly trustedFromMs: number;
+  /** True for the offset that the clock had at the open. */
+  readonly isOfOpen?: boolean;
 }
 
 export class TrustedClock {
@@ -32,7 +34,7 @@ export class TrustedClock {
     const provenMs = editTimes === undefined ? wallMs : provenTimeOf(editTimes, wallMs);
     this.#leads = [
       { offsetMs: provenMs - monotonicMs, trustedFromMs: monotonicMs },
-      { offsetMs: wallMs - monotonicMs, trustedFromMs: monotonicMs + OPEN_HOLD_MS },
+      { offsetMs: wallMs - monotonicMs, trustedFromMs: monotonicMs + OPEN_HOLD_MS, isOfOpen: true },
     ];
     if (editTimes === undefined) this.#leads.pop();
   }
@@ -46,6 +48,14 @@ export class TrustedClock {
     while ((leads[1]?.trustedFromMs ?? Infinity) <= monotonicMs) leads.shift();
     if (leads.length === 1) return wallMs;
     return Math.min(wallMs, Math.floor(monotonicMs + (leads[0] as Lead).offsetMs));
+  }
+
+  /** Returns the time that would be trusted without the hold after the open, which includes no leap. Undefined once that hold is over. */
+  withoutOpenHoldMs(): number | undefined {
+    this.nowMs();
+    const lead = this.#leads[1];
+    if (lead?.isOfOpen !== true) return undefined;
+    return Math.min(this.#clock.nowMs(), Math.round(this.#clock.monotonicMs() + lead.offsetMs));
   }
 
   /** The wall time at which the clock will be trusted if it holds, or Infinity if it is trusted now. */

@@ -79,8 +79,7 @@ export class GarbageJudge {
 
   /** Returns true if a rewrite in the last level is certain to remove something. */
   hasGarbage(table: TableMeta): boolean {
-    const { earliestExpiry } = table;
-    if (earliestExpiry !== 0 && earliestExpiry <= this.#retention.nowMs) return true;
+    if (hasExpired(table, this.#retention.nowMs)) return true;
     return this.hasStale(table) || this.#due(table) >= SOME;
   }
 
@@ -123,6 +122,14 @@ export class GarbageJudge {
     const oldest = this.#retention.pinnedSeqs[0];
     return oldest !== undefined && table.maxSeq <= oldest;
   }
+}
+
+/** True if an entry of the table or memtable has expired by `nowMs`. */
+export function hasExpired(
+  { earliestExpiry }: Pick<TableMeta, 'earliestExpiry'>,
+  nowMs: number,
+): boolean {
+  return earliestExpiry !== 0 && earliestExpiry <= nowMs;
 }
 
 /** True if the stale entries justify a rewrite. In the last level, any of them does if it keeps a range tombstone alive. */

@@ -53,9 +53,9 @@ export class Rotator {
    * another memtable yet. @throws (rejects) IoError, ReadOnlyError; the errors of `WriteQueueHost.mayRotate`
    */
   rotateLater(options: RotateOptions): Promise<boolean> {
+    const unblocked = options.isUrgent === true ? undefined : this.#queue.untilUnblocked();
     const rotation =
-      this.#queue.untilUnblocked()?.then(() => this.#rotateActive(options)) ??
-      this.#rotateActive(options);
+      unblocked?.then(() => this.#rotateActive(options)) ?? this.#rotateActive(options);
     const forget = (): void => void this.#rotations.delete(rotation);
     this.#rotations.add(rotation);
     rotation.then(forget, forget);

@@ -32,8 +32,8 @@ type Handlers = {
 export interface SharedServers {
   readonly ingests: IngestServer;
   readonly log: LogServer;
-  /** Resolves to true if there is proof that the database has only one member that writes. */
-  readonly hasOneMember: () => Promise<boolean>;
+  /** Drops the history that the owner keeps without watchers, if no member can need it. The memtables must be flushed. */
+  readonly dropShortHistory: () => Promise<void>;
 }
 
 export class CallServer {
@@ -144,16 +144,8 @@ export class CallServer {
     return feed.pull();
   }
 
-  /**
-   * The history that the owner keeps without watchers would pin the newest segments of the value log. Another member may need it for a
-   * watch whose first pull has not arrived, while the caller's pulls precede its call.
-   */
   async #dropShortHistory(): Promise<void> {
     await this.#db.flush();
-    const isAlone = await this.#shared.hasOneMember();
-    // The owner may have closed the database meanwhile, and must then delete nothing.
-    this.#db.parts.mustWrite('compact');
-    this.#writes.publisher.refresh();
-    await this.#db.parts.core.history.expire(isAlone);
+    await this.#shared.dropShortHistory();
   }
 }

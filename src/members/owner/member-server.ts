@@ -78,9 +78,9 @@ export class MemberServer {
       ingests: new IngestServer(db),
       log: new LogServer(db.parts),
       // A member of the previous owner may not have connected yet, and a new member announces itself only after its welcome.
-      hasOneMember: async () =>
-        (await site.livingMembers()).length === 1 && this.#members.size === 1,
+      dropShortHistory: () => this.#dropShortHistory(),
     };
+    db.parts.background().sweep.dropShortHistory = this.#shared.dropShortHistory;
     this.#sweepStaged();
     this.#timer = db.parts.env.clock.setTimer(TICK_MS, this.#tick);
   }
@@ -275,6 +275,18 @@ export class MemberServer {
     peers.sort((a, b) => orderOf(a) - orderOf(b));
     for (const [rank, { channel }] of peers.entries())
       if (!channel.isCongested) channel.begin(KIND_RANK).varint(rank);
+  }
+
+  /**
+   * The history that the owner keeps without watchers would pin the newest segments of the value log. Another member may need it for a
+   * watch whose first pull has not arrived, while the pulls of the only member precede its call or write.
+   */
+  async #dropShortHistory(): Promise<void> {
+    const isAlone = (await this.#site.livingMembers()).length === 1 && this.#members.size === 1;
+    // The owner may have closed the database meanwhile, and must then delete nothing.
+    this.#db.parts.mustWrite('compact');
+    this.#writes.publisher.refresh();
+    await this.#db.parts.core.history.expire(isAlone);
   }
 
   readonly #tick = (): void => {
