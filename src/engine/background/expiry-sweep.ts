@@ -60,18 +60,25 @@ export class ExpirySweep {
   }
 
   /**
-   * Starts a sweep for a write of `bytes`, unless it could not help. Returns true if the write must wait for it. `missingBytes` returns how
+   * Starts a sweep for a write that needs `bytes`, unless it could not help. Returns true if the write must wait for it. `missingBytes` returns how
    * much space that write lacks at the time of its call.
    */
   begin(bytes: number, missingBytes: () => number): boolean {
-    const { env, options, tree } = this.#core;
-    if (bytes >= this.#pause.bytes && env.clock.monotonicMs() < this.#pause.untilMs) return false;
+    if (this.#running !== undefined) return true;
+    const isPaused =
+      bytes >= this.#pause.bytes && this.#core.env.clock.monotonicMs() < this.#pause.untilMs;
+    if (isPaused || !this.isPossible() || missingBytes() <= 0) return false;
+    this.#running = this.#run(bytes, missingBytes);
+    return true;
+  }
+
+  /** True if the database has expired entries that a sweep may remove. */
+  isPossible(): boolean {
+    const { options, tree } = this.#core;
     const limitMs = options.autoCompaction ? this.#runner.sweepLimitMs() : undefined;
     if (limitMs === undefined) return false;
     const sources = [...tree.current.version.levels.flat(), ...this.#host.memtables()];
-    if (!sources.some((source) => hasExpired(source, limitMs))) return false;
-    this.#running = this.#run(bytes, missingBytes);
-    return true;
+    return sources.some((source) => hasExpired(source, limitMs));
   }
 
   async #run(bytes: number, missingBytes: () => number): Promise<void> {

@@ -2,8 +2,9 @@
 import { describe, expect, it, vi } from 'vitest';
 import { openDb as openApi } from '../../../src/api/open.js';
 import { KIB, MIB } from '../../../src/base/limits.js';
-import type { Db } from '../../../src/engine/db.js';
+import { type Db, openDb } from '../../../src/engine/db.js';
 import type { OpenOptions } from '../../../src/engine/options.js';
+import { randomSteps } from '../../../src/sim/env/inline-executor.js';
 import { MemFs } from '../../../src/sim/env/mem-fs.js';
 import { KEY } from '../../encryption.js';
 import { LocalMachine } from '../../members/local-machine.js';
@@ -97,6 +98,30 @@ describe.each([
     await expect(cacheRows(opened.db, 'new', 400)).rejects.toMatchObject(NO_SPACE);
     expect(countsOf(opened)).toEqual([0, 0, 100]);
   });
+});
+
+it.each([
+  ['beside the writes', {}],
+  [
+    'for which the writes stall',
+    { memtableBytes: 64 * KIB, l0CompactionTrigger: 4, l0SlowdownTrigger: 5, l0StopTrigger: 6 },
+  ],
+])('refuses no write of a daily job because of a compaction %s', async (_, given) => {
+  const options = { ...UNCOMPRESSED, ...INLINE, ...given };
+  const fs = new MemFs({ seed: 1, capacity: 6 * MIB });
+  const machine = new LocalMachine(fs);
+  for (let day = 0; day < 5; day++) {
+    const env = createDbEnv(day + 1, fs, { clock: machine.clock, policy: randomSteps(day) });
+    const db = await openDb(env, WORKDIR, options);
+    // Scattered keys make the runs of L0 overlap.
+    for (let i = 0; i < 200; i++)
+      await machine.settled(
+        db.put(`${(i * 37) % 200}:${day}`, new Uint8Array(ROW_BYTES), { ttlMs: HOUR }),
+      );
+    expect([...db.scan({ keysOnly: true })]).toHaveLength(200);
+    await machine.settled(db.close());
+    machine.clock.advance(DAY);
+  }
 });
 
 it('uses the corrected time if the clock was ahead at the open', async () => {
