@@ -115,7 +115,8 @@ it('tenants that update their rows stay within the memory of a small container',
 const peakOfImport = (otherRows: number): number =>
   measure(`
     process.constrainedMemory = () => 2 ** 30;
-    const puts = (first, length) => Array.from({ length }, (_, i) => ({ type: 'put', key: 'row' + (1e8 + first + i), value: 'x'.repeat(1000) }));
+    const value = 'x'.repeat(1000);
+    const puts = (first, length) => Array.from({ length }, (_, i) => ({ type: 'put', key: 'row' + (1e8 + first + i), value }));
     const busy = await open(join(directory, 'busy'));
     const other = await open(join(directory, 'other'));
     if (${otherRows} === 0) await other.close();

@@ -60,8 +60,8 @@ export class ExpirySweep {
   }
 
   /**
-   * Starts a sweep for a write that needs `bytes`, unless it could not help. Returns true if the write must wait for it. `missingBytes` returns how
-   * much space that write lacks at the time of its call.
+   * Starts a sweep for a write that needs `bytes`, unless it could not help. Returns true if the write must wait for it.
+   * `missingBytes` returns how much space that write lacks at the time of its call.
    */
   begin(bytes: number, missingBytes: () => number): boolean {
     if (this.#running !== undefined) return true;

@@ -150,7 +150,7 @@ it('removes no row while a scan keeps the files', async () => {
   for (let i = 0; i < 10; i++) await opened.env.clock.run(500);
   await refused;
   expect(countsOf(opened)).toEqual(counts);
-  scan.return?.();
+  scan.close();
 });
 
 it('removes no row without automatic compaction, or under a safe point', async () => {
@@ -213,7 +213,7 @@ describe('rows and their index entries under a clock that is ahead', () => {
       const found = { rows: [] as number[], entries: [] as number[] };
       for (let i = 0; i < 100; i++) {
         if ((await opened.sessions.get(i)) !== undefined) found.rows.push(i);
-        if ((await byToken.get([`t${i}`])) !== undefined) found.entries.push(i);
+        if (byToken.get([`t${i}`]) !== undefined) found.entries.push(i);
       }
       const stored = [...opened.db.storedEntries()].filter(
         ({ expiresAt }) => expiresAt !== 0,
