@@ -125,7 +125,7 @@ export class ExpirySweep {
         'disk is full, so expired rows are removed before the clock is trusted',
         {
           workdir,
-          expiredBy: new Date(plan.expiredByMs).toISOString(),
+          expiredByMs: plan.expiredByMs,
           missingBytes: Math.ceil(missing),
         },
       );
