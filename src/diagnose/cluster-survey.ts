@@ -48,6 +48,8 @@ const REPAIRED_KINDS: readonly string[] = [
   'replica-mismatch',
 ] satisfies AlarmKind[];
 const REPAIRING_OPERATORS: readonly ReportedOperator['kind'][] = ['add', 'move', 'remove'];
+/** The statuses of a survey may be this much older than PD's report, because the survey waits so long for a store. */
+const STATUS_AGE_MS_MAX = 3_000;
 
 const minutes = (ms: number): string => `${Math.floor(ms / 60_000)} min`;
 
@@ -87,6 +89,7 @@ export function clusterSurvey(
   return {
     stores,
     regions: surveyed,
+    degradedRegions: degradedRegions(regions, surveyed, operators),
     gaps: areGapsReal ? gapsOf(regions) : [],
     alarms: nodes.flatMap(({ storeId, alarms }) => alarmTexts(storeId, alarms)),
     stalledRepairs: stalledRepairs(statuses, surveyed, operators),
@@ -217,6 +220,30 @@ function regionSurveys(
       troubles,
     };
   });
+}
+
+/**
+ * An operator that adds, moves or removes a replica has one learner, which is no sign of a fault. With fewer than three voters, such a
+ * learner looks like the replacement of a lost replica, so it is left out of the count.
+ */
+function degradedRegions(
+  regions: readonly ObservedRegion[],
+  surveyed: readonly RegionSurvey[],
+  operators: readonly ReportedOperator[],
+): number[] {
+  const isRecent = ({ state, agoMs }: ReportedOperator): boolean =>
+    state === 'running' || (state === 'done' && agoMs < STATUS_AGE_MS_MAX);
+  const changing = new Set(
+    operators
+      .filter((operator) => REPAIRING_OPERATORS.includes(operator.kind) && isRecent(operator))
+      .map(({ regionId }) => regionId),
+  );
+  const isExplained = ({ regionId, best: { status } }: ObservedRegion): boolean =>
+    changing.has(regionId) && status.members.filter(({ role }) => role === 'learner').length === 1;
+  const explained = new Set(regions.filter(isExplained).map(({ regionId }) => regionId));
+  const isDegraded = ({ id, troubles }: RegionSurvey): boolean =>
+    troubles.includes('down-peer') || (troubles.includes('few-voters') && !explained.has(id));
+  return surveyed.filter(isDegraded).map(({ id }) => id);
 }
 
 /** Compares the clocks of the stores with each other and with the cluster time. */

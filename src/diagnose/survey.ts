@@ -87,6 +87,8 @@ export interface RegionSurvey extends Load {
 export interface ClusterSurvey {
   readonly stores: readonly StoreSurvey[];
   readonly regions: readonly RegionSurvey[];
+  /** The ids of the regions that have a replica down, or that lack a voter until the replacement of a lost replica has caught up. */
+  readonly degradedRegions: readonly number[];
   /** The key ranges that no responding store covers, in printable form. */
   readonly gaps: readonly string[];
   readonly controlPlane: 'up' | 'down' | 'none';

@@ -17,12 +17,7 @@ export function surveyProblem(survey: ClusterSurvey): string {
   const problems = [
     ...some(stores, 'store', 'down', ({ state }) => state === 'down'),
     ...some(regions, 'region', 'without a leader', ({ leader }) => leader === null),
-    ...some(
-      regions,
-      'region',
-      'degraded',
-      ({ troubles }) => troubles.includes('down-peer') || troubles.includes('few-voters'),
-    ),
+    ...some(survey.degradedRegions, 'region', 'degraded', () => true),
     ...some(gaps, 'key range', 'unserved', () => true),
     ...some(controlPlaneMembers, 'control plane member', 'down', ({ isUp }) => !isUp),
     ...(survey.missingVotes.length > 0 ? ['control plane short of voters'] : []),

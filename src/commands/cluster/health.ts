@@ -10,8 +10,8 @@ export default class ClusterHealth extends InspectingCommand<typeof ClusterHealt
   static override summary = 'Check the health of a cluster.';
   static override description =
     'The cluster is healthy if all nodes answer, every region has a leader, and every member of PD can vote. Otherwise the command ' +
-    'exits with status 4. It checks the local cluster in --home, or the one at --cluster. NOKV_CLUSTER applies only if no home is ' +
-    'given and the default home holds no cluster.';
+    'exits with status 4. It checks the local cluster in --home, or the one at --cluster, where it also waits for the replacement ' +
+    'of lost replicas. NOKV_CLUSTER applies only if no home is given and the default home holds no cluster.';
   static override examples = [
     '<%= config.bin %> cluster health --wait 20s',
     '<%= config.bin %> cluster health --json',
