@@ -7,10 +7,12 @@ import {
   type TextTable,
   formatInteger,
   formatNs,
+  latencyTable,
   machineTable,
   summaryTable,
 } from './report.js';
 import { type BenchRow, CURVE_PERCENTS } from './rows.js';
+import { OPERATIONS } from './workloads.js';
 
 const COLORS = ['#2b6cb0', '#c05621', '#2f855a', '#6b46c1', '#b83280', '#718096'];
 
@@ -46,8 +48,13 @@ export function htmlReport(
   const bars = workloads.map((name) =>
     figure(captionOf(name), barChart(byWorkload(name), engines, largest)),
   );
-  const curves = workloads.map((name) =>
-    figure(captionOf(name), curveChart(byWorkload(name), engines)),
+  const curves = workloads.flatMap((name) =>
+    OPERATIONS.flatMap((kind) => {
+      const rows = byWorkload(name).flatMap(({ engine, kinds }) =>
+        kinds.filter((one) => one.kind === kind).map(({ curveNs }) => ({ engine, curveNs })),
+      );
+      return rows.length === 0 ? [] : [figure(`${name}: ${kind}`, curveChart(rows, engines))];
+    }),
   );
   return `<!doctype html>
 <html lang="en">
@@ -65,7 +72,8 @@ export function htmlReport(
 <div class="charts">${bars.join('')}</div>
 <h2>Latency by percentile (logarithmic)</h2>
 <div class="charts">${curves.join('')}</div>
-<h2>Figures</h2>
+${tableHtml(latencyTable(medians))}
+<h2>Whole workloads, with the latencies of all kinds together</h2>
 ${tableHtml(summaryTable(medians, rounds))}
 ${tableHtml(machineTable(medians))}
 <h2>Settings and machine</h2>
@@ -139,7 +147,10 @@ function barChart(rows: readonly BenchRow[], engines: readonly string[], largest
 const PLOT = { left: 56, top: 8, width: 330, height: 190 } as const;
 
 /** Latency over percentiles; x is spaced by "nines", y is logarithmic. */
-function curveChart(rows: readonly BenchRow[], engines: readonly string[]): string {
+function curveChart(
+  rows: readonly Pick<BenchRow, 'engine' | 'curveNs'>[],
+  engines: readonly string[],
+): string {
   const all = rows.flatMap((row) => row.curveNs).filter((ns) => ns > 0);
   const low = Math.floor(Math.log10(Math.max(1, Math.min(...all, 1e9))));
   const high = Math.max(low + 1, Math.ceil(Math.log10(Math.max(10, ...all))));

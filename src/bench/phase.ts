@@ -25,7 +25,7 @@ import {
   type SharedPhase,
 } from './shared-operations.js';
 import { ValueRing, isValueOf } from './values.js';
-import { INSERT, READ, READ_MODIFY_WRITE, SCAN, UPDATE } from './workloads.js';
+import { INSERT, OPERATIONS, READ, READ_MODIFY_WRITE, SCAN, UPDATE } from './workloads.js';
 
 /** Operations of one client between two turns of the event loop. */
 const RUN_OPERATIONS = 64;
@@ -61,8 +61,8 @@ export interface PhaseInput {
 
 /** The counters and latencies of a phase, summed over all clients. */
 export class PhaseTally implements AttemptCounts {
-  /** Nanoseconds. */
-  readonly latency = new Histogram();
+  /** Nanoseconds, by the kind of operation. */
+  readonly latencies: readonly Histogram[] = OPERATIONS.map(() => new Histogram());
   reads = 0;
   updates = 0;
   inserts = 0;
@@ -86,9 +86,16 @@ export class PhaseTally implements AttemptCounts {
     return this.reads + this.updates + this.inserts + this.scans + this.readModifyWrites;
   }
 
+  /** The nanoseconds of all operations together. */
+  get latency(): Histogram {
+    const all = new Histogram();
+    for (const one of this.latencies) all.mergeData(one.toData());
+    return all;
+  }
+
   /** Adds what another thread has done. */
   add(other: ReadTally): void {
-    this.latency.mergeData(other.latency);
+    for (const [kind, data] of other.latencies.entries()) this.latencies[kind]?.mergeData(data);
     this.reads += other.reads;
     this.scans += other.scans;
     this.scanItems += other.scanItems;
@@ -148,8 +155,8 @@ export async function runReads(
     operations: new SharedOperations(work, false),
   });
   const { reads, scans, scanItems, misses, mismatches, bytesRead } = tally;
-  const latency = tally.latency.toData();
-  return { latency, reads, scans, scanItems, misses, mismatches, bytesRead };
+  const latencies = tally.latencies.map((one) => one.toData());
+  return { latencies, reads, scans, scanItems, misses, mismatches, bytesRead };
 }
 
 /** Runs the reader threads. Like a client, it never rejects. */
@@ -275,7 +282,7 @@ class Client {
     for (let i = 0; i < count && shared.failure === undefined; i++) {
       const pending = this.#begin(i);
       if (pending !== undefined) await this.#complete(i, pending);
-      startMs = this.#time(startMs);
+      startMs = this.#time(i, startMs);
       if (--left === 0) {
         left = RUN_OPERATIONS;
         await this.#machine.nextTurn();
@@ -302,7 +309,7 @@ class Client {
       for (let i = first; i < end; i++) {
         const pending = this.#begin(i);
         if (pending !== undefined) await this.#complete(i, pending);
-        startMs = this.#time(startMs);
+        startMs = this.#time(i, startMs);
       }
       left -= end - first;
       if (left <= 0) {
@@ -330,7 +337,7 @@ class Client {
       }
       const pending = this.#begin(i);
       if (pending !== undefined) await this.#complete(i, pending);
-      this.#time(dueMs);
+      this.#time(i, dueMs);
     }
   }
 
@@ -350,10 +357,11 @@ class Client {
     }
   }
 
-  /** Counts the time since `startMs`; returns the time now. */
-  #time(startMs: number): number {
+  /** Records the time since `startMs` for operation `i`, and returns the current time. */
+  #time(i: number, startMs: number): number {
     const nowMs = this.#machine.nowMs();
-    this.#tally.latency.record((nowMs - startMs) * 1e6);
+    const kind = this.#stream.kinds[i] as number;
+    (this.#tally.latencies[kind] as Histogram).record((nowMs - startMs) * 1e6);
     return nowMs;
   }
 

@@ -11,6 +11,7 @@ import {
   columnsOf,
   hasTransactions,
   type JsonRow,
+  type KindLatencies,
   medianRows,
   toJsonRow,
 } from './rows.js';
@@ -20,7 +21,7 @@ export interface ReportColumn {
   readonly align: 'left' | 'right';
 }
 
-const LEFT = new Set(['ENGINE', 'OPERATION', 'WORKLOAD', 'MODE', 'ROUNDS (OPS/S)']);
+const LEFT = new Set(['ENGINE', 'OPERATION', 'WORKLOAD', 'KIND', 'MODE', 'ROUNDS (OPS/S)']);
 /** Columns that say which row it is. */
 const ROW_NAMES = new Set(['ENGINE', 'OPERATION', 'WORKLOAD']);
 const GAP = '  ';
@@ -28,7 +29,12 @@ const GAP = '  ';
 const LINE_WIDTH = 80;
 const MEGABYTE = 1024 * 1024;
 
-type TableCell = readonly [name: string, text: (row: BenchRow) => string];
+type TableCell<Row = BenchRow> = readonly [name: string, text: (row: Row) => string];
+
+/** One kind of operation of a row. */
+interface KindRow extends KindLatencies {
+  readonly row: BenchRow;
+}
 
 const TABLE: readonly TableCell[] = [
   ['ENGINE', (row) => row.engine],
@@ -68,15 +74,33 @@ const MACHINE_TABLE: readonly TableCell[] = [
   MISSES,
 ];
 
-/** The first table on a terminal. With the longest engine name it still fits in a line. */
-const RATES_TABLE: readonly TableCell[] = [
-  ['ENGINE', (row) => row.engine],
-  ['WORKLOAD', (row) => row.workload],
-  ['OPS/S', (row) => formatInteger(row.opsPerSec)],
-  ['P50', (row) => formatNs(row.p50Ns)],
-  ['P95', (row) => formatNs(row.p95Ns)],
-  ['P99', (row) => formatNs(row.p99Ns)],
-  ['P99.9', (row) => formatNs(row.p999Ns)],
+const KIND_NAMES: readonly TableCell<KindRow>[] = [
+  ['ENGINE', ({ row }) => row.engine],
+  ['WORKLOAD', ({ row }) => row.workload],
+];
+
+const PERCENTILES: readonly TableCell<KindRow>[] = [
+  ['P50', (one) => formatNs(one.p50Ns)],
+  ['P95', (one) => formatNs(one.p95Ns)],
+  ['P99', (one) => formatNs(one.p99Ns)],
+  ['P99.9', (one) => formatNs(one.p999Ns)],
+];
+
+/** The first table on a terminal. With the longest engine name it still fits in a line. The rate is that of the whole workload. */
+const RATES_TABLE: readonly TableCell<KindRow>[] = [
+  ...KIND_NAMES,
+  ['OPS/S', ({ row, kind }) => (kind === row.kinds[0]?.kind ? formatInteger(row.opsPerSec) : '')],
+  ['KIND', (one) => one.kind],
+  ...PERCENTILES,
+];
+
+const LATENCY_TABLE: readonly TableCell<KindRow>[] = [
+  ...KIND_NAMES,
+  ['KIND', (one) => one.kind],
+  ['OPS', (one) => formatInteger(one.ops)],
+  ['AVG', (one) => formatNs(one.avgNs)],
+  ...PERCENTILES,
+  ['MAX', (one) => formatNs(one.maxNs)],
 ];
 
 /** The second table on a terminal: what each workload has cost. */
@@ -122,9 +146,18 @@ export function terminalTables(
     ...(medians.some((row) => row.misses > 0) ? [MISSES] : []),
     ...(rounds.some((row) => row.round > 1) ? [roundsCell] : []),
   ];
-  const last = more.length === 0 ? [] : [[...RATES_TABLE.slice(0, 2), ...more]];
-  return [RATES_TABLE, COSTS_TABLE, ...last].map((cells) => textTable(cells, medians));
+  const last = more.length === 0 ? [] : [[...COSTS_TABLE.slice(0, 2), ...more]];
+  const others = [COSTS_TABLE, ...last].map((cells) => textTable(cells, medians));
+  return [textTable(RATES_TABLE, kindRows(medians)), ...others];
 }
+
+/** Builds the table of the latencies of each kind of operation. */
+export function latencyTable(medians: readonly BenchRow[]): TextTable {
+  return textTable(LATENCY_TABLE, kindRows(medians));
+}
+
+const kindRows = (rows: readonly BenchRow[]): KindRow[] =>
+  rows.flatMap((row) => row.kinds.map((one) => ({ row, ...one })));
 
 /** Builds the table of tail latency, memory, CPU and disk use, and of transaction conflicts. */
 export function machineTable(medians: readonly BenchRow[]): TextTable {
@@ -267,7 +300,7 @@ function countText(value: number | null): string {
   return value === null ? '-' : formatInteger(value);
 }
 
-function textTable(cells: readonly TableCell[], rows: readonly BenchRow[]): TextTable {
+function textTable<Row>(cells: readonly TableCell<Row>[], rows: readonly Row[]): TextTable {
   return {
     columns: cells.map(([name]) => ({ name, align: LEFT.has(name) ? 'left' : 'right' })),
     rows: rows.map((row) => cells.map(([, text]) => text(row))),

@@ -4,13 +4,34 @@
  * order, then ours.
  */
 import type { Histogram } from './histogram.js';
+import { type Operation, OPERATIONS } from './workloads.js';
 
 /** Percentiles kept for the latency curve. */
 export const CURVE_PERCENTS = [
   0, 10, 25, 50, 75, 90, 95, 97.5, 99, 99.5, 99.9, 99.95, 99.99, 100,
 ] as const;
 
-export interface BenchRow {
+/** A summary of latencies in nanoseconds. */
+export interface Latencies {
+  /** Mean of the latencies themselves, not time / operations. */
+  readonly avgNs: number;
+  readonly p50Ns: number;
+  readonly p95Ns: number;
+  readonly p99Ns: number;
+  readonly p999Ns: number;
+  readonly maxNs: number;
+  /** Nanoseconds at CURVE_PERCENTS. */
+  readonly curveNs: readonly number[];
+}
+
+/** The latencies of one kind of operation. */
+export interface KindLatencies extends Latencies {
+  readonly kind: Operation;
+  readonly ops: number;
+}
+
+/** The inherited latencies are those of all operations together. They hide a slow kind beside a fast one, so reports prefer `kinds`. */
+export interface BenchRow extends Latencies {
   /** "YCSB-A", "YCSB-LOAD". */
   readonly name: string;
   readonly engine: string;
@@ -22,13 +43,8 @@ export interface BenchRow {
   readonly round: number;
   readonly ops: number;
   readonly opsPerSec: number;
-  /** Mean of the latencies themselves, not time / operations. */
-  readonly avgNs: number;
-  readonly p50Ns: number;
-  readonly p95Ns: number;
-  readonly p99Ns: number;
-  readonly p999Ns: number;
-  readonly maxNs: number;
+  /** The kinds of operation that have run, in the order of OPERATIONS. */
+  readonly kinds: readonly KindLatencies[];
   /** Load: until back pressure is gone. Workloads: until the last acknowledgement. */
   readonly durationNs: number;
   /** From the last acknowledgement until no background work is left. */
@@ -61,8 +77,6 @@ export interface BenchRow {
   /** The bytes written to disk per byte of keys and values. Null if nothing was written or the platform does not count. */
   readonly writeAmplification: number | null;
   readonly cacheHitRate: number | null;
-  /** Nanoseconds at CURVE_PERCENTS. */
-  readonly curveNs: readonly number[];
 }
 
 interface Column {
@@ -130,22 +144,39 @@ export function hasTransactions(row: BenchRow): boolean {
   return row.conflicts !== null;
 }
 
-/** A row as it stands in JSON output; `curve` pairs percentiles with nanoseconds. */
-export type JsonRow = Readonly<
-  Record<string, string | number | null | readonly (readonly number[])[]>
->;
+/** A row as it stands in JSON output. `curve` pairs percentiles with nanoseconds, and `latencies` has a member for each kind. */
+export type JsonRow = Readonly<Record<string, string | number | null | object>>;
 
 export function toJsonRow(row: BenchRow): JsonRow {
   const json: Record<string, JsonRow[string]> = {};
   for (const column of columnsOf([row])) json[column.name] = column.of(row);
-  json['curve'] = CURVE_PERCENTS.map((percent, i) => [percent, round(row.curveNs[i] ?? 0, 0)]);
+  json['curve'] = curveOf(row);
+  json['latencies'] = Object.fromEntries(row.kinds.map((one) => [one.kind, toJsonKind(one)]));
   return json;
 }
 
+function toJsonKind(one: KindLatencies): JsonRow {
+  return {
+    ops: one.ops,
+    avg_ns: round(one.avgNs, 0),
+    p50_ns: round(one.p50Ns, 0),
+    p95_ns: round(one.p95Ns, 0),
+    p99_ns: round(one.p99Ns, 0),
+    p999_ns: round(one.p999Ns, 0),
+    max_ns: round(one.maxNs, 0),
+    curve: curveOf(one),
+  };
+}
+
+const curveOf = ({ curveNs }: Latencies): number[][] =>
+  CURVE_PERCENTS.map((percent, i) => [percent, round(curveNs[i] ?? 0, 0)]);
+
+export function kindLatencies(kind: Operation, latency: Histogram): KindLatencies {
+  return { kind, ops: latency.count, ...latencyFigures(latency) };
+}
+
 /** Summarizes a histogram of latencies in nanoseconds. */
-export function latencyFigures(
-  latency: Histogram,
-): Pick<BenchRow, 'avgNs' | 'p50Ns' | 'p95Ns' | 'p99Ns' | 'p999Ns' | 'maxNs' | 'curveNs'> {
+export function latencyFigures(latency: Histogram): Latencies {
   return {
     avgNs: latency.mean,
     p50Ns: latency.percentile(50),
@@ -173,20 +204,25 @@ export function medianRows(rows: readonly BenchRow[]): BenchRow[] {
 }
 
 function medianRow(rows: readonly BenchRow[]): BenchRow {
-  const first = rows[0] as BenchRow;
-  const result: Record<string, unknown> = { ...first, round: 0 };
-  for (const name of Object.keys(first) as (keyof BenchRow)[]) {
-    if (name === 'round' || typeof first[name] === 'string') continue;
-    if (name === 'curveNs') {
-      result[name] = first.curveNs.map((_, i) =>
-        median(rows.map((row) => row.curveNs[i] as number)),
-      );
-      continue;
-    }
-    const known = rows.map((row) => row[name]).filter((value) => typeof value === 'number');
-    result[name] = known.length === 0 ? null : median(known);
-  }
-  return result as unknown as BenchRow;
+  const all = rows.flatMap(({ kinds }) => kinds);
+  // A rare kind may be missing from some rounds.
+  const kinds = OPERATIONS.map((kind) => all.filter((one) => one.kind === kind))
+    .filter(({ length }) => length > 0)
+    .map(medianOfEach);
+  return { ...medianOfEach(rows), round: 0, kinds };
+}
+
+/** Returns the median of each number, and of each point of the curve. The other fields are those of the first row. */
+function medianOfEach<T extends Latencies>(rows: readonly T[]): T {
+  const first = rows[0] as T;
+  const curveNs = first.curveNs.map((_, i) => median(rows.map((row) => row.curveNs[i] as number)));
+  const medians = (Object.keys(first) as (keyof T)[]).flatMap((name) => {
+    const known = rows
+      .map((row): unknown => row[name])
+      .filter((value) => typeof value === 'number');
+    return known.length === 0 ? [] : [[name, median(known)] as const];
+  });
+  return { ...first, ...Object.fromEntries(medians), curveNs };
 }
 
 /** Requires at least one value. */

@@ -17,10 +17,10 @@ import { type BenchEngine, type EngineOptions, hitRateBetween } from './engine.j
 import { type InsertOrder, KEYS_MAX, makeKeys } from './keys.js';
 import { type BenchMachine, type Progress, writtenBetween } from './machine.js';
 import { type PhaseResult, type PhaseTally, runPhase } from './phase.js';
-import { type BenchRow, latencyFigures } from './rows.js';
+import { type BenchRow, kindLatencies, latencyFigures } from './rows.js';
 import { type ReaderThreads, shareOperations } from './shared-operations.js';
 import { type ValueRing, type ValueSizes, makeRings } from './values.js';
-import { INSERT, invalid, LOAD, type Workload, orderForOneLoad } from './workloads.js';
+import { INSERT, invalid, LOAD, OPERATIONS, type Workload, orderForOneLoad } from './workloads.js';
 
 /** Everything that decides a run, as plain data. */
 export interface RunSettings {
@@ -295,6 +295,9 @@ class EngineRun {
       ops: tally.operations,
       opsPerSec: durationMs > 0 ? (tally.operations / durationMs) * 1000 : 0,
       ...latencyFigures(tally.latency),
+      kinds: OPERATIONS.map((kind, i) =>
+        kindLatencies(kind, tally.latencies[i] as Histogram),
+      ).filter(({ ops }) => ops > 0),
       durationNs: durationMs * 1e6,
       settleNs: settleMs * 1e6,
       dataBytes: tally.bytesRead + tally.bytesWritten + tally.scanItems * this.#sizes.mean,

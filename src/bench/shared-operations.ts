@@ -112,7 +112,7 @@ export function shareOperations(
 
 /** What a thread that only reads has done: see PhaseTally. */
 export interface ReadTally {
-  readonly latency: HistogramData;
+  readonly latencies: readonly HistogramData[];
   readonly reads: number;
   readonly scans: number;
   readonly scanItems: number;

@@ -12,7 +12,7 @@ import { ProcessMeter } from '../env/process-meter.js';
 import { open } from '../index.js';
 import { Accounts, type MoneyDb } from './accounts.js';
 import { type BenchMachine, type Progress, writtenBetween } from './machine.js';
-import { type BenchRow, latencyFigures } from './rows.js';
+import { type BenchRow, kindLatencies, latencyFigures } from './rows.js';
 import type { TransferSettings } from './transfer-settings.js';
 import { runTransferPhase, type TransferTally } from './transfers.js';
 import { invalid } from './workloads.js';
@@ -142,6 +142,7 @@ function figuresOf(tally: TransferTally, accounts: number, valueBytes: number) {
     ops: transfers,
     opsPerSec: durationMs > 0 ? (transfers / durationMs) * 1000 : 0,
     ...latencyFigures(tally.latency),
+    kinds: [kindLatencies('rmw', tally.latency)],
     durationNs: durationMs * 1e6,
     reads: 0,
     updates: 0,

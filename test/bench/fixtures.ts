@@ -196,7 +196,7 @@ export function settings(changes: Partial<RunSettings> = {}): RunSettings {
 }
 
 export function row(changes: Partial<BenchRow> = {}): BenchRow {
-  return {
+  const whole = {
     name: `YCSB-${(changes.workload ?? 'A').toUpperCase()}`,
     engine: 'nokv',
     workload: 'A',
@@ -238,4 +238,7 @@ export function row(changes: Partial<BenchRow> = {}): BenchRow {
     ],
     ...changes,
   };
+  const { ops, avgNs, p50Ns, p95Ns, p99Ns, p999Ns, maxNs, curveNs } = whole;
+  const read = { ops, avgNs, p50Ns, p95Ns, p99Ns, p999Ns, maxNs, curveNs };
+  return { kinds: [{ kind: 'read', ...read }], ...whole };
 }

@@ -67,6 +67,14 @@ describe.each([false, true])('runPhase, engine with promises: %s', (isAsync) => 
     const { tally, records } = await runPhase(input(engine, { mix }));
     expect(tally.operations).toBe(1000);
     expect(tally.latency.count).toBe(1000);
+    const { reads, updates, inserts, scans, readModifyWrites: rmw } = tally;
+    expect(tally.latencies.map(({ count }) => count)).toEqual([
+      reads,
+      updates,
+      inserts,
+      scans,
+      rmw,
+    ]);
     expect([tally.misses, tally.mismatches]).toEqual([0, 0]);
     expect(engine.reads).toBe(tally.reads + tally.readModifyWrites);
     expect(engine.rows.size).toBe(RECORDS + tally.inserts);
@@ -148,8 +156,13 @@ describe.each([false, true])('runPhase with threads that read, promises: %s', (i
     const [together, readers] = await shared(several, given);
     const { tally } = await runPhase(together);
     expect(calls.sort()).toEqual(expected.sort());
-    const { latency, checksum: _, ...counts } = tally;
-    const { latency: latencyAlone, checksum: _alone, ...countsAlone } = alone.tally;
+    const { latency, latencies: _kinds, checksum: _, ...counts } = tally;
+    const {
+      latency: latencyAlone,
+      latencies: _all,
+      checksum: _alone,
+      ...countsAlone
+    } = alone.tally;
     expect(counts).toEqual(countsAlone);
     expect([latency.count, latencyAlone.count]).toEqual([1000, 1000]);
     for (const { reads, scans } of readers.tallies) expect(reads + scans).toBeGreaterThan(50);

@@ -86,7 +86,32 @@ describe('terminalTables', () => {
     const rows = [row({ engine: 'classic-level', opsPerSec: 12_345_678 })];
     const texts = terminalTables(rows, rows).map((table) => tableText(table));
     expect(texts.map((text) => text.split('\n').length)).toEqual([2, 2]);
-    expect(texts[0]).toMatch(/^ENGINE +WORKLOAD +OPS\/S +P50 +P95 +P99 +P99.9\n/);
+    expect(texts[0]).toMatch(/^ENGINE +WORKLOAD +OPS\/S +KIND +P50 +P95 +P99 +P99.9\n/);
+  });
+
+  it('shows the median of each kind of operation, as do JSON and HTML', () => {
+    const [read] = row().kinds;
+    const rounds = [7e6, 8e6, 30e6, undefined].map((p50Ns, i) =>
+      row({
+        engine: 'classic-level',
+        opsPerSec: 12_345_678,
+        round: i + 1,
+        kinds: [read!, ...(p50Ns ? [{ ...read!, kind: 'update' as const, p50Ns }] : [])],
+      }),
+    );
+    const medians = medianRows(rounds);
+    expect(tableText(terminalTables(medians, rounds)[0]!).split('\n').slice(1)).toEqual([
+      'classic-level  A         12,345,678  read    41.0 us  204 us  308 us  1.24 ms',
+      'classic-level  A                     update  8.00 ms  204 us  308 us  1.24 ms',
+    ]);
+    const report = jsonReport(rounds, { settings: {}, machine: {}, comparison: null });
+    expect(report.rows[0]).toMatchObject({
+      p50_ns: 41_000,
+      latencies: { read: { p50_ns: 41_000 }, update: { p50_ns: 8e6, ops: 1_000_000 } },
+    });
+    expect(htmlReport('', report, medians, rounds)).toMatch(
+      /<figcaption>A: update<[^]*<td>update<\/td>.*8\.00 ms/,
+    );
   });
 
   it('adds conflicts, misses and rounds if the run has them', () => {
@@ -147,7 +172,7 @@ describe('jsonReport', () => {
     const report = jsonReport(rounds, ABOUT);
     expect(report.rounds).toHaveLength(2);
     expect(report.settings).toEqual({ scan_length_max: 10 });
-    expect(report.rows).toMatchInlineSnapshot(`
+    expect(report.rows.map(({ latencies: _, ...released }) => released)).toMatchInlineSnapshot(`
       [
         {
           "avg_ns": 90612,
