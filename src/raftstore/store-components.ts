@@ -207,10 +207,12 @@ export class StoreComponents {
       stored: new StoredChanges(db, env.clock),
       floor: new SafePointFloor({ env, db, cluster }),
       clocks: new NodeClocks(env.clock, storeId, storedTimeOffset(db)),
-      createSnapshot: (leader, to) =>
-        space.maySendSnapshot(leader.region, leader.storeOf(to))
-          ? this.sender.offer(leader, to)
-          : undefined,
+      createSnapshot: (leader, to) => {
+        const toStore = leader.storeOf(to);
+        if (space.maySendSnapshot(leader.region, toStore)) return this.sender.offer(leader, to);
+        this.sender.recordRefusal(leader, toStore, `store ${toStore} has too little disk space`);
+        return undefined;
+      },
       onWork: (peer) => {
         this.loop.wakeFor(peer);
       },
@@ -266,6 +268,7 @@ export class StoreComponents {
       host: options.host ?? hostOf(addressBook.addressOf(options.storeId)),
       nowMs: () => clock.monotonicMs(),
       trouble: () => this.stall.reason,
+      snapshots: () => this.sender.status(),
     });
   }
 

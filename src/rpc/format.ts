@@ -6,7 +6,7 @@ import { KIB, MIB } from '../base/limits.js';
 export const MAGIC = Uint8Array.from('NoKV-RPC', (letter) => letter.charCodeAt(0));
 /** The range of protocol versions that this build supports. */
 export const VERSION_MIN = 1;
-export const VERSION_MAX = 7;
+export const VERSION_MAX = 8;
 /** From this version on, a node serves change feeds. */
 export const VERSION_OF_CHANGES = 2;
 /** From this version on, a store estimates the size of ranges. */
@@ -39,6 +39,8 @@ export const VERSION_OF_PREDECESSORS = 5;
 export const VERSION_OF_RUNS = 6;
 /** From this version on, the status of a store with an encrypted workdir says so. */
 export const VERSION_OF_ENCRYPTION = 7;
+/** From this version on, the status of a store and PD's list of stores end with the progress of Raft snapshots. */
+export const VERSION_OF_SNAPSHOT_STATUS = 8;
 export const NONCE_BYTES = 16;
 export const PROOF_BYTES = 32;
 

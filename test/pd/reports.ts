@@ -1,5 +1,5 @@
 /** Builds store reports for tests. */
-import type { NodeStatus, RegionStatus } from '../../src/rpc/messages/status.js';
+import type { NodeStatus, RegionStatus, SnapshotStatus } from '../../src/rpc/messages/status.js';
 import { regionStatus } from '../client/admin/node-statuses.js';
 
 /** Returns the status of a region as its leader on store 1 reports it. An empty key means no bound. */
@@ -23,5 +23,19 @@ export function statusOf(storeId: number, regions: readonly RegionStatus[]): Nod
     freeBytes: 0,
     stores,
     regions: regions.map((region) => ({ ...region, leaderStore: storeId })),
+  };
+}
+
+/** Returns a snapshot of region 1 that store 1 is sending to store 2. */
+export function snapshotStatus(fields: Partial<SnapshotStatus> = {}): SnapshotStatus {
+  const bytes = { sentBytes: 0, totalBytes: 400 * 2 ** 20, bytesPerSecond: 10 * 2 ** 20 };
+  return {
+    regionId: 1,
+    fromStore: 1,
+    toStore: 2,
+    phase: 'sending',
+    ...bytes,
+    problem: '',
+    ...fields,
   };
 }

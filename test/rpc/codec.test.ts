@@ -12,7 +12,7 @@ import { FrameWriter } from '../../src/rpc/net/frame-writer.js';
 import { readPeerMessage, writePeerMessage } from '../../src/rpc/messages/peer-codec.js';
 import { readRequest, writeRequest } from '../../src/rpc/messages/request-codec.js';
 import { repetitions, seeds } from '../depth.js';
-import { statusOf } from '../pd/reports.js';
+import { snapshotStatus, statusOf } from '../pd/reports.js';
 import { RandomMessages } from './random-messages.js';
 
 /** Decodes all messages in its input, as a connection does. */
@@ -134,6 +134,23 @@ describe('the message codec', () => {
         }),
       }),
     ]);
+  });
+
+  it.each([7, 8])('carries snapshots only from protocol version 8 on: %i', (protocol) => {
+    const snapshots = [snapshotStatus({ phase: 'failed', sentBytes: 2 ** 40, problem: 'naïve' })];
+    const resultsWith = (more: object) =>
+      [
+        { kind: 'status', status: { ...statusOf(1, []), ...more } },
+        { kind: 'status', status: { ...statusOf(1, []), isEncrypted: true, ...more } },
+        { kind: 'stores', stores: [], operators: [], ...more },
+      ] as const;
+    const [writer, receiver] = [new FrameWriter(), new Receiver()];
+    const answer = new RandomMessages(1).answer();
+    for (const result of resultsWith({ snapshots }))
+      writeResponse(writer, 1, { ...answer, outcome: 'done', result }, protocol);
+    receiver.add(Buffer.concat(writer.take()));
+    for (const [i, result] of resultsWith(protocol === 8 ? { snapshots } : {}).entries())
+      expect(receiver.messages[i]).toHaveProperty('answer.result', result);
   });
 
   it('leaves the clocks and alarms of a node out for protocol version 3', () => {

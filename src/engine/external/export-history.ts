@@ -64,6 +64,9 @@ export interface ExportedPart {
   readonly tables: readonly ExportedTable[];
   /** The encoded key at which the next part starts, or undefined if the ranges are complete. */
   readonly next: Uint8Array | undefined;
+  /** The size of the tables, and that of their rows before compression. */
+  readonly bytes: number;
+  readonly rawBytes: number;
 }
 
 const TOO_LARGE = Symbol('too large');
@@ -107,7 +110,12 @@ function* exportPart(
     if (next === TOO_LARGE) return next;
     const files = outputs.end();
     isDone = true;
-    return { tables: inMemory?.map(({ bytes }) => bytes) ?? files.map(({ path }) => path), next };
+    return {
+      tables: inMemory?.map(({ bytes }) => bytes) ?? files.map(({ path }) => path),
+      next,
+      bytes: files.reduce((sum, { meta }) => sum + meta.bytes, 0),
+      rawBytes: files.reduce((sum, { meta }) => sum + meta.rawBytes, 0),
+    };
   } finally {
     inputs.close();
     valueLog.close();

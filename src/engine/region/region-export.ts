@@ -17,6 +17,9 @@ export class RegionExport {
   /** The ranges that remain, in the groups of `groupsOf`. */
   readonly #groups: (readonly EncodedRange[])[];
   #isOpen = true;
+  /** The size of the tables so far, and that of their rows before compression. */
+  #bytes = 0;
+  #rawBytes = 0;
 
   constructor(host: RegionExportHost, groups: readonly (readonly EncodedRange[])[]) {
     this.#host = host;
@@ -29,12 +32,24 @@ export class RegionExport {
   }
 
   /**
+   * Estimates the size of all tables from `rawBytes`, the estimated size of the ranges before compression. It assumes that the rest
+   * compresses like the parts so far. After the last part, the result is exact.
+   */
+  estimateBytes(rawBytes: number): number {
+    if (!this.isMore) return this.#bytes;
+    const ratio = this.#rawBytes === 0 ? 1 : Math.min(1, this.#bytes / this.#rawBytes);
+    return this.#bytes + Math.round(ratio * Math.max(0, rawBytes - this.#rawBytes));
+  }
+
+  /**
    * Returns the tables of the next part, of which there may be none. A part that is too large for memory is written into `directory`.
    * @throws IoError, CorruptionError, ClosedError. A failed part leaves no files behind.
    */
   async nextPart(directory: string): Promise<readonly ExportedTable[]> {
     const ranges = this.#groups[0] ?? [];
-    const { tables, next } = await this.#host.build(ranges, directory);
+    const { tables, next, bytes, rawBytes } = await this.#host.build(ranges, directory);
+    this.#bytes += bytes;
+    this.#rawBytes += rawBytes;
     if (next === undefined) this.#groups.shift();
     else this.#groups[0] = rangesFrom(next, ranges);
     return tables;

@@ -10,6 +10,8 @@ import { KIB } from '../../base/limits.js';
 export const CHUNK_BYTES = 256 * KIB;
 /** The largest window. It is well below the amount of unsent data at which the transport drops messages. */
 export const WINDOW_CHUNKS_MAX = 16;
+/** A pull at this offset gets an empty chunk. It tells the sender that the receiver still wants the snapshot, or is installing it. */
+export const KEEPALIVE_OFFSET = 2 ** 48;
 
 export class PullWindow {
   /** The number of chunks that arrived during the current tick and the previous one. */

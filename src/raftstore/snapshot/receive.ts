@@ -8,12 +8,13 @@
 import type { Env, FsFile } from '../../base/env.js';
 import { NokvError } from '../../base/errors.js';
 import { writeWhole } from '../../base/files/write-whole.js';
+import { MIB } from '../../base/limits.js';
 import type { Transport } from '../../rpc/services.js';
 import type { SnapshotChunk } from '../../rpc/messages/peer.js';
 import type { Message } from '../../raft/core/index.js';
 import { ScratchDirectory } from './scratch-directory.js';
 import type { SnapshotInstaller } from './install.js';
-import { CHUNK_BYTES, PullWindow } from './pull-window.js';
+import { CHUNK_BYTES, KEEPALIVE_OFFSET, PullWindow } from './pull-window.js';
 import { decodeTicket } from './ticket.js';
 import type { DiskSpace } from '../fitness/disk-space.js';
 import type { Peer } from '../peer.js';
@@ -26,8 +27,8 @@ const RETRY_TICKS = 10;
 const SILENT_TICKS = 100;
 /** The limit for a transfer if other offers are queued and the connection to the sender is broken. */
 const IMPATIENT_TICKS = 30;
-/** A pull at this offset gets an empty chunk. It tells the sender that a queued offer is still wanted. */
-const KEEPALIVE_OFFSET = 2 ** 48;
+/** An installation keeps its sender waiting for this many ticks per MiB. One that hangs must not block the sender's other snapshots. */
+const INSTALL_TICKS_PER_MIB = 10;
 
 /** A snapshot that a leader has offered, and the progress of its transfer. */
 interface Incoming {
@@ -188,7 +189,11 @@ export class SnapshotReceiver {
     this.#beginNext();
     for (const queued of this.#waiting) this.#keepAlive(queued);
     const incoming = this.#incoming;
-    if (incoming === undefined || incoming.isInstalling) return;
+    if (incoming === undefined) return;
+    if (incoming.isInstalling) {
+      this.#keepSender(incoming);
+      return;
+    }
     keepPeer(incoming);
     const isImpatient =
       this.#waiting.length > 0 && !this.#host.transport.isConnected(incoming.store);
@@ -206,6 +211,17 @@ export class SnapshotReceiver {
     queued.ticks = 0;
     if (this.#host.installer.canUse(queued.peer, queued.region))
       this.#send(queued, KEEPALIVE_OFFSET, false);
+  }
+
+  /**
+   * Verifying a large snapshot takes longer than the sender waits for a pull. The sender would then release the log that the replica
+   * needs next, and export the region again.
+   */
+  #keepSender(incoming: Incoming): void {
+    const ticks = ++incoming.silentTicks;
+    const isDue =
+      ticks % RETRY_TICKS === 0 && ticks <= (incoming.bytes / MIB) * INSTALL_TICKS_PER_MIB;
+    if (isDue) this.#send(incoming, KEEPALIVE_OFFSET, false);
   }
 
   /** Abandons the transfer, and resolves when no file is being deleted. */

@@ -23,11 +23,14 @@ import { OUTGOING_DIRECTORY } from '../../engine/files/file-names.js';
 import type { RegionExport } from '../../engine/region/region-export.js';
 import type { Transport } from '../../rpc/services.js';
 import type { SnapshotChunk, ChunkState, SnapshotPull } from '../../rpc/messages/peer.js';
+import type { SnapshotStatus } from '../../rpc/messages/status.js';
 import { Snapshot } from '../../raft/core/index.js';
 import { encodeTicket } from './ticket.js';
 import { CatchUps, type Retention } from './catch-up.js';
-import { CHUNK_BYTES, WINDOW_CHUNKS_MAX } from './pull-window.js';
+import { CHUNK_BYTES, KEEPALIVE_OFFSET, WINDOW_CHUNKS_MAX } from './pull-window.js';
 import { ScratchDirectory } from './scratch-directory.js';
+import { SendFailures } from './send-failures.js';
+import { TransferMeter } from './transfer-meter.js';
 import type { Regions } from '../regions.js';
 import type { Peer, RaftTimes } from '../peer.js';
 
@@ -41,12 +44,16 @@ const BACKOFF_TICKS = 20;
 const DISK_FULL_BACKOFF_TICKS = 300;
 /** The time that a prompted leader has to ask for its snapshot, before the leader of the previous one may ask again. */
 const PROMPT_TICKS = 5;
+/** The most snapshots that a status lists. */
+const LISTED_MAX = 64;
 
 interface Offer {
   readonly ticket: number;
   readonly peer: Peer;
   /** The peer id of the follower, or 0 until the core has sent the snapshot message. */
   peerId: number;
+  readonly toStore: number;
+  readonly meter: TransferMeter;
   /** The pinned state of the engine. Undefined until the export has started. */
   rows: RegionExport | undefined;
   /** The files of the current part. Undefined while they are being built. */
@@ -61,15 +68,19 @@ interface Offer {
 }
 
 export interface SnapshotSenderHost {
-  readonly regions: Pick<Regions, 'floor' | 'gcSafePointOf' | 'logShare' | 'schedule'>;
+  readonly regions: Pick<
+    Regions,
+    'floor' | 'gcSafePointOf' | 'logShare' | 'schedule' | 'space' | 'store'
+  >;
   readonly options: { readonly times: RaftTimes; readonly snapshotRate?: number | undefined };
-  readonly env: Pick<Env, 'fs' | 'log' | 'random'>;
+  readonly env: Pick<Env, 'clock' | 'fs' | 'log' | 'random'>;
   readonly db: ClusterDb;
   readonly transport: Transport;
 }
 
 export class SnapshotSender {
   readonly catchUps: CatchUps;
+  readonly #failures = new SendFailures();
   readonly #host: SnapshotSenderHost;
   readonly #directory: ScratchDirectory;
   #offer: Offer | undefined = undefined;
@@ -77,8 +88,8 @@ export class SnapshotSender {
   #backoffTicks = 0;
   /** The running export. It may outlive an abandoned offer. */
   #exporting: Promise<void> | undefined = undefined;
-  /** The leaders that asked for a snapshot while the sender was busy, in the order in which they first asked. */
-  readonly #waiting = new Set<Peer>();
+  /** The leaders that asked for a snapshot while the sender was busy, in the order in which they first asked, with the target store. */
+  readonly #waiting = new Map<Peer, number>();
   /** The region of the latest offer, and the ticks for which it must leave the sender to a leader that has waited. */
   #lastRegionId = 0;
   #yieldTicks = 0;
@@ -98,6 +109,9 @@ export class SnapshotSender {
    * later.
    */
   offer(peer: Peer, to: number): Snapshot | undefined {
+    const toStore = peer.storeOf(to);
+    // Behind another transfer, the snapshot counts as queued again.
+    if (this.#offer === undefined) this.#failures.renew(peer, toStore);
     // A learner waits until the leader has recorded the floor. Any other peer gets the floor in the ticket, because the leader may need
     // that peer to commit the entry. That includes an outgoing voter of a joint configuration.
     const { floor } = this.#host.regions;
@@ -107,7 +121,7 @@ export class SnapshotSender {
     }
     // A follower may decline a snapshot until it has that of another region, so one leader must not take every turn.
     if (this.#isBusy || (this.#yieldTicks > 0 && peer.regionId === this.#lastRegionId)) {
-      this.#waiting.add(peer);
+      this.#waiting.set(peer, toStore);
       return;
     }
     this.#waiting.delete(peer);
@@ -118,6 +132,8 @@ export class SnapshotSender {
       ticket,
       peer,
       peerId: 0,
+      toStore,
+      meter: new TransferMeter(this.#host.env.clock),
       rows: undefined,
       files: undefined,
       earlierFiles: 0,
@@ -134,6 +150,38 @@ export class SnapshotSender {
       region.members,
       encodeTicket({ ticket, region, floor: floor.unrecordedBy(region) }),
     );
+  }
+
+  /** Records, for the status, why a leader may not send a snapshot to a store now. */
+  recordRefusal(leader: Peer, toStore: number, problem: string): void {
+    this.#failures.record(leader, toStore, problem);
+  }
+
+  /** Describes the snapshot in transfer, and then those that have failed or wait. */
+  status(): readonly SnapshotStatus[] {
+    const { space, store } = this.#host.regions;
+    const listed: SnapshotStatus[] = [];
+    const list = (leader: Peer, toStore: number, known: Partial<SnapshotStatus>): void => {
+      const { regionId, region } = leader;
+      if (listed.length === LISTED_MAX) return;
+      if (listed.some((one) => one.regionId === regionId && one.toStore === toStore)) return;
+      const problem = this.#failures.problemOf(leader, toStore);
+      const nothing = { sentBytes: 0, totalBytes: space.bytesOf(region), bytesPerSecond: 0 };
+      const fromStore = store.storeId;
+      listed.push({ regionId, fromStore, toStore, phase: 'queued', ...nothing, problem, ...known });
+    };
+    if (this.#offer !== undefined) {
+      const { peer, toStore, meter, rows, files } = this.#offer;
+      const { sentBytes, bytesPerSecond } = meter;
+      const rawBytes = space.bytesOf(peer.region);
+      const totalBytes = Math.max(sentBytes, rows?.estimateBytes(rawBytes) ?? rawBytes);
+      const phase = meter.phase(files === undefined);
+      list(peer, toStore, { phase, sentBytes, totalBytes, bytesPerSecond });
+    }
+    for (const { leader, toStore } of this.#failures.all)
+      list(leader, toStore, { phase: 'failed' });
+    for (const [leader, toStore] of this.#waiting) if (leader.isLeader) list(leader, toStore, {});
+    return listed;
   }
 
   /** Records the follower to which the core has sent the snapshot message. */
@@ -155,6 +203,7 @@ export class SnapshotSender {
       return;
     }
     offer.silentTicks = 0;
+    offer.meter.isHeld = pull.at === KEEPALIVE_OFFSET;
     if (pull.isDone) this.#end(true);
     else this.#enqueue(fromStore, pull, offer);
   }
@@ -192,6 +241,7 @@ export class SnapshotSender {
     if (table !== undefined) {
       this.#sendChunk(fromStore, pull, offer, table, isMore ? total + 1 : total);
     } else if (!isMore) {
+      if (pull.at !== KEEPALIVE_OFFSET) offer.meter.complete();
       this.#answer(fromStore, pull, 'data', { files: total, fileBytes: 0, data: EMPTY_BYTES });
     } else {
       offer.files = undefined;
@@ -207,12 +257,28 @@ export class SnapshotSender {
   tick(): void {
     if (this.#backoffTicks > 0) this.#backoffTicks--;
     if (this.#yieldTicks > 0) this.#yieldTicks--;
-    if (this.#offer !== undefined && ++this.#offer.silentTicks > SILENT_TICKS) this.#end(false);
+    this.#failures.tick();
+    if (this.#offer !== undefined) this.#tickOffer(this.#offer);
     const { snapshotRate = SNAPSHOT_RATE, times } = this.#host.options;
     this.#allowedBytes = Math.min(0, this.#allowedBytes) + (snapshotRate * times.tickMs) / 1000;
     this.#answerPulls();
     this.#promptNext();
     this.catchUps.tick();
+  }
+
+  #tickOffer(offer: Offer): void {
+    const { peer, toStore, meter } = offer;
+    meter.tick();
+    // An earlier failure is over once data flows, or once the receiver has queued the offer.
+    if (meter.sentBytes > 0 || meter.isHeld) this.#failures.clear(peer, toStore);
+    else this.#failures.renew(peer, toStore);
+    if (++offer.silentTicks > SILENT_TICKS) this.#fail(offer, `store ${toStore} requests no data`);
+  }
+
+  /** Abandons the transfer, and keeps the reason for the status. */
+  #fail({ peer, toStore }: Offer, problem: string): void {
+    this.#failures.record(peer, toStore, problem);
+    this.#end(false);
   }
 
   get #isBusy(): boolean {
@@ -222,7 +288,7 @@ export class SnapshotSender {
   /** If the sender is free, lets the leader that has waited longest ask again. */
   #promptNext(): void {
     if (this.#isBusy) return;
-    for (const peer of this.#waiting) {
+    for (const peer of this.#waiting.keys()) {
       this.#waiting.delete(peer);
       if (!peer.isLeader) continue;
       if (peer.regionId !== this.#lastRegionId) this.#yieldTicks = PROMPT_TICKS;
@@ -264,7 +330,7 @@ export class SnapshotSender {
       const files = await offer.rows.nextPart(this.#directory.path);
       if (this.#offer === offer) offer.files = files;
     } catch (error) {
-      if (this.#offer === offer) this.#end(false);
+      if (this.#offer === offer) this.#fail(offer, messageOf(error));
       const reason = String(error);
       env.log.write('warn', 'cannot send snapshot', { region: region.regionId, reason });
       const isDiskFull = hasCode(error, 'NOKV_NO_SPACE');
@@ -302,11 +368,13 @@ export class SnapshotSender {
       const data = new Uint8Array(length);
       const count = length === 0 ? 0 : handle.read(data, 0, length, pull.at);
       this.#allowedBytes -= count;
+      if (count > 0) offer.meter.countChunk(pull.file, pull.at + count);
+      if (pull.file === files - 1 && pull.at + count === fileBytes) offer.meter.complete();
       const piece = { files, fileBytes, data: data.subarray(0, count) };
       this.#answer(fromStore, pull, 'data', piece);
     } catch (error) {
       this.#host.env.log.write('warn', 'cannot send snapshot', { reason: String(error) });
-      this.#end(false);
+      this.#fail(offer, messageOf(error));
     }
   }
 
@@ -331,7 +399,8 @@ export class SnapshotSender {
     offer.open?.handle.close();
     // If an export is running, `#buildPart` releases the pinned state when it ends.
     if (this.#exporting === undefined) offer.rows?.close();
-    if (!isDone) this.#backoffTicks = BACKOFF_TICKS;
+    if (isDone) this.#failures.clear(offer.peer, offer.toStore);
+    else this.#backoffTicks = BACKOFF_TICKS;
     if (offer.peerId !== 0) offer.peer.reportSnapshot(offer.peerId, isDone);
     if (offer.files !== undefined) this.#directory.clear();
     this.catchUps.endTransfer(offer.retention, isDone ? offer.peerId : 0);
@@ -339,3 +408,6 @@ export class SnapshotSender {
     this.#promptNext();
   }
 }
+
+const messageOf = (error: unknown): string =>
+  error instanceof Error ? error.message : String(error);

@@ -9,6 +9,7 @@ import {
   type NodeClock,
   type NodeStatus,
   type RegionStatus,
+  type SnapshotStatus,
 } from '../../rpc/messages/status.js';
 import {
   STATE_CANDIDATE,
@@ -44,6 +45,7 @@ export interface StatusHost {
   readonly nowMs: () => number;
   /** Why the store temporarily cannot write. Empty if it can. */
   readonly trouble: () => string;
+  readonly snapshots: () => readonly SnapshotStatus[];
 }
 
 export const FROZEN_PROBLEM =
@@ -91,6 +93,7 @@ export function nodeStatus(from: StatusHost, near?: NearKeys, regionId?: number)
     regions: near === undefined ? [...running, ...waiting] : running,
     clock: from.nodeClock(),
     alarms: regions.alarms.list,
+    snapshots: from.snapshots(),
     ...(from.isEncrypted && { isEncrypted: true }),
   };
 }

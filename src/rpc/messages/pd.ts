@@ -1,5 +1,5 @@
 /** Calls to PD, and their results. pd-codec.ts encodes them. A client sends them to any store, which forwards them to PD. */
-import type { NodeStatus, ReportedStatus } from './status.js';
+import type { NodeStatus, ReportedStatus, SnapshotStatus } from './status.js';
 
 /** The most timestamps that a client requests in one call. A user who may not write all keys cannot request more. */
 export const TIMESTAMP_BATCH_MAX = 256;
@@ -69,6 +69,8 @@ export interface StoresReport {
   readonly stores: readonly ReportedStore[];
   /** Running and planned operators come first, and then finished ones, newest first. */
   readonly operators: readonly ReportedOperator[];
+  /** The Raft snapshots in the recent reports of the stores. Absent if PD or the relaying store is of an older release. */
+  readonly snapshots?: readonly SnapshotStatus[] | undefined;
 }
 
 /**

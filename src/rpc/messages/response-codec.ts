@@ -14,7 +14,7 @@ import { BULK_RESULTS } from './ingest-codec.js';
 import { readKvResult, writeKvResult } from './kv-codec.js';
 import type { KvResult } from './kv.js';
 import { PD_RESULTS } from './pd-codec.js';
-import { writeStatusTrailer } from './status-codec.js';
+import { withSnapshots, writeSnapshots, writeStatusTrailer } from './status-codec.js';
 import { RESULT_EXECUTE, RESULT_FAILURE } from './tags.js';
 import { readTxnResult, writeTxnResult } from './txn-codec.js';
 import type { TxnResult } from './txn.js';
@@ -89,6 +89,10 @@ function writeResult(writer: FrameWriter, result: Result, protocol: number): voi
       RESULTS.write(writer, result);
       writeRunsTrailer(writer, result, protocol);
       return;
+    case 'stores':
+      RESULTS.write(writer, result);
+      writeSnapshots(writer, result.snapshots, protocol);
+      return;
     default:
       RESULTS.write(writer, result);
   }
@@ -143,5 +147,6 @@ function readResult(reader: FieldReader, tag: number): Result {
   if (result === undefined) reader.ok = false;
   else if (result.kind === 'survey' || result.kind === 'history')
     return withRunsTrailer(result, reader);
+  else if (result.kind === 'stores') return withSnapshots(result, reader);
   return result ?? { kind: 'write', unmet: -1 };
 }

@@ -4,8 +4,12 @@
  */
 import { ByteReader } from '../../base/bytes/byte-reader.js';
 import type { ByteWriter } from '../../base/bytes/byte-writer.js';
-import { type Codec, int, list, optional, struct, text } from '../../base/bytes/schema.js';
-import { VERSION_OF_ENCRYPTION, VERSION_OF_STATUS_TRAILER } from '../format.js';
+import { type Codec, int, list, oneOf, optional, struct, text } from '../../base/bytes/schema.js';
+import {
+  VERSION_OF_ENCRYPTION,
+  VERSION_OF_SNAPSHOT_STATUS,
+  VERSION_OF_STATUS_TRAILER,
+} from '../format.js';
 import type { StatusResult } from './admin.js';
 import type { Alarm } from './alarms.js';
 import { STORE_ADDRESS } from './common-fields.js';
@@ -17,6 +21,7 @@ import type {
   RegionStatus,
   ReportedStatus,
   Sliceable,
+  SnapshotStatus,
   Traffic,
 } from './status.js';
 
@@ -45,6 +50,34 @@ const TRAILER = struct<{ clock: NodeClock | undefined; alarms: readonly Alarm[] 
   clock: optional(struct<NodeClock>({ wallMs: int, offsetMs: int, timeMs: int })),
   alarms: optional(list(struct<Alarm>({ kind: text, regionId: int, detail: text, ageMs: int }))),
 });
+
+const SNAPSHOTS = list(
+  struct<SnapshotStatus>({
+    regionId: int,
+    fromStore: int,
+    toStore: int,
+    phase: oneOf(['queued', 'preparing', 'sending', 'installing', 'failed']),
+    sentBytes: int,
+    totalBytes: int,
+    bytesPerSecond: int,
+    problem: text,
+  }),
+);
+
+/** Ends a message with a list of snapshots, if there is one and the receiver can read it. */
+export function writeSnapshots(
+  writer: ByteWriter,
+  snapshots: readonly SnapshotStatus[] | undefined,
+  protocol: number,
+): void {
+  if (snapshots !== undefined && protocol >= VERSION_OF_SNAPSHOT_STATUS)
+    SNAPSHOTS.write(writer, snapshots);
+}
+
+/** Returns `fields` with the list of snapshots that ends the message, if there is one. */
+export function withSnapshots<T extends object>(fields: T, reader: ByteReader): T {
+  return reader.isDone ? fields : { snapshots: SNAPSHOTS.read(reader), ...fields };
+}
 
 /** The decoder reads the trailer too, but the encoder leaves it to `writeStatusTrailer`, which knows the protocol version. */
 export const STATUS_RESULT: Codec<Omit<StatusResult, 'kind'>> = {
@@ -75,17 +108,19 @@ function writeStatus(writer: ByteWriter, status: ReportedStatus): void {
   for (const region of regions.slice(0, regions.length)) writeRegion(writer, region);
 }
 
-/** Ends a message that carries a status. The fields that protocols 4 and 7 added follow all others, if the receiver can read them. */
+/** Ends a message that carries a status. The fields that protocols 4, 7 and 8 added follow all others, if the receiver can read them. */
 export function writeStatusTrailer(
   writer: ByteWriter,
-  { clock, alarms, isEncrypted }: ReportedStatus,
+  { clock, alarms, isEncrypted, snapshots }: ReportedStatus,
   protocol: number,
 ): void {
   const saysEncrypted = isEncrypted === true && protocol >= VERSION_OF_ENCRYPTION;
-  const isEmpty = clock === undefined && alarms === undefined && !saysEncrypted;
+  const hasSnapshots = snapshots !== undefined && protocol >= VERSION_OF_SNAPSHOT_STATUS;
+  const isEmpty = clock === undefined && alarms === undefined && !saysEncrypted && !hasSnapshots;
   if (protocol < VERSION_OF_STATUS_TRAILER || isEmpty) return;
   TRAILER.write(writer, { clock, alarms });
-  if (saysEncrypted) writer.bool(true);
+  if (saysEncrypted || hasSnapshots) writer.bool(saysEncrypted);
+  writeSnapshots(writer, snapshots, protocol);
 }
 
 /** Returns the status with the fields of the trailer that ends the message, if there is one. */
@@ -93,7 +128,8 @@ function withTrailer<T extends ReportedStatus>(status: T, reader: ByteReader): T
   if (reader.isDone) return status;
   const { clock, alarms } = TRAILER.read(reader);
   const encryption = !reader.isDone && reader.bool() ? { isEncrypted: true } : {};
-  return { ...status, ...(clock && { clock }), ...(alarms && { alarms }), ...encryption };
+  const known = { ...status, ...(clock && { clock }), ...(alarms && { alarms }), ...encryption };
+  return withSnapshots(known, reader);
 }
 
 function writeRegion(writer: ByteWriter, region: RegionStatus): void {

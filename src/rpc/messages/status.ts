@@ -132,6 +132,33 @@ export interface NodeClock {
   readonly timeMs: number;
 }
 
+/**
+ * What the sender of a Raft snapshot is doing.
+ *
+ *   queued      the sender or the receiver is busy with another snapshot
+ *   preparing   the sender flushes its memtables, or builds the next tables
+ *   sending     the receiver pulls the tables
+ *   installing  the receiver has all tables, and verifies and installs them
+ *   failed      the last attempt has failed, or none can start; the leader tries again
+ */
+export type SnapshotPhase = 'queued' | 'preparing' | 'sending' | 'installing' | 'failed';
+
+/** The progress of a Raft snapshot, as its sender reports it. */
+export interface SnapshotStatus {
+  readonly regionId: number;
+  readonly fromStore: number;
+  readonly toStore: number;
+  readonly phase: SnapshotPhase;
+  /** The bytes that this attempt has sent, without repeated chunks. */
+  readonly sentBytes: number;
+  /** An estimate until the sender has built the last table. It is never below `sentBytes`. */
+  readonly totalBytes: number;
+  /** The average of the last few seconds. */
+  readonly bytesPerSecond: number;
+  /** Why the last attempt has failed. It is empty again once a new attempt has sent data. */
+  readonly problem: string;
+}
+
 /** A list that is read in parts. An array is one, and so is a list that decodes its items only when they are read. */
 export interface Sliceable<T> {
   readonly length: number;
@@ -164,4 +191,9 @@ export interface NodeStatus {
   readonly alarms?: readonly Alarm[] | undefined;
   /** True if the workdir of the node is encrypted, and absent otherwise. */
   readonly isEncrypted?: boolean | undefined;
+  /**
+   * The Raft snapshots that the store sends or has to send. Absent for nodes of older releases.
+   * @internal
+   */
+  readonly snapshots?: readonly SnapshotStatus[] | undefined;
 }

@@ -77,6 +77,7 @@ describe('the transfer of a snapshot', () => {
     const leader = {
       regionId: 1,
       region: SNAPSHOT,
+      storeOf: () => 2,
       reportSnapshot: (_: number, isDone: boolean) => steps.push({ isDone }),
     } as unknown as Peer;
     const follower = {

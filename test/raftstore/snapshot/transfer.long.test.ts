@@ -139,6 +139,23 @@ describe('a snapshot transfer', () => {
     expect(restarts()).toBe(0);
   });
 
+  it.each([
+    ['outlasts an installation of 13 s', 13_000, 0],
+    ['frees the sender if the installation hangs', 30_000, 1],
+  ])('%s', async (_, installMs, failures) => {
+    await using group = await filled(6 * 1024);
+    const { db } = group.stores.get(NEW)!;
+    const installRows = db.installRows.bind(db);
+    vi.spyOn(db, 'installRows').mockImplementation(async (...given) => {
+      await group.clock.sleep(installMs);
+      return installRows(...given);
+    });
+    const reports = vi.spyOn(peerOn(group, leaderOf(group))!, 'reportSnapshot');
+    await addReplica(group);
+    await group.until(() => isVoter(group), (installMs + 5000) / TICK_MS);
+    expect(Math.min(1, reports.mock.calls.filter(([, isDone]) => !isDone).length)).toBe(failures);
+  });
+
   it('is taken over by the next leader if the sender dies', async () => {
     await using group = await filled(512);
     await stallAfter(group, 1);
