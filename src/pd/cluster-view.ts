@@ -43,6 +43,8 @@ export function snapshotOf(
     const { regionId, members, leaderStore: leader } = route;
     const idsOf = (role: string): number[] =>
       members.filter((member) => member.role === role).map(({ storeId }) => storeId);
+    const learners = idsOf('learner');
+    const idleMs = learners.map((id) => nowMs - registry.snapshots.advancedMs(regionId, id));
     // A store that has reported again without this region has lost the leadership, and its successor has not reported.
     const leaderReportedMs = registry.known.get(leader)?.facts?.reportedMs ?? heardMs;
     return [
@@ -66,7 +68,8 @@ export function snapshotOf(
             !before.peerIds.has(peerId);
           return isLost ? [storeId] : [];
         }),
-        learners: idsOf('learner'),
+        learners,
+        snapshotIdleMs: idleMs.some(Number.isFinite) ? Math.min(...idleMs) : undefined,
         settledMs: nowMs - known.membersSinceMs,
         unsplitMs: nowMs - known.rangeSinceMs,
         load: known.load,

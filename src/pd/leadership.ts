@@ -210,6 +210,7 @@ export class Leadership {
     return {
       stores: this.#storeCommands.report(nowMs),
       operators: this.#controller?.report(nowMs) ?? [],
+      snapshots: this.registry.snapshots.list(nowMs),
     };
   }
 

@@ -6,11 +6,11 @@
  * its leader or PD's leader changes. The next PD leader plans again from the reported state.
  */
 import type { Env } from '../base/env.js';
-import { MIB } from '../base/limits.js';
 import { hasCode, NokvError } from '../base/errors.js';
 import type { ChangePeerCall, ForgetCall, TransferLeaderCall } from '../rpc/messages/admin.js';
 import type { OperatorState, ReportedOperator } from '../rpc/messages/pd.js';
 import type { NodeStatus } from '../rpc/messages/status.js';
+import { allowanceMsOf } from '../rpc/snapshot-watch.js';
 import { snapshotOf } from './cluster-view.js';
 import type { Registry } from './registry.js';
 import type { KnownRoute, Route } from './routes.js';
@@ -75,7 +75,7 @@ const RESEND_MS = 2_000;
 const ACCEPT_MS = 30_000;
 /** The timeout of a leader transfer. */
 const LEAD_MS = 5_000;
-/** The timeout of all other operators. One that needs a Raft snapshot gets another second per MiB of the region. */
+/** The timeout of all other operators. One with a Raft snapshot gets another second per MiB, and counts from the last advance of that. */
 const SNAPSHOT_MS = 300_000;
 /** After an operator ends, its region gets no other operator for this long. The pause is longer after a failure. */
 const COOLDOWN_MS = 5_000;
@@ -179,7 +179,7 @@ export class OperatorController {
     const { problem } = running;
     if (!isAccepted && tookMs > ACCEPT_MS) {
       this.#fail(running, route, problem || 'the leader did not accept the operator', nowMs);
-    } else if (tookMs > this.#timeoutMs(operator)) {
+    } else if (nowMs > this.#deadlineMs(running)) {
       this.#fail(running, route, problem || 'the operator timed out', nowMs);
     } else if (!isSending && !isBegun(running, route) && nowMs - sentMs >= RESEND_MS) {
       running.sentMs = nowMs;
@@ -187,10 +187,13 @@ export class OperatorController {
     }
   }
 
-  #timeoutMs(operator: Operator): number {
-    if (!needsSnapshot(operator)) return operator.kind === 'lead' ? LEAD_MS : SNAPSHOT_MS;
-    const bytes = this.#host.registry.routeOf(operator.regionId)?.status?.bytes ?? 0;
-    return SNAPSHOT_MS + (bytes / MIB) * 1000;
+  #deadlineMs({ operator, beganMs }: Running): number {
+    const { kind, regionId, to } = operator;
+    if (!needsSnapshot(operator)) return beganMs + (kind === 'lead' ? LEAD_MS : SNAPSHOT_MS);
+    const { registry } = this.#host;
+    const bytes = registry.routeOf(regionId)?.status?.bytes ?? 0;
+    const advancedMs = Math.max(beganMs, registry.snapshots.advancedMs(regionId, to));
+    return advancedMs + SNAPSHOT_MS + allowanceMsOf(bytes);
   }
 
   /**

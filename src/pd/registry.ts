@@ -26,6 +26,7 @@ import {
   storeName,
   storeRow,
 } from './pd-rows.js';
+import { ReportedSnapshots } from './reported-snapshots.js';
 import { type KnownRoute, Routes } from './routes.js';
 import type { StoreShares } from './store-shares.js';
 
@@ -59,6 +60,7 @@ export interface StoreFacts
 }
 
 export class Registry {
+  readonly snapshots = new ReportedSnapshots();
   readonly #stores: Map<number, KnownStore>;
   readonly #routes: Routes;
   /** The persisted address of each store, by store id. */
@@ -146,6 +148,7 @@ export class Registry {
   /** Ends a report with the address and the facts of its store. `peerIds` are those of all its replicas. */
   applyStore(status: ReportedStatus, peerIds: readonly number[], reportedMs: number): void {
     const { storeId, stores } = status;
+    this.snapshots.record(storeId, status.snapshots ?? [], reportedMs);
     const known = this.#stores.get(storeId);
     // The silence timer may have been reset while the report was waiting.
     const heardMs = Math.max(reportedMs, known?.heardMs ?? reportedMs);

@@ -5,7 +5,7 @@ import type { ClusterView } from '../../src/pd/dashboard/view-types.js';
 import { clusterView, clusterViewJson, trafficView } from '../../src/pd/dashboard/views.js';
 import type { RegionStatus } from '../../src/rpc/messages/status.js';
 import { SimClock } from '../../src/sim/env/sim-clock.js';
-import { regionOf, statusOf } from './reports.js';
+import { regionOf, snapshotStatus, statusOf } from './reports.js';
 
 const NOTHING = { stores: [], operators: [] };
 const WALL_MS = 1_800_000_000_000;
@@ -69,6 +69,13 @@ describe('the data of the PD web page', () => {
   ] as const)('names the problem: "%s"', (text, members, progress) => {
     const region = { ...regionOf(1, '', ''), members, progress, lastIndex: 999 };
     expect(viewOf(region).at(-1)).toBe(text);
+  });
+
+  it('describes each snapshot', () => {
+    const report = { ...NOTHING, snapshots: [snapshotStatus({ sentBytes: 120 * 2 ** 20 })] };
+    expect(clusterView('c', new Registry([], 0), report, 0).snapshotLines).toEqual([
+      'region 1 from store 1 to store 2: 120 MiB of ~400 MiB, 10.0 MiB/s, 28 s left',
+    ]);
   });
 
   it('classifies traffic into levels', async () => {

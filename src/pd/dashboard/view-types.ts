@@ -11,6 +11,8 @@ export interface ClusterView extends StoresReport {
   readonly unlisted?: Readonly<
     Record<'regions' | 'problems' | 'bytes' | 'writes' | 'reads', number>
   >;
+  /** One line for each of the first `snapshots`. A PD leader of an older release sends none. */
+  readonly snapshotLines?: readonly string[];
   /** The alarms in the last report of each store. A PD leader of an older release sends none. */
   readonly alarms?: readonly AlarmView[];
 }

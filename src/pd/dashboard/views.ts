@@ -5,6 +5,7 @@ import type { Clock } from '../../base/env.js';
 import { NokvError } from '../../base/errors.js';
 import { alarmTexts } from '../../rpc/messages/alarm-text.js';
 import type { StoresReport } from '../../rpc/messages/pd.js';
+import { snapshotLine } from '../../rpc/messages/snapshot-text.js';
 import type { Registry } from '../registry.js';
 import type { KnownRoute } from '../routes.js';
 import { SILENT_MS } from '../schedule/snapshot.js';
@@ -25,6 +26,7 @@ export const CLUSTER_VIEW = 'cluster';
 const LEVELS_PER_DOUBLING = 6;
 const KEY_LENGTH_MAX = 120;
 const GAPS_LISTED_MAX = 5;
+const SNAPSHOTS_LISTED_MAX = 8;
 /** A follower is shown as lagging when it is more than this many entries behind its leader. */
 const LAG_MAX = 100;
 /** The most regions that the page lists. Those with a problem have priority. */
@@ -41,7 +43,8 @@ export function clusterView(
   const alarms = [...registry.known].flatMap(([storeId, { facts }]) =>
     alarmTexts(storeId, facts?.alarms),
   );
-  return { clusterId, ...report, regions, alarms };
+  const snapshotLines = report.snapshots?.slice(0, SNAPSHOTS_LISTED_MAX).map(snapshotLine);
+  return { clusterId, ...report, regions, alarms, ...(snapshotLines && { snapshotLines }) };
 }
 
 /** Returns `head`, a view without regions, as JSON with at most `listedMax` of the routes. The work is done in slices. */

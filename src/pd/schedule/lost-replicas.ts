@@ -14,7 +14,10 @@ import type { Plan, PlannedRegion } from './plan.js';
 const SETTLED_MS = 20_000;
 /** A learner is removed when its store has been silent for this long. */
 const LOST_LEARNER_MS = 60_000;
-/** Any learner without an operator is removed after this time, plus a second per MiB, because it blocks other repairs of its region. */
+/**
+ * A learner without an operator is removed when its snapshot has not advanced for this time plus a second per MiB, because it blocks
+ * other repairs of its region.
+ */
 const STUCK_LEARNER_MS = 1_800_000;
 
 /** The stores of the lost replicas that PD has to replace. */
@@ -79,7 +82,8 @@ function explain(plan: Plan, region: PlannedRegion): void {
     }
     const silentMs = plan.stores.get(id)?.silentMs ?? 0;
     const isSilent = silentMs > LOST_LEARNER_MS;
-    if (!isSilent && region.settledMs <= STUCK_LEARNER_MS + (region.bytes / MIB) * 1000) continue;
+    const idleMs = Math.min(region.settledMs, region.snapshotIdleMs ?? Infinity);
+    if (!isSilent && idleMs <= STUCK_LEARNER_MS + (region.bytes / MIB) * 1000) continue;
     const reason = isSilent
       ? `its copy cannot get there: silent for ${durationText(silentMs)}`
       : `the learner has not caught up in ${durationText(region.settledMs)}`;

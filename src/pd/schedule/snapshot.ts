@@ -51,6 +51,8 @@ export interface RegionInfo {
   readonly learners: readonly number[];
   /** How long PD has seen the region with its current members. */
   readonly settledMs: number;
+  /** The time since the Raft snapshot for one of the learners last advanced, if a store has reported that. */
+  readonly snapshotIdleMs?: number | undefined;
   /** How long PD has seen the region with its current range. */
   readonly unsplitMs: number;
 }

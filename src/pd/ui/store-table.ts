@@ -1,4 +1,4 @@
-/** The tables of stores and of operators. */
+/** The table of stores, and the list of Raft snapshots and operators. */
 import type { ClusterView, ReportedOperator, ReportedStore } from '../dashboard/view-types.js';
 import { byId, element, meter } from './element.js';
 import { countText, durationText, sizeText } from './format.js';
@@ -8,7 +8,7 @@ const NUMBERS = ['Replicas', 'Leaders', 'Free'];
 /** The most operators that the page lists. */
 const OPERATORS_MAX = 8;
 
-export function showStores({ stores, operators }: ClusterView): void {
+export function showStores({ stores, operators, snapshotLines = [] }: ClusterView): void {
   const head = element(
     'tr',
     '',
@@ -18,8 +18,11 @@ export function showStores({ stores, operators }: ClusterView): void {
   const rows = stores.map((store) => rowOf(store, largest));
   const parts = [element('thead', '', head), element('tbody', '', ...rows)];
   byId('stores', HTMLTableElement).replaceChildren(...parts);
-  byId('work', HTMLElement).hidden = operators.length === 0;
-  const shown = operators.slice(0, OPERATORS_MAX).map(lineOf);
+  byId('work', HTMLElement).hidden = operators.length + snapshotLines.length === 0;
+  const shown = [
+    ...snapshotLines.map((line) => element('li', '', element('b', '', 'copy'), ` ${line}`)),
+    ...operators.slice(0, OPERATORS_MAX).map(lineOf),
+  ];
   if (operators.length > OPERATORS_MAX) {
     const more = `and ${countText(operators.length - OPERATORS_MAX)} more: nokv pd operators`;
     shown.push(element('li', 'hint', more));
