@@ -1,9 +1,9 @@
 import { integer, option, string } from '@oclif/core/flags';
 import { ModeError, NokvError } from '../base/errors.js';
-import { containsKey, type UserRange } from '../base/key-range.js';
+import { compareStarts, containsKey, type UserRange } from '../base/key-range.js';
 import { keyFormatFlag, targetFlags } from '../cli/flags/common-flags.js';
 import { formatBytes } from '../base/text/units.js';
-import { InspectingCommand } from '../cli/command/inspecting-command.js';
+import { CopyingCommand } from '../cli/command/copying-command.js';
 import { type KeyFormat, parseKey } from '../cli/format/key-format.js';
 import { regionBound } from '../cli/format/region-bound.js';
 import type { Row } from '../cli/format/table.js';
@@ -16,12 +16,12 @@ import type { StoredRegion } from '../diagnose/inspect/stored-regions.js';
 /** The state numbers in JSON: 0 is a replica that waits for its first start or to be added, 1 is running, and 3 is removed. */
 const STATES = { empty: 0, waiting: 0, live: 1, gone: 3 } as const;
 
-export default class Regions extends InspectingCommand<typeof Regions> {
+export default class Regions extends CopyingCommand<typeof Regions> {
   static override summary = 'List the regions of a cluster or of one node.';
   static override description =
-    'With --cluster, the command queries every node and shows the leader, size, traffic and lag of each region. Add --region to ' +
-    'see the replicas of one region, or use `nokv regions explain` for advice. With --workdir, it reads the files of one node, ' +
-    'which may be running, stopped or crashed. An embedded database has no regions.';
+    'With --cluster, the command queries every node and shows the leader, size, traffic and lag of each region, and the progress of ' +
+    'copies. Add --region to see the replicas of one region, or use `nokv regions explain` for advice. With --workdir, it reads the ' +
+    'files of one node, which may be running, stopped or crashed. An embedded database has no regions.';
   static override examples = [
     '<%= config.bin %> regions --workdir ./nokv-cluster/node-1/data',
     '<%= config.bin %> regions --cluster 127.0.0.1:20170',
@@ -80,9 +80,11 @@ export default class Regions extends InspectingCommand<typeof Regions> {
     });
     if (regions.length === 0 && (id ?? key) !== undefined) throw this.#notFound();
     await this.text(`store ${storeId} of cluster ${clusterId}`);
+    // Piped text and JSON keep the order in which the store lists its replicas.
+    const shown = this.isTerminal ? regions.toSorted(inKeyOrder) : regions;
     await this.table(
       ['REGION', 'START', 'END', 'STATE', 'PEER', 'STORES', 'APPLIED', 'LOG', 'TERM'],
-      regions.map(({ row, log }) => [
+      shown.map(({ row, log }) => [
         row.regionId,
         regionBound(row.start, format),
         regionBound(row.end, format),
@@ -101,6 +103,8 @@ export default class Regions extends InspectingCommand<typeof Regions> {
     const { ClusterAdmin } = await import('../client/admin/cluster-admin.js');
     const { reportRegions } = await import('../diagnose/region-report.js');
     const { chooseRegions, gapsIn } = await import('../diagnose/choose-regions.js');
+    const { reportCopies, snapshotJson } = await import('../diagnose/snapshot-report.js');
+    const { snapshotsOf } = await import('../client/admin/cluster-status.js');
     const connect = await import('../client/connect-to.js');
     const { region: id, problem: problems, top } = this.flags;
     const key = this.#key();
@@ -110,6 +114,9 @@ export default class Regions extends InspectingCommand<typeof Regions> {
     const regions = chooseRegions(all, { id, key, problems, top });
     if (regions.length === 0 && (id ?? key) !== undefined) throw this.#notFound();
     await this.#showRegions(regions);
+    const ids = new Set(regions.map((region) => region.id));
+    const isChosen = ({ regionId }: { readonly regionId: number }): boolean => ids.has(regionId);
+    await this.showCopies(reportCopies(statuses).filter(isChosen));
     const gaps = gapsIn(all);
     await this.#showGaps(gaps);
     const silent = [...statuses].filter(([, status]) => status === undefined);
@@ -125,6 +132,7 @@ export default class Regions extends InspectingCommand<typeof Regions> {
       regions: regions.map(clusterJsonOf),
       replicas: regions.flatMap(({ replicas }) => replicas),
       missing: gaps.map(({ start, end }) => ({ start_key: keyJson(start), end_key: keyJson(end) })),
+      snapshots: snapshotsOf(statuses).filter(isChosen).map(snapshotJson),
     };
   }
 
@@ -247,6 +255,12 @@ function rowOf(region: ReportedRegion, format: KeyFormat, isTerminal: boolean): 
 }
 
 const listed = (ids: Iterable<number>): string => [...ids].sort((a, b) => a - b).join(', ') || '-';
+
+/** Replicas that hold no keys come last. */
+function inKeyOrder({ row: a }: StoredRegion, { row: b }: StoredRegion): number {
+  const byState = Number(a.state !== 'live') - Number(b.state !== 'live');
+  return byState || compareStarts(a.start, b.start) || a.regionId - b.regionId;
+}
 
 /** True for a removed replica. It may be in the state `waiting` again, under a new peer id. */
 function isRemoved({ state, memberVersion }: StoredRegion['row']): boolean {

@@ -6,6 +6,7 @@ import { hasCode, IoError, NokvError } from '../base/errors.js';
 import { causeClause } from '../base/text/one-statement.js';
 import { Poller } from '../base/time/poll.js';
 import { plainStore } from '../client/admin/conf-change.js';
+import { type CopyProgress, STALL_MS } from '../client/admin/copy-wait.js';
 import { settledPath } from '../engine/files/settled-path.js';
 import { createNodeEnv } from '../env/node-env.js';
 import { type Progress, type Stage, writeProgress } from './progress-file.js';
@@ -23,12 +24,14 @@ export interface Target {
 
 export interface ReplicaChangeOptions extends ClusterFlags {
   readonly region: number;
-  /** How long to wait for a change to complete. With 0, the change is only started. */
-  readonly waitMs: number;
+  /** How long to wait for a change to complete. With 0, the change is only started. Undefined waits as long as a copy advances. */
+  readonly waitMs: number | undefined;
   /** The workdir whose progress file is updated, if any. */
   readonly workdir: string | undefined;
   /** Stops the waiting, but not the change. */
   readonly signal?: AbortSignal | undefined;
+  /** Called about twice a second while a store receives its replica. */
+  readonly onProgress?: ((progress: CopyProgress) => void) | undefined;
 }
 
 export interface ExpandedTarget {
@@ -44,6 +47,9 @@ export interface ExpandedTarget {
 /** The shortest time to wait for an election. */
 const ELECTION_TIMEOUT_MS = 5000;
 const PAUSE_MS = 200;
+
+const electionMsOf = ({ waitMs = STALL_MS }: ReplicaChangeOptions): number =>
+  Math.max(waitMs, ELECTION_TIMEOUT_MS);
 
 /** Parses STORE[:PEER][@HOST:PORT], such as "2", "2@10.0.0.2:20160" or "2:201@10.0.0.2:20160". @throws NokvError NOKV_INVALID */
 export function parseTarget(text: string): Target {
@@ -106,7 +112,7 @@ async function add(
   options: ReplicaChangeOptions,
   { storeId, address, peerId }: Target,
 ): Promise<void> {
-  const { region, waitMs: wait, signal } = options;
+  const { region, waitMs: wait, signal, onProgress } = options;
   const addr = address === '' ? undefined : address;
   const found = await peerOnStore(options, storeId);
   if (peerId !== 0 && peerId !== found?.peerId) {
@@ -115,8 +121,8 @@ async function add(
     });
   }
   if (found?.role === 'voter') return;
-  const change = { region, store: storeId, addr, wait, signal, keepsEncrypted: true };
-  const timeoutMs = Math.max(wait, ELECTION_TIMEOUT_MS);
+  const change = { region, store: storeId, addr, wait, signal, onProgress, keepsEncrypted: true };
+  const timeoutMs = electionMsOf(options);
   const poller = new Poller(createNodeEnv().clock, { timeoutMs, delayMs: PAUSE_MS, signal });
   try {
     await poller.retry(
@@ -141,7 +147,7 @@ async function peerOnStore(options: ReplicaChangeOptions, storeId: number) {
 /** Waits for a leader, and returns the region as it reports it. @throws NokvError NOKV_NOT_LEADER */
 async function leaderOf(options: ReplicaChangeOptions): Promise<RegionStatus> {
   const wait = {
-    waitMs: Math.max(options.waitMs, ELECTION_TIMEOUT_MS),
+    waitMs: electionMsOf(options),
     isUnconfirmed: true,
     signal: options.signal,
   };
@@ -169,7 +175,7 @@ async function describeTarget(
     addr: address,
     target_hosted: region?.members.some(({ peerId }) => peerId === region.peerId) ?? false,
     target_applied_index: region?.applied ?? 0,
-    waited: options.waitMs > 0,
+    waited: options.waitMs !== 0,
   };
 }
 

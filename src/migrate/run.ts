@@ -8,6 +8,7 @@ import { NokvError } from '../base/errors.js';
 import { causeClause } from '../base/text/one-statement.js';
 import { Poller } from '../base/time/poll.js';
 import { ClusterAdmin } from '../client/admin/cluster-admin.js';
+import type { CopyProgress } from '../client/admin/copy-wait.js';
 import { MEMBER_MODES, type Mode, readMode } from '../engine/files/mode-file.js';
 import { settledPath } from '../engine/files/settled-path.js';
 import { createNodeEnv } from '../env/node-env.js';
@@ -41,13 +42,17 @@ import { keysOf } from '../base/keys.js';
 export interface RunOptions extends Omit<ClusterFlags, 'cluster'> {
   readonly workdir: string;
   readonly recovers: boolean;
-  /** How long to wait for each store to receive its replica. */
-  readonly waitMs: number;
+  /** How long to wait for each store to receive its replica. Undefined waits as long as the copy advances. */
+  readonly waitMs: number | undefined;
   /** The addresses of running PD members, for a migration onto other machines. Default: no PD. */
   readonly pdNodes?: readonly string[] | undefined;
   readonly signal: AbortSignal;
   /** Called with a progress message when a step begins or fails. */
   readonly onStep: (step: string) => void;
+  /** Called when a step has succeeded. */
+  readonly onStepDone?: ((step: string) => void) | undefined;
+  /** Called about twice a second while a store receives its replica. */
+  readonly onProgress?: ((progress: CopyProgress) => void) | undefined;
 }
 
 export interface RunStep {
@@ -80,9 +85,9 @@ const POLL_MS = 200;
 /** Runs the steps of a migration, and records the duration of each. */
 class Steps {
   readonly done: RunStep[] = [];
-  readonly #options: Pick<RunOptions, 'signal' | 'onStep'>;
+  readonly #options: RunOptions;
 
-  constructor(options: Pick<RunOptions, 'signal' | 'onStep'>) {
+  constructor(options: RunOptions) {
     this.#options = options;
   }
 
@@ -91,8 +96,13 @@ class Steps {
     this.#options.onStep(step);
     const startMs = clock.monotonicMs();
     const result = await work();
-    this.done.push({ step, elapsed_ms: Math.round(clock.monotonicMs() - startMs) });
+    this.#finish(step, clock.monotonicMs() - startMs);
     return result;
+  }
+
+  #finish(step: string, elapsedMs: number): void {
+    this.done.push({ step, elapsed_ms: Math.round(elapsedMs) });
+    this.#options.onStepDone?.(step);
   }
 
   /**
@@ -112,7 +122,7 @@ class Steps {
         const reason = end.failure instanceof Error ? end.failure.message : String(end.failure);
         missing.push({ store_id: end.store_id, reason });
         onStep(`store ${end.store_id} has no copy: ${reason}`);
-      } else this.done.push({ step, elapsed_ms: Math.round(nowMs - atMs) });
+      } else this.#finish(step, nowMs - atMs);
       atMs = nowMs;
       if (left[0] !== undefined) onStep(left[0]);
     });

@@ -49,7 +49,7 @@ export const snapshotRateFlag = custom<number>({
     'bytes of Raft snapshots that the store sends per second at most, to rebuild and move replicas (default 100MiB)',
   env: 'NOKV_SNAPSHOT_RATE',
   helpValue: 'SIZE',
-  // PD gives an operator one second per MiB.
+  // A copy whose sender reports no progress gets one second per MiB.
   parse: sizeParser(MIB, (text) => `A snapshot rate of ${text} is too low: the minimum is 1MiB`),
 })();
 

@@ -163,6 +163,13 @@ export const durationFlag = custom<number>({
   defaultHelp: ({ options }) => Promise.resolve(defaultText(options.default, durationArgument)),
 });
 
+/** `--wait` of the commands that add a replica. */
+export const copyWaitFlag = durationFlag({
+  description:
+    'how long to wait for each new replica; 0 returns at once (default: as long as its copy advances)',
+  env: 'NOKV_WAIT',
+});
+
 /** The flags of the `regions` commands that add or remove a replica. */
 export const confChangeFlags = {
   store: integer({ description: 'id of the store', env: 'NOKV_STORE', required: true, min: 1 }),

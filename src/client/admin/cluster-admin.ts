@@ -38,18 +38,12 @@ import {
 import type { Statuses } from './cluster-status.js';
 import { changePeers, type PeerChange, type PeerChangeResult } from './conf-change.js';
 import { type ClusterDigest, digestCluster, type DigestOptions } from './digest-regions.js';
+import { beginDrain, type DrainProgress, type DrainWait, waitUntilDrained } from './drain.js';
 import { dropHistory, type Realignment, realignTime } from './maintenance.js';
 import { type MergeOptions, mergeRegions, type MergeResult } from './merge.js';
 import { probeRegions, type ProbeTarget } from './probe.js';
 import { type SplitResult, splitRegion } from './split.js';
-import {
-  callPd,
-  type DrainWait,
-  LIST_STORES,
-  pdMembers,
-  waitUntilDrained,
-  withoutRemovedStores,
-} from './stores.js';
+import { callPd, LIST_STORES, pdMembers, withoutRemovedStores } from './stores.js';
 import { type LeaderWait, transferLeader, waitForLeader } from './transfer-leader.js';
 import { type CatalogChange, type CatalogEdit, changeCatalog, readCatalog } from './users.js';
 
@@ -141,6 +135,11 @@ export class ClusterAdmin {
   /** Returns PD's report of stores and operators, after PD has executed `call`. Waits up to `waitMs` for a PD leader. */
   stores(call: StoresCall = LIST_STORES, waitMs?: number): Promise<StoresReport> {
     return this.#run((session) => callPd(session, session.addresses, call, waitMs));
+  }
+
+  /** Makes PD empty a store, and returns its first plan for that. */
+  beginDrain(storeId: number): Promise<DrainProgress> {
+    return this.#run((session) => beginDrain(session, storeId));
   }
 
   /** Waits until a store holds no replica. */

@@ -2,7 +2,7 @@
 import { NokvError } from '../../base/errors.js';
 import { groupBy } from '../../base/group-by.js';
 import { compareStarts } from '../../base/key-range.js';
-import type { NodeStatus, RegionStatus } from '../../rpc/messages/status.js';
+import type { NodeStatus, RegionStatus, SnapshotStatus } from '../../rpc/messages/status.js';
 import { Routes } from '../routing/routes.js';
 
 /** Node statuses by address. The value is undefined for a node that does not answer. */
@@ -89,6 +89,11 @@ export class ClusterStatus {
 /** Returns the nodes that have answered. */
 export function answeredNodes(statuses: Statuses): AnsweredNode[] {
   return [...statuses].flatMap(([address, status]) => (status ? [{ address, status }] : []));
+}
+
+/** Returns the Raft snapshots that the nodes report. */
+export function snapshotsOf(statuses: Statuses): SnapshotStatus[] {
+  return [...statuses.values()].flatMap((status) => status?.snapshots ?? []);
 }
 
 /** Groups the reported replicas by region, in key order. */

@@ -3,23 +3,29 @@
  * the configuration change to the leader. The leader adds the peer as a learner, sends it a Raft snapshot and promotes it, even if
  * the caller goes away. The operation polls the leader until the configuration is the requested one.
  */
-import { NokvError } from '../../base/errors.js';
+import { hasCode, NokvError } from '../../base/errors.js';
+import { causeClause } from '../../base/text/one-statement.js';
 import type { ChangePeerCall } from '../../rpc/messages/admin.js';
 import type { Member, RegionStatus } from '../../rpc/messages/status.js';
 import type { AdminSession } from './admin-session.js';
 import { answeredNodes, type ClusterStatus } from './cluster-status.js';
+import { type CopyProgress, CopyWait, STALL_MS } from './copy-wait.js';
 import { callPd, LIST_STORES } from './stores.js';
 
 const POLL_MS = 500;
 /** The operation tries for at least this long to submit the change, even if the caller does not want to wait for its completion. */
 const SUBMIT_TIMEOUT_MS = 10_000;
+const CONTINUES_HINT =
+  'The change goes on in the cluster. Run the command again without --wait to wait as long as the copy advances';
+const STALLED_HINT =
+  'The leader keeps trying. Fix the cause, which the logs of both stores describe, and run the command again';
 
 /** The field names are those of the command-line flags. */
 export interface PeerChange {
   readonly region: number;
   readonly store: number;
-  /** How long to wait for the change to complete, in milliseconds. */
-  readonly wait: number;
+  /** How long to wait for the change to complete, in milliseconds. Undefined waits for an addition as long as its copy advances. */
+  readonly wait: number | undefined;
   /** The address of the added store. Default: the address that the cluster knows. */
   readonly addr?: string | undefined;
   /** The store whose replica the added one replaces. */
@@ -28,6 +34,8 @@ export interface PeerChange {
   readonly keepsEncrypted?: boolean | undefined;
   /** Stops the waiting, but not the change. */
   readonly signal?: AbortSignal | undefined;
+  /** Called after each poll of an addition that a leader has accepted. */
+  readonly onProgress?: ((progress: CopyProgress) => void) | undefined;
 }
 
 export interface PeerChangeResult {
@@ -50,15 +58,16 @@ export async function changePeers(
   isAdded: boolean,
 ): Promise<PeerChangeResult> {
   const { region: regionId, store, replaces, wait: waitMs, signal } = change;
-  const completion = session.poll(waitMs, POLL_MS);
-  const submission = session.poll(Math.max(waitMs, SUBMIT_TIMEOUT_MS), POLL_MS);
+  const completion = session.poll(waitMs ?? (isAdded ? Infinity : STALL_MS), POLL_MS);
+  const submission = session.poll(Math.max(waitMs ?? STALL_MS, SUBMIT_TIMEOUT_MS), POLL_MS);
   let failure = 'the region has no leader';
+  /** Exists once a leader has accepted an addition. */
+  let copy: CopyWait | undefined;
   for (let submitted: Submitted = 'no'; ;) {
     signal?.throwIfAborted();
-    const cluster = await session.clusterStatus(regionId);
-    cluster.checkRegionExists(regionId);
-    const leader = await session.confirmLeader(cluster, regionId);
-    if (leader !== undefined) {
+    const cluster = await pollStatus(session, regionId, copy);
+    const leader = cluster && (await session.confirmLeader(cluster, regionId));
+    if (cluster !== undefined && leader !== undefined) {
       const { members } = leader.status;
       const step = nextStep(isAdded, members.find((one) => one.storeId === store)?.role, submitted);
       const isReplaced = members.every(({ storeId }) => storeId !== replaces);
@@ -66,9 +75,12 @@ export async function changePeers(
       try {
         if (step === 'send') {
           const call = isAdded ? await prepareAddition(session, cluster, change) : removalOf(store);
+          signal?.throwIfAborted();
           await session.command(leader.node, call, { regionId });
         }
         submitted = 'yes';
+        if (isAdded) copy ??= new CopyWait(session.env.clock, regionId, store);
+        if (step !== 'send') copy?.observe(cluster, leader);
       } catch (error) {
         // Once a leader has accepted the change, the failure of a repetition says nothing about the change itself.
         if (submitted !== 'yes') {
@@ -76,18 +88,41 @@ export async function changePeers(
           submitted = 'maybe';
         }
         failure = error instanceof Error ? error.message : '';
+        copy?.recordFault(causeClause(failure));
       }
-    }
+    } else if (cluster !== undefined) copy?.observe(cluster, undefined);
     const poller = submitted === 'yes' ? completion : submission;
+    if (copy !== undefined && (waitMs === undefined ? copy.isStalled : poller.isOver))
+      throw incomplete(copy.reason, copy.isStalled ? STALLED_HINT : CONTINUES_HINT);
     if (poller.isOver) {
       const why = submitted === 'yes' ? replicaProblem(cluster, change) : failure;
-      throw new NokvError('NOKV_TIMEOUT', `The configuration change has not completed: ${why}`, {
-        hint: 'Check the region with nokv regions',
-      });
+      throw incomplete(why, 'Check the region with nokv regions');
     }
+    if (copy !== undefined) change.onProgress?.(copy.progress);
     await poller.sleep();
   }
 }
+
+/** Returns undefined if no node answers during a copy, which a pause or a restart of a node does not end. */
+async function pollStatus(
+  session: AdminSession,
+  regionId: number,
+  copy: CopyWait | undefined,
+): Promise<ClusterStatus | undefined> {
+  try {
+    const cluster = await session.clusterStatus(regionId);
+    cluster.checkRegionExists(regionId);
+    return cluster;
+  } catch (error) {
+    const isUnreachable = hasCode(error, 'NOKV_IO') || hasCode(error, 'NOKV_TIMEOUT');
+    if (copy === undefined || !isUnreachable) throw error;
+    copy.recordFault(`${session.addresses.join(', ')} does not answer`);
+    return undefined;
+  }
+}
+
+const incomplete = (why: string, hint: string): NokvError =>
+  new NokvError('NOKV_TIMEOUT', `The configuration change has not completed: ${why}`, { hint });
 
 /** Decides what to do next. `role` is the store's role according to the leader, or undefined if the store has no peer there. */
 export function nextStep(
@@ -104,8 +139,8 @@ export function nextStep(
 }
 
 /** Returns the problem that the store reports for its own replica, if there is one. */
-function replicaProblem(cluster: ClusterStatus, { region, store }: PeerChange): string {
-  const problem = cluster.replica(region, store)?.status.problem ?? '';
+function replicaProblem(cluster: ClusterStatus | undefined, { region, store }: PeerChange): string {
+  const problem = cluster?.replica(region, store)?.status.problem ?? '';
   return problem === '' ? 'it is still in progress' : `store ${store}: ${problem}`;
 }
 

@@ -1,12 +1,7 @@
 /** Requests to PD about stores: list, drain and remove. They can be sent to a PD member, or to any store, which relays them. */
 import { hasCode, NokvError } from '../../base/errors.js';
 import { gapsBetween } from '../../base/key-range.js';
-import type {
-  ControlPlaneMember,
-  ReportedStore,
-  StoresCall,
-  StoresReport,
-} from '../../rpc/messages/pd.js';
+import type { ControlPlaneMember, StoresCall, StoresReport } from '../../rpc/messages/pd.js';
 import { MEMBERS_VIEW, PD_REGION } from '../../rpc/pd-region.js';
 import type { AdminSession } from './admin-session.js';
 import { answeredNodes, observedRegions, type Statuses } from './cluster-status.js';
@@ -14,7 +9,6 @@ import { answeredNodes, observedRegions, type Statuses } from './cluster-status.
 /** How long a request waits for PD to elect a leader. */
 const ELECTION_TIMEOUT_MS = 10_000;
 const ELECTION_POLL_MS = 200;
-const DRAIN_POLL_MS = 500;
 
 /** Lists the stores and the running operators, and changes nothing. */
 export const LIST_STORES: StoresCall = { kind: 'stores', step: 'look', storeId: 0 };
@@ -58,51 +52,6 @@ export async function pdMembers(
   const { json } = await session.call('view', relay, { kind: 'view', name: MEMBERS_VIEW });
   return JSON.parse(json) as ControlPlaneMember[];
 }
-
-export interface DrainWait {
-  readonly storeId: number;
-  readonly waitMs: number;
-  readonly signal: AbortSignal;
-  /** Called after each poll with the number of replicas that are left. */
-  readonly onProgress: (replicas: number) => void;
-}
-
-/** Polls PD until the store holds no replica. @throws NokvError NOKV_TIMEOUT; the reason of `signal`; as `callPd` */
-export async function waitUntilDrained(
-  session: AdminSession,
-  { storeId, waitMs, signal, onProgress }: DrainWait,
-): Promise<ReportedStore> {
-  const poller = session.poll(waitMs, DRAIN_POLL_MS);
-  for (;;) {
-    signal.throwIfAborted();
-    const { stores, operators } = await callPd(session, session.addresses, LIST_STORES);
-    const store = stores.find((one) => one.storeId === storeId) ?? removedStore(storeId);
-    if (store.replicas === 0) return store;
-    onProgress(store.replicas);
-    if (poller.isOver) {
-      const refused = operators.find((one) => one.state === 'refused' && one.from === storeId);
-      const why = refused === undefined ? '' : `: ${refused.reason}`;
-      const left = store.replicas === 1 ? '1 replica' : `${store.replicas} replicas`;
-      throw new NokvError('NOKV_TIMEOUT', `Store ${storeId} still has ${left}${why}`, {
-        hint: 'The drain continues in the background: see nokv pd operators',
-      });
-    }
-    await poller.sleep();
-  }
-}
-
-/** Stands in for a store that another command has removed from PD during the wait. */
-const removedStore = (storeId: number): ReportedStore => ({
-  storeId,
-  address: '',
-  host: '',
-  state: 'drained',
-  replicas: 0,
-  leaders: 0,
-  bytes: 0,
-  freeBytes: 0,
-  silentMs: 0,
-});
 
 /** PD is asked through this many stores, because one of them may be cut off from PD. */
 const RELAYS = 2;

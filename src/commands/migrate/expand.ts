@@ -1,9 +1,14 @@
 import { string } from '@oclif/core/flags';
-import { InspectingCommand } from '../../cli/command/inspecting-command.js';
+import {
+  continuation,
+  type CopyDisplay,
+  CopyingCommand,
+} from '../../cli/command/copying-command.js';
+import { copyWaitFlag } from '../../cli/flags/common-flags.js';
 import { replicaChangeFlags } from '../../cli/flags/migrate-flags.js';
-import type { ExpandedTarget } from '../../migrate/replicas.js';
+import type { ExpandedTarget, TargetOutcome } from '../../migrate/replicas.js';
 
-export default class MigrateExpand extends InspectingCommand<typeof MigrateExpand> {
+export default class MigrateExpand extends CopyingCommand<typeof MigrateExpand> {
   static override summary = 'Add replicas of a migrated database on other stores.';
   static override description =
     'The replicas are added one at a time while clients keep working. Start each new node with an empty workdir and `nokv serve ' +
@@ -15,6 +20,7 @@ export default class MigrateExpand extends InspectingCommand<typeof MigrateExpan
   static readonly combinesTargets = true;
   static override flags = {
     ...replicaChangeFlags,
+    wait: copyWaitFlag,
     store: string({
       aliases: ['target'],
       description: 'id and address of a store that gets a replica; repeatable',
@@ -31,22 +37,27 @@ export default class MigrateExpand extends InspectingCommand<typeof MigrateExpan
     results: readonly ExpandedTarget[];
   }> {
     const { expandTo, parseTarget } = await import('../../migrate/replicas.js');
-    const { flags } = this;
+    const { flags, signal } = this;
     const { cluster, region, wait: waitMs } = flags;
     const isTerminal = process.stdout.isTTY;
     await this.text(`Cluster  ${cluster}, region ${region}`);
-    const results = await expandTo({ ...flags, waitMs }, flags.store.map(parseTarget), (end) => {
-      if ('failure' in end) this.note(`store${isTerminal ? ' ' : '='}${end.store_id} has no copy`);
-      else if (isTerminal)
-        this.note(
-          `store ${end.store_id} ${end.target_hosted ? 'has' : 'is receiving'} its replica`,
-        );
-      else {
-        const { store_id: store, peer_id: peer, target_hosted: hosted } = end;
-        this.note(
-          `store=${store} peer=${peer} hosted=${hosted} applied=${end.target_applied_index}`,
-        );
-      }
+    const targets = flags.store.map(parseTarget);
+    const ended: TargetOutcome[] = [];
+    let begunStore = 0;
+    const work = (display: CopyDisplay): Promise<readonly ExpandedTarget[]> => {
+      const onProgress: CopyDisplay['onProgress'] = (progress) => {
+        begunStore = progress.storeId;
+        display.onProgress(progress);
+      };
+      return expandTo({ ...flags, waitMs, signal, onProgress }, targets, (end) => {
+        ended.push(end);
+        display.show('starting');
+        this.note(outcomeText(end, end.store_id === begunStore, isTerminal));
+      });
+    };
+    const results = await this.whileCopying('Copying', work, () => {
+      const left = targets.slice(ended.length).map(({ storeId }) => storeId);
+      return leftBehind(region, ended, left, begunStore);
     });
     for (const [i, step] of isTerminal ? [] : results.entries()) {
       await this.text(
@@ -55,4 +66,28 @@ export default class MigrateExpand extends InspectingCommand<typeof MigrateExpan
     }
     return { leader_addr: cluster, region_id: region, results };
   }
+}
+
+/** `isBegun` says that the leader has accepted the store, and so keeps copying although the wait has failed. */
+function outcomeText(end: TargetOutcome, isBegun: boolean, isTerminal: boolean): string {
+  const store = `store${isTerminal ? ' ' : '='}${end.store_id}`;
+  if ('failure' in end) return `${store} has no ${isBegun ? 'complete copy yet' : 'copy'}`;
+  if (isTerminal) return `${store} ${end.target_hosted ? 'has' : 'is receiving'} its replica`;
+  return `${store} peer=${end.peer_id} hosted=${end.target_hosted} applied=${end.target_applied_index}`;
+}
+
+/** Describes the state after an interruption. `left` are the stores without an outcome, in order. */
+function leftBehind(
+  region: number,
+  ended: readonly TargetOutcome[],
+  [current, ...later]: readonly number[],
+  begunStore: number,
+): string {
+  const done = ended.filter((end) => !('failure' in end) && end.target_hosted);
+  return [
+    ...done.map(({ store_id: store }) => `Store ${store} has its replica.`),
+    ...(current === undefined ? [] : [continuation(region, current, current === begunStore)]),
+    ...later.map((store) => `The copy to store ${store} has not begun.`),
+    'Run the same command again to continue.',
+  ].join(' ');
 }

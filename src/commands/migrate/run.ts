@@ -1,16 +1,16 @@
 import { integer, option, string } from '@oclif/core/flags';
 import { NokvError } from '../../base/errors.js';
 import { shellWord } from '../../base/text/shell-word.js';
-import { BaseCommand } from '../../cli/command/base-command.js';
+import { type CopyDisplay, CopyingCommand } from '../../cli/command/copying-command.js';
 import { accessArguments, type AccessFlags } from '../../base/text/access-arguments.js';
 import { homeFlag, PD_COUNTS } from '../../cli/flags/cluster-flags.js';
-import { durationFlag, workdirFlag } from '../../cli/flags/common-flags.js';
+import { copyWaitFlag, workdirFlag } from '../../cli/flags/common-flags.js';
 import { formatDuration } from '../../base/text/units.js';
 import { inGroup, toggle } from '../../cli/flags/flag-builders.js';
 import { credentialFlags, recoverFlag } from '../../cli/flags/migrate-flags.js';
 import type { Migrated, RunOptions } from '../../migrate/run.js';
 
-export default class MigrateRun extends BaseCommand<typeof MigrateRun> {
+export default class MigrateRun extends CopyingCommand<typeof MigrateRun> {
   static override summary = 'Run all steps of a migration to a replicated cluster.';
   static override description =
     'The command checks the workdir, converts it in place into the first replica, serves it, and adds a replica on every other ' +
@@ -30,11 +30,7 @@ export default class MigrateRun extends BaseCommand<typeof MigrateRun> {
       env: 'NOKV_DRY_RUN',
     }),
     recover: recoverFlag,
-    wait: durationFlag({
-      description: 'how long to wait for each new replica to catch up',
-      env: 'NOKV_WAIT',
-      default: 3_600_000,
-    }),
+    wait: copyWaitFlag,
     home: homeFlag,
     ...inGroup('LOCAL CLUSTER', {
       replicas: integer({
@@ -107,11 +103,8 @@ export default class MigrateRun extends BaseCommand<typeof MigrateRun> {
       return { workdir: flags.workdir, steps };
     }
     if (nodes.length > 0) {
-      const { migrated, node } = await runOnto(
-        options,
-        flags.addr,
-        nodes,
-        flags['let-everybody-in'],
+      const { migrated, node } = await this.#migrate(options, (shown) =>
+        runOnto(shown, flags.addr, nodes, flags['let-everybody-in']),
       );
       const [first] = migrated.stores;
       const place = `--workdir ${shellWord(migrated.workdir)} --store ${first?.store_id} --addr ${flags.addr}`;
@@ -123,11 +116,8 @@ export default class MigrateRun extends BaseCommand<typeof MigrateRun> {
       const start = `${bin} serve ${place}${pd}${accessArguments(flags)}${key}${open}`;
       return this.#serveUntilSignal(migrated, start, () => node.stop());
     }
-    const { migrated, cluster } = await runHere(
-      options,
-      flags.home,
-      flags.replicas,
-      Number(flags.pd ?? 0),
+    const { migrated, cluster } = await this.#migrate(options, (shown) =>
+      runHere(shown, flags.home, flags.replicas, Number(flags.pd ?? 0)),
     );
     const home = `--home ${shellWord(cluster.home)}`;
     if (flags.detach) {
@@ -138,6 +128,40 @@ export default class MigrateRun extends BaseCommand<typeof MigrateRun> {
     return this.#serveUntilSignal(migrated, `${bin} cluster start ${home}`, async () => {
       await cluster.stop(undefined, STOP_MS);
     });
+  }
+
+  /** Runs the steps with a progress line. */
+  #migrate<R>(options: RunOptions, run: (options: RunOptions) => Promise<R>): Promise<R> {
+    const begun: string[] = [];
+    const done: string[] = [];
+    const work = ({ show, onProgress }: CopyDisplay): Promise<R> => {
+      const onStep = (step: string): void => {
+        begun.push(step);
+        show(step);
+        options.onStep(step);
+      };
+      show('checking the workdir and the nodes');
+      return run({ ...options, onStep, onStepDone: (step) => done.push(step), onProgress });
+    };
+    return this.whileCopying('Migrating', work, () => this.#leftBehind(begun, done));
+  }
+
+  /** Describes the state after an interruption. The first step converts the workdir, and the second one starts to serve it. */
+  #leftBehind(begun: readonly string[], done: readonly string[]): string {
+    const again = 'Run the same command again to continue';
+    if (begun.length === 0) return `This run has not changed the workdir. ${again}.`;
+    const { bin } = this.config;
+    const { nodes, home, workdir } = this.flags;
+    const finished =
+      done.length === 0
+        ? 'The conversion of the workdir is incomplete.'
+        : `Done: ${done.join('; ')}.`;
+    if (begun.length === 1)
+      return `${finished} ${again}, or undo it: ${bin} migrate rollback --workdir ${shellWord(workdir)}`;
+    if (nodes !== undefined)
+      return `${finished} The workdir is no longer served, so an unfinished copy will start over. ${again}.`;
+    const stop = `${bin} cluster stop --home ${shellWord(home)}`;
+    return `${finished} The nodes keep running, and finish a copy that has begun. ${again}, or stop them: ${stop}`;
   }
 
   /** Prints the result and keeps serving until SIGINT or SIGTERM. */

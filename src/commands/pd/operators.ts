@@ -1,23 +1,24 @@
 import { clusterFlags } from '../../cli/flags/common-flags.js';
 import { formatDuration } from '../../base/text/units.js';
-import { InspectingCommand } from '../../cli/command/inspecting-command.js';
+import { CopyingCommand } from '../../cli/command/copying-command.js';
 import type { ReportedOperator } from '../../rpc/messages/pd.js';
 
-export default class PdOperators extends InspectingCommand<typeof PdOperators> {
+export default class PdOperators extends CopyingCommand<typeof PdOperators> {
   static override summary = 'List the operators that PD runs, and their reasons.';
   static override description =
     'An operator is a scheduling step, such as moving a replica or a leader. The list has the running, planned and blocked ' +
-    'operators, and the last hundred that finished. --cluster takes the address of any store or PD member. See ' +
-    'docs/operations/balancing.md.';
+    'operators, and the last hundred that finished. The progress of each copy follows. --cluster takes the address of any store or ' +
+    'PD member. See docs/operations/balancing.md.';
   static override examples = [
     '<%= config.bin %> pd operators --cluster 127.0.0.1:20170',
     '<%= config.bin %> pd operators --json',
   ];
   static override flags = clusterFlags;
 
-  override async run(): Promise<{ operators: readonly object[] }> {
+  override async run(): Promise<Record<'operators' | 'snapshots', readonly object[]>> {
     const { ClusterAdmin } = await import('../../client/admin/cluster-admin.js');
-    const { operators } = await ClusterAdmin.fromFlags(this.flags).stores();
+    const { copyOf, snapshotJson } = await import('../../diagnose/snapshot-report.js');
+    const { operators, snapshots = [] } = await ClusterAdmin.fromFlags(this.flags).stores();
     if (operators.length === 0) await this.text('nothing to do');
     else {
       await this.table(
@@ -33,7 +34,8 @@ export default class PdOperators extends InspectingCommand<typeof PdOperators> {
         ]),
       );
     }
-    return { operators: operators.map(jsonOf) };
+    await this.showCopies(snapshots.map(copyOf));
+    return { operators: operators.map(jsonOf), snapshots: snapshots.map(snapshotJson) };
   }
 }
 

@@ -1,8 +1,8 @@
 import { string } from '@oclif/core/flags';
-import { confChangeFlags } from '../../cli/flags/common-flags.js';
-import { InspectingCommand } from '../../cli/command/inspecting-command.js';
+import { confChangeFlags, copyWaitFlag } from '../../cli/flags/common-flags.js';
+import { CopyingCommand } from '../../cli/command/copying-command.js';
 
-export default class RegionsAddPeer extends InspectingCommand<typeof RegionsAddPeer> {
+export default class RegionsAddPeer extends CopyingCommand<typeof RegionsAddPeer> {
   static override summary = 'Add a replica of a region on another store.';
   static override description =
     'The new replica starts as a learner, receives a Raft snapshot while clients keep working, and becomes a voter once it has ' +
@@ -14,6 +14,7 @@ export default class RegionsAddPeer extends InspectingCommand<typeof RegionsAddP
   ];
   static override flags = {
     ...confChangeFlags,
+    wait: copyWaitFlag,
     addr: string({
       description: 'address of the store (default: the address that the cluster already knows)',
       env: 'NOKV_NEW_STORE_ADDR',
@@ -23,7 +24,10 @@ export default class RegionsAddPeer extends InspectingCommand<typeof RegionsAddP
 
   override async run(): Promise<object> {
     const { ClusterAdmin } = await import('../../client/admin/cluster-admin.js');
-    const changed = await ClusterAdmin.fromFlags(this.flags).addPeer(this.flags);
+    const { flags, signal } = this;
+    const changed = await this.whileAdding(flags, (onProgress) =>
+      ClusterAdmin.fromFlags(flags).addPeer({ ...flags, signal, onProgress }),
+    );
     await this.text(`members of region ${changed.region}: stores ${changed.voters.join(', ')}`);
     return changed;
   }

@@ -1,8 +1,8 @@
 import { integer, string } from '@oclif/core/flags';
-import { confChangeFlags } from '../../cli/flags/common-flags.js';
-import { InspectingCommand } from '../../cli/command/inspecting-command.js';
+import { confChangeFlags, copyWaitFlag } from '../../cli/flags/common-flags.js';
+import { CopyingCommand } from '../../cli/command/copying-command.js';
 
-export default class RegionsReplacePeer extends InspectingCommand<typeof RegionsReplacePeer> {
+export default class RegionsReplacePeer extends CopyingCommand<typeof RegionsReplacePeer> {
   static override summary = 'Move a replica of a region to another store.';
   static override description =
     'Use it when a node is retired or has lost its disk. The new store must be running, as for `nokv regions add-peer`. It ' +
@@ -14,6 +14,7 @@ export default class RegionsReplacePeer extends InspectingCommand<typeof Regions
   ];
   static override flags = {
     ...confChangeFlags,
+    wait: copyWaitFlag,
     'new-store': integer({
       aliases: ['with'],
       description: 'id of the store that replaces --store',
@@ -31,11 +32,10 @@ export default class RegionsReplacePeer extends InspectingCommand<typeof Regions
   override async run(): Promise<object> {
     const { ClusterAdmin } = await import('../../client/admin/cluster-admin.js');
     const { store: replaces, 'new-store': store } = this.flags;
-    const changed = await ClusterAdmin.fromFlags(this.flags).addPeer({
-      ...this.flags,
-      store,
-      replaces,
-    });
+    const change = { ...this.flags, store, replaces, signal: this.signal };
+    const changed = await this.whileAdding(change, (onProgress) =>
+      ClusterAdmin.fromFlags(this.flags).addPeer({ ...change, onProgress }),
+    );
     await this.text(`members of region ${changed.region}: stores ${changed.voters.join(', ')}`);
     return { ...changed, replaced: replaces };
   }

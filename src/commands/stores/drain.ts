@@ -1,11 +1,14 @@
 import { clusterFlags, durationFlag } from '../../cli/flags/common-flags.js';
 import { formatCountOf } from '../../base/text/units.js';
-import { InspectingCommand } from '../../cli/command/inspecting-command.js';
+import { type CopyDisplay, CopyingCommand } from '../../cli/command/copying-command.js';
 import { toggle } from '../../cli/flags/flag-builders.js';
 import { storeJson } from '../../cli/reports/store-report.js';
 import { idArgument } from '../../cli/flags/id-argument.js';
+import type { ClusterAdmin } from '../../client/admin/cluster-admin.js';
+import type { DrainProgress } from '../../client/admin/drain.js';
+import type { ReportedStore } from '../../rpc/messages/pd.js';
 
-export default class StoresDrain extends InspectingCommand<typeof StoresDrain> {
+export default class StoresDrain extends CopyingCommand<typeof StoresDrain> {
   static override summary = 'Move all leaders and replicas off a store.';
   static override description =
     'PD moves the leaders first, then the replicas, and places no new ones on the store. Clients keep working. The store stays in ' +
@@ -34,26 +37,58 @@ export default class StoresDrain extends InspectingCommand<typeof StoresDrain> {
     const { ClusterAdmin } = await import('../../client/admin/cluster-admin.js');
     const { store: storeId } = this.args;
     const { undo, wait: waitMs } = this.flags;
-    const step = undo ? 'return' : 'drain';
     const admin = ClusterAdmin.fromFlags(this.flags);
-    const { stores } = await admin.stores({ kind: 'stores', step, storeId });
-    const store = stores.find((one) => one.storeId === storeId);
-    if (undo) await this.text(`store ${storeId} takes replicas again`);
-    else if (waitMs === undefined) {
-      const left = formatCountOf(store?.replicas ?? 0, 'replica');
-      await this.text(`store ${storeId} gives away ${left}; see ${this.config.bin} stores`);
-    } else {
-      let before = -1;
-      const onProgress = (replicas: number): void => {
-        if (replicas !== before) this.note(`${formatCountOf(replicas, 'replica')} left`);
-        before = replicas;
-      };
-      const { signal } = this;
-      const wait = { storeId, waitMs, signal, onProgress };
-      const drained = await admin.waitUntilDrained(wait);
-      await this.text(`store ${storeId} is empty: stop its node`);
-      return storeJson(drained);
+    if (undo) {
+      const { stores } = await admin.stores({ kind: 'stores', step: 'return', storeId });
+      const store = stores.find((one) => one.storeId === storeId);
+      await this.text(`store ${storeId} takes replicas again`);
+      return store === undefined ? {} : storeJson(store);
     }
-    return store === undefined ? {} : storeJson(store);
+    if (waitMs !== undefined) return this.#drainAndWait(admin, waitMs);
+    const progress = await admin.beginDrain(storeId);
+    const left = formatCountOf(progress.store.replicas, 'replica');
+    await this.text(`store ${storeId} gives away ${left}; see ${this.config.bin} stores`);
+    for (const obstacle of obstaclesOf(progress)) this.note(obstacle);
+    return storeJson(progress.store);
   }
+
+  async #drainAndWait(admin: ClusterAdmin, waitMs: number): Promise<object> {
+    const [{ store: storeId }, { signal }] = [this.args, this];
+    const noted = new Set<string>();
+    let left = '';
+    const work = async ({ show }: CopyDisplay): Promise<ReportedStore> => {
+      const onProgress = (progress: DrainProgress): void => {
+        const before = left;
+        left = `${formatCountOf(progress.store.replicas, 'replica')} left`;
+        if (left !== before) this.note(left);
+        for (const obstacle of obstaclesOf(progress)) {
+          if (!noted.has(obstacle)) this.note(obstacle);
+          noted.add(obstacle);
+        }
+        const state = progress.refusals.length > 0 ? 'PD refuses to move them' : 'waiting for PD';
+        show(progress.move || `${left}, ${state}`);
+      };
+      await admin.stores({ kind: 'stores', step: 'drain', storeId });
+      return admin.waitUntilDrained({ storeId, waitMs, signal, onProgress });
+    };
+    const drained = await this.whileCopying('Draining', work, () => {
+      const state =
+        left === ''
+          ? `If PD has received the request, it goes on draining store ${storeId}.`
+          : `Store ${storeId} has ${left}, and PD goes on draining it.`;
+      return `${state} Run the same command again to wait, or end the drain with --undo in place of --wait.`;
+    });
+    await this.text(`store ${storeId} is empty: stop its node`);
+    return storeJson(drained);
+  }
+}
+
+function obstaclesOf({ refusals, failures }: DrainProgress): string[] {
+  return [
+    ...refusals.map(
+      (reason) =>
+        `PD has refused moves: ${reason}. The drain goes on once a store is added or started; --undo ends it.`,
+    ),
+    ...failures.map((failure) => `A move has failed, and will be tried again: ${failure}`),
+  ];
 }

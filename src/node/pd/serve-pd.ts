@@ -246,7 +246,7 @@ export async function joinPd(
     if (await becomesVoter(options.env, store)) return;
     await admin.removePeer(change);
   }
-  await admin.addPeer({ ...change, addr: addresses.get(member) });
+  await admin.addPeer({ ...change, wait: undefined, addr: addresses.get(member) });
 }
 
 /** Waits while the leader replaces the former peer (raftstore/repair/lost-replicas.ts). Returns false if it does not. */
