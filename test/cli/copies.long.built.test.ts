@@ -35,8 +35,9 @@ it('migrate expand leaves a copy running, and regions shows it', async () => {
   const regions = await run('regions', '--cluster', first);
   expect(regions.stderr).toMatch(/^copy of region 1 from store 1 to store 2: .* of ~60\.\d MiB/);
   expect(regions.stdout).not.toContain('~');
-  const { data } = JSON.parse((await run('regions', '--cluster', first, '--json')).stdout);
-  expect(data.snapshots).toMatchObject([{ region: 1, from: 1, to: 2, problem: '' }]);
+  expect(JSON.parse((await run('regions', '--cluster', first, '--json')).stdout)).toMatchObject({
+    data: { snapshots: [{ region: 1, from: 1, to: 2, problem: '' }] },
+  });
 
   await receiver.end('SIGKILL');
   const waiting = new NokvProcess([...expand, '--store', '3@127.0.0.1:1']);

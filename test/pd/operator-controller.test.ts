@@ -69,7 +69,7 @@ describe('a learner whose snapshot is slow', () => {
       registry.applyReport({ ...own, snapshots: snapshotsAt(nowMs) }, nowMs);
       controller.tick(nowMs);
       await new Promise(setImmediate);
-      if (isRemoved as boolean) return nowMs;
+      if (isRemoved) return nowMs;
     }
     return undefined;
   }
