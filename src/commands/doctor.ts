@@ -121,11 +121,13 @@ export default class Doctor extends InspectingCommand<typeof Doctor> {
     const isQuick = this.flags.quick;
     const { surveyWorkdir } = await import('../diagnose/inspect/survey-workdir.js');
     return this.withProgress({ label: 'Checking' }, async (onProgress) => {
+      let checked = 0;
       // An absolute path makes the suggested commands work from any directory. surveyWorkdir rejects an empty one.
       const survey = await surveyWorkdir(workdir === '' ? '' : resolve(workdir), {
         isQuick,
         signal: this.signal,
-        onProgress,
+        onProgress: (done, total) => onProgress((checked = done), total),
+        onMeasuring: (done, total) => onProgress(checked + done, checked + total),
       });
       if (bundle !== undefined) {
         const { workdirParts } = await import('../diagnose/bundle-parts.js');

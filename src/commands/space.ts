@@ -6,7 +6,7 @@ import { watchedGarbageText } from '../cli/reports/segment-table.js';
 import { keptHistoryOf } from '../diagnose/inspect/kept-history.js';
 import { readSpace } from '../diagnose/inspect/workdir.js';
 
-type Report = ReturnType<typeof readSpace> & { history_window_ms?: number };
+type Report = Awaited<ReturnType<typeof readSpace>> & { history_window_ms?: number };
 
 export default class Space extends InspectingCommand<typeof Space> {
   static override summary = 'Show disk usage by category, and how to reclaim space.';
@@ -21,7 +21,9 @@ export default class Space extends InspectingCommand<typeof Space> {
 
   override async run(): Promise<Report> {
     const kept = await keptHistoryOf(this.flags.workdir);
-    const report = readSpace(this.flags.workdir, kept);
+    const report = await this.withProgress({ label: 'Measuring' }, (onProgress) =>
+      readSpace(this.flags.workdir, kept, { signal: this.signal, onProgress }),
+    );
     const { total_bytes: total, free_bytes: free } = report;
     await this.text(
       `TOTAL ON DISK  ${formatBytes(total)} (${total} bytes), ` +

@@ -26,6 +26,8 @@ export interface InitRequest {
   readonly optionsFile: string | undefined;
   /** Whether the region keeps all old versions. Default: true if the metadata shows versions that the application chose. */
   readonly keepsHistory?: boolean | undefined;
+  /** An abort has an effect only before the workdir is changed. */
+  readonly signal?: AbortSignal | undefined;
 }
 
 export interface InitResult extends ReplicaIds {
@@ -56,7 +58,14 @@ export async function beginMigration(begin: InitRequest): Promise<InitResult> {
   };
   if (member.regionId !== FIRST_REGION) throw otherRegion(member.regionId);
   const engine = begin.optionsFile === undefined ? {} : await loadOptions(begin.optionsFile);
-  const isNew = await initWorkdir(quietEnv, workdir, member, engine, begin.keepsHistory);
+  const isNew = await initWorkdir(
+    quietEnv,
+    workdir,
+    member,
+    engine,
+    begin.keepsHistory,
+    begin.signal,
+  );
   return { ...member, workdir, mode: readMode(env.fs, workdir).mode, isNew };
 }
 
@@ -88,7 +97,7 @@ export async function mustBeEligible(
   recovers: boolean,
   lacksSecret = false,
 ): Promise<void> {
-  const plan = await planWorkdir(workdir);
+  const plan = await planWorkdir(workdir, undefined, { skipsValues: true });
   const blockers = plan.blockers.filter((blocker) => !(recovers && blocker.startsWith(TORN_LOG)));
   if (lacksSecret && plan.warnings.includes(HAS_USERS)) blockers.push(HAS_USERS);
   if (blockers.length === 0) return;

@@ -3,6 +3,7 @@
  * whatever the size of the data, and the existing rows become the region's oldest versions. The cluster record names the time at which
  * their history begins. After a crash at any point, a second run continues.
  */
+import { runSliced, type SlicedWork } from '../base/time/sliced-work.js';
 import { drawIdentity } from '../base/cluster-ids.js';
 import type { Env } from '../base/env.js';
 import { NokvError } from '../base/errors.js';
@@ -58,6 +59,8 @@ export interface InitOptions {
   readonly engine?: OpenOptions | undefined;
   /** Keeps all old versions until an operator drops them. Default: true if the application has chosen versions itself. */
   readonly keepsHistory?: boolean | undefined;
+  /** An abort has an effect only before the workdir is changed. */
+  readonly signal?: AbortSignal | undefined;
   /** Returns the operations that move NoKV's own bookkeeping rows; see migrate-workdir.ts. */
   bookkeeping(db: ClusterDb): readonly BatchOperation[];
   /** Starts and stops the store once, which creates its Raft log and proves that it can start. */
@@ -100,7 +103,9 @@ export async function initMember(
     if (hasHadMembers(env.fs, workdir)) await mustHaveNoMembers(env, workdir);
     mustBePast(db.highestVersion, env.clock.nowMs());
     const isNew = db.reader.get(FAMILY_SYSTEM, STORE_KEY, 1) === undefined;
-    const keepsHistory = isNew && (options.keepsHistory ?? hasHistory(db));
+    const keepsHistory =
+      isNew && (options.keepsHistory ?? (await runSliced(hasHistory(db), env.clock, options)));
+    options.signal?.throwIfAborted();
     // This process holds the directory lock now, and the new mode keeps the application from opening the workdir afterwards.
     writeMode(env.fs, workdir, { mode: PREPARING, ...member });
     if (found.mode === PREPARING) await replaceDrawnId(env, db, workdir, member.clusterId);
@@ -203,10 +208,10 @@ function mustBePast(version: number, nowMs: number): void {
 }
 
 /** True if the database holds versions that the application chose itself. @throws CorruptionError */
-function hasHistory({ highestVersion, reader }: ClusterDb): boolean {
+function* hasHistory({ highestVersion, reader }: ClusterDb): SlicedWork<boolean> {
   if (highestVersion > reader.visibleSeq) return true;
   if (reader.get(FAMILY_SYSTEM, KEPT_HISTORY_KEY, 1) !== undefined) return true;
-  return hasOwnVersions(reader.state, TIMESTAMP_MIN);
+  return yield* hasOwnVersions(reader.state, TIMESTAMP_MIN);
 }
 
 function firstRow(

@@ -42,6 +42,7 @@ export function initWorkdir(
   member: ReplicaIds,
   engine: OpenOptions = {},
   keepsHistory?: boolean,
+  signal?: AbortSignal,
 ): Promise<boolean> {
   const path = settledPath(newEnv().fs, workdir);
   const trialStart = async (): Promise<void> => {
@@ -51,6 +52,7 @@ export function initWorkdir(
   return initMember(newEnv, path, member, {
     engine,
     keepsHistory,
+    signal,
     bookkeeping: toNotes,
     trialStart,
   });

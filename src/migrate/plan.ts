@@ -4,6 +4,7 @@ import type { Env } from '../base/env.js';
 import { CorruptionError, IoError, NokvError } from '../base/errors.js';
 import { MIB } from '../base/limits.js';
 import { shellWord } from '../base/text/shell-word.js';
+import { SLICE_BYTES, type SlicedWork } from '../base/time/sliced-work.js';
 import { ALL_ENTRIES, soundEntries } from '../engine/inspect/sound-entries.js';
 import type { RawEntry } from '../engine/inspect/stored-entry.js';
 import { entryOfWal } from '../engine/inspect/wal-inspection.js';
@@ -53,6 +54,8 @@ export interface PlanFacts {
   readonly owner: number | undefined;
   /** The results of a full check of the files. If undefined, only the findings in the metadata are used. */
   readonly findings: readonly Finding[] | undefined;
+  /** Skips the search for large values, which reads tables and gives only a warning. Default: false. */
+  readonly skipsValues?: boolean | undefined;
 }
 
 /** The prefix of the blocker for a torn log, which a normal open of the database repairs. */
@@ -80,7 +83,7 @@ interface LargeValue {
 const NO_FINDINGS = { addError: (): void => undefined };
 
 /** @throws IoError when the directory cannot be read */
-export function planMigration(env: Env, workdir: string, facts: PlanFacts): Plan {
+export function planMigration(env: Env, workdir: string, facts: PlanFacts): SlicedWork<Plan> {
   return new Planning(env, workdir, facts).run();
 }
 
@@ -100,7 +103,7 @@ class Planning {
     this.#workdirFlag = `--workdir ${shellWord(workdir)}`;
   }
 
-  run(): Plan {
+  *run(): SlicedWork<Plan> {
     const { holder, obstacle, owner } = this.#facts;
     const mode = this.#readMode();
     const isMember = mode !== undefined && mode !== STANDALONE && mode !== PREPARING;
@@ -127,7 +130,7 @@ class Planning {
         `it belongs to user ${owner}, and new files would not: run nokv as that user, or the application cannot open them`,
       );
     }
-    this.#inspect(isMember);
+    yield* this.#inspect(isMember);
     const isEligible = this.#blockers.length === 0;
     return {
       workdir: this.#workdir,
@@ -149,7 +152,7 @@ class Planning {
     }
   }
 
-  #inspect(isMember: boolean): void {
+  *#inspect(isMember: boolean): SlicedWork {
     let inspection: Inspection;
     try {
       inspection = openInspection(this.#env, this.#workdir);
@@ -162,7 +165,7 @@ class Planning {
     try {
       this.#addFindings(this.#facts.findings ?? inspection.findings.all);
       this.#checkVersions(inspection);
-      this.#checkValueSizes(inspection);
+      if (this.#facts.skipsValues !== true) yield* this.#checkValueSizes(inspection);
       this.#checkFreeSpace(inspection);
       if (!isMember) this.#checkUsers(inspection);
     } finally {
@@ -211,10 +214,10 @@ class Planning {
     this.#blockers.push(versionAhead(highest, this.#env.clock.nowMs(), this.#workdirFlag));
   }
 
-  #checkValueSizes(inspection: Inspection): void {
+  *#checkValueSizes(inspection: Inspection): SlicedWork {
     // The files of a running writer change, and corrupt ones are a blocker already.
     if (this.#blockers.length > 0) return;
-    const large = findLargeValue(
+    const large = yield* findLargeValue(
       inspection,
       this.#facts.findings === undefined ? SEARCH_BYTES : Infinity,
     );
@@ -270,10 +273,10 @@ function versionAhead(version: number, nowMs: number, workdirFlag: string): stri
  * Returns one stored value that is too large for a write to a cluster, which may be an overwritten one. The search reads the WAL, and
  * then the tables with the largest average rows until it has read `tableBytesMax`. It never reads the value log.
  */
-function findLargeValue(
+function* findLargeValue(
   { wals, tables }: Inspection,
   tableBytesMax: number,
-): LargeValue | undefined {
+): SlicedWork<LargeValue | undefined> {
   for (const wal of wals) {
     for (const at of wal.entries) {
       const found = largeValueOf(entryOfWal(wal, at));
@@ -288,12 +291,15 @@ function findLargeValue(
     )
     .sort((a, b) => averageRowBytes(b.meta) - averageRowBytes(a.meta));
   let readBytes = 0;
+  let [entryBytes, reported] = [0, 0];
   for (const table of candidates) {
     if (readBytes >= tableBytesMax) break;
     readBytes += table.meta.bytes;
     for (const entry of soundEntries(table, ALL_ENTRIES, NO_FINDINGS)) {
       const found = largeValueOf(entry);
       if (found !== undefined) return found;
+      entryBytes += entry.keyLength + entry.valueLength;
+      if (entryBytes - reported >= SLICE_BYTES) yield (reported = entryBytes);
     }
   }
   return undefined;

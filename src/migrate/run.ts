@@ -311,7 +311,7 @@ const START_TIMEOUT_MS = 30_000;
 
 /** Makes the workdir the first replica of the cluster `clusterId`, unless an earlier run has done so. */
 async function begin(
-  { workdir, recovers }: RunOptions,
+  { workdir, recovers, signal }: RunOptions,
   clusterId: string,
   storeId: number,
 ): Promise<void> {
@@ -327,7 +327,7 @@ async function begin(
       regionId: undefined,
       peerId: undefined,
     };
-    await beginMigration({ workdir, ...ids, recovers, optionsFile: undefined });
+    await beginMigration({ workdir, ...ids, recovers, optionsFile: undefined, signal });
   }
   if (isRenamed) await joinCluster(path, clusterId);
 }

@@ -2,6 +2,7 @@
  * Reports the state of a migration, from the workdir's files and optionally from a running node: `nokv migrate plan`, `status`
  * and `report`.
  */
+import { runSliced, type SliceOptions } from '../base/time/sliced-work.js';
 import { NokvError } from '../base/errors.js';
 import { livingMembersOf } from '../base/files/living-members.js';
 import { CLUSTER, PREPARING, readMode, SEEDED, STANDALONE } from '../engine/files/mode-file.js';
@@ -11,7 +12,7 @@ import { holderOf } from '../env/lock/directory-lock.js';
 import { createNodeEnv } from '../env/node-env.js';
 import { foreignOwner, writeObstacle } from '../env/write-access.js';
 import { nextSteps } from './next-steps.js';
-import { type Plan, planMigration } from './plan.js';
+import { type Plan, type PlanFacts, planMigration } from './plan.js';
 import { readProgress, resumeHint, type StoredProgress } from './progress-file.js';
 import type { NodeStatus } from '../rpc/messages/status.js';
 import { ClusterAdmin } from '../client/admin/cluster-admin.js';
@@ -78,13 +79,18 @@ export interface MigrationReport {
 }
 
 /** `findings` are the results of a full check of the files, if one was run. @throws IoError if the directory is unreadable */
-export async function planWorkdir(workdir: string, findings?: readonly Finding[]): Promise<Plan> {
+export async function planWorkdir(
+  workdir: string,
+  findings?: readonly Finding[],
+  { skipsValues, ...slices }: SliceOptions & Pick<PlanFacts, 'skipsValues'> = {},
+): Promise<Plan> {
   const env = createNodeEnv({ keepAccessTimes: true });
   const path = settledPath(env.fs, workdir);
   const [holder, obstacle] = [holderOf(path, env.host), writeObstacle(path)];
   const owner = obstacle === undefined ? foreignOwner(path) : undefined;
   const members = await livingMembersOf(env, path);
-  return planMigration(env, path, { holder, members, obstacle, owner, findings });
+  const facts = { holder, members, obstacle, owner, findings, skipsValues };
+  return runSliced(planMigration(env, path, facts), env.clock, slices);
 }
 
 /** A node that does not answer is reported in `runtime_error`, and is no error. @throws CorruptionError, IoError */

@@ -4,6 +4,7 @@ import { type Db, openDb } from '../../src/engine/db.js';
 import { FAMILY_DEFAULT, FAMILY_LOCK, FAMILY_WRITE } from '../../src/engine/key.js';
 import { REPLICATED_SYSTEM_FAMILY, SYSTEM_FAMILY } from '../../src/requests/families.js';
 import type { SimEnv } from '../../src/sim/env/sim-env.js';
+import { runWhole } from '../../src/base/time/sliced-work.js';
 import { planMigration } from '../../src/migrate/plan.js';
 import type { OpenedStore } from '../../src/raftstore/lifecycle/open-store.js';
 import { initWorkdir, rollBackWorkdir } from '../../src/migrate/migrate-workdir.js';
@@ -77,7 +78,7 @@ describe.each([
     const before = await look();
     expect(before.all.length).toBeGreaterThan(50);
     expect(before).toMatchObject({ system: { length: hidden }, notes: [] });
-    expect(planMigration(again(), WORKDIR, NO_FACTS)).toMatchObject({ blockers: [] });
+    expect(runWhole(planMigration(again(), WORKDIR, NO_FACTS))).toMatchObject({ blockers: [] });
 
     await during(disk, initWorkdir(again, WORKDIR, MEMBER));
     expect(await look()).toEqual({ all: before.all, system: [], notes: before.system });

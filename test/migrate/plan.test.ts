@@ -9,6 +9,7 @@ import { writeMode } from '../../src/engine/files/mode-file.js';
 import type { MemFs } from '../../src/sim/env/mem-fs.js';
 import type { SimEnv } from '../../src/sim/env/sim-env.js';
 import { FORMAT_VERSION } from '../../src/log/format-version.js';
+import { runWhole } from '../../src/base/time/sliced-work.js';
 import { type Plan, type PlanFacts, planMigration } from '../../src/migrate/plan.js';
 import { createDbEnv } from '../engine/db-fixture.js';
 import { createFile } from '../files.js';
@@ -67,7 +68,7 @@ const flipped = (bytes: Uint8Array): Uint8Array => {
 function plan(env: SimEnv, facts: Partial<PlanFacts> = {}): Plan {
   const changes: string[] = [];
   env.fs.onOperation = ({ op, path }) => changes.push(`${op} ${path}`);
-  const found = planMigration(env, WORKDIR, { ...FACTS, ...facts });
+  const found = runWhole(planMigration(env, WORKDIR, { ...FACTS, ...facts }));
   env.fs.onOperation = undefined;
   expect(changes).toEqual([]);
   return found;

@@ -71,6 +71,7 @@ export default class MigrateInit extends BaseCommand<typeof MigrateInit> {
       recovers: flags.recover,
       optionsFile: flags.options,
       keepsHistory: flags['keep-history'],
+      signal: this.signal,
     });
     const { workdir, mode, clusterId, storeId, regionId, peerId, isNew } = begun;
     this.log(`Workdir  ${workdir}`);

@@ -3,6 +3,7 @@ import { workdirFlag } from '../../cli/flags/common-flags.js';
 import { InspectingCommand } from '../../cli/command/inspecting-command.js';
 import { toggle } from '../../cli/flags/flag-builders.js';
 import type { Finding } from '../../engine/inspect/findings.js';
+import type { Plan } from '../../migrate/plan.js';
 
 export default class MigratePlan extends InspectingCommand<typeof MigratePlan> {
   static override summary = 'Check whether a database can be migrated to a cluster.';
@@ -23,11 +24,9 @@ export default class MigratePlan extends InspectingCommand<typeof MigratePlan> {
   };
 
   override async run(): Promise<object> {
-    const { planWorkdir } = await import('../../migrate/status.js');
-    const { workdir } = this.flags;
-    let plan = await planWorkdir(workdir);
+    let plan = await this.#plan();
     // Check the data only if the plan has no blockers. A running writer, for example, would change the files during the check.
-    if (this.flags.full && plan.eligible) plan = await planWorkdir(workdir, await this.#check());
+    if (this.flags.full && plan.eligible) plan = await this.#plan(await this.#check());
     await this.text(`Workdir   ${plan.workdir}`);
     await this.text(`Mode      ${plan.mode}`);
     await this.text(`Eligible  ${plan.eligible ? 'yes' : 'no'}`);
@@ -44,9 +43,21 @@ export default class MigratePlan extends InspectingCommand<typeof MigratePlan> {
     return plan;
   }
 
+  async #plan(findings?: readonly Finding[]): Promise<Plan> {
+    const { planWorkdir } = await import('../../migrate/status.js');
+    const { workdir, full } = this.flags;
+    // With --full, the second plan searches all tables.
+    const options = { signal: this.signal, skipsValues: full && findings === undefined };
+    return this.withProgress({ label: 'Looking for large values' }, (onProgress) =>
+      planWorkdir(workdir, findings, { ...options, onProgress }),
+    );
+  }
+
   async #check(): Promise<readonly Finding[]> {
     const { checkWorkdir } = await import('../../diagnose/inspect/workdir.js');
-    const { findings } = await checkWorkdir(this.flags.workdir, { signal: this.signal });
+    const { findings } = await this.withProgress({ label: 'Checking' }, (onProgress) =>
+      checkWorkdir(this.flags.workdir, { signal: this.signal, onProgress }),
+    );
     return findings;
   }
 }

@@ -24,7 +24,7 @@ export default class RaftDump extends InspectingCommand<typeof RaftDump> {
   override async run(): Promise<void> {
     const { dumpRaftLog } = await import('../../diagnose/inspect/raft-dump.js');
     const { workdir, limit } = this.flags;
-    const all = dumpRaftLog(workdir);
+    const all = await dumpRaftLog(workdir);
     if (all.length === 0)
       await this.explainEmpty(
         `There is no Raft record in ${workdir}. Only a cluster node has a Raft log.`,

@@ -8,7 +8,7 @@ import { requireWorkdir } from '../../cli/flags/one-of.js';
 import { right } from '../../cli/format/table.js';
 import { readTableFile, readTables } from '../../diagnose/inspect/workdir.js';
 
-type Report = ReturnType<typeof readTables>;
+type Report = Awaited<ReturnType<typeof readTables>>;
 type Table = Report['tables'][number];
 
 export default class SstInspect extends InspectingCommand<typeof SstInspect> {
@@ -26,7 +26,12 @@ export default class SstInspect extends InspectingCommand<typeof SstInspect> {
   override async run(): Promise<Report> {
     const { file } = this.args;
     const { workdir } = this.flags;
-    const report = file === undefined ? readTables(requireWorkdir(workdir)) : readTableFile(file);
+    const report = await this.withProgress({ label: 'Reading' }, (onProgress) => {
+      const options = { signal: this.signal, onProgress };
+      return file === undefined
+        ? readTables(requireWorkdir(workdir), options)
+        : readTableFile(file, options);
+    });
     if (file !== undefined) for (const table of report.tables) await this.#describe(table);
     else if (this.isTerminal && report.tables.length === 0)
       await this.explainEmpty('The workdir has no readable SST files.', report.findings);

@@ -15,7 +15,7 @@ import {
   mustHoldFiles,
 } from '../../engine/inspect/check-workdir.js';
 import { type Inspection, openInspection } from '../../engine/inspect/open-inspection.js';
-import { spaceReport } from '../../engine/inspect/space-report.js';
+import { measureSpace } from '../../engine/inspect/space-report.js';
 import { PREPARING, readMode, STANDALONE } from '../../engine/files/mode-file.js';
 import { resolveOptions } from '../../engine/options.js';
 import { trackedFilesIn } from '../../env/git-files.js';
@@ -27,6 +27,8 @@ import { ownerOf } from './workdir-overview.js';
 export interface SurveyOptions extends CheckOptions {
   /** Skips reading the contents of the tables, the value log and the Raft log. */
   readonly isQuick?: boolean;
+  /** Reports the progress of the second pass, which looks for space to reclaim. */
+  readonly onMeasuring?: CheckOptions['onProgress'];
 }
 
 /** `path` must be absolute. @throws NokvError NOKV_NOT_FOUND, ChangedError, IoError */
@@ -64,7 +66,7 @@ export async function surveyWorkdir(
       walBytes: inspection.wals.reduce((sum, wal) => sum + wal.validBytes, 0),
       orphanBytes: sumOfStoredBytes(inspection.files.filter(({ name }) => orphans.has(name))),
       ...(check?.is_sound === true
-        ? reclaimable(inspection)
+        ? await reclaimable(inspection, options)
         : { compactBytes: 0, collectBytes: 0 }),
     };
   } finally {
@@ -92,8 +94,12 @@ async function trackedIn({ workdir, files }: Inspection): Promise<string[]> {
     .map(({ name }) => name);
 }
 
-function reclaimable(inspection: Inspection): Pick<WorkdirSurvey, 'compactBytes' | 'collectBytes'> {
-  const { actions } = spaceReport(inspection, resolveOptions({}).valueLogGcRatio);
+async function reclaimable(
+  inspection: Inspection,
+  { signal, onMeasuring }: SurveyOptions,
+): Promise<Pick<WorkdirSurvey, 'compactBytes' | 'collectBytes'>> {
+  const options = { ...(signal && { signal }), ...(onMeasuring && { onProgress: onMeasuring }) };
+  const { actions } = await measureSpace(inspection, resolveOptions({}).valueLogGcRatio, options);
   const bytesOf = (name: string): number =>
     actions.find(({ action }) => action === name)?.returns_bytes ?? 0;
   return { compactBytes: bytesOf('compact'), collectBytes: bytesOf('vlog gc') };

@@ -3,6 +3,7 @@
  * `collectValueLog`, they open files read-only and preserve access times where the system allows it.
  */
 import { aborted } from '../../base/time/aborted.js';
+import { runSliced, type SliceOptions } from '../../base/time/sliced-work.js';
 import type { Env } from '../../base/env.js';
 import {
   checkWorkdir as checkWith,
@@ -23,7 +24,7 @@ import {
   type InspectionScope,
   openInspection,
 } from '../../engine/inspect/open-inspection.js';
-import { type SpaceReport, spaceReport } from '../../engine/inspect/space-report.js';
+import { measureSpace, type SpaceReport } from '../../engine/inspect/space-report.js';
 import {
   dumpTableFile,
   inspectTableFile,
@@ -108,19 +109,41 @@ export function readValueLog(workdir: string, ratio: number): ValueLogReport {
 }
 
 /** Returns a breakdown of the workdir's disk usage. `kept` is the safe point of a node. @throws NokvError NOKV_NOT_FOUND */
-export function readSpace(workdir: string, kept?: History): SpaceReport {
+export async function readSpace(
+  workdir: string,
+  kept?: History,
+  options: CheckOptions = {},
+): Promise<SpaceReport> {
   const ratio = resolveOptions({}).valueLogGcRatio;
-  return inspect(workdir, {}, (inspection) => spaceReport(inspection, ratio, kept));
+  const inspection = openInspection(inspectorEnv(), workdir);
+  try {
+    return await measureSpace(inspection, ratio, { kept, ...options });
+  } finally {
+    inspection.close();
+  }
 }
 
 /** Returns the properties of every table in a workdir. @throws NokvError NOKV_NOT_FOUND */
-export function readTables(workdir: string): TablesReport {
-  return inspect(workdir, { logs: false, valueLog: false }, tablesReport);
+export async function readTables(
+  workdir: string,
+  { signal, onProgress }: CheckOptions = {},
+): Promise<TablesReport> {
+  const inspection = openInspection(inspectorEnv(), workdir, { logs: false, valueLog: false });
+  try {
+    const total = sumOfBytes(inspection.version.levels.flat());
+    return await runSliced(tablesReport(inspection), inspection.env.clock, {
+      signal,
+      onProgress: (done) => onProgress?.(done, total),
+    });
+  } finally {
+    inspection.close();
+  }
 }
 
 /** Returns the properties of one table file. @throws NokvError NOKV_NOT_FOUND, CorruptionError */
-export function readTableFile(path: string): TablesReport {
-  return inspectTableFile(inspectorEnv(), path);
+export function readTableFile(path: string, options: SliceOptions = {}): Promise<TablesReport> {
+  const env = inspectorEnv();
+  return runSliced(inspectTableFile(env, path), env.clock, options);
 }
 
 export interface DumpBounds {
@@ -240,7 +263,7 @@ export async function checkWorkdir(
 ): Promise<CheckReport> {
   const report = await checkWith(inspectorEnv(), workdir, options);
   const { checkRaftLog } = await import('./check-raft-log.js');
-  const findings = checkRaftLog(inspectorEnv(), workdir);
+  const findings = await checkRaftLog(inspectorEnv(), workdir, options.signal);
   if (findings.length === 0) return report;
   return { ...report, is_sound: false, findings: [...report.findings, ...findings] };
 }

@@ -5,6 +5,7 @@
  */
 import type { Env } from '../../base/env.js';
 import { NokvError } from '../../base/errors.js';
+import { runSliced, SLICE_BYTES, type SlicedWork } from '../../base/time/sliced-work.js';
 import {
   entryKeyLength,
   entryKeyStart,
@@ -58,7 +59,6 @@ export interface CheckReport {
 export interface CheckOptions {
   /** Bytes looked at so far, and bytes in all. */
   readonly onProgress?: (bytesDone: number, bytesTotal: number) => void;
-  /** Looked at between files. */
   readonly signal?: AbortSignal;
 }
 
@@ -103,16 +103,12 @@ class WorkdirCheck {
     findings.attempt(() => readMode(this.#inspection.fs, this.#inspection.workdir));
     for (const wal of wals) this.#checkWal(wal);
     this.#checkContinuity();
-    for (const segment of segments.values()) {
-      await this.#turn();
-      findings.attempt(() => this.#valueLog.walk(segment));
-      this.#done(segment.bytes);
-    }
+    for (const segment of segments.values())
+      await this.#checkFile(this.#valueLog.walk(segment), segment.bytes);
     this.#checkLogPointers();
     for (const table of tables.values()) {
-      await this.#turn();
-      this.#checkTable(table);
-      this.#done(table.meta.bytes);
+      const { bytes, lower, upper } = table.meta;
+      await this.#checkFile(this.#checkTable(table), bytes, reportedRangeOf(lower, upper));
     }
     this.#valueLog.finish();
     listLostRanges(this.#inspection);
@@ -136,10 +132,22 @@ class WorkdirCheck {
     };
   }
 
-  /** Yields to the event loop between files, so that an abort is noticed. */
-  async #turn(): Promise<void> {
-    await this.#inspection.env.clock.nextTurn();
-    this.#options.signal?.throwIfAborted();
+  /** Runs the check of one file, and records its error as a finding. */
+  async #checkFile(work: SlicedWork, bytes: number, range?: ReportedRange): Promise<void> {
+    const { signal, onProgress } = this.#options;
+    const { env, findings } = this.#inspection;
+    await env.clock.nextTurn();
+    signal?.throwIfAborted();
+    try {
+      await runSliced(work, env.clock, {
+        signal,
+        onProgress: (done) => onProgress?.(this.#bytesDone + done, this.#bytesTotal),
+      });
+    } catch (error) {
+      signal?.throwIfAborted();
+      findings.addError(error, range);
+    }
+    this.#done(bytes);
   }
 
   #done(bytes: number): void {
@@ -222,23 +230,23 @@ class WorkdirCheck {
     return end;
   }
 
-  #checkTable(table: TableReader): void {
+  *#checkTable(table: TableReader): SlicedWork {
     const { findings } = this.#inspection;
-    const done = this.#bytesDone;
-    const range = reportedRangeOf(table.meta.lower, table.meta.upper);
-    findings.attempt(() => {
-      const damage = table.verify((bytes) => {
-        this.#options.onProgress?.(done + bytes, this.#bytesTotal);
-      });
-      for (const error of damage) findings.addError(error, rangeAt(table, error.offset));
-      this.#entries += table.meta.entries;
-      if (table.meta.valueLog.length > 0) this.#checkPointers(table);
-    }, range);
+    const damage = yield* table.verifyInSlices();
+    for (const error of damage) findings.addError(error, rangeAt(table, error.offset));
+    this.#entries += table.meta.entries;
+    if (table.meta.valueLog.length > 0) yield* this.#checkPointers(table);
   }
 
-  #checkPointers(table: TableReader): void {
+  /** Reads the table a second time, which the progress does not count. */
+  *#checkPointers(table: TableReader): SlicedWork {
     const { findings } = this.#inspection;
+    let bytes = 0;
     for (const entry of soundEntries(table, ALL_ENTRIES, findings)) {
+      if ((bytes += entry.keyLength + entry.valueLength) >= SLICE_BYTES) {
+        bytes = 0;
+        yield table.meta.bytes;
+      }
       if (entry.kind !== KIND_VALUE_POINTER) continue;
       const { keyBytes, keyStart, keyLength, seq, valueBytes, valueStart } = entry;
       const ekey = keyBytes.slice(keyStart, keyStart + keyLength);

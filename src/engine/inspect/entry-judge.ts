@@ -6,12 +6,14 @@
 import { equalBytes } from '../../base/bytes/bytes.js';
 import { CorruptionError } from '../../base/errors.js';
 import { SEQ_MAX } from '../../base/limits.js';
+import { SLICE_BYTES, type SlicedWork } from '../../base/time/sliced-work.js';
 import { entrySeq, KIND_DELETE, KIND_VALUE_POINTER, NO_EXPIRY } from '../entry.js';
 import type { EntryCursor } from '../iterators/entry-cursor.js';
 import { MergingCursor } from '../iterators/merging.js';
 import { RangeTombstones } from '../range-tombstones.js';
 import type { History } from '../read/snapshot.js';
 import type { TableReader } from '../sst/table-reader.js';
+import { sumOfBytes } from '../table-meta.js';
 import { pointerFileNumber, pointerLength } from '../vlog/value-pointer.js';
 import type { Inspection } from './open-inspection.js';
 import { memtableOf, tombstonesOfLog } from './wal-entries.js';
@@ -33,12 +35,15 @@ export interface JudgedEntries {
   readonly unreadable: Set<number>;
 }
 
-/** Reads all tables. A corrupt one becomes a finding, and the rest is judged without it. `kept` is the safe point of a node. */
-export function judgeEntries(inspection: Inspection, kept?: History): JudgedEntries {
+/**
+ * Reads all tables, and yields the bytes of their files that it has passed. A corrupt table becomes a finding, and the rest is judged
+ * without it. `kept` is the safe point of a node.
+ */
+export function* judgeEntries(inspection: Inspection, kept?: History): SlicedWork<JudgedEntries> {
   const unreadable = new Set<number>();
   for (;;) {
     try {
-      return judge(inspection, unreadable, kept);
+      return yield* judge(inspection, unreadable, kept);
     } catch (error) {
       if (!(error instanceof CorruptionError)) throw error;
       inspection.findings.addError(error);
@@ -49,7 +54,11 @@ export function judgeEntries(inspection: Inspection, kept?: History): JudgedEntr
   }
 }
 
-function judge(inspection: Inspection, unreadable: Set<number>, kept?: History): JudgedEntries {
+function* judge(
+  inspection: Inspection,
+  unreadable: Set<number>,
+  kept?: History,
+): SlicedWork<JudgedEntries> {
   const tables = [...inspection.tables.values()].filter(
     (table) => !unreadable.has(table.meta.fileNumber),
   );
@@ -75,7 +84,10 @@ function judge(inspection: Inspection, unreadable: Set<number>, kept?: History):
     for (const table of tables) sources.push(openCursor(table));
     merge = new MergingCursor(sources);
     const judge = new EntryJudge(sums, tombstones, firstLogged, inspection.env.clock.nowMs(), kept);
-    for (merge.first(); merge.valid; merge.next()) judge.add(merge);
+    const entries = tables.reduce((sum, { meta }) => sum + meta.entries, 0);
+    const bytes = sumOfBytes(tables.map(({ meta }) => meta));
+    for (merge.first(); judge.addSlice(merge);)
+      yield Math.round(bytes * Math.min(1, judge.entries / Math.max(1, entries)));
     keepUnjudgedValues(inspection, tables, sums);
     return sums;
   } finally {
@@ -104,6 +116,8 @@ function openCursor(table: TableReader): EntryCursor {
 }
 
 class EntryJudge {
+  /** The number of entries that were judged. */
+  entries = 0;
   readonly #sums: JudgedEntries;
   readonly #tombstones: RangeTombstones;
   readonly #firstLogged: number;
@@ -127,8 +141,18 @@ class EntryJudge {
     this.#nowMs = nowMs;
   }
 
+  /** Judges the next slice of the entries. Returns true if more follow. */
+  addSlice(cursor: EntryCursor): boolean {
+    for (let bytes = 0; cursor.valid && bytes < SLICE_BYTES; cursor.next()) {
+      bytes += cursor.keyLength + cursor.valueLength;
+      this.entries++;
+      this.#add(cursor);
+    }
+    return cursor.valid;
+  }
+
   /** Entries in internal order. */
-  add(entry: EntryCursor): void {
+  #add(entry: EntryCursor): void {
     const { keyBytes, keyStart, keyLength, version, seq, kind, expiresAt } = entry;
     const key = this.#key;
     const isShadowed =

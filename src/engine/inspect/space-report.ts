@@ -8,10 +8,12 @@
  *
  * Cost: reads all keys and inline values of all tables once.
  */
+import { runSliced, runWhole } from '../../base/time/sliced-work.js';
 import type { History } from '../read/snapshot.js';
+import { sumOfBytes } from '../table-meta.js';
 import { VALUE_LOG_HEADER_BYTES } from '../vlog/format.js';
 import type { SegmentReport } from '../vlog/gc-picker.js';
-import { unusedFiles } from './check-workdir.js';
+import { type CheckOptions, unusedFiles } from './check-workdir.js';
 import { type JudgedEntries, judgeEntries } from './entry-judge.js';
 import type { Finding } from './findings.js';
 import type { Inspection } from './open-inspection.js';
@@ -46,7 +48,29 @@ export interface SpaceReport {
 
 /** `inspection` has everything open. `ratio`: share of garbage from which a segment is collected. `kept`: the safe point of a node. */
 export function spaceReport(inspection: Inspection, ratio: number, kept?: History): SpaceReport {
-  const judged = judgeEntries(inspection, kept);
+  return reportOf(inspection, runWhole(judgeEntries(inspection, kept)), ratio, kept);
+}
+
+/** Like `spaceReport`, but reports its progress through the tables, and stops at the signal. */
+export async function measureSpace(
+  inspection: Inspection,
+  ratio: number,
+  { kept, signal, onProgress }: CheckOptions & { readonly kept?: History | undefined },
+): Promise<SpaceReport> {
+  const total = sumOfBytes([...inspection.tables.values()].map(({ meta }) => meta));
+  const judged = await runSliced(judgeEntries(inspection, kept), inspection.env.clock, {
+    signal,
+    onProgress: (done) => onProgress?.(done, total),
+  });
+  return reportOf(inspection, judged, ratio, kept);
+}
+
+function reportOf(
+  inspection: Inspection,
+  judged: JudgedEntries,
+  ratio: number,
+  kept: History | undefined,
+): SpaceReport {
   const sums = new Sums();
   const unused = new Set(unusedFiles(inspection));
   for (const file of inspection.files) countFile(inspection, judged, file, unused.has(file), sums);

@@ -2,6 +2,7 @@
 import { checksumName } from '../../base/bytes/checksum.js';
 import type { Env } from '../../base/env.js';
 import type { CorruptionError } from '../../base/errors.js';
+import { SLICE_BYTES, type SlicedWork } from '../../base/time/sliced-work.js';
 import { BlockCache } from '../cache/block-cache.js';
 import { KIND_RANGE_DELETE, NO_EXPIRY } from '../entry.js';
 import { TableReader } from '../sst/table-reader.js';
@@ -56,22 +57,27 @@ export interface TablesReport {
 }
 
 /** Every table of a workdir, by level. Reads every block. */
-export function tablesReport({ version, tables, findings }: Inspection): TablesReport {
+export function* tablesReport({ version, tables, findings }: Inspection): SlicedWork<TablesReport> {
   const reports: ReportedTable[] = [];
-  version.levels.forEach((metas, level) => {
+  let bytesBefore = 0;
+  for (const [level, metas] of version.levels.entries()) {
     for (const meta of metas) {
       const table = tables.get(meta.fileNumber);
-      reports.push(reportOf(meta, level, table, findings));
+      reports.push(yield* reportOf(meta, level, table, findings, bytesBefore));
+      bytesBefore += meta.bytes;
     }
-  });
+  }
   return { tables: reports, findings: findings.all };
 }
 
 /** One table by itself. @throws NokvError NOKV_NOT_FOUND, CorruptionError when it can not be opened at all */
-export function inspectTableFile(env: Env, path: string): TablesReport {
+export function* inspectTableFile(env: Env, path: string): SlicedWork<TablesReport> {
   const { table, findings } = openTableFile(env, path);
   try {
-    return { tables: [reportOf(table.meta, null, table, findings)], findings: findings.all };
+    return {
+      tables: [yield* reportOf(table.meta, null, table, findings, 0)],
+      findings: findings.all,
+    };
   } finally {
     table.close();
   }
@@ -87,26 +93,36 @@ function openTableFile(env: Env, given: string): { table: TableReader; findings:
   };
 }
 
-function reportOf(
+function* sumBlocks(table: TableReader, bytesBefore: number): SlicedWork<ReportedTable['blocks']> {
+  const sums = { count: 0, bytes: 0, payload_bytes: 0 };
+  let reported = 0;
+  for (const block of table.blocks()) {
+    sums.count++;
+    sums.bytes += block.size;
+    sums.payload_bytes += block.payloadBytes;
+    if (sums.bytes - reported >= SLICE_BYTES) yield bytesBefore + (reported = sums.bytes);
+  }
+  return sums;
+}
+
+function* reportOf(
   meta: TableMeta,
   level: number | null,
   table: TableReader | undefined,
   findings: FindingList,
-): ReportedTable {
+  bytesBefore: number,
+): SlicedWork<ReportedTable> {
   const keyRange = reportedRangeOf(meta.lower, meta.upper);
   let blocks: ReportedTable['blocks'] = null;
   let options: ReportedTable['options'] = null;
-  findings.attempt(() => {
-    if (table === undefined) return;
-    options = { ...table.properties().options };
-    const sums = { count: 0, bytes: 0, payload_bytes: 0 };
-    for (const block of table.blocks()) {
-      sums.count++;
-      sums.bytes += block.size;
-      sums.payload_bytes += block.payloadBytes;
+  try {
+    if (table !== undefined) {
+      options = { ...table.properties().options };
+      blocks = yield* sumBlocks(table, bytesBefore);
     }
-    blocks = sums;
-  }, keyRange);
+  } catch (error) {
+    findings.addError(error, keyRange);
+  }
   return {
     file_number: meta.fileNumber,
     level,

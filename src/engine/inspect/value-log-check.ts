@@ -7,6 +7,7 @@
  */
 import { viewOf } from '../../base/bytes/codec.js';
 import { CorruptionError } from '../../base/errors.js';
+import { SLICE_BYTES, type SlicedWork } from '../../base/time/sliced-work.js';
 import { hashEncodedKey, userKeyOf } from '../key.js';
 import { VALUE_LOG_HEADER_BYTES, VALUE_RECORD_HEADER_BYTES } from '../vlog/format.js';
 import {
@@ -99,16 +100,17 @@ export class ValueLogCheck {
   }
 
   /** Scans a segment. Its findings are reported by `finish`, when the affected keys are known. */
-  walk(segment: SegmentInspection): void {
+  *walk(segment: SegmentInspection): SlicedWork {
     const walked = new WalkedSegment(segment);
     this.#walked.set(segment.fileNumber, walked);
     const { file } = segment;
     if (file === undefined) return;
     let start = VALUE_LOG_HEADER_BYTES;
-    while (start < segment.bytes) {
+    for (let reported = 0; start < segment.bytes;) {
       const length = this.#walkRecord(walked, file, start);
       if (length === 0) break;
       start += length;
+      if (start - reported >= SLICE_BYTES) yield (reported = start);
     }
   }
 

@@ -5,6 +5,7 @@
  */
 import { compareArrays, compareBytes, EMPTY_BYTES } from '../../base/bytes/bytes.js';
 import { CorruptionError, FormatError } from '../../base/errors.js';
+import { SLICE_BYTES, type SlicedWork } from '../../base/time/sliced-work.js';
 import type { BufferPool } from '../cache/buffer-pool.js';
 import { KIND_DELETE, KIND_VALUE_POINTER } from '../entry.js';
 import { hashEncodedKey, isEncodedKey } from '../key.js';
@@ -22,8 +23,6 @@ import { decodeRangeTombstones } from './tombstone-block.js';
 
 /** Bytes of the file checked so far, and its length. */
 export type VerifyProgress = (bytesDone: number, bytesTotal: number) => void;
-
-const PROGRESS_BYTES = 1 << 20;
 
 /** One block's entries in turn. */
 class CheckCursor extends BlockCursor {
@@ -82,7 +81,7 @@ class TableCheck {
     this.#facts = footer.isExternal ? new FactCounter(meta.seqBase ?? 0) : undefined;
   }
 
-  run(onProgress: VerifyProgress): void {
+  *run(): SlicedWork {
     const { index, filter, blockCount } = this.#footer;
     this.#attempt(() => this.#checkProperties());
     this.#attempt(() => this.#checkTombstones());
@@ -92,20 +91,20 @@ class TableCheck {
       const payload = this.#file.readPart(index, this.#buffers);
       blocks = BlockIndex.decode(payload, filter.offset, blockCount, this.#file.path, index.offset);
     });
-    if (blocks !== undefined) this.#checkBlocks(blocks, onProgress);
-    onProgress(this.#footer.bytes, this.#footer.bytes);
+    if (blocks !== undefined) yield* this.#checkBlocks(blocks);
+    yield this.#footer.bytes;
   }
 
-  #checkBlocks(blocks: BlockIndex, onProgress: VerifyProgress): void {
+  *#checkBlocks(blocks: BlockIndex): SlicedWork {
     let reported = 0;
     let areAllReadable = true;
     for (let block = 0; block < blocks.count; block++) {
       const isReadable = this.#attempt(() => this.#checkBlock(blocks, block));
       areAllReadable &&= isReadable;
       const done = blocks.offsets[block + 1] as number;
-      if (done - reported < PROGRESS_BYTES) continue;
+      if (done - reported < SLICE_BYTES) continue;
       reported = done;
-      onProgress(done, this.#footer.bytes);
+      yield done;
     }
     if (!areAllReadable) return;
     const { entries, tombstones } = this.#meta;
@@ -255,14 +254,13 @@ class TableCheck {
 }
 
 /** All corruption found in a table, in the order met; empty for a sound one. @throws IoError, FormatError */
-export function verifyTable(
+export function* verifyTable(
   file: TableFile,
   footer: Footer,
   meta: TableMeta,
   buffers: BufferPool,
-  onProgress: VerifyProgress,
-): readonly CorruptionError[] {
+): SlicedWork<readonly CorruptionError[]> {
   const check = new TableCheck(file, footer, meta, buffers);
-  check.run(onProgress);
+  yield* check.run();
   return check.damage;
 }

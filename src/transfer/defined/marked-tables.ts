@@ -3,6 +3,7 @@
  * has marked, so it must carry the marks itself. A kill could otherwise leave readable indexes that lack the rows of the target.
  */
 import type { Env } from '../../base/env.js';
+import { runSliced } from '../../base/time/sliced-work.js';
 import { limitOfFile } from '../../base/files/file-access.js';
 import { BlockCache } from '../../engine/cache/block-cache.js';
 import { KIND_PUT } from '../../engine/entry.js';
@@ -42,7 +43,7 @@ export async function markedTable(
     if (reader.properties().external === undefined || reader.meta.valueLog.length > 0) return path;
     for (const row of collectionStartsIn(reader)) {
       if (markedValueOf(row) === undefined) continue;
-      const [corruption] = reader.verify(() => signal.throwIfAborted());
+      const [corruption] = await runSliced(reader.verifyInSlices(), env.clock, { signal });
       if (corruption !== undefined) throw corruption;
       const copy = await newPath(reader.meta);
       await writeCopy(env, reader, copy, signal);

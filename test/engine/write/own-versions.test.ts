@@ -1,6 +1,7 @@
 /** hasOwnVersions distinguishes versions that an application chose, however low, from sequence numbers. */
 import { describe, expect, it } from 'vitest';
 import { openDb } from '../../../src/engine/db.js';
+import { runWhole } from '../../../src/base/time/sliced-work.js';
 import { hasOwnVersions } from '../../../src/engine/write/own-versions.js';
 import { createDbEnv } from '../db-fixture.js';
 
@@ -15,13 +16,13 @@ describe('hasOwnVersions', () => {
     await using db = await openDb(createDbEnv(), '/db');
     for (let i = 0; i < 100; i++) await db.put(`a${i}`, 'v');
     await db.put('b', 'v', version === undefined ? {} : { version });
-    expect(hasOwnVersions(db.entryReader().state, CLUSTER)).toBe(expected);
+    expect(runWhole(hasOwnVersions(db.entryReader().state, CLUSTER))).toBe(expected);
     await db.flush();
-    expect(hasOwnVersions(db.entryReader().state, CLUSTER)).toBe(expected);
+    expect(runWhole(hasOwnVersions(db.entryReader().state, CLUSTER))).toBe(expected);
     // In a large database, only the first entries of each table are sampled.
-    expect(hasOwnVersions(db.entryReader().state, CLUSTER, 10)).toBe(false);
+    expect(runWhole(hasOwnVersions(db.entryReader().state, CLUSTER, 10))).toBe(false);
     await db.put('c', 'v', version === undefined ? {} : { version });
     await db.flush();
-    expect(hasOwnVersions(db.entryReader().state, CLUSTER, 10)).toBe(expected);
+    expect(runWhole(hasOwnVersions(db.entryReader().state, CLUSTER, 10))).toBe(expected);
   });
 });
