@@ -26,7 +26,7 @@ export async function openRowsToRead(place: RowPlace): Promise<RowStore> {
       'Cannot read the past of a workdir: only a cluster keeps it',
     );
   }
-  return new DbRows(await openDb(createNodeEnv(), workdir, { readOnly: true }));
+  return new DbRows(await openDb(createNodeEnv(), workdir, { readOnly: true }), true);
 }
 
 /**
