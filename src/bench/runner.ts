@@ -68,6 +68,8 @@ export interface RunPlace {
   readonly round: number;
   /** Stops the run within a turn of the loop; its reason is thrown. */
   readonly signal?: AbortSignal;
+  /** Runs the computation of keys or operations, which takes seconds for millions of them. Default: a plain call. */
+  readonly compute?: <T>(work: () => T) => T;
 }
 
 /** Rows of the load (or loads) and of every workload, in the order they ran. The engine is closed at the end. */
@@ -109,7 +111,7 @@ class EngineRun {
     this.#settings = settings;
     this.#place = place;
     this.#workloads = settings.fresh ? settings.workloads : orderForOneLoad(settings.workloads);
-    this.#keys = makeKeys(this.#keyCount(), settings.insertOrder);
+    this.#keys = this.#compute(() => makeKeys(this.#keyCount(), settings.insertOrder));
     this.#rings = makeRings(
       settings.clients,
       settings.values,
@@ -144,6 +146,11 @@ class EngineRun {
     this.#isOpen = false;
     await this.#place.readers?.close();
     await this.#engine.close();
+  }
+
+  #compute<T>(work: () => T): T {
+    const { compute } = this.#place;
+    return compute === undefined ? work() : compute(work);
   }
 
   /** Loaded records and everything the workloads insert after them. */
@@ -209,7 +216,7 @@ class EngineRun {
     operations: number,
     isWarmup: boolean,
   ): Promise<{ row: BenchRow; records: number }> {
-    const streams = this.#draw(workload, records, operations, isWarmup);
+    const streams = this.#compute(() => this.#draw(workload, records, operations, isWarmup));
     return this.#phase(workload, streams, records, isWarmup ? ' warm-up' : '');
   }
 

@@ -3,10 +3,12 @@
  * or on a cluster, whose other rows are left alone. Results use the YCSB row format: a transfer counts as a read-modify-write,
  * and a sum of all accounts as a scan.
  */
+import { unlessAborted } from '../base/time/aborted.js';
 import type { UserRange } from '../base/key-range.js';
 import type { ClusterClient } from '../client/cluster-client.js';
 import type { OpenOptions } from '../engine/options.js';
 import { claimDirectory } from '../env/claimed-directory.js';
+import { breakable } from '../env/breakable.js';
 import { createNodeEnv } from '../env/node-env.js';
 import { ProcessMeter } from '../env/process-meter.js';
 import { open } from '../index.js';
@@ -61,9 +63,12 @@ export async function runTransfers(
   const place = await openPlace(request);
   try {
     const run = createNodeEnv().random.u32().toString(36);
-    const accounts = new Accounts(place.db, place.regions, { ...settings, run });
+    const accounts = breakable(
+      () => new Accounts(place.db, place.regions, { ...settings, run }),
+      signal,
+    );
     const cross = crossOf(settings, accounts.regions);
-    await accounts.open();
+    await unlessAborted(accounts.open(), signal);
     const rows: BenchRow[] = [];
     try {
       for (let round = 1; round <= request.rounds; round++) {

@@ -6,6 +6,7 @@
  * for the whole run and removed at the end.
  */
 import { claimDirectory, emptyDirectory, HeldDirectory } from '../env/claimed-directory.js';
+import { breakable } from '../env/breakable.js';
 import { ProcessMeter } from '../env/process-meter.js';
 import type { ClusterClient } from '../client/cluster-client.js';
 import { claimCluster } from './claimed-cluster.js';
@@ -94,7 +95,8 @@ export async function runHere(
     if (isNokv(run.engine)) await emptyDirectory(directory);
     else if (isRival(run.engine)) machine.removeDirectory(directory);
   };
-  const place = { machine, progress, directory, clear, readers, round, signal };
+  const compute = <T>(work: () => T): T => breakable(work, signal);
+  const place = { machine, progress, directory, clear, readers, round, signal, compute };
   return runEngine(engine, settings, place);
 }
 

@@ -1,5 +1,6 @@
 import { string } from '@oclif/core/args';
 import { string as stringFlag } from '@oclif/core/flags';
+import { unlessAborted } from '../base/time/aborted.js';
 import { NokvError } from '../base/errors.js';
 import { BaseCommand } from '../cli/command/base-command.js';
 import { encodingFlags, formatFor, redisDatabaseFlag } from '../cli/flags/app-flags.js';
@@ -138,14 +139,16 @@ export default class Del extends BaseCommand<typeof Del> {
         `the prefix covers the defined collection ${formatPath(path)}, with its definition and indexes`,
       );
     if (!flags.yes) await confirm(`Delete ${what}`, this.signal);
+    const { signal } = this;
     await this.#write(async (store) => {
       // A program may have adopted the collection while the command waited for the confirmation.
       if ((await withDefinition(store, flags)).isDefined === true && flags.isDefined !== true)
         throw definitionChanged(flags);
       const writer = await definedWriterOf(store, flags);
-      if (writer !== undefined) return writer.deletePrefix(stored);
+      await this.checkInterrupt();
+      if (writer !== undefined) return unlessAborted(writer.deletePrefix(stored), signal);
       const definitions = dropped.map(({ definitionKey }) => definitionKey);
-      return deletePrefix(store, stored, flags['column-family'], definitions);
+      return deletePrefix(store, stored, flags['column-family'], definitions, signal);
     });
     this.note(`deleted ${what}`);
     return { prefix, rows };
@@ -161,18 +164,22 @@ export default class Del extends BaseCommand<typeof Del> {
       let rows = 0;
       const dropped: KeyOwner[] = [];
       const range = { prefix, columnFamily: flags['column-family'], keysOnly: true };
-      for await (const page of store.scan(range)) {
-        await this.checkInterrupt();
-        for (const { key } of page) {
-          const isFirst = rows++ === 0;
-          const owner = ownerOfRawKey(flags, key);
-          if (owner === undefined) continue;
-          // A longer prefix selects only a part of one collection, so its first key stands for all of them.
-          if (isFirst && prefix.length > owner.internalBytes)
-            await refuseRawWrites(store, flags, 'delete', [key]);
-          if (Buffer.compare(key, owner.definitionKey) === 0) dropped.push(owner);
+      const format = (count: number): string => formatCountOf(count, 'row');
+      await this.withProgress({ label: 'Counting', format }, async (update) => {
+        for await (const page of store.scan(range)) {
+          update(rows);
+          await this.checkInterrupt();
+          for (const { key } of page) {
+            const isFirst = rows++ === 0;
+            const owner = ownerOfRawKey(flags, key);
+            if (owner === undefined) continue;
+            // A longer prefix selects only a part of one collection, so its first key stands for all of them.
+            if (isFirst && prefix.length > owner.internalBytes)
+              await refuseRawWrites(store, flags, 'delete', [key]);
+            if (Buffer.compare(key, owner.definitionKey) === 0) dropped.push(owner);
+          }
         }
-      }
+      });
       return { flags, rows, dropped };
     } finally {
       await store.close();

@@ -68,7 +68,7 @@ export default class Shell extends BaseCommand<typeof Shell> {
 
   override async run(): Promise<void> {
     const { flags } = this;
-    const store = await openShellStore(
+    const opening = openShellStore(
       {
         ...flags,
         columnFamily: flags['column-family'],
@@ -78,6 +78,7 @@ export default class Shell extends BaseCommand<typeof Shell> {
       },
       (text) => this.caution(text),
     );
+    const store = await this.connecting(opening);
     try {
       const { refusal } = store;
       if (refusal !== undefined && !flags['read-only'])

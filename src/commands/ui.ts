@@ -37,7 +37,7 @@ export default class Ui extends BaseCommand<typeof Ui> {
         hint: 'Leave out --options, or give --workdir instead of --cluster',
       });
     }
-    const browser = await startBrowser({ ...flags, port: flags.port ?? 0 });
+    const browser = await this.connecting(startBrowser({ ...flags, port: flags.port ?? 0 }));
     const { link, port, target } = browser;
     const edits = flags.write ? (target.refusal()?.message ?? 'on') : 'off; --write allows them';
     const lines = [`Open ${link}`, `${target.kind}  ${target.name}`, `edits    ${edits}`];

@@ -89,10 +89,10 @@ export default class Watch extends BaseCommand<typeof Watch> {
     const prefix = this.args.prefix;
     // Bad flags are reported before the target is opened.
     await displayOf(flags);
-    const db = await this.#open();
+    const db = await this.connecting(this.#open());
     try {
       const source = { get: async (key: Uint8Array) => db.getEntry(key) };
-      const display = await displayOf(await withDefinition(source, flags));
+      const display = await displayOf(await this.connecting(withDefinition(source, flags)));
       const { codec, keyFormat } = display;
       const watch = db.watch({
         ...codec.storedRange(prefix === undefined ? {} : { prefix: parseText(prefix, keyFormat) }),

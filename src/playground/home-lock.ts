@@ -17,11 +17,15 @@ const LOCK_TIMEOUT_MS = 60_000;
 const POLL_MS = 50;
 
 /**
- * Creates the home folder if it is missing. @throws LockedError if another command holds the lock too long; IoError; what `work`
- * throws
+ * Creates the home folder if it is missing. @throws LockedError if another command holds the lock too long; IoError; the reason of
+ * `signal` while it waits; what `work` throws
  */
-export async function withHomeLock<T>(home: string, work: () => T | Promise<T>): Promise<T> {
-  const lock = await takeLock(home);
+export async function withHomeLock<T>(
+  home: string,
+  work: () => T | Promise<T>,
+  signal?: AbortSignal,
+): Promise<T> {
+  const lock = await takeLock(home, signal);
   try {
     return await work();
   } finally {
@@ -29,14 +33,14 @@ export async function withHomeLock<T>(home: string, work: () => T | Promise<T>):
   }
 }
 
-function takeLock(home: string): Promise<DirectoryLock> {
+function takeLock(home: string, signal: AbortSignal | undefined): Promise<DirectoryLock> {
   const path = fs.join(home, HOME_LOCK_NAME);
   const take = (): DirectoryLock => {
     // This is repeated, because the previous holder may have deleted the home folder.
     fs.makeDirectory(path);
     return fs.lockDirectory(path);
   };
-  const poller = new Poller(clock, { timeoutMs: LOCK_TIMEOUT_MS, delayMs: POLL_MS });
+  const poller = new Poller(clock, { timeoutMs: LOCK_TIMEOUT_MS, delayMs: POLL_MS, signal });
   return poller.retry(take, (error) => error instanceof LockedError || isFolderGone(error));
 }
 

@@ -18,6 +18,7 @@
  */
 import { IoError, NokvError } from '../base/errors.js';
 import { shellWord } from '../base/text/shell-word.js';
+import { unlessAborted } from '../base/time/aborted.js';
 import { Poller } from '../base/time/poll.js';
 import { hasDatabase } from '../engine/files/mode-file.js';
 import { settledPath } from '../engine/files/settled-path.js';
@@ -145,22 +146,26 @@ export class Playground {
   ): Promise<UpResult> {
     const path = settledPath(fs, home);
     checkHome(path);
-    return withHomeLock(path, async () => {
-      let cluster = await Playground.#openOrCreate(path, wanted);
-      if (wanted.cache !== undefined) cluster.#setCacheFile(cacheFileText(wanted.cache));
-      // Only a new cluster may move to other ports, because applications may know the addresses of an existing one.
-      const isNew = !cluster.#hasMembers();
-      for (let attempt = 1; ; attempt++) {
-        const started = cluster.#startAll();
-        const problem = await cluster.untilHealthy(waitMs, undefined, signal);
-        const isLast = !isNew || attempt === PORT_ATTEMPTS || signal.aborted;
-        if (isLast || !cluster.#hasLostPort()) return { cluster, started, problem };
-        await cluster.#stopNodes(cluster.nodes(), STOP_MS);
-        const moved = await withOtherPorts(cluster.topology);
-        replaceTopology(fs.join(path, TOPOLOGY_NAME), moved);
-        cluster = new Playground(path, moved);
-      }
-    });
+    return withHomeLock(
+      path,
+      async () => {
+        let cluster = await Playground.#openOrCreate(path, wanted);
+        if (wanted.cache !== undefined) cluster.#setCacheFile(cacheFileText(wanted.cache));
+        // Only a new cluster may move to other ports, because applications may know the addresses of an existing one.
+        const isNew = !cluster.#hasMembers();
+        for (let attempt = 1; ; attempt++) {
+          const started = cluster.#startAll();
+          const problem = await cluster.untilHealthy(waitMs, undefined, signal);
+          const isLast = !isNew || attempt === PORT_ATTEMPTS || signal.aborted;
+          if (isLast || !cluster.#hasLostPort()) return { cluster, started, problem };
+          await cluster.#stopNodes(cluster.nodes(), STOP_MS);
+          const moved = await withOtherPorts(cluster.topology);
+          replaceTopology(fs.join(path, TOPOLOGY_NAME), moved);
+          cluster = new Playground(path, moved);
+        }
+      },
+      signal,
+    );
   }
 
   /**
@@ -305,7 +310,14 @@ export class Playground {
   async untilHealthy(waitMs: number, name?: string, signal?: AbortSignal): Promise<string> {
     const poller = new Poller(clock, { timeoutMs: waitMs, delayMs: 100 });
     for (; ; await poller.sleep()) {
-      const statuses = await this.statuses();
+      const asking = this.statuses();
+      // A node that does not answer delays the statuses by seconds.
+      const statuses = await (signal === undefined ? asking : unlessAborted(asking, signal)).catch(
+        (error: unknown) => {
+          if (error !== signal?.reason) throw error;
+        },
+      );
+      if (statuses === undefined) return 'the wait was interrupted';
       this.#markBootstrapped(statuses);
       this.#silentNodes = [...statuses.keys()].filter((node) => statuses.get(node) === undefined);
       const ended = this.#exitProblem();

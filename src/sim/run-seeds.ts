@@ -1,4 +1,5 @@
 /** Runs seeds in sequence until one finds a violation, sums their counters, and checks that the run had enough coverage. */
+import { unlessAborted } from '../base/time/aborted.js';
 import { RARE_BRANCHES } from '../base/simulation.js';
 import { ProcessMeter } from '../env/process-meter.js';
 import { Counts } from './counts.js';
@@ -45,7 +46,7 @@ export interface SimReport {
 
 const LINES_SHOWN = 30;
 
-/** Runs the seeds. @throws the abort reason of `signal`, which is checked between seeds */
+/** Runs the seeds. @throws the abort reason of `signal`. The seed that was running is then abandoned */
 export async function runSeeds(settings: SimSettings): Promise<SimReport> {
   const { seed: first, seeds, onSeed, signal } = settings;
   const scenario = SCENARIOS.get(settings.scenario ?? DEFAULT_SCENARIO) ?? CLUSTER;
@@ -59,7 +60,8 @@ export async function runSeeds(settings: SimSettings): Promise<SimReport> {
   while (done < seeds && failure === undefined) {
     signal?.throwIfAborted();
     const seed = first + done;
-    const result = await runSeed(scenario, seed, settings);
+    const running = runSeed(scenario, seed, settings);
+    const result = await (signal === undefined ? running : unlessAborted(running, signal));
     counts.add(result.counts);
     addBranches(branches, result.branches);
     hash = result.hash;

@@ -15,6 +15,7 @@ export async function deletePrefix(
   prefix: Uint8Array,
   columnFamily: FamilyName,
   definitions: readonly Uint8Array[] = [],
+  signal?: AbortSignal,
 ): Promise<void> {
   const end = prefixEnd(prefix);
   if (end !== undefined && store.deleteRange !== undefined) {
@@ -23,6 +24,7 @@ export async function deletePrefix(
   }
   for (const key of definitions) await store.del(key);
   for await (const page of store.scan({ prefix, columnFamily, keysOnly: true })) {
+    signal?.throwIfAborted();
     await store.batch(page.map(({ key }) => ({ type: 'del', key, columnFamily })));
   }
 }

@@ -1,5 +1,5 @@
 import { PassThrough } from 'node:stream';
-import type { Ora } from 'ora';
+import { stripVTControlCharacters } from 'node:util';
 import { describe, expect, it, onTestFinished, vi } from 'vitest';
 import { formatCount } from '../../src/base/text/units.js';
 import { Progress, startProgress } from '../../src/cli/io/progress.js';
@@ -43,22 +43,55 @@ async function watch(options: {
 }
 
 describe('Progress on a terminal', () => {
-  it('shows the total that the work reports, and its clock runs between two reports', () => {
+  function start(columns: number) {
     vi.useFakeTimers();
-    onTestFinished(() => void vi.useRealTimers());
-    const spinner = { text: '', stop: () => undefined };
-    const options = {
+    vi.stubEnv('TERM', 'xterm');
+    onTestFinished(() => void vi.useRealTimers().unstubAllEnvs());
+    const stream = Object.assign(new PassThrough(), { isTTY: true, columns });
+    const progress = new Progress({
       label: 'Backing up',
       format: formatCount,
       isQuiet: false,
       nowMs: () => Date.now(),
-    };
-    const progress = new Progress(options, spinner as unknown as Ora);
+      stream: stream as unknown as NodeJS.WriteStream,
+    });
+    const written = (): string => String(stream.read() ?? '');
+    /** The text of the last redraw, without the spinner. */
+    const line = () => stripVTControlCharacters(written()).split('\r').at(-1)?.slice(2);
+    return { progress, stream, written, line };
+  }
+
+  it('shows the total that the work reports, and its clock runs between two reports', () => {
+    const { progress, line } = start(80);
     progress.update(25, 100);
     vi.advanceTimersByTime(2000);
-    expect(spinner.text).toBe('Backing up: 25 of 100, 25%, 2.0 s, 6.0 s left');
+    expect(line()).toBe('Backing up: 25 of 100, 25%, 2.0 s, 6.0 s left');
     progress.stop();
     expect(vi.getTimerCount()).toBe(0);
+  });
+
+  it.each([
+    [44, 'Backing up: 25, 25%, 2.0 s, 6.0 s left'],
+    [14, 'Backing up'],
+  ])('fits into %i columns', (columns, expected) => {
+    const { progress, line } = start(columns);
+    progress.update(25, 100);
+    vi.advanceTimersByTime(2000);
+    expect(line()).toBe(expected);
+    progress.stop();
+  });
+
+  it('makes room for other output, and leaves an unfinished line alone', () => {
+    const { progress, stream, written, line } = start(80);
+    written();
+    stream.write('Delete? ');
+    vi.advanceTimersByTime(1000);
+    expect(written()).toBe('\r\x1b[KDelete? ');
+    stream.write('y\n');
+    vi.advanceTimersByTime(1000);
+    expect(line()).toBe('Backing up: 0, 2.0 s');
+    progress.stop();
+    expect(written()).toBe('\r\x1b[K');
   });
 });
 

@@ -9,15 +9,20 @@ import { watchStopFile } from '../../env/stop-file.js';
 import { EXIT_SIGINT, EXIT_SIGTERM } from './exit-status.js';
 import { Interrupted } from './failure.js';
 
+const EXIT_STATUS = { SIGINT: EXIT_SIGINT, SIGTERM: EXIT_SIGTERM } as const;
+
 /** Aborts its signal with an Interrupted on the first SIGINT or SIGTERM. `dispose` removes the handlers. */
 export class InterruptSource {
   readonly #controller = new AbortController();
-  readonly #onSigint = (): void => this.#interrupt('SIGINT', EXIT_SIGINT);
-  readonly #onSigterm = (): void => this.#interrupt('SIGTERM', EXIT_SIGTERM);
+  readonly #onSigint = (): void => this.#interrupt('SIGINT');
+  readonly #onSigterm = (): void => this.#interrupt('SIGTERM');
   readonly #endWatch = watchStopFile(() => this.#controller.abort(new Interrupted(EXIT_SIGTERM)));
+  readonly #onFirstSignal: (reason: Interrupted) => void;
   #hasSignal = false;
 
-  constructor() {
+  /** `onFirstSignal` runs before the listeners of the AbortSignal. */
+  constructor(onFirstSignal: (reason: Interrupted) => void) {
+    this.#onFirstSignal = onFirstSignal;
     process.on('SIGINT', this.#onSigint);
     for (const name of STOP_SIGNALS) process.on(name, this.#onSigterm);
   }
@@ -32,20 +37,22 @@ export class InterruptSource {
     this.#endWatch();
   }
 
-  #interrupt(name: 'SIGINT' | 'SIGTERM', exit: number): void {
-    if (this.#hasSignal) {
-      // This listener runs after the other exit listeners, which restore the terminal.
-      process.on('exit', () => killThisProcess(name));
-      process.exit(exit);
-    }
+  #interrupt(name: 'SIGINT' | 'SIGTERM'): void {
+    if (this.#hasSignal) exitBySignal(name);
     this.#hasSignal = true;
-    this.#controller.abort(new Interrupted(exit));
+    const reason = new Interrupted(EXIT_STATUS[name]);
+    this.#onFirstSignal(reason);
+    this.#controller.abort(reason);
   }
 }
 
-/** Raises the signal again with its default action. process.exit() alone would wait for threads that are blocked in a system call. */
-function killThisProcess(name: 'SIGINT' | 'SIGTERM'): void {
-  if (isatty(0)) process.stdin.setRawMode(false);
-  process.removeAllListeners(name);
-  process.kill(process.pid, name);
+/** Runs the exit listeners, and raises the signal with its default action. process.exit() alone would wait for blocked threads. */
+export function exitBySignal(name: 'SIGINT' | 'SIGTERM'): never {
+  // This listener runs after the other exit listeners, which restore the terminal.
+  process.on('exit', () => {
+    if (isatty(0)) process.stdin.setRawMode(false);
+    process.removeAllListeners(name);
+    process.kill(process.pid, name);
+  });
+  process.exit(EXIT_STATUS[name]);
 }

@@ -12,7 +12,7 @@ import { decodeText } from '../../base/text/text.js';
 import { inGroup } from '../flags/flag-builders.js';
 import { BaseCommand } from './base-command.js';
 import { formatCount } from '../../base/text/units.js';
-import { Progress, type ProgressOptions } from '../io/progress.js';
+import { Progress } from '../io/progress.js';
 import { mustBeWritable, writeReport } from '../io/report-file.js';
 
 const DEFAULT_WORKDIR = 'benchmark_data';
@@ -62,19 +62,16 @@ export const benchReportFlags = inGroup('REPORT', {
 
 export abstract class MeasuringCommand<T extends typeof Command> extends BaseCommand<T> {
   /** Returns a progress display for consecutive phases. */
-  protected async phases(): Promise<{
+  protected phases(): {
     start(label: string, total: number): void;
     advance(done: number): void;
     end(): void;
-  }> {
+  } {
     const isQuiet = this.flags.quiet;
-    const isShown = !isQuiet && process.stderr.isTTY;
-    const ora = isShown ? (await import('ora')).default : undefined;
     let current: Progress | undefined;
     return {
       start: (label, total) => {
-        const options: ProgressOptions = { label, total, format: formatCount, isQuiet };
-        current = new Progress(options, ora?.({ text: label, stream: process.stderr }).start());
+        current = new Progress({ label, total, format: formatCount, isQuiet });
       },
       advance: (done) => current?.update(done),
       end: () => current?.stop(),

@@ -1,13 +1,12 @@
 /**
- * Shows the progress of a long command on standard error: a spinner on a terminal, and otherwise one line per 10 % or 30 seconds.
- * --quiet disables it. The spinner library is loaded only when needed.
+ * Shows the progress of a long command on standard error: a status line on a terminal (status-line.ts), and otherwise one line per 10 %
+ * or 30 seconds. --quiet disables it.
  */
-import type { Ora } from 'ora';
 import { formatDuration, formatPercent } from '../../base/text/units.js';
+import { canRedraw, StatusLine } from './status-line.js';
 
 const STEP_PERCENT = 10;
 const INTERVAL_MS = 30_000;
-const REDRAW_MS = 100;
 
 export interface ProgressOptions {
   /** The activity, such as "Checking tables". */
@@ -24,39 +23,43 @@ export interface ProgressOptions {
   readonly nowMs?: () => number;
 }
 
-export async function startProgress(options: ProgressOptions): Promise<Progress> {
-  const stream = options.stream ?? process.stderr;
-  // A terminal without a size (script, expect, some containers) has 0 columns, and ora would then erase lines forever.
-  const isWide = stream.isTTY && stream.columns > 0;
-  if (options.isQuiet || !isWide) return new Progress(options, undefined);
-  const { default: ora } = await import('ora');
-  return new Progress(options, ora({ text: options.label, stream }).start());
+export function startProgress(options: ProgressOptions): Promise<Progress> {
+  return Promise.resolve(new Progress(options));
 }
+
+const running: Progress[] = [];
+
+/** Returns the progress that was started last and has not been stopped. */
+export const currentProgress = (): Progress | undefined => running.at(-1);
 
 export class Progress {
   readonly #options: ProgressOptions;
-  readonly #spinner: Ora | undefined;
+  readonly #statusLine: StatusLine | undefined;
   readonly #stream: NodeJS.WriteStream;
   readonly #nowMs: () => number;
   readonly #startMs: number;
   #lastMs: number;
   #lastStep = 0;
   #done = 0;
-  /** The total that the spinner shows. */
+  /** The total that the status line shows. */
   #total: number | undefined;
-  readonly #redraws: NodeJS.Timeout | undefined;
 
-  constructor(options: ProgressOptions, spinner: Ora | undefined) {
+  constructor(options: ProgressOptions) {
     this.#options = options;
-    this.#spinner = spinner;
     this.#stream = options.stream ?? process.stderr;
     this.#nowMs = options.nowMs ?? (() => performance.now());
     this.#startMs = this.#nowMs();
     this.#lastMs = this.#startMs;
     this.#total = options.total;
-    if (spinner === undefined) return;
-    // A timer redraws the line, so that its clock also runs during a long step that reports nothing.
-    this.#redraws = setInterval(() => this.#redraw(), REDRAW_MS).unref();
+    running.push(this);
+    if (options.isQuiet || !canRedraw(this.#stream)) return;
+    this.#statusLine = StatusLine.of(this.#stream);
+    this.#statusLine.add(this.#statusText);
+  }
+
+  /** How far the work has come, without the times. Undefined if it has reported nothing. */
+  get reached(): string | undefined {
+    return this.#done === 0 ? undefined : this.#amounts(this.#total, this.#nowMs(), false);
   }
 
   /**
@@ -69,38 +72,45 @@ export class Progress {
     this.#done = done;
     // Work that does not know how much is left reports a total that equals `done`.
     this.#total = total ?? (foundTotal !== undefined && foundTotal > done ? foundTotal : undefined);
-    if (this.#spinner !== undefined) return;
+    if (this.#statusLine !== undefined) return this.#statusLine.refresh();
     const step = total === undefined ? 0 : Math.floor((100 * done) / total / STEP_PERCENT);
     if (step <= this.#lastStep && nowMs - this.#lastMs < INTERVAL_MS) return;
     this.#lastStep = step;
     this.#lastMs = nowMs;
-    if (!isQuiet) this.#stream.write(`${this.#line(total, nowMs)}\n`);
+    if (!isQuiet) this.#stream.write(`${this.#line(total, nowMs, false)}\n`);
   }
 
-  /** Stops the display without printing a result, which is the command's job. */
+  /** Stops the display without printing a result, which is the command's job. It may be called twice. */
   stop(): void {
-    clearInterval(this.#redraws);
-    this.#spinner?.stop();
+    if (running.includes(this)) running.splice(running.indexOf(this), 1);
+    this.#statusLine?.remove(this.#statusText);
   }
 
-  #redraw(): void {
-    if (this.#spinner !== undefined) this.#spinner.text = this.#line(this.#total, this.#nowMs());
-  }
+  /** A line that is too wide omits the total, so that the remaining time at its end stays visible. */
+  readonly #statusText = (width: number): string => {
+    const line = this.#line(this.#total, this.#nowMs(), false);
+    return line.length <= width ? line : this.#line(this.#total, this.#nowMs(), true);
+  };
 
-  #line(total: number | undefined, nowMs: number): string {
+  #amounts(total: number | undefined, nowMs: number, isShort: boolean): string {
     const { label, format, detail } = this.#options;
     const done = this.#done;
+    const more = detail === undefined ? '' : `, ${detail(done, nowMs - this.#startMs)}`;
+    if (total === undefined) return `${label}: ${format(done)}${more}`;
+    const whole = isShort ? '' : ` of ${format(total)}`;
+    return `${label}: ${format(done)}${whole}, ${formatPercent(done, total)}${more}`;
+  }
+
+  #line(total: number | undefined, nowMs: number, isShort: boolean): string {
+    const amounts = this.#amounts(total, nowMs, isShort);
+    const done = this.#done;
     const elapsedMs = nowMs - this.#startMs;
-    const more = detail === undefined ? '' : `, ${detail(done, elapsedMs)}`;
-    if (total === undefined) {
-      return `${label}: ${format(done)}${more}, ${formatDuration(elapsedMs)}`;
-    }
+    if (total === undefined) return `${amounts}, ${formatDuration(elapsedMs)}`;
     // A source may grow while it is read.
     const leftMs = Math.max(0, (elapsedMs / done) * (total - done));
     const left = done === 0 ? '' : `, ${formatDuration(leftMs)} left`;
     // A line with a detail has no room for the elapsed time.
-    const hasClock = this.#spinner !== undefined && detail === undefined;
-    const clock = hasClock ? `, ${formatDuration(elapsedMs)}` : '';
-    return `${label}: ${format(done)} of ${format(total)}, ${formatPercent(done, total)}${more}${clock}${left}`;
+    const hasClock = this.#statusLine !== undefined && this.#options.detail === undefined;
+    return `${amounts}${hasClock ? `, ${formatDuration(elapsedMs)}` : ''}${left}`;
   }
 }

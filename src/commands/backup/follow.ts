@@ -66,11 +66,12 @@ export default class BackupFollow extends BaseCommand<typeof BackupFollow> {
     const metrics = address === undefined ? undefined : parseListenAddress(address);
     this.reloadOnHangup();
     const { startFollowerNode } = await import('../../node/backup/follower-node.js');
-    const node = await startFollowerNode({
+    const starting = startFollowerNode({
       ...{ cluster: flags, target: flags.to, ...targetOptionsOf(flags) },
       ...{ maxLagMs, fullBackupEveryMs, bytesPerSecond: flags['rate-limit'] },
       ...{ metrics, logLevel: flags['log-level'] ?? 'info', signal },
     });
+    const node = await this.connecting(starting);
     // The follower must go on although its output is on a full disk. `output` installs a listener too, so it is created first.
     const { output } = this;
     process.stdout.removeAllListeners('error').on('error', () => undefined);

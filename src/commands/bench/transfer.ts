@@ -116,7 +116,7 @@ export default class BenchTransfer extends MeasuringCommand<typeof BenchTransfer
       options,
       cluster: flags.cluster === undefined ? undefined : this.#cluster(),
     };
-    const rows = await runTransfers(request, await this.phases(), this.signal);
+    const rows = await runTransfers(request, this.phases(), this.signal);
     const about = { settings: { ...settings, rounds }, machine: describeMachine() };
     return publish('nokv bench transfer', rows, about, reports, this.reported);
   }

@@ -263,7 +263,7 @@ export default class BenchYcsb extends MeasuringCommand<typeof BenchYcsb> {
       this.note(`${name} reads on one thread, and ignores --readers`);
     await checkInstalled(engines, moduleDirectory);
 
-    const progress = await this.phases();
+    const progress = this.phases();
     const { rounds } = flags;
     // With an exported NOKV_CLUSTER, the user may have meant a workdir, so the flag must not admit a load to an application's cluster.
     const isOverwriting = flags.overwrite && (connect === undefined || this.isGiven('cluster'));

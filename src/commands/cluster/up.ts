@@ -1,6 +1,7 @@
 import { integer, option } from '@oclif/core/flags';
 import { shellWord } from '../../base/text/shell-word.js';
 import { BaseCommand } from '../../cli/command/base-command.js';
+import { STARTING_NODES } from '../../cli/command/long-work.js';
 import { cacheFlags } from '../../cli/flags/cache-flags.js';
 import {
   initialRegionFlags,
@@ -76,14 +77,14 @@ export default class ClusterUp extends BaseCommand<typeof ClusterUp> {
       cache: cacheOptionsOf(flags),
       ...initialRegionsOf(flags),
     };
-    const raised = await Playground.up(flags.home, wanted, flags.wait, signal);
-    const { cluster, started, problem } = raised;
-    if (problem !== '') {
+    const starting = Playground.up(flags.home, wanted, flags.wait, signal).then(async (raised) => {
+      if (raised.problem === '') return raised;
       // Without --detach this command owns the nodes, so it must stop them before it fails.
-      if (!flags.detach) await cluster.stop(started, STOP_MS);
+      if (!flags.detach) await raised.cluster.stop(raised.started, STOP_MS);
       signal.throwIfAborted();
-      throw cluster.unhealthy(problem);
-    }
+      throw raised.cluster.unhealthy(raised.problem);
+    });
+    const { cluster, started } = await this.during(STARTING_NODES, starting);
     const result = {
       home: cluster.home,
       nodes: cluster.nodes(),

@@ -1,4 +1,5 @@
 import { string } from '@oclif/core/args';
+import { unlessAborted } from '../../base/time/aborted.js';
 import { NokvError } from '../../base/errors.js';
 import { harmlessCell } from '../../base/text/harmless-text.js';
 import { BaseCommand } from '../../cli/command/base-command.js';
@@ -44,7 +45,7 @@ export default class IndexDrop extends BaseCommand<typeof IndexDrop> {
     const store = await openRowsToWrite(flags, flags.options, { createIfMissing: false });
     try {
       const rows = await openCollection(store, flags.collection);
-      if (!(await rows.dropIndex(index))) throw this.#notFound();
+      if (!(await unlessAborted(rows.dropIndex(index), this.signal))) throw this.#notFound();
     } finally {
       await store.close();
     }

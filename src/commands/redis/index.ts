@@ -213,7 +213,7 @@ export default class Redis extends BaseCommand<typeof Redis> {
     const interrupted = this.interrupted();
     this.reloadOnHangup();
     const { startRedisNode } = await import('../../node/redis/redis-node.js');
-    const node = await startRedisNode(nodeOptions(flags, this.config.version));
+    const node = await this.connecting(startRedisNode(nodeOptions(flags, this.config.version)));
     inlineMore();
     keepRequestsYoung();
     try {

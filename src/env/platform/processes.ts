@@ -37,6 +37,21 @@ export function isClosedPipe({ code }: NodeJS.ErrnoException): boolean {
   return code === 'EPIPE' || (IS_WINDOWS && code === 'EOF');
 }
 
+/**
+ * True if another process group has the terminal of this process in the foreground. Node has no `tcgetpgrp`, so only Linux can tell, by
+ * the fields pgrp and tpgid of /proc/self/stat (proc_pid_stat(5)). Elsewhere the result is false.
+ */
+export function isBackgroundJob(): boolean {
+  if (process.platform !== 'linux') return false;
+  try {
+    const stat = readFileSync('/proc/self/stat', 'latin1');
+    const [, , group, , , foreground] = stat.slice(stat.lastIndexOf(')') + 2).split(' ');
+    return Number(foreground) > 0 && foreground !== group;
+  } catch {
+    return false;
+  }
+}
+
 /** Marks a start time that comes from ps. It cannot be compared with one from /proc. */
 export const PS_PREFIX = 'ps:';
 const PS_TIMEOUT_MS = 5_000;

@@ -1,5 +1,6 @@
 /** Turns the workdir of a stopped store into that of a store without replicas, which the leaders of its regions then fill again. */
 import type { Env } from '../../base/env.js';
+import { unlessAborted } from '../../base/time/aborted.js';
 import { CorruptionError, NokvError } from '../../base/errors.js';
 import { lockOffThread, lockPatiently } from '../../base/files/patient-lock.js';
 import { runOffThread } from '../../base/files/sync-steps.js';
@@ -32,6 +33,7 @@ export async function rejoinStore(
   workdir: string,
   admin: ClusterAdmin,
   env: Env = createNodeEnv(),
+  signal: AbortSignal = new AbortController().signal,
 ): Promise<Rejoined> {
   const { mode, storeId, clusterId: named = '' } = readMode(env.fs, workdir);
   if (mode !== CLUSTER || storeId === undefined || isPdStore(storeId)) {
@@ -45,7 +47,11 @@ export async function rejoinStore(
   let clusterId: string;
   let oldFiles: string | undefined;
   try {
-    clusterId = checkCluster(new ClusterStatus(await admin.statuses()), named, storeId);
+    clusterId = checkCluster(
+      new ClusterStatus(await unlessAborted(admin.statuses(), signal)),
+      named,
+      storeId,
+    );
     oldFiles = await runOffThread(setAsideSteps(env.fs, workdir));
   } finally {
     lock.release();

@@ -4,7 +4,7 @@
  */
 
 /** Steps between two turns of the event loop, in which signals and timers of the real process get their chance. */
-const STEPS_PER_TURN = 20_000;
+const STEPS_PER_TURN = 2000;
 
 /** Calls `step` until it returns false. @throws the error of `step`, or the reason of an unhandled rejection */
 export function runTicks(step: () => boolean): Promise<void> {

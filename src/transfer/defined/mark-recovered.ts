@@ -4,6 +4,7 @@ import { NokvError } from '../../base/errors.js';
 import { gapsBetween, overlaps, type UserRange } from '../../base/key-range.js';
 import { COLLECTIONS_MARK } from '../../base/rows/collection-key.js';
 import { unescapeText } from '../../base/text/escaped-text.js';
+import { unlessAborted } from '../../base/time/aborted.js';
 import {
   type ApplyOptions,
   applyRecovery,
@@ -69,17 +70,25 @@ export async function recoverAndMark(
     onUnmarked(error as NokvError);
   };
   const planned = plan.ranges.map(rangeOf);
+  const { signal } = options;
   let hasBegun = false;
   const beforeChanges = async (): Promise<void> => {
     await mark(planned, 'before').catch(onlyOperational);
+    signal?.throwIfAborted();
     hasBegun = true;
   };
-  const report = await applyRecovery(env, plan, { ...options, ...connection, beforeChanges }).catch(
-    async (error: unknown) => {
+  const applying = applyRecovery(env, plan, { ...options, ...connection, beforeChanges });
+  // Before the first change, an abort need not wait for nodes that do not answer. Afterwards the marks must follow the last step.
+  const ending = signal === undefined ? applying : unlessAborted(applying, signal);
+  const report = await ending
+    .catch((error: unknown) => {
+      if (!hasBegun) throw error;
+      return applying;
+    })
+    .catch(async (error: unknown) => {
       if (hasBegun) await mark(planned, 'failed').catch(noteUnmarked);
       throw error;
-    },
-  );
+    });
   await mark([...planned, ...report.regions.map(rangeOf)], 'done').catch(noteUnmarked);
   return report;
 }
