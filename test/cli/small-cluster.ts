@@ -10,6 +10,8 @@ export interface SmallCluster {
   /** The metrics URLs of the store and of PD. */
   readonly storeMetrics: string;
   readonly pdMetrics: string;
+  /** Sends a signal to both processes. */
+  signal(name: NodeJS.Signals): void;
 }
 
 interface Ready {
@@ -29,8 +31,10 @@ export async function startSmallCluster(): Promise<SmallCluster> {
     config,
     JSON.stringify({ cluster_id: 'small', pd: { members: [member] }, stores: [store] }),
   );
+  const servers: NokvProcess[] = [];
   const start = async (...args: string[]): Promise<Ready> => {
     const server = new NokvProcess([...args, '--config', config, '--json'], {}, options);
+    servers.push(server);
     return JSON.parse(await server.line('"ready"')) as Ready;
   };
   const [pd, node] = await Promise.all([
@@ -39,5 +43,8 @@ export async function startSmallCluster(): Promise<SmallCluster> {
   ]);
   const url = node.metrics ?? '';
   while ((await fetch(`${url}/health`)).status !== 200);
-  return { address: addr ?? '', storeMetrics: url, pdMetrics: pd.http ?? '' };
+  const signal = (name: NodeJS.Signals): void => {
+    for (const { child } of servers) child.kill(name);
+  };
+  return { address: addr ?? '', storeMetrics: url, pdMetrics: pd.http ?? '', signal };
 }
