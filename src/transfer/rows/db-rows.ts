@@ -2,38 +2,27 @@
 import { EMPTY_BYTES } from '../../base/bytes/bytes.js';
 import type { Db } from '../../engine/db.js';
 import type { DbIterator } from '../../engine/read/db-iterator.js';
-import type { EntryCursor } from '../../engine/iterators/entry-cursor.js';
-import type { OwnedRows, RowMaker, ValueCopier } from '../../engine/read/row.js';
 import type { ReadOptions } from '../../engine/requests.js';
 import { familyOf, SYSTEM_FAMILY } from '../../requests/families.js';
 import type { DeleteOptions, PutOptions, WriteOptions } from '../../requests/types.js';
 import { FORMAT_REDIS_7_4 } from '../../engine/write/format-gate.js';
 import type { OpenCollections } from '../../indexes/open-collections.js';
-import type {
-  ImportNotes,
-  RowPages,
-  RowRange,
-  RowStore,
-  RowWrite,
-  StoredRow,
-} from './row-store.js';
+import type { ImportNotes, RowRange, RowStore, RowWrite, StoredRow } from './row-store.js';
 
 /** A page ends with the row that reaches either limit. */
-const PAGE_ROWS = 256;
-const PAGE_BYTES = 256 * 1024;
+export const PAGE_ROWS = 256;
+export const PAGE_BYTES: number = 256 * 1024;
 /** The time argument that makes an entry reader use the current time. */
 const NOW = 0;
 
 export class DbRows implements RowStore {
   readonly notes: ImportNotes;
   readonly #db: Db;
-  readonly #mayPause: boolean;
   /** The write queues of the index layer, which the engine's `close` does not wait for. */
   #openCollections: OpenCollections | undefined;
 
-  /** Takes ownership of `db`, and closes it in `close`. With `mayPause`, scans are asynchronous. */
-  constructor(db: Db, mayPause = false) {
-    this.#mayPause = mayPause;
+  /** Takes ownership of `db`, and closes it in `close`. */
+  constructor(db: Db) {
     this.#db = db;
     this.notes = {
       columnFamily: SYSTEM_FAMILY,
@@ -61,41 +50,7 @@ export class DbRows implements RowStore {
     return Promise.resolve(row);
   }
 
-  scan(range: RowRange): RowPages {
-    return this.#mayPause ? this.#scanWithPauses(range) : this.#scanAtOnce(range);
-  }
-
-  /** Gigabytes of deleted or expired entries may lie between two rows. This scan lets the process receive signals meanwhile. */
-  async *#scanWithPauses(range: RowRange): AsyncGenerator<readonly StoredRow[], void, void> {
-    const { limit = Infinity, ...options } = range;
-    const scan = this.#db.scan(limit === Infinity ? options : range);
-    scan.decodeCopiesWith(storedRowMaker, false);
-    try {
-      for (let isOnRow = true; isOnRow;) {
-        const page: StoredRow[] = [];
-        try {
-          for (let bytes = 0; page.length < PAGE_ROWS && bytes < PAGE_BYTES;) {
-            const next = scan.nextAsync();
-            const row = (next instanceof Promise ? await next : next) as StoredRow | undefined;
-            if (row === undefined) {
-              isOnRow = false;
-              break;
-            }
-            page.push(row);
-            bytes += row.key.length + row.value.length;
-          }
-        } catch (error) {
-          if (page.length > 0) yield page;
-          throw error;
-        }
-        if (page.length > 0) yield page;
-      }
-    } finally {
-      scan.close();
-    }
-  }
-
-  *#scanAtOnce(range: RowRange): Generator<readonly StoredRow[], void, void> {
+  *scan(range: RowRange): Generator<readonly StoredRow[], void, void> {
     const {
       limit = Infinity,
       reverse = false,
@@ -161,15 +116,6 @@ export class DbRows implements RowStore {
     const close = (): Promise<void> => this.#db.close();
     return this.#openCollections?.afterWrites(close) ?? close();
   }
-}
-
-function storedRowMaker(values: ValueCopier): RowMaker<StoredRow> {
-  return {
-    rowOf: (bytes, value) => {
-      const row = (values as OwnedRows).rowOf(bytes, value);
-      return { key: row.key, value: row.value, expiresAt: (bytes as EntryCursor).expiresAt };
-    },
-  };
 }
 
 function rowAt(iterator: DbIterator, keysOnly: boolean): StoredRow {

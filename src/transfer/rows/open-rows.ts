@@ -5,6 +5,7 @@ import { NodeClock } from '../../env/node-clock.js';
 import { openDb } from '../../engine/db.js';
 import { createNodeEnv } from '../../env/node-env.js';
 import { DbRows } from './db-rows.js';
+import { scanWithPauses } from './pausing-scan.js';
 import type { RowStore } from './row-store.js';
 import type { ClusterFlags } from '../../client/connect-to.js';
 import { mustHaveRoom, openWorkdir, type OwnOptions } from '../../api/open-workdir.js';
@@ -26,7 +27,10 @@ export async function openRowsToRead(place: RowPlace): Promise<RowStore> {
       'Cannot read the past of a workdir: only a cluster keeps it',
     );
   }
-  return new DbRows(await openDb(createNodeEnv(), workdir, { readOnly: true }), true);
+  const db = await openDb(createNodeEnv(), workdir, { readOnly: true });
+  const rows: RowStore = new DbRows(db);
+  rows.scan = (range) => scanWithPauses(db, range);
+  return rows;
 }
 
 /**

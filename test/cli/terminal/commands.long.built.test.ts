@@ -90,9 +90,9 @@ describe.runIf(hasLinux('/proc') && hasProgram('script'))('on a terminal', async
     for (const name of one.copies ?? [])
       cpSync(join(base, name), join(cwd, name), { recursive: true });
     if (one.args.includes('--home home'))
-      onTestFinished(
-        async () => void (await nokvAsync(['cluster', 'down', '--yes', '--home', 'home'], {}, cwd)),
-      );
+      onTestFinished(async () => {
+        await nokvAsync(['cluster', 'down', '--yes', '--home', 'home'], {}, cwd);
+      });
     await runAll(one.before, cwd);
     const known = [...readdirSync(cwd), '.probe'];
     const ADDRESS = `127.0.0.1:${await freePort()}`;
