@@ -47,6 +47,7 @@ export class Supervisor {
   #isSignalTaken = false;
   #interruptedProgress: Progress | undefined;
   #timer: NodeJS.Timeout | undefined;
+  #noteTimer: NodeJS.Timeout | undefined;
 
   constructor(host: SupervisorHost) {
     this.#host = host;
@@ -116,6 +117,7 @@ export class Supervisor {
   dispose(): void {
     this.#source?.dispose();
     clearTimeout(this.#timer);
+    clearTimeout(this.#noteTimer);
     for (const text of this.#texts.splice(0)) StatusLine.of(process.stderr).remove(text);
   }
 
@@ -139,9 +141,15 @@ export class Supervisor {
       process.exit(reason.exit);
     }
     if (!isCtrlC) return;
+    if (this.#work === undefined) {
+      // The log of a server bypasses the status line, so the note gets a line of its own.
+      if (process.stderr.isTTY && !this.#isQuiet)
+        this.#noteTimer = setTimeout(() => process.stderr.write(`${STOPPING}\n`), SILENCE_MS);
+      return;
+    }
     const signalMs = performance.now();
     this.#show(() => (performance.now() - signalMs < SILENCE_MS ? undefined : STOPPING));
-    if (this.#work?.hasPeers === true && this.#work.mustCleanUp !== true)
+    if (this.#work.hasPeers === true && this.#work.mustCleanUp !== true)
       this.#timer = setTimeout(() => this.#stopWaiting(reason), PEER_WAIT_MS);
   }
 

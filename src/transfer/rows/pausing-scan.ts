@@ -4,8 +4,8 @@
  */
 import type { Db } from '../../engine/db.js';
 import type { EntryCursor } from '../../engine/iterators/entry-cursor.js';
-import { userKeyOf } from '../../engine/key.js';
-import type { RowMaker, ValueCopier } from '../../engine/read/row.js';
+import { type RowMaker, userKey, type ValueCopier } from '../../engine/read/row.js';
+import { ValueMemory } from '../../engine/read/value-memory.js';
 import { PAGE_BYTES, PAGE_ROWS } from './db-rows.js';
 import type { RowRange, StoredRow } from './row-store.js';
 
@@ -40,10 +40,11 @@ export async function* scanWithPauses(
 }
 
 function storedRowMaker(values: ValueCopier): RowMaker<StoredRow> {
+  const keys = new ValueMemory();
   return {
     rowOf: (bytes, value) => {
       const { keyBytes, keyStart, keyLength, expiresAt } = bytes as EntryCursor;
-      const key = userKeyOf(keyBytes.subarray(keyStart, keyStart + keyLength));
+      const key = userKey(keyBytes, keyStart, keyLength, keys);
       return { key, value: value ?? values.copyValue(bytes), expiresAt };
     },
   };

@@ -287,7 +287,12 @@ export const ON_CLUSTER: Cases<LastingCase> = {
     needsClusterToStop: true,
   },
   export: { args: `--out out.jsonl ${SLOWLY}`, shows: /Exporting: / },
-  redis: { args: '--addr $ADDRESS', shows: /Stop +Ctrl-C/, stops: /stopped/ },
+  redis: {
+    args: '--addr $ADDRESS',
+    shows: /Stop +Ctrl-C/,
+    stops: /stopped/,
+    needsClusterToStop: true,
+  },
   top: { args: '', shows: /\d\d:\d\d:\d\d/, stops: /^/, isInteractive: true },
   ui: { args: '--no-open', shows: /Open http/, stops: /stopped/ },
   undo: [

@@ -18,12 +18,12 @@ import { setTimeout } from 'node:timers/promises';
 import { afterAll, beforeAll, describe, expect, it, type TestContext } from 'vitest';
 import { IS_FULL } from '../../depth.js';
 import { suiteDirectory } from '../../env/temp-directory.js';
-import { freePort } from '../../ports.js';
+import { freePort, reserveClusterPorts } from '../../ports.js';
 import { hasLinux, hasProgram } from '../../requires.js';
 import { startSmallCluster } from '../small-cluster.js';
 import { nokvAsync, outputOf, ROOT, type Variables } from '../spawn.js';
 import * as cases from './cases.js';
-import { COLUMNS, type Mode, Session } from './session.js';
+import { type Mode, Session } from './session.js';
 import { buildStage, LARGE_BYTES } from './stage.js';
 
 /** The promise of docs/reference/cli.md. */
@@ -68,6 +68,7 @@ it('has a case for every command, and for no other', () => {
 
 describe.runIf(hasLinux('/proc') && hasProgram('script'))('on a terminal', async () => {
   const base = suiteDirectory();
+  reserveClusterPorts();
   const peer = createServer((socket) => socket.on('error', () => undefined).resume());
   const shared: Record<string, string> = { SLOW_WORLD_DATA: base };
 
@@ -142,7 +143,7 @@ describe.runIf(hasLinux('/proc') && hasProgram('script'))('on a terminal', async
     expectRestored(session);
     const errors = screen.slice(screen.lastIndexOf('Error: ')).split('\n');
     const own = [...session.drawn.filter((line) => SPINNER.test(line)), ...errors];
-    expect(own.filter((line) => line.length > COLUMNS)).toEqual([]);
+    expect(own.filter((line) => line.length > session.width)).toEqual([]);
     if (one.stops !== undefined) return expect(screen).toMatch(one.stops);
     expect(screen).toMatch(/Error: Interrupted.*\[NOKV_INTERRUPTED\]\n {2}hint: /s);
     // The general hint does not say what is done.
@@ -187,8 +188,10 @@ describe.runIf(hasLinux('/proc') && hasProgram('script'))('on a terminal', async
   describe.concurrent('work that lasts:', () => {
     for (const one of listOf(cases.LASTING))
       for (const mode of MODES)
-        it(`${one.args}, ${mode}`, (context) =>
-          check(one, mode, one.stops ? {} : SLOW_DISK, context));
+        // Two local clusters that start at the same time would choose the same ports.
+        it(`${one.args}, ${mode}`, { concurrent: !one.args.includes('--home home') }, (context) =>
+          check(one, mode, one.stops ? {} : SLOW_DISK, context),
+        );
   });
 
   describe.concurrent('a peer that never answers:', () => {

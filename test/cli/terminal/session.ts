@@ -7,13 +7,13 @@ import { stripVTControlCharacters } from 'node:util';
 import { vi } from 'vitest';
 import { cleanEnv, ROOT, RUN_JS, type Variables } from '../spawn.js';
 
-export const COLUMNS = 80;
+const COLUMNS = 80;
 
 /** `background` starts the command with &. `sizeless` is a terminal with 0 columns and 0 rows. */
 export type Mode = 'foreground' | 'background' | 'sizeless';
 
 const WAIT = { timeout: 20_000, interval: 20 };
-const START = /^started (\d+) (\S+) (\S+)\r\n/;
+const START = /started (\d+) (\S+) (\S+)\r\n/;
 const END = /ended (\d+) (\S+)\r\n/;
 
 /** The trap keeps the shell alive at Ctrl-C. Job control is on only where it is needed, because it would repair the terminal's modes. */
@@ -25,6 +25,8 @@ function scriptOf(args: string, mode: Mode): string {
 }
 
 export class Session {
+  /** The width of the terminal. Nothing is wrapped on a terminal without a size. */
+  readonly width: number;
   readonly #child: ChildProcessWithoutNullStreams;
   readonly #closed: Promise<unknown>;
   readonly #probe: string;
@@ -32,6 +34,7 @@ export class Session {
 
   /** `args` are shell words. fixtures/slow-world.cjs describes the variables that slow the command down. */
   constructor(args: string, mode: Mode, cwd: string, variables: Variables) {
+    this.width = mode === 'sizeless' ? Infinity : COLUMNS;
     this.#probe = join(cwd, '.probe');
     const env = cleanEnv({
       ...{ NODE: process.execPath, RUN_JS, SHELL: '/bin/sh', TERM: 'xterm', HOME: cwd },
