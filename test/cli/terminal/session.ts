@@ -39,7 +39,7 @@ export class Session {
     const env = cleanEnv({
       ...{ NODE: process.execPath, RUN_JS, SHELL: '/bin/sh', TERM: 'xterm', HOME: cwd },
       ...{ CI: undefined, COLUMNS: undefined, TMPDIR: join(cwd, 'tmp') },
-      NODE_OPTIONS: `--require "${join(ROOT, 'test/cli/fixtures/slow-world.cjs')}"`,
+      NODE_OPTIONS: `${process.env['NODE_OPTIONS'] ?? ''} --require "${join(ROOT, 'test/cli/fixtures/slow-world.cjs')}"`,
       SLOW_WORLD_PROBE: this.#probe,
       ...variables,
     });
