@@ -21,7 +21,7 @@ export class InterruptSource {
   #hasSignal = false;
 
   /** `onFirstSignal` runs before the listeners of the AbortSignal. */
-  constructor(onFirstSignal: (reason: Interrupted) => void) {
+  constructor(onFirstSignal: (reason: Interrupted) => void = () => undefined) {
     this.#onFirstSignal = onFirstSignal;
     process.on('SIGINT', this.#onSigint);
     for (const name of STOP_SIGNALS) process.on(name, this.#onSigterm);
