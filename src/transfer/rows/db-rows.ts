@@ -10,8 +10,8 @@ import type { OpenCollections } from '../../indexes/open-collections.js';
 import type { ImportNotes, RowRange, RowStore, RowWrite, StoredRow } from './row-store.js';
 
 /** A page ends with the row that reaches either limit. */
-const PAGE_ROWS = 256;
-const PAGE_BYTES = 256 * 1024;
+export const PAGE_ROWS = 256;
+export const PAGE_BYTES: number = 256 * 1024;
 /** The time argument that makes an entry reader use the current time. */
 const NOW = 0;
 
