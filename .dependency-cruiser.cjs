@@ -46,7 +46,7 @@ const LAYERS = [
 /** Packages that the build puts into the published files. */
 const BUNDLED =
   '^node_modules/(@aws-sdk/client-s3|@codemirror/[^/]+|@lezer/highlight|@oclif/[^/]+|@peculiar/x509|abstract-level|chalk|cli-table3|' +
-  'csv-parse|diff|msgpackr|preact|reflect-metadata|smol-toml|valibot)/';
+  'csv-parse|diff|msgpackr|ora|preact|reflect-metadata|smol-toml|valibot)/';
 /** The Redis gateway without its backends. */
 const GATEWAY = 'redis/(?!backend/)';
 
@@ -281,9 +281,9 @@ const packageRules = [
   ),
   rule(
     'library-without-terminal',
-    'oclif, chalk and cli-table3 belong to the command line.',
+    'oclif, chalk, ora and cli-table3 belong to the command line.',
     { path: '^src/', pathNot: '^src/(cli|commands)/' },
-    { path: 'node_modules/(@oclif|chalk|cli-table3)/' },
+    { path: 'node_modules/(@oclif|chalk|ora|cli-table3)/' },
   ),
 ];
 

@@ -10,6 +10,13 @@ interface Watched {
   advance: (ms: number) => void;
 }
 
+/** Since Node 26, one call of `read` returns only one chunk. */
+function textIn(stream: PassThrough): string {
+  let text = '';
+  for (let chunk; (chunk = stream.read() as Buffer | null) !== null;) text += String(chunk);
+  return text;
+}
+
 async function watch(options: {
   /** The width of the terminal, or undefined if there is no terminal. */
   columns?: number;
@@ -32,12 +39,7 @@ async function watch(options: {
   });
   return {
     progress,
-    lines: () => {
-      // Since Node 26, one call of `read` returns only one chunk.
-      let text = '';
-      for (let chunk; (chunk = stream.read() as Buffer | null) !== null;) text += String(chunk);
-      return text.split('\n').slice(0, -1);
-    },
+    lines: () => textIn(stream).split('\n').slice(0, -1),
     advance: (ms) => {
       nowMs += ms;
     },
@@ -57,7 +59,7 @@ describe('Progress on a terminal', () => {
       nowMs: () => Date.now(),
       stream: stream as unknown as NodeJS.WriteStream,
     });
-    const written = (): string => String(stream.read() ?? '');
+    const written = (): string => textIn(stream);
     /** The text of the last redraw, without the spinner. */
     const line = () => stripVTControlCharacters(written()).split('\r').at(-1)?.slice(2);
     return { progress, stream, written, line };

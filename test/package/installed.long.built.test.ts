@@ -112,6 +112,7 @@ describe('the package', () => {
       'abstract-level',
       'cli-table3',
       'csv-parse',
+      'ora',
       'smol-toml',
     ]) {
       expect(text).toMatch(new RegExp(`^${name} \\d.*\\nLicence: \\S+`, 'm'));

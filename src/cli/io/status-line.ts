@@ -2,13 +2,14 @@
  * The last line of the terminal, on which a command shows what it is doing.
  *
  * Each write is complete by itself: the line changes no mode of the terminal, and does not hide the cursor. So Ctrl-C and Ctrl-Z keep
- * working, a background job is not suspended, and a killed process leaves nothing to restore.
+ * working, a background job is not suspended, and a killed process leaves nothing to restore. ora therefore only supplies the frames of the
+ * spinner, and is loaded when the first line is shown.
  */
+import type { Ora } from 'ora';
 import { harmless } from '../../base/text/harmless-text.js';
 import { isBackgroundJob } from '../../env/platform/processes.js';
 
 const REDRAW_MS = 100;
-const FRAMES = process.platform === 'win32' ? '-\\|/' : '⠋⠙⠹⠸⠼⠴⠦⠧⠇⠏';
 const ERASE = '\r\x1b[K';
 /** Wrapping is off while the text is written, so the terminal clips the line even if it has wide characters. */
 const [NO_WRAP, WRAP] = ['\x1b[?7l', '\x1b[?7h'];
@@ -31,7 +32,7 @@ export class StatusLine {
   readonly #texts: StatusText[] = [];
   #unhooks: (() => void)[] = [];
   #timer: NodeJS.Timeout | undefined;
-  #frame = 0;
+  #spinner: Ora | undefined;
   #drawnMs = 0;
   #outputMs = 0;
   #isVisible = false;
@@ -41,6 +42,11 @@ export class StatusLine {
 
   private constructor(stream: NodeJS.WriteStream) {
     this.#stream = stream;
+    // If the package has been replaced under a running command, the line goes without its spinner.
+    void import('ora').then(
+      ({ default: ora }) => (this.#spinner = ora({ stream, color: false })),
+      () => undefined,
+    );
   }
 
   static of(stream: NodeJS.WriteStream): StatusLine {
@@ -88,7 +94,7 @@ export class StatusLine {
     const text = this.#texts.at(-1)?.(width, this.#drawnMs - this.#outputMs);
     if (text === undefined || this.#isLineTaken || this.#isInBackground()) return;
     const shown = harmless(text).replaceAll('\n', ' ').slice(0, width);
-    const frame = FRAMES.charAt(this.#frame++ % FRAMES.length);
+    const frame = this.#spinner?.frame().trim() ?? '-';
     this.#write(`\r${NO_WRAP}${frame} ${shown}\x1b[K${WRAP}`);
     this.#isVisible = true;
   }
