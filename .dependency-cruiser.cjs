@@ -179,6 +179,8 @@ const isolationRules = [
       'env/(platform/(processes|shells)|stop-file|node-keys)\\.ts$',
       // A command loads this file only if it was given a key.
       'config/key-file\\.ts$',
+      // A command loads this file only after it has met corruption.
+      'diagnose/inspect/corruption-advice\\.ts$',
       'metrics/stats-fields\\.ts$',
       'diagnose/checks/diagnosis\\.ts$',
       'raftstore/scrub/sweep-limits\\.ts$',

@@ -34,6 +34,11 @@ export interface WorkdirSurvey extends DiskSurvey {
   /** The files of the database that Git tracks. Git is asked only if a process may have the workdir open. */
   readonly trackedFiles: readonly string[];
   readonly problems: readonly Finding[];
+  /** The step that repairs the corruption of a node or of a migration, and the regions that each corrupt file affects. */
+  readonly repair?: {
+    readonly hint: string;
+    readonly regions: ReadonlyMap<string, readonly number[]>;
+  };
   readonly totalBytes: number;
   readonly walBytes: number;
   readonly orphanBytes: number;

@@ -28,6 +28,7 @@ import {
 } from '../engine/files/mode-file.js';
 import { timestampOf } from '../base/time/timestamp.js';
 import { WRITE_BYTES_MAX } from '../rpc/messages/kv.js';
+import { corruptionHint } from '../raftstore/repair/corruption-hint.js';
 
 export interface Plan {
   readonly workdir: string;
@@ -171,6 +172,8 @@ class Planning {
   }
 
   get #repair(): string {
+    const ofNode = corruptionHint(this.#env.fs, this.#workdir);
+    if (ofNode !== undefined) return ofNode;
     return `"nokv check ${this.#workdirFlag}" shows all of it, "nokv repair ${this.#workdirFlag} --out NEW" saves the rest`;
   }
 

@@ -37,6 +37,7 @@ import { isStrayName } from '../base/files/stray-names.js';
 import { runOffThread } from '../base/files/sync-steps.js';
 import { DATA_FAMILIES } from '../engine/key.js';
 import { unlockDamagedWorkdir } from '../engine/unlock-workdir.js';
+import { corruptionHint } from '../raftstore/repair/corruption-hint.js';
 
 /** What could not be read, and what that means for the rest. */
 export interface SalvageReport {
@@ -233,7 +234,9 @@ function descendantOf({ fs }: Env, workdir: string, identity: string | undefined
 /** A cluster store is not a complete database, so it cannot be salvaged. It is rebuilt from the other replicas instead. */
 function mustBeStandalone({ fs }: Env, workdir: string): void {
   const found = readMode(fs, workdir);
-  if (found.mode !== STANDALONE) throw wrongMode(workdir, found, [STANDALONE]);
+  if (found.mode === STANDALONE) return;
+  const error = wrongMode(workdir, found, [STANDALONE]);
+  throw Object.assign(error, { hint: corruptionHint(fs, workdir) ?? error.hint });
 }
 
 /** A workdir of a newer release may well be intact. This build would find no rows in it, and pass an empty database off as its copy. */

@@ -8,8 +8,14 @@
 import type { Command } from '@oclif/core/command';
 import { NokvError } from '../../base/errors.js';
 import type { Finding } from '../../engine/inspect/findings.js';
+import type { CorruptionAdvice } from '../../diagnose/inspect/corruption-advice.js';
 import { BaseCommand } from './base-command.js';
-import { FINDING_INDENT, findingLines, lacksManifest } from '../reports/findings-text.js';
+import {
+  FINDING_INDENT,
+  findingLines,
+  lacksManifest,
+  regionsText,
+} from '../reports/findings-text.js';
 import type { KeyFormat } from '../format/key-format.js';
 import { foldOnTerminal } from '../format/fold.js';
 import { type Column, type Row, type Table, tableLines } from '../format/table.js';
@@ -20,7 +26,10 @@ export abstract class InspectingCommand<T extends typeof Command> extends BaseCo
     return !this.jsonEnabled() && process.stdout.isTTY;
   }
 
-  /** Prints the findings and sets the exit status. Call it after the rest of the report. `hint` replaces the usual hint for corruption. */
+  /**
+   * Prints the findings and sets the exit status. Call it after the rest of the report. `hint` replaces the usual hint for a corrupt
+   * embedded database.
+   */
   protected async showFindings(
     findings: readonly Finding[],
     keyFormat: KeyFormat = 'auto',
@@ -32,8 +41,20 @@ export abstract class InspectingCommand<T extends typeof Command> extends BaseCo
         await this.paragraph(line, FINDING_INDENT);
     }
     await this.output.flush();
-    const error = corruptionError(findings, hint) ?? newerFormatError(findings);
+    const advice = await this.#adviceOn(findings);
+    const error =
+      corruptionError(findings, advice?.hint ?? hint, advice?.regions) ??
+      newerFormatError(findings);
     if (error !== undefined) this.failWith(error);
+  }
+
+  /** Resolves to undefined if nothing is corrupt. */
+  async #adviceOn(findings: readonly Finding[]): Promise<CorruptionAdvice | undefined> {
+    if (!findings.some(isCorruption)) return undefined;
+    const { file } = this.args as { file?: string };
+    const { workdir } = this.flags as { workdir?: string };
+    const { adviseOnCorruption } = await import('../../diagnose/inspect/corruption-advice.js');
+    return adviseOnCorruption({ file, workdir }, findings);
   }
 
   /** Says on a terminal why a listing is empty, unless the findings explain that. */
@@ -82,22 +103,27 @@ function newerFormatError(findings: readonly Finding[]): NokvError | undefined {
   });
 }
 
+const isCorruption = ({ kind }: Finding): boolean => kind === 'damage' || kind === 'missing';
+
 /** Returns the error for the first corrupt or missing file, if there is one. */
 function corruptionError(
   findings: readonly Finding[],
   hint: string | undefined,
+  regions: CorruptionAdvice['regions'] = new Map(),
 ): NokvError | undefined {
-  const bad = findings.filter(({ kind }) => kind === 'damage' || kind === 'missing');
+  const bad = findings.filter(isCorruption);
   const [first] = bad;
   if (first === undefined) return undefined;
   const more = bad.length > 1 ? `, and ${bad.length - 1} more` : '';
   const { file, offset, what } = first;
+  const affected =
+    regions.size === 0 ? {} : { regions: [...new Set([...regions.values()].flat())].join(',') };
   return new NokvError(
     'NOKV_CORRUPTION',
     `Damage found in ${file} at offset ${offset}: ${what}${more}`,
     {
-      ...(hint === undefined ? {} : { hint }),
-      details: { file, offset, what, findings: bad.length },
+      ...(hint === undefined ? {} : { hint: regionsText(regions) + hint }),
+      details: { file, offset, what, findings: bad.length, ...affected },
     },
   );
 }

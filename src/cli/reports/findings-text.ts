@@ -39,3 +39,16 @@ export function findingLines(
     return `${kind.padEnd(7)} ${place}: ${what}, ${keys}`;
   });
 }
+
+/** A hint names at most this many files, and this many regions for each. */
+const FILES_MAX = 3;
+const REGIONS_MAX = 10;
+
+/** Returns a sentence for each corrupt file, such as "00012.sst affects regions 2, 5. ". */
+export function regionsText(regions: ReadonlyMap<string, readonly number[]>): string {
+  const sentences = [...regions].slice(0, FILES_MAX).map(([file, ids]) => {
+    const more = ids.length > REGIONS_MAX ? ` and ${ids.length - REGIONS_MAX} more` : '';
+    return `${file} affects region${ids.length === 1 ? '' : 's'} ${ids.slice(0, REGIONS_MAX).join(', ')}${more}. `;
+  });
+  return sentences.join('') + (regions.size > FILES_MAX ? 'Further files are corrupt too. ' : '');
+}

@@ -17,6 +17,7 @@ import {
   BusyError,
   ClosedError,
   errorFromPlain,
+  refineHint,
   NokvError,
   type Outcome,
   TimeoutError,
@@ -509,9 +510,14 @@ const CLASSES: Readonly<Record<string, string>> = {
   NOKV_TIMEOUT: 'TimeoutError',
 };
 
+/** The general hint for corruption names `nokv repair`, which refuses the workdir of a store. */
+const CORRUPT_REPLICAS_HINT =
+  'No healthy replica has answered. Run "nokv doctor" on the cluster, and see docs/operations/self-healing.md#corruption';
+
 /** Rebuilds the error that a node has sent, with its original class. */
 function errorOf(failure: Failure, outcome: Outcome): Error {
   const { code, message, hint, details, isRetryable: retryable } = failure;
   const nokv = { code, hint, outcome, retryable, details };
-  return errorFromPlain({ name: CLASSES[code] ?? 'NokvError', message, stack: '', nokv });
+  const error = errorFromPlain({ name: CLASSES[code] ?? 'NokvError', message, stack: '', nokv });
+  return refineHint(error, 'NOKV_CORRUPTION', CORRUPT_REPLICAS_HINT) as Error;
 }

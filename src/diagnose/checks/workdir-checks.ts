@@ -58,12 +58,12 @@ function corruption(survey: WorkdirSurvey): Finding {
       'Restore the original MODE.json. Move it aside only if the directory was never migrated or served as a node.';
     return { ...found, advice, commands: [check] };
   }
-  if (survey.role === 'node') {
-    const advice =
-      'This is a node of a cluster. ' +
-      'If it does not start, let it fetch its replicas from the other nodes (docs/operations/self-healing.md): ' +
-      'run "nokv stores rejoin" for a store, or start a PD member with --join on an empty workdir.';
-    return { ...found, advice, commands: [check] };
+  if (survey.repair !== undefined) {
+    const affected = [...survey.repair.regions].map(
+      ([file, ids]) => `${file} affects region${ids.length === 1 ? '' : 's'} ${ids.join(', ')}`,
+    );
+    const advice = survey.repair.hint;
+    return { ...found, evidence: [...evidence, ...affected], advice, commands: [check] };
   }
   const stop = mayBeOpen(survey) ? 'Stop the process first. ' : '';
   return {

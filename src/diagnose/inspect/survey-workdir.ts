@@ -21,6 +21,7 @@ import { resolveOptions } from '../../engine/options.js';
 import { trackedFilesIn } from '../../env/git-files.js';
 import { createNodeEnv } from '../../env/node-env.js';
 import { isReadableByAll } from '../../env/private-files.js';
+import { adviseOnCorruption } from './corruption-advice.js';
 import { checkWorkdir } from './workdir.js';
 import { ownerOf } from './workdir-overview.js';
 
@@ -49,6 +50,8 @@ export async function surveyWorkdir(
       problems.filter(({ kind }) => kind === 'orphan').map(({ file }) => file),
     );
     const free = freeBytes(env, path);
+    const isCorrupt = problems.some(({ kind }) => kind === 'damage' || kind === 'missing');
+    const advice = isCorrupt ? await adviseOnCorruption({ workdir: path }, problems) : undefined;
     return {
       path,
       sparePath: sparePath(env.fs, path),
@@ -58,6 +61,7 @@ export async function surveyWorkdir(
       isReadableByAll: isReadableByAll(env.fs.join(path, CURRENT_NAME)),
       trackedFiles: state === 'running' || state === 'locked' ? await trackedIn(inspection) : [],
       problems,
+      ...(advice?.hint === undefined ? {} : { repair: { ...advice, hint: advice.hint } }),
       freeBytes: free === Infinity ? null : free,
       reserveBytes: reserveFor(storedBytes(inspection.version)),
       totalBytes: sumOfStoredBytes(inspection.files),

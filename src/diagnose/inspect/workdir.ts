@@ -9,7 +9,9 @@ import {
   type CheckOptions,
   type CheckReport,
 } from '../../engine/inspect/check-workdir.js';
-import type { Finding } from '../../engine/inspect/findings.js';
+import { MODE_NAME } from '../../engine/files/file-names.js';
+import { hasMode, hasRaftLog } from '../../engine/files/mode-file.js';
+import { FILE_MISSING, type Finding } from '../../engine/inspect/findings.js';
 import {
   checkManifest as checkManifestOf,
   dumpManifest as dumpManifestOf,
@@ -240,7 +242,14 @@ export async function checkWorkdir(
 ): Promise<CheckReport> {
   const report = await checkWith(inspectorEnv(), workdir, options);
   const { checkRaftLog } = await import('./check-raft-log.js');
-  const findings = checkRaftLog(inspectorEnv(), workdir);
+  const findings = [...checkRaftLog(inspectorEnv(), workdir), ...lostModeFile(workdir)];
   if (findings.length === 0) return report;
   return { ...report, is_sound: false, findings: [...report.findings, ...findings] };
+}
+
+/** Without its mode file, the workdir of a node does not start, and passes for an embedded database. */
+function lostModeFile(workdir: string): Finding[] {
+  const { fs } = inspectorEnv();
+  if (hasMode(fs, workdir) || !hasRaftLog(fs, workdir)) return [];
+  return [{ kind: 'missing', file: MODE_NAME, offset: 0, what: FILE_MISSING }];
 }

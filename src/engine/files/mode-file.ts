@@ -97,7 +97,7 @@ export function readMode(fs: Pick<Fs, 'join' | 'stat' | 'readFile'>, workdir: st
 
 export const MODE_HINT =
   'Put back MODE.json as it was, in UTF-8; move it aside if the directory was never migrated or served as a node. ' +
-  'For store N of a cluster, it may contain {"mode":"cluster","store_id":N}';
+  'For store N of a cluster, it may contain {"mode":"cluster","store_id":N}. Start a PD member with --join on an empty workdir';
 
 const NO_FILE: JsonObject = { mode: STANDALONE };
 

@@ -12,7 +12,7 @@
  */
 import type { Fs } from '../../base/env.js';
 import { CorruptionError, FormatError, IoError } from '../../base/errors.js';
-import { familyName, isEncodedKey, isFamilyEnd, userKeyOf } from '../key.js';
+import { FAMILY_SYSTEM, familyName, isEncodedKey, isFamilyEnd, userKeyOf } from '../key.js';
 
 export type FindingKind = 'damage' | 'format' | 'missing' | 'tail' | 'orphan' | 'foreign' | 'key';
 
@@ -25,6 +25,8 @@ export interface ReportedRange {
   readonly upper_family?: string;
   /** True if the range extends to the end of a column family. `upper` is then empty and meaningless. */
   readonly is_open_ended?: true;
+  /** True if both bounds are keys of the system family. It is not enumerable, so that it stays out of the reports. */
+  readonly isSystem?: true;
 }
 
 export interface Finding {
@@ -124,6 +126,8 @@ export function reportedRangeOf(lower: Uint8Array, upper: Uint8Array): ReportedR
   const open = isOpen ? { is_open_ended: isOpen } : {};
   const keys = { lower: userKeyOfBound(lower), upper: userKeyOfBound(upper), ...open };
   const [lowerFamily, upperFamily] = [lower[0] ?? 0, (upper[0] ?? 0) - (isOpen ? 1 : 0)];
+  if (lowerFamily === upperFamily && lowerFamily === FAMILY_SYSTEM)
+    Object.defineProperty(keys, 'isSystem', { value: true });
   if (lowerFamily === upperFamily) return keys;
   return {
     ...keys,

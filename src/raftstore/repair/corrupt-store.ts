@@ -2,8 +2,16 @@
 import type { Fs } from '../../base/env.js';
 import { type CorruptionDetails, CorruptionError, NokvError } from '../../base/errors.js';
 import { MODE_NAME } from '../../engine/files/file-names.js';
-import { hasDatabase, hasMode, hasRaftLog, MODE_HINT } from '../../engine/files/mode-file.js';
+import {
+  CLUSTER,
+  hasDatabase,
+  hasMode,
+  hasRaftLog,
+  MODE_HINT,
+  readMode,
+} from '../../engine/files/mode-file.js';
 import { rejoinCommand } from '../lifecycle/set-aside.js';
+import { corruptionHint, PD_MEMBER_HINT } from './corruption-hint.js';
 
 export const REJOIN_HINT =
   'If other nodes have healthy replicas, let this one fetch them again with "nokv stores rejoin"; see docs/operations/self-healing.md';
@@ -17,7 +25,7 @@ export function withRejoinHint(
   others: readonly string[],
 ): unknown {
   const hint = isPdMember
-    ? 'If the other PD members run, move this workdir away and start the member with --join'
+    ? PD_MEMBER_HINT
     : `To fetch the data from the other stores (docs/operations/self-healing.md), run: ${rejoinCommand(workdir, others)}`;
   if (!(error instanceof NokvError)) return error;
   // A Raft log shows that this is neither an embedded database nor a wrong path, which the engine's errors assume.
@@ -32,5 +40,8 @@ export function withRejoinHint(
   // The command needs the store id in the mode file.
   if (error.file.endsWith(MODE_NAME)) return error;
   const details = error.details as unknown as CorruptionDetails & { readonly what: string };
-  return new CorruptionError(details.what, details, { hint, cause: error });
+  // `stores rejoin` refuses a migrated workdir that has never been served.
+  const isServed = readMode(fs, workdir).mode === CLUSTER;
+  const suited = isServed ? hint : (corruptionHint(fs, workdir) ?? hint);
+  return new CorruptionError(details.what, details, { hint: suited, cause: error });
 }
