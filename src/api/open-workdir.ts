@@ -11,7 +11,6 @@ import { foreignNameIn, lostCurrent } from '../engine/inspect/workdir-files.js';
 import type { OpenOptions } from '../engine/options.js';
 import { settledPath } from '../engine/files/settled-path.js';
 import { createNodeEnv } from '../env/node-env.js';
-import type { Db as MemberDb } from './db.js';
 
 /** Loads options from a TOML file. @throws NokvError NOKV_INVALID naming file, line and key; NOKV_NOT_FOUND; IoError */
 export async function loadOptions(path: string): Promise<OpenOptions> {
@@ -72,31 +71,11 @@ async function joinOrOpen(env: Env, workdir: string, options: OpenOptions): Prom
   }
 }
 
-/**
- * Joins the processes that share a database. Resolves to undefined if the application does not use `multiProcess`, because a command that
- * then held the lock would keep the application out.
- * @throws the errors of `open` and `loadOptions`
- */
-export async function joinWorkdir(
-  workdir: string,
-  optionsFile: string | undefined,
-): Promise<MemberDb | undefined> {
-  const given = optionsFile === undefined ? {} : await loadOptions(optionsFile);
-  const env = createNodeEnv();
-  const path = settledPath(env.fs, workdir);
-  if (
-    env.fs.stat(path)?.isDirectory !== true ||
-    env.fs.stat(env.fs.join(path, CURRENT_NAME)) === undefined
-  )
-    throw notFound(env.fs, workdir, undefined);
-  if (!hasHadMembers(env.fs, path)) return undefined;
-  const { openMember } = await import('./member-db.js');
-  try {
-    return await openMember(env, workdir, { ...given, createIfMissing: false, multiProcess: true });
-  } catch (error) {
-    if (error instanceof LockedError && error.details['multiProcess'] !== true) return undefined;
-    throw error;
-  }
+/** @throws NokvError NOKV_NOT_FOUND, or CorruptionError if data files prove that the workdir has lost its file CURRENT */
+export function mustHaveDatabase(fs: Fs, workdir: string): void {
+  const path = settledPath(fs, workdir);
+  if (fs.stat(path)?.isDirectory !== true || fs.stat(fs.join(path, CURRENT_NAME)) === undefined)
+    throw notFound(fs, workdir, undefined);
 }
 
 /**

@@ -2,6 +2,7 @@ import { createInterface } from 'node:readline';
 import { string } from '@oclif/core/flags';
 import { unlessAborted } from '../base/time/aborted.js';
 import { BaseCommand } from '../cli/command/base-command.js';
+import { refineCorruptionHint } from '../cli/command/corruption-hint.js';
 import { failureOf } from '../cli/command/failure.js';
 import { formatsFor, viewFlags } from '../cli/flags/app-flags.js';
 import {
@@ -24,6 +25,7 @@ import { openShellStore, type ShellRowStore } from '../transfer/rows/shell-store
 
 /** The row limit of an interactive scan without --limit. */
 const SCAN_ROWS = 100;
+const HOLDING = 'Ctrl-Z would block other writers; end the write or the transaction first';
 
 export default class Shell extends BaseCommand<typeof Shell> {
   static override summary = 'Open an interactive shell, or run a script.';
@@ -32,8 +34,8 @@ export default class Shell extends BaseCommand<typeof Shell> {
     'commands and keys. Piped input runs as a script, which stops at the first error and reports its line.\n\n' +
     '`use NAME` switches to a collection. There, `indexes` lists its indexes, and scan and count read one with --index NAME. ' +
     'Both also filter rows with --where and --contains.\n\n' +
-    'The shell locks the workdir unless you give --read-only. If another process holds the lock, the shell only reads. It ' +
-    'joins a database that several processes share, and can write to it. See docs/reference/cli.md.';
+    'The shell reads a workdir without a lock, and opens it for writing only during a write or a transaction. It can write while ' +
+    'no other process has the database open, and while several processes share it. See docs/reference/cli.md.';
   static override examples = [
     '<%= config.bin %> shell --workdir ./data',
     "<%= config.bin %> shell --cluster 127.0.0.1:20170 --exec 'get user:42'",
@@ -51,7 +53,10 @@ export default class Shell extends BaseCommand<typeof Shell> {
       helpValue: 'COMMAND',
       multiple: true,
     }),
-    'read-only': toggle({ description: 'refuse writes, and take no lock', env: 'NOKV_READ_ONLY' }),
+    'read-only': toggle({
+      description: 'refuse writes, and never take the lock',
+      env: 'NOKV_READ_ONLY',
+    }),
     create: toggle({ description: 'create the database if it does not exist', env: 'NOKV_CREATE' }),
     history: string({
       description: 'history file; an empty value disables the history (default ~/.nokv_history)',
@@ -110,6 +115,8 @@ export default class Shell extends BaseCommand<typeof Shell> {
     await promptForCommands(
       {
         execute: (line, signal) => this.#execute(shell, line, signal),
+        onIdle: () => store.release().catch((error: unknown) => this.#report(error)),
+        obstacleToSuspend: () => (store.isHolding ? HOLDING : undefined),
         complete: (line) =>
           completeLine(line, format(), (prefix) => shell.store.candidates(prefix), shell.store),
         prompt: () => shell.prompt,
@@ -129,14 +136,17 @@ export default class Shell extends BaseCommand<typeof Shell> {
       return await unlessAborted(shell.execute(line, signal), signal);
     } catch (error) {
       if (error instanceof CommandStopped) this.note('stopped; a write may still have happened');
-      else {
-        const { message, hint } = failureOf(error);
-        this.note(`${message}\n  hint: ${hint}`);
-      }
+      else await this.#report(error);
       return !this.output.isClosed;
     } finally {
       await this.output.flush();
     }
+  }
+
+  async #report(error: unknown): Promise<void> {
+    await refineCorruptionHint(error);
+    const { message, hint } = failureOf(error);
+    this.note(`${message}\n  hint: ${hint}`);
   }
 
   #interpreter(store: ShellRowStore, isInteractive: boolean): Interpreter {

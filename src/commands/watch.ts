@@ -1,9 +1,9 @@
 import { string } from '@oclif/core/args';
 import { integer, string as text } from '@oclif/core/flags';
-import { joinWorkdir } from '../api/open-workdir.js';
+import { type ChangeStream, WatchedWorkdir } from '../api/watched-workdir.js';
 import { EMPTY_BYTES } from '../base/bytes/bytes.js';
 import { NokvError } from '../base/errors.js';
-import type { Change, Watch as ChangeStream } from '../base/rows/change.js';
+import type { Change } from '../base/rows/change.js';
 import { formatTime } from '../base/text/time-text.js';
 import { BaseCommand } from '../cli/command/base-command.js';
 import { encodingFlags, formatsFor } from '../cli/flags/app-flags.js';
@@ -22,16 +22,15 @@ import {
   type TextFormat,
 } from '../cli/format/key-format.js';
 import { connectTo, seedAddressesOf } from '../client/connect-to.js';
-import type { RowEntry } from '../requests/types.js';
 import type { RowCodec, ShownRange, ShownRow } from '../transfer/app-data/app-view.js';
 import { withDefinition } from '../transfer/app-data/definitions.js';
 import { openRowCodec } from '../transfer/app-data/open-view.js';
 import { encodeListedRow } from '../transfer/lines/row-line.js';
 import { workdirOf } from '../transfer/rows/open-rows.js';
 
-/** The calls that a cluster client and a member of a shared database have in common. */
+/** The calls that a cluster client and a watched workdir have in common. */
 interface Watched {
-  getEntry(key: Uint8Array): Promise<RowEntry | undefined> | RowEntry | undefined;
+  getEntry(key: Uint8Array): Promise<{ readonly value: Uint8Array } | undefined>;
   watch(options: ShownRange & { readonly after?: string }): ChangeStream;
   close(): Promise<void>;
 }
@@ -50,8 +49,8 @@ export default class Watch extends BaseCommand<typeof Watch> {
     'Each line is "put", key and value, or "del" and key, separated by tabs. With --json, each line is an object with a token that ' +
     '--after can resume from, and the last line is {"end":true}. On Ctrl-C the command prints the current token and exits with ' +
     'status 0.\n\n' +
-    'With --workdir, the application must open its database with multiProcess. The command joins it, and can become the process ' +
-    'that executes all writes, so give it the --options of the application. A range delete is then one line: "deleteRange", and ' +
+    'With --workdir, the application must open its database with multiProcess. The command takes no lock. While the ' +
+    'application is not running, it prints the stored changes, and then waits. A range delete is then one line: "deleteRange", and ' +
     'the stored keys of its start and its exclusive end.';
   static override examples = [
     '<%= config.bin %> watch user: --cluster 127.0.0.1:20170',
@@ -109,6 +108,7 @@ export default class Watch extends BaseCommand<typeof Watch> {
         token = change.token;
         if (++changes >= limit) break;
       }
+      token ??= watch.token;
       if (this.jsonEnabled()) await this.jsonLine({ end: true, changes, token: token ?? null });
       else if (token !== undefined) this.note(`go on with --after ${token}`);
     } finally {
@@ -125,17 +125,7 @@ export default class Watch extends BaseCommand<typeof Watch> {
         hint: 'Leave out --options, or give --workdir instead of --cluster',
       });
     }
-    const db = await joinWorkdir(workdirOf(flags), flags.options);
-    if (db !== undefined) return db;
-    throw new NokvError(
-      'NOKV_INVALID',
-      'Cannot watch the workdir: the application does not open it with multiProcess',
-      {
-        hint:
-          'Give open() the option multiProcess: true (docs/guides/several-processes.md), or call db.watch() in the application. ' +
-          '"nokv scan" and "nokv shell" read the current rows beside any writer',
-      },
-    );
+    return WatchedWorkdir.open(workdirOf(flags), flags.options, (text) => this.note(text));
   }
 
   /** Resolves to false once the reader has closed the pipe. */

@@ -132,8 +132,9 @@ describe('without a running application', () => {
     const workdir = isUsed ? await usedWorkdir() : join(temporaryDirectory(), 'db');
     const flags = isUsed ? [] : ['--create', '--options', fileWith('multiProcess = true')];
     const shell = new NokvProcess(['shell', '--workdir', workdir, ...flags], {}, { stdio: 'pipe' });
-    shell.child.stdin!.write('put b early\nget b\n');
-    await expect.poll(() => readdirSync(workdir).join()).toContain('LOCK.member-');
+    // The note of the timer makes a script flush its output.
+    shell.child.stdin!.write('.timer on\nput b early\nget b\n');
+    await shell.line('early');
     const db = await startApplication(workdir);
     await db.put('c', 'late');
     shell.child.stdin!.end('get c\n');

@@ -2,12 +2,14 @@
 import { readFileSync, statSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { PassThrough } from 'node:stream';
-import { describe, expect, it, onTestFinished } from 'vitest';
+import { describe, expect, it, onTestFinished, vi } from 'vitest';
 import { completeLine } from '../../src/cli/shell/completion.js';
 import { ShellHistory, withoutSecrets } from '../../src/cli/shell/history.js';
 import { CommandStopped, promptForCommands, type PromptHost } from '../../src/cli/shell/prompt.js';
 import { Shell, type ShellSettings } from '../../src/cli/shell/shell.js';
 import { wordsOf } from '../../src/cli/shell/words.js';
+import { HAS_SIGNALS } from '../../src/env/platform/processes.js';
+import { open } from '../../src/index.js';
 import { openShellStore } from '../../src/transfer/rows/shell-store.js';
 import { temporaryDirectory } from '../env/temp-directory.js';
 
@@ -127,13 +129,15 @@ describe('the commands of the shell', () => {
   });
 
   it('are read-only beside a writing process, see its writes, and say what to do', async () => {
-    const { workdir, run } = await opened();
-    await run('put a 1');
+    const workdir = temporaryDirectory();
+    const db = await open(workdir);
+    onTestFinished(() => db.close());
+    await db.put('a', '1');
     const beside = await openShellStore({ ...PLACE, workdir });
     onTestFinished(() => beside.close());
     const a = new TextEncoder().encode('a');
     expect(beside.refusal?.reason).toContain('has the database open');
-    await run('put a 2');
+    await db.put('a', '2');
     expect(new TextDecoder().decode((await beside.get(a))?.value)).toBe('2');
     const reader = new Shell(
       beside,
@@ -144,6 +148,25 @@ describe('the commands of the shell', () => {
       code: 'NOKV_READ_ONLY',
       hint: expect.stringContaining('Write through that process') as string,
     });
+    await db.close();
+    await reader.execute('put a 3', new AbortController().signal);
+    expect(new TextDecoder().decode((await beside.get(a))?.value)).toBe('3');
+  });
+
+  it('hold the workdir only for a write or a transaction', async () => {
+    const { workdir, store, run } = await opened();
+    const putAsApplication = async (value: string): Promise<void> => {
+      await store.release();
+      await using db = await open(workdir);
+      await db.put('a', value);
+    };
+    await putAsApplication('1');
+    await run('put b 2', 'begin', 'put c 3');
+    await expect(putAsApplication('2')).rejects.toMatchObject({ code: 'NOKV_LOCKED' });
+    expect(store.isHolding).toBe(true);
+    await run('commit');
+    await putAsApplication('4');
+    expect([store.isHolding, await run('scan')]).toEqual([false, ['a\t4', 'b\t2', 'c\t3']]);
   });
 });
 
@@ -199,21 +222,53 @@ describe('the history of the shell', () => {
 });
 
 describe('the prompt', () => {
-  function typed(execute: PromptHost['execute']) {
+  function typed(execute: PromptHost['execute'], host: Partial<PromptHost> = {}) {
     const [input, output] = [new PassThrough(), new PassThrough()];
     const ended = promptForCommands(
       {
         execute,
+        onIdle: () => Promise.resolve(),
+        obstacleToSuspend: () => undefined,
         complete: () => Promise.resolve([[], ''] as const),
         prompt: () => '> ',
         history: new ShellHistory(''),
         input,
         output,
+        ...host,
       },
       new AbortController().signal,
     );
-    return { input, ended };
+    return { input, output, ended };
   }
+
+  it('lets go of the database before it waits for the user', async () => {
+    const events: string[] = [];
+    const { input, ended } = typed((line) => Promise.resolve(events.push(line) > 0), {
+      onIdle: () => Promise.resolve(void events.push('idle')),
+    });
+    input.write('put a 1\rput b 2\r\x04');
+    await ended;
+    expect(events).toEqual(['put a 1', 'put b 2', 'idle']);
+  });
+
+  it('is suspended by Ctrl-Z only while that blocks no other writer', async () => {
+    const kill = vi.spyOn(process, 'kill').mockReturnValue(true);
+    onTestFinished(() => kill.mockRestore());
+    let obstacle: string | undefined = 'a transaction is open';
+    const { input, output, ended } = typed(() => Promise.resolve(true), {
+      obstacleToSuspend: () => obstacle,
+    });
+    input.write('\x1a');
+    await new Promise(setImmediate);
+    expect([String(output.read()), kill.mock.calls]).toEqual([
+      expect.stringContaining(obstacle),
+      [],
+    ]);
+    obstacle = undefined;
+    input.write('\x1a\x04');
+    await ended;
+    expect(kill.mock.calls).toEqual(HAS_SIGNALS ? [[process.pid, 'SIGTSTP']] : []);
+  });
 
   it('runs commands in order, and ends at Ctrl-D or after the last command', async () => {
     const lines: string[] = [];

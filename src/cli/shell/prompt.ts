@@ -9,6 +9,10 @@ import type { ShellHistory } from './history.js';
 export interface PromptHost {
   /** Runs one line. Resolves to false if the shell should exit. Never rejects. */
   readonly execute: (line: string, signal: AbortSignal) => Promise<boolean>;
+  /** Called before each prompt that waits for the user. Never rejects. */
+  readonly onIdle: () => Promise<void>;
+  /** Returns the reason why Ctrl-Z must not suspend the process now, if there is one. */
+  readonly obstacleToSuspend: () => string | undefined;
   readonly complete: (line: string) => Promise<Completion>;
   readonly prompt: () => string;
   readonly history: ShellHistory;
@@ -62,6 +66,20 @@ class Prompt {
     readline.on('SIGINT', () => {
       this.#interrupt();
     });
+    // readline suspends the process by itself only while this event has no listener, so the listener exists only while it must refuse.
+    const refuse = (): void => {
+      this.#host.output.write(`\n(${this.#host.obstacleToSuspend()})\n`);
+      if (this.#running === undefined) readline.prompt(true);
+    };
+    this.#host.input.prependListener('keypress', () => {
+      readline.off('SIGTSTP', refuse);
+      if (this.#host.obstacleToSuspend() !== undefined) readline.on('SIGTSTP', refuse);
+    });
+    // readline pauses its input for a suspension, and leaves it to the program to go on.
+    readline.on('SIGCONT', () => {
+      if (this.#running === undefined) readline.prompt(true);
+      else readline.resume();
+    });
     readline.on('close', () => {
       // Ctrl-D does not echo a newline.
       if (!this.#isClosed) this.#host.output.write('\n');
@@ -95,6 +113,7 @@ class Prompt {
     for (let line = this.#lines.shift(); line !== undefined; line = this.#lines.shift()) {
       this.#running = new AbortController();
       const shouldContinue = await this.#host.execute(line, this.#running.signal);
+      if (this.#lines.length === 0) await this.#host.onIdle();
       this.#running = undefined;
       if (!shouldContinue) {
         this.#lines.length = 0;

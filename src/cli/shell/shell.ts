@@ -160,7 +160,7 @@ export class Shell {
         return true;
       default:
         checkArgumentCount(name, words, 0, 0);
-        return name === '.exit' ? false : this.#transact(name);
+        return name === '.exit' ? false : this.#transact(name, signal);
     }
   }
 
@@ -168,7 +168,7 @@ export class Shell {
     return this.#transaction ?? this.#store;
   }
 
-  async #transact(name: string): Promise<true> {
+  async #transact(name: string, signal: AbortSignal): Promise<true> {
     const transaction = this.#transaction;
     if (name === 'begin') {
       if (transaction !== undefined) {
@@ -176,7 +176,11 @@ export class Shell {
           hint: 'End it with commit or rollback',
         });
       }
-      this.#transaction = this.#store.begin();
+      const begun = await this.#store.begin();
+      // After Ctrl-C, the user already types further lines at a prompt that shows no transaction.
+      if (signal.aborted) begun.rollback();
+      signal.throwIfAborted();
+      this.#transaction = begun;
       return true;
     }
     if (transaction === undefined) {
@@ -218,7 +222,7 @@ export class Shell {
   }
 
   async #put({ words, options }: ParsedWords): Promise<boolean> {
-    this.#mustWrite('put');
+    this.#store.mustBeWritable('put');
     const [key, value] = words as readonly [Argument, Argument];
     const ttl = options.get('ttl')?.text;
     const ttlMs = ttl === undefined ? 0 : Math.ceil(parseDuration(ttl));
@@ -240,7 +244,7 @@ export class Shell {
   }
 
   async #del(words: readonly Argument[]): Promise<boolean> {
-    this.#mustWrite('del');
+    this.#store.mustBeWritable('del');
     const [rows, keys] = [this.#rows, words.map((word) => this.#key(word))];
     await this.#store.checkWrite('del', keys);
     await rows.del(keys);
@@ -443,14 +447,6 @@ export class Shell {
     yield* this.#store.view.isDecoding
       ? [this.#store.decodedJson(row, isKeyOnly)]
       : jsonRowPieces(row, isKeyOnly);
-  }
-
-  #mustWrite(name: string): void {
-    const { refusal } = this.#store;
-    if (refusal === undefined) return;
-    throw new NokvError('NOKV_READ_ONLY', `Cannot ${name}: ${refusal.reason}`, {
-      hint: refusal.hint,
-    });
   }
 }
 

@@ -46,6 +46,12 @@ export interface Listener extends EncodedRange {
   end(error?: unknown): void;
 }
 
+/** What a watcher needs from the hub. */
+export interface WatchSource extends Pick<WatchHub, 'add' | 'remove' | 'visible'> {
+  /** True if `visible` never moves, so that a watcher ends when it has reached that position. */
+  readonly isFinal?: boolean;
+}
+
 /** Returns the hub of a database, and creates it on first use. */
 export function hubOf(parts: DbParts): WatchHub {
   const { history } = parts.core;
@@ -256,7 +262,7 @@ function newSegment(queue: ReturnType<DbParts['mustWrite']>): number {
 }
 
 /** Computes the end of the visible part of the log. */
-function visibleEnd(parts: DbParts, reader: LogReader): Place {
+export function visibleEnd(parts: DbParts, reader: LogReader): Place {
   const ingestLog = parts.core.history.pendingIngest?.log;
   if (ingestLog !== undefined) return reader.enter(ingestLog);
   const state = parts.state();

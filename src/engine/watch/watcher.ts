@@ -21,7 +21,7 @@ import type { WatchStart } from '../member-link.js';
 import type { DbParts } from '../parts.js';
 import { pointerFileNumber, pointerRawLength } from '../vlog/value-pointer.js';
 import { changeOf } from './change-of.js';
-import { type Listener, rangeAt, type WatchHub } from './hub.js';
+import { type Listener, rangeAt, type WatchSource } from './hub.js';
 import type { KeptIngest } from './index-file.js';
 import { changesOfIngest } from './ingest-reader.js';
 import {
@@ -61,7 +61,7 @@ export class Watcher implements Watch, Listener {
   readonly upper: Uint8Array;
   readonly isTransient: boolean;
   readonly #parts: DbParts;
-  readonly #hub: WatchHub;
+  readonly #hub: WatchSource;
   readonly #reader: LogReader;
   readonly #loop: AsyncGenerator<Change, undefined, undefined>;
   readonly #signal: AbortSignal | undefined;
@@ -87,7 +87,7 @@ export class Watcher implements Watch, Listener {
   /** Starts now, or after the token `after`. A bad token is reported by `next`. @throws ClosedError, ReadOnlyError, IoError */
   constructor(
     parts: DbParts,
-    hub: WatchHub,
+    hub: WatchSource,
     { lower, upper }: EncodedRange,
     { after, signal, isTransient }: WatchStart,
   ) {
@@ -225,6 +225,7 @@ export class Watcher implements Watch, Listener {
   async #waitForChanges(): Promise<void> {
     this.#readBytes = 0;
     if (!this.#receivesPushes) await this.#parts.env.clock.nextTurn();
+    else if (this.#hub.isFinal === true) this.end();
     else await new Promise<void>((resolve) => void (this.#wake = resolve));
   }
 

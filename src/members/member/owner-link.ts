@@ -35,6 +35,8 @@ const FAILURE_MS_MIN = 500;
 const FAILURE_MS_MAX = 10_000;
 
 export interface LinkUser {
+  /** If it is defined, the link never starts a thread. It calls this function instead, each time that it finds no owner. */
+  readonly onOwnerless: ((obstacle: Error | undefined) => void) | undefined;
   /** The options with which the member's thread opens the database. */
   ownerOptions(): object;
   /** Called for each new connection. If it throws, the connection is closed. */
@@ -125,7 +127,8 @@ export class OwnerLink {
         const isAbsent =
           error instanceof IoError && /^(ENOENT|ECONNREFUSED|ECONNRESET)$/.test(error.errno);
         if (!isAbsent) this.obstacle = error as Error;
-        this.#compete();
+        if (this.#user.onOwnerless === undefined) this.#compete();
+        else this.#user.onOwnerless(isAbsent ? undefined : this.obstacle);
         this.#dialAfter(backoffMs(++this.#dials, DIAL_MS_MIN, DIAL_MS_MAX));
       });
   }

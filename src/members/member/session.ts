@@ -41,6 +41,9 @@ const UNNAMED_HINT =
 /** No later attempt and no other member can get past these errors. */
 const FINAL_CODES: readonly NokvErrorCode[] = ['NOKV_MODE', 'NOKV_NOT_FOUND'];
 
+/** The owner ranks its members by age. A guest claims to be the youngest, so that no member waits for it to take over. */
+const GUEST_SINCE_MS = 2 ** 48;
+
 /** Ends the pulls that were open at a lost owner. It never reaches the application. */
 const OWNER_LOST = new Error('The owner was lost');
 
@@ -55,6 +58,7 @@ interface Joining {
 export class Session implements LinkUser {
   readonly writer: RequestWriter;
   readonly alive: KeepAlive;
+  readonly onOwnerless: LinkUser['onOwnerless'];
   /** The highest sequence number that the member has seen, and what to do when an owner has welcomed it again. */
   seenSeq: () => number = () => 0;
   onRejoin: (isSameDatabase: boolean) => void = () => undefined;
@@ -72,7 +76,15 @@ export class Session implements LinkUser {
   /** The last error with which the member's thread has found the workdir locked. */
   #locked: Error | undefined = undefined;
 
-  constructor(env: Env, site: MemberSite, workdir: string, given: OpenOptions) {
+  /** With `onOwnerless`, the session is that of a guest (guest.ts), which never becomes the owner and does not count as a living member. */
+  constructor(
+    env: Env,
+    site: MemberSite,
+    workdir: string,
+    given: OpenOptions,
+    onOwnerless?: LinkUser['onOwnerless'],
+  ) {
+    this.onOwnerless = onOwnerless;
     this.#env = env;
     this.#site = site;
     this.#workdir = workdir;
@@ -83,7 +95,8 @@ export class Session implements LinkUser {
     this.writer = new RequestWriter(env, this.#requests);
     const encrypted = keysOf(env, 'encryptionKey').length > 0 || undefined;
     const settings = { ...settingsOf(given), encrypted };
-    const hello = { member: this.#id, sinceMs: env.clock.nowMs(), settings };
+    const sinceMs = onOwnerless === undefined ? env.clock.nowMs() : GUEST_SINCE_MS;
+    const hello = { member: this.#id, sinceMs, settings };
     this.#link = new OwnerLink(env, site, workdir, hello, this);
   }
 
@@ -106,7 +119,7 @@ export class Session implements LinkUser {
         details: { workdir: this.#workdir },
       });
     }
-    this.#presence = await this.#site.announce();
+    if (this.onOwnerless === undefined) this.#presence = await this.#site.announce();
     return welcome;
   }
 

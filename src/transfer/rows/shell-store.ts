@@ -1,12 +1,9 @@
 /**
- * The store behind `nokv shell`: a database or a cluster. If another process has the database open and does not share it, the shell
- * opens it read-only and refreshes it before each read.
+ * The store behind `nokv shell`: a database or a cluster. The shell reads a database without a lock, and refreshes it before each read.
+ * It opens the database for writing only for its writes and transactions (shell-target.ts).
  */
-import { LockedError, ModeError } from '../../base/errors.js';
-import { openDb } from '../../engine/db.js';
 import type { FamilyName } from '../../engine/options.js';
 import { createNodeEnv } from '../../env/node-env.js';
-import { DbRows } from './db-rows.js';
 import { keyCandidates, stringKeyCandidates } from './key-candidates.js';
 import type { RowStore, RowWrite } from './row-store.js';
 import type {
@@ -34,41 +31,25 @@ import {
   withDefinition,
 } from '../app-data/definitions.js';
 import { EncodingGuard } from '../app-data/encoding-guard.js';
-import { isRedisView, openAppView, openRowCodec } from '../app-data/open-view.js';
+import { openAppView, openRowCodec } from '../app-data/open-view.js';
 import { refuseRawWrites } from '../app-data/raw-writes.js';
 import { type RowSearch, searchView } from '../app-data/row-search.js';
-import { refreshFully } from './refresh.js';
 import type { RowFilter } from '../filter/row-filter.js';
 import { type FilterFlags, viewFilter } from '../filter/view-filter.js';
 import { ShellIndexes } from './shell-indexes.js';
-import { type ReadingTransaction, readsOf } from './transaction-reads.js';
-import { type RowPlace, workdirOf } from './open-rows.js';
-import { openWorkdir, type OwnOptions } from '../../api/open-workdir.js';
+import { readsOf } from './transaction-reads.js';
+import {
+  type Access,
+  type Loan,
+  mustAllow,
+  openShellTarget,
+  type Refusal,
+  type ShellPlace,
+  type ShellTarget,
+  type TransactionRows,
+} from './shell-target.js';
 
-export interface ShellPlace extends RowPlace, ViewFlags {
-  readonly columnFamily: FamilyName;
-  readonly isReadOnly: boolean;
-  readonly optionsFile: string | undefined;
-  /** The options for a database that is opened for writing. */
-  readonly own: OwnOptions;
-}
-
-export interface Refusal {
-  readonly reason: string;
-  readonly hint: string;
-}
-
-/** The transaction methods that databases and clusters have in common. */
-interface TransactionRows extends ReadingTransaction {
-  put(
-    key: Uint8Array,
-    value: Uint8Array,
-    options: { columnFamily: FamilyName; ttlMs?: number },
-  ): void;
-  del(key: Uint8Array, options: { columnFamily: FamilyName }): void;
-  commit(): Promise<void>;
-  rollback(): void;
-}
+export type { ShellPlace };
 
 /** The time limit of a search for tab-completion candidates. */
 const CANDIDATES_MS = 100;
@@ -84,17 +65,17 @@ export async function openShellStore(
   const given = { ...place, 'column-family': place.columnFamily };
   // Bad flags are reported before a database is created.
   await openAppView(given);
-  const opened = await openTarget(place);
+  const opened = await openShellTarget(place);
   try {
     return new ShellRowStore(opened, await scopeOf(opened, given, onWarning), onWarning);
   } catch (error) {
-    await opened.rows.close();
+    await opened.close();
     throw error;
   }
 }
 
 async function scopeOf(
-  { rows, refusal }: Opened,
+  { rows, refusal }: ShellTarget,
   given: ViewFlags,
   onWarning: ((text: string) => void) | undefined,
 ): Promise<Scope> {
@@ -107,81 +88,8 @@ async function scopeOf(
     flags,
     view: await openAppView(flags),
     codec: await openRowCodec(flags),
-    writer: refusal === undefined ? await definedWriterOf(rows, flags) : undefined,
     mustStayPlain: plainCheckOf(rows, flags),
   };
-}
-
-async function openTarget(place: ShellPlace): Promise<Opened> {
-  const refusal = isRedisView(place) ? REDIS_ONLY : place.isReadOnly ? READ_ONLY : undefined;
-  if (place.cluster !== undefined) {
-    const { connectTo } = await import('../../client/connect-to.js');
-    const { ClusterRows } = await import('./cluster-rows.js');
-    const client = await connectTo(place);
-    const rows = new ClusterRows(client, 1);
-    return { rows, begin: (options) => client.begin(options), name: place.cluster, refusal };
-  }
-  const workdir = workdirOf(place);
-  if (refusal === undefined) {
-    try {
-      const db = await openWorkdir(workdir, place.optionsFile, place.own);
-      return {
-        rows: new DbRows(db),
-        begin: (options) => db.begin(options),
-        name: workdir,
-        refusal,
-      };
-    } catch (error) {
-      const found = refusalOf(error);
-      if (found === undefined) throw error;
-      return followed(workdir, found);
-    }
-  }
-  return followed(workdir, refusal);
-}
-
-const READ_ONLY: Refusal = {
-  reason: 'this shell is read-only',
-  hint: 'Start it without --read-only',
-};
-
-const REDIS_ONLY: Refusal = {
-  reason: 'this shell shows Redis keys',
-  hint: 'Write them with a Redis client, through "nokv redis"',
-};
-
-function refusalOf(error: unknown): Refusal | undefined {
-  if (error instanceof LockedError) {
-    return {
-      reason: `${String(error.details['holder'])} has the database open`,
-      hint:
-        'Write through that process: by a Redis client to "nokv redis", by --cluster to a node. ' +
-        'Or stop it, and start the shell again',
-    };
-  }
-  if (error instanceof ModeError) {
-    return {
-      reason: 'the directory belongs to a node of a cluster',
-      hint: 'Write to the cluster: nokv shell --cluster HOST:PORT',
-    };
-  }
-  return undefined;
-}
-
-async function followed(workdir: string, refusal: Refusal): Promise<Opened> {
-  const db = await openDb(createNodeEnv(), workdir, { readOnly: true });
-  const begin = (): TransactionRows => db.begin({ readOnly: true });
-  const follow = (): void => refreshFully(db);
-  return { rows: new DbRows(db), begin, follow, name: workdir, refusal };
-}
-
-interface Opened {
-  readonly rows: RowStore;
-  readonly begin: (options: { isolation?: 'serializable' }) => TransactionRows;
-  /** Catches up with the writer of a database that was opened read-only. */
-  readonly follow?: () => void;
-  readonly name: string;
-  readonly refusal: Refusal | undefined;
 }
 
 /** The rows that the shell works on. It reads them through `view`, and writes them through `codec`. */
@@ -190,8 +98,6 @@ interface Scope {
   readonly flags: ViewFlags;
   readonly view: AppView;
   readonly codec: RowCodec;
-  /** Only a shell that can write to a defined collection has this writer. */
-  readonly writer: DefinedWriter | undefined;
   readonly mustStayPlain: () => Promise<void>;
 }
 
@@ -221,14 +127,17 @@ function hidden(
 
 export class ShellRowStore {
   readonly place: string;
+  /** The reason why the shell could not write when it started. */
   readonly refusal: Refusal | undefined;
   readonly view: AppView;
-  readonly #opened: Opened;
+  readonly #opened: ShellTarget;
   readonly #guard: EncodingGuard;
   readonly #scope: Scope;
   readonly #onWarning: ((text: string) => void) | undefined;
+  /** The writer of a defined collection, for each time that the database was opened for writing. */
+  readonly #writers = new WeakMap<RowStore, DefinedWriter | undefined>();
 
-  constructor(opened: Opened, scope: Scope, onWarning?: (text: string) => void) {
+  constructor(opened: ShellTarget, scope: Scope, onWarning?: (text: string) => void) {
     this.#onWarning = onWarning;
     this.place = opened.name;
     this.refusal = opened.refusal;
@@ -307,6 +216,7 @@ export class ShellRowStore {
 
   /** Call it before a put, or without `value` before a delete, also within a transaction. @throws (rejects) NokvError NOKV_INVALID */
   async checkWrite(verb: string, keys: readonly Uint8Array[], value?: Uint8Array): Promise<void> {
+    this.#opened.followOthers?.();
     const { codec, flags } = this.#scope;
     const writes = keys.map((key) => ({
       key: codec.storedKey(key),
@@ -318,19 +228,49 @@ export class ShellRowStore {
     await this.#scope.mustStayPlain();
   }
 
+  /** @throws NokvError NOKV_READ_ONLY if the flags of the shell forbid writes */
+  mustBeWritable(verb: string): void {
+    if (this.refusal?.isLasting === true) mustAllow(verb, this.refusal);
+  }
+
   put(key: Uint8Array, value: Uint8Array, ttlMs: number): Promise<void> {
-    const { columnFamily, codec, writer } = this.#scope;
+    const { columnFamily, codec } = this.#scope;
     const options = { columnFamily, ...(ttlMs > 0 ? { ttlMs } : {}) };
     const row = { key: codec.storedKey(key), value: codec.storedValue(value, key) };
-    if (writer !== undefined) return writer.batch([{ type: 'put', ...row, ...options }]);
-    return this.#opened.rows.put(row.key, row.value, options);
+    return this.#write('put', (rows, writer) =>
+      writer === undefined
+        ? rows.put(row.key, row.value, options)
+        : writer.batch([{ type: 'put', ...row, ...options }]),
+    );
   }
 
   del(keys: readonly Uint8Array[]): Promise<void> {
-    const { columnFamily, codec, writer } = this.#scope;
-    return (writer ?? this.#opened.rows).batch(
-      keys.map((key) => ({ type: 'del' as const, key: codec.storedKey(key), columnFamily })),
-    );
+    const { columnFamily, codec } = this.#scope;
+    const deletes = keys.map((key) => ({
+      type: 'del' as const,
+      key: codec.storedKey(key),
+      columnFamily,
+    }));
+    return this.#write('del', (rows, writer) => (writer ?? rows).batch(deletes));
+  }
+
+  async #write(
+    verb: string,
+    write: (rows: RowStore, writer: DefinedWriter | undefined) => Promise<void>,
+  ): Promise<void> {
+    const loan = await this.#opened.borrow();
+    try {
+      mustAllow(verb, loan.refusal);
+      await write(loan.rows, await this.#writerOf(loan));
+    } finally {
+      loan.giveBack();
+    }
+  }
+
+  async #writerOf({ rows, refusal }: Access): Promise<DefinedWriter | undefined> {
+    if (refusal === undefined && !this.#writers.has(rows))
+      this.#writers.set(rows, await definedWriterOf(rows, this.#scope.flags));
+    return this.#writers.get(rows);
   }
 
   collections(signal: AbortSignal): Promise<NamedCollection[]> {
@@ -344,11 +284,31 @@ export class ShellRowStore {
     return collectionNotes(this.#opened.rows, flags, { columnFamily }, false);
   }
 
-  begin(): ShellRowTransaction {
-    this.#opened.follow?.();
-    // Under snapshot isolation, a commit would not notice a new index, or a claim that another writer has made.
-    const transaction = this.#opened.begin(this.#scope.writer ? { isolation: 'serializable' } : {});
-    return new ShellRowTransaction(transaction, this.#opened.rows, this.#scope);
+  /** If the shell cannot write now, the transaction only reads. */
+  async begin(): Promise<ShellRowTransaction> {
+    const loan = await this.#opened.borrow();
+    try {
+      const writer = await this.#writerOf(loan);
+      this.#opened.follow?.();
+      // Under snapshot isolation, a commit would not notice a new index, or a claim that another writer has made.
+      const transaction = loan.begin(writer ? { isolation: 'serializable' } : {});
+      // The check reads the database of the transaction, because the shell's reader follows only before a command.
+      const mustStayPlain = plainCheckOf(loan.rows, this.#scope.flags);
+      return new ShellRowTransaction(transaction, loan, { ...this.#scope, mustStayPlain }, writer);
+    } catch (error) {
+      loan.giveBack();
+      throw error;
+    }
+  }
+
+  /** Lets go of the database at once, unless a write or a transaction is using it. @throws (rejects) the errors of `Db.close` */
+  release(): Promise<void> {
+    return this.#opened.release();
+  }
+
+  /** True while the application may have to wait for this process. */
+  get isHolding(): boolean {
+    return this.#opened.isHolding();
   }
 
   async collectionNames(parent: readonly string[], signal: AbortSignal): Promise<string[]> {
@@ -372,12 +332,13 @@ export class ShellRowStore {
   }
 
   close(): Promise<void> {
-    return this.#opened.rows.close();
+    return this.#opened.close();
   }
 }
 
 export class ShellRowTransaction {
   readonly #transaction: TransactionRows;
+  readonly #loan: Loan;
   readonly #store: RowStore;
   readonly #reads: RowSource;
   readonly #scope: Scope;
@@ -386,11 +347,13 @@ export class ShellRowTransaction {
   #lastWrite: Promise<unknown> = Promise.resolve();
   #hasPlainWrites = false;
 
-  constructor(transaction: TransactionRows, store: RowStore, scope: Scope) {
+  /** The transaction gives the loan back when it ends. */
+  constructor(transaction: TransactionRows, loan: Loan, scope: Scope, writer?: DefinedWriter) {
     this.#transaction = transaction;
-    this.#store = store;
-    this.#reads = readsOf(transaction, store.notes);
-    this.#writeDefined = scope.writer?.writerIn(transaction);
+    this.#loan = loan;
+    this.#store = loan.rows;
+    this.#reads = readsOf(transaction, loan.rows.notes);
+    this.#writeDefined = writer?.writerIn(transaction);
     this.#scope = scope;
   }
 
@@ -404,6 +367,7 @@ export class ShellRowTransaction {
   }
 
   put(key: Uint8Array, value: Uint8Array, ttlMs: number): Promise<void> {
+    mustAllow('put', this.#loan.refusal);
     const { columnFamily, codec } = this.#scope;
     const options = { columnFamily, ...(ttlMs > 0 ? { ttlMs } : {}) };
     const row = { key: codec.storedKey(key), value: codec.storedValue(value, key) };
@@ -415,6 +379,7 @@ export class ShellRowTransaction {
   }
 
   del(keys: readonly Uint8Array[]): Promise<void> {
+    mustAllow('del', this.#loan.refusal);
     const { columnFamily, codec } = this.#scope;
     // All keys are encoded first, so that an invalid one deletes nothing.
     const deletes = keys.map((key) => ({ type: 'del' as const, key: codec.storedKey(key) }));
@@ -454,13 +419,18 @@ export class ShellRowTransaction {
       await this.#lastWrite;
       if (this.#hasPlainWrites) await this.#scope.mustStayPlain();
     } catch (error) {
-      this.#transaction.rollback();
+      this.rollback();
       throw error;
     }
-    return this.#transaction.commit();
+    try {
+      await this.#transaction.commit();
+    } finally {
+      this.#loan.giveBack();
+    }
   }
 
   rollback(): void {
     this.#transaction.rollback();
+    this.#loan.giveBack();
   }
 }
