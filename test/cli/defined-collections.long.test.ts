@@ -159,11 +159,11 @@ describe.each<Shape>(['a workdir', 'a workdir with a member', 'a cluster'])('on 
 describe('a collection that a program defines while a command runs', () => {
   it('gets no plain row from the shell', async () => {
     const { target, program } = await shop('a workdir with a member');
-    const place = { workdir: target[1], collection: ['late'], columnFamily: 'default' };
+    const place = { workdir: target[1], collection: ['late'], columnFamily: 'default', own: {} };
     const store = await openShellStore(place as unknown as ShellPlace);
     onTestFinished(() => store.close());
     const [key, value] = [Buffer.from('k'), Buffer.from('{}')];
-    const transaction = store.begin();
+    const transaction = await store.begin();
     await transaction.put(key, value, 0);
     await program((db) => db.define('late', ENCODINGS));
     const changed = { code: 'NOKV_CHANGED' };
@@ -359,6 +359,20 @@ it('takes a collection for plain only if its definition is absent or denied', as
   expect(await withDefinition(failing('NOKV_TIMEOUT'), denied)).toBe(denied);
   await plainCheckOf(failing('NOKV_TIMEOUT'), denied)();
   await expect(withDefinition(failing('NOKV_TIMEOUT'), flags)).rejects.toThrow('Cannot read');
+});
+
+it('says that access is denied if a filter or an index needs a definition that the user may not read', async () => {
+  const { raw } = await shop('a workdir');
+  for (const [command, line] of [
+    [Scan, '--where city=London'],
+    [Count, '--where age>3'],
+    [Shell, '--read-only -e indexes'],
+  ] as const) {
+    const get = vi.spyOn(DbRows.prototype, 'get');
+    get.mockRejectedValueOnce(new NokvError('NOKV_DENIED', 'Permission denied'));
+    const { stderr } = await raw(command, `${line} --collection users`);
+    expect(stderr).toMatch(/collection users is denied \[NOKV_DENIED].*nokv role grant/s);
+  }
 });
 
 it('warns before it writes to a collection whose definition the user may not read', async () => {

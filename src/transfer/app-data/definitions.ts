@@ -90,6 +90,23 @@ export function warnIfDenied(flags: ViewFlags, onWarning: (text: string) => void
   );
 }
 
+/**
+ * Call it before refusing `action` because the collection seems to be plain. `flags` come from `withDefinition`.
+ * @throws NokvError NOKV_DENIED if the user may not read the definition, which is then the likely cause
+ */
+export function mustKnowDefinition(flags: ViewFlags, action: string, alternative = ''): void {
+  if (flags.isDefinitionDenied !== true) return;
+  const collection = formatPath(flags.collection ?? []);
+  throw new NokvError(
+    'NOKV_DENIED',
+    `Cannot ${action}: access to the definition of the collection ${collection} is denied`,
+    {
+      hint: `Ask an administrator to run "nokv role grant --collection"${alternative}`,
+      details: { collection },
+    },
+  );
+}
+
 /** Returns the writer that maintains the indexes, or undefined for plain rows. `flags` come from `withDefinition`. */
 export async function definedWriterOf(
   store: RowStore,

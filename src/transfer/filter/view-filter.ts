@@ -1,9 +1,12 @@
 /** Builds the filter of a command for the rows that its flags select. */
 import { NokvError } from '../../base/errors.js';
 import { isShownAsJson, type ViewFlags } from '../app-data/app-view.js';
+import { mustKnowDefinition } from '../app-data/definitions.js';
 import { isRedisView } from '../app-data/open-view.js';
 import { parseCondition } from './condition.js';
 import { type RowFilter, rowFilter } from './row-filter.js';
+
+const PLAIN_ROWS = '. If you may read the rows of a plain collection, name their encoding instead';
 
 export interface FilterFlags {
   readonly where?: readonly string[] | undefined;
@@ -12,7 +15,7 @@ export interface FilterFlags {
 
 /**
  * Returns undefined without a filter. `flags` come from `withDefinition`.
- * @throws NokvError NOKV_INVALID for a bad condition, and for one that cannot match values that are not decoded
+ * @throws NokvError NOKV_INVALID for a bad condition, and for one that cannot match values that are not decoded; as `mustKnowDefinition`
  */
 export function viewFilter(flags: ViewFlags & FilterFlags): RowFilter | undefined {
   const { where = [], contains, 'value-encoding': encoding = 'bytes' } = flags;
@@ -24,6 +27,7 @@ export function viewFilter(flags: ViewFlags & FilterFlags): RowFilter | undefine
     ({ operand }) => (operand.text ?? operand.bytes) !== undefined,
   );
   if (!hasField && isTextual) return filter;
+  if (encoding === 'bytes') mustKnowDefinition(flags, 'filter', PLAIN_ROWS);
   throw new NokvError(
     'NOKV_INVALID',
     hasField

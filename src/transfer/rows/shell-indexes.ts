@@ -3,6 +3,7 @@ import { NokvError } from '../../base/errors.js';
 import type { DefinedRows } from '../../indexes/defined-rows.js';
 import type { IndexInfo } from '../../indexes/types.js';
 import type { RowCodec, ShownRow, ViewFlags } from '../app-data/app-view.js';
+import { mustKnowDefinition } from '../app-data/definitions.js';
 import type { IndexQuery } from '../app-data/index-rows.js';
 import { type RowSearch, searchStored } from '../app-data/row-search.js';
 import type { RowStore } from './row-store.js';
@@ -47,6 +48,7 @@ export class ShellIndexes {
   async #open(): Promise<DefinedRows> {
     const { collection = [], isDefined } = this.#scope.flags;
     if (isDefined !== true) {
+      mustKnowDefinition(this.#scope.flags, 'read indexes');
       throw new NokvError(
         'NOKV_INVALID',
         'Cannot read indexes: the shell is not in a defined collection',
