@@ -61,7 +61,8 @@ function sharedSections(shared, commands) {
   });
   return [
     `## ${SHARED_GROUPS.GLOBAL}`,
-    'Every command except `help` and `autocomplete` takes these flags.',
+    'Every command except `help` and `autocomplete` takes these flags. ' +
+      'The help of a command lists only the [keys](cli.md#encryption-keys) that it uses.',
     flagTable(shared.get(SHARED_GROUPS.GLOBAL)),
     `## ${SHARED_GROUPS.CLUSTER}`,
     flagTable(shared.get(SHARED_GROUPS.CLUSTER)),

@@ -156,6 +156,28 @@ describe('nokv', () => {
     expect(nokv(['--json', 'foo', '--help'])).toMatchObject({ status: 127 });
   });
 
+  it.each([
+    ['store list', 127, 'Did you mean "nokv stores"?'],
+    ['stats ./data', 2, 'Did you mean --workdir ./data?'],
+    ['get k ./data', 2, 'Did you mean --workdir ./data?'],
+    ['stats 127.0.0.1:20170', 2, 'Did you mean --cluster 127.0.0.1:20170?'],
+    ['regions ./data', 127, 'Did you mean "nokv regions --workdir ./data"?'],
+  ])('suggests what "%s" has meant', (line, status, hint) => {
+    const stderr = expect.stringContaining(hint) as string;
+    expect(nokv(line.split(' '))).toMatchObject({ status, stderr });
+  });
+
+  it('shows a key flag briefly, and only for a command that uses the key', () => {
+    const keyLines = (...command: string[]): string[] =>
+      nokv([...command, '--help'], { COLUMNS: '80' }).stdout.match(
+        /^ +--\w+-key-file=.*\n( {20,}.*\n)*/gm,
+      ) ?? [];
+    expect(keyLines('stores')).toEqual([]);
+    expect(keyLines('get')).toEqual([expect.stringContaining('--encryption-key-file')]);
+    expect(keyLines('backup', 'create').map((text) => text.split('\n').length - 1)).toEqual([2, 2]);
+    expect(nokv(['completion', 'bash', '--backup-key-file', 'none']).status).toBe(0);
+  });
+
   it('explains where flags belong, with status 2', () => {
     const text = nokv(['--json', 'get', 'k']);
     expect(text).toMatchObject({ status: 2, stderr: '' });

@@ -15,6 +15,7 @@ import {
 import { oneStatement } from '../../base/text/one-statement.js';
 import { EXIT_CORRUPTION, EXIT_FAILED, EXIT_SIGINT, exitStatusOf } from './exit-status.js';
 import { workdirRefusal } from '../flags/target.js';
+import { strayArgumentHint } from '../help/suggestion.js';
 import { redactDetails, redactText } from './redaction.js';
 
 /** No NokvError has the codes NOKV_INTERNAL and NOKV_INTERRUPTED; docs/reference/errors.md describes them. */
@@ -82,11 +83,17 @@ export function usageErrorOf(
       ? `Nonexistent flag${names.length === 1 ? '' : 's'}: ${names.join(', ')}`
       : usageMessage(error);
   // The parser of a time, a size or a duration has a hint that shows the accepted forms.
-  const hint = error instanceof NokvError && !hasDefaultHint(error) ? error.hint : 'See --help';
+  const hint =
+    error instanceof NokvError && !hasDefaultHint(error) ? error.hint : usageHint(error, flags);
   return new NokvError('NOKV_INVALID', message, {
     hint: name === undefined ? hint : `Did you mean --${name}? See --help`,
     cause: error,
   });
+}
+
+function usageHint(error: Error, flags: readonly string[]): string {
+  const [stray] = 'args' in error && Array.isArray(error.args) ? (error.args as unknown[]) : [];
+  return typeof stray === 'string' ? strayArgumentHint(stray, flags) : 'See --help';
 }
 
 /** Reduces the parser's multi-line, colored message to one plain line, without the closing "See more help" that the hint repeats. */

@@ -1,15 +1,16 @@
 /**
- * Handles an unknown command, with status 127. On a terminal, oclif's plugin offers to run the closest command. Elsewhere the
+ * Handles an unknown command, with status 127. On a terminal, oclif's plugin offers to run the suggested command. Elsewhere the
  * hint names that command, and nothing waits for input. A flag in place of a command, or an argument to a command that takes
  * none, is a usage error instead (status 2).
  */
 import type { Hook } from '@oclif/core/hooks';
 import type { Config } from '@oclif/core/interfaces';
-import { closestName } from '../../base/text/closest-name.js';
 import { harmless, harmlessJson } from '../../base/text/harmless-text.js';
+import { shellWord } from '../../base/text/shell-word.js';
 import { isJsonRequested, JSON_SCHEMA } from '../format/envelope.js';
 import { EXIT_UNKNOWN_COMMAND, EXIT_USAGE } from '../command/exit-status.js';
 import { redactText } from '../command/redaction.js';
+import { strayArgumentHint, suggestCommand, wordsOfId } from './suggestion.js';
 
 const hook: Hook.CommandNotFound = async function (options) {
   const { argv = [], config } = options;
@@ -25,53 +26,75 @@ const hook: Hook.CommandNotFound = async function (options) {
     printError(`Cannot run "${id}": it is a flag, not a command`, hint, { flag: id }, isJson);
     this.exit(EXIT_USAGE);
   }
-  const extra = unexpectedArgument(config, id);
-  if (extra !== undefined) {
-    printError(`Unexpected argument: ${extra}`, 'See --help', { argument: extra }, isJson);
+  const words = wordsOfId(id);
+  const stray = strayArgument(config, words);
+  if (stray !== undefined) {
+    const { argument, flags } = stray;
+    const hint = strayArgumentHint(argument, flags);
+    printError(`Unexpected argument: ${argument}`, hint, { argument }, isJson);
     this.exit(EXIT_USAGE);
   }
-  if (process.stdin.isTTY && process.stdout.isTTY && !isJson && harmless(id) === options.id) {
+  const meant = suggestionFor(config, words);
+  const mayAsk = process.stdin.isTTY && process.stdout.isTTY && !isJson;
+  if (meant !== undefined && mayAsk && harmless(id) === options.id) {
     const { default: ask } = await import('@oclif/plugin-not-found');
-    await ask.call(this, options);
+    const only = offering(config, meant, argv);
+    await ask.call(Object.assign(Object.create(this) as typeof this, { config: only }), {
+      ...options,
+      config: only,
+    });
     return;
   }
   reportUnknownCommand(config, id, isJson);
   this.exit(EXIT_UNKNOWN_COMMAND);
 };
 
-/** Returns the first extra word if `id` starts with a command that has no subcommands. */
-function unexpectedArgument(config: Config, id: string): string | undefined {
-  const words = id.split(':');
+/** Returns a view of the configuration in which the plugin finds only the suggestion, because it would choose by edit distance alone. */
+function offering(config: Config, meant: readonly string[], argv: readonly string[]): Config {
+  const isCommand = (i: number): boolean =>
+    config.findCommand(meant.slice(0, i + 1).join(':')) !== undefined;
+  const length = meant.findLastIndex((_, i) => isCommand(i)) + 1;
+  const run = (): Promise<unknown> =>
+    config.runCommand(meant.slice(0, length).join(':'), [...meant.slice(length), ...argv]);
+  return Object.create(config, {
+    commandIDs: { value: [meant.join(':')] },
+    commands: { value: [] },
+    runCommand: { value: run },
+  }) as Config;
+}
+
+/** Returns the first extra word, and the names of the command's flags, if `words` start with a command that has no subcommands. */
+function strayArgument(
+  config: Config,
+  words: readonly string[],
+): { argument: string; flags: string[] } | undefined {
   for (let length = words.length - 1; length > 0; length--) {
     const prefix = words.slice(0, length).join(':');
-    if (config.findCommand(prefix) === undefined) continue;
+    const found = config.findCommand(prefix);
+    if (found === undefined) continue;
     const isTopic = config.commands.some((command) => command.id.startsWith(`${prefix}:`));
-    return isTopic ? undefined : words[length];
+    return isTopic ? undefined : { argument: words[length] ?? '', flags: Object.keys(found.flags) };
   }
   return undefined;
 }
 
-/** Reports that the command does not exist, and suggests the closest one. */
-export function reportUnknownCommand(config: Config, typed: string, isJson: boolean): void {
-  const id = redactText(typed);
+function suggestionFor(config: Config, words: readonly string[]): string[] | undefined {
   const visible = config.commands.filter((command) => !command.hidden);
-  const known = closestName(
-    id,
-    visible.map((command) => command.id).filter((name) => hasHalfOf(id, name)),
-  );
-  const topic = config.findTopic(id.split(':', 1).join());
-  const help = topic === undefined ? 'help' : `help ${topic.name}`;
-  const hint =
-    known === undefined
-      ? `Run "${config.bin} ${help}" to list the commands`
-      : `Did you mean "${config.bin} ${spaced(known)}"?`;
-  printError(`Unknown command "${spaced(id)}"`, hint, { command: spaced(id) }, isJson);
+  return suggestCommand(visible, words);
 }
 
-/** True if `typed` contains at least half of the letters of `name`. Edit distance alone would suggest "top" for "foo". */
-function hasHalfOf(typed: string, name: string): boolean {
-  const letters = new Set(typed.toLowerCase());
-  return 2 * name.split('').filter((letter) => letters.has(letter)).length >= name.length;
+/** Reports that the command does not exist, and suggests the one that the user may have meant. */
+export function reportUnknownCommand(config: Config, typed: string, isJson: boolean): void {
+  const words = wordsOfId(redactText(typed));
+  const meant = suggestionFor(config, words);
+  const topic = config.findTopic(words[0] ?? '');
+  const help = topic === undefined ? 'help' : `help ${topic.name}`;
+  const hint =
+    meant === undefined
+      ? `Run "${config.bin} ${help}" to list the commands`
+      : `Did you mean "${config.bin} ${meant.map((word) => shellWord(word)).join(' ')}"?`;
+  const command = words.join(' ');
+  printError(`Unknown command "${command}"`, hint, { command }, isJson);
 }
 
 function printError(message: string, hint: string, details: object, isJson: boolean): void {
@@ -82,10 +105,6 @@ function printError(message: string, hint: string, details: object, isJson: bool
   } else {
     process.stderr.write(harmless(`Error: ${message} [NOKV_INVALID]\n  hint: ${hint}\n`));
   }
-}
-
-function spaced(id: string): string {
-  return id.replaceAll(':', ' ');
 }
 
 // oclif loads hooks, like commands, as default exports.

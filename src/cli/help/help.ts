@@ -2,9 +2,11 @@
  * Extends oclif's help: the root page groups commands by task, --json prints one document as for any command, and an unknown
  * command gets the same error as elsewhere.
  */
+import type { Command } from '@oclif/core/command';
 import { ExitError } from '@oclif/core/errors';
 import { Help as OclifHelp, standardizeIDFromArgv } from '@oclif/core/help';
 import { reportUnknownCommand } from './command-not-found.js';
+import { withoutUnusedKeyFlags } from '../flags/key-rules.js';
 import { GLOBAL_FLAGS, isJsonRequested, JSON_SCHEMA } from '../format/envelope.js';
 import { EXIT_UNKNOWN_COMMAND } from '../command/exit-status.js';
 
@@ -31,6 +33,10 @@ class Help extends OclifHelp {
     const data = helpDocument(this.config, subject);
     const document = { ok: true, schema: JSON_SCHEMA, data };
     process.stdout.write(`${JSON.stringify(document, null, 2)}\n`);
+  }
+
+  override showCommandHelp(command: Command.Loadable): Promise<void> {
+    return super.showCommandHelp(withoutUnusedKeyFlags(command));
   }
 
   /** Lists the top-level commands by task. `help --nested-commands` keeps oclif's flat list of all commands. */
