@@ -276,9 +276,9 @@ export interface RowMethods<
   /**
    * Estimates the number of rows in a range and their size from metadata, without reading rows.
    *
-   * In an embedded database with at least 10,000 rows that were each written once, `rows` is within 10 %. An overwritten row may count once
-   * for each table that has it, and deleted rows do not count. `bytes` is the uncompressed size, and can be off by a third if a few large
-   * values dominate.
+   * In an embedded database with at least 10,000 rows of similar size that were each written once, `rows` is within 10 %. An overwritten
+   * row may count once for each table that has it, and deleted rows do not count. `bytes` is the uncompressed size. For rows that were each
+   * written once it is within a quarter, unless the range is a very small part of a table, or release 0.9.0 or earlier wrote the table.
    */
   estimate<KE extends Asked = undefined>(
     range: WithKeys<E['range'], As<K, KE>> & CallEncodings<KE, Asked>,

@@ -4,11 +4,13 @@
  */
 import { assert } from '../base/assert.js';
 import { compareArrays, indexAbove } from '../base/bytes/bytes.js';
+import { CorruptionError } from '../base/errors.js';
 import type { KeyBuffer } from './key.js';
 import type { Version } from './manifest/version.js';
 import { RangeTombstones } from './range-tombstones.js';
 import { DeadKeyCosts } from './read/dead-key-costs.js';
 import { ScanPruning } from './read/scan-pruning.js';
+import { decodeSizeSamples, type SizeSample } from './sst/size-samples.js';
 import type { TableReader } from './sst/table-reader.js';
 import { dataBytes, type TableMeta, valueLogBytes } from './table-meta.js';
 import { OverlappingTables, TombstoneRun } from './tombstone-run.js';
@@ -24,6 +26,8 @@ export class OpenTable {
   /** False while the file may have a forecast that `meta` lacks. */
   isForecastRead: boolean;
   #tombstones: RangeTombstones | undefined = undefined;
+  #sizeSamples: readonly SizeSample[] | undefined = undefined;
+  #areSizeSamplesRead = false;
 
   constructor(meta: TableMeta, reader: TableReader) {
     this.meta = meta;
@@ -35,6 +39,25 @@ export class OpenTable {
   tombstones(): RangeTombstones {
     this.#tombstones ??= new RangeTombstones(this.reader.rangeTombstones());
     return this.#tombstones;
+  }
+
+  /** Returns the table's size samples, which are read on first use. They are undefined if they are absent or corrupt. @throws IoError */
+  sizeSamples(): readonly SizeSample[] | undefined {
+    if (this.#areSizeSamplesRead) return this.#sizeSamples;
+    try {
+      const encoded = this.reader.properties().sizeSamples;
+      if (encoded !== undefined) this.#sizeSamples = decodeSizeSamples(encoded);
+    } catch (error) {
+      if (!(error instanceof CorruptionError)) throw error;
+    }
+    this.#areSizeSamplesRead = true;
+    return this.#sizeSamples;
+  }
+
+  /** Sets the samples of a table whose file has none. */
+  adoptSizeSamples(samples: readonly SizeSample[]): void {
+    this.#sizeSamples = samples;
+    this.#areSizeSamplesRead = true;
   }
 }
 

@@ -2,10 +2,10 @@
  * Estimates the number of rows in a range and the size of their keys and values. It uses table metadata, table indexes and the
  * memtables, and reads no data blocks.
  *
- * A table that lies inside the range counts in full, and a table that overlaps an end of it counts in proportion to its blocks in
- * the range. A memtable is scanned if the range is short, and sampled otherwise. Data that a newer range tombstone covers is
- * excluded. Each delete is assumed to remove one existing row. An overwritten row counts once for each table and memtable that
- * contains it.
+ * A table that lies inside the range counts in full. Of a table that overlaps an end of the range, the rows count in proportion to its
+ * blocks in the range, and the bytes follow its size samples. A memtable is scanned if the range is short, and sampled otherwise. Data
+ * that a newer range tombstone covers is excluded. Each delete is assumed to remove one existing row. An overwritten row counts once for
+ * each table and memtable that contains it.
  */
 import { compareArrays, compareBytes } from '../../base/bytes/bytes.js';
 import type { EncodedRange } from '../../base/key-range.js';
@@ -14,21 +14,20 @@ import {
   entryKeyStart,
   entryKind,
   entrySeq,
-  entryValueLength,
-  entryValueStart,
   entryVersion,
   KIND_DELETE,
-  KIND_VALUE_POINTER,
 } from '../entry.js';
 import type { EntryCursor } from '../iterators/entry-cursor.js';
 import { type Memtable, SAMPLE_ENTRIES } from '../memtable/memtable.js';
 import type { TombstoneSet } from '../range-tombstones.js';
 import type { ReadState } from './read-view.js';
+import { rowBytesOf } from '../sst/size-samples.js';
+import { sharesOf } from './table-shares.js';
 import type { TableMeta } from '../table-meta.js';
 import type { OpenTable } from '../tree-version.js';
 import { mergeSpans } from '../encoded-ranges.js';
 import { VALUE_RECORD_HEADER_BYTES } from '../vlog/format.js';
-import { pointerRawLength, VALUE_POINTER_SIZE } from '../vlog/value-pointer.js';
+import { VALUE_POINTER_SIZE } from '../vlog/value-pointer.js';
 
 /** The result of `estimate`. */
 export interface RangeEstimate {
@@ -106,8 +105,8 @@ function walk(
       const { keyBytes, keyStart, keyLength, version, seq, kind } = cursor;
       if (!isCovered(tombstones, keyBytes, keyStart, keyLength, version, seq)) {
         const { valueBytes, valueStart, valueLength } = cursor;
-        const bytes = rowBytes(keyLength, kind, valueBytes, valueStart, valueLength);
-        found.push([kind === KIND_DELETE, bytes]);
+        const bytes = rowBytesOf(keyLength, kind, valueBytes, valueStart, valueLength);
+        found.push([kind === KIND_DELETE, bytes - KEY_ENDS_BYTES]);
       }
       cursor.nextKey();
     }
@@ -125,22 +124,26 @@ function isBefore(cursor: EntryCursor, upper: Uint8Array): boolean {
 }
 
 function sample(
-  { samples, data, view }: Memtable,
+  { samples, weighted, data, view }: Memtable,
   { lower, upper }: EncodedRange,
   tombstones: readonly TombstoneSet[],
   sum: Sum,
 ): void {
-  for (const at of samples) {
+  const counts = (at: number): boolean => {
     const start = entryKeyStart(view, at);
     const length = entryKeyLength(view, at);
-    if (compareBytes(data, start, length, lower, 0, lower.length) < 0) continue;
-    if (compareBytes(data, start, length, upper, 0, upper.length) >= 0) continue;
-    if (isCovered(tombstones, data, start, length, entryVersion(view, at), entrySeq(view, at)))
-      continue;
-    const kind = entryKind(view, at);
-    const valueStart = entryValueStart(view, at);
-    const bytes = rowBytes(length, kind, data, valueStart, entryValueLength(view, at));
-    sum.add(SAMPLE_ENTRIES, kind === KIND_DELETE, bytes);
+    return (
+      compareBytes(data, start, length, lower, 0, lower.length) >= 0 &&
+      compareBytes(data, start, length, upper, 0, upper.length) < 0 &&
+      !isCovered(tombstones, data, start, length, entryVersion(view, at), entrySeq(view, at))
+    );
+  };
+  for (const at of samples) {
+    if (counts(at)) sum.add(SAMPLE_ENTRIES, entryKind(view, at) === KIND_DELETE, 0);
+  }
+  for (const at of weighted.offsets) {
+    if (!counts(at) || entryKind(view, at) === KIND_DELETE) continue;
+    sum.bytes += weighted.weightAt(at) * (1 - KEY_ENDS_BYTES / weighted.rowBytesAt(at));
   }
 }
 
@@ -156,23 +159,6 @@ function isCovered(
   return tombstones.some((set) => set.covers(bytes, start, length, version, seq, newest, newest));
 }
 
-function rowBytes(
-  keyLength: number,
-  kind: number,
-  valueBytes: Uint8Array,
-  valueStart: number,
-  valueLength: number,
-): number {
-  const keyBytes = keyLength - KEY_ENDS_BYTES;
-  if (kind !== KIND_VALUE_POINTER) return keyBytes + valueLength;
-  return (
-    keyBytes +
-    pointerRawLength(valueBytes, valueStart, valueLength) -
-    VALUE_RECORD_HEADER_BYTES -
-    keyLength
-  );
-}
-
 function addTable(
   table: OpenTable,
   span: EncodedRange,
@@ -183,21 +169,15 @@ function addTable(
   const lower = compareArrays(span.lower, meta.lower) > 0 ? span.lower : meta.lower;
   const upper = compareArrays(span.upper, meta.upper) < 0 ? span.upper : meta.upper;
   if (meta.entries === 0 || compareArrays(lower, upper) >= 0) return;
-  let share = shareOf(table, { lower, upper });
+  let { rows, bytes } = sharesOf(table, { lower, upper });
   for (const covered of coveredIn(meta, { lower, upper }, tombstones)) {
-    share -= shareOf(table, covered);
+    const hidden = sharesOf(table, covered);
+    rows -= hidden.rows;
+    bytes -= hidden.bytes;
   }
-  const puts = share * (meta.entries - meta.tombstones);
-  sum.puts += puts;
-  sum.deletes += share * meta.tombstones;
-  sum.bytes += share * bytesOf(meta);
-}
-
-/** Returns the fraction of a table's data that lies in a subrange of the table. */
-function shareOf({ meta, reader }: OpenTable, { lower, upper }: EncodedRange): number {
-  const before = compareArrays(lower, meta.lower) <= 0 ? 0 : reader.shareBefore(lower);
-  const until = compareArrays(upper, meta.upper) >= 0 ? 1 : reader.shareBefore(upper);
-  return Math.max(0, until - before);
+  sum.puts += rows * (meta.entries - meta.tombstones);
+  sum.deletes += rows * meta.tombstones;
+  sum.bytes += Math.max(0, bytes) * bytesOf(meta);
 }
 
 /** Returns the spans that are covered by a range tombstone newer than every entry of the table. */

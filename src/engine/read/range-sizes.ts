@@ -1,32 +1,32 @@
 /**
- * Estimates the bytes between two user keys. It works from key samples of the tables and memtables, each of which represents a known
- * number of bytes. Sizes are those before compression, so that a range does not shrink when it is flushed, and replicas with different
- * settings agree.
+ * Estimates the bytes between two user keys, over all column families, from the size samples of the tables and memtables
+ * (sst/size-samples.ts). Sizes are those before compression, so that a range does not shrink when it is flushed, and replicas with
+ * different settings agree. Old versions and deleted rows count until a compaction drops them.
+ *
+ * A table of an earlier release has no samples until region/sample-backfill.ts has read it. Meanwhile its index stands in for them, and
+ * its separated values are guessed to be spread evenly over its blocks.
  */
-import { compareArrays } from '../../base/bytes/bytes.js';
 import { IoError } from '../../base/errors.js';
-import { KIB } from '../../base/limits.js';
 import { lowerBound } from '../../base/lower-bound.js';
-import {
-  entryKeyLength,
-  entryKeyStart,
-  entryValueLength,
-  entryValueStart,
-  KIND_VALUE_POINTER,
-} from '../entry.js';
-import { FAMILY_SYSTEM } from '../key.js';
-import type { Memtable } from '../memtable/memtable.js';
+import { FAMILY_PIECES, locksOf, ROW_FAMILIES } from '../../base/rows/family-bytes.js';
+import { encodeKey, FAMILY_DEFAULT, FAMILY_SYSTEM } from '../key.js';
+import { compareSampleKeys, keyText, type SizeSample } from '../sst/size-samples.js';
+import { dataBytes, rawValueLogBytes } from '../table-meta.js';
+import type { OpenTable } from '../tree-version.js';
+import { MemtableSizes } from './memtable-sizes.js';
 import type { ReadState } from './read-view.js';
-import type { TableReader } from '../sst/table-reader.js';
-import { dataBytes, rawValueLogBytes, type TableMeta } from '../table-meta.js';
-import { pointerRawLength } from '../vlog/value-pointer.js';
 
-/** Samples per table. This gives a resolution of 2 MiB for a 64 MiB table. */
-const SAMPLES = 32;
-/** A memtable contributes up to this many samples however small it is, so that a new store reports sizes from its first row on. */
-const MEMTABLE_SAMPLES = 256;
-/** A large memtable contributes one sample per this many bytes, which include its values in the value log. */
-const SAMPLE_BYTES = 256 * KIB;
+/** The number of keys that an index contributes. This gives a resolution of 2 MiB for a 64 MiB table. */
+const INDEX_SAMPLES = 32;
+
+/**
+ * A lock holds a copy of the value that its transaction writes, and so do the pieces of a very large value. These copies stay for the history
+ * window, and would make a region seem twice as large. Their samples count one byte each, so that a range with such rows is not empty.
+ */
+const STAGING_FAMILIES: ReadonlySet<number> = new Set([
+  ...ROW_FAMILIES.map(locksOf),
+  FAMILY_PIECES,
+]);
 
 interface Sample {
   /** A user key, or a prefix of one. */
@@ -35,144 +35,138 @@ interface Sample {
   readonly weight: number;
 }
 
-/** Caches the samples of each table for as long as the table exists. */
-export class RangeSizes {
-  readonly #known = new WeakMap<TableReader, readonly Sample[]>();
-  /** All samples, sorted by key. */
-  #samples: readonly Sample[] = [];
-  /** Prefix sums: element i is the total bytes of the samples before index i, and the last element is the grand total. */
-  #sums: Float64Array = new Float64Array(1);
+type Samples = readonly SizeSample[];
 
-  /** Collects the samples of the current tables and memtables. A table that cannot be read now is left out until the next call. */
-  refresh({ tree, active, sealed }: ReadState): void {
-    const tables = [...tree.runs, ...tree.levels.flatMap((level) => level.tables)];
-    const samples = tables.flatMap(({ meta, reader }) => {
-      try {
-        const known = this.#known.get(reader) ?? tableSamples(meta, reader);
-        this.#known.set(reader, known);
-        return known;
-      } catch (error) {
-        if (error instanceof IoError) return [];
-        throw error;
-      }
-    });
-    for (const { memtable } of [active, ...sealed]) {
-      samples.push(...(listedEntries(memtable) ?? sampledEntries(memtable)));
-    }
-    this.#samples = samples.sort((a, b) => compareArrays(a.key, b.key));
-    this.#sums = new Float64Array(samples.length + 1);
-    samples.forEach(({ weight }, i) => {
-      this.#sums[i + 1] = (this.#sums[i] as number) + weight;
+/** What a table contributes. */
+interface TableSizes {
+  readonly located: Samples;
+  /** The bytes that may lie anywhere in the table's range. */
+  readonly guessed: Samples;
+}
+
+/** The samples of several sources, sorted by user key. Its bounds are those of `textOf`. */
+class MergedSamples {
+  readonly #sources: readonly Samples[];
+  readonly #samples: Samples;
+  /** Prefix sums: element i is the total bytes of the samples before index i, and the last element is the grand total. */
+  readonly #sums: Float64Array;
+
+  constructor(sources: readonly Samples[]) {
+    this.#sources = sources;
+    this.#samples = sources
+      .flat()
+      .map((sample) => (STAGING_FAMILIES.has(sample.family) ? { ...sample, bytes: 1 } : sample))
+      .sort(compareSampleKeys);
+    this.#sums = new Float64Array(this.#samples.length + 1);
+    this.#samples.forEach(({ bytes }, i) => {
+      this.#sums[i + 1] = (this.#sums[i] as number) + bytes;
     });
   }
 
-  /** Estimates the bytes in [start, end). An undefined bound is unbounded. */
-  bytesIn(start: Uint8Array | undefined, end: Uint8Array | undefined): number {
+  /** Returns the merge of `sources`, which is this object if they have not changed. */
+  updated(sources: readonly Samples[]): MergedSamples {
+    const known = this.#sources;
+    const isSame = known.length === sources.length && known.every((one, i) => one === sources[i]);
+    return isSame ? this : new MergedSamples(sources);
+  }
+
+  bytesIn(start: string | undefined, end: string | undefined): number {
     const [from, to] = this.#placesOf(start, end);
     return (this.#sums[to] as number) - (this.#sums[from] as number);
   }
 
-  /** Returns the samples in [start, end), sorted by key. The column families are interleaved. */
-  samplesIn(start: Uint8Array | undefined, end: Uint8Array | undefined): readonly Sample[] {
+  samplesIn(start: string | undefined, end: string | undefined): Samples {
     return this.#samples.slice(...this.#placesOf(start, end));
   }
 
   /** Returns the half-open index range of the samples in [start, end). */
-  #placesOf(
-    start: Uint8Array | undefined,
-    end: Uint8Array | undefined,
-  ): readonly [from: number, to: number] {
-    const from = start === undefined ? 0 : this.#find(start);
-    return [from, end === undefined ? this.#samples.length : Math.max(from, this.#find(end))];
-  }
-
-  /** Returns the index of the first sample at or after `key`. */
-  #find(key: Uint8Array): number {
-    return lowerBound(this.#samples, (sample) => compareArrays(sample.key, key) < 0);
+  #placesOf(start: string | undefined, end: string | undefined): [from: number, to: number] {
+    const find = (bound: string): number => lowerBound(this.#samples, ({ key }) => key < bound);
+    const from = start === undefined ? 0 : find(start);
+    return [from, end === undefined ? this.#samples.length : Math.max(from, find(end))];
   }
 }
 
-function tableSamples(meta: TableMeta, reader: TableReader): readonly Sample[] {
-  const all = (reader.isCompressed ? meta.rawBytes : dataBytes(meta)) + rawValueLogBytes(meta);
-  const weight = all / SAMPLES;
-  const samples: Sample[] = [];
-  for (let i = 0; i < SAMPLES; i++) {
-    const { lower } = reader.rangeAt(Math.floor((meta.bytes * i) / SAMPLES));
-    if ((lower[0] as number) < FAMILY_SYSTEM) samples.push({ key: userKeyIn(lower), weight });
-  }
-  return samples;
-}
+export class RangeSizes {
+  readonly #fromIndex = new WeakMap<OpenTable, TableSizes>();
+  readonly #memtableSizes = new MemtableSizes();
+  #tables = new MergedSamples([]);
+  #guessed = new MergedSamples([]);
+  #memtables = new MergedSamples([]);
 
-/** Returns one sample for each user entry of a memtable, or undefined if there are too many. Sampling would miss so few entries. */
-function listedEntries(memtable: Memtable): readonly Sample[] | undefined {
-  const found: Sample[] = [];
-  let keyBytesLeft = SAMPLE_BYTES;
-  const cursor = memtable.openCursor();
-  try {
-    for (cursor.first(); cursor.valid; cursor.next()) {
-      const { keyBytes, keyStart, keyLength, kind, valueBytes, valueStart, valueLength } = cursor;
-      if ((keyBytes[keyStart] as number) >= FAMILY_SYSTEM) break;
-      keyBytesLeft -= keyLength;
-      if (found.length === MEMTABLE_SAMPLES || keyBytesLeft < 0) return undefined;
-      const valueSize =
-        kind === KIND_VALUE_POINTER
-          ? pointerRawLength(valueBytes, valueStart, valueLength)
-          : valueLength;
-      const key = userKeyIn(keyBytes.subarray(keyStart, keyStart + keyLength));
-      found.push({ key, weight: keyLength + valueSize });
+  /** Collects the samples of the current tables and memtables. A table that cannot be read now is left out until the next call. */
+  refresh({ tree, active, sealed }: ReadState): void {
+    const tables = [...tree.tables()].flatMap((table) => this.#sizesOf(table) ?? []);
+    this.#tables = this.#tables.updated(tables.map(({ located }) => located));
+    this.#guessed = this.#guessed.updated(tables.map(({ guessed }) => guessed));
+    this.#memtables = new MergedSamples(
+      [active, ...sealed].map(({ memtable }) => this.#memtableSizes.samplesOf(memtable)),
+    );
+  }
+
+  /** Estimates the bytes in [start, end). An undefined bound is unbounded. */
+  bytesIn(start: Uint8Array | undefined, end: Uint8Array | undefined): number {
+    return this.locatedBytesIn(start, end) + this.#guessed.bytesIn(textOf(start), textOf(end));
+  }
+
+  /** Like `bytesIn`, but without the values whose place is only guessed. */
+  locatedBytesIn(start: Uint8Array | undefined, end: Uint8Array | undefined): number {
+    const [from, to] = [textOf(start), textOf(end)];
+    return this.#tables.bytesIn(from, to) + this.#memtables.bytesIn(from, to);
+  }
+
+  /** Returns the samples behind `locatedBytesIn`, sorted by key. The column families are interleaved. */
+  samplesIn(start: Uint8Array | undefined, end: Uint8Array | undefined): readonly Sample[] {
+    const [from, to] = [textOf(start), textOf(end)];
+    return [...this.#tables.samplesIn(from, to), ...this.#memtables.samplesIn(from, to)]
+      .sort(compareSampleKeys)
+      .map(({ key, bytes }) => ({ key: userKeyIn(key), weight: bytes }));
+  }
+
+  #sizesOf(table: OpenTable): TableSizes | undefined {
+    try {
+      const located = table.sizeSamples();
+      if (located !== undefined) return { located, guessed: NONE };
+      const sizes = this.#fromIndex.get(table) ?? sizesFromIndex(table);
+      this.#fromIndex.set(table, sizes);
+      return sizes;
+    } catch (error) {
+      if (error instanceof IoError) return undefined;
+      throw error;
     }
-  } finally {
-    cursor.close();
   }
-  return found;
 }
 
-/** Separated values are sampled by their own sizes. Otherwise one large value that the memtable has sampled would stand for dozens. */
-function sampledEntries(memtable: Memtable): readonly Sample[] {
-  const { samples, pointers, data, view } = memtable;
-  const arenaBytes = samples.map((at, i) => at - (samples[i - 1] ?? 0));
-  const valueBytes = pointers.map((at) =>
-    pointerRawLength(data, entryValueStart(view, at), entryValueLength(view, at)),
-  );
-  return [...thinned(memtable, samples, arenaBytes), ...thinned(memtable, pointers, valueBytes)];
+const NONE: Samples = [];
+
+function sizesFromIndex({ meta, reader }: OpenTable): TableSizes {
+  const keys = Array.from({ length: INDEX_SAMPLES }, (_, i) => {
+    const { lower } = reader.rangeAt(Math.floor((meta.bytes * i) / INDEX_SAMPLES));
+    return { family: lower[0] as number, key: keyText(lower, 1, lower.length) };
+  }).filter(({ family }) => family < FAMILY_SYSTEM);
+  const spread = (total: number, isSeparated: boolean): Samples =>
+    total === 0 ? NONE : keys.map((key) => ({ bytes: total / INDEX_SAMPLES, isSeparated, ...key }));
+  return {
+    located: spread(reader.isCompressed ? meta.rawBytes : dataBytes(meta), false),
+    guessed: spread(rawValueLogBytes(meta), true),
+  };
 }
 
-/** Thins out the entries at these offsets. Each one that stays also stands for the bytes of those that were dropped before it. */
-function thinned(
-  { data, view }: Memtable,
-  offsets: readonly number[],
-  weights: readonly number[],
-): readonly Sample[] {
-  const total = weights.reduce((sum, weight) => sum + weight, 0);
-  const weightMin = Math.min(SAMPLE_BYTES, total / MEMTABLE_SAMPLES);
-  let pending = 0;
-  return offsets.flatMap((at, i) => {
-    pending += weights[i] as number;
-    // A fixed threshold would keep every k-th entry, and so only one range of a writer that alternates between several.
-    if (pending < 2 * weightMin * scattered(i)) return [];
-    const weight = pending;
-    pending = 0;
-    const start = entryKeyStart(view, at);
-    const encoded = data.subarray(start, start + entryKeyLength(view, at));
-    const isOfUser = (encoded[0] as number) < FAMILY_SYSTEM;
-    return isOfUser ? [{ key: userKeyIn(encoded), weight }] : [];
-  });
+/** Converts a bound to the form of `SizeSample.key`. It has no terminator, so that a truncated sample that equals it is not below it. */
+function textOf(bound: Uint8Array | undefined): string | undefined {
+  if (bound === undefined) return undefined;
+  const encoded = encodeKey(FAMILY_DEFAULT, bound);
+  return keyText(encoded, 1, encoded.length - 1);
 }
 
-/** Returns a fraction in [0, 1) that shows no period in `index`. */
-function scattered(index: number): number {
-  const mixed = Math.imul(index + 1, 0x9e3779b1);
-  return (Math.imul(mixed ^ (mixed >>> 15), 0x85ebca6b) >>> 0) / 2 ** 32;
-}
-
-/** Decodes an encoded key (key.ts), which may be truncated, to a user key or its prefix. */
-function userKeyIn(encoded: Uint8Array): Uint8Array {
+/** Decodes the key of a sample, which may be truncated, to a user key or its prefix. */
+function userKeyIn(text: string): Uint8Array {
   const key: number[] = [];
-  for (let i = 1; i < encoded.length; i++) {
-    const byte = encoded[i] as number;
+  for (let i = 0; i < text.length; i++) {
+    const byte = text.charCodeAt(i);
     if (byte === 0) break;
     if (byte !== 1) key.push(byte);
-    else if (i + 1 < encoded.length) key.push((encoded[++i] as number) - 1);
+    else if (i + 1 < text.length) key.push(text.charCodeAt(++i) - 1);
   }
   return Uint8Array.from(key);
 }

@@ -36,6 +36,7 @@ import { hasNewerEntry } from '../read/newer-entries.js';
 import { openFor } from '../recovery/recovery.js';
 import { RangeSizes } from '../read/range-sizes.js';
 import { encodedRangeOf, LostRanges } from './lost-ranges.js';
+import { SampleBackfill } from './sample-backfill.js';
 import { Salvager } from './salvager.js';
 import { SharedInput } from './shared-input.js';
 import { DbWithSystemRows } from '../db-with-system-rows.js';
@@ -61,6 +62,7 @@ export class ClusterDb {
   /** Cancel flags of exports. */
   readonly #exports = new Set<Int32Array>();
   readonly #sizes = new RangeSizes();
+  readonly #backfill: SampleBackfill;
   readonly #checkInput: SharedInput;
   readonly #stampInput: SharedInput;
 
@@ -72,6 +74,7 @@ export class ClusterDb {
     this.diskReads = core.tree.reads;
     this.#core = core;
     this.#snapshots = core.snapshots;
+    this.#backfill = new SampleBackfill(core);
     this.#checkInput = new SharedInput(core.env.clock);
     this.#stampInput = new SharedInput(core.env.clock);
   }
@@ -79,7 +82,13 @@ export class ClusterDb {
   /** Returns size estimates for key ranges, refreshed from the current tables. @throws ClosedError */
   sizes(): RangeSizes {
     this.#sizes.refresh(this.reader.state);
+    this.#backfill.advance();
     return this.#sizes;
+  }
+
+  /** Cancels the job that `sizes` may have started, so that closing the database need not wait for it. */
+  endSampling(): void {
+    this.#backfill.cancel();
   }
 
   /** Durably raises the workdir to the format with compressed values. The cluster version must allow it. @throws IoError, ReadOnlyError */

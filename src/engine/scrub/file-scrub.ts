@@ -18,7 +18,7 @@ interface ScrubbedDb {
   flush(): Promise<void>;
 }
 
-const SCRUB_LANE = 'scrub';
+export const SCRUB_LANE = 'scrub';
 
 /** What one job has read and found. */
 export interface ScrubStep {

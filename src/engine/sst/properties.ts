@@ -1,6 +1,6 @@
 /**
  * The properties block of a table: its TableMeta (without the file length, which the footer holds) and the
- * builder's options as JSON, so that a table can be described, and adopted, without a manifest.
+ * builder's options and size samples as JSON, so that a table can be described, and adopted, without a manifest.
  */
 import { TextDecoder, TextEncoder } from 'node:util';
 import { asBuffer } from '../../base/bytes/bytes.js';
@@ -26,6 +26,8 @@ export interface TableProperties {
   readonly options: TableOptionsRecord;
   /** Set only for an external table. */
   readonly external: ExternalFacts | undefined;
+  /** The encoded size samples (size-samples.ts). Tiny tables and those of releases up to 0.9.0 have none. */
+  readonly sizeSamples: string | undefined;
 }
 
 const NUMBER_FIELDS = [
@@ -46,10 +48,11 @@ const NUMBER_FIELDS = [
 export function encodeProperties(
   meta: Omit<TableMeta, 'bytes'>,
   options: TableOptionsRecord,
-  external?: ExternalFacts,
+  external: ExternalFacts | undefined,
+  sizeSamples: string | undefined,
 ): Uint8Array {
   const bounds = { lower: toHex(meta.lower), upper: toHex(meta.upper) };
-  const fields = { ...meta, ...bounds, options, external };
+  const fields = { ...meta, ...bounds, options, external, sizeSamples };
   return new TextEncoder().encode(JSON.stringify(fields));
 }
 
@@ -91,7 +94,8 @@ export function decodeProperties(
   const given = fields['external'];
   const external = given === undefined ? undefined : decodeExternalFacts(given);
   if (given !== undefined && external === undefined) throw bad();
-  return { meta, options: options as TableOptionsRecord, external };
+  const sizeSamples = typeof fields['sizeSamples'] === 'string' ? fields['sizeSamples'] : undefined;
+  return { meta, options: options as TableOptionsRecord, external, sizeSamples };
 }
 
 function isReference(value: unknown): value is ValueLogReference {

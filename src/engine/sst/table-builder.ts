@@ -45,6 +45,7 @@ import {
 import type { ExternalFacts } from './external-facts.js';
 import type { PrefixRules } from './prefix-rules.js';
 import { encodeProperties } from './properties.js';
+import { encodeSizeSamples, rowBytesOf, SizeSampler, TABLE_STEP_MIN } from './size-samples.js';
 import { compareRangeTombstones, encodeRangeTombstones } from './tombstone-block.js';
 
 export interface TableBuilderOptions {
@@ -116,6 +117,7 @@ export class TableBuilder {
   #staleBytes = 0;
   #earliestExpiry: number = NO_EXPIRY;
   readonly #forecast: ForecastBuilder;
+  readonly #sizes = new SizeSampler();
   #isFinished = false;
 
   /** `file` is empty and open for writing; it stays open. */
@@ -196,6 +198,8 @@ export class TableBuilder {
     this.#noteSeq(version, seq);
     if (kind === KIND_DELETE) this.#deletes++;
     else if (kind === KIND_VALUE_POINTER) this.#notePointer(valueBytes, valueStart, valueLength);
+    const rowBytes = rowBytesOf(keyLength, kind, valueBytes, valueStart, valueLength);
+    this.#sizes.add(keyBytes, keyStart, keyLength, kind, rowBytes, rowBytes);
     if (
       expiresAt !== NO_EXPIRY &&
       (this.#earliestExpiry === NO_EXPIRY || expiresAt < this.#earliestExpiry)
@@ -253,6 +257,7 @@ export class TableBuilder {
           ...(this.#prefixRules === undefined ? {} : { prefixFilters: this.#prefixRules.plain }),
         },
         external,
+        this.#sizes.bytes < TABLE_STEP_MIN ? undefined : encodeSizeSamples(this.#sizes.finish()),
       ),
     );
     const bytes = properties.offset + properties.size + FOOTER_BYTES;

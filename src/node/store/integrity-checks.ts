@@ -59,6 +59,8 @@ export function withIntegrityChecks(
   );
   const close = async (): Promise<void> => {
     comparer.close();
+    // The scrub's last job may be queued behind one that samples tables.
+    opened.db.endSampling();
     await scrubber.close();
     await opened.close();
   };

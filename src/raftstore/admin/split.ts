@@ -38,6 +38,11 @@ export const REGION_BYTES = 96 * MIB;
 /** The default load above which a region is split, in rows read and written per second. It is high, as commits across regions cost more. */
 export const REGION_ROWS = 20_000;
 const CHECK_MS = 10_000;
+/**
+ * The most splits after one check. Many regions can be too large at once, for example when an upgrade has corrected their sizes, and each
+ * split holds up the writes of its region and starts an election.
+ */
+export const SPLITS_PER_CHECK = 8;
 /** A region is split for its load only if this many consecutive checks find it busy. */
 const BUSY_CHECKS = 3;
 /** How long the leader waits for the response of a store. */
@@ -65,6 +70,8 @@ interface PlannedSplit {
   readonly rangeVersion: number;
   readonly storeIds: readonly number[];
   readonly key: Uint8Array;
+  /** The size or load of the region, divided by its limit. */
+  readonly overload: number;
 }
 
 /** Splits the regions that this store leads, one at a time. region/split-key.ts chooses the keys. */
@@ -91,10 +98,12 @@ export class AutoSplitter {
   }
 
   async #check(): Promise<void> {
+    let left = SPLITS_PER_CHECK;
     for (const planned of this.#plan()) {
-      if (this.#isClosed) return;
+      if (this.#isClosed || left === 0) return;
       try {
         await this.#split(planned);
+        left--;
       } catch (error) {
         // A later check tries again. The remaining regions may live on other stores, so they can still succeed.
         const fields = { region: planned.regionId, message: String(error) };
@@ -103,6 +112,7 @@ export class AutoSplitter {
     }
   }
 
+  /** Returns the necessary splits, the most urgent first. */
   #plan(): readonly PlannedSplit[] {
     const { env, store, db, regionBytes, regionRows } = this.#host;
     const sizes = db.sizes();
@@ -114,18 +124,20 @@ export class AutoSplitter {
       const { reads, writes } = traffic.rates(nowMs);
       const load = (reads + writes) / regionRows;
       const checks = load > 1 ? (this.#busyChecks.get(regionId) ?? 0) + 1 : 0;
-      let size = sizes.bytesIn(region.start, region.end) / regionBytes;
+      // A split cannot be based on values whose place is only guessed, because they may lie in another region.
+      let size = sizes.locatedBytesIn(region.start, region.end) / regionBytes;
       if (size <= 1 && env.simulation?.buggify('early split') === true) size = OVERLOAD_MAX;
       let key: Uint8Array | undefined;
       if (size > 1) key = chooseSplitKey(sizes.samplesIn(region.start, region.end), region, size);
       if (checks >= BUSY_CHECKS) key ??= traffic.keys.splitKey(region, load);
       if (key !== undefined) {
         const storeIds = [...region.stores.values()];
-        splits.push({ regionId, rangeVersion: region.rangeVersion, storeIds, key });
+        const overload = Math.max(size, load);
+        splits.push({ regionId, rangeVersion: region.rangeVersion, storeIds, key, overload });
       } else if (checks > 0) busyChecks.set(regionId, checks);
     }
     this.#busyChecks = busyChecks;
-    return splits;
+    return splits.sort((a, b) => b.overload - a.overload);
   }
 
   /** Performs steps 2 to 4, and resolves when the leader has accepted the split. */

@@ -1,9 +1,14 @@
 import { expect, it, vi } from 'vitest';
 import type { ClusterDb } from '../../../src/engine/region/cluster-db.js';
-import { AutoSplitter, type AutoSplitterHost } from '../../../src/raftstore/admin/split.js';
+import {
+  AutoSplitter,
+  type AutoSplitterHost,
+  SPLITS_PER_CHECK,
+} from '../../../src/raftstore/admin/split.js';
 import type { Peer } from '../../../src/raftstore/peer.js';
 import { found, OVERLOADED } from '../../../src/raftstore/responses.js';
 import type { NodeStatus } from '../../../src/rpc/messages/status.js';
+import { withUnsampledTables } from '../../engine/unsampled-tables.js';
 import { FOUR_REGIONS, SimulatedCluster, startCluster } from '../../simulated-cluster.js';
 import { SimulatedWorld } from '../../simulated-world.js';
 
@@ -41,7 +46,7 @@ async function checkOnce(
     storeId: 1,
     store: { clusterId: 'c-1', peers: peers as unknown as Peer[] },
     db: {
-      sizes: () => ({ bytesIn: () => 100, samplesIn: () => samples }),
+      sizes: () => ({ locatedBytesIn: () => 100, samplesIn: () => samples }),
     } as unknown as ClusterDb,
     pd: { ids: () => Promise.resolve(++lastId) },
     isReachable: () => true,
@@ -137,4 +142,53 @@ it('an automatic split cuts between key groups, and leaves a large one whole', a
   await world.pass(35_000);
   const starts = [...world.nodes.get(1)!.store.peers].map(({ region }) => region.start ?? []);
   expect(starts.map((start) => Buffer.from(start).toString()).sort()).toEqual(['', 'b']);
+});
+
+it('the sizes that an upgrade corrects cause a few splits at a time, and no split of small rows', async () => {
+  const prefixes = Array.from({ length: 12 }, (_, i) => `f${10 + i}/`);
+  const options = {
+    stores: [1],
+    cuts: [...prefixes.slice(1), 'u'],
+    engine: { memtableBytes: 8 << 20 },
+  };
+  const world = await startCluster(options);
+  const put = (prefix: string, length: number, bytes: number) =>
+    Array.from(
+      { length },
+      (_, i) => ({ type: 'put', key: prefix + i, value: 'x'.repeat(bytes) }) as const,
+    );
+  await withUnsampledTables(async () => {
+    const db = await world.connect();
+    for (const prefix of prefixes) await world.settled(db.batch(put(prefix, 30, 10_000)));
+    await world.settled(db.batch(put('user/', 2000, 20)));
+    await world.settled(db.close());
+    await world.settled(world.nodes.get(1)!.db.db.flush());
+  });
+  world.kill(1);
+  await world.settled(world.startStore(1, { regionBytes: 250_000 }));
+  const counts = [world.regions()];
+  await world.pass(5000);
+  for (let check = 0; check < 4; check++) {
+    await world.pass(10_000);
+    counts.push(world.regions());
+  }
+  const splits = counts.slice(1).map((count, i) => count - counts[i]!);
+  expect(splits.filter((count) => count > 0)).toEqual([SPLITS_PER_CHECK, 12 - SPLITS_PER_CHECK]);
+  const starts = world.peers.map(({ region }) => Buffer.from(region.start ?? []).toString());
+  expect(starts.filter((start) => start >= 'u')).toEqual(['u']);
+});
+
+it('values that transactions wrote across regions count once', async () => {
+  const world = await startCluster({ stores: [1], cuts: ['m'] });
+  const db = await world.connect();
+  const value = 'x'.repeat(10_000);
+  for (let i = 0; i < 40; i++)
+    await world.settled(
+      db.batch(['a', 'z'].map((prefix) => ({ type: 'put', key: prefix + i, value }))),
+    );
+  await world.settled(db.close());
+  await world.pass(1000);
+  const sizes = world.nodes.get(1)!.db.sizes();
+  for (const { region } of world.peers)
+    expect(sizes.bytesIn(region.start, region.end) / 400_000).toBeCloseTo(1, 1);
 });
