@@ -12,6 +12,8 @@ import type { ImportNotes, RowRange, RowStore, RowWrite, StoredRow } from './row
 /** A page ends with the row that reaches either limit. */
 const PAGE_ROWS = 256;
 const PAGE_BYTES = 256 * 1024;
+/** `measure` yields to the event loop after this many rows. */
+const TURN_ROWS = 1024;
 /** The time argument that makes an entry reader use the current time. */
 const NOW = 0;
 
@@ -80,6 +82,26 @@ export class DbRows implements RowStore {
     } finally {
       iterator.close();
     }
+  }
+
+  /** Counts the rows of a range and the bytes of their keys and values, without reading the values. @throws (rejects) the signal's reason */
+  async measure(
+    range: Pick<RowRange, 'gte' | 'lt'>,
+    signal: AbortSignal,
+  ): Promise<{ rows: number; bytes: number }> {
+    const size = { rows: 0, bytes: 0 };
+    const iterator = this.#db.iterator(range);
+    try {
+      for (let isOnRow = iterator.first(); isOnRow; isOnRow = iterator.next()) {
+        size.bytes += iterator.key.length + iterator.valueBytes;
+        if (++size.rows % TURN_ROWS !== 0) continue;
+        await this.#db.parts.env.clock.nextTurn();
+        signal.throwIfAborted();
+      }
+    } finally {
+      iterator.close();
+    }
+    return size;
   }
 
   put(

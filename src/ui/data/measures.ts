@@ -15,8 +15,8 @@ export function exactRowsMax(store: RowStore): number {
   return store instanceof DbRows ? 2_000_000 : 200_000;
 }
 
-const SAMPLE_ROWS = 1000;
-const SAMPLE_BYTES = 16 * MIB;
+/** A cluster sends the values with the keys, so only this many bytes of a range are read. */
+const READ_BYTES_MAX = 16 * MIB;
 
 export const LOOSE_ROWS: UserRange = { start: undefined, end: COLLECTIONS_MARK };
 
@@ -44,7 +44,8 @@ export async function countRange(
 
 /**
  * Returns the rows of a range and the size of their keys and values. An estimate from table metadata is too coarse for a small range, so
- * this function reads the first rows, and counts the others if the estimate is at most `countedMax`.
+ * this function counts the rows if the estimate is at most `countedMax`. The bytes are then exact too, except for those of a cluster beyond
+ * READ_BYTES_MAX. The first rows say nothing about the size of the others, so those bytes come from the metadata.
  */
 export async function measureRange(
   store: RowStore,
@@ -54,13 +55,17 @@ export async function measureRange(
 ): Promise<RangeEstimate> {
   const estimate = await estimateRange(store, range);
   if (estimate.rows > countedMax) return estimate;
+  if (store instanceof DbRows && !isEmptyRange(range))
+    return store.measure(boundsOf(range), signal);
   let [rows, bytes] = [0, 0];
   for await (const page of store.scan(boundsOf(range))) {
     rows += page.length;
     bytes += page.reduce((sum, { key, value }) => sum + key.length + value.length, 0);
-    if (rows < SAMPLE_ROWS && bytes < SAMPLE_BYTES) continue;
-    const all = (await countRange(store, range, signal)).rows;
-    return { rows: all, bytes: Math.round((bytes / rows) * all) };
+    signal.throwIfAborted();
+    const last = page.at(-1);
+    if (bytes < READ_BYTES_MAX || last === undefined) continue;
+    const rest = await estimateRange(store, intersectRanges(range, keyRangeOf({ gt: last.key })));
+    return { rows: (await countRange(store, range, signal)).rows, bytes: bytes + rest.bytes };
   }
   return { rows, bytes };
 }
