@@ -6,11 +6,12 @@ import { clusterFlags, optionalWorkdirFlag } from '../cli/flags/common-flags.js'
 import { InspectingCommand } from '../cli/command/inspecting-command.js';
 import type { ClusterReport } from '../cli/reports/cluster-stats-text.js';
 import { lacksManifest } from '../cli/reports/findings-text.js';
+import { UNCOUNTED_GARBAGE } from '../cli/reports/segment-table.js';
 import { levelTables, statsLines, statsSections } from '../cli/reports/stats-text.js';
 import { lazyLogin } from '../config/secret-file.js';
 import { lazyClientTls } from '../config/tls-files.js';
 import { readStats } from '../diagnose/inspect/workdir.js';
-import type { ShownStats } from '../metrics/stats-fields.js';
+import { numberAt, type ShownStats } from '../metrics/stats-fields.js';
 
 export default class Stats extends InspectingCommand<typeof Stats> {
   static override summary = 'Print the size, levels, logs and activity of a database or a cluster.';
@@ -60,6 +61,7 @@ export default class Stats extends InspectingCommand<typeof Stats> {
         ...(lacksManifest(findings) ? [] : statsSections(stats)),
       ]);
     } else await this.sections([...levelTables(stats), statsLines(stats)]);
+    await this.#explainGarbage(stats);
     await this.showFindings(findings);
     return this.#selected(stats);
   }
@@ -69,7 +71,12 @@ export default class Stats extends InspectingCommand<typeof Stats> {
     await this.sections(
       this.isTerminal ? statsSections(stats) : [...levelTables(stats), statsLines(stats)],
     );
+    await this.#explainGarbage(stats);
     return this.#selected(stats);
+  }
+
+  async #explainGarbage(stats: ShownStats): Promise<void> {
+    if ((numberAt(stats, 'value_log.live_bytes') ?? 0) > 0) await this.remark(UNCOUNTED_GARBAGE);
   }
 
   async #ofCluster(): Promise<ClusterReport> {

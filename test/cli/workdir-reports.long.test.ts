@@ -66,6 +66,9 @@ describe('on a terminal', () => {
       value log   1 segment, 21.6 KiB, 73% garbage, 0 to collect, 0 to remove
       WAL         1 segment, 437 B, replay estimate 1.0 ms
       compaction  0 levels due, max score 0.00
+
+      Garbage leaves out deleted, overwritten and expired values until a compaction
+      drops their rows. "nokv space" counts them too.
       "
     `);
     expect((await piped(Stats)).stdout).toContain('memtables   -, -, - waiting for flush\n');
@@ -117,6 +120,9 @@ describe('on a terminal', () => {
       00003.vlog       0  21.6 KiB  5.7 KiB  15.8 KiB    73%  in-memory
 
       in-memory   unflushed writes may point into it, so it waits for a flush
+
+      Garbage leaves out deleted, overwritten and expired values until a compaction
+      drops their rows. "nokv space" counts them too.
       "
     `);
     expect(await shown(VlogGc, '--ratio', '0.4')).toMatchInlineSnapshot(`

@@ -41,6 +41,17 @@ export abstract class InspectingCommand<T extends typeof Command> extends BaseCo
     if (this.isTerminal && !lacksManifest(findings)) await this.paragraph(text, 0);
   }
 
+  /** Prints a remark below a report. Beside piped text it goes to standard error, so that scripts see only the report. */
+  protected async remark(text: string): Promise<void> {
+    if (this.isTerminal) {
+      await this.text('');
+      await this.paragraph(text, 0);
+    } else if (!this.jsonEnabled()) {
+      await this.output.flush();
+      this.note(text);
+    }
+  }
+
   /** Prints a line of text, unless the output is JSON. */
   protected async text(line: string): Promise<void> {
     if (!this.jsonEnabled()) await this.output.line(line);

@@ -28,6 +28,10 @@ export function segmentRow(segment: ReportedSegment): (string | number)[] {
 
 export const NO_SEGMENTS = 'The value log has no segments. It holds only large values.';
 
+/** Says what the garbage figures of `stats` and `vlog` leave out. Only a pass over all keys could count it, and those commands stay fast. */
+export const UNCOUNTED_GARBAGE =
+  'Garbage leaves out deleted, overwritten and expired values until a compaction drops their rows. "nokv space" counts them too.';
+
 /** Explains why `bytes` of garbage stay in the value log. */
 export function watchedGarbageText(bytes: number): string {
   const reason = `The change history of watchers keeps ${formatBytes(bytes)} of the value log garbage.`;

@@ -6,6 +6,7 @@ import {
   SEGMENT_COLUMNS,
   segmentRow,
   segmentSections,
+  UNCOUNTED_GARBAGE,
 } from '../../cli/reports/segment-table.js';
 import { readValueLog } from '../../diagnose/inspect/workdir.js';
 import { valueLogName } from '../../engine/files/file-names.js';
@@ -15,8 +16,9 @@ type Report = ReturnType<typeof readValueLog>;
 export default class Vlog extends InspectingCommand<typeof Vlog> {
   static override summary = 'List the value-log segments and their garbage.';
   static override description =
-    'For each segment, the command shows the live and garbage bytes, and whether garbage collection would pick it and why. It only ' +
-    'reads, so the workdir may be in use.';
+    'For each segment, the command shows the live and garbage bytes, and whether garbage collection would pick it and why. A value ' +
+    'counts as live until a compaction drops its row; `nokv space` counts a deleted one as garbage at once. ' +
+    'The command only reads, so the workdir may be in use.';
   static override examples = [
     '<%= config.bin %> vlog --workdir ./data',
     '<%= config.bin %> vlog --workdir ./data --ratio 0.2 --json',
@@ -31,6 +33,7 @@ export default class Vlog extends InspectingCommand<typeof Vlog> {
     if (!this.isTerminal) await this.#printBuckets(report);
     else if (segments.length === 0) await this.explainEmpty(NO_SEGMENTS, report.findings);
     else await this.sections(segmentSections(segments, report.ratio, valueLogName));
+    if (segments.some(({ live_bytes: live }) => live > 0)) await this.remark(UNCOUNTED_GARBAGE);
     await this.showFindings(report.findings);
     return report;
   }
