@@ -21,7 +21,8 @@ export default class Regions extends InspectingCommand<typeof Regions> {
   static override description =
     'With --cluster, the command queries every node and shows the leader, size, traffic and lag of each region. Add --region to ' +
     'see the replicas of one region, or use `nokv regions explain` for advice. With --workdir, it reads the files of one node, ' +
-    'which may be running, stopped or crashed. An embedded database has no regions.';
+    'which may be running, stopped or crashed. An embedded database has no regions.\n\n' +
+    'A size is an estimate, usually within a quarter. It counts bytes before compression, and includes old versions.';
   static override examples = [
     '<%= config.bin %> regions --workdir ./nokv-cluster/node-1/data',
     '<%= config.bin %> regions --cluster 127.0.0.1:20170',
@@ -238,7 +239,7 @@ function rowOf(region: ReportedRegion, format: KeyFormat, isTerminal: boolean): 
     (isTerminal ? replicas.find(({ node }) => node === leader)?.store_id : leader) ?? '-',
     listed(members.map(({ storeId }) => storeId)),
     // A size of 0 is unknown: there is no leader, or its samples have missed the region.
-    isTerminal && bytes === 0 ? '-' : formatBytes(bytes),
+    isTerminal && bytes === 0 ? '-' : `${isTerminal ? '~' : ''}${formatBytes(bytes)}`,
     traffic.reads,
     traffic.writes,
     Math.max(...own.map(({ behind }) => behind)),

@@ -20,7 +20,7 @@ export function clusterSections(report: ClusterReport): (string[] | Table)[] {
       ['state', report.state],
       [
         'size',
-        `${formatBytes(report.bytes)} in ${formatCountOf(report.regions, 'region')}, counting one replica of each`,
+        `about ${formatBytes(report.bytes)} in ${formatCountOf(report.regions, 'region')}, counting one replica of each`,
       ],
       ['stores', `${report.stores_up} of ${stores.length} up`],
       ['PD', report.control_plane],

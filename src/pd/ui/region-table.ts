@@ -57,7 +57,7 @@ const COLUMNS: readonly Column[] = [
     compare: (a, b) => a.stores.length - b.stores.length,
     cell: (region) => element('td', '', region.stores.join(', ')),
   },
-  number('Size', 'bytes', sizeText),
+  number('Est. size', 'bytes', sizeText),
   number('Written/s', 'writes'),
   number('Read/s', 'reads'),
   {

@@ -3,7 +3,16 @@ import type { ClusterView, ReportedOperator, ReportedStore } from '../dashboard/
 import { byId, element, meter } from './element.js';
 import { countText, durationText, sizeText } from './format.js';
 
-const COLUMNS = ['Store', 'Address', 'Machine', 'State', 'Replicas', 'Leaders', 'Size', 'Free'];
+const COLUMNS = [
+  'Store',
+  'Address',
+  'Machine',
+  'State',
+  'Replicas',
+  'Leaders',
+  'Est. size',
+  'Free',
+];
 const NUMBERS = ['Replicas', 'Leaders', 'Free'];
 /** The most operators that the page lists. */
 const OPERATORS_MAX = 8;
