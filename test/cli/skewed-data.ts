@@ -58,7 +58,7 @@ export class SkewedData {
     return [...newest.values()].filter(({ isGone }) => !isGone);
   }
 
-  /** Writes `batches` batches to each group in turn. A quarter of the writes overwrite or delete a row, and an eighth of the puts expire. */
+  /** Writes to each group in turn. A quarter of the writes overwrite or delete a row, and an eighth of the puts expire. */
   async write(target: Target, batches: number): Promise<void> {
     const random = this.#random;
     for (let batch = 0; batch < batches; batch++) {

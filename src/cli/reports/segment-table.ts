@@ -28,7 +28,7 @@ export function segmentRow(segment: ReportedSegment): (string | number)[] {
 
 export const NO_SEGMENTS = 'The value log has no segments. It holds only large values.';
 
-/** Says what the garbage figures of `stats` and `vlog` leave out. Only a pass over all keys could count it, and those commands stay fast. */
+/** Says what the garbage figures of `stats` and `vlog` leave out. Counting it would take a pass over all keys. */
 export const UNCOUNTED_GARBAGE =
   'Garbage leaves out deleted, overwritten and expired values until a compaction drops their rows. "nokv space" counts them too.';
 

@@ -20,8 +20,8 @@ import type { ReadState } from './read-view.js';
 const INDEX_SAMPLES = 32;
 
 /**
- * A lock holds a copy of the value that its transaction writes, and so do the pieces of a very large value. These copies stay for the history
- * window, and would make a region seem twice as large. Their samples count one byte each, so that a range with such rows is not empty.
+ * A lock holds a copy of the value that its transaction writes, and so do the pieces of a very large value. These copies stay for the
+ * history window, and would make a region seem twice as large. Their samples count one byte each, so that their range is not empty.
  */
 const STAGING_FAMILIES: ReadonlySet<number> = new Set([
   ...ROW_FAMILIES.map(locksOf),

@@ -188,19 +188,20 @@ export function decodeSizeSamples(text: string): SizeSample[] | undefined {
   const payload = Buffer.from(text, 'base64');
   const reader = new VarintReader(payload, 0, payload.length);
   const samples: SizeSample[] = [];
-  let last = Buffer.alloc(0);
+  const key = new Uint8Array(payload.length);
+  let length = 0;
   while (reader.at < payload.length) {
     const [shared, unshared] = [reader.read(), reader.read()];
-    if (shared > last.length || shared + unshared === 0) return undefined;
+    if (shared > length || shared + unshared === 0) return undefined;
     if (unshared > payload.length - reader.at) return undefined;
-    const suffix = payload.subarray(reader.at, reader.at + unshared);
-    last = Buffer.concat([last.subarray(0, shared), suffix]);
+    key.set(payload.subarray(reader.at, reader.at + unshared), shared);
+    length = shared + unshared;
     reader.at += unshared;
     const tagged = reader.read();
     if (!reader.ok) return undefined;
     samples.push({
-      family: last[0] as number,
-      key: keyText(last, 1, last.length),
+      family: key[0] as number,
+      key: keyText(key, 1, length),
       bytes: Math.floor(tagged / 2),
       isSeparated: tagged % 2 === 1,
     });

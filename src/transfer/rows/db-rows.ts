@@ -84,7 +84,7 @@ export class DbRows implements RowStore {
     }
   }
 
-  /** Counts the rows of a range and the bytes of their keys and values, without reading the values. @throws (rejects) the signal's reason */
+  /** Counts the rows of a range and the bytes of their keys and values, without reading the values. */
   async measure(
     range: Pick<RowRange, 'gte' | 'lt'>,
     signal: AbortSignal,
