@@ -10,7 +10,7 @@ import type { Version } from './manifest/version.js';
 import { RangeTombstones } from './range-tombstones.js';
 import { DeadKeyCosts } from './read/dead-key-costs.js';
 import { ScanPruning } from './read/scan-pruning.js';
-import { decodeSizeSamples, type SizeSample } from './sst/size-samples.js';
+import { decodeSizeSamples, type SampleTotals, type SizeSample } from './sst/size-samples.js';
 import type { TableReader } from './sst/table-reader.js';
 import { dataBytes, type TableMeta, valueLogBytes } from './table-meta.js';
 import { OverlappingTables, TombstoneRun } from './tombstone-run.js';
@@ -25,6 +25,8 @@ export class OpenTable {
   references = 0;
   /** False while the file may have a forecast that `meta` lacks. */
   isForecastRead: boolean;
+  /** The totals of `sizeSamples`. The first estimate that needs them sets them, because one may examine thousands of ranges. */
+  sampleTotals: SampleTotals | undefined = undefined;
   #tombstones: RangeTombstones | undefined = undefined;
   #sizeSamples: readonly SizeSample[] | undefined = undefined;
   #areSizeSamplesRead = false;

@@ -96,7 +96,7 @@ async function checkSpace(workdir: string, data: SkewedData, isCompacted: boolea
   expect(of('value_log_garbage')).toBe(logBytes - live - of('value_log_overhead'));
 
   const stats = nokvData('stats', '--workdir', workdir) as WorkdirStats;
-  const tableBytes = stats.lsm.levels.reduce((sum, level) => sum + level.size_bytes, 0);
+  const tableBytes = stats.lsm.levels.reduce((sum, level) => sum + level.size_bytes!, 0);
   expect(tableBytes).toBe(fileBytesIn(workdir, '.sst'));
   expect(stats.entries).toBeGreaterThanOrEqual(data.live.length);
   expect(stats.entries).toBeLessThanOrEqual((isCompacted ? data.live : data.versions).length);

@@ -11,7 +11,7 @@ import type { Finding } from '../../engine/inspect/findings.js';
 import { BaseCommand } from './base-command.js';
 import { FINDING_INDENT, findingLines, lacksManifest } from '../reports/findings-text.js';
 import type { KeyFormat } from '../format/key-format.js';
-import { foldOnTerminal } from '../format/fold.js';
+import { fold, foldOnTerminal, LINE_WIDTH } from '../format/fold.js';
 import { type Column, type Row, type Table, tableLines } from '../format/table.js';
 
 export abstract class InspectingCommand<T extends typeof Command> extends BaseCommand<T> {
@@ -48,7 +48,7 @@ export abstract class InspectingCommand<T extends typeof Command> extends BaseCo
       await this.paragraph(text, 0);
     } else if (!this.jsonEnabled()) {
       await this.output.flush();
-      this.note(text);
+      this.note(fold(text, LINE_WIDTH, 0).join('\n'));
     }
   }
 

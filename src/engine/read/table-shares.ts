@@ -10,6 +10,7 @@ import {
   type SizeSample,
   TABLE_SAMPLES_MAX,
   TABLE_STEP_MIN,
+  totalsOf,
 } from '../sst/size-samples.js';
 import type { OpenTable } from '../tree-version.js';
 
@@ -18,14 +19,6 @@ export interface TableShares {
   readonly rows: number;
   readonly bytes: number;
 }
-
-interface Totals {
-  inline: number;
-  separated: number;
-}
-
-/** The totals of each table's samples, because one estimate may examine thousands of ranges. */
-const TOTALS = new WeakMap<readonly SizeSample[], Totals>();
 
 /** The range must lie inside the table. @throws CorruptionError, IoError */
 export function sharesOf(table: OpenTable, { lower, upper }: EncodedRange): TableShares {
@@ -36,8 +29,7 @@ export function sharesOf(table: OpenTable, { lower, upper }: EncodedRange): Tabl
   const blocks = Math.max(0, (isToEnd ? 1 : reader.shareBefore(upper)) - before);
   const samples = isFromStart && isToEnd ? undefined : table.sizeSamples();
   if (samples === undefined || samples.length === 0) return { rows: blocks, bytes: blocks };
-  const all = TOTALS.get(samples) ?? totalsOf(samples);
-  TOTALS.set(samples, all);
+  const all = (table.sampleTotals ??= totalsOf(samples));
   const own = totalsOf(samples.slice(indexOf(samples, lower), indexOf(samples, upper)));
   // For inline rows, the finer figure of the index stands as long as it is within the error of the samples: one step of both classes.
   const error = (2 * all.inline) / TABLE_SAMPLES_MAX + TABLE_STEP_MIN;
@@ -53,11 +45,4 @@ function indexOf(samples: readonly SizeSample[], bound: Uint8Array): number {
     samples,
     (one) => one.family < family || (one.family === family && one.key < key),
   );
-}
-
-function totalsOf(samples: readonly SizeSample[]): Totals {
-  const totals = { inline: 0, separated: 0 };
-  for (const { bytes, isSeparated } of samples)
-    totals[isSeparated ? 'separated' : 'inline'] += bytes;
-  return totals;
 }

@@ -38,6 +38,8 @@ const LARGE_INLINE_BYTES = 256;
 const LARGE_SEPARATED_BYTES = 64 * KIB;
 /** A longer key is stored only as far as it takes to distinguish it from the neighbouring samples. */
 const KEY_BYTES_KEPT = 128;
+/** Beyond KEY_BYTES_KEPT, a sample stores at most one byte of its key for this many that it stands for, so that tables hardly grow. */
+const BYTES_PER_KEY_BYTE = 64;
 /** The most bytes that the three varints of a sample take. */
 const VARINTS_BYTES_MAX = 24;
 
@@ -161,6 +163,19 @@ export class SizeSampler {
   }
 }
 
+/** The bytes of the rows whose values are inline, and of the others. */
+export interface SampleTotals {
+  inline: number;
+  separated: number;
+}
+
+export function totalsOf(samples: readonly SizeSample[]): SampleTotals {
+  const totals = { inline: 0, separated: 0 };
+  for (const { bytes, isSeparated } of samples)
+    totals[isSeparated ? 'separated' : 'inline'] += bytes;
+  return totals;
+}
+
 /** Orders samples by their user keys, whatever their families are. */
 export function compareSampleKeys(a: SizeSample, b: SizeSample): number {
   return a.key < b.key ? -1 : Number(a.key > b.key);
@@ -170,12 +185,15 @@ export function compareSampleKeys(a: SizeSample, b: SizeSample): number {
 export function encodeSizeSamples(samples: readonly SizeSample[]): string {
   const keys = samples.map(({ family, key }) => String.fromCharCode(family) + key);
   const out = Buffer.alloc(keys.reduce((sum, key) => sum + key.length + VARINTS_BYTES_MAX, 0));
-  let at = 0;
+  let [at, last] = [0, ''];
   samples.forEach(({ bytes, isSeparated }, i) => {
     const key = keys[i] as string;
-    const shared = sharedLength(keys[i - 1] ?? '', key);
-    const needed = Math.max(shared, sharedLength(key, keys[i + 1] ?? '')) + 1;
-    const unshared = key.slice(shared, Math.max(needed, KEY_BYTES_KEPT));
+    const neighbours = [keys[i - 1] ?? '', keys[i + 1] ?? ''];
+    const needed = 1 + Math.max(...neighbours.map((other) => sharedLength(other, key)));
+    const shared = sharedLength(last, key);
+    const affordable = shared + Math.ceil(bytes / BYTES_PER_KEY_BYTE);
+    last = key.slice(0, Math.max(KEY_BYTES_KEPT, Math.min(needed, affordable)));
+    const unshared = last.slice(shared);
     at = putVarint(out, putVarint(out, at, shared), unshared.length);
     at += out.write(unshared, at, 'latin1');
     at = putVarint(out, at, 2 * bytes + Number(isSeparated));

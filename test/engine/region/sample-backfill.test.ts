@@ -24,7 +24,12 @@ async function start() {
   const rowsOf = (prefix: string, count: number, bytes: number) =>
     Array.from({ length: count }, (_, i) => {
       const row = { kind: KIND_PUT, family: FAMILY_DEFAULT, expiresAt: 0 } as const;
-      return { ...row, key: utf8(prefix + i), value: new Uint8Array(bytes), version: ++version };
+      return {
+        ...row,
+        key: utf8(`${prefix}${i}`),
+        value: new Uint8Array(bytes),
+        version: ++version,
+      };
     });
   const addTable = async (): Promise<void> => {
     await db.db.commit([...rowsOf('file/', 20, 64 * KIB), ...rowsOf('user/', 2000, 40)], 'os');

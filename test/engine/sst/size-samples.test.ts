@@ -82,12 +82,20 @@ it('has a frozen encoding (docs/internals/formats/sst.md)', () => {
 
 it('stores long keys only as far as they differ', () => {
   const [shared, tail] = ['p'.repeat(3000), 't'.repeat(3000)];
-  const samples = samplesOf(Array.from('abc', (letter) => [shared + letter + tail, 8000]));
+  const samples = samplesOf(Array.from('abc', (letter) => [shared + letter + tail, 200_000]));
   const text = encodeSizeSamples(samples);
   expect(text.length).toBeLessThan(4100);
   expect(decodeSizeSamples(text)?.map(({ key }) => key)).toEqual(
     Array.from('abc', (letter) => shared + letter),
   );
+});
+
+it('adds little to a table whose keys are long and differ late', () => {
+  const keys = Array.from({ length: 30 }, (_, i) => keyOf(i >> 1) + 'p'.repeat(30_000) + keyOf(i));
+  const text = encodeSizeSamples(samplesOf(keys.map((key) => [key, key.length])));
+  expect(text.length).toBeLessThan(0.025 * 30 * 30_000);
+  const stored = decodeSizeSamples(text)!.map(({ key }) => key);
+  expect(stored.map((key, i) => keys[i]!.startsWith(key))).toEqual(Array(30).fill(true));
 });
 
 it.each(['0005106100', '01011002', '000002', '000110', '00011080'])(

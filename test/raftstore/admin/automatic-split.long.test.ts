@@ -155,7 +155,7 @@ it('the sizes that an upgrade corrects cause a few splits at a time, and no spli
   const put = (prefix: string, length: number, bytes: number) =>
     Array.from(
       { length },
-      (_, i) => ({ type: 'put', key: prefix + i, value: 'x'.repeat(bytes) }) as const,
+      (_, i) => ({ type: 'put', key: `${prefix}${i}`, value: 'x'.repeat(bytes) }) as const,
     );
   await withUnsampledTables(async () => {
     const db = await world.connect();
@@ -184,7 +184,7 @@ it('values that transactions wrote across regions count once', async () => {
   const value = 'x'.repeat(10_000);
   for (let i = 0; i < 40; i++)
     await world.settled(
-      db.batch(['a', 'z'].map((prefix) => ({ type: 'put', key: prefix + i, value }))),
+      db.batch(['a', 'z'].map((prefix) => ({ type: 'put', key: `${prefix}${i}`, value }))),
     );
   await world.settled(db.close());
   await world.pass(1000);
