@@ -17,7 +17,7 @@ import {
   regionsText,
 } from '../reports/findings-text.js';
 import type { KeyFormat } from '../format/key-format.js';
-import { foldOnTerminal } from '../format/fold.js';
+import { fold, foldOnTerminal, LINE_WIDTH } from '../format/fold.js';
 import { type Column, type Row, type Table, tableLines } from '../format/table.js';
 
 export abstract class InspectingCommand<T extends typeof Command> extends BaseCommand<T> {
@@ -60,6 +60,17 @@ export abstract class InspectingCommand<T extends typeof Command> extends BaseCo
   /** Says on a terminal why a listing is empty, unless the findings explain that. */
   protected async explainEmpty(text: string, findings: readonly Finding[] = []): Promise<void> {
     if (this.isTerminal && !lacksManifest(findings)) await this.paragraph(text, 0);
+  }
+
+  /** Prints a remark below a report. Beside piped text it goes to standard error, so that scripts see only the report. */
+  protected async remark(text: string): Promise<void> {
+    if (this.isTerminal) {
+      await this.text('');
+      await this.paragraph(text, 0);
+    } else if (!this.jsonEnabled()) {
+      await this.output.flush();
+      this.note(fold(text, LINE_WIDTH, 0).join('\n'));
+    }
   }
 
   /** Prints a line of text, unless the output is JSON. */
