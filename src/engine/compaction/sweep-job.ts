@@ -78,6 +78,8 @@ interface Survey {
 
 /** For its extra bytes, a plan goes at most this share of the way from the time that it needs to the limit. */
 const EXTRA_TIME_SHARE = 1 / 8;
+/** It also goes no further than this, because the limit is years away if the clock is that far ahead. */
+const EXTRA_MS_MAX = 3_600_000;
 /** A segment with less garbage than this share is not worth its copy. */
 const GARBAGE_RATIO_MIN = 0.1;
 /** The size of an output is an estimate, so a step gets this much more room. */
@@ -192,7 +194,8 @@ function earliestPlan(job: SweepJob, surveys: readonly Survey[]): SweepPlan | un
   };
   const neededMs = earliestFor(job.missingBytes);
   if (neededMs === undefined) return undefined;
-  const lastMs = neededMs === 0 ? 0 : neededMs + EXTRA_TIME_SHARE * (job.limitMs - neededMs);
+  const extraMs = Math.min(EXTRA_MS_MAX, EXTRA_TIME_SHARE * (job.limitMs - neededMs));
+  const lastMs = neededMs === 0 ? 0 : neededMs + extraMs;
   const endMs = Math.min(lastMs, earliestFor(wantedBytes) ?? Infinity);
   return planAt(times.findLast((timeMs) => timeMs <= endMs) ?? neededMs) ?? planAt(neededMs);
 }

@@ -100,6 +100,20 @@ describe.each([
   });
 });
 
+it('spares the live rows if the expired ones suffice, however far the clock is ahead', async () => {
+  const first = await openSim(INLINE);
+  await fill(first.db, 'oldest', 100, ROW_BYTES, () => HOUR);
+  await fill(first.db, 'live', 20, ROW_BYTES, () => 30 * DAY);
+  await first.db.flush();
+  await first.db.close();
+  first.env.clock.advance(DAY);
+  first.env.clock.jumpWall(365 * DAY);
+  await using opened = await reopen(first, INLINE);
+  leaveFree(opened.env.fs, 300 * KIB);
+  await opened.db.put('large', new Uint8Array(450 * KIB));
+  expect(countsOf(opened)).toEqual([0, 0, 20]);
+});
+
 it.each([
   ['beside the writes', {}],
   [
