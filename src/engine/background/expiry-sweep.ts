@@ -6,7 +6,7 @@
  * If the clock turns out to be wrong, a row and its index entries are thus either both gone or both present. For the same reason:
  *
  * - The trusted time does not move. Ordinary compactions would go on from there, and they drop entries only in some of the tables.
- * - The time of a sweep stays fixed if the clock is corrected meanwhile.
+ * - The time of a sweep stays fixed if the clock is corrected meanwhile, even for a snapshot that is taken after that.
  * - All writes wait until the sweep has ended. No new row can fall under its time, and `close`, which waits for them, cannot cut it short.
  */
 import { NokvError } from '../../base/errors.js';
@@ -21,6 +21,8 @@ import type { CompactionPlan, CompactionRunner } from './compaction-runner.js';
 
 /** A sweep waits this long for readers to let go of obsolete files. */
 const RELEASE_WAIT = { delayMs: 20, timeoutMs: 3000 };
+/** A sweep should not stop halfway, so its steps wait this long in total for the scans that have begun during it. */
+const SCAN_WAIT_MS = 30_000;
 /** After a sweep that has not helped, writes are refused at once for this many times as long as it took, and at least for the minimum. */
 const PAUSE_FACTOR = 4;
 const PAUSE_MS_MIN = 1000;
@@ -47,6 +49,8 @@ export class ExpirySweep {
   #running: Promise<void> | undefined = undefined;
   /** Until this monotonic time, a write of at least `bytes` starts no sweep. */
   #pause = { bytes: 0, untilMs: Number.NEGATIVE_INFINITY };
+  /** The part of `SCAN_WAIT_MS` that the current sweep has not used. */
+  #scanWaitLeftMs = 0;
 
   constructor(core: Core, runner: CompactionRunner, host: SweepHost) {
     this.#core = core;
@@ -139,6 +143,7 @@ export class ExpirySweep {
 
   async #carryOut({ expiredByMs, tables, segments }: SweepPlan): Promise<void> {
     const runner = this.#runner;
+    this.#scanWaitLeftMs = SCAN_WAIT_MS;
     for (const step of tables)
       await this.#tryStep(step, () => runner.pickExpired(expiredByMs, step.fileNumber));
     for (const step of segments)
@@ -148,15 +153,19 @@ export class ExpirySweep {
   }
 
   async #tryStep({ roomBytes }: SweepStep, pick: () => CompactionPlan | undefined): Promise<void> {
-    const { env, workdir } = this.#core;
-    await this.#until(() => freeBytes(env, workdir) >= roomBytes);
+    const { env, tree, workdir } = this.#core;
+    const fits = (): boolean => freeBytes(env, workdir) >= roomBytes;
+    const startMs = env.clock.monotonicMs();
+    const isReady = await this.#until(() => fits() || !tree.hasOlderVersions, this.#scanWaitLeftMs);
+    this.#scanWaitLeftMs -= env.clock.monotonicMs() - startMs;
+    if (isReady) await this.#until(fits);
     await this.#host.compactAll(pick).catch(passFullDisk);
   }
 
   /** Waits for the deletion of obsolete files, and briefly for the readers that still hold some. Returns the last result of `isDone`. */
-  #until(isDone: () => boolean): Promise<boolean> {
+  #until(isDone: () => boolean, timeoutMs = RELEASE_WAIT.timeoutMs): Promise<boolean> {
     const { env, tree } = this.#core;
     const probe = (): Promise<boolean> => tree.remover.drained().then(isDone);
-    return new Poller(env.clock, RELEASE_WAIT).until(probe, (result) => result);
+    return new Poller(env.clock, { ...RELEASE_WAIT, timeoutMs }).until(probe, (result) => result);
   }
 }

@@ -197,7 +197,7 @@ it('serves the only member of a shared database', async () => {
 
 describe('rows and their index entries under a clock that is ahead', () => {
   /** The sessions expire a minute apart. Their entries lie in another table, beside which the sweep has nothing to gain. */
-  async function openSessions(freeBytes: number) {
+  async function openSessions(freeBytes: number, tokenLength = 0) {
     const options = { ...UNCOMPRESSED, ...INLINE };
     const define = async (env: OpenedDb['env']) => {
       const db = await openApi(env, WORKDIR, options);
@@ -212,7 +212,7 @@ describe('rows and their index entries under a clock that is ahead', () => {
     for (let i = 0; i < 100; i++)
       await first.sessions.put(
         i,
-        { token: `t${i}`, data: 'x'.repeat(ROW_BYTES) },
+        { token: `t${i}`.padEnd(tokenLength), data: 'x'.repeat(ROW_BYTES) },
         { ttlMs: HOUR + i * MINUTE },
       );
     await first.db.compact();
@@ -227,7 +227,7 @@ describe('rows and their index entries under a clock that is ahead', () => {
       const found = { rows: [] as number[], entries: [] as number[] };
       for (let i = 0; i < 100; i++) {
         if ((await opened.sessions.get(i)) !== undefined) found.rows.push(i);
-        if (byToken.get([`t${i}`]) !== undefined) found.entries.push(i);
+        if (byToken.get([`t${i}`.padEnd(tokenLength)]) !== undefined) found.entries.push(i);
       }
       const stored = [...opened.db.storedEntries()].filter(
         ({ expiresAt }) => expiresAt !== 0,
@@ -239,35 +239,60 @@ describe('rows and their index entries under a clock that is ahead', () => {
     return { ...opened, left, [Symbol.asyncDispose]: () => opened.db.close() };
   }
 
-  it.each(['during', 'after'])(
-    'go together if the clock is corrected %s the sweep',
-    async (when) => {
-      await using opened = await openSessions(600 * KIB);
-      const { db, env } = opened;
-      const correct = vi.fn(() => env.clock.jumpWall(-8 * HOUR));
-      const apply = db.parts.tree.apply.bind(db.parts.tree);
-      vi.spyOn(db.parts.tree, 'apply').mockImplementation((edit) => {
-        if (
-          when === 'during' &&
-          edit.reason === 'compaction expired' &&
-          correct.mock.calls.length === 0
-        )
-          correct();
-        return apply(edit);
-      });
-      await db.put('large', new Uint8Array(200 * KIB));
-      if (when === 'after') {
-        await env.clock.run(3 * MINUTE);
-        await db.settle();
+  it.each([
+    ['during the sweep', 'during', false],
+    ['during the sweep, and a snapshot is taken then', 'during', true],
+    ['after the sweep', 'after', false],
+  ])('go together if the clock is corrected %s', async (_, when, takesSnapshot) => {
+    await using opened = await openSessions(600 * KIB);
+    const { db, env } = opened;
+    const correct = vi.fn(() => {
+      env.clock.jumpWall(-8 * HOUR);
+      if (takesSnapshot) db.snapshot();
+    });
+    const apply = db.parts.tree.apply.bind(db.parts.tree);
+    vi.spyOn(db.parts.tree, 'apply').mockImplementation((edit) => {
+      if (
+        when === 'during' &&
+        edit.reason === 'compaction expired' &&
+        correct.mock.calls.length === 0
+      )
         correct();
-      }
-      const rows = await opened.left();
-      expect(correct).toHaveBeenCalledOnce();
-      expect(rows.length).toBeGreaterThan(30);
-      expect(rows[0]).toBeGreaterThan(0);
-      expect(rows.at(-1)).toBe(99);
-    },
-  );
+      return apply(edit);
+    });
+    const result = Promise.allSettled([db.put('large', new Uint8Array(200 * KIB))]);
+    for (let i = 0; i < 20; i++) await env.clock.run(500);
+    if (when === 'after') {
+      await env.clock.run(3 * MINUTE);
+      await db.settle();
+      correct();
+    }
+    const rows = await opened.left();
+    expect(await result).toMatchObject([{ status: 'fulfilled' }]);
+    expect(correct).toHaveBeenCalledOnce();
+    expect(rows.length).toBeGreaterThan(30);
+    expect(rows[0]).toBeGreaterThan(0);
+    expect(rows.at(-1)).toBe(99);
+  });
+
+  it('go together if a scan of ten seconds begins during the sweep', async () => {
+    await using opened = await openSessions(600 * KIB, 3000);
+    const { db, env } = opened;
+    const scans: { close(): void }[] = [];
+    const apply = db.parts.tree.apply.bind(db.parts.tree);
+    vi.spyOn(db.parts.tree, 'apply').mockImplementation((edit) => {
+      if (edit.reason === 'compaction expired' && scans.length === 0) scans.push(db.scan());
+      return apply(edit);
+    });
+    const result = Promise.allSettled([db.put('large', new Uint8Array(200 * KIB))]);
+    for (let i = 0; i < 40; i++) {
+      await env.clock.run(500);
+      if (i === 20) scans[0]!.close();
+    }
+    env.clock.jumpWall(-8 * HOUR);
+    expect((await opened.left()).length).toBeLessThan(100);
+    expect(await result).toMatchObject([{ status: 'fulfilled' }]);
+  });
 
   it('both stay if one of their tables cannot be rewritten', async () => {
     await using opened = await openSessions(12 * KIB);
