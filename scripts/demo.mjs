@@ -76,6 +76,13 @@ async function show(workdir, home) {
     ...['bench', 'ycsb', '--workdir', workdir, '--records', records, '--operations', records],
     ...['--workloads', 'A', '--value-size', '120', '--value-data', 'json'],
   ]);
+  await step('Add a row of your own.', [
+    'put',
+    'greeting',
+    'Hello from NoKV',
+    '--workdir',
+    workdir,
+  ]);
   await step('Look inside. This also works while a program has the database open.', [
     ...['stats', '--workdir', workdir],
   ]);
@@ -85,13 +92,7 @@ async function show(workdir, home) {
     true,
   );
   const [, address] = /^ {2}store 1 {2}(\S+)$/m.exec(migrated);
-  await step('Read one of the generated rows from the cluster.', [
-    'scan',
-    '--cluster',
-    address,
-    '--limit',
-    '1',
-  ]);
+  await step('Read that row from the cluster.', ['get', 'greeting', '--cluster', address]);
   await step('Each node has a replica.', ['regions', '--cluster', address]);
   return address;
 }
@@ -131,7 +132,8 @@ ${lineOf(['cluster', 'start', '--home', home])}    # start this cluster again
 ${lineOf(['ui', '--cluster', address])}    # browse its rows in a web page
 ${lineOf(['cluster', 'stop', '--home', home])}    # stop it
 
-To use NoKV as a library, follow docs/start/typescript.md. "npx nokv --help" lists all commands.
+To use NoKV as a library, follow docs/start/typescript.md.
+"npx nokv --help" lists all commands.
 When the nodes are stopped, you may delete ${folder}.`);
 }
 if (signal !== undefined) process.exitCode = 128 + constants.signals[signal];

@@ -47,7 +47,7 @@ it.runIf(hasPosix('process groups'))(
     const demo = startDemo(cwd, { NOKV_CLUSTER: address, NOKV_HOME: own });
     expect(await demo.ended, demo.output).toEqual([0, null]);
     expect(demo.output).toMatch(
-      /\$ npx nokv bench ycsb [^]*\$ npx nokv stats [^]*store 3 [^]*\$ npx nokv scan .*\nuser\d+\t[^]*What to try next/,
+      /\$ npx nokv bench ycsb [^]*\$ npx nokv stats [^]*store 3 [^]*\$ npx nokv get .*\nHello from NoKV[^]*What to try next/,
     );
     expect([runningIn(homeOf(2)), runningIn(own)]).toEqual([0, 2]);
     expect(nokv(['count', '--cluster', address]).stdout).toBe('0\n');
