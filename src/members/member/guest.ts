@@ -8,7 +8,7 @@ import type { EncodedRange } from '../../base/key-range.js';
 import { unlessAborted } from '../../base/time/aborted.js';
 import type { OpenWatch } from '../../engine/member-link.js';
 import type { OpenOptions } from '../../engine/options.js';
-import { tokenOf } from '../../engine/watch/place.js';
+import { type Place, placeOf, tokenOf } from '../../engine/watch/place.js';
 import type { Pull } from '../calls.js';
 import { Head } from '../head.js';
 import { RemoteWatch } from './remote-watch.js';
@@ -80,7 +80,8 @@ export class Guest {
   watch(range: EncodedRange, after: string, signal: AbortSignal): OpenWatch {
     const session = this.#session;
     const pull = (one: Pull): ReturnType<Session['pull']> => session.pull(one);
-    const host = { alive: session.alive, pull, onEnd: () => undefined };
+    const visibleEnd = (): Place => placeOf(this.tokenOfNow() ?? after);
+    const host = { alive: session.alive, pull, visibleEnd, onEnd: () => undefined };
     const watch = new RemoteWatch(host, 1, range, { after, signal, isTransient: false }, after);
     this.#watch = watch;
     if (this.#over.signal.aborted) watch.end();
