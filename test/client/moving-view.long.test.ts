@@ -200,3 +200,13 @@ it('moves a view whose timestamp a region refuses because it has lost PD', async
   });
   expect(await world.settled(viewing)).toEqual(['old', 'without PD']);
 });
+
+it.each([
+  ['the region of the read', (call: Call) => isGetOf(call, 'z')],
+  ['a region that it has read', (call: Call) => call.kind === 'validate'],
+])('fails a view with a conflict if %s refuses every snapshot', async (_, isRefused) => {
+  const { world, db } = await started();
+  intercept((call, handle) => (isRefused(call) ? refusal('NOKV_CONFLICT', HISTORY) : handle()));
+  const viewing = db.view(async (txn) => [await txn.get('a'), await txn.get('z')]);
+  await expect(world.settled(viewing)).rejects.toMatchObject(CONFLICT);
+});

@@ -42,7 +42,7 @@ const RECENT_MS = 1_000;
 /** A region that does not answer a probe, or whose route is not found, within this time counts as unreachable. */
 const UNREACHABLE_MS = 1_000;
 /** A region that keeps refusing timestamps is probed for this long. */
-const REFUSING_MS = 2_000;
+export const REFUSING_MS = 2_000;
 /** No further region of a range is probed after this time. */
 const RANGE_MS = 5_000;
 /** The number of regions of a range that are probed at a time. */
