@@ -120,6 +120,13 @@ export class Nodes {
     return refusal.code === 'NOKV_DENIED' || 'wanted' in refusal.details ? refusal : undefined;
   }
 
+  /** The shortest round trip to a connected node, or 0 if none has been measured. */
+  get roundTripMs(): number {
+    const times = this.#pool.endpoints.map((one) => one.connection?.caller.roundTripMs ?? Infinity);
+    const shortest = Math.min(...times);
+    return Number.isFinite(shortest) ? shortest : 0;
+  }
+
   /** The addresses of all known nodes. */
   get addresses(): string[] {
     return this.#pool.endpoints.map(({ address }) => address);
@@ -312,10 +319,14 @@ export class Nodes {
 
   /** Resolves when the response has been processed or the connection has closed. Never rejects. */
   #requestStatus(connection: ClientConnection): Promise<void> {
+    const sentMs = this.#env.clock.monotonicMs();
     return new Promise((resolve) => {
       connection.send(
         new StatusRequest(this.#near, (status) => {
-          if (status !== undefined) this.#learn(status);
+          if (status !== undefined) {
+            connection.caller.recordRoundTrip(sentMs);
+            this.#learn(status);
+          }
           resolve();
         }),
       );

@@ -32,17 +32,23 @@ export class Timestamps {
   readonly #clock: Clock;
   readonly #request: (call: TimestampCall, endMs: number) => Promise<number>;
   readonly #awakeMs: () => number;
+  readonly #roundTripMs: () => number;
   #waiters: Waiter[] = [];
   /** The open readers, each with its snapshot and the monotonic time at which it was registered. */
   readonly #readers = new Map<object, { readonly timestamp: number; readonly sinceMs: number }>();
   #isHolding = false;
 
-  /** `awakeMs` is the clock that measures the requests. It must not count a blocked event loop, which says nothing about PD. */
+  /**
+   * `awakeMs` is the clock that measures the requests. It must not count a blocked event loop, which says nothing about PD.
+   * `roundTripMs` returns the distance of the nodes, which even the first request has to cover.
+   */
   constructor(
     clock: Clock,
     request: (call: TimestampCall, endMs: number) => Promise<number>,
     awakeMs = (): number => clock.monotonicMs(),
+    roundTripMs = (): number => 0,
   ) {
+    this.#roundTripMs = roundTripMs;
     this.#awakeMs = awakeMs;
     this.#clock = clock;
     this.#request = request;
@@ -94,7 +100,8 @@ export class Timestamps {
     try {
       const first = await this.#request(call, endMs);
       const tookMs = this.#awakeMs() - awakeMs;
-      if (tookMs >= 2 * this.#usualMs + WAIT_MS_MIN) this.#noteWait(beganMs);
+      const isSlow = tookMs >= 2 * this.#usualMs + WAIT_MS_MIN;
+      if (isSlow && tookMs >= 2 * this.#roundTripMs() + WAIT_MS_MIN) this.#noteWait(beganMs);
       this.#usualMs = Math.min(tookMs, this.#usualMs + WAIT_MS_MIN / 2);
       return first;
     } catch (error) {
