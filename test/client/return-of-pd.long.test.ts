@@ -1,6 +1,6 @@
 /** Calls that have waited for PD get a timestamp that the regions accept, although the regions hear from PD later than the client. */
 import { expect, it } from 'vitest';
-import type { ClusterClient, ConnectOptions } from '../../src/client/index.js';
+import { type ClusterClient, type ConnectOptions, connectWithEnv } from '../../src/client/index.js';
 import type { Call } from '../../src/rpc/messages/calls.js';
 import { type ClusterOptions, type SimulatedCluster, startCluster } from '../simulated-cluster.js';
 import { text } from '../utf8.js';
@@ -141,9 +141,58 @@ it('shares the probes among its calls, and sends none once PD is back', async ()
   const snapshots = (): Promise<unknown> =>
     Promise.all(Array.from({ length: 50 }, () => readSnapshot('z')(db)));
   await acrossOutage(cluster, snapshots);
-  expect(calls.splice(0)).toHaveLength(1);
+  // One probe precedes the timestamps of the snapshots, and one follows them.
+  expect(calls.splice(0)).toHaveLength(2);
   await world.settled(snapshots());
   await world.pass(3000);
   await world.settled(snapshots());
   expect(calls).toEqual([]);
+});
+
+const isProbe = (call: Call): boolean =>
+  call.kind === 'get' && call.keys.length === 0 && call.at !== undefined;
+
+it.each(['after it has resolved', 'during its probes'])(
+  'serves a snapshot if a region that has not heard from PD is first written %s',
+  async (when) => {
+    const { world, db, writer } = await started();
+    let writing: Promise<void> | undefined;
+    const write = (): Promise<void> =>
+      (writing ??= writer.put('y', 'new').then(() => world.net.healAll()));
+    intercept(async (call, handle, regionId) => {
+      const response = await handle();
+      if (when === 'during its probes' && regionId === 2 && isProbe(call)) await write();
+      return response;
+    });
+    world.kill('pd');
+    world.partition(2, ['pd']);
+    await world.pass(1000);
+    const taking = db.snapshot();
+    await world.restart('pd');
+    using snapshot = await world.settled(taking);
+    await world.settled(write());
+    await world.pass(2000);
+    expect(text(await world.settled(db.get('z', { snapshot })))).toBe('old');
+  },
+);
+
+it.each([120, 300])('sends no probes if the stores are %i ms away', async (roundTripMs) => {
+  const { world } = await started(['g', 'n']);
+  let probes = 0;
+  intercept((call, handle) => {
+    if (isProbe(call)) probes++;
+    return handle();
+  });
+  const machine = world.machineAt('10.0.9.1');
+  for (const address of world.addresses) {
+    const store = address.split(':')[0]!;
+    for (const link of [
+      world.net.link(machine.address, store),
+      world.net.link(store, machine.address),
+    ])
+      link.options = { ...link.options, delayUs: roundTripMs * 500 };
+  }
+  const db = await world.settled(connectWithEnv(machine.start().env, world.addresses));
+  for (let i = 0; i < 3; i++) await world.settled(db.view((txn) => txn.get('a')));
+  expect(probes).toBe(0);
 });

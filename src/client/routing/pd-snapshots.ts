@@ -79,15 +79,20 @@ export class PdSnapshots {
     const probes = this.#probes;
     // Each further step gets half of the remaining time, so that the caller has time for its read.
     const halfMs = (): number => Math.max(0, endMs - regions.nowMs()) / 2;
-    await new Promise<void>((resolve) => {
-      const timer = regions.env.clock.setTimer(halfMs(), resolve);
-      void probes.ofRange(range).then(() => {
-        timer.cancel();
-        resolve();
+    const inTime = <T>(step: Promise<T>): Promise<T | undefined> =>
+      new Promise((resolve) => {
+        const timer = regions.env.clock.setTimer(halfMs(), () => resolve(undefined));
+        void step.then(resolve).finally(() => timer.cancel());
       });
-    });
+    await inTime(probes.ofRange(range));
     if (probes.acceptedMs < requestedMs) return snapshotAt(first);
-    return snapshotAt(await timestamps.next(0, regions.nowMs() + halfMs()).catch(() => first));
+    for (;;) {
+      const at = snapshotAt(
+        await timestamps.next(0, regions.nowMs() + halfMs()).catch(() => first),
+      );
+      // Only a held snapshot may reach a region long after it was taken, and can neither move nor start again.
+      if (range !== ALL_KEYS || (await inTime(probes.confirm())) !== false) return at;
+    }
   }
 }
 
@@ -99,6 +104,10 @@ class Probes {
   readonly #regions: ProbeHost;
   readonly #byRange = new Map<UserRange | undefined, Promise<void>>();
   readonly #byRoute = new Map<Route, Promise<void>>();
+  /** The routes whose regions have accepted a probe, and have not been left out since. */
+  readonly #accepting = new Set<Route>();
+  /** The confirmation that starts in the next turn. All callers of this turn share it. */
+  #nextConfirmation: Promise<boolean> | undefined = undefined;
 
   constructor(regions: ProbeHost) {
     this.#regions = regions;
@@ -113,6 +122,24 @@ class Probes {
     return probing;
   }
 
+  /**
+   * Probes the accepting regions again, and resolves to false if one of them has refused. A region without writes accepts a probe even if
+   * its store has not heard from PD yet, and after its next write refuses all timestamps above the highest that it has seen. These probes
+   * are above every timestamp that a caller already has.
+   */
+  confirm(): Promise<boolean> {
+    const regions = this.#regions;
+    return (this.#nextConfirmation ??= regions.env.clock.nextTurn().then(async () => {
+      this.#nextConfirmation = undefined;
+      let isConfirmed = true;
+      const onRefusal = (): void => void (isConfirmed = false);
+      await this.#forEach([...this.#accepting], regions.nowMs() + RANGE_MS, (route) =>
+        this.#probe(route, onRefusal).catch(() => this.#accepting.delete(route)),
+      );
+      return isConfirmed;
+    }));
+  }
+
   async #probeRange(range: UserRange | undefined): Promise<void> {
     const regions = this.#regions;
     const { routes } = regions;
@@ -123,11 +150,20 @@ class Probes {
       const routesMax = range === undefined ? ROUTES_WANTED : Infinity;
       await this.#fetchRoutes(range ?? ALL_KEYS, routesMax, endMs).catch(() => undefined);
       const left = routes.list.filter((route) => overlaps(route, range ?? ALL_KEYS));
-      const probeLeft = async (): Promise<void> => {
-        while (left.length > 0 && regions.nowMs() < endMs) await this.#ofRoute(left.pop() as Route);
-      };
-      await Promise.all(Array.from({ length: Math.min(left.length, PROBES_MAX) }, probeLeft));
+      await this.#forEach(left, endMs, (route) => this.#ofRoute(route));
     }
+  }
+
+  /** Empties `left` with a limited number of concurrent probes, and starts none after `endMs`. */
+  async #forEach(
+    left: Route[],
+    endMs: number,
+    probe: (route: Route) => Promise<unknown>,
+  ): Promise<void> {
+    const probeLeft = async (): Promise<void> => {
+      while (left.length > 0 && this.#regions.nowMs() < endMs) await probe(left.pop() as Route);
+    };
+    await Promise.all(Array.from({ length: Math.min(left.length, PROBES_MAX) }, probeLeft));
   }
 
   /** Fetches the missing routes of a range. @throws (rejects) TimeoutError if no node reports a further one */
@@ -148,13 +184,21 @@ class Probes {
   }
 
   #ofRoute(route: Route): Promise<void> {
-    const probing = this.#byRoute.get(route) ?? this.#probe(route).catch(() => undefined);
+    const onEnd = (hasAccepted: boolean): void => {
+      if (!hasAccepted) return;
+      this.acceptedMs = this.#regions.nowMs();
+      this.#accepting.add(route);
+    };
+    const probing = this.#byRoute.get(route) ?? this.#probe(route).then(onEnd, () => undefined);
     this.#byRoute.set(route, probing);
     return probing;
   }
 
-  /** Resolves when the region has accepted a timestamp, or its route has been replaced. @throws (rejects) if it is left out */
-  async #probe({ regionId, rangeVersion }: Route): Promise<void> {
+  /**
+   * Resolves to true when the region has accepted a timestamp, and to false if its route has been replaced.
+   * @throws (rejects) if the region is left out
+   */
+  async #probe({ regionId, rangeVersion }: Route, onRefusal?: () => void): Promise<boolean> {
     const regions = this.#regions;
     const context = CallContext.begin(regions.env, NAME, REFUSING_MS);
     while (regions.routes.byId(regionId)?.rangeVersion === rangeVersion) {
@@ -163,13 +207,14 @@ class Probes {
       const step = context.step(NAME, regions.nowMs() + UNREACHABLE_MS);
       try {
         await regions.queue.run(step, call, 0, regionId, rangeVersion);
-        this.acceptedMs = regions.nowMs();
-        return;
+        return true;
       } catch (error) {
+        if (isSnapshotUnavailable(error)) onRefusal?.();
         if (isStaleEpoch(error)) await regions.refresh(context, error);
         else if (isSnapshotUnavailable(error)) await context.wait(error as Error);
         else throw error;
       }
     }
+    return false;
   }
 }
