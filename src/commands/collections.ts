@@ -21,7 +21,7 @@ export default class Collections extends BaseCommand<typeof Collections> {
   };
 
   override async run(): Promise<void> {
-    const store = await openRowsToRead(this.flags);
+    const store = await openRowsToRead(this.flags, this.watchedSignal);
     try {
       const paths = await listCollections(store, this.flags['column-family'], this.signal);
       const isJson = this.jsonEnabled();

@@ -37,7 +37,7 @@ export default class Count extends BaseCommand<typeof Count> {
     // Bad flags are reported before the target is opened.
     await openAppView(this.flags);
     rowFilter(this.flags.where ?? [], this.flags.contains);
-    const store = await openRowsToRead(this.flags);
+    const store = await openRowsToRead(this.flags, this.watchedSignal);
     const format = (count: number): string => formatCountOf(count, 'row');
     let [rows, rowsSearched] = [0, 0];
     try {

@@ -155,7 +155,7 @@ export default class Del extends BaseCommand<typeof Del> {
   }
 
   async #count(): Promise<Counted> {
-    const store = await openRowsToRead(this.flags);
+    const store = await openRowsToRead(this.flags, this.watchedSignal);
     try {
       const flags = await withDefinition(store, this.flags);
       warnIfDenied(flags, (text) => this.caution(text));

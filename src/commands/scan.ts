@@ -42,7 +42,7 @@ export default class Scan extends ListingCommand<typeof Scan> {
     // Bad flags are reported before the target is opened.
     formatsFor(this.flags, await openAppView(this.flags));
     rowFilter(this.flags.where ?? [], this.flags.contains);
-    const store = await openRowsToRead(this.flags);
+    const store = await openRowsToRead(this.flags, this.watchedSignal);
     try {
       const flags = await withDefinition(store, this.flags);
       const view = await openAppView(flags);

@@ -42,7 +42,7 @@ export default class IndexCheckCommand extends InspectingCommand<typeof IndexChe
 
   override async run(): Promise<{ collections: CheckedCollection[] }> {
     const collections: CheckedCollection[] = [];
-    const store = await openRowsToRead(this.flags);
+    const store = await openRowsToRead(this.flags, this.watchedSignal);
     try {
       for (const opened of await openCollections(store, this.flags.collection))
         collections.push(await this.#check(opened));

@@ -58,7 +58,7 @@ export default class IndexGet extends ListingCommand<typeof IndexGet> {
   override async run(): Promise<void> {
     const query = this.#query();
     const search = this.searchWith(rowFilter(this.flags.where ?? [], this.flags.contains));
-    const store = await openRowsToRead(this.flags);
+    const store = await openRowsToRead(this.flags, this.watchedSignal);
     try {
       const collection = await openCollection(store, this.flags.collection);
       const flags = await withDefinition(store, this.flags);

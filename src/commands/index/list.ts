@@ -53,7 +53,7 @@ export default class IndexList extends InspectingCommand<typeof IndexList> {
   }
 
   async #list(): Promise<ListedCollection[]> {
-    const store = await openRowsToRead(this.flags);
+    const store = await openRowsToRead(this.flags, this.watchedSignal);
     try {
       const listed: ListedCollection[] = [];
       for (const { path, rows } of await openCollections(store, this.flags.collection)) {

@@ -28,7 +28,7 @@ const FILL_BYTES_MAX = MIB;
  * A scan pauses at the next key after this many dead keys and entries that are newer than its snapshot. It skips at most 64 cleared ranges
  * among them, so that their fetches fit into `SCAN.roundsMax`.
  */
-const CHUNK_ENTRIES = 1024;
+export const CHUNK_ENTRIES = 1024;
 
 /** Aborts an attempt that has passed CHUNK_ENTRIES. */
 export const SCAN_PAUSED: Error = Object.freeze(new Error('the scan continues in the next turn'));

@@ -10,7 +10,7 @@
 import { checkNumeric } from '../../base/arguments.js';
 import type { Clock } from '../../base/env.js';
 import { settleLayout } from '../../base/object-layout.js';
-import { AsyncSteps, SCAN_PAUSED } from '../async/async-steps.js';
+import { AsyncSteps, CHUNK_ENTRIES, SCAN_PAUSED } from '../async/async-steps.js';
 import type { DiskReads } from '../async/disk-reads.js';
 import { READ_DEFERRED } from '../async/read-gate.js';
 import { KIND_VALUE_POINTER } from '../entry.js';
@@ -162,6 +162,23 @@ export class Scan implements Iterable<Row>, AsyncIterable<Row> {
     } finally {
       this.#end();
     }
+  }
+
+  /**
+   * Makes `next` throw SCAN_PAUSED after each chunk of dead entries. The following call continues the move. Requires that the scan is read
+   * only through `next`. @internal
+   */
+  pauseAtDeadEntries(): void {
+    const { dead } = this.#cursor;
+    if (dead === undefined) return;
+    let entries = 0;
+    dead.listener = {
+      onProgress: (count) => {
+        if ((entries += count) < CHUNK_ENTRIES) return;
+        entries = 0;
+        throw SCAN_PAUSED;
+      },
+    };
   }
 
   /** Like `next`, but returns a promise instead of blocking on the disk. @internal */

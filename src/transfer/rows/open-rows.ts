@@ -17,8 +17,11 @@ export interface RowPlace extends ClusterFlags {
   readonly 'as-of'?: number | undefined;
 }
 
-/** Opens the store read-only, which also works while another process has it open. @throws the errors of `open` and `connect` */
-export async function openRowsToRead(place: RowPlace): Promise<RowStore> {
+/**
+ * Opens the store read-only, which also works while another process has it open. `signal` ends a scan of a workdir while it skips dead
+ * entries. @throws the errors of `open` and `connect`
+ */
+export async function openRowsToRead(place: RowPlace, signal?: AbortSignal): Promise<RowStore> {
   if (place.cluster !== undefined) return openCluster(place);
   const workdir = workdirOf(place);
   if (place['as-of'] !== undefined) {
@@ -29,7 +32,7 @@ export async function openRowsToRead(place: RowPlace): Promise<RowStore> {
   }
   const db = await openDb(createNodeEnv(), workdir, { readOnly: true });
   const rows: RowStore = new DbRows(db);
-  rows.scan = (range) => scanWithPauses(db, range);
+  rows.scan = (range) => scanWithPauses(db, range, signal);
   return rows;
 }
 

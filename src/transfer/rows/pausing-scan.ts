@@ -2,32 +2,35 @@
  * A scan of a workdir that gives the event loop turns between two rows. Gigabytes of deleted or expired entries may lie there, and a
  * command must receive its signals while it skips them.
  */
+import { SCAN_PAUSED } from '../../engine/async/async-steps.js';
 import type { Db } from '../../engine/db.js';
 import type { EntryCursor } from '../../engine/iterators/entry-cursor.js';
 import { type RowMaker, userKey, type ValueCopier } from '../../engine/read/row.js';
+import type { Scan } from '../../engine/read/scan.js';
 import { ValueMemory } from '../../engine/read/value-memory.js';
 import { PAGE_BYTES, PAGE_ROWS } from './db-rows.js';
 import type { RowRange, StoredRow } from './row-store.js';
 
-/** Yields the same pages as `DbRows.scan`. */
+/** Yields the same pages as `DbRows.scan`. @throws (rejects) the reason of `signal`, after a pause; as `Db.scan` */
 export async function* scanWithPauses(
   db: Db,
   range: RowRange,
+  signal?: AbortSignal,
 ): AsyncGenerator<readonly StoredRow[], void, void> {
   const { limit = Infinity, ...unlimited } = range;
   const scan = db.scan(limit === Infinity ? unlimited : range);
   scan.decodeCopiesWith(storedRowMaker, false);
+  scan.pauseAtDeadEntries();
   let page: StoredRow[] = [];
   try {
-    for (let bytes = 0; ;) {
-      const next = scan.nextAsync();
-      const row = (next instanceof Promise ? await next : next) as StoredRow | undefined;
-      if (row === undefined) break;
-      page.push(row);
-      bytes += row.key.length + row.value.length;
-      if (page.length < PAGE_ROWS && bytes < PAGE_BYTES) continue;
+    for (let end = fillPage(scan, page); end !== 'finished'; end = fillPage(scan, page)) {
+      if (end === 'paused') {
+        await db.parts.env.clock.nextTurn();
+        signal?.throwIfAborted();
+        continue;
+      }
       const full = page;
-      [page, bytes] = [[], 0];
+      page = [];
       yield full;
     }
   } catch (error) {
@@ -37,6 +40,23 @@ export async function* scanWithPauses(
     scan.close();
   }
   if (page.length > 0) yield page;
+}
+
+/** Appends rows to `page`, and says why it has stopped. It reads synchronously, because `nextAsync` costs a quarter more CPU time. */
+function fillPage(scan: Scan, page: StoredRow[]): 'full' | 'paused' | 'finished' {
+  let bytes = page.reduce((sum, { key, value }) => sum + key.length + value.length, 0);
+  try {
+    while (page.length < PAGE_ROWS && bytes < PAGE_BYTES) {
+      const row = scan.next() as StoredRow | undefined;
+      if (row === undefined) return 'finished';
+      page.push(row);
+      bytes += row.key.length + row.value.length;
+    }
+    return 'full';
+  } catch (error) {
+    if (error === SCAN_PAUSED) return 'paused';
+    throw error;
+  }
 }
 
 function storedRowMaker(values: ValueCopier): RowMaker<StoredRow> {
