@@ -1,5 +1,6 @@
 import { string } from '@oclif/core/flags';
 import { NokvError } from '../base/errors.js';
+import { unlessAborted } from '../base/time/aborted.js';
 import { BaseCommand } from '../cli/command/base-command.js';
 import { formatFor, jsonEncodingsOf, viewFlags } from '../cli/flags/app-flags.js';
 import { keepDoubtfulFlag, targetFlags } from '../cli/flags/common-flags.js';
@@ -265,7 +266,7 @@ export default class Export extends BaseCommand<typeof Export> {
     const { flags, signal } = this;
     // On a terminal the rows themselves are the progress.
     const isQuiet = flags.quiet || (this.#outFile() === undefined && process.stdout.isTTY);
-    return this.withProgress({ label: 'Exporting', format: rowsText, isQuiet }, async (update) => {
+    const copy = async (update: (rows: number) => void): Promise<number | undefined> => {
       const limiter = rateLimiterOf(flags['rate-limit']);
       let rows = 0;
       for await (const page of pages) {
@@ -278,7 +279,11 @@ export default class Export extends BaseCommand<typeof Export> {
         rows += page.length;
       }
       return rows;
-    });
+    };
+    // The next page may take long, and the partial file must be removed before the supervisor ends the process.
+    return this.withProgress({ label: 'Exporting', format: rowsText, isQuiet }, (update) =>
+      unlessAborted(copy(update), signal),
+    );
   }
 }
 

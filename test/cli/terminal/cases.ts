@@ -134,7 +134,7 @@ export const LASTING: Cases<LastingCase> = {
   compact: { ...checked('db', '--rewrite'), shows: /Compacting: .*, \d\.\d s/ },
   count: [
     { ...DB, shows: count('Counting') },
-    { args: '-w ../deleted', shows: /Counting: 0 rows, \d\.\d s/ },
+    { args: '-w ../deleted', shows: /Counting: [1-9]\d* rows, \d\.\d s/ },
   ],
   del: [
     { ...checked('db', '--prefix k --yes'), shows: count('Counting') },
@@ -143,6 +143,7 @@ export const LASTING: Cases<LastingCase> = {
   doctor: { ...DB, shows: bytes('Checking') },
   export: [
     { args: '-w ../db --out out.jsonl', shows: count('Exporting') },
+    { args: '-w ../deleted --out out.jsonl', shows: /Exporting: [1-9]\d* rows, \d\.\d s/ },
     { args: '-w ../db --out out.jsonl --skip-damaged', shows: count('Exporting') },
   ],
   import: [

@@ -36,12 +36,16 @@ async function writeWorkdirs(base: string): Promise<void> {
   await db.flush();
   await db.close();
 
+  // The live rows precede the deleted ones, so a command has begun its work when it meets those.
   cpSync(join(base, 'db'), join(base, 'deleted'), { recursive: true });
   const deleted = await open(join(base, 'deleted'));
   await inBatches(
     ROWS,
     (key) => ({ type: 'del' as const, key }),
     (batch) => deleted.batch(batch),
+  );
+  await deleted.batch(
+    Array.from({ length: BATCH_ROWS }, (_, i) => ({ type: 'put', key: `a${i}`, value: '' })),
   );
   await deleted.close();
 
