@@ -4,6 +4,7 @@
  * steps.
  */
 import type { TlsMaterial } from '../base/env.js';
+import { unlessAborted } from '../base/time/aborted.js';
 import { NokvError } from '../base/errors.js';
 import { causeClause } from '../base/text/one-statement.js';
 import { Poller } from '../base/time/poll.js';
@@ -126,7 +127,8 @@ class Steps {
       atMs = nowMs;
       if (left[0] !== undefined) onStep(left[0]);
     });
-    await work.catch((error: unknown) => {
+    // After a signal, the caller stops its node without waiting for a store that hangs.
+    await unlessAborted(work, signal).catch((error: unknown) => {
       if (signal.aborted || missing.length === 0) throw error;
     });
     return missing;
@@ -259,11 +261,8 @@ export async function runOnto(
     if (pd === undefined) return;
     // Another migration may have taken PD since the checks.
     const record = await readClusterRecord(workdir);
-    await claimPd(
-      env,
-      { signal: options.signal, ...clusterOf(pd) },
-      { clusterId, storeId, record },
-    );
+    const access = { signal: options.signal, ...clusterOf(pd) };
+    await unlessAborted(claimPd(env, access, { clusterId, storeId, record }), options.signal);
   });
   const node = await steps.run('serve it', () =>
     serve({

@@ -19,12 +19,14 @@ export interface CopyDisplay {
 export abstract class CopyingCommand<T extends typeof Command> extends InspectingCommand<T> {
   /**
    * Shows a progress line while `work` runs. After a signal, it prints the result of `leftBehind`, which says what is done, what goes on
-   * and how to continue. @throws the error of `work`; Interrupted
+   * and how to continue. While `ownsWorkdir` returns true, it first waits for `work` without a time limit. @throws the error of `work`;
+   * Interrupted
    */
   protected async whileCopying<R>(
     label: string,
     work: (display: CopyDisplay) => Promise<R>,
     leftBehind: () => string,
+    ownsWorkdir: () => boolean = () => false,
   ): Promise<R> {
     const { signal } = this;
     let text = 'starting';
@@ -43,7 +45,9 @@ export abstract class CopyingCommand<T extends typeof Command> extends Inspectin
       });
     } catch (error) {
       if (!signal.aborted) throw error;
-      await Promise.race([running?.catch(() => undefined), sleep(GRACE_MS)]);
+      const stopped = running?.catch(() => undefined);
+      await Promise.race([stopped, sleep(GRACE_MS)]);
+      if (ownsWorkdir()) await stopped;
       this.note(leftBehind());
       throw signal.reason;
     }

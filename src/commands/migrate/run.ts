@@ -143,7 +143,9 @@ export default class MigrateRun extends CopyingCommand<typeof MigrateRun> {
       show('checking the workdir and the nodes');
       return run({ ...options, onStep, onStepDone: (step) => done.push(step), onProgress });
     };
-    return this.whileCopying('Migrating', work, () => this.#leftBehind(begun, done));
+    const leftBehind = (): string => this.#leftBehind(begun, done);
+    // From the first step on, the process may be converting or serving the workdir, and must close it in order.
+    return this.whileCopying('Migrating', work, leftBehind, () => begun.length > 0);
   }
 
   /** Describes the state after an interruption. The first step converts the workdir, and the second one starts to serve it. */
