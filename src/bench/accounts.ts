@@ -51,6 +51,8 @@ export class Accounts {
   readonly #valueBytes: number;
   /** The expected balances, according to the acknowledged transfers. */
   readonly #balances: Float64Array;
+  /** `open` has begun to write the accounts below this index. */
+  #opened = 0;
 
   /** `run` distinguishes this run's rows from others. A region whose range cannot hold the keys gets no accounts. */
   constructor(
@@ -77,18 +79,20 @@ export class Accounts {
     return (this.keys[0] as Uint8Array).length + this.#valueBytes;
   }
 
-  async open(): Promise<void> {
+  async open(signal?: AbortSignal): Promise<void> {
     const value = this.#valueOf(START);
-    await this.#change((key) => ({ type: 'put', key, value, ttlMs: LIFE_MS }));
+    for (this.#opened = 0; this.#opened < this.keys.length;) {
+      const keys = this.keys.slice(this.#opened, (this.#opened += ROWS_AT_ONCE));
+      await this.#db.batch(keys.map((key) => ({ type: 'put', key, value, ttlMs: LIFE_MS })));
+      signal?.throwIfAborted();
+    }
   }
 
+  /** Deletes the accounts that `open` may have written. */
   async remove(): Promise<void> {
-    await this.#change((key) => ({ type: 'del', key }));
-  }
-
-  async #change(changeOf: (key: Uint8Array) => RowChange): Promise<void> {
-    for (let first = 0; first < this.keys.length; first += ROWS_AT_ONCE) {
-      await this.#db.batch(this.keys.slice(first, first + ROWS_AT_ONCE).map(changeOf));
+    for (let first = 0; first < this.#opened; first += ROWS_AT_ONCE) {
+      const keys = this.keys.slice(first, first + ROWS_AT_ONCE);
+      await this.#db.batch(keys.map((key) => ({ type: 'del', key })));
     }
   }
 

@@ -3,7 +3,6 @@
  * or on a cluster, whose other rows are left alone. Results use the YCSB row format: a transfer counts as a read-modify-write,
  * and a sum of all accounts as a scan.
  */
-import { unlessAborted } from '../base/time/aborted.js';
 import type { UserRange } from '../base/key-range.js';
 import type { ClusterClient } from '../client/cluster-client.js';
 import type { OpenOptions } from '../engine/options.js';
@@ -68,9 +67,9 @@ export async function runTransfers(
       signal,
     );
     const cross = crossOf(settings, accounts.regions);
-    await unlessAborted(accounts.open(), signal);
     const rows: BenchRow[] = [];
     try {
+      await accounts.open(signal);
       for (let round = 1; round <= request.rounds; round++) {
         for (const crossPercent of cross) {
           const phase = { accounts, machine, progress, crossPercent, signal };

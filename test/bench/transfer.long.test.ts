@@ -214,4 +214,20 @@ describe('runTransfers', () => {
       '3 accounts in 2 regions',
     );
   });
+
+  it('leaves nothing in a cluster if it is stopped while it opens the accounts', async () => {
+    const stop = new AbortController();
+    const connectAndStop = async () => {
+      const client = await connect(cluster.address);
+      const batch = client.batch.bind(client);
+      client.batch = (...args) => batch(...args).finally(() => stop.abort(new Error('stopped')));
+      return client;
+    };
+    const place = { connect: connectAndStop, regions: () => Promise.resolve([region()]) };
+    const given = { ...request({ durability: 'disk' }), cluster: place };
+    await expect(runTransfers(given, SILENT_PROGRESS, stop.signal)).rejects.toThrow('stopped');
+    const db = await connect(cluster.address);
+    expect(await db.scan().take(1)).toEqual([]);
+    await db.close();
+  });
 });

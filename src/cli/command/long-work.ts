@@ -49,7 +49,10 @@ const LONG_WORK: Readonly<Record<string, LongWork>> = {
     hint: `The backups are unchanged, and an unfinished restore serves no client. ${AGAIN} to finish it`,
   },
   'backup:verify': reading('Verifying'),
-  'bench:transfer': BENCHMARK,
+  'bench:transfer': {
+    ...BENCHMARK,
+    hint: `No report was written, and accounts that are left in a cluster expire after a day. ${AGAIN}`,
+  },
   'bench:ycsb': BENCHMARK,
   check: reading('Checking'),
   'cluster:down': ofNodes('Deleting the cluster', `${AGAIN} to delete the rest`),
