@@ -220,7 +220,8 @@ describe('runTransfers', () => {
     const connectAndStop = async () => {
       const client = await connect(cluster.address);
       const batch = client.batch.bind(client);
-      client.batch = (...args) => batch(...args).finally(() => stop.abort(new Error('stopped')));
+      client.batch = (changes: Parameters<MoneyDb['batch']>[0]) =>
+        batch(changes).finally(() => stop.abort(new Error('stopped')));
       return client;
     };
     const place = { connect: connectAndStop, regions: () => Promise.resolve([region()]) };

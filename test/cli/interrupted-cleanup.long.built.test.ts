@@ -3,9 +3,9 @@ import { readdirSync, statSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, expect, it, vi } from 'vitest';
 import { open } from '../../src/index.js';
-import { HAS_SIGNALS } from '../../src/env/platform/processes.js';
 import { temporaryDirectory } from '../env/temp-directory.js';
 import { freePorts } from '../ports.js';
+import { hasPosix } from '../requires.js';
 import { NokvProcess } from './nokv-process.js';
 
 /** Writes 40 MiB, which is much more than a client reads ahead. */
@@ -19,7 +19,7 @@ const addresses = async (count: number): Promise<string[]> =>
   (await freePorts(count)).map((port) => `127.0.0.1:${port}`);
 const serve = (...args: string[]) => new NokvProcess(['serve', ...args]).printed('serves at');
 
-describe.runIf(HAS_SIGNALS)('while a node hangs', () => {
+describe.runIf(hasPosix('signals'))('while a node hangs', () => {
   it('export removes its partial file', async () => {
     const [workdir, out] = [join(temporaryDirectory(), 'data'), temporaryDirectory()];
     await writeRows(workdir);
