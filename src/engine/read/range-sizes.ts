@@ -7,26 +7,16 @@
  * its separated values are guessed to be spread evenly over its blocks.
  */
 import { IoError } from '../../base/errors.js';
-import { lowerBound } from '../../base/lower-bound.js';
-import { FAMILY_PIECES, locksOf, ROW_FAMILIES } from '../../base/rows/family-bytes.js';
 import { encodeKey, FAMILY_DEFAULT, FAMILY_SYSTEM } from '../key.js';
-import { compareSampleKeys, keyText, type SizeSample } from '../sst/size-samples.js';
+import { compareSampleKeys, keyText } from '../sst/size-samples.js';
 import { dataBytes, rawValueLogBytes } from '../table-meta.js';
 import type { OpenTable } from '../tree-version.js';
 import { MemtableSizes } from './memtable-sizes.js';
+import { MergedSamples, type Samples, weightOfSample } from './merged-samples.js';
 import type { ReadState } from './read-view.js';
 
 /** The number of keys that an index contributes. This gives a resolution of 2 MiB for a 64 MiB table. */
 const INDEX_SAMPLES = 32;
-
-/**
- * A lock holds a copy of the value that its transaction writes, and so do the pieces of a very large value. These copies stay for the
- * history window, and would make a region seem twice as large. Their samples count one byte each, so that their range is not empty.
- */
-const STAGING_FAMILIES: ReadonlySet<number> = new Set([
-  ...ROW_FAMILIES.map(locksOf),
-  FAMILY_PIECES,
-]);
 
 interface Sample {
   /** A user key, or a prefix of one. */
@@ -35,8 +25,6 @@ interface Sample {
   readonly weight: number;
 }
 
-type Samples = readonly SizeSample[];
-
 /** What a table contributes. */
 interface TableSizes {
   readonly located: Samples;
@@ -44,62 +32,21 @@ interface TableSizes {
   readonly guessed: Samples;
 }
 
-/** The samples of several sources, sorted by user key. Its bounds are those of `textOf`. */
-class MergedSamples {
-  readonly #sources: readonly Samples[];
-  readonly #samples: Samples;
-  /** Prefix sums: element i is the total bytes of the samples before index i, and the last element is the grand total. */
-  readonly #sums: Float64Array;
-
-  constructor(sources: readonly Samples[]) {
-    this.#sources = sources;
-    this.#samples = sources
-      .flat()
-      .map((sample) => (STAGING_FAMILIES.has(sample.family) ? { ...sample, bytes: 1 } : sample))
-      .sort(compareSampleKeys);
-    this.#sums = new Float64Array(this.#samples.length + 1);
-    this.#samples.forEach(({ bytes }, i) => {
-      this.#sums[i + 1] = (this.#sums[i] as number) + bytes;
-    });
-  }
-
-  /** Returns the merge of `sources`, which is this object if they have not changed. */
-  updated(sources: readonly Samples[]): MergedSamples {
-    const known = this.#sources;
-    const isSame = known.length === sources.length && known.every((one, i) => one === sources[i]);
-    return isSame ? this : new MergedSamples(sources);
-  }
-
-  bytesIn(start: string | undefined, end: string | undefined): number {
-    const [from, to] = this.#placesOf(start, end);
-    return (this.#sums[to] as number) - (this.#sums[from] as number);
-  }
-
-  samplesIn(start: string | undefined, end: string | undefined): Samples {
-    return this.#samples.slice(...this.#placesOf(start, end));
-  }
-
-  /** Returns the half-open index range of the samples in [start, end). */
-  #placesOf(start: string | undefined, end: string | undefined): [from: number, to: number] {
-    const find = (bound: string): number => lowerBound(this.#samples, ({ key }) => key < bound);
-    const from = start === undefined ? 0 : find(start);
-    return [from, end === undefined ? this.#samples.length : Math.max(from, find(end))];
-  }
-}
-
 export class RangeSizes {
   readonly #fromIndex = new WeakMap<OpenTable, TableSizes>();
   readonly #memtableSizes = new MemtableSizes();
-  #tables = new MergedSamples([]);
-  #guessed = new MergedSamples([]);
-  #memtables = new MergedSamples([]);
+  readonly #tables = new MergedSamples();
+  readonly #guessed = new MergedSamples();
+  #memtables = new MergedSamples();
 
   /** Collects the samples of the current tables and memtables. A table that cannot be read now is left out until the next call. */
   refresh({ tree, active, sealed }: ReadState): void {
     const tables = [...tree.tables()].flatMap((table) => this.#sizesOf(table) ?? []);
-    this.#tables = this.#tables.updated(tables.map(({ located }) => located));
-    this.#guessed = this.#guessed.updated(tables.map(({ guessed }) => guessed));
-    this.#memtables = new MergedSamples(
+    this.#tables.update(tables.map(({ located }) => located));
+    this.#guessed.update(tables.map(({ guessed }) => guessed));
+    // The samples of memtables are new objects each time, so nothing could be kept.
+    this.#memtables = new MergedSamples();
+    this.#memtables.update(
       [active, ...sealed].map(({ memtable }) => this.#memtableSizes.samplesOf(memtable)),
     );
   }
@@ -120,7 +67,7 @@ export class RangeSizes {
     const [from, to] = [textOf(start), textOf(end)];
     return [...this.#tables.samplesIn(from, to), ...this.#memtables.samplesIn(from, to)]
       .sort(compareSampleKeys)
-      .map(({ key, bytes }) => ({ key: userKeyIn(key), weight: bytes }));
+      .map((sample) => ({ key: userKeyIn(sample.key), weight: weightOfSample(sample) }));
   }
 
   #sizesOf(table: OpenTable): TableSizes | undefined {
