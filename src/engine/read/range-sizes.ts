@@ -8,7 +8,7 @@
  */
 import { IoError } from '../../base/errors.js';
 import { encodeKey, FAMILY_DEFAULT, FAMILY_SYSTEM } from '../key.js';
-import { compareSampleKeys, keyText } from '../sst/size-samples.js';
+import { compareSampleKeys, keyText, TABLE_STEP_MIN } from '../sst/size-samples.js';
 import { dataBytes, rawValueLogBytes } from '../table-meta.js';
 import type { OpenTable } from '../tree-version.js';
 import { MemtableSizes } from './memtable-sizes.js';
@@ -30,6 +30,8 @@ interface TableSizes {
   readonly located: Samples;
   /** The bytes that may lie anywhere in the table's range. */
   readonly guessed: Samples;
+  /** True if those bytes are enough for the table to get samples later. */
+  readonly isGuess: boolean;
 }
 
 export class RangeSizes {
@@ -38,10 +40,18 @@ export class RangeSizes {
   readonly #tables = new MergedSamples();
   readonly #guessed = new MergedSamples();
   #memtables = new MergedSamples();
+  #isGuessing = false;
+
+  /** True while a table is unreadable, or the place of its separated values is guessed. Any range may then be far larger than it seems. */
+  get isGuessing(): boolean {
+    return this.#isGuessing;
+  }
 
   /** Collects the samples of the current tables and memtables. A table that cannot be read now is left out until the next call. */
   refresh({ tree, active, sealed }: ReadState): void {
-    const tables = [...tree.tables()].flatMap((table) => this.#sizesOf(table) ?? []);
+    const all = [...tree.tables()].map((table) => this.#sizesOf(table));
+    const tables = all.filter((sizes) => sizes !== undefined);
+    this.#isGuessing = tables.length < all.length || tables.some(({ isGuess }) => isGuess);
     this.#tables.update(tables.map(({ located }) => located));
     this.#guessed.update(tables.map(({ guessed }) => guessed));
     // The samples of memtables are new objects each time, so nothing could be kept.
@@ -73,7 +83,7 @@ export class RangeSizes {
   #sizesOf(table: OpenTable): TableSizes | undefined {
     try {
       const located = table.sizeSamples();
-      if (located !== undefined) return { located, guessed: NONE };
+      if (located !== undefined) return { located, guessed: NONE, isGuess: false };
       const sizes = this.#fromIndex.get(table) ?? sizesFromIndex(table);
       this.#fromIndex.set(table, sizes);
       return sizes;
@@ -96,6 +106,7 @@ function sizesFromIndex({ meta, reader }: OpenTable): TableSizes {
   return {
     located: spread(reader.isCompressed ? meta.rawBytes : dataBytes(meta), false),
     guessed: spread(rawValueLogBytes(meta), true),
+    isGuess: rawValueLogBytes(meta) >= TABLE_STEP_MIN,
   };
 }
 

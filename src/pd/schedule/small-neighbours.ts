@@ -15,7 +15,10 @@ export function mergeSmallRegions(plan: Plan): void {
   const replicas = open.reduce((sum, store) => sum + store.replicas, 0);
   if (replicas < regionsMin * open.length) return;
   const isDue = (region: PlannedRegion): boolean =>
-    plan.isSteady(region) && region.unsplitMs >= mergeMs && region.load <= QUIET_ROWS;
+    plan.isSteady(region) &&
+    plan.stores.get(region.leader)?.hasGuessedSizes !== true &&
+    region.unsplitMs >= mergeMs &&
+    region.load <= QUIET_ROWS;
   plan.regions.forEach((region, i) => {
     const next = plan.regions[i + 1];
     if (next === undefined || region.bytes + next.bytes > mergeBytes) return;

@@ -26,6 +26,8 @@ export interface StoreInfo {
   readonly replacesLost?: boolean | undefined;
   /** True if the store hands its leaderships away, because its disk or its connection to PD has a fault. */
   readonly isUnfit?: boolean | undefined;
+  /** True if the regions that this store leads may be far larger than it reports, because it has yet to sample some tables. */
+  readonly hasGuessedSizes?: boolean | undefined;
   /** The free disk space, or undefined if it is unknown. */
   readonly freeBytes: number | undefined;
   /** The totals over all regions of the cluster. If absent, the snapshot has all regions, and the plan counts them. */

@@ -36,6 +36,12 @@ export class StoreSizes {
     return this.#freeBytes;
   }
 
+  /** @see RangeSizes.isGuessing */
+  get isGuessing(): boolean {
+    this.#refresh();
+    return this.#sizes?.isGuessing === true;
+  }
+
   /** The approximate size of a region's data. */
   bytesOf({ regionId, rangeVersion, start, end }: RegionMeta): number {
     // An uninitialized peer has no bounds, and would count all the data of the store.

@@ -68,6 +68,8 @@ export function nodeStatus(from: StatusHost, near?: NearKeys, regionId?: number)
     regionId === undefined || one.regionId === regionId;
   const peers = [...regions.peers.values()].filter(isWanted);
   const stores = book.list(new Set(peers.flatMap((peer) => [...peer.region.stores.values()])));
+  // This is read before the sizes, because a refresh in between may end the guessing.
+  const { isGuessing } = sizes;
   const running = (near === undefined ? peers : peersNear(peers, near)).map((peer) => {
     const status = regionStatus(peer, from);
     const bytes = sizes.bytesOf(peer.region);
@@ -95,6 +97,7 @@ export function nodeStatus(from: StatusHost, near?: NearKeys, regionId?: number)
     alarms: regions.alarms.list,
     snapshots: from.snapshots(),
     ...(from.isEncrypted && { isEncrypted: true }),
+    ...(isGuessing && { hasGuessedSizes: true }),
   };
 }
 

@@ -111,7 +111,7 @@ function writeStatus(writer: ByteWriter, status: ReportedStatus): void {
 /** Ends a message that carries a status. The fields that protocols 4, 7 and 8 added follow all others, if the receiver can read them. */
 export function writeStatusTrailer(
   writer: ByteWriter,
-  { clock, alarms, isEncrypted, snapshots }: ReportedStatus,
+  { clock, alarms, isEncrypted, snapshots, hasGuessedSizes }: ReportedStatus,
   protocol: number,
 ): void {
   const saysEncrypted = isEncrypted === true && protocol >= VERSION_OF_ENCRYPTION;
@@ -121,6 +121,7 @@ export function writeStatusTrailer(
   TRAILER.write(writer, { clock, alarms });
   if (saysEncrypted || hasSnapshots) writer.bool(saysEncrypted);
   writeSnapshots(writer, snapshots, protocol);
+  if (hasSnapshots && hasGuessedSizes === true) writer.bool(true);
 }
 
 /** Returns the status with the fields of the trailer that ends the message, if there is one. */
@@ -129,7 +130,8 @@ function withTrailer<T extends ReportedStatus>(status: T, reader: ByteReader): T
   const { clock, alarms } = TRAILER.read(reader);
   const encryption = !reader.isDone && reader.bool() ? { isEncrypted: true } : {};
   const known = { ...status, ...(clock && { clock }), ...(alarms && { alarms }), ...encryption };
-  return withSnapshots(known, reader);
+  const whole = withSnapshots(known, reader);
+  return !reader.isDone && reader.bool() ? { hasGuessedSizes: true, ...whole } : whole;
 }
 
 function writeRegion(writer: ByteWriter, region: RegionStatus): void {

@@ -196,4 +196,9 @@ export interface NodeStatus {
    * @internal
    */
   readonly snapshots?: readonly SnapshotStatus[] | undefined;
+  /**
+   * True while the store has tables whose size samples it lacks, so that a large region may seem small. Absent otherwise.
+   * @internal
+   */
+  readonly hasGuessedSizes?: boolean | undefined;
 }
