@@ -268,6 +268,23 @@ describe('in a cluster of three', () => {
     await cluster.start('pd-3', '--join');
     await cluster.expectHealthy('pd-3');
   });
+
+  it('the only replica of an intact region is no reason to restore a backup', async () => {
+    const target = ['--cluster', cluster.addresses];
+    const split = await untilSuccess('regions', 'split', 'zz', ...target);
+    const [, id = ''] = /region (\d+) begins/.exec(split) ?? [];
+    const region = ['--region', id, ...target];
+    // PD must not add the replicas again.
+    for (const member of ['pd-1', 'pd-2', 'pd-3']) await cluster.stop(member);
+    await untilSuccess('regions', 'transfer-leader', '--store', '1', ...region);
+    for (const store of ['3', '2'])
+      await untilSuccess('regions', 'remove-peer', '--store', store, ...region);
+    await cluster.stop('store-1', 'SIGTERM');
+    corrupt(cluster.workdirOf('store-1'), 'the value log');
+    const hint = await hintOf(cluster.workdirOf('store-1'));
+    expect(hint).toContain('it fetches corrupt regions again');
+    expect(hint).not.toMatch(/backup|nokv stores rejoin/);
+  });
 });
 
 describe('in a cluster of one', () => {

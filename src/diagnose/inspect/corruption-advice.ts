@@ -63,13 +63,16 @@ async function adviceFor(
     for (const file of files) regions.set(file, [...(regions.get(file) ?? []), replica.regionId]);
   }
   // A rejoin empties the whole store, so it needs another replica of every region, and not only of the affected ones.
-  const isOnlyReplica = replicas.some(({ stores }) => stores.size === 1);
+  const isOnlyReplica = replicas.some(isAlone);
+  const canFetchAgain = !replicas.every(isAlone) && !affected.some(isAlone);
   const addresses = new Map(replicas.flatMap((replica) => [...replica.addresses]));
   const others = [...addresses].flatMap(([id, address]) =>
     id === storeId || address === '' ? [] : address,
   );
-  return { hint: corruptionHint(fs, workdir, { isOnlyReplica, others }), regions };
+  return { hint: corruptionHint(fs, workdir, { isOnlyReplica, canFetchAgain, others }), regions };
 }
+
+const isAlone = ({ stores }: RegionMeta): boolean => stores.size === 1;
 
 /** Resolves to undefined if the corruption keeps the metadata from being read. */
 async function replicasIn(

@@ -18,8 +18,10 @@ import { rejoinCommand } from '../lifecycle/set-aside.js';
 
 /** What is known about the corruption, beyond the mode of the workdir. */
 export interface CorruptionFacts {
-  /** True if an affected region, or PD, has no replica on another node. Undefined if the metadata has not been read. */
+  /** True if a region of the node, or PD, has no replica on another node. Undefined if the metadata has not been read. */
   readonly isOnlyReplica?: boolean;
+  /** True if some regions have replicas on other stores, and no other region is known to be affected. */
+  readonly canFetchAgain?: boolean;
   /** The addresses of other stores. */
   readonly others?: readonly string[];
 }
@@ -32,6 +34,9 @@ const ONLY_PD_MEMBER_HINT = `PD holds no rows. Stop its only member, move this w
 const ONLY_REPLICA_HINT =
   'No other store has a replica. Restore a backup into a new cluster with "nokv backup restore", or export the readable rows ' +
   '(docs/operations/self-healing.md#save-a-region-without-a-healthy-replica)';
+const FETCH_AGAIN_HINT =
+  'Keep this workdir, because it has the only replica of a region. Let the store run: it fetches corrupt regions again if other ' +
+  'stores have them (docs/operations/self-healing.md#corruption)';
 const MIGRATED_HINT =
   'No node has served this workdir yet. Restore a backup, or salvage its rows (docs/operations/disasters.md#salvage-a-migrated-workdir)';
 
@@ -39,7 +44,7 @@ const MIGRATED_HINT =
 export function corruptionHint(
   fs: Pick<Fs, 'join' | 'stat' | 'list' | 'readFile'>,
   workdir: string,
-  { isOnlyReplica, others = [] }: CorruptionFacts = {},
+  { isOnlyReplica, canFetchAgain, others = [] }: CorruptionFacts = {},
 ): string | undefined {
   let found: Mode;
   try {
@@ -55,6 +60,6 @@ export function corruptionHint(
   if (isPdStore(found.storeId))
     return isOnlyReplica === true ? ONLY_PD_MEMBER_HINT : PD_MEMBER_HINT;
   if (found.mode !== CLUSTER) return MIGRATED_HINT;
-  if (isOnlyReplica === true) return ONLY_REPLICA_HINT;
+  if (isOnlyReplica === true) return canFetchAgain === true ? FETCH_AGAIN_HINT : ONLY_REPLICA_HINT;
   return `Stop this store, and let it fetch its replicas from the other stores: ${rejoinCommand(workdir, others)}`;
 }
