@@ -71,8 +71,12 @@ export default class Shell extends BaseCommand<typeof Shell> {
     ...viewFlags,
   };
 
+  /** The number of chunks that a script has received on standard input. */
+  #inputs = 0;
+
   override async run(): Promise<void> {
     const { flags } = this;
+    const isScript = flags.exec !== undefined || !process.stdin.isTTY;
     const opening = openShellStore(
       {
         ...flags,
@@ -80,6 +84,7 @@ export default class Shell extends BaseCommand<typeof Shell> {
         isReadOnly: flags['read-only'],
         optionsFile: flags.options,
         own: { createIfMissing: flags.create, ...durabilityOption(flags.durability) },
+        countInputs: isScript ? () => this.#inputs : undefined,
       },
       (text) => this.caution(text),
     );
@@ -89,7 +94,7 @@ export default class Shell extends BaseCommand<typeof Shell> {
       if (refusal !== undefined && !flags['read-only'])
         this.note(`only reading: ${refusal.reason}`);
       for (const note of await store.notes()) this.note(note);
-      if (flags.exec !== undefined || !process.stdin.isTTY) await this.#runScript(store);
+      if (isScript) await this.#runScript(store);
       else await this.#prompt(store);
     } finally {
       await store.close();
@@ -102,6 +107,7 @@ export default class Shell extends BaseCommand<typeof Shell> {
     const { signal } = this;
     if (exec !== undefined) await runScript(shell, exec, '--exec', signal);
     else {
+      process.stdin.on('data', () => this.#inputs++);
       const lines = createInterface({ input: process.stdin, crlfDelay: Infinity });
       await unlessAborted(runScript(shell, lines, 'line', signal), signal);
     }

@@ -155,12 +155,15 @@ describe('a watch', () => {
   );
 });
 
-it('a script lets go of the workdir while it waits for its next line', async () => {
+it('a script lets go of the workdir while it waits for input, even if it polls', async () => {
   const workdir = join(temporaryDirectory(), 'db');
   const shell = new NokvProcess(['shell', '--create', '--workdir', workdir], {}, { stdio: 'pipe' });
   shell.child.stdin!.write('.timer on\nput a early\nget a\n');
   await shell.line('early');
+  const polling = setInterval(() => shell.child.stdin!.write('# poll\n'), 10);
+  onTestFinished(() => clearInterval(polling));
   await runOnce(workdir, ['b'], { lockTimeoutMs: 60_000 });
+  clearInterval(polling);
   shell.child.stdin!.end('put c 1\ncount\n');
   expect([await shell.ended, shell.stdout]).toEqual([0, 'early\n3\n']);
 });

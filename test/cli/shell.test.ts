@@ -6,8 +6,10 @@ import { describe, expect, it, onTestFinished, vi } from 'vitest';
 import { completeLine } from '../../src/cli/shell/completion.js';
 import { ShellHistory, withoutSecrets } from '../../src/cli/shell/history.js';
 import { CommandStopped, promptForCommands, type PromptHost } from '../../src/cli/shell/prompt.js';
+import { runScript } from '../../src/cli/shell/script.js';
 import { Shell, type ShellSettings } from '../../src/cli/shell/shell.js';
 import { wordsOf } from '../../src/cli/shell/words.js';
+import { Db } from '../../src/engine/db.js';
 import { HAS_SIGNALS } from '../../src/env/platform/processes.js';
 import { open } from '../../src/index.js';
 import { openShellStore } from '../../src/transfer/rows/shell-store.js';
@@ -190,6 +192,48 @@ describe('completion in the shell', () => {
     const many = await complete('get zoo user:');
     expect(many.length).toBe(41);
     expect([many[0], many.at(-1)]).toEqual(['user:100:', 'user:9']);
+  });
+});
+
+describe('a script', () => {
+  const { signal } = new AbortController();
+
+  it('keeps the workdir between its writes, however long a line takes', async () => {
+    const { workdir, store } = await opened();
+    const refusals: unknown[] = [];
+    const startApplication = async (): Promise<boolean> => {
+      await open(workdir, { lockTimeoutMs: 500 }).then(
+        (db) => onTestFinished(() => db.close()),
+        (error: unknown) => refusals.push(error),
+      );
+      return true;
+    };
+    const shell = new Shell(store, { line: startApplication, note: async () => {} }, SETTINGS);
+    await runScript(shell, ['put a 1', 'get a', 'put b 2'], '--exec', signal);
+    expect(refusals).toMatchObject([{ code: 'NOKV_LOCKED' }]);
+  });
+
+  it('sees its own writes, and those that precede its input, without a refresh for each line', async () => {
+    const workdir = temporaryDirectory();
+    const db = await open(workdir, { multiProcess: true });
+    onTestFinished(() => db.close());
+    await db.put('a', '1');
+    let inputs = 0;
+    const store = await openShellStore({ ...PLACE, workdir, countInputs: () => inputs });
+    onTestFinished(() => store.close());
+    const a = new TextEncoder().encode('a');
+    const get = async (): Promise<string> => new TextDecoder().decode((await store.get(a))?.value);
+    const refresh = vi.spyOn(Db.prototype, 'refresh');
+    onTestFinished(() => refresh.mockRestore());
+    for (let i = 0; i < 1000; i++) await get();
+    expect(refresh.mock.calls.length).toBeLessThan(500);
+    for (let i = 0; i < 20; i++) {
+      await db.put('a', `application ${i}`);
+      inputs++;
+      expect(await get()).toBe(`application ${i}`);
+      await store.put(a, new TextEncoder().encode(`shell ${i}`), 0);
+      expect(await get()).toBe(`shell ${i}`);
+    }
   });
 });
 

@@ -14,7 +14,7 @@ export async function runScript(
   for await (const line of lines) {
     number++;
     try {
-      if (!(await shell.execute(line, signal))) break;
+      if (!(await shell.store.keepingWriter(() => shell.execute(line, signal)))) break;
     } catch (error) {
       signal.throwIfAborted();
       throw withPosition(error, where, number);

@@ -301,6 +301,16 @@ export class ShellRowStore {
     }
   }
 
+  /** Runs a line of a script. If the script has written, it keeps the workdir meanwhile, so that its next write is not refused. */
+  async keepingWriter<T>(run: () => Promise<T>): Promise<T> {
+    const letGo = this.#opened.keepWriter?.();
+    try {
+      return await run();
+    } finally {
+      letGo?.();
+    }
+  }
+
   /** Lets go of the database at once, unless a write or a transaction is using it. @throws (rejects) the errors of `Db.close` */
   release(): Promise<void> {
     return this.#opened.release();

@@ -25,10 +25,12 @@ import { refreshFully } from './refresh.js';
 import type { RowStore } from './row-store.js';
 import type { ReadingTransaction } from './transaction-reads.js';
 
-/** The database stays open for writing this long after a write, so that the writes of a script share one open. */
+/** After a write, a script may wait this long for input before it closes the database, so that its writes share one open. */
 const LINGER_MS = 100;
 /** The reader keeps open the files that a writer has deleted, so it also follows while the shell waits for its user. */
 const FOLLOW_MS = 5_000;
+/** The lines of a script that have arrived together share one refresh for this long. */
+const SHARED_REFRESH_MS = 5;
 
 export interface ShellPlace extends RowPlace, ViewFlags {
   readonly columnFamily: FamilyName;
@@ -36,6 +38,8 @@ export interface ShellPlace extends RowPlace, ViewFlags {
   readonly optionsFile: string | undefined;
   /** The options for a database that is opened for writing. */
   readonly own: OwnOptions;
+  /** Returns a number that grows whenever a script receives input. Without this function, every read refreshes a workdir. */
+  readonly countInputs?: (() => number) | undefined;
 }
 
 export interface Refusal {
@@ -81,6 +85,8 @@ export interface ShellTarget {
   followOthers?(): void;
   /** @throws (rejects) the errors of `open`, other than those that are refusals; those of an earlier `release` in the background */
   borrow(): Promise<Loan>;
+  /** Keeps the database open once it has been opened for writing, until the caller calls the returned function. */
+  keepWriter?(): () => void;
   /** Closes the database that was opened for writing, unless it is borrowed. @throws (rejects) the errors of `Db.close` */
   release(): Promise<void>;
   isHolding(): boolean;
@@ -137,6 +143,12 @@ export async function openShellTarget(place: ShellPlace): Promise<ShellTarget> {
   };
 }
 
+/** A monotonic time, and the result of `countInputs` at that time. */
+interface InputTime {
+  readonly inputs: number | undefined;
+  readonly atMs: number;
+}
+
 class ShellWorkdir implements ShellTarget {
   readonly name: string;
   readonly rows: RowStore;
@@ -153,6 +165,12 @@ class ShellWorkdir implements ShellTarget {
   #holdsLock = false;
   #closes = 0;
   #loans = 0;
+  /** The last refresh, unless the shell may have written since. */
+  #refreshed: InputTime | undefined = undefined;
+  /** The end of the last loan or line. */
+  #idle: InputTime = { inputs: undefined, atMs: 0 };
+  /** The time for which a script has waited for input since its last write. */
+  #waitedMs = 0;
   #timer: Timer | undefined = undefined;
   #followTimer: Timer;
 
@@ -190,26 +208,54 @@ class ShellWorkdir implements ShellTarget {
   }
 
   follow(): void {
+    const { inputs, atMs } = this.#now();
+    const last = this.#refreshed;
+    // A refresh that began after the line had arrived has found every write that the author of the line can know of.
+    if (last !== undefined && last.inputs === inputs && atMs - last.atMs < SHARED_REFRESH_MS)
+      return;
     refreshFully(this.#reader);
+    this.#refreshed = inputs === undefined ? undefined : { inputs, atMs };
+  }
+
+  #now(): InputTime {
+    return { inputs: this.#place.countInputs?.(), atMs: this.#env.clock.monotonicMs() };
   }
 
   followOthers(): void {
     if (this.#isAlone) return;
+    if (this.#holdsLock) this.#refreshed = undefined;
     this.follow();
     this.#isAlone = this.#holdsLock;
   }
 
-  async borrow(): Promise<Loan> {
+  keepWriter(): () => void {
     this.#timer?.cancel();
-    this.#loans++;
+    const { clock } = this.#env;
+    // The waits add up, so that a script that polls with short pauses does not keep the workdir forever.
+    if (this.#loans++ === 0 && this.#idle.inputs !== this.#place.countInputs?.())
+      this.#waitedMs += clock.monotonicMs() - this.#idle.atMs;
+    return () => {
+      if (--this.#loans > 0) return;
+      this.#idle = this.#now();
+      if (this.#writer === undefined) return;
+      const leftMs = Math.max(0, LINGER_MS - this.#waitedMs);
+      this.#timer = clock.setTimer(leftMs, () => this.#closeWriter());
+    };
+  }
+
+  async borrow(): Promise<Loan> {
+    const letGo = this.keepWriter();
     const writer = (this.#writer ??= this.#openWriter());
     const giveBack = (): void => {
-      if (--this.#loans > 0) return;
-      this.#timer = this.#env.clock.setTimer(LINGER_MS, () => this.#closeWriter());
+      this.#refreshed = undefined;
+      this.#waitedMs = 0;
+      letGo();
     };
     let access: Access | undefined;
     try {
       access = await writer;
+      // The open may have waited for another writer, or recovered its log.
+      this.#refreshed = undefined;
       return { giveBack, ...access };
     } catch (error) {
       giveBack();
