@@ -66,7 +66,11 @@ export class OpenWatches {
       };
     }
     const deliveries = consumed.map((watch) => new Delivery(watch, true));
-    return (this.#closing = this.#deliver(deliveries).then(closeDatabase));
+    return (this.#closing = this.#deliver(deliveries).then(() => {
+      // If `closeDatabase` throws, as it does behind a Proxy, the database is still open and a later call must close it.
+      this.#closing = undefined;
+      return (this.#closing = closeDatabase());
+    }));
   }
 
   /** Never rejects. */
