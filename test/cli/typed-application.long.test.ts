@@ -236,7 +236,7 @@ it('an import compares a plain collection too, also after a stop at its first re
 it('the shell completes names, and stays in its collection unless a switch succeeds', async () => {
   const { target } = await tracker('a workdir');
   const place = { workdir: target[1], columnFamily: 'default', 'value-encoding': 'json' };
-  const store = await openShellStore(place as unknown as ShellPlace);
+  const store = await openShellStore({ ...place, own: {} } as unknown as ShellPlace);
   onTestFinished(() => store.close());
   const sink = { line: () => Promise.resolve(true), note: () => Promise.resolve() };
   const shell = new Interpreter(store, sink, {
