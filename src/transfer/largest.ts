@@ -5,7 +5,13 @@
  *
  * Keys without a separator are grouped by the letters before their first digit ("row" for "row00042"), up to a limit of groups.
  */
+import { SCAN_PAUSED } from '../engine/async/async-steps.js';
 import type { Db } from '../engine/db.js';
+import type { EntryCursor } from '../engine/iterators/entry-cursor.js';
+import { type RowMaker, userKey } from '../engine/read/row.js';
+import type { Scan } from '../engine/read/scan.js';
+import { ValueMemory } from '../engine/read/value-memory.js';
+import { rowBytesOf } from '../engine/sst/size-samples.js';
 import type { RowRange } from './rows/row-store.js';
 
 export interface LargeKey {
@@ -54,15 +60,21 @@ export async function findLargest(
 ): Promise<Largest> {
   const bounds = { columnFamily, prefix, gte, lt };
   const given = Object.entries(bounds).filter(([, value]) => value !== undefined);
-  const iterator = db.iterator(Object.fromEntries(given));
+  const scan = db.scan({ keysOnly: true, ...Object.fromEntries(given) });
+  scan.decodeCopiesWith(largeKeyMaker, false);
+  scan.pauseAtDeadEntries();
   const prefixes = new Top<LargePrefix>(count, ({ bytes }) => bytes);
   const keys = new Top<LargeKey>(count, ({ value_bytes }) => value_bytes);
   const words = new WordGroups();
   const total = newPrefix(undefined);
   let current: LargePrefix | undefined;
   try {
-    for (let isOn = iterator.first(); isOn; isOn = iterator.next()) {
-      const { key, valueBytes } = iterator;
+    for (let row = nextOf(scan); row !== undefined; row = nextOf(scan)) {
+      if (row === 'paused') {
+        await onProgress(total.rows);
+        continue;
+      }
+      const { key, value_bytes: valueBytes } = row;
       const length = prefixLength(key, depth);
       if (length === 0) add(words.of(key), key, valueBytes);
       else {
@@ -73,16 +85,41 @@ export async function findLargest(
         add(current, key, valueBytes);
       }
       add(total, key, valueBytes);
-      keys.offer({ key, value_bytes: valueBytes });
+      keys.offer(row);
       if (total.rows % STEP_ROWS === 0) await onProgress(total.rows);
     }
   } finally {
-    iterator.close();
+    scan.close();
   }
   if (current !== undefined) prefixes.offer(current);
   for (const group of words.all()) prefixes.offer(group);
   const { rows, bytes } = total;
   return { rows, bytes, prefixes: prefixes.largestFirst(), keys: keys.largestFirst() };
+}
+
+/** The scan pauses among deleted and expired entries, of which gigabytes may lie between two rows. */
+function nextOf(scan: Scan): LargeKey | 'paused' | undefined {
+  try {
+    return scan.next() as LargeKey | undefined;
+  } catch (error) {
+    if (error === SCAN_PAUSED) return 'paused';
+    throw error;
+  }
+}
+
+function largeKeyMaker(): RowMaker<LargeKey> {
+  const memory = new ValueMemory();
+  return {
+    rowOf: (cursor) => {
+      const { kind, keyBytes, keyStart, keyLength, valueBytes, valueStart, valueLength } =
+        cursor as EntryCursor;
+      const rowBytes = rowBytesOf(keyLength, kind, valueBytes, valueStart, valueLength);
+      return {
+        key: userKey(keyBytes, keyStart, keyLength, memory),
+        value_bytes: rowBytes - keyLength,
+      };
+    },
+  };
 }
 
 /**

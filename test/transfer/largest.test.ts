@@ -53,3 +53,15 @@ describe('findLargest', () => {
     expect(await found(db, 5, 1)).toEqual({ rows: 0, bytes: 0, prefixes: [], keys: [] });
   });
 });
+
+it('findLargest reports its progress among deleted rows, so that Ctrl-C can end it', async () => {
+  const db = await opened({ z: 600 });
+  const keys = Array.from({ length: 5000 }, (_, i) => `k${i}`);
+  await db.batch(keys.map((key) => ({ type: 'put', key, value: 'v' })));
+  await db.batch(keys.map((key) => ({ type: 'del', key })));
+  const reports: number[] = [];
+  const onProgress = (rows: number) => Promise.resolve(void reports.push(rows));
+  const { rows, bytes } = await findLargest(db, {}, { count: 1, depth: 1, onProgress });
+  expect({ rows, bytes, first: reports[0] }).toEqual({ rows: 1, bytes: 601, first: 0 });
+  await db.close();
+});
