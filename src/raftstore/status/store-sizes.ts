@@ -22,6 +22,8 @@ export class StoreSizes {
   #sizes: RangeSizes | undefined = undefined;
   /** The cached sizes, by region id. */
   #known = new Map<number, KnownSize>();
+  /** True if the cached sizes may be guesses. Other callers refresh `#sizes` too, so its own flag may be newer than they are. */
+  #isGuessing = false;
   #freeBytes = 0;
   #refreshedMs: number = Number.NEGATIVE_INFINITY;
 
@@ -39,7 +41,7 @@ export class StoreSizes {
   /** @see RangeSizes.isGuessing */
   get isGuessing(): boolean {
     this.#refresh();
-    return this.#sizes?.isGuessing === true;
+    return this.#isGuessing || this.#sizes?.isGuessing === true;
   }
 
   /** The approximate size of a region's data. */
@@ -61,6 +63,7 @@ export class StoreSizes {
     try {
       this.#sizes = this.#db.sizes();
       this.#known = new Map();
+      this.#isGuessing = this.#sizes.isGuessing;
     } catch (error) {
       // Keep the previous estimates.
       if (!(error instanceof ClosedError)) throw error;
