@@ -284,6 +284,9 @@ describe('in a cluster of three', () => {
     const hint = await hintOf(cluster.workdirOf('store-1'));
     expect(hint).toContain('it fetches corrupt regions again');
     expect(hint).not.toMatch(/backup|nokv stores rejoin/);
+    // A log may concern every region, also the one without another replica.
+    corrupt(cluster.workdirOf('store-1'), 'the Raft log');
+    expect(await hintOf(cluster.workdirOf('store-1'))).toMatch(/rlog affects .* Keep this workdir/);
   });
 });
 

@@ -64,12 +64,15 @@ async function adviceFor(
   }
   // A rejoin empties the whole store, so it needs another replica of every region, and not only of the affected ones.
   const isOnlyReplica = replicas.some(isAlone);
-  const canFetchAgain = !replicas.every(isAlone) && !affected.some(isAlone);
+  const hasReplicatedRegions = !replicas.every(isAlone);
   const addresses = new Map(replicas.flatMap((replica) => [...replica.addresses]));
   const others = [...addresses].flatMap(([id, address]) =>
     id === storeId || address === '' ? [] : address,
   );
-  return { hint: corruptionHint(fs, workdir, { isOnlyReplica, canFetchAgain, others }), regions };
+  return {
+    hint: corruptionHint(fs, workdir, { isOnlyReplica, hasReplicatedRegions, others }),
+    regions,
+  };
 }
 
 const isAlone = ({ stores }: RegionMeta): boolean => stores.size === 1;

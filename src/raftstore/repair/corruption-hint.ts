@@ -20,8 +20,8 @@ import { rejoinCommand } from '../lifecycle/set-aside.js';
 export interface CorruptionFacts {
   /** True if a region of the node, or PD, has no replica on another node. Undefined if the metadata has not been read. */
   readonly isOnlyReplica?: boolean;
-  /** True if some regions have replicas on other stores, and no other region is known to be affected. */
-  readonly canFetchAgain?: boolean;
+  /** True if some regions have replicas on other stores. A restore of the whole cluster would lose their newer writes. */
+  readonly hasReplicatedRegions?: boolean;
   /** The addresses of other stores. */
   readonly others?: readonly string[];
 }
@@ -36,7 +36,8 @@ const ONLY_REPLICA_HINT =
   '(docs/operations/self-healing.md#save-a-region-without-a-healthy-replica)';
 const FETCH_AGAIN_HINT =
   'Keep this workdir, because it has the only replica of a region. Let the store run: it fetches corrupt regions again if other ' +
-  'stores have them (docs/operations/self-healing.md#corruption)';
+  'stores have them. If it cannot start, and for the other regions, see ' +
+  'docs/operations/self-healing.md#save-a-region-without-a-healthy-replica';
 const MIGRATED_HINT =
   'No node has served this workdir yet. Restore a backup, or salvage its rows (docs/operations/disasters.md#salvage-a-migrated-workdir)';
 
@@ -44,7 +45,7 @@ const MIGRATED_HINT =
 export function corruptionHint(
   fs: Pick<Fs, 'join' | 'stat' | 'list' | 'readFile'>,
   workdir: string,
-  { isOnlyReplica, canFetchAgain, others = [] }: CorruptionFacts = {},
+  { isOnlyReplica, hasReplicatedRegions, others = [] }: CorruptionFacts = {},
 ): string | undefined {
   let found: Mode;
   try {
@@ -60,6 +61,7 @@ export function corruptionHint(
   if (isPdStore(found.storeId))
     return isOnlyReplica === true ? ONLY_PD_MEMBER_HINT : PD_MEMBER_HINT;
   if (found.mode !== CLUSTER) return MIGRATED_HINT;
-  if (isOnlyReplica === true) return canFetchAgain === true ? FETCH_AGAIN_HINT : ONLY_REPLICA_HINT;
+  if (isOnlyReplica === true)
+    return hasReplicatedRegions === true ? FETCH_AGAIN_HINT : ONLY_REPLICA_HINT;
   return `Stop this store, and let it fetch its replicas from the other stores: ${rejoinCommand(workdir, others)}`;
 }
