@@ -105,11 +105,11 @@ export default class Shell extends BaseCommand<typeof Shell> {
     const { exec } = this.flags;
     const shell = this.#interpreter(store, false);
     const { signal } = this;
-    if (exec !== undefined) await runScript(shell, exec, '--exec', signal);
+    if (exec !== undefined) await runScript(shell, exec, '--exec', signal, this.output);
     else {
       process.stdin.on('data', () => this.#inputs++);
       const lines = createInterface({ input: process.stdin, crlfDelay: Infinity });
-      await unlessAborted(runScript(shell, lines, 'line', signal), signal);
+      await unlessAborted(runScript(shell, lines, 'line', signal, this.output), signal);
     }
     if (this.jsonEnabled()) await this.jsonLine({ end: true });
   }

@@ -167,3 +167,14 @@ it('a script lets go of the workdir while it waits for input, even if it polls',
   shell.child.stdin!.end('put c 1\ncount\n');
   expect([await shell.ended, shell.stdout]).toEqual([0, 'early\n3\n']);
 });
+
+it('a script lets go of the workdir while nobody reads its output', async () => {
+  const workdir = join(temporaryDirectory(), 'db');
+  const first = await start(workdir);
+  for (let i = 0; i < 40; i++) await first.put(`row${i}`, 'x'.repeat(50_000));
+  await first.close();
+  const script = ['put a 1', 'scan', 'get a'].flatMap((line) => ['--exec', line]);
+  const shell = await intoStalledPager('shell')(['--workdir', workdir, ...script]);
+  await runOnce(workdir, ['b'], { lockTimeoutMs: 60_000 });
+  expect(shell.child.exitCode).toBe(null);
+});

@@ -9,8 +9,12 @@ import { isClosedPipe } from '../../env/platform/processes.js';
 const BATCH_LENGTH = 32 * 1024;
 /** How long the reader has, after a signal, to consume the pending write. */
 const GRACE_MS = 250;
+/** A reader that has not consumed a write after this time counts as paused. */
+const PAUSE_MS = 100;
 
 export class Output {
+  /** Called when a write waits for a reader that has paused, as a pager does. */
+  onPause: (() => void) | undefined = undefined;
   readonly #stream: NodeJS.WritableStream;
   #pending = '';
   readonly #signal: () => AbortSignal | undefined;
@@ -78,8 +82,10 @@ export class Output {
   }
 
   async #write(data: string | Uint8Array): Promise<boolean> {
+    const pause = this.onPause && setTimeout(this.onPause, PAUSE_MS);
     const written = new Promise<void>((resolve) => {
       this.#stream.write(data, (error) => {
+        clearTimeout(pause);
         if (error) this.#isClosed = true;
         // Writes to a pipe are synchronous, so yield to the event loop, or no signal would ever be delivered.
         setImmediate(resolve);

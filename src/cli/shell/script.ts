@@ -1,6 +1,7 @@
 /** Runs shell commands from `--exec` or standard input. The first error stops the script and reports its position. */
 import { NokvError } from '../../base/errors.js';
 import { failureOf } from '../command/failure.js';
+import type { Output } from '../io/output.js';
 import type { Shell } from './shell.js';
 
 /** `where` labels positions in errors, as in "line 3" or "--exec 2". @throws NokvError; the signal's reason on abort */
@@ -9,12 +10,18 @@ export async function runScript(
   lines: Iterable<string> | AsyncIterable<string>,
   where: 'line' | '--exec',
   signal: AbortSignal,
+  output: Pick<Output, 'onPause'> = { onPause: undefined },
 ): Promise<void> {
   let number = 0;
   for await (const line of lines) {
     number++;
     try {
-      if (!(await shell.store.keepingWriter(() => shell.execute(line, signal)))) break;
+      const goesOn = await shell.store.keepingWriter((letGo) => {
+        // A pager may wait for any time, and must not keep the application from starting.
+        output.onPause = letGo;
+        return shell.execute(line, signal);
+      });
+      if (!goesOn) break;
     } catch (error) {
       signal.throwIfAborted();
       throw withPosition(error, where, number);

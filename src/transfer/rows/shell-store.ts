@@ -301,13 +301,20 @@ export class ShellRowStore {
     }
   }
 
-  /** Runs a line of a script. If the script has written, it keeps the workdir meanwhile, so that its next write is not refused. */
-  async keepingWriter<T>(run: () => Promise<T>): Promise<T> {
-    const letGo = this.#opened.keepWriter?.();
+  /**
+   * Runs a line of a script. If the script has written, it keeps the workdir meanwhile, so that its next write is not refused. `run` may
+   * end that earlier by calling `letGo`.
+   */
+  async keepingWriter<T>(run: (letGo: () => void) => Promise<T>): Promise<T> {
+    let kept = this.#opened.keepWriter?.();
+    const letGo = (): void => {
+      kept?.();
+      kept = undefined;
+    };
     try {
-      return await run();
+      return await run(letGo);
     } finally {
-      letGo?.();
+      letGo();
     }
   }
 
