@@ -3,18 +3,12 @@ import { stripVTControlCharacters } from 'node:util';
 import { describe, expect, it, onTestFinished, vi } from 'vitest';
 import { formatCount } from '../../src/base/text/units.js';
 import { Progress, startProgress } from '../../src/cli/io/progress.js';
+import { textIn } from './stream-text.js';
 
 interface Watched {
   progress: Progress;
   lines: () => string[];
   advance: (ms: number) => void;
-}
-
-/** Since Node 26, one call of `read` returns only one chunk. */
-function textIn(stream: PassThrough): string {
-  let text = '';
-  for (let chunk; (chunk = stream.read() as Buffer | null) !== null;) text += String(chunk);
-  return text;
 }
 
 async function watch(options: {

@@ -14,6 +14,7 @@ import { HAS_SIGNALS } from '../../src/env/platform/processes.js';
 import { open } from '../../src/index.js';
 import { openShellStore } from '../../src/transfer/rows/shell-store.js';
 import { temporaryDirectory } from '../env/temp-directory.js';
+import { textIn } from './stream-text.js';
 
 const PLACE = {
   cluster: undefined,
@@ -304,10 +305,7 @@ describe('the prompt', () => {
     });
     input.write('\x1a');
     await new Promise(setImmediate);
-    expect([String(output.read()), kill.mock.calls]).toEqual([
-      expect.stringContaining(obstacle),
-      [],
-    ]);
+    expect([textIn(output), kill.mock.calls]).toEqual([expect.stringContaining(obstacle), []]);
     obstacle = undefined;
     input.write('\x1a\x04');
     await ended;
