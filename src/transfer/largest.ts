@@ -97,7 +97,7 @@ export async function findLargest(
   return { rows, bytes, prefixes: prefixes.largestFirst(), keys: keys.largestFirst() };
 }
 
-/** The scan pauses among deleted and expired entries, of which gigabytes may lie between two rows. */
+/** Returns the next row, or undefined at the end. It returns 'paused' among deleted and expired entries, which may be gigabytes. */
 function nextOf(scan: Scan): LargeKey | 'paused' | undefined {
   try {
     return scan.next() as LargeKey | undefined;

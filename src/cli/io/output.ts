@@ -87,7 +87,7 @@ export class Output {
       this.#stream.write(data, (error) => {
         clearTimeout(pause);
         if (error) this.#isClosed = true;
-        // Writes to a pipe are synchronous, so yield to the event loop, or no signal would ever be delivered.
+        // A write may complete synchronously, so yield to the event loop, or no signal would ever be delivered.
         setImmediate(resolve);
       });
     });

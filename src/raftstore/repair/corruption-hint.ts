@@ -36,7 +36,7 @@ const ONLY_REPLICA_HINT =
   '(docs/operations/self-healing.md#save-a-region-without-a-healthy-replica)';
 const FETCH_AGAIN_HINT =
   'Keep this workdir, because it has the only replica of a region. Let the store run: it fetches corrupt regions again if other ' +
-  'stores have them. If it cannot start, and for the other regions, see ' +
+  'stores have them. If it cannot start, and for regions without another replica, see ' +
   'docs/operations/self-healing.md#save-a-region-without-a-healthy-replica';
 const MIGRATED_HINT =
   'No node has served this workdir yet. Restore a backup, or salvage its rows (docs/operations/disasters.md#salvage-a-migrated-workdir)';

@@ -22,7 +22,7 @@ export class StoreSizes {
   #sizes: RangeSizes | undefined = undefined;
   /** The cached sizes, by region id. */
   #known = new Map<number, KnownSize>();
-  /** True if the cached sizes may be guesses. Other callers refresh `#sizes` too, so its own flag may be newer than they are. */
+  /** True if the cached sizes may be guesses. Other callers refresh `#sizes` too, so `#sizes.isGuessing` may be newer. */
   #isGuessing = false;
   #freeBytes = 0;
   #refreshedMs: number = Number.NEGATIVE_INFINITY;
@@ -53,6 +53,7 @@ export class StoreSizes {
     if (known?.rangeVersion === rangeVersion) return known.bytes;
     const bytes = Math.round(this.#sizes?.bytesIn(start, end) ?? 0);
     this.#known.set(regionId, { rangeVersion, bytes });
+    this.#isGuessing ||= this.#sizes?.isGuessing === true;
     return bytes;
   }
 

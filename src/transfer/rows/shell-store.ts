@@ -303,7 +303,7 @@ export class ShellRowStore {
 
   /**
    * Runs a line of a script. If the script has written, it keeps the workdir meanwhile, so that its next write is not refused. `run` may
-   * end that earlier by calling `letGo`.
+   * release the workdir earlier by calling `letGo`.
    */
   async keepingWriter<T>(run: (letGo: () => void) => Promise<T>): Promise<T> {
     let kept = this.#opened.keepWriter?.();
