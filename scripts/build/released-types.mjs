@@ -4,6 +4,8 @@
  * entry point reaches it. These paths have no code, so a function that the source has dropped needs only its signature.
  */
 export const RELEASED_TYPES = {
+  'api/open-workdir': `
+export declare function joinWorkdir(workdir: string, optionsFile: string | undefined): Promise<import('./db.js').Db | undefined>;`,
   'backup/target/target': "export { isMarked, unmarkedTarget } from './marker.js';",
   'client/cluster-calls': "export { RunningCalls } from '../base/running-calls.js';",
   'client/write/contention': 'export declare const isDefinition: (read: Unchanged) => boolean;',
@@ -14,6 +16,13 @@ export declare class CautiousClock {
   constructor(clock: Clock);
   nowMs(): number;
 }`,
+  'engine/compaction/picker': `
+export declare function pickOldTable(
+  tree: Tree,
+  options: PickOptions,
+  context: PickContext,
+  fileNumberEnd: number,
+): CompactionPick | undefined;`,
   'engine/core': "export type NameSync = 'blocking' | 'deferred';",
   'engine/recovery/wal-recovery':
     'export declare function replaySegments(env: Env, workdir: string, version: Version, context: ReplayContext): ReplayedSegment[];',
