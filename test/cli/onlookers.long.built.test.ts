@@ -168,7 +168,7 @@ it('a script lets go of the workdir while it waits for input, even if it polls',
   expect([await shell.ended, shell.stdout]).toEqual([0, 'early\n3\n']);
 });
 
-it('a script lets go of the workdir while nobody reads its output', async () => {
+it('a script lets go of the workdir while its pager has paused', async () => {
   const workdir = join(temporaryDirectory(), 'db');
   const first = await start(workdir);
   for (let i = 0; i < 40; i++) await first.put(`row${i}`, 'x'.repeat(50_000));
