@@ -23,11 +23,11 @@ import {
   type Stretch,
 } from './change-source.js';
 import {
-  type Chunk,
   type ChunkHeader,
   type ChunkInfo,
   type ClosedChunk,
   encodeChunk,
+  encodeChunkSteps,
   NO_RUN,
   writeChange,
   writeTransaction,
@@ -47,6 +47,7 @@ import type { ChainOrigin } from './origin.js';
 
 /** A chunk of this size is stored even in the middle of a transaction. A single change is never split. */
 export const CHUNK_BYTES_MAX = 2 * BATCH_BYTES;
+const KEPT_BYTES_MAX = 2 * CHUNK_BYTES_MAX;
 
 export interface WriterParts {
   readonly env: Env;
@@ -216,14 +217,22 @@ export class ChainWriter {
    */
   async flush(): Promise<void> {
     if (this.#point === undefined) return;
-    await (this.#needsChunk() ? this.#storeChunk() : this.#storeHead());
+    if (this.#needsChunk()) return this.#storeChunk();
+    this.#body = new ByteWriter();
+    await this.#storeHead();
   }
 
   async #storeChunk(): Promise<void> {
-    const { limiter, signal, onChunk } = this.#parts;
-    const { info, bytes } = this.#encode(this.#body.bytes.subarray(0, this.#body.length));
-    // A new buffer releases the memory of a large value.
-    this.#body = new ByteWriter();
+    const { env, limiter, signal, onChunk } = this.#parts;
+    const steps = encodeChunkSteps(this.#header(), this.#body.bytes.subarray(0, this.#body.length));
+    let step = steps.next();
+    for (; step.done !== true; step = steps.next()) await env.clock.nextTurn();
+    const { info, bytes } = step.value;
+    // A busy follower keeps its buffer, because growing a new one causes a full garbage collection. A small chunk, the chunk of a very
+    // large value and an idle `flush` release it.
+    const isBusy = this.#body.length >= BATCH_BYTES && this.#body.bytes.length <= KEPT_BYTES_MAX;
+    if (isBusy) this.#body.reset();
+    else this.#body = new ByteWriter();
     await limiter.take(bytes.length, signal);
     if (this.#point !== undefined) await this.#markNonces(info);
     await put(this.#parts, info.name, bytes);
@@ -247,14 +256,14 @@ export class ChainWriter {
 
   async #storeHead(): Promise<void> {
     if (this.#untilHeadTurnMs() > 0) return;
-    await put(this.#parts, headName(this.chain), this.#encode(EMPTY_BYTES).bytes);
+    await put(this.#parts, headName(this.chain), encodeChunk(this.#header(), EMPTY_BYTES).bytes);
     this.#noteHeadWrite();
     this.#isHeadBehind = false;
     this.stored = this.#point as LogPoint;
   }
 
-  #encode(body: Uint8Array): Chunk {
-    const header: ChunkHeader = {
+  #header(): ChunkHeader {
+    return {
       chain: this.chain,
       number: this.#number,
       previous: this.#previous,
@@ -266,7 +275,6 @@ export class ChainWriter {
       reportsNonces: this.#parts.reportsNonces,
       ...(this.#parts.run === NO_RUN ? {} : { isGapChecked: true, isCommitted: true }),
     };
-    return encodeChunk(header, body);
   }
 
   #dropPassedStretch(): void {

@@ -29,6 +29,7 @@ const PUT = 2;
 const DELETE = 3;
 const DELETE_RANGE = 4;
 const SUM_BYTES = 4;
+const STEP_BYTES = 2 * 1024 * 1024;
 
 export interface ChunkHeader {
   readonly chain: string;
@@ -101,12 +102,30 @@ export function writeChange(body: ByteWriter, change: LoggedChange): void {
 }
 
 export function encodeChunk(header: ChunkHeader, body: Uint8Array): Chunk {
+  const steps = encodeChunkSteps(header, body);
+  for (;;) {
+    const { done, value } = steps.next();
+    if (done === true) return value;
+  }
+}
+
+/** Pauses before each step of a large body, because copying it to new memory at once would block the event loop. */
+export function* encodeChunkSteps(
+  header: ChunkHeader,
+  body: Uint8Array,
+): Generator<void, Chunk, void> {
   const line = versionedLine(header);
   const length = line.length + body.length;
   const bytes = new Uint8Array(length + SUM_BYTES);
   bytes.set(line);
-  bytes.set(body, line.length);
-  writeU32(bytes, length, crc32(bytes, 0, length));
+  let sum = crc32(line, 0, line.length);
+  for (let at = 0; at < body.length; at += STEP_BYTES) {
+    if (body.length > STEP_BYTES) yield;
+    const piece = body.subarray(at, at + STEP_BYTES);
+    bytes.set(piece, line.length + at);
+    sum = crc32(piece, 0, piece.length, sum);
+  }
+  writeU32(bytes, length, sum);
   return { header, info: infoOf(header, bytes), bytes };
 }
 
