@@ -21,7 +21,7 @@ import type { EntryCursor } from '../iterators/entry-cursor.js';
 import { type Memtable, SAMPLE_ENTRIES } from '../memtable/memtable.js';
 import type { TombstoneSet } from '../range-tombstones.js';
 import type { ReadState } from './read-view.js';
-import { rowBytesOf } from '../sst/size-samples.js';
+import { rowBytesOf, totalsOf } from '../sst/size-samples.js';
 import { sharesOf } from './table-shares.js';
 import type { TableMeta } from '../table-meta.js';
 import type { OpenTable } from '../tree-version.js';
@@ -43,6 +43,8 @@ const WALK_KEYS = 1000;
 const FRAGMENTS_MAX = 100;
 /** The overhead of an encoded key: the family byte and the terminator. */
 const KEY_ENDS_BYTES = 2;
+/** The share of a table's size that may be keys that are counted twice. */
+const REPEATED_SHARE_MAX = 1 / 16;
 
 /** Accumulates the entries that the sources have in the range. */
 class Sum {
@@ -177,7 +179,7 @@ function addTable(
   }
   sum.puts += rows * (meta.entries - meta.tombstones);
   sum.deletes += rows * meta.tombstones;
-  sum.bytes += Math.max(0, bytes) * bytesOf(meta);
+  sum.bytes += Math.max(0, bytes) * bytesOf(table);
 }
 
 /** Returns the spans that are covered by a range tombstone newer than every entry of the table. */
@@ -202,10 +204,20 @@ function coveredIn(
 }
 
 /** Returns the total size of a table's keys and values, without compression. */
-function bytesOf({ entries, rawBytes, valueLog, valueLogSavedBytes = 0 }: TableMeta): number {
-  let bytes = rawBytes + valueLogSavedBytes - KEY_ENDS_BYTES * entries;
-  // A value-log record repeats the key. That is negligible next to a separated value, so it is not subtracted.
+function bytesOf(table: OpenTable): number {
+  const { entries, rawBytes, valueLog, valueLogSavedBytes = 0 } = table.meta;
+  let recordBytes = valueLogSavedBytes;
   for (const log of valueLog)
-    bytes += log.bytes - log.count * (VALUE_RECORD_HEADER_BYTES + VALUE_POINTER_SIZE);
-  return Math.max(0, bytes);
+    recordBytes += log.bytes - log.count * (VALUE_RECORD_HEADER_BYTES + VALUE_POINTER_SIZE);
+  // A value-log record repeats its key, so this sum is too high by at most the smaller of its two parts. The size samples count each key
+  // once, but they must be read from the file.
+  let bytes = rawBytes + recordBytes;
+  if (Math.min(rawBytes, recordBytes) > REPEATED_SHARE_MAX * bytes) {
+    const samples = table.sizeSamples();
+    if (samples !== undefined && samples.length > 0) {
+      const { inline, separated } = (table.sampleTotals ??= totalsOf(samples));
+      bytes = inline + separated;
+    }
+  }
+  return Math.max(0, bytes - KEY_ENDS_BYTES * entries);
 }

@@ -57,3 +57,20 @@ it.each(seeds(1, 20))('are within a quarter, seed %i', async (seed) => {
     await db.flush();
   }
 });
+
+it('count the long key of a separated value once', async () => {
+  await using opened = await openSim();
+  const { db } = opened;
+  const random = new Prng(1);
+  const [rows, keyBytes, valueBytes] = [40, 60_000, 100_000];
+  for (let i = 0; i < rows; i++) {
+    const [key, value] = [new Uint8Array(keyBytes).fill(0x41 + i), new Uint8Array(valueBytes)];
+    random.fill(value);
+    await db.put(key, value);
+  }
+  await db.flush();
+  const all = { lower: Uint8Array.of(FAMILY_DEFAULT), upper: Uint8Array.of(FAMILY_DEFAULT + 1) };
+  expect(
+    estimateRange(db.parts.state()!, all).bytes / (rows * (keyBytes + valueBytes)),
+  ).toBeCloseTo(1, 2);
+});
