@@ -12,8 +12,6 @@ export interface LongWork {
   readonly hint: string;
   /** True if the command waits for other processes, which may never answer. */
   readonly hasPeers?: boolean;
-  /** True if the cleanup after a signal protects data in a cluster, so that only a second signal may cut it short. */
-  readonly mustCleanUp?: boolean;
 }
 
 const AGAIN = 'Run the command again';
@@ -96,8 +94,7 @@ const LONG_WORK: Readonly<Record<string, LongWork>> = {
   'raft:dump': reading('Reading the Raft log'),
   'recover:apply': {
     label: 'Recovering',
-    hint: `The finished steps are kept. ${AGAIN} with the same plan`,
-    mustCleanUp: true,
+    hint: `The finished steps are kept. ${AGAIN} with the same plan. Until it has finished, indexes in the rebuilt ranges may give wrong results`,
   },
   'redis:import': {
     label: 'Importing',

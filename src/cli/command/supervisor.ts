@@ -149,7 +149,7 @@ export class Supervisor {
     }
     const signalMs = performance.now();
     this.#show(() => (performance.now() - signalMs < SILENCE_MS ? undefined : STOPPING));
-    if (this.#work.hasPeers === true && this.#work.mustCleanUp !== true)
+    if (this.#work.hasPeers === true)
       this.#timer = setTimeout(() => this.#stopWaiting(reason), PEER_WAIT_MS);
   }
 
