@@ -62,6 +62,8 @@ const EXTERNAL = [
   'ts-node',
   'typescript',
 ];
+/** The default build of jsonc-parser is UMD, whose calls of `require` esbuild cannot follow. */
+const ALIAS = { 'jsonc-parser': 'jsonc-parser/lib/esm/main.js' };
 
 /**
  * Changes with every input of the build: name, size and time of each. The version of Node is not an input. A test run in another version
@@ -89,7 +91,11 @@ async function buildAll() {
   for (const { output, files } of pages) writeFileSync(join(dist, output), JSON.stringify(files));
   const s3 = await buildS3(root);
   const plugins = [embedOwner(owner.code), ...pages.map(embedPage), embedLua, embedS3(s3.code)];
-  const optionsWith = (...workers) => ({ external: EXTERNAL, plugins: [...workers, ...plugins] });
+  const optionsWith = (...workers) => ({
+    external: EXTERNAL,
+    alias: ALIAS,
+    plugins: [...workers, ...plugins],
+  });
   // A bundle of an application would carry both texts of the worker, so only Node, which loads them separately, gets two.
   const library = await buildLibrary(root, pjson, optionsWith(embedWorker(worker.code)));
   const plainWorker = await buildPlainWorker(root, EXTERNAL);
@@ -121,7 +127,7 @@ async function buildForDevelopment() {
     embedLua,
     embedS3(s3.code),
   ];
-  const options = { external: EXTERNAL, plugins };
+  const options = { external: EXTERNAL, alias: ALIAS, plugins };
   await buildCommandLine(root, options);
 }
 

@@ -153,7 +153,8 @@ export default class Pd extends BaseCommand<typeof Pd> {
 
   async #fromTopology(config: string): Promise<PdConfig> {
     const { readPdConfig } = await import('../node/pd/pd-config.js');
-    return readPdConfig(config, this.flags.id, this.flags.scope, this.flags.workdir);
+    const { id, scope, workdir } = this.flags;
+    return readPdConfig(config, id, scope, workdir, (level, text) => this.logEvent(text, level));
   }
 
   #fromFlags(): PdConfig {

@@ -183,13 +183,15 @@ export default class Serve extends BaseCommand<typeof Serve> {
     const metrics = flags['metrics-addr'];
     if (flags.config !== undefined) {
       const { readStoreConfig } = await import('../node/store/store-config.js');
-      const place = readStoreConfig(flags.config, common.storeId, flags.scope, flags.workdir);
+      const place = readStoreConfig(flags.config, common.storeId, flags.scope, flags.workdir, {
+        pd: flags.pd,
+        report: (level, text) => this.logEvent(text, level),
+      });
       const redis = this.#redis(place.redis);
       return {
         ...common,
         ...place,
         host: flags.host ?? place.host,
-        pd: flags.pd ?? place.pd,
         metrics: metrics ?? place.metrics,
         regionBytes: common.regionBytes ?? place.regionBytes,
         redis,

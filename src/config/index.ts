@@ -11,7 +11,9 @@ import {
   type Scope,
   type Topology,
 } from './topology.js';
-import { parseTopology } from './topology-parse.js';
+import { TopologySource } from './topology-parse.js';
+import { TopologyText } from './topology-text.js';
+import { withWorkdirOnHost } from './topology-workdir.js';
 
 export { NokvError };
 export { readTopology } from './topology-file.js';
@@ -41,7 +43,7 @@ export interface ResolvedTopology {
 export function validateTopology(value: unknown, name = 'the topology'): Topology {
   // Inside an array, JSON writes null for the values that it otherwise omits, such as undefined.
   const json = JSON.stringify([value]).slice(1, -1);
-  return parseTopology(new TextEncoder().encode(json), name);
+  return new TopologySource(new TopologyText(new TextEncoder().encode(json), name, false)).topology;
 }
 
 /** Returns the addresses and workdirs that the nodes use. @throws as `validateTopology`; NokvError NOKV_INVALID for an unknown scope */
@@ -53,6 +55,9 @@ export function resolveTopology(topology: Topology, scope: Scope = 'host'): Reso
     );
   }
   const valid = validateTopology(topology);
-  const stores = valid.stores.map((store) => resolveStore(valid, store, scope));
-  return { clusterId: valid.cluster_id, stores, pd: resolvePd(valid, scope) };
+  const stores = valid.stores.map((store) =>
+    withWorkdirOnHost(resolveStore(valid, store, scope), scope),
+  );
+  const pd = resolvePd(valid, scope).map((member) => withWorkdirOnHost(member, scope));
+  return { clusterId: valid.cluster_id, stores, pd };
 }

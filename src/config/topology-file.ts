@@ -16,7 +16,8 @@ import type {
   TopologyRegion,
   TopologyStore,
 } from './topology.js';
-import { parseTopology } from './topology-parse.js';
+import { parseTopology, TopologySource } from './topology-parse.js';
+import { TopologyText } from './topology-text.js';
 
 export const TOPOLOGY_NAME = 'raft_config.json';
 
@@ -35,6 +36,11 @@ const PLACES_MIN = 4;
 
 /** `flag` is the flag that names the file. @throws NokvError NOKV_NOT_FOUND, NOKV_INVALID; IoError */
 export function readTopology(path: string, flag = '--config'): Topology {
+  return readTopologySource(path, flag).topology;
+}
+
+/** Like `readTopology`, for a caller that reports notes or makes further checks. @internal */
+export function readTopologySource(path: string, flag = '--config'): TopologySource {
   const { fs } = createNodeEnv();
   const bytesMax = Math.min(
     FILE_BYTES_MAX,
@@ -53,7 +59,7 @@ export function readTopology(path: string, flag = '--config'): Topology {
       `Cannot read the topology: ${path} is a directory or is larger than ${bytesMax / MIB} MiB`,
     );
   }
-  return parseTopology(readInputFile(fs, path, bytesMax), path);
+  return new TopologySource(new TopologyText(readInputFile(fs, path, bytesMax), path));
 }
 
 export interface NewTopology {

@@ -54,7 +54,7 @@ export interface TopologyPd extends Partial<Omit<TopologyPdMember, 'id'>> {
 }
 
 export interface Topology {
-  /** A random id from `nokv config init`, which distinguishes the workdirs of one cluster from those of another. */
+  /** Distinguishes the workdirs of one cluster from those of another. `nokv config init` draws a random id. Default in a file: `nokv`. */
   readonly cluster_id: string;
   readonly max_retries?: number;
   /** The size above which stores split a region, such as 96MiB. */

@@ -132,13 +132,18 @@ export async function freePorts(first: number, count: number): Promise<number[]>
   return ports;
 }
 
-export function isFree(port: number): Promise<boolean> {
+export async function isFree(port: number): Promise<boolean> {
+  return (await listenErrno('127.0.0.1', port)) === undefined;
+}
+
+/** Listens for a moment. Resolves to the error code, such as EADDRINUSE, or to undefined on success. */
+export function listenErrno(host: string, port: number): Promise<string | undefined> {
   return new Promise((done) => {
-    const server = createServer();
-    server.once('error', () => {
-      done(false);
+    const server = createServer((socket) => socket.destroy());
+    server.once('error', (error: NodeJS.ErrnoException) => {
+      done(error.code ?? 'EIO');
     });
-    server.listen(port, '127.0.0.1', () => server.close(() => done(true)));
+    server.listen(port, host, () => server.close(() => done(undefined)));
   });
 }
 

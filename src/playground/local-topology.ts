@@ -5,8 +5,9 @@ import { NokvError } from '../base/errors.js';
 import { readableKey } from '../base/text/escaped-text.js';
 import { createNodeEnv } from '../env/node-env.js';
 import { freePorts } from '../env/node-processes.js';
-import { pdMembersOf, regionsOf, type Topology } from '../config/topology.js';
+import { pdMembersOf, regionsOf, type Topology, type TopologyPd } from '../config/topology.js';
 import { newTopology } from '../config/topology-file.js';
+import type { Report, TopologySource } from '../config/topology-parse.js';
 import type { CacheOptions } from '../redis/cache/settings.js';
 
 const { fs, random } = createNodeEnv();
@@ -20,6 +21,10 @@ type Ports = Record<keyof typeof FIRST_PORTS, readonly number[]>;
 
 /** The requested shape of the cluster. An undefined field accepts the existing cluster's value, or the default for a new cluster. */
 export interface PlaygroundSpec {
+  /** The user's topology file, which replaces all fields but `cache`. */
+  readonly source?: TopologySource | undefined;
+  /** Receives the notes about that file. */
+  readonly report?: Report | undefined;
   readonly nodes?: number | undefined;
   /** The number of PD members. */
   readonly pd?: number | undefined;
@@ -74,6 +79,20 @@ export async function withOtherPorts(topology: Topology): Promise<Topology> {
   const members = pd.members?.map((member, i) => ({ ...member, ...places[i] }));
   const movedPd = members === undefined ? { ...pd, ...places[0] } : { members };
   return { ...topology, stores: moved, pd: movedPd };
+}
+
+/** Returns the addresses of a single PD member, on free ports that are not in `taken`. */
+export async function newLocalPd(
+  taken: ReadonlySet<number>,
+): Promise<TopologyPd & { addr: string }> {
+  const addressFrom = async (first: number): Promise<string> => {
+    const ports = await freePorts(first, taken.size + 1);
+    return `${HOST}:${ports.find((port) => !taken.has(port))}`;
+  };
+  return {
+    addr: await addressFrom(FIRST_PORTS.pd),
+    http_addr: await addressFrom(FIRST_PORTS.pdHttp),
+  };
 }
 
 /** Finds ports that are free at this moment. */

@@ -3,6 +3,7 @@
  * in a home folder, which stays until `nokv cluster down` deletes it:
  *
  *   raft_config.json      the topology file, in the same format as for real machines
+ *   nokv-*.json           replace that file in a cluster that was created from the user's file (home-files.ts)
  *   redis_flags           the size limit of the Redis gateways, if one was given (cache-file.ts)
  *   node-N/               a store
  *   pd/, or pd-N/         a PD member
@@ -24,10 +25,12 @@ import { hasDatabase } from '../engine/files/mode-file.js';
 import { settledPath } from '../engine/files/settled-path.js';
 import { limitOfWorkdir } from '../engine/files/workdir-access.js';
 import { createNodeEnv } from '../env/node-env.js';
-import { isInside } from '../env/node-processes.js';
-import { isPdStore, PD_REGION, pdStoreId } from '../rpc/pd-region.js';
+import { isInside, pathSeenFrom } from '../env/node-processes.js';
+import { isPdStore, PD_REGION } from '../rpc/pd-region.js';
 import { ClusterAdmin } from '../client/admin/cluster-admin.js';
 import { CACHE_FILE_NAME, cacheFileText, readCacheFile } from './cache-file.js';
+import { COMPLETED_NAME, ORIGIN_NAME, topologyFileIn, usersFileError } from './home-files.js';
+import { type KnownNode, knownNodes, storeName } from './known-nodes.js';
 import { HOME_LOCK_NAME, withHomeLock } from './home-lock.js';
 import {
   mustMatch,
@@ -38,13 +41,14 @@ import {
 import { LogTail } from './log-tail.js';
 import { healthProblem } from '../diagnose/readiness.js';
 import { type NodePlace, NodeProcess } from './node-process.js';
-import { mustBeHome, removeCluster, removeEmptyHome } from './remove-home.js';
+import { mustBeHome, removeCluster, removeEmptyHome, wasStarted } from './remove-home.js';
 import { stopNodes } from './stop-nodes.js';
 import { writeText } from './text-file.js';
 import type { Statuses } from '../client/admin/cluster-status.js';
-import { resolvePd, type ResolvedStore, resolveStore, type Topology } from '../config/topology.js';
+import { type ResolvedStore, resolveStore, type Topology } from '../config/topology.js';
 import {
   readTopology,
+  readTopologySource,
   replaceTopology,
   TOPOLOGY_NAME,
   writeTopology,
@@ -56,8 +60,6 @@ const { fs, clock } = createNodeEnv();
 /** Another process may take a port between the search and its use. A new cluster then tries other ports, up to this many times. */
 const PORT_ATTEMPTS = 8;
 const STOP_MS = 10_000;
-/** PD replaces a dead store after this time. The default of half an hour is too long for trying it out. */
-const DEAD_AFTER = '1m';
 
 export type NodeState = 'running' | 'stopped' | 'dead';
 
@@ -72,14 +74,6 @@ export interface PlaygroundNode {
   readonly redis: string | null;
   readonly workdir: string;
   readonly state: NodeState;
-}
-
-/** A node as the topology describes it. */
-interface KnownNode extends Omit<PlaygroundNode, 'pid' | 'state'> {
-  /** The store id that must answer at its address. */
-  readonly storeId: number;
-  /** The command that runs it, without --config. */
-  readonly command: readonly string[];
 }
 
 /** An existing workdir that is, or is about to become, the first replica of the cluster. */
@@ -103,6 +97,8 @@ export interface UpResult {
 
 export class Playground {
   readonly home: string;
+  /** The path of the topology file with which the nodes run. */
+  readonly file: string;
   readonly topology: Topology;
   readonly stores: readonly ResolvedStore[];
   readonly #known: readonly KnownNode[];
@@ -110,49 +106,73 @@ export class Playground {
   readonly #started = new Map<string, number>();
   #silentNodes: readonly string[] = [];
 
-  private constructor(home: string, topology: Topology) {
+  private constructor(home: string, topology: Topology, file = fs.join(home, TOPOLOGY_NAME)) {
     this.home = home;
+    this.file = file;
     this.topology = topology;
     this.stores = topology.stores.map((store) => resolveStore(topology, store, 'host'));
-    this.#known = [...this.stores.map(storeNode), ...pdNodes(topology)];
+    this.#known = knownNodes(home, topology);
+  }
+
+  /** True if the cluster was created from the user's topology file. Its nodes never move to other ports, and never start with --init. */
+  get isFromFile(): boolean {
+    return this.file === fs.join(this.home, COMPLETED_NAME);
+  }
+
+  /** The existing workdirs outside the home folder, which `down` keeps. */
+  get outsideWorkdirs(): readonly string[] {
+    const all = this.#known.filter(
+      ({ workdir }) => workdir !== '' && !isInside(this.home, workdir),
+    );
+    return all
+      .map(({ workdir }) => pathSeenFrom(this.home, workdir))
+      .filter((path) => fs.stat(path) !== undefined);
   }
 
   /** True if `home` holds a cluster. */
   static exists(home: string): boolean {
-    return fs.stat(fs.join(settledPath(fs, home), TOPOLOGY_NAME)) !== undefined;
+    return topologyFileIn(settledPath(fs, home)) !== undefined;
   }
 
   /** @throws NokvError NOKV_NOT_FOUND when there is no cluster */
   static open(home: string): Playground {
     const path = settledPath(fs, home);
-    if (!Playground.exists(home)) {
+    const file = topologyFileIn(path);
+    if (file === undefined) {
       throw new NokvError('NOKV_NOT_FOUND', `There is no cluster in ${path}`, {
         hint: 'Start one with "nokv cluster up", or name its folder with --home',
         details: { home: path },
       });
     }
-    return new Playground(path, readTopology(fs.join(path, TOPOLOGY_NAME)));
+    const { topology, mayBeGenerated } = readTopologySource(file);
+    const cluster = new Playground(path, topology, file);
+    // A playground may rewrite and delete its own topology file, so it must not take over a file that only a user can have written.
+    if (mayBeGenerated || cluster.#known.some((node) => wasStarted(fs, path, node))) return cluster;
+    throw usersFileError(path);
   }
 
   /**
    * Opens or creates the cluster, starts the nodes that are not running, and waits until they are ready.
    * @throws NokvError NOKV_INVALID, LockedError, IoError
    */
-  static up(
+  static async up(
     home: string,
     wanted: PlaygroundSpec,
     waitMs: number,
     signal: AbortSignal,
   ): Promise<UpResult> {
     const path = settledPath(fs, home);
-    checkHome(path);
+    const { source, report } = wanted;
+    const plan = source && (await import('./from-file.js')).planFromFile(path, source, report);
+    if (plan === undefined) checkHome(path);
     return withHomeLock(
       path,
       async () => {
+        await plan?.(signal);
         let cluster = await Playground.#openOrCreate(path, wanted);
         if (wanted.cache !== undefined) cluster.#setCacheFile(cacheFileText(wanted.cache));
         // Only a new cluster may move to other ports, because applications may know the addresses of an existing one.
-        const isNew = !cluster.#hasMembers();
+        const isNew = !cluster.isFromFile && !cluster.#hasMembers();
         for (let attempt = 1; ; attempt++) {
           const started = cluster.#startAll();
           const problem = await cluster.untilHealthy(waitMs, undefined, signal);
@@ -205,7 +225,7 @@ export class Playground {
   static toContinue(home: string, adopted: AdoptedWorkdir): Playground | undefined {
     const path = settledPath(fs, home);
     checkHome(path);
-    if (fs.stat(fs.join(path, TOPOLOGY_NAME)) === undefined) return undefined;
+    if (topologyFileIn(path) === undefined) return undefined;
     const there = Playground.open(path);
     const { workdir, isMember, clusterId = there.topology.cluster_id } = adopted;
     const hint = 'Name a new folder with --home';
@@ -231,7 +251,7 @@ export class Playground {
   /** The caller must hold the lock of the home folder. */
   static async #openOrCreate(path: string, wanted: PlaygroundSpec): Promise<Playground> {
     checkHome(path);
-    if (fs.stat(fs.join(path, TOPOLOGY_NAME)) !== undefined) {
+    if (topologyFileIn(path) !== undefined) {
       const there = Playground.open(path);
       mustMatch(path, there.topology, wanted);
       return there;
@@ -340,7 +360,7 @@ export class Playground {
 
   #hintFor(problem: string): string {
     if (problem.includes('EADDRINUSE'))
-      return `Another program uses the port: stop it, or change the port in ${fs.join(this.home, TOPOLOGY_NAME)}`;
+      return `Another program uses the port: stop it, or change the port in ${this.file}`;
     const where = `--home ${shellWord(this.home)}`;
     const [ended] = this.#exitedNodes();
     // A node that has refused to start would refuse again, so its own advice comes first.
@@ -405,7 +425,7 @@ export class Playground {
    * @throws (rejects) the errors of `mustBeHome` and `stopNodes`
    */
   async down(graceMs: number): Promise<readonly string[]> {
-    mustBeHome(fs, this.home, this.#known);
+    if (!this.isFromFile) mustBeHome(fs, this.home, this.#known);
     await withHomeLock(this.home, async () => {
       await this.#stopNodes(this.#known, graceMs);
       removeCluster(fs, this.home, this.#known);
@@ -428,11 +448,10 @@ export class Playground {
   }
 
   #spawn({ name, redis }: PlaygroundNode): void {
-    const config = fs.join(this.home, TOPOLOGY_NAME);
     const { command = [] } = this.#known.find((node) => node.name === name) ?? {};
-    const args = [...command, '--config', config];
+    const args = [...command, '--config', this.file];
     if (redis !== null) args.push(...(readCacheFile(fs, this.home).match(/\S+/g) ?? []));
-    if (fs.stat(this.#file(name, 'member')) === undefined) args.push('--init');
+    if (!this.isFromFile && fs.stat(this.#file(name, 'member')) === undefined) args.push('--init');
     NodeProcess.start(this.home, name, args);
   }
 }
@@ -440,47 +459,13 @@ export class Playground {
 const ERROR_PREFIX = 'Error: ';
 const HINT_PREFIX = '  hint: ';
 
-const storeName = (storeId: number): string => `node-${storeId}`;
-
-/** Each store gets its own host name, because PD never puts two replicas of a region on one host. */
-function storeNode(store: ResolvedStore): KnownNode {
-  const { storeId, address, metrics, redis, workdir, host = `host-${storeId}` } = store;
-  return {
-    name: storeName(storeId),
-    kind: 'store',
-    address,
-    metrics: urlOf(metrics),
-    redis: redis ?? null,
-    workdir: workdir ?? '',
-    storeId,
-    command: ['serve', '--store', String(storeId), '--host', host],
-  };
-}
-
-function pdNodes(topology: Topology): readonly KnownNode[] {
-  const all = resolvePd(topology, 'host');
-  return all.map(({ id, address, http, workdir }) => ({
-    name: all.length === 1 ? 'pd' : `pd-${id}`,
-    kind: 'pd',
-    address,
-    metrics: urlOf(http),
-    redis: null,
-    workdir: workdir ?? '',
-    storeId: pdStoreId(id),
-    command: ['pd', '--id', String(id), '--dead-after', DEAD_AFTER],
-  }));
-}
-
-const urlOf = (address: string | undefined): string | null =>
-  address === undefined ? null : `http://${address}`;
-
 /**
  * Checks that a folder may serve as the home of a playground. The caller need not hold the lock of the folder, so another command may
  * create or delete the cluster during this call.
  * @throws NokvError NOKV_INVALID if the folder holds other files and no playground
  */
 function checkHome(path: string): void {
-  if (fs.stat(path) === undefined || fs.stat(fs.join(path, TOPOLOGY_NAME)) !== undefined) return;
+  if (fs.stat(path) === undefined || topologyFileIn(path) !== undefined) return;
   let names: readonly string[];
   try {
     names = fs.list(path);
@@ -489,6 +474,8 @@ function checkHome(path: string): void {
     throw error;
   }
   // The topology is the first file of a cluster to be created, and the last to be deleted.
+  if (names.includes(COMPLETED_NAME)) return;
+  if (names.includes(ORIGIN_NAME)) throw usersFileError(path);
   if (names.includes(TOPOLOGY_NAME)) return;
   if (names.every((name) => name === HOME_LOCK_NAME || isStrayName(name))) return;
   throw new NokvError('NOKV_INVALID', `Cannot create a cluster in ${path}: it holds other files`, {

@@ -8,6 +8,7 @@ import { isStrayName } from '../base/files/stray-names.js';
 import { TOPOLOGY_NAME } from '../config/topology-file.js';
 import { removeIfEmpty, removeTree, removeTreeInside } from '../env/node-processes.js';
 import { CACHE_FILE_NAME } from './cache-file.js';
+import { COMPLETED_NAME, ORIGIN_NAME, writeOrigin } from './home-files.js';
 import { HOME_LOCK_NAME } from './home-lock.js';
 
 interface HomeNode {
@@ -16,9 +17,14 @@ interface HomeNode {
 }
 
 /** The files at the top of a home folder, with their drafts. The topology comes last, so that an interrupted deletion can be repeated. */
-const FILES = [CACHE_FILE_NAME, TOPOLOGY_NAME].flatMap((name) => [`${name}.new`, name]);
+const FILES = withDrafts([CACHE_FILE_NAME, TOPOLOGY_NAME]);
 
-function wasStarted(fs: Fs, home: string, { name }: HomeNode): boolean {
+function withDrafts(names: readonly string[]): readonly string[] {
+  return names.flatMap((name) => [`${name}.new`, name]);
+}
+
+/** True if the folder of a node shows that a playground has started or initialized that node. */
+export function wasStarted(fs: Fs, home: string, { name }: Pick<HomeNode, 'name'>): boolean {
   if (fs.stat(fs.join(home, name))?.isDirectory !== true) return false;
   return ['log', 'member'].some((file) => fs.stat(fs.join(home, name, file))?.isFile === true);
 }
@@ -44,7 +50,15 @@ export function removeCluster(fs: Fs, home: string, nodes: readonly HomeNode[]):
     removeTreeInside(home, workdir);
     removeTree(fs.join(home, name));
   }
-  for (const name of FILES) removeTree(fs.join(home, name));
+  const has = (name: string): boolean => fs.stat(fs.join(home, name)) !== undefined;
+  let files = FILES;
+  if (has(COMPLETED_NAME)) {
+    // A raft_config.json is the user's here. The origin file stays beside it, or the next command would take it for a playground's own.
+    const isOriginKept = has(TOPOLOGY_NAME);
+    if (isOriginKept) writeOrigin(home, { nodes: [], settings: {}, initialized: {} });
+    files = withDrafts([CACHE_FILE_NAME, ...(isOriginKept ? [] : [ORIGIN_NAME]), COMPLETED_NAME]);
+  }
+  for (const name of files) removeTree(fs.join(home, name));
 }
 
 /**

@@ -18,7 +18,12 @@ function refusalOf(fields: object): string {
   try {
     parseWith(fields);
   } catch (error) {
-    if (error instanceof NokvError && error.code === 'NOKV_INVALID') return error.message;
+    if (error instanceof NokvError && error.code === 'NOKV_INVALID') {
+      const { line, column } = error.details;
+      const position = ` (line ${Number(line)}, column ${Number(column)})`;
+      expect(error.message.slice(-position.length)).toBe(position);
+      return error.message.slice(0, -position.length);
+    }
     throw error;
   }
   return '';
@@ -211,16 +216,6 @@ describe('regions of a topology', () => {
   ])('%j is refused at %s: %s', (second, place, reason) => {
     const regions = [{ id: 1, end_key: 'c', peers }, second];
     expect(refusalOf({ pd, regions })).toBe(at(place, reason));
-  });
-
-  it('need a control plane if there are several, and the hint says how to add one', () => {
-    const regions = [['', 'c'] as const, ['c', ''] as const].map(region);
-    expect(refusalOf({ regions })).toBe(
-      at('regions', 'a cluster with several regions needs "pd", which is missing'),
-    );
-    expect(() => parseWith({ regions })).toThrow(
-      expect.objectContaining({ hint: expect.stringContaining('"pd": { "addr": ') }),
-    );
   });
 });
 

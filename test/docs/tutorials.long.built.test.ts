@@ -1,7 +1,7 @@
 /**
  * Runs the README, the tutorials and the Redis guides in a project that has the package installed.
  *
- * - A `js` or `ts` block is saved under the file name in its first line.
+ * - A `js`, `ts` or `jsonc` block is saved under the file name in its first line.
  * - A `sh` block runs in `sh -e`, and its exported variables carry over to the next block.
  * - A `text` block after a `sh` block is the expected output, in which `...` matches any text.
  * - A `sh` block that says "keeps running" is a server. The next block starts once the server has printed its expected output.
@@ -35,7 +35,12 @@ const TUTORIALS: readonly Tutorial[] = [
   { page: 'README.md', ports: [], outputs: 1, programs: [] },
   { page: 'docs/start/embedded.md', ports: [], outputs: 3, programs: [] },
   { page: 'docs/start/typescript.md', ports: [], outputs: 3, programs: [] },
-  { page: 'docs/start/cluster.md', ports: CLUSTER_PORTS, outputs: 8, programs: [] },
+  {
+    page: 'docs/start/cluster.md',
+    ports: [...CLUSTER_PORTS, 6380],
+    outputs: 12,
+    programs: ['redis-cli'],
+  },
   { page: 'docs/start/redis.md', outputs: 3, ...GATEWAY },
   { page: 'docs/guides/redis-scripts.md', outputs: 3, ...GATEWAY },
   { page: 'docs/guides/redis-pubsub.md', outputs: 4, ...GATEWAY },
@@ -113,7 +118,7 @@ async function follow({ page, end }: Tutorial): Promise<number> {
   const blocks = blocksOf(page, end);
   let outputs = 0;
   for (const [i, { language, code }] of blocks.entries()) {
-    if (language === 'js' || language === 'ts')
+    if (language === 'js' || language === 'ts' || language === 'jsonc')
       writeFileSync(join(cwd, /^\/\/ (\S+)/.exec(code)?.[1] ?? ''), code);
     if (language !== 'sh') continue;
     const run = start(code.replaceAll(SETUP_LINE, ''), cwd);

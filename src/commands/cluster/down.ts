@@ -7,6 +7,8 @@ const GRACE_MS = 5000;
 
 export default class ClusterDown extends InspectingCommand<typeof ClusterDown> {
   static override summary = 'Stop a local cluster and delete all its data.';
+  static override description =
+    'Workdirs outside --home are kept, and so is the file of `cluster up --config`.';
   static override examples = [
     '<%= config.bin %> cluster down --yes',
     '<%= config.bin %> cluster down --yes --home ./five',
@@ -29,6 +31,9 @@ export default class ClusterDown extends InspectingCommand<typeof ClusterDown> {
     }
     const kept = await cluster.down(GRACE_MS);
     if (kept.length > 0) this.caution(`${cluster.home} still holds ${kept.join(', ')}`);
+    const outside = cluster.isFromFile ? cluster.outsideWorkdirs : [];
+    if (outside.length > 0)
+      this.caution(`the workdirs outside --home are kept: ${outside.join(', ')}`);
     await this.text(`deleted ${kept.length > 0 ? 'the cluster in ' : ''}${cluster.home}`);
     return { deleted: cluster.home };
   }

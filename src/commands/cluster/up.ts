@@ -1,4 +1,4 @@
-import { integer, option } from '@oclif/core/flags';
+import { integer, option, string } from '@oclif/core/flags';
 import { shellWord } from '../../base/text/shell-word.js';
 import { BaseCommand } from '../../cli/command/base-command.js';
 import { STARTING_NODES } from '../../cli/command/long-work.js';
@@ -13,28 +13,40 @@ import {
 import { durationFlag } from '../../cli/flags/common-flags.js';
 import { formatDuration } from '../../base/text/units.js';
 import { toggle } from '../../cli/flags/flag-builders.js';
+import type { PlaygroundSpec } from '../../playground/local-topology.js';
 import type { PlaygroundNode } from '../../playground/playground.js';
 
 interface Result {
   readonly home: string;
   readonly nodes: readonly PlaygroundNode[];
   readonly ready_ms: number;
+  /** The completed topology file of a cluster that was created with --config. */
+  readonly config?: string;
 }
 
 export default class ClusterUp extends BaseCommand<typeof ClusterUp> {
   static override summary = 'Start a local cluster.';
   static override description =
     'By default the cluster has three stores and one PD member, each a process with its own directory. Data, ports and --maxmemory ' +
-    'are kept, so running the command again restarts the same cluster. Without --detach, the cluster runs until SIGINT or SIGTERM.';
+    'are kept, so running the command again restarts the same cluster. Without --detach, the cluster runs until SIGINT or SIGTERM. ' +
+    'With --config, the nodes, addresses and regions are those of a topology file, which is never changed.';
   static override examples = [
     '<%= config.bin %> cluster up --detach',
     '<%= config.bin %> cluster up --nodes 5 --home ./five',
     '<%= config.bin %> cluster up --regions 8',
+    '<%= config.bin %> cluster up --config raft_config.json',
   ];
   static readonly refusesKeys =
     'Give the value "none" to start it without encryption, or start nodes with "nokv pd" and "nokv serve"';
   static override flags = {
     home: homeFlag,
+    config: string({
+      description:
+        'topology file with the nodes and regions of the cluster; NOKV_CONFIG does not apply (default none)',
+      env: 'NOKV_CLUSTER_UP_CONFIG',
+      helpValue: 'FILE',
+      exclusive: ['nodes', 'regions', 'split', 'region-size', 'pd'],
+    }),
     nodes: integer({
       char: 'n',
       description: 'number of stores in a new cluster (default 3)',
@@ -71,7 +83,10 @@ export default class ClusterUp extends BaseCommand<typeof ClusterUp> {
       this.note('NOKV_SECRET and NOKV_SECRET_FILE are ignored: a local cluster has no secret');
     }
     const pd = flags.pd === undefined ? undefined : Number(flags.pd);
-    const wanted = {
+    const { readTopologySource } = await import('../../config/topology-file.js');
+    const wanted: PlaygroundSpec = {
+      source: flags.config === undefined ? undefined : readTopologySource(flags.config),
+      report: (level, text) => (level === 'warn' ? this.caution(text) : this.note(text)),
       nodes: flags.nodes,
       pd,
       cache: cacheOptionsOf(flags),
@@ -89,6 +104,7 @@ export default class ClusterUp extends BaseCommand<typeof ClusterUp> {
       home: cluster.home,
       nodes: cluster.nodes(),
       ready_ms: Math.round(performance.now() - startMs),
+      ...(cluster.isFromFile ? { config: cluster.file } : {}),
     };
     await this.#printReady(result);
     if (flags.detach) return result;
@@ -104,10 +120,13 @@ export default class ClusterUp extends BaseCommand<typeof ClusterUp> {
     return undefined;
   }
 
-  async #printReady({ home, nodes, ready_ms: ms }: Result): Promise<void> {
+  async #printReady({ home, nodes, ready_ms: ms, config }: Result): Promise<void> {
     if (this.jsonEnabled()) return;
     const { bin } = this.config;
-    await this.output.line(`cluster ready in ${formatDuration(ms)}, data in ${home}`);
+    const kept = config === undefined ? 'data' : 'logs';
+    await this.output.line(`cluster ready in ${formatDuration(ms)}, ${kept} in ${home}`);
+    if (config !== undefined)
+      await this.output.line(`completed file for other commands: ${config}`);
     await this.output.line('');
     const width = Math.max(...nodes.map(({ name }) => name.length));
     for (const { name, address } of nodes) {
@@ -125,6 +144,8 @@ export default class ClusterUp extends BaseCommand<typeof ClusterUp> {
       ?.redis?.split(':')
       .at(-1);
     if (redis !== undefined) await this.output.line(`  redis  redis-cli -p ${redis} get hello`);
+    else if (config !== undefined)
+      await this.output.line(`  redis  ${bin} redis --raft-config ${shellWord(config)}`);
     await this.output.line(`  disk   ${bin} stats --workdir ${shellWord(nodes[0]?.workdir ?? '')}`);
     const where = this.flags.home === DEFAULT_HOME ? '' : ` --home ${shellWord(home)}`;
     const end = this.flags.detach ? `${bin} cluster stop${where}` : 'Ctrl-C';

@@ -2,6 +2,7 @@ import { integer } from '@oclif/core/flags';
 import { configFlag, scopeFlag } from '../../cli/flags/cluster-flags.js';
 import { optionalWorkdirFlag } from '../../cli/flags/common-flags.js';
 import { InspectingCommand } from '../../cli/command/inspecting-command.js';
+import type { Report } from '../../config/topology-parse.js';
 
 type Initialized = ({ store_id: number } | { pd_member: number }) & {
   workdir: string;
@@ -36,6 +37,9 @@ export default class ConfigCatalog extends InspectingCommand<typeof ConfigCatalo
     workdir: optionalWorkdirFlag,
   };
 
+  readonly #report: Report = (level, text) =>
+    level === 'warn' ? this.caution(text) : this.note(text);
+
   override run(): Promise<Initialized> {
     const { store, 'pd-member': member = 1 } = this.flags;
     return store === undefined ? this.#initMember(member) : this.#initStore(store);
@@ -44,7 +48,13 @@ export default class ConfigCatalog extends InspectingCommand<typeof ConfigCatalo
   async #initMember(member: number): Promise<Initialized> {
     const { readPdConfig } = await import('../../node/pd/pd-config.js');
     const { bootstrapPd } = await import('../../node/pd/bootstrap-pd.js');
-    const place = readPdConfig(this.flags.config, member, this.flags.scope, this.flags.workdir);
+    const place = readPdConfig(
+      this.flags.config,
+      member,
+      this.flags.scope,
+      this.flags.workdir,
+      this.#report,
+    );
     await bootstrapPd(member, place);
     await this.text(`${place.workdir} belongs to PD member ${member}`);
     return { pd_member: member, workdir: place.workdir, members: [...place.addresses.keys()] };
@@ -54,7 +64,9 @@ export default class ConfigCatalog extends InspectingCommand<typeof ConfigCatalo
     const { readStoreConfig } = await import('../../node/store/store-config.js');
     const { bootstrapStore } = await import('../../node/store/bootstrap-store.js');
     const { config, scope } = this.flags;
-    const place = readStoreConfig(config, storeId, scope, this.flags.workdir);
+    const place = readStoreConfig(config, storeId, scope, this.flags.workdir, {
+      report: this.#report,
+    });
     await bootstrapStore(storeId, place);
     await this.text(`${place.workdir} belongs to store ${storeId}`);
     const members = [...new Set(place.regions.flatMap((region) => region.members))];

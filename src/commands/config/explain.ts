@@ -31,6 +31,7 @@ export default class ConfigExplain extends InspectingCommand<typeof ConfigExplai
   override async run(): Promise<{ settings: readonly Setting[] }> {
     const { readTopology } = await import('../../config/topology-file.js');
     const { regionsOf, resolvePd, resolveStore } = await import('../../config/topology.js');
+    const { withWorkdirOnHost } = await import('../../config/topology-workdir.js');
     const topology = readTopology(this.flags.config);
     const id = this.flags.store;
     const store = topology.stores.find((one) => one.store_id === id);
@@ -65,7 +66,10 @@ export default class ConfigExplain extends InspectingCommand<typeof ConfigExplai
       setting('cluster id', topology.cluster_id, ['cluster_id']),
       setting('address', found.address, address),
       setting('listens at', found.listen, [...listen, ...address]),
-      setting('workdir', found.workdir, isDocker ? [...dockerWorkdir, ...workdir] : workdir),
+      {
+        ...setting('workdir', found.workdir, isDocker ? [...dockerWorkdir, ...workdir] : workdir),
+        value: withWorkdirOnHost(found, this.flags.scope).workdir ?? null,
+      },
       setting('metrics', found.metrics, ['metrics_addr']),
       setting('redis', found.redis, ['redis_addr']),
       { name: 'regions', value: regions, from: topology.regions ? 'regions' : 'default' },

@@ -28,8 +28,9 @@ export default class ConfigPd extends InspectingCommand<typeof ConfigPd> {
   override async run(): Promise<{ value: string }> {
     const { readTopology } = await import('../../config/topology-file.js');
     const { resolvePd } = await import('../../config/topology.js');
+    const { withWorkdirOnHost } = await import('../../config/topology-workdir.js');
     const { scope, field, config, id } = this.flags;
-    const all = resolvePd(readTopology(config), scope);
+    const all = resolvePd(readTopology(config), scope).map((one) => withWorkdirOnHost(one, scope));
     if (all.length === 0) {
       throw new NokvError('NOKV_NOT_FOUND', `${config} has no "pd"`, {
         hint: 'Add "pd" to the file, or write a new file with "nokv config init --pd 1"',

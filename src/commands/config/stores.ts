@@ -13,11 +13,16 @@ export default class ConfigStores extends InspectingCommand<typeof ConfigStores>
   override async run(): Promise<{ stores: readonly TopologyStore[] }> {
     const { readTopology } = await import('../../config/topology-file.js');
     const { resolveStore } = await import('../../config/topology.js');
+    const { withWorkdirOnHost } = await import('../../config/topology-workdir.js');
     const topology = readTopology(this.flags.config);
     const rows = topology.stores.map((store) => [
       store.store_id,
       ...(['host', 'docker'] as const).flatMap((scope) => {
-        const { address, listen, workdir = '-' } = resolveStore(topology, store, scope);
+        const {
+          address,
+          listen,
+          workdir = '-',
+        } = withWorkdirOnHost(resolveStore(topology, store, scope), scope);
         return [address, listen, workdir];
       }),
     ]);

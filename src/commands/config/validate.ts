@@ -1,9 +1,13 @@
 import { configFlag } from '../../cli/flags/cluster-flags.js';
 import { formatCountOf } from '../../base/text/units.js';
 import { InspectingCommand } from '../../cli/command/inspecting-command.js';
+import type { Report } from '../../config/topology-parse.js';
 
 export default class ConfigValidate extends InspectingCommand<typeof ConfigValidate> {
   static override summary = 'Validate a topology file.';
+  static override description =
+    'The command also warns of duplicate keys, and of what `nokv serve` or `nokv pd` would refuse. Warnings do not change the exit ' +
+    'status.';
   static override examples = [
     '<%= config.bin %> config validate --config raft_config.json',
     '<%= config.bin %> config validate --json',
@@ -11,9 +15,14 @@ export default class ConfigValidate extends InspectingCommand<typeof ConfigValid
   static override flags = { config: configFlag };
 
   override async run(): Promise<{ file: string; stores: number; regions: number; pd: number }> {
-    const { readTopology } = await import('../../config/topology-file.js');
+    const { readTopologySource } = await import('../../config/topology-file.js');
     const { pdMembersOf, regionsOf } = await import('../../config/topology.js');
-    const topology = readTopology(this.flags.config);
+    const { serveProblems } = await import('../../config/topology-warnings.js');
+    const source = readTopologySource(this.flags.config);
+    const { topology } = source;
+    const report: Report = (level, text) =>
+      level === 'warn' ? this.caution(text) : this.note(text);
+    source.report(report, serveProblems(topology, report));
     const [stores, regions] = [topology.stores.length, regionsOf(topology).length];
     const pd = pdMembersOf(topology.pd).length;
     const found = [

@@ -1,5 +1,6 @@
 import { boolean, integer, option, string } from '@oclif/core/flags';
 import { NokvError } from '../../base/errors.js';
+import type { Report } from '../../config/topology-parse.js';
 import { BaseCommand } from '../../cli/command/base-command.js';
 import { backupTargetFlags, targetOptionsOf } from '../../cli/flags/backup-target-flags.js';
 import { cacheFlags } from '../../cli/flags/cache-flags.js';
@@ -209,7 +210,7 @@ export default class Redis extends BaseCommand<typeof Redis> {
 
   override async run(): Promise<void> {
     const startMs = performance.now();
-    const flags = await withClusterOfFile(this.flags);
+    const flags = await withClusterOfFile(this.flags, (level, text) => this.logEvent(text, level));
     const interrupted = this.interrupted();
     this.reloadOnHangup();
     const { startRedisNode } = await import('../../node/redis/redis-node.js');
@@ -285,7 +286,7 @@ export default class Redis extends BaseCommand<typeof Redis> {
 type Flags = Redis['flags'] & { readonly clusterId?: string };
 
 /** Replaces --raft-config by the addresses of --cluster and the id of the cluster. */
-async function withClusterOfFile(flags: Flags): Promise<Flags> {
+async function withClusterOfFile(flags: Flags, report: Report): Promise<Flags> {
   const { 'raft-config': file, 'pd-addr': pd } = flags;
   if (file === undefined) {
     if (pd === undefined) return flags;
@@ -303,7 +304,7 @@ async function withClusterOfFile(flags: Flags): Promise<Flags> {
     );
   }
   const { clusterOfFile } = await import('../../node/redis/cluster-of-file.js');
-  return { ...flags, ...clusterOfFile(file, flags['addr-scope'], pd) };
+  return { ...flags, ...clusterOfFile(file, flags['addr-scope'], pd, report) };
 }
 
 function nodeOptions(flags: Flags, nokvVersion: string): RedisNodeOptions {

@@ -2,7 +2,9 @@
 import { parseBytes } from '../../base/text/byte-size.js';
 import { NokvError } from '../../base/errors.js';
 import { resolvePd, type Scope } from '../../config/topology.js';
-import { readTopology } from '../../config/topology-file.js';
+import { readTopologySource } from '../../config/topology-file.js';
+import type { Report } from '../../config/topology-parse.js';
+import { expandWorkdir } from '../../config/topology-workdir.js';
 import { mergeBytesFor } from '../../pd/schedule/snapshot.js';
 import type { ServePdOptions } from './serve-pd.js';
 
@@ -21,8 +23,11 @@ export function readPdConfig(
   id: number,
   scope: Scope,
   workdir: string | undefined,
+  report?: Report,
 ): PdConfig {
-  const topology = readTopology(config);
+  const source = readTopologySource(config);
+  const { topology } = source;
+  if (report !== undefined) source.report(report);
   const members = resolvePd(topology, scope);
   const own = members.find((member) => member.id === id);
   if (own === undefined) {
@@ -30,11 +35,12 @@ export function readPdConfig(
     throw new NokvError('NOKV_INVALID', `Cannot serve: ${config} has no member ${id} of "pd"`, {
       hint:
         ids === ''
-          ? 'The file has no "pd" section: see docs/operations/control-plane.md'
+          ? 'The file has no "pd" section: see docs/operations/control-plane.md. If "nokv cluster up --config" has added PD, ' +
+            'use the completed file that it printed'
           : `Its members are ${ids}`,
     });
   }
-  const directory = workdir ?? own.workdir;
+  const directory = workdir ?? expandWorkdir(own.workdir, report);
   if (directory === undefined) {
     throw new NokvError('NOKV_INVALID', `Cannot serve: ${config} names no directory for "pd"`, {
       hint: 'Give --workdir, or work_dir in the file',

@@ -1,6 +1,7 @@
 /** Finds the cluster of `nokv redis --raft-config` in a topology file. */
 import { resolvePd, resolveStore, type Scope } from '../../config/topology.js';
-import { readTopology } from '../../config/topology-file.js';
+import { readTopologySource } from '../../config/topology-file.js';
+import type { Report } from '../../config/topology-parse.js';
 
 /**
  * Returns the id of the cluster, and the addresses of its stores and PD members, separated by commas. Any one of them is enough to
@@ -11,8 +12,11 @@ export function clusterOfFile(
   file: string,
   scope: Scope,
   pd: string | undefined,
+  report?: Report,
 ): { readonly cluster: string; readonly clusterId: string } {
-  const topology = readTopology(file, '--raft-config');
+  const source = readTopologySource(file, '--raft-config');
+  const { topology } = source;
+  if (report !== undefined) source.report(report);
   const stores = topology.stores.map((store) => resolveStore(topology, store, scope).address);
   const members =
     pd === undefined ? resolvePd(topology, scope).map(({ address }) => address) : [pd];

@@ -4,7 +4,11 @@ import { isStrayName } from '../../base/files/stray-names.js';
 import { NokvError } from '../../base/errors.js';
 import type { InitialRegion } from '../../raftstore/region/initial-regions.js';
 import { regionsOf, resolvePd, resolveStore, type Scope } from '../../config/topology.js';
-import { readTopology } from '../../config/topology-file.js';
+import { readTopologySource } from '../../config/topology-file.js';
+import type { Report } from '../../config/topology-parse.js';
+import { missingPd } from '../../config/topology-warnings.js';
+import { expandWorkdir } from '../../config/topology-workdir.js';
+import { shellWord } from '../../base/text/shell-word.js';
 import { readMode } from '../../engine/files/mode-file.js';
 import { createNodeEnv } from '../../env/node-env.js';
 import { isPdStore } from '../../rpc/pd-region.js';
@@ -15,14 +19,29 @@ export type StoreConfig = Pick<
   'workdir' | 'clusterId' | 'listen' | 'host' | 'stores' | 'pd' | 'metrics' | 'regionBytes'
 > & { readonly regions: readonly InitialRegion[]; readonly redis: string | undefined };
 
-/** `workdir` overrides the directory in the file. @throws NokvError NOKV_INVALID for an unknown store, or if there is no directory */
+/**
+ * `workdir` and `pd` override the file.
+ * @throws NokvError NOKV_INVALID for an unknown store, if there is no directory, or if there are several regions and no PD
+ */
 export function readStoreConfig(
   config: string,
   storeId: number,
   scope: Scope,
   workdir?: string,
+  { pd: givenPd, report }: { pd?: readonly string[] | undefined; report?: Report } = {},
 ): StoreConfig & { workdir: string } {
-  const topology = readTopology(config);
+  const source = readTopologySource(config);
+  const { topology } = source;
+  const problem = givenPd === undefined ? missingPd(topology) : undefined;
+  if (problem !== undefined) {
+    throw source.refusal(
+      problem,
+      'Add "pd": { "addr": "127.0.0.1:20270", "work_dir": "./nokv-pd" }. PD issues the timestamps that order writes across regions. ' +
+        `Start it with: nokv pd --config ${shellWord(config)} --id 1 --init. ` +
+        'If "nokv cluster up --config" has added PD, use the completed file that it printed',
+    );
+  }
+  if (report !== undefined) source.report(report);
   const stores = topology.stores.map((store) => resolveStore(topology, store, scope));
   const own = stores.find((store) => store.storeId === storeId);
   if (own === undefined) {
@@ -30,7 +49,7 @@ export function readStoreConfig(
       hint: `Its stores are ${stores.map((store) => store.storeId).join(', ')}`,
     });
   }
-  const directory = workdir ?? own.workdir;
+  const directory = workdir ?? expandWorkdir(own.workdir, report);
   if (directory === undefined) {
     throw new NokvError(
       'NOKV_INVALID',
@@ -47,7 +66,7 @@ export function readStoreConfig(
     host: own.host,
     stores,
     regions: regionsOf(topology),
-    pd: pd.length === 0 ? undefined : pd,
+    pd: givenPd ?? (pd.length === 0 ? undefined : pd),
     metrics: own.metrics,
     regionBytes: size === undefined ? undefined : parseBytes(size),
     redis: own.redis,

@@ -1,0 +1,159 @@
+/** `nokv cluster up --config` with real workdirs. No node process runs: each one is recorded, and has ended at once. */
+import { once } from 'node:events';
+import { existsSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { createServer } from 'node:net';
+import { join } from 'node:path';
+import { beforeEach, expect, it, onTestFinished, vi } from 'vitest';
+import { readTopologySource } from '../../src/config/topology-file.js';
+import { bootstrapStore } from '../../src/node/store/bootstrap-store.js';
+import { readStoreConfig } from '../../src/node/store/store-config.js';
+import { Playground } from '../../src/playground/playground.js';
+import { goForm } from '../config/go-form.js';
+import { temporaryDirectory } from '../env/temp-directory.js';
+import { freePorts } from '../ports.js';
+
+const spawned = vi.hoisted((): (readonly string[])[] => []);
+
+vi.mock(import('../../src/env/node-processes.js'), async (original) => ({
+  ...(await original()),
+  startDetached: (args: readonly string[]) => {
+    spawned.push(args);
+    return { pid: 0, start: '' };
+  },
+}));
+vi.mock(import('../../src/node/store/bootstrap-store.js'), { spy: true });
+
+let [root, home, file] = ['', '', ''];
+let ports: number[] = [];
+
+beforeEach(async () => {
+  root = temporaryDirectory();
+  [home, file] = [join(root, 'home'), join(root, 'raft_config.json')];
+  ports = await freePorts(3);
+  spawned.length = 0;
+  write();
+});
+
+function write(more: object = {}): void {
+  writeFileSync(file, JSON.stringify(goForm(ports.slice(0, 2), more)));
+}
+
+async function up(signal = new AbortController().signal): Promise<Playground> {
+  return (await Playground.up(home, { source: readTopologySource(file) }, 0, signal)).cluster;
+}
+
+const plainUp = () => Playground.up(home, {}, 0, new AbortController().signal);
+const outside = (): object => ({ store_work_dir_template: join(root, 'store-{id}') });
+
+/** Interrupts the first `up` after it has initialized store 1. */
+async function interruptedUp(): Promise<void> {
+  const controller = new AbortController();
+  vi.mocked(bootstrapStore).mockImplementationOnce((...args) => {
+    controller.abort(new Error('interrupted'));
+    return bootstrapStore(...args);
+  });
+  await expect(up(controller.signal)).rejects.toThrow('interrupted');
+  expect([spawned, Playground.exists(home)]).toEqual([[], false]);
+}
+
+it('adds PD and workdirs, and starts no node with --init, not even an emptied one', async () => {
+  const nodes = (await up()).nodes();
+  expect(nodes.map(({ workdir }) => workdir)).toEqual(
+    ['node-1', 'node-2', 'pd'].map((name) => join(home, name, 'data')),
+  );
+  expect(nodes.filter(({ workdir }) => existsSync(join(workdir, 'MODE.json')))).toHaveLength(3);
+  rmSync(join(home, 'node-2'), { recursive: true });
+  await up();
+  await Playground.open(home).start();
+  expect([spawned.length, spawned.flat().includes('--init')]).toEqual([9, false]);
+  expect(existsSync(join(home, 'node-2', 'data'))).toBe(false);
+});
+
+it('goes on after an interruption', async () => {
+  await interruptedUp();
+  await up();
+  expect(existsSync(join(home, 'node-2', 'data', 'MODE.json'))).toBe(true);
+});
+
+it('does not go on if a workdir has been opened since the interruption', async () => {
+  write(outside());
+  await interruptedUp();
+  await bootstrapStore(1, readStoreConfig(file, 1, 'host', undefined, { pd: ['a:1'] }));
+  await expect(up()).rejects.toThrow('there is data for node-1, but none for node-2, pd');
+  expect(existsSync(join(root, 'store-2'))).toBe(false);
+});
+
+it('keeps the workdirs outside the home folder, and uses them again only if none is empty', async () => {
+  write({ ...outside(), pd: { addr: `127.0.0.1:${ports[2]}`, work_dir: join(root, 'pd') } });
+  await (await up()).down(0);
+  expect(readdirSync(root).sort()).toEqual(['pd', 'raft_config.json', 'store-1', 'store-2']);
+  await (await up()).down(0);
+  rmSync(join(root, 'store-2'), { recursive: true });
+  await expect(up()).rejects.toThrow('but none for node-2');
+});
+
+it('says what has changed in the file, and ignores changes without effect', async () => {
+  await up();
+  write({ max_retries: 9 });
+  await up();
+  const [old] = ports.splice(1, 1);
+  write();
+  await expect(up()).rejects.toThrow(
+    `addr of store 2 was 127.0.0.1:${old} and is now 127.0.0.1:${ports[1]}`,
+  );
+});
+
+it('never changes or deletes a file in the home folder', async () => {
+  home = root;
+  const text = JSON.stringify(goForm(ports.slice(0, 2), { cluster_id: 'shop' }));
+  writeFileSync(file, text);
+  await (await up()).down(0);
+  expect(() => Playground.open(home)).toThrow('There is no cluster');
+  await expect(plainUp()).rejects.toThrow('No cluster has been created');
+  await (await up()).down(0);
+  expect(readFileSync(file, 'utf8')).toBe(text);
+});
+
+it('does not take a file of the Go system for its own without --config', async () => {
+  home = root;
+  await expect(plainUp()).rejects.toMatchObject({ hint: expect.stringContaining('--config') });
+  expect(() => Playground.open(home)).toThrow('No cluster has been created');
+});
+
+it('refuses folders that "cluster down" must not delete', async () => {
+  home = root;
+  mkdirSync(join(root, 'notes-1'));
+  writeFileSync(join(root, 'notes-1', 'todo'), '');
+  write({ store_work_dir_template: join(root, 'notes-{id}') });
+  await expect(up()).rejects.toThrow('holds other files');
+  write({ store_work_dir_template: join(root, 'node-{id}') });
+  await expect(up()).rejects.toThrow('it would hold');
+  write();
+  mkdirSync(join(root, 'pd'));
+  await expect(up()).rejects.toThrow('it already holds pd');
+});
+
+it('refuses a cluster that was created without a file', async () => {
+  await plainUp();
+  writeFileSync(join(home, 'node-1', 'log'), '');
+  await expect(up()).rejects.toThrow('was created without --config');
+});
+
+it('reports a port in use, and accepts the corrected file', async () => {
+  const server = createServer().listen(ports[0], '127.0.0.1');
+  onTestFinished(() => void server.close());
+  await once(server, 'listening');
+  await expect(up()).rejects.toThrow(`stores[0].addr: 127.0.0.1:${ports.shift()} is in use`);
+  write();
+  expect((await up()).stores.map(({ address }) => address)).toEqual(
+    ports.map((port) => `127.0.0.1:${port}`),
+  );
+});
+
+it('refuses the address of another machine, and narrows a wildcard', async () => {
+  write({ pd: { addr: 'pd.invalid:1' } });
+  await expect(up()).rejects.toMatchObject({ hint: expect.stringContaining('deployment.md') });
+  expect(existsSync(home)).toBe(false);
+  write({ pd: { addr: `127.0.0.1:${ports[2]}`, listen_addr: `0.0.0.0:${ports[2]}` } });
+  expect((await up()).topology.pd?.listen_addr).toBe(`127.0.0.1:${ports[2]}`);
+});
