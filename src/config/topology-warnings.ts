@@ -81,13 +81,14 @@ export function missingPd({ pd, regions = [] }: Topology): FieldProblem | undefi
 /** `report` receives the warnings about directories named `~`. */
 export function serveProblems(topology: Topology, report: Report): readonly FieldProblem[] {
   const problems: FieldProblem[] = [];
-  const nodes = topologyNodes(topology).map((node) => {
+  const written = topologyNodes(topology);
+  const nodes = written.map((node) => {
     try {
       return { ...node, workdir: expandWorkdir(node.workdir, report) };
     } catch (error) {
       if (!(error instanceof NokvError)) throw error;
       problems.push({ at: node.at, reason: error.message });
-      return node;
+      return { ...node, workdir: undefined };
     }
   });
   // A cause that usually applies to all nodes is reported once.
@@ -99,7 +100,7 @@ export function serveProblems(topology: Topology, report: Report): readonly Fiel
   if (noPd)
     once([noPd], `${noPd.reason}; "nokv cluster up --config" adds it, and "nokv serve" needs --pd`);
   once(
-    nodes.filter(({ workdir }) => workdir === undefined),
+    written.filter(({ workdir }) => workdir === undefined),
     'it has no workdir, so the node needs --workdir unless "nokv cluster up --config" starts it',
   );
   const isOpen = ({ address }: Endpoint): boolean => !isLoopback(hostOf(address));

@@ -12,13 +12,18 @@ import type { Report } from './topology-parse.js';
 
 /**
  * Returns the directory that a node uses. `base` is the current directory of that node.
- * @throws NokvError NOKV_INVALID if the user has no home directory; IoError
+ * @throws NokvError NOKV_INVALID for an impossible path, or if the user has no home directory; IoError
  */
 export function expandWorkdir(
   written: string | undefined,
   report?: Report,
   base = '.',
 ): string | undefined {
+  if (written?.includes('\0') === true) {
+    throw new NokvError('NOKV_INVALID', 'Cannot use the workdir: its path has a NUL character', {
+      hint: 'Correct the path in the topology file',
+    });
+  }
   if (written === undefined || !/^~($|[\\/])/.test(written)) return written;
   const { fs } = createNodeEnv();
   const literal = fs.join(base, written);

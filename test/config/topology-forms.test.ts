@@ -196,6 +196,7 @@ describe('nokv config validate', () => {
     [{ stores: [{ ...one, listen_addr: '0.0.0.0:1' }] }, 'needs a secret or TLS'],
     [{ stores: [{ ...one, metrics_addr: '0.0.0.0:9' }] }, 'needs TLS or --let-everybody-in'],
     [{ stores: [{ ...one, addr: '0.0.0.0:1' }] }, 'cannot connect to a wildcard'],
+    [{ stores: [{ ...one, work_dir: 'a\0' }] }, 'has a NUL character'],
     [{ stores: [{ ...one, work_dir: import.meta.dirname }] }, 'holds other files'],
     [{ stores: [one], pd: { members: [{ id: 1000, addr: '127.0.0.1:3' }] } }, 'ids up to 999'],
   ])('warns in case %#, and exits with 0', async (content, warning) => {
