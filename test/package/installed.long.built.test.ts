@@ -112,6 +112,7 @@ describe('the package', () => {
       'abstract-level',
       'cli-table3',
       'csv-parse',
+      'jsonc-parser',
       'ora',
       'smol-toml',
     ]) {
