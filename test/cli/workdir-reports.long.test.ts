@@ -96,7 +96,7 @@ describe('on a terminal', () => {
     );
   });
 
-  it('manifest, vlog and vlog gc print tables with units', async () => {
+  it('manifest, vlog and vlog gc print tables with units, and bars', async () => {
     useSample();
     expect(await shown(Manifest)).toMatchInlineSnapshot(`
       "manifest    MANIFEST-000001, 4.7 KiB, 16 edits
@@ -104,6 +104,11 @@ describe('on a terminal', () => {
       closed      cleanly
       sequence    205 at the last flush or close
       next file   18
+
+      LEVEL  KEY SPACE
+      L6     ████████████████████████████████████████████████████████████████████████
+             user:000                                                        user:049
+             █▒ tables, alternating   · no table
 
       LEVEL  FILES     SIZE   VALUES  FILE NUMBERS
       L6         1  2.9 KiB  5.3 KiB  17
@@ -116,9 +121,10 @@ describe('on a terminal', () => {
       "
     `);
     expect(await shown(Vlog)).toMatchInlineSnapshot(`
-      "SEGMENT     BUCKET      SIZE     LIVE   GARBAGE  SHARE  VERDICT
-      00003.vlog       0  21.6 KiB  5.7 KiB  15.8 KiB    73%  in-memory
+      "SEGMENT     BUCKET      SIZE     LIVE   GARBAGE  SHARE                 VERDICT
+      00003.vlog       0  21.6 KiB  5.7 KiB  15.8 KiB    73%  ██████████░░░  in-memory
 
+      █           garbage, beside ░ live values
       in-memory   unflushed writes may point into it, so it waits for a flush
 
       Garbage leaves out deleted, overwritten and expired values until a compaction
@@ -126,9 +132,10 @@ describe('on a terminal', () => {
       "
     `);
     expect(await shown(VlogGc, '--ratio', '0.4')).toMatchInlineSnapshot(`
-      "SEGMENT     BUCKET      SIZE     LIVE   GARBAGE  SHARE  VERDICT
-      00003.vlog       0  21.6 KiB  5.3 KiB  16.2 KiB    76%  collect
+      "SEGMENT     BUCKET      SIZE     LIVE   GARBAGE  SHARE                   VERDICT
+      00003.vlog       0  21.6 KiB  5.3 KiB  16.2 KiB    76%  ███████████░░░░  collect
 
+      █           garbage, beside ░ live values
       collect     at least 40% is garbage, so a collection rewrites it
 
       returned 15.7 KiB: 21.6 KiB before, 5.9 KiB after
@@ -141,7 +148,7 @@ describe('on a terminal', () => {
     await db.put(Buffer.from('key'), Buffer.alloc(100_000, 1));
     await db.close();
     const text = await shown(VlogGc);
-    expect(text).toMatch(/^\d+\.vlog .* 0 B +0% +keep$/m);
+    expect(text).toMatch(/^\d+\.vlog .* 0 B +0% +░+ +keep$/m);
     expect(text).toContain('"nokv compact"');
     expect((await piped(VlogGc)).stdout).not.toContain('nokv compact');
   });

@@ -88,8 +88,7 @@ async function* laidOutLines(
 /** Returns the width available to the last column, or undefined if that column is numeric or too narrow to wrap. */
 function lastColumnWidth(columns: readonly Column[], rows: readonly Row[]): number | undefined {
   if (typeof columns.at(-1) === 'object') return undefined;
-  const others = widthsOf(columns, rows).slice(0, -1);
-  const left = others.reduce((sum, width) => sum - width - GAP.length, LINE_WIDTH);
+  const left = spareWidth(columns.slice(0, -1), rows);
   return left >= TEXT_WIDTH_MIN ? left : undefined;
 }
 
@@ -99,6 +98,11 @@ function cellText(cell: string | number, isLast: boolean, left: number | undefin
 
 function headOf(columns: readonly Column[]): string[] {
   return columns.map((column) => (typeof column === 'string' ? column : column.right));
+}
+
+/** Returns the columns that a line of the table leaves for one more cell. */
+export function spareWidth(columns: readonly Column[], rows: readonly Row[]): number {
+  return widthsOf(columns, rows).reduce((left, width) => left - width - GAP.length, LINE_WIDTH);
 }
 
 function widthsOf(columns: readonly Column[], rows: readonly Row[]): number[] {

@@ -1,8 +1,10 @@
 /** Formats the state of a manifest: as tables for a terminal, and as `name=value` lines for scripts. */
 import { formatBytes, formatCount, formatCountOf } from '../../base/text/units.js';
+import type { LevelSpans } from '../../diagnose/inspect/level-spans.js';
 import type { ManifestReport } from '../../engine/inspect/manifest-report.js';
 import { fieldLines } from '../format/fields.js';
 import { right, type Table } from '../format/table.js';
+import { levelBars } from './level-bars.js';
 import { bytes } from './stats-text.js';
 
 /** The engine's functions that give the name of a file from its number. */
@@ -10,9 +12,10 @@ type FileNames = Readonly<
   Record<'manifestName' | 'valueLogName' | 'walName', (fileNumber: number) => string>
 >;
 
-/** Returns the fields and the tables that a terminal shows. */
+/** Returns the fields, the bars and the tables that a terminal shows. */
 export function manifestSections(
   report: ManifestReport,
+  spans: LevelSpans | undefined,
   { manifestName, valueLogName, walName }: FileNames,
 ): (string[] | Table)[] {
   const { file_number: fileNumber, edits, bytes: size } = report.manifest;
@@ -30,6 +33,7 @@ export function manifestSections(
       ['sequence', `${formatCount(report.last_seq)} at the last flush or close`],
       ['next file', String(report.next_file_number)],
     ]),
+    spans === undefined ? [] : levelBars(spans),
     {
       columns: ['LEVEL', right('FILES'), right('SIZE'), right('VALUES'), 'FILE NUMBERS'],
       rows: report.levels.map((level) => [

@@ -2,7 +2,13 @@
 import { formatBytes, formatPercent } from '../../base/text/units.js';
 import type { ReportedSegment } from '../../engine/inspect/value-log-report.js';
 import { fieldLines } from '../format/fields.js';
-import { type Column, right, type Table } from '../format/table.js';
+import { type Column, right, spareWidth, type Table } from '../format/table.js';
+
+const GARBAGE = '█';
+const LIVE = '░';
+/** The bar of a segment takes the width that the other columns leave, within these limits. */
+const BAR_WIDTH_MIN = 5;
+const BAR_WIDTH_MAX = 20;
 
 export const SEGMENT_COLUMNS: readonly Column[] = [
   right('FID'),
@@ -38,7 +44,7 @@ export function watchedGarbageText(bytes: number): string {
   return `${reason} To keep less, lower changeHistoryMs or changeHistoryBytes.`;
 }
 
-/** Returns the table of all segments and the meaning of its verdicts. `ratio` is the share of garbage at which a segment is collected. */
+/** Returns the table of all segments with their bars, and its legend. `ratio` is the share of garbage at which a segment is collected. */
 export function segmentSections(
   segments: readonly (ReportedSegment & { readonly bucket: number })[],
   ratio: number,
@@ -59,17 +65,42 @@ export function segmentSections(
     segment.bucket,
     ...segmentRow(segment).slice(1, -1),
   ]);
-  const meanings = Object.entries(verdictMeanings(formatPercent(ratio, 1)));
+  const columns = ['SEGMENT', right('BUCKET'), ...SEGMENT_COLUMNS.slice(1, -1)];
+  if (rows.length > 1) rows.push(total);
+  const width = Math.max(BAR_WIDTH_MIN, Math.min(BAR_WIDTH_MAX, spareWidth(columns, rows)));
+  const bars = segments.map((segment) => garbageBar(segment.garbage_ratio, width));
   return [
     {
-      columns: ['SEGMENT', right('BUCKET'), ...SEGMENT_COLUMNS.slice(1, -1)],
-      rows: rows.length > 1 ? [...rows, total] : rows,
+      columns: columns.toSpliced(-1, 0, ''),
+      rows: rows.map((row, at) => row.toSpliced(-1, 0, bars[at] ?? '')),
     },
-    fieldLines(meanings.filter(([name]) => segments.some(({ verdict }) => verdict === name))),
+    fieldLines([
+      [GARBAGE, `garbage, beside ${LIVE} live values`],
+      ...verdictMeanings(segments, ratio),
+    ]),
   ];
 }
 
-function verdictMeanings(share: string): Record<ReportedSegment['verdict'], string> {
+function garbageBar(share: number, width: number): string {
+  return GARBAGE.repeat(Math.round(share * width)).padEnd(width, LIVE);
+}
+
+/** Returns the remark below a list of segments, if it needs one. */
+export function segmentsRemark(segments: readonly ReportedSegment[]): string | undefined {
+  if (segments.length === 0) return NO_SEGMENTS;
+  return segments.some(({ live_bytes: live }) => live > 0) ? UNCOUNTED_GARBAGE : undefined;
+}
+
+/** Returns each verdict that one of the segments has, with its meaning. */
+export function verdictMeanings(
+  segments: readonly ReportedSegment[],
+  ratio: number,
+): [string, string][] {
+  const meanings = Object.entries(allMeanings(formatPercent(ratio, 1)));
+  return meanings.filter(([name]) => segments.some(({ verdict }) => verdict === name));
+}
+
+function allMeanings(share: string): Record<ReportedSegment['verdict'], string> {
   return {
     collect: `at least ${share} is garbage, so a collection rewrites it`,
     remove: 'nothing points into it, so a collection deletes it',

@@ -2,16 +2,16 @@ import { workdirFlag } from '../../cli/flags/common-flags.js';
 import { InspectingCommand } from '../../cli/command/inspecting-command.js';
 import { lacksManifest } from '../../cli/reports/findings-text.js';
 import { manifestLines, manifestSections } from '../../cli/reports/manifest-text.js';
-import { readManifestState } from '../../diagnose/inspect/workdir.js';
+import { readManifestPicture } from '../../diagnose/inspect/level-spans.js';
 import { manifestName, valueLogName, walName } from '../../engine/files/file-names.js';
 
-type Report = ReturnType<typeof readManifestState>;
+type Report = ReturnType<typeof readManifestPicture>['report'];
 
 export default class Manifest extends InspectingCommand<typeof Manifest> {
   static override summary = 'Print the state that the manifest records.';
   static override description =
-    'The state is the result of all edits: the disk format, the levels, the write-ahead logs and the value log. The command ' +
-    'only reads, so the workdir may be in use.';
+    'The state is the result of all edits: the disk format, the levels, the write-ahead logs and the value log. On a terminal, ' +
+    'a bar for each level shows which keys its tables cover. The command only reads, so the workdir may be in use.';
   static override examples = [
     '<%= config.bin %> manifest --workdir ./data',
     '<%= config.bin %> manifest --workdir ./data --json',
@@ -19,10 +19,10 @@ export default class Manifest extends InspectingCommand<typeof Manifest> {
   static override flags = { workdir: workdirFlag };
 
   override async run(): Promise<Report> {
-    const report = readManifestState(this.flags.workdir);
+    const { report, spans } = readManifestPicture(this.flags.workdir);
     if (!this.isTerminal) await this.sections([manifestLines(report)]);
     else if (!lacksManifest(report.findings))
-      await this.sections(manifestSections(report, { manifestName, valueLogName, walName }));
+      await this.sections(manifestSections(report, spans, { manifestName, valueLogName, walName }));
     await this.showFindings(report.findings);
     return report;
   }

@@ -16,9 +16,9 @@ type Report = ReturnType<typeof readValueLog>;
 export default class Vlog extends InspectingCommand<typeof Vlog> {
   static override summary = 'List the value-log segments and their garbage.';
   static override description =
-    'For each segment, the command shows the live and garbage bytes, and whether garbage collection would pick it and why. A value ' +
-    'counts as live until a compaction drops its row; `nokv space` counts a deleted one as garbage at once. ' +
-    'The command only reads, so the workdir may be in use.';
+    'For each segment, the command shows the live and garbage bytes, and whether garbage collection would pick it and why. On a ' +
+    'terminal, a bar shows the share of garbage. A value counts as live until a compaction drops its row; `nokv space` counts a ' +
+    'deleted one as garbage at once. The command only reads, so the workdir may be in use.';
   static override examples = [
     '<%= config.bin %> vlog --workdir ./data',
     '<%= config.bin %> vlog --workdir ./data --ratio 0.2 --json',

@@ -60,12 +60,13 @@ import { sumOfBytes } from '../../engine/table-meta.js';
 import type { SegmentReport } from '../../engine/vlog/gc-picker.js';
 import { createNodeEnv } from '../../env/node-env.js';
 
-function inspectorEnv(): Env {
+/** Returns the real environment, which preserves access times. */
+export function inspectorEnv(): Env {
   return createNodeEnv({ keepAccessTimes: true });
 }
 
 /** Opens an inspection of the workdir, calls `read` with it, and closes it. */
-function inspect<T>(
+export function inspect<T>(
   workdir: string,
   scope: InspectionScope,
   read: (inspection: Inspection) => T,

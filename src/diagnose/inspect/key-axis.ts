@@ -1,0 +1,116 @@
+/**
+ * Lays out ranges of encoded keys on one axis, for the pictures of the levels. Keys have an order but no useful distance: a common prefix
+ * would squeeze a whole collection into one point. So the axis keeps only the order of the bounds, and each table claims an equal share of
+ * its length, spread over the keys that the table covers. Two ranges overlap on the axis exactly if their keys overlap.
+ */
+import { asBuffer } from '../../base/bytes/bytes.js';
+import { isInternalName, splitCollectionKey } from '../../base/rows/collection-key.js';
+import { META_NAME } from '../../base/rows/definition-key.js';
+import { escapeUnprintable, readableKey } from '../../base/text/escaped-text.js';
+import { decodeOrdered } from '../../encoding/ordered.js';
+import { reportedRangeOf } from '../../engine/inspect/findings.js';
+import { FAMILY_DEFAULT, familyName } from '../../engine/key.js';
+
+/** A half-open range of encoded keys. */
+export interface EncodedRange {
+  readonly lower: Uint8Array;
+  readonly upper: Uint8Array;
+}
+
+/** The indexes of a range's bounds in `KeyAxis.positions`. */
+export interface AxisRange {
+  readonly lower: number;
+  readonly upper: number;
+}
+
+/** Every gap between two bounds gets a part of this share of the axis, so that no two bounds coincide. */
+const GAPS_SHARE = 0.05;
+/** A label shows at most this many bytes of a key. */
+const LABEL_BYTES_MAX = 200;
+
+/** Strings of one character for each byte sort like the bytes, and can be the keys of a map. */
+const textOf = (bound: Uint8Array): string => asBuffer(bound).toString('latin1');
+
+export class KeyAxis {
+  /** The position of each distinct bound, ascending from 0 to 1. */
+  readonly positions: readonly number[];
+  readonly #indexes: ReadonlyMap<string, number>;
+  /** A range that has each bound. */
+  readonly #owners: readonly EncodedRange[];
+
+  /** The bounds of `marks` get positions too, but the marks claim no length. */
+  constructor(tables: readonly EncodedRange[], marks: readonly EncodedRange[] = []) {
+    const owners = new Map<string, EncodedRange>();
+    for (const range of [...marks, ...tables])
+      owners.set(textOf(range.upper), range).set(textOf(range.lower), range);
+    const sorted = [...owners].sort(([a], [b]) => (a < b ? -1 : 1));
+    this.#indexes = new Map(sorted.map(([text], index) => [text, index]));
+    this.#owners = sorted.map(([, range]) => range);
+    this.positions = positionsOf(
+      sorted.length,
+      tables.map((table) => this.rangeOf(table)),
+    );
+  }
+
+  /** `range` is one of those that the axis was made of. */
+  rangeOf({ lower, upper }: EncodedRange): AxisRange {
+    const indexOf = (bound: Uint8Array): number => this.#indexes.get(textOf(bound)) as number;
+    return { lower: indexOf(lower), upper: indexOf(upper) };
+  }
+
+  /** Returns the key of a bound as printable text, with its collection, and with its column family unless that is the default. */
+  labelOf(index: number): string {
+    const owner = this.#owners[index] as EncodedRange;
+    const keys = reportedRangeOf(owner.lower, owner.upper);
+    const isLower = this.rangeOf(owner).lower === index;
+    const isEnd = !isLower && keys.is_open_ended === true;
+    const family = ((isLower ? owner.lower : owner.upper)[0] ?? 0) - (isEnd ? 1 : 0);
+    const key = isEnd ? '(end)' : keyLabel(isLower ? keys.lower : keys.upper) || '(start)';
+    return family === FAMILY_DEFAULT ? key : `${familyName(family)}:${key}`;
+  }
+}
+
+function positionsOf(bounds: number, tables: readonly AxisRange[]): number[] {
+  const changes = new Float64Array(bounds);
+  for (const { lower, upper } of tables) {
+    changes[lower] = (changes[lower] as number) + 1 / (upper - lower);
+    changes[upper] = (changes[upper] as number) - 1 / (upper - lower);
+  }
+  const ends: number[] = [];
+  let width = (GAPS_SHARE * Math.max(1, tables.length)) / bounds;
+  let end = 0;
+  for (const change of changes) {
+    ends.push(end);
+    width += change;
+    end += width;
+  }
+  return ends.map((one) => one / (ends.at(-1) || 1));
+}
+
+function keyLabel(whole: Uint8Array): string {
+  const stored = whole.subarray(0, LABEL_BYTES_MAX);
+  const more = stored.length < whole.length ? '…' : '';
+  const split = splitCollectionKey(stored);
+  if (split === undefined) return readableKey(stored) + more;
+  if (split.names.at(-1) === META_NAME)
+    return escapeUnprintable([...split.names.slice(0, -1), '(definition)'].join(' › '));
+  const names = split.names.flatMap((name) => (isInternalName(name) ? partName(name) : name));
+  const key =
+    (split.names.some(isInternalName) && orderedText(split.key)) || readableKey(split.key);
+  return escapeUnprintable([...names, key].join(' › ')) + more;
+}
+
+/** Names an index of a defined collection by its id (indexes/format/layout.ts). The rows need no name. */
+const partName = (name: string): string[] => (name[1] === 'i' ? [`(index ${name.slice(2)})`] : []);
+
+/** The keys of a defined collection usually have the ordered encoding. Returns undefined unless this one is a string, number or tuple. */
+function orderedText(key: Uint8Array): string | undefined {
+  try {
+    const value = decodeOrdered(key);
+    if (typeof value === 'string') return value;
+    const isPlain = [value].flat().every((part) => ['string', 'number'].includes(typeof part));
+    return isPlain ? JSON.stringify(value) : undefined;
+  } catch {
+    return undefined;
+  }
+}
