@@ -9,7 +9,8 @@ export default class Ui extends BaseCommand<typeof Ui> {
   static override summary = 'See, find and fix rows in a web browser.';
   static override description =
     'The command prints a link, and opens it if it runs in the terminal of a desktop. The page works offline. It is served on ' +
-    '127.0.0.1 only, and needs the random token in the link. A workdir is read without a lock, so it may be in use. On a cluster, the ' +
+    '127.0.0.1 only, and needs the random token in the link. A workdir is read without a lock, so it may be in use. The page also ' +
+    'draws its levels and replays their history, even if the database is too corrupt to open. On a cluster, the ' +
     'page has the permissions of the user. See docs/guides/data-browser.md.';
   static override examples = [
     '<%= config.bin %> ui --workdir ./data',
@@ -41,6 +42,8 @@ export default class Ui extends BaseCommand<typeof Ui> {
     const { link, port, target } = browser;
     const edits = flags.write ? (target.refusal()?.message ?? 'on') : 'off; --write allows them';
     const lines = [`Open ${link}`, `${target.kind}  ${target.name}`, `edits    ${edits}`];
+    if (target.startProblem !== undefined)
+      lines.push('rows     unreadable; the page shows the cause and the tree');
     if (!flags['no-open'] && !this.jsonEnabled() && process.stdout.isTTY) browser.launch();
     this.reloadTlsOnHangup();
     const served = { failed: new Promise<never>(() => undefined), stop: () => browser.stop() };

@@ -5,6 +5,7 @@ import { type RowPlace, workdirOf } from '../transfer/rows/open-rows.js';
 import { clusterOverview, workdirOverview } from './data/overview.js';
 import { openClusterTarget, type Target } from './data/target.js';
 import { WorkdirTarget } from './data/workdir-target.js';
+import { WorkdirTree } from './data/workdir-tree.js';
 import { UiServer } from './server/ui-server.js';
 
 export interface BrowserOptions extends RowPlace {
@@ -35,7 +36,8 @@ export async function startBrowser(options: BrowserOptions): Promise<RunningBrow
     const overview = isCluster
       ? await clusterOverview(options)
       : workdirOverview(target.name, env.keys?.encryptionKey);
-    const browsed = { target, overview, mayWrite: options.write };
+    const tree = isCluster ? undefined : new WorkdirTree(env.fs, target.name);
+    const browsed = { target, overview, tree, mayWrite: options.write };
     const server = await UiServer.start(env.clock, browsed, options.port);
     return {
       link: server.link,

@@ -2,60 +2,23 @@
 import { chmodSync, existsSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { Redis } from 'ioredis';
-import { type Browser, chromium, type Page, type Route } from 'playwright-core';
-import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
+import type { Page, Route } from 'playwright-core';
+import { describe, expect, it, onTestFinished } from 'vitest';
 import { connect } from '../../src/client/index.js';
 import { open } from '../../src/index.js';
 import { NokvProcess } from '../cli/nokv-process.js';
-import { nokv, outputOf, type Variables } from '../cli/spawn.js';
+import { nokv, outputOf } from '../cli/spawn.js';
 import { temporaryDirectory } from '../env/temp-directory.js';
-import { Project } from '../package/project.js';
 import { freePorts } from '../ports.js';
-import { findProgram, has, hasLinux, hasProgram } from '../requires.js';
-
-const executablePath = findProgram('chromium', 'chromium-browser', 'google-chrome', 'chrome');
-const program = [join(new Project().installed, 'bin/run.js')];
-let browser: Browser;
+import { hasLinux, hasProgram } from '../requires.js';
+import { click, hasChromium, program, sees, startUi, useChromium, visit } from './chromium.js';
 
 type Database = Pick<Awaited<ReturnType<typeof connect>>, 'define'>;
-
-async function startUi(
-  args: string[],
-  env: Variables = {},
-): Promise<{ link: string; server: NokvProcess }> {
-  const server = new NokvProcess(['ui', ...args], env, { program });
-  return { link: (await server.line('Open ')).slice('Open '.length), server };
-}
-
-/** The test fails if the page throws, violates its content security policy, or requests anything from another origin. */
-async function visit(link: string, width = 1280): Promise<Page> {
-  const context = await browser.newContext({ viewport: { width, height: 720 } });
-  const page = await context.newPage();
-  const faults: string[] = [];
-  page.setDefaultTimeout(60_000);
-  page.on('pageerror', (error) => faults.push(error.message));
-  page.on(
-    'console',
-    (message) => /Content Security|Trusted/.test(message.text()) && faults.push(message.text()),
-  );
-  page.on(
-    'request',
-    (request) => request.url().startsWith(new URL(link).origin) || faults.push(request.url()),
-  );
-  onTestFinished(async () => {
-    await context.close();
-    expect(faults).toEqual([]);
-  });
-  await page.goto(link);
-  return page;
-}
 
 const keysOf = (page: Page) =>
   page
     .locator('tbody th')
     .evaluateAll((cells) => cells.map((cell) => (cell as { title: string }).title));
-const click = (page: Page, name: string) => page.getByRole('button', { name, exact: true }).click();
-const sees = (page: Page, text: string) => page.getByText(text).first().waitFor();
 const editorText = (page: Page) => page.getByLabel('Value of the row').innerText();
 
 async function retype(page: Page, from: string | RegExp, to: string): Promise<void> {
@@ -159,14 +122,8 @@ async function startWorkdir(multiProcess: boolean) {
   return { db, workdir, defined: await defineOrders(db as unknown as Database) };
 }
 
-describe.runIf(has('Chromium', executablePath !== undefined))('nokv ui', () => {
-  beforeAll(async () => {
-    browser = await chromium.launch({
-      executablePath: executablePath!,
-      args: ['--disable-gpu', '--disable-quic'],
-    });
-  });
-  afterAll(() => browser.close());
+describe.runIf(hasChromium())('nokv ui', () => {
+  useChromium();
 
   it('finds and fixes a row beside an application with multiProcess', async () => {
     const { workdir, defined } = await startWorkdir(true);

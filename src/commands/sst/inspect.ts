@@ -1,11 +1,11 @@
 import { string } from '@oclif/core/args';
-import { formatTime } from '../../base/text/time-text.js';
 import { keyFormatFlag, optionalWorkdirFlag } from '../../cli/flags/common-flags.js';
 import { formatBytes, formatCount } from '../../base/text/units.js';
 import { InspectingCommand } from '../../cli/command/inspecting-command.js';
 import { formatRange } from '../../cli/format/key-format.js';
 import { requireWorkdir } from '../../cli/flags/one-of.js';
 import { right } from '../../cli/format/table.js';
+import { tableFacts } from '../../cli/reports/table-facts.js';
 import { readTableFile, readTables } from '../../diagnose/inspect/workdir.js';
 
 type Report = Awaited<ReturnType<typeof readTables>>;
@@ -68,37 +68,7 @@ export default class SstInspect extends InspectingCommand<typeof SstInspect> {
   }
 
   async #describe(table: Table): Promise<void> {
-    const { blocks } = table;
-    const line = (label: string, text: string): Promise<void> =>
-      this.text(`${label.padEnd(18)} ${text}`);
-    await line('file number', String(table.file_number));
-    await line('identity', table.identity);
-    await line('created', formatTime(table.created_ms));
-    await line('size', `${formatBytes(table.bytes)} (${table.bytes} bytes)`);
-    await line('keys', this.#keys(table));
-    await line('entries', `${table.entries}, of them ${table.tombstones} deletes`);
-    await line('range tombstones', String(table.range_tombstones));
-    await line('sequence numbers', `${table.min_seq} .. ${table.max_seq}`);
-    await line('highest version', String(table.max_version));
-    if (table.is_external)
-      await line('made outside', 'yes: sequence numbers count from its ingest');
-    await line('keys and values', formatBytes(table.raw_bytes));
-    await line('stale', formatBytes(table.stale_bytes));
-    const expiry = table.earliest_expiry_ms;
-    await line('earliest expiry', expiry === null ? '-' : formatTime(expiry));
-    await line(
-      'blocks',
-      blocks === null
-        ? '-'
-        : `${blocks.count}, ${formatBytes(blocks.bytes)}, restored ${formatBytes(blocks.payload_bytes)}`,
-    );
-    await line('checksum', table.checksum ?? '-');
-    for (const { fid, bytes, count } of table.value_log) {
-      await line('value log', `${fid}: ${count} records, ${formatBytes(bytes)}`);
-    }
-    for (const [name, value] of Object.entries(table.options ?? {})) {
-      const shown = typeof value === 'string' ? value : JSON.stringify(value);
-      await line(`option`, `${name} = ${shown}`);
-    }
+    for (const [label, text] of tableFacts(table, this.#keys(table)))
+      await this.text(`${label.padEnd(18)} ${text}`);
   }
 }

@@ -1,10 +1,11 @@
 /** Tables as plain data: their properties for `sst inspect`, and their entries for `sst dump`. */
 import { checksumName } from '../../base/bytes/checksum.js';
-import type { Env } from '../../base/env.js';
+import type { Env, Fs } from '../../base/env.js';
 import type { CorruptionError } from '../../base/errors.js';
 import { SLICE_BYTES, type SlicedWork } from '../../base/time/sliced-work.js';
 import { BlockCache } from '../cache/block-cache.js';
 import { KIND_RANGE_DELETE, NO_EXPIRY } from '../entry.js';
+import { tableName } from '../files/file-names.js';
 import { TableReader } from '../sst/table-reader.js';
 import type { TableMeta } from '../table-meta.js';
 import { type Finding, FindingList, type ReportedRange, reportedRangeOf } from './findings.js';
@@ -83,6 +84,29 @@ export function* inspectTableFile(env: Env, path: string): SlicedWork<TablesRepo
   }
 }
 
+/** Reads every block of one table that the manifest of `workdir` names. A missing or corrupt file becomes a finding. @throws IoError */
+export function* inspectNamedTable(
+  fs: Fs,
+  workdir: string,
+  meta: TableMeta,
+  level: number,
+): SlicedWork<{ table: ReportedTable; findings: readonly Finding[] }> {
+  const findings = new FindingList(fs, workdir);
+  const path = fs.join(workdir, tableName(meta.fileNumber));
+  const onDamagedFilter = (error: CorruptionError): void => findings.addError(error);
+  let reader: TableReader | undefined;
+  try {
+    reader = TableReader.open(fs, path, meta, new BlockCache(0), { onDamagedFilter });
+  } catch (error) {
+    findings.addError(error);
+  }
+  try {
+    return { table: yield* reportOf(meta, level, reader, findings, 0), findings: findings.all };
+  } finally {
+    reader?.close();
+  }
+}
+
 function openTableFile(env: Env, given: string): { table: TableReader; findings: FindingList } {
   const { fs, path } = readOneFile(env, given);
   const findings = new FindingList(fs, splitPath(path).directory);
@@ -112,23 +136,28 @@ function* reportOf(
   findings: FindingList,
   bytesBefore: number,
 ): SlicedWork<ReportedTable> {
-  const keyRange = reportedRangeOf(meta.lower, meta.upper);
+  const recorded = recordedTable(meta, level);
+  if (table === undefined) return recorded;
   let blocks: ReportedTable['blocks'] = null;
   let options: ReportedTable['options'] = null;
   try {
-    if (table !== undefined) {
-      options = { ...table.properties().options };
-      blocks = yield* sumBlocks(table, bytesBefore);
-    }
+    options = { ...table.properties().options };
+    blocks = yield* sumBlocks(table, bytesBefore);
   } catch (error) {
-    findings.addError(error, keyRange);
+    findings.addError(error, recorded.key_range);
   }
+  const checksum = checksumName(table.checksumType);
+  return { ...recorded, is_external: table.isExternal, checksum, blocks, options };
+}
+
+/** Returns what the manifest records of a table. The properties that only its file has are null. */
+export function recordedTable(meta: TableMeta, level: number | null): ReportedTable {
   return {
     file_number: meta.fileNumber,
     level,
     bytes: meta.bytes,
     identity: meta.identity,
-    key_range: keyRange,
+    key_range: reportedRangeOf(meta.lower, meta.upper),
     entries: meta.entries,
     tombstones: meta.tombstones,
     range_tombstones: meta.rangeTombstones,
@@ -144,11 +173,11 @@ function* reportOf(
       count,
     })),
     created_ms: meta.createdMs,
-    is_external: table?.isExternal ?? meta.seqBase !== undefined,
+    is_external: meta.seqBase !== undefined,
     seq_base: meta.seqBase ?? null,
-    checksum: table === undefined ? null : checksumName(table.checksumType),
-    blocks,
-    options,
+    checksum: null,
+    blocks: null,
+    options: null,
   };
 }
 

@@ -3,6 +3,7 @@ import { NokvError } from '../../base/errors.js';
 import { KEY_VARIABLES } from '../../base/key-names.js';
 import type { Keys } from '../../base/key-types.js';
 import type { ClusterFlags } from '../../client/connect-to.js';
+import type { ValueLogReport } from '../../engine/inspect/value-log-report.js';
 import type { LevelStats } from '../../engine/stats.js';
 import { runAgain } from '../../env/node-processes.js';
 import { type ShownStats, valueAt } from '../../metrics/stats-fields.js';
@@ -11,6 +12,7 @@ import type { Health, Level, Problem, Space, Storage } from '../shared/messages.
 export interface Overview {
   storage(signal: AbortSignal): Promise<Storage>;
   space(signal: AbortSignal): Promise<Space>;
+  valueLog(signal: AbortSignal): Promise<ValueLogReport>;
   /** `isThorough` also verifies every row of a workdir. */
   health(isThorough: boolean, signal: AbortSignal): Promise<Health>;
 }
@@ -39,6 +41,7 @@ export function workdirOverview(workdir: string, keys: Keys = []): Overview {
       return { levels: summedLevels([stats]), freeBytes };
     },
     space: (signal) => run(['space'], signal),
+    valueLog: (signal) => run(['vlog'], signal),
     health: (isThorough, signal) => run(isThorough ? ['doctor'] : ['doctor', '--quick'], signal),
   };
 }
@@ -69,6 +72,8 @@ export async function clusterOverview(flags: ClusterFlags): Promise<Overview> {
     },
     space: () =>
       Promise.reject(new NokvError('NOKV_INVALID', 'Cannot run "nokv space" on a cluster')),
+    valueLog: () =>
+      Promise.reject(new NokvError('NOKV_INVALID', 'Cannot run "nokv vlog" on a cluster')),
     health: async () => {
       const survey = await surveyor.examine();
       const exposedFiles = await summaries.exposedFilesOf(surveyor.admin, survey);

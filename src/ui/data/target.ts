@@ -4,6 +4,8 @@ import type { RowStore } from '../../transfer/rows/row-store.js';
 import type { Problem, Status } from '../shared/messages.js';
 
 export interface Target extends Pick<Status, 'kind' | 'name'> {
+  /** Explains why the rows could not be read at the start. Only the tree of such a workdir can be shown. */
+  readonly startProblem?: Problem | undefined;
   /** Runs `work` on the current rows. */
   read<T>(work: (rows: RowStore) => Promise<T>): Promise<T>;
   /** Runs `work` on a store that can write. The caller runs one write at a time. */

@@ -4,7 +4,8 @@
  */
 import { loadOptions, openWorkdir } from '../../api/open-workdir.js';
 import type { Env, Timer } from '../../base/env.js';
-import { ChangedError } from '../../base/errors.js';
+import { ChangedError, CorruptionError, IoError, NokvError } from '../../base/errors.js';
+import { readTableHistory } from '../../diagnose/inspect/table-history.js';
 import { type Db, openDb } from '../../engine/db.js';
 import { LOCK_NAME } from '../../engine/files/file-names.js';
 import { readMode, STANDALONE } from '../../engine/files/mode-file.js';
@@ -14,6 +15,7 @@ import { DbRows } from '../../transfer/rows/db-rows.js';
 import type { RowStore } from '../../transfer/rows/row-store.js';
 import { refreshFully } from '../../transfer/rows/refresh.js';
 import type { Problem } from '../shared/messages.js';
+import { problemOf } from './problem.js';
 import type { Target } from './target.js';
 
 /** A reader holds open the files that the writer has deleted since the last refresh, so it also refreshes between requests. */
@@ -46,9 +48,19 @@ class Reader {
   }
 }
 
+function hasHistory(workdir: string): boolean {
+  try {
+    return readTableHistory(workdir).edits.length > 0;
+  } catch (error) {
+    if (error instanceof NokvError) return false;
+    throw error;
+  }
+}
+
 export class WorkdirTarget implements Target {
   readonly kind = 'workdir';
   readonly name: string;
+  startProblem: Problem | undefined;
   readonly #env: Env;
   readonly #optionsFile: string | undefined;
   #reader: Reader | undefined;
@@ -62,11 +74,20 @@ export class WorkdirTarget implements Target {
     this.#optionsFile = optionsFile;
   }
 
-  /** `optionsFile` applies when an edit opens the workdir for writing. @throws (rejects) the errors of `open` and `loadOptions` */
+  /**
+   * `optionsFile` applies when an edit opens the workdir for writing. A corrupt database is accepted if its manifest has an edit to show.
+   * @throws (rejects) the errors of `open` and `loadOptions`
+   */
   static async open(env: Env, workdir: string, optionsFile?: string): Promise<WorkdirTarget> {
     if (optionsFile !== undefined) await loadOptions(optionsFile);
     const target = new WorkdirTarget(env, workdir, optionsFile);
-    await target.read(() => Promise.resolve());
+    try {
+      await target.read(() => Promise.resolve());
+    } catch (error) {
+      const isOfFile = error instanceof CorruptionError || error instanceof IoError;
+      if (!isOfFile || !hasHistory(target.name)) throw error;
+      target.startProblem = problemOf(error);
+    }
     return target;
   }
 
@@ -129,6 +150,16 @@ export class WorkdirTarget implements Target {
   }
 
   refusal(): Problem | undefined {
+    try {
+      return this.#refusal();
+    } catch (error) {
+      // The page needs its status to show the tree, even if the mode file is corrupt.
+      if (error instanceof CorruptionError) return problemOf(error);
+      throw error;
+    }
+  }
+
+  #refusal(): Problem | undefined {
     const { fs, host } = this.#env;
     if (readMode(fs, this.name).mode !== STANDALONE) {
       return {

@@ -1,14 +1,15 @@
 /** The frame of the page: the sidebar, the notices about the server, and the selected view. */
 import type { JSX } from 'preact';
 import { useEffect, useLayoutEffect, useState } from 'preact/hooks';
-import type { Catalog, Status } from '../shared/messages.js';
+import type { Catalog, Problem, Status } from '../shared/messages.js';
 import { Blank, Button, Failed, ProblemNotice } from './controls.js';
 import { type Loaded, useCall, useCounter, useInterval } from './hooks.js';
 import { LastEditBar } from './last-edit.js';
 import { OverviewPage } from './overview/overview-page.js';
 import { RowsPage } from './rows/rows-page.js';
 import { Sidebar } from './sidebar.js';
-import { NEW_ROW, placeId, placeName, useView, type View, viewOf } from './view.js';
+import { TreePage } from './tree/tree-page.js';
+import { NEW_ROW, placeId, placeName, TREE, useView, type View, viewOf } from './view.js';
 import type { Navigate } from './view.js';
 
 const STATUS_MS = 3000;
@@ -26,12 +27,11 @@ export function App(): JSX.Element {
     addEventListener('focus', onVisit);
     return () => removeEventListener('focus', onVisit);
   }, []);
-  const first = view.page === 'start' ? firstViewOf(catalog.value) : undefined;
+  const rowsProblem = fileProblemOf(status, catalog);
+  const first =
+    view.page === 'start' ? (rowsProblem ? TREE : firstViewOf(catalog.value)) : undefined;
   useLayoutEffect(() => first && navigate(first, { replace: true }), [first === undefined]);
-  useEffect(() => {
-    const name = view.page === 'rows' ? placeName(view.query.place) : 'Overview';
-    document.title = view.page === 'start' ? 'NoKV' : `${name} · NoKV`;
-  }, [view]);
+  useEffect(() => void (document.title = titleOf(view)), [view]);
   if (status === undefined && problem !== undefined)
     return <Failed problem={problem} onRetry={tick} />;
   const menu = (
@@ -61,6 +61,7 @@ export function App(): JSX.Element {
           />
         )}
         {view.page === 'overview' && <OverviewPage {...shared} />}
+        {view.page === 'tree' && <TreePage {...{ view, navigate, menu, rowsProblem }} />}
         {view.page === 'start' && <StartPage {...{ status, catalog, navigate, menu, onChanged }} />}
         {status?.lastEdit && (
           <LastEditBar key={status.lastEdit.number} edit={status.lastEdit} onReverted={onChanged} />
@@ -68,6 +69,20 @@ export function App(): JSX.Element {
       </main>
     </div>
   );
+}
+
+function titleOf({ page, query }: View): string {
+  if (page === 'start') return 'NoKV';
+  return `${page === 'rows' ? placeName(query.place) : page === 'tree' ? 'Tree' : 'Overview'} · NoKV`;
+}
+
+/** Returns the problem of a workdir whose files keep its rows from being read. Its tree can still be shown. */
+function fileProblemOf(
+  status: Status | undefined,
+  { problem }: Loaded<Catalog>,
+): Problem | undefined {
+  const isOfFile = problem?.code === 'NOKV_CORRUPTION' || problem?.code === 'NOKV_IO';
+  return status?.kind === 'workdir' && isOfFile ? problem : undefined;
 }
 
 function firstViewOf(catalog: Catalog | undefined): View | undefined {

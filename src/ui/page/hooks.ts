@@ -75,7 +75,7 @@ export function useShortcuts(actions: Readonly<Record<string, (() => void) | und
   useLayoutEffect(() => {
     const onKey = (event: KeyboardEvent): void => {
       const isTyping = (event.target as Element).closest(
-        'input:not([type=checkbox]), select, .cm-editor',
+        'input:not([type=checkbox], [type=range]), select, .cm-editor',
       );
       // On many keyboards, brackets need AltGr, which Windows reports as Ctrl and Alt.
       const hasModifier = event.metaKey || (event.ctrlKey && !event.altKey);

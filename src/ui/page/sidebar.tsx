@@ -5,7 +5,7 @@ import { countText } from '../../pd/ui/format.js';
 import type { Catalog, CatalogCollection, Status } from '../shared/messages.js';
 import { Button, Icon, type IconName } from './controls.js';
 import type { Loaded } from './hooks.js';
-import { hashOf, type Navigate, OVERVIEW, placeId, type View, viewOf } from './view.js';
+import { hashOf, type Navigate, OVERVIEW, placeId, TREE, type View, viewOf } from './view.js';
 
 /** A longer list shows only the indexes of the selected collection. */
 const EXPANDED_COLLECTIONS_MAX = 8;
@@ -49,6 +49,9 @@ export function Sidebar(props: SidebarProps): JSX.Element {
       </div>
       <div class="places">
         <Entry current={view} target={OVERVIEW} icon="chart" name="Overview" />
+        {status?.kind === 'workdir' && (
+          <Entry current={view} target={TREE} icon="tree" name="Tree" />
+        )}
         <Collections {...props} />
         {hasLooseRows && <h2>Other rows</h2>}
         {hasLooseRows && (

@@ -10,10 +10,10 @@ const ANCHORS = ['last', 'after', 'before', 'key'] as const;
 
 export interface View {
   /** `start` stands for the first place of the catalog. */
-  readonly page: 'start' | 'overview' | 'rows';
+  readonly page: 'start' | 'overview' | 'tree' | 'rows';
   readonly query: Query;
   readonly anchor: Anchor;
-  /** The id of the row in the panel. */
+  /** The id of the row in the panel, or the number of the table in the panel of the tree. */
   readonly row: string | undefined;
   readonly isFollowing: boolean;
 }
@@ -26,6 +26,7 @@ export function viewOf(place: Place, index?: string): View {
 }
 
 export const OVERVIEW: View = { ...viewOf({ path: [] }), page: 'overview' };
+export const TREE: View = { ...OVERVIEW, page: 'tree' };
 
 /** Returns the view with a changed query, at its first page. */
 export function withQuery(view: View, change: Partial<Query>): View {
@@ -41,6 +42,8 @@ export function placeName({ path, redis }: Place): string {
 export const placeId = ({ path, redis }: Place): string => JSON.stringify(redis ?? path);
 
 export function hashOf({ page, query, anchor, row, isFollowing }: View): string {
+  if (page === 'tree')
+    return row === undefined ? '#tree' : `#tree&table=${encodeURIComponent(row)}`;
   if (page !== 'rows') return page === 'overview' ? '#overview' : '#';
   const { place } = query;
   const flag = (isSet: boolean): string | undefined => (isSet ? '' : undefined);
@@ -79,8 +82,9 @@ export function parseHash(hash: string): View {
   };
   const hasPlace = ['collection', 'redis', 'outside'].some((name) => params.has(name));
   const kind = ANCHORS.find((name) => params.has(name));
+  const page = (['overview', 'tree'] as const).find((name) => params.has(name));
   return {
-    page: params.has('overview') ? 'overview' : hasPlace ? 'rows' : 'start',
+    page: page ?? (hasPlace ? 'rows' : 'start'),
     query: {
       place,
       index: one('index'),
@@ -91,7 +95,7 @@ export function parseHash(hash: string): View {
       text: one('text') ?? '',
     },
     anchor: kind === undefined ? FIRST : { kind, at: one(kind) ?? '' },
-    row: one('row'),
+    row: one(page === 'tree' ? 'table' : 'row'),
     isFollowing: params.has('follow'),
   };
 }

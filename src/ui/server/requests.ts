@@ -71,6 +71,9 @@ const SCHEMAS: { readonly [N in keyof Routes]: v.GenericSchema<unknown, RequestO
   storage: nothing,
   space: nothing,
   health: v.object({ isThorough: v.boolean() }),
+  tree: nothing,
+  table: v.object({ number: integer(0, Number.MAX_SAFE_INTEGER) }),
+  valueLog: nothing,
   rows: v.object({ query, anchor, limit: integer(1, PAGE_ROWS) }),
   download: v.object({ query }),
 };

@@ -1,10 +1,12 @@
 /** Answers the calls of the page. The server has checked their token. */
 import type { Clock } from '../../base/env.js';
+import { NokvError } from '../../base/errors.js';
 import { readCatalog, readSizes } from '../data/catalog.js';
 import type { Overview } from '../data/overview.js';
 import { RowEditor } from '../data/row-editor.js';
 import { openTable, RowListing } from '../data/row-listing.js';
 import type { Target } from '../data/target.js';
+import { valueLogOf, type WorkdirTree } from '../data/workdir-tree.js';
 import type { Calls, Query, Status, Streams } from '../shared/messages.js';
 import { Downloads } from './downloads.js';
 import type { Exchange } from './exchange.js';
@@ -21,6 +23,8 @@ type Handlers = {
 export interface Browsed {
   readonly target: Target;
   readonly overview: Overview;
+  /** Undefined for a cluster. */
+  readonly tree: WorkdirTree | undefined;
   readonly mayWrite: boolean;
 }
 
@@ -52,7 +56,21 @@ export class Routes {
       storage: (_, signal) => overview.storage(signal),
       space: (_, signal) => overview.space(signal),
       health: ({ isThorough }, signal) => overview.health(isThorough, signal),
+      tree: () => this.#tree().read(),
+      table: ({ number }, signal) => this.#tree().table(number, signal),
+      valueLog: async (_, signal) => valueLogOf(await overview.valueLog(signal)),
     };
+  }
+
+  #tree(): WorkdirTree {
+    if (this.#browsed.tree !== undefined) return this.#browsed.tree;
+    throw new NokvError(
+      'NOKV_INVALID',
+      'Cannot show the tree of a cluster: each store has its own',
+      {
+        hint: 'Run "nokv ui --workdir DIR" on the machine of a store',
+      },
+    );
   }
 
   #status(): Status {

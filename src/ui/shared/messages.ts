@@ -1,4 +1,5 @@
 /** The messages between the page and its server. server/requests.ts validates the requests. */
+import type { TableDetail, Tree, ValueLog } from './tree-messages.js';
 
 export type EncodingName = 'bytes' | 'utf8' | 'json' | 'msgpack' | 'ordered';
 
@@ -264,6 +265,10 @@ export interface Calls {
   storage(request: object): Storage;
   space(request: object): Space;
   health(request: { isThorough: boolean }): Health;
+  tree(request: object): Tree;
+  /** The result is null if the manifest does not mention the table. */
+  table(request: { number: number }): TableDetail | null;
+  valueLog(request: object): ValueLog;
 }
 
 /** The calls that respond with JSON Lines. */

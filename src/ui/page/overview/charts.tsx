@@ -10,7 +10,7 @@ const PLACES_STEP = 12;
 const RECLAIMABLE_BYTES_MIN = 1024 * 1024;
 
 /** Draws `parts` side by side, as shares of `whole`. */
-function Bar({
+export function Bar({
   parts,
   whole,
 }: {

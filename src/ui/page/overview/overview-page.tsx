@@ -136,7 +136,7 @@ function Tiles(props: {
   );
 }
 
-function Card<T>(props: {
+export function Card<T>(props: {
   readonly title: string;
   readonly note?: string | undefined;
   readonly loaded: Loaded<T>;

@@ -23,7 +23,7 @@ interface PanelProps {
 }
 
 /** Moves the focus into the panel, unless the form takes it. A visible table keeps it, so that the arrow keys move from row to row. */
-function usePanelFocus(hasForm: boolean): { current: HTMLElement | null } {
+export function usePanelFocus(hasForm: boolean): { current: HTMLElement | null } {
   const panel = useRef<HTMLElement>(null);
   useLayoutEffect(() => {
     const focusedRow = document.activeElement?.closest('tr');

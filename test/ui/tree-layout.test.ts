@@ -1,0 +1,111 @@
+/** The key axis, the lanes and blocks of the page, and the bars of a terminal. */
+import { describe, expect, it } from 'vitest';
+import { levelBars } from '../../src/cli/reports/level-bars.js';
+import { KeyAxis } from '../../src/diagnose/inspect/key-axis.js';
+import { collectionPrefix } from '../../src/encoding/collection-prefix.js';
+import { encodeOrdered } from '../../src/encoding/ordered.js';
+import { encodeKey, FAMILY_DEFAULT, FAMILY_SYSTEM, keySuccessor } from '../../src/engine/key.js';
+import {
+  blocksOf,
+  LANES_MAX,
+  lanesOf,
+  WHOLE,
+  zoomAround,
+} from '../../src/ui/shared/tree-layout.js';
+import type { TreeTable } from '../../src/ui/shared/tree-messages.js';
+
+const rangeOf = (first: string | Uint8Array, last = first, family = FAMILY_DEFAULT) => ({
+  lower: encodeKey(family, first),
+  upper: keySuccessor(encodeKey(family, last)),
+});
+const tableOf = (number: number, lower: number, upper: number) =>
+  ({ number, lower, upper, maxSeq: number }) as TreeTable;
+
+describe('the key axis', () => {
+  it('gives tables equal lengths, however close their keys are, and keeps overlaps', () => {
+    const long = 'p'.repeat(500);
+    const tables = [rangeOf('a', 'b'), rangeOf(`${long}1`), rangeOf(`${long}2`, 'z')];
+    const wide = rangeOf('b', `${long}1`);
+    const { positions } = new KeyAxis(tables);
+    expect(positions.map((at) => at.toFixed(1))).toEqual([
+      '0.0',
+      '0.3',
+      '0.3',
+      '0.7',
+      '0.7',
+      '1.0',
+    ]);
+    const axis = new KeyAxis([...tables, wide]);
+    expect([...tables, wide].map((one) => Object.values(axis.rangeOf(one)))).toEqual([
+      [0, 2],
+      [3, 4],
+      [5, 6],
+      [1, 4],
+    ]);
+  });
+
+  it('labels bounds with their collections and families, and escapes control characters', () => {
+    const orders = collectionPrefix(new Uint8Array(0), 'orders');
+    const row = Buffer.concat([orders.subarray(0, -1), Buffer.from('\xfe\0r\xff', 'latin1')]);
+    const all = { lower: encodeKey(FAMILY_DEFAULT, ''), upper: Uint8Array.of(FAMILY_DEFAULT + 1) };
+    const axis = new KeyAxis(
+      [
+        rangeOf('\x1b[2J', 'x'.repeat(300)),
+        rangeOf(
+          Buffer.concat([row, encodeOrdered(['ada', 7])]),
+          Buffer.concat([orders, Buffer.from('o1')]),
+        ),
+        rangeOf('s', 't', FAMILY_SYSTEM),
+      ],
+      [all],
+    );
+    expect(axis.positions.map((_, index) => axis.labelOf(index))).toEqual([
+      '(start)',
+      '\\x1b[2J',
+      `${'x'.repeat(200)}…`,
+      'orders › ["ada",7]',
+      'orders › o1',
+      '(end)',
+      'system:s',
+      'system:t',
+    ]);
+  });
+});
+
+describe('the drawing', () => {
+  it('puts a table of L0 above the older tables that it overlaps', () => {
+    const lanes = lanesOf([tableOf(4, 0, 1), tableOf(3, 2, 4), tableOf(2, 3, 6), tableOf(1, 1, 3)]);
+    expect(lanes.map((lane) => lane.map(({ number }) => number))).toEqual([[3], [4, 1, 2]]);
+  });
+
+  it('has few elements for 10,000 tables, and loses none of them', () => {
+    const count = 10_000;
+    const positions = Array.from({ length: count + 1 }, (_, i) => i / count);
+    const sorted = positions.slice(1).map((_, i) => tableOf(i, i, i + 1));
+    const blocks = blocksOf(sorted, { positions, zoom: WHOLE, width: 1000 });
+    expect(blocks.length).toBeLessThan(200);
+    expect(blocks.flatMap(({ items }) => items)).toEqual(sorted);
+    const close = blocksOf(sorted, { positions, zoom: zoomAround(2, 0.00195), width: 1000 });
+    expect(close.map(({ items }) => items)).toEqual(sorted.slice(-20).map((table) => [table]));
+    const deep = lanesOf(sorted.map(({ number }) => tableOf(number, 0, count)));
+    expect([deep.length, deep.flat().length]).toEqual([LANES_MAX, count]);
+  });
+});
+
+it('the bars of a terminal show overlaps and tiny tables, and fit 80 columns', () => {
+  const spans = (...ends: [number, number][]) => ends.map(([start, end]) => ({ start, end }));
+  const levels = [
+    spans([0, 0.5], [0.25, 0.75]),
+    [],
+    spans([0.5, 0.5001], [0.9999, 1]),
+    spans(...Array.from({ length: 10 }, (): [number, number] => [0, 0.125])),
+  ];
+  expect(levelBars({ levels, firstKey: 'a'.repeat(99), lastKey: '鍵'.repeat(99) })).toEqual([
+    'LEVEL  KEY SPACE',
+    `L0     ${'█'.repeat(18)}${'2'.repeat(18)}${'▒'.repeat(18)}${'·'.repeat(18)}`,
+    `L2     ${'·'.repeat(36)}█${'·'.repeat(34)}▒`,
+    `L3     ${'+'.repeat(9)}${'·'.repeat(63)}`,
+    `       ${'a'.repeat(32)}...      ${'鍵'.repeat(14)}...`,
+    '       █▒ tables, alternating   · no table   2-9, + overlapping tables',
+  ]);
+});
