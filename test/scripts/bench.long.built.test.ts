@@ -44,7 +44,11 @@ describe.runIf(IS_FULL)('the benchmarks', DRIVER_TIMEOUT, () => {
   it.runIf(hasLinux() && hasProgram('chromium'))(
     'bench:ui draws pages, searches all rows, and steps through the tree',
     async () => {
-      const [rows] = await tablesOf('ui --rows 3000 --tables 1', '--chromium', findProgram('chromium')!);
+      const [rows] = await tablesOf(
+        'ui --rows 3000 --tables 1',
+        '--chromium',
+        findProgram('chromium')!,
+      );
       expect(rows?.['3,000 rows']?.['next page, ms']).toBeGreaterThan(0);
       expect(Object.values(rows ?? {})[1]?.['step, ms']).toBeGreaterThan(0);
     },

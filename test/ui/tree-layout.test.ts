@@ -4,7 +4,13 @@ import { levelBars } from '../../src/cli/reports/level-bars.js';
 import { KeyAxis } from '../../src/diagnose/inspect/key-axis.js';
 import { collectionPrefix } from '../../src/encoding/collection-prefix.js';
 import { encodeOrdered } from '../../src/encoding/ordered.js';
-import { encodeKey, FAMILY_DEFAULT, FAMILY_SYSTEM, keySuccessor } from '../../src/engine/key.js';
+import {
+  encodeKey,
+  FAMILY_DEFAULT,
+  FAMILY_SYSTEM,
+  keySuccessor,
+  locksOf,
+} from '../../src/engine/key.js';
 import {
   blocksOf,
   LANES_MAX,
@@ -44,6 +50,12 @@ describe('the key axis', () => {
     ]);
   });
 
+  it('draws flushes of random keys almost equally wide', () => {
+    const tables = Array.from({ length: 7 }, (_, i) => rangeOf(`id-000${i}`, `id-fff${9 - i}`));
+    const { positions } = new KeyAxis(tables);
+    expect(positions[7]! - positions[6]!).toBeGreaterThan(0.7);
+  });
+
   it('labels bounds with their collections and families, and escapes control characters', () => {
     const orders = collectionPrefix(new Uint8Array(0), 'orders');
     const row = Buffer.concat([orders.subarray(0, -1), Buffer.from('\xfe\0r\xff', 'latin1')]);
@@ -55,6 +67,7 @@ describe('the key axis', () => {
           Buffer.concat([row, encodeOrdered(['ada', 7])]),
           Buffer.concat([orders, Buffer.from('o1')]),
         ),
+        rangeOf('l', 'm', locksOf(FAMILY_DEFAULT)),
         rangeOf('s', 't', FAMILY_SYSTEM),
       ],
       [all],
@@ -66,6 +79,8 @@ describe('the key axis', () => {
       'orders › ["ada",7]',
       'orders › o1',
       '(end)',
+      'txn-locks:l',
+      'txn-locks:m',
       'system:s',
       'system:t',
     ]);

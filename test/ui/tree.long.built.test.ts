@@ -62,13 +62,13 @@ describe.runIf(hasChromium())('the tree of nokv ui', () => {
     expect(await page.locator('.lane .block').count()).toBe(0);
 
     expect(await stepTo(page, 'flush')).toMatch(/\d:\d\d:\d\d[^]*Added 1 table in L0/);
-    const older = await boxOf(blocks(page, 'L0', '.is-added'));
     await stepTo(page, 'flush');
     expect(await blocks(page, 'L0').count()).toBe(2);
+    const older = await boxOf(blocks(page, 'L0', ':not(.is-added)'));
     const newer = await boxOf(blocks(page, 'L0', '.is-added'));
     expect(newer.left).toBeGreaterThan(older.left);
     expect(newer.right).toBeLessThan(older.right);
-    expect(newer.bottom).toBeLessThanOrEqual((await boxOf(blocks(page, 'L0').last())).top);
+    expect(newer.bottom).toBeLessThanOrEqual(older.top);
     expect(newer.height).toBeLessThan(older.height);
     expect(await blocks(page, 'L0', '.is-added').getAttribute('style')).toContain(
       '--deletes: 100%',
@@ -113,15 +113,21 @@ describe.runIf(hasChromium())('the tree of nokv ui', () => {
     const [workdir, keyFile] = [join(home, 'data'), join(home, 'key')];
     const encryptionKey = outputOf(nokv(['key', 'create'])).trim();
     writeFileSync(keyFile, encryptionKey, { mode: 0o600 });
-    const db = await open(workdir, { encryptionKey, valueLogFileBytes: 65_536, valueLogGc: false, autoCompaction: false });
+    const db = await open(workdir, {
+      encryptionKey,
+      valueLogFileBytes: 65_536,
+      valueLogGc: false,
+      autoCompaction: false,
+    });
     onTestFinished(() => db.close());
     const markup = '<img src=x><b>';
     const large = async (count: number): Promise<void> => {
       for (let i = 0; i < count; i++) await db.put(`${markup}${i}`, noise(`${count} ${i}`, 10_000));
     };
     await large(20);
-    await large(9);
     await db.flush();
+    await large(9);
+    await db.compact();
     await large(1);
     const key = ['--encryption-key-file', keyFile];
     const page = await visitTree(workdir, ...key);
@@ -134,7 +140,7 @@ describe.runIf(hasChromium())('the tree of nokv ui', () => {
     const figuresOf = (line: string) => /[\d.]+ K?i?B.*?% \S+/.exec(line.replace(/\s+/g, ' '))![0];
     expect(shown.map(figuresOf)).toEqual(printed.map(figuresOf));
     expect(shown.join()).toMatch(/[1-9]\d%/);
-    await blocks(page, 'L0').click();
+    await blocks(page, 'L6').click();
     await panelOf(page).getByText('blockBytes').waitFor();
     await panelOf(page).getByText(`${markup}0 .. ${markup}9`).waitFor();
     await page.getByRole('group', { name: 'Keys' }).getByText(`${markup}9`).waitFor();
@@ -215,7 +221,7 @@ describe.runIf(hasChromium())('the tree of nokv ui', () => {
     const start = async (...args: string[]): Promise<NokvProcess> =>
       new NokvProcess([...args, '--config', config, '--json']).printed('"ready"');
     const options = join(home, 'options.toml');
-    writeFileSync(options, 'memtableBytes = 262144\n');
+    writeFileSync(options, 'memtable_bytes = 262144\n');
     await Promise.all([
       start('pd', '--id=1', '--init'),
       start('serve', '--store-id=1', '--init', '--options', options),

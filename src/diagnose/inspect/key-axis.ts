@@ -1,7 +1,7 @@
 /**
- * Lays out ranges of encoded keys on one axis, for the pictures of the levels. Keys have an order but no useful distance: a common prefix
- * would squeeze a whole collection into one point. So the axis keeps only the order of the bounds, and each table claims an equal share of
- * its length, spread over the keys that the table covers. Two ranges overlap on the axis exactly if their keys overlap.
+ * Lays out ranges of encoded keys on one axis, for the pictures of the levels. The bytes of keys give no useful scale: a common prefix
+ * would squeeze a whole collection into one point. So the axis keeps the order of the bounds, and each table claims a share of its length,
+ * spread over the gaps between the bounds that the table covers. Two ranges overlap on the axis exactly if their keys overlap.
  */
 import { asBuffer } from '../../base/bytes/bytes.js';
 import { isInternalName, splitCollectionKey } from '../../base/rows/collection-key.js';
@@ -9,7 +9,13 @@ import { META_NAME } from '../../base/rows/definition-key.js';
 import { escapeUnprintable, readableKey } from '../../base/text/escaped-text.js';
 import { decodeOrdered } from '../../encoding/ordered.js';
 import { reportedRangeOf } from '../../engine/inspect/findings.js';
-import { FAMILY_DEFAULT, familyName } from '../../engine/key.js';
+import {
+  commitRecordsOf,
+  FAMILY_DEFAULT,
+  familyName,
+  locksOf,
+  ROW_FAMILIES,
+} from '../../engine/key.js';
 
 /** A half-open range of encoded keys. */
 export interface EncodedRange {
@@ -23,8 +29,10 @@ export interface AxisRange {
   readonly upper: number;
 }
 
-/** Every gap between two bounds gets a part of this share of the axis, so that no two bounds coincide. */
-const GAPS_SHARE = 0.05;
+/** Each table claims a length of 1. The gaps between bounds divide this much more for each table, so that no two bounds coincide. */
+const GAPS_SHARE = 0.1;
+/** The further length that a table can claim in `coreWidths`. A table with more gaps claims none, which keeps the cost linear. */
+const [CORE_WEIGHT, CORE_GAPS_MAX] = [3, 256];
 /** A label shows at most this many bytes of a key. */
 const LABEL_BYTES_MAX = 200;
 
@@ -47,7 +55,7 @@ export class KeyAxis {
     this.#indexes = new Map(sorted.map(([text], index) => [text, index]));
     this.#owners = sorted.map(([, range]) => range);
     this.positions = positionsOf(
-      sorted.length,
+      sorted.map(([text]) => text),
       tables.map((table) => this.rangeOf(table)),
     );
   }
@@ -66,25 +74,79 @@ export class KeyAxis {
     const isEnd = !isLower && keys.is_open_ended === true;
     const family = ((isLower ? owner.lower : owner.upper)[0] ?? 0) - (isEnd ? 1 : 0);
     const key = isEnd ? '(end)' : keyLabel(isLower ? keys.lower : keys.upper) || '(start)';
-    return family === FAMILY_DEFAULT ? key : `${familyName(family)}:${key}`;
+    return family === FAMILY_DEFAULT ? key : `${familyLabel(family)}:${key}`;
   }
 }
 
-function positionsOf(bounds: number, tables: readonly AxisRange[]): number[] {
-  const changes = new Float64Array(bounds);
+function positionsOf(bounds: readonly string[], tables: readonly AxisRange[]): number[] {
+  const changes = new Float64Array(bounds.length);
   for (const { lower, upper } of tables) {
     changes[lower] = (changes[lower] as number) + 1 / (upper - lower);
     changes[upper] = (changes[upper] as number) - 1 / (upper - lower);
   }
+  const cores = coreWidths(bounds, tables);
   const ends: number[] = [];
-  let width = (GAPS_SHARE * Math.max(1, tables.length)) / bounds;
+  let width = (GAPS_SHARE * Math.max(1, tables.length)) / bounds.length;
   let end = 0;
-  for (const change of changes) {
+  for (const [gap, change] of changes.entries()) {
     ends.push(end);
     width += change;
-    end += width;
+    end += width + (cores[gap] as number);
   }
   return ends.map((one) => one / (ends.at(-1) || 1));
+}
+
+/**
+ * Returns an extra width for each gap. Flushes of random keys all begin near the first key and end near the last, and equal gaps would draw
+ * them as a pyramid. A gap from a lower bound to an upper bound lies inside tables, so it grows with its share of their keys' distance.
+ */
+function coreWidths(bounds: readonly string[], tables: readonly AxisRange[]): Float64Array {
+  const widths = new Float64Array(bounds.length);
+  const cores = coreGaps(tables);
+  for (const { lower, upper } of tables) {
+    if (upper - lower > CORE_GAPS_MAX) continue;
+    const [first, last] = [bounds[lower] as string, bounds[upper] as string];
+    let shared = 0;
+    while (shared < first.length && first[shared] === last[shared]) shared++;
+    const at = (bound: number): number => numberOf(bounds[bound] as string, shared);
+    const whole = at(upper) - at(lower);
+    for (let gap = lower; gap < upper; gap++) {
+      if (!cores.has(gap)) continue;
+      widths[gap] = (widths[gap] as number) + (CORE_WEIGHT * (at(gap + 1) - at(gap))) / whole;
+    }
+  }
+  return widths;
+}
+
+/** Returns the gaps between a lower bound and the next bound of a table, if that is an upper bound. Marks may lie between the two. */
+function coreGaps(tables: readonly AxisRange[]): Set<number> {
+  const lowers = new Set(tables.map(({ lower }) => lower));
+  const uppers = new Set(tables.map(({ upper }) => upper));
+  const cores = new Set<number>();
+  for (const lower of lowers) {
+    let next = lower + 1;
+    while (!lowers.has(next) && !uppers.has(next)) next++;
+    if (uppers.has(next)) for (let gap = lower; gap < next; gap++) cores.add(gap);
+  }
+  return cores;
+}
+
+/** Reads four bytes of a bound as a number that ascends with the keys. The end of the bound sorts before the byte 0. */
+function numberOf(bound: string, start: number): number {
+  let value = 0;
+  for (let at = start; at < start + 4; at++)
+    value = 257 * value + (at < bound.length ? bound.charCodeAt(at) + 1 : 0);
+  return value;
+}
+
+/** Also names the families in which a store keeps the locks and the commit records of transactions. */
+function familyLabel(family: number): string {
+  for (const rows of ROW_FAMILIES) {
+    const owner = rows === FAMILY_DEFAULT ? '' : `${familyName(rows)}-`;
+    if (family === locksOf(rows)) return `${owner}txn-locks`;
+    if (family === commitRecordsOf(rows)) return `${owner}txn-commits`;
+  }
+  return familyName(family);
 }
 
 function keyLabel(whole: Uint8Array): string {

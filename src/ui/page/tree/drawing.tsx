@@ -3,6 +3,7 @@ import type { ComponentChildren, JSX } from 'preact';
 import { useLayoutEffect, useMemo, useRef, useState } from 'preact/hooks';
 import {
   type Block,
+  isPresent,
   pixelOf,
   type Scale,
   WHOLE,
@@ -31,7 +32,10 @@ export function Drawing({ tree, edit, selected, onOpen }: DrawingProps): JSX.Ele
   const [zoom, setZoom] = useState(WHOLE);
   const [width, setWidth] = useState(0);
   const levels = useMemo(() => levelsOf(tables), [tables]);
-  const largest = useMemo(() => largestOf(tables), [tables]);
+  const largest = useMemo(
+    () => largestOf(tables.filter((one) => isPresent(one, edit))),
+    [tables, edit],
+  );
   const scale = { positions, zoom, width };
   const endsOf = ({ lower, upper }: Span): [number, number] =>
     [positions[lower], positions[upper]] as [number, number];

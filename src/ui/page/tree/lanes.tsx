@@ -26,7 +26,7 @@ export interface LevelProps {
   readonly tree: Tree;
   readonly scale: Scale;
   readonly edit: number;
-  /** The size of the largest table of the whole history. */
+  /** The size of the largest table after the edit. */
   readonly largest: number;
   readonly selected: number | undefined;
   readonly onPick: (block: Block<TreeTable>) => void;
@@ -173,7 +173,8 @@ export function Keys({ tree, scale }: Pick<LevelProps, 'tree' | 'scale'>): JSX.E
   const last = countBefore(positions, (one) => one <= zoom.end) - 1;
   const bounds: number[] = [];
   for (let bound = boundAt(0); bound < last; bound = boundAt(pixelOf(scale, bound) + KEY_PIXELS))
-    if (pixelOf(scale, last) - pixelOf(scale, bound) >= 2 * KEY_PIXELS - 20) bounds.push(bound);
+    if (pixelOf(scale, last) - pixelOf(scale, bound) >= Math.min(2 * KEY_PIXELS - 20, 0.9 * width))
+      bounds.push(bound);
   const label = (bound: number, side: 'left' | 'right'): JSX.Element => {
     const pixel = pixelOf(scale, bound);
     return (
