@@ -42,7 +42,8 @@ describe('the key axis', () => {
       '1.0',
     ]);
     const axis = new KeyAxis([...tables, wide]);
-    expect([...tables, wide].map((one) => Object.values(axis.rangeOf(one)))).toEqual([
+    const ranges = [...tables, wide].map((one) => axis.rangeOf(one));
+    expect(ranges.map(({ lower, upper }) => [lower, upper])).toEqual([
       [0, 2],
       [3, 4],
       [5, 6],
