@@ -169,11 +169,13 @@ async function measureTree(page, link) {
       all.push(await page.evaluate(untilShown, [`[aria-label="${label}"]`, '.plot']));
     return median(all);
   };
+  const step = await repeated('Previous edit', TURNS);
+  await repeated('Last edit', 1);
   return {
     'first picture, ms': first,
-    'step, ms': await repeated('Previous edit', TURNS),
+    'step, ms': step,
     'zoom, ms': await repeated('Zoom in', 5),
-    'panel, ms': await page.evaluate(untilShown, ['[aria-label=L6] .level-head', '.panel h3']),
+    'panel, ms': await page.evaluate(untilShown, ['.level:last-child .level-head', '.panel h3']),
   };
 }
 
